@@ -3,7 +3,7 @@
 
 GO     ?= go
 BIN    ?= bin
-SERVICES = ./internal/services/services.sh
+SERVICES = ./internal/test/services/services.sh
 
 # Go downloads this version of staticcheck, which is not in go.mod.
 STATICCHECK = $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -50,7 +50,7 @@ test: ## run vet, gofmt, staticcheck and all tests with the race detector
 
 # These libraries are in a separate module, so that users of Waybill do not download them.
 sqlmodule: ## test transactions of GORM, sqlc and bun
-	@$(WITH_SERVICES); cd internal/sqlmodule && $(GO) vet ./... && \
+	@$(WITH_SERVICES); cd internal/test/sqlmodule && $(GO) vet ./... && \
 	$(GO) test -race -count 1 -timeout 5m -run '$(RUN)' ./...
 
 lint: ## run go vet, gofmt and staticcheck

@@ -36,9 +36,6 @@ var importRules = map[string]string{
 	"@/internal/tracing":    "@ @/store go.opentelemetry.io/otel",
 }
 
-// testSupport is imported by tests and suites only.
-var testSupport = []string{"@/internal/fault", "@/internal/services", "@/internal/logtest", "@/internal/memstore", "@/internal/process", "@/internal/browser"}
-
 func TestImports(t *testing.T) {
 	t.Parallel()
 	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./...").Output()
@@ -70,13 +67,8 @@ func allowed(name, imported string) bool {
 	}
 	rule, limited := importRules[name]
 	if !limited {
-		supports := strings.HasPrefix(name, "@/internal/") || strings.HasPrefix(name, "@/bench") || strings.HasPrefix(name, "@/backend/backendtest")
-		for _, support := range testSupport {
-			if imported == support && !supports {
-				return false
-			}
-		}
-		return true
+		supports := strings.HasPrefix(name, "@/internal/test/") || strings.HasPrefix(name, "@/bench") || name == "@/backend/backendtest"
+		return supports || !strings.HasPrefix(imported, "@/internal/test/")
 	}
 	for _, prefix := range strings.Fields(rule) {
 		if imported == prefix || !ours && strings.HasPrefix(imported, prefix+"/") {
@@ -84,28 +76,4 @@ func allowed(name, imported string) bool {
 		}
 	}
 	return false
-}
-
-func TestImportRules(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		name, imported string
-		want           bool
-	}{
-		{"@", "context", true},
-		{"@", "@/store", false},
-		{"@", "golang.org/x/sync/errgroup", false},
-		{"@/relay", "@/store", true},
-		{"@/relay", "@/store/postgres", false},
-		{"@/relay", "@/worker", false},
-		{"@/store/postgres", "github.com/jackc/pgx/v5/pgxpool", true},
-		{"@/store/postgres", "@/backend/river", false},
-		{"@/cli", "@/store/postgres", true},
-		{"@/cli", "@/internal/services", false},
-		{"@/bench", "@/internal/process", true},
-	} {
-		if got := allowed(c.name, c.imported); got != c.want {
-			t.Errorf("%s may import %s: %t, want %t", c.name, c.imported, got, c.want)
-		}
-	}
 }

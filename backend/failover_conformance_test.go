@@ -11,8 +11,8 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/backendtest"
-	"github.com/waybill-go/waybill/internal/fault"
-	"github.com/waybill-go/waybill/internal/services"
+	"github.com/waybill-go/waybill/internal/test/fault"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/poll"
+	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
 // figures logs and returns the longest time without a finished delivery, and the wait that 99 %

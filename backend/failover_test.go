@@ -11,7 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/logtest"
+	"github.com/waybill-go/waybill/internal/test/logtest"
 )
 
 var errRefused = errors.New("connection refused")

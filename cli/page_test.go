@@ -18,7 +18,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/memstore"
+	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/ops"
 )
 

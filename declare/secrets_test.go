@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/logtest"
+	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 

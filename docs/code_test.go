@@ -95,7 +95,7 @@ func TestCode(t *testing.T) {
 }
 
 // compiled returns the compiled packages with their dependencies. GORM is a
-// dependency of module internal/sqlmodule only.
+// dependency of module internal/test/sqlmodule only.
 func compiled(t *testing.T, imports []*ast.ImportSpec) func(path string) (io.ReadCloser, error) {
 	t.Helper()
 	paths := map[string][]string{}
@@ -106,7 +106,7 @@ func compiled(t *testing.T, imports []*ast.ImportSpec) func(path string) (io.Rea
 		}
 		module := ".."
 		if strings.HasPrefix(path, "gorm.io/") {
-			module = "../internal/sqlmodule"
+			module = "../internal/test/sqlmodule"
 		}
 		paths[module] = append(paths[module], path)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/memstore"
+	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/metrics"
 )
 

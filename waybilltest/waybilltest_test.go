@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/services"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/backend/amqp"
-	"github.com/waybill-go/waybill/internal/services"
+	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // The authority in the URL must have signed the server's certificate.

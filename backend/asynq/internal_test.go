@@ -14,8 +14,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/logtest"
 	"github.com/waybill-go/waybill/internal/quiet"
+	"github.com/waybill-go/waybill/internal/test/logtest"
 )
 
 // The pipeline must leave the same keys in Redis as Asynq's own client.

@@ -14,7 +14,7 @@ import (
 	hibiken "github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/poll"
+	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
 // diary is what a program sees of its tasks.

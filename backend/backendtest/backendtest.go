@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/logtest"
+	"github.com/waybill-go/waybill/internal/test/logtest"
 )
 
 // Harness is an empty queue for one case. Only Backend is required.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/logtest"
+	"github.com/waybill-go/waybill/internal/test/logtest"
 )
 
 // Parallel allows 8 parallel tests, because tests of a queue mostly wait for its server.

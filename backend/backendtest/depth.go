@@ -9,7 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/poll"
+	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
 // depth requires that each value becomes correct or stays unknown. Ready must be known

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/poll"
+	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
 // enqueueHung requires that Enqueue returns an error at its deadline.

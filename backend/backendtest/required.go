@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/poll"
+	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
 // Every queue must pass the cases in this file.

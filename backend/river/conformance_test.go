@@ -14,8 +14,8 @@ import (
 
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/backend/river"
-	"github.com/waybill-go/waybill/internal/fault"
-	"github.com/waybill-go/waybill/internal/services"
+	"github.com/waybill-go/waybill/internal/test/fault"
+	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 func TestConformance(t *testing.T) {

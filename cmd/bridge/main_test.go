@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/process"
+	"github.com/waybill-go/waybill/internal/test/process"
 )
 
 // The test runs itself as bridge.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/poll"
+	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
 // output is a log that can be read while it is written.

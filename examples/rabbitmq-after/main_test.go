@@ -13,9 +13,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/waybill-go/waybill/internal/poll"
-	"github.com/waybill-go/waybill/internal/process"
-	"github.com/waybill-go/waybill/internal/services"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/process"
+	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // The second of three orders rolls back. Only the shop with an outbox does not send its messages.

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/poll"
-	"github.com/waybill-go/waybill/internal/services"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // TestMain also runs the example, in processes that the test starts.

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/logtest"
+	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/store"
 )
 

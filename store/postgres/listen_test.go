@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/fault"
+	"github.com/waybill-go/waybill/internal/test/fault"
 	"github.com/waybill-go/waybill/store"
 )
 

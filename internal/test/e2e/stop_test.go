@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/fault"
-	"github.com/waybill-go/waybill/internal/poll"
-	"github.com/waybill-go/waybill/internal/process"
+	"github.com/waybill-go/waybill/internal/test/fault"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/process"
 )
 
 // Busy processes must stop with status 0 while their database or queue refuses connections or

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/poll"
+	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
 // Page is a tab. A method that fails ends the test.

@@ -15,8 +15,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/memstore"
-	"github.com/waybill-go/waybill/internal/services"
+	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"

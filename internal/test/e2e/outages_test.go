@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/rabbitmq/amqp091-go"
 
-	"github.com/waybill-go/waybill/internal/fault"
-	"github.com/waybill-go/waybill/internal/services"
+	"github.com/waybill-go/waybill/internal/test/fault"
+	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // The server of each queue fails in several ways while receivers run, messages wait and rows

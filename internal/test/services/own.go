@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/process"
+	"github.com/waybill-go/waybill/internal/test/process"
 )
 
 // Server is a server for one test, on loopback. The test can stop, kill and start it. The

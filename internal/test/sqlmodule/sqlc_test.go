@@ -9,7 +9,7 @@ import (
 	_ "github.com/lib/pq"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/sqlmodule/shop"
+	"github.com/waybill-go/waybill/internal/test/sqlmodule/shop"
 )
 
 func TestSQLC(t *testing.T) {

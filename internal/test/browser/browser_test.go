@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/waybill-go/waybill/internal/browser"
+	"github.com/waybill-go/waybill/internal/test/browser"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -13,7 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/waybill-go/waybill/internal/fault"
+	"github.com/waybill-go/waybill/internal/test/fault"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -1,8 +1,8 @@
-module github.com/waybill-go/waybill/internal/sqlmodule
+module github.com/waybill-go/waybill/internal/test/sqlmodule
 
 go 1.26.0
 
-replace github.com/waybill-go/waybill => ../..
+replace github.com/waybill-go/waybill => ../../..
 
 require (
 	github.com/jackc/pgx/v5 v5.12.0

@@ -1,7 +1,7 @@
 // Package sqlmodule_test fires events in transactions of GORM, sqlc and bun. It is a separate
 // module, so that users of Waybill do not depend on these libraries:
 //
-//	eval "$(make -s services)"; cd internal/sqlmodule && go test ./...
+//	eval "$(make -s services)"; cd internal/test/sqlmodule && go test ./...
 package sqlmodule_test
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/services"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
