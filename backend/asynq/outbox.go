@@ -39,8 +39,8 @@ import (
 // Programs that only enqueue need neither Run nor Handler. Deploy the servers with Handler
 // first, because a server without it would run the tasks twice.
 //
-// The files follow a task: record.go writes it in the transaction, send.go sends it to Redis,
-// and handle.go runs it.
+// The files follow a task: outbox_record.go writes it in the transaction, outbox_send.go sends it
+// to Redis, and outbox_handle.go runs it.
 type Outbox struct {
 	store   store.Store
 	redis   *Backend

@@ -154,7 +154,7 @@ func TestOutboxIsLikeAsynq(t *testing.T) {
 			if d.Status != c.status {
 				t.Errorf("the delivery is %s, want %s", d.Status, c.status)
 			}
-			if c.name == "panic" && !strings.HasPrefix(d.LastError, "panic: no such customer (same_test.go:") {
+			if c.name == "panic" && !strings.HasPrefix(d.LastError, "panic: no such customer (outbox_same_test.go:") {
 				t.Errorf("the delivery has the error %q, want the panic with its line", d.LastError)
 			}
 		})
