@@ -13,6 +13,12 @@ PKG    ?= ./...
 RUN    ?= .
 ARGS   ?=
 
+# How many packages are tested at the same time. Most tests wait for servers and timers.
+JOBS   ?= 4
+
+# `make soak LONGER=10` multiplies the length of random tests and of loads.
+LONGER ?= 1
+
 # The queue of `make demo`: asynq or local. With ARGS='--store postgres://…' also river:
 BACKEND ?= asynq
 
@@ -26,8 +32,23 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # This starts the servers and sets WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP.
 WITH_SERVICES = env="$$($(SERVICES) up)" || exit 1; eval "$$env"
 
+# Measurements need a PostgreSQL that waits for the disk. Tests do not.
+WITH_DURABLE_SERVICES = export WAYBILL_SERVICES_FSYNC=on; $(WITH_SERVICES)
+
+# demo, build and test pass no flag to the compiler, so that they share one compilation.
+# -count 1 disables the test cache, because the servers can have changed.
+TEST = $(GO) test -vet=off -count 1 -run '$(RUN)'
+
+# These libraries are in a separate module, so that users of Waybill do not download them.
+SQLMODULE = internal/test/sqlmodule
+
+ALL = $(filter ./...,$(PKG))
+# Go starts packages in this order. The longest come first, so that others run while they wait.
+PACKAGES = $(if $(ALL),./internal/test/e2e ./backend/... ./store/... ./web ./cli) $(PKG)
+SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --include='*_test.go' '//go:build soak' .))),$(PKG))
+
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test sqlmodule lint model bench bench-backends incident soak services services-stop
+.PHONY: help demo build dist test race sqlmodule lint compat old-program test-newest model bench bench-backends incident soak services services-stop
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -36,42 +57,55 @@ demo: ## deliver example events, and kill their Redis with messages in it (BACKE
 	@$(GO) run ./cmd/bridge demo --backend '$(BACKEND)' $(ARGS)
 
 build: ## build bin/bridge and bin/worker
-	$(GO) build -trimpath -o $(BIN)/ ./cmd/bridge ./cmd/worker
+	$(GO) build -o $(BIN)/ ./cmd/bridge ./cmd/worker
 
 dist: ## build release archives for Linux and macOS in dist/
 	@cmd/dist.sh $(PLATFORMS)
 
-# The servers come first, because their installation includes the C compiler for the race
-# detector. -count 1 disables the test cache, because the servers can have changed.
-test: ## run vet, gofmt, staticcheck and all tests with the race detector
-	@$(WITH_SERVICES); $(MAKE) --no-print-directory lint && \
-	$(GO) test -race $(RACEFLAGS) -count 1 -timeout 10m -run '$(RUN)' $(ARGS) $(PKG) && \
-	if [ '$(PKG)' = ./... ]; then $(MAKE) --no-print-directory sqlmodule; fi
+# `go list -export` compiles while the servers are installed. `go test` reports its errors.
+test: ## run the tests
+	@$(GO) list -export $(PKG) >/dev/null 2>&1 & $(WITH_SERVICES); wait; \
+	$(TEST) -p $(JOBS) $(ARGS) $(PACKAGES) $(if $(ALL),&& cd $(SQLMODULE) && $(TEST) $(ARGS) ./...)
 
-# These libraries are in a separate module, so that users of Waybill do not download them.
-sqlmodule: ## test transactions of GORM, sqlc and bun
-	@$(WITH_SERVICES); cd internal/test/sqlmodule && $(GO) vet ./... && \
-	$(GO) test -race -count 1 -timeout 5m -run '$(RUN)' ./...
+# The servers come first, because their installation includes the C compiler for the race detector.
+race: ## run the tests with the race detector
+	@$(WITH_SERVICES); export GORACE=atexit_sleep_ms=0; \
+	$(TEST) -race $(RACEFLAGS) -timeout 20m $(ARGS) $(PACKAGES) \
+	$(if $(ALL),&& cd $(SQLMODULE) && $(TEST) -race $(RACEFLAGS) $(ARGS) ./...)
 
-lint: ## run go vet, gofmt and staticcheck
-	$(GO) vet -tags soak ./...
+sqlmodule: ## test only with other SQL libraries and migration tools
+	@$(WITH_SERVICES); cd $(SQLMODULE) && $(TEST) $(ARGS) ./...
+
+lint: ## run gofmt, go vet and staticcheck
 	@out="$$(gofmt -l .)"; [ -z "$$out" ] || { echo "run gofmt -w on:" $$out >&2; exit 1; }
-	$(STATICCHECK) -tags soak ./...
+	@for module in $(dir $(shell find . -name go.mod -not -path '*/testdata/*')); do \
+		echo "lint $$module"; \
+		(cd $$module && $(GO) vet -tags soak ./... && $(STATICCHECK) -tags soak ./...) || exit 1; \
+	done
+
+compat: ## compare the exported Go API with its baseline
+	@internal/test/compat/api.sh $(ARGS)
+
+old-program: ## add Waybill to a program with old dependencies, and build it
+	@internal/test/versions/old-program.sh
+
+test-newest: ## run the tests with the newest versions of the dependencies
+	@$(WITH_SERVICES); internal/test/versions/newest.sh $(ARGS)
 
 model: ## check all states of the protocol's model (ARGS=full: also larger models)
 	@$(SERVICES) spin && docs/protocol/check.sh $(ARGS)
 
 bench: ## measure throughput and latency (ARGS=-h lists the options)
-	@$(WITH_SERVICES); $(GO) run ./bench $(ARGS)
+	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench $(ARGS)
 
 bench-backends: ## measure every kind of queue
-	@$(WITH_SERVICES); $(GO) run ./bench -backends $(ARGS)
+	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench -backends $(ARGS)
 
 incident: ## run a burst that takes longer than its lease, with and without the window (ARGS=-all: with faults)
-	@$(WITH_SERVICES); $(GO) run ./bench/incident $(ARGS)
+	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/incident $(ARGS)
 
 soak: ## run the long tests, with faults
-	@$(WITH_SERVICES); $(GO) test -tags soak -p 1 -timeout 2h -run '$(RUN)' $(ARGS) $(PKG)
+	@$(WITH_SERVICES); WAYBILL_TEST_LONGER=$(LONGER) $(TEST) -tags soak -p 1 -timeout $(LONGER)h $(ARGS) $(SOAK_PACKAGES)
 
 services: ## start PostgreSQL, Redis and RabbitMQ, and print their URLs
 	@$(SERVICES) up
