@@ -141,11 +141,19 @@ func (s *Server) Kill() {
 	}
 }
 
-// FreeAddr returns an address with a free port. It is below the ports of outgoing
-// connections, so that it is still free when the server starts again.
+// reservations keeps the sockets of FreeAddr open until the process ends.
+var reservations sync.Map
+
+// FreeAddr returns an address with a port that stays free while its server is stopped. The port
+// is below those of outgoing connections. A UDP socket reserves it against the tests of all processes.
 func FreeAddr() (string, error) {
 	for range 100 {
 		addr := fmt.Sprintf("127.0.0.1:%d", 22000+rand.IntN(8000))
+		reservation, err := net.ListenPacket("udp", addr)
+		if err != nil {
+			continue
+		}
+		reservations.Store(addr, reservation)
 		if listener, err := net.Listen("tcp", addr); err == nil {
 			return addr, listener.Close()
 		}

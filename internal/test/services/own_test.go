@@ -39,3 +39,15 @@ func TestOwnPostgresKeepsCommittedData(t *testing.T) {
 		}
 	}
 }
+
+func TestFreeAddrNeverRepeats(t *testing.T) {
+	t.Parallel()
+	seen := map[string]bool{}
+	for range 400 { // 400 random ports of 8,000 nearly always have a pair
+		addr, err := FreeAddr()
+		if err != nil || seen[addr] {
+			t.Fatalf("FreeAddr() = %s, %v, want a new address", addr, err)
+		}
+		seen[addr] = true
+	}
+}

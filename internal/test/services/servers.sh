@@ -7,11 +7,13 @@ postgres_url() { echo "postgres://waybill:$secret@127.0.0.1:$(port_of postgres)/
 
 postgres_runs() { alive "$state/postgres/data/postmaster.pid" postgres; }
 
-postgres_answers() {
+postgres_answers() { postgres_sql -c 'SELECT 1' 2>/dev/null; }
+
+postgres_sql() {
 	local port
 	port=$(port_of postgres) || return 1
-	PGPASSWORD=$secret PGCONNECT_TIMEOUT=2 "$(postgres_bin)/psql" -X -h 127.0.0.1 -p "$port" \
-		-U waybill -d postgres -Atc 'SELECT 1' >/dev/null 2>&1
+	PGPASSWORD=$secret PGCONNECT_TIMEOUT=10 "$(postgres_bin)/psql" -X -h 127.0.0.1 -p "$port" \
+		-U waybill -d postgres -v ON_ERROR_STOP=1 "$@" >/dev/null
 }
 
 postgres_start() {
@@ -20,6 +22,8 @@ postgres_start() {
 	bin=$(postgres_bin)
 	mkdir -p "$dir"
 	postgres_stop
+	# Without fsync, a crash of the machine can damage the data. A clean stop removes this file.
+	[ ! -e "$data/postmaster.pid" ] || rm -rf "$data"
 	version=$("$bin/postgres" --version | sed -E 's/[^0-9]*([0-9]+).*/\1/')
 	[ "$(cat "$data/PG_VERSION" 2>/dev/null)" = "$version" ] || rm -rf "$data"
 	port=$(pick postgres 432) || return 1
@@ -29,7 +33,7 @@ postgres_start() {
 		as postgres "$bin/initdb" -D "$data" -U waybill -A scram-sha-256 --pwfile="$dir/password" \
 			-E UTF8 --locale=C.UTF-8 -N >"$dir/log" 2>&1 || return 1
 	fi
-	# fsync stays on for the benchmark. The rest allows many tests at the same time.
+	# These settings allow many tests at the same time.
 	cat >"$data/postgresql.conf" <<-CONF
 		listen_addresses = '127.0.0.1'
 		port = $port
@@ -41,12 +45,13 @@ postgres_start() {
 		log_line_prefix = '%m [%p] %d '
 	CONF
 	give postgres "$dir"
-	# After a crash of the machine another process can have the id in this file, and
-	# PostgreSQL would not start.
-	postgres_runs || rm -f "$data/postmaster.pid"
 	as postgres "$bin/pg_ctl" -D "$data" -l "$dir/log" -w -t 120 start </dev/null >/dev/null 2>&1 9>&- &&
 		postgres_answers
 }
+
+# postgres_fsync on|off changes the running server. With fsync, each DROP DATABASE waits until
+# the files of all other tests are on the disk, and delays their commits.
+postgres_fsync() { postgres_sql -c "ALTER SYSTEM SET fsync = $1" -c 'SELECT pg_reload_conf()'; }
 
 # INT is a fast stop. TERM would wait for all clients.
 postgres_stop() { end "$state/postgres/data/postmaster.pid" postgres INT; }

@@ -10,6 +10,8 @@
 # server and starts none. RabbitMQ needs its management plugin, on its port + 10000 or at
 # WAYBILL_TEST_AMQP_API, because tests create virtual hosts.
 #
+# PostgreSQL runs without fsync, unless the last "up" had WAYBILL_SERVICES_FSYNC=on.
+#
 # The files of the servers are outside the checkout, so that several checkouts can share them.
 # WAYBILL_SERVICES_DIR changes the directory. It holds test data only, and can be deleted
 # after "stop".
@@ -150,6 +152,7 @@ up() {
 		for pid in "${pids[@]}"; do wait "$pid" || failed=1; done
 		[ "$failed" -eq 0 ] || exit 1
 	fi
+	[ -n "${WAYBILL_TEST_POSTGRES:-}" ] || postgres_fsync "${WAYBILL_SERVICES_FSYNC:-off}"
 	print_export WAYBILL_TEST_POSTGRES "${WAYBILL_TEST_POSTGRES:-$(postgres_url)}"
 	print_export WAYBILL_TEST_REDIS "${WAYBILL_TEST_REDIS:-$(redis_url)}"
 	print_export WAYBILL_TEST_AMQP "${WAYBILL_TEST_AMQP:-$(rabbitmq_url)}"
