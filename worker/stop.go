@@ -15,10 +15,6 @@ const (
 	returnWait = 2 * time.Second // for receivers to return after they were cancelled
 	writeWait  = time.Second     // for their outcomes
 	closeWait  = 4 * time.Second // for transactions and queues to end
-
-	// slotWait is how long a message waits for a slot when other lanes use all of them.
-	// Then another worker can have it.
-	slotWait = 10 * time.Second
 )
 
 // lifetime is how a worker starts and stops. The contexts are set when started is closed.
@@ -75,39 +71,6 @@ func isClosed(c <-chan struct{}) bool {
 		return true
 	default:
 		return false
-	}
-}
-
-// acquireSlots waits for n slots. It returns false if ctx ends, the worker stops or wait is
-// over first. Otherwise Run waits until the caller calls w.deliveries.Done.
-func (w *Worker) acquireSlots(ctx context.Context, n int, wait time.Duration) bool {
-	if ctx.Err() != nil || !w.enter() {
-		return false
-	}
-	w.waiting.Add(1)
-	defer w.waiting.Add(-1)
-	over := time.After(wait)
-	for got := range n {
-		select {
-		case w.slots <- struct{}{}:
-			if w.stopping.Err() == nil {
-				continue
-			}
-			got++ // it became free when the worker stopped
-		case <-w.stopping.Done():
-		case <-ctx.Done():
-		case <-over:
-		}
-		w.freeSlots(got)
-		w.deliveries.Done()
-		return false
-	}
-	return true
-}
-
-func (w *Worker) freeSlots(n int) {
-	for range n {
-		<-w.slots
 	}
 }
 

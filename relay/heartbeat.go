@@ -1,0 +1,30 @@
+package relay
+
+import (
+	"sync"
+
+	"github.com/waybill-go/waybill/store"
+)
+
+// queueState is what the heartbeat says about the queue. Other goroutines read it.
+type queueState struct {
+	mu    sync.Mutex
+	state store.QueueState
+}
+
+func (q *queueState) update(change func(*store.QueueState)) store.QueueState {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	change(&q.state)
+	return q.state
+}
+
+// process describes the relay for its row in the process table.
+func (r *Relay) process() store.Process {
+	state := r.state.update(func(*store.QueueState) {})
+	state.Lease = r.lease.Seconds()
+	for _, receiver := range r.store.Info().Registry.Receivers(r.config.Lane) {
+		state.Receivers = append(state.Receivers, receiver.Key)
+	}
+	return store.Process{ID: r.id, Kind: "relay", Lanes: []string{r.config.Lane}, Queue: &state}
+}

@@ -1,0 +1,41 @@
+package store
+
+import (
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// Ack is how a run ended, under the run's claim.
+type Ack struct {
+	waybill.Message
+	Status   waybill.Status // Succeeded, Failed, or Pending for another attempt
+	Wait     time.Duration  // Pending: until the next attempt
+	Deferred bool           // the receiver asked to be deferred, so the run is no attempt
+	Counts   bool           // Deferred: counts as an attempt, because the receiver defers for too long
+	Answer   string         // what the destination said, as in "200 OK"
+	Error    string         // cleaned with CleanText
+}
+
+// Outcome returns what the history calls it.
+func (a Ack) Outcome() string {
+	switch {
+	case a.Status != waybill.Pending:
+		return string(a.Status)
+	case a.Deferred:
+		return "deferred"
+	}
+	return "retry"
+}
+
+// IsAttempt reports whether the run counts as an attempt.
+func (a Ack) IsAttempt() bool { return !a.Deferred || a.Counts }
+
+// AckResult says what became of an ack.
+type AckResult string
+
+const (
+	Recorded AckResult = "recorded" // now, or by an earlier try
+	Lost     AckResult = "lost"     // another claim holds the row
+	Busy     AckResult = "busy"     // another session locks the row: try again
+)

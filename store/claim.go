@@ -1,0 +1,50 @@
+package store
+
+import (
+	"errors"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// ErrNoNotifications means that the connection works and notifications do not arrive,
+// as behind a pooler in transaction mode. Relays then only poll.
+var ErrNoNotifications = errors.New("notifications do not arrive over this connection")
+
+// NotifiedFor is how long a notified relay keeps looking for more rows, every 10 ms.
+// Stores may leave out notifications that fall into this time.
+const NotifiedFor = 500 * time.Millisecond
+
+// Lane is what a relay needs to know before it claims.
+type Lane struct {
+	Pauses []Pause // in force, of the lane and of its receivers
+	// EnqueuedAt and TakenAt are the newest of each among the rows that workers run now.
+	// Messages enqueued long before EnqueuedAt and not taken are lost, because queues are
+	// first in, first out. Both are zero if nothing runs.
+	EnqueuedAt, TakenAt time.Time
+	// Expired reports whether a row's lease has expired while its message was queued.
+	Expired bool
+}
+
+// ClaimRequest asks for due rows of receivers, or for rows with an expired lease.
+type ClaimRequest struct {
+	Relay     string // the relay's id
+	Receivers []string
+	Limit     int
+	Lease     time.Duration
+
+	// Expired asks for rows whose lease has expired, instead of due ones.
+	Expired bool
+	// MaxWait leaves out expired rows whose message may still be queued: those that no
+	// worker took, that were enqueued at Passed or later, and less than MaxWait ago.
+	// Zero leaves out none.
+	MaxWait time.Duration
+	Passed  time.Time
+}
+
+// Claimed is a row that a relay holds.
+type Claimed struct {
+	waybill.Message
+	Receiver string
+	LostRuns int // runs that ended without an outcome: the sign of a crashing receiver
+}

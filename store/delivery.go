@@ -1,0 +1,45 @@
+package store
+
+import (
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// Delivery is a delivery as operators see it.
+type Delivery struct {
+	ID          int64          `json:"id"`
+	EventID     int64          `json:"event_id"`
+	Event       string         `json:"event"`
+	Receiver    string         `json:"receiver"`
+	Target      string         `json:"target,omitempty"`
+	Status      waybill.Status `json:"status"`
+	Attempts    int            `json:"attempts"`
+	MaxAttempts int            `json:"max_attempts"`
+	LostRuns    int            `json:"lost_runs,omitempty"` // ended without an outcome, since it was fired or retried
+	DueAt       time.Time      `json:"due_at"`
+	AvailableAt time.Time      `json:"available_at,omitzero"` // the next attempt of a pending one
+	ClaimedBy   string         `json:"claimed_by,omitempty"`
+	LeaseEndsAt time.Time      `json:"lease_ends_at,omitzero"` // of a queued or running one
+	TakenAt     time.Time      `json:"taken_at,omitzero"`      // when the run began, or the last one of a settled delivery
+	SettledAt   time.Time      `json:"settled_at,omitzero"`
+	Answer      string         `json:"answer,omitempty"` // of a settled delivery
+	LastError   string         `json:"last_error,omitempty"`
+}
+
+// Attempt is one ended attempt of a delivery.
+type Attempt struct {
+	DeliveryID int64     `json:"delivery_id"`
+	EventID    int64     `json:"event_id"`
+	Receiver   string    `json:"receiver"`
+	Target     string    `json:"target,omitempty"`
+	Outcome    string    `json:"outcome"`  // retry, deferred, succeeded, failed or cancelled
+	Attempts   int       `json:"attempts"` // with this one
+	DueAt      time.Time `json:"due_at"`
+	EnqueuedAt time.Time `json:"enqueued_at,omitzero"`
+	TakenAt    time.Time `json:"taken_at,omitzero"` // zero if it ended without a run
+	EndedAt    time.Time `json:"ended_at"`
+	Worker     string    `json:"worker,omitempty"`
+	Answer     string    `json:"answer,omitempty"`
+	Error      string    `json:"error,omitempty"`
+}

@@ -1,0 +1,52 @@
+package store
+
+import (
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// Filter selects deliveries. Fields that are set must all match.
+type Filter struct {
+	IDs      []int64        `json:"ids,omitempty"`
+	Events   []int64        `json:"events,omitempty"`
+	Event    string         `json:"event,omitempty"` // the event's name
+	Receiver string         `json:"receiver,omitempty"`
+	Target   string         `json:"target,omitempty"`
+	Status   waybill.Status `json:"status,omitempty"`
+	Error    string         `json:"error,omitempty"` // part of the last error
+	Since    time.Time      `json:"since,omitzero"`
+	Before   int64          `json:"before,omitempty"` // only smaller ids, to read the next page
+	Limit    int            `json:"limit,omitempty"`  // defaults to 100
+}
+
+// EventFilter selects events. Fields that are set must all match.
+type EventFilter struct {
+	IDs           []int64   `json:"ids,omitempty"`
+	Name          string    `json:"name,omitempty"`
+	CorrelationID string    `json:"correlation_id,omitempty"`
+	CausationID   int64     `json:"causation_id,omitempty"`
+	Since         time.Time `json:"since,omitzero"`
+	After         int64     `json:"after,omitempty"`  // only larger ids
+	Before        int64     `json:"before,omitempty"` // only smaller ids
+	Limit         int       `json:"limit,omitempty"`  // defaults to 100
+	NoPayload     bool      `json:"-"`                // payloads can be large; Replay ignores this
+}
+
+// Search selects events by a value in their payload, or by their headers.
+type Search struct {
+	Path    []string // keys in the payload, from the outside
+	Value   string   // text, or a number, true or false as JSON writes them
+	Headers string   // instead of Path and Value: a part of the headers as json.Marshal writes them
+	Events  int      // how many of the newest events to look at, unless Since is set; defaults to 100,000
+	Since   time.Time
+	Limit   int // defaults to 100
+}
+
+// HistoryFilter selects ended attempts. Fields that are set must all match.
+type HistoryFilter struct {
+	Delivery  int64
+	Event     int64
+	Receivers []string
+	Limit     int // defaults to 100
+}

@@ -1,0 +1,38 @@
+package store
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+
+	"github.com/waybill-go/waybill"
+)
+
+// ErrNoTx is what Fire returns for a nil transaction.
+var ErrNoTx = errors.New("there is no transaction: pass the one that writes your data, or add it to the context " +
+	"with waybill.WithTx and pass waybill.TxFrom(ctx); FireNow fires without one")
+
+// EventNames describes planned events in errors: by its name, or by their number and the
+// first name.
+func EventNames(plans []*waybill.Plan) string {
+	if len(plans) == 1 {
+		return plans[0].Event.Name
+	}
+	return fmt.Sprintf("%d events, the first %s", len(plans), plans[0].Event.Name)
+}
+
+// FirstID returns the id of a single event, also that of the earlier event if err is a
+// *waybill.DuplicateError.
+func FirstID(ids []int64, err error) (int64, error) {
+	if len(ids) == 0 {
+		return 0, err
+	}
+	return ids[0], err
+}
+
+// TargetDigest stands for a target in the unique key of a delivery, because a target
+// can be longer than an index entry.
+func TargetDigest(target string) []byte {
+	digest := sha256.Sum256([]byte(target))
+	return digest[:]
+}

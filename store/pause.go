@@ -1,0 +1,57 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// Pause stops the claims and the takes of a lane, or of one receiver.
+type Pause struct {
+	Lane     string        `json:"lane"`
+	Receiver string        `json:"receiver,omitempty"` // empty: the whole lane
+	Until    time.Time     `json:"until,omitzero"`     // zero: until it is resumed
+	Left     time.Duration `json:"-"`                  // until then, when it was read
+	By       string        `json:"by"`
+	Reason   string        `json:"reason"`
+	Since    time.Time     `json:"since"`
+	Cause    string        `json:"cause,omitempty"`
+}
+
+// Paused reports whether one of the pauses concerns a receiver.
+func Paused(pauses []Pause, receiver *waybill.Receiver) bool {
+	return slices.ContainsFunc(pauses, func(p Pause) bool {
+		return p.Lane == receiver.Lane && (p.Receiver == "" || p.Receiver == receiver.Key)
+	})
+}
+
+// Cause is why a worker paused a receiver. It is empty for a pause by an operator.
+const (
+	Throttled = "throttled"  // a receiver asked to be deferred
+	SlotsHeld = "slots_held" // the receiver held the slots of others
+)
+
+// PauseRequest asks for a pause.
+type PauseRequest struct {
+	Lane     string
+	Receiver string        // empty: the whole lane
+	For      time.Duration // zero: until it is resumed
+	By       string
+	Reason   string
+	Cause    string
+	Replace  bool // end a pause that is in force, even if it would last longer
+}
+
+// Check refuses what no store can write.
+func (p PauseRequest) Check() error {
+	if p.Lane == "" {
+		return errors.New("pause: name a lane")
+	}
+	if p.For < 0 {
+		return fmt.Errorf("pause lane %s for %s: the time is negative", p.Lane, p.For)
+	}
+	return nil
+}

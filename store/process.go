@@ -1,0 +1,55 @@
+package store
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"time"
+)
+
+// Process is the heartbeat row of a relay or worker.
+type Process struct {
+	ID        string      `json:"id"`      // as rows show it in claimed_by
+	Kind      string      `json:"kind"`    // relay or worker
+	Version   string      `json:"version"` // of the program, from its build information
+	StartedAt time.Time   `json:"started_at"`
+	SeenAt    time.Time   `json:"seen_at"`
+	Lanes     []string    `json:"lanes"`
+	Receivers []string    `json:"receivers"` // what it declares
+	Slots     int         `json:"slots"`
+	Running   int         `json:"running"`
+	Digest    string      `json:"digest"`          // of the declared receivers and their options
+	Queue     *QueueState `json:"queue,omitempty"` // of a relay
+	Stopped   bool        `json:"-"`
+}
+
+// QueueState is what a relay knows about its queue.
+type QueueState struct {
+	Size    int     `json:"size"`              // how many of its messages may wait
+	Waiting int     `json:"waiting"`           // how many do
+	Drain   float64 `json:"drain"`             // how many workers start per second; 0 is unknown
+	Stalled bool    `json:"stalled"`           // messages wait and no worker takes any
+	Lease   float64 `json:"lease,omitempty"`   // of its messages, in seconds
+	Down    string  `json:"down,omitempty"`    // why the queue does not work
+	Polling string  `json:"polling,omitempty"` // why no notifications arrive
+	// Fallback is why messages go to the second queue.
+	Fallback string `json:"fallback,omitempty"`
+	// Receivers are those of the relay's lane, because status can run without their declarations.
+	Receivers []string `json:"receivers,omitempty"`
+}
+
+// NewProcessID returns the id of a relay or worker: name, or host:pid if that is empty,
+// and a random part. So a restarted process never matches the claims of its predecessor.
+func NewProcessID(name string) string {
+	if name == "" {
+		host, err := os.Hostname()
+		if err != nil || host == "" {
+			host = "localhost"
+		}
+		name = fmt.Sprintf("%s:%d", host, os.Getpid())
+	}
+	var random [6]byte
+	rand.Read(random[:])
+	return CleanText(name) + ":" + hex.EncodeToString(random[:])
+}

@@ -1,0 +1,52 @@
+package store
+
+import (
+	"fmt"
+
+	"github.com/waybill-go/waybill"
+)
+
+// SkippedError is what Replay returns beside the number of deliveries that it has created.
+// The Targets function of the receiver failed for these events.
+type SkippedError struct {
+	Events []int64 // at least one
+	Err    error   // of the first one
+}
+
+func (e *SkippedError) Error() string {
+	if len(e.Events) == 1 {
+		return fmt.Sprintf("event %d is skipped: %v", e.Events[0], e.Err)
+	}
+	return fmt.Sprintf("%d events are skipped, the first is %d: %v", len(e.Events), e.Events[0], e.Err)
+}
+
+func (e *SkippedError) Unwrap() error { return e.Err }
+
+// Add adds an event.
+func (e *SkippedError) Add(event int64, err error) {
+	if len(e.Events) == 0 {
+		e.Err = err
+	}
+	e.Events = append(e.Events, event)
+}
+
+// OrNil returns nil if no event was skipped.
+func (e *SkippedError) OrNil() error {
+	if len(e.Events) == 0 {
+		return nil
+	}
+	return e
+}
+
+// ForReplay returns a declared receiver, and a registry that plans deliveries for it alone. They
+// have no delay, because the events are old.
+func ForReplay(reg *waybill.Registry, receiver string) (*waybill.Receiver, *waybill.Registry, error) {
+	declared := reg.Receiver(receiver)
+	if declared == nil {
+		return nil, nil, fmt.Errorf("replay for receiver %s: it is not declared", receiver)
+	}
+	undelayed, alone := *declared, waybill.NewRegistry()
+	undelayed.Delay = 0
+	alone.Add(undelayed)
+	return declared, alone, nil
+}

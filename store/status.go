@@ -1,0 +1,64 @@
+package store
+
+import (
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// Tally is what happened to the deliveries of a receiver in one minute.
+type Tally struct {
+	Minute    time.Time `json:"minute"`
+	Receiver  string    `json:"receiver"` // empty: the whole database, with Bytes only
+	Succeeded int64     `json:"succeeded"`
+	Failed    int64     `json:"failed"`  // for good
+	Retried   int64     `json:"retried"` // failed attempts with another one to follow
+	Expired   int64     `json:"expired"` // messages that came after their lease had expired in the queue
+	Owed      int64     `json:"owed"`    // deliveries when Sample ran; -1 if it did not
+	Bytes     int64     `json:"bytes,omitempty"`
+}
+
+// Route is an event with the receivers that have a delivery of it.
+type Route struct {
+	EventID    int64
+	Event      string
+	RecordedAt time.Time
+	Receivers  []string // by key
+}
+
+// Database is the state of a database.
+type Database struct {
+	Bytes int64 `json:"bytes"` // size of the tables
+	// OldestTransaction is when the oldest open transaction began, if it slows down claims,
+	// and Transaction is who has it. Zero if there is none.
+	OldestTransaction time.Time `json:"oldest_transaction,omitzero"`
+	Transaction       string    `json:"transaction,omitempty"`
+}
+
+// ErrorCount is how often attempts of a receiver failed with the same error.
+type ErrorCount struct {
+	Receiver string    `json:"receiver"`
+	Error    string    `json:"error"`
+	Attempts int64     `json:"attempts"`
+	Failed   int64     `json:"failed"` // deliveries that it ended
+	First    time.Time `json:"first"`
+	Last     time.Time `json:"last"`
+	Delivery int64     `json:"delivery_id"` // the newest of them
+}
+
+// Count is how many deliveries of a receiver have a status.
+type Count struct {
+	Receiver string         `json:"receiver"`
+	Status   waybill.Status `json:"status"` // Pending, Queued, Running or Failed
+	Rows     int64          `json:"rows"`
+	Later    int64          `json:"later,omitempty"`    // Pending: those that are not due yet
+	Retrying int64          `json:"retrying,omitempty"` // Pending: those that have failed or were deferred
+	Oldest   time.Time      `json:"oldest,omitzero"`    // when the oldest was due (Pending and Queued), taken or failed
+	Newest   time.Time      `json:"newest,omitzero"`    // Failed: when the last one failed
+	// OwedSince is when the oldest was due for the first time, before attempts and releases. Of
+	// many pending ones, stores look only at those with the first and the last next attempts.
+	OwedSince time.Time `json:"owed_since,omitzero"`
+	// LastError is set for Pending and Failed. It is of the newest that failed, or of the
+	// pending one with the latest next attempt.
+	LastError string `json:"last_error,omitempty"`
+}

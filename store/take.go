@@ -1,0 +1,30 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"math"
+)
+
+// ErrTooLarge means that the payloads of a batch are too large for one answer. The same
+// rows can be taken in smaller batches.
+var ErrTooLarge = errors.New("too large for one batch: take fewer deliveries at once")
+
+// AloneAfter is how many runs a row may lose until it has to run alone in its worker. Its
+// receiver may end the process, and the rows beside it would lose a run too. If a run alone
+// is lost as well, a relay fails the row.
+const AloneAfter = 3
+
+type besideKey struct{}
+
+// Beside returns the context for the takes of a worker that runs several receivers at a
+// time. These takes leave out rows that have to run alone.
+func Beside(ctx context.Context) context.Context { return context.WithValue(ctx, besideKey{}, true) }
+
+// MaxLostRuns returns how many lost runs a row may have to be taken.
+func MaxLostRuns(ctx context.Context) int {
+	if ctx.Value(besideKey{}) != nil {
+		return AloneAfter - 1
+	}
+	return math.MaxInt32
+}
