@@ -15,8 +15,8 @@ var importRules = map[string]string{
 	"@/store":               "@",
 	"@/backend":             "@",
 	"@/store/internal/scan": "@ @/store",
-	"@/store/postgres":      "@ @/store @/store/internal/scan @/internal/tracing github.com/jackc/pgx/v5",
-	"@/store/sqlite":        "@ @/store @/store/internal/scan @/internal/tracing modernc.org/sqlite",
+	"@/store/postgres":      "@ @/store @/store/internal/scan @/internal/schema @/internal/tracing github.com/jackc/pgx/v5",
+	"@/store/sqlite":        "@ @/store @/store/internal/scan @/internal/schema @/internal/tracing modernc.org/sqlite",
 	"@/backend/local":       "@ @/backend",
 	"@/backend/asynq":       "@ @/backend @/internal/quiet @/store @/relay @/worker github.com/hibiken/asynq github.com/redis/go-redis/v9 golang.org/x/sync",
 	"@/backend/river":       "@ @/backend @/internal/quiet github.com/riverqueue/river github.com/jackc/pgx/v5",
@@ -32,6 +32,7 @@ var importRules = map[string]string{
 	"@/bridge":              "@ @/store @/backend @/backend/local @/relay @/worker golang.org/x/sync",
 	"@/web":                 "@ @/store @/backend @/ops @/sizing @/internal/advice @/internal/heartbeat @/internal/plot golang.org/x/crypto/bcrypt",
 	"@/store/storetest":     "@ @/store",
+	"@/internal/schema":     "",
 	"@/internal/buildinfo":  "",
 	"@/internal/tracing":    "@ @/store go.opentelemetry.io/otel",
 }

@@ -9,34 +9,47 @@ import (
 )
 
 func (a *app) migrateCommand() *cobra.Command {
-	printOnly := false
+	var printOnly, status bool
+	var steps stepFlags
 	cmd := &cobra.Command{
 		Use:   "migrate",
 		Short: "Create or update the tables",
 		Long: `Create or update the tables of the store, and those of River if it is the queue or its
-fallback.
+fallback. After a copy of the database, it also repairs the store's sequences.
 
-Several processes can run it at the same time.`,
+Several processes can run it at the same time, and it can be repeated after any failure.
+Programs can keep running, unless the tables have format 1.
+
+--print writes the SQL for your own migration tool. Step N leads to format N.`,
 		Example: `  bridge migrate --store postgres://app:secret@localhost:5432/app
   bridge migrate --store postgres://app:secret@localhost:5432/app --backend river:
-  bridge migrate --store postgres://localhost/app --print >waybill.sql`,
+  bridge migrate --status
+  bridge migrate --print >waybill.sql
+  bridge migrate --print --from 2 >upgrade.sql`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case printOnly && status:
+				return usagef("--print and --status exclude each other")
+			case printOnly:
+				return a.printSteps(cmd, steps)
+			case cmd.Flags().Changed("from") || cmd.Flags().Changed("step"):
+				return usagef("--from and --step need --print")
+			}
 			options, err := a.storeOptions(0)
 			if err != nil {
 				return err
 			}
-			if !printOnly {
-				return a.migrate(cmd, options)
+			if status {
+				return printFormat(cmd, options)
 			}
-			schema, err := wire.Schema(options)
-			if err == nil {
-				_, err = fmt.Fprint(cmd.OutOrStdout(), schema)
-			}
-			return err
+			return a.migrate(cmd, options)
 		},
 	}
-	cmd.Flags().BoolVar(&printOnly, "print", false, "print the SQL for an empty PostgreSQL database, and change nothing")
+	cmd.Flags().BoolVar(&status, "status", false, "show the format of the store's tables, and change nothing")
+	cmd.Flags().BoolVar(&printOnly, "print", false, "print the SQL without connecting to a database")
+	cmd.Flags().IntVar(&steps.from, "from", 0, "print the steps for tables of this `format`, instead of an empty database")
+	cmd.Flags().StringVar(&steps.only, "step", "", "print only this `step`: a number, or river")
 	return cmd
 }
 
@@ -45,7 +58,15 @@ func (a *app) migrate(cmd *cobra.Command, options wire.StoreOptions) error {
 	if err != nil {
 		return fmt.Errorf("migrate the store: %w", err)
 	}
-	printState(cmd, "store", changed)
+	state, err := wire.Inspect(cmd.Context(), options)
+	switch {
+	case err != nil:
+		return fmt.Errorf("read the format of the store: %w", err)
+	case state.Current():
+		printState(cmd, "store", changed)
+	default: // the role does not own the tables, and this release can use them
+		fmt.Fprintf(cmd.OutOrStdout(), "the schema of the store keeps format %d: migrate as its owner to get format %d\n", state.Format, state.Newest)
+	}
 	for _, url := range []string{a.backend, a.fallback} {
 		if !wire.HasTables(url) {
 			continue
@@ -65,4 +86,19 @@ func printState(cmd *cobra.Command, what string, changed bool) {
 		state = "is now up to date"
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "the schema of the %s %s\n", what, state)
+}
+
+func printFormat(cmd *cobra.Command, options wire.StoreOptions) error {
+	state, err := wire.Inspect(cmd.Context(), options)
+	if err != nil {
+		return fmt.Errorf("read the format of the store: %w", err)
+	}
+	text := fmt.Sprintf("the tables have format %d, and are up to date", state.Format)
+	if problem := state.Err(); problem != nil {
+		text = problem.Error()
+	} else if !state.Current() {
+		text = fmt.Sprintf("the tables have format %d, which works: run `bridge migrate` to get format %d", state.Format, state.Newest)
+	}
+	_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
+	return err
 }

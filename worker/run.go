@@ -49,6 +49,10 @@ func (c withValues) Value(key any) any {
 func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 	d := taken.Delivery
 	r := result{receiver: w.registry.Receiver(d.Receiver), delivery: d}
+	if d.Event.Name == "" {
+		r.err = waybill.Permanent(fmt.Errorf("event %d is missing, as after an incomplete copy of the database: restore it and retry", d.Event.ID))
+		return r
+	}
 	if err := r.receiver.Accepts(d.Event); err != nil {
 		r.err, r.release, r.delay = err, true, unableDelay
 		return r

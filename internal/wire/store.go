@@ -66,6 +66,9 @@ func OpenStore(ctx context.Context, o StoreOptions) (st store.Store, closeStore 
 		if err == nil && !exists { // Open would create the file, even for a misspelled path
 			err = fmt.Errorf("there is no file %s: run `bridge migrate` to create it, or correct the path", path)
 		}
+		if err == nil {
+			err = checkSQLite(ctx, o)
+		}
 		if err != nil {
 			return nil, nil, err
 		}
@@ -76,51 +79,6 @@ func OpenStore(ctx context.Context, o StoreOptions) (st store.Store, closeStore 
 		return opened, func() { _ = opened.Close() }, nil // everything committed is in the file
 	}
 	return nil, nil, unknownScheme(o.URL, StoreExamples)
-}
-
-// Migrate creates or updates the schema of a store, and reports whether it changed
-// anything.
-func Migrate(ctx context.Context, o StoreOptions) (changed bool, err error) {
-	var scheme string
-	switch scheme, o.URL = splitScheme(o.URL); scheme {
-	case "postgres", "postgresql":
-		pool, err := o.pool(ctx)
-		if err != nil {
-			return false, err
-		}
-		defer closePool(pool)
-		return postgres.Migrate(ctx, pool, o.postgres())
-	case "sqlite":
-		path, exists, err := sqlitePath(o.URL)
-		if err != nil {
-			return false, err
-		}
-		opened, err := sqlite.Open(ctx, path, waybill.NewRegistry(), o.sqlite())
-		if err != nil {
-			return false, err
-		}
-		return !exists, opened.Close()
-	}
-	return false, unknownScheme(o.URL, StoreExamples)
-}
-
-// Schema returns the SQL that Migrate runs on an empty PostgreSQL database.
-func Schema(o StoreOptions) (string, error) {
-	switch scheme, _ := splitScheme(o.URL); scheme {
-	case "postgres", "postgresql":
-		return postgres.Schema(o.postgres())
-	}
-	return "", errors.New("only PostgreSQL needs the SQL: Waybill creates an SQLite file itself")
-}
-
-// Drop deletes the schema of a PostgreSQL store with everything in it.
-func Drop(ctx context.Context, o StoreOptions) error {
-	pool, err := o.pool(ctx)
-	if err != nil {
-		return err
-	}
-	defer closePool(pool)
-	return postgres.Drop(ctx, pool, o.postgres())
 }
 
 // sqlitePath returns the path of sqlite:PATH or sqlite:///PATH, and whether the file exists.

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {
+func (o *operations) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {
 	results := make([]store.AckResult, len(acks))
 	for _, round := range distinct(column(acks, messageOf)) {
 		if err := o.ackAll(ctx, acks, round, results); err != nil {
@@ -42,7 +41,7 @@ func distinct(messages []waybill.Message) (rounds [][]int) {
 // ackAll records the acks with these indexes. If the database refuses a value, it splits
 // them until the ack at fault is alone. That one is answered with busy, so that its worker
 // sends it again alone, and then gets the error. In a transaction the run needs the error.
-func (o *outbox) ackAll(ctx context.Context, acks []store.Ack, indexes []int, results []store.AckResult) error {
+func (o *operations) ackAll(ctx context.Context, acks []store.Ack, indexes []int, results []store.AckResult) error {
 	err := o.ackBatch(ctx, acks, indexes, results)
 	if err == nil || o.tx != nil || !isRefused(err) || len(acks) == 1 {
 		return err
@@ -65,7 +64,7 @@ func isRefused(err error) bool {
 	return len(code) == 5 && slices.Contains([]string{"22", "23", "54", "P0"}, code[:2])
 }
 
-func (o *outbox) ackBatch(ctx context.Context, acks []store.Ack, indexes []int, results []store.AckResult) error {
+func (o *operations) ackBatch(ctx context.Context, acks []store.Ack, indexes []int, results []store.AckResult) error {
 	var settled, retried []store.Ack
 	missing := make(map[int64]int, len(indexes)) // indexes of the acks without an answer, by delivery id
 	for _, i := range indexes {
@@ -76,19 +75,19 @@ func (o *outbox) ackBatch(ctx context.Context, acks []store.Ack, indexes []int, 
 			settled = append(settled, acks[i])
 		}
 	}
-	settle, retryLater := settleSQL, retryLaterSQL
+	lock := lockSQL
 	if o.tx != nil && o.tx.run {
 		// An answer of busy would undo the run. An extension of its lease locks the row for a moment.
-		settle, retryLater = waitForLocks(settle), waitForLocks(retryLater)
+		lock = awaitLockSQL
 	}
 	var settledIDs, retriedIDs []int64
 	statements := o.endAbandoned()
 	if len(settled) > 0 {
-		statements = append(statements, query(&settledIDs, scan.One, settle, ackArgs(settled)...))
+		statements = append(statements, query(&settledIDs, scan.One, settleSQL(lock), ackArgs(settled)...))
 	}
 	if len(retried) > 0 {
 		args := append(ackArgs(retried), column(retried, func(a store.Ack) int64 { return a.Wait.Microseconds() }), column(retried, store.Ack.IsAttempt))
-		statements = append(statements, query(&retriedIDs, scan.One, retryLater, args...))
+		statements = append(statements, query(&retriedIDs, scan.One, retryLaterSQL(lock), args...))
 	}
 	if err := o.send(ctx, statements...); err != nil {
 		return err
@@ -100,10 +99,8 @@ func (o *outbox) ackBatch(ctx context.Context, acks []store.Ack, indexes []int, 
 	return o.explainAcks(ctx, acks, missing, results)
 }
 
-func waitForLocks(text string) string { return strings.ReplaceAll(text, "SKIP LOCKED", "") }
-
 // explainAcks finds out why rows were not found under their claims.
-func (o *outbox) explainAcks(ctx context.Context, acks []store.Ack, missing map[int64]int, results []store.AckResult) error {
+func (o *operations) explainAcks(ctx context.Context, acks []store.Ack, missing map[int64]int, results []store.AckResult) error {
 	if len(missing) == 0 {
 		return nil
 	}
@@ -151,9 +148,10 @@ func ackArgs(acks []store.Ack) []any {
 
 // settleSQL moves rows to the history. The time is the clock's, because the transaction of
 // a receiver can be old.
-const settleSQL = `
+func settleSQL(lock string) string {
+	return `
 WITH settled AS (
-    DELETE FROM waybill.delivery WHERE id = ANY(ARRAY(` + heldSQL + lockSQL + `))
+    DELETE FROM waybill.delivery WHERE id = ANY(ARRAY(` + heldSQL + lock + `))
     RETURNING *, array_position($1::bigint[], id) AS n
 )` + recordSQL + `
 SELECT id, event_id, receiver, target, target_digest, ($4::text[])[n],
@@ -162,10 +160,12 @@ SELECT id, event_id, receiver, target, target_digest, ($4::text[])[n],
        unique_key_1, unique_key_2
   FROM settled
 RETURNING delivery_id`
+}
 
 // retryLaterSQL makes rows pending again. A run that does not count is neither an attempt
 // nor a start.
-const retryLaterSQL = `
+func retryLaterSQL(lock string) string {
+	return `
 WITH retried AS (
     UPDATE waybill.delivery AS d
        SET (status, lease_expires_at, last_error, available_at, attempts, starts, deferred_at) = (
@@ -175,13 +175,14 @@ WITH retried AS (
                   starts - CASE WHEN taken_at IS NULL OR counts THEN 0 ELSE 1 END,
                   CASE WHEN ($4::text[])[n] = 'deferred' THEN COALESCE(deferred_at, clock_timestamp()) END
              FROM (SELECT n, ($8::boolean[])[n] AS counts FROM array_position($1::bigint[], d.id) AS n) AS ack)
-     WHERE id = ANY(ARRAY(` + heldSQL + lockSQL + `))
+     WHERE id = ANY(ARRAY(` + heldSQL + lock + `))
     RETURNING *, array_position($1::bigint[], id) AS n
 )` + recordSQL + `
 SELECT id, event_id, receiver, target, target_digest, ($4::text[])[n], attempts, starts, max_attempts,
        due_at, claimed_by, claimed_at, enqueued_at, taken_at, clock_timestamp(), ($6::text[])[n], last_error, NULL, NULL
   FROM retried
 RETURNING delivery_id`
+}
 
 // recordSQL begins a statement that writes ended attempts.
 const recordSQL = `

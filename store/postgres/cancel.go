@@ -9,7 +9,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
+func (o *operations) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
 	var ids []int64
 	claimed := []int{0}
 	if filter.Status == waybill.Failed {

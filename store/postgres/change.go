@@ -23,12 +23,18 @@ const lockWait = time.Second
 // runner runs a query, or a script without parameters.
 type runner func(statement) error
 
+// texts is a schema.Query.
+func (run runner) texts(text string) (found []string, err error) {
+	err = run(query(&found, scan.One, text))
+	return found, err
+}
+
 // change calls f in a transaction that no other migration runs beside. If another session
 // keeps a lock for too long, the error names that session.
 func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(runner) error) error {
 	wait := min(lockWait, options.Timeout/2)
 	options.Timeout *= 6
-	o := newOutbox(pool, nil, options)
+	o := newOperations(pool, nil, options)
 	giveUp := time.Now().Add(options.Timeout)
 	for try := 1; ; try++ {
 		err := o.changeOnce(ctx, wait, f)
@@ -54,20 +60,32 @@ func sleep(ctx context.Context, length time.Duration) bool {
 	}
 }
 
-func (o *outbox) changeOnce(ctx context.Context, wait time.Duration, f func(runner) error) error {
-	return o.within(ctx, func(ctx context.Context) error {
+func (o *operations) changeOnce(ctx context.Context, wait time.Duration, f func(runner) error) error {
+	var tx pgx.Tx
+	err := o.within(ctx, func(ctx context.Context) (err error) {
 		// With a stricter isolation it would not see what committed while it waited.
-		return pgx.BeginTxFunc(ctx, o.pool, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
-			run := runnerIn(ctx, tx)
-			if err := run(exec(fmt.Sprintf(changeLimitsSQL, max(1, wait.Milliseconds())))); err != nil {
-				return err
-			}
-			if err := run(exec(fmt.Sprintf(`SELECT pg_advisory_xact_lock(%d)`, o.changeKey()))); err != nil {
-				return fmt.Errorf("wait for other migrations: %w", err)
-			}
-			return f(run)
-		})
+		tx, err = o.pool.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.ReadCommitted})
+		return err
 	})
+	if err != nil {
+		return err
+	}
+	defer o.within(ctx, tx.Rollback) // does nothing after a commit
+	run := func(s statement) error {
+		limited := *o
+		limited.timeout = max(o.timeout, s.timeout)
+		return limited.within(ctx, func(ctx context.Context) error { return runnerIn(ctx, tx)(s) })
+	}
+	if err := run(exec(fmt.Sprintf(changeLimitsSQL, max(1, wait.Milliseconds())))); err != nil {
+		return err
+	}
+	if err := run(exec(fmt.Sprintf(`SELECT pg_advisory_xact_lock(%d)`, o.changeKey()))); err != nil {
+		return fmt.Errorf("wait for other migrations: %w", err)
+	}
+	if err := f(run); err != nil {
+		return err
+	}
+	return o.within(ctx, tx.Commit)
 }
 
 // changeLimitsSQL replaces the limits of a role or database. Some versions lack one.
@@ -92,14 +110,14 @@ func runnerIn(ctx context.Context, conn interface {
 }
 
 // changeKey is the lock that the changes of one schema share.
-func (o *outbox) changeKey() int64 {
+func (o *operations) changeKey() int64 {
 	key := fnv.New64a()
 	key.Write([]byte("waybill migrate " + o.namespace))
 	return int64(key.Sum64())
 }
 
 // blocker says which session keeps the change waiting, and what to do.
-func (o *outbox) blocker(ctx context.Context) string {
+func (o *operations) blocker(ctx context.Context) string {
 	var sessions []string
 	err := o.within(ctx, func(ctx context.Context) error {
 		return runnerIn(ctx, o.pool)(query(&sessions, scan.One, blockerSQL, o.namespace, o.changeKey()))

@@ -12,7 +12,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
+func (o *operations) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
 	receivers := slices.Compact(slices.Sorted(slices.Values(request.Receivers)))
 	if len(receivers) == 0 || request.Limit <= 0 {
 		return nil, nil
@@ -49,7 +49,7 @@ func claimedOf(rows []claimedRow) (claimed []store.Claimed) {
 }
 
 // claim returns the rows of a claiming statement, oldest first.
-func (o *outbox) claim(ctx context.Context, relay, text string, args ...any) ([]claimedRow, error) {
+func (o *operations) claim(ctx context.Context, relay, text string, args ...any) ([]claimedRow, error) {
 	var rows []claimedRow
 	read := func(r scan.Row, c *claimedRow) error {
 		c.ClaimedBy = relay

@@ -16,7 +16,7 @@ import (
 // index has what the filter selects.
 const searched = 1_000_000
 
-func (o *outbox) Deliveries(ctx context.Context, filter store.Filter) ([]store.Delivery, error) {
+func (o *operations) Deliveries(ctx context.Context, filter store.Filter) ([]store.Delivery, error) {
 	limit := cmp.Or(filter.Limit, defaultLimit)
 	if limit < 0 || hasIndex(filter) {
 		return o.list(ctx, filter, history{})
@@ -47,15 +47,15 @@ type history struct {
 
 // endedSince returns the first attempt that ended since a time, or one before it. many reports
 // whether it takes longer to read them all than to look for the newest deliveries first.
-func (o *outbox) endedSince(ctx context.Context, since time.Time) (first int64, many bool, err error) {
+func (o *operations) endedSince(ctx context.Context, since time.Time) (first int64, many bool, err error) {
 	text := fmt.Sprintf("SELECT COALESCE(first, 0), COALESCE((SELECT max(id) FROM waybill.history) - first > %d, false) FROM (SELECT %s) AS place (first)",
-		searched/4, strings.ReplaceAll(placeSQL("history", "ended_at"), "%s", "$1"))
+		searched/4, placeSQL("history", "ended_at", "$1"))
 	_, err = findOne(ctx, o.searching(), "read deliveries", func(r scan.Row, _ *int) error { return r.Scan(&first, &many) }, text, since)
 	return first, many, err
 }
 
 // list reads both tables with one statement, because a delivery can move between two.
-func (o *outbox) list(ctx context.Context, filter store.Filter, part history) ([]store.Delivery, error) {
+func (o *operations) list(ctx context.Context, filter store.Filter, part history) ([]store.Delivery, error) {
 	end := " ORDER BY id DESC LIMIT " + limitSQL(filter.Limit)
 	queries, args := queriesOf(filter, part, owedDeliveriesSQL, settledDeliveriesSQL, end)
 	text := "SELECT * FROM (" + strings.Join(queries, "\n UNION ALL ") + ") AS found" + end
@@ -66,18 +66,18 @@ func (o *outbox) list(ctx context.Context, filter store.Filter, part history) ([
 func queriesOf(filter store.Filter, part history, owed, settled, end string) (queries []string, args []any) {
 	if !filter.Status.Settled() {
 		where := owedConditions(filter)
-		queries, args = append(queries, "("+owed+" WHERE "+where.text()+end+")"), where.args
+		queries, args = append(queries, "("+owed+" FROM waybill.delivery WHERE "+where.text()+end+")"), where.args
 	}
 	if filter.Status == "" || filter.Status.Settled() {
 		where := settledConditions(filter, args...)
 		if part.newest {
 			where.addNewest(filter.Before)
 		}
+		table := "waybill.history"
 		if part.first > 0 { // OFFSET keeps PostgreSQL from reading the whole history in the order of the deliveries
-			attempts := "(SELECT * FROM waybill.history WHERE id >= " + where.param(part.first) + "::bigint OFFSET 0) AS history"
-			settled = strings.Replace(settled, "waybill.history", attempts, 1)
+			table = "(SELECT * FROM waybill.history WHERE id >= " + where.param(part.first) + "::bigint OFFSET 0) AS history"
 		}
-		queries, args = append(queries, "("+settled+" WHERE "+where.text()+end+")"), where.args
+		queries, args = append(queries, "("+settled+" FROM "+table+" WHERE "+where.text()+end+")"), where.args
 	}
 	return queries, args
 }
@@ -92,25 +92,23 @@ func (c *conditions) addNewest(before int64) {
 }
 
 const owedDeliveriesSQL = `
-SELECT id, event_id, (SELECT name FROM waybill.event WHERE id = event_id), receiver, target,
+SELECT id, event_id, COALESCE((SELECT name FROM waybill.event WHERE id = event_id), ''), receiver, target,
        ` + owedStatusSQL + `, attempts, max_attempts,
        starts - attempts - CASE WHEN status = 'claimed' AND taken_at IS NOT NULL THEN 1 ELSE 0 END, due_at,
        CASE WHEN status = 'pending' THEN available_at END, claimed_by, lease_expires_at,
-       CASE WHEN status = 'claimed' THEN taken_at END, NULL::timestamptz, '', last_error
-  FROM waybill.delivery`
+       CASE WHEN status = 'claimed' THEN taken_at END, NULL::timestamptz, '', last_error`
 
 const settledDeliveriesSQL = `
-SELECT delivery_id AS id, event_id, (SELECT name FROM waybill.event WHERE id = event_id), receiver, target,
+SELECT delivery_id AS id, event_id, COALESCE((SELECT name FROM waybill.event WHERE id = event_id), ''), receiver, target,
        outcome, attempts, max_attempts, starts - attempts, due_at,
-       NULL::timestamptz, claimed_by, NULL::timestamptz, taken_at, ended_at, answer, error
-  FROM waybill.history`
+       NULL::timestamptz, claimed_by, NULL::timestamptz, taken_at, ended_at, answer, error`
 
-func (o *outbox) Matching(ctx context.Context, filter store.Filter) (int, error) {
-	queries, args := queriesOf(filter, history{}, "SELECT count(*) FROM waybill.delivery", "SELECT count(*) FROM waybill.history", "")
+func (o *operations) Matching(ctx context.Context, filter store.Filter) (int, error) {
+	queries, args := queriesOf(filter, history{}, "SELECT count(*)", "SELECT count(*)", "")
 	return findOne(ctx, o.searching(), "count matching deliveries", scan.One[int], "SELECT "+strings.Join(queries, " + "), args...)
 }
 
-func (o *outbox) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
+func (o *operations) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
 	where := &conditions{}
 	where.addIf(filter.Delivery != 0, "delivery_id = %s::bigint", filter.Delivery)
 	where.addIf(filter.Event != 0, "event_id = %s::bigint", filter.Event)
@@ -124,7 +122,7 @@ const historySQL = `
 SELECT delivery_id, event_id, receiver, target, outcome, attempts, due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error
   FROM waybill.history WHERE %s ORDER BY id DESC LIMIT %s`
 
-func (o *outbox) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, error) {
+func (o *operations) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}

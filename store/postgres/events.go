@@ -4,31 +4,33 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// eventColumnsSQL are what scan.Event reads.
-const eventColumnsSQL = `id, uid::text, name, version, payload, headers, recorded_at,
+// eventColumnsSQL returns what scan.Event reads, with an expression for the payload.
+func eventColumnsSQL(payload string) string {
+	return `id, uid::text, name, version, ` + payload + `, headers, recorded_at,
        COALESCE(occurred_at, recorded_at), COALESCE(correlation_id, id::text), COALESCE(causation_id, 0)`
+}
 
-func (o *outbox) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
+func (o *operations) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
 	where := eventConditions(filter)
-	text := `SELECT ` + eventColumnsSQL + ` FROM waybill.event
- WHERE ` + where.text() + ` ORDER BY id LIMIT ` + limitSQL(filter.Limit)
+	payload := "payload"
 	if filter.NoPayload {
-		text = strings.Replace(text, " payload,", " NULL::json,", 1)
+		payload = "NULL::json"
 	}
+	text := `SELECT ` + eventColumnsSQL(payload) + ` FROM waybill.event
+ WHERE ` + where.text() + ` ORDER BY id LIMIT ` + limitSQL(filter.Limit)
 	return find(ctx, o.searching(), "read events", scan.Event, text, where.args...)
 }
 
 // searchedEvents is how many of the newest events a search looks at, unless it says otherwise.
 const searchedEvents = 100_000
 
-func (o *outbox) FindEvents(ctx context.Context, search store.Search) ([]*waybill.Event, error) {
+func (o *operations) FindEvents(ctx context.Context, search store.Search) ([]*waybill.Event, error) {
 	where := eventConditions(store.EventFilter{Since: search.Since})
 	newest := "ALL"
 	if search.Since.IsZero() {
@@ -44,8 +46,8 @@ func (o *outbox) FindEvents(ctx context.Context, search store.Search) ([]*waybil
 	return find(ctx, o.searching(), "search events", scan.Event, text, where.args...)
 }
 
-const findEventsSQL = `
-SELECT ` + eventColumnsSQL + `
+var findEventsSQL = `
+SELECT ` + eventColumnsSQL("payload") + `
   FROM (SELECT * FROM waybill.event WHERE %s ORDER BY id DESC LIMIT %s) AS event
  WHERE %s ORDER BY id DESC LIMIT %s`
 

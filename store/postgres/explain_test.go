@@ -38,7 +38,7 @@ func newExplainer(t *testing.T, url, mode string) *explainer {
 	config.ConnConfig.RuntimeParams["plan_cache_mode"] = mode
 	e.pool = newPoolOf(t, config)
 	e.store = newPlanStore(t, e.pool, planLane...)
-	e.store.outbox.starts.searching = true // so that no search begins beside the explained calls
+	e.store.operations.starts.searching = true // so that no search begins beside the explained calls
 	return e
 }
 

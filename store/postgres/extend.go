@@ -10,7 +10,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Extend(ctx context.Context, claim waybill.Message, lease time.Duration) (held bool, err error) {
+func (o *operations) Extend(ctx context.Context, claim waybill.Message, lease time.Duration) (held bool, err error) {
 	var ids []int64
 	extend := query(&ids, scan.One, extendSQL, claim.DeliveryID, claim.ClaimedBy, claim.ClaimedAt, lease.Microseconds())
 	if err := o.sendSoon(ctx, extend); err != nil {
@@ -27,7 +27,7 @@ RETURNING id`
 
 // sendSoon is send for a statement that must not wait for receivers. They can hold all
 // connections of the pool for longer than a lease. Then it uses one outside of the pool.
-func (o *outbox) sendSoon(ctx context.Context, statement statement) error {
+func (o *operations) sendSoon(ctx context.Context, statement statement) error {
 	if o.tx != nil {
 		return o.send(ctx, statement)
 	}
@@ -47,7 +47,7 @@ func (o *outbox) sendSoon(ctx context.Context, statement statement) error {
 }
 
 // sendOutside uses a new connection. There is one at a time, because the server limits them.
-func (o *outbox) sendOutside(ctx context.Context, statement statement) error {
+func (o *operations) sendOutside(ctx context.Context, statement statement) error {
 	select {
 	case o.spare <- struct{}{}:
 		defer func() { <-o.spare }()

@@ -103,22 +103,22 @@ func hasIndex(filter store.Filter) bool {
 }
 
 // sinceSQL is a condition that leaves out the ids before a time.
-func sinceSQL(table, column string) string { return "id >= " + placeSQL(table, column) }
+func sinceSQL(table, column string) string { return "id >= " + placeSQL(table, column, "%s") }
 
 // placeSQL is an id before all rows since a time. The ids are nearly in the order of the times, so
 // it finds the place by bisection, to 100,000 rows. A row has the time when its transaction began,
 // so the place is an hour earlier.
-func placeSQL(table, column string) string {
-	return strings.NewReplacer("TABLE", "waybill."+table, "COLUMN", column).Replace(`(
+func placeSQL(table, column, since string) string {
+	return fmt.Sprintf(`(
        WITH RECURSIVE place (low, high) AS (
-           SELECT min(id), max(id) FROM TABLE
+           SELECT min(id), max(id) FROM waybill.%[1]s
             UNION ALL
            SELECT CASE WHEN older THEN middle ELSE low END, CASE WHEN older THEN high ELSE middle END
              FROM place CROSS JOIN LATERAL (SELECT (low + high) / 2) AS m (middle)
             CROSS JOIN LATERAL (
-                  SELECT COLUMN < %s::timestamptz - interval '1 hour' FROM TABLE WHERE id >= middle ORDER BY id LIMIT 1) AS t (older)
+                  SELECT %[2]s < %[3]s::timestamptz - interval '1 hour' FROM waybill.%[1]s WHERE id >= middle ORDER BY id LIMIT 1) AS t (older)
             WHERE high - low > 100000)
-       SELECT max(low) FROM place)`)
+       SELECT max(low) FROM place)`, table, column, since)
 }
 
 func eventConditions(filter store.EventFilter) *conditions {

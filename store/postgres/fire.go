@@ -17,7 +17,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {
+func (o *operations) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {
 	session, handle, err := sessionOf(tx)
 	if err != nil {
 		return 0, fmt.Errorf("fire %T: %w", event, err)
@@ -27,19 +27,19 @@ func (o *outbox) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, err
 	return store.FirstID(ids, err)
 }
 
-func (o *outbox) FireAll(ctx context.Context, events ...any) (ids []int64, err error) {
+func (o *operations) FireAll(ctx context.Context, events ...any) (ids []int64, err error) {
 	if len(events) == 0 {
 		return nil, nil
 	}
 	err = o.Transaction(ctx, "", func(ctx context.Context, tx any, in store.Store) error {
-		ids, err = o.fire(ctx, firingSession{in.(*Store).outbox}, tx, events)
+		ids, err = o.fire(ctx, firingSession{in.(*Store).operations}, tx, events)
 		return err
 	})
 	return ids, err
 }
 
 // firingSession is the transaction of FireAll. It limits the time of each batch.
-type firingSession struct{ in *outbox }
+type firingSession struct{ in *operations }
 
 func (f firingSession) send(ctx context.Context, statements []statement) error {
 	return f.in.within(ctx, func(ctx context.Context) error {
@@ -52,7 +52,7 @@ func (f firingSession) send(ctx context.Context, statements []statement) error {
 
 // fire writes events with one statement, or with several if they are large. After an
 // error the transaction must be rolled back, unless it was the only event and a duplicate.
-func (o *outbox) fire(ctx context.Context, s session, tx any, events []any) (ids []int64, err error) {
+func (o *operations) fire(ctx context.Context, s session, tx any, events []any) (ids []int64, err error) {
 	ctx, span := tracing.Fire(ctx, len(events))
 	defer func() { span.End(err) }()
 	if tx, ok := tx.(pgx.Tx); ok {
@@ -94,7 +94,7 @@ const (
 
 // write sends one batch and returns the ids of its events. With an error it returns only the
 // id of the event that has one of the keys.
-func (o *outbox) write(ctx context.Context, s session, batch *firedEvents) (ids []int64, err error) {
+func (o *operations) write(ctx context.Context, s session, batch *firedEvents) (ids []int64, err error) {
 	type firedRow struct {
 		id      int64
 		written bool
@@ -111,7 +111,7 @@ func (o *outbox) write(ctx context.Context, s session, batch *firedEvents) (ids 
 		statements = append(statements, o.notify(o.dueChannel(), lanes...))
 	}
 	if err := s.send(ctx, statements); err != nil {
-		return nil, fmt.Errorf("fire %s: %w", store.EventNames(batch.plans), err)
+		return nil, fmt.Errorf("fire %s: %w", store.EventNames(batch.plans), o.withFormatAdvice(err))
 	}
 	for i, fired := range rows {
 		if !fired.written {
@@ -125,7 +125,7 @@ func (o *outbox) write(ctx context.Context, s session, batch *firedEvents) (ids 
 	return ids, nil
 }
 
-func (o *outbox) duplicate(ctx context.Context, s session, key string) (holder []int64, err error) {
+func (o *operations) duplicate(ctx context.Context, s session, key string) (holder []int64, err error) {
 	if err := s.send(ctx, []statement{query(&holder, scan.One, o.sql(keyHolderSQL), key)}); err != nil {
 		return nil, fmt.Errorf("fire: find the event with dedupe key %q: %w", key, err)
 	}
@@ -134,10 +134,16 @@ func (o *outbox) duplicate(ctx context.Context, s session, key string) (holder [
 
 const keyHolderSQL = `SELECT id FROM waybill.event WHERE dedupe_key = $1::text`
 
-// fireSQL writes events and their deliveries. Payloads travel as text, because as json
+// fireSQL writes events and their deliveries.
+const fireSQL = writeSQL + `
+     ORDER BY d.n
+)
+SELECT fired.id, written.id IS NOT NULL, false FROM fired LEFT JOIN written ON written.id = fired.id ORDER BY n`
+
+// writeSQL begins a statement that fires. Payloads travel as text, because as json
 // they would be encoded again. An event is left out if its dedupe key exists. Events are sorted by
 // that key, because two calls that wait for each other's keys would deadlock.
-const fireSQL = `
+const writeSQL = `
 WITH fired AS MATERIALIZED (
     SELECT nextval('waybill.event_id_seq') AS id, e.*
       FROM unnest($1::text[], $2::integer[], $3::text[], $4::text[], $5::text[], $6::timestamptz[],
@@ -161,10 +167,7 @@ WITH fired AS MATERIALIZED (
            WITH ORDINALITY AS d (event, receiver, target, digest, max_attempts, due_at, delay, key_1, key_2, n)
       JOIN fired ON fired.n = d.event
       JOIN written ON written.id = fired.id
-     CROSS JOIN LATERAL (SELECT GREATEST(now(), COALESCE(d.due_at, now() + d.delay * interval '1 microsecond')) AS at) AS due
-     ORDER BY d.n
-)
-SELECT fired.id, written.id IS NOT NULL, false AS refused FROM fired LEFT JOIN written ON written.id = fired.id ORDER BY n`
+     CROSS JOIN LATERAL (SELECT GREATEST(now(), COALESCE(d.due_at, now() + d.delay * interval '1 microsecond')) AS at) AS due`
 
 // firedEvents are the events and deliveries that one statement writes.
 type firedEvents struct {

@@ -289,7 +289,7 @@ func (writtenRow) Scan(dest ...any) error { *dest[1].(*bool) = true; return nil 
 // A statement has the time of one call, however small its events are.
 func TestFireSplitsManySmallEvents(t *testing.T) {
 	t.Parallel()
-	o := newOutbox(nil, orders(), Options{PollOnly: true})
+	o := newOperations(nil, orders(), Options{PollOnly: true})
 	events := slices.Repeat([]any{orderPlaced{1}}, 100_000)
 	var written sizes
 	ids, err := o.fire(t.Context(), &written, nil, events)

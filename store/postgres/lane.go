@@ -9,7 +9,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Lane(ctx context.Context, lane string) (store.Lane, error) {
+func (o *operations) Lane(ctx context.Context, lane string) (store.Lane, error) {
 	receivers := column(o.registry.Receivers(lane), func(r *waybill.Receiver) string { return r.Key })
 	var lanes []store.Lane
 	read := func(r scan.Row, l *store.Lane) error {

@@ -17,11 +17,11 @@ import (
 const probeWait = 5 * time.Second
 
 // probeChannel is separate, because a pooler can leave a connection listening to it.
-func (o *outbox) probeChannel() string { return o.namespace + "_probe" }
+func (o *operations) probeChannel() string { return o.namespace + "_probe" }
 
 // Listen uses a connection of its own, outside the pool. It notices within three timeouts
 // that the server is gone.
-func (o *outbox) Listen(ctx context.Context, lane string, notify func()) error {
+func (o *operations) Listen(ctx context.Context, lane string, notify func()) error {
 	if o.tx != nil {
 		return fmt.Errorf("listen for notifications in a transaction: %w", store.ErrNoNotifications)
 	}
@@ -32,8 +32,8 @@ func (o *outbox) Listen(ctx context.Context, lane string, notify func()) error {
 	return fmt.Errorf("listen for notifications: %w", err)
 }
 
-func (o *outbox) listen(ctx context.Context, lane string, notify func()) error {
-	l := &listener{outbox: o, lane: lane, notify: notify}
+func (o *operations) listen(ctx context.Context, lane string, notify func()) error {
+	l := &listener{operations: o, lane: lane, notify: notify}
 	if err := o.within(ctx, func(ctx context.Context) (err error) {
 		l.conn, err = o.connect(ctx)
 		return err
@@ -61,17 +61,17 @@ func (o *outbox) listen(ctx context.Context, lane string, notify func()) error {
 
 // listener is a connection that receives notifications.
 type listener struct {
-	outbox *outbox
-	conn   *pgx.Conn
-	lane   string
-	notify func()
-	proven bool // a notification has arrived
+	operations *operations
+	conn       *pgx.Conn
+	lane       string
+	notify     func()
+	proven     bool // a notification has arrived
 }
 
 func quote(channel string) string { return pgx.Identifier{channel}.Sanitize() }
 
 func (l *listener) exec(ctx context.Context, text string) error {
-	return l.outbox.within(ctx, func(ctx context.Context) error {
+	return l.operations.within(ctx, func(ctx context.Context) error {
 		_, err := l.conn.Exec(ctx, text, pgx.QueryExecModeSimpleProtocol)
 		return err
 	})
@@ -79,7 +79,7 @@ func (l *listener) exec(ctx context.Context, text string) error {
 
 func (l *listener) close(ctx context.Context) {
 	// The error does not matter, because a lost connection is closed as well.
-	_ = l.outbox.within(context.WithoutCancel(ctx), l.conn.Close)
+	_ = l.operations.within(context.WithoutCancel(ctx), l.conn.Close)
 }
 
 // prove sends a notification over the pool and waits until it arrives here. It reports
@@ -88,10 +88,10 @@ func (l *listener) prove(ctx context.Context) (sent bool, err error) {
 	nonce := rand.Text()
 	sending, cancel := context.WithTimeout(ctx, time.Second) // other calls may use all of the pool
 	defer cancel()
-	if err := l.outbox.send(sending, l.outbox.notify(l.outbox.probeChannel(), nonce)); err != nil {
+	if err := l.operations.send(sending, l.operations.notify(l.operations.probeChannel(), nonce)); err != nil {
 		return false, err
 	}
-	wait := min(probeWait, l.outbox.timeout/2)
+	wait := min(probeWait, l.operations.timeout/2)
 	if arrived, err := l.await(ctx, nonce, wait); arrived || err != nil {
 		return true, err
 	}
@@ -103,7 +103,7 @@ func (l *listener) prove(ctx context.Context) (sent bool, err error) {
 	if arrived, err := l.await(ctx, nonce, wait/10); arrived || err != nil {
 		return true, err
 	}
-	_ = l.exec(ctx, "UNLISTEN "+quote(l.outbox.probeChannel())) // the pooler may keep this connection
+	_ = l.exec(ctx, "UNLISTEN "+quote(l.operations.probeChannel())) // the pooler may keep this connection
 	return true, fmt.Errorf("%w: none came within %s: connect the relay directly, or by a pooler in session mode",
 		store.ErrNoNotifications, wait.Round(100*time.Millisecond))
 }
@@ -118,7 +118,7 @@ func (l *listener) await(ctx context.Context, nonce string, wait time.Duration) 
 			return false, err
 		}
 		if notification.Payload == nonce {
-			return true, l.exec(ctx, "UNLISTEN "+quote(l.outbox.probeChannel()))
+			return true, l.exec(ctx, "UNLISTEN "+quote(l.operations.probeChannel()))
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (l *listener) await(ctx context.Context, nonce string, wait time.Duration) 
 // wait returns after a notification. After a long silence it checks the connection,
 // because a server can vanish without closing it.
 func (l *listener) wait(ctx context.Context) error {
-	waiting, cancel := context.WithTimeout(ctx, 2*l.outbox.timeout)
+	waiting, cancel := context.WithTimeout(ctx, 2*l.operations.timeout)
 	defer cancel()
 	notification, err := l.next(ctx, waiting)
 	if notification != nil || err != nil {
@@ -151,7 +151,7 @@ func (l *listener) next(ctx, waiting context.Context) (*pgconn.Notification, err
 		return nil, err
 	}
 	l.proven = true
-	if notification.Channel == l.outbox.dueChannel() && (notification.Payload == "" || notification.Payload == l.lane) {
+	if notification.Channel == l.operations.dueChannel() && (notification.Payload == "" || notification.Payload == l.lane) {
 		l.notify()
 	}
 	return notification, nil
@@ -160,7 +160,7 @@ func (l *listener) next(ctx, waiting context.Context) (*pgconn.Notification, err
 // ping returns an error if the connection is broken, or if it leads to a server that accepts
 // no writes. That server sends no notifications.
 func (l *listener) ping(ctx context.Context) error {
-	return l.outbox.within(ctx, func(ctx context.Context) error {
+	return l.operations.within(ctx, func(ctx context.Context) error {
 		var readOnly string
 		err := l.conn.QueryRow(ctx, "SHOW transaction_read_only", pgx.QueryExecModeExec).Scan(&readOnly)
 		if err == nil && readOnly == "on" {

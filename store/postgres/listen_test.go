@@ -189,7 +189,7 @@ func TestCallsEndOnASilentServer(t *testing.T) {
 	calls.Wait()
 	_ = l.waitForError()
 	proxy.Restore()
-	poolWorks(t, s.outbox.pool)
+	poolWorks(t, s.operations.pool)
 }
 
 // poolWorks waits until the pool has replaced its broken connections.

@@ -2,67 +2,113 @@ package postgres
 
 import (
 	"context"
-	"crypto/sha256"
-	_ "embed"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
-	"strings"
+	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-//go:embed schema.sql
-var schemaSQL string
-
-// schemaVersion changes with every statement of schema.sql, and not with its comments.
-var schemaVersion = func() string {
-	statements := regexp.MustCompile(`--[^\n]*|\s+`).ReplaceAllString(schemaSQL, " ")
-	digest := sha256.Sum256([]byte(strings.Join(strings.Fields(statements), " ")))
-	return hex.EncodeToString(digest[:6])
-}()
-
-// errMigrate is what to do if the schema is missing.
-var errMigrate = errors.New("run `bridge migrate` or postgres.Migrate to create them, or correct the namespace")
-
-// Migrate creates or updates the schema, and reports whether it changed anything.
-// Several processes may call it at once.
+// Migrate creates, updates or repairs the tables, and reports whether it changed anything.
+// Several processes may call it at once, and it can be repeated after any failure. Programs of
+// earlier releases can keep running, except those of format 1: see docs/operate/upgrade.md.
 //
-// If the schema exists, the role needs the right to create tables in it, and none to
-// create schemas.
+// If the schema exists, the role needs the right to create tables in it, and none to create
+// schemas. If the role may not update tables that this release can use, Migrate only logs a warning.
 func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed bool, err error) {
 	options, err := optionsOf(opts)
 	if err != nil {
 		return false, fmt.Errorf("migrate: %w", err)
 	}
-	err = change(ctx, pool, options, func(run runner) error {
-		if err := checkEnvironment(run); err != nil {
+	for range maxChanges {
+		var before schema.State
+		err := change(ctx, pool, options, func(run runner) (err error) {
+			before, err = migrateOnce(run, schema.Postgres(options.Namespace))
 			return err
-		}
-		versions, err := versionsOf(run, options.Namespace)
+		})
 		switch {
+		case sqlState(err) == noPermission && before.Err() == nil:
+			options.Logger.WarnContext(ctx, "the tables keep their older format: run `bridge migrate` as their owner",
+				"schema", options.Namespace, "format", before.Format, "error", err)
+			return changed, nil
 		case err != nil:
-			return err
-		case slices.Contains(versions, schemaVersion):
-			return nil
-		case len(versions) > 0:
-			return otherVersion(options.Namespace)
+			return changed, fmt.Errorf("migrate schema %q: %w", options.Namespace, withDependents(err))
+		case before.Current():
+			return changed, nil
 		}
 		changed = true
-		var exists []bool
-		if err := run(query(&exists, scan.One, schemaExistsSQL, options.Namespace)); err != nil {
-			return err
-		}
-		return run(exec(createSQL(options.Namespace, exists[0])))
-	})
-	if err != nil {
-		return false, fmt.Errorf("migrate schema %q: %w", options.Namespace, err)
+		before.LogMigrated(options.Logger.With("schema", options.Namespace))
 	}
-	return changed, nil
+	return changed, fmt.Errorf("migrate schema %q: the tables keep needing repairs: migrate again when their restore or replication has ended", options.Namespace)
+}
+
+const (
+	// maxChanges is more than the number of steps.
+	maxChanges = 100
+	// stepTimeout limits a step, which can try several times to get its locks.
+	stepTimeout = time.Minute
+	// copyTimeout limits the step from format 1, which copies all rows.
+	copyTimeout = 24 * time.Hour
+)
+
+// migrateOnce makes the repairs, or else the next step. It returns the state that it found.
+func migrateOnce(run runner, namespace schema.Postgres) (schema.State, error) {
+	if err := checkEnvironment(run); err != nil {
+		return schema.State{}, err
+	}
+	state, err := namespace.Inspect(run.texts)
+	if err != nil {
+		return schema.State{}, err
+	}
+	for _, repair := range state.Repairs {
+		if err := run(exec(repair.SQL)); err != nil {
+			return state, err
+		}
+	}
+	if len(state.Repairs) > 0 || state.Current() {
+		return state, nil
+	}
+	steps, err := nextSteps(run, namespace, state.Format)
+	if err != nil {
+		return state, err
+	}
+	// The commit is in the same request, so that a client that hangs holds no lock.
+	script := exec(schema.Script(steps) + "COMMIT AND CHAIN")
+	script.timeout = stepTimeout
+	if state.Format == 1 {
+		script.timeout = copyTimeout
+	}
+	return state, run(script)
+}
+
+// nextSteps returns the steps of one transaction. That is a single one while programs can use the
+// tables, because its locks last until the commit.
+func nextSteps(run runner, namespace schema.Postgres, format int) ([]schema.Step, error) {
+	if format >= schema.Oldest {
+		return namespace.Steps(format)[:1], nil
+	}
+	var exists []bool
+	if err := run(query(&exists, scan.One, schemaExistsSQL, string(namespace))); err != nil {
+		return nil, err
+	}
+	if exists[0] { // even CREATE SCHEMA IF NOT EXISTS needs the right to create schemas
+		return namespace.Steps(format), nil
+	}
+	return namespace.StepsWithSchema(format), nil
+}
+
+const schemaExistsSQL = `SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = $1::text)`
+
+// withDependents names the application's views and foreign keys that stop a step.
+func withDependents(err error) error {
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == "2BP01" {
+		return fmt.Errorf("%w: %q: remove that view or key, migrate, and create it again", err, refusal.Detail)
+	}
+	return err
 }
 
 // checkEnvironment refuses a database that no store could use. The migration itself works
@@ -76,15 +122,14 @@ func checkEnvironment(run runner) error {
 	return found[0].check()
 }
 
-const schemaExistsSQL = `SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = $1::text)`
-
-// Schema returns the SQL that Migrate runs on an empty database.
+// Schema returns the SQL that Migrate runs on an empty database. It names its schema in each
+// statement, and leaves the transaction and the session to its caller.
 func Schema(opts ...Options) (string, error) {
 	options, err := optionsOf(opts)
 	if err != nil {
 		return "", err
 	}
-	return "BEGIN;\n" + createSQL(options.Namespace, false) + "COMMIT;\n", nil
+	return schema.Script(schema.Postgres(options.Namespace).StepsWithSchema(0)), nil
 }
 
 // Drop deletes the schema with everything in it.
@@ -98,60 +143,5 @@ func Drop(ctx context.Context, pool *pgxpool.Pool, opts ...Options) error {
 	}); err != nil {
 		return fmt.Errorf("drop schema %q: %w", options.Namespace, err)
 	}
-	return nil
-}
-
-func createSQL(namespace string, exists bool) string {
-	create := fmt.Sprintf("CREATE SCHEMA \"%s\";\n", namespace)
-	if exists {
-		create = ""
-	}
-	return fmt.Sprintf("%sSET LOCAL search_path TO \"%s\";\n\n%s\nINSERT INTO version VALUES ('%s');\n",
-		create, namespace, schemaSQL, schemaVersion)
-}
-
-// versionsOf returns the versions that can use the tables. There are none without tables.
-func versionsOf(run runner, namespace string) ([]string, error) {
-	var tables []string
-	if err := run(query(&tables, scan.One, `SELECT tablename::text FROM pg_tables
- WHERE schemaname = $1::text AND tablename IN ('version', 'schema_version') ORDER BY tablename`, namespace)); err != nil {
-		return nil, err
-	}
-	if len(tables) == 0 || tables[0] != "version" { // else the development version 0.1
-		return tables, nil
-	}
-	var versions []string
-	err := run(query(&versions, scan.One, fmt.Sprintf(`SELECT version FROM "%s".version`, namespace)))
-	return versions, err
-}
-
-func otherVersion(namespace string) error {
-	return fmt.Errorf("the tables are of another release: deploy that release or a newer one. Tables from before 0.2.0 must be "+
-		"recreated with DROP SCHEMA \"%s\" CASCADE and `bridge migrate`, which loses their events", namespace)
-}
-
-// Check returns an error if the schema, the database or a connection pooler cannot work.
-func (o *outbox) Check(ctx context.Context) error {
-	if err := o.within(ctx, o.checkPooler); err != nil {
-		return fmt.Errorf("check the connection: %w", err)
-	}
-	var found []environment
-	var versions []string
-	err := o.send(ctx, query(&found, scanEnvironment, environmentSQL), query(&versions, scan.One, `SELECT version FROM waybill.version`))
-	if len(found) == 1 {
-		if err := found[0].check(); err != nil {
-			o.reconnectAfter(err)
-			return fmt.Errorf("check the database: %w", err)
-		}
-	}
-	switch code := sqlState(err); {
-	case code == "42P01" || code == "3F000":
-		return fmt.Errorf("schema %q has no tables of this version: %w", o.namespace, errMigrate)
-	case err != nil:
-		return fmt.Errorf("read the version of schema %q: %w", o.namespace, err)
-	case !slices.Contains(versions, schemaVersion):
-		return fmt.Errorf("check schema %q: %w", o.namespace, otherVersion(o.namespace))
-	}
-	o.strict.Store(found[0].isolation != "read committed")
 	return nil
 }

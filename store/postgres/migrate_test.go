@@ -72,17 +72,13 @@ func migrateTogether(t *testing.T, n int, open func() *pgxpool.Pool) {
 
 func TestMigrateRefusesOtherVersions(t *testing.T) {
 	t.Parallel()
-	for name, prepare := range map[string]string{
-		"version 0.1":     "CREATE SCHEMA waybill; CREATE TABLE waybill.schema_version (version_id bigint)",
-		"another release": "CREATE SCHEMA waybill; CREATE TABLE waybill.version AS SELECT 'other' AS version",
-	} {
-		pool := newPool(t, services.Postgres(t), 1)
-		run(t, pool, prepare, pgx.QueryExecModeSimpleProtocol)
-		if changed, err := Migrate(t.Context(), pool); changed || err == nil || !strings.Contains(err.Error(), `DROP SCHEMA "waybill" CASCADE`) {
-			t.Errorf("%s: changed %t, %v", name, changed, err)
-		}
-		if _, err := Open(t.Context(), pool, orders()); err == nil {
-			t.Errorf("%s: Open returned no error", name)
+	pool := newPool(t, services.Postgres(t), 1)
+	run(t, pool, "CREATE SCHEMA waybill; CREATE TABLE waybill.version AS SELECT 'other' AS version")
+	_, migrateErr := Migrate(t.Context(), pool)
+	_, openErr := Open(t.Context(), pool, orders())
+	for _, err := range []error{migrateErr, openErr} {
+		if err == nil || !strings.Contains(err.Error(), "deploy the release that wrote them") {
+			t.Errorf("got %v", err)
 		}
 	}
 }

@@ -8,15 +8,15 @@ import (
 )
 
 // dueChannel carries the names of lanes with new rows that are due.
-func (o *outbox) dueChannel() string { return o.namespace + "_due" }
+func (o *operations) dueChannel() string { return o.namespace + "_due" }
 
 // notify sends a notification for each payload when the transaction commits.
-func (o *outbox) notify(channel string, payloads ...string) statement {
+func (o *operations) notify(channel string, payloads ...string) statement {
 	return exec(`SELECT pg_notify($1::text, payload) FROM unnest($2::text[]) AS payload`, channel, payloads)
 }
 
 // notifyLane is for what operators do: it has no limit. An empty lane means all.
-func (o *outbox) notifyLane(lane string) []statement {
+func (o *operations) notifyLane(lane string) []statement {
 	if o.pollOnly {
 		return nil
 	}
@@ -24,7 +24,7 @@ func (o *outbox) notifyLane(lane string) []statement {
 }
 
 // laneOf returns the lane of a receiver, or an empty name if it is not known.
-func (o *outbox) laneOf(receiver string) string {
+func (o *operations) laneOf(receiver string) string {
 	if declared := o.registry.Receiver(receiver); declared != nil {
 		return declared.Lane
 	}
@@ -33,7 +33,7 @@ func (o *outbox) laneOf(receiver string) string {
 
 // lanesToNotify returns the lanes of deliveries that are due now, within the limit.
 // Relays find what is due later by polling.
-func (o *outbox) lanesToNotify(plans []*waybill.Plan) (lanes []string) {
+func (o *operations) lanesToNotify(plans []*waybill.Plan) (lanes []string) {
 	if o.pollOnly {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/schema"
 )
 
 // OpenTx creates a new schema inside the caller's transaction and returns a store on it.
@@ -26,18 +27,13 @@ func OpenTx(ctx context.Context, tx pgx.Tx, reg *waybill.Registry, opts ...Optio
 	if err != nil {
 		return nil, fmt.Errorf("open a store in a transaction of PostgreSQL: %w", err)
 	}
-	return newOutbox(nil, reg, options).withTx(tx).store(), nil
+	return newOperations(nil, reg, options).withTx(tx).store(), nil
 }
 
-// createInTx keeps the search path, because the caller's statements need it.
 func createInTx(ctx context.Context, tx pgx.Tx, namespace string) error {
-	var path string
-	if err := tx.QueryRow(ctx, `SELECT current_setting('search_path')`).Scan(&path); err != nil {
-		return err
-	}
-	if _, err := tx.Exec(ctx, createSQL(namespace, false), pgx.QueryExecModeSimpleProtocol); err != nil {
+	script := fmt.Sprintf("CREATE SCHEMA \"%s\";\n", namespace) + schema.Script(schema.Postgres(namespace).Steps(0))
+	if _, err := tx.Exec(ctx, script, pgx.QueryExecModeSimpleProtocol); err != nil {
 		return fmt.Errorf("create schema %q: %w", namespace, err)
 	}
-	_, err := tx.Exec(ctx, `SELECT set_config('search_path', $1, true)`, path)
-	return err
+	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Pause(ctx context.Context, request store.PauseRequest) (store.Pause, error) {
+func (o *operations) Pause(ctx context.Context, request store.PauseRequest) (store.Pause, error) {
 	if err := request.Check(); err != nil {
 		return store.Pause{}, err
 	}
@@ -41,7 +41,7 @@ VALUES ($1::text, $2::text, CASE WHEN $3::bigint > 0 THEN now() + $3::bigint * i
        since = CASE WHEN p.until <= now() THEN excluded.since ELSE p.since END
  WHERE $6::boolean OR p.until < excluded.until OR p.until IS NOT NULL AND excluded.until IS NULL`
 
-func (o *outbox) Resume(ctx context.Context, lane, receiver string) (bool, error) {
+func (o *operations) Resume(ctx context.Context, lane, receiver string) (bool, error) {
 	var ended []bool
 	if err := o.send(ctx, append(o.notifyLane(lane), query(&ended, scan.One, resumeSQL, lane, receiver))...); err != nil {
 		return false, fmt.Errorf("resume lane %s: %w", lane, err)
@@ -53,7 +53,7 @@ const resumeSQL = `
 DELETE FROM waybill.pause WHERE lane = $1::text AND receiver = $2::text
 RETURNING until IS NULL OR until > now()`
 
-func (o *outbox) Pauses(ctx context.Context) ([]store.Pause, error) {
+func (o *operations) Pauses(ctx context.Context) ([]store.Pause, error) {
 	return find(ctx, o, "read the pauses", scan.Pause, pausesSQL+` ORDER BY lane, receiver`)
 }
 

@@ -281,13 +281,13 @@ func (e *explainer) steps(t *testing.T) map[string]cost {
 	step("ack again", byID, planBatch, func() (int, error) { return e.ack(t, claims[1], waybill.Succeeded), nil })
 	step("search older", byID, 0, func() (int, error) {
 		var found []olderRow
-		err := e.store.outbox.send(ctx, query(&found, nil, searchOlderSQL, planLane, make([]time.Time, len(planLane))))
+		err := e.store.operations.send(ctx, query(&found, nil, searchOlderSQL, planLane, make([]time.Time, len(planLane))))
 		return len(found), err
 	})
 	step("refuse", byID, 0, func() (int, error) {
 		var holders []int
 		events, keys := make([]int64, planBatch), slices.Repeat([]string{"k"}, planBatch)
-		err := e.store.outbox.send(ctx, exec(deleteDeliveriesSQL, events), exec(deleteEventsSQL, events),
+		err := e.store.operations.send(ctx, exec(deleteDeliveriesSQL, events), exec(deleteEventsSQL, events),
 			query(&holders, nil, uniqueHolderSQL, keys, keys))
 		return len(holders), err
 	})

@@ -18,7 +18,7 @@ var errPooler = errors.New("a connection pooler is in between that does not supp
 
 // checkPooler returns an error if the pool's prepared statements can get lost. With a
 // pooler in between, another server process answers than the connection was made to.
-func (o *outbox) checkPooler(ctx context.Context) error {
+func (o *operations) checkPooler(ctx context.Context) error {
 	pooled, err := o.isPooled(ctx)
 	if err != nil || !pooled {
 		return err
@@ -37,7 +37,7 @@ func (o *outbox) checkPooler(ctx context.Context) error {
 }
 
 // isPooled reports whether the pool prepares statements behind a pooler.
-func (o *outbox) isPooled(ctx context.Context) (bool, error) {
+func (o *operations) isPooled(ctx context.Context) (bool, error) {
 	if o.tx != nil {
 		return false, nil
 	}
@@ -54,7 +54,7 @@ func (o *outbox) isPooled(ctx context.Context) (bool, error) {
 }
 
 // connect makes a connection like those of the pool, and outside of it.
-func (o *outbox) connect(ctx context.Context) (*pgx.Conn, error) {
+func (o *operations) connect(ctx context.Context) (*pgx.Conn, error) {
 	config := o.pool.Config()
 	if config.BeforeConnect != nil {
 		if err := config.BeforeConnect(ctx, config.ConnConfig); err != nil {

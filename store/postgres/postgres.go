@@ -8,14 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -23,7 +22,7 @@ import (
 // the application's: the store never closes it.
 type Store struct {
 	store.Store // for relays, workers and package ops
-	outbox      *outbox
+	operations  *operations
 }
 
 // Options are optional properties of a store.
@@ -46,9 +45,6 @@ const (
 	defaultTimeout   = 10 * time.Second
 )
 
-// namespacePattern allows names that need no quotes and that fit into a channel's name.
-var namespacePattern = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,49}$`)
-
 // optionsOf returns the options with their defaults.
 func optionsOf(given []Options) (Options, error) {
 	if len(given) > 1 {
@@ -58,12 +54,8 @@ func optionsOf(given []Options) (Options, error) {
 	options.Namespace = cmp.Or(options.Namespace, defaultNamespace)
 	options.Timeout = cmp.Or(options.Timeout, defaultTimeout)
 	options.Logger = cmp.Or(options.Logger, slog.Default())
-	if !namespacePattern.MatchString(options.Namespace) || strings.HasPrefix(options.Namespace, "pg_") {
-		return options, fmt.Errorf("namespace %q: use at most 50 lower-case letters, digits and _, "+
-			"without a digit or pg_ at the start", options.Namespace)
-	}
-	if options.Namespace == "public" {
-		return options, errors.New("namespace public: choose another one, because the schema must hold no other tables")
+	if _, err := schema.InPostgres(options.Namespace); err != nil {
+		return options, err
 	}
 	if options.Timeout < 0 {
 		return options, fmt.Errorf("timeout %s is negative", options.Timeout)
@@ -96,13 +88,13 @@ func newStore(pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Stor
 	case reg.Err() != nil:
 		return nil, reg.Err()
 	}
-	return newOutbox(pool, reg, options).store(), nil
+	return newOperations(pool, reg, options).store(), nil
 }
 
 // Fire records an event and a delivery for each of its receivers in the caller's
 // transaction. It returns the event's id. Only ctx limits its time.
 func (s *Store) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {
-	return s.outbox.Fire(ctx, tx, event)
+	return s.operations.Fire(ctx, tx, event)
 }
 
 // FireNow is Fire in a transaction of its own.
@@ -115,7 +107,7 @@ func (s *Store) FireNow(ctx context.Context, event any) (int64, error) {
 //
 // Each call is a savepoint, so a call that fails leaves the transaction as it was. The
 // time of the database stands still inside a transaction.
-func (s *Store) WithTx(tx waybill.Tx) *Store { return s.outbox.withTx(tx).store() }
+func (s *Store) WithTx(tx waybill.Tx) *Store { return s.operations.withTx(tx).store() }
 
 // StoreFrom returns the store of the running receiver, to fire further events. It is nil
 // outside a receiver, and if the receiver's store is not of this package.
@@ -129,4 +121,4 @@ func TxFrom(ctx context.Context) pgx.Tx {
 }
 
 // SetClockOffset makes the store's clock differ from the database's. It is for tests only.
-func (s *Store) SetClockOffset(offset time.Duration) { s.outbox.setClockOffset(offset) }
+func (s *Store) SetClockOffset(offset time.Duration) { s.operations.setClockOffset(offset) }

@@ -9,7 +9,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Heartbeat(ctx context.Context, p store.Process) error {
+func (o *operations) Heartbeat(ctx context.Context, p store.Process) error {
 	queue, _ := json.Marshal(p.Queue) // it has only numbers and text
 	write := exec(stoppedSQL, p.ID)
 	if !p.Stopped {
@@ -35,7 +35,7 @@ const forgetProcessesSQL = `
 DELETE FROM waybill.process
  WHERE id = ANY(ARRAY(SELECT id FROM waybill.process WHERE seen_at < now() - interval '1 day' FOR UPDATE SKIP LOCKED))`
 
-func (o *outbox) Processes(ctx context.Context) ([]store.Process, error) {
+func (o *operations) Processes(ctx context.Context) ([]store.Process, error) {
 	return find(ctx, o, "read the relays and workers", scan.Process, processesSQL)
 }
 

@@ -12,13 +12,13 @@ import (
 // defaultPruned is how many events a prune looks at, unless the request says otherwise.
 const defaultPruned = 1000
 
-func (o *outbox) Prune(ctx context.Context, request store.PruneRequest) (pruned store.Pruned, err error) {
+func (o *operations) Prune(ctx context.Context, request store.PruneRequest) (pruned store.Pruned, err error) {
 	if err := request.Check(); err != nil {
 		return store.Pruned{}, err
 	}
 	request.Limit = cmp.Or(request.Limit, defaultPruned)
 	err = o.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
-		pruned, err = in.(*Store).outbox.prune(ctx, request)
+		pruned, err = in.(*Store).operations.prune(ctx, request)
 		return err
 	})
 	if err != nil {
@@ -29,7 +29,7 @@ func (o *outbox) Prune(ctx context.Context, request store.PruneRequest) (pruned 
 
 // prune locks events and then looks at them again. A retry or replay locks them as well, so
 // none can make a delivery of an event that is being deleted.
-func (o *outbox) prune(ctx context.Context, request store.PruneRequest) (pruned store.Pruned, err error) {
+func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pruned store.Pruned, err error) {
 	if err := o.checkIsolation(ctx); err != nil {
 		return pruned, err
 	}

@@ -32,7 +32,7 @@ func (r *reconnects) allow(now time.Time) bool {
 
 // reconnectAfter replaces the pool's connections if an error says that the server cannot be
 // used. Connections in use are closed when they are returned.
-func (o *outbox) reconnectAfter(err error) {
+func (o *operations) reconnectAfter(err error) {
 	if o.pool != nil && isUnusable(err) && o.reconnects.allow(time.Now()) {
 		o.pool.Reset()
 	}

@@ -25,7 +25,7 @@ func TestReadOnlyDatabase(t *testing.T) {
 	fires := map[string]func(*Store) error{
 		"FireNow": func(s *Store) error { _, err := s.FireNow(t.Context(), orderPlaced{1}); return err },
 		"Fire": func(s *Store) error {
-			return pgx.BeginFunc(t.Context(), s.outbox.pool, func(tx pgx.Tx) error {
+			return pgx.BeginFunc(t.Context(), s.operations.pool, func(tx pgx.Tx) error {
 				_, err := s.Fire(t.Context(), tx, orderPlaced{1})
 				return err
 			})

@@ -8,7 +8,7 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
-func (o *outbox) Release(ctx context.Context, messages []waybill.Message, delay time.Duration) (released int, err error) {
+func (o *operations) Release(ctx context.Context, messages []waybill.Message, delay time.Duration) (released int, err error) {
 	for _, round := range distinct(messages) {
 		held := column(round, func(i int) waybill.Message { return messages[i] })
 		what := fmt.Sprintf("release %d deliveries", len(round))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -15,7 +14,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Replay(ctx context.Context, receiver string, filter store.EventFilter) (created int, err error) {
+func (o *operations) Replay(ctx context.Context, receiver string, filter store.EventFilter) (created int, err error) {
 	declared, alone, err := store.ForReplay(o.registry, receiver)
 	if err != nil {
 		return 0, err
@@ -25,7 +24,7 @@ func (o *outbox) Replay(ctx context.Context, receiver string, filter store.Event
 		if tx, ok := tx.(pgx.Tx); ok {
 			ctx = waybill.WithTx(ctx, tx)
 		}
-		created, err = in.(*Store).outbox.replay(ctx, declared, alone, filter, skipped)
+		created, err = in.(*Store).operations.replay(ctx, declared, alone, filter, skipped)
 		return err
 	})
 	if err != nil {
@@ -38,7 +37,7 @@ func (o *outbox) Replay(ctx context.Context, receiver string, filter store.Event
 const replayPage = 500
 
 // replay creates deliveries for one event after the other until the limit is reached.
-func (o *outbox) replay(
+func (o *operations) replay(
 	ctx context.Context, receiver *waybill.Receiver, alone *waybill.Registry, filter store.EventFilter, skipped *store.SkippedError,
 ) (created int, err error) {
 	if err := o.checkIsolation(ctx); err != nil {
@@ -70,15 +69,15 @@ func (o *outbox) replay(
 }
 
 // lockEvents returns events for which the receiver has no delivery.
-func (o *outbox) lockEvents(ctx context.Context, receiver *waybill.Receiver, filter store.EventFilter) (events []*waybill.Event, err error) {
+func (o *operations) lockEvents(ctx context.Context, receiver *waybill.Receiver, filter store.EventFilter) (events []*waybill.Event, err error) {
 	where := eventConditions(filter)
 	if receiver.Event != "*" {
 		where.add("name = %s::text", receiver.Event)
 	}
 	where.add(withoutDeliverySQL, receiver.Key)
-	columns := eventColumnsSQL
+	columns := eventColumnsSQL("payload")
 	if receiver.Targets == nil { // payloads can be large, and only Targets reads them
-		columns = strings.Replace(columns, " payload,", " 'null'::json,", 1)
+		columns = eventColumnsSQL("'null'::json")
 	}
 	text := fmt.Sprintf(replayedEventsSQL, columns, where.text(), limitSQL(filter.Limit))
 	if err := o.searching().send(ctx, append(o.endAbandoned(), query(&events, scan.Event, text, where.args...))...); err != nil {
@@ -89,7 +88,7 @@ func (o *outbox) lockEvents(ctx context.Context, receiver *waybill.Receiver, fil
 
 // checkIsolation refuses a transaction that does not see what others commit while it waits
 // for their locks. A second replay would then create the same deliveries again.
-func (o *outbox) checkIsolation(ctx context.Context) error {
+func (o *operations) checkIsolation(ctx context.Context) error {
 	level, err := findOne(ctx, o, "read the isolation level", scan.One[string], `SELECT current_setting('transaction_isolation')`)
 	if level == "repeatable read" {
 		return errors.New("the transaction is REPEATABLE READ: use one that is READ COMMITTED")
@@ -99,7 +98,7 @@ func (o *outbox) checkIsolation(ctx context.Context) error {
 
 // planReplay returns the deliveries of events for one receiver, due now unless a target
 // says later. It stops after the event that reaches the limit, and returns its id.
-func (o *outbox) planReplay(
+func (o *operations) planReplay(
 	ctx context.Context, receiver *waybill.Receiver, alone *waybill.Registry, events []*waybill.Event, limit int, skipped *store.SkippedError,
 ) (rows []plannedRow, last int64, err error) {
 	for _, event := range events {
@@ -124,7 +123,7 @@ func (o *outbox) planReplay(
 
 // planAlone plans one event. A Targets function runs in a savepoint, because its failed
 // statement would otherwise end the whole transaction.
-func (o *outbox) planAlone(ctx context.Context, receiver *waybill.Receiver, alone *waybill.Registry, event *waybill.Event) (
+func (o *operations) planAlone(ctx context.Context, receiver *waybill.Receiver, alone *waybill.Registry, event *waybill.Event) (
 	plan *waybill.Plan, err error,
 ) {
 	if receiver.Targets == nil {
@@ -152,6 +151,7 @@ SELECT %s
 // replaySQL looks into both tables again, because the statement before may have waited for
 // another replay. It leaves out deliveries with a unique key that is in use.
 const replaySQL = `
+WITH touched AS (` + touchEventsSQL + `($1::bigint[]))
 INSERT INTO waybill.delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at, unique_key_1, unique_key_2)
 SELECT event, p.receiver, p.target, digest, p.max_attempts, GREATEST(now(), p.due_at), GREATEST(now(), p.due_at), key_1, key_2
   FROM unnest($1::bigint[], $2::text[], $3::text[], $4::bytea[], $5::integer[], $6::timestamptz[], $7::bigint[], $8::text[], $9::text[])

@@ -10,7 +10,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Retry(ctx context.Context, filter store.Filter) (int, error) {
+func (o *operations) Retry(ctx context.Context, filter store.Filter) (int, error) {
 	filter.Status = cmp.Or(filter.Status, waybill.Failed)
 	where := settledConditions(filter)
 	text := fmt.Sprintf(lockSettledSQL+retrySettledSQL, where.text(), "payload IS NOT NULL", limitSQL(filter.Limit))
@@ -43,6 +43,10 @@ WITH chosen AS MATERIALIZED (
      ORDER BY delivery_id FOR NO KEY UPDATE
 )`
 
+// touchEventsSQL updates events that are owed again. A transaction with an older snapshot does not
+// see their deliveries, and PostgreSQL refuses its DELETE only if the event has changed.
+const touchEventsSQL = `UPDATE waybill.event SET version = version WHERE id = ANY`
+
 // retrySettledSQL moves rows back from the history. The row brings claimed_at back, so that no
 // old message matches it. A delivery stays settled if one of its unique keys is in use.
 const retrySettledSQL = `, owed AS (
@@ -52,8 +56,8 @@ const retrySettledSQL = `, owed AS (
            claimed_by, claimed_at, unique_key_1, unique_key_2
       FROM settled
         ON CONFLICT DO NOTHING
-    RETURNING id
-)
+    RETURNING id, event_id
+), touched AS (` + touchEventsSQL + `(ARRAY(SELECT event_id FROM owed)))
 UPDATE waybill.history SET retried_at = now()
  WHERE id = ANY(ARRAY(SELECT settled.id FROM settled JOIN owed ON owed.id = settled.delivery_id))
 RETURNING delivery_id`

@@ -37,7 +37,7 @@ var changeSettingsSQL, keepSettingsSQL, resetSettingsSQL = func() (change, keep,
 
 // settings begins a call. The server ends a statement shortly after the client has stopped
 // waiting, because the statement could hold locks for longer.
-func (o *outbox) settings() statement {
+func (o *operations) settings() statement {
 	limit := min((o.timeout + time.Second).Milliseconds(), math.MaxInt32)
 	text := fmt.Sprintf(`SELECT set_config('statement_timeout', '%d', true)`, limit) + changeSettingsSQL
 	if o.searches {

@@ -145,7 +145,7 @@ func TestCallsHaveTheirOwnLimits(t *testing.T) {
 	limits := func(s *Store) string {
 		t.Helper()
 		var found []string
-		if err := s.outbox.send(t.Context(), query(&found, scan.One, limitsSQL)); err != nil {
+		if err := s.operations.send(t.Context(), query(&found, scan.One, limitsSQL)); err != nil {
 			t.Fatal(err)
 		}
 		return found[0]

@@ -47,7 +47,7 @@ func newClaimStarts() *claimStarts {
 
 // claimFrom returns the start of a claim for each receiver. It begins a search if it is
 // time for one. Claims in the caller's transaction read everything.
-func (o *outbox) claimFrom(receivers []string) []time.Time {
+func (o *operations) claimFrom(receivers []string) []time.Time {
 	from := make([]time.Time, len(receivers))
 	if o.tx != nil && o.tx.callers {
 		return from
@@ -74,7 +74,7 @@ func (o *outbox) claimFrom(receivers []string) []time.Time {
 // claimed moves the starts after a claim, because all older rows were claimed or are
 // locked. A start that has changed since the claim began stays: a search found older rows.
 // In a transaction it waits for the commit, because a rollback makes the rows due again.
-func (o *outbox) claimed(receivers []string, from []time.Time, newest time.Time) {
+func (o *operations) claimed(receivers []string, from []time.Time, newest time.Time) {
 	switch {
 	case o.tx == nil:
 		o.starts.move(receivers, from, newest)
@@ -106,7 +106,7 @@ func (c *claimStarts) know(receivers []string) {
 
 // oldestClaimed returns the smallest id of a claimed row. Other processes can have claimed
 // older rows since the last search.
-func (o *outbox) oldestClaimed(receivers []string) int64 {
+func (o *operations) oldestClaimed(receivers []string) int64 {
 	if o.tx != nil && o.tx.callers {
 		return 0
 	}
@@ -155,7 +155,7 @@ func scanOlder(r scan.Row, older *olderRow) error {
 }
 
 // searchOlder looks for due rows before the starts, and for the oldest claimed row.
-func (o *outbox) searchOlder(receivers []string, before []time.Time) {
+func (o *operations) searchOlder(receivers []string, before []time.Time) {
 	began := time.Now()
 	outside := *o
 	outside.tx = nil

@@ -90,7 +90,7 @@ func TestClaimsAfterARollbackFindTheSameRows(t *testing.T) {
 // A search finishes while a claim is on its way. The claim must not undo its result.
 func TestAClaimKeepsWhatASearchFound(t *testing.T) {
 	t.Parallel()
-	o, mail := &outbox{starts: newClaimStarts()}, []string{"mail"}
+	o, mail := &operations{starts: newClaimStarts()}, []string{"mail"}
 	now := time.Now()
 	start := func() time.Time { return o.starts.byReceiver["mail"] }
 	o.claimed(mail, make([]time.Time, 1), now)
@@ -113,7 +113,7 @@ func TestAClaimKeepsWhatASearchFound(t *testing.T) {
 // A search looks for the claimed rows of some receivers. Those of another one can be older.
 func TestClaimedRowsOfANewReceiverAreFound(t *testing.T) {
 	t.Parallel()
-	o, mail := &outbox{starts: newClaimStarts()}, []string{"mail"}
+	o, mail := &operations{starts: newClaimStarts()}, []string{"mail"}
 	o.oldestClaimed(mail)
 	o.starts.claimedSince = math.MaxInt64 // a search begins
 	o.starts.searched(time.Now(), nil, []int64{100})
@@ -185,7 +185,7 @@ SELECT 1, 'mail', int4send(i), 'claimed', 1, now(), now() FROM generate_series(1
 	s := b.open(pool)
 	b.until("a search has found the oldest claimed row", func() bool {
 		claimIn(t, s, 1, "mail")
-		return s.outbox.oldestClaimed([]string{"mail"}) > settled
+		return s.operations.oldestClaimed([]string{"mail"}) > settled
 	})
 	for range reads {
 		_, err := s.Lane(t.Context(), "mail")

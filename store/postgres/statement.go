@@ -21,6 +21,8 @@ type statement struct {
 	args  []any
 	reset func()               // called before each try
 	each  func(scan.Row) error // called for each row; nil if there are none
+
+	timeout time.Duration // of a long step in a change of the schema
 }
 
 func exec(text string, args ...any) statement { return statement{text: text, args: args} }

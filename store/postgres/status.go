@@ -8,7 +8,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Counts(ctx context.Context) ([]store.Count, error) {
+func (o *operations) Counts(ctx context.Context) ([]store.Count, error) {
 	return find(ctx, o.searching(), "count deliveries", scan.Count, countsSQL)
 }
 
@@ -45,7 +45,7 @@ SELECT receiver, 'failed', rows, 0, 0,
           FROM waybill.history WHERE outcome = 'failed' AND retried_at IS NULL GROUP BY receiver) AS failed
  ORDER BY 1, 2`
 
-func (o *outbox) Errors(ctx context.Context, since time.Time) ([]store.ErrorCount, error) {
+func (o *operations) Errors(ctx context.Context, since time.Time) ([]store.ErrorCount, error) {
 	return find(ctx, o.searching(), "read the errors since "+since.UTC().Format(time.DateTime), scan.ErrorCount, errorsSQL, since)
 }
 
@@ -58,7 +58,7 @@ SELECT receiver, error, count(*), count(*) FILTER (WHERE outcome = 'failed'), mi
    AND outcome IN ('retry', 'failed') AND ended_at >= $1::timestamptz
  GROUP BY receiver, error ORDER BY count(*) DESC, receiver, error LIMIT 1000`
 
-func (o *outbox) Routes(ctx context.Context, since time.Time, limit int) ([]store.Route, error) {
+func (o *operations) Routes(ctx context.Context, since time.Time, limit int) ([]store.Route, error) {
 	type routed struct {
 		store.Route
 		receiver string
@@ -94,7 +94,7 @@ SELECT id, name, recorded_at, COALESCE(receiver, '')
  WHERE recorded_at >= $1::timestamptz AND suppressed IS NULL AND payload IS NOT NULL
  ORDER BY id DESC, receiver`
 
-func (o *outbox) Database(ctx context.Context) (store.Database, error) {
+func (o *operations) Database(ctx context.Context) (store.Database, error) {
 	read := func(r scan.Row, d *store.Database) error {
 		return r.Scan(&d.Bytes, scan.Time(&d.OldestTransaction), &d.Transaction)
 	}

@@ -33,11 +33,11 @@ func newHarness(t *testing.T, pool *pgxpool.Pool, reg *waybill.Registry, namespa
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.outbox.notices.burst = 0 // no limit
+	s.operations.notices.burst = 0 // no limit
 	return storetest.Harness{
 		Store: s, SetClock: s.SetClockOffset, RowLocks: true,
 		Rows: func(ctx context.Context) (rows []storetest.Row, err error) {
-			err = s.outbox.send(ctx, query(&rows, scanRow, `
+			err = s.operations.send(ctx, query(&rows, scanRow, `
 SELECT id, event_id, receiver, target, status, attempts, starts, max_attempts, available_at, due_at, deferred_at,
        claimed_by, claimed_at, lease_expires_at, enqueued_at, taken_at, last_error,
        COALESCE(unique_key_1, ''), COALESCE(unique_key_2, '')

@@ -10,7 +10,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
+func (o *operations) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
 	declared := o.registry.Receivers("")
 	if len(messages) == 0 || len(declared) == 0 {
 		return nil, nil
@@ -54,7 +54,7 @@ func (o *outbox) Take(ctx context.Context, worker string, messages []waybill.Mes
 const maxTakenSize int64 = 4 << 20
 
 // checkSize returns an error if the rows were not taken because their payloads are too large.
-func (o *outbox) checkSize(ctx context.Context, ids any) error {
+func (o *operations) checkSize(ctx context.Context, ids any) error {
 	size, err := findOne(ctx, o, "add up their payloads", scan.One[int64], `SELECT (`+takenSizeSQL+`)`, ids)
 	if err == nil && size > maxTakenSize {
 		err = fmt.Errorf("payloads of %d MB: %w", size>>20, store.ErrTooLarge)
@@ -90,8 +90,8 @@ RETURNING id, event_id, receiver, target, attempts + 1, max_attempts, due_at, en
 
 // takenEventsSQL reads each event once, because deliveries can share it. now() is the
 // same in both statements.
-const takenEventsSQL = `
-SELECT ` + eventColumnsSQL + `
+var takenEventsSQL = `
+SELECT ` + eventColumnsSQL("payload") + `
   FROM waybill.event
  WHERE id = ANY(ARRAY(
        SELECT event_id FROM waybill.delivery

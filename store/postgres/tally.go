@@ -9,7 +9,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (o *outbox) AddTally(ctx context.Context, did []store.Tally) error {
+func (o *operations) AddTally(ctx context.Context, did []store.Tally) error {
 	if len(did) == 0 {
 		return nil
 	}
@@ -37,7 +37,7 @@ SELECT ` + minuteSQL + `, receiver, sum(succeeded), sum(failed), sum(retried), s
    SET succeeded = t.succeeded + excluded.succeeded, failed = t.failed + excluded.failed,
        retried = t.retried + excluded.retried, expired = t.expired + excluded.expired`
 
-func (o *outbox) Sample(ctx context.Context) error {
+func (o *operations) Sample(ctx context.Context) error {
 	if err := o.searching().send(ctx, exec(sampleSQL)); err != nil {
 		return fmt.Errorf("count what is owed: %w", err)
 	}
@@ -64,7 +64,7 @@ SELECT ` + minuteSQL + `, receiver, count(*)
  GROUP BY receiver ORDER BY receiver
     ON CONFLICT (minute, receiver) DO UPDATE SET owed = excluded.owed`
 
-func (o *outbox) TallyHour(ctx context.Context, begin time.Time) ([]store.Tally, error) {
+func (o *operations) TallyHour(ctx context.Context, begin time.Time) ([]store.Tally, error) {
 	return find(ctx, o, "read the figures of an hour", scan.Tally, tallyHourSQL, begin)
 }
 
@@ -74,7 +74,7 @@ SELECT $1::timestamptz, receiver, sum(succeeded)::bigint, sum(failed)::bigint, s
  WHERE minute >= $1::timestamptz AND minute < $1::timestamptz + interval '1 hour' AND receiver <> ''
  GROUP BY receiver ORDER BY receiver`
 
-func (o *outbox) Tallies(ctx context.Context, since time.Time) ([]store.Tally, error) {
+func (o *operations) Tallies(ctx context.Context, since time.Time) ([]store.Tally, error) {
 	return find(ctx, o, "read the figures since "+since.UTC().Format(time.DateTime), scan.Tally, talliesSQL, since)
 }
 

@@ -20,7 +20,7 @@ const (
 	sqlTx = "*sql.Tx"
 )
 
-func (o *outbox) Transaction(ctx context.Context, txType string, f func(ctx context.Context, tx any, in store.Store) error) error {
+func (o *operations) Transaction(ctx context.Context, txType string, f func(ctx context.Context, tx any, in store.Store) error) error {
 	var level pgx.TxIsoLevel // a receiver gets the one that the application has chosen
 	if txType == "" {
 		txType, level = o.Info().TxTypes[0], pgx.ReadCommitted
@@ -60,7 +60,7 @@ type openTx struct {
 	commit, rollback func(context.Context) error
 }
 
-func (o *outbox) begin(ctx context.Context, txType string, level pgx.TxIsoLevel) (tx openTx, err error) {
+func (o *operations) begin(ctx context.Context, txType string, level pgx.TxIsoLevel) (tx openTx, err error) {
 	if txType == sqlTx {
 		return o.beginSQL(ctx)
 	}
@@ -73,7 +73,7 @@ func (o *outbox) begin(ctx context.Context, txType string, level pgx.TxIsoLevel)
 
 // beginSQL begins a transaction of database/sql on a connection of the pool. The end of
 // ctx must not end it, as database/sql would have it, so it has a context of its own.
-func (o *outbox) beginSQL(ctx context.Context) (openTx, error) {
+func (o *operations) beginSQL(ctx context.Context) (openTx, error) {
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	db := stdlib.OpenDBFromPool(o.pool)
 	stop := context.AfterFunc(ctx, end)
@@ -117,14 +117,14 @@ type boundTx struct {
 }
 
 // in returns the store inside a transaction.
-func (o *outbox) in(tx boundTx) *outbox {
+func (o *operations) in(tx boundTx) *operations {
 	in := *o
 	tx.turn = make(chan struct{}, 1)
 	in.tx = &tx
 	return &in
 }
 
-func (o *outbox) withTx(tx waybill.Tx) *outbox {
+func (o *operations) withTx(tx waybill.Tx) *operations {
 	s, handle, err := sessionOf(tx)
 	txType := sqlTx
 	if _, ok := handle.(pgx.Tx); ok {
@@ -194,7 +194,7 @@ func (t *boundTx) undo(ctx context.Context) error {
 const undoTimeout = 5 * time.Second
 
 // savepoint is Transaction inside a transaction. Other calls wait until f returns.
-func (o *outbox) savepoint(ctx context.Context, f func(ctx context.Context, tx any, in store.Store) error) error {
+func (o *operations) savepoint(ctx context.Context, f func(ctx context.Context, tx any, in store.Store) error) error {
 	waiting, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	leave, err := o.tx.enter(waiting)
@@ -231,7 +231,7 @@ func (o *outbox) savepoint(ctx context.Context, f func(ctx context.Context, tx a
 // endAbandoned makes the server end a transaction if its client is gone. Otherwise a
 // machine that lost its network would lock the rows for hours. It belongs to the last calls
 // of a transaction, because a receiver may wait longer before.
-func (o *outbox) endAbandoned() []statement {
+func (o *operations) endAbandoned() []statement {
 	if o.tx == nil || o.tx.callers || o.tx.nested {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -14,17 +13,20 @@ import (
 // its keys is in use. It first waits for transactions that write or settle the other delivery. The
 // rows are sorted by key, because two calls that wait for each other's keys would deadlock.
 // With 100 events it needs 15 % more of the server's time, so other calls do without it.
-var fireUniqueSQL = strings.NewReplacer(
-	"ORDER BY d.n\n", "ORDER BY d.key_1, d.key_2, d.n ON CONFLICT DO NOTHING RETURNING id\n",
-	"false AS refused", "(SELECT count(*) FROM deliveries) < cardinality($11::bigint[])",
-).Replace(fireSQL)
+const fireUniqueSQL = writeSQL + `
+     ORDER BY d.key_1, d.key_2, d.n
+        ON CONFLICT DO NOTHING
+    RETURNING id
+)
+SELECT fired.id, written.id IS NOT NULL, (SELECT count(*) FROM deliveries) < cardinality($11::bigint[])
+  FROM fired LEFT JOIN written ON written.id = fired.id ORDER BY n`
 
 // errSettled means that the delivery with the key was settled before its event was found.
 var errSettled = errors.New("a unique key was in use, and is free again: fire again")
 
 // refuse deletes the events that were just written, because a unique key of their deliveries
 // is in use. It returns the event that has the key.
-func (o *outbox) refuse(ctx context.Context, s session, batch *firedEvents, events []int64) (holder []int64, err error) {
+func (o *operations) refuse(ctx context.Context, s session, batch *firedEvents, events []int64) (holder []int64, err error) {
 	type keyHolder struct {
 		key   store.Key
 		event int64

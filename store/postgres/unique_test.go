@@ -171,7 +171,7 @@ func TestFireAKeyThatIsSettledAtTheSameTime(t *testing.T) {
 				t.Error(err)
 			}
 		}}
-		_, err := s.outbox.fire(t.Context(), racing, tx, []any{uniqueJob{{"k", ""}}})
+		_, err := s.operations.fire(t.Context(), racing, tx, []any{uniqueJob{{"k", ""}}})
 		return err
 	}); err != nil {
 		t.Error(err)

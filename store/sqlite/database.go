@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"modernc.org/sqlite"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -33,6 +33,7 @@ const (
 // database implements store.Store, which describes its methods.
 type database struct {
 	path      string
+	file      os.FileInfo // of path, when it was opened
 	namespace string
 	registry  *waybill.Registry
 	timeout   time.Duration
@@ -43,9 +44,6 @@ type database struct {
 	pool      *sql.DB
 	bound     *boundTx // nil unless the store is inside a transaction
 }
-
-// namespacePattern allows names that need no quotes in SQL.
-var namespacePattern = regexp.MustCompile(`^[a-z][a-z0-9_]{0,39}$`)
 
 func open(ctx context.Context, path string, reg *waybill.Registry, opts []Options) (*database, error) {
 	db, err := configure(path, reg, opts)
@@ -73,8 +71,9 @@ func configure(path string, reg *waybill.Registry, opts []Options) (*database, e
 		return nil, errors.New("the registry is nil")
 	case o.Timeout < 0:
 		return nil, fmt.Errorf("timeout %s is negative", o.Timeout)
-	case !namespacePattern.MatchString(o.Namespace):
-		return nil, fmt.Errorf("namespace %.50q: use at most 40 lower-case letters, digits and _", o.Namespace)
+	}
+	if _, err := schema.InSQLite(o.Namespace); err != nil {
+		return nil, err
 	}
 	if err := reg.Err(); err != nil {
 		return nil, err
@@ -90,7 +89,7 @@ func configure(path string, reg *waybill.Registry, opts []Options) (*database, e
 	}, nil
 }
 
-// connect opens the pool and creates the tables.
+// connect opens the pool and migrates the tables.
 func (d *database) connect(ctx context.Context) (err error) {
 	if d.path != memory {
 		if d.path, err = filepath.Abs(d.path); err != nil {
@@ -106,7 +105,13 @@ func (d *database) connect(ctx context.Context) (err error) {
 	if d.pool, err = d.openPool(); err != nil {
 		return err
 	}
-	if err = d.createTables(ctx); err != nil {
+	if d.path != memory {
+		err = d.prepareFile(ctx)
+	}
+	if err == nil {
+		err = d.migrate(ctx)
+	}
+	if err != nil {
 		return errors.Join(err, d.pool.Close())
 	}
 	return nil

@@ -32,7 +32,7 @@ SELECT delivery_id AS id, event_id, receiver, target, outcome AS status, attempt
   FROM waybill_history WHERE ` + isSettled
 
 	deliveriesSQL = `
-SELECT id, event_id, (SELECT name FROM waybill_event WHERE id = event_id), receiver, target, status, attempts, max_attempts,
+SELECT id, event_id, COALESCE((SELECT name FROM waybill_event WHERE id = event_id), ''), receiver, target, status, attempts, max_attempts,
        lost_runs, due_at, CASE WHEN status = 'pending' THEN available_at END, claimed_by, lease_expires_at, taken_at,
        settled_at, answer, last_error
   FROM (%s) ORDER BY id %s LIMIT ?`

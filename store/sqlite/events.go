@@ -4,24 +4,29 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"strings"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-const eventsSQL = `
-SELECT id, uid, name, version, payload, headers, recorded_at, COALESCE(occurred_at, recorded_at),
+// selectEventsSQL selects what scan.Event reads, with an expression for the payload.
+func selectEventsSQL(payload string) string {
+	return `
+SELECT id, uid, name, version, ` + payload + `, headers, recorded_at, COALESCE(occurred_at, recorded_at),
        COALESCE(correlation_id, CAST(id AS TEXT)), COALESCE(causation_id, 0)
   FROM waybill_event`
+}
 
-const eventSQL = eventsSQL + ` WHERE id = ?1`
+var (
+	eventsSQL = selectEventsSQL("payload")
+	eventSQL  = eventsSQL + ` WHERE id = ?1`
+)
 
 func (d *database) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
 	text := eventsSQL
 	if filter.NoPayload {
-		text = strings.Replace(text, " payload,", " NULL,", 1)
+		text = selectEventsSQL("NULL")
 	}
 	query, args := eventConditions(filter).query(text, `id`, filter.Limit)
 	return find(ctx, d, "read events", scan.Event, query, args...)

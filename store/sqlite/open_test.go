@@ -85,9 +85,8 @@ func TestOpenANewFileAtOnce(t *testing.T) {
 func TestOpenRefusesOtherVersions(t *testing.T) {
 	t.Parallel()
 	for change, want := range map[string]string{
-		`UPDATE waybill_schema SET version = 1`: "delete the file or use another one",
-		`CREATE TABLE lane_pause (lane TEXT)`:   "delete the file or use another one",
-		`UPDATE waybill_schema SET version = 9`: "deploy a newer release",
+		`UPDATE waybill_schema SET version = 1`:  "deploy the release that wrote them",
+		`UPDATE waybill_schema SET version = 99`: "or a newer one",
 	} {
 		st, path := newFile(t)
 		if _, err := openRaw(t, path).ExecContext(t.Context(), change); err != nil {

@@ -39,8 +39,11 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Open opens or creates the file and its tables. Only its owner can read a new file. ":memory:" is a database in memory. It has
-// one connection, so a query must be closed before the next call.
+// Open opens or creates the file, and creates, updates or repairs its tables. Only its owner can
+// read a new file. Stop programs of format 1 first: see docs/operate/upgrade.md.
+//
+// ":memory:" is a database in memory. It has one connection, so a query must be closed before the
+// next call.
 func Open(ctx context.Context, path string, reg *waybill.Registry, opts ...Options) (*Store, error) {
 	db, err := open(ctx, path, reg, opts)
 	if err != nil {

@@ -86,9 +86,12 @@ func (s *step) attachEvents(deliveries []*waybill.Delivery) error {
 	for _, delivery := range deliveries {
 		id := delivery.Event.ID
 		if events[id] == nil {
-			event, _, err := byID(s, eventSQL, id, scan.Event) // a foreign key guarantees that it exists
+			event, found, err := byID(s, eventSQL, id, scan.Event)
 			if err != nil {
 				return fmt.Errorf("event %d: %w", id, err)
+			}
+			if !found { // the worker fails this delivery
+				continue
 			}
 			events[id] = event
 			if size += len(event.Payload); size > maxTakenSize && len(events) > 1 {

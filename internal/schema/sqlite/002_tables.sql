@@ -57,9 +57,7 @@ CREATE UNIQUE INDEX waybill_delivery_unique_key_2 ON waybill_delivery (unique_ke
 -- SQLite checks foreign keys only on connections that ask for it, and its shell does not.
 CREATE TRIGGER waybill_event_owed BEFORE DELETE ON waybill_event
   WHEN EXISTS (SELECT * FROM waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1 WHERE event_id = old.id)
-BEGIN
-    SELECT RAISE(ABORT, 'the event has deliveries that are owed: cancel them first');
-END;
+BEGIN SELECT RAISE(ABORT, 'the event has deliveries that are owed: cancel them first'); END;
 
 -- One row for each attempt that ended. The last of them settles the delivery.
 -- An event and its history are deleted together, so a replay always sees what ran.
@@ -132,6 +130,6 @@ CREATE TABLE waybill_pause (
     PRIMARY KEY (lane, receiver)
 ) STRICT;
 
--- One row: the version of these tables. Another one belongs to another release.
+-- Programs work only with tables that list their version. Those of format 2 read only the first row.
 CREATE TABLE waybill_schema (version INTEGER NOT NULL) STRICT;
 INSERT INTO waybill_schema VALUES (4);

@@ -16,8 +16,8 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// outbox does the work of a Store.
-type outbox struct {
+// operations implements store.Store, which describes its methods.
+type operations struct {
 	pool      *pgxpool.Pool
 	registry  *waybill.Registry
 	namespace string
@@ -28,6 +28,7 @@ type outbox struct {
 	logger    *slog.Logger
 
 	strict      *atomic.Bool  // the application has chosen a stricter isolation than READ COMMITTED
+	format      *atomic.Int64 // of the tables, at the last Check
 	clockOffset *atomic.Int64 // microseconds; not zero in tests only
 	notices     *notices
 	starts      *claimStarts
@@ -36,19 +37,19 @@ type outbox struct {
 	tx          *boundTx      // nil unless every call is part of one transaction
 }
 
-var _ store.Store = (*outbox)(nil)
+var _ store.Store = (*operations)(nil)
 
-func newOutbox(pool *pgxpool.Pool, reg *waybill.Registry, options Options) *outbox {
-	return &outbox{
+func newOperations(pool *pgxpool.Pool, reg *waybill.Registry, options Options) *operations {
+	return &operations{
 		pool: pool, registry: reg, namespace: options.Namespace, timeout: options.Timeout, pollOnly: options.PollOnly,
-		keep: options.Keep, logger: options.Logger, strict: new(atomic.Bool), clockOffset: new(atomic.Int64),
+		keep: options.Keep, logger: options.Logger, strict: new(atomic.Bool), format: new(atomic.Int64), clockOffset: new(atomic.Int64),
 		notices: newNotices(), starts: newClaimStarts(), reconnects: new(reconnects), spare: make(chan struct{}, 1),
 	}
 }
 
-func (o *outbox) store() *Store { return &Store{Store: o, outbox: o} }
+func (o *operations) store() *Store { return &Store{Store: o, operations: o} }
 
-func (o *outbox) Info() store.Info {
+func (o *operations) Info() store.Info {
 	info := store.Info{Registry: o.registry, Namespace: o.namespace, TxTypes: []string{pgxTx, sqlTx}, Keep: o.keep}
 	if o.tx != nil {
 		info.TxTypes = []string{o.tx.txType}
@@ -58,7 +59,7 @@ func (o *outbox) Info() store.Info {
 	return info
 }
 
-func (o *outbox) Now(ctx context.Context) (time.Time, error) {
+func (o *operations) Now(ctx context.Context) (time.Time, error) {
 	read := func(r scan.Row, t *time.Time) error { return r.Scan(scan.Time(t)) }
 	return findOne(ctx, o, "read the database's clock", read, `SELECT now()`)
 }
@@ -67,12 +68,12 @@ func (o *outbox) Now(ctx context.Context) (time.Time, error) {
 const maxTries = 5
 
 // send runs statements as one transaction, in one round trip and within the timeout.
-func (o *outbox) send(ctx context.Context, statements ...statement) error {
+func (o *operations) send(ctx context.Context, statements ...statement) error {
 	return o.within(ctx, func(ctx context.Context) error { return o.sendOn(ctx, pgxSession{o.pool}, statements...) })
 }
 
 // sendOn is send on a given connection, unless the store is inside a transaction.
-func (o *outbox) sendOn(ctx context.Context, conn session, statements ...statement) error {
+func (o *operations) sendOn(ctx context.Context, conn session, statements ...statement) error {
 	for i := range statements {
 		statements[i].text = o.sql(statements[i].text)
 	}
@@ -92,7 +93,7 @@ func (o *outbox) sendOn(ctx context.Context, conn session, statements ...stateme
 }
 
 // within calls f with the time limit of a call.
-func (o *outbox) within(ctx context.Context, f func(context.Context) error) error {
+func (o *operations) within(ctx context.Context, f func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	err := f(limited)
@@ -109,7 +110,7 @@ func (o *outbox) within(ctx context.Context, f func(context.Context) error) erro
 }
 
 // find returns the rows of one statement. what describes the call in errors.
-func find[T any](ctx context.Context, o *outbox, what string, read func(scan.Row, *T) error, text string, args ...any) (found []T, err error) {
+func find[T any](ctx context.Context, o *operations, what string, read func(scan.Row, *T) error, text string, args ...any) (found []T, err error) {
 	if err := o.send(ctx, query(&found, read, text, args...)); err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
@@ -117,7 +118,7 @@ func find[T any](ctx context.Context, o *outbox, what string, read func(scan.Row
 }
 
 // findOne is find for a statement that returns one row.
-func findOne[T any](ctx context.Context, o *outbox, what string, read func(scan.Row, *T) error, text string, args ...any) (one T, err error) {
+func findOne[T any](ctx context.Context, o *operations, what string, read func(scan.Row, *T) error, text string, args ...any) (one T, err error) {
 	found, err := find(ctx, o, what, read, text, args...)
 	if err == nil {
 		one = found[0]
@@ -127,7 +128,7 @@ func findOne[T any](ctx context.Context, o *outbox, what string, read func(scan.
 
 // searching returns the store for statements that can read many rows. They get more time, and
 // a plan for their arguments.
-func (o *outbox) searching() *outbox {
+func (o *operations) searching() *operations {
 	patient := *o
 	patient.timeout *= 6
 	patient.searches = true
@@ -135,7 +136,7 @@ func (o *outbox) searching() *outbox {
 }
 
 // sql adapts a statement to the namespace, and to the clock of a test.
-func (o *outbox) sql(text string) string {
+func (o *operations) sql(text string) string {
 	if o.namespace != defaultNamespace {
 		text = strings.ReplaceAll(text, "waybill.", `"`+o.namespace+`".`)
 	}
@@ -152,7 +153,7 @@ func (o *outbox) sql(text string) string {
 	return text
 }
 
-func (o *outbox) setClockOffset(offset time.Duration) {
+func (o *operations) setClockOffset(offset time.Duration) {
 	o.clockOffset.Store(offset.Microseconds())
 	o.starts.forget()
 }
@@ -202,5 +203,7 @@ const heldSQL = `
           AND claimed_at = ($3::timestamptz[])[array_position($1::bigint[], id)]`
 
 // lockSQL leaves out rows that another session locks, so that they do not delay the rest.
-const lockSQL = `
-          FOR UPDATE SKIP LOCKED`
+const lockSQL = awaitLockSQL + ` SKIP LOCKED`
+
+const awaitLockSQL = `
+          FOR UPDATE`

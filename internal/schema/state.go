@@ -1,0 +1,96 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+)
+
+// Query returns the rows of a statement that has one column of text.
+type Query func(text string) ([]string, error)
+
+// State describes the tables of a namespace.
+type State struct {
+	Format  int // 0 if there are no tables
+	Newest  int // the last format of this release
+	Repairs []Repair
+}
+
+// Repair is something that a copy of the database has lost, and that a migration restores.
+type Repair struct{ Problem, SQL string }
+
+// Current reports whether a migration has nothing to do.
+func (s State) Current() bool { return s.Format == s.Newest && len(s.Repairs) == 0 }
+
+// Err says why a store cannot use the tables.
+func (s State) Err() error {
+	switch {
+	case s.Format == 0:
+		return errors.New("there are no tables: run `bridge migrate` to create them, or correct the namespace")
+	case s.Format < Oldest:
+		return fmt.Errorf("the tables have format %d: stop the programs that use them and run `bridge migrate`, which keeps their rows", s.Format)
+	case len(s.Repairs) > 0:
+		return fmt.Errorf("%s, as after a copy of the database: run `bridge migrate` to repair it", s.Repairs[0].Problem)
+	}
+	return nil
+}
+
+// LogMigrated says what operators must know after a migration that began with this state.
+func (s State) LogMigrated(log *slog.Logger) {
+	for _, repair := range s.Repairs {
+		log.Info("repaired the tables", "problem", repair.Problem)
+	}
+	if s.Format == 1 {
+		log.Warn("migrated from format 1: owed deliveries keep their ids and get new idempotency keys, " +
+			"and relays keep settled events for 30 days unless --keep is set")
+	}
+}
+
+// readVersions sets the format from the table that lists the versions that can use the tables.
+// A copy without rows gets the oldest format, because the later steps are safe to repeat.
+func (s *State) readVersions(query Query, table string, versionOf func(format int) string) error {
+	versions, err := query("SELECT version FROM " + table)
+	if err != nil {
+		return err
+	}
+	if len(versions) == 0 {
+		versions = []string{versionOf(Oldest)}
+		s.Repairs = append(s.Repairs, Repair{"table " + table + " is empty", fmt.Sprintf("INSERT INTO %s VALUES ('%s');", table, versions[0])})
+	}
+	for s.Format = s.Newest; s.Format >= Oldest; s.Format-- {
+		if slices.Contains(versions, versionOf(s.Format)) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the tables have the unknown version %.40q: deploy the release that wrote them, or a newer one",
+		versions[len(versions)-1])
+}
+
+// requireAll returns an error that names the missing tables, indexes and sequences.
+func requireAll(required, found []string) error {
+	missing := slices.DeleteFunc(slices.Clone(required), func(name string) bool { return slices.Contains(found, name) })
+	if len(missing) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the tables are incomplete, because they lack %s: finish the restore, or copy them again with all their definitions",
+		strings.Join(missing, ", "))
+}
+
+// column is an indexed column that holds ids.
+type column struct{ table, name string }
+
+// sequences lists where the ids of each table occur. A new id must be above all of them.
+var sequences = []struct {
+	table string
+	uses  []column
+}{
+	{"event", []column{{"event", "id"}, {"delivery", "event_id"}, {"history", "event_id"}}},
+	{"delivery", []column{{"delivery", "id"}, {"history", "delivery_id"}}},
+	{"history", []column{{"history", "id"}}},
+}
+
+func sequenceBehind(table string) string {
+	return "the sequence of table " + table + " is behind the ids that are in use"
+}

@@ -1,0 +1,107 @@
+//go:build soak
+
+package upgrade_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/process"
+	"github.com/waybill-go/waybill/internal/test/services"
+)
+
+const millionSQL = `
+WITH events AS (
+    INSERT INTO new.event (name, version, payload) SELECT 'backlog', 1, '{}' FROM generate_series(1, 1000000) RETURNING id)
+INSERT INTO new.delivery (event_id, receiver, target_digest, max_attempts, available_at, due_at)
+SELECT id, 'backlog', '', 1, now(), now() FROM events;
+CREATE TABLE orders (id bigserial PRIMARY KEY, reserved int DEFAULT 0, mailed int DEFAULT 0);
+CREATE TABLE open AS SELECT true`
+
+// Programs of commit 95ea729 and of today fire and deliver, before, during and after the migration.
+func TestRollingUpgrade(t *testing.T) {
+	b := setup(t, "postgres").load(2)
+	released, current := b.buildShops("95ea729")
+	b.exec(millionSQL)
+	redis := services.OwnRedis(t)
+	start := func(program string) *process.Process {
+		p, err := process.Start(exec.Command(program, b.source, redis.URL, "shop"))
+		b.must(err)
+		t.Cleanup(p.Kill)
+		b.awaitOrders(300)
+		return p
+	}
+	first, second := start(released), start(released)
+	b.stop(start(current))
+
+	report, err := b.db.Begin() // keeps the migration waiting
+	b.must(err)
+	defer report.Rollback()
+	_, err = report.Exec("SELECT FROM waybill.delivery LIMIT 1")
+	b.must(err)
+	migrated := make(chan error, 1)
+	go func() { migrated <- b.migrateError() }()
+	b.awaitOrders(600)
+	b.must(report.Rollback())
+	began := time.Now()
+	b.must(<-migrated)
+	t.Logf("migrated %s after the end of the open transaction", time.Since(began))
+
+	b.stop(first)
+	first = start(released) // a rollback
+	b.stop(second)
+	second = start(current)
+	b.stop(first)
+	b.awaitOrders(300)
+
+	b.exec("DELETE FROM open")
+	poll.Until(t, "all orders are delivered", func() bool { return b.orders("reserved = 0 OR mailed = 0") == 0 })
+	b.stop(second)
+	b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
+	b.equal("backlog", b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'backlog'"), []string{"1000000"})
+	t.Logf("%d orders", b.orders("true"))
+}
+
+// buildShops needs the history of the repository.
+func (b *testBundle) buildShops(commit string) (released, current string) {
+	tree := b.TempDir()
+	released, current = filepath.Join(tree, "released"), filepath.Join(tree, "current")
+	b.command(b.command(nil, "git", "-C", "../../..", "archive", commit), "tar", "-x", "-C", tree)
+	b.must(os.CopyFS(filepath.Join(tree, "shop"), os.DirFS("testdata/shop")))
+	b.command(nil, "go", "-C", tree, "build", "-o", released, "./shop")
+	b.command(nil, "go", "build", "-o", current, "./testdata/shop")
+	return released, current
+}
+
+func (b *testBundle) orders(condition string) int {
+	n, err := strconv.Atoi(b.rows("SELECT count(*) FROM orders WHERE " + condition)[0])
+	b.must(err)
+	return n
+}
+
+func (b *testBundle) awaitOrders(more int) {
+	b.Helper()
+	const delivered = "reserved > 0 AND mailed > 0"
+	want := b.orders(delivered) + more
+	poll.Until(b, "more orders are delivered", func() bool { return b.orders(delivered) >= want })
+}
+
+func (b *testBundle) stop(p *process.Process) {
+	b.Helper()
+	p.Signal(syscall.SIGTERM)
+	if !p.Wait(time.Minute) || p.Status() != 0 {
+		b.Fatalf("the shop failed: %s", p.Log())
+	}
+	slowest, err := time.ParseDuration(p.Output())
+	b.must(err)
+	b.Logf("slowest Fire: %s", slowest)
+	if slowest > time.Second {
+		b.Errorf("a Fire took %s, want a second at most", slowest)
+	}
+}

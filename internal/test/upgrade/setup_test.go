@@ -1,0 +1,252 @@
+// Package upgrade_test migrates, copies and restores stores that earlier releases have filled.
+// testdata/record.sh has recorded them.
+package upgrade_test
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/wire"
+	"github.com/waybill-go/waybill/store"
+)
+
+var quiet = slog.New(slog.DiscardHandler)
+
+// testBundle is an empty database of one kind.
+type testBundle struct {
+	*testing.T
+	kind    string
+	source  string // URL or path
+	db      *sql.DB
+	options wire.StoreOptions
+
+	mu  sync.Mutex
+	ran []string
+}
+
+func setup(t *testing.T, kind string) *testBundle {
+	b := &testBundle{T: t, kind: kind}
+	b.options = wire.StoreOptions{Registry: b.registry(), Keep: -1, Logger: quiet}
+	var err error
+	if kind == "postgres" {
+		b.source = services.Postgres(t)
+		b.options.URL = b.source
+		b.db, err = sql.Open("pgx", b.source)
+	} else {
+		b.source = filepath.Join(t.TempDir(), "my shop.db")
+		b.options.URL = "sqlite:" + b.source
+		b.db, err = sql.Open("sqlite", b.source+"?_pragma=busy_timeout(30000)")
+	}
+	b.must(err)
+	t.Cleanup(func() { b.db.Close() })
+	return b
+}
+
+func onBothStores(t *testing.T, test func(b *testBundle)) {
+	t.Parallel()
+	for _, kind := range []string{"postgres", "sqlite"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			test(setup(t, kind))
+		})
+	}
+}
+
+// registry declares the receivers of the recordings. Each is named after the state of its delivery.
+func (b *testBundle) registry() *waybill.Registry {
+	reg := waybill.NewRegistry()
+	run := func(_ context.Context, d *waybill.Delivery) error {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.ran = append(b.ran, fmt.Sprintf("%s%s %d", d.Receiver, d.Target, d.Attempt))
+		d.Answer = d.IdempotencyKey()
+		if string(d.Event.Payload) != `{"ID":1}` {
+			b.Errorf("%s got the payload %q", d.Receiver, d.Event.Payload)
+		}
+		return nil
+	}
+	for key := range strings.FieldsSeq("pending queued running released delayed retrying backoff deferred succeeded failed orphaned cancelled scheduled targets") {
+		reg.Add(waybill.Receiver{Key: key, Event: "order", Run: run})
+	}
+	reg.Add(waybill.Receiver{Key: "paused", Event: "order", Run: run, Options: waybill.Options{Lane: "mail"}})
+	reg.Add(waybill.Receiver{Key: "new", Event: "new", Run: run})
+	return reg
+}
+
+func (b *testBundle) must(err error) {
+	b.Helper()
+	if err != nil {
+		b.Fatal(err)
+	}
+}
+
+func (b *testBundle) says(err error, parts ...string) {
+	b.Helper()
+	for _, part := range parts {
+		if err == nil || !strings.Contains(err.Error(), part) {
+			b.Fatalf("got %v, want an error with %q", err, part)
+		}
+	}
+}
+
+func (b *testBundle) equal(what string, got, want any) {
+	b.Helper()
+	if diff := cmp.Diff(want, got); diff != "" {
+		b.Errorf("%s (-want +got):\n%s", what, diff)
+	}
+}
+
+// sql adapts a statement. "new." begins a table of today, and "old." one of format 1.
+func (b *testBundle) sql(text string) string {
+	if b.kind == "postgres" {
+		return strings.NewReplacer("new.", "waybill.", "old.", "waybill.").Replace(text)
+	}
+	return strings.NewReplacer("new.", "waybill_", "old.", "").Replace(text)
+}
+
+func (b *testBundle) exec(text string) {
+	b.Helper()
+	_, err := b.db.Exec(b.sql(text))
+	b.must(err)
+}
+
+func (b *testBundle) load(format int) *testBundle {
+	b.Helper()
+	dump, err := os.ReadFile(fmt.Sprintf("testdata/format%d/%s.sql", format, b.kind))
+	b.must(err)
+	_, err = b.db.Exec(string(dump))
+	b.must(err)
+	return b
+}
+
+// rows returns the sorted rows of a query that has some.
+func (b *testBundle) rows(text string) (found []string) {
+	b.Helper()
+	rows, err := b.db.Query(b.sql(text))
+	b.must(err)
+	defer rows.Close()
+	columns, _ := rows.Columns()
+	for rows.Next() {
+		values, into := make([]sql.NullString, len(columns)), []any{}
+		for i := range values {
+			into = append(into, &values[i])
+		}
+		b.must(rows.Scan(into...))
+		var texts []string
+		for _, value := range values {
+			if !value.Valid {
+				value.String = "NULL"
+			}
+			texts = append(texts, value.String)
+		}
+		found = append(found, strings.Join(texts, "|"))
+	}
+	b.must(rows.Err())
+	if found == nil {
+		b.Fatalf("no rows: %s", text)
+	}
+	slices.Sort(found)
+	return found
+}
+
+var tables = []string{"event", "delivery", "history", "tally", "process", "pause"}
+
+func (b *testBundle) allRows() (all [][]string) {
+	for _, table := range tables {
+		all = append(all, b.rows("SELECT * FROM new."+table))
+	}
+	return all
+}
+
+func (b *testBundle) migrate() (changed bool) {
+	b.Helper()
+	changed, err := wire.Migrate(b.Context(), b.options)
+	b.must(err)
+	return changed
+}
+
+func (b *testBundle) migrateError() error {
+	_, err := wire.Migrate(b.Context(), b.options)
+	return err
+}
+
+func (b *testBundle) open() store.Store {
+	b.Helper()
+	st, closeStore, err := wire.OpenStore(b.Context(), b.options)
+	b.must(err)
+	b.Cleanup(closeStore)
+	return st
+}
+
+func (b *testBundle) openError() error {
+	_, closeStore, err := wire.OpenStore(b.Context(), b.options)
+	if err == nil {
+		closeStore()
+	}
+	return err
+}
+
+// deliver runs until exactly these runs have succeeded. Each is a receiver, a target and an attempt.
+func (b *testBundle) deliver(st store.Store, want ...string) {
+	b.Helper()
+	before := b.count(st, waybill.Succeeded)
+	b.ran = nil
+	b.runUntil(st, func() bool { return b.count(st, waybill.Succeeded) >= before+len(want) })
+	b.equal("runs", slices.Sorted(slices.Values(b.ran)), slices.Sorted(slices.Values(want)))
+}
+
+func (b *testBundle) runUntil(st store.Store, done func() bool) {
+	b.Helper()
+	ctx, cancel := context.WithCancel(b.Context())
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- bridge.Run(ctx, st, local.New(), bridge.Options{Logger: quiet}) }()
+	poll.Until(b, "the deliveries have run", done)
+	cancel()
+	b.must(<-ended)
+}
+
+func (b *testBundle) count(st store.Store, status waybill.Status) int {
+	n, err := st.Matching(b.Context(), store.Filter{Status: status})
+	b.must(err)
+	return n
+}
+
+var newEvent = waybill.Event{Name: "new", Payload: []byte(`{"ID":1}`)}
+
+// works delivers the due rows of a recording, and a new event.
+func (b *testBundle) works() store.Store {
+	b.Helper()
+	st := b.open()
+	st.(interface{ SetClockOffset(time.Duration) }).SetClockOffset(20 * 365 * 24 * time.Hour) // after the recording, on any machine
+	if ids, err := st.FireAll(b.Context(), waybill.Envelope{Event: newEvent, DedupeKey: "order-1"}); !errors.Is(err, waybill.ErrDuplicate) {
+		b.Errorf("with a recorded dedupe key: %v, %v", ids, err)
+	}
+	_, err := st.FireAll(b.Context(), newEvent)
+	b.must(err)
+	b.deliver(st, "new 1", "pending 1", "queued 1", "running 1", "released 1", "retrying 2", "deferred 1", "targetsMüller 1", "targetso'neil 1")
+	all, err := st.Deliveries(b.Context(), store.Filter{})
+	b.must(err)
+	if all[0].Receiver != "new" || all[0].ID == all[1].ID {
+		b.Errorf("the new delivery has no new id: %+v", all[:2])
+	}
+	return st
+}

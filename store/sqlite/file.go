@@ -1,0 +1,69 @@
+package sqlite
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync"
+)
+
+// prepareFile creates the file unless it exists. Several processes may call it at once.
+func (d *database) prepareFile(ctx context.Context) (err error) {
+	if err := createFile(d.path); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, max(d.timeout, defaultTimeout))
+	defer cancel()
+	if err := useWriteAheadLog(ctx, d.pool); err != nil {
+		return err
+	}
+	d.file, err = os.Stat(d.path)
+	return err
+}
+
+// checkFile returns an error if the path no longer names the file that the connections use.
+func (d *database) checkFile() error {
+	if d.path == memory {
+		return nil
+	}
+	switch file, err := os.Stat(d.path); {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("the SQLite store %s is gone: stop the program and put the file back", d.path)
+	case err == nil && !os.SameFile(file, d.file):
+		return fmt.Errorf("the SQLite store %s was replaced while it was open: stop all programs that use it, and restore it again", d.path)
+	}
+	return nil
+}
+
+// creating is locked until a new file is closed, because that ends all locks that this
+// process has on it.
+var creating sync.Mutex
+
+// createFile creates an empty file that only its owner can read, unless the path exists.
+// SQLite gives the same rights to the files that it creates beside it.
+func createFile(path string) error {
+	creating.Lock()
+	defer creating.Unlock()
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return file.Close()
+}
+
+// useWriteAheadLog changes the file's journal mode, which it then keeps. SQLite does not
+// wait for other processes here.
+func useWriteAheadLog(ctx context.Context, pool *sql.DB) error {
+	for {
+		_, err := pool.ExecContext(ctx, "PRAGMA journal_mode = WAL")
+		if err == nil || !isBusy(err) || !sleep(ctx, maxLockWait) {
+			return err
+		}
+	}
+}
