@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -46,11 +45,12 @@ func TestStoreBehindPgBouncer(t *testing.T) {
 	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeCacheDescribe, pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
 		pools = append(pools, pooled(t, through, 6, mode))
 	}
-	var schemas atomic.Int64
+	var free schemas
+	var tests atomic.Int64
 	// What it leaves out has no other statements than the rest.
 	storetest.Run(t, func(t *testing.T, reg *waybill.Registry) storetest.Harness {
-		n := schemas.Add(1)
-		harness := newHarness(t, pools[int(n)%len(pools)], reg, fmt.Sprintf("test_%d", n))
+		pool := pools[int(tests.Add(1))%len(pools)]
+		harness := newHarness(t, pool, reg, free.take(t, pool))
 		harness.NoNotifications = true
 		return harness
 	}, "ClaimInTransaction", "ExpiredInTransaction", "ReleaseInTransaction", "ExtendInTransaction", "Together", "Races")

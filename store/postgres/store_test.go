@@ -3,7 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,16 +19,48 @@ import (
 func TestStore(t *testing.T) {
 	t.Parallel()
 	pool := newPool(t, services.Postgres(t), 20)
-	var schemas atomic.Int64
+	var free schemas
 	storetest.Run(t, func(t *testing.T, reg *waybill.Registry) storetest.Harness {
-		return newHarness(t, pool, reg, fmt.Sprintf("test_%d", schemas.Add(1)))
+		return newHarness(t, pool, reg, free.take(t, pool))
 	})
 }
+
+// schemas are emptied and used again, because creating one takes longer than most tests.
+type schemas struct {
+	mu      sync.Mutex
+	free    []string
+	created int
+}
+
+func (s *schemas) take(t *testing.T, pool *pgxpool.Pool) (name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.free) > 0 {
+		name, s.free = s.free[0], s.free[1:]
+	} else {
+		s.created++
+		name = fmt.Sprintf("test_%d", s.created)
+		migrate(t, pool, Options{Namespace: name})
+	}
+	t.Cleanup(func() {
+		if t.Failed() { // it can have left a transaction open
+			return
+		}
+		run(t, pool, fmt.Sprintf(emptySchemaSQL, name))
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.free = append(s.free, name)
+	})
+	return name
+}
+
+const emptySchemaSQL = `
+DELETE FROM %[1]s.delivery; DELETE FROM %[1]s.event; DELETE FROM %[1]s.history;
+DELETE FROM %[1]s.tally; DELETE FROM %[1]s.process; DELETE FROM %[1]s.pause`
 
 func newHarness(t *testing.T, pool *pgxpool.Pool, reg *waybill.Registry, namespace string) storetest.Harness {
 	t.Helper()
 	options := Options{Namespace: namespace, Timeout: 30 * time.Second} // the machine may be busy
-	migrate(t, pool, options)
 	s, err := newStore(pool, reg, options)
 	if err != nil {
 		t.Fatal(err)
@@ -48,6 +80,7 @@ SELECT id, event_id, receiver, target, status, attempts, starts, max_attempts, a
 			if other == "" {
 				other = namespace
 			}
+			migrate(t, pool, Options{Namespace: other})
 			return newHarness(t, pool, reg, other)
 		},
 	}
