@@ -159,6 +159,7 @@ func (f *file) read(data []byte) (lanes []string, receivers []waybill.Receiver) 
 	case len(list.Content) == 0:
 		top.fail("receivers", "this list is empty: declare a receiver, or do not load the file")
 	default:
+		lanes = f.applySites(list.Content, lanes)
 		receivers = f.readReceivers(list.Content)
 	}
 	return lanes, receivers
@@ -171,7 +172,7 @@ func (f *file) readLanes(all *section) (names []string) {
 			continue
 		}
 		s := f.section(value, fmt.Sprintf("lane %.60q: ", name))
-		options := waybill.LaneOptions{Queue: s.text("queue"), QueueLease: s.duration("queue_lease"), InRelay: s.boolean("in_relay")}
+		options := waybill.LaneOptions{Queue: s.text("queue"), QueueLease: s.duration(s.spelling("queue_lease")), InRelay: s.boolean("in_relay")}
 		s.finish()
 		probe := waybill.NewRegistry()
 		probe.AddLane(name, options)

@@ -42,6 +42,7 @@ func (s *section) receiver() waybill.Receiver {
 	s.check("max_attempts", waybill.Receiver{Options: waybill.Options{MaxAttempts: receiver.MaxAttempts}})
 	s.check("backoff", waybill.Receiver{Options: waybill.Options{Backoff: receiver.Backoff}})
 	receiver.Run = s.run(receiver)
+	s.readOldFields(receiver)
 	s.finish()
 	return receiver
 }
@@ -69,7 +70,7 @@ func (s *section) backoff() waybill.Backoff {
 		return waybill.Backoff{}
 	}
 	inner := s.section(node, s.path+"backoff.")
-	backoff := waybill.Backoff{Base: inner.duration("base"), Max: inner.duration("max")}
+	backoff := waybill.Backoff{Base: inner.duration("base"), Max: inner.duration(inner.spelling("max"))}
 	inner.finish()
 	return backoff
 }

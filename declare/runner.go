@@ -51,6 +51,7 @@ func (r *runner) exec(s *section) func(context.Context, *waybill.Delivery) error
 		Command: s.command(), Dir: s.text("dir"), Env: r.variables(s, "env"), DeferFor: s.duration("defer_for"), Timeout: r.timeout,
 	}
 	config.Secrets = r.secrets
+	s.dropEmpty("permanent_exit")
 	for _, text := range s.list("permanent_exit") {
 		code, err := strconv.Atoi(text)
 		if err != nil || code < 1 || code > 255 {
