@@ -90,6 +90,7 @@ func Handler(config Config) (http.Handler, error) {
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
 	if config.Pprof {
+		mux.HandleFunc("GET /debug/pprof/{$}", listProfiles)
 		mux.HandleFunc("GET /debug/pprof/{name}", profile)
 	}
 	return mux, nil

@@ -2,8 +2,10 @@ package admin
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"runtime/pprof"
+	"runtime/trace"
 	"strconv"
 	"time"
 )
@@ -18,8 +20,12 @@ const (
 func profile(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	name := r.PathValue("name")
-	if name == "profile" {
-		recordCPU(w, r)
+	switch name {
+	case "profile":
+		record(w, r, pprof.StartCPUProfile, pprof.StopCPUProfile)
+		return
+	case "trace":
+		record(w, r, trace.Start, trace.Stop)
 		return
 	}
 	found := pprof.Lookup(name)
@@ -31,8 +37,15 @@ func profile(w http.ResponseWriter, r *http.Request) {
 	_ = found.WriteTo(w, debug)                    // fails only if the client has disconnected
 }
 
-// recordCPU records for ?seconds=30, or until the client disconnects.
-func recordCPU(w http.ResponseWriter, r *http.Request) {
+func listProfiles(w http.ResponseWriter, _ *http.Request) {
+	fmt.Fprintln(w, "profile?seconds=30\ntrace?seconds=1")
+	for _, found := range pprof.Profiles() {
+		fmt.Fprintln(w, found.Name())
+	}
+}
+
+// record records for ?seconds=30, or until the client disconnects.
+func record(w http.ResponseWriter, r *http.Request, start func(io.Writer) error, stop func()) {
 	length := defaultProfile
 	if text := r.FormValue("seconds"); text != "" {
 		seconds, err := strconv.ParseFloat(text, 64)
@@ -42,11 +55,11 @@ func recordCPU(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if err := pprof.StartCPUProfile(w); err != nil { // another recording runs
+	if err := start(w); err != nil { // another recording runs
 		http.Error(w, err.Error(), http.StatusConflict)
 		return
 	}
-	defer pprof.StopCPUProfile()
+	defer stop()
 	select {
 	case <-time.After(length):
 	case <-r.Context().Done():

@@ -51,7 +51,7 @@ func TestCompatibleAdminRoutes(t *testing.T) {
 		answer := ask(t.Context(), handler, "GET", target)
 		facts = append(facts, fmt.Sprintf("GET %s %d %q", target, answer.Code, answer.Body))
 	}
-	for _, target := range []string{"/metrics", "/debug/pprof/heap", "/debug/pprof/profile?seconds=0.01"} {
+	for _, target := range []string{"/metrics", "/debug/pprof/heap", "/debug/pprof/profile?seconds=0.01", "/debug/pprof/", "/debug/pprof/trace?seconds=0.01"} {
 		facts = append(facts, fmt.Sprintf("GET %s %d", target, ask(t.Context(), handler, "GET", target).Code))
 	}
 	Check(t, "admin", facts)
