@@ -94,6 +94,9 @@ func newApp(name string, reg *waybill.Registry, own ...Command) *app {
 		a.retryCommand(), a.replayCommand(), a.cancelCommand(), a.pruneCommand(),
 		a.fireCommand(), a.sizeCommand(), a.simulateCommand(), a.uiCommand(), a.demoCommand(), healthCommand(), versionCommand(),
 	)
+	for _, cmd := range a.root.Commands() {
+		a.addAliases(cmd.Name(), cmd)
+	}
 	for _, command := range own {
 		a.root.AddCommand(a.ownCommand(command))
 	}
@@ -104,6 +107,7 @@ func newApp(name string, reg *waybill.Registry, own ...Command) *app {
 func newWorker(name string, reg *waybill.Registry) *app {
 	a := &app{registry: reg}
 	a.root = a.workerCommand()
+	a.addAliases("worker", a.root)
 	a.root.Use = name
 	a.root.AddCommand(versionCommand())
 	a.root.Example = strings.ReplaceAll(a.root.Example, "bridge worker", "bridge")
@@ -123,6 +127,7 @@ func (a *app) finish() {
 		}
 		if err == nil {
 			a.started = true
+			a.backend = a.queueURL(a.backend)
 			a.onExit(startTracing(a.root.Name(), a.log))
 		}
 		return err

@@ -55,7 +55,7 @@ func TestConfigurationPage(t *testing.T) {
 func localFlags(cmd *cobra.Command) *pflag.FlagSet {
 	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-		if flag.Name != "help" {
+		if flag.Name != "help" && !flag.Hidden {
 			flags.AddFlag(flag)
 		}
 	})

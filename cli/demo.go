@@ -44,6 +44,7 @@ schema and queue there, and removes them at the end.`,
   bridge demo --store postgres://app:secret@localhost:5432/app --backend river:`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			config.Backend = a.demoBackend(config)
 			if err := checkDemo(config); err != nil {
 				return err
 			}
@@ -95,7 +96,7 @@ func (a *app) demo(cmd *cobra.Command, config demo.Config) error {
 	}
 	var printed error
 	config.Done = func(summary demo.Summary) {
-		printed = printAs(cmd, summary, func(out io.Writer) {
+		printed = printAs(cmd, demoJSON(summary), func(out io.Writer) {
 			summary.Print(out)
 			fmt.Fprint(out, strings.ReplaceAll(nextSteps, "bridge", a.root.Name()))
 		})

@@ -61,8 +61,12 @@ const variables = "waybill-variables"
 // WAYBILL_LOG_LEVEL.
 func fromEnv(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
-		fromVariables(flags, name, "WAYBILL_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
+		fromVariables(flags, name, variableName(name))
 	}
+}
+
+func variableName(flag string) string {
+	return "WAYBILL_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
 // fromVariables is fromEnv for one flag with other names. The first variable that is set wins.

@@ -167,7 +167,11 @@ check of a container.`,
 			if err := checkAddress(addr); err != nil {
 				return err
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
+			timeout, err := healthTimeout(cmd)
+			if err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			if err := admin.Ask(ctx, addr, ready); err != nil {
 				return err

@@ -96,7 +96,7 @@ func (a *app) lanesCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printAs(cmd, report.Lanes, func(out io.Writer) { printLanes(out, report) })
+		return printAs(cmd, lanesJSON(report.Lanes), func(out io.Writer) { printLanes(out, report) })
 	})
 }
 

@@ -23,6 +23,7 @@ type simulateFlags struct {
 	staleCost    string
 	arrivalsFrom string
 	lane         string
+	newest       int // rows to read from the store
 }
 
 func (a *app) simulateCommand() *cobra.Command {
@@ -92,7 +93,7 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 	if err != nil {
 		return err
 	}
-	err = printAs(cmd, result, func(out io.Writer) { printSimulation(out, f.scenario, f.simulation, result) })
+	err = printAs(cmd, simulationJSON(cmd, f, result), func(out io.Writer) { printSimulation(out, f.scenario, f.simulation, result) })
 	switch {
 	case err != nil:
 		return err
@@ -107,7 +108,7 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 // complete adds the values of the scenario.
 func (f *simulateFlags) complete(cmd *cobra.Command) (err error) {
 	s := &f.simulation
-	scenario, err := sizing.Scenario(f.scenario)
+	scenario, err := sizing.Scenario(scenarioName(f.scenario))
 	if err != nil {
 		return usagef("--scenario %s: use one of %s", f.scenario, strings.Join(sizing.Scenarios, ", "))
 	}
@@ -129,8 +130,10 @@ func (f *simulateFlags) complete(cmd *cobra.Command) (err error) {
 	if given("lane") && f.arrivalsFrom != "store" {
 		return usagef("--lane needs --arrivals-from store")
 	}
-	s.StaleCost, err = parseStaleCost(f.staleCost)
-	return err
+	if s.StaleCost, err = parseStaleCost(f.staleCost); err != nil {
+		return err
+	}
+	return f.applyOldFlags(cmd.Flags())
 }
 
 func printSimulation(out io.Writer, scenario string, s sizing.Simulation, result sizing.Result) {
@@ -175,7 +178,7 @@ func (a *app) arrivals(cmd *cobra.Command, f *simulateFlags) (arrivals []time.Du
 			if err := a.checkLanes([]string{f.lane}); err != nil {
 				return err
 			}
-			times, err = ops.DueTimes(cmd.Context(), st, f.lane, storedRows)
+			times, err = ops.DueTimes(cmd.Context(), st, f.lane, f.newest)
 			return err
 		})
 	} else {

@@ -77,6 +77,10 @@ it is left, 5 if it is too short, and 6 if there is no result.`,
 }
 
 func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
+	if asksForBatch(cmd.Flags()) {
+		return sizeBatch(cmd, f.load)
+	}
+	f.plot = a.plotPath(f.plot)
 	if err := f.complete(cmd.Flags()); err != nil {
 		return err
 	}
@@ -104,7 +108,7 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 			return err
 		}
 	}
-	err = printAs(cmd, report, func(out io.Writer) { printAdvice(out, report) })
+	err = printAs(cmd, sizeJSON(cmd, report), func(out io.Writer) { printAdvice(out, report) })
 	if err == nil && f.check {
 		err = exitOf(report.Verdict)
 	}
@@ -123,7 +127,7 @@ func (f *sizeFlags) complete(flags *pflag.FlagSet) (err error) {
 		return usagef("--check needs --lease")
 	case given("lane") && !f.live:
 		return usagef("--lane needs --live")
-	case f.plot != "" && !strings.HasSuffix(f.plot, ".svg"):
+	case f.plot != "" && !strings.HasSuffix(strings.ToLower(f.plot), ".svg"):
 		return usagef("--plot %s: the name must end with .svg", f.plot)
 	}
 	f.load.StaleCost, err = parseStaleCost(f.staleCost)

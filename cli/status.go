@@ -48,13 +48,13 @@ With --check the exit status is 3 if there is a problem.`,
 		}
 		read := func() (*ops.Report, error) { return ops.Status(cmd.Context(), st, queue) }
 		if watch {
-			return a.watch(cmd, read)
+			return a.watch(cmd, st, read)
 		}
 		report, err := read()
 		if err != nil {
 			return err
 		}
-		if err := a.printStatus(cmd, report); err != nil {
+		if err := a.printStatus(cmd, st, report); err != nil {
 			return err
 		}
 		if check && !report.OK {
@@ -79,7 +79,7 @@ func (u unusable) Depth(context.Context, string) (backend.Depth, error) {
 
 // watch prints the status until the command is interrupted. An error is printed too, because
 // the database can come back.
-func (a *app) watch(cmd *cobra.Command, read func() (*ops.Report, error)) error {
+func (a *app) watch(cmd *cobra.Command, st store.Store, read func() (*ops.Report, error)) error {
 	out := cmd.OutOrStdout()
 	separator := "\n"
 	if isTerminal(out) {
@@ -97,7 +97,7 @@ func (a *app) watch(cmd *cobra.Command, read func() (*ops.Report, error)) error 
 		}
 		if err != nil {
 			a.report(cmd.ErrOrStderr(), err.Error())
-		} else if err := a.printStatus(cmd, report); err != nil {
+		} else if err := a.printStatus(cmd, st, report); err != nil {
 			return err
 		}
 		select {
@@ -108,8 +108,12 @@ func (a *app) watch(cmd *cobra.Command, read func() (*ops.Report, error)) error 
 	}
 }
 
-func (a *app) printStatus(cmd *cobra.Command, report *ops.Report) error {
-	return printAs(cmd, report, func(out io.Writer) { a.printReport(out, report) })
+func (a *app) printStatus(cmd *cobra.Command, st store.Store, report *ops.Report) error {
+	if wantsJSON(cmd) {
+		return printJSON(cmd, statusJSON(cmd, st, report))
+	}
+	a.printReport(cmd.OutOrStdout(), report)
+	return nil
 }
 
 func (a *app) printReport(out io.Writer, report *ops.Report) {

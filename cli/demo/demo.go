@@ -20,10 +20,12 @@ import (
 	"github.com/alicebob/miniredis/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/worker"
 )
 
 const (
@@ -67,6 +69,7 @@ type demo struct {
 	outage    outage
 
 	sent       atomic.Int64 // messages
+	refused    atomic.Int64 // messages
 	doubleRuns atomic.Int64
 	running    sync.Map // the context of the newest run of each delivery, until it ends
 }
@@ -98,9 +101,10 @@ func Run(ctx context.Context, config Config) (summary Summary, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	hooks := relay.Hooks{Enqueued: func(_ string, messages int, _ error) { d.sent.Add(int64(messages)) }}
+	workerHooks := worker.Hooks{Refused: func(waybill.Taken, time.Duration) { d.refused.Add(1) }}
 	for range processes {
 		group.Go(func() error {
-			return bridge.Run(ctx, d.store, d.queue, bridge.Options{Slots: slots, Logger: d.Logger, RelayHooks: hooks})
+			return bridge.Run(ctx, d.store, d.queue, bridge.Options{Slots: slots, Logger: d.Logger, RelayHooks: hooks, WorkerHooks: workerHooks})
 		})
 	}
 	group.Go(func() (err error) {

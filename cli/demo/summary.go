@@ -21,6 +21,7 @@ type Summary struct {
 	Failed       int     `json:"failed"`
 	LostMessages int     `json:"lost_messages"` // they were in the Redis when it was killed
 	SentAgain    int     `json:"sent_again"`    // messages, because an earlier one was lost
+	Refused      int     `json:"refused"`       // messages that came late or twice
 	Runs         int     `json:"runs"`
 	Retried      int     `json:"retried"`
 	DoubleRuns   int     `json:"double_runs"` // runs that began while another run had a valid lease
@@ -101,6 +102,7 @@ func (d *demo) summary(ctx context.Context, elapsed time.Duration) (Summary, err
 			s.MustFail++
 		}
 	}
+	s.Refused = int(d.refused.Load())
 	s.SentAgain = int(d.sent.Load()) - s.Deliveries - s.Retried
 	err = d.inTx(ctx, func(ctx context.Context, tx *sql.Tx) error {
 		return tx.QueryRowContext(ctx, "SELECT count(*) FROM "+d.table).Scan(&s.Rows)
