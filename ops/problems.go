@@ -59,6 +59,7 @@ type Problem struct {
 	Text       string    `json:"text"`       // what is wrong, in up to three lines
 	Fix        string    `json:"fix"`        // the command that helps
 	Deliveries int64     `json:"deliveries"` // how many wait or failed because of it
+	RetryNow   bool      `json:"-"`          // Fix ends the wait of pending deliveries
 }
 
 // kinds are in the order of their urgency.

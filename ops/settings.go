@@ -95,7 +95,8 @@ func (r *Report) findPolling() {
 	}
 }
 
-var serverProcess = regexp.MustCompile(`\bpid (\d+)`)
+// serverProcess matches only the end, because the name of an application can be any text.
+var serverProcess = regexp.MustCompile(`, pid (\d+)$`)
 
 // findOldTransaction finds a transaction that makes claims slow, because the database has to
 // keep every row that was deleted since it began.

@@ -81,7 +81,7 @@ func (r *Report) findFailing() {
 				next, fix = next+", and more will; pause it until it works again:", "bridge pause --reason 'it is down' --receiver "+argument(receiver.Key)
 			}
 		}
-		r.add(Problem{Kind: "failing", Receiver: receiver.Key, Lane: receiver.Lane, Since: s.since, Deliveries: waiting + s.gaveUp, Fix: fix},
+		r.add(Problem{Kind: "failing", Receiver: receiver.Key, Lane: receiver.Lane, Since: s.since, Deliveries: waiting + s.gaveUp, Fix: fix, RetryNow: s.gaveUp == 0},
 			fmt.Sprintf("%s since %s: %s failed, %s succeeded",
 				subject, strings.TrimSuffix(r.clock(s.since), ":00"), counted(s.failed, "attempt", "attempts"), succeeded),
 			Brief(receiver.LastError), next)
@@ -98,7 +98,8 @@ func (r *Report) findRefusals() {
 		return receiver.Retrying > 0 && r.owes(receiver, persistent)
 	}) {
 		r.add(Problem{
-			Kind: "failing", Receiver: receiver.Key, Lane: receiver.Lane, Since: receiver.Oldest, Deliveries: receiver.Retrying, Fix: retryNow(receiver),
+			Kind: "failing", Receiver: receiver.Key, Lane: receiver.Lane, Since: receiver.Oldest, Deliveries: receiver.Retrying,
+			Fix: retryNow(receiver), RetryNow: true,
 		},
 			fmt.Sprintf("%s to %s keep failing, the oldest since %s",
 				counted(receiver.Retrying, "delivery", "deliveries"), receiver.Key, r.clock(receiver.Oldest)),
@@ -155,7 +156,7 @@ func (r *Report) findThrottled() {
 			fix = "bridge resume --receiver " + argument(receiver.Key) + " && " + fix
 		}
 		since, deliveries, wait := r.waitSinceDue(receiver)
-		r.add(Problem{Kind: "throttled", Receiver: receiver.Key, Lane: receiver.Lane, Since: since, Deliveries: deliveries, Fix: fix},
+		r.add(Problem{Kind: "throttled", Receiver: receiver.Key, Lane: receiver.Lane, Since: since, Deliveries: deliveries, Fix: fix, RetryNow: true},
 			what+": "+wait, Brief(reason), "nothing is lost; to try again now:")
 	}
 }

@@ -3,7 +3,6 @@ package web
 import (
 	"fmt"
 	"net/url"
-	"strings"
 
 	"github.com/waybill-go/waybill/ops"
 )
@@ -35,7 +34,7 @@ func remedies(p ops.Problem, role Role) (all []Button) {
 		add("Show the errors", "errors", "")
 		if p.Receiver != "" {
 			add("Pause "+p.Receiver, "pause", "")
-			if strings.Contains(p.Fix, "retry --now") {
+			if p.RetryNow {
 				add("Send the waiting now", "retry", "status:pending")
 			} else {
 				add("Retry the failed", "retry", "")

@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/declare"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// troubled is a store that reports a given state.
+type troubled struct {
+	store.Store
+	now       time.Time
+	count     store.Count
+	tally     store.Tally
+	processes []store.Process
+	pauses    []store.Pause
+	routes    []store.Route
+	database  store.Database
+}
+
+func (s *troubled) Now(context.Context) (time.Time, error)             { return s.now, nil }
+func (s *troubled) Counts(context.Context) ([]store.Count, error)      { return []store.Count{s.count}, nil }
+func (s *troubled) Processes(context.Context) ([]store.Process, error) { return s.processes, nil }
+func (s *troubled) Pauses(context.Context) ([]store.Pause, error)      { return s.pauses, nil }
+func (s *troubled) Database(context.Context) (store.Database, error)   { return s.database, nil }
+
+func (s *troubled) Routes(context.Context, time.Time, int) ([]store.Route, error) {
+	return s.routes, nil
+}
+
+func (s *troubled) Tallies(context.Context, time.Time) ([]store.Tally, error) {
+	return []store.Tally{s.tally}, nil
+}
+
+func (s *troubled) TallyHour(context.Context, time.Time) ([]store.Tally, error) {
+	return []store.Tally{s.tally}, nil
+}
+
+// The test causes each kind of problem, passes its Fix through a shell, and runs the commands.
+func TestRecommendedCommands(t *testing.T) {
+	t.Parallel()
+	const key = "-ann's $crm retry --now"
+	b, reg := setup(t, `receivers: [{key: "`+key+`", event: '*', lane: mail, exec: ['true']}]`), waybill.NewRegistry()
+	if err := declare.Load(reg, b.receivers); err != nil {
+		t.Fatal(err)
+	}
+	st, now := b.openSQLite(reg), time.Now()
+	old := now.Add(-48 * time.Hour)
+	pause := func(receiver, cause string) func(*troubled) {
+		return func(s *troubled) {
+			s.pauses = []store.Pause{{Lane: "mail", Receiver: receiver, Cause: cause, Since: old}}
+		}
+	}
+	for _, test := range []struct {
+		kind, command string
+		cause         func(s *troubled)
+	}{
+		{"queue_down", "status", func(s *troubled) { s.processes[0].Queue.Down = "no answer" }},
+		{"no_relay", "run", func(s *troubled) { s.processes = nil }},
+		{"no_relay", "relay", func(s *troubled) { s.processes = s.processes[1:] }},
+		{"no_relay", "relay", func(s *troubled) { s.processes, s.count.Receiver = s.processes[1:], "of.unknown.lane" }},
+		{"no_worker", "worker", func(s *troubled) { s.processes = s.processes[:1] }},
+		{"crashing", "processes", func(s *troubled) {
+			ended := store.Process{Kind: "worker", StartedAt: now.Add(-time.Minute), SeenAt: now.Add(-time.Minute)}
+			s.processes = append(s.processes, ended, ended, ended)
+		}},
+		{"undeclared", "processes", func(s *troubled) { s.count.Receiver = "removed" }},
+		{"failing", "retry", func(s *troubled) { s.count.Retrying, s.tally.Retried = 5, 9 }},
+		{"failing", "retry", func(s *troubled) { s.count.Retrying, s.count.Oldest = 5, time.Time{} }},
+		{"failing", "pause", func(s *troubled) { s.tally.Failed = 9 }},
+		{"slots_held", "running", pause(key, store.SlotsHeld)},
+		{"throttled", "resume", pause(key, store.Throttled)},
+		{"late", "running", func(*troubled) {}},
+		{"late", "worker", func(s *troubled) { s.processes[1].Running = 4 }},
+		{"late", "status", func(s *troubled) { s.count.Status = waybill.Queued }},
+		{"fallback", "status", func(s *troubled) { s.processes[0].Queue.Fallback = "no answer" }},
+		{"failed", "retry", func(s *troubled) { s.count.Status, s.count.Newest = waybill.Failed, now }},
+		{"missed", "replay", func(s *troubled) { s.routes = []store.Route{{Event: "a", RecordedAt: now}} }},
+		{"quiet", "list", func(s *troubled) { s.count, s.tally.Minute, s.tally.Succeeded = store.Count{Receiver: key}, old, 20 }},
+		{"lease_too_short", "size", func(s *troubled) { s.tally.Expired = 50 }},
+		{"paused", "resume", pause("", "")},
+		{"paused", "resume", pause(key, "")},
+		{"different_receivers", "processes", func(s *troubled) { s.processes[1].Digest = "other" }},
+		{"polling", "processes", func(s *troubled) { s.processes[0].Queue.Polling = "no connection" }},
+		{"old_transaction", "status", func(s *troubled) { s.database.OldestTransaction = old }},
+		{"old_transaction", "SELECT pg_terminate_backend(4711)", func(s *troubled) {
+			s.database = store.Database{OldestTransaction: old, Transaction: "ann, application report, pid 12, pid 4711"}
+		}},
+	} {
+		lanes, receivers := []string{"mail"}, []string{key}
+		s := &troubled{
+			Store: st, now: now, tally: store.Tally{Receiver: key, Minute: now.Add(-3 * time.Minute)},
+			count: store.Count{Receiver: key, Status: waybill.Pending, Rows: 5, Oldest: old, OwedSince: old},
+			processes: []store.Process{
+				{Kind: "relay", StartedAt: old, SeenAt: now, Lanes: lanes, Receivers: receivers, Queue: &store.QueueState{}},
+				{Kind: "worker", StartedAt: old, SeenAt: now, Lanes: lanes, Receivers: receivers, Slots: 4},
+			},
+		}
+		test.cause(s)
+		report, err := ops.Status(t.Context(), s, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		i := slices.IndexFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == test.kind })
+		if i < 0 {
+			t.Fatalf("%s is not among %+v", test.kind, report.Problems)
+		}
+		problem, retriesNow := report.Problems[i], false
+		commands := shellCommands(t, problem.Fix)
+		if !slices.Contains(commands[0], test.command) {
+			t.Errorf("%s recommends %s, want %s", test.kind, problem.Fix, test.command)
+		}
+		for _, args := range commands {
+			if args[0] == "bridge" {
+				b.followAdvice(args[1:])
+			}
+			retriesNow = retriesNow || slices.Contains(args, "--now")
+		}
+		if problem.RetryNow != retriesNow {
+			t.Errorf("%s recommends %s, and RetryNow is %t", test.kind, problem.Fix, problem.RetryNow)
+		}
+	}
+}
+
+// followAdvice runs a command. One without an end is stopped after it has checked its arguments.
+func (b *testBundle) followAdvice(args []string) {
+	b.t.Helper()
+	switch {
+	case args[0] == "size":
+		b.fails(1, []string{"lane mail has too few ended runs"}, args...)
+	case slices.Contains([]string{"run", "relay", "worker"}, args[0]) || slices.Contains(args, "--watch"):
+		stopped, stop := context.WithCancel(b.t.Context())
+		stop()
+		if got := b.runIn(stopped, &output{}, "", args...); got.status != 0 && got.err != "bridge: interrupted\n" {
+			b.t.Errorf("%v: %+v", args, got)
+		}
+	default:
+		b.succeeds(args...)
+	}
+}
