@@ -5,107 +5,120 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"runtime/debug"
+	"sync"
 	"time"
 
-	"github.com/riverqueue/river"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/riverqueue/river/rivertype"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/quiet"
 )
 
 const (
-	// fetchCooldown is the time between two fetches. Each fetches at most one job per free
-	// slot, so it limits the rate to slots / fetchCooldown.
-	fetchCooldown = 10 * time.Millisecond
-	// stuckAfter is the age at which River discards a running job, because its worker was
-	// probably killed. A receiver that still runs is not affected.
-	stuckAfter = time.Hour
+	requestTimeout = 30 * time.Second
+	// closeTimeout limits the wait for the last fetch, and the time to record the last outcomes.
+	closeTimeout = 5 * time.Second
+	// pollInterval is the time between two fetches without a notification, and the wait after an error.
+	pollInterval = time.Second
 )
 
-// Consume runs a River client with up to 6 extra database connections. When handle
-// returns an error, River discards the job and keeps it with the error for a day.
+// Consume runs Waybill's jobs in a queue, with up to 4 extra database connections. It changes no
+// job of another kind, and never becomes River's leader. When handle returns an error, the job
+// is discarded and kept with the error for a day.
 func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
 	if err := b.validate(queue, slots); err != nil {
 		return err
 	}
-	w := &worker{ctx: ctx, handle: handle, log: b.log.With("queue", queue), running: make(chan struct{}, slots)}
-	c := b.connect(ctx, b.config(queue, slots, w))
-	if c == nil {
-		return nil
+	life, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	pool, err := b.newPool(life)
+	if err != nil {
+		return fmt.Errorf("connect to River in %s: %w", b.place(), err)
 	}
-	<-ctx.Done()
-	c.stopFetching()
-	w.wait()
-	c.close()
+	log := b.log.With("queue", queue)
+	c := &consumer{
+		backend: b, pool: pool, queue: queue, handle: handle, log: log, quiet: quiet.Logger(log),
+		running: make(chan struct{}, slots), due: make(chan struct{}, 1), outcomes: make(chan outcome, maxOutcomes),
+	}
+	var parts sync.WaitGroup
+	if c.awaitTables(ctx) {
+		parts.Go(func() { c.listen(ctx) })
+		parts.Go(func() { c.maintain(ctx) })
+		parts.Go(func() { c.record(life) })
+		c.fetchAndRun(ctx)
+	}
+	close(c.outcomes)
+	defer time.AfterFunc(closeTimeout, abort).Stop()
+	parts.Wait()
+	pool.Close()
 	return nil
 }
 
-// validate returns River's own error if it does not allow the queue's name or the number
-// of slots.
-func (b *Backend) validate(queue string, slots int) error {
-	if _, err := river.NewClient(b.driver, b.config(queue, slots, new(worker))); err != nil {
-		return fmt.Errorf("queue %q with %d slots: %w", queue, slots, err)
-	}
-	return nil
-}
-
-func (b *Backend) config(queue string, slots int, w *worker) *river.Config {
-	workers := river.NewWorkers()
-	river.AddWorker(workers, w)
-	return &river.Config{
-		Schema:        b.schema,
-		Queues:        map[string]river.QueueConfig{queue: {MaxWorkers: slots}},
-		Workers:       workers,
-		FetchCooldown: fetchCooldown,
-		MaxAttempts:   1,
-		// Without a timeout, jobs of killed workers would stay in the table forever.
-		JobTimeout:                  stuckAfter,
-		RescueStuckJobsAfter:        stuckAfter,
-		CompletedJobRetentionPeriod: 5 * time.Minute,
-		CancelledJobRetentionPeriod: 24 * time.Hour,
-		DiscardedJobRetentionPeriod: 24 * time.Hour,
-		Logger:                      b.riverLog,
-	}
-}
-
-// worker runs the jobs of one Consume.
-type worker struct {
-	river.WorkerDefaults[args]
-	ctx     context.Context // of Consume, because River's contexts end with its connections
+// consumer is one call of Consume.
+type consumer struct {
+	backend *Backend
+	pool    *pgxpool.Pool
+	queue   string
 	handle  backend.Handler
 	log     *slog.Logger
-	running chan struct{} // has one element for each running job
+	quiet   *slog.Logger // for warnings that repeat
+
+	running  chan struct{} // has one element for each running job
+	due      chan struct{} // signals that a fetch may find a job
+	outcomes chan outcome  // not recorded yet
 }
 
-// Work handles a job. After Consume's context has ended, it returns the job to the queue.
-func (w *worker) Work(_ context.Context, job *river.Job[args]) error {
-	select {
-	case w.running <- struct{}{}:
-		defer func() { <-w.running }()
-	case <-w.ctx.Done():
+// awaitTables waits for the database and for River's tables. It returns false if ctx ends first.
+func (c *consumer) awaitTables(ctx context.Context) bool {
+	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 5*time.Second) {
+		request, cancel := context.WithTimeout(ctx, requestTimeout)
+		err := c.backend.checkTables(request, c.pool)
+		cancel()
+		if err == nil {
+			return true
+		}
+		c.warn(ctx, "river client did not start, trying again", err)
+		if !sleep(ctx, wait) {
+			return false
+		}
 	}
-	if w.ctx.Err() != nil {
-		return returnToQueue(job)
+}
+
+// run handles a job. After ctx has ended, it returns the job to the queue.
+func (c *consumer) run(ctx context.Context, j job) (result outcome) {
+	if ctx.Err() != nil {
+		return outcome{ID: j.ID, State: rivertype.JobStateAvailable}
 	}
+	defer func() {
+		if value := recover(); value != nil {
+			c.log.WarnContext(ctx, "discarded a job after a panic", "job_id", j.ID, "panic", value)
+			result = discarded(j, fmt.Sprint(value), string(debug.Stack()))
+		}
+	}()
 	var message waybill.Message
-	if err := json.Unmarshal(job.EncodedArgs, &message); err != nil {
-		w.log.WarnContext(w.ctx, "dropped a job that is not a message",
-			"job_id", job.ID, "bytes", len(job.EncodedArgs), "error", err)
-		return nil
+	if err := json.Unmarshal(j.Args, &message); err != nil {
+		c.log.WarnContext(ctx, "dropped a job that is not a message", "job_id", j.ID, "bytes", len(j.Args), "error", err)
+	} else if err := c.handle(ctx, message); err != nil {
+		return discarded(j, err.Error(), "")
 	}
-	return w.handle(w.ctx, message)
+	return outcome{ID: j.ID, State: rivertype.JobStateCompleted}
 }
 
-// wait waits for the running jobs. Call it after the context has ended.
-func (w *worker) wait() {
-	for range cap(w.running) {
-		w.running <- struct{}{}
+// warn logs an error, unless it is nil or ctx has ended.
+func (c *consumer) warn(ctx context.Context, message string, err error) {
+	if err != nil && ctx.Err() == nil {
+		c.quiet.WarnContext(ctx, message, "error", err)
 	}
 }
 
-// returnToQueue makes a job available again at its old position in the queue. If the clock
-// of the database is ahead, the job becomes the first one.
-func returnToQueue(job *river.Job[args]) error {
-	return &rivertype.JobSnoozeError{Duration: min(time.Until(job.ScheduledAt), 0)}
+// sleep reports whether ctx has not ended.
+func sleep(ctx context.Context, length time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(length):
+	}
+	return ctx.Err() == nil
 }

@@ -9,9 +9,6 @@ import (
 	"testing"
 	"time"
 
-	riverqueue "github.com/riverqueue/river"
-	"github.com/riverqueue/river/riverdriver/riverpgxv5"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/backend/river"
@@ -29,7 +26,7 @@ func TestConsumeOutcomes(t *testing.T) {
 	stop := backendtest.Consume(t, b, queue, 4, func(ctx context.Context, message waybill.Message) error {
 		switch message.DeliveryID {
 		case 2:
-			return errors.New("the database is not reachable")
+			return errors.New("the database is not\x00 reachable")
 		case 3:
 			panic("a bug")
 		case 4:
@@ -89,78 +86,7 @@ func TestConsumeReturnsJobsToQueue(t *testing.T) {
 	}
 }
 
-// A worker discards jobs of other kinds in its queue. It does not touch other queues.
-func TestConsumeOtherKinds(t *testing.T) {
-	t.Parallel()
-	logger, log := logtest.New()
-	b := setup(t, river.Options{Logger: logger})
-	client, err := riverqueue.NewClient(riverpgxv5.New(b.pool), &riverqueue.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{queue, "emails"} {
-		if _, err := client.Insert(t.Context(), job{"send_email", []byte(`{}`)}, &riverqueue.InsertOpts{Queue: name, MaxAttempts: 1}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	b.enqueue(t, messages(1, 5))
-	var calls atomic.Int64
-	stop := backendtest.Consume(t, b, queue, 1, count(&calls))
-	poll.Until(t, "the messages arrive", func() bool { return calls.Load() == 5 })
-	poll.Until(t, "the other job is discarded", func() bool { return b.jobs(t, "state = 'discarded' AND queue = 'waybill-mail'") == 1 })
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
-	if n := b.jobs(t, "state = 'available' AND queue = 'emails' AND attempt = 0"); n != 1 {
-		t.Error("the job in the other queue was changed")
-	}
-	log.Want(t, 1, "level=WARN")
-	log.Want(t, 1, "level=WARN", "Unhandled job kind", "send_email")
-}
-
-// River's leader enqueues the periodic jobs of all programs. So a worker of Waybill must not
-// become leader if other programs have jobs.
-func TestConsumeLeadsOnlyInOwnSchema(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	leaders := func() (n int) {
-		if err := b.pool.QueryRow(t.Context(), "SELECT count(*) FROM river_leader").Scan(&n); err != nil {
-			t.Fatal(err)
-		}
-		return n
-	}
-	var calls atomic.Int64
-	stop := backendtest.Consume(t, b, queue, 1, count(&calls))
-	poll.Until(t, "the worker becomes leader", func() bool { return leaders() == 1 })
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
-	if n := leaders(); n != 0 {
-		t.Errorf("%d leaders after the worker has stopped", n)
-	}
-
-	logger, log := logtest.New()
-	client, err := riverqueue.NewClient(riverpgxv5.New(b.pool), &riverqueue.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := client.Insert(t.Context(), job{"send_email", []byte(`{}`)}, nil); err != nil {
-		t.Fatal(err)
-	}
-	b.Backend = open(t, b.pool, river.Options{Logger: logger})
-	stop = backendtest.Consume(t, b, queue, 1, count(&calls))
-	b.enqueue(t, messages(1, 1))
-	poll.Until(t, "the message arrives", func() bool { return calls.Load() == 1 })
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
-	if len(log.Lines("producer")) == 0 {
-		t.Error("River's debug lines are missing")
-	}
-	log.Want(t, 0, "leadership.Elector")
-}
-
-// Jobs that a killed worker held count as running until River's leader discards them.
+// Jobs that a killed worker held count as running until another worker discards them.
 func TestConsumeAfterCrash(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
@@ -170,10 +96,10 @@ func TestConsumeAfterCrash(t *testing.T) {
 		t.Fatalf("%d jobs are running, want 2", n)
 	}
 	b.exec(t, "UPDATE river_job SET attempted_at = now() - interval '2 hours' WHERE state = 'running'")
-	b.exec(t, "DELETE FROM river_leader") // the killed worker may have been the leader
 	var calls atomic.Int64
 	backendtest.Consume(t, b, queue, 2, count(&calls))
 	poll.Until(t, "the jobs are discarded", func() bool { return b.jobs(t, "state = 'discarded'") == 2 })
+	poll.Until(t, "the waiting job ends", func() bool { return b.jobs(t, "state = 'completed'") == 1 })
 	if n := calls.Load(); n != 1 {
 		t.Errorf("%d messages arrived, want only the waiting one", n)
 	}
@@ -184,7 +110,7 @@ func TestConsumeDeletesFinishedJobs(t *testing.T) {
 	b := setup(t)
 	b.exec(t, `INSERT INTO river_job (args, kind, max_attempts, queue, state, finalized_at)
 		SELECT '{}', 'waybill.delivery', 1, 'waybill-mail', state::river_job_state, now() - age::interval
-		FROM (VALUES ('completed', '10 minutes'), ('completed', '1 minute'), ('discarded', '2 days'), ('discarded', '1 hour')) AS old (state, age)`)
+		FROM (VALUES ('completed', '10 minutes'), ('cancelled', '2 days'), ('completed', '1 minute'), ('discarded', '2 days'), ('discarded', '1 hour')) AS old (state, age)`)
 	backendtest.Consume(t, b, queue, 1, count(new(atomic.Int64)))
 	poll.Until(t, "the old jobs are deleted", func() bool { return b.jobs(t, "true") == 2 })
 }

@@ -11,21 +11,21 @@ import (
 // maxCount limits the jobs that Depth counts, because it reads an index entry for each.
 const maxCount = 100_000
 
-// Depth counts jobs, up to 100,000. A job of a killed worker counts as running for an hour.
+// Depth counts Waybill's jobs, up to 100,000. A job of a killed worker counts as running for an hour.
 func (b *Backend) Depth(ctx context.Context, queue string) (backend.Depth, error) {
 	var ready, running int
 	var seconds float64
 	err := b.pool.QueryRow(ctx, fmt.Sprintf(`
 SELECT (SELECT count(*) FROM (
-           SELECT FROM %[1]s WHERE state = 'available' AND queue = $1 AND scheduled_at <= now() LIMIT $2) AS ready),
+           SELECT FROM %[1]s WHERE state = 'available' AND queue = $1 AND kind IS NOT DISTINCT FROM $3 AND scheduled_at <= now() LIMIT $2) AS ready),
        (SELECT count(*) FROM (
-           SELECT FROM %[1]s WHERE state = 'running' AND queue = $1 LIMIT $2) AS running),
+           SELECT FROM %[1]s WHERE state = 'running' AND queue = $1 AND kind IS NOT DISTINCT FROM $3 LIMIT $2) AS running),
        coalesce(extract(epoch FROM now() - (
-           SELECT scheduled_at FROM %[1]s WHERE state = 'available' AND queue = $1 AND scheduled_at <= now()
+           SELECT scheduled_at FROM %[1]s WHERE state = 'available' AND queue = $1 AND kind IS NOT DISTINCT FROM $3 AND scheduled_at <= now()
            ORDER BY priority, scheduled_at, id LIMIT 1)), 0)::float8`, b.table("river_job")),
-		queue, maxCount).Scan(&ready, &running, &seconds)
+		queue, maxCount, kind).Scan(&ready, &running, &seconds)
 	if err != nil {
-		if missing := b.checkTables(ctx); missing != nil {
+		if missing := b.checkTables(ctx, b.pool); missing != nil {
 			err = missing
 		}
 		return backend.Depth{}, fmt.Errorf("depth of queue %s: %w", queue, err)

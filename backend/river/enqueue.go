@@ -109,11 +109,10 @@ func (b *Backend) insert(ctx context.Context, tx pgx.Tx, queue string, messages 
 // args are the arguments of a job: the message as JSON.
 type args struct{ waybill.Message }
 
-func (args) Kind() string { return "waybill.delivery" }
+func (args) Kind() string { return kind }
 
-// UnmarshalJSON does nothing, because the worker decodes the message itself and reports
-// invalid ones.
-func (*args) UnmarshalJSON([]byte) error { return nil }
+// kind is the kind of all of Waybill's jobs.
+const kind = "waybill.delivery"
 
 // setDue makes a job due at the time of its claim. River would use the relay's clock and
 // compare it with the database's. If the relay's clock were ahead, its jobs would wait.

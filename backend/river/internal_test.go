@@ -7,7 +7,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/riverqueue/river"
 	"github.com/riverqueue/river/rivertype"
 
 	"github.com/waybill-go/waybill"
@@ -46,19 +45,6 @@ func TestRolledBack(t *testing.T) {
 	} {
 		if got := rolledBack(c.err); got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)
-		}
-	}
-}
-
-// A job that returns to the queue must be available at once, even if the database's clock
-// is ahead.
-func TestReturnToQueue(t *testing.T) {
-	t.Parallel()
-	for _, wait := range []time.Duration{-time.Minute, 10 * time.Minute} {
-		err := returnToQueue(&river.Job[args]{JobRow: &rivertype.JobRow{ScheduledAt: time.Now().Add(wait)}})
-		snooze, ok := errors.AsType[*rivertype.JobSnoozeError](err)
-		if !ok || snooze.Duration > min(wait, 0) || snooze.Duration < min(wait, 0)-time.Minute {
-			t.Errorf("a job that is due in %s: %v, want an error that makes it available now", wait, err)
 		}
 	}
 }

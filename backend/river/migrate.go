@@ -21,11 +21,11 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 	if err != nil {
 		return false, err
 	}
-	current, err := migrator.Validate(ctx, nil)
+	version, err := b.tablesVersion(ctx, pool)
 	if err != nil {
-		return false, fmt.Errorf("read River's migrations in %s: %w", b.place(), err)
+		return false, err
 	}
-	if current.OK {
+	if version >= len(migrator.AllVersions()) {
 		return false, nil
 	}
 	// A migration fails if another process finishes the same one first. That can happen once

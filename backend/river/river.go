@@ -1,8 +1,12 @@
 // Package river uses River as the queue. If River keeps its jobs in the store's
 // database, a relay claims and enqueues in one transaction.
 //
-// A message is a job that River runs once. Retries and outcomes are in the delivery's
-// row, so River deletes finished jobs after minutes.
+// A message is a job that runs once. Retries and outcomes are in the delivery's row, so
+// finished jobs are deleted after minutes.
+//
+// River's client inserts the jobs (enqueue.go). Workers use River's tables directly (fetch.go,
+// record.go, maintain.go). Before River 0.48, a started client always tries to become the leader
+// and fetches jobs of all kinds. Both would harm the jobs of other programs.
 package river
 
 import (
@@ -49,18 +53,26 @@ func Open(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (*Backend, e
 		pool: pool, server: pool.Config().ConnConfig, driver: riverpgxv5.New(pool), schema: options.Schema,
 		log: cmp.Or(options.Logger, slog.Default()).With("backend", "river"),
 	}
-	b.riverLog = quiet.Logger(b.log) // River repeats an error at every poll
+	b.riverLog = quiet.Logger(b.log) // River repeats an error at every insert
 	if b.schema == "" {
 		var err error
 		if b.schema, err = findSchema(ctx, pool); err != nil {
 			return nil, fmt.Errorf("open River in %s: %w", b.place(), err)
 		}
 	}
-	// Otherwise River asks for the server's version in the transaction of the first Enqueue.
-	if err := b.driver.GetExecutor().InitDriver(ctx); err != nil {
+	if err := b.connect(ctx); err != nil {
 		return nil, fmt.Errorf("open River in %s: %w", b.place(), err)
 	}
 	return b, nil
+}
+
+// connect makes the first request. Newer versions of River would otherwise ask for the server's
+// version in the transaction of the first Enqueue.
+func (b *Backend) connect(ctx context.Context) error {
+	if executor, ok := b.driver.GetExecutor().(interface{ InitDriver(context.Context) error }); ok {
+		return executor.InitDriver(ctx)
+	}
+	return b.pool.Ping(ctx)
 }
 
 // Close does nothing, because each Consume closes its own connections.

@@ -40,7 +40,7 @@ func TestConsumeWaitsForTables(t *testing.T) {
 	log.Want(t, 1, "level=WARN", "river client did not start, trying again", "bridge migrate")
 }
 
-// River repeats an error at every poll during an outage. The log must have it once.
+// An error repeats at every poll during an outage. The log must have it once.
 func TestConsumeLogsOutageOnce(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
@@ -52,7 +52,7 @@ func TestConsumeLogsOutageOnce(t *testing.T) {
 	b.enqueue(t, messages(1, 1))
 	poll.Until(t, "a message arrives", func() bool { return calls.Load() == 1 })
 	proxy.Cut()
-	poll.Until(t, "three polls have failed", func() bool { return len(log.Lines("Error fetching jobs")) >= 3 })
+	poll.Until(t, "two polls have failed", func() bool { return len(log.Lines("fetching jobs from river failed")) >= 2 })
 	proxy.Restore()
 	poll.Until(t, "messages arrive again", func() bool {
 		return b.Enqueue(t.Context(), queue, messages(2, 1)) == nil && calls.Load() > 1
@@ -60,7 +60,7 @@ func TestConsumeLogsOutageOnce(t *testing.T) {
 	if err := stop(); err != nil {
 		t.Error(err)
 	}
-	log.Want(t, 1, "level=WARN", "Error fetching jobs")
+	log.Want(t, 1, "level=WARN", "fetching jobs from river failed")
 	log.Want(t, 0, "level=ERROR")
 }
 
@@ -81,34 +81,25 @@ func TestConsumeStopsDuringStart(t *testing.T) {
 	}
 }
 
-// See listenDriver. The order in which parts of River listen is random, so the test tries
-// three times.
 func TestConsumeAfterFailedListen(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	for range 3 {
-		var network breakingNetwork
-		config := b.pool.Config()
-		config.ConnConfig.DialFunc = network.dial
-		pool, err := pgxpool.NewWithConfig(t.Context(), config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(pool.Close)
-		var calls atomic.Int64
-		stop := backendtest.Consume(t, open(t, pool), queue, 1, count(&calls))
-		b.enqueue(t, messages(1, 1))
-		poll.Until(t, "the message arrives", func() bool { return calls.Load() == 1 })
-		if err := stop(); err != nil {
-			t.Error(err)
-		}
-		if network.listens.Load() < 2 {
-			t.Error("no connection broke")
-		}
+	var network breakingNetwork
+	config := b.pool.Config()
+	config.ConnConfig.DialFunc = network.dial
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
 	}
+	t.Cleanup(pool.Close)
+	var calls atomic.Int64
+	backendtest.Consume(t, open(t, pool), queue, 1, count(&calls))
+	b.enqueue(t, messages(1, 1))
+	poll.Until(t, "the message arrives", func() bool { return calls.Load() == 1 })
+	poll.Until(t, "the worker listens again", func() bool { return network.listens.Load() >= 2 })
 }
 
-// breakingNetwork closes the connection that sends the second LISTEN.
+// breakingNetwork closes the connection that sends the first LISTEN.
 type breakingNetwork struct{ listens atomic.Int32 }
 
 func (n *breakingNetwork) dial(ctx context.Context, network, address string) (net.Conn, error) {
@@ -122,8 +113,7 @@ type breakingConn struct {
 }
 
 func (c breakingConn) Write(data []byte) (int, error) {
-	if bytes.Contains(data, []byte("LISTEN ")) && c.network.listens.Add(1) == 2 {
-		time.Sleep(100 * time.Millisecond) // lets other parts of River wait for the connection
+	if bytes.Contains(data, []byte("LISTEN ")) && c.network.listens.Add(1) == 1 {
 		c.Conn.Close()
 		return 0, syscall.ECONNRESET
 	}

@@ -1,0 +1,86 @@
+package river
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/riverqueue/river/rivertype"
+)
+
+const (
+	recordInterval = 50 * time.Millisecond // between two batches of outcomes
+	maxOutcomes    = 10_000                // that wait to be recorded; a worker has no more slots
+)
+
+// outcome is the next state of a running job.
+type outcome struct {
+	ID    int64              `json:"-"`
+	State rivertype.JobState `json:"state"`
+	Error string             `json:"error,omitempty"`
+	Trace string             `json:"trace"`
+}
+
+func discarded(j job, reason, trace string) outcome {
+	reason = strings.ReplaceAll(reason, "\x00", "") // PostgreSQL would refuse the batch
+	return outcome{ID: j.ID, State: rivertype.JobStateDiscarded, Error: reason, Trace: trace}
+}
+
+// report does not wait, because the delivery's row already has the outcome. A job without a
+// recorded outcome is discarded later as a stuck one.
+func (c *consumer) report(result outcome) {
+	select {
+	case c.outcomes <- result:
+	default:
+		c.quiet.Warn("a finished job counts as running, because the database is too slow", "job_id", result.ID)
+	}
+}
+
+// record writes outcomes in batches, until their channel is closed or ctx ends.
+func (c *consumer) record(ctx context.Context) {
+	for first := range c.outcomes {
+		sleep(ctx, recordInterval)
+		batch := []outcome{first}
+		for range len(c.outcomes) {
+			batch = append(batch, <-c.outcomes)
+		}
+		for {
+			err := c.write(ctx, batch)
+			c.warn(ctx, "recording jobs in river failed", err)
+			if err == nil || rejects(err) {
+				break
+			}
+			if !sleep(ctx, pollInterval) {
+				c.log.Warn("river stopped without recording its last jobs, because the database did not answer")
+				return
+			}
+		}
+	}
+}
+
+// write changes jobs that are still running. An available job returns to its old position.
+func (c *consumer) write(ctx context.Context, batch []outcome) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	ids, byID := make([]int64, len(batch)), make(map[int64]outcome, len(batch))
+	for i, result := range batch {
+		ids[i], byID[result.ID] = result.ID, result
+	}
+	outcomes, err := json.Marshal(byID)
+	if err != nil {
+		return err
+	}
+	_, err = c.pool.Exec(ctx, fmt.Sprintf(`
+UPDATE %s AS job SET (state, attempt, finalized_at, errors) = (
+    SELECT next.state,
+           job.attempt - (next.state = 'available')::int,
+           CASE WHEN next.state <> 'available' THEN now() END,
+           CASE WHEN next.error IS NULL THEN job.errors ELSE array_append(job.errors,
+               jsonb_build_object('at', now(), 'attempt', job.attempt, 'error', next.error, 'trace', next.trace)) END
+    FROM jsonb_to_record($2::jsonb -> job.id::text) AS next (state %s, error text, trace text))
+WHERE id = ANY ($1::bigint[]) AND state IS NOT DISTINCT FROM 'running' -- so that the plan uses the primary key
+`, c.backend.table("river_job"), c.backend.table("river_job_state")), ids, string(outcomes))
+	return err
+}
