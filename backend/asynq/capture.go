@@ -40,8 +40,16 @@ type capture struct {
 
 // EvalSha answers that the script is unknown, so that Asynq calls Eval with the source.
 func (c *capture) EvalSha(context.Context, string, []string, ...any) *redis.Cmd {
-	return redis.NewCmdResult(nil, redis.ErrNoScript)
+	return redis.NewCmdResult(nil, noScript{})
 }
+
+// noScript is Redis's answer for an unknown script. Some versions of go-redis check its text.
+// Others compare it with redis.ErrNoScript, which older ones lack.
+type noScript struct{}
+
+func (noScript) Error() string        { return "NOSCRIPT No matching script. Please use EVAL." }
+func (noScript) RedisError()          {}
+func (noScript) Is(target error) bool { return strings.HasPrefix(target.Error(), "NOSCRIPT") }
 
 func (c *capture) Eval(_ context.Context, source string, keys []string, args ...any) *redis.Cmd {
 	c.commands = append(c.commands, command{source, keys, args})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,8 +46,8 @@ func openPool(ctx context.Context, rawURL, name string, conns int) (*pgxpool.Poo
 }
 
 func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
-	config, err := pgxpool.ParseConfig(rawURL)
-	if hasLostPassword(rawURL) || err == nil && strings.Contains(config.ConnConfig.Host, "@") {
+	config, err := pgxpool.ParseConfig(withLiteralPlus(rawURL))
+	if hasLostPassword(rawURL) || atInPassword.MatchString(rawURL) {
 		return nil, errUnreadable
 	}
 	// Package url refuses several hosts, which pgx accepts.
@@ -77,6 +78,17 @@ func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
 		config.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}
 	return config, nil
+}
+
+// atInPassword matches URLs that different versions of pgx split at different places.
+var atInPassword = regexp.MustCompile(`^[^/]*//[^/?]*@[^/?]*@`)
+
+// withLiteralPlus keeps each + in the parameters, as libpq does. Before v5.11, pgx reads a space.
+func withLiteralPlus(rawURL string) string {
+	if address, query, ok := strings.Cut(rawURL, "?"); ok {
+		return address + "?" + strings.ReplaceAll(query, "+", "%2B")
+	}
+	return rawURL
 }
 
 func hasSeveralHosts(config *pgx.ConnConfig) bool {

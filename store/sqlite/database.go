@@ -14,8 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"modernc.org/sqlite"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store"
@@ -121,12 +119,12 @@ func (d *database) connect(ctx context.Context) (err error) {
 // deleted is reported and not replaced by an empty one.
 func (d *database) openPool() (*sql.DB, error) {
 	options := url.Values{
-		"_error_rc":     {"1"}, // the text of an error is not that of an earlier one
-		"_foreign_keys": {"ON"},
-		"_synchronous":  {"FULL"},
-		"_txlock":       {"immediate"}, // a transaction that writes after it has read could fail
-		"_busy_timeout": {fmt.Sprint(d.timeout.Milliseconds())},
-		"_pragma":       {fmt.Sprintf("journal_size_limit(%d)", journalLimit)},
+		"_error_rc": {"1"},         // the text of an error is not that of an earlier one
+		"_txlock":   {"immediate"}, // a transaction that writes after it has read could fail
+		"_pragma": {
+			fmt.Sprintf("busy_timeout(%d)", d.timeout.Milliseconds()), "foreign_keys(ON)", "synchronous(FULL)",
+			fmt.Sprintf("journal_size_limit(%d)", journalLimit),
+		},
 	}
 	name := filepath.ToSlash(d.path)
 	if d.path != memory {
@@ -136,7 +134,7 @@ func (d *database) openPool() (*sql.DB, error) {
 		}
 	}
 	escaped := strings.NewReplacer("%", "%25", "?", "%3f", "#", "%23").Replace(name)
-	inner, err := sqlite.NewConnector("file:" + escaped + "?" + options.Encode())
+	inner, err := newSource("file:" + escaped + "?" + options.Encode())
 	if err != nil {
 		return nil, err
 	}
