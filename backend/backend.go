@@ -26,6 +26,7 @@ type TaskBackend interface {
 	// retries after failures of the queue, and returns an error only if retries cannot help.
 	// When ctx ends, it takes no more messages, waits for the calls and returns nil. A queue
 	// in memory then also calls handle for the waiting messages, which releases their rows.
+	// Messages of other programs should stay in the queue.
 	Consume(ctx context.Context, queue string, slots int, handle Handler) error
 }
 
@@ -87,6 +88,8 @@ type Depth struct {
 	Ready   *int           `json:"ready"`   // messages that wait
 	Running *int           `json:"running"` // messages that workers hold
 	Oldest  *time.Duration `json:"oldest"`  // wait of the next message
+	// Foreign means that messages of another program wait in the queue. The counts can include them.
+	Foreign bool `json:"-"`
 }
 
 // Limiter is a queue with limited capacity, such as backend/local. Its messages wait only for

@@ -32,9 +32,13 @@ func harness(t *testing.T, s backendtest.Setup, opts amqp.Options) backendtest.H
 		Redelivers:     true,
 		ReportsNotSent: true,
 		Inject: func(t *testing.T, body []byte) {
-			if err := b.connect(t).Publish("", queue, true, false, amqp091.Publishing{Body: body}); err != nil {
+			if err := b.connect(t).Publish("", queue, true, false, amqp091.Publishing{MessageId: "1/2026-11-30T09:00:00.000001Z", Body: body}); err != nil {
 				t.Fatal(err)
 			}
+		},
+		Foreign: func(t *testing.T, n int) (kept func() int) {
+			b.publishForeign(t, n)
+			return func() int { return len(b.peekForeign(t)) }
 		},
 		Process: queueType + " " + b.url,
 		Hang: func(*testing.T) (release func()) {

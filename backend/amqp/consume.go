@@ -23,7 +23,7 @@ const (
 
 // Consume subscribes once per slot, so that no message waits here while another worker has
 // a free slot. It acknowledges a message when its handler has returned. After an error it
-// waits 0.5 s to 15 s and returns the message to the queue.
+// waits 0.5 s to 15 s and returns the message to the queue. Messages of other programs stay in it.
 func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
 	if slots < 1 {
 		return fmt.Errorf("%d slots: use at least 1", slots)
@@ -32,6 +32,7 @@ func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle b
 		backend: b, queue: queue, slots: slots, handle: handle,
 		log: b.log.With("queue", queue), busy: make(chan struct{}, slots),
 	}
+	c.quiet = quiet.Logger(c.log)
 	c.run(ctx)
 	return nil
 }
@@ -43,6 +44,7 @@ type consumer struct {
 	slots   int
 	handle  backend.Handler
 	log     *slog.Logger
+	quiet   *slog.Logger // for warnings that repeat
 
 	busy       chan struct{}  // has one element for each slot that runs a handler or waits for a message
 	goroutines sync.WaitGroup // of all slots
@@ -53,7 +55,6 @@ type consumer struct {
 func (c *consumer) run(ctx context.Context) {
 	defer c.goroutines.Wait()
 	var failures int
-	log := quiet.Logger(c.log)
 	for {
 		begun := time.Now()
 		s, err := c.connect(ctx)
@@ -70,7 +71,7 @@ func (c *consumer) run(ctx context.Context) {
 			failures = 0
 		}
 		failures++
-		log.WarnContext(ctx, "consuming from rabbitmq failed, trying again", "error", err)
+		c.quiet.WarnContext(ctx, "consuming from rabbitmq failed, trying again", "error", err)
 		wait := min(firstWait<<min(failures-1, 6), longWait)
 		select {
 		case <-ctx.Done():
@@ -83,6 +84,7 @@ func (c *consumer) run(ctx context.Context) {
 // run. RabbitMQ delivers their messages again, and the worker refuses them.
 func (c *consumer) consume(ctx context.Context, s *subscriber) error {
 	defer s.close()
+	c.goroutines.Go(func() { c.keepForeign(ctx, s) })
 	for i := range c.slots {
 		c.goroutines.Go(func() { c.slot(ctx, s, s.channels[i/slotsPerChannel]) })
 	}
@@ -98,6 +100,7 @@ type subscriber struct {
 	*session
 	channels []*channel
 	waiting  waiting
+	foreign  chan amqp.Delivery // from the slots to keepForeign
 	ready    func(ctx context.Context) (messages int, err error)
 }
 
@@ -113,7 +116,7 @@ func (c *consumer) connect(ctx context.Context) (*subscriber, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &subscriber{session: dialed, ready: func(ctx context.Context) (int, error) {
+	s := &subscriber{session: dialed, foreign: make(chan amqp.Delivery), ready: func(ctx context.Context) (int, error) {
 		state, err := dialed.inspect(ctx, c.queue)
 		return state.Messages, err
 	}}

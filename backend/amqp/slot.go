@@ -121,6 +121,10 @@ func (c *consumer) receive(ctx context.Context, s *subscription) {
 func (c *consumer) deliver(ctx context.Context, s *subscription, d amqp.Delivery, failures *int) bool {
 	var message waybill.Message
 	if err := json.Unmarshal(d.Body, &message); err != nil {
+		if !ownID.MatchString(d.MessageId) {
+			c.hold(ctx, s, d)
+			return false
+		}
 		c.log.WarnContext(ctx, "dropped a body that is not a message",
 			"message_id", d.MessageId, "bytes", len(d.Body), "error", err)
 		_ = d.Ack(false)

@@ -5,7 +5,7 @@
 // enqueue the rows again when their leases have expired.
 //
 // The files follow a message: enqueue.go sends it through capture.go, and consume.go
-// receives it through client.go.
+// receives it through foreign.go and client.go.
 package asynq
 
 import (

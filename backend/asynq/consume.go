@@ -3,7 +3,6 @@ package asynq
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -17,7 +16,7 @@ import (
 
 // Consume runs Asynq servers until ctx ends. It reports every message to Asynq as a
 // success, even after an error of handle, because Asynq would archive failed messages. A
-// relay enqueues the row again when its lease has expired.
+// relay enqueues the row again when its lease has expired. Tasks of other types stay in the queue.
 func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
 	b.consuming.Add(1)
 	defer b.consuming.Add(-1)
@@ -46,7 +45,8 @@ func (b *Backend) start(ctx context.Context, queue string, c *consumer) []*asynq
 	logger := logAdapter{quiet.Logger(c.log)}
 	for i := range servers {
 		share := (slots + i) / len(servers) // the shares add up to slots
-		servers[i] = asynq.NewServerFromRedisClient(&serverClient{b.redis, ctx.Done()}, asynq.Config{
+		client := &ownTasksClient{UniversalClient: &serverClient{b.redis, ctx.Done()}, log: logger.log}
+		servers[i] = asynq.NewServerFromRedisClient(client, asynq.Config{
 			Concurrency:       share,
 			Queues:            map[string]int{queue: 1},
 			TaskCheckInterval: b.checkInterval,
@@ -59,6 +59,10 @@ func (b *Backend) start(ctx context.Context, queue string, c *consumer) []*asynq
 		})
 		// Start returns an error only if it is called twice.
 		_ = servers[i].Start(asynq.HandlerFunc(func(taskCtx context.Context, task *asynq.Task) error {
+			if task.Type() != taskType { // Asynq has fetched it in an unknown way, and keeps it after an error
+				logger.log.Warn(foreignWarning, "task_type", task.Type(), "error", errCapture)
+				return errCapture
+			}
 			c.process(ctx, taskCtx, task)
 			return nil
 		}))
@@ -82,8 +86,8 @@ type consumer struct {
 // process handles one task with the context of Consume. The context of the task would end
 // the run during an outage of Redis.
 func (c *consumer) process(ctx, taskCtx context.Context, task *asynq.Task) {
-	message, err := decode(task)
-	if err != nil {
+	var message waybill.Message
+	if err := json.Unmarshal(task.Payload(), &message); err != nil {
 		id, _ := asynq.GetTaskID(taskCtx)
 		c.log.Warn("dropped a task that is not a message", "task_id", id, "task_type", task.Type(), "bytes", len(task.Payload()), "error", err)
 		return
@@ -101,18 +105,12 @@ func (c *consumer) process(ctx, taskCtx context.Context, task *asynq.Task) {
 	<-taskCtx.Done() // Shutdown puts the task back into the queue and ends this context
 }
 
-func decode(task *asynq.Task) (message waybill.Message, err error) {
-	if task.Type() != taskType {
-		return message, fmt.Errorf("the type of the task is not %s", taskType)
-	}
-	err = json.Unmarshal(task.Payload(), &message)
-	return message, err
-}
-
-// deleteArchived deletes the tasks of crashed workers, which Asynq archives. It fails to archive
+// deleteArchived deletes the messages of crashed workers, which Asynq archives. It fails to archive
 // more tasks if the archive has thousands of old ones.
 func (b *Backend) deleteArchived(queue string) {
-	n, err := asynq.NewInspectorFromRedisClient(b.redis).DeleteAllArchivedTasks(queue)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	n, err := deleteArchivedScript.Run(ctx, b.redis, []string{key(queue, "archived")}, key(queue, "t:")).Int()
 	if err != nil {
 		b.log.Debug("deleting archived tasks failed", "queue", queue, "error", err)
 	} else if n > 0 {

@@ -26,19 +26,20 @@ func (b *Backend) Depth(ctx context.Context, queue string) (backend.Depth, error
 		depth.Running = new(int(running))
 	}
 	if ready > 0 {
-		depth.Oldest = b.oldest(ctx, queue)
+		depth.Oldest = nil
+		if id, err := b.redis.LIndex(ctx, key(queue, "pending"), -1).Result(); err == nil {
+			next := key(queue, "t:"+id)
+			depth.Oldest = b.waited(ctx, next)
+			depth.Foreign, _ = isForeignScript.Run(ctx, b.redis, []string{next}).Bool()
+		}
 	}
 	return depth, nil
 }
 
-// oldest returns the time that the next message has waited. It is unknown for a message that
+// waited returns the time that a task has waited. It is unknown for a message that
 // a stopped worker returned to the queue.
-func (b *Backend) oldest(ctx context.Context, queue string) *time.Duration {
-	id, err := b.redis.LIndex(ctx, key(queue, "pending"), -1).Result()
-	if err != nil {
-		return nil
-	}
-	since, err := b.redis.HGet(ctx, key(queue, "t:"+id), "pending_since").Int64()
+func (b *Backend) waited(ctx context.Context, taskKey string) *time.Duration {
+	since, err := b.redis.HGet(ctx, taskKey, "pending_since").Int64()
 	if err != nil {
 		return nil
 	}

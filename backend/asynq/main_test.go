@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -72,6 +73,16 @@ func harness(t *testing.T, setup backendtest.Setup, serverURL, queue string) bac
 			task := hibiken.NewTask("waybill:deliver", body)
 			if _, err := hibiken.NewClientFromRedisClient(client).EnqueueContext(t.Context(), task, hibiken.Queue(queue)); err != nil {
 				t.Fatal(err)
+			}
+		},
+		Foreign: func(t *testing.T, n int) (kept func() int) {
+			enqueuePlain(t, client, queue, n)
+			return func() int {
+				tasks, err := hibiken.NewInspectorFromRedisClient(client).ListPendingTasks(queue)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return len(slices.DeleteFunc(tasks, func(task *hibiken.TaskInfo) bool { return task.Type != "plain" || task.Retried > 0 }))
 			}
 		},
 		Reject: func(_ *testing.T, deliveryID int64) (heal func()) {

@@ -35,8 +35,11 @@ type Harness struct {
 
 	// The remaining fields cause failures.
 
-	// Inject enqueues a body that is not a message.
+	// Inject enqueues a body that is not a message, with the type or other marks of a message.
 	Inject func(t *testing.T, body []byte)
+	// Foreign enqueues n messages of another program. kept counts those that this program can
+	// still receive. The suite calls kept when no worker runs, until it returns n.
+	Foreign func(t *testing.T, n int) (kept func() int)
 	// Reject makes the server refuse the messages of one delivery until heal is called.
 	Reject func(t *testing.T, deliveryID int64) (heal func())
 	// Process is the argument with which ConsumerProcess opens the queue in another process.
@@ -105,6 +108,7 @@ var cases = []testCase{
 	// These need a field of Harness.
 	{name: "order", run: order, needs: func(h Harness) bool { return h.FIFO }},
 	{name: "body that is not a message", run: notAMessage, needs: func(h Harness) bool { return h.Inject != nil }},
+	{name: "foreign messages stay", run: foreign, needs: func(h Harness) bool { return h.Foreign != nil }},
 	{name: "one message rejected", run: rejected, needs: func(h Harness) bool { return h.Reject != nil }},
 	{name: "worker crashes", run: crash, needs: func(h Harness) bool { return h.Process != "" }},
 

@@ -63,6 +63,28 @@ func notAMessage(t *testing.T, b *testBundle) {
 	}
 }
 
+// foreign requires that messages of other programs stay, and do not block the messages behind
+// them. A worker logs a warning that begins with "foreign", but not one for each message.
+func foreign(t *testing.T, b *testBundle) {
+	const n = 10
+	messages := b.messages(9)
+	b.enqueue(t, messages[:3])
+	kept := b.Foreign(t, n)
+	poll.Until(t, "the foreign messages are in the queue", func() bool { return kept() == n })
+	warnings := func() int { return len(b.log.Lines("level=WARN", "msg=\"foreign")) }
+	for _, sent := range []int{6, 9} { // the second time with a new worker
+		b.enqueue(t, messages[sent-3:sent])
+		stop := b.consume(t, 1, b.handle)
+		b.awaitAll(t, messages[:sent])
+		poll.Until(t, "the worker reports the foreign messages", func() bool { return warnings() > 0 })
+		stop()
+	}
+	poll.Until(t, "the foreign messages are still in the queue", func() bool { return kept() == n })
+	if got := warnings(); got >= n {
+		t.Errorf("%d warnings for %d foreign messages", got, n)
+	}
+}
+
 // rejected requires that the other messages of the batch are enqueued, and that the error
 // has no Err.
 func rejected(t *testing.T, b *testBundle) {

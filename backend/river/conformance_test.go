@@ -61,6 +61,17 @@ func harness(t *testing.T, setup backendtest.Setup, databaseURL, schema string) 
 				t.Fatal(err)
 			}
 		},
+		Foreign: func(t *testing.T, n int) (kept func() int) {
+			exec(t, databaseURL, fmt.Sprintf(`INSERT INTO %s.river_job (args, kind, max_attempts, queue, scheduled_at)
+				SELECT '{}', 'report', 1, '%s', now() - interval '1 minute' FROM generate_series(1, %d)`, schema, queue, n))
+			return func() (n int) {
+				sql := "SELECT count(*) FROM " + schema + ".river_job WHERE kind = 'report' AND state = 'available' AND attempt = 0"
+				if err := pool.QueryRow(t.Context(), sql).Scan(&n); err != nil {
+					t.Fatal(err)
+				}
+				return n
+			}
+		},
 		Reject: func(t *testing.T, deliveryID int64) (heal func()) {
 			exec(t, databaseURL, fmt.Sprintf(`ALTER TABLE %s.river_job ADD CONSTRAINT rejected CHECK (args->>'delivery_id' <> '%d') NOT VALID`, schema, deliveryID))
 			return func() { exec(t, databaseURL, "ALTER TABLE "+schema+".river_job DROP CONSTRAINT rejected") }

@@ -15,6 +15,7 @@ const maxCount = 100_000
 func (b *Backend) Depth(ctx context.Context, queue string) (backend.Depth, error) {
 	var ready, running int
 	var seconds float64
+	var foreign bool
 	err := b.pool.QueryRow(ctx, fmt.Sprintf(`
 SELECT (SELECT count(*) FROM (
            SELECT FROM %[1]s WHERE state = 'available' AND queue = $1 AND kind IS NOT DISTINCT FROM $3 AND scheduled_at <= now() LIMIT $2) AS ready),
@@ -22,8 +23,10 @@ SELECT (SELECT count(*) FROM (
            SELECT FROM %[1]s WHERE state = 'running' AND queue = $1 AND kind IS NOT DISTINCT FROM $3 LIMIT $2) AS running),
        coalesce(extract(epoch FROM now() - (
            SELECT scheduled_at FROM %[1]s WHERE state = 'available' AND queue = $1 AND kind IS NOT DISTINCT FROM $3 AND scheduled_at <= now()
-           ORDER BY priority, scheduled_at, id LIMIT 1)), 0)::float8`, b.table("river_job")),
-		queue, maxCount, kind).Scan(&ready, &running, &seconds)
+           ORDER BY priority, scheduled_at, id LIMIT 1)), 0)::float8,
+       coalesce((SELECT kind <> $3 FROM %[1]s WHERE state = 'available' AND queue = $1
+                 ORDER BY priority, scheduled_at, id LIMIT 1), false)`, b.table("river_job")),
+		queue, maxCount, kind).Scan(&ready, &running, &seconds, &foreign)
 	if err != nil {
 		if missing := b.checkTables(ctx, b.pool); missing != nil {
 			err = missing
@@ -31,5 +34,5 @@ SELECT (SELECT count(*) FROM (
 		return backend.Depth{}, fmt.Errorf("depth of queue %s: %w", queue, err)
 	}
 	oldest := time.Duration(seconds * float64(time.Second))
-	return backend.Depth{Ready: &ready, Running: &running, Oldest: &oldest}, nil
+	return backend.Depth{Ready: &ready, Running: &running, Oldest: &oldest, Foreign: foreign}, nil
 }

@@ -37,3 +37,15 @@ func TestDepthLimit(t *testing.T) {
 		t.Errorf("depth %+v, %v", depth, err)
 	}
 }
+
+func TestDepthWithForeignJobs(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.enqueue(t, messages(1, 3))
+	for _, ready := range []int{3, 2} {
+		if depth, err := b.Depth(t.Context(), queue); err != nil || *depth.Ready != ready || depth.Foreign != (ready == 2) {
+			t.Errorf("with %d own jobs of 3: depth %+v, %v", ready, depth, err)
+		}
+		b.exec(t, "UPDATE river_job SET kind = 'report' WHERE id = 1")
+	}
+}
