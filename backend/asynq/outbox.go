@@ -40,7 +40,7 @@ import (
 // first, because a server without it would run the tasks twice.
 //
 // The files follow a task: outbox_record.go writes it in the transaction, outbox_send.go sends it
-// to Redis, and outbox_handle.go runs it.
+// to Redis, outbox_owner.go recognizes it, and outbox_handle.go runs it.
 type Outbox struct {
 	store   store.Store
 	redis   *Backend
@@ -50,6 +50,7 @@ type Outbox struct {
 	log     *slog.Logger
 	wrapped chan struct{} // closed when Handler is called
 	wrap    sync.Once
+	running sync.Map    // has each *asynq.Task that Handler runs
 	ended   atomic.Bool // Run has returned
 }
 

@@ -16,7 +16,8 @@ import (
 )
 
 // Handler returns the handler for the team's server. It runs recorded tasks through next, and
-// passes all other tasks on to next.
+// passes all other tasks on to next, also those with copied headers. The Handlers of several
+// stores can wrap each other.
 //
 // Wrap the mux instead of mounting the handler in it. Asynq runs the middleware of a mux for
 // every task, so a mounted handler would run it twice.
@@ -24,26 +25,49 @@ import (
 // Next gets the task as it was enqueued. asynq.GetTaskID, GetRetryCount, GetMaxRetry and
 // GetQueueName describe it, and its ResultWriter works.
 func (o *Outbox) Handler(next asynq.Handler) asynq.Handler {
-	o.wrap.Do(func() { close(o.wrapped) })
-	return asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
-		message, recorded := messageIn(task)
-		if !recorded {
-			return next.ProcessTask(ctx, task)
-		}
-		c := &call{outbox: o, ctx: ctx, task: task, next: next}
-		if err := o.worker.Deliver(context.WithValue(ctx, callKey{}, c), message); err != nil {
-			return o.undelivered(message, err)
-		}
-		switch {
-		case c.panicked != "":
-			panic(c.panicked) // so that asynq.IsPanicError reports it
-		case !c.ran:
-			o.runNow(message)
-		}
-		// Asynq counts an error, shows it and calls the ErrorHandler. Its own retry brings a
-		// message with an old claim.
-		return c.err
+	o.wrap.Do(func() {
+		o.countHandler()
+		close(o.wrapped)
 	})
+	return asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
+		if a, ok := arrivalOf(ctx, task); ok && !o.nested(ctx, task) {
+			switch own, err := o.owns(ctx, a); {
+			case err != nil:
+				return err
+			case own:
+				return o.deliver(ctx, task, a, next)
+			}
+		}
+		return next.ProcessTask(ctx, task)
+	})
+}
+
+// nested reports whether an outer Handler has taken the row. A middleware between the two can
+// replace the context or the task.
+func (o *Outbox) nested(ctx context.Context, task *asynq.Task) bool {
+	_, running := o.running.Load(task)
+	return running || ctx.Value(callKey{}) != nil
+}
+
+// deliver takes the row of a task, runs next and records the outcome.
+func (o *Outbox) deliver(ctx context.Context, task *asynq.Task, a arrival, next asynq.Handler) error {
+	o.running.Store(task, true)
+	defer o.running.Delete(task)
+	c := &call{outbox: o, ctx: ctx, task: task, next: next}
+	err := o.worker.Deliver(context.WithValue(ctx, callKey{}, c), a.message)
+	switch {
+	case !c.ran && o.enqueuedAgain(ctx, a):
+		return next.ProcessTask(ctx, task)
+	case err != nil:
+		return o.undelivered(a.message, err)
+	case c.panicked != "":
+		panic(c.panicked) // so that asynq.IsPanicError reports it
+	case !c.ran:
+		o.runNow(a.message)
+	}
+	// Asynq counts an error, shows it and calls the ErrorHandler. Its own retry brings a
+	// message with an old claim.
+	return c.err
 }
 
 const storeTimeout = 5 * time.Second

@@ -142,6 +142,9 @@ func (r *recorded) event(info *asynq.TaskInfo) (waybill.Event, error) {
 	if headers == nil {
 		headers = map[string]string{}
 	}
+	for _, copied := range []string{idHeader, byHeader, atHeader, stampHeader} {
+		delete(headers, copied)
+	}
 	headers[header] = string(options)
 	return waybill.Event{Name: nameOf(info.Queue), Payload: payload, Headers: headers}, nil
 }

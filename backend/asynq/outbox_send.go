@@ -24,12 +24,6 @@ type sender struct {
 	servers *servers
 }
 
-const (
-	idHeader = "waybill-delivery-id"
-	byHeader = "waybill-claimed-by"
-	atHeader = "waybill-claimed-at"
-)
-
 // sendSize is the number of tasks in one request. Their payloads are in memory.
 const sendSize = 25
 
@@ -119,6 +113,7 @@ func (s sender) encode(queue string, message waybill.Message, task sentTask) (co
 	headers[idHeader] = strconv.FormatInt(message.DeliveryID, 10)
 	headers[byHeader] = message.ClaimedBy
 	headers[atHeader] = strconv.FormatInt(message.ClaimedAt.UnixMicro(), 10)
+	headers[stampHeader] = stamp{headers[atHeader], fingerprint(queue), fingerprint(r.ID), task.event.UID}.String()
 	_, c, err := encode(s.redis, asynq.NewTaskWithHeaders(r.Type, payload, headers),
 		asynq.Queue(queue), asynq.TaskID(r.ID), asynq.MaxRetry(r.MaxRetry), asynq.Retention(r.Retention),
 		asynq.Timeout(longTimeout)) // runCall applies the task's own limits, which begin with the run
@@ -136,12 +131,22 @@ func withRetried(message []byte, retried int) []byte {
 	return binary.AppendUvarint(append(message, field), uint64(retried))
 }
 
-// replaceScript runs before Asynq's own script. It deletes an earlier copy of the task: one that
+// replaceScript wraps Asynq's own script. It first deletes an earlier copy of the task: one that
 // waits for a retry, was archived, or belongs to a worker that has lost its claim. Asynq would
 // refuse the new copy, because both have the same id.
 const replaceScript = `
+local function sent(task)
+	if redis.call("HEXISTS", KEYS[1], "` + sentField + `") == 1 then
+		return true
+	end
+	-- Release 0.2.0 sends a message without its stamp. A task with both has copied headers.
+	local _, name = string.find(task, "` + stampHeader + `\18", 1, true)
+	local at = name and string.match(task, "^%d+", name + 2)
+	local stamped = at and string.find(task, "` + atHeader + `\18" .. string.char(#at) .. at, 1, true)
+	return not stamped and string.find(task, "` + idHeader + `", 1, true)
+end
 local earlier = redis.call("HGET", KEYS[1], "msg")
-if earlier and not string.find(earlier, "` + idHeader + `", 1, true) then
+if earlier and not sent(earlier) then
 	return redis.error_reply("CONFLICT another task has the same id")
 end
 if redis.call("DEL", KEYS[1]) == 1 then
@@ -151,23 +156,17 @@ if redis.call("DEL", KEYS[1]) == 1 then
 		redis.call("ZREM", KEYS[i], ARGV[2])
 	end
 end
+local answer = enqueue()
+redis.call("HSET", KEYS[1], "` + sentField + `", 1)
+return answer
 `
 
 // replacing adds the script to Asynq's command, whose first keys and arguments checkCapture
 // has checked.
 func (c command) replacing(queue string) command {
-	c.source = replaceScript + c.source
+	c.source = luaFunction("enqueue", c.source) + replaceScript
 	for _, name := range []string{"active", "lease", "scheduled", "retry", "archived", "completed"} {
 		c.keys = append(c.keys, key(queue, name))
 	}
 	return c
-}
-
-// messageIn returns the message in the headers of a task. ok is false for a task that was
-// enqueued directly.
-func messageIn(task *asynq.Task) (message waybill.Message, ok bool) {
-	headers := task.Headers()
-	id, err := strconv.ParseInt(headers[idHeader], 10, 64)
-	at, errAt := strconv.ParseInt(headers[atHeader], 10, 64)
-	return waybill.Message{DeliveryID: id, ClaimedBy: headers[byHeader], ClaimedAt: time.UnixMicro(at).UTC()}, err == nil && errAt == nil
 }

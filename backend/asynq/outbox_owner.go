@@ -1,0 +1,114 @@
+package asynq
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+)
+
+// arrival is a task with a message in its headers. It can be a task of this store, a task of
+// another store, or a plain task with copied headers.
+type arrival struct {
+	message waybill.Message
+	id      string
+	queue   string // empty if a middleware has replaced the context
+	stamp   stamp
+	stamped bool
+}
+
+// arrivalOf returns false for a task that has no message, or does not come from a server.
+func arrivalOf(ctx context.Context, task *asynq.Task) (a arrival, ok bool) {
+	if a.message, ok = messageIn(task); !ok {
+		return a, false
+	}
+	a.stamp, a.stamped = stampIn(task)
+	a.queue, _ = asynq.GetQueueName(ctx)
+	a.id, _ = asynq.GetTaskID(ctx)
+	if writer := task.ResultWriter(); writer != nil {
+		a.id = writer.TaskID()
+	}
+	return a, a.id != ""
+}
+
+// handlers counts the Outboxes with a Handler in this process, by queue. A Handler cannot see
+// whether it wraps another one. The count saves the only Outbox of a queue two queries per task.
+var handlers = struct {
+	sync.Mutex
+	of map[string]int
+}{of: map[string]int{}}
+
+func (o *Outbox) countHandler() {
+	handlers.Lock()
+	defer handlers.Unlock()
+	for queue := range o.lanes {
+		handlers.of[queue]++
+	}
+}
+
+func handlersOf(queue string) int {
+	handlers.Lock()
+	defer handlers.Unlock()
+	return handlers.of[queue]
+}
+
+// owns reports whether this Outbox has to take the task's row. It waits for the database if it
+// needs it.
+func (o *Outbox) owns(ctx context.Context, a arrival) (bool, error) {
+	_, serves := o.lanes[a.queue]
+	switch outboxes := handlersOf(a.queue); {
+	case a.stamped && (a.stamp.id != fingerprint(a.id) || a.queue != "" && a.stamp.queue != fingerprint(a.queue)):
+		return false, nil
+	case !serves && outboxes > 0:
+		return false, nil
+	case a.stamped && outboxes == 1:
+		return true, nil
+	}
+	for {
+		own, err := o.hasRecord(ctx, a)
+		if err == nil {
+			return own, nil
+		}
+		if ctx.Err() != nil || o.ended.Load() {
+			return false, fmt.Errorf("asynq: look for task %s in the store: %w", a.id, err)
+		}
+		time.Sleep(loadWait)
+	}
+}
+
+// hasRecord reports whether the delivery with the message's id is this task.
+func (o *Outbox) hasRecord(ctx context.Context, a arrival) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	deliveries, err := o.store.Deliveries(ctx, store.Filter{IDs: []int64{a.message.DeliveryID}})
+	if err != nil || len(deliveries) == 0 {
+		return false, err
+	}
+	events, err := o.store.Events(ctx, store.EventFilter{IDs: []int64{deliveries[0].EventID}, NoPayload: true})
+	if err != nil || len(events) == 0 {
+		return false, err
+	}
+	if a.stamped {
+		return events[0].UID == a.stamp.event, nil
+	}
+	r, err := recordedIn(events[0])
+	return err == nil && r.ID == a.id && (a.queue == "" || events[0].Name == nameOf(a.queue)), nil
+}
+
+// enqueuedAgain reports whether a client has enqueued the task with the headers, id and queue of
+// a recorded task. That is possible once the recorded one has left Redis.
+func (o *Outbox) enqueuedAgain(ctx context.Context, a arrival) bool {
+	if !a.stamped {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	fields := o.redis.redis.HGetAll(ctx, key(a.queue, "t:"+a.id)).Val()
+	return fields[sentField] == "" && strings.Contains(fields["msg"], a.stamp.String())
+}
