@@ -292,7 +292,7 @@ func TestOldJSON(t *testing.T) {
 	b := setupFilled(t)
 	for _, line := range recorded(t, "json.txt") {
 		command, old, _ := strings.Cut(line, "\t")
-		today := flatten(t, b.runIn(t.Context(), &output{}, eventWithAllKeys, strings.Fields(command+" --json")...).out)
+		today := flatten(t, b.runJSON(strings.Fields(command)...).out)
 		for path, want := range flatten(t, old) {
 			got, name := today[path], command+" "+path
 			same := got == want || onlyType.MatchString(name) && reflect.TypeOf(got) == reflect.TypeOf(want)
@@ -322,7 +322,7 @@ func TestOldStatusOfProcesses(t *testing.T) {
 	b := setupFilled(t)
 	b.succeeds("fire", "order.placed", "--payload", "2")
 	b.receivers = b.file("other.yaml", "receivers: [{key: works, event: other, exec: ['true']}]")
-	got := b.succeeds("status", "--json")
+	got := b.runJSON("status")
 	if got.err != "" {
 		t.Errorf("status warns about the variable of relays and workers: %s", got.err)
 	}

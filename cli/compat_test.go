@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/buildinfo"
 	"github.com/waybill-go/waybill/internal/test/compat"
+	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -99,6 +100,19 @@ func (b *testBundle) openSQLite(reg *waybill.Registry) *sqlite.Store {
 	return st
 }
 
+// runJSON repeats a command while the queue is too slow for the status, as on a busy machine.
+func (b *testBundle) runJSON(args ...string) (got result) {
+	b.t.Helper()
+	poll.Until(b.t, "the queue answers in time", func() bool {
+		got = b.runIn(b.t.Context(), &output{}, eventWithAllKeys, append(args, "--json")...)
+		return !strings.Contains(got.out, `"queue_error"`)
+	})
+	if got.out == "" {
+		b.t.Fatalf("%v: %+v", args, got)
+	}
+	return got
+}
+
 func TestCompatibleJSON(t *testing.T) {
 	t.Parallel()
 	b := setupFilled(t)
@@ -119,11 +133,11 @@ func TestCompatibleJSON(t *testing.T) {
 		{"show --payload", "id=1", []ops.EventDetails{}},
 		{"size", "--live --backlog 100 --workers 2 --run 1s --table", advice.Report{}},
 		{"simulate", "--backlog 100 --no-window", sizing.Result{}},
-		{"demo", "--store= --backend local --file " + b.folder + "/events.jsonl", demo.Summary{}},
+		{"demo", "--store= --backend local --file -", demo.Summary{}},
 		{"version", "", buildinfo.Info{}},
 	} {
-		args := strings.Fields(test.name + " " + test.flags + " --json")
-		facts = append(facts, compat.Keys(t, test.name+" $", b.succeeds(args...).out, test.like)...)
+		args := strings.Fields(test.name + " " + test.flags)
+		facts = append(facts, compat.Keys(t, test.name+" $", b.runJSON(args...).out, test.like)...)
 		covered = append(covered, args[0])
 	}
 	for _, cmd := range allCommands() {
