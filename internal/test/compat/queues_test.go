@@ -1,11 +1,13 @@
 package compat
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -106,13 +108,22 @@ func TestCompatibleAsynqOutbox(t *testing.T) {
 	check(t, err)
 	background(t, outbox.Run)
 	task := nextTask(t, url, "default")
+	events, err := st.Events(t.Context(), store.EventFilter{})
+	check(t, err)
 	rows, err := st.Lookup(t.Context(), []int64{1})
 	check(t, err)
 
 	facts := factsOf("task", map[string]string{"type": task.Type, "id": task.ID, "payload": string(task.Payload)})
-	meanings := map[string]string{"1": "the id", rows[0].ClaimedBy: "the relay", strconv.FormatInt(rows[0].ClaimedAt.UnixMicro(), 10): "Unix microseconds"}
+	meanings := map[string]string{
+		"1": "<the id>", rows[0].ClaimedBy: "<the relay>", events[0].UID: "<the UID of the event>",
+		strconv.FormatInt(rows[0].ClaimedAt.UnixMicro(), 10): "<Unix microseconds>",
+	}
 	for name, value := range task.Headers {
-		facts = append(facts, fmt.Sprintf("header %s=<%s>", name, meanings[value]))
+		words := strings.Fields(value)
+		for i, word := range words {
+			words[i] = cmp.Or(meanings[word], word)
+		}
+		facts = append(facts, "header "+name+"="+strings.Join(words, " "))
 	}
 	Check(t, "outbox-asynq", append(facts, storedFacts(t, st)...))
 }
