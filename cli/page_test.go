@@ -18,7 +18,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -83,7 +83,7 @@ func statusAfter(t *testing.T, reg *waybill.Registry, orders int) string {
 	t.Helper()
 	const half = 3 * time.Second
 	time.Sleep(time.Until(night.Add(time.Duration(-2*orders) * half)))
-	st, queue := memstore.New(reg), local.New()
+	st, queue := sqlitetest.Memory(t, reg), local.New()
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- bridge.Run(ctx, st, queue, bridge.Options{Logger: slog.New(slog.DiscardHandler)}) }()
@@ -102,6 +102,7 @@ func statusAfter(t *testing.T, reg *waybill.Registry, orders int) string {
 	if err := <-ended; err != nil {
 		t.Fatal(err)
 	}
+	report.Database.Bytes = 8192 + 202*int64(orders) // the real size changes with each migration
 	var out strings.Builder
 	newApp("bridge", reg).printReport(&out, report)
 	return out.String()

@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/metrics"
 )
 
@@ -23,10 +23,11 @@ func TestMetricsTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	st := sqlitetest.Memory(t, waybill.NewRegistry())
 	descriptions := make(chan *prometheus.Desc)
 	go func() {
 		defer close(descriptions)
-		metrics.New(metrics.Config{Store: memstore.New(waybill.NewRegistry()), Backlog: true}).Describe(descriptions)
+		metrics.New(metrics.Config{Store: st, Backlog: true}).Describe(descriptions)
 	}()
 	rows := 0
 	for found := range descriptions {

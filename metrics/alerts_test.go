@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -130,9 +131,9 @@ func TestAlerts(t *testing.T) {
 			s.relay()
 			s.worker(10)
 			s.pass(2*time.Minute, 1)
-			s.databaseDown.Store(true)
+			repair := sqlitetest.Break(s.T, s.store)
 			s.pass(10*time.Minute, 0)
-			s.databaseDown.Store(false)
+			repair()
 			s.pass(5*time.Minute, 1)
 		}, []firing{{"WaybillDatabaseDown", "", ""}}},
 		{"queue down", func(s *site) {
@@ -151,7 +152,8 @@ func TestAlerts(t *testing.T) {
 			s.pass(12*time.Minute, 10)
 		}, []firing{{"WaybillDeliveriesLate", "crm", "crm.notify"}, {"WaybillDeliveriesLate", "mail", "mail.receipt"}}},
 		{"short queue lease", func(s *site) {
-			s.took, s.noWindow, s.queueLease = time.Second, true, time.Minute
+			s.took, s.noWindow = time.Second, true
+			s.store = sqlitetest.Memory(s.T, s.registry(time.Minute))
 			s.relay()
 			s.worker(2)
 			s.pass(scrapeInterval, 60)

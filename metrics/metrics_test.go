@@ -14,9 +14,10 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/metrics"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -25,7 +26,7 @@ var now = time.Date(2026, 12, 1, 9, 0, 0, 0, time.UTC)
 
 // testStore has fixed counts and pauses, and an empty store for the rest.
 type testStore struct {
-	*memstore.Store
+	*sqlite.Store
 	counts []store.Count
 	pauses []store.Pause
 	err    error
@@ -57,7 +58,7 @@ func setup(t *testing.T) *testStore {
 	if err := reg.Err(); err != nil {
 		t.Fatal(err)
 	}
-	return &testStore{Store: memstore.New(reg, memstore.Options{Namespace: "shop"})}
+	return &testStore{Store: sqlitetest.Memory(t, reg, sqlite.Options{Namespace: "shop"})}
 }
 
 func check(t *testing.T, c *metrics.Collector, want string, names ...string) {

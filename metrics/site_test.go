@@ -19,10 +19,11 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/admin"
-	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/metrics"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/worker"
 )
 
@@ -34,13 +35,11 @@ const scrapeInterval = 30 * time.Second
 // synctest bubble.
 type site struct {
 	*testing.T
-	store        *memstore.Store
-	queue        *memoryQueue
-	took         time.Duration         // each run
-	answer       atomic.Pointer[error] // of crm.notify
-	databaseDown atomic.Bool
-	noWindow     bool
-	queueLease   time.Duration
+	store    *sqlite.Store
+	queue    *memoryQueue
+	took     time.Duration         // each run
+	answer   atomic.Pointer[error] // of crm.notify
+	noWindow bool
 
 	processes   int
 	targets     map[string]http.Handler
@@ -64,7 +63,7 @@ func record(t *testing.T, name string, incident func(s *site)) (r recording) {
 			targets: map[string]http.Handler{}, series: map[string][]string{},
 		}
 		s.answer.Store(new(error))
-		s.store = memstore.New(s.registry(), memstore.Options{PollOnly: true})
+		s.store = sqlitetest.Memory(t, s.registry(0))
 		incident(s)
 		r = recording{promTest{Name: name, Interval: scrapeInterval.String()}, (time.Duration(s.scrapes-1) * scrapeInterval).String()}
 		for _, series := range slices.Sorted(maps.Keys(s.series)) {
@@ -74,7 +73,7 @@ func record(t *testing.T, name string, incident func(s *site)) (r recording) {
 	return r
 }
 
-func (s *site) registry() *waybill.Registry {
+func (s *site) registry(queueLease time.Duration) *waybill.Registry {
 	s.Helper()
 	reg := waybill.NewRegistry()
 	run := func(answer func() error) func(context.Context, *waybill.Delivery) error {
@@ -91,7 +90,7 @@ func (s *site) registry() *waybill.Registry {
 		Key: "mail.receipt", Event: "order.placed", Options: waybill.Options{Lane: "mail"}, Run: run(func() error { return nil }),
 	})
 	for _, lane := range []string{"crm", "mail"} {
-		reg.AddLane(lane, waybill.LaneOptions{QueueLease: s.queueLease})
+		reg.AddLane(lane, waybill.LaneOptions{QueueLease: queueLease})
 	}
 	if err := reg.Err(); err != nil {
 		s.Fatal(err)
@@ -104,13 +103,7 @@ func (s *site) registry() *waybill.Registry {
 func (s *site) process(kind string, backlog bool) (st store.Store, collector *metrics.Collector, gone func()) {
 	s.Helper()
 	s.processes++
-	own := s.store.Second(s.registry())
-	own.Before(func(context.Context, string, any) error {
-		if s.databaseDown.Load() {
-			return errDown
-		}
-		return nil
-	})
+	own := sqlitetest.FewPolls(sqlitetest.WithServerClock(s.store), time.Second)
 	collector = metrics.New(metrics.Config{Store: own, Queue: s.queue, Backlog: backlog, Logger: slog.New(slog.DiscardHandler)})
 	handler, err := admin.Handler(admin.Config{Metrics: collector})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,22 +15,42 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 var byAnn = ops.Action{By: "ann@host", Reason: "the CRM is back"}
 
-// testBundle has a store in memory with receivers mail and crm.
+// testBundle has an SQLite store.
 type testBundle struct {
 	*testing.T
-	*memstore.Store
+	*sqlite.Store
+	path string // empty for a store in memory
+}
+
+func setupReceivers(t *testing.T, keys ...string) *testBundle {
+	t.Helper()
+	return &testBundle{T: t, Store: sqlitetest.Memory(t, registry(t, keys...))}
+}
+
+// setupShared is setupActions with a file, which other programs can open.
+func setupShared(t *testing.T) *testBundle {
+	t.Helper()
+	b := &testBundle{T: t, path: filepath.Join(t.TempDir(), "waybill.db")}
+	return b.program(registry(t, "mail", "crm"))
+}
+
+// program opens the file of setupShared with other receivers.
+func (b *testBundle) program(reg *waybill.Registry) *testBundle {
+	b.Helper()
+	return &testBundle{b.T, sqlitetest.File(b.T, b.path, reg), b.path}
 }
 
 func setupActions(t *testing.T) *testBundle {
 	t.Helper()
-	return &testBundle{t, memstore.New(registry(t, "mail", "crm"))}
+	return setupReceivers(t, "mail", "crm")
 }
 
 func registry(t *testing.T, keys ...string) *waybill.Registry {
@@ -63,15 +84,18 @@ func (b *testBundle) end(receiver string, ack store.Ack) (ids []int64) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	var acks []store.Ack
+	var messages []waybill.Message
 	for _, row := range claimed {
-		taken, err := b.Take(ctx, "worker", []waybill.Message{row.Message})
-		if err != nil || len(taken) != 1 {
-			b.Fatalf("took %d rows, %v", len(taken), err)
-		}
-		ack.Message = taken[0].Claim()
+		messages, ids = append(messages, row.Message), append(ids, row.DeliveryID)
+	}
+	taken, err := b.Take(ctx, "worker", messages)
+	if err != nil || len(taken) != len(messages) {
+		b.Fatalf("took %d of %d rows, %v", len(taken), len(messages), err)
+	}
+	var acks []store.Ack
+	for _, delivery := range taken {
+		ack.Message = delivery.Claim()
 		acks = append(acks, ack)
-		ids = append(ids, row.DeliveryID)
 	}
 	if _, err := b.Ack(ctx, acks); err != nil {
 		b.Fatal(err)
@@ -202,13 +226,8 @@ func TestRetryTakesEachDeliveryOnce(t *testing.T) {
 	b := setupActions(t)
 	b.fire(1500)
 	b.end("crm", failed)
-	b.After(func(_ context.Context, method string, _ any) error {
-		if method == "Commit" {
-			b.end("crm", failed)
-		}
-		return nil
-	})
-	n, err := ops.Retry(t.Context(), b, store.Filter{Receiver: "crm"}, byAnn)
+	st := &hookedStore{Store: b, committed: func() { b.end("crm", failed) }}
+	n, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
 	equal(t, "retried", []any{n, err}, []any{1500, nil})
 }
 
@@ -232,13 +251,13 @@ func TestOneRowAtFaultStopsNoOthers(t *testing.T) {
 	b := setupActions(t)
 	b.fire(1200)
 	ids := b.end("crm", failed)
-	b.Before(func(_ context.Context, method string, request any) error {
-		if filter, ok := request.(store.Filter); ok && method == "Retry" && slices.Contains(filter.IDs, ids[700]) {
+	st := &hookedStore{Store: b, beforeRetry: func(filter store.Filter) error {
+		if slices.Contains(filter.IDs, ids[700]) {
 			return errors.New("the row is locked")
 		}
 		return nil
-	})
-	n, err := ops.Retry(t.Context(), b, store.Filter{Receiver: "crm"}, byAnn)
+	}}
+	n, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
 	equal(t, "retried", n, 1199)
 	wantError(t, err, fmt.Sprintf("delivery %d: ", ids[700]), "the row is locked")
 	if strings.Contains(err.Error(), "\n") {
@@ -253,14 +272,11 @@ func TestManyRowsAtFault(t *testing.T) {
 	b.fire(1200)
 	b.end("crm", failed)
 	calls := 0
-	b.Before(func(_ context.Context, method string, _ any) error {
-		if method != "Retry" {
-			return nil
-		}
+	st := &hookedStore{Store: b, beforeRetry: func(store.Filter) error {
 		calls++
 		return errors.New("refused")
-	})
-	_, err := ops.Retry(t.Context(), b, store.Filter{Receiver: "crm"}, byAnn)
+	}}
+	_, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
 	wantError(t, err, "stopped after 10 errors")
 	if calls > 20 {
 		t.Errorf("%d calls, want 20 at most", calls)
@@ -272,13 +288,11 @@ func TestCountsWhatWasDone(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name string
-		end  func(b *testBundle, stop func())
+		end  func(st *hookedStore, stop func())
 		want error
 	}{
-		{"outage", func(b *testBundle, _ func()) {
-			b.Before(func(context.Context, string, any) error { return errOutage })
-		}, errOutage},
-		{"signal", func(_ *testBundle, stop func()) { stop() }, context.Canceled},
+		{"outage", func(st *hookedStore, _ func()) { st.down = errOutage }, errOutage},
+		{"signal", func(_ *hookedStore, stop func()) { stop() }, context.Canceled},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -288,16 +302,13 @@ func TestCountsWhatWasDone(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
 			commits := 0
-			b.After(func(_ context.Context, method string, _ any) error {
-				if method == "Commit" {
-					if commits++; commits == 2 {
-						test.end(b, stop)
-					}
+			st := &hookedStore{Store: b}
+			st.committed = func() {
+				if commits++; commits == 2 {
+					test.end(st, stop)
 				}
-				return nil
-			})
-			n, err := ops.Retry(ctx, b, store.Filter{Receiver: "crm"}, byAnn)
-			b.Before(nil)
+			}
+			n, err := ops.Retry(ctx, st, store.Filter{Receiver: "crm"}, byAnn)
 			equal(t, "retried, and due", []int{n, b.count(store.Filter{Receiver: "crm", Status: waybill.Pending})}, []int{2000, 2000})
 			if !errors.Is(err, test.want) {
 				t.Errorf("error %v, want %v", err, test.want)
@@ -332,9 +343,9 @@ func TestCancel(t *testing.T) {
 
 func TestReplay(t *testing.T) {
 	t.Parallel()
-	b := setupActions(t)
+	b := setupShared(t)
 	events := b.fire(2500)
-	b.Store = b.Second(registry(t, "mail", "new"))
+	b = b.program(registry(t, "mail", "new"))
 	replay := func(filter store.EventFilter, action ops.Action, want int) {
 		t.Helper()
 		n, err := ops.Replay(t.Context(), b, "new", filter, action)
@@ -358,7 +369,7 @@ func TestReplay(t *testing.T) {
 // An event whose targets cannot be found is reported, and the others are replayed.
 func TestReplaySkipsEvents(t *testing.T) {
 	t.Parallel()
-	b := setupActions(t)
+	b := setupShared(t)
 	var events []int64
 	for range 2 {
 		events = append(events, b.fire(600)...)
@@ -378,7 +389,7 @@ func TestReplaySkipsEvents(t *testing.T) {
 			return []waybill.Target{{Name: "x"}, {Name: "y"}}, nil
 		},
 	})
-	b.Store = b.Second(reg)
+	b = b.program(reg)
 	n, err := ops.Replay(t.Context(), b, "fan", store.EventFilter{}, byAnn)
 	var skipped *store.SkippedError
 	if n != 2*1200 || !errors.As(err, &skipped) {
@@ -402,11 +413,11 @@ func TestReplayNamesTheProgram(t *testing.T) {
 
 func TestPrune(t *testing.T) {
 	t.Parallel()
-	b := &testBundle{t, memstore.New(registry(t, "crm"))}
-	b.SetClock(-48 * time.Hour)
+	b := setupReceivers(t, "crm")
+	b.SetClockOffset(-48 * time.Hour)
 	b.fire(1200)
 	b.end("crm", failed)
-	b.SetClock(0)
+	b.SetClockOffset(0)
 	b.fire(1)
 	pruned, err := ops.Prune(t.Context(), b, 24*time.Hour, 0, ops.Action{DryRun: true})
 	equal(t, "dry run", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 1200, Attempts: 1200}, nil, 1201})
@@ -415,7 +426,7 @@ func TestPrune(t *testing.T) {
 	pruned, err = ops.Prune(t.Context(), b, 24*time.Hour, 0, byAnn)
 	equal(t, "the rest", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 100, Attempts: 100}, nil, 1})
 	equal(t, "first record", b.recorded()[0], map[string]any{
-		"action": "prune", "by": "ann@host", "reason": "the CRM is back", "events": 1000.0, "filter": map[string]any{"older_than": "24h0m0s"},
+		"action": "prune", "by": "ann@host", "reason": "the CRM is back", "events": 100.0, "filter": map[string]any{"older_than": "24h0m0s"},
 	})
 }
 
@@ -484,14 +495,14 @@ func TestAttempt(t *testing.T) {
 		{name: "failed delivery", before: failed, ack: succeeded},
 		{name: "delivery that fails again", before: failed, ack: store.Ack{Status: waybill.Pending, Error: "connection refused", Wait: time.Hour}},
 		{name: "delivery in its backoff", before: store.Ack{Status: waybill.Pending, Wait: time.Hour}, ack: succeeded},
-		{name: "delivery that has succeeded", before: succeeded, err: "has succeeded: to send it again, run `bridge retry 2 --status succeeded --wait`"},
+		{name: "delivery that has succeeded", before: succeeded, err: "has succeeded: to send it again, run `bridge retry 1 --status succeeded --wait`"},
 		{name: "second success", before: succeeded, status: waybill.Succeeded, ack: succeeded},
-		{name: "no relay", before: failed, err: "no attempt of delivery 2 has ended within 10s. Not delivered to crm yet: no relay "},
+		{name: "no relay", before: failed, err: "no attempt of delivery 1 has ended within 10s. Not delivered to crm yet: no relay "},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				b := &testBundle{t, memstore.New(registry(t, "crm"))}
+				b := setupReceivers(t, "crm")
 				b.fire(1)
 				id := b.end("crm", test.before)[0]
 				if test.err == "" {

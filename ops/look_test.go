@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -64,8 +63,7 @@ func (b *testBundle) pause(request store.PauseRequest) {
 	}
 }
 
-// firstDelivery is 2, because the store counts the ids of all tables together.
-const firstDelivery = 2
+const firstDelivery = 1
 
 // The first line about a delivery can be pasted into a ticket. The second one helps. The
 // clock of these tests begins at midnight.
@@ -96,12 +94,12 @@ func TestDeliveryInOneSentence(t *testing.T) {
 			b.attempt(0, again)
 			time.Sleep(10 * time.Minute)
 			b.attempt(0, failed)
-		}, "Not delivered to crm: failed at 00:10:00 UTC after 2 of 20 attempts: connection refused", "bridge retry --wait 2"},
+		}, "Not delivered to crm: failed at 00:10:00 UTC after 2 of 20 attempts: connection refused", "bridge retry --wait 1"},
 		{"cancelled", func(b *testBundle) {
 			if _, _, err := b.Cancel(b.Context(), store.Filter{IDs: []int64{firstDelivery}}); err != nil {
 				b.Fatal(err)
 			}
-		}, "Not delivered to crm: cancelled at 00:00:00 UTC after 0 of 20 attempts", "bridge retry --status cancelled 2"},
+		}, "Not delivered to crm: cancelled at 00:00:00 UTC after 0 of 20 attempts", "bridge retry --status cancelled 1"},
 		{"running", func(b *testBundle) {
 			b.run()
 			time.Sleep(12 * time.Second)
@@ -134,10 +132,10 @@ func TestDeliveryInOneSentence(t *testing.T) {
 		{"due", func(b *testBundle) { time.Sleep(time.Second) },
 			"Not delivered to crm yet: it is due since 00:00:00 UTC and waits for its turn", "bridge status"},
 		{"waits for another attempt", func(b *testBundle) { b.attempt(0, again) },
-			"Not delivered to crm yet: it waits for its second attempt at 00:10:00 UTC: connection refused", "bridge retry --wait 2"},
+			"Not delivered to crm yet: it waits for its second attempt at 00:10:00 UTC: connection refused", "bridge retry --wait 1"},
 		{"deferred", func(b *testBundle) {
 			b.attempt(0, store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Minute, Error: "429"})
-		}, "Not delivered to crm yet: the destination asked to wait, so it runs again at 00:01:00 UTC: 429", "bridge retry --wait 2"},
+		}, "Not delivered to crm yet: the destination asked to wait, so it runs again at 00:01:00 UTC: 429", "bridge retry --wait 1"},
 		{"no relay", func(b *testBundle) { b.heartbeat(store.Process{ID: "relay-1:5e0c", Stopped: true}) },
 			"Not delivered to crm yet: no relay runs for the lane crm-lane", "bridge relay --lane crm-lane"},
 		{"no worker declares it", func(b *testBundle) {
@@ -155,12 +153,12 @@ func TestDeliveryInOneSentence(t *testing.T) {
 		{"the pause ends before the next attempt", func(b *testBundle) {
 			b.attempt(0, again)
 			b.pause(store.PauseRequest{Lane: "crm-lane", For: time.Minute, By: "ann@host", Reason: "r"})
-		}, "Not delivered to crm yet: it waits for its second attempt at 00:10:00 UTC: connection refused", "bridge retry --wait 2"},
+		}, "Not delivered to crm yet: it waits for its second attempt at 00:10:00 UTC: connection refused", "bridge retry --wait 1"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				b := &testBundle{t, memstore.New(registry(t, "crm"))}
+				b := setupReceivers(t, "crm")
 				b.heartbeats("crm")
 				b.fire(1)
 				test.do(b)
@@ -185,7 +183,7 @@ func (b *testBundle) retry() {
 
 func TestUnknownIDs(t *testing.T) {
 	t.Parallel()
-	b := setupActions(t)
+	b := setupShared(t)
 	_, err := ops.Delivery(t.Context(), b, 99, false)
 	wantError(t, err, "there is no delivery 99", "deleted 30 days after")
 	_, err = ops.Event(t.Context(), b, 99, false)
@@ -297,7 +295,7 @@ func TestErrorsByCause(t *testing.T) {
 func TestRunning(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := &testBundle{t, memstore.New(registry(t, "crm", "mail"))}
+		b := setupReceivers(t, "crm", "mail")
 		b.heartbeats("crm", "mail")
 		b.fire(3)
 		b.pause(store.PauseRequest{Lane: "mail-lane", By: "ann@host", Reason: "r"})

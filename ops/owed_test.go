@@ -15,7 +15,6 @@ import (
 func TestDoneByOperators(t *testing.T) {
 	t.Parallel()
 	stores := map[string]func(t *testing.T, reg *waybill.Registry) store.Store{
-		"memstore": func(t *testing.T, _ *waybill.Registry) store.Store { return setupActions(t).Store },
 		"SQLite": func(t *testing.T, reg *waybill.Registry) store.Store {
 			st, _ := openSQLite(t, reg)
 			return st
@@ -123,18 +122,20 @@ func TestOldest(t *testing.T) {
 	wantError(t, err, "no matching delivery")
 }
 
+// unsearched fails the test if its deliveries are searched.
+type unsearched struct{ *testBundle }
+
+func (s unsearched) Deliveries(context.Context, store.Filter) ([]store.Delivery, error) {
+	s.Error("the deliveries are searched")
+	return nil, nil
+}
+
 // A search for a misspelled name would read a million deliveries.
 func TestListOfUnknownEvent(t *testing.T) {
 	t.Parallel()
 	b := setupActions(t)
 	b.fire(1)
-	b.Before(func(_ context.Context, method string, _ any) error {
-		if method == "Deliveries" {
-			t.Error("the deliveries are searched")
-		}
-		return nil
-	})
-	_, _, err := ops.List(t.Context(), b, store.Filter{Event: "order.plcaed"})
+	_, _, err := ops.List(t.Context(), unsearched{b}, store.Filter{Event: "order.plcaed"})
 	wantError(t, err, `has the name "order.plcaed"`, "known names: order.placed")
 }
 

@@ -26,7 +26,7 @@ var (
 // bubble, and begins at midnight.
 func statusTest(t *testing.T, f func(b *testBundle)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { f(setupActions(t)) })
+	synctest.Test(t, func(t *testing.T) { f(setupShared(t)) })
 }
 
 // processes are a relay for each lane and a worker, all with the same receivers.
@@ -68,7 +68,7 @@ func (b *testBundle) outbox() *testBundle {
 		Key: "waybill.rabbitmq", Event: "waybill.rabbitmq", Options: waybill.Options{Lane: "rabbitmq"},
 		Run: func(context.Context, *waybill.Delivery) error { return nil },
 	})
-	program := &testBundle{b.T, b.Second(registry)}
+	program := b.program(registry)
 	if _, err := program.FireAll(b.Context(), waybill.Event{Name: "waybill.rabbitmq", Payload: []byte(`{}`)}); err != nil {
 		b.Fatal(err)
 	}
@@ -511,14 +511,14 @@ $ bridge retry --receiver crm
 		}, ""},
 		{"missed", func(b *testBundle) {
 			b.minutes(5, processes(), b.works)
-			other := &testBundle{b.T, b.Second(registry(b.T, "mail"))}
+			other := b.program(registry(b.T, "mail"))
 			other.fire(3)
 			b.ends("mail", succeeded)
 			if _, err := b.FireAll(waybill.Suppress(b.Context(), "import"), waybill.Event{Name: "imported", Payload: []byte(`{}`)}); err != nil {
 				b.Fatal(err)
 			}
 		}, `missed crm 3
-crm got no delivery for 3 events since 00:05:00, the last one is order.placed 130
+crm got no delivery for 3 events since 00:05:00, the last one is order.placed 28
 the program that fired them does not declare every receiver: deploy it with all, and then create the deliveries:
 $ bridge replay --receiver crm --since 2000-01-01T00:05:00Z
 `},
@@ -759,8 +759,11 @@ func TestDatabaseGrowth(t *testing.T) {
 	t.Parallel()
 	statusTest(t, func(b *testBundle) {
 		b.minutes(30, processes(), b.works)
-		const perEvent = 202 // bytes in package memstore
-		if got, want := b.status().Database.Growth, int64(5*perEvent*24*60); got != want {
+		const perMinute = 1000
+		if _, err := b.DB().Exec(`UPDATE waybill_tally SET bytes = minute / 60000000 * ? WHERE bytes > 0`, perMinute); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := b.status().Database.Growth, int64(perMinute*24*60); got != want {
 			t.Errorf("the database grows by %d bytes a day, want %d", got, want)
 		}
 	})

@@ -19,8 +19,9 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/browser"
 	"github.com/waybill-go/waybill/internal/test/logtest"
-	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 var (
@@ -39,14 +40,13 @@ func save(t *testing.T, path string, page *browser.Page) {
 }
 
 // shop returns the outbox of a shop after a busy hour. The CRM has been down for ten minutes.
-func shop(t *testing.T) *memstore.Store {
+func shop(t *testing.T) *sqlite.Store {
 	t.Helper()
-	var st *memstore.Store
+	file, reg := filepath.Join(t.TempDir(), "shop.db"), waybill.NewRegistry()
 	var processes []store.Process
 	var end time.Time
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		reg := waybill.NewRegistry()
 		add := func(key, event, lane string, attempts int, run func(*waybill.Delivery) error) {
 			reg.Add(waybill.Receiver{Key: key, Event: event, Options: waybill.Options{Lane: lane, MaxAttempts: attempts}, Run: func(_ context.Context, d *waybill.Delivery) error { return run(d) }})
 		}
@@ -64,13 +64,13 @@ func shop(t *testing.T) *memstore.Store {
 			return nil
 		})
 		add("search.index", "order.placed", "", 1, func(d *waybill.Delivery) error {
-			if d.Event.ID%500 == 17 {
+			if d.Event.ID%50 == 17 {
 				return fmt.Errorf("PUT https://search.example/orders/%d: 422 Unprocessable Entity {\"error\":\"the field total is missing\"}", d.Event.ID)
 			}
 			return nil
 		})
 		add("warehouse.pack", "order.paid", "", 20, func(*waybill.Delivery) error { return nil })
-		st = memstore.New(reg)
+		st := sqlitetest.FewPolls(sqlitetest.File(t, file, reg), 5*time.Second)
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		logger, _ := logtest.New()
@@ -84,7 +84,7 @@ func shop(t *testing.T) *memstore.Store {
 			if _, err := st.FireAll(ctx, event); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(time.Duration(random.IntN(6000)) * time.Millisecond)
+			time.Sleep(time.Duration(random.IntN(20_000)) * time.Millisecond)
 		}
 		processes, _ = st.Processes(ctx)
 		end = time.Now()
@@ -93,8 +93,12 @@ func shop(t *testing.T) *memstore.Store {
 			t.Error(err)
 		}
 	})
-	st.SetClock(time.Until(end)) // as if the hour was over just now
+	st := sqlitetest.File(t, file, reg) // outside the bubble
+	st.SetClockOffset(time.Until(end))  // as if the hour was over just now
 	for _, process := range processes {
+		if process.Queue != nil {
+			process.Queue.Polling = "" // a real shop has notifications
+		}
 		if err := st.Heartbeat(t.Context(), process); err != nil {
 			t.Fatal(err)
 		}
@@ -106,9 +110,7 @@ func shop(t *testing.T) *memstore.Store {
 func TestPagesAreAccessible(t *testing.T) {
 	t.Parallel()
 	busy, empty, broken := shop(t), setup(t).store, setup(t).store
-	broken.Before(func(context.Context, string, any) error {
-		return errors.New("connect to PostgreSQL at db.example:5432: connection refused")
-	})
+	sqlitetest.Break(t, broken)
 	failed, err := busy.Deliveries(t.Context(), store.Filter{Status: waybill.Failed, Receiver: "search.index"})
 	if err != nil || len(failed) == 0 {
 		t.Fatalf("%d deliveries have failed, %v", len(failed), err)
@@ -129,7 +131,7 @@ func TestPagesAreAccessible(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name  string
-		store *memstore.Store
+		store *sqlite.Store
 		path  string
 	}{
 		{"overview", busy, ""},
@@ -149,7 +151,7 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"broken", broken, ""},
 	} {
 		logger, _ := logtest.New()
-		dashboard, err := New(Config{Store: c.store, Who: Anyone, Logger: logger})
+		dashboard, err := New(Config{Store: sqlitetest.WithServerClock(c.store), Who: Anyone, Logger: logger})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -155,7 +155,7 @@ func TestManyReceivers(t *testing.T) {
 		reg.Add(waybill.Receiver{Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	}
 	b := setup(t)
-	b.config.Store = memstore.New(reg)
+	b.config.Store = sqlitetest.Memory(t, reg)
 	if _, err := b.config.Store.FireAll(t.Context(), waybill.Event{Name: "r1999", Payload: []byte("{}")}); err != nil {
 		t.Fatal(err)
 	}

@@ -1,8 +1,6 @@
 package web
 
 import (
-	"context"
-	"errors"
 	"net/url"
 	"strconv"
 	"strings"
@@ -10,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -90,15 +89,15 @@ func TestPauses(t *testing.T) {
 func TestTheDatabaseDoesNotAnswer(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		id := b.fire(1, order)
-		b.store.Before(func(context.Context, string, any) error { return errors.New("connection refused") })
+		sqlitetest.Break(b.t, b.store)
 		for _, page := range []string{"", "deliveries", "errors", "retry", "delivery/" + path(id+1), "event/" + path(id)} {
-			b.shows(b.get("ada", page), 503, "connection refused", "This did not work")
+			b.shows(b.get("ada", page), 503, "no such table", "This did not work")
 			if json := b.get("ada", "api/"+page); json.status != 503 || !strings.HasPrefix(json.body, `{"error":"`) {
 				t.Errorf("api/%s: status %d, %s", page, json.status, json.body)
 			}
 		}
-		b.shows(b.post("ada", "retry", "reason=again"), 503, "connection refused")
-		b.shows(b.post("ada", "pause", "receiver=mail.receipt&reason=again"), 503, "connection refused")
+		b.shows(b.post("ada", "retry", "reason=again"), 503, "no such table")
+		b.shows(b.post("ada", "pause", "receiver=mail.receipt&reason=again"), 503, "no such table")
 	})
 }
 

@@ -21,8 +21,9 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/logtest"
-	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -30,7 +31,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // testBundle is a dashboard below /waybill/ of an outbox with three receivers, one of them with a hostile name.
 type testBundle struct {
 	t       *testing.T
-	store   *memstore.Store
+	store   *sqlite.Store
 	log     *logtest.Log
 	handler http.Handler
 	config  Config
@@ -62,10 +63,10 @@ func setup(t *testing.T) *testBundle {
 	if err := reg.Err(); err != nil {
 		t.Fatal(err)
 	}
-	b.store = memstore.New(reg)
+	b.store = sqlitetest.Memory(t, reg)
 	logger, log := logtest.New()
 	b.log = log
-	b.config = Config{Store: b.store, Logger: logger, Who: func(r *http.Request) (User, bool) {
+	b.config = Config{Store: sqlitetest.WithServerClock(b.store), Logger: logger, Who: func(r *http.Request) (User, bool) {
 		user, known := users[r.Header.Get("User")]
 		return user, known
 	}}

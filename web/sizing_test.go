@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,16 +17,18 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/logtest"
-	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 // sizingBundle is a dashboard for the lane mail, with a queue lease of 15 minutes.
 type sizingBundle struct {
 	t       *testing.T
-	store   *memstore.Store
+	store   *sqlite.Store
+	path    string // of the store
 	handler http.Handler
 }
 
@@ -38,7 +41,8 @@ func setupSizing(t *testing.T) *sizingBundle {
 	}})
 	reg.AddLane("mail", waybill.LaneOptions{QueueLease: 15 * time.Minute})
 	logger, _ := logtest.New()
-	b := &sizingBundle{t: t, store: memstore.New(reg)}
+	b := &sizingBundle{t: t, path: filepath.Join(t.TempDir(), "waybill.db")}
+	b.store = sqlitetest.File(t, b.path, reg)
 	var err error
 	if b.handler, err = New(Config{Store: b.store, Who: Anyone, Logger: logger}); err != nil {
 		t.Fatal(err)
@@ -184,7 +188,7 @@ func TestSizingOfOtherPrograms(t *testing.T) {
 		t.Fatal(err)
 	}
 	var err error
-	if b.handler, err = New(Config{Store: b.store.Second(waybill.NewRegistry()), Who: Anyone}); err != nil {
+	if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry()), Who: Anyone}); err != nil {
 		t.Fatal(err)
 	}
 	b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "10 min")

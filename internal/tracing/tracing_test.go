@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -26,11 +25,10 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/logtest"
-	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/worker/httpreceiver"
 )
 
@@ -122,15 +120,7 @@ func (b *testBundle) one(name string) tracetest.SpanStub {
 
 // stores opens each kind of store.
 var stores = map[string]func(*testing.T, *waybill.Registry) store.Store{
-	"memory": func(_ *testing.T, reg *waybill.Registry) store.Store { return memstore.New(reg) },
-	"sqlite": func(t *testing.T, reg *waybill.Registry) store.Store {
-		st, err := sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "waybill.db"), reg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { st.Close() })
-		return st
-	},
+	"sqlite": func(t *testing.T, reg *waybill.Registry) store.Store { return sqlitetest.Memory(t, reg) },
 	"postgres": func(t *testing.T, reg *waybill.Registry) store.Store {
 		pool, err := pgxpool.New(t.Context(), services.Postgres(t)+"&pool_max_conns=20")
 		if err != nil {
@@ -198,7 +188,7 @@ func (b *testBundle) wantIDs() {
 // Without a tracer the trace of the request reaches the receiver all the same.
 func TestTraceWithoutATracer(t *testing.T) {
 	b := setup(t, false)
-	headers := b.deliver(memstore.New(b.reg), waybill.Envelope{Event: event("order.placed")})
+	headers := b.deliver(sqlitetest.Memory(t, b.reg), waybill.Envelope{Event: event("order.placed")})
 	if headers.Get("Traceparent") != parent {
 		t.Errorf("the request has traceparent %q, want %q", headers.Get("Traceparent"), parent)
 	}
@@ -209,7 +199,7 @@ func TestTraceparentOfTheApplicationIsKept(t *testing.T) {
 	own := strings.ReplaceAll(parent, "4bf9", "aaaa")
 	for _, recording := range []bool{true, false} {
 		b := setup(t, recording)
-		st := memstore.New(b.reg)
+		st := sqlitetest.Memory(t, b.reg)
 		b.deliver(st, waybill.Envelope{Event: event("order.placed"), Headers: map[string]string{"Traceparent": own}})
 		events, err := st.Events(t.Context(), store.EventFilter{Name: "order.placed"})
 		if err != nil || len(events) != 1 || len(events[0].Headers) != 1 || events[0].Headers["traceparent"] != own {
@@ -223,7 +213,7 @@ func TestTraceparentOfTheApplicationIsKept(t *testing.T) {
 // belongs to the start of the worker.
 func TestRunOfAnEventWithoutATrace(t *testing.T) {
 	b := setup(t, true)
-	st := memstore.New(b.reg)
+	st := sqlitetest.Memory(t, b.reg)
 	if _, err := st.FireAll(t.Context(), waybill.Envelope{Event: event("order.placed"), Headers: map[string]string{"traceparent": "unknown"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -240,7 +230,7 @@ func TestRunOfAnEventWithoutATrace(t *testing.T) {
 
 func TestSpansOfFailedAndRepeatedFires(t *testing.T) {
 	b := setup(t, true)
-	st := memstore.New(b.reg)
+	st := sqlitetest.Memory(t, b.reg)
 	for range 2 {
 		_, err := st.FireAll(t.Context(), waybill.Envelope{Event: event("order.placed"), DedupeKey: "order-7"})
 		if err != nil && !errors.Is(err, waybill.ErrDuplicate) {

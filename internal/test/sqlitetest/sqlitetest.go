@@ -5,6 +5,7 @@ package sqlitetest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -41,7 +42,8 @@ func File(t testing.TB, path string, reg *waybill.Registry, opts ...sqlite.Optio
 	return st
 }
 
-// Break makes every statement of the store fail, until repair is called. It renames the tables.
+// Break makes every statement of the store fail, until repair is called.
+// It hides each table behind a view of a table that does not exist.
 func Break(t testing.TB, st *sqlite.Store) (repair func()) {
 	t.Helper()
 	const query = `SELECT group_concat(name) FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite%'`
@@ -49,13 +51,25 @@ func Break(t testing.TB, st *sqlite.Store) (repair func()) {
 	if err := st.DB().QueryRowContext(t.Context(), query).Scan(&tables); err != nil {
 		t.Fatal(err)
 	}
-	rename := func(from, to string) {
+	each := func(format string) {
 		for table := range strings.SplitSeq(tables, ",") {
-			exec(t, st, "ALTER TABLE "+from+table+" RENAME TO "+to+table)
+			exec(t, st, fmt.Sprintf(format, table))
 		}
 	}
-	rename("", "broken_")
-	return func() { rename("broken_", "") }
+	each("CREATE TEMP VIEW %s AS SELECT * FROM outage")
+	return func() { each("DROP VIEW temp.%s") }
+}
+
+// WithServerClock returns the store with a Now that fails after Break, as that of a database server does.
+func WithServerClock(st store.Store) store.Store { return serverClock{st} }
+
+type serverClock struct{ store.Store }
+
+func (s serverClock) Now(ctx context.Context) (time.Time, error) {
+	if _, err := s.Pauses(ctx); err != nil {
+		return time.Time{}, err
+	}
+	return s.Store.Now(ctx)
 }
 
 func exec(t testing.TB, st *sqlite.Store, statement string) {
@@ -65,10 +79,21 @@ func exec(t testing.TB, st *sqlite.Store, statement string) {
 	}
 }
 
-// PollOnly returns the store without notifications. It makes long times in a bubble cheaper,
-// because a relay polls often after each notification.
-func PollOnly(st store.Store) store.Store { return pollOnly{st} }
+// FewPolls returns the store without notifications, and with a wait after each empty claim.
+// An hour in a bubble otherwise costs tens of thousands of empty polls.
+func FewPolls(st store.Store, wait time.Duration) store.Store { return fewPolls{st, wait} }
 
-type pollOnly struct{ store.Store }
+type fewPolls struct {
+	store.Store
+	wait time.Duration
+}
 
-func (pollOnly) Listen(context.Context, string, func()) error { return store.ErrNoNotifications }
+func (fewPolls) Listen(context.Context, string, func()) error { return store.ErrNoNotifications }
+
+func (s fewPolls) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
+	claimed, err := s.Store.Claim(ctx, request)
+	if err == nil && len(claimed) == 0 && !request.Expired {
+		time.Sleep(s.wait)
+	}
+	return claimed, err
+}
