@@ -468,6 +468,19 @@ func TestTallyCountsOutcomesByReceiver(t *testing.T) {
 		}
 		b := setup(t, receiver("works", succeed), transactional("in transaction", func(context.Context, *memstore.Tx) error { return nil }),
 			receiver("retries", returns(errDown)), receiver("defers", returns(waybill.Defer(time.Hour))), receiver("fails", returns(waybill.Permanent(errDown))))
+		got := map[string]store.Tally{}
+		b.store.After(func(_ context.Context, _ string, request any) error {
+			added, _ := request.([]store.Tally)
+			for _, tally := range added {
+				sum := got[tally.Receiver]
+				sum.Succeeded += tally.Succeeded
+				sum.Failed += tally.Failed
+				sum.Retried += tally.Retried
+				sum.Expired += tally.Expired
+				got[tally.Receiver] = sum
+			}
+			return nil
+		})
 		b.start()
 		late := b.claim(1)
 		messages := b.reclaim()
@@ -477,14 +490,6 @@ func TestTallyCountsOutcomesByReceiver(t *testing.T) {
 		want := map[string]store.Tally{
 			"works": {Succeeded: 1, Expired: 1}, "in transaction": {Succeeded: 1, Expired: 1}, "retries": {Retried: 1, Expired: 1},
 			"defers": {Expired: 1}, "fails": {Failed: 1, Expired: 1},
-		}
-		tallies, err := b.store.Tallies(t.Context(), time.Now().Add(-time.Hour))
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := map[string]store.Tally{}
-		for _, tally := range tallies {
-			got[tally.Receiver] = store.Tally{Succeeded: tally.Succeeded, Failed: tally.Failed, Retried: tally.Retried, Expired: tally.Expired}
 		}
 		if !maps.Equal(got, want) {
 			t.Errorf("the store has %+v, want %+v", got, want)

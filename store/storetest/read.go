@@ -65,6 +65,20 @@ var historyCases = []testCase{
 }
 
 var countsCases = []testCase{
+	{"lets operators count, retry and cancel a released row", func(b *testBundle) {
+		b.setup("a")
+		messages := b.claimed(2)
+		b.release(0, messages[0])
+		b.release(hour, messages[1])
+		due := b.row(messages[0].DeliveryID).AvailableAt
+		equal(b, "counts", b.counts(), map[string]store.Count{
+			"a pending": {Receiver: "a", Status: waybill.Pending, Rows: 2, Later: 1, Oldest: due, OwedSince: due},
+		})
+		b.retry(store.Filter{Status: waybill.Pending}, 1)
+		equal(b, "due rows", len(b.claim(10, "a")), 2)
+		b.release(0, b.row(messages[0].DeliveryID).message(), b.row(messages[1].DeliveryID).message())
+		b.cancel(store.Filter{}, 2, 0)
+	}},
 	{"counts owed and failed deliveries", func(b *testBundle) {
 		b.setup("a", "b")
 		equal(b, "counts of nothing", len(b.counts()), 0)

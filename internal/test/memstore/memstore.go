@@ -1,6 +1,9 @@
 // Package memstore is a store in memory, for tests of relays and workers. It behaves as
 // PostgreSQL does: a transaction is invisible until it commits, and it locks the rows
-// that it changes. It passes the suite of package storetest.
+// that it changes.
+//
+// It has only the steps of the protocol, and simple reads that show their results. Do not add
+// other features of stores, such as keys, searches or figures. Test those with package sqlitetest.
 //
 //	reg := waybill.NewRegistry()
 //	reg.Add(waybill.Receiver{Key: "mail", Event: "*", Run: run})
@@ -35,8 +38,6 @@ import (
 type Options struct {
 	Namespace string // defaults to "waybill"
 	MaxConns  int
-	// PollOnly makes Listen return store.ErrNoNotifications.
-	PollOnly bool
 	// Weak names guards that the store leaves out, so that a test of the protocol can
 	// show that it would notice. The names are in the calls of statement.guards.
 	Weak []string
@@ -44,18 +45,19 @@ type Options struct {
 
 // Store is one process's connection to the data. It is safe for use by many goroutines.
 type Store struct {
+	unsupported
 	*connection
 	db   *database
 	tx   *transaction // nil outside a transaction
 	data *tables      // what its statements read and write
 }
 
-var _ store.Store = (*Store)(nil)
+// unsupported is always nil, so methods outside the protocol panic.
+type unsupported = store.Store
 
 // connection is what a store shares with its transactions.
 type connection struct {
-	info     store.Info
-	pollOnly bool
+	info store.Info
 
 	settings      sync.Mutex
 	offset        time.Duration
@@ -69,7 +71,7 @@ func New(reg *waybill.Registry, opts ...Options) *Store {
 	info := store.Info{
 		Registry: reg, Namespace: cmp.Or(options.Namespace, "waybill"), TxTypes: []string{TxType}, MaxConns: options.MaxConns,
 	}
-	return &Store{connection: &connection{info: info, pollOnly: options.PollOnly}, db: db, data: &db.committed}
+	return &Store{connection: &connection{info: info}, db: db, data: &db.committed}
 }
 
 // Second returns another store on the same data, as another process would have it. Its
@@ -77,7 +79,7 @@ func New(reg *waybill.Registry, opts ...Options) *Store {
 func (s *Store) Second(reg *waybill.Registry) *Store {
 	info := s.info
 	info.Registry = reg
-	return &Store{connection: &connection{info: info, pollOnly: s.pollOnly}, db: s.db, data: &s.db.committed}
+	return &Store{connection: &connection{info: info}, db: s.db, data: &s.db.committed}
 }
 
 // Hook is called with the name of a method and its request, such as a store.ClaimRequest
@@ -131,8 +133,7 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 }
 
 func (s *Store) Check(ctx context.Context) error {
-	_, err := do(ctx, s, "Check", nil, func(*statement) (any, error) { return nil, nil })
-	return err
+	return s.hooksOnly(ctx, "Check", nil)
 }
 
 func (s *Store) Info() store.Info { return s.info }

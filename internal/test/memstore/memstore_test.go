@@ -18,8 +18,15 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// features are the groups of the suite that only real stores pass. Package protocoltest checks
+// how this store fires, cancels, retries and replays.
+var features = []string{
+	"Fire", "Dedupe", "Unique", "Due", "Cancel", "Retry", "Replay", "Deliveries", "History", "Counts", "Matching",
+	"Errors", "Events", "FindEvents", "Prune", "Tally", "Status", "Namespace", "Context", "Races",
+}
+
 func TestStore(t *testing.T) {
-	storetest.Run(t, func(_ *testing.T, reg *waybill.Registry) storetest.Harness { return harness(memstore.New(reg)) })
+	storetest.Run(t, func(_ *testing.T, reg *waybill.Registry) storetest.Harness { return harness(memstore.New(reg)) }, features...)
 }
 
 func harness(st *memstore.Store) storetest.Harness {
@@ -40,10 +47,10 @@ var (
 	event   = waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}
 )
 
-func newStore(opts ...memstore.Options) *memstore.Store {
+func newStore() *memstore.Store {
 	reg := waybill.NewRegistry()
 	reg.Add(waybill.Receiver{Key: "mail", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	return memstore.New(reg, opts...)
+	return memstore.New(reg)
 }
 
 func TestHooks(t *testing.T) {
@@ -85,19 +92,16 @@ func TestStopListening(t *testing.T) {
 	if !errors.Is(err, errDown) {
 		t.Fatalf("got error %v, want %v", err, errDown)
 	}
-	if err := newStore(memstore.Options{PollOnly: true}).Listen(t.Context(), waybill.DefaultLane, nil); !errors.Is(err, store.ErrNoNotifications) {
-		t.Fatalf("got error %v, want ErrNoNotifications", err)
-	}
 }
 
 func TestLocksInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st := newStore()
-		keyed := waybill.Envelope{Event: event, DedupeKey: "order-1"}
+		pause := store.PauseRequest{Lane: "mail", By: "ann", Reason: "maintenance"}
 		begun, ended := make(chan struct{}), make(chan error, 1)
 		go func() {
 			ended <- st.Transaction(t.Context(), "", func(ctx context.Context, _ any, in store.Store) error {
-				_, err := in.FireAll(ctx, keyed)
+				_, err := in.Pause(ctx, pause)
 				close(begun)
 				time.Sleep(20 * time.Second)
 				return err
@@ -105,17 +109,14 @@ func TestLocksInBubble(t *testing.T) {
 		}()
 		<-begun
 		start := time.Now()
-		if _, err := st.FireAll(t.Context(), keyed); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 10*time.Second {
+		if _, err := st.Pause(t.Context(), pause); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 10*time.Second {
 			t.Fatalf("got error %v after %s, want the call's timeout after 10s", err, time.Since(start))
-		}
-		if _, err := st.FireAll(t.Context(), keyed); err == nil {
-			t.Fatal("the second try returned no error")
 		}
 		if err := <-ended; err != nil {
 			t.Fatal(err)
 		}
-		if _, err := st.FireAll(t.Context(), keyed); !errors.Is(err, waybill.ErrDuplicate) {
-			t.Fatalf("got error %v, want ErrDuplicate", err)
+		if _, err := st.Pause(t.Context(), pause); err != nil {
+			t.Fatalf("after the transaction: %v", err)
 		}
 	})
 }

@@ -15,27 +15,12 @@ type eventKey int64
 
 func (s *Store) Retry(ctx context.Context, filter store.Filter) (int, error) {
 	filter.Status = cmp.Or(filter.Status, waybill.Failed)
-	limit := limitOf(filter.Limit)
-	filter.Limit = -1
 	return do(ctx, s, "Retry", filter, func(t *statement) (retried int, err error) {
-		for _, delivery := range slices.Backward(t.find(filter)) {
-			if retried == limit {
-				break
-			}
-			if delivery.Status.Settled() { // a prune could delete the event
-				err = t.wait(eventKey(delivery.EventID))
-			}
-			if err == nil {
-				err = t.wait(delivery.ID)
-			}
-			if err != nil {
+		for _, delivery := range t.find(filter) {
+			if err := t.wait(delivery.ID); err != nil {
 				return 0, err
 			}
-			changed, err := t.retry(delivery.ID)
-			if err != nil {
-				return 0, err
-			}
-			if changed {
+			if t.retry(delivery.ID) {
 				retried++
 			}
 		}
@@ -43,30 +28,21 @@ func (s *Store) Retry(ctx context.Context, filter store.Filter) (int, error) {
 	})
 }
 
-// retry makes a delivery due now, unless a relay or a worker has it, its payload is gone, or
-// another delivery has one of its unique keys.
-func (t *statement) retry(id int64) (changed bool, err error) {
+// retry makes a delivery due now, unless a relay or a worker has it.
+func (t *statement) retry(id int64) (changed bool) {
 	row, owed := t.deliveries.get(id)
 	switch {
 	case owed && row.Status == claimed && t.guards("Retry leaves claimed rows"):
-		return false, nil
+		return false
 	case owed && row.Status == pending && (!row.AvailableAt.After(t.now) || row.DueAt.After(t.now)):
-		return false, nil // it waits for no other attempt
+		return false // it waits for no other attempt
 	case owed:
 		row.Status = pending
 	default:
-		last, _ := t.settled(id)
-		if event, _ := t.events.get(last.EventID); event.Payload == nil {
-			return false, nil
-		}
-		if free, err := t.reserveAll(last.UniqueKeys[:]); !free {
-			return false, err
-		}
-		t.reopen(id)
+		last := t.reopen(id)
 		row = Row{
 			ID: id, EventID: last.EventID, Receiver: last.Receiver, Target: last.Target, Status: pending,
 			MaxAttempts: last.MaxAttempts, DueAt: t.now, ClaimedBy: last.ClaimedBy, ClaimedAt: last.ClaimedAt,
-			UniqueKeys: last.UniqueKeys,
 		}
 		if !t.guards("Retry brings claimed_at back") {
 			row.ClaimedAt = time.Time{}
@@ -75,7 +51,7 @@ func (t *statement) retry(id int64) (changed bool, err error) {
 	row.AvailableAt = t.now
 	t.deliveries.put(id, row)
 	t.notifyAbout(row)
-	return true, nil
+	return true
 }
 
 // reopen marks the attempt that settled a delivery, which then is settled no more. It returns
@@ -90,7 +66,6 @@ func (t *statement) reopen(id int64) Row {
 }
 
 func (s *Store) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
-	limit := limitOf(filter.Limit)
 	filter.Limit = -1
 	cancelled, err = do(ctx, s, "Cancel", filter, func(t *statement) (int, error) {
 		cancelled, busy = 0, 0
@@ -100,13 +75,8 @@ func (s *Store) Cancel(ctx context.Context, filter store.Filter) (cancelled, bus
 			case owed && row.Status == claimed && t.guards("Cancel leaves claimed rows"):
 				busy++
 				continue
-			case cancelled == limit || !owed && filter.Status != waybill.Failed:
+			case !owed:
 				continue
-			case !owed: // a prune could delete the event
-				if err := t.wait(eventKey(delivery.EventID)); err != nil {
-					return 0, err
-				}
-				row = t.reopen(delivery.ID)
 			}
 			if err := t.wait(row.ID); err != nil {
 				return 0, err
@@ -125,44 +95,27 @@ func (s *Store) Replay(ctx context.Context, receiver string, filter store.EventF
 	if err != nil {
 		return 0, err
 	}
-	limit := limitOf(filter.Limit)
 	filter.Limit = -1
-	var skipped *store.SkippedError
-	created, err := do(ctx, s, "Replay", filter, func(t *statement) (created int, err error) {
-		skipped = &store.SkippedError{}
+	return do(ctx, s, "Replay", filter, func(t *statement) (created int, err error) {
 		has := t.eventsOf(receiver)
 		for _, event := range t.findEvents(filter) {
-			if limit >= 0 && created >= limit {
-				break
-			}
 			if err := t.wait(eventKey(event.ID)); err != nil {
 				return 0, err
 			}
-			if event.suppressed || event.Payload == nil || has[event.ID] {
+			if has[event.ID] {
 				continue
 			}
-			plan, err := alone.Plan(ctx, event.Event)
+			plan, err := alone.Plan(ctx, &event)
 			if err != nil {
-				skipped.Add(event.ID, err)
-				continue
+				return 0, err
 			}
 			for _, planned := range plan.Deliveries {
-				free, err := t.reserveAll(planned.UniqueKeys)
-				if err != nil {
-					return 0, err
-				}
-				if free {
-					t.deliver(event.ID, planned, latest(planned.DueAt, t.now))
-					created++
-				}
+				t.deliver(event.ID, planned, t.now)
+				created++
 			}
 		}
 		return created, nil
 	})
-	if err != nil {
-		return 0, err
-	}
-	return created, skipped.OrNil()
 }
 
 // eventsOf returns the events for which the receiver has a delivery, owed or settled.
@@ -177,77 +130,4 @@ func (t *statement) eventsOf(receiver string) map[int64]bool {
 		}
 	}
 	return events
-}
-
-type pauseKey struct{ lane, receiver string }
-
-func (s *Store) Pause(ctx context.Context, request store.PauseRequest) (store.Pause, error) {
-	if err := request.Check(); err != nil {
-		return store.Pause{}, err
-	}
-	return do(ctx, s, "Pause", request, func(t *statement) (store.Pause, error) {
-		key := pauseKey{request.Lane, request.Receiver}
-		if err := t.wait(key); err != nil {
-			return store.Pause{}, err
-		}
-		pause := store.Pause{
-			Lane: request.Lane, Receiver: request.Receiver, Since: t.now, Cause: request.Cause,
-			By: store.CleanText(request.By), Reason: store.CleanText(request.Reason),
-		}
-		if request.For > 0 {
-			pause.Until = t.now.Add(max(request.For, time.Microsecond))
-		}
-		if before, ok := t.pauses.get(key); ok && inForce(before, t.now) {
-			pause.Since = before.Since
-			endsLater := before.Until.IsZero() || !pause.Until.IsZero() && !before.Until.Before(pause.Until)
-			if endsLater && !request.Replace {
-				pause = before
-			}
-		}
-		t.pauses.put(key, pause)
-		return withLeft(pause, t.now), nil
-	})
-}
-
-func (s *Store) Resume(ctx context.Context, lane, receiver string) (bool, error) {
-	return do(ctx, s, "Resume", pauseKey{lane, receiver}, func(t *statement) (bool, error) {
-		key := pauseKey{lane, receiver}
-		if err := t.wait(key); err != nil {
-			return false, err
-		}
-		pause, ok := t.pauses.get(key)
-		t.pauses.delete(key)
-		if ok && inForce(pause, t.now) {
-			t.due.put(lane, true) // its rows have waited
-			return true, nil
-		}
-		return false, nil
-	})
-}
-
-func (s *Store) Pauses(ctx context.Context) ([]store.Pause, error) {
-	return do(ctx, s, "Pauses", nil, func(t *statement) ([]store.Pause, error) { return t.pausesInForce(), nil })
-}
-
-func (t *statement) pausesInForce() (pauses []store.Pause) {
-	for _, pause := range t.pauses.all() {
-		if inForce(pause, t.now) {
-			pauses = append(pauses, withLeft(pause, t.now))
-		}
-	}
-	slices.SortFunc(pauses, func(a, b store.Pause) int {
-		return cmp.Or(cmp.Compare(a.Lane, b.Lane), cmp.Compare(a.Receiver, b.Receiver))
-	})
-	return pauses
-}
-
-func inForce(pause store.Pause, now time.Time) bool {
-	return pause.Until.IsZero() || pause.Until.After(now)
-}
-
-func withLeft(pause store.Pause, now time.Time) store.Pause {
-	if !pause.Until.IsZero() {
-		pause.Left = pause.Until.Sub(now)
-	}
-	return pause
 }

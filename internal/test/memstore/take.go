@@ -28,8 +28,7 @@ func (s *Store) Take(ctx context.Context, worker string, messages []waybill.Mess
 			}
 			if events[row.EventID] == nil {
 				fired, _ := t.events.get(row.EventID)
-				event := *fired.Event
-				events[row.EventID] = &event
+				events[row.EventID] = &fired
 			}
 			taken = append(taken, &waybill.Delivery{
 				ID: row.ID, Event: events[row.EventID], Receiver: row.Receiver, Target: row.Target,

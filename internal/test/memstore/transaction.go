@@ -81,6 +81,12 @@ func do[T any](ctx context.Context, s *Store, method string, request any, run fu
 	return answer, err
 }
 
+// hooksOnly runs a statement that reads and changes nothing.
+func (s *Store) hooksOnly(ctx context.Context, method string, request any) error {
+	_, err := do(ctx, s, method, request, func(*statement) (any, error) { return nil, nil })
+	return err
+}
+
 func try[T any](ctx context.Context, s *Store, method string, run func(*statement) (T, error)) (T, error) {
 	s.db.mu.Lock()
 	defer s.db.mu.Unlock()
@@ -102,7 +108,7 @@ func (s *Store) Transaction(ctx context.Context, txType string, f func(ctx conte
 	if txType != "" && txType != TxType {
 		return fmt.Errorf("begin a transaction: its type %s is not %s", txType, TxType)
 	}
-	if _, err := do(ctx, s, "Transaction", txType, func(*statement) (any, error) { return nil, nil }); err != nil {
+	if err := s.hooksOnly(ctx, "Transaction", txType); err != nil {
 		return err
 	}
 	in := *s
@@ -164,21 +170,12 @@ func (t *statement) wait(key any) error {
 // tables are the data, or changes to it.
 type tables struct {
 	under      *tables
-	events     table[int64, event]
+	events     table[int64, waybill.Event]
 	deliveries table[int64, Row]
 	history    table[int64, []attempt] // by delivery, in order
-	dedupe     table[string, int64]    // the event with a dedupe key
 	pauses     table[pauseKey, store.Pause]
 	processes  table[string, store.Process]
-	tallies    table[tallyKey, store.Tally]
 	due        table[string, bool] // lanes to notify at the commit
-}
-
-type event struct {
-	*waybill.Event
-	suppressed bool
-	dedupeKey  string
-	keep       time.Duration
 }
 
 // attempt is a row of table history.
@@ -195,7 +192,7 @@ type attempt struct {
 func (t *tables) layer() tables {
 	return tables{
 		under: t, events: t.events.layer(), deliveries: t.deliveries.layer(), history: t.history.layer(),
-		dedupe: t.dedupe.layer(), pauses: t.pauses.layer(), processes: t.processes.layer(), tallies: t.tallies.layer(),
+		pauses: t.pauses.layer(), processes: t.processes.layer(),
 	}
 }
 
@@ -204,10 +201,8 @@ func (db *database) apply(t *tables) {
 	t.events.apply()
 	t.deliveries.apply()
 	t.history.apply()
-	t.dedupe.apply()
 	t.pauses.apply()
 	t.processes.apply()
-	t.tallies.apply()
 	for lane := range t.due.all() {
 		if t.under != &db.committed {
 			t.under.due.put(lane, true)
