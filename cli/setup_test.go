@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -177,12 +178,11 @@ func (o *output) String() string {
 // closedPort returns an address that refuses connections.
 func closedPort(t *testing.T) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := services.FreeAddr()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer listener.Close()
-	return listener.Addr().String()
+	return addr
 }
 
 // silentServer returns the address of a server that never answers. It calls accepted for

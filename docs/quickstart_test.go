@@ -103,7 +103,7 @@ func buildPage(t *testing.T, page, address string) string {
 			t.Fatal(err)
 		}
 	}
-	if out, err := exec.Command("go", "build", "-overlay", filepath.Join(dir, "overlay.json"), "-o", binary, "./page").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s", "-overlay", filepath.Join(dir, "overlay.json"), "-o", binary, "./page").CombinedOutput(); err != nil {
 		t.Fatalf("build the program of %s: %v\n%s", page, err, out)
 	}
 	return binary
