@@ -28,8 +28,8 @@ func TestWrongClocks(t *testing.T) {
 					time.Sleep(lease + time.Second)
 				}
 			}
-			b.start("shop", "relay")
-			b.start("shop", "worker")
+			b.up(b.start("shop", "relay"))
+			b.up(b.start("shop", "worker"))
 			b.fire(orders)
 			if lost, _ := b.settles(orders); lost > 2*orders { // a busy machine can lose some
 				t.Errorf("%d runs lost their leases", lost)

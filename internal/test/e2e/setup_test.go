@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 		os.Exit(program())
 	}
 	flag.Parse()
-	if err := flag.Set("test.parallel", "16"); err != nil { // the tests mostly wait
+	if err := flag.Set("test.parallel", parallel); err != nil {
 		panic(err)
 	}
 	goleak.VerifyTestMain(m)
@@ -180,6 +180,9 @@ func (b *testBundle) up(p *process.Process) {
 	poll.Until(b.T, "the process to start", func() bool {
 		return strings.Contains(p.Log(), "relay started") || strings.Contains(p.Log(), "worker started") || !p.Running()
 	})
+	if !p.Running() {
+		b.Fatalf("process %d ended during its start: %s", p.PID(), p.Log())
+	}
 }
 
 // use sets the queue of processes that are started later.

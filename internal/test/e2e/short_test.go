@@ -5,6 +5,9 @@ package e2e
 import "time"
 
 const (
+	// With more tests at once, processes on a slow machine exceed the timeouts of their start.
+	parallel = "4"
+
 	fleetLasts   = 6 * time.Second
 	outageLasts  = 2 * time.Second
 	outageOrders = 150

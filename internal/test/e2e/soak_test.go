@@ -2,13 +2,21 @@
 
 package e2e
 
-import "time"
+import (
+	"time"
+
+	"github.com/waybill-go/waybill/internal/test/soak"
+)
 
 const (
-	fleetLasts   = 4 * time.Minute
-	outageLasts  = 30 * time.Second
-	outageOrders = 5000
-	patience     = 12 * time.Minute
+	parallel    = "16" // ten of them are incidents, which wait for minutes
+	outageLasts = 30 * time.Second
+	patience    = 12 * time.Minute
+)
+
+var (
+	fleetLasts   = soak.Longer(30 * time.Second)
+	outageOrders = soak.Longer(1000)
 )
 
 var fleetQueues = []string{"asynq", "local", "river", "rabbitmq"}
