@@ -50,6 +50,9 @@ SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --include='*_test.go'
 .DEFAULT_GOAL := help
 .PHONY: help demo build dist test race sqlmodule lint compat old-program test-newest model bench bench-backends incident soak services services-stop
 
+# Fewer garbage collections make the compiler, the linker and the tests faster.
+build test: export GOGC ?= 400
+
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
 

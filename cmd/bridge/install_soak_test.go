@@ -22,10 +22,10 @@ func version(t *testing.T, program string) buildinfo.Info {
 	return info
 }
 
+// TestInstall runs before TestDist and has the same flags, so that both share one compilation.
 func TestInstall(t *testing.T) {
-	t.Parallel()
 	bin := t.TempDir()
-	output(t, t.TempDir(), append(withRelease(t), "GOBIN="+bin), "go", "install", module+"/cmd/bridge@latest", module+"/cmd/worker@latest")
+	output(t, t.TempDir(), append(withRelease(t), "GOBIN="+bin, "CGO_ENABLED=0"), "go", "install", module+"/cmd/bridge@latest", module+"/cmd/worker@latest")
 	for _, name := range []string{"bridge", "worker"} {
 		if got := version(t, filepath.Join(bin, name)); got.Version != release {
 			t.Errorf("%s prints %+v, want %s", name, got, release)

@@ -2,4 +2,6 @@
 
 package main
 
-const orderCount = 2000
+import "github.com/waybill-go/waybill/internal/test/soak"
+
+var orderCount = soak.Longer(2000)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -22,7 +21,7 @@ import (
 func TestShops(t *testing.T) {
 	t.Parallel()
 	programs := t.TempDir()
-	if out, err := exec.Command("go", "build", "-o", programs, ".", "../rabbitmq-before").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", programs, ".", "../rabbitmq-before").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for program, want := range map[string][]string{
@@ -89,10 +88,8 @@ func start(t *testing.T, program, broker string) (place func(email string, statu
 	_, err = db.Exec(t.Context(), "CREATE TABLE orders (id bigint GENERATED ALWAYS AS IDENTITY, email text)")
 	must(t, err)
 	db.Close(t.Context())
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := services.FreeAddr()
 	must(t, err)
-	address := listener.Addr().String()
-	listener.Close()
 	cmd := exec.Command(program)
 	cmd.Env = append(os.Environ(), "DATABASE_URL="+database, "RABBITMQ_URL="+broker, "ADDR="+address)
 	shop, err := process.Start(cmd)

@@ -2,10 +2,15 @@
 
 package protocoltest
 
+import "github.com/waybill-go/waybill/internal/test/soak"
+
+var (
+	checksOnSQLite   = soak.Longer(150)
+	checksOnPostgres = soak.Longer(40)
+	checksInMemory   = soak.Longer(1000)
+)
+
 const (
-	checksOnSQLite   = 10000
-	checksOnPostgres = 1000
-	checksInMemory   = 50000
-	checksOnWeak     = 50000
-	stepsOnAverage   = "120"
+	checksOnWeak   = 50000
+	stepsOnAverage = "120"
 )
