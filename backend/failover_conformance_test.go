@@ -16,6 +16,9 @@ import (
 	"github.com/waybill-go/waybill/internal/wire"
 )
 
+// soak selects the long variants of tests. The build tag soak sets it.
+var soak bool
+
 func TestMain(m *testing.M) {
 	logging.Disable() // go-redis prints each failed connection
 	backendtest.Parallel()
@@ -40,13 +43,16 @@ func TestConformance(t *testing.T) {
 				postgres.Restore()
 			}
 		}
-		return backendtest.Harness{
+		h := backendtest.Harness{
 			Backend:        backend.Failover(first, second, backend.FailoverOptions{Logger: setup.Log}),
 			Queue:          "waybill-" + services.Unique(t),
 			ReportsNotSent: true,
-			Hang:           func(*testing.T) (release func()) { return both((*fault.Proxy).Hold) },
 			Down:           func(*testing.T) (up func()) { return both((*fault.Proxy).Cut) },
 		}
+		if soak { // it waits for the timeouts of both adapters, which have their own tests
+			h.Hang = func(*testing.T) (release func()) { return both((*fault.Proxy).Hold) }
+		}
+		return h
 	})
 }
 

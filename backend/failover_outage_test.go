@@ -191,7 +191,7 @@ func (o *outage) settles(n int) {
 func TestRedisIsKilledAndReturns(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t, true)
-	o.run.Store(int64(20 * time.Millisecond))
+	o.run.Store(int64(5 * time.Millisecond))
 	o.fire(100)
 	o.settles(100)
 	o.held.Lock() // otherwise fast workers leave no message

@@ -70,13 +70,15 @@ func TestCheckErrors(t *testing.T) {
 			t.Parallel()
 			logger, log := logtest.New()
 			b := open(t, c.url, amqp.Options{Logger: logger})
-			checkErr := b.Check(t.Context(), queue)
-			wantError(t, checkErr, c.texts...)
-			enqueueErr := b.Enqueue(t.Context(), queue, messages(1, 2))
-			wantPartial(t, enqueueErr, 2, 0)
 			ctx, cancel := context.WithCancel(t.Context())
 			consumed := make(chan error)
 			go func() { consumed <- b.Consume(ctx, queue, 1, new(receiver).handle) }()
+			checked := make(chan error) // at the same time, because RabbitMQ delays a refusal by 3 s
+			go func() { checked <- b.Check(t.Context(), queue) }()
+			enqueueErr := b.Enqueue(t.Context(), queue, messages(1, 2))
+			wantPartial(t, enqueueErr, 2, 0)
+			checkErr := <-checked
+			wantError(t, checkErr, c.texts...)
 			poll.Until(t, "the worker logs a warning", func() bool { return len(log.Lines("level=WARN")) == 1 })
 			cancel()
 			if err := <-consumed; err != nil {

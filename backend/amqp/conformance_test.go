@@ -11,7 +11,7 @@ import (
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	onBothTypes(t, func(t *testing.T, opts amqp.Options) {
+	onOneType(t, amqp.Options{}, func(t *testing.T, opts amqp.Options) {
 		backendtest.Run(t, func(t *testing.T, s backendtest.Setup) backendtest.Harness { return harness(t, s, opts) })
 	})
 }

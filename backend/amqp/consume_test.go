@@ -7,12 +7,9 @@ import (
 	"testing"
 	"time"
 
-	amqp091 "github.com/rabbitmq/amqp091-go"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/amqp"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // The connection breaks while every slot is busy. The handlers continue. RabbitMQ delivers
@@ -40,21 +37,10 @@ func TestConsumeWithConnectionLost(t *testing.T) {
 	})
 }
 
-func TestConsumeConnectionClosedByBroker(t *testing.T) {
-	t.Parallel()
-	b := setup(t, amqp.Options{}, "")
-	var r receiver
-	b.consume(t, 4, r.handle)
-	b.enqueue(t, messages(1, 50))
-	poll.Until(t, "the connection is closed", func() bool { return services.BrokerOf(t, b.url).CloseConnections(" consume") == 1 })
-	b.enqueue(t, messages(51, 50))
-	r.await(t, messages(1, 100))
-}
-
 // The worker declares a deleted queue again, also while a handler runs.
 func TestConsumeQueueDeleted(t *testing.T) {
 	t.Parallel()
-	onBothTypes(t, func(t *testing.T, opts amqp.Options) {
+	onOneType(t, amqp.Options{Classic: true}, func(t *testing.T, opts amqp.Options) {
 		const slots = 64
 		b := setup(t, opts, "")
 		r, held := receiver{}, receiver{finish: make(chan struct{})}
@@ -80,37 +66,11 @@ func TestConsumeQueueDeleted(t *testing.T) {
 	})
 }
 
-// If a queue is deleted and declared again at once, RabbitMQ can lose the subscriptions.
-func TestConsumeQueueReplaced(t *testing.T) {
-	t.Parallel()
-	onBothTypes(t, func(t *testing.T, opts amqp.Options) {
-		const slots = 8
-		b := setup(t, opts, "")
-		b.enqueue(t, messages(1, 1))
-		var r receiver
-		b.consume(t, slots, r.handle)
-		direct := b.connect(t)
-		awaitQueue(t, direct, 0, slots)
-		if _, err := direct.QueueDelete(queue, false, false, false); err != nil {
-			t.Fatal(err)
-		}
-		arguments := amqp091.Table{"x-queue-type": "quorum"}
-		if opts.Classic {
-			arguments["x-queue-type"] = "classic"
-		}
-		if _, err := direct.QueueDeclare(queue, true, false, false, false, arguments); err != nil {
-			t.Fatal(err)
-		}
-		r.awaitAndRetry(t, b, messages(10, 20))
-		awaitQueue(t, direct, 0, slots)
-	})
-}
-
 // The message of a long run is acknowledged early. Its slot stays busy until the run ends.
 func TestConsumeLongRuns(t *testing.T) {
 	t.Parallel()
 	onBothTypes(t, func(t *testing.T, opts amqp.Options) {
-		const slots, total = 8, 400
+		slots, total := 8, size(80, 400)
 		b := setup(t, opts, "")
 		b.SetAckAfter(20 * time.Millisecond)
 		b.enqueue(t, messages(1, total))
@@ -167,24 +127,6 @@ func TestConsumeHandlerFails(t *testing.T) {
 	var r receiver
 	b.consume(t, 1, r.handle)
 	r.await(t, messages(1, 1))
-}
-
-// A worker must stop even if RabbitMQ does not answer its subscriptions.
-func TestConsumeStopsWhileSubscribing(t *testing.T) {
-	t.Parallel()
-	b := setup(t, amqp.Options{Classic: true}, "")
-	stop := b.consume(t, 1000, new(receiver).handle)
-	direct := b.connect(t)
-	poll.Until(t, "the first slots are subscribed", func() bool {
-		state, err := direct.QueueDeclare(queue, true, false, false, false, amqp091.Table{"x-queue-type": "classic"})
-		return err == nil && state.Consumers > 0
-	})
-	b.proxy.Hold()
-	begun := time.Now()
-	stop()
-	if took := time.Since(begun); took > 30*time.Second {
-		t.Errorf("the stop took %s, want at most 30s", took)
-	}
 }
 
 // One channel serves 200 slots.

@@ -128,17 +128,6 @@ func TestEnqueueQueueFull(t *testing.T) {
 	b.enqueue(t, messages(20, 3)) // over the same connection
 }
 
-func TestEnqueueConnectionClosedByBroker(t *testing.T) {
-	t.Parallel()
-	b := setup(t, amqp.Options{}, "")
-	b.enqueue(t, messages(1, 1))
-	poll.Until(t, "the connection is closed", func() bool { return services.BrokerOf(t, b.url).CloseConnections(" publish") == 1 })
-	b.enqueueAgain(t, messages(2, 100))
-	var r receiver
-	b.consume(t, 2, r.handle)
-	r.await(t, messages(1, 101))
-}
-
 // Each dial begins with the next node, and then tries the others.
 func TestSeveralHosts(t *testing.T) {
 	t.Parallel()

@@ -3,6 +3,7 @@ package amqp_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"net/url"
 	"os"
 	"strings"
@@ -25,6 +26,9 @@ import (
 
 const queue = "waybill-mail"
 
+// soak selects the long variants of tests. The build tag soak sets it.
+var soak bool
+
 func TestMain(m *testing.M) {
 	if urls, ok := os.LookupEnv(shopVariable); ok {
 		runShop(strings.Fields(urls))
@@ -33,7 +37,9 @@ func TestMain(m *testing.M) {
 		queueType, brokerURL, _ := strings.Cut(process, " ")
 		return amqp.Open(brokerURL, amqp.Options{Classic: queueType == "classic"})
 	})
-	backendtest.Parallel()
+	if err := flag.Set("test.parallel", "16"); err != nil { // the tests mostly wait
+		panic(err)
+	}
 	goleak.VerifyTestMain(m)
 }
 
@@ -47,6 +53,23 @@ func onBothTypes(t *testing.T, test func(t *testing.T, opts amqp.Options)) {
 		t.Parallel()
 		test(t, amqp.Options{Classic: true})
 	})
+}
+
+// onOneType runs a slow test with one type of queue, and with both in a soak.
+func onOneType(t *testing.T, opts amqp.Options, test func(t *testing.T, opts amqp.Options)) {
+	if soak {
+		onBothTypes(t, test)
+	} else {
+		test(t, opts)
+	}
+}
+
+// size returns long in a soak.
+func size(short, long int) int {
+	if soak {
+		return long
+	}
+	return short
 }
 
 // testBundle is a Backend behind a proxy, with its own vhost.

@@ -67,7 +67,7 @@ func must(err error) {
 // and none that was rolled back.
 func TestOutboxOfKilledProgram(t *testing.T) {
 	t.Parallel()
-	const orders, faults = 2000, 8
+	orders, faults := size(200, 2000), size(2, 8)
 	databaseURL := services.Postgres(t)
 	s := newShop(t, services.RabbitMQ(t), openPostgres(t, databaseURL))
 	pool, err := pgxpool.New(t.Context(), databaseURL)

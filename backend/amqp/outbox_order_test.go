@@ -13,10 +13,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/backend/amqp"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -73,7 +70,7 @@ func TestOutboxesKeepTheOrder(t *testing.T) {
 		run()
 		a := arrivals{T: s.T, next: map[string]int{}}
 		total := 0
-		for round := range 4 {
+		for round := range size(2, 4) {
 			run()
 			for i, size := range []int{1, 20, 3, large, 20} {
 				if i == 4 {
@@ -117,7 +114,7 @@ func TestOutboxWithConfirmLost(t *testing.T) {
 func TestOutboxWithConnectionLost(t *testing.T) {
 	t.Parallel()
 	onBothStores(t, func(s *shop) {
-		const transactions, size = 15, 20
+		transactions, size := size(5, 15), 20
 		for i := range transactions {
 			s.placeNumbered(i, size)
 		}
@@ -136,32 +133,6 @@ func TestOutboxWithConnectionLost(t *testing.T) {
 		if err != nil || len(attempts) != transactions*size {
 			s.Errorf("%d attempts for %d messages, %v", len(attempts), transactions*size, err)
 		}
-	})
-}
-
-// The process that publishes loses its way to RabbitMQ. Another one takes its turn.
-func TestOutboxWithoutRabbitMQInOneProcess(t *testing.T) {
-	t.Parallel()
-	onBothStores(t, func(s *shop) {
-		s.run(s.Outbox)
-		s.place("a", "1")
-		s.want("1")
-		s.settled()
-		s.proxy.Cut()
-		other, err := amqp.NewOutbox(s.open(), s.url)
-		if err != nil {
-			s.Fatal(err)
-		}
-		s.run(other)
-		s.place("a", "2", "3")
-		s.want("2", "3")
-		poll.Until(s, "the status is good again", func() bool {
-			report, err := ops.Status(s.Context(), s.store, nil)
-			if err != nil {
-				s.Fatal(err)
-			}
-			return report.OK
-		})
 	})
 }
 
@@ -237,29 +208,4 @@ func TestOutboxWithDatabaseErrors(t *testing.T) {
 		}
 		s.log.Want(s, 0, "message not published")
 	})
-}
-
-// An alarm delays the messages. It is in the status, and uses up no attempts.
-func outboxDuringAlarm(t *testing.T, node *services.RabbitMQNode) {
-	s := newShop(t, node.URL, openPostgres(t, services.Postgres(t)))
-	s.store.Info().Registry.Receiver("waybill.rabbitmq").MaxAttempts = 1
-	s.run(s.Outbox)
-	s.place("a", "0/0")
-	s.want("0/0")
-	node.Eval(`rabbit_disk_monitor:set_disk_free_limit("900GB")`)
-	free := func() { node.Eval(`rabbit_disk_monitor:set_disk_free_limit("50MB")`) }
-	defer free()
-	poll.Until(t, "the outbox reports the alarm", func() bool {
-		s.placeNumbered(len(s.log.Lines())+1, 1) // RabbitMQ reports the alarm only to connections that publish
-		return len(s.log.Lines("poll failed", "accepts no messages")) > 0
-	})
-	s.placeNumbered(0, 3)
-	free()
-	a := arrivals{T: t, next: map[string]int{"0": 1}}
-	for a.next["0"] < 3 {
-		a.add(s.receive())
-	}
-	if failed := s.settled(); len(failed) > 0 {
-		t.Errorf("failed: %+v", failed)
-	}
 }

@@ -14,7 +14,9 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-// For three minutes, the network of the sender and of the worker breaks, hangs and recovers
+func init() { soak = true }
+
+// For a minute, the network of the sender and of the worker breaks, hangs and recovers
 // under load. Every delivery must arrive, and the slots limit the handlers.
 func TestSoakNetwork(t *testing.T) {
 	t.Parallel()
@@ -28,7 +30,7 @@ func TestSoakNetwork(t *testing.T) {
 			time.Sleep(rand.N(40 * time.Millisecond))
 			return r.handle(ctx, message)
 		})
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var faults sync.WaitGroup
 		for _, proxy := range []interface {

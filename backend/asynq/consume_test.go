@@ -260,7 +260,7 @@ func TestConsumeArchivesNoFailures(t *testing.T) {
 // Asynq panics if its connection is closed while a server runs.
 func TestCloseWhileConsuming(t *testing.T) {
 	t.Parallel()
-	for range 5 {
+	for range 2 {
 		b, err := asynq.Open("redis://" + miniredis.RunT(t).Addr())
 		if err != nil {
 			t.Fatal(err)

@@ -3,6 +3,7 @@ package asynq_test
 import (
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"log/slog"
 	"net/url"
@@ -33,7 +34,9 @@ func TestMain(m *testing.M) {
 	backendtest.ConsumerProcess(func(url string) (backend.TaskBackend, error) {
 		return asynq.Open(url, asynq.Options{CheckInterval: checkInterval})
 	})
-	backendtest.Parallel()
+	if err := flag.Set("test.parallel", "16"); err != nil { // the tests mostly wait
+		panic(err)
+	}
 	goleak.VerifyTestMain(m)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	hibiken "github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/backendtest"
@@ -63,6 +64,11 @@ func TestIncompleteTaskIsArchived(t *testing.T) {
 	enqueue(t, b, "mail", messages(1, 1))
 	var arrived arrivals
 	stop := backendtest.Consume(t, b, "mail", 2, arrived.handle)
+	arrived.await(t, 1)
+	// With an old lease, Asynq finds the task at its next check, after a minute.
+	for _, id := range client.ZRange(t.Context(), "asynq:{mail}:lease", 0, -1).Val() {
+		client.ZAddXX(t.Context(), "asynq:{mail}:lease", redis.Z{Score: 1, Member: id})
+	}
 	inspector := hibiken.NewInspectorFromRedisClient(client)
 	for deadline := time.Now().Add(4 * time.Minute); ; time.Sleep(time.Second) {
 		info, err := inspector.GetQueueInfo("mail")

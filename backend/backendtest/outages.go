@@ -36,9 +36,15 @@ func enqueueHung(t *testing.T, b *testBundle) {
 
 // consumeHung requires that a worker can stop, and that a later one receives messages.
 func consumeHung(t *testing.T, b *testBundle) {
-	stop := b.consume(t, 4, b.handle)
+	finish := make(chan struct{})
+	stop := b.consume(t, 4, func(ctx context.Context, message waybill.Message) error {
+		defer func() { <-finish }()
+		return b.handle(ctx, message)
+	})
 	messages := b.messages(10)
 	b.enqueue(t, messages[:5])
+	poll.Until(t, "every slot has started", func() bool { return len(b.arrivals()) >= 4 })
+	close(finish)
 	b.awaitAll(t, messages[:5])
 	release := b.Hang(t)
 	stop()

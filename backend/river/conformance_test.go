@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	riverqueue "github.com/riverqueue/river"
@@ -24,7 +25,7 @@ func TestConformance(t *testing.T) {
 	var schemas atomic.Int64
 	backendtest.Run(t, func(t *testing.T, setup backendtest.Setup) backendtest.Harness {
 		schema := fmt.Sprintf("case_%d", schemas.Add(1))
-		if !setup.Restarts {
+		if !setup.Restarts || !soak {
 			return harness(t, setup, shared, schema)
 		}
 		server := services.OwnPostgres(t)
@@ -44,8 +45,9 @@ func harness(t *testing.T, setup backendtest.Setup, databaseURL, schema string) 
 	pool := connect(t, through(t, databaseURL, proxy.Addr()))
 	opts := river.Options{Schema: schema, Logger: setup.Log}
 	migrate(t, pool, opts)
+	b := open(t, pool, opts)
 	return backendtest.Harness{
-		Backend:        open(t, pool, opts),
+		Backend:        b,
 		Queue:          queue,
 		FIFO:           true,
 		ReportsNotSent: true,
@@ -81,8 +83,16 @@ func harness(t *testing.T, setup backendtest.Setup, databaseURL, schema string) 
 			return pgx.BeginFunc(t.Context(), pool, func(tx pgx.Tx) error { return f(tx) })
 		},
 		Hang: func(*testing.T) (release func()) {
+			if !soak {
+				b.SetCloseTimeout(300 * time.Millisecond)
+			}
 			proxy.Hold()
 			return proxy.Restore
+		},
+		Restart: func(t *testing.T) { // a soak kills a real server
+			proxy.Cut()
+			exec(t, databaseURL, "TRUNCATE "+schema+".river_job")
+			proxy.Restore()
 		},
 		Down: func(*testing.T) (up func()) {
 			proxy.Cut()

@@ -51,7 +51,7 @@ func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle b
 		c.fetchAndRun(ctx)
 	}
 	close(c.outcomes)
-	defer time.AfterFunc(closeTimeout, abort).Stop()
+	defer time.AfterFunc(b.closeTimeout, abort).Stop()
 	parts.Wait()
 	pool.Close()
 	return nil

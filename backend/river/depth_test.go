@@ -30,6 +30,7 @@ func TestDepth(t *testing.T) {
 func TestDepthLimit(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
+	b.exec(t, "DROP INDEX river_job_args_index, river_job_metadata_index, river_job_kind") // for a faster insert
 	b.exec(t, `INSERT INTO river_job (args, kind, max_attempts, queue)
 		SELECT '{}', 'waybill.delivery', 1, 'waybill-mail' FROM generate_series(1, 100010)`)
 	depth, err := b.Depth(t.Context(), queue)

@@ -27,7 +27,7 @@ func (c *consumer) fetchAndRun(ctx context.Context) {
 	// A stop waits for the last fetch, because its jobs would stay running without a worker.
 	fetching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { sleep(fetching, closeTimeout); cancel() })()
+	defer context.AfterFunc(ctx, func() { sleep(fetching, c.backend.closeTimeout); cancel() })()
 	for ctx.Err() == nil {
 		next := time.Now().Add(fetchCooldown)
 		jobs, err := c.fetch(fetching, cap(c.running)-len(c.running))

@@ -14,6 +14,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -31,6 +32,8 @@ type Backend struct {
 	schema   string
 	log      *slog.Logger
 	riverLog *slog.Logger // for River's clients
+
+	closeTimeout time.Duration
 }
 
 var (
@@ -51,7 +54,7 @@ func Open(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (*Backend, e
 	options := append(opts, Options{})[0]
 	b := &Backend{
 		pool: pool, server: pool.Config().ConnConfig, driver: riverpgxv5.New(pool), schema: options.Schema,
-		log: cmp.Or(options.Logger, slog.Default()).With("backend", "river"),
+		log: cmp.Or(options.Logger, slog.Default()).With("backend", "river"), closeTimeout: closeTimeout,
 	}
 	b.riverLog = quiet.Logger(b.log) // River repeats an error at every insert
 	if b.schema == "" {

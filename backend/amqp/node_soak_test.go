@@ -1,3 +1,5 @@
+//go:build soak
+
 package amqp_test
 
 import (
@@ -167,5 +169,30 @@ func deleteQueue(t *testing.T, node *services.RabbitMQNode) {
 	}
 	if err != nil {
 		t.Errorf("delete the queue: %v", err)
+	}
+}
+
+// An alarm delays the messages. It is in the status, and uses up no attempts.
+func outboxDuringAlarm(t *testing.T, node *services.RabbitMQNode) {
+	s := newShop(t, node.URL, openPostgres(t, services.Postgres(t)))
+	s.store.Info().Registry.Receiver("waybill.rabbitmq").MaxAttempts = 1
+	s.run(s.Outbox)
+	s.place("a", "0/0")
+	s.want("0/0")
+	node.Eval(`rabbit_disk_monitor:set_disk_free_limit("900GB")`)
+	free := func() { node.Eval(`rabbit_disk_monitor:set_disk_free_limit("50MB")`) }
+	defer free()
+	poll.Until(t, "the outbox reports the alarm", func() bool {
+		s.placeNumbered(len(s.log.Lines())+1, 1) // RabbitMQ reports the alarm only to connections that publish
+		return len(s.log.Lines("poll failed", "accepts no messages")) > 0
+	})
+	s.placeNumbered(0, 3)
+	free()
+	a := arrivals{T: t, next: map[string]int{"0": 1}}
+	for a.next["0"] < 3 {
+		a.add(s.receive())
+	}
+	if failed := s.settled(); len(failed) > 0 {
+		t.Errorf("failed: %+v", failed)
 	}
 }

@@ -1,0 +1,5 @@
+//go:build soak
+
+package river_test
+
+func init() { soak = true }
