@@ -146,8 +146,8 @@ func (o *operations) sql(text string) string {
 	}
 	if offset := o.clockOffset.Load(); offset != 0 {
 		text = strings.NewReplacer(
-			"clock_timestamp()", fmt.Sprintf("(clock_timestamp() + interval '%d microseconds')", offset),
-			"now()", fmt.Sprintf("(now() + interval '%d microseconds')", offset),
+			"clock_timestamp()", fmt.Sprintf("(clock_timestamp() + (%d) * interval '1 microsecond')", offset),
+			"now()", fmt.Sprintf("(now() + (%d) * interval '1 microsecond')", offset),
 		).Replace(text)
 	}
 	return text
