@@ -25,7 +25,7 @@ func (o *operations) Check(ctx context.Context) error {
 	o.strict.Store(found.isolation != "read committed")
 	format, err := o.checkTables(ctx)
 	if err != nil {
-		return fmt.Errorf("check schema %q: %w", o.namespace, err)
+		return err
 	}
 	if first := o.format.Swap(int64(format)) == 0; first && format < schema.Serializable && found.isolation == "serializable" {
 		o.logger.WarnContext(ctx, serializableAdvice, "schema", o.namespace, "format", format)
@@ -38,11 +38,16 @@ func (o *operations) checkTables(ctx context.Context) (format int, err error) {
 	state, err := schema.Postgres(o.namespace).Inspect(run.texts)
 	switch {
 	case sqlState(err) == noPermission:
-		return 0, fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)
-	case err != nil:
-		return 0, err
+		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)
+	case err == nil && state.Format == 0:
+		return 0, fmt.Errorf("schema %q has no tables: run `bridge migrate` or postgres.Migrate to create them, or correct the namespace", o.namespace)
+	case err == nil:
+		err = state.Err()
 	}
-	return state.Format, state.Err()
+	if err != nil {
+		return 0, fmt.Errorf("check schema %q: %w", o.namespace, err)
+	}
+	return state.Format, nil
 }
 
 const serializableAdvice = "SERIALIZABLE transactions that fire events conflict until the tables have format 3: run `bridge migrate`"
