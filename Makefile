@@ -93,7 +93,7 @@ old-program: ## add Waybill to a program with old dependencies, and build it
 	@internal/test/versions/old-program.sh
 
 test-newest: ## run the tests with the newest versions of the dependencies
-	@$(WITH_SERVICES); internal/test/versions/newest.sh $(ARGS)
+	@$(WITH_SERVICES); internal/test/versions/newest.sh -vet=off -count 1 -p $(JOBS) -run '$(RUN)' $(ARGS) $(PACKAGES)
 
 model: ## check all states of the protocol's model (ARGS=full: also larger models)
 	@$(SERVICES) spin && docs/protocol/check.sh $(ARGS)

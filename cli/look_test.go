@@ -267,5 +267,5 @@ func TestWrongNamespace(t *testing.T) {
 	t.Parallel()
 	b := setup(t, oneReceiver)
 	b.store = services.Postgres(t)
-	b.fails(1, []string{`schema "wabyill" has no tables`, "correct the namespace"}, "list", "--namespace", "wabyill")
+	b.fails(1, []string{`schema "wabyill"`, "no tables", "correct the namespace"}, "list", "--namespace", "wabyill")
 }

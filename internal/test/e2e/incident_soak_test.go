@@ -74,10 +74,13 @@ func TestIncidentBacklogGrows(t *testing.T) {
 	i.to.respond = func(http.ResponseWriter, *http.Request) { time.Sleep(500 * time.Millisecond) }
 	i.up(i.start("bridge", "relay", "--all-lanes"))
 	i.up(i.start("bridge", "worker", "--slots", "2"))
+	for range 400 { // work for five minutes, after which deliveries are late
+		i.order()
+	}
 	i.orders(250 * time.Millisecond)
 	problem := i.names("late", "")
 	i.follows(problem.Fix)
-	i.up(i.start("bridge", "worker", "--slots", "20"))
+	i.up(i.start("bridge", "worker", "--slots", "80"))
 	i.recovers()
 }
 

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -59,6 +60,8 @@ type testBundle struct {
 	queue string // URL
 	to    *destination
 	env   []string // of every process
+
+	crashed atomic.Pointer[process.Process] // a process that has exited with an error
 }
 
 // A short lease expires soon after a kill. A long one never expires during a test.
@@ -134,6 +137,11 @@ func (b *testBundle) startCommand(cmd *exec.Cmd) *process.Process {
 	cmd.Env = append(cmd.Env, b.env...)
 	p, err := process.Start(cmd)
 	b.must(err)
+	go func() {
+		if <-p.Ended(); p.Status() > 0 {
+			b.crashed.Store(p)
+		}
+	}()
 	b.Cleanup(func() {
 		p.Kill()
 		log := p.Log()
@@ -242,7 +250,12 @@ func (b *testBundle) settles(orders int) (lost, repeated int) {
 	began := time.Now()
 	owed := func() int { return b.count(`SELECT count(*) FROM waybill.delivery`) }
 	for n := owed(); n > 0; n = owed() {
-		poll.Until(b.T, "another delivery to settle", func() bool { return owed() < n })
+		poll.Until(b.T, "another delivery to settle", func() bool {
+			if p := b.crashed.Load(); p != nil {
+				b.Fatalf("process %d: exit status %d: %s", p.PID(), p.Status(), p.Log())
+			}
+			return owed() < n
+		})
 	}
 	b.Logf("all settled after %s", time.Since(began).Round(time.Millisecond))
 	for what, wrong := range map[string]string{

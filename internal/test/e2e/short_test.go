@@ -5,7 +5,8 @@ package e2e
 import "time"
 
 const (
-	// With more tests at once, processes on a slow machine exceed the timeouts of their start.
+	// Each test has several processes with their pools. A process that gets no connection
+	// during its start exits.
 	parallel = "4"
 
 	fleetLasts   = 6 * time.Second

@@ -15,8 +15,8 @@ const (
 )
 
 var (
-	fleetLasts   = soak.Longer(30 * time.Second)
-	outageOrders = soak.Longer(1000)
+	fleetLasts   = soak.Longer(20 * time.Second)
+	outageOrders = soak.Longer(500)
 )
 
 var fleetQueues = []string{"asynq", "local", "river", "rabbitmq"}

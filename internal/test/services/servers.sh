@@ -38,7 +38,7 @@ postgres_start() {
 		listen_addresses = '127.0.0.1'
 		port = $port
 		unix_socket_directories = ''
-		max_connections = 300
+		max_connections = 1000
 		shared_buffers = 256MB
 		max_wal_size = 2GB
 		checkpoint_timeout = 15min
