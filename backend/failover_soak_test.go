@@ -39,7 +39,14 @@ func (o *outage) readsAll() {
 	time.Sleep(time.Second) // for those that workers have just received
 }
 
-func TestMinuteWithoutRedis(t *testing.T) {
+// These two run together, because the second has little load. Other tests would change their figures.
+func TestLongFaultsOfRedis(t *testing.T) {
+	t.Run("a minute without it", minuteWithoutRedis)
+	t.Run("slow answers", slowRedis)
+}
+
+func minuteWithoutRedis(t *testing.T) {
+	t.Parallel()
 	const rate = 200
 	o := newOutage(t, true)
 	o.fireFor(20*time.Second, rate)
@@ -92,7 +99,8 @@ func TestHangingRedis(t *testing.T) {
 	}
 }
 
-func TestSlowRedis(t *testing.T) {
+func slowRedis(t *testing.T) {
+	t.Parallel()
 	var waits []time.Duration
 	for _, withFallback := range []bool{false, true} {
 		o := newOutage(t, withFallback)
