@@ -46,7 +46,7 @@ func openPool(ctx context.Context, rawURL, name string, conns int) (*pgxpool.Poo
 }
 
 func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
-	config, err := pgxpool.ParseConfig(withLiteralPlus(rawURL))
+	config, err := parseConfig(rawURL)
 	if hasLostPassword(rawURL) || atInPassword.MatchString(rawURL) {
 		return nil, errUnreadable
 	}
@@ -82,14 +82,6 @@ func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
 
 // atInPassword matches URLs that different versions of pgx split at different places.
 var atInPassword = regexp.MustCompile(`^[^/]*//[^/?]*@[^/?]*@`)
-
-// withLiteralPlus keeps each + in the parameters, as libpq does. Before v5.11, pgx reads a space.
-func withLiteralPlus(rawURL string) string {
-	if address, query, ok := strings.Cut(rawURL, "?"); ok {
-		return address + "?" + strings.ReplaceAll(query, "+", "%2B")
-	}
-	return rawURL
-}
 
 func hasSeveralHosts(config *pgx.ConnConfig) bool {
 	return slices.ContainsFunc(config.Fallbacks, func(other *pgconn.FallbackConfig) bool {
