@@ -11,7 +11,7 @@ require (
 	github.com/lib/pq v1.10.9
 	github.com/prometheus/client_golang v1.20.5
 	github.com/rabbitmq/amqp091-go v1.16.0 // reports why a login failed; before v1.13, closing a connection has data races
-	github.com/redis/go-redis/v9 v9.16.0 // has DialerRetries
+	github.com/redis/go-redis/v9 v9.17.2 // has DialerRetries; v9.16 logs an error for each new client
 	github.com/riverqueue/river v0.29.0 // the first that can continue an interrupted migration
 	github.com/riverqueue/river/riverdriver/riverpgxv5 v0.29.0
 	github.com/riverqueue/river/rivertype v0.29.0
