@@ -123,6 +123,9 @@ func parseURL(rawURL string) (*redis.Options, error) {
 	}
 	o, err := redis.ParseURL(rawURL)
 	if err != nil {
+		o, err = redis.ParseURL(withoutNewOptions(*u))
+	}
+	if err != nil {
 		return nil, errURL
 	}
 	for _, timeout := range []*time.Duration{&o.DialTimeout, &o.ReadTimeout, &o.WriteTimeout, &o.PoolTimeout} {
@@ -134,4 +137,15 @@ func parseURL(rawURL string) (*redis.Options, error) {
 	o.DisableIdentity = true // some proxies refuse the command
 	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
 	return o, nil
+}
+
+// withoutNewOptions removes the options of go-redis v9.23 that older versions refuse. They only
+// tune its pools, and the commands were released with that version.
+func withoutNewOptions(u url.URL) string {
+	query := u.Query()
+	for _, name := range []string{"conn_max_lifetime_jitter", "pipeline_pool_size", "pipeline_read_buffer_size", "pipeline_write_buffer_size"} {
+		query.Del(name)
+	}
+	u.RawQuery = query.Encode()
+	return u.String()
 }

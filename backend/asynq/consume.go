@@ -59,7 +59,8 @@ func (b *Backend) start(ctx context.Context, queue string, c *consumer) []*asynq
 		})
 		// Start returns an error only if it is called twice.
 		_ = servers[i].Start(asynq.HandlerFunc(func(taskCtx context.Context, task *asynq.Task) error {
-			if task.Type() != taskType { // Asynq has fetched it in an unknown way, and keeps it after an error
+			if task.Type() != taskType && task.Type() != format1Type {
+				// Asynq has fetched it in an unknown way, and keeps it after an error
 				logger.log.Warn(foreignWarning, "task_type", task.Type(), "error", errCapture)
 				return errCapture
 			}

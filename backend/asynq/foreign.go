@@ -11,13 +11,17 @@ import (
 // A lane's queue can have tasks of other programs. Asynq's servers fetch tasks of all types, and
 // cannot put one back. So the scripts of this file select tasks inside Redis.
 
+// format1Type is the type of the messages that format 1 can have left in the queue.
+const format1Type = "waybill.deliver.v1"
+
 // foreignFunction reads the type of a task, which is the first field of its encoding.
 const foreignFunction = `
-local own = "` + taskType + `"
-own = "\10" .. string.char(#own) .. own
+local function has(task, name)
+	return string.sub(task, 1, #name + 2) == "\10" .. string.char(#name) .. name
+end
 local function foreign(key)
 	local task = redis.call("HGET", key, "msg")
-	return task and string.sub(task, 1, #own) ~= own
+	return task and not has(task, "` + taskType + `") and not has(task, "` + format1Type + `")
 end
 `
 

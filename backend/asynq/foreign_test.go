@@ -10,6 +10,7 @@ import (
 	hibiken "github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -83,4 +84,19 @@ func runLaneBesideTasks(t *testing.T, queue string) {
 	if !depthOf(t, b, queue).Foreign {
 		t.Error("the depth does not report the foreign tasks")
 	}
+}
+
+func TestMessagesOfFormat1AreNotForeign(t *testing.T) {
+	t.Parallel()
+	client, queue := connect(t, services.Redis(t)), uniqueQueue(t)
+	old := hibiken.NewTask("waybill.deliver.v1", []byte(`{"delivery_id":7,"claimed_by":"relay","claimed_at":"2026-01-02T03:04:05.000006Z"}`))
+	if _, err := hibiken.NewClientFromRedisClient(client).Enqueue(old, hibiken.Queue(queue)); err != nil {
+		t.Fatal(err)
+	}
+	var id atomic.Int64
+	defer backendtest.Consume(t, open(t, client), queue, 1, func(_ context.Context, message waybill.Message) error {
+		id.Store(message.DeliveryID)
+		return nil
+	})()
+	poll.Until(t, "the message has left the queue", func() bool { return id.Load() == 7 })
 }

@@ -184,3 +184,10 @@ func TestSubscribeWhileRedisStarts(t *testing.T) {
 		t.Errorf("no confirmation for Asynq: %v", err)
 	}
 }
+
+func TestURLWithOptionsOfNewerGoRedis(t *testing.T) {
+	o, err := parseURL("redis://127.0.0.1/0?pool_size=7&conn_max_lifetime_jitter=1s&pipeline_pool_size=2&pipeline_read_buffer_size=4096&pipeline_write_buffer_size=4096")
+	if err != nil || o.PoolSize != 7 {
+		t.Errorf("got %+v, %v", o, err)
+	}
+}

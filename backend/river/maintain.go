@@ -31,7 +31,8 @@ DELETE FROM %[1]s WHERE id = ANY (ARRAY(
 func (c *consumer) maintain(ctx context.Context) {
 	for ctx.Err() == nil {
 		round, cancel := context.WithTimeout(ctx, requestTimeout)
-		err := errors.Join(c.register(round), c.reportForeign(round), c.clean(round, discardStuckSQL), c.clean(round, deleteFinishedSQL))
+		err := errors.Join(c.register(round), c.deleteFormat1(round), c.reportForeign(round),
+			c.clean(round, discardStuckSQL), c.clean(round, deleteFinishedSQL))
 		cancel()
 		c.warn(ctx, "cleaning up jobs in river failed", err)
 		sleep(ctx, maintainInterval)
@@ -43,6 +44,12 @@ func (c *consumer) register(ctx context.Context) error {
 	_, err := c.pool.Exec(ctx, fmt.Sprintf(`
 INSERT INTO %s (name, updated_at) VALUES ($1, now()) ON CONFLICT (name) DO UPDATE SET updated_at = now()`,
 		c.backend.table("river_queue")), c.queue)
+	return err
+}
+
+// deleteFormat1 deletes the messages that format 1 left in the queue. The migration has ended their claims.
+func (c *consumer) deleteFormat1(ctx context.Context) error {
+	_, err := c.pool.Exec(ctx, fmt.Sprintf(`DELETE FROM %s WHERE kind = 'waybill.deliver.v1' AND queue = $1`, c.backend.table("river_job")), c.queue)
 	return err
 }
 

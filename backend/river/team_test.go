@@ -163,3 +163,14 @@ func TestTeamHasOtherTables(t *testing.T) {
 	}
 	works()
 }
+
+func TestJobsOfFormat1AreDeleted(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.exec(t, `INSERT INTO river_job (kind, args, max_attempts, queue) SELECT 'waybill.deliver.v1', '{}', 1, unnest(ARRAY['other', '`+queue+`'])`)
+	backendtest.Consume(t, b, queue, 1, count(new(atomic.Int64)))
+	poll.Until(t, "the job is deleted", func() bool { return b.jobs(t, "queue <> 'other'") == 0 })
+	if b.jobs(t, "true") != 1 {
+		t.Error("the job of another queue was deleted too")
+	}
+}
