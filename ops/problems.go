@@ -47,6 +47,7 @@ const (
 //	lease_too_short      a tenth of the messages come after their lease has expired
 //	paused               deliveries wait because of a pause that began more than a day ago
 //	different_receivers  processes declare different receivers for 10 minutes
+//	foreign_messages     messages of another program wait in a lane's queue
 //	polling              a relay gets no notifications, and a pooler is not the reason
 //	old_transaction      a transaction that is open for 5 minutes slows down claims
 //
@@ -65,7 +66,7 @@ type Problem struct {
 // kinds are in the order of their urgency.
 var kinds = []string{
 	"queue_down", "no_relay", "no_worker", "crashing", "undeclared", "failing", "slots_held", "throttled", "late", "fallback", "failed", "missed",
-	"quiet", "lease_too_short", "paused", "different_receivers", "polling", "old_transaction",
+	"quiet", "lease_too_short", "paused", "different_receivers", "foreign_messages", "polling", "old_transaction",
 }
 
 // findProblems looks for problems that the state shows. A receiver belongs to the first one
@@ -85,6 +86,7 @@ func (r *Report) findProblems() {
 	r.findShortLeases()
 	r.findOldPauses()
 	r.findDifferentReceivers()
+	r.findForeignMessages()
 	r.findPolling()
 	r.findOldTransaction()
 }

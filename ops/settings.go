@@ -79,6 +79,18 @@ func (r *Report) findDifferentReceivers() {
 	}
 }
 
+// findForeignMessages finds lanes that share their queue. The other program's workers can take
+// their messages.
+func (r *Report) findForeignMessages() {
+	for _, lane := range r.Lanes {
+		if lane.Queue != nil && lane.Queue.Foreign {
+			r.add(Problem{Kind: "foreign_messages", Lane: lane.Name, Fix: "bridge status --watch"},
+				fmt.Sprintf("the queue of lane %s has messages of another program, which workers leave there", lane.Name),
+				"declare the lane with its own queue, and then check:")
+		}
+	}
+}
+
 // findPolling finds relays that should get notifications and do not. Behind a pooler in
 // transaction mode none arrive, which is the choice of an operator.
 func (r *Report) findPolling() {
