@@ -93,7 +93,8 @@ func (s *Server) Start() {
 
 func startIn(dir string, user *syscall.Credential, program string, args ...string) (*process.Process, error) {
 	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.SysProcAttr = dir, &syscall.SysProcAttr{Credential: user}
+	// Linux shares the processors between sessions. In that of busy tests, RabbitMQ needs minutes to start.
+	cmd.Dir, cmd.SysProcAttr = dir, &syscall.SysProcAttr{Credential: user, Setsid: true}
 	return process.Start(cmd)
 }
 

@@ -81,6 +81,7 @@ func (n *RabbitMQNode) Ctl(args ...string) string {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(rabbitmqBin, "rabbitmqctl"), append([]string{"-q", "-n", n.name}, args...)...)
 	cmd.Env, cmd.Dir = n.env, n.dir
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // see startIn
 	output, err := cmd.CombinedOutput()
 	if err != nil {
 		n.t.Fatalf("rabbitmqctl %q: %v: %s", args, err, output)
