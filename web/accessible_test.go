@@ -123,12 +123,8 @@ func TestPagesAreAccessible(t *testing.T) {
 		}
 		script = string(text)
 	}
-	chromium := browser.Start(t)
+	tab := browser.Start(t).NewPage(browser.Options{})
 	looks := map[string]browser.Options{"": {}, "-dark": {Dark: true}, "-phone": {Width: 390, Height: 844}, "-phone-dark": {Width: 390, Height: 844, Dark: true}}
-	tabs := map[string]*browser.Page{}
-	for look, options := range looks {
-		tabs[look] = chromium.NewPage(options)
-	}
 	for _, c := range []struct {
 		name  string
 		store *sqlite.Store
@@ -156,8 +152,9 @@ func TestPagesAreAccessible(t *testing.T) {
 			t.Fatal(err)
 		}
 		server := httptest.NewServer(dashboard)
-		for look, tab := range tabs {
-			tab.Open(server.URL + "/" + c.path)
+		tab.Open(server.URL + "/" + c.path)
+		for look, options := range looks {
+			tab.Emulate(options)
 			for _, barrier := range tab.Barriers() {
 				t.Errorf("%s%s: %s", c.name, look, barrier)
 			}

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -84,18 +85,20 @@ func inBubble(t *testing.T, test func(b *testBundle)) {
 	synctest.Test(t, func(t *testing.T) { test(setup(t)) })
 }
 
-// work starts relays and a worker, until the end of the test.
-func (b *testBundle) work() {
+// work starts relays and a worker, until end is called or the test ends.
+func (b *testBundle) work() (end func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	logger, _ := logtest.New()
 	go func() { done <- bridge.Run(ctx, b.store, local.New(), bridge.Options{Logger: logger}) }()
-	b.t.Cleanup(func() {
+	end = sync.OnceFunc(func() {
 		stop()
 		if err := <-done; err != nil {
 			b.t.Error(err)
 		}
 	})
+	b.t.Cleanup(end)
+	return end
 }
 
 // fire records events, and returns the id of the last one.
@@ -122,9 +125,13 @@ var order = waybill.Event{Name: "order.placed", Payload: []byte(secretPayload)}
 func (b *testBundle) incident() store.Delivery {
 	b.t.Helper()
 	b.down.Store(true)
-	b.work()
+	end := b.work()
 	b.fire(3, order)
-	time.Sleep(10 * time.Minute)
+	time.Sleep(time.Minute)
+	end() // saves the polls of idle relays
+	time.Sleep(9*time.Minute - 10*time.Second)
+	b.work()
+	time.Sleep(10 * time.Second)
 	failed := b.deliveries(store.Filter{Status: waybill.Failed})
 	if len(failed) != 3 {
 		b.t.Fatalf("%d deliveries have failed, want 3", len(failed))

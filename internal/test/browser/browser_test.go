@@ -14,9 +14,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestBarriersAndFaults(t *testing.T) {
 	t.Parallel()
-	page := browser.Start(t).NewPage(browser.Options{Width: 390})
+	page := browser.Start(t).NewPage(browser.Options{})
 	page.Open("data:text/html," + url.PathEscape(`<!doctype html><title>Test</title><main><h1>Test</h1><p style="color:#999">grey</p><p style="width:900px">wide</p><button></button><h3>Deep</h3></main>
 <script>throw new Error("script failed")</script>`))
+	page.Emulate(browser.Options{Width: 390})
 	got := strings.Join(page.Barriers(), "\n")
 	for _, want := range []string{"contrast of 2.8", "no name: <button>", "0 elements header", "no language", "a level of headings is left out", "and the window 390 px"} {
 		if !strings.Contains(got, want) {

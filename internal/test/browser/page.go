@@ -33,6 +33,13 @@ func (b *Browser) NewPage(o Options) *Page {
 	p := &Page{b, attached.SessionID}
 	p.call("Runtime.enable", nil, nil)
 	p.call("Log.enable", nil, nil)
+	p.Emulate(o)
+	return p
+}
+
+// Emulate changes the options of a tab, without loading its page again.
+func (p *Page) Emulate(o Options) {
+	p.t.Helper()
 	if o.Width == 0 {
 		o.Width = 1280
 	}
@@ -46,7 +53,6 @@ func (b *Browser) NewPage(o Options) *Page {
 	p.call("Emulation.setDeviceMetricsOverride", values{"width": o.Width, "height": o.Height, "deviceScaleFactor": 1, "mobile": false}, nil)
 	p.call("Emulation.setEmulatedMedia", values{"features": []values{{"name": "prefers-color-scheme", "value": scheme}}}, nil)
 	p.call("Emulation.setScriptExecutionDisabled", values{"value": o.NoScript}, nil)
-	return p
 }
 
 func (p *Page) call(method string, params values, result any) {
