@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"math/rand/v2"
+	"net/http"
 	"sync"
 	"testing"
 	"time"
@@ -19,11 +20,12 @@ func TestRollingRestart(t *testing.T) {
 		fleet := b.startFleet()
 		stopLoad := b.load()
 		restarts := 0
-		for end := time.Now().Add(fleetLasts); time.Now().Before(end); restarts++ {
+		for end := time.Now().Add(fleetLasts); time.Now().Before(end) || restarts < len(fleet); restarts++ {
 			i := restarts % len(fleet)
 			b.stop(fleet[i])
 			fleet[i] = b.start("shop", b.command(i))
 			b.up(fleet[i])
+			time.Sleep(loadGap) // new orders arrive before each restart
 		}
 		orders := stopLoad()
 		b.settlesUndisturbed(orders)
@@ -85,7 +87,7 @@ func (b *testBundle) load() (stop func() (orders int)) {
 	orders := 0
 	var firing sync.WaitGroup
 	firing.Go(func() {
-		tick := time.NewTicker(50 * time.Millisecond)
+		tick := time.NewTicker(loadGap)
 		defer tick.Stop()
 		for ctx.Err() == nil {
 			var owed int
@@ -118,6 +120,8 @@ func onEachQueue(t *testing.T, lease time.Duration, test func(b *testBundle)) {
 	for _, name := range fleetQueues {
 		t.Run(name, func(t *testing.T) {
 			b := setup(t, lease, lease)
+			// Some receivers are always running when a process ends.
+			b.to.respond = func(http.ResponseWriter, *http.Request) { time.Sleep(loadGap) }
 			switch name {
 			case "local":
 				b.use("local:")

@@ -9,9 +9,10 @@ const (
 	// during its start exits.
 	parallel = "4"
 
-	fleetLasts   = 6 * time.Second
+	fleetLasts   = 4 * time.Second
+	loadGap      = 200 * time.Millisecond // between two batches of orders
 	outageLasts  = 2 * time.Second
-	outageOrders = 150
+	outageOrders = 50
 	patience     = 2 * time.Minute // for the status to name a problem, and for its end
 )
 

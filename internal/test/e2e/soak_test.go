@@ -10,6 +10,7 @@ import (
 
 const (
 	parallel    = "16" // ten of them are incidents, which wait for minutes
+	loadGap     = 50 * time.Millisecond
 	outageLasts = 30 * time.Second
 	patience    = 12 * time.Minute
 )

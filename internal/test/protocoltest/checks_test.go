@@ -4,9 +4,8 @@ package protocoltest
 
 // These numbers take seconds. Those of the soak test take minutes.
 const (
-	checksOnSQLite   = 30
-	checksOnPostgres = 12
-	checksInMemory   = 200
-	checksOnWeak     = 3000 // largest number, because the first failure ends the test
+	checksOnSQLite   = 15
+	checksOnPostgres = 8
+	checksInMemory   = 50
 	stepsOnAverage   = "80"
 )

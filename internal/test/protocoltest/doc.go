@@ -15,5 +15,5 @@
 //   - no owed delivery is lost: without faults, one round settles every delivery
 //
 // The store in memory must pass the same test. Without any one of its guards it must fail,
-// which shows that the test finds such mistakes.
+// which shows that the test finds such mistakes. `make soak` checks that.
 package protocoltest

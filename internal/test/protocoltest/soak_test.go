@@ -11,6 +11,6 @@ var (
 )
 
 const (
-	checksOnWeak   = 50000
+	checksOnWeak   = 50000 // at most, because the first failure ends the test
 	stepsOnAverage = "120"
 )
