@@ -33,7 +33,7 @@ func requireAuth(conn *pgconn.Config, methods string) error {
 		name, not := strings.CutPrefix(method, "!")
 		request, known := authRequests[name]
 		if !known || not != negated {
-			return errors.New("require_auth: list methods such as scram-sha-256, either all or none of them with !")
+			return errors.New("require_auth: list methods such as scram-sha-256, with a ! before all or none of them")
 		}
 		allowed[request] = !negated
 	}
