@@ -103,7 +103,7 @@ func (s *site) registry(queueLease time.Duration) *waybill.Registry {
 func (s *site) process(kind string, backlog bool) (st store.Store, collector *metrics.Collector, gone func()) {
 	s.Helper()
 	s.processes++
-	own := sqlitetest.FewPolls(sqlitetest.WithServerClock(s.store), time.Second)
+	own := sqlitetest.FewPolls(s.store, time.Second)
 	collector = metrics.New(metrics.Config{Store: own, Queue: s.queue, Backlog: backlog, Logger: slog.New(slog.DiscardHandler)})
 	handler, err := admin.Handler(admin.Config{Metrics: collector})
 	if err != nil {

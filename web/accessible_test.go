@@ -147,7 +147,7 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"broken", broken, ""},
 	} {
 		logger, _ := logtest.New()
-		dashboard, err := New(Config{Store: sqlitetest.WithServerClock(c.store), Who: Anyone, Logger: logger})
+		dashboard, err := New(Config{Store: c.store, Who: Anyone, Logger: logger})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -67,7 +67,7 @@ func setup(t *testing.T) *testBundle {
 	b.store = sqlitetest.Memory(t, reg)
 	logger, log := logtest.New()
 	b.log = log
-	b.config = Config{Store: sqlitetest.WithServerClock(b.store), Logger: logger, Who: func(r *http.Request) (User, bool) {
+	b.config = Config{Store: b.store, Logger: logger, Who: func(r *http.Request) (User, bool) {
 		user, known := users[r.Header.Get("User")]
 		return user, known
 	}}

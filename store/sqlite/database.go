@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 const (
@@ -157,9 +158,11 @@ func (d *database) Info() store.Info {
 	return store.Info{Registry: d.registry, Namespace: d.namespace, TxTypes: []string{txType}, Keep: d.keep}
 }
 
-// Now returns the store's clock, which is the machine's.
+// Now returns the store's clock, which is the machine's. It reads a table, because callers use it
+// to find out whether the database works.
 func (d *database) Now(ctx context.Context) (time.Time, error) {
-	return time.UnixMicro(d.now()).UTC(), ctx.Err()
+	_, err := findOne(ctx, d, "read the database", scan.One[int], `SELECT count(*) FROM waybill_schema`)
+	return time.UnixMicro(d.now()).UTC(), err
 }
 
 // now returns the store's clock in microseconds. Statements that write read it under the

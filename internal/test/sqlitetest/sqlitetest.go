@@ -60,18 +60,6 @@ func Break(t testing.TB, st *sqlite.Store) (repair func()) {
 	return func() { each("DROP VIEW temp.%s") }
 }
 
-// WithServerClock returns the store with a Now that fails after Break, as that of a database server does.
-func WithServerClock(st store.Store) store.Store { return serverClock{st} }
-
-type serverClock struct{ store.Store }
-
-func (s serverClock) Now(ctx context.Context) (time.Time, error) {
-	if _, err := s.Pauses(ctx); err != nil {
-		return time.Time{}, err
-	}
-	return s.Store.Now(ctx)
-}
-
 func exec(t testing.TB, st *sqlite.Store, statement string) {
 	t.Helper()
 	if _, err := st.DB().ExecContext(t.Context(), statement); err != nil {
