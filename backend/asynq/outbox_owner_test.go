@@ -65,7 +65,8 @@ func (b *outboxBundle) wantRuns(runs *diary, want ...string) {
 	poll.Until(b.T, "the tasks run", func() bool { return len(runs.read()) >= len(want) })
 	for queue := range b.config.Queues {
 		poll.Until(b.T, "the queue is empty", func() bool {
-			return b.redis.Exists(b.Context(), "asynq:{"+queue+"}:pending", "asynq:{"+queue+"}:active").Val() == 0
+			n, err := b.redis.Exists(b.Context(), "asynq:{"+queue+"}:pending", "asynq:{"+queue+"}:active").Result()
+			return err == nil && n == 0
 		})
 	}
 	if diff := cmp.Diff(want, runs.read()); diff != "" {
@@ -129,8 +130,12 @@ func TestCopyWithSameIDRuns(t *testing.T) {
 	})
 	b.start()
 	b.enqueue(hibiken.NewTask("1 recorded", nil), hibiken.TaskID("7"))
-	b.wantRuns(&runs, "1 recorded")
-	b.enqueuePlain(hibiken.NewTaskWithHeaders("3 copy", nil, <-headers), hibiken.TaskID("7"), hibiken.ProcessIn(time.Hour))
+	b.await(1)
+	copied := hibiken.NewTaskWithHeaders("3 copy", nil, <-headers, hibiken.Queue(b.queue), hibiken.TaskID("7"), hibiken.ProcessIn(time.Hour))
+	poll.Until(t, "the id is free", func() bool { // a relay sends a task again if its take is slow
+		_, err := hibiken.NewClientFromRedisClient(b.redis).Enqueue(copied)
+		return err == nil
+	})
 	b.enqueue(hibiken.NewTask("4 must not replace the copy", nil), hibiken.TaskID("7"))
 	b.enqueue(hibiken.NewTask("2 other", nil))
 	b.wantRuns(&runs, "1 recorded", "2 other")
