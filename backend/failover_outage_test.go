@@ -192,18 +192,26 @@ func TestRedisIsKilledAndReturns(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t, true)
 	o.run.Store(int64(5 * time.Millisecond))
-	o.fire(100)
-	o.settles(100)
-	o.held.Lock() // otherwise fast workers leave no message
-	release := sync.OnceFunc(o.held.Unlock)
-	defer release()
-	o.fire(300)
-	poll.Until(t, "messages to wait in Redis", func() bool { return o.waiting() > 0 })
-	o.kill()
-	release()
+	fired := 100
+	o.fire(fired)
+	// On a busy machine Redis can count as slow for a while. Then the messages wait in River.
+	poll.Until(t, "messages to wait in Redis", func() bool {
+		o.settles(fired)
+		o.held.Lock() // otherwise fast workers leave no message
+		defer o.held.Unlock()
+		o.fire(300)
+		fired += 300
+		end := time.Now().Add(3 * time.Second)
+		poll.Until(t, "the relay to send", func() bool { return o.waiting() > 0 || time.Now().After(end) })
+		if o.waiting() == 0 {
+			return false
+		}
+		o.kill()
+		return true
+	})
 	o.fire(400)
-	o.settles(800) // without Redis
+	o.settles(fired + 400) // without Redis
 	o.server.Start()
 	o.fire(100)
-	o.settles(900)
+	o.settles(fired + 500)
 }
