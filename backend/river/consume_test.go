@@ -49,7 +49,6 @@ func TestConsumeOutcomes(t *testing.T) {
 			t.Errorf("the job of delivery %d does not match %s", id, want)
 		}
 	}
-	log.Want(t, 1, "level=WARN")
 	log.Want(t, 1, "level=WARN", "panic", "a bug")
 }
 

@@ -36,7 +36,6 @@ func TestConsumeWaitsForTables(t *testing.T) {
 	if err := stop(); err != nil {
 		t.Error(err)
 	}
-	log.Want(t, 1, "level=WARN", "did not start")
 	log.Want(t, 1, "level=WARN", "river client did not start, trying again", "bridge migrate")
 }
 
