@@ -113,6 +113,9 @@ func compiled(t *testing.T, imports []*ast.ImportSpec) func(path string) (io.Rea
 	exports := map[string]string{}
 	for module, paths := range paths {
 		args := []string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}
+		if module != ".." {
+			args = append(args, "-modfile=go.mod") // make test-newest sets that of the root module
+		}
 		list := exec.CommandContext(t.Context(), "go", slices.Concat(args, paths)...)
 		list.Dir = module
 		var stderr strings.Builder
