@@ -132,7 +132,7 @@ func TestCopyWithSameIDRuns(t *testing.T) {
 	b.enqueue(hibiken.NewTask("1 recorded", nil), hibiken.TaskID("7"))
 	b.await(1)
 	copied := hibiken.NewTaskWithHeaders("3 copy", nil, <-headers, hibiken.Queue(b.queue), hibiken.TaskID("7"), hibiken.ProcessIn(time.Hour))
-	poll.Until(t, "the id is free", func() bool { // a relay sends a task again if its take is slow
+	poll.Until(t, "the id is free", func() bool { // Asynq deletes the task after its row has ended
 		_, err := hibiken.NewClientFromRedisClient(b.redis).Enqueue(copied)
 		return err == nil
 	})

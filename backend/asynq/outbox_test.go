@@ -334,12 +334,13 @@ func TestOperatorsUseAsynqsTools(t *testing.T) {
 		return nil
 	})
 	b.start()
-	b.enqueue(hibiken.NewTask("a", nil), hibiken.TaskID("7"))
+	id := services.Unique(t) // Asynq cancels this id in all queues, also in those of other tests
+	b.enqueue(hibiken.NewTask("a", nil), hibiken.TaskID(id))
 	tools := hibiken.NewInspectorFromRedisClient(b.redis)
 	<-runs
-	poll.Until(t, "the retry is run", func() bool { return tools.RunTask(b.queue, "7") == nil })
+	poll.Until(t, "the retry is run", func() bool { return tools.RunTask(b.queue, id) == nil })
 	<-runs
-	if err := tools.CancelProcessing("7"); err != nil {
+	if err := tools.CancelProcessing(id); err != nil {
 		t.Fatal(err)
 	}
 	poll.Until(t, "the cancelled task waits", func() bool {
