@@ -1,0 +1,61 @@
+package asynq
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+)
+
+// header is the header of an event that has the options of its task.
+const header = "waybill-asynq"
+
+// event returns what is fired for a task.
+func (r *recorded) event(info *asynq.TaskInfo) (waybill.Event, error) {
+	payload, encoding := store.EncodeBytes(info.Payload)
+	r.Encoding = encoding
+	options, err := json.Marshal(r)
+	if err != nil {
+		return waybill.Event{}, fmt.Errorf("asynq: encode the options of task %s: %w", info.Type, err)
+	}
+	headers := maps.Clone(info.Headers)
+	if headers == nil {
+		headers = map[string]string{}
+	}
+	for _, copied := range []string{idHeader, byHeader, atHeader, stampHeader} {
+		delete(headers, copied)
+	}
+	headers[header] = string(options)
+	return waybill.Event{Name: nameOf(info.Queue), Payload: payload, Headers: headers}, nil
+}
+
+// recordedIn returns the options of the task of an event.
+func recordedIn(event *waybill.Event) (*recorded, error) {
+	r := &recorded{}
+	if err := json.Unmarshal([]byte(event.Headers[header]), r); err != nil {
+		return nil, fmt.Errorf("asynq: read the options of the task of event %d: %w", event.ID, err)
+	}
+	return r, nil
+}
+
+// targetOf plans the delivery of a task. Its target is the type of the task, so that operators
+// can select by it.
+func targetOf(_ context.Context, event *waybill.Event) ([]waybill.Target, error) {
+	r, err := recordedIn(event)
+	if err != nil {
+		return nil, err
+	}
+	target := waybill.Target{Name: r.Type, DueAt: r.ProcessAt, MaxAttempts: min(r.MaxRetry, maxRetry) + 1}
+	if r.IDKey+r.UniqueKey != "" {
+		target.UniqueKeys = []string{r.IDKey, r.UniqueKey}
+	}
+	return []waybill.Target{target}, nil
+}
+
+// maxRetry is the most that a delivery can have. One attempt follows it.
+const maxRetry = 999_999
