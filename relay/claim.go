@@ -19,6 +19,8 @@ const readGap = 10 * time.Millisecond
 // laneState is what the relay read about its lane.
 type laneState struct {
 	readAt      time.Time // when it has to be read again
+	staleUntil  time.Time // readings that began until then have been used, or may lack rows
+	dueAt       time.Time // until then, claims would find no due row
 	readFrom    time.Time // when rows that come back may make the relay read it
 	receivers   []string  // that are not paused
 	pause       *store.Pause
@@ -33,24 +35,35 @@ func (r *Relay) readLane(ctx context.Context) error {
 	if time.Now().Before(r.lane.readAt) {
 		return nil
 	}
-	lane, err := r.store.Lane(ctx, r.config.Lane)
+	read := r.read(ctx, latest(r.lane.staleUntil, time.Now().Add(-r.config.Poll)))
 	switch {
 	case ctx.Err() != nil:
 		return nil // the relay stops
-	case err != nil:
-		return r.databaseError(err)
+	case read.err != nil:
+		return r.databaseError(read.err)
 	}
-	now := time.Now()
+	lane, now := read.lanes[r.config.Lane], time.Now()
 	if r.lane.failed {
 		r.lane.expiredFrom = now.Add(afterOutage)
 	}
-	r.lane.readAt, r.lane.readFrom, r.lane.lookExpired = now.Add(r.config.Poll), now.Add(readGap), true
+	r.lane.readAt, r.lane.staleUntil, r.lane.readFrom = read.ended.Add(r.config.Poll), read.began, now.Add(readGap)
+	r.lane.lookExpired, r.lane.dueAt = !lane.NoneExpired, time.Time{}
+	if lane.DueIn > 0 {
+		r.lane.dueAt = read.ended.Add(lane.DueIn)
+	}
 	clear(r.recent)
-	r.readPauses(now, lane.Pauses)
+	r.readPauses(read.ended, lane.Pauses)
 	if r.window != nil {
 		r.window.Lane(now, lane)
+		r.countForeign(ctx, lane)
 	}
 	return nil
+}
+
+// idle reports whether a claim would find nothing. After an error only a claim shows that the
+// database works again, because a read-only one answers reads.
+func (r *Relay) idle() bool {
+	return r.expecting.IsZero() && !r.lane.lookExpired && !r.lane.failed && time.Now().Before(r.lane.dueAt)
 }
 
 // readPauses finds out which receivers are not paused.
@@ -144,3 +157,5 @@ func (r *Relay) databaseError(err error) error {
 }
 
 func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

@@ -27,6 +27,15 @@ func TestExpiredRowsGoFirst(t *testing.T) {
 	})
 }
 
+// withoutHints is a store that leaves the optional fields of a lane zero.
+type withoutHints struct{ store.Store }
+
+func (s withoutHints) Lane(ctx context.Context, name string) (store.Lane, error) {
+	lane, err := s.Store.Lane(ctx, name)
+	lane.NoneExpired, lane.DueIn, lane.Queued = false, 0, 0
+	return lane, err
+}
+
 func TestExpiredRowsAreLookedForOncePerPoll(t *testing.T) {
 	test(t, func(b *testBundle) {
 		var expired, due atomic.Int64
@@ -39,14 +48,14 @@ func TestExpiredRowsAreLookedForOncePerPoll(t *testing.T) {
 			return nil
 		})
 		b.fire("a", 950)
-		b.run(Config{NoWindow: true})
+		b.run(Config{Store: withoutHints{b.store}, NoWindow: true})
 		synctest.Wait()
-		if expired.Load() != 1 || due.Load() > 11 {
-			b.Errorf("%d claims of expired rows and %d of due rows, want 1 and about 10", expired.Load(), due.Load())
+		if expired.Load() != 2 || due.Load() > 11 {
+			b.Errorf("%d claims of expired rows and %d of due rows, want 2 (at the start, and when it listens) and about 10", expired.Load(), due.Load())
 		}
 		b.sleep(10*time.Second + time.Millisecond)
-		if expired.Load() != 11 {
-			b.Errorf("%d claims of expired rows in ten polls, want 11", expired.Load())
+		if expired.Load() != 12 {
+			b.Errorf("%d claims of expired rows in ten polls, want 12", expired.Load())
 		}
 	})
 }

@@ -17,8 +17,14 @@ const (
 )
 
 // maintain writes the figures for the status and deletes old events, each minute until ctx
-// ends.
+// ends. One relay does that for the others of its process.
 func (r *Relay) maintain(ctx context.Context) {
+	select {
+	case r.shared.maintaining <- struct{}{}:
+		defer func() { <-r.shared.maintaining }()
+	case <-ctx.Done():
+		return
+	}
 	var after int64 // the last event that a prune has looked at
 	for minute := 0; ctx.Err() == nil; minute++ {
 		if minute%pruneAll == 0 {

@@ -5,6 +5,7 @@
 // cannot run. transaction.go combines these steps for a queue in the store's database.
 // window.go decides how many rows may wait in the queue, and wait.go when to look again.
 // resend.go enqueues messages again that a queue has lost. maintain.go deletes old events.
+// shared.go lets the relays of one process poll together.
 package relay
 
 import (
@@ -78,8 +79,10 @@ type Relay struct {
 	queue  string
 	lease  time.Duration // of a message in the queue
 	keep   time.Duration // see store.Info
+	mixed  bool          // the queue also has the program's own tasks
 	log    *slog.Logger
 
+	shared    *shared // nil outside Run
 	lane      laneState
 	window    *window.Window // nil outside Run, and for a queue that limits its room itself
 	state     queueState
@@ -95,7 +98,8 @@ type Relay struct {
 
 	failures  int // polls in a row
 	notified  chan struct{}
-	lookUntil time.Time // until then, the relay looks every 10 ms
+	listening chan time.Time // signals since when notifications arrive
+	expecting time.Time      // the last notification or claimed row; zero when that is long ago
 	full      fullQueue
 }
 
@@ -125,8 +129,9 @@ func New(config Config) (*Relay, error) {
 	}
 	r := &Relay{
 		config: config, store: config.Store, id: store.NewProcessID(config.ID),
-		queue: info.Queue(config.Lane), lease: lane.QueueLease, keep: cmp.Or(info.Keep, store.DefaultKeep),
-		rejected: map[int64]int{}, recent: map[int64]bool{}, notified: make(chan struct{}, 1),
+		queue: info.Queue(config.Lane), lease: lane.QueueLease, keep: cmp.Or(info.Keep, store.DefaultKeep), mixed: lane.External,
+		rejected: map[int64]int{}, recent: map[int64]bool{},
+		notified: make(chan struct{}, 1), listening: make(chan time.Time, 1),
 	}
 	r.joint.queue, _ = config.Backend.(backend.TxEnqueuer)
 	if _, limited := config.Backend.(backend.Limiter); limited {
@@ -194,7 +199,7 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 		return 0, false, err
 	}
 	room, err := r.findRoom(ctx, limit)
-	if err != nil || room == 0 {
+	if err != nil || room == 0 || r.idle() {
 		return 0, false, err
 	}
 	if r.inTransaction() {
@@ -218,6 +223,7 @@ func (r *Relay) start(ctx context.Context) (stop func()) {
 	if _, limited := r.config.Backend.(backend.Limiter); !limited && !r.config.NoWindow {
 		r.window = window.New(time.Now(), window.Rules{Lease: r.lease, MaxWait: r.config.MaxWait, Unordered: r.config.Unordered})
 	}
+	stopSharing := r.share()
 	stopHeartbeat := heartbeat.Start(r.store, r.log, r.process, &r.tally)
 	var background sync.WaitGroup
 	background.Go(func() { r.listen(ctx) })
@@ -230,6 +236,7 @@ func (r *Relay) start(ctx context.Context) (stop func()) {
 		cancel()
 		background.Wait()
 		stopHeartbeat()
+		stopSharing()
 		r.window = nil
 		r.log.Info("relay stopped")
 	}

@@ -21,10 +21,7 @@ func (r *Relay) noteSwitch(reason error) {
 		return // the other server still delivers what waits there
 	}
 	r.switched.Store(true)
-	select {
-	case r.notified <- struct{}{}:
-	default:
-	}
+	signal(r.notified, struct{}{})
 }
 
 // resend enqueues the messages again that wait in a queue that does not deliver them. Their

@@ -59,6 +59,9 @@ func test(t *testing.T, f func(b *testBundle)) {
 			calls: map[string][]time.Time{}, on: map[string]func(context.Context, any) error{}, after: map[string]func() error{},
 		}
 		b.store.Before(func(ctx context.Context, method string, request any) error {
+			if ctx.Value(uncounted{}) != nil {
+				return nil
+			}
 			b.mu.Lock()
 			b.calls[method] = append(b.calls[method], time.Now())
 			call := b.on[method]

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	lookGap = 10 * time.Millisecond // between two polls of a relay that was notified
+	lookGap = 10 * time.Millisecond // the first gap between two polls of a relay that expects rows
 	// noNotifications is the wait before the relay listens again where no notifications
 	// arrive, because only an operator can change that.
 	noNotifications = 10 * time.Minute
@@ -42,24 +42,39 @@ func (r *Relay) wait(ctx context.Context, began time.Time, claimed int, more boo
 	if more {
 		return
 	}
-	next := r.lane.readAt
-	if !r.full.lookAt.IsZero() {
-		next = earliest(next, r.full.lookAt)
-	} else if began.Before(r.lookUntil) {
-		next = earliest(next, time.Now().Add(lookGap))
-	}
 	select {
 	case <-ctx.Done():
 	case <-r.notified:
 		r.expectMore()
+	case since := <-r.listening:
+		r.lane.readAt, r.lane.staleUntil = time.Time{}, since
 	case <-r.full.more:
-	case <-time.After(time.Until(next)):
+	case <-time.After(time.Until(r.nextPoll(began))):
 	}
 }
 
-// expectMore makes the relay look every 10 ms for a while, because stores leave out
-// notifications that soon follow another one.
-func (r *Relay) expectMore() { r.lookUntil = time.Now().Add(store.NotifiedFor) }
+// nextPoll returns when to poll without a notification. began is the start of the last poll.
+func (r *Relay) nextPoll(began time.Time) time.Time {
+	next := r.lane.readAt
+	if r.lane.dueAt.After(began) {
+		next = earliest(next, r.lane.dueAt)
+	}
+	switch {
+	case !r.full.lookAt.IsZero():
+		return earliest(next, r.full.lookAt)
+	case r.full.more != nil:
+		return next
+	case began.Sub(r.expecting) >= store.NotifiedFor:
+		r.expecting = time.Time{}
+		return next
+	}
+	gap := max(lookGap, time.Since(r.expecting)) // doubles with each empty claim
+	return earliest(next, time.Now().Add(gap), r.expecting.Add(store.NotifiedFor))
+}
+
+// expectMore makes the relay claim several times, because stores leave out notifications that soon
+// follow another one.
+func (r *Relay) expectMore() { r.expecting = time.Now() }
 
 func sleep(ctx context.Context, wait time.Duration) {
 	select {
@@ -86,14 +101,13 @@ func (r *Relay) listen(ctx context.Context) {
 		began := time.Now()
 		listening := false
 		err := r.store.Listen(ctx, r.config.Lane, func() {
-			if !listening {
-				listening = true
-				report(nil)
+			if listening {
+				signal(r.notified, struct{}{})
+				return
 			}
-			select {
-			case r.notified <- struct{}{}:
-			default: // the relay has not seen the last one yet
-			}
+			listening = true
+			report(nil)
+			signal(r.listening, time.Now())
 		})
 		if ctx.Err() != nil {
 			return
@@ -108,5 +122,13 @@ func (r *Relay) listen(ctx context.Context) {
 		report(err)
 		r.log.Warn("no notifications, so rows are found by polling", "error", err, "again_in", wait.Round(time.Millisecond).String())
 		sleep(ctx, wait)
+	}
+}
+
+// signal does nothing if the relay has not seen the last value yet.
+func signal[T any](to chan<- T, value T) {
+	select {
+	case to <- value:
+	default:
 	}
 }

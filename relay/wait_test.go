@@ -27,6 +27,7 @@ type silentStore struct {
 }
 
 func (s *silentStore) Listen(ctx context.Context, _ string, notify func()) error {
+	notify()
 	s.notify <- notify
 	<-ctx.Done()
 	return nil
@@ -53,8 +54,8 @@ func TestNotifiedRelayKeepsLooking(t *testing.T) {
 				notify()
 				b.sleep(after)
 				ids := b.fire("a", 1)
-				b.sleep(lookGap)
-				b.wantIDs("enqueued within 10ms", b.queue.ids(), ids)
+				b.sleep(max(lookGap, after))
+				b.wantIDs("enqueued within the time since the notification", b.queue.ids(), ids)
 			})
 		})
 	}
@@ -68,8 +69,8 @@ func TestNotifiedRelayStopsLooking(t *testing.T) {
 		notify()
 		b.sleep(600 * time.Millisecond)
 		claims := b.count("Claim")
-		if claims < 50 || claims > 54 {
-			b.Errorf("%d claims in the 500ms after a notification, want about 52", claims)
+		if claims != 8 {
+			b.Errorf("%d claims in the 500ms after a notification, want 8", claims)
 		}
 		b.sleep(50 * time.Minute)
 		if later := b.count("Claim"); later != claims {

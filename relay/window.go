@@ -114,3 +114,16 @@ func (r *Relay) checkReturned(ctx context.Context, added int) {
 		r.switched.Store(true)
 	}
 }
+
+// countForeign counts the program's own tasks in the queue, while messages wait behind them.
+func (r *Relay) countForeign(ctx context.Context, lane store.Lane) {
+	queue, ok := r.config.Backend.(backend.Depther)
+	if !ok || !r.mixed || r.queueDown || lane.Queued == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, depthTimeout)
+	defer cancel()
+	if depth, err := queue.Depth(ctx, r.queue); err == nil && depth.Ready != nil {
+		r.window.Share(lane.Queued, *depth.Ready-lane.Queued)
+	}
+}

@@ -11,7 +11,7 @@ import (
 // as behind a pooler in transaction mode. Relays then only poll.
 var ErrNoNotifications = errors.New("notifications do not arrive over this connection")
 
-// NotifiedFor is how long a notified relay keeps looking for more rows, every 10 ms.
+// NotifiedFor is how long a notified relay keeps looking for more rows, first after 10 ms.
 // Stores may leave out notifications that fall into this time.
 const NotifiedFor = 500 * time.Millisecond
 
@@ -24,6 +24,12 @@ type Lane struct {
 	EnqueuedAt, TakenAt time.Time
 	// Expired reports whether a row's lease has expired while its message was queued.
 	Expired bool
+
+	// A store may leave the fields below zero. They save a relay claims that would find nothing.
+
+	NoneExpired bool          // no lease has expired, neither of a queued row nor of a running one
+	DueIn       time.Duration // no pending row is due before then, except those of paused receivers
+	Queued      int           // claimed rows that no worker has taken
 }
 
 // ClaimRequest asks for due rows of receivers, or for rows with an expired lease.

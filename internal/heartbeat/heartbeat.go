@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -25,7 +26,7 @@ const (
 )
 
 // Start writes the row of a process now and every 10 s, until stop is called. It only logs
-// failures.
+// failures. The rows of one store are written together.
 //
 // describe returns ID, Kind and Lanes of the process, and optionally Slots, Running and
 // Queue. It is called from another goroutine. Start adds the version, the start time and
@@ -34,26 +35,26 @@ const (
 // stop deletes the row within a second. Call it after the last run, because a worker is
 // alive until then.
 func Start(st store.Store, log *slog.Logger, describe func() store.Process, tally *Tally) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	stopped := make(chan struct{})
 	h := &heartbeat{
 		store: st, log: cmp.Or(log, slog.Default()), describe: describe, tally: tally,
 		same: store.Process{
 			StartedAt: time.Now().UTC().Truncate(time.Microsecond), Digest: digest(st.Info().Registry), Version: buildinfo.Read().Version,
 		},
-		compare: comparison{logged: map[string]time.Time{}},
 	}
 	for _, receiver := range st.Info().Registry.Receivers("") {
 		h.same.Receivers = append(h.same.Receivers, receiver.Key)
 	}
-	go func() {
-		defer close(stopped)
-		h.run(ctx)
-	}()
-	return func() {
-		cancel()
-		<-stopped
-	}
+	w, leave := writers.Join(st, func() *writer { return startWriter(st) })
+	w.add(h)
+	return sync.OnceFunc(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+		defer cancel()
+		if leave() {
+			w.stop()
+		}
+		w.remove(ctx, h)
+		h.end(ctx)
+	})
 }
 
 type heartbeat struct {
@@ -62,26 +63,10 @@ type heartbeat struct {
 	describe func() store.Process
 	tally    *Tally
 	same     store.Process // what all rows of the process have
-	failing  bool
-	compare  comparison
 }
 
-func (h *heartbeat) run(ctx context.Context) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for n := 0; ctx.Err() == nil; n++ {
-		err := h.beat(ctx, n%compareEach == 0)
-		if err != nil && !h.failing && ctx.Err() == nil {
-			h.log.Warn("heartbeat failed, the status of this process may be out of date", "error", err)
-		}
-		h.failing = err != nil
-		select {
-		case <-ctx.Done():
-		case <-ticker.C:
-		}
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-	defer cancel()
+// end writes the last counts and deletes the row.
+func (h *heartbeat) end(ctx context.Context) {
 	process := h.process()
 	process.Stopped = true
 	if err := h.tally.write(ctx, h.store); err != nil {
@@ -90,26 +75,6 @@ func (h *heartbeat) run(ctx context.Context) {
 	if err := h.store.Heartbeat(ctx, process); err != nil {
 		h.log.Debug("the row of the stopped process remains until its heartbeat is a day old", "error", err)
 	}
-}
-
-// beat writes the row and then the counts. With compare it also reads the rows of the other
-// processes.
-func (h *heartbeat) beat(ctx context.Context, compare bool) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	own := h.process()
-	if err := h.store.Heartbeat(ctx, own); err != nil {
-		return err
-	}
-	if err := h.tally.write(ctx, h.store); err != nil || !compare {
-		return err
-	}
-	all, err := h.store.Processes(ctx)
-	if err != nil {
-		return err
-	}
-	h.compare.log(h.log, own.ID, all)
-	return nil
 }
 
 func (h *heartbeat) process() store.Process {

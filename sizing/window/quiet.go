@@ -43,7 +43,7 @@ func (w *Window) Ready(messages int) { w.ready = messages }
 // Stalled reports whether workers take nothing for much longer than usual.
 func (w *Window) Stalled(now time.Time) bool {
 	usual := w.rules.Lease
-	if w.drain > 0 {
+	if w.drain > 0 && w.share <= 0 {
 		usual = max(5*patience, time.Duration(10/w.drain*float64(time.Second)))
 	}
 	return len(w.sent) > 0 && now.Sub(w.since) > usual

@@ -25,6 +25,8 @@ const (
 	smallest = 2      // so that a worker finds the next message when a run has ended
 	largest  = 10_000 // a larger one has no use, because looks are frequent
 
+	largestShare = 100_000 // each poll reads all claimed rows
+
 	defaultMaxWait = 10 * time.Second
 )
 
@@ -42,6 +44,7 @@ type Rules struct {
 type Window struct {
 	rules Rules
 	size  int
+	share int    // the smallest size beside foreign messages
 	sent  []sent // messages that may still wait, oldest first
 	drain float64
 	wait  time.Duration // of the newest message that a worker took
@@ -78,14 +81,14 @@ func New(now time.Time, rules Rules) *Window {
 func (w *Window) Room(now time.Time) int {
 	switch {
 	case !w.full():
-		return w.size - len(w.sent)
+		return w.Size() - len(w.sent)
 	case w.Probe(now):
 		return 1
 	}
 	return 0
 }
 
-func (w *Window) full() bool { return 4*(w.size-len(w.sent)) < w.size }
+func (w *Window) full() bool { return 4*(w.Size()-len(w.sent)) < w.Size() }
 
 // Sent adds messages that are in the queue, or may be.
 func (w *Window) Sent(now time.Time, messages []waybill.Message) {
@@ -128,7 +131,14 @@ func (w *Window) resize(message sent, wait time.Duration) {
 func (w *Window) Waiting() int { return len(w.sent) }
 
 // Size returns how many messages may wait at most.
-func (w *Window) Size() int { return w.size }
+func (w *Window) Size() int { return max(w.size, w.share) }
+
+// Share lets the lane have as many messages in the queue as other senders have. Their backlog makes
+// each wait long, and a window that followed the wait would starve the lane. own counts the messages
+// of all relays.
+func (w *Window) Share(own, foreign int) {
+	w.share = min(len(w.sent)+foreign-own, foreign, largestShare)
+}
 
 // Drain returns how many messages workers start per second while there are enough. Zero
 // is unknown.

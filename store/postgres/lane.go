@@ -4,32 +4,54 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/lanes"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
+// Lanes is Lane for several lanes in one transaction. Relays call it.
+func (s *Store) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
+	return s.operations.lanes(ctx, fmt.Sprintf("%d lanes", len(names)), names)
+}
+
 func (o *operations) Lane(ctx context.Context, lane string) (store.Lane, error) {
-	receivers := column(o.registry.Receivers(lane), func(r *waybill.Receiver) string { return r.Key })
-	var lanes []store.Lane
-	read := func(r scan.Row, l *store.Lane) error {
-		return r.Scan(scan.Time(&l.EnqueuedAt), scan.Time(&l.TakenAt), &l.Expired)
-	}
+	found, err := o.lanes(ctx, "lane "+lane, []string{lane})
+	return found[lane], err
+}
+
+func (o *operations) lanes(ctx context.Context, what string, names []string) (map[string]store.Lane, error) {
+	receivers := lanes.Receivers(o.registry, names)
+	var claimed []lanes.Claimed
+	var next []lanes.Next
 	var pauses []store.Pause
-	err := o.send(ctx, query(&lanes, read, laneSQL, receivers, o.oldestClaimed(receivers)),
-		query(&pauses, scan.Pause, pausesSQL+` AND lane = $1::text ORDER BY receiver`, lane))
+	err := o.send(ctx,
+		query(&claimed, lanes.ScanClaimed, laneSQL, receivers, o.oldestClaimed(receivers)),
+		query(&next, lanes.ScanNext, nextDueSQL, receivers, o.claimFrom(receivers)),
+		query(&pauses, scan.Pause, pausesSQL+` AND lane = ANY($1::text[]) ORDER BY receiver`, names))
 	if err != nil {
-		return store.Lane{}, fmt.Errorf("read the state of lane %s: %w", lane, err)
+		return nil, fmt.Errorf("read the state of %s: %w", what, err)
 	}
-	lanes[0].Pauses = pauses
-	return lanes[0], nil
+	return lanes.Combine(o.registry, names, pauses, claimed, next), nil
 }
 
 // laneSQL reads the rows in flight. It leaves out times in the future, which exist after
 // the clock was set back.
 const laneSQL = `
-SELECT max(enqueued_at) FILTER (WHERE taken_at IS NOT NULL AND enqueued_at <= now()),
+SELECT receiver,
+       max(enqueued_at) FILTER (WHERE taken_at IS NOT NULL AND enqueued_at <= now()),
        max(taken_at) FILTER (WHERE taken_at <= now()),
-       COALESCE(bool_or(taken_at IS NULL AND lease_expires_at <= now()), false)
+       count(*) FILTER (WHERE taken_at IS NULL),
+       COALESCE(bool_or(taken_at IS NULL AND lease_expires_at <= now()), false),
+       COALESCE(bool_or(lease_expires_at <= now()), false)
   FROM waybill.delivery
- WHERE status = 'claimed' AND id >= $2::bigint AND array_position($1::text[], receiver) IS NOT NULL`
+ WHERE status = 'claimed' AND id >= $2::bigint AND array_position($1::text[], receiver) IS NOT NULL
+ GROUP BY receiver`
+
+// nextDueSQL starts where a claim starts: see start.go.
+const nextDueSQL = `
+SELECT receiver, available_at, now()
+  FROM unnest($1::text[], $2::timestamptz[]) AS start (receiver, at)
+ CROSS JOIN LATERAL (
+       SELECT available_at FROM waybill.delivery AS d
+        WHERE d.status = 'pending' AND d.receiver = start.receiver AND d.available_at >= start.at
+        ORDER BY available_at LIMIT 1) AS first`

@@ -19,21 +19,21 @@ const probeWait = 5 * time.Second
 // probeChannel is separate, because a pooler can leave a connection listening to it.
 func (o *operations) probeChannel() string { return o.namespace + "_probe" }
 
-// Listen uses a connection of its own, outside the pool. It notices within three timeouts
+// Listen uses one connection for all lanes, outside the pool. It notices within three timeouts
 // that the server is gone.
 func (o *operations) Listen(ctx context.Context, lane string, notify func()) error {
 	if o.tx != nil {
 		return fmt.Errorf("listen for notifications in a transaction: %w", store.ErrNoNotifications)
 	}
-	err := o.listen(ctx, lane, notify)
+	err := o.listeners.Listen(ctx, lane, notify, o.listen)
 	if ctx.Err() != nil {
 		return nil
 	}
 	return fmt.Errorf("listen for notifications: %w", err)
 }
 
-func (o *operations) listen(ctx context.Context, lane string, notify func()) error {
-	l := &listener{operations: o, lane: lane, notify: notify}
+func (o *operations) listen(ctx context.Context, notify func(lane string)) error {
+	l := &listener{operations: o, notify: notify}
 	if err := o.within(ctx, func(ctx context.Context) (err error) {
 		l.conn, err = o.connect(ctx)
 		return err
@@ -52,7 +52,7 @@ func (o *operations) listen(ctx context.Context, lane string, notify func()) err
 	if err := l.exec(ctx, "LISTEN "+quote(o.dueChannel())); err != nil {
 		return err
 	}
-	for notify(); ; {
+	for notify(""); ; {
 		if err := l.wait(ctx); err != nil {
 			return err
 		}
@@ -63,8 +63,7 @@ func (o *operations) listen(ctx context.Context, lane string, notify func()) err
 type listener struct {
 	operations *operations
 	conn       *pgx.Conn
-	lane       string
-	notify     func()
+	notify     func(lane string)
 	proven     bool // a notification has arrived
 }
 
@@ -141,7 +140,7 @@ func (l *listener) wait(ctx context.Context) error {
 }
 
 // next returns the next notification, or nil when the time of waiting is over. It calls
-// notify if the notification is for the lane.
+// notify if the notification is for a lane.
 func (l *listener) next(ctx, waiting context.Context) (*pgconn.Notification, error) {
 	notification, err := l.conn.WaitForNotification(waiting)
 	if err != nil {
@@ -151,8 +150,8 @@ func (l *listener) next(ctx, waiting context.Context) (*pgconn.Notification, err
 		return nil, err
 	}
 	l.proven = true
-	if notification.Channel == l.operations.dueChannel() && (notification.Payload == "" || notification.Payload == l.lane) {
-		l.notify()
+	if notification.Channel == l.operations.dueChannel() {
+		l.notify(notification.Payload)
 	}
 	return notification, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/fanout"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -31,6 +32,7 @@ type operations struct {
 	format      *atomic.Int64 // of the tables, at the last Check
 	clockOffset *atomic.Int64 // microseconds; not zero in tests only
 	notices     *notices
+	listeners   *fanout.Listeners
 	starts      *claimStarts
 	reconnects  *reconnects
 	spare       chan struct{} // has room for one connection outside the pool
@@ -44,6 +46,7 @@ func newOperations(pool *pgxpool.Pool, reg *waybill.Registry, options Options) *
 		pool: pool, registry: reg, namespace: options.Namespace, timeout: options.Timeout, pollOnly: options.PollOnly,
 		keep: options.Keep, logger: options.Logger, strict: new(atomic.Bool), format: new(atomic.Int64), clockOffset: new(atomic.Int64),
 		notices: newNotices(), starts: newClaimStarts(), reconnects: new(reconnects), spare: make(chan struct{}, 1),
+		listeners: new(fanout.Listeners),
 	}
 }
 

@@ -9,22 +9,44 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
+// Heartbeats is Heartbeat for several relays and workers in one transaction. They call it.
+func (s *Store) Heartbeats(ctx context.Context, processes []store.Process) error {
+	return s.operations.heartbeats(ctx, fmt.Sprintf("%d relays and workers", len(processes)), processes)
+}
+
 func (o *operations) Heartbeat(ctx context.Context, p store.Process) error {
-	queue, _ := json.Marshal(p.Queue) // it has only numbers and text
-	write := exec(stoppedSQL, p.ID)
-	if !p.Stopped {
-		write = exec(heartbeatSQL, p.ID, p.Kind, p.Version, append([]string{}, p.Lanes...), append([]string{}, p.Receivers...),
-			p.Slots, p.Running, p.Digest, string(queue))
+	return o.heartbeats(ctx, p.ID, []store.Process{p})
+}
+
+func (o *operations) heartbeats(ctx context.Context, of string, processes []store.Process) error {
+	var writes []statement
+	var running []store.Process
+	for _, p := range processes {
+		if p.Stopped {
+			writes = append(writes, exec(stoppedSQL, p.ID))
+		} else {
+			running = append(running, p)
+		}
 	}
-	if err := o.send(ctx, write, exec(forgetProcessesSQL)); err != nil {
-		return fmt.Errorf("write the heartbeat of %s: %w", p.ID, err)
+	rows, err := json.Marshal(running)
+	if len(running) > 0 {
+		writes = append(writes, exec(heartbeatSQL, string(rows)))
+	}
+	if err == nil {
+		err = o.send(ctx, append(writes, exec(forgetProcessesSQL))...)
+	}
+	if err != nil {
+		return fmt.Errorf("write the heartbeat of %s: %w", of, err)
 	}
 	return nil
 }
 
 const heartbeatSQL = `
 INSERT INTO waybill.process (id, kind, version, started_at, seen_at, lanes, receivers, slots, running, digest, queue)
-VALUES ($1::text, $2::text, $3::text, now(), now(), $4::text[], $5::text[], $6::integer, $7::integer, $8::text, $9::text::json)
+SELECT id, kind, version, now(), now(), COALESCE(lanes, '{}'), COALESCE(receivers, '{}'), slots, running, digest,
+       COALESCE(queue, 'null')
+  FROM json_to_recordset($1::text::json) AS p (
+       id text, kind text, version text, lanes text[], receivers text[], slots integer, running integer, digest text, queue json)
     ON CONFLICT (id) DO UPDATE
    SET seen_at = excluded.seen_at, lanes = excluded.lanes, receivers = excluded.receivers, slots = excluded.slots,
        running = excluded.running, digest = excluded.digest, queue = excluded.queue`

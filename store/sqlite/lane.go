@@ -2,30 +2,49 @@ package sqlite
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/lanes"
 )
 
 // It reads claimed rows only. Times in the future come from before the clock was set back.
 const laneSQL = `
-SELECT max(enqueued_at) FILTER (WHERE taken_at IS NOT NULL AND enqueued_at <= ?1), max(taken_at) FILTER (WHERE taken_at <= ?1),
-       COALESCE(max(taken_at IS NULL AND lease_expires_at <= ?1), 0)
+SELECT receiver, max(enqueued_at) FILTER (WHERE taken_at IS NOT NULL AND enqueued_at <= ?1),
+       max(taken_at) FILTER (WHERE taken_at <= ?1), count(*) FILTER (WHERE taken_at IS NULL),
+       COALESCE(max(taken_at IS NULL AND lease_expires_at <= ?1), 0), COALESCE(max(lease_expires_at <= ?1), 0)
   FROM waybill_delivery INDEXED BY waybill_delivery_claimed
- WHERE status = 'claimed' AND receiver IN (SELECT value FROM json_each(?2))`
+ WHERE status = 'claimed' AND receiver IN (SELECT value FROM json_each(?2))
+ GROUP BY receiver`
+
+const nextDueSQL = `
+SELECT value, (SELECT min(available_at) FROM waybill_delivery INDEXED BY waybill_delivery_due
+                WHERE status = 'pending' AND receiver = value) AS first, ?1
+  FROM json_each(?2) WHERE first IS NOT NULL`
+
+// Lanes is Lane for several lanes at once. Relays call it.
+func (s *Store) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
+	return s.db.lanes(ctx, fmt.Sprintf("read %d lanes", len(names)), names)
+}
 
 func (d *database) Lane(ctx context.Context, lane string) (store.Lane, error) {
-	receivers := []string{}
-	for _, receiver := range d.registry.Receivers(lane) {
-		receivers = append(receivers, receiver.Key)
+	found, err := d.lanes(ctx, "read lane "+lane, []string{lane})
+	return found[lane], err
+}
+
+func (d *database) lanes(ctx context.Context, what string, names []string) (map[string]store.Lane, error) {
+	now, receivers := d.now(), jsonArray(lanes.Receivers(d.registry, names))
+	claimed, err := find(ctx, d, what, lanes.ScanClaimed, laneSQL, now, receivers)
+	if err != nil {
+		return nil, err
 	}
-	read := func(r scan.Row, l *store.Lane) error {
-		return r.Scan(scan.Time(&l.EnqueuedAt), scan.Time(&l.TakenAt), &l.Expired)
+	next, err := find(ctx, d, what, lanes.ScanNext, nextDueSQL, now, receivers)
+	if err != nil {
+		return nil, err
 	}
-	now := d.now()
-	result, err := findOne(ctx, d, "read lane "+lane, read, laneSQL, now, jsonArray(receivers))
-	if err == nil {
-		result.Pauses, err = find(ctx, d, "read the pauses of lane "+lane, scan.Pause, pausesSQL, now, lane)
+	pauses, err := d.Pauses(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return result, err
+	return lanes.Combine(d.registry, names, pauses, claimed, next), nil
 }

@@ -2,32 +2,29 @@ package sqlite
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/fanout"
 )
 
 // notifier brings notifications from a commit to the listeners of this process.
 type notifier struct {
-	mu        sync.Mutex
-	listeners map[*listener]bool
-	open      bool            // a transaction of the pool has the write lock
-	lanes     map[string]bool // that became due in it: true if the rows are old
-}
+	listeners fanout.Listeners
+	committed chan struct{} // signals a commit that made rows due
 
-// listener is one call of Listen.
-type listener struct {
-	lane  string
-	added chan struct{} // new rows, which the watch may have noticed before
-	due   chan struct{} // old rows, such as those of a pause that has ended
+	mu    sync.Mutex
+	open  bool            // a transaction of the pool has the write lock
+	lanes map[string]bool // that became due in it: true if the rows are old
+	due   map[string]bool // lanes with old rows that are due, because the watch finds only new ones
 }
 
 func newNotifier() *notifier {
-	return &notifier{listeners: map[*listener]bool{}, lanes: map[string]bool{}}
+	return &notifier{committed: make(chan struct{}, 1), lanes: map[string]bool{}, due: map[string]bool{}}
 }
 
 func (n *notifier) begin() {
@@ -50,34 +47,27 @@ func (n *notifier) add(lane string, old bool) {
 func (n *notifier) end(committed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for l := range n.listeners {
-		old, ok := n.lanes[l.lane]
-		if !ok || !committed {
-			continue
-		}
-		signal := l.added
-		if old {
-			signal = l.due
+	if committed && len(n.lanes) > 0 {
+		for lane, old := range n.lanes {
+			if old {
+				n.due[lane] = true
+			}
 		}
 		select {
-		case signal <- struct{}{}:
-		default: // it has not answered the last one yet
+		case n.committed <- struct{}{}:
+		default: // the last signal has not been seen yet
 		}
 	}
 	n.open = false
 	clear(n.lanes)
 }
 
-func (n *notifier) listen(lane string) (l *listener, stop func()) {
-	l = &listener{lane: lane, added: make(chan struct{}, 1), due: make(chan struct{}, 1)}
+// takeDue returns and forgets the lanes whose old rows became due.
+func (n *notifier) takeDue() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.listeners[l] = true
-	return l, func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		delete(n.listeners, l)
-	}
+	defer clear(n.due)
+	return slices.Collect(maps.Keys(n.due))
 }
 
 // notifyAtCommit notifies the lanes of receivers once the transaction is committed. old is
@@ -96,121 +86,35 @@ func (d *database) Listen(ctx context.Context, lane string, notify func()) error
 	if d.bound != nil {
 		return store.ErrNoNotifications // no other process sees the transaction
 	}
-	l, stop := d.notifier.listen(lane)
-	defer stop()
-	watch, err := d.watch(ctx, lane)
+	if err := d.notifier.listeners.Listen(ctx, lane, notify, d.listen); err != nil {
+		return fmt.Errorf("listen for new deliveries: %w", err)
+	}
+	return nil
+}
+
+func (d *database) listen(ctx context.Context, notify func(lane string)) error {
+	d.notifier.takeDue() // the first notification covers them
+	watch, err := d.watch(ctx)
 	if err != nil {
-		return listenError(ctx, err)
+		return err
 	}
 	defer watch.close()
 	ticker := time.NewTicker(watchEvery)
 	defer ticker.Stop()
-	for notify(); ; {
-		due := false
+	for notify(""); ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-l.due:
-			due = true
-		case <-l.added:
+		case <-d.notifier.committed:
 		case <-ticker.C:
 		}
+		due := d.notifier.takeDue()
 		added, err := watch.look(ctx)
 		if err != nil {
-			return listenError(ctx, err)
+			return err
 		}
-		if added || due {
-			notify()
-		}
-	}
-}
-
-func listenError(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return nil
-	}
-	return fmt.Errorf("listen for new deliveries: %w", err)
-}
-
-const watchEvery = 50 * time.Millisecond
-
-// watch notices rows that other connections add. It has a connection of its own, because
-// data_version does not change with commits of the same connection.
-type watch struct {
-	db      *database
-	lane    string
-	pool    *sql.DB // nil for a database in memory, which has no other connections
-	conn    *sql.Conn
-	version int64 // of the file
-	newest  int64 // delivery seen
-}
-
-func (d *database) watch(ctx context.Context, lane string) (*watch, error) {
-	w := &watch{db: d, lane: lane}
-	if d.path == memory {
-		return w, nil
-	}
-	var err error
-	if w.pool, err = d.openPool(); err != nil {
-		return nil, err
-	}
-	if w.conn, err = w.pool.Conn(ctx); err == nil {
-		_, err = w.look(ctx)
-	}
-	if err != nil {
-		w.close()
-		return nil, err
-	}
-	return w, nil
-}
-
-func (w *watch) close() {
-	if w.conn != nil {
-		w.conn.Close()
-	}
-	if w.pool != nil {
-		w.pool.Close()
-	}
-}
-
-const (
-	// This reads a counter in shared memory, so that watching an idle file costs nothing.
-	dataVersionSQL = `PRAGMA data_version`
-	// Claims and acks change the file too. Only new rows count.
-	newestSQL = `SELECT COALESCE(MAX(id), 0) FROM waybill_delivery`
-	// Ids are in the order of the commits, because one transaction writes at a time.
-	newReceiversSQL = `SELECT DISTINCT receiver FROM waybill_delivery WHERE id > ? AND id <= ?`
-)
-
-// look reports whether rows of the lane were added since the last look.
-func (w *watch) look(ctx context.Context) (bool, error) {
-	if w.conn == nil {
-		return false, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, w.db.timeout)
-	defer cancel()
-	var version, newest int64
-	if err := w.conn.QueryRowContext(ctx, dataVersionSQL).Scan(&version); err != nil {
-		return false, err
-	}
-	if version == w.version {
-		return false, nil
-	}
-	if err := w.conn.QueryRowContext(ctx, w.db.sql(newestSQL)).Scan(&newest); err != nil {
-		return false, err
-	}
-	first := w.version == 0
-	before := w.newest
-	w.version, w.newest = version, max(newest, before)
-	if first || newest <= before {
-		return false, nil
-	}
-	receivers, err := collect(ctx, w.conn, scan.One[string], w.db.sql(newReceiversSQL), before, newest)
-	for _, key := range receivers {
-		// A receiver that only the other program declares may be of this lane.
-		if receiver := w.db.registry.Receiver(key); receiver == nil || receiver.Lane == w.lane {
-			return true, nil
+		for _, lane := range slices.Compact(slices.Sorted(slices.Values(append(due, added...)))) {
+			notify(lane)
 		}
 	}
-	return false, err
 }

@@ -31,6 +31,7 @@ func TestStatementsReadNoWholeTable(t *testing.T) {
 		{"claim expired rows", expiredSQL, []string{claimed}},
 		{"claim", claimSQL, []string{owedByID}},
 		{"release", releaseSQL, []string{owedByID}},
+		{"next due row", nextDueSQL, []string{`waybill_delivery_due (receiver=?)`}},
 		{"lane", laneSQL, []string{claimed}},
 		{"read offered rows", offeredSQL, []string{owedByID}},
 		{"take", takeSQL, []string{owedByID}},

@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill/store"
@@ -18,7 +19,9 @@ VALUES (?2, ?3, ?4, ?1, ?1, ?5, ?6, ?7, ?8, ?9, ?10)
        running = excluded.running, digest = excluded.digest, queue = excluded.queue`
 
 	// A process that was killed leaves its row.
-	forgetSQL = `DELETE FROM waybill_process WHERE id = ?1 OR seen_at <= ?2`
+	forgetSQL = `DELETE FROM waybill_process WHERE seen_at <= ?1`
+
+	stoppedSQL = `DELETE FROM waybill_process WHERE id = ?1`
 
 	processesSQL = `
 SELECT id, kind, version, started_at, seen_at, lanes, receivers, slots, running, digest, queue
@@ -27,20 +30,38 @@ SELECT id, kind, version, started_at, seen_at, lanes, receivers, slots, running,
 
 const processesKept = 24 * time.Hour
 
+// Heartbeats is Heartbeat for several relays and workers in one transaction. They call it.
+func (s *Store) Heartbeats(ctx context.Context, processes []store.Process) error {
+	return s.db.heartbeats(ctx, fmt.Sprintf("%d relays and workers", len(processes)), processes)
+}
+
 func (d *database) Heartbeat(ctx context.Context, p store.Process) error {
-	queue, _ := json.Marshal(p.Queue) // it has only numbers and text
-	_, err := write(ctx, d, "write the heartbeat of "+p.ID, func(s *step) (any, error) {
-		stopped := ""
-		if p.Stopped {
-			stopped = p.ID
+	return d.heartbeats(ctx, p.ID, []store.Process{p})
+}
+
+func (d *database) heartbeats(ctx context.Context, of string, processes []store.Process) error {
+	_, err := write(ctx, d, "write the heartbeat of "+of, func(s *step) (any, error) {
+		if _, err := s.change(forgetSQL, s.now-processesKept.Microseconds()); err != nil {
+			return nil, err
 		}
-		_, err := s.change(forgetSQL, stopped, s.now-processesKept.Microseconds())
-		if err == nil && !p.Stopped {
-			_, err = s.change(heartbeatSQL, s.now, p.ID, p.Kind, p.Version,
-				jsonArray(p.Lanes), jsonArray(p.Receivers), p.Slots, p.Running, p.Digest, string(queue))
+		for _, p := range processes {
+			if err := s.heartbeat(p); err != nil {
+				return nil, err
+			}
 		}
-		return nil, err
+		return nil, nil
 	})
+	return err
+}
+
+func (s *step) heartbeat(p store.Process) (err error) {
+	if p.Stopped {
+		_, err = s.change(stoppedSQL, p.ID)
+		return err
+	}
+	queue, _ := json.Marshal(p.Queue) // it has only numbers and text
+	_, err = s.change(heartbeatSQL, s.now, p.ID, p.Kind, p.Version,
+		jsonArray(p.Lanes), jsonArray(p.Receivers), p.Slots, p.Running, p.Digest, string(queue))
 	return err
 }
 

@@ -116,6 +116,19 @@ var listenCases = []testCase{
 		b.fire(raw("bulk"), raw("mail"))
 		b.wantNotified(l, "events of two lanes")
 	}},
+	{"serves several lanes, also after one has ended", func(b *testBundle) {
+		b.setupListen()
+		if b.NoNotifications {
+			return
+		}
+		bulk, mail := b.listen("bulk"), b.listen("mail")
+		b.wantQuiet(mail, "events of another lane", func() { b.fire(raw("bulk")) })
+		b.wantNotified(bulk, "its events")
+		bulk.stop()
+		equal(b, "error", <-bulk.ended, nil)
+		b.fire(raw("mail"))
+		b.wantNotified(mail, "the end of another listener")
+	}},
 	{"does not notify if nothing became due", func(b *testBundle) {
 		b.setupListen()
 		if b.NoNotifications {

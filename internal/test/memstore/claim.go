@@ -17,14 +17,21 @@ func (s *Store) Lane(ctx context.Context, lane string) (store.Lane, error) {
 				found.Pauses = append(found.Pauses, pause)
 			}
 		}
+		found.DueIn, found.NoneExpired = 24*time.Hour, true
 		for _, row := range t.deliveries.all() {
-			receiver := t.info.Registry.Receiver(row.Receiver)
+			if receiver := t.info.Registry.Receiver(row.Receiver); receiver == nil || receiver.Lane != lane {
+				continue
+			}
+			expired := t.claimable(row, store.ClaimRequest{Expired: true})
+			found.NoneExpired = found.NoneExpired && !expired
 			switch {
-			case receiver == nil || receiver.Lane != lane || row.Status != claimed:
+			case row.Status != claimed:
+				found.DueIn = min(found.DueIn, max(row.AvailableAt.Sub(t.now), 0))
 			case !row.TakenAt.IsZero():
 				found.EnqueuedAt, found.TakenAt = latest(found.EnqueuedAt, row.EnqueuedAt), latest(found.TakenAt, row.TakenAt)
-			case !row.LeaseExpiresAt.After(t.now):
-				found.Expired = true
+			default:
+				found.Queued++
+				found.Expired = found.Expired || expired
 			}
 		}
 		return found, nil

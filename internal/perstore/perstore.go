@@ -1,0 +1,48 @@
+// Package perstore lets the relays and workers of one store share work in a process. So the idle
+// cost of a program does not grow with its lanes.
+package perstore
+
+import (
+	"reflect"
+	"sync"
+
+	"github.com/waybill-go/waybill/store"
+)
+
+// Values has one T for each store that is in use. The zero value is ready to use.
+type Values[T any] struct {
+	mu      sync.Mutex
+	byStore map[store.Store]*entry[T]
+}
+
+type entry[T any] struct {
+	value T
+	users int
+}
+
+// Join returns the value of a store, and calls create for its first user. leave reports whether the
+// caller was the last one.
+func (v *Values[T]) Join(st store.Store, create func() T) (value T, leave func() (last bool)) {
+	if !reflect.ValueOf(st).Comparable() {
+		return create(), func() bool { return true }
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.byStore == nil {
+		v.byStore = map[store.Store]*entry[T]{}
+	}
+	e := v.byStore[st]
+	if e == nil {
+		e = &entry[T]{value: create()}
+		v.byStore[st] = e
+	}
+	e.users++
+	return e.value, func() bool {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		if e.users--; e.users == 0 {
+			delete(v.byStore, st)
+		}
+		return e.users == 0
+	}
+}

@@ -1,0 +1,102 @@
+// Package fanout lets all calls of a store's Listen share one connection.
+package fanout
+
+import (
+	"context"
+	"sync"
+)
+
+// Source listens until ctx ends or it fails. It calls notify with a lane, or with an empty name
+// for all lanes. Its first call means that it listens.
+type Source func(ctx context.Context, notify func(lane string)) error
+
+// Listeners are the calls of one store. The zero value is ready to use.
+type Listeners struct {
+	mu      sync.Mutex
+	current *session
+}
+
+// session is one run of a Source.
+type session struct {
+	calls     map[chan struct{}]string // with their lanes
+	listening bool
+	stop      context.CancelFunc
+	ended     chan struct{}
+	err       error
+}
+
+// Listen is store.Store.Listen. The first call starts source, and the last one stops it. If source
+// fails, all calls return its error.
+func (l *Listeners) Listen(ctx context.Context, lane string, notify func(), source Source) error {
+	notified := make(chan struct{}, 1)
+	s := l.join(ctx, lane, notified, source)
+	defer l.leave(s, notified)
+	for {
+		select {
+		case <-notified:
+			notify()
+		case <-s.ended:
+			if ctx.Err() != nil {
+				return nil
+			}
+			return s.err
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (l *Listeners) join(ctx context.Context, lane string, notified chan struct{}, source Source) *session {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.current == nil {
+		ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+		l.current = &session{calls: map[chan struct{}]string{}, stop: stop, ended: make(chan struct{})}
+		go l.run(ctx, l.current, source)
+	}
+	l.current.calls[notified] = lane
+	if l.current.listening {
+		notified <- struct{}{}
+	}
+	return l.current
+}
+
+func (l *Listeners) run(ctx context.Context, s *session, source Source) {
+	defer close(s.ended)
+	s.err = source(ctx, func(lane string) { l.notify(s, lane) })
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.current == s {
+		l.current = nil
+	}
+}
+
+func (l *Listeners) notify(s *session, lane string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.listening = true
+	for notified, wanted := range s.calls {
+		if lane != "" && lane != wanted {
+			continue
+		}
+		select {
+		case notified <- struct{}{}:
+		default: // the call has not seen the last one yet
+		}
+	}
+}
+
+// leave waits for the source if this was the last call, so that its connection is closed.
+func (l *Listeners) leave(s *session, notified chan struct{}) {
+	l.mu.Lock()
+	delete(s.calls, notified)
+	last := len(s.calls) == 0
+	if last && l.current == s {
+		l.current = nil
+	}
+	l.mu.Unlock()
+	if last {
+		s.stop()
+		<-s.ended
+	}
+}

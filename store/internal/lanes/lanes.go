@@ -1,0 +1,81 @@
+// Package lanes combines what a store reads about each receiver into the states of lanes.
+package lanes
+
+import (
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// horizon is the longest store.Lane.DueIn.
+const horizon = 24 * time.Hour
+
+// Receivers returns the keys of the receivers of lanes.
+func Receivers(reg *waybill.Registry, names []string) []string {
+	keys := []string{}
+	for _, receiver := range reg.Receivers("") {
+		if slices.Contains(names, receiver.Lane) {
+			keys = append(keys, receiver.Key)
+		}
+	}
+	return keys
+}
+
+// Claimed describes the claimed rows of a receiver.
+type Claimed struct {
+	receiver                  string
+	enqueuedAt, takenAt       time.Time
+	queued                    int
+	queuedExpired, anyExpired bool
+}
+
+func ScanClaimed(r scan.Row, c *Claimed) error {
+	return r.Scan(&c.receiver, scan.Time(&c.enqueuedAt), scan.Time(&c.takenAt), &c.queued, &c.queuedExpired, &c.anyExpired)
+}
+
+// Next is the first pending row of a receiver.
+type Next struct {
+	receiver         string
+	availableAt, now time.Time
+}
+
+func ScanNext(r scan.Row, n *Next) error {
+	return r.Scan(&n.receiver, scan.Time(&n.availableAt), scan.Time(&n.now))
+}
+
+// Combine returns the state of each lane, by name. The rows are those of Receivers.
+func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claimed []Claimed, next []Next) map[string]store.Lane {
+	lanes := make(map[string]store.Lane, len(names))
+	for _, name := range names {
+		lanes[name] = store.Lane{DueIn: horizon, NoneExpired: true}
+	}
+	for _, pause := range pauses {
+		if lane, asked := lanes[pause.Lane]; asked {
+			lane.Pauses = append(lane.Pauses, pause)
+			lanes[pause.Lane] = lane
+		}
+	}
+	for _, rows := range claimed {
+		name := reg.Receiver(rows.receiver).Lane
+		lane := lanes[name]
+		lane.EnqueuedAt, lane.TakenAt = latest(lane.EnqueuedAt, rows.enqueuedAt), latest(lane.TakenAt, rows.takenAt)
+		lane.Queued += rows.queued
+		lane.Expired = lane.Expired || rows.queuedExpired
+		lane.NoneExpired = lane.NoneExpired && !rows.anyExpired
+		lanes[name] = lane
+	}
+	for _, row := range next {
+		name := reg.Receiver(row.receiver).Lane
+		lane := lanes[name]
+		if !slices.ContainsFunc(lane.Pauses, func(p store.Pause) bool { return p.Receiver == row.receiver }) {
+			lane.DueIn = min(lane.DueIn, max(row.availableAt.Sub(row.now), 0))
+			lanes[name] = lane
+		}
+	}
+	return lanes
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

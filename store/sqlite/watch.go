@@ -1,0 +1,92 @@
+package sqlite
+
+import (
+	"context"
+	"database/sql"
+	"time"
+
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+const watchEvery = 50 * time.Millisecond
+
+// watch notices rows that other connections add. It has a connection of its own, because
+// data_version does not change with commits of the same connection.
+type watch struct {
+	db      *database
+	pool    *sql.DB // nil for a database in memory, which has no other connections
+	conn    *sql.Conn
+	version int64 // of the file
+	newest  int64 // delivery seen
+}
+
+func (d *database) watch(ctx context.Context) (*watch, error) {
+	w := &watch{db: d}
+	if d.path == memory {
+		return w, nil
+	}
+	var err error
+	if w.pool, err = d.openPool(); err != nil {
+		return nil, err
+	}
+	if w.conn, err = w.pool.Conn(ctx); err == nil {
+		_, err = w.look(ctx)
+	}
+	if err != nil {
+		w.close()
+		return nil, err
+	}
+	return w, nil
+}
+
+func (w *watch) close() {
+	if w.conn != nil {
+		w.conn.Close()
+	}
+	if w.pool != nil {
+		w.pool.Close()
+	}
+}
+
+const (
+	// This reads a counter in shared memory, so that watching an idle file costs nothing.
+	dataVersionSQL = `PRAGMA data_version`
+	// Claims and acks change the file too. Only new rows count.
+	newestSQL = `SELECT COALESCE(MAX(id), 0) FROM waybill_delivery`
+	// Ids are in the order of the commits, because one transaction writes at a time.
+	newReceiversSQL = `SELECT DISTINCT receiver FROM waybill_delivery WHERE id > ? AND id <= ?`
+)
+
+// look returns the lanes of the rows that were added since the last look. An empty name is any lane.
+func (w *watch) look(ctx context.Context) (lanes []string, err error) {
+	if w.conn == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.db.timeout)
+	defer cancel()
+	var version, newest int64
+	if err := w.conn.QueryRowContext(ctx, dataVersionSQL).Scan(&version); err != nil {
+		return nil, err
+	}
+	if version == w.version {
+		return nil, nil
+	}
+	if err := w.conn.QueryRowContext(ctx, w.db.sql(newestSQL)).Scan(&newest); err != nil {
+		return nil, err
+	}
+	first := w.version == 0
+	before := w.newest
+	w.version, w.newest = version, max(newest, before)
+	if first || newest <= before {
+		return nil, nil
+	}
+	receivers, err := collect(ctx, w.conn, scan.One[string], w.db.sql(newReceiversSQL), before, newest)
+	for _, key := range receivers {
+		if receiver := w.db.registry.Receiver(key); receiver != nil {
+			lanes = append(lanes, receiver.Lane)
+		} else {
+			lanes = append(lanes, "") // only another program declares it
+		}
+	}
+	return lanes, err
+}
