@@ -14,6 +14,8 @@ import (
 // slot, so it limits the rate to slots / fetchCooldown.
 const fetchCooldown = 10 * time.Millisecond
 
+const fetchFailed = "fetching jobs from river failed, trying again"
+
 // job is a row of river_job that this worker has fetched.
 type job struct {
 	ID   int64
@@ -31,11 +33,11 @@ func (c *consumer) fetchAndRun(ctx context.Context) {
 	for ctx.Err() == nil {
 		next := time.Now().Add(fetchCooldown)
 		jobs, err := c.fetch(fetching, cap(c.running)-len(c.running))
-		c.warn(ctx, "fetching jobs from river failed, trying again", err)
+		c.shared.warn(ctx, fetchFailed, err, "queue", c.queue)
 		for _, j := range jobs {
 			c.running <- struct{}{}
 			handlers.Go(func() {
-				defer c.fetchSoon()
+				defer c.due.send()
 				defer func() { <-c.running }()
 				c.report(c.run(ctx, j))
 			})
@@ -44,15 +46,7 @@ func (c *consumer) fetchAndRun(ctx context.Context) {
 		case <-ctx.Done():
 		case <-c.due:
 			sleep(ctx, time.Until(next))
-		case <-time.After(pollInterval):
 		}
-	}
-}
-
-func (c *consumer) fetchSoon() {
-	select {
-	case c.due <- struct{}{}:
-	default:
 	}
 }
 
@@ -63,7 +57,7 @@ func (c *consumer) fetch(ctx context.Context, limit int) ([]job, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	rows, err := c.pool.Query(ctx, fmt.Sprintf(`
+	rows, err := c.shared.pool.Query(ctx, fmt.Sprintf(`
 UPDATE %[1]s SET state = 'running', attempt = attempt + 1, attempted_at = now(), attempted_by = ARRAY[$4::text]
 WHERE id = ANY (ARRAY(
     SELECT id FROM %[1]s

@@ -12,17 +12,17 @@ import (
 // listenAgain is the time after which the listener repeats LISTEN, to notice a lost connection.
 const listenAgain = 5 * time.Second
 
-// listen starts a fetch when River's client has inserted a job into the queue.
-func (c *consumer) listen(ctx context.Context) {
+// listen starts a fetch when River's client has inserted a job into a consumed queue.
+func (s *shared) listen(ctx context.Context) {
 	for ctx.Err() == nil {
-		c.warn(ctx, "listening for river's jobs failed, polling until it works", c.listenOnce(ctx))
+		s.warn(ctx, "listening for river's jobs failed, polling until it works", s.listenOnce(ctx))
 		sleep(ctx, pollInterval)
 	}
 }
 
 // listenOnce returns when its connection fails or ctx ends.
-func (c *consumer) listenOnce(ctx context.Context) error {
-	conn, err := c.pool.Acquire(ctx)
+func (s *shared) listenOnce(ctx context.Context) error {
+	conn, err := s.pool.Acquire(ctx)
 	if err != nil {
 		return err
 	}
@@ -30,20 +30,20 @@ func (c *consumer) listenOnce(ctx context.Context) error {
 	defer conn.Conn().Close(ctx) // in the pool it would collect notifications
 	for {
 		request, cancel := context.WithTimeout(ctx, requestTimeout)
-		_, err := conn.Exec(request, "LISTEN "+pgx.Identifier{c.backend.schema + ".river_insert"}.Sanitize())
+		_, err := conn.Exec(request, "LISTEN "+pgx.Identifier{s.backend.schema + ".river_insert"}.Sanitize())
 		cancel()
 		if err != nil {
 			return err
 		}
-		c.fetchSoon() // for jobs that were inserted before LISTEN
-		if err := c.receive(ctx, conn.Conn()); !errors.Is(err, context.DeadlineExceeded) {
+		s.pollDue.send() // for jobs that were inserted before LISTEN
+		if err := s.receive(ctx, conn.Conn()); !errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
 	}
 }
 
 // receive reads notifications for the time of listenAgain.
-func (c *consumer) receive(ctx context.Context, conn *pgx.Conn) error {
+func (s *shared) receive(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, listenAgain)
 	defer cancel()
 	for {
@@ -52,8 +52,10 @@ func (c *consumer) receive(ctx context.Context, conn *pgx.Conn) error {
 			return errors.Join(err, ctx.Err())
 		}
 		var inserted struct{ Queue string }
-		if notification == nil || json.Unmarshal([]byte(notification.Payload), &inserted) != nil || inserted.Queue == c.queue {
-			c.fetchSoon()
+		if notification == nil || json.Unmarshal([]byte(notification.Payload), &inserted) != nil {
+			s.pollDue.send()
+		} else {
+			s.fetchSoon(inserted.Queue)
 		}
 	}
 }

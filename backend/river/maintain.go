@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 )
 
 const (
@@ -28,47 +30,53 @@ DELETE FROM %[1]s WHERE id = ANY (ARRAY(
     LIMIT $2 FOR UPDATE SKIP LOCKED))`
 
 // maintain cleans up Waybill's jobs until ctx ends, because River may have no leader that does it.
-func (c *consumer) maintain(ctx context.Context) {
-	for ctx.Err() == nil {
+func (s *shared) maintain(ctx context.Context) {
+	for s.joined.wait(ctx, maintainInterval) {
 		round, cancel := context.WithTimeout(ctx, requestTimeout)
-		err := errors.Join(c.register(round), c.deleteFormat1(round), c.reportForeign(round),
-			c.clean(round, discardStuckSQL), c.clean(round, deleteFinishedSQL))
+		err := errors.Join(s.register(round), s.deleteFormat1(round), s.reportForeign(round),
+			s.clean(round, discardStuckSQL), s.clean(round, deleteFinishedSQL))
 		cancel()
-		c.warn(ctx, "cleaning up jobs in river failed", err)
-		sleep(ctx, maintainInterval)
+		s.warn(ctx, "cleaning up jobs in river failed", err)
 	}
 }
 
-// register lets River's tools list and pause the queue. A leader deletes rows that are a day old.
-func (c *consumer) register(ctx context.Context) error {
-	_, err := c.pool.Exec(ctx, fmt.Sprintf(`
-INSERT INTO %s (name, updated_at) VALUES ($1, now()) ON CONFLICT (name) DO UPDATE SET updated_at = now()`,
-		c.backend.table("river_queue")), c.queue)
+// register lets River's tools list and pause the queues. A leader deletes rows that are a day old.
+func (s *shared) register(ctx context.Context) error {
+	_, err := s.pool.Exec(ctx, fmt.Sprintf(`
+INSERT INTO %s (name, updated_at) SELECT unnest($1::text[]), now() ON CONFLICT (name) DO UPDATE SET updated_at = now()`,
+		s.backend.table("river_queue")), s.queues())
 	return err
 }
 
-// deleteFormat1 deletes the messages that format 1 left in the queue. The migration has ended their claims.
-func (c *consumer) deleteFormat1(ctx context.Context) error {
-	_, err := c.pool.Exec(ctx, fmt.Sprintf(`DELETE FROM %s WHERE kind = 'waybill.deliver.v1' AND queue = $1`, c.backend.table("river_job")), c.queue)
+// deleteFormat1 deletes the messages that format 1 left in the queues. The migration has ended their claims.
+func (s *shared) deleteFormat1(ctx context.Context) error {
+	_, err := s.pool.Exec(ctx, fmt.Sprintf(`DELETE FROM %s WHERE kind = 'waybill.deliver.v1' AND queue = ANY ($1::text[])`, s.backend.table("river_job")), s.queues())
 	return err
 }
 
-// reportForeign warns of other kinds in the queue, because their workers would discard Waybill's jobs.
-func (c *consumer) reportForeign(ctx context.Context) error {
-	var other *string
-	err := c.pool.QueryRow(ctx, fmt.Sprintf(`
-SELECT (SELECT kind FROM %s WHERE state IN ('available', 'running', 'retryable', 'scheduled') AND queue = $1 AND kind <> $2
-        ORDER BY state LIMIT 1)`, c.backend.table("river_job")), c.queue, kind).Scan(&other)
-	if other != nil {
-		c.quiet.WarnContext(ctx, "foreign messages stay in the lane's queue: give the lane its own queue", "kind", *other)
+// reportForeign warns of other kinds in the queues, because their workers would discard Waybill's jobs.
+func (s *shared) reportForeign(ctx context.Context) error {
+	rows, err := s.pool.Query(ctx, fmt.Sprintf(`
+SELECT consumed, kind FROM unnest($1::text[]) AS consumed, LATERAL (
+    SELECT kind FROM %s WHERE state IN ('available', 'running', 'retryable', 'scheduled') AND queue = consumed AND kind <> $2
+    ORDER BY state LIMIT 1) AS other`, s.backend.table("river_job")), s.queues(), kind)
+	if err != nil {
+		return err
 	}
+	var queue, other string
+	_, err = pgx.ForEachRow(rows, []any{&queue, &other}, func() error {
+		for _, lane := range s.consumersOf(queue) {
+			lane.quiet.WarnContext(ctx, "foreign messages stay in the lane's queue: give the lane its own queue", "kind", other)
+		}
+		return nil
+	})
 	return err
 }
 
 // clean repeats a statement until no job is left. It covers all queues, because a removed lane has no worker.
-func (c *consumer) clean(ctx context.Context, statement string) error {
+func (s *shared) clean(ctx context.Context, statement string) error {
 	for {
-		changed, err := c.pool.Exec(ctx, fmt.Sprintf(statement, c.backend.table("river_job")), kind, cleanSize)
+		changed, err := s.pool.Exec(ctx, fmt.Sprintf(statement, s.backend.table("river_job")), kind, cleanSize)
 		if err != nil || changed.RowsAffected() < cleanSize {
 			return err
 		}

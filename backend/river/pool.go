@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// newPool returns the connections of one Consume, so that it cannot use up those of the store.
+// newPool returns the connections of the consumers, so that they cannot use up those of the store.
 // They are closed when life ends, because closing a pool waits for a hanging database.
 func (b *Backend) newPool(life context.Context) (*pgxpool.Pool, error) {
 	config := b.pool.Config()

@@ -48,7 +48,7 @@ func (c *consumer) record(ctx context.Context) {
 		}
 		for {
 			err := c.write(ctx, batch)
-			c.warn(ctx, "recording jobs in river failed", err)
+			c.shared.warn(ctx, "recording jobs in river failed", err, "queue", c.queue)
 			if err == nil || rejects(err) {
 				break
 			}
@@ -64,6 +64,12 @@ func (c *consumer) record(ctx context.Context) {
 func (c *consumer) write(ctx context.Context, batch []outcome) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	select {
+	case c.shared.recording <- struct{}{}:
+		defer func() { <-c.shared.recording }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	ids, byID := make([]int64, len(batch)), make(map[int64]outcome, len(batch))
 	for i, result := range batch {
 		ids[i], byID[result.ID] = result.ID, result
@@ -72,7 +78,7 @@ func (c *consumer) write(ctx context.Context, batch []outcome) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.pool.Exec(ctx, fmt.Sprintf(`
+	_, err = c.shared.pool.Exec(ctx, fmt.Sprintf(`
 UPDATE %s AS job SET (state, attempt, finalized_at, errors) = (
     SELECT next.state,
            job.attempt - (next.state = 'available')::int,

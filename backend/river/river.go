@@ -14,6 +14,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -34,6 +35,9 @@ type Backend struct {
 	riverLog *slog.Logger // for River's clients
 
 	closeTimeout time.Duration
+
+	mu     sync.Mutex
+	shared *shared // nil while no Consume runs
 }
 
 var (
@@ -78,7 +82,7 @@ func (b *Backend) connect(ctx context.Context) error {
 	return b.pool.Ping(ctx)
 }
 
-// Close does nothing, because each Consume closes its own connections.
+// Close does nothing, because the last Consume closes the connections.
 func (b *Backend) Close() error { return nil }
 
 // findSchema returns the schema of River's tables, or the one in which they would be

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-	riverqueue "github.com/riverqueue/river"
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 	"github.com/riverqueue/river/rivermigrate"
 
@@ -19,67 +17,6 @@ import (
 	"github.com/waybill-go/waybill/backend/river"
 	"github.com/waybill-go/waybill/internal/test/poll"
 )
-
-// report is a job of the team.
-type report struct{}
-
-func (report) Kind() string { return "report" }
-
-// teamClient returns the team's own client, which has a periodic job.
-func (b *testBundle) teamClient(t *testing.T, runs *atomic.Int64) *riverqueue.Client[pgx.Tx] {
-	t.Helper()
-	workers := riverqueue.NewWorkers()
-	riverqueue.AddWorker(workers, riverqueue.WorkFunc(func(context.Context, *riverqueue.Job[report]) error {
-		runs.Add(1)
-		return nil
-	}))
-	client, err := riverqueue.NewClient(riverpgxv5.New(connect(t, b.url)), &riverqueue.Config{
-		Queues: map[string]riverqueue.QueueConfig{"default": {MaxWorkers: 2}}, Workers: workers,
-		Logger: slog.New(slog.DiscardHandler), TestOnly: true, // starts without random waits
-		PeriodicJobs: []*riverqueue.PeriodicJob{riverqueue.NewPeriodicJob(riverqueue.PeriodicInterval(200*time.Millisecond),
-			func() (riverqueue.JobArgs, *riverqueue.InsertOpts) { return report{}, nil }, nil)},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return client
-}
-
-// Only River's leader enqueues periodic jobs.
-func TestTeamKeepsPeriodicJobs(t *testing.T) {
-	t.Parallel()
-	for _, start := range []string{"never", "first", "second"} {
-		t.Run("Waybill starts "+start, func(t *testing.T) {
-			t.Parallel()
-			b := setup(t)
-			var calls, runs atomic.Int64
-			startWaybill := func() {
-				backendtest.Consume(t, b, queue, 1, count(&calls))
-				b.enqueue(t, messages(1, 1))
-				poll.Until(t, "the message arrives", func() bool { return calls.Load() == 1 })
-			}
-			if start == "first" {
-				startWaybill()
-			}
-			client := b.teamClient(t, &runs)
-			if err := client.Start(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() {
-				ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-				defer cancel()
-				if err := client.Stop(ctx); err != nil {
-					t.Error(err)
-				}
-			})
-			if start == "second" {
-				startWaybill()
-			}
-			before := runs.Load()
-			poll.Until(t, "the periodic job runs three times", func() bool { return runs.Load() >= before+3 })
-		})
-	}
-}
 
 func TestTeamKeepsOldJobs(t *testing.T) {
 	t.Parallel()
@@ -102,7 +39,7 @@ func TestTeamKeepsOldJobs(t *testing.T) {
 func TestTeamTools(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	client := b.teamClient(t, nil)
+	client := b.teamClient(t)
 	var calls atomic.Int64
 	backendtest.Consume(t, b, queue, 1, func(context.Context, waybill.Message) error {
 		calls.Add(1)

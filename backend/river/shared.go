@@ -1,0 +1,134 @@
+package river
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill/internal/quiet"
+)
+
+// shared has the connections, the listener, the poll and the cleanup of all consumers of a Backend.
+// So an idle queue costs no statement. It runs from the first consumer's start to the last one's stop.
+type shared struct {
+	backend *Backend
+	pool    *pgxpool.Pool
+	quiet   *slog.Logger // for warnings that repeat
+
+	consumers map[*consumer]bool // guarded by backend.mu
+	ready     chan struct{}      // closed when River's tables exist
+	pollDue   signal
+	joined    signal
+	recording chan struct{} // has room for one write of outcomes, so that fetches keep a connection
+
+	parts       sync.WaitGroup
+	stop, abort context.CancelFunc // end the parts, and break the connections
+}
+
+// join adds a consumer, which must call leave.
+func (b *Backend) join(ctx context.Context, c *consumer) (err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.shared == nil {
+		if b.shared, err = b.startShared(context.WithoutCancel(ctx)); err != nil {
+			return err
+		}
+	}
+	c.shared = b.shared
+	c.shared.consumers[c] = true
+	c.shared.joined.send()
+	return nil
+}
+
+// leave removes a consumer. The last one closes the connections, and breaks them when ctx ends.
+func (b *Backend) leave(ctx context.Context, c *consumer) {
+	s := c.shared
+	b.mu.Lock()
+	delete(s.consumers, c)
+	last := len(s.consumers) == 0
+	if last {
+		b.shared = nil
+	}
+	b.mu.Unlock()
+	if last {
+		defer s.abort()
+		defer context.AfterFunc(ctx, s.abort)()
+		s.stop()
+		s.parts.Wait()
+		s.pool.Close()
+	}
+}
+
+func (b *Backend) startShared(ctx context.Context) (*shared, error) {
+	life, abort := context.WithCancel(ctx)
+	pool, err := b.newPool(life)
+	if err != nil {
+		abort()
+		return nil, err
+	}
+	ctx, stop := context.WithCancel(life)
+	s := &shared{
+		backend: b, pool: pool, quiet: quiet.Logger(b.log), consumers: map[*consumer]bool{}, stop: stop, abort: abort,
+		ready: make(chan struct{}), pollDue: newSignal(), joined: newSignal(), recording: make(chan struct{}, 1),
+	}
+	s.parts.Go(func() {
+		if s.awaitTables(ctx) {
+			close(s.ready)
+			s.parts.Go(func() { s.listen(ctx) })
+			s.parts.Go(func() { s.maintain(ctx) })
+			s.poll(ctx)
+		}
+	})
+	return s, nil
+}
+
+// awaitTables waits for the database and for River's tables. It returns false if ctx ends first.
+func (s *shared) awaitTables(ctx context.Context) bool {
+	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 5*time.Second) {
+		request, cancel := context.WithTimeout(ctx, requestTimeout)
+		err := s.backend.checkTables(request, s.pool)
+		cancel()
+		if err == nil {
+			return true
+		}
+		s.warn(ctx, "river client did not start, trying again", err)
+		if !sleep(ctx, wait) {
+			return false
+		}
+	}
+}
+
+// consumersOf returns the consumers of some queues.
+func (s *shared) consumersOf(queues ...string) (found []*consumer) {
+	s.backend.mu.Lock()
+	defer s.backend.mu.Unlock()
+	for c := range s.consumers {
+		if slices.Contains(queues, c.queue) {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+// queues returns each consumed queue once. They are sorted, so that processes lock their rows in one order.
+func (s *shared) queues() []string {
+	s.backend.mu.Lock()
+	defer s.backend.mu.Unlock()
+	names := map[string]bool{}
+	for c := range s.consumers {
+		names[c.queue] = true
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+// warn logs an error, unless it is nil or ctx has ended.
+func (s *shared) warn(ctx context.Context, message string, err error, attrs ...any) {
+	if err != nil && ctx.Err() == nil {
+		s.quiet.WarnContext(ctx, message, append(attrs, "error", err)...)
+	}
+}
