@@ -29,7 +29,7 @@ func TxFrom(ctx context.Context) Tx {
 	return tx
 }
 
-// FromSQL returns a Tx for *sql.Tx and for the transactions of sqlc, GORM and bun:
+// FromSQL returns a Tx for *sql.Tx and for the transactions of sqlx, GORM and bun:
 //
 //	store.Fire(ctx, waybill.FromSQL(tx.Statement.ConnPool), event) // GORM
 //

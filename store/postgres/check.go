@@ -11,6 +11,9 @@ const noPermission = "42501"
 
 // Check returns an error if the schema, the database or a connection pooler cannot work.
 func (o *operations) Check(ctx context.Context) error {
+	if err := o.awaitCheck(ctx); err != nil {
+		return err
+	}
 	if err := o.within(ctx, o.checkPooler); err != nil {
 		return fmt.Errorf("check the connection: %w", err)
 	}

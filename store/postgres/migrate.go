@@ -46,6 +46,15 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 	return changed, fmt.Errorf("migrate schema %q: the tables keep needing repairs: migrate again when their restore or replication has ended", options.Namespace)
 }
 
+// Migrate calls the function Migrate with the store's pool and options.
+func (s *Store) Migrate(ctx context.Context) (changed bool, err error) {
+	o := s.operations
+	if o.tx != nil {
+		return false, errors.New("migrate: the store is inside a transaction: use the store that WithTx was called on")
+	}
+	return Migrate(ctx, o.pool, Options{Namespace: o.namespace, Timeout: o.timeout, Logger: o.logger})
+}
+
 const (
 	// maxChanges is more than the number of steps.
 	maxChanges = 100

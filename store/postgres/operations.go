@@ -35,6 +35,8 @@ type operations struct {
 	listeners   *fanout.Listeners
 	starts      *claimStarts
 	reconnects  *reconnects
+	first       *firstCheck   // nil unless the store is from New
+	own         *ownPool      // nil if the pool is the application's
 	spare       chan struct{} // has room for one connection outside the pool
 	tx          *boundTx      // nil unless every call is part of one transaction
 }
@@ -99,7 +101,10 @@ func (o *operations) sendOn(ctx context.Context, conn session, statements ...sta
 func (o *operations) within(ctx context.Context, f func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	err := f(limited)
+	err := o.awaitCheck(limited)
+	if err == nil {
+		err = f(limited)
+	}
 	o.reconnectAfter(err)
 	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 		return err

@@ -18,8 +18,8 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Store is an outbox in PostgreSQL. It is safe for use by many goroutines. The pool stays
-// the application's: the store never closes it.
+// Store is an outbox in PostgreSQL. It is safe for use by many goroutines. It never closes
+// a pool of the application.
 type Store struct {
 	store.Store // for relays, workers and package ops
 	operations  *operations
@@ -75,6 +75,18 @@ func Open(ctx context.Context, pool *pgxpool.Pool, reg *waybill.Registry, opts .
 	return s, nil
 }
 
+// New returns the store without connecting, so the program can run its migrations later. The first
+// call makes the checks of Open, on one more connection. While they fail, each call repeats them
+// and returns their error.
+func New(pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Store, error) {
+	s, err := newStore(pool, reg, opts...)
+	if err != nil {
+		return nil, fmt.Errorf("create the store in PostgreSQL: %w", err)
+	}
+	s.operations.first = &firstCheck{turn: make(chan struct{}, 1)}
+	return s, nil
+}
+
 // newStore returns a store without asking the database.
 func newStore(pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Store, error) {
 	options, err := optionsOf(opts)
@@ -94,6 +106,9 @@ func newStore(pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Stor
 // Fire records an event and a delivery for each of its receivers in the caller's
 // transaction. It returns the event's id. Only ctx limits its time.
 func (s *Store) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {
+	if err := s.operations.awaitCheck(ctx); err != nil {
+		return 0, fmt.Errorf("fire %T: %w", event, err)
+	}
 	return s.operations.Fire(ctx, tx, event)
 }
 

@@ -1,0 +1,127 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill"
+)
+
+// NewFromURL is New for a program without a pgxpool.Pool. Pass the URL or the key=value string of
+// sql.Open. The store has its own pool, which Close closes. Fire still writes in the caller's
+// transaction, with any driver: see waybill.FromSQL.
+func NewFromURL(url string, reg *waybill.Registry, opts ...Options) (*Store, error) {
+	own, err := newOwnPool(url, reg)
+	if err != nil {
+		return nil, fmt.Errorf("create the store in PostgreSQL: %w", err)
+	}
+	s, err := New(own.pool, reg, opts...)
+	if err != nil {
+		own.pool.Close()
+		return nil, err
+	}
+	s.operations.own = own
+	return s, nil
+}
+
+// Close closes the pool of NewFromURL. Stop relays and workers first. It does nothing for other
+// stores, or for the result of WithTx.
+func (s *Store) Close() error {
+	if o := s.operations; o.own != nil && o.tx == nil {
+		closePool(o.pool)
+	}
+	return nil
+}
+
+// ownPool is a pool that the store has created.
+type ownPool struct {
+	pool   *pgxpool.Pool
+	pooled atomic.Bool // a pooler is in between
+}
+
+// The default sizes of that pool. A transactional receiver needs a connection for each slot.
+const (
+	ownConns       = 4
+	ownConnsWithTx = 16
+)
+
+// driverParameters configure lib/pq or bun's driver. pgx would send them to the server, which refuses them.
+var driverParameters = []string{
+	"binary_parameters", "disable_prepared_binary_result", "fallback_application_name",
+	"timeout", "dial_timeout", "read_timeout", "write_timeout",
+}
+
+// errURL does not quote the error of pgx, because that can contain a part of the password.
+var errURL = errors.New("the URL cannot be used: write postgres://user:password@host:port/database or key=value pairs, " +
+	"percent-encode special characters of the password, and check the parameters and their files")
+
+func newOwnPool(url string, reg *waybill.Registry) (*ownPool, error) {
+	config, err := pgxpool.ParseConfig(url)
+	if err != nil {
+		return nil, errURL
+	}
+	if !strings.Contains(url, "pool_max_conns") {
+		config.MaxConns = connsFor(reg)
+	}
+	parameters := config.ConnConfig.RuntimeParams
+	for _, name := range driverParameters {
+		delete(parameters, name)
+	}
+	parameters["client_encoding"] = cmp.Or(parameters["client_encoding"], "UTF8")
+	own := new(ownPool)
+	config.BeforeConnect = func(_ context.Context, conn *pgx.ConnConfig) error {
+		if own.pooled.Load() {
+			conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
+		}
+		return nil
+	}
+	own.pool, err = pgxpool.NewWithConfig(context.Background(), config)
+	return own, err
+}
+
+func connsFor(reg *waybill.Registry) int32 {
+	if reg != nil && slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool { return r.RunTx != nil }) {
+		return ownConnsWithTx
+	}
+	return ownConns
+}
+
+// adaptToPooler turns prepared statements off if the store's own pool is behind a pooler. The URL
+// cannot do that, because other drivers refuse the parameter.
+func (o *operations) adaptToPooler(ctx context.Context) error {
+	if o.own == nil {
+		return nil
+	}
+	pooled, err := o.isPooled(ctx)
+	if err != nil {
+		return fmt.Errorf("check the connection: %w", err)
+	}
+	if pooled {
+		o.own.pooled.Store(true)
+		o.own.pool.Reset()
+		o.pool.Reset() // that of the first check
+	}
+	return nil
+}
+
+// closePool waits at most a second, because closing waits for a server that does not answer.
+func closePool(pool *pgxpool.Pool) {
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		pool.Close()
+	}()
+	select {
+	case <-closed:
+	case <-time.After(time.Second):
+	}
+}
