@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/testhook"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
 )
@@ -20,7 +21,7 @@ const maxDeliver = time.Minute
 type Delivered struct{ Succeeded, Failed, Retried int }
 
 // Deliver runs all due deliveries, including those of events that receivers fire. A retry is
-// due after Advance. What an outbox has recorded stays in the database.
+// due after Advance. It runs the tasks of an Asynq Outbox only after asynqtest.Serve.
 //
 // A worker runs one receiver after the other, the oldest delivery first. So receivers can
 // use the transaction of Postgres.
@@ -29,6 +30,7 @@ func Deliver(t testing.TB, st store.Store) Delivered {
 	ctx, cancel := context.WithTimeout(t.Context(), maxDeliver)
 	defer cancel()
 	d := deliverer{store: quiet{st}, clock: clockOf(t, st), logger: newLogger(t)}
+	d.served = testhook.Of(st).Served
 	for {
 		row, err := d.next(ctx)
 		if err == nil && row == nil {
@@ -51,6 +53,7 @@ type deliverer struct {
 	store     quiet
 	clock     *clock
 	logger    *slog.Logger
+	served    map[string]testhook.Run // by lane
 	delivered Delivered
 }
 
@@ -77,12 +80,13 @@ func (d *deliverer) next(ctx context.Context) (*store.Claimed, error) {
 	return nil, nil
 }
 
-// unpaused returns the receivers that are not paused, without those of outboxes.
+// unpaused returns the receivers that are not paused, without those of outboxes that are not served.
 func (d *deliverer) unpaused(ctx context.Context) (keys []string, err error) {
 	pauses, err := d.store.Pauses(ctx)
 	lanes := d.store.Info().Registry.Lanes()
 	for _, receiver := range d.store.Info().Registry.Receivers("") {
-		if !lanes[receiver.Lane].External && !slices.ContainsFunc(pauses, func(pause store.Pause) bool {
+		runs := !lanes[receiver.Lane].External || d.served[receiver.Lane] != nil
+		if runs && !slices.ContainsFunc(pauses, func(pause store.Pause) bool {
 			return pause.Lane == receiver.Lane && (pause.Receiver == "" || pause.Receiver == receiver.Key)
 		}) {
 			keys = append(keys, receiver.Key)
@@ -94,9 +98,13 @@ func (d *deliverer) unpaused(ctx context.Context) (keys []string, err error) {
 // run starts a worker for one delivery. It returns after the worker has stopped, so that the
 // outcome is recorded and the store is free.
 func (d *deliverer) run(ctx context.Context, row *store.Claimed) error {
+	lane := d.store.Info().Registry.Receiver(row.Receiver).Lane
+	if run := d.served[lane]; run != nil {
+		return d.runTask(ctx, run, row.Message)
+	}
 	w, err := worker.New(worker.Config{
-		Store: d.store, Lanes: []string{d.store.Info().Registry.Receiver(row.Receiver).Lane}, Slots: 1,
-		Logger: d.logger, Hooks: worker.Hooks{Acked: d.count},
+		Store: d.store, Lanes: []string{lane}, Slots: 1,
+		Logger: d.logger, Hooks: worker.Hooks{Acked: func(_ *waybill.Delivery, ack store.Ack) { d.count(ack.Status) }},
 	})
 	if err != nil {
 		return err
@@ -110,8 +118,20 @@ func (d *deliverer) run(ctx context.Context, row *store.Claimed) error {
 	return errors.Join(err, <-stopped, ctx.Err())
 }
 
-func (d *deliverer) count(_ *waybill.Delivery, ack store.Ack) {
-	switch ack.Status {
+// runTask runs a task of an outbox, which has its own worker.
+func (d *deliverer) runTask(ctx context.Context, run testhook.Run, message waybill.Message) error {
+	if err := run(ctx, d.store, message); err != nil {
+		return err
+	}
+	found, err := d.store.Deliveries(ctx, store.Filter{IDs: []int64{message.DeliveryID}})
+	for _, delivery := range found {
+		d.count(delivery.Status)
+	}
+	return err
+}
+
+func (d *deliverer) count(status waybill.Status) {
+	switch status {
 	case waybill.Succeeded:
 		d.delivered.Succeeded++
 	case waybill.Failed:

@@ -10,7 +10,8 @@
 //		}
 //	}
 //
-// Each store has its own tables, so a test sees only its own events.
+// Each store has its own tables, so a test sees only its own events. Packages asynqtest and
+// amqptest add the tasks and messages of outboxes.
 //
 // Run returns the errors of receivers, and Deliver counts them. Any other failure ends the
 // test with t.Fatal.
@@ -21,6 +22,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +30,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/testhook"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -80,6 +83,21 @@ func Postgres(t testing.TB, pool *pgxpool.Pool, reg *waybill.Registry) (*postgre
 	return st, tx
 }
 
+// Use prepares a store that the test has created for Deliver and Advance. It is for code that
+// commits, such as code on database/sql. The store needs its own database or namespace, and no relay.
+//
+// Its clock keeps running, so a retry also becomes due when its wait has passed on the machine.
+func Use(t testing.TB, st *postgres.Store) {
+	t.Helper()
+	now, err := st.Now(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	skew := time.Since(now) // the database can be on another machine
+	addClock(t, st, func(time.Time) { st.SetClockOffset(skew + time.Duration(testhook.Of(st).Ahead.Load())) })
+	t.Cleanup(func() { st.SetClockOffset(0) })
+}
+
 // Fired returns the events of type T that the test has fired through the store, in order.
 func Fired[T any](t testing.TB, st store.Store) []T {
 	t.Helper()
@@ -120,11 +138,13 @@ var clocks sync.Map
 type clock struct {
 	set   func(time.Time)
 	now   time.Time
-	ahead time.Duration // of the machine's clock
+	ahead *atomic.Int64 // of the machine's clock
 }
 
 func addClock(t testing.TB, st store.Store, set func(time.Time)) {
-	c := &clock{set: set, now: time.Now()}
+	state, remove := testhook.Add(st, newLogger(t))
+	t.Cleanup(remove)
+	c := &clock{set: set, now: time.Now(), ahead: &state.Ahead}
 	set(c.now)
 	clocks.Store(st, c)
 	t.Cleanup(func() { clocks.Delete(st) })
@@ -143,8 +163,8 @@ func clockOf(t testing.TB, st store.Store) *clock {
 // passed time stops before the next retry and the end of a pause. So the result of a test
 // does not depend on the speed of the machine.
 func (c *clock) move(ctx context.Context, st store.Store, d time.Duration) error {
-	c.now, c.ahead = c.now.Add(d), c.ahead+d
-	now := time.Now().Add(c.ahead)
+	c.now = c.now.Add(d)
+	now := time.Now().Add(time.Duration(c.ahead.Add(int64(d))))
 	stopBefore := func(end time.Time) {
 		if end.After(c.now) && !end.After(now) {
 			now = end.Add(-time.Microsecond)

@@ -1,0 +1,121 @@
+package asynq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/testhook"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Package asynqtest reads and runs recorded tasks with these functions.
+func init() {
+	testhook.Task = taskInTest
+	testhook.ServeTasks = func(outbox, handler any, address string) (io.Closer, error) {
+		o := outbox.(*Outbox)
+		state := testhook.Of(o.store)
+		if state == nil {
+			return nil, fmt.Errorf("the Outbox's %T is not from waybilltest.SQLite or waybilltest.Postgres: pass it to waybilltest.Use", o.store)
+		}
+		for queue, lane := range o.lanes {
+			state.Served[lane] = servedQueue{queue, o.server, handler.(asynq.Handler), asynq.RedisClientOpt{Addr: address}, state}.run
+		}
+		return o.redis, nil
+	}
+}
+
+func taskInTest(event *waybill.Event) (any, error) {
+	queue, ok := strings.CutPrefix(event.Name, nameOf(""))
+	if !ok {
+		return nil, nil
+	}
+	r, err := recordedIn(event)
+	if err != nil {
+		return nil, err
+	}
+	info := &asynq.TaskInfo{
+		ID: r.ID, Queue: queue, Type: r.Type, Headers: maps.Clone(event.Headers),
+		MaxRetry: r.MaxRetry, Timeout: r.Timeout, Deadline: r.Deadline, Retention: r.Retention,
+	}
+	delete(info.Headers, header)
+	info.Payload, err = store.DecodeBytes(event.Payload, r.Encoding)
+	return info, err
+}
+
+// processAt returns when a scheduled task is due. After waybilltest.Advance, ProcessIn counts from
+// the store's clock. Otherwise a task that schedules itself would run without end.
+func (o *Outbox) processAt(info *asynq.TaskInfo, task *asynq.Task, opts []asynq.Option) time.Time {
+	if state := testhook.Of(o.store); state != nil {
+		// Only ProcessIn gives another time at each call.
+		if again, _, err := encode(o.redis.redis, task, opts...); err == nil && !again.NextProcessAt.Equal(info.NextProcessAt) {
+			return info.NextProcessAt.Add(time.Duration(state.Ahead.Load()))
+		}
+	}
+	return info.NextProcessAt
+}
+
+// servedQueue runs the tasks of a queue in a test.
+type servedQueue struct {
+	name    string
+	config  asynq.Config
+	handler asynq.Handler
+	redis   asynq.RedisClientOpt
+	state   *testhook.State
+}
+
+// run sends one task and runs it in a new Outbox. It starts no relay, because a test's transaction
+// allows one call at a time.
+func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Message) error {
+	q.config.Queues, q.config.Concurrency = map[string]int{q.name: 1}, 1
+	o, err := NewOutbox(st, q.redis, q.config, OutboxOptions{Logger: q.state.Logger})
+	if err != nil {
+		return err
+	}
+	defer o.redis.Close()
+	if err := o.redis.redis.FlushDB(ctx).Err(); err != nil {
+		return err
+	}
+	send := sender{o.redis, st, &servers{store: st, redis: o.redis, known: map[string]bool{}}}
+	if err := send.Enqueue(ctx, q.name, []waybill.Message{message}); err != nil {
+		return err
+	}
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	stopped := make(chan error, 1)
+	go func() { stopped <- o.worker.Run(running) }()
+	id, err := q.serveOne(ctx, o.Handler(q.handler))
+	stop()
+	if kept, err := asynq.NewInspectorFromRedisClient(o.redis.redis).GetTaskInfo(q.name, id); err == nil {
+		q.state.Results[message.DeliveryID] = kept.Result
+	}
+	return errors.Join(err, <-stopped)
+}
+
+// serveOne runs a server until it has handled a task, and returns the task's id. Only a server can
+// create the context and the ResultWriter of a task.
+func (q servedQueue) serveOne(ctx context.Context, handler asynq.Handler) (id string, err error) {
+	q.config.TaskCheckInterval, q.config.DelayedTaskCheckInterval = time.Millisecond, forever
+	q.config.LogLevel, q.config.HealthCheckFunc = asynq.FatalLevel, nil
+	server, handled := asynq.NewServer(q.redis, q.config), make(chan string, 1)
+	if err := server.Start(asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
+		defer func() { handled <- task.ResultWriter().TaskID() }()
+		return handler.ProcessTask(ctx, task)
+	})); err != nil {
+		return "", err
+	}
+	defer server.Shutdown() // waits for the ErrorHandler
+	select {
+	case id = <-handled:
+		return id, nil
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+}

@@ -1,0 +1,66 @@
+// Package testhook connects waybilltest with the outboxes. So the outboxes export nothing for
+// tests, and waybilltest imports no queue's client library.
+package testhook
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"reflect"
+	"sync"
+	"sync/atomic"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+)
+
+// State is the state of a store from waybilltest.
+type State struct {
+	Logger  *slog.Logger     // writes to the test's output
+	Ahead   atomic.Int64     // a time.Duration: the sum of all calls of Advance
+	Served  map[string]Run   // by the lane of an outbox
+	Results map[int64][]byte // of Asynq's ResultWriter, by delivery
+}
+
+// Run runs a claimed delivery. It returns when the outcome is recorded and st is free.
+type Run func(ctx context.Context, st store.Store, message waybill.Message) error
+
+var states sync.Map
+
+// Add gives a store its state, until remove is called.
+func Add(st store.Store, logger *slog.Logger) (state *State, remove func()) {
+	state = &State{Logger: logger, Served: map[string]Run{}, Results: map[int64][]byte{}}
+	states.Store(st, state)
+	return state, func() { states.Delete(st) }
+}
+
+// Of returns the state of a store, also if other types embed it. It is nil outside of tests.
+func Of(st store.Store) *State {
+	for inner := any(st); inner != nil; inner = store.Embedded[store.Store](inner) {
+		if reflect.TypeOf(inner).Kind() != reflect.Pointer {
+			continue // a map may refuse it as a key
+		}
+		if state, ok := states.Load(inner); ok {
+			return state.(*State)
+		}
+	}
+	return nil
+}
+
+// The backends set these functions. Each any is a type of the backend or of its client library.
+var (
+	// ServeTasks adds the lanes of an *Outbox to State.Served. They run an asynq.Handler in a server
+	// on the Redis at address, which must have no other use. The test closes the Outbox's connections.
+	ServeTasks func(outbox, handler any, address string) (connections io.Closer, err error)
+	// Task returns the *asynq.TaskInfo of an event, without its state. It is nil for other events.
+	Task func(event *waybill.Event) (any, error)
+	// Message returns the RabbitMQ message of an event. It is nil for other events.
+	Message func(event *waybill.Event) (*Published, error)
+)
+
+// Published are the arguments of a call of Publish.
+type Published struct {
+	Exchange, Key string
+	Mandatory     bool
+	Publishing    any // an amqp091.Publishing
+}

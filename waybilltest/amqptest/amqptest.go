@@ -1,0 +1,41 @@
+// Package amqptest lists the messages that a RabbitMQ Outbox has recorded. It needs no RabbitMQ,
+// because only Outbox.Run connects.
+//
+// It is separate from waybilltest, so that other tests do not depend on amqp091-go.
+package amqptest
+
+import (
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	_ "github.com/waybill-go/waybill/backend/amqp" // sets testhook.Message
+	"github.com/waybill-go/waybill/internal/testhook"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Message has the arguments of a call of Publish.
+type Message struct {
+	Exchange, Key string
+	Mandatory     bool
+	amqp.Publishing
+}
+
+// Messages returns the recorded messages, in the order of the calls of Publish.
+func Messages(t testing.TB, st store.Store) (messages []Message) {
+	t.Helper()
+	events, err := st.Events(t.Context(), store.EventFilter{Limit: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, event := range events {
+		m, err := testhook.Message(event)
+		if err != nil {
+			t.Fatalf("event %d: %v", event.ID, err)
+		}
+		if m != nil {
+			messages = append(messages, Message{m.Exchange, m.Key, m.Mandatory, m.Publishing.(amqp.Publishing)})
+		}
+	}
+	return messages
+}

@@ -1,0 +1,102 @@
+// Package asynqtest lists and runs the tasks that an Asynq Outbox has recorded. It needs no Redis server.
+//
+//	store := waybilltest.SQLite(t, waybill.NewRegistry())
+//	outbox, err := waybillasynq.NewOutbox(store, asynqtest.Redis(t), config)
+//	asynqtest.Serve(t, outbox, mux)
+//	placeOrder(t, outbox) // the code under test
+//	waybilltest.Deliver(t, store)
+//	tasks := asynqtest.Tasks(t, store)
+//
+// It is separate from waybilltest, so that other tests do not depend on Asynq.
+package asynqtest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/alicebob/miniredis/v2"
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/testhook"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Redis returns the connection options for NewOutbox. They lead to an empty miniredis in the test's process.
+func Redis(t testing.TB) asynq.RedisClientOpt {
+	t.Helper()
+	return asynq.RedisClientOpt{Addr: miniredis.RunT(t).Addr()}
+}
+
+// Serve makes waybilltest.Deliver run the tasks of the Outbox's queues through handler. It replaces
+// Outbox.Run and the server. Retries and scheduled tasks are due after waybilltest.Advance.
+//
+// Each task runs in an Asynq server with the Config of NewOutbox. So Asynq's context functions, the
+// ResultWriter and the functions of the Config work as in production.
+func Serve(t testing.TB, outbox *waybillasynq.Outbox, handler asynq.Handler) {
+	t.Helper()
+	if outbox == nil || handler == nil {
+		t.Fatal("serve tasks: the Outbox or the handler is nil")
+	}
+	connections, err := testhook.ServeTasks(outbox, handler, Redis(t).Addr)
+	if err != nil {
+		t.Fatalf("serve tasks: %v", err)
+	}
+	t.Cleanup(func() { connections.Close() })
+}
+
+// Tasks returns the recorded tasks of all queues, in the order of their enqueueing. It includes
+// completed tasks, also without Retention. It omits deleted ones.
+func Tasks(t testing.TB, st store.Store) (tasks []*asynq.TaskInfo) {
+	t.Helper()
+	now, err := st.Now(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	events, err := st.Events(t.Context(), store.EventFilter{Limit: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, event := range events {
+		found, err := testhook.Task(event)
+		if err != nil {
+			t.Fatalf("event %d: %v", event.ID, err)
+		}
+		task, ok := found.(*asynq.TaskInfo)
+		if !ok {
+			continue
+		}
+		newest, err := st.Deliveries(t.Context(), store.Filter{Events: []int64{event.ID}, Limit: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(newest) == 0 || newest[0].Status == waybill.Cancelled {
+			continue
+		}
+		setState(task, newest[0], now)
+		if state := testhook.Of(st); state != nil {
+			task.Result = state.Results[newest[0].ID]
+		}
+		tasks = append(tasks, task)
+	}
+	return tasks
+}
+
+func setState(task *asynq.TaskInfo, d store.Delivery, now time.Time) {
+	task.Retried, task.LastErr = d.Attempts, d.LastError
+	switch {
+	case d.Status == waybill.Succeeded:
+		task.State, task.Retried, task.CompletedAt = asynq.TaskStateCompleted, max(0, d.Attempts-1), d.SettledAt
+	case d.Status == waybill.Failed:
+		task.State, task.Retried = asynq.TaskStateArchived, max(0, d.Attempts-1)
+	case d.Status == waybill.Running:
+		task.State = asynq.TaskStateActive
+	case !d.AvailableAt.After(now):
+		task.State, task.NextProcessAt = asynq.TaskStatePending, now
+	case d.LastError != "":
+		task.State, task.NextProcessAt = asynq.TaskStateRetry, d.AvailableAt
+	default:
+		task.State, task.NextProcessAt = asynq.TaskStateScheduled, d.AvailableAt
+	}
+}

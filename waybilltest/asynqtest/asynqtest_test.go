@@ -1,0 +1,207 @@
+package asynqtest_test
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/hibiken/asynq"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"go.uber.org/goleak"
+
+	"github.com/waybill-go/waybill"
+	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/waybilltest"
+	"github.com/waybill-go/waybill/waybilltest/asynqtest"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// testBundle is an Outbox. Deliver runs its tasks through mux.
+type testBundle struct {
+	*testing.T
+	store  store.Store
+	outbox *waybillasynq.Outbox
+	mux    *asynq.ServeMux
+	errors int // calls of the ErrorHandler
+}
+
+type baseKey struct{}
+
+func setup(t *testing.T, st store.Store) *testBundle {
+	t.Helper()
+	b := &testBundle{T: t, store: st, mux: asynq.NewServeMux()}
+	var err error
+	b.outbox, err = waybillasynq.NewOutbox(st, asynqtest.Redis(t), asynq.Config{
+		Queues:         map[string]int{"default": 1, "Mail:out": 1},
+		RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return time.Hour },
+		ErrorHandler:   asynq.ErrorHandlerFunc(func(context.Context, *asynq.Task, error) { b.errors++ }),
+		BaseContext:    func() context.Context { return context.WithValue(context.Background(), baseKey{}, "base") },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	asynqtest.Serve(t, b.outbox, b.mux)
+	return b
+}
+
+func onAllStores(t *testing.T, test func(*testBundle)) {
+	t.Parallel()
+	t.Run("SQLite", func(t *testing.T) {
+		t.Parallel()
+		test(setup(t, waybilltest.SQLite(t, waybill.NewRegistry())))
+	})
+	t.Run("Use", func(t *testing.T) {
+		t.Parallel()
+		st, err := postgres.NewFromURL(services.Postgres(t), waybill.NewRegistry())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer st.Close()
+		if _, err := st.Migrate(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		waybilltest.Use(t, st)
+		test(setup(t, st))
+	})
+	t.Run("PostgreSQL", func(t *testing.T) {
+		t.Parallel()
+		pool, err := pgxpool.New(t.Context(), services.Postgres(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(pool.Close)
+		st, tx := waybilltest.Postgres(t, pool, waybill.NewRegistry())
+		b := setup(t, st)
+		b.mux.Use(func(next asynq.Handler) asynq.Handler { // handlers can use the test's transaction
+			return asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
+				if _, err := tx.Exec(t.Context(), "SELECT pg_sleep(0.01)"); err != nil {
+					t.Error(err)
+				}
+				return next.ProcessTask(ctx, task)
+			})
+		})
+		test(b)
+	})
+}
+
+func (b *testBundle) enqueue(kind string, opts ...asynq.Option) {
+	b.Helper()
+	task := asynq.NewTaskWithHeaders(kind, []byte{0xff}, map[string]string{"user": "ada"}, opts...)
+	if _, err := b.outbox.TxOptional().EnqueueContext(b.Context(), task); err != nil {
+		b.Error(err)
+	}
+}
+
+func (b *testBundle) equal(want, got any) {
+	b.Helper()
+	if diff := cmp.Diff(want, got); diff != "" {
+		b.Errorf("-want +got:\n%s", diff)
+	}
+}
+
+func (b *testBundle) deliverAfter(d time.Duration, want waybilltest.Delivered) {
+	b.Helper()
+	waybilltest.Advance(b, b.store, d)
+	b.equal(want, waybilltest.Deliver(b, b.store))
+}
+
+func (b *testBundle) wantTasks(want ...string) {
+	b.Helper()
+	var got []string
+	for _, task := range asynqtest.Tasks(b, b.store) {
+		got = append(got, fmt.Sprint(task.Type, " ", task.State, " ", task.Retried))
+	}
+	b.equal(want, got)
+}
+
+func TestRetry(t *testing.T) {
+	onAllStores(t, func(b *testBundle) {
+		var runs []string
+		b.mux.HandleFunc("mail", func(ctx context.Context, task *asynq.Task) error {
+			id, _ := asynq.GetTaskID(ctx)
+			queue, _ := asynq.GetQueueName(ctx)
+			retried, _ := asynq.GetRetryCount(ctx)
+			most, _ := asynq.GetMaxRetry(ctx)
+			runs = append(runs, fmt.Sprintf("%s %s %d/%d %x %s %s", id, queue, retried, most, task.Payload(), task.Headers()["user"], ctx.Value(baseKey{})))
+			if retried == 0 {
+				return errors.New("no stamp")
+			}
+			_, err := task.ResultWriter().Write([]byte("sent"))
+			return err
+		})
+		b.enqueue("mail", asynq.Queue("Mail:out"), asynq.TaskID("42"), asynq.MaxRetry(3), asynq.Retention(time.Hour))
+		b.wantTasks("mail pending 0")
+		b.deliverAfter(0, waybilltest.Delivered{Retried: 1})
+		b.wantTasks("mail retry 1")
+		b.equal("no stamp", asynqtest.Tasks(b, b.store)[0].LastErr)
+		b.deliverAfter(30*time.Minute, waybilltest.Delivered{})
+		b.deliverAfter(30*time.Minute, waybilltest.Delivered{Succeeded: 1})
+		b.wantTasks("mail completed 1")
+		b.equal([]string{"42 Mail:out 0/3 ff ada base", "42 Mail:out 1/3 ff ada base"}, runs)
+		task := asynqtest.Tasks(b, b.store)[0]
+		b.equal("42 Mail:out ff map[user:ada] sent", fmt.Sprintf("%s %s %x %v %s", task.ID, task.Queue, task.Payload, task.Headers, task.Result))
+	})
+}
+
+func TestFailures(t *testing.T) {
+	onAllStores(t, func(b *testBundle) {
+		b.mux.HandleFunc("skips", func(context.Context, *asynq.Task) error { return asynq.SkipRetry })
+		b.mux.HandleFunc("panics", func(context.Context, *asynq.Task) error { panic("no ink") })
+		b.enqueue("skips")
+		b.enqueue("panics", asynq.MaxRetry(1))
+		b.enqueue("unknown", asynq.MaxRetry(0))
+		b.enqueue("late", asynq.MaxRetry(0), asynq.Deadline(time.Now().Add(-time.Hour)))
+		b.deliverAfter(0, waybilltest.Delivered{Failed: 3, Retried: 1})
+		b.deliverAfter(time.Hour, waybilltest.Delivered{Failed: 1})
+		b.wantTasks("skips archived 0", "panics archived 1", "unknown archived 0", "late archived 0")
+		b.equal(5, b.errors)
+	})
+}
+
+// A program can pass the handler of its server, which the Outbox has wrapped.
+func TestWrappedHandler(t *testing.T) {
+	onAllStores(t, func(b *testBundle) {
+		runs := 0
+		b.mux.HandleFunc("mail", func(context.Context, *asynq.Task) error { runs++; return nil })
+		asynqtest.Serve(b, b.outbox, b.outbox.Handler(b.mux))
+		b.enqueue("mail")
+		b.deliverAfter(0, waybilltest.Delivered{Succeeded: 1})
+		b.equal(1, runs)
+	})
+}
+
+func TestTxOptional(t *testing.T) {
+	t.Parallel()
+	st := waybilltest.SQLite(t, waybill.NewRegistry())
+	b := setup(t, st)
+	enqueue := func(ctx context.Context, client waybillasynq.Client, kind string) error {
+		_, err := client.EnqueueContext(ctx, asynq.NewTask(kind, nil))
+		return err
+	}
+	for kind, end := range map[string]func(*sql.Tx) error{"committed": (*sql.Tx).Commit, "rolled back": (*sql.Tx).Rollback} {
+		tx, err := st.DB().BeginTx(t.Context(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx := waybill.WithTx(t.Context(), waybill.FromSQL(tx))
+		if err := errors.Join(enqueue(ctx, b.outbox.TxOptional(), kind), end(tx)); err != nil {
+			t.Fatal(err)
+		}
+		if enqueue(ctx, b.outbox.TxOptional(), "late") == nil {
+			t.Error("enqueued in a transaction that has ended")
+		}
+	}
+	if enqueue(t.Context(), b.outbox, "refused") == nil {
+		t.Error("the Outbox enqueued without a transaction")
+	}
+	b.enqueue("alone")
+	b.wantTasks("committed pending 0", "alone pending 0")
+}
