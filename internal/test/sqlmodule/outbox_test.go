@@ -11,8 +11,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -36,31 +34,27 @@ type testBundle struct {
 func setup(t *testing.T, open func(url string) (*sql.DB, error)) *testBundle {
 	t.Helper()
 	url := services.Postgres(t)
-	pool, err := pgxpool.New(t.Context(), url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(pool.Close)
-	if _, err := postgres.Migrate(t.Context(), pool); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := pool.Exec(t.Context(), schema); err != nil {
-		t.Fatal(err)
-	}
 	reg := waybill.NewRegistry()
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	for _, receiver := range []string{"mail", "stock"} {
 		waybill.On(reg, receiver, func(context.Context, orderPlaced) error { return nil })
 	}
-	store, err := postgres.Open(t.Context(), pool, reg)
+	store, err := postgres.NewFromURL(url, reg)
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { store.Close() })
 	db, err := open(url)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { db.Close() })
+	if _, err := db.ExecContext(t.Context(), schema); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := store.Migrate(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	return &testBundle{t, store, db}
 }
 
