@@ -3,6 +3,7 @@ package docs
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"net/http"
@@ -32,6 +33,8 @@ import (
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/waybilltest"
+	"github.com/waybill-go/waybill/waybilltest/amqptest"
+	"github.com/waybill-go/waybill/waybilltest/asynqtest"
 	"github.com/waybill-go/waybill/web"
 	"github.com/waybill-go/waybill/worker"
 )
@@ -54,6 +57,7 @@ var (
 	ctx   context.Context
 	tx    pgx.Tx
 	id    int64
+	db    *sql.DB
 	pool  *pgxpool.Pool
 	reg   *waybill.Registry
 	mail  *mailer
@@ -73,6 +77,9 @@ func handleReceipt(context.Context, *hibiken.Task) error
 func sendReceipt(context.Context, OrderPlaced) error
 func sendWebhook(ctx context.Context, event OrderPlaced, target string) error
 func subscribers(context.Context, OrderPlaced) ([]waybill.Target, error)
+func newMux() *hibiken.ServeMux
+func signUp(*testing.T, waybillasynq.Client)
+func announce(*testing.T, amqp.Publisher)
 func saveOrder(context.Context, pgx.Tx, OrderPlaced) error
 func receivers(*mailer) *waybill.Registry
 func checkOut(*testing.T, store.Store, int)
