@@ -20,7 +20,7 @@ type FailoverOptions struct {
 }
 
 const (
-	probesPerLimit = 4           // of each relay
+	probesPerLimit = 4           // of all relays together
 	steadyLimits   = 10          // how long the first queue has to work before it is used again
 	longestSteady  = 600         // limits, if it fails each time
 	checkTimeout   = time.Second // of the first queue
@@ -38,7 +38,7 @@ func Failover(first, second TaskBackend, opts ...FailoverOptions) TaskBackend {
 	options := append(opts, FailoverOptions{})[0]
 	f := &failover{
 		first: first, second: second, limit: cmp.Or(max(options.Limit, 0), time.Second), log: cmp.Or(options.Logger, slog.Default()),
-		watchers: map[*func(error)]bool{},
+		watchers: map[*func(error)]bool{}, probing: make(chan struct{}, 1),
 	}
 	f.use, f.leave = context.WithCancelCause(context.Background())
 	return f
@@ -49,6 +49,7 @@ type failover struct {
 	limit         time.Duration
 	log           *slog.Logger
 	warned        sync.Once
+	probing       chan struct{} // is full while a call of Watch has its turn
 
 	mu       sync.Mutex
 	use      context.Context // of the first queue; its cause is why the second one is used
@@ -92,18 +93,19 @@ func failure(answer error) error {
 }
 
 // ask sends a request to the first queue, and notes whether the answer came in time.
-func (f *failover) ask(ctx context.Context, limit time.Duration, request func(context.Context) error) {
+func (f *failover) ask(ctx context.Context, limit time.Duration, request func(context.Context) error) (works bool) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	began := time.Now()
 	err := request(limited)
 	if ctx.Err() != nil {
-		return // the caller did not wait
+		return false // the caller did not wait
 	}
 	if time.Since(began) >= limit && (err == nil || errors.Is(err, context.DeadlineExceeded)) {
 		err = fmt.Errorf("no answer within %s", limit)
 	}
 	f.note(err)
+	return err == nil
 }
 
 // note switches to the second queue after an error of the first one, and back when there was
@@ -157,7 +159,7 @@ func (f *failover) untilSwitch(ctx context.Context) (context.Context, context.Ca
 }
 
 // Watch asks the first queue for its depth all the time, because messages can wait there
-// while a relay has nothing to enqueue.
+// while a relay has nothing to enqueue. Calls take turns, so more lanes cost no more requests.
 func (f *failover) Watch(ctx context.Context, queue string, switched func(reason error)) {
 	f.mu.Lock()
 	f.watchers[&switched] = true
@@ -170,20 +172,31 @@ func (f *failover) Watch(ctx context.Context, queue string, switched func(reason
 		defer f.mu.Unlock()
 		delete(f.watchers, &switched)
 	}()
-	ticker := time.NewTicker(max(f.limit/probesPerLimit, time.Millisecond))
-	defer ticker.Stop()
 	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case f.probing <- struct{}{}:
+			f.probe(ctx, queue)
+			<-f.probing
+		}
+	}
+}
+
+// probe repeats its request until the queue answers, because other queues must not hide its failure.
+func (f *failover) probe(ctx context.Context, queue string) {
+	for works := false; !works && ctx.Err() == nil; {
+		next := time.After(max(f.limit/probesPerLimit, time.Millisecond))
 		limit := f.limit
 		if f.reason() != nil {
 			limit /= 2 // a queue that is nearly too slow must not be left and used again all the time
 		}
-		f.ask(ctx, limit, func(ctx context.Context) error {
+		works = f.ask(ctx, limit, func(ctx context.Context) error {
 			_, err := depthOf(ctx, f.first, queue)
 			return err
 		})
 		select {
 		case <-ctx.Done():
-		case <-ticker.C:
+		case <-next:
 		}
 	}
 }
