@@ -5,7 +5,7 @@
 // enqueue the rows again when their leases have expired.
 //
 // The files follow a message: enqueue.go sends it through capture.go, and consume.go
-// receives it through foreign.go and client.go.
+// receives it through fetch.go. An idle consumer waits for notify.go or poll.go.
 package asynq
 
 import (
@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +31,9 @@ type Backend struct {
 	checkInterval time.Duration
 	log           *slog.Logger
 	consuming     atomic.Int64 // calls of Consume
+
+	joining sync.Mutex
+	group   *group // nil without a call of Consume
 }
 
 var (
@@ -41,6 +45,7 @@ var (
 // Options are optional properties of a Backend.
 type Options struct {
 	// CheckInterval is the time between two polls of an idle worker. Defaults to 100ms.
+	// Polls find the messages that came without a notification.
 	CheckInterval time.Duration
 	Logger        *slog.Logger
 }
@@ -82,7 +87,7 @@ func newBackend(client redis.UniversalClient, opts []Options) (*Backend, error) 
 }
 
 // limitWaits makes requests end with their contexts, which Asynq's connection options do
-// not allow. It also requires timeouts, because Asynq's servers set no deadline.
+// not allow. It also requires timeouts, because polls and heartbeats set no deadline.
 func limitWaits(client redis.UniversalClient) error {
 	var read, write time.Duration
 	switch c := client.(type) {
@@ -103,8 +108,8 @@ func limitWaits(client redis.UniversalClient) error {
 	return nil
 }
 
-// Close closes the connections. It returns an error while Consume runs, because Asynq
-// panics if its connection is closed too early.
+// Close closes the connections. It returns an error while Consume runs, because running
+// messages could not be completed.
 func (b *Backend) Close() error {
 	if n := b.consuming.Load(); n > 0 {
 		return fmt.Errorf("asynq: close while %d calls of Consume run: end their contexts and wait for them first", n)

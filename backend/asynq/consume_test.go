@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,8 +24,6 @@ import (
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
-
-// Most tests are about faults of Asynq's servers that Consume corrects.
 
 func noop(context.Context, waybill.Message) error { return nil }
 
@@ -66,50 +63,6 @@ func (a *arrivals) wantOnce(t *testing.T) {
 	}
 }
 
-// Asynq frees the slot of a canceled task although the handler still runs. The same happens
-// after 30 s without Redis. The handler must go on, and no other handler may start. A stop
-// must return messages that were fetched too early to the queue.
-func TestConsumeWithCanceledTask(t *testing.T) {
-	t.Parallel()
-	client, queue := connect(t, services.Redis(t)), uniqueQueue(t)
-	b := open(t, client, quiet())
-	enqueue(t, b, queue, messages(7_001, 3)) // unique ids, because a cancellation affects all queues
-	started, finish := make(chan context.Context, 3), make(chan struct{})
-	stop := backendtest.Consume(t, b, queue, 1, func(ctx context.Context, _ waybill.Message) error {
-		started <- ctx
-		<-finish
-		return nil
-	})
-	handler := <-started
-	inspector := hibiken.NewInspectorFromRedisClient(client)
-	active := func() string {
-		tasks, err := inspector.ListActiveTasks(queue)
-		if err != nil || len(tasks) != 1 {
-			return ""
-		}
-		return tasks[0].ID
-	}
-	first := active()
-	poll.Until(t, "Asynq fetches another task", func() bool {
-		if err := inspector.CancelProcessing(first); err != nil { // again, because Asynq may not be subscribed yet
-			t.Fatal(err)
-		}
-		next := active()
-		return next != "" && next != first
-	})
-	if err := handler.Err(); err != nil {
-		t.Errorf("the handler's context ended: %v", err)
-	}
-	context.AfterFunc(handler, func() { close(finish) }) // when stop ends the context
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
-	if others, left := len(started), pending(t, client, queue); others != 0 || left != 2 {
-		t.Errorf("%d other handlers ran and %d messages are pending, want 0 and 2", others, left)
-	}
-}
-
-// Asynq has no timeout for the confirmation of its subscription.
 func TestConsumeStopsWhenSubscribingHangs(t *testing.T) {
 	t.Parallel()
 	options, err := redis.ParseURL("redis://" + miniredis.RunT(t).Addr())
@@ -124,7 +77,7 @@ func TestConsumeStopsWhenSubscribingHangs(t *testing.T) {
 	client := redis.NewClient(options)
 	defer client.Close()
 	stop := backendtest.Consume(t, open(t, client), "mail", 1, noop)
-	poll.Until(t, "a server subscribes", dropped.Load)
+	poll.Until(t, "the worker subscribes", dropped.Load)
 	if err := stop(); err != nil {
 		t.Error(err)
 	}
@@ -144,7 +97,6 @@ func (c *unsubscribable) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// Asynq repeats a request at once when Redis answers with an error, and logs each one.
 func TestConsumePausesAfterErrors(t *testing.T) {
 	t.Parallel()
 	server := miniredis.RunT(t)
@@ -199,43 +151,6 @@ func TestConsumeSkipsDamagedTasks(t *testing.T) {
 	}
 }
 
-// lossy fails the next requests that complete a task. Asynq does not repeat them.
-type lossy struct {
-	redis.UniversalClient
-	lose *atomic.Int64
-}
-
-func (c lossy) EvalSha(ctx context.Context, sha string, keys []string, args ...any) *redis.Cmd {
-	completes := slices.ContainsFunc(keys, func(key string) bool { return strings.HasSuffix(key, ":processed") })
-	if completes && c.lose.Add(-1) >= 0 {
-		return redis.NewCmdResult(nil, errors.New("connection reset by peer"))
-	}
-	return c.UniversalClient.EvalSha(ctx, sha, keys, args...)
-}
-
-// A task that could not be completed stays active until Asynq archives it. It must neither
-// arrive again nor keep its slot.
-func TestConsumeWithIncompleteTask(t *testing.T) {
-	t.Parallel()
-	client, queue := connect(t, services.Redis(t)), uniqueQueue(t)
-	lose := new(atomic.Int64)
-	lose.Store(1)
-	b := open(t, lossy{client, lose}, quiet())
-	var arrived arrivals
-	for i := range 2 { // the second time with a new consumer
-		enqueue(t, b, queue, messages(1+3*i, 3))
-		stop := backendtest.Consume(t, b, queue, 1, arrived.handle)
-		arrived.await(t, 3+3*i)
-		if err := stop(); err != nil {
-			t.Error(err)
-		}
-	}
-	arrived.wantOnce(t)
-	if n := client.LLen(t.Context(), "asynq:{"+queue+"}:active").Val(); n != 1 {
-		t.Errorf("%d tasks are active, want the incomplete one", n)
-	}
-}
-
 // Asynq would archive failed tasks for 90 days, and count them as failures.
 func TestConsumeArchivesNoFailures(t *testing.T) {
 	t.Parallel()
@@ -257,7 +172,6 @@ func TestConsumeArchivesNoFailures(t *testing.T) {
 	}
 }
 
-// Asynq panics if its connection is closed while a server runs.
 func TestCloseWhileConsuming(t *testing.T) {
 	t.Parallel()
 	for range 2 {
@@ -281,27 +195,40 @@ func TestCloseWhileConsuming(t *testing.T) {
 	}
 }
 
-// Redis can refuse subscriptions, and does so by default for new users of Redis 7. Asynq
-// subscribes again every 5 s and closes none of these connections.
+// Redis can refuse subscriptions, and does so by default for new users of Redis 7.
 func TestConsumeWithoutSubscriptionsLeaksNoConnections(t *testing.T) {
 	t.Parallel()
 	server := services.OwnRedis(t)
 	url := allow(t, server, "limited", "resetchannels")
-	b := open(t, connect(t, url+"?pool_size=10"), asynq.Options{Logger: slog.New(slog.DiscardHandler)})
+	b := open(t, connect(t, url+"?pool_size=2"), asynq.Options{Logger: slog.New(slog.DiscardHandler)})
 	var arrived arrivals
 	for i := range 8 {
 		enqueue(t, b, "mail", messages(i+1, 1))
-		stop := backendtest.Consume(t, b, "mail", 200, arrived.handle) // 8 servers
+		stop := backendtest.Consume(t, b, "mail", 200, arrived.handle)
 		arrived.await(t, i+1)
 		if err := stop(); err != nil {
 			t.Error(err)
 		}
 	}
-	clients, err := connect(t, server.URL).ClientList(t.Context()).Result()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := strings.Count(clients, "\n"); n > 30 { // 10 are in the pool, and 64 subscriptions were refused
-		t.Errorf("%d connections", n)
-	}
+	admin := connect(t, server.URL)
+	poll.Until(t, "only the connections of the pool are left", func() bool {
+		clients, err := admin.ClientList(t.Context()).Result()
+		return err == nil && strings.Count(clients, "user=limited") <= 4 // newer clients have a second pool
+	})
+}
+
+func TestConsumeSurvivesPanic(t *testing.T) {
+	t.Parallel()
+	logger, log := logtest.New()
+	b, queue := open(t, connect(t, services.Redis(t)), asynq.Options{Logger: logger}), uniqueQueue(t)
+	enqueue(t, b, queue, messages(1, 2))
+	var arrived arrivals
+	backendtest.Consume(t, b, queue, 1, func(ctx context.Context, message waybill.Message) error {
+		if message.DeliveryID == 1 {
+			panic("broken")
+		}
+		return arrived.handle(ctx, message)
+	})
+	arrived.await(t, 1)
+	log.Want(t, 1, "level=ERROR", "panic=broken")
 }

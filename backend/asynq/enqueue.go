@@ -23,7 +23,7 @@ func (b *Backend) Enqueue(ctx context.Context, queue string, messages []waybill.
 	return inBatches(messages, pipelineSize, func(batch []waybill.Message, result *backend.EnqueueError) {
 		b.enqueue(ctx, queue, batch, result, func(message waybill.Message) (command, error) {
 			return encodeMessage(b.redis, queue, message)
-		})
+		}, notification(queue))
 	})
 }
 
@@ -43,9 +43,11 @@ func inBatches(messages []waybill.Message, size int, send func([]waybill.Message
 	return result
 }
 
-// enqueue sends one pipeline and adds failures to result.
+// enqueue sends one pipeline and adds failures to result. The commands of after follow the
+// messages, and their answers do not matter.
 func (b *Backend) enqueue(
 	ctx context.Context, queue string, messages []waybill.Message, result *backend.EnqueueError, encode func(waybill.Message) (command, error),
+	after ...command,
 ) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -70,6 +72,9 @@ func (b *Backend) enqueue(
 	}
 	if len(requests) == 0 {
 		return
+	}
+	for _, c := range after {
+		pipe.Eval(ctx, c.source, c.keys, c.args...)
 	}
 	_, pipelineErr := pipe.Exec(ctx)
 	for _, r := range requests {

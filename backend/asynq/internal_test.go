@@ -1,11 +1,8 @@
 package asynq
 
 import (
-	"context"
 	"log/slog"
-	"net"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,8 +11,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/quiet"
-	"github.com/waybill-go/waybill/internal/test/logtest"
 )
 
 // The pipeline must leave the same keys in Redis as Asynq's own client.
@@ -43,60 +38,6 @@ func TestEnqueueLikeAsynqsClient(t *testing.T) {
 	if got, want := ours.Dump(), theirs.Dump(); got != want {
 		t.Errorf("Redis has\n%s\nand with Asynq's client\n%s", got, want)
 	}
-}
-
-func TestDeleteArchived(t *testing.T) {
-	t.Parallel()
-	b, err := Open("redis://" + miniredis.RunT(t).Addr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer b.Close()
-	logger, log := logtest.New()
-	b.log = logger
-	b.deleteArchived("mail") // there is no such queue yet
-	message := waybill.Message{DeliveryID: 1, ClaimedBy: "relay", ClaimedAt: time.UnixMicro(1)}
-	if err := b.Enqueue(t.Context(), "mail", []waybill.Message{message}); err != nil {
-		t.Fatal(err)
-	}
-	inspector := asynq.NewInspectorFromRedisClient(b.redis)
-	if n, err := inspector.ArchiveAllPendingTasks("mail"); n != 1 || err != nil {
-		t.Fatalf("archived %d tasks, %v", n, err)
-	}
-	b.deleteArchived("mail")
-	if info, err := inspector.GetQueueInfo("mail"); err != nil || info.Size != 0 {
-		t.Errorf("Asynq's Inspector returned %+v, %v; want no tasks", info, err)
-	}
-	log.Want(t, 1, "level=INFO", "deleted archived tasks", "tasks=1")
-}
-
-func TestServersFor(t *testing.T) {
-	t.Parallel()
-	for slots, want := range map[int]int{0: 0, 1: 1, 2: 2, 10: 2, 50: 2, 100: 4, 200: 8, 1000: 8} {
-		if got := serversFor(slots); got != want {
-			t.Errorf("%d servers for %d slots, want %d", got, slots, want)
-		}
-	}
-}
-
-func TestLogAdapter(t *testing.T) {
-	t.Parallel()
-	logger, log := logtest.New()
-	a := logAdapter{quiet.Logger(logger)}
-	a.Info("Starting processing")
-	a.Warn("Quitting worker. task id=1:a:1")
-	a.Error("recoverer: could not move task to archive: NOT_FOUND")
-	a.Error("Retry exhausted for task id=1:a:1")
-	log.Want(t, 4, "level=DEBUG")
-	for range 3 {
-		a.Error("Dequeue error: connection refused")
-	}
-	a.Warn("Could not remove task id=1:a:1 type=x from y")
-	a.Warn("Could not remove task id=2:a:1 type=x from y")
-	log.Want(t, 1, "level=WARN", "Dequeue error")
-	log.Want(t, 1, "level=WARN", "Could not remove task")
-	a.Fatal("asynq ends") // must not end the process
-	log.Want(t, 1, "level=WARN", "asynq ends")
 }
 
 func TestParseURL(t *testing.T) {
@@ -159,29 +100,6 @@ func TestNewLimitsWaits(t *testing.T) {
 			t.Errorf("%s: requests do not end with their contexts", name)
 		}
 		b.Close()
-	}
-}
-
-// Redis starts while a server subscribes. Asynq then waits for a confirmation without a limit, and a
-// server without one cannot be stopped.
-func TestSubscribeWhileRedisStarts(t *testing.T) {
-	t.Parallel()
-	server := miniredis.RunT(t)
-	dials := 0
-	client := redis.NewClient(&redis.Options{
-		Addr: server.Addr(), DialerRetries: 1, DisableIdentity: true,
-		Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {
-			if dials++; dials == 1 {
-				return nil, syscall.ECONNREFUSED
-			}
-			return new(net.Dialer).DialContext(ctx, network, address)
-		},
-	})
-	defer client.Close()
-	subscription := (&serverClient{client, nil}).Subscribe(t.Context(), "asynq:cancel")
-	defer subscription.Close()
-	if _, err := subscription.ReceiveTimeout(t.Context(), 5*time.Second); err != nil {
-		t.Errorf("no confirmation for Asynq: %v", err)
 	}
 }
 

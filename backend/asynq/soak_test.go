@@ -8,16 +8,13 @@ import (
 	"testing"
 	"time"
 
-	hibiken "github.com/hibiken/asynq"
-	"github.com/redis/go-redis/v9"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-// After 30 s without Redis, Asynq cancels running tasks and frees their slots. The handler
+// After 30 s without Redis, the lease of a running task has expired. The handler
 // must go on, and no other handler may start.
 func TestOutageOfMoreThan30Seconds(t *testing.T) {
 	t.Parallel()
@@ -42,7 +39,10 @@ func TestOutageOfMoreThan30Seconds(t *testing.T) {
 	time.Sleep(40 * time.Second) // Asynq's lease is 30 s long and was extended up to 5 s ago
 	proxy.Restore()
 	direct := connect(t, server.URL)
-	poll.Until(t, "Asynq fetches another task", func() bool { return pending(t, direct, "mail") < 2 })
+	poll.Until(t, "the lease is extended again", func() bool {
+		leases := direct.ZRangeWithScores(t.Context(), "asynq:{mail}:lease", 0, -1).Val()
+		return len(leases) == 1 && int64(leases[0].Score) > time.Now().Unix()
+	})
 	close(finish)
 	poll.Until(t, "all messages are handled", func() bool { return handled.Load() == 3 })
 	if err := stop(); err != nil {
@@ -51,39 +51,4 @@ func TestOutageOfMoreThan30Seconds(t *testing.T) {
 	if most.Load() != 1 {
 		t.Errorf("%d handlers ran at the same time, want 1", most.Load())
 	}
-}
-
-// Asynq archives a task as failed if it was handled but could not be completed. It must not
-// arrive again, and the depth must be correct.
-func TestIncompleteTaskIsArchived(t *testing.T) {
-	t.Parallel()
-	client := connect(t, services.OwnRedis(t).URL)
-	lose := new(atomic.Int64)
-	lose.Store(1)
-	b := open(t, lossy{client, lose}, quiet())
-	enqueue(t, b, "mail", messages(1, 1))
-	var arrived arrivals
-	stop := backendtest.Consume(t, b, "mail", 2, arrived.handle)
-	arrived.await(t, 1)
-	// With an old lease, Asynq finds the task at its next check, after a minute.
-	for _, id := range client.ZRange(t.Context(), "asynq:{mail}:lease", 0, -1).Val() {
-		client.ZAddXX(t.Context(), "asynq:{mail}:lease", redis.Z{Score: 1, Member: id})
-	}
-	inspector := hibiken.NewInspectorFromRedisClient(client)
-	for deadline := time.Now().Add(4 * time.Minute); ; time.Sleep(time.Second) {
-		info, err := inspector.GetQueueInfo("mail")
-		if err == nil && info.Archived == 1 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the task was not archived within 4 minutes: %+v, %v", info, err)
-		}
-	}
-	if got := counts(depthOf(t, b, "mail")); got != "0 0" {
-		t.Errorf("depth %s, want 0 0", got)
-	}
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
-	arrived.wantOnce(t)
 }

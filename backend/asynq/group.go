@@ -1,0 +1,84 @@
+package asynq
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/waybill-go/waybill/internal/quiet"
+)
+
+// group does the work that the consumers of a Backend share. It runs while there is one.
+type group struct {
+	redis   redis.UniversalClient
+	log     *slog.Logger
+	pollNow signal
+	beatNow signal
+	stop    context.CancelFunc
+	loops   sync.WaitGroup
+
+	mu      sync.Mutex
+	members []*consumer // is replaced, never changed
+}
+
+// join adds a consumer to the group of the Backend.
+func (b *Backend) join(c *consumer) (leave func()) {
+	b.joining.Lock()
+	defer b.joining.Unlock()
+	if b.group == nil {
+		ctx, stop := context.WithCancel(context.Background())
+		g := &group{redis: b.redis, log: quiet.Logger(b.log), pollNow: newSignal(), beatNow: newSignal(), stop: stop}
+		g.loops.Go(func() { g.listen(ctx) })
+		g.loops.Go(func() { g.poll(ctx, b.checkInterval) })
+		g.loops.Go(func() { g.heartbeat(ctx) })
+		b.group = g
+	}
+	g := b.group
+	g.set(append(slices.Clone(g.consumers()), c))
+	g.pollNow.send()
+	g.beatNow.send()
+	return func() {
+		b.joining.Lock()
+		defer b.joining.Unlock()
+		g.set(slices.DeleteFunc(slices.Clone(g.consumers()), func(other *consumer) bool { return other == c }))
+		if len(g.consumers()) == 0 {
+			b.group = nil
+			g.stop()
+			g.loops.Wait()
+		}
+	}
+}
+
+func (g *group) consumers() []*consumer {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.members
+}
+
+func (g *group) set(members []*consumer) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.members = members
+}
+
+// warn logs an error unless the group has stopped.
+func (g *group) warn(ctx context.Context, message string, err error) {
+	if err != nil && ctx.Err() == nil {
+		g.log.Warn(message, "error", err)
+	}
+}
+
+// signal notifies one goroutine without blocking. Notifications that wait count as one.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
