@@ -17,14 +17,34 @@ import (
 // would block other clients of Redis longer.
 const pipelineSize = 100
 
-// Enqueue sends the messages in pipelines. A message that is already in Redis counts as
+// Enqueue sends the messages in pipelines. A message that is already pending counts as
 // enqueued, because an earlier request may have lost only its answer.
 func (b *Backend) Enqueue(ctx context.Context, queue string, messages []waybill.Message) error {
 	return inBatches(messages, pipelineSize, func(batch []waybill.Message, result *backend.EnqueueError) {
 		b.enqueue(ctx, queue, batch, result, func(message waybill.Message) (command, error) {
-			return encodeMessage(b.redis, queue, message)
+			c, err := encodeMessage(b.redis, queue, message)
+			return c.unlessPending(queue), err
 		}, notification(queue))
 	})
+}
+
+// unlessPendingScript wraps Asynq's script, which refuses a known id in any state. A task that is
+// not pending is replaced, because it may never reach a worker.
+const unlessPendingScript = `
+local answer = enqueue()
+if answer == 1 or redis.call("LPOS", KEYS[2], ARGV[2], "RANK", -1) then
+	return answer
+end
+redis.call("DEL", KEYS[1])
+redis.call("LREM", KEYS[3], 0, ARGV[2])
+redis.call("ZREM", KEYS[4], ARGV[2])
+redis.call("ZREM", KEYS[5], ARGV[2])
+return enqueue()`
+
+func (c command) unlessPending(queue string) command {
+	c.source = luaFunction("enqueue", c.source) + unlessPendingScript
+	c.keys = append(c.keys, key(queue, "active"), key(queue, "lease"), key(queue, "archived"))
+	return c
 }
 
 // inBatches sends messages until a batch shows that the queue does not work.

@@ -174,8 +174,8 @@ func TestEnqueueWithArchivedTask(t *testing.T) {
 	batch[0].ClaimedAt = batch[0].ClaimedAt.Add(time.Microsecond) // claimed again by the same relay
 	batch[1].ClaimedBy = "relay:2:cd"                             // claimed by another relay
 	enqueue(t, b, "mail", batch)
-	if n := pending(t, client, "mail"); n != 2 {
-		t.Errorf("%d messages pending, want the 2 with a new claim", n)
+	if n := pending(t, client, "mail"); n != 3 {
+		t.Errorf("%d messages pending, want 2 with a new claim and 1 with the same", n)
 	}
 }
 

@@ -109,3 +109,17 @@ func TestURLWithOptionsOfNewerGoRedis(t *testing.T) {
 		t.Errorf("got %+v, %v", o, err)
 	}
 }
+
+func TestFieldOfTruncatedTask(t *testing.T) {
+	t.Parallel()
+	payload := strings.Repeat("x", 200)
+	task := protoMessage{}.text(1, taskType).text(2, payload)
+	for n := range len(task) {
+		if got := task[:n].field(2); got != nil {
+			t.Errorf("the first %d bytes have the payload %q", n, got)
+		}
+	}
+	if got := string(task.field(2)); got != payload {
+		t.Errorf("payload %q", got)
+	}
+}

@@ -1,41 +1,44 @@
 package asynq
 
 import (
+	"encoding/binary"
 	"time"
-
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // protoMessage is an encoded message of Asynq's asynq.proto. Asynq does not export its types.
+// Field numbers are below 16, so a tag is one byte.
 type protoMessage []byte
 
-// field returns a string or bytes field, or nil if it is missing or damaged.
-func (m protoMessage) field(wanted protowire.Number) []byte {
-	for {
-		number, kind, size := protowire.ConsumeField(m)
-		if size < 0 {
+// bytesType is the wire type of strings, bytes and messages. That of integers is 0.
+const bytesType = 2
+
+// field returns one of the leading string or bytes fields, or nil if it is missing or damaged.
+func (m protoMessage) field(number byte) []byte {
+	for len(m) > 0 && m[0]&7 == bytesType {
+		size, n := binary.Uvarint(m[1:])
+		if n <= 0 || size > uint64(len(m)-1-n) {
 			return nil
 		}
-		if number == wanted && kind == protowire.BytesType {
-			value, _ := protowire.ConsumeBytes(m[protowire.SizeTag(number):])
-			return value
+		if m[0]>>3 == number {
+			return m[1+n:][:size]
 		}
-		m = m[size:]
+		m = m[1+n:][size:]
 	}
+	return nil
 }
 
-func (m protoMessage) bytes(number protowire.Number, value []byte) protoMessage {
-	return protowire.AppendBytes(protowire.AppendTag(m, number, protowire.BytesType), value)
+func (m protoMessage) bytes(number byte, value []byte) protoMessage {
+	return append(binary.AppendUvarint(append(m, number<<3|bytesType), uint64(len(value))), value...)
 }
 
-func (m protoMessage) text(number protowire.Number, value string) protoMessage {
+func (m protoMessage) text(number byte, value string) protoMessage {
 	return m.bytes(number, []byte(value))
 }
 
-func (m protoMessage) integer(number protowire.Number, value int64) protoMessage {
-	return protowire.AppendVarint(protowire.AppendTag(m, number, protowire.VarintType), uint64(value))
+func (m protoMessage) integer(number byte, value int64) protoMessage {
+	return binary.AppendUvarint(append(m, number<<3), uint64(value))
 }
 
-func (m protoMessage) time(number protowire.Number, value time.Time) protoMessage {
+func (m protoMessage) time(number byte, value time.Time) protoMessage {
 	return m.bytes(number, protoMessage{}.integer(1, value.Unix()))
 }
