@@ -40,7 +40,7 @@ The first line about a delivery says in one sentence whether it has arrived, or 
 not and what happens next.
 
 TASK is the id of an Asynq task, as asynqmon shows it. The command finds it if it was recorded
-with asynq.Outbox and is in one of the newest 100,000 events.
+with asynq.Outbox. A task of an earlier release must be in the newest 100,000 events.
 
 With --payload, the command searches the newest 100,000 events, or all since --since, for
 a value in their payload. KEY is a name in the payload, and customer.email one inside

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -129,17 +130,12 @@ func FindEvents(ctx context.Context, st store.Store, search store.Search, payloa
 // FindTask returns the delivery of a task that asynq.Outbox has recorded, by the id that Asynq's
 // tools show. Of several tasks with the id it returns the newest one.
 func FindTask(ctx context.Context, st store.Store, id string) (delivery int64, err error) {
-	// The header of a recorded task is JSON that begins with its id.
-	task, _ := json.Marshal(struct { // cannot fail on text
-		ID string `json:"id"`
-	}{id})
-	header, _ := json.Marshal(strings.TrimSuffix(string(task), "}") + ",")
-	events, err := st.FindEvents(ctx, store.Search{Headers: strings.Trim(string(header), `"`), Limit: 1})
+	events, err := eventsOfTask(ctx, st, id)
 	if err != nil {
 		return 0, err
 	}
 	if len(events) > 0 {
-		deliveries, err := st.Deliveries(ctx, store.Filter{Events: []int64{events[0].ID}})
+		deliveries, err := st.Deliveries(ctx, store.Filter{Events: events})
 		if err != nil || len(deliveries) > 0 {
 			return append(deliveries, store.Delivery{})[0].ID, err
 		}
@@ -150,6 +146,25 @@ func FindTask(ctx context.Context, st store.Store, id string) (delivery int64, e
 	}
 	return 0, fmt.Errorf("the newest 100,000 events have no Asynq task with the id %q: correct it, or use `bridge show delivery %s`, `bridge show event %s` or `bridge show --payload KEY=VALUE`",
 		id, number, number)
+}
+
+// eventsOfTask looks into the index first. Tasks of earlier releases are not in it.
+func eventsOfTask(ctx context.Context, st store.Store, id string) ([]int64, error) {
+	if rows, err := taskrows.In(st, nil); err == nil {
+		if events, err := rows.Find(ctx, taskrows.Search{ID: id}); err != nil || len(events) > 0 {
+			return events, err
+		}
+	}
+	// The header of a recorded task is JSON that begins with its id.
+	task, _ := json.Marshal(struct { // cannot fail on text
+		ID string `json:"id"`
+	}{id})
+	header, _ := json.Marshal(strings.TrimSuffix(string(task), "}") + ",")
+	events, err := st.FindEvents(ctx, store.Search{Headers: strings.Trim(string(header), `"`), Limit: 1})
+	if err != nil || len(events) == 0 {
+		return nil, err
+	}
+	return []int64{events[0].ID}, nil
 }
 
 func findEvent(ctx context.Context, st store.Store, id int64) (*waybill.Event, error) {

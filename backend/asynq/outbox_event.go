@@ -9,6 +9,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -16,12 +17,12 @@ import (
 const header = "waybill-asynq"
 
 // event returns what is fired for a task.
-func (r *recorded) event(info *asynq.TaskInfo) (waybill.Event, error) {
+func (r *recorded) event(info *asynq.TaskInfo) (waybill.Envelope, error) {
 	payload, encoding := store.EncodeBytes(info.Payload)
 	r.Encoding = encoding
 	options, err := json.Marshal(r)
 	if err != nil {
-		return waybill.Event{}, fmt.Errorf("asynq: encode the options of task %s: %w", info.Type, err)
+		return waybill.Envelope{}, fmt.Errorf("asynq: encode the options of task %s: %w", info.Type, err)
 	}
 	headers := maps.Clone(info.Headers)
 	if headers == nil {
@@ -31,7 +32,8 @@ func (r *recorded) event(info *asynq.TaskInfo) (waybill.Event, error) {
 		delete(headers, copied)
 	}
 	headers[header] = string(options)
-	return waybill.Event{Name: nameOf(info.Queue), Payload: payload, Headers: headers}, nil
+	event := waybill.Event{Name: nameOf(info.Queue), Payload: payload, Headers: headers}
+	return waybill.Envelope{Event: event, DedupeKey: taskrows.Label(r.ID)}, nil
 }
 
 // recordedIn returns the options of the task of an event.

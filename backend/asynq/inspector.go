@@ -1,0 +1,54 @@
+package asynq
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Inspector has the methods and errors of asynq.Inspector. It works on the tasks that an Outbox has
+// recorded in one store, together with the plain tasks in Redis. It is safe for use by many goroutines.
+//
+// The row of a recorded task decides its state, not the copy in Redis. Only Redis has results, and
+// keeps completed tasks for their Retention. See docs/asynq-inspector.md.
+type Inspector struct {
+	store   store.Store
+	rows    taskrows.Store
+	redis   redis.UniversalClient
+	plain   *asynq.Inspector // not embedded, because a method that Asynq adds would ignore recorded tasks
+	earlier *unlabelled
+}
+
+// inspectSize is the number of tasks in one statement or script.
+const inspectSize = 500
+
+// NewInspector replaces asynq.NewInspector. It needs no Outbox in the process, and does not connect.
+func NewInspector(st store.Store, redis asynq.RedisConnOpt) (*Inspector, error) {
+	if st == nil || redis == nil {
+		return nil, errors.New("asynq: NewInspector needs a store and the options of a Redis connection")
+	}
+	rows, err := taskrows.In(st, nil)
+	if err != nil {
+		return nil, prefixed(err)
+	}
+	connection, err := New(redis)
+	if err != nil {
+		return nil, err
+	}
+	return &Inspector{st, rows, connection.redis, asynq.NewInspectorFromRedisClient(connection.redis), newUnlabelled()}, nil
+}
+
+// Close closes the connections to Redis. The store stays open.
+func (i *Inspector) Close() error { return i.redis.Close() }
+
+func prefixed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("asynq: %w", err)
+}

@@ -1,0 +1,143 @@
+package asynq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill/internal/taskrows"
+)
+
+// liveStates are the states in which the store lists recorded tasks.
+var liveStates = []taskrows.State{taskrows.Active, taskrows.Scheduled, taskrows.Retry, taskrows.Pending, taskrows.Archived}
+
+// Queues returns the queues in Redis and those with recorded tasks.
+func (i *Inspector) Queues() ([]string, error) {
+	queues, err := i.plain.Queues()
+	if err != nil {
+		return nil, err
+	}
+	counts, err := i.rows.Counts(context.Background())
+	if err != nil {
+		return nil, prefixed(err)
+	}
+	for _, count := range counts {
+		if queue, ok := strings.CutPrefix(count.Receiver, nameOf("")); ok {
+			queues = append(queues, queue)
+		}
+	}
+	slices.Sort(queues)
+	return slices.Compact(queues), nil
+}
+
+// GetQueueInfo counts each task of a queue once. It reads all of them, except their payloads.
+// MemoryUsage and the numbers of processed and failed tasks are those of Redis.
+func (i *Inspector) GetQueueInfo(queue string) (*asynq.QueueInfo, error) {
+	ctx := context.Background()
+	if err := i.announce(queue); err != nil {
+		return nil, err
+	}
+	info, err := i.plain.GetQueueInfo(queue)
+	if err != nil {
+		return nil, err
+	}
+	info.Size, info.Latency = info.Aggregating, 0
+	for _, part := range []struct { // in the order that tasks take, so that a task that moves is not missed
+		state taskrows.State
+		count *int
+	}{
+		{taskrows.Scheduled, &info.Scheduled}, {taskrows.Pending, &info.Pending}, {taskrows.Active, &info.Active},
+		{taskrows.Retry, &info.Retry}, {taskrows.Archived, &info.Archived}, {taskrows.Completed, &info.Completed},
+	} {
+		if *part.count, err = i.count(ctx, queue, part.state); err != nil {
+			return nil, prefixed(err)
+		}
+		info.Size += *part.count
+	}
+	oldest, err := i.first(ctx, queue, taskrows.Pending, 1)
+	if err != nil {
+		return nil, prefixed(err)
+	}
+	if len(oldest) > 0 && oldest[0].at.Unix() > 0 { // Asynq's RunTask sets no time
+		info.Latency = max(0, info.Timestamp.Sub(oldest[0].at))
+	}
+	return info, nil
+}
+
+func (i *Inspector) count(ctx context.Context, queue string, state taskrows.State) (int, error) {
+	listed, _, err := i.listedInRedis(ctx, queue, state, -1)
+	if err != nil || state == taskrows.Completed {
+		return len(listed), err
+	}
+	rows, err := i.rows.Count(ctx, selection(queue, state))
+	return len(listed) + rows, err
+}
+
+// DeleteQueue deletes an empty queue. With force it also deletes its tasks, unless one is active.
+func (i *Inspector) DeleteQueue(queue string, force bool) error {
+	ctx := context.Background()
+	if err := i.announce(queue); err != nil {
+		return err
+	}
+	for _, state := range liveStates {
+		switch tasks, err := i.first(ctx, queue, state, 1); {
+		case err != nil:
+			return prefixed(err)
+		case len(tasks) > 0 && !force:
+			return fmt.Errorf("%w: queue=%q", asynq.ErrQueueNotEmpty, queue)
+		case len(tasks) > 0 && state == taskrows.Active:
+			return wrongState("cannot remove queue with active tasks")
+		case len(tasks) > 0:
+			if _, err := i.moveRows(ctx, queue, state, taskrows.Deleted); err != nil {
+				return prefixed(err)
+			}
+		}
+		if err := i.removeDeleted(ctx, queue, state); err != nil {
+			return prefixed(err)
+		}
+	}
+	return i.plain.DeleteQueue(queue, force)
+}
+
+// removeDeleted removes the copies that DeleteTaskTx has left in a state.
+func (i *Inspector) removeDeleted(ctx context.Context, queue string, state taskrows.State) error {
+	entries, err := i.firstEntries(ctx, queue, state, -1)
+	if err != nil {
+		return err
+	}
+	var ids []int64
+	for _, e := range slices.DeleteFunc(entries, redisEntry.plain) {
+		ids = append(ids, e.delivery)
+	}
+	return i.removeCopiesIn(ctx, queue, taskrows.Deleted, ids)
+}
+
+// requireQueue returns asynq.ErrQueueNotFound for an unknown queue. It adds a queue with recorded
+// tasks to Redis, as Asynq's client would have done.
+func (i *Inspector) requireQueue(ctx context.Context, rows taskrows.Store, queue string) error {
+	if known, err := i.redis.SIsMember(ctx, queuesKey, queue).Result(); err != nil || known {
+		return err
+	}
+	for _, state := range liveStates {
+		found, err := rows.List(ctx, selection(queue, state), 1)
+		if err != nil {
+			return err
+		}
+		if len(found) > 0 {
+			return i.redis.SAdd(ctx, queuesKey, queue).Err()
+		}
+	}
+	return asynq.ErrQueueNotFound
+}
+
+// announce is requireQueue before a call of Asynq's Inspector, which has its own error for an unknown queue.
+func (i *Inspector) announce(queue string) error {
+	if err := i.requireQueue(context.Background(), i.rows, queue); !errors.Is(err, asynq.ErrQueueNotFound) {
+		return prefixed(err)
+	}
+	return nil
+}

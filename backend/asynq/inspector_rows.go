@@ -1,0 +1,147 @@
+package asynq
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
+)
+
+// recordedTask is a task as the store has it.
+type recordedTask struct {
+	queue   string
+	row     store.Delivery
+	event   *waybill.Event // without its payload
+	options *recorded
+	state   taskrows.State
+	readAt  time.Time // by the database's clock
+}
+
+func (t *recordedTask) owed() bool { return !t.state.Settled() }
+
+// live reports whether the task exists whatever Redis has. t can be nil.
+func (t *recordedTask) live() bool { return t != nil && (t.owed() || t.state == taskrows.Archived) }
+
+func selection(queue string, state taskrows.State) taskrows.Selection {
+	return taskrows.Selection{Receiver: nameOf(queue), State: state}
+}
+
+// findRecorded returns the task with an id, or nil. It looks at the indexes and at further events. Of
+// several tasks it returns the owed one, else the newest archived one, else the newest one.
+func findRecorded(ctx context.Context, rows taskrows.Store, queue, id string, further ...int64) (*recordedTask, error) {
+	events, err := rows.Find(ctx, taskrows.Search{ID: id, Event: nameOf(queue), UniqueKey: digest("id", queue, id)})
+	if events = append(events, further...); err != nil || len(events) == 0 {
+		return nil, err
+	}
+	tasks, err := readRecorded(ctx, rows, queue, store.Filter{Events: events})
+	tasks = slices.DeleteFunc(tasks, func(t *recordedTask) bool { return t.options.ID != id })
+	if err != nil || len(tasks) == 0 {
+		return nil, err
+	}
+	if owed := slices.IndexFunc(tasks, (*recordedTask).owed); owed >= 0 {
+		return tasks[owed], nil
+	}
+	return tasks[max(0, slices.IndexFunc(tasks, (*recordedTask).live))], nil
+}
+
+// readRecorded returns the tasks of a queue with the filter's ids or events, newest first. It leaves
+// out events that are no tasks.
+func readRecorded(ctx context.Context, st store.Store, queue string, filter store.Filter) (tasks []*recordedTask, err error) {
+	if len(filter.IDs)+len(filter.Events) == 0 {
+		return nil, nil
+	}
+	filter.Limit = -1
+	rows, err := st.Deliveries(ctx, filter)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	now, err := st.Now(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var ids []int64
+	for _, row := range rows {
+		ids = append(ids, row.EventID)
+	}
+	events, err := st.Events(ctx, store.EventFilter{IDs: ids, Limit: len(ids), NoPayload: true})
+	byID := map[int64]*waybill.Event{}
+	for _, event := range events {
+		byID[event.ID] = event
+	}
+	for _, row := range rows {
+		if event := byID[row.EventID]; event != nil && row.Receiver == nameOf(queue) {
+			if options, err := recordedIn(event); err == nil {
+				tasks = append(tasks, &recordedTask{queue, row, event, options, taskrows.StateOf(row, now), now})
+			}
+		}
+	}
+	return tasks, err
+}
+
+var taskStates = map[taskrows.State]asynq.TaskState{
+	taskrows.Pending: asynq.TaskStatePending, taskrows.Active: asynq.TaskStateActive, taskrows.Scheduled: asynq.TaskStateScheduled,
+	taskrows.Retry: asynq.TaskStateRetry, taskrows.Archived: asynq.TaskStateArchived, taskrows.Completed: asynq.TaskStateCompleted,
+}
+
+// info describes the task as Asynq does, without its result.
+func (t *recordedTask) info(ctx context.Context, st store.Store) (*asynq.TaskInfo, error) {
+	r := t.options
+	info := &asynq.TaskInfo{
+		ID: r.ID, Queue: t.queue, Type: r.Type, State: taskStates[t.state], MaxRetry: r.MaxRetry, Retried: taskrows.Retried(t.row),
+		Timeout: r.Timeout, Deadline: inSeconds(r.Deadline), Retention: r.Retention,
+		IsOrphaned: t.row.Status == waybill.Running && t.row.LeaseEndsAt.Before(t.readAt),
+	}
+	if len(t.event.Headers) > 1 {
+		info.Headers = maps.Clone(t.event.Headers)
+		delete(info.Headers, header)
+	}
+	if info.NextProcessAt = inSeconds(t.row.AvailableAt); t.state == taskrows.Pending {
+		info.NextProcessAt = inSeconds(t.readAt)
+	}
+	events, err := st.Events(ctx, store.EventFilter{IDs: []int64{t.event.ID}})
+	if err != nil {
+		return nil, err
+	}
+	if len(events) == 0 {
+		return nil, asynq.ErrTaskNotFound
+	}
+	if r, err = recordedIn(events[0]); err != nil { // the encoding changes with the payload
+		return nil, err
+	}
+	payload, err := store.DecodeBytes(events[0].Payload, r.Encoding)
+	if err != nil {
+		return nil, err
+	}
+	if len(payload) > 0 {
+		info.Payload = payload
+	}
+	return info, t.addRuns(ctx, st, info)
+}
+
+// addRuns adds the last failure and the last success to a description.
+func (t *recordedTask) addRuns(ctx context.Context, st store.Store, info *asynq.TaskInfo) error {
+	attempts, err := st.History(ctx, store.HistoryFilter{Delivery: t.row.ID})
+	for _, attempt := range slices.Backward(attempts) {
+		switch {
+		case attempt.Outcome == string(waybill.Succeeded):
+			info.CompletedAt = inSeconds(attempt.EndedAt)
+		case attempt.Outcome != string(waybill.Cancelled) && attempt.Answer != taskrows.ArchivedAnswer:
+			info.LastErr, info.LastFailedAt = attempt.Error, inSeconds(attempt.EndedAt)
+		}
+	}
+	return err
+}
+
+// inSeconds returns a time as Asynq keeps it.
+func inSeconds(t time.Time) time.Time {
+	if t.IsZero() {
+		return time.Time{}
+	}
+	return time.Unix(t.Unix(), 0)
+}

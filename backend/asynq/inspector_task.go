@@ -1,0 +1,230 @@
+package asynq
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
+)
+
+// GetTaskInfo returns a task, asynq.ErrTaskNotFound or asynq.ErrQueueNotFound.
+func (i *Inspector) GetTaskInfo(queue, id string) (*asynq.TaskInfo, error) {
+	ctx := context.Background()
+	t, err := i.locate(ctx, i.rows, queue, id)
+	if err != nil {
+		return nil, prefixed(err)
+	}
+	if t == nil {
+		return i.plain.GetTaskInfo(queue, id)
+	}
+	info, err := i.describe(ctx, t)
+	return info, prefixed(err)
+}
+
+// DeleteTask deletes a task that is not active. A recorded task becomes a cancelled delivery.
+func (i *Inspector) DeleteTask(queue, id string) error {
+	return i.move(queue, id, taskrows.Deleted)
+}
+
+// DeleteTaskTx is DeleteTask in the caller's transaction. A rollback keeps a recorded task, and the
+// transaction can enqueue its id again. It can also go on after asynq.ErrTaskNotFound.
+//
+// Plain and completed tasks are deleted at once, because Redis is not part of the transaction.
+func (i *Inspector) DeleteTaskTx(ctx context.Context, tx waybill.Tx, queue, id string) error {
+	if tx == nil {
+		return errors.New("asynq: delete a task without a transaction: pass one, or call DeleteTask")
+	}
+	rows, err := taskrows.In(i.store, tx)
+	if err != nil {
+		return prefixed(err)
+	}
+	_, err = i.moveIn(ctx, rows, queue, id, taskrows.Deleted)
+	return err
+}
+
+// ArchiveTask archives a task that is not active. A recorded task becomes a failed delivery.
+func (i *Inspector) ArchiveTask(queue, id string) error {
+	return i.move(queue, id, taskrows.Archived)
+}
+
+// RunTask makes a task pending. As in Asynq, it keeps the number of its retries.
+func (i *Inspector) RunTask(queue, id string) error {
+	return i.move(queue, id, taskrows.Pending)
+}
+
+// UpdateTaskPayload replaces the payload of a scheduled task.
+func (i *Inspector) UpdateTaskPayload(queue, id string, payload []byte) error {
+	ctx := context.Background()
+	t, err := i.locate(ctx, i.rows, queue, id)
+	if err != nil {
+		return prefixed(err)
+	}
+	if t == nil {
+		return i.plain.UpdateTaskPayload(queue, id, payload)
+	}
+	payload, t.options.Encoding = store.EncodeBytes(payload)
+	options, _ := json.Marshal(t.options) // both were read from JSON
+	t.event.Headers[header] = string(options)
+	headers, _ := json.Marshal(t.event.Headers)
+	scheduled, err := i.rows.Rewrite(ctx, t.row.ID, string(payload), string(headers))
+	if err == nil && !scheduled {
+		err = wrongState("cannot update task that is not in scheduled state.")
+	}
+	return prefixed(err)
+}
+
+// locate returns a recorded task, or nil if Asynq's Inspector has the answer.
+func (i *Inspector) locate(ctx context.Context, rows taskrows.Store, queue, id string) (*recordedTask, error) {
+	if strings.TrimSpace(queue) == "" {
+		return nil, nil
+	}
+	t, err := findRecorded(ctx, rows, queue, id)
+	if err != nil || t.live() {
+		return t, err
+	}
+	entries, errRedis := i.entries(ctx, queue, id)
+	if errRedis == nil {
+		if entries[0].plain() {
+			return nil, nil
+		}
+		if t, err := originalOf(ctx, rows, queue, entries[0]); err != nil || t != nil {
+			return t, err
+		}
+	}
+	if t == nil || t.options.IDKey != "" { // a generated id is used only once
+		events, err := i.earlier.find(ctx, rows, queue, id)
+		if err == nil && len(events) > 0 {
+			t, err = findRecorded(ctx, rows, queue, id, events...)
+		}
+		if err != nil || t.live() {
+			return t, err
+		}
+	}
+	if errRedis != nil {
+		return nil, errRedis
+	}
+	if err := i.requireQueue(ctx, rows, queue); err != nil {
+		return nil, err
+	}
+	return nil, asynq.ErrTaskNotFound
+}
+
+// originalOf returns the task of a copy, or nil if that has ended or is in another store.
+func originalOf(ctx context.Context, st store.Store, queue string, e redisEntry) (*recordedTask, error) {
+	if e.delivery == 0 {
+		return nil, nil
+	}
+	tasks, err := readRecorded(ctx, st, queue, store.Filter{IDs: []int64{e.delivery}})
+	if err != nil || len(tasks) == 0 || !e.copyOf(tasks[0]) {
+		return nil, err
+	}
+	switch t := tasks[0]; {
+	case t.live():
+		return t, nil
+	case t.state == taskrows.Completed && (e.state == taskrows.Completed || e.state == taskrows.Active):
+		t.state = e.state // the row succeeds a moment before Asynq completes the copy
+		return t, nil
+	}
+	return nil, nil
+}
+
+// describe returns a recorded task with its result. It needs Redis only for a task that has run.
+func (i *Inspector) describe(ctx context.Context, t *recordedTask) (*asynq.TaskInfo, error) {
+	info, err := t.info(ctx, i.rows)
+	if err != nil {
+		return nil, err
+	}
+	if t.row.TakenAt.IsZero() && info.LastFailedAt.IsZero() {
+		return info, nil
+	}
+	fields, err := i.redis.HMGet(ctx, key(t.queue, "t:"+info.ID), "result").Result()
+	if err != nil {
+		return nil, err
+	}
+	if result, _ := fields[0].(string); result != "" {
+		info.Result = []byte(result)
+	}
+	return info, nil
+}
+
+// tidyTimeout limits the requests to Redis after a row has changed. The change holds without them.
+const tidyTimeout = time.Second
+
+func (i *Inspector) move(queue, id string, to taskrows.State) error {
+	t, err := i.moveIn(context.Background(), i.rows, queue, id, to)
+	if t != nil && to.Settled() { // a relay replaces the copy of a pending task
+		ctx, cancel := context.WithTimeout(context.Background(), tidyTimeout)
+		defer cancel()
+		_ = i.removeCopies(ctx, queue, t) // the Handler skips a copy that stays
+	}
+	return err
+}
+
+// moveTries limits how often a task may change between the look-up and the move.
+const moveTries = 10
+
+// moveIn changes the state of a task. It returns the task if it has changed a row.
+func (i *Inspector) moveIn(ctx context.Context, rows taskrows.Store, queue, id string, to taskrows.State) (*recordedTask, error) {
+	for range moveTries {
+		t, err := i.locate(ctx, rows, queue, id)
+		switch {
+		case err != nil:
+			return nil, prefixed(err)
+		case t == nil:
+			return nil, i.movePlain(queue, id, to)
+		case t.state == taskrows.Active || t.state == to:
+			return nil, prefixed(t.refusal(to))
+		case t.state == taskrows.Completed && to == taskrows.Deleted:
+			return nil, prefixed(i.removeCopies(ctx, queue, t))
+		}
+		moved, err := rows.Move(ctx, selection(queue, t.state), []int64{t.row.ID}, to)
+		if err != nil {
+			return nil, prefixed(err)
+		}
+		if len(moved) > 0 {
+			ctx, cancel := context.WithTimeout(ctx, tidyTimeout)
+			i.redis.SAdd(ctx, queuesKey, queue) // a queue stays after its last task
+			cancel()
+			return t, nil
+		}
+	}
+	return nil, fmt.Errorf("asynq: task %s changed its state %d times during the call: try again", id, moveTries)
+}
+
+func (i *Inspector) movePlain(queue, id string, to taskrows.State) error {
+	switch to {
+	case taskrows.Pending:
+		return i.plain.RunTask(queue, id)
+	case taskrows.Archived:
+		return i.plain.ArchiveTask(queue, id)
+	}
+	return i.plain.DeleteTask(queue, id)
+}
+
+// wrongState is an error with Asynq's text. Programs compare the text, because Asynq exports no value.
+type wrongState string
+
+func (e wrongState) Error() string { return "FAILED_PRECONDITION: " + string(e) }
+
+// refusal returns the error for a task that is active, or already has the state.
+func (t *recordedTask) refusal(to taskrows.State) wrongState {
+	switch {
+	case t.state == taskrows.Pending:
+		return "task is already in pending state"
+	case t.state == taskrows.Archived:
+		return wrongState(fmt.Sprintf("task is already archived: id=%s, queue=%s", t.options.ID, t.queue))
+	case to == taskrows.Pending:
+		return "task is already running"
+	case to == taskrows.Archived:
+		return "cannot archive task in active state. use CancelProcessing instead."
+	}
+	return "cannot delete task in active state. use CancelProcessing instead."
+}

@@ -1,0 +1,55 @@
+// Package taskrows is the port through which the Inspector of backend/asynq reads and changes the
+// rows of recorded tasks. Both stores implement it.
+package taskrows
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Store is a store with the operations on tasks.
+type Store interface {
+	store.Store
+	// Find returns the ids of the events that can be a task. It reads them by indexes.
+	Find(ctx context.Context, search Search) ([]int64, error)
+	// Unlabelled returns the events without a label of a receiver's owed or archived rows. It reads
+	// the rows after a position in their table, and also returns the table's last position.
+	Unlabelled(ctx context.Context, receiver string, archived bool, after int64) (events []int64, last int64, err error)
+	// List returns the first rows by Entry.At and id. A negative limit is no limit.
+	List(ctx context.Context, selection Selection, limit int) ([]Entry, error)
+	Count(ctx context.Context, selection Selection) (int, error)
+	// Move makes rows Pending, Archived or Deleted if they are still in the selection, and returns
+	// their ids. They keep their retries and their last error, and become due in the order of ids.
+	// A row stays settled if its first unique key is in use. It loses the second one if that is in use.
+	Move(ctx context.Context, from Selection, ids []int64, to State) ([]int64, error)
+	// Rewrite replaces the payload and the headers of an event if its delivery is Scheduled.
+	Rewrite(ctx context.Context, delivery int64, payload, headers string) (bool, error)
+}
+
+// In returns the Store of st, or of a store that st embeds. It works inside tx unless that is nil.
+func In(st store.Store, tx waybill.Tx) (Store, error) {
+	for inner := any(st); inner != nil; inner = store.Embedded[store.Store](inner) {
+		if found, ok := inner.(interface {
+			TaskRows(waybill.Tx) (Store, error)
+		}); ok {
+			return found.TaskRows(tx)
+		}
+	}
+	return nil, fmt.Errorf("the store %T cannot look up tasks: pass a store of package postgres or sqlite, or a type that embeds one", st)
+}
+
+// Selection is the rows of a receiver in one state.
+type Selection struct {
+	Receiver string
+	State    State
+}
+
+// Entry is a row in a list.
+type Entry struct {
+	ID int64
+	At time.Time // when it is due, or when it settled
+}
