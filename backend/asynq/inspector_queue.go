@@ -34,7 +34,7 @@ func (i *Inspector) Queues() ([]string, error) {
 	return slices.Compact(queues), nil
 }
 
-// GetQueueInfo counts each task of a queue once. It reads all of them, except their payloads.
+// GetQueueInfo counts each task of a queue once. Its time grows with their number.
 // MemoryUsage and the numbers of processed and failed tasks are those of Redis.
 func (i *Inspector) GetQueueInfo(queue string) (*asynq.QueueInfo, error) {
 	ctx := context.Background()

@@ -173,6 +173,10 @@ for n, key in ipairs(KEYS) do
 		else
 			redis.call("ZREM", ARGV[1] .. state, id)
 		end
+		local lock = redis.call("HGET", key, "unique_key")
+		if lock and redis.call("GET", lock) == id then
+			redis.call("DEL", lock)
+		end
 		redis.call("DEL", key)
 	end
 end

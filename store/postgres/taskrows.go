@@ -38,9 +38,13 @@ func (t taskRows) Unlabelled(ctx context.Context, receiver string, archived bool
 	if archived {
 		table, condition = "waybill.history", taskrows.Archived.Conditions()[0]
 	}
+	rows := table
+	if after > 0 { // OFFSET leaves the planner only the primary key
+		rows = `(SELECT * FROM ` + table + ` WHERE id > $2::bigint ORDER BY id OFFSET 0) AS newer`
+	}
 	var newest []int64
 	err = t.searching().send(ctx, query(&newest, scan.One, `SELECT COALESCE(max(id), 0) FROM `+table),
-		query(&events, scan.One, fmt.Sprintf(unlabelledSQL, table, condition), receiver, after))
+		query(&events, scan.One, fmt.Sprintf(unlabelledSQL, rows, condition), receiver, after))
 	if err != nil {
 		return nil, 0, fmt.Errorf("look for tasks of earlier releases: %w", err)
 	}

@@ -36,23 +36,28 @@ SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_1 W
 
 func (t taskRows) Unlabelled(ctx context.Context, receiver string, archived bool, after int64) (events []int64, last int64, err error) {
 	const what = "look for tasks of earlier releases"
-	table, condition := `waybill_delivery`, `true`
+	table := `waybill_delivery`
 	if archived {
-		table, condition = `waybill_history`, taskrows.Archived.Conditions()[0]
+		table = `waybill_history`
 	}
 	if last, err = findOne(ctx, t.database, what, scan.One[int64], `SELECT COALESCE(max(id), 0) FROM `+table); err != nil {
 		return nil, 0, err
 	}
-	if archived && after == 0 {
-		table += ` INDEXED BY waybill_history_failed`
-	}
-	events, err = find(ctx, t.searching(), what, scan.One[int64], fmt.Sprintf(unlabelledSQL, table, condition), receiver, after)
+	events, err = find(ctx, t.searching(), what, scan.One[int64], unlabelledSQL(archived, after), receiver, after)
 	return events, last, err
 }
 
-const unlabelledSQL = `
-SELECT event_id FROM %s WHERE %s AND receiver = ?1 AND id > ?2
+func unlabelledSQL(archived bool, after int64) string {
+	rows := `waybill_delivery NOT INDEXED WHERE true` // NOT INDEXED leaves the primary key
+	switch {
+	case archived && after == 0:
+		rows = `waybill_history INDEXED BY waybill_history_failed WHERE ` + inStateSQL(taskrows.Archived)
+	case archived:
+		rows = `waybill_history NOT INDEXED WHERE ` + inStateSQL(taskrows.Archived)
+	}
+	return `SELECT event_id FROM ` + rows + ` AND receiver = ?1 AND id > ?2
    AND (SELECT dedupe_key IS NULL FROM waybill_event AS e WHERE e.id = event_id)`
+}
 
 // entriesSQL selects the rows of receiver ?2 in a state at time ?1. end follows the query of each index.
 func entriesSQL(state taskrows.State, end string) string {
