@@ -32,7 +32,7 @@ type withoutHints struct{ store.Store }
 
 func (s withoutHints) Lane(ctx context.Context, name string) (store.Lane, error) {
 	lane, err := s.Store.Lane(ctx, name)
-	lane.NoneExpired, lane.DueIn, lane.Queued = false, 0, 0
+	lane.NoneExpired, lane.DueIn, lane.Queued, lane.FirstQueued = false, 0, 0, time.Time{}
 	return lane, err
 }
 

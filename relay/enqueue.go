@@ -16,25 +16,20 @@ const (
 	maxRemembered  = 10_000 // deliveries, of each kind
 )
 
-// enqueue sends messages and releases the rows that the queue surely does not have. The
-// others wait for a worker, or for their leases. If ctx has ended, it releases all rows.
-func (r *Relay) enqueue(ctx context.Context, messages []waybill.Message) error {
+// enqueue sends messages and releases the rows that the queue surely does not have. It
+// returns the others. If ctx has ended, it releases all rows.
+func (r *Relay) enqueue(ctx context.Context, messages []waybill.Message) (queued []waybill.Message, err error) {
 	if len(messages) == 0 {
-		return nil
+		return nil, nil
 	}
 	stopping := ctx.Err() != nil
 	ctx = context.WithoutCancel(ctx) // what is sent is finished
 	if stopping {
-		return r.release(ctx, messages, 0)
+		return nil, r.release(ctx, messages, 0)
 	}
 	sending, cancel := context.WithTimeout(ctx, enqueueTimeout)
 	defer cancel()
-	err := r.config.Backend.Enqueue(sending, r.queue, messages)
-	if err == nil && r.queueDown {
-		r.checkReturned(ctx, len(messages))
-	}
-	r.collectUnsent() // without these messages, because they are in the queue that works
-	return r.sent(ctx, messages, err)
+	return r.sent(ctx, messages, r.config.Backend.Enqueue(sending, r.queue, messages))
 }
 
 func messagesOf(rows []store.Claimed) []waybill.Message {
@@ -46,7 +41,7 @@ func messagesOf(rows []store.Claimed) []waybill.Message {
 }
 
 // sent sorts messages by what became of them. err is the answer of the queue.
-func (r *Relay) sent(ctx context.Context, messages []waybill.Message, err error) error {
+func (r *Relay) sent(ctx context.Context, messages []waybill.Message, err error) ([]waybill.Message, error) {
 	var answer *backend.EnqueueError
 	if err != nil && !errors.As(err, &answer) {
 		answer = &backend.EnqueueError{Err: err} // all of them may be in the queue
@@ -56,9 +51,6 @@ func (r *Relay) sent(ctx context.Context, messages []waybill.Message, err error)
 		queued, releasing = r.releaseUnsent(ctx, messages, answer)
 	}
 	r.noteReturns(queued)
-	if r.window != nil {
-		r.window.Sent(time.Now(), queued)
-	}
 	if r.config.Hooks.Enqueued != nil {
 		r.config.Hooks.Enqueued(r.config.Lane, len(queued), err)
 	}
@@ -67,7 +59,7 @@ func (r *Relay) sent(ctx context.Context, messages []waybill.Message, err error)
 	rejectsAll := len(queued) == 0 && (len(messages) > 1 || r.queueDown)
 	if rejectsAll || answer != nil && (answer.Err != nil || len(answer.NotSent) > 0) {
 		r.setQueueDown(err)
-		return errors.Join(fmt.Errorf("enqueue %d messages in %s: %w", len(messages), r.queue, err), releasing)
+		return queued, errors.Join(fmt.Errorf("enqueue %d messages in %s: %w", len(messages), r.queue, err), releasing)
 	}
 	if r.queueDown {
 		r.log.Info("the queue works again", "queue", r.queue)
@@ -77,21 +69,16 @@ func (r *Relay) sent(ctx context.Context, messages []waybill.Message, err error)
 	for _, message := range queued {
 		delete(r.rejected, message.DeliveryID)
 	}
-	return releasing
+	return queued, releasing
 }
 
 // setQueueDown notes why the queue does not work, or that it works again.
 func (r *Relay) setQueueDown(err error) {
 	r.queueDown = err != nil
-	r.state.update(func(state *store.QueueState) {
-		state.Down = ""
-		if err != nil {
-			if answer := (*backend.EnqueueError)(nil); errors.As(err, &answer) && answer.Err != nil {
-				err = answer.Err // without the number of messages
-			}
-			state.Down = store.CleanText(err.Error())
-		}
-	})
+	if answer := (*backend.EnqueueError)(nil); errors.As(err, &answer) && answer.Err != nil {
+		err = answer.Err // without the number of messages
+	}
+	r.state.update(func(state *store.QueueState) { state.Down = textOf(err) })
 }
 
 // releaseUnsent releases the rows that are surely not in the queue, and returns the

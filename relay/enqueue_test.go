@@ -41,15 +41,15 @@ func TestRejectedMessage(t *testing.T) {
 		var released int
 		b.run(Config{Hooks: Hooks{Released: func(_ string, rows int) { released += rows }}})
 		b.work(1, 0)
-		b.sleep(63 * time.Second) // at once, then after 1, 2, 4, 8, 15, 15 and 15 s
+		b.sleep(63 * time.Second) // at once, then after 1, 2, 4 and each 8 s
 		b.wantRuns(4)
-		if released < 7 || released > 8 {
-			b.Errorf("the row was released %d times in 63s, want 7 or 8", released)
+		if released != 11 {
+			b.Errorf("the row was released %d times in 63s, want 11", released)
 		}
 		b.log.Want(b.T, released, "level=WARN", "the queue rejected messages", "messages=1", "error=\"too large\"")
 		b.log.Want(b.T, 0, "level=ERROR")
 		b.queue.answers(nil)
-		b.settles(17 * time.Second)
+		b.settles(9 * time.Second)
 		b.wantRuns(5)
 	})
 }
@@ -121,19 +121,19 @@ func TestQueueOutageIsWaitedOut(t *testing.T) {
 		b.run(Config{NoWindow: true})
 		b.sleep(75 * time.Second)
 		sizes := b.queue.sizes()
-		// 100 at once, then one each after 1, 2, 4, 8, 15, 15, 15 and 15 s, or a quarter less
-		if len(sizes) < 8 || len(sizes) > 12 || sizes[0] != 100 || slices.Max(sizes[1:]) != 1 {
-			b.Errorf("batches of %v in 75s, want 100 and then about 8 single rows", sizes)
+		// 100 at once, then one each after 1, 2, 4 and each 8 s, or a quarter less
+		if len(sizes) < 12 || len(sizes) > 15 || sizes[0] != 100 || slices.Max(sizes[1:]) != 1 {
+			b.Errorf("batches of %v in 75s, want 100 and then about 12 single rows", sizes)
 		}
 		before := len(b.queue.ids())
 		b.queue.answers(nil)
-		b.sleep(17 * time.Second)
+		b.sleep(9 * time.Second)
 		b.wantIDs("enqueued after the outage", b.queue.ids()[before:], ids)
 		b.log.Want(b.T, 1, "level=INFO", "the queue works again")
 	})
 }
 
-// Any message may be in the queue when its answer is lost, so all rows keep their leases.
+// Any message may be in the queue when its answer is lost, so all rows keep their claims.
 func TestAnswerOfTheQueueIsLost(t *testing.T) {
 	test(t, func(b *testBundle) {
 		b.fire("a", 3)
@@ -144,8 +144,6 @@ func TestAnswerOfTheQueueIsLost(t *testing.T) {
 		})
 		b.run(Config{})
 		b.work(1, 0)
-		b.sleep(59 * time.Second)
-		b.wantRuns(1)
 		b.settles(5 * time.Second)
 		b.wantRuns(3)
 		if n := b.count("Release"); n != 0 {
@@ -190,8 +188,8 @@ func TestDatabaseOutageIsWaitedOut(t *testing.T) {
 				b.sleep(500 * time.Millisecond)
 				b.before(method, func(context.Context, any) error { return errDown })
 				b.sleep(61 * time.Second)
-				if polls < 7 || polls > 9 {
-					b.Errorf("%d polls failed in a minute, want about 8", polls)
+				if polls < 10 || polls > 13 {
+					b.Errorf("%d polls failed in a minute, want about 11", polls)
 				}
 				b.log.Want(b.T, polls, "level=ERROR", "poll failed", "connection refused")
 				b.before(method, nil)
@@ -204,7 +202,7 @@ func TestDatabaseOutageIsWaitedOut(t *testing.T) {
 
 func TestOutageWait(t *testing.T) {
 	t.Parallel()
-	for failures, longest := range map[int]time.Duration{1: 1, 2: 2, 3: 4, 4: 8, 5: 15, 1_000_000: 15} {
+	for failures, longest := range map[int]time.Duration{1: 1, 2: 2, 3: 4, 4: 8, 1_000_000: 8} {
 		longest *= time.Second
 		if wait := outageWait(failures); wait > longest || wait < longest*3/4 {
 			t.Errorf("%s after %d failures, want %s or up to a quarter less", wait, failures, longest)

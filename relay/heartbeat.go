@@ -28,3 +28,11 @@ func (r *Relay) process() store.Process {
 	}
 	return store.Process{ID: r.id, Kind: "relay", Lanes: []string{r.config.Lane}, Queue: &state}
 }
+
+// textOf returns the text of an error for the process table, or none for nil.
+func textOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	return store.CleanText(err.Error())
+}

@@ -1,7 +1,7 @@
 // Package relay moves due deliveries from the database to the queue.
 //
 // One relay serves one lane, and one lane has one queue. Several relays may serve the
-// same lane. The files follow a row: claim.go, enqueue.go, and settle.go for rows that
+// same lane. The files follow a row: lane.go, claim.go, enqueue.go, and settle.go for rows that
 // cannot run. transaction.go combines these steps for a queue in the store's database.
 // window.go decides how many rows may wait in the queue, and wait.go when to look again.
 // resend.go enqueues messages again that a queue has lost. maintain.go deletes old events.
@@ -24,7 +24,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/heartbeat"
-	"github.com/waybill-go/waybill/sizing/window"
+	"github.com/waybill-go/waybill/internal/window"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -41,9 +41,10 @@ type Config struct {
 	// MaxWait is how long a message should wait in the queue at most. The rest of the
 	// backlog waits in the database. Defaults to 10s, or a quarter of the queue lease.
 	MaxWait time.Duration
-	// NoWindow puts all due rows into the queue at once.
+	// NoWindow puts all due rows into the queue at once. A lost message then waits for its lease.
 	NoWindow bool
-	// Unordered is for queues that are not first in, first out. A backend.Switcher always is.
+	// Unordered is for queues that are not first in, first out. Their rows are claimed again when
+	// the queue lease has expired.
 	Unordered bool
 	// MaxLostRuns is how many runs of a row may end without an outcome before the row
 	// fails. Defaults to 4, because a worker runs a row alone after 3 lost runs.
@@ -87,11 +88,10 @@ type Relay struct {
 	window    *window.Window // nil outside Run, and for a queue that limits its room itself
 	state     queueState
 	tally     heartbeat.Tally
-	depthAt   time.Time // when to ask the queue for its depth again
+	depthAt   time.Time // when to ask the queue for its depth again after an error
 	queueDown bool
 	joint     jointState
 	switched  atomic.Bool    // the messages in the queue have to be enqueued again
-	unsent    []int64        // deliveries of messages that may have to be enqueued again
 	rejected  map[int64]int  // how often in a row the queue rejected a delivery
 	recent    map[int64]bool // deliveries that were enqueued since the lane was read
 	enqueued  int            // messages so far
@@ -136,9 +136,6 @@ func New(config Config) (*Relay, error) {
 	r.joint.queue, _ = config.Backend.(backend.TxEnqueuer)
 	if _, limited := config.Backend.(backend.Limiter); limited {
 		r.lease = min(r.lease, limitedLease)
-	}
-	if _, switches := config.Backend.(backend.Switcher); switches {
-		r.config.Unordered = true
 	}
 	r.log = config.Logger.With("relay", r.id, "lane", config.Lane)
 	return r, nil
@@ -195,12 +192,15 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 	if err := r.readLane(ctx); err != nil || len(r.lane.receivers) == 0 {
 		return 0, false, err
 	}
+	if err := r.look(ctx); err != nil {
+		return 0, false, err
+	}
 	if err := r.resend(ctx); err != nil {
 		return 0, false, err
 	}
-	room, err := r.findRoom(ctx, limit)
-	if err != nil || room == 0 || r.idle() {
-		return 0, false, err
+	room := r.findRoom(limit)
+	if room == 0 || r.idle() {
+		return 0, false, nil
 	}
 	if r.inTransaction() {
 		if claimed, done, err := r.moveInTx(ctx, room); done {
@@ -212,23 +212,25 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 	}
 	// A claim that was sent is finished, because its rows have to be released if ctx ends.
 	rows, err := r.claim(context.WithoutCancel(ctx), r.store, room)
-	err = errors.Join(err, r.enqueue(ctx, messagesOf(r.failCrashing(ctx, rows))))
-	return len(rows), len(rows) == room, err
+	queued, enqueueErr := r.enqueue(ctx, messagesOf(r.failCrashing(ctx, rows)))
+	r.count(queued)
+	return len(rows), len(rows) == room, errors.Join(err, enqueueErr)
 }
 
 // start begins to listen for notifications and to write heartbeats.
 func (r *Relay) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	r.lane = laneState{}
+	queue, switches := r.config.Backend.(backend.Switcher)
 	if _, limited := r.config.Backend.(backend.Limiter); !limited && !r.config.NoWindow {
-		r.window = window.New(time.Now(), window.Rules{Lease: r.lease, MaxWait: r.config.MaxWait, Unordered: r.config.Unordered})
+		r.window = window.New(time.Now(), window.Rules{Lease: r.lease, MaxWait: r.config.MaxWait, Unordered: r.config.Unordered || switches})
 	}
 	stopSharing := r.share()
 	stopHeartbeat := heartbeat.Start(r.store, r.log, r.process, &r.tally)
 	var background sync.WaitGroup
 	background.Go(func() { r.listen(ctx) })
 	background.Go(func() { r.maintain(ctx) })
-	if queue, switches := r.config.Backend.(backend.Switcher); switches {
+	if switches {
 		background.Go(func() { queue.Watch(ctx, r.queue, r.noteSwitch) })
 	}
 	r.log.Info("relay started", "queue", r.queue)

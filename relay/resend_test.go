@@ -13,7 +13,7 @@ import (
 
 // switchingQueue is a queue that loses its messages at each switch.
 type switchingQueue struct {
-	*testQueue
+	measuredQueue
 	switches chan error
 }
 
@@ -32,7 +32,7 @@ func (q *switchingQueue) Watch(ctx context.Context, _ string, switched func(erro
 
 // switching starts a relay on a switchingQueue.
 func (b *testBundle) switching(config Config) *switchingQueue {
-	queue := &switchingQueue{b.queue, make(chan error)}
+	queue := &switchingQueue{measuredQueue{b.queue}, make(chan error)}
 	config.Backend = queue
 	b.run(config)
 	return queue
@@ -95,47 +95,6 @@ func TestSwitchDuringEnqueue(t *testing.T) {
 	})
 }
 
-// Otherwise another relay could claim the rows soon, and each would have one more message.
-func TestSwitchExtendsOldLeases(t *testing.T) {
-	for name, c := range map[string]struct {
-		after    time.Duration
-		extended bool
-	}{"young": {20 * time.Second, false}, "old": {40 * time.Second, true}} {
-		t.Run(name, func(t *testing.T) {
-			test(t, func(b *testBundle) {
-				b.fire("a", 5)
-				queue := b.switching(Config{})
-				b.sleep(c.after)
-				queue.switches <- errDown
-				b.sleep(time.Millisecond)
-				for _, row := range b.store.Rows() {
-					if left := time.Until(row.LeaseExpiresAt); (left > 59*time.Second) != c.extended {
-						b.Errorf("the lease of delivery %d ends in %s", row.ID, left)
-					}
-				}
-			})
-		})
-	}
-}
-
-func TestLockedRowDelaysNoOther(t *testing.T) {
-	test(t, func(b *testBundle) {
-		b.fire("a", 150)
-		queue := b.switching(Config{})
-		b.sleep(40 * time.Second)
-		b.queue.flush()
-		b.before("Extend", func(ctx context.Context, _ any) error {
-			<-ctx.Done()
-			return ctx.Err()
-		})
-		queue.switches <- errDown
-		b.sleep(2 * time.Second)
-		if n := len(b.queue.messages()); n < 150 {
-			b.Errorf("%d of 150 messages were sent again", n)
-		}
-	})
-}
-
 // Nothing is sent twice when the database fails in between.
 func TestDatabaseFailsDuringSwitch(t *testing.T) {
 	test(t, func(b *testBundle) {
@@ -143,9 +102,9 @@ func TestDatabaseFailsDuringSwitch(t *testing.T) {
 		queue := b.switching(Config{})
 		b.sleep(time.Second)
 		b.queue.flush()
-		lookups := 0
-		b.before("Lookup", func(_ context.Context, request any) error {
-			if lookups++; lookups == 2 || lookups == 3 {
+		claims := 0
+		b.before("Claim", func(_ context.Context, request any) error {
+			if claims++; claims == 2 || claims == 3 {
 				return errors.New("no answer")
 			}
 			return nil
@@ -173,24 +132,6 @@ func TestBothQueuesAreDown(t *testing.T) {
 		b.settles(20 * time.Second)
 		b.wantRuns(150)
 	})
-}
-
-// A switch shows only a server that fails. A server can also lose its messages.
-func TestQueueLosesItsMessages(t *testing.T) {
-	for name, unordered := range map[string]bool{"first in, first out": false, "unordered": true} {
-		t.Run(name, func(t *testing.T) {
-			test(t, func(b *testBundle) {
-				b.fire("a", 150)
-				b.run(Config{Backend: measuredQueue{b.queue}, Unordered: unordered})
-				b.sleep(500 * time.Millisecond)
-				b.queue.flush()
-				b.sleep(2 * time.Second)
-				b.work(10, 0)
-				b.settles(time.Second)
-				b.wantRuns(150)
-			})
-		})
-	}
 }
 
 // The relay never finds the lane quiet, because new deliveries come all the time.

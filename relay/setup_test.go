@@ -110,7 +110,7 @@ func (b *testBundle) new(config Config) *Relay {
 		config.Store = b.store
 	}
 	if config.Backend == nil {
-		config.Backend = b.queue
+		config.Backend = measuredQueue{b.queue}
 	}
 	var log *logtest.Log
 	config.Logger, log = logtest.New()

@@ -58,7 +58,9 @@ func (r *Relay) moveInTx(ctx context.Context, room int) (claimed int, done bool,
 	if len(healthy) == 0 {
 		return len(rows), true, nil
 	}
-	return len(rows), true, r.sent(ctx, messagesOf(healthy), nil)
+	queued, err := r.sent(ctx, messagesOf(healthy), nil)
+	r.count(queued)
+	return len(rows), true, err
 }
 
 // jointFailed delays the next transaction. After the first failure there is no delay,

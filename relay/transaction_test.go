@@ -154,8 +154,8 @@ func TestQueueThatRefusesTransactionsIsAskedLessOften(t *testing.T) {
 			b.once(r, 0, 1)
 			b.sleep(time.Second)
 		}
-		if queue.asked < 6 || queue.asked > 10 {
-			b.Errorf("asked %d times in a minute, want about 8", queue.asked)
+		if queue.asked < 10 || queue.asked > 13 {
+			b.Errorf("asked %d times in a minute, want about 11", queue.asked)
 		}
 		queue.refuse = nil
 		b.sleep(15 * time.Second)

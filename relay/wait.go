@@ -18,9 +18,9 @@ const (
 )
 
 // retryWait limits the waits of an outage and of rejected messages.
-var retryWait = waybill.Backoff{Base: time.Second, Max: 15 * time.Second}
+var retryWait = waybill.Backoff{Base: time.Second, Max: 8 * time.Second}
 
-// outageWait returns the wait after that many failures in a row: 1, 2, 4, 8, 15 s. It is
+// outageWait returns the wait after that many failures in a row: 1, 2, 4, 8 s. It is
 // up to a quarter shorter, so that relays do not all return at the same time.
 func outageWait(failures int) time.Duration {
 	longest := retryWait.Step(failures)
@@ -55,7 +55,7 @@ func (r *Relay) wait(ctx context.Context, began time.Time, claimed int, more boo
 
 // nextPoll returns when to poll without a notification. began is the start of the last poll.
 func (r *Relay) nextPoll(began time.Time) time.Time {
-	next := r.lane.readAt
+	next := r.nextRead()
 	if r.lane.dueAt.After(began) {
 		next = earliest(next, r.lane.dueAt)
 	}
@@ -87,12 +87,7 @@ func sleep(ctx context.Context, wait time.Duration) {
 // rows by polling.
 func (r *Relay) listen(ctx context.Context) {
 	report := func(err error) {
-		r.state.update(func(state *store.QueueState) {
-			state.Polling = ""
-			if err != nil {
-				state.Polling = store.CleanText(err.Error())
-			}
-		})
+		r.state.update(func(state *store.QueueState) { state.Polling = textOf(err) })
 		if r.config.Hooks.Listening != nil {
 			r.config.Hooks.Listening(r.config.Lane, err)
 		}

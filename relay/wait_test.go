@@ -96,7 +96,7 @@ func TestListenFails(t *testing.T) {
 	for _, c := range []struct {
 		err                error
 		minTries, maxTries int // in nine minutes
-	}{{errDown, 36, 52}, {store.ErrNoNotifications, 1, 1}} {
+	}{{errDown, 68, 94}, {store.ErrNoNotifications, 1, 1}} {
 		t.Run(c.err.Error(), func(t *testing.T) {
 			test(t, func(b *testBundle) {
 				var heard []error

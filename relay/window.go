@@ -19,7 +19,7 @@ type fullQueue struct {
 
 // findRoom returns how many rows can be enqueued now, at most limit. One row tries a
 // queue that was down.
-func (r *Relay) findRoom(ctx context.Context, limit int) (room int, err error) {
+func (r *Relay) findRoom(limit int) (room int) {
 	queue, limited := r.config.Backend.(backend.Limiter)
 	if limited {
 		room, more := queue.Room(r.queue)
@@ -30,26 +30,24 @@ func (r *Relay) findRoom(ctx context.Context, limit int) (room int, err error) {
 		limit = min(limit, room)
 	}
 	if r.queueDown {
-		return min(limit, 1), nil
+		return min(limit, 1)
 	}
 	if limited || r.window == nil {
-		return limit, nil
-	}
-	if !time.Now().Before(r.window.LookAt(time.Now())) {
-		if err := r.look(ctx); err != nil {
-			return 0, err
-		}
+		return limit
 	}
 	now := time.Now()
-	room = r.window.Room(now)
+	room = r.window.Room()
 	if room == 0 {
 		r.full.lookAt = r.window.LookAt(now)
 	}
-	return min(limit, room), nil
+	return min(limit, room)
 }
 
 // look finds out which messages workers have taken.
 func (r *Relay) look(ctx context.Context) error {
+	if r.window == nil || time.Now().Before(r.window.LookAt(time.Now())) {
+		return nil
+	}
 	var rows []waybill.Row
 	if ids := r.window.Ask(); len(ids) > 0 {
 		var err error
@@ -63,9 +61,6 @@ func (r *Relay) look(ctx context.Context) error {
 	}
 	now := time.Now()
 	r.window.Look(now, rows)
-	if r.window.Quiet(now) {
-		r.askDepth(ctx, now)
-	}
 	figures := r.state.update(func(state *store.QueueState) {
 		state.Size, state.Waiting, state.Drain, state.Stalled = r.window.Size(), r.window.Waiting(), r.window.Drain(), r.window.Stalled(now)
 	})
@@ -75,55 +70,39 @@ func (r *Relay) look(ctx context.Context) error {
 	return nil
 }
 
-// askDepth asks the queue at most once a second how many messages it has.
-func (r *Relay) askDepth(ctx context.Context, now time.Time) {
+// depth returns what the queue says about its messages. It can be unknown.
+func (r *Relay) depth(ctx context.Context) backend.Depth {
 	queue, ok := r.config.Backend.(backend.Depther)
-	if !ok || now.Before(r.depthAt) {
-		return
+	if !ok || time.Now().Before(r.depthAt) {
+		return backend.Depth{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, depthTimeout)
 	defer cancel()
 	depth, err := queue.Depth(ctx, r.queue)
-	r.depthAt = now.Add(time.Second)
 	if err != nil {
-		r.depthAt = now.Add(retryWait.Max)
+		r.depthAt = time.Now().Add(retryWait.Max)
+		return backend.Depth{}
 	}
-	ready := 0
-	if err == nil && depth.Ready != nil {
-		ready = *depth.Ready
+	if depth.Foreign && !r.mixed && depth.Ready != nil && *depth.Ready > 0 {
+		return backend.Depth{} // it counts messages that no worker takes
 	}
-	r.window.Ready(ready)
-	if depth.Ready != nil && ready == 0 {
-		// The queue has lost the messages, or workers hold them and will refuse the copies.
-		r.switched.Store(true)
-		r.depthAt = now.Add(retryWait.Max)
-	}
-}
-
-// checkReturned finds out whether a queue that works again has lost half of its messages or more.
-// Then the relay enqueues them again. Without that they wait for their leases, because new messages
-// hide the loss. added is how many messages were enqueued since the queue works.
-func (r *Relay) checkReturned(ctx context.Context, added int) {
-	queue, ok := r.config.Backend.(backend.Depther)
-	if !ok || r.window == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, depthTimeout)
-	defer cancel()
-	if depth, err := queue.Depth(ctx, r.queue); err == nil && depth.Ready != nil && 2*(*depth.Ready-added) <= r.window.Waiting() {
-		r.switched.Store(true)
-	}
+	return depth
 }
 
 // countForeign counts the program's own tasks in the queue, while messages wait behind them.
 func (r *Relay) countForeign(ctx context.Context, lane store.Lane) {
-	queue, ok := r.config.Backend.(backend.Depther)
-	if !ok || !r.mixed || r.queueDown || lane.Queued == 0 {
+	if !r.mixed || lane.Queued == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, depthTimeout)
-	defer cancel()
-	if depth, err := queue.Depth(ctx, r.queue); err == nil && depth.Ready != nil {
-		r.window.Share(lane.Queued, *depth.Ready-lane.Queued)
+	if ready := r.depth(ctx).Ready; ready != nil {
+		r.window.Share(lane.Queued, *ready-lane.Queued)
+	}
+}
+
+// count adds new messages to the window. A switch during their enqueue has not lost them.
+func (r *Relay) count(queued []waybill.Message) {
+	if r.window != nil {
+		r.checkSwitch()
+		r.window.Sent(time.Now(), queued)
 	}
 }

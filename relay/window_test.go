@@ -84,8 +84,8 @@ func TestWorkersAreAwayForManyLeases(t *testing.T) {
 		var stalled atomic.Bool
 		b.run(Config{Hooks: Hooks{Windowed: func(_ string, window store.QueueState) { stalled.Store(window.Stalled) }}})
 		b.sleep(10 * time.Minute)
-		if sent := b.queue.depth(); sent < 200 || sent > 220 { // probes after 1, 2, 4, … 60 s, and one each minute
-			b.Errorf("%d messages were sent without workers, want the first window and some probes", sent)
+		if sent := b.queue.depth(); sent != 200 {
+			b.Errorf("%d messages were sent without workers, want the first window", sent)
 		}
 		if !stalled.Load() {
 			b.Error("the lane is not reported as stalled")
@@ -96,6 +96,17 @@ func TestWorkersAreAwayForManyLeases(t *testing.T) {
 		b.sleep(time.Second)
 		if stalled.Load() {
 			b.Error("the lane is still reported as stalled")
+		}
+	})
+}
+
+func TestQueueWithoutDepthGetsRareProbes(t *testing.T) {
+	test(t, func(b *testBundle) {
+		b.fire("a", 50)
+		b.run(Config{Backend: b.queue})
+		b.sleep(10 * time.Minute)
+		if probes := b.queue.depth() - 50; probes < 10 || probes > 16 {
+			b.Errorf("%d probes without workers, want them after 1, 2, 4, … s, and then one per lease", probes)
 		}
 	})
 }
@@ -137,9 +148,7 @@ func TestLostMessagesOfAnIdleLane(t *testing.T) {
 				lose(b)
 				b.work(1, 0)
 				b.run(Config{})
-				b.sleep(59 * time.Second)
-				b.wantRuns(0)
-				b.settles(5 * time.Second) // the leases have expired
+				b.settles(5 * time.Second)
 				b.wantRuns(8)
 			})
 		})
@@ -173,8 +182,8 @@ func TestQueueThatKeepsNothingGetsFewMessages(t *testing.T) {
 		b.queue.answers(func(context.Context, []waybill.Message) error { return nil })
 		b.run(Config{Backend: measuredQueue{b.queue}})
 		b.sleep(30 * time.Second)
-		if sent := len(b.queue.ids()); sent > 3*200+20 {
-			b.Errorf("%d messages in 30s, want the first window, once more every 15s, and some probes", sent)
+		if sent := len(b.queue.ids()); sent > 200+7 {
+			b.Errorf("%d messages in 30s, want the first window and some probes", sent)
 		}
 	})
 }

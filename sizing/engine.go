@@ -75,7 +75,7 @@ type engine struct {
 	owed  int             // claimed rows that are not settled
 
 	queue   fifo[message]
-	sent    fifo[message] // claims in their order, to find those that expire
+	sent    fifo[sending] // in their order, to find rows that expire and messages that are lost
 	expired heap[message] // rows that may be claimed again, oldest first
 
 	relays    []relay

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/sizing/window"
+	"github.com/waybill-go/waybill/internal/window"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -31,7 +31,10 @@ func (e *engine) poll(r *relay) {
 	if e.now >= r.laneAt {
 		r.laneAt, r.expire = e.now+e.Poll, true
 		if r.window != nil {
-			r.window.Lane(moment(e.now), e.lane(r))
+			r.window.Lane(moment(e.now), e.lane())
+			if r.window.Watching() {
+				r.laneAt = min(r.laneAt, e.now+window.Patience)
+			}
 		}
 	}
 	r.pollAt = r.laneAt
@@ -41,22 +44,25 @@ func (e *engine) poll(r *relay) {
 	}
 	room := e.Batch
 	if r.window != nil {
-		room = min(room, e.look(r))
+		e.look(r)
+		if e.resend(r) {
+			r.pollAt = e.now
+			e.send(r)
+			return
+		}
+		room = min(room, r.window.Room())
 		if room == 0 {
 			r.pollAt = min(r.pollAt, r.window.LookAt(moment(e.now)).Sub(moment(0)))
 		}
 	}
 	claimed := 0
 	if r.expire && room > 0 {
-		claimed = e.claimExpired(r, room, false)
+		claimed = e.claimExpired(r, room)
 		r.expire = claimed == room
 	}
 	for ; claimed < room && e.isDue(); claimed++ {
 		e.claim(r, int32(e.next))
 		e.next++
-	}
-	if claimed == 0 && room > 0 && r.window != nil && r.window.ProbeExpired(moment(e.now)) {
-		claimed = e.claimExpired(r, 1, true)
 	}
 	if claimed > 0 && claimed == room {
 		r.pollAt = e.now
@@ -73,16 +79,18 @@ func (e *engine) poll(r *relay) {
 }
 
 // lane returns the progress of the lane like the store's Lane.
-func (e *engine) lane(r *relay) store.Lane {
-	lane := store.Lane{Expired: e.findExpired(r)}
+func (e *engine) lane() (lane store.Lane) {
+	if first := e.firstQueued(); first != nil {
+		lane.Queued, lane.FirstQueued = e.sent.len(), moment(first.enqueuedAt)
+	}
 	if e.busy > 0 {
 		lane.EnqueuedAt, lane.TakenAt = moment(e.newest.enqueuedAt), moment(e.newest.takenAt)
 	}
 	return lane
 }
 
-// look updates the window if that is due, and returns its free room.
-func (e *engine) look(r *relay) int {
+// look updates the window if that is due.
+func (e *engine) look(r *relay) {
 	now := moment(e.now)
 	if !now.Before(r.window.LookAt(now)) {
 		var rows []waybill.Row
@@ -90,11 +98,7 @@ func (e *engine) look(r *relay) int {
 			rows = append(rows, e.lookup(id))
 		}
 		r.window.Look(now, rows)
-		if r.window.Quiet(now) {
-			r.window.Ready(e.queue.len())
-		}
 	}
-	return r.window.Room(now)
 }
 
 // claim claims a row with a new claim number.
@@ -109,7 +113,7 @@ func (e *engine) claim(r *relay, id int32) {
 	row.claim++
 	row.state, row.enqueuedAt, row.takenAt, row.expiresAt = queued, e.now, 0, e.now+e.Lease
 	m := message{row: id, claim: row.claim}
-	e.sent.push(m)
+	e.sent.push(sending{m, e.now})
 	r.unsent.push(m)
 	r.sent = append(r.sent, waybill.Message{DeliveryID: int64(id), ClaimedAt: moment(e.now)})
 	e.writes++
@@ -136,7 +140,7 @@ func (e *engine) send(r *relay) {
 // sendNext enqueues the next message. If the queue is down, it releases all unsent rows.
 func (e *engine) sendNext(r *relay) {
 	if e.queueDown {
-		r.sent = r.sent[:len(r.sent)-r.unsent.len()]
+		r.sent = r.sent[:max(0, len(r.sent)-r.unsent.len())]
 		for r.unsent.len() > 0 {
 			m := r.unsent.pop()
 			e.rows[m.row].expiresAt = e.now
@@ -149,9 +153,8 @@ func (e *engine) sendNext(r *relay) {
 	e.send(r)
 }
 
-// claimExpired claims expired rows, oldest first. A probe also claims a row if its message
-// may still be queued.
-func (e *engine) claimExpired(r *relay, limit int, probe bool) (claimed int) {
+// claimExpired claims expired rows, oldest first.
+func (e *engine) claimExpired(r *relay, limit int) (claimed int) {
 	e.findExpired(r)
 	for claimed < limit && e.expired.len() > 0 {
 		if m := e.expired.pop(); e.isExpired(m) {
@@ -159,42 +162,17 @@ func (e *engine) claimExpired(r *relay, limit int, probe bool) (claimed int) {
 			claimed++
 		}
 	}
-	if probe && claimed == 0 && e.oldestExpired() {
-		e.claim(r, e.sent.pop().row)
-		claimed++
-	}
 	return claimed
 }
 
-// findExpired collects the expired rows that the relay may claim. It reports whether it
-// found any expired row.
-func (e *engine) findExpired(r *relay) bool {
-	hold, passed := time.Duration(0), time.Time{}
-	if r.window != nil {
-		hold, passed = r.window.Hold()
-	}
-	found := false
-	for e.oldestExpired() {
-		found = true
-		at := e.rows[e.sent.first().row].enqueuedAt
-		if hold > 0 && at >= e.now-hold && !moment(at).Before(passed) {
-			break // its message may still be queued, and so may all later ones
+// findExpired collects the expired rows that the relay may claim.
+func (e *engine) findExpired(r *relay) {
+	for row := e.firstQueued(); row != nil && row.expiresAt <= e.now; row = e.firstQueued() {
+		if r.window != nil && row.enqueuedAt >= e.now-r.window.Hold() {
+			return // its message may still be queued, and so may all later ones
 		}
-		e.expired.push(e.sent.pop())
+		e.expired.push(e.sent.pop().message)
 	}
-	return found || e.expired.len() > 0
-}
-
-// oldestExpired reports whether the oldest row that waits for a worker has expired.
-func (e *engine) oldestExpired() bool {
-	for e.sent.len() > 0 {
-		m := *e.sent.first()
-		if row := &e.rows[m.row]; row.claim == m.claim && row.state == queued {
-			return row.expiresAt <= e.now
-		}
-		e.sent.pop()
-	}
-	return false
 }
 
 func (e *engine) isExpired(m message) bool {

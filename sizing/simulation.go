@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/sizing/window"
+	"github.com/waybill-go/waybill/internal/window"
 )
 
 // Simulation describes a lane and its failures. Scenario returns one with all values set.

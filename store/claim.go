@@ -30,6 +30,7 @@ type Lane struct {
 	NoneExpired bool          // no lease has expired, neither of a queued row nor of a running one
 	DueIn       time.Duration // no pending row is due before then, except those of paused receivers
 	Queued      int           // claimed rows that no worker has taken
+	FirstQueued time.Time     // when the oldest of them was enqueued
 }
 
 // ClaimRequest asks for due rows of receivers, or for rows with an expired lease.
@@ -46,11 +47,20 @@ type ClaimRequest struct {
 	// Zero leaves out none.
 	MaxWait time.Duration
 	Passed  time.Time
+
+	// Lost asks for queued rows whose messages were last sent before Passed, instead of expired rows.
+	// Their leases begin again, so only one relay gets each. They keep their claims for one Lease,
+	// and then get new ones, because a queue may drop copies. If a store ignores Lost and Silent,
+	// lost messages wait for their leases.
+	Lost bool
+	// Silent makes Lost ask for the rows that were sent last, if that is at least this long ago.
+	Silent time.Duration
 }
 
 // Claimed is a row that a relay holds.
 type Claimed struct {
 	waybill.Message
 	Receiver string
-	LostRuns int // runs that ended without an outcome: the sign of a crashing receiver
+	LostRuns int       // runs that ended without an outcome: the sign of a crashing receiver
+	ResentAt time.Time // the database's time, in an answer to ClaimRequest.Lost
 }

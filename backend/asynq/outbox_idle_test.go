@@ -59,13 +59,16 @@ func startIdleProgram(t *testing.T, queues int) *idleProgram {
 	t.Cleanup(running.Wait)
 	poll.Until(t, "all relays and the worker run", func() bool {
 		processes, _ := st.Processes(t.Context())
-		return len(processes) == queues+1 && p.sessions(t, "LISTEN%due%") > 0
+		return len(processes) == queues+1 && p.sessions(t, listening) > 0
 	})
 	return p
 }
 
+// listening matches the last statement of a listener.
+const listening = "LISTEN%due%|SHOW transaction_read_only"
+
 func (p *idleProgram) sessions(t *testing.T, like string) (n int) {
-	const query = `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE $1`
+	const query = `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query SIMILAR TO $1`
 	if err := p.pool.QueryRow(context.Background(), query, like).Scan(&n); err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +78,7 @@ func (p *idleProgram) sessions(t *testing.T, like string) (n int) {
 func TestIdleOutboxCostsTheSameForFiftyQueues(t *testing.T) {
 	t.Parallel()
 	fifty := startIdleProgram(t, 50)
-	if n := fifty.sessions(t, "LISTEN%"); n != 1 {
+	if n := fifty.sessions(t, listening); n != 1 {
 		t.Errorf("%d connections listen, want 1", n)
 	}
 	one := startIdleProgram(t, 1)

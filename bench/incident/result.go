@@ -156,11 +156,7 @@ func (r result) problems() (problems []string) {
 	most := max(400, int(4*maxWait.Seconds()*r.drain))
 	check(r.deepest <= most, "%d messages in the queue, want at most %d", r.deepest, most)
 	check(r.recovery <= 10*time.Second, "workers reached their former speed %s after the fault, want at most 10s", span(r.recovery))
-	latest := r.ideal + r.recovery
-	if r.Fault == lostMessages || r.Fault == killedRelay { // some deliveries wait for their leases
-		latest = max(latest, r.faultAt+r.Lease)
-	}
-	latest += r.ideal / 10
+	latest := r.ideal + r.recovery + r.ideal/10
 	check(r.finish <= latest, "settled after %s, want at most %s", span(r.finish), span(latest))
 	return problems
 }

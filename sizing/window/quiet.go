@@ -18,7 +18,7 @@ type quiet struct {
 
 // Quiet reports whether messages wait and no worker took one for a second.
 func (w *Window) Quiet(now time.Time) bool {
-	return (len(w.sent) > 0 || w.expired) && now.Sub(w.since) >= patience
+	return (w.Waiting() > 0 || w.expired) && now.Sub(w.since) >= patience
 }
 
 // Probe reports whether to send one message, also with a full window. If a worker takes
@@ -43,10 +43,10 @@ func (w *Window) Ready(messages int) { w.ready = messages }
 // Stalled reports whether workers take nothing for much longer than usual.
 func (w *Window) Stalled(now time.Time) bool {
 	usual := w.rules.Lease
-	if w.drain > 0 && w.share <= 0 {
-		usual = max(5*patience, time.Duration(10/w.drain*float64(time.Second)))
+	if w.Drain() > 0 {
+		usual = max(5*patience, time.Duration(10/w.Drain()*float64(time.Second)))
 	}
-	return len(w.sent) > 0 && now.Sub(w.since) > usual
+	return w.Waiting() > 0 && now.Sub(w.since) > usual
 }
 
 func (q *quiet) taken(now time.Time, room bool) {

@@ -1,8 +1,7 @@
 // Package window decides how many messages a relay lets wait in its queue: as many as
 // workers start within a few seconds. The backlog waits in the database.
 //
-// It has no clock, no store and no queue, because relays and the simulator of package
-// sizing both use it. A relay does this:
+// It has no clock, no store and no queue. A relay does this:
 //
 //	if !now.Before(w.LookAt(now)) {
 //		w.Look(now, rows) // the current rows with the ids w.Ask()
@@ -10,24 +9,15 @@
 //	// claim and enqueue at most w.Room(now) rows
 //	w.Sent(now, messages)
 //
-// Queues are first in, first out. So one lookup of a few rows, evenly spaced among those
-// that were sent, finds the border between taken and waiting messages.
+// Deprecated: Use package relay, or sizing.Simulate. They size the window in the same way, and
+// send lost messages again before their leases have expired.
 package window
 
 import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-)
-
-const (
-	start    = 200    // messages; TestWorkersStayBusy shows why
-	smallest = 2      // so that a worker finds the next message when a run has ended
-	largest  = 10_000 // a larger one has no use, because looks are frequent
-
-	largestShare = 100_000 // each poll reads all claimed rows
-
-	defaultMaxWait = 10 * time.Second
+	"github.com/waybill-go/waybill/internal/window"
 )
 
 // Rules are the properties of a lane and its queue. Only Lease is required.
@@ -43,11 +33,7 @@ type Rules struct {
 // database's. The two are never compared.
 type Window struct {
 	rules Rules
-	size  int
-	share int    // the smallest size beside foreign messages
-	sent  []sent // messages that may still wait, oldest first
-	drain float64
-	wait  time.Duration // of the newest message that a worker took
+	sized *window.Window
 
 	passed time.Time // a worker took a message that was enqueued then
 	// lost is passed when the lane was read last. Messages that are much older are lost by now,
@@ -56,24 +42,13 @@ type Window struct {
 	takenAt time.Time // the newest take in the lane
 	invalid time.Time // up to then, passed is wrong: the database's clock was set back
 
-	lookedAt time.Time
+	lookNow bool
 	quiet
-}
-
-// sent is a message in the queue.
-type sent struct {
-	id        int64
-	claimedAt time.Time
-	ahead     int           // messages that waited before it, as of the last look
-	looked    time.Duration // from that look until it was sent
 }
 
 // New returns the window of a relay that has sent nothing yet.
 func New(now time.Time, rules Rules) *Window {
-	if rules.MaxWait == 0 {
-		rules.MaxWait = min(defaultMaxWait, rules.Lease/4)
-	}
-	return &Window{rules: rules, size: start, lookedAt: now, quiet: quiet{since: now}}
+	return &Window{rules: rules, sized: window.New(now, window.Rules(rules)), quiet: quiet{since: now}}
 }
 
 // Room returns how many messages may be sent now. A window that is nearly full has no
@@ -81,14 +56,14 @@ func New(now time.Time, rules Rules) *Window {
 func (w *Window) Room(now time.Time) int {
 	switch {
 	case !w.full():
-		return w.Size() - len(w.sent)
+		return w.sized.Room()
 	case w.Probe(now):
 		return 1
 	}
 	return 0
 }
 
-func (w *Window) full() bool { return 4*(w.Size()-len(w.sent)) < w.Size() }
+func (w *Window) full() bool { return w.sized.Room() == 0 }
 
 // Sent adds messages that are in the queue, or may be.
 func (w *Window) Sent(now time.Time, messages []waybill.Message) {
@@ -98,48 +73,22 @@ func (w *Window) Sent(now time.Time, messages []waybill.Message) {
 	if messages[0].ClaimedAt.Before(w.passed) {
 		w.invalid, w.passed, w.lost = w.passed, time.Time{}, time.Time{}
 	}
-	w.quiet.sent(now, len(w.sent) == 0, w.rules.Lease)
-	for _, message := range messages {
-		w.sent = append(w.sent, sent{message.DeliveryID, message.ClaimedAt, len(w.sent), now.Sub(w.lookedAt)})
-	}
+	w.quiet.sent(now, w.Waiting() == 0, w.rules.Lease)
+	w.sized.Sent(now, messages)
 }
 
 // Forget removes all messages and returns the ids of their deliveries, oldest first. It is for
 // messages that are enqueued again.
 func (w *Window) Forget() []int64 {
-	ids := make([]int64, len(w.sent))
-	for i, message := range w.sent {
-		ids[i] = message.id
-	}
-	w.sent = nil
-	return ids
-}
-
-// resize sets the window to what workers start within MaxWait. It learns that from a
-// message that had others ahead of it, and at most doubles the window.
-func (w *Window) resize(message sent, wait time.Duration) {
-	w.wait = wait
-	if 2*message.ahead < w.size && wait <= w.rules.MaxWait {
-		return // the queue was nearly empty, which does not show how fast workers are
-	}
-	w.drain = float64(message.ahead) / max(wait+message.looked, time.Millisecond).Seconds()
-	want := min(w.drain*w.rules.MaxWait.Seconds(), largest)
-	w.size = max(smallest, min(int(want), 2*w.size))
+	return w.sized.Forget(func(time.Time) bool { return true })
 }
 
 // Waiting returns how many messages may still wait in the queue.
-func (w *Window) Waiting() int { return len(w.sent) }
+func (w *Window) Waiting() int { return w.sized.Waiting() }
 
 // Size returns how many messages may wait at most.
-func (w *Window) Size() int { return max(w.size, w.share) }
-
-// Share lets the lane have as many messages in the queue as other senders have. Their backlog makes
-// each wait long, and a window that followed the wait would starve the lane. own counts the messages
-// of all relays.
-func (w *Window) Share(own, foreign int) {
-	w.share = min(len(w.sent)+foreign-own, foreign, largestShare)
-}
+func (w *Window) Size() int { return w.sized.Size() }
 
 // Drain returns how many messages workers start per second while there are enough. Zero
 // is unknown.
-func (w *Window) Drain() float64 { return w.drain }
+func (w *Window) Drain() float64 { return w.sized.Drain() }

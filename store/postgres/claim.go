@@ -17,6 +17,9 @@ func (o *operations) Claim(ctx context.Context, request store.ClaimRequest) ([]s
 	if len(receivers) == 0 || request.Limit <= 0 {
 		return nil, nil
 	}
+	if request.Lost {
+		return o.claimLost(ctx, request)
+	}
 	args := []any{request.Relay, request.Limit, receivers, request.Lease.Microseconds()}
 	if request.Expired {
 		args = append(args, request.MaxWait.Microseconds(), request.Passed, o.oldestClaimed(receivers))

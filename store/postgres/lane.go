@@ -41,6 +41,7 @@ SELECT receiver,
        max(enqueued_at) FILTER (WHERE taken_at IS NOT NULL AND enqueued_at <= now()),
        max(taken_at) FILTER (WHERE taken_at <= now()),
        count(*) FILTER (WHERE taken_at IS NULL),
+       min(enqueued_at) FILTER (WHERE taken_at IS NULL),
        COALESCE(bool_or(taken_at IS NULL AND lease_expires_at <= now()), false),
        COALESCE(bool_or(lease_expires_at <= now()), false)
   FROM waybill.delivery

@@ -13,13 +13,14 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// probeWait is how long a listener waits for a notification that it sent to itself.
+// probeWait is how long a listener waits for a notification that it sent to itself. It is also the
+// silence after which it checks its connection, and the time for the answer.
 const probeWait = 5 * time.Second
 
 // probeChannel is separate, because a pooler can leave a connection listening to it.
 func (o *operations) probeChannel() string { return o.namespace + "_probe" }
 
-// Listen uses one connection for all lanes, outside the pool. It notices within three timeouts
+// Listen uses one connection for all lanes, outside the pool. It notices within 10 s
 // that the server is gone.
 func (o *operations) Listen(ctx context.Context, lane string, notify func()) error {
 	if o.tx != nil {
@@ -107,6 +108,9 @@ func (l *listener) prove(ctx context.Context) (sent bool, err error) {
 		store.ErrNoNotifications, wait.Round(100*time.Millisecond))
 }
 
+// mayIdleSQL is for a session that no pooler shares. PostgreSQL 13 lacks the setting.
+const mayIdleSQL = `SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'`
+
 // await waits for the probe with that nonce.
 func (l *listener) await(ctx context.Context, nonce string, wait time.Duration) (arrived bool, err error) {
 	waiting, cancel := context.WithTimeout(ctx, wait)
@@ -117,15 +121,15 @@ func (l *listener) await(ctx context.Context, nonce string, wait time.Duration) 
 			return false, err
 		}
 		if notification.Payload == nonce {
-			return true, l.exec(ctx, "UNLISTEN "+quote(l.operations.probeChannel()))
+			return true, l.exec(ctx, "UNLISTEN "+quote(l.operations.probeChannel())+"; "+mayIdleSQL)
 		}
 	}
 }
 
-// wait returns after a notification. After a long silence it checks the connection,
+// wait returns after a notification. After a silence it checks the connection,
 // because a server can vanish without closing it.
 func (l *listener) wait(ctx context.Context) error {
-	waiting, cancel := context.WithTimeout(ctx, 2*l.operations.timeout)
+	waiting, cancel := context.WithTimeout(ctx, min(probeWait, 2*l.operations.timeout))
 	defer cancel()
 	notification, err := l.next(ctx, waiting)
 	if notification != nil || err != nil {
@@ -159,6 +163,8 @@ func (l *listener) next(ctx, waiting context.Context) (*pgconn.Notification, err
 // ping returns an error if the connection is broken, or if it leads to a server that accepts
 // no writes. That server sends no notifications.
 func (l *listener) ping(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, probeWait)
+	defer cancel()
 	return l.operations.within(ctx, func(ctx context.Context) error {
 		var readOnly string
 		err := l.conn.QueryRow(ctx, "SHOW transaction_read_only", pgx.QueryExecModeExec).Scan(&readOnly)

@@ -39,6 +39,9 @@ func (d *database) Claim(ctx context.Context, request store.ClaimRequest) ([]sto
 	if request.Limit <= 0 || len(request.Receivers) == 0 {
 		return nil, nil
 	}
+	if request.Lost {
+		return d.claimLost(ctx, request)
+	}
 	return write(ctx, d, fmt.Sprintf("claim up to %d rows", request.Limit), func(s *step) ([]store.Claimed, error) {
 		query, args := dueSQL, []any{s.now, jsonArray(request.Receivers), request.Limit}
 		if request.Expired {

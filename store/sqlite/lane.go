@@ -12,6 +12,7 @@ import (
 const laneSQL = `
 SELECT receiver, max(enqueued_at) FILTER (WHERE taken_at IS NOT NULL AND enqueued_at <= ?1),
        max(taken_at) FILTER (WHERE taken_at <= ?1), count(*) FILTER (WHERE taken_at IS NULL),
+       min(enqueued_at) FILTER (WHERE taken_at IS NULL),
        COALESCE(max(taken_at IS NULL AND lease_expires_at <= ?1), 0), COALESCE(max(lease_expires_at <= ?1), 0)
   FROM waybill_delivery INDEXED BY waybill_delivery_claimed
  WHERE status = 'claimed' AND receiver IN (SELECT value FROM json_each(?2))

@@ -100,6 +100,6 @@ var laneCases = []testCase{
 func (b *testBundle) lane(name string) store.Lane {
 	b.Helper()
 	lane := b.hints(name)
-	lane.NoneExpired, lane.DueIn, lane.Queued = false, 0, 0
+	lane.NoneExpired, lane.DueIn, lane.Queued, lane.FirstQueued = false, 0, 0, time.Time{}
 	return lane
 }

@@ -76,6 +76,7 @@ func Run(t *testing.T, open Open, without ...string) {
 		{"Due", open, dueCases},
 		{"Claim", open, claimCases},
 		{"Expired", open, expiredCases},
+		{"Lost", open, lostCases},
 		{"Release", open, releaseCases},
 		{"Lane", open, laneCases},
 		{"Take", open, takeCases},

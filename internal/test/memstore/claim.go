@@ -30,7 +30,9 @@ func (s *Store) Lane(ctx context.Context, lane string) (store.Lane, error) {
 			case !row.TakenAt.IsZero():
 				found.EnqueuedAt, found.TakenAt = latest(found.EnqueuedAt, row.EnqueuedAt), latest(found.TakenAt, row.TakenAt)
 			default:
-				found.Queued++
+				if found.Queued++; found.Queued == 1 || row.EnqueuedAt.Before(found.FirstQueued) {
+					found.FirstQueued = row.EnqueuedAt
+				}
 				found.Expired = found.Expired || expired
 			}
 		}
@@ -40,6 +42,9 @@ func (s *Store) Lane(ctx context.Context, lane string) (store.Lane, error) {
 
 func (s *Store) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
 	return do(ctx, s, "Claim", request, func(t *statement) ([]store.Claimed, error) {
+		if request.Lost {
+			return t.claimLost(request), nil
+		}
 		var found []Row
 		for _, row := range t.deliveries.all() {
 			if slices.Contains(request.Receivers, row.Receiver) && t.claimable(row, request) && !t.locked(row.ID) {

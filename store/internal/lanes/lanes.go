@@ -29,11 +29,13 @@ type Claimed struct {
 	receiver                  string
 	enqueuedAt, takenAt       time.Time
 	queued                    int
+	firstQueued               time.Time
 	queuedExpired, anyExpired bool
 }
 
 func ScanClaimed(r scan.Row, c *Claimed) error {
-	return r.Scan(&c.receiver, scan.Time(&c.enqueuedAt), scan.Time(&c.takenAt), &c.queued, &c.queuedExpired, &c.anyExpired)
+	return r.Scan(&c.receiver, scan.Time(&c.enqueuedAt), scan.Time(&c.takenAt), &c.queued, scan.Time(&c.firstQueued),
+		&c.queuedExpired, &c.anyExpired)
 }
 
 // Next is the first pending row of a receiver.
@@ -62,6 +64,9 @@ func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claime
 		name := reg.Receiver(rows.receiver).Lane
 		lane := lanes[name]
 		lane.EnqueuedAt, lane.TakenAt = latest(lane.EnqueuedAt, rows.enqueuedAt), latest(lane.TakenAt, rows.takenAt)
+		if rows.queued > 0 && (lane.Queued == 0 || rows.firstQueued.Before(lane.FirstQueued)) {
+			lane.FirstQueued = rows.firstQueued
+		}
 		lane.Queued += rows.queued
 		lane.Expired = lane.Expired || rows.queuedExpired
 		lane.NoneExpired = lane.NoneExpired && !rows.anyExpired

@@ -59,7 +59,7 @@ func (b burst) emptyQueues() (empty int, idle time.Duration) {
 			}
 			w.Look(now, rows)
 		}
-		room := w.Room(now)
+		room := w.Room()
 		if room == 0 {
 			now = w.LookAt(now)
 			continue

@@ -1,0 +1,97 @@
+package window
+
+import (
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+const (
+	lookupRows    = 32  // of an ordered queue
+	unorderedRows = 500 // of any other, because each message has to be looked up
+
+	shortestGap = 5 * time.Millisecond // between two looks at a full window
+	longestGap  = 250 * time.Millisecond
+	roomGap     = 500 * time.Millisecond // while there is room
+)
+
+// LookAt returns when the next look is due.
+func (w *Window) LookAt(now time.Time) time.Time {
+	switch {
+	case !w.full():
+		return w.lookedAt.Add(roomGap)
+	case now.Sub(w.takenAt) >= Patience:
+		return w.lookedAt.Add(longestGap)
+	}
+	return w.lookedAt.Add(min(max(w.wait/8, shortestGap), longestGap))
+}
+
+// Ask returns the ids of the rows that Look needs, or none if nothing waits.
+func (w *Window) Ask() []int64 {
+	var ids []int64
+	for _, i := range w.asked() {
+		ids = append(ids, w.sent[i].id)
+	}
+	if id := w.probe.DeliveryID; !w.probe.ResentAt.IsZero() && !slices.Contains(ids, id) {
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// asked returns indexes of messages, newest first. In an ordered queue they include the
+// newest message of all.
+func (w *Window) asked() []int {
+	last, step := len(w.sent)-1, (len(w.sent)+lookupRows-1)/lookupRows
+	if w.rules.Unordered {
+		last, step = min(len(w.sent), unorderedRows)-1, 1
+	}
+	var indexes []int
+	for i := last; i >= 0; i -= step {
+		indexes = append(indexes, i)
+	}
+	return indexes
+}
+
+// Look finds out which messages still wait. rows are the current rows with the ids that
+// Ask returned; deleted ones are missing. It returns the claim of the newest message that a worker
+// took, or zero.
+func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
+	current := make(map[int64]waybill.Row, len(rows))
+	for _, row := range rows {
+		current[row.DeliveryID] = row
+	}
+	asked := w.asked()
+	border := 0 // messages before the border do not wait
+	var waiting []sent
+	for _, i := range asked {
+		message, row := w.sent[i], current[w.sent[i].id]
+		if row.Status == waybill.Queued && row.ClaimedAt.Equal(message.claimedAt) {
+			waiting = append(waiting, message)
+			continue
+		}
+		border = max(border, i+1)
+		if taken.IsZero() && !row.TakenAt.IsZero() && !row.EnqueuedAt.After(message.claimedAt) {
+			taken, w.takenAt = message.claimedAt, now
+			w.overtake(taken)
+			if !message.again {
+				w.resize(message, row.TakenAt.Sub(row.EnqueuedAt))
+			}
+		}
+	}
+	if w.rules.Unordered {
+		w.sent = append(w.sent[len(asked):], waiting...) // the next look is about the others
+	} else {
+		w.sent = w.sent[border:]
+	}
+	w.checkProbe(now, current[w.probe.DeliveryID])
+	w.lookedAt = now
+	return taken
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}

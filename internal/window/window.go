@@ -1,0 +1,138 @@
+// Package window decides how many messages a relay lets wait in its queue: as many as
+// workers start within a few seconds. The backlog waits in the database. lost.go decides
+// which messages are sent again.
+//
+// It has no clock, no store and no queue, because relays and the simulator of package
+// sizing both use it. A relay does this:
+//
+//	if !now.Before(w.LookAt(now)) {
+//		w.Look(now, rows) // the current rows with the ids w.Ask()
+//	}
+//	// claim and enqueue what w.Lost asks for
+//	// claim and enqueue at most w.Room() rows
+//	w.Sent(now, messages)
+//
+// Queues are first in, first out. So one lookup of a few rows, evenly spaced among those
+// that were sent, finds the border between taken and waiting messages.
+package window
+
+import (
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+const (
+	start    = 200    // messages; TestWorkersStayBusy shows why
+	smallest = 2      // so that a worker finds the next message when a run has ended
+	largest  = 10_000 // a larger one has no use, because looks are frequent
+
+	largestShare = 100_000 // each poll reads all claimed rows
+
+	defaultMaxWait = 10 * time.Second
+)
+
+// Rules are the properties of a lane and its queue. Only Lease is required.
+type Rules struct {
+	Lease     time.Duration // how long a message may wait before its row may be claimed again
+	MaxWait   time.Duration // how long it should wait at most; defaults to 10s, or a quarter of the lease
+	Unordered bool          // the queue is not first in, first out
+}
+
+// Window is one relay's window for one queue. It is not safe for concurrent use.
+//
+// The parameter now is the time of the process. Times of rows and messages are the
+// database's. The two are never compared.
+type Window struct {
+	rules Rules
+	size  int
+	share int    // the smallest size beside foreign messages
+	sent  []sent // messages that may still wait, oldest first
+	drain float64
+	wait  time.Duration // of the newest message that a worker took
+
+	lookedAt time.Time
+	losses
+}
+
+// sent is a message in the queue.
+type sent struct {
+	id        int64
+	claimedAt time.Time
+	ahead     int           // messages that waited before it, as of the last look
+	looked    time.Duration // from that look until it was sent
+	again     bool          // it was sent again, so its wait does not show the speed of workers
+}
+
+// New returns the window of a relay that has sent nothing yet.
+func New(now time.Time, rules Rules) *Window {
+	if rules.MaxWait == 0 {
+		rules.MaxWait = min(defaultMaxWait, rules.Lease/4)
+	}
+	return &Window{rules: rules, size: start, lookedAt: now, losses: losses{takenAt: now}}
+}
+
+// Room returns how many messages may be sent now. A window that is nearly full has no
+// room, because full batches cost less.
+func (w *Window) Room() int {
+	if w.full() {
+		return 0
+	}
+	return w.Size() - len(w.sent)
+}
+
+func (w *Window) full() bool { return 4*(w.Size()-len(w.sent)) < w.Size() }
+
+// Sent adds messages that are in the queue, or may be.
+func (w *Window) Sent(now time.Time, messages []waybill.Message) {
+	if len(messages) == 0 {
+		return
+	}
+	if !w.Watching() {
+		w.takenAt = now
+	}
+	if w.lastSent = messages[0].ClaimedAt; w.lastSent.Before(w.overtaken) { // the database's clock was set back
+		w.overtaken, w.noticed = time.Time{}, time.Time{}
+	}
+	for _, message := range messages {
+		w.sent = append(w.sent, sent{message.DeliveryID, message.ClaimedAt, len(w.sent), now.Sub(w.lookedAt), false})
+	}
+}
+
+// Forget removes the oldest messages while gone is true, and returns the ids of their deliveries.
+func (w *Window) Forget(gone func(claimedAt time.Time) bool) []int64 {
+	ids := []int64{}
+	for ; len(w.sent) > 0 && gone(w.sent[0].claimedAt); w.sent = w.sent[1:] {
+		ids = append(ids, w.sent[0].id)
+	}
+	return ids
+}
+
+// resize sets the window to what workers start within MaxWait. It learns that from a
+// message that had others ahead of it, and at most doubles the window.
+func (w *Window) resize(message sent, wait time.Duration) {
+	w.wait = wait
+	if 2*message.ahead < w.size && wait <= w.rules.MaxWait {
+		return // the queue was nearly empty, which does not show how fast workers are
+	}
+	w.drain = float64(message.ahead) / max(wait+message.looked, time.Millisecond).Seconds()
+	want := min(w.drain*w.rules.MaxWait.Seconds(), largest)
+	w.size = max(smallest, min(int(want), 2*w.size))
+}
+
+// Waiting returns how many messages may still wait in the queue.
+func (w *Window) Waiting() int { return len(w.sent) }
+
+// Size returns how many messages may wait at most.
+func (w *Window) Size() int { return max(w.size, w.share) }
+
+// Share lets the lane have as many messages in the queue as other senders have. Their backlog makes
+// each wait long, and a window that followed the wait would starve the lane. own counts the messages
+// of all relays.
+func (w *Window) Share(own, foreign int) {
+	w.share = min(len(w.sent)+foreign-own, foreign, largestShare)
+}
+
+// Drain returns how many messages workers start per second while there are enough. Zero
+// is unknown.
+func (w *Window) Drain() float64 { return w.drain }
