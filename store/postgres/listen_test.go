@@ -118,6 +118,29 @@ func TestListenNoticesABrokenConnection(t *testing.T) {
 	}
 }
 
+// The store's timeout is longer than the test waits.
+func TestSilentListenerDoesNotWaitForTheTimeout(t *testing.T) {
+	t.Parallel()
+	s, proxy := behindProxy(t, 10*patience)
+	l := listen(t, s, "mail")
+	proxy.Hold()
+	defer proxy.Restore()
+	_ = l.waitForError()
+}
+
+func TestListenerOutlivesIdleSessionTimeout(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 1)
+	address := b.pool.Config().ConnString()
+	if count(t, b.pool, `SELECT count(*) FROM pg_settings WHERE name = 'idle_session_timeout'`) > 0 { // since PostgreSQL 14
+		address += "&idle_session_timeout=2s"
+	}
+	l := listen(t, b.open(newPool(t, address, 1)), "mail")
+	time.Sleep(2500 * time.Millisecond)
+	b.fire(1)
+	l.wait("after the timeout")
+}
+
 // Other calls can use all of the pool when Listen begins. That proves nothing about
 // notifications, and they arrive.
 func TestListenBesideABusyPool(t *testing.T) {

@@ -49,7 +49,7 @@ var lostCases = []testCase{
 		request := store.ClaimRequest{Silent: 30 * time.Second, Limit: 1}
 		equal(b, "after a silence", b.lost(request), queued[3:])
 		equal(b, "at once", b.lost(request), nil)
-		b.SetClock(2 * time.Minute)
+		b.SetClock(95 * time.Second)
 		equal(b, "after another silence", b.lost(request), queued[3:])
 	})},
 	{"replaces a claim that is older than the lease", withQueued(func(b *testBundle, queued []waybill.Message) {

@@ -13,7 +13,7 @@ import (
 )
 
 // The server of each queue fails in several ways while receivers run, messages wait and rows
-// are due. Each delivery must succeed once.
+// are due. Each delivery must succeed once, long before its queue lease expires.
 func TestQueueOutages(t *testing.T) {
 	t.Parallel()
 	for name, open := range map[string]func(t *testing.T) (*testBundle, queueServer){
@@ -64,7 +64,7 @@ type queueServer struct {
 }
 
 func onAsynq(t *testing.T) (*testBundle, queueServer) {
-	b := setup(t, short, short)
+	b := setup(t, long, short)
 	proxy, queue := b.through(b.queue)
 	b.use(queue)
 	restart := func() { // also deletes all messages
@@ -76,7 +76,7 @@ func onAsynq(t *testing.T) (*testBundle, queueServer) {
 
 func onRiver(t *testing.T) (*testBundle, queueServer) {
 	server := services.OwnPostgres(t)
-	b := setupOn(t, server.URL, short, short)
+	b := setupOn(t, server.URL, long, short)
 	b.use("river:")
 	proxy, store := b.through(server.URL)
 	b.env = append(b.env, "WAYBILL_STORE="+store)
@@ -89,7 +89,7 @@ func onRiver(t *testing.T) (*testBundle, queueServer) {
 
 func onOtherRiver(t *testing.T) (*testBundle, queueServer) {
 	server := services.OwnPostgres(t)
-	b := setup(t, short, short)
+	b := setup(t, long, short)
 	proxy, queue := b.through("river+" + server.URL)
 	b.use(queue)
 	db, err := pgxpool.New(context.Background(), server.URL)
@@ -110,7 +110,7 @@ func (b *testBundle) truncateRiver(db *pgxpool.Pool) {
 
 func onRabbitMQ(t *testing.T) (*testBundle, queueServer) {
 	server := services.OwnRabbitMQ(t)
-	b := setup(t, short, short)
+	b := setup(t, long, short)
 	proxy, queue := b.through(server.URL)
 	b.use(queue)
 	return b, queueServer{proxy, func() {
