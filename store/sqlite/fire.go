@@ -33,11 +33,13 @@ func callersTx(tx waybill.Tx) (*sql.Tx, error) {
 	if !ok {
 		return nil, fmt.Errorf("%T is not a transaction of SQLite: pass waybill.FromSQL(tx)", tx)
 	}
-	callers, ok := from.SQLConn().(*sql.Tx)
-	if !ok || callers == nil {
-		return nil, fmt.Errorf("%T is not a transaction: begin one with Store.DB, or call FireNow", from.SQLConn())
+	// sqlx, bun and GORM wrap the transaction.
+	for conn := from.SQLConn(); conn != nil; conn = store.Embedded[interface{ Commit() error }](conn) {
+		if callers, ok := conn.(*sql.Tx); ok && callers != nil {
+			return callers, nil
+		}
 	}
-	return callers, nil
+	return nil, fmt.Errorf("%T is not a transaction: begin one with Store.DB, or call FireNow", from.SQLConn())
 }
 
 // FireAll writes events and their deliveries, all or none. In a caller's transaction it is
