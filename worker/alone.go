@@ -48,7 +48,7 @@ func (w *Worker) runAlone(ctx context.Context, refused waybill.Taken) (waybill.T
 	if left := time.Until(a.rest); left > 0 {
 		return w.runAloneLater(refused, left)
 	}
-	began, slots := time.Now(), w.config.Slots
+	began, slots := time.Now(), cap(w.slots)
 	if w.running.Load() == 0 {
 		a.waits = 0
 	} else if a.waits == aloneWaits {

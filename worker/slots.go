@@ -9,6 +9,15 @@ import (
 // Then another worker can have it.
 const slotWait = 10 * time.Second
 
+// capacity returns the number of slots. An unlimited worker has slots too, because a delivery that
+// runs alone takes them all.
+func (c Config) capacity() int {
+	if c.Unlimited && c.Backend == nil {
+		return max(c.Slots, 100_000)
+	}
+	return c.Slots
+}
+
 // acquireSlots waits for n slots. It returns false if ctx ends, the worker stops or wait is
 // over first. Otherwise Run waits until the caller calls w.deliveries.Done.
 func (w *Worker) acquireSlots(ctx context.Context, n int, wait time.Duration) bool {

@@ -37,6 +37,9 @@ type Config struct {
 	Lanes []string
 	// Slots is how many receivers run at a time. Defaults to 10.
 	Slots int
+	// Unlimited leaves the limit to the program that calls Deliver. Slots is then the expected
+	// number of runs. It has no effect with a Backend.
+	Unlimited bool
 	// Drain is how long running receivers may go on after a stop. Defaults to 25s.
 	Drain time.Duration
 	// Middleware wraps every run, the first one outermost.
@@ -106,7 +109,7 @@ func New(config Config) (*Worker, error) {
 	if err := w.check(); err != nil {
 		return nil, fmt.Errorf("worker: %w", err)
 	}
-	w.slots = make(chan struct{}, config.Slots)
+	w.slots = make(chan struct{}, config.capacity())
 	// Slots do not wait for commits. In an outage this limit holds them back.
 	w.unacked = make(chan struct{}, max(4*config.Slots, 200))
 	w.shares = newShares(w.config, w.registry)
@@ -278,7 +281,8 @@ func (w *Worker) takeAndRun(ctx context.Context, takes *takeBatcher, message way
 
 // describe returns the worker's row in the process table.
 func (w *Worker) describe() store.Process {
+	running := int(w.running.Load())
 	return store.Process{
-		ID: w.id, Kind: "worker", Lanes: w.config.Lanes, Slots: w.config.Slots, Running: int(w.running.Load()),
+		ID: w.id, Kind: "worker", Lanes: w.config.Lanes, Slots: max(w.config.Slots, running), Running: running,
 	}
 }
