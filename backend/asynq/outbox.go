@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/testhook"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
@@ -40,10 +41,11 @@ import (
 // first, because a server without it would run the tasks twice.
 //
 // The files follow a task: outbox_record.go writes it in the transaction, outbox_send.go sends it
-// to Redis, outbox_owner.go recognizes it, and outbox_handle.go runs it.
+// to Redis, outbox_owner.go recognizes it, outbox_handle.go takes its row, and outbox_call.go runs it.
 type Outbox struct {
 	store   store.Store
 	redis   *Backend
+	keys    *keyCheck
 	server  asynq.Config
 	worker  *worker.Worker
 	lanes   map[string]string // by queue
@@ -56,7 +58,11 @@ type Outbox struct {
 
 // OutboxOptions are optional properties of an Outbox.
 type OutboxOptions struct {
+	// Logger gets the lines of the Outbox. Defaults to slog.Default. The server keeps Config.Logger.
 	Logger *slog.Logger
+	// Lease is how long the running tasks of a killed server wait until they run again. It is
+	// extended during a run, so a longer outage of the database cancels the run. Defaults to 5m.
+	Lease time.Duration
 }
 
 // NewOutbox declares a lane for each of the server's queues in the store's registry. Pass it
@@ -67,6 +73,10 @@ func NewOutbox(st store.Store, redis asynq.RedisConnOpt, server asynq.Config, op
 		return nil, errors.New("asynq: NewOutbox needs a store")
 	}
 	options := append(opts, OutboxOptions{})[0]
+	lanes, err := declareQueues(st.Info().Registry, server.Queues, options.Lease)
+	if err != nil {
+		return nil, err
+	}
 	connection, err := New(redis, Options{Logger: options.Logger})
 	if err != nil {
 		return nil, err
@@ -80,16 +90,13 @@ func NewOutbox(st store.Store, redis asynq.RedisConnOpt, server asynq.Config, op
 	if server.IsFailure == nil {
 		server.IsFailure = func(error) bool { return true }
 	}
-	server.ShutdownTimeout = cmp.Or(server.ShutdownTimeout, 8*time.Second)
-	o := &Outbox{store: st, redis: connection, server: server, lanes: map[string]string{}, log: connection.log, wrapped: make(chan struct{})}
-	if len(server.Queues) == 0 {
-		server.Queues = map[string]int{"default": 1}
-	}
-	for queue := range server.Queues {
-		o.lanes[queue] = declareQueue(st.Info().Registry, queue)
+	server.ShutdownTimeout = max(cmp.Or(server.ShutdownTimeout, 8*time.Second), time.Millisecond)
+	o := &Outbox{store: st, redis: connection, server: server, lanes: lanes, log: connection.log, wrapped: make(chan struct{})}
+	if testhook.Of(st) == nil { // package waybilltest needs no Redis
+		o.keys = &keyCheck{redis: connection, patience: keyPatience}
 	}
 	o.worker, err = worker.New(worker.Config{
-		Store: st, Lanes: slices.Sorted(maps.Values(o.lanes)), Slots: server.Concurrency, Logger: o.log,
+		Store: st, Lanes: slices.Sorted(maps.Values(o.lanes)), Slots: server.Concurrency, Unlimited: true, Logger: o.log,
 		// Runs that are cancelled earlier than Asynq gives them up are released at once.
 		Drain: server.ShutdownTimeout - min(time.Second, server.ShutdownTimeout/4),
 	})
@@ -102,20 +109,33 @@ func NewOutbox(st store.Store, redis asynq.RedisConnOpt, server asynq.Config, op
 // forever makes the task's own options the only limits.
 const forever = 100 * 365 * 24 * time.Hour
 
-// declareQueue declares the lane and the receiver of a queue, unless another Outbox has done it.
-func declareQueue(reg *waybill.Registry, queue string) (lane string) {
-	lane, name := laneOf(queue), nameOf(queue)
-	if reg.Receiver(name) != nil {
-		return lane
+// declareQueues declares the lane and the receiver of each queue, unless another Outbox has done
+// it. It returns the lanes by queue.
+func declareQueues(reg *waybill.Registry, priorities map[string]int, lease time.Duration) (map[string]string, error) {
+	if lease != 0 && lease < time.Second {
+		return nil, fmt.Errorf("asynq: a Lease of %s is too short: use at least 1s", lease)
 	}
-	reg.AddLane(lane, waybill.LaneOptions{Queue: queue, External: true})
-	reg.Add(waybill.Receiver{
-		Key: name, Event: name, Targets: targetOf, Run: runCall,
-		// The lease is extended during the run. Its length lets handlers survive a switchover of
-		// the database.
-		Options: waybill.Options{Lane: lane, Lease: 5 * time.Minute, Timeout: forever, GiveUpAfter: forever},
-	})
-	return lane
+	queues := slices.DeleteFunc(slices.Sorted(maps.Keys(priorities)), func(queue string) bool { return strings.TrimSpace(queue) == "" })
+	if !slices.ContainsFunc(queues, func(queue string) bool { return priorities[queue] > 0 }) {
+		queues = append(queues, "default") // as in Asynq
+	}
+	lanes := map[string]string{}
+	for _, queue := range queues {
+		lane, name := laneOf(queue), nameOf(queue)
+		lanes[queue] = lane
+		switch declared := reg.Receiver(name); {
+		case declared == nil:
+			reg.AddLane(lane, waybill.LaneOptions{Queue: queue, External: true})
+			reg.Add(waybill.Receiver{
+				Key: name, Event: name, Targets: targetOf, Run: runCall,
+				// The default lets handlers survive a switchover of the database.
+				Options: waybill.Options{Lane: lane, Lease: cmp.Or(lease, 5*time.Minute), Timeout: forever, GiveUpAfter: forever},
+			})
+		case lease != 0 && lease != declared.Lease:
+			return nil, fmt.Errorf("asynq: another Outbox of this store has a Lease of %s for queue %q: give both the same", declared.Lease, queue)
+		}
+	}
+	return lanes, nil
 }
 
 // nameOf returns the name of the event and of the receiver for the tasks of a queue. Receivers of
@@ -147,9 +167,11 @@ func (o *Outbox) Run(ctx context.Context) error {
 }
 
 func (o *Outbox) run(ctx context.Context) error {
+	others := &servers{store: o.store, redis: o.redis, known: map[string]bool{}}
+	defer others.requests.Wait()
 	defer o.redis.Close()
 	defer o.ended.Store(true)
-	queue := sender{o.redis, o.store, &servers{store: o.store, redis: o.redis, known: map[string]bool{}}}
+	queue := sender{o.redis, o.store, others}
 	parts := []interface{ Run(context.Context) error }{o.worker}
 	for _, lane := range o.lanes {
 		r, err := relay.New(relay.Config{Store: o.store, Backend: queue, Lane: lane, Logger: o.log})

@@ -132,11 +132,15 @@ func TestCopyWithSameIDRuns(t *testing.T) {
 	b.enqueue(hibiken.NewTask("1 recorded", nil), hibiken.TaskID("7"))
 	b.await(1)
 	copied := hibiken.NewTaskWithHeaders("3 copy", nil, <-headers, hibiken.Queue(b.queue), hibiken.TaskID("7"), hibiken.ProcessIn(time.Hour))
+	tx, err := b.store.DB().BeginTx(t.Context(), nil)
+	b.must(err)
+	_, err = b.outbox.Enqueue(t.Context(), waybill.FromSQL(tx), hibiken.NewTask("4 must not replace the copy", nil), hibiken.Queue(b.queue), hibiken.TaskID("7"))
+	b.must(err)
 	poll.Until(t, "the id is free", func() bool { // Asynq deletes the task after its row has ended
 		_, err := hibiken.NewClientFromRedisClient(b.redis).Enqueue(copied)
 		return err == nil
 	})
-	b.enqueue(hibiken.NewTask("4 must not replace the copy", nil), hibiken.TaskID("7"))
+	b.must(tx.Commit())
 	b.enqueue(hibiken.NewTask("2 other", nil))
 	b.wantRuns(&runs, "1 recorded", "2 other")
 	if err := hibiken.NewInspectorFromRedisClient(b.redis).RunTask(b.queue, "7"); err != nil {

@@ -22,10 +22,13 @@ import (
 //	MaxRetry, Timeout, Deadline   as in Asynq, with the same defaults
 //	ProcessAt, ProcessIn          the task waits in the database until then
 //	Queue                         one of the server's queues
-//	TaskID                        ErrTaskIDConflict while a recorded task with that id is owed
-//	Unique                        ErrDuplicateTask while such a task is owed; the TTL is not used
+//	TaskID                        ErrTaskIDConflict while a task has that id, also an archived or retained one
+//	Unique                        ErrDuplicateTask until such a task has succeeded, or its TTL is over
 //	Retention                     as in Asynq
 //	Group                         is refused, because Asynq makes one new task of a group
+//
+// Only TaskID and Unique cost a request to Redis. If it does not answer within 500 ms, they are
+// compared with the owed recorded tasks alone.
 //
 // Enqueue several tasks with TaskID or Unique always in the same order, because PostgreSQL ends one
 // of two transactions that wait for each other.
@@ -33,7 +36,7 @@ func (o *Outbox) Enqueue(ctx context.Context, tx waybill.Tx, task *asynq.Task, o
 	if tx == nil {
 		return nil, errors.New("asynq: enqueue without a transaction: pass one, add it to the context with waybill.WithTx, or call EnqueueNow")
 	}
-	return o.enqueue(task, opts, func(event any) error {
+	return o.enqueue(ctx, tx, task, opts, func(event any) error {
 		_, err := o.store.Fire(ctx, tx, event)
 		return err
 	})
@@ -48,13 +51,13 @@ func (o *Outbox) EnqueueContext(ctx context.Context, task *asynq.Task, opts ...a
 
 // EnqueueNow is Enqueue in a transaction of its own.
 func (o *Outbox) EnqueueNow(ctx context.Context, task *asynq.Task, opts ...asynq.Option) (*asynq.TaskInfo, error) {
-	return o.enqueue(task, opts, func(event any) error {
+	return o.enqueue(ctx, nil, task, opts, func(event any) error {
 		_, err := o.store.FireAll(ctx, event)
 		return err
 	})
 }
 
-func (o *Outbox) enqueue(task *asynq.Task, opts []asynq.Option, fire func(event any) error) (*asynq.TaskInfo, error) {
+func (o *Outbox) enqueue(ctx context.Context, tx waybill.Tx, task *asynq.Task, opts []asynq.Option, fire func(event any) error) (*asynq.TaskInfo, error) {
 	info, r, err := o.compose(task, opts)
 	if err != nil {
 		return nil, err
@@ -63,17 +66,13 @@ func (o *Outbox) enqueue(task *asynq.Task, opts []asynq.Option, fire func(event 
 	if err != nil {
 		return nil, err
 	}
-	err = fire(event)
-	var duplicate *waybill.DuplicateError
-	switch {
-	case err == nil:
-		return info, nil
-	case !errors.As(err, &duplicate):
+	switch err := o.fireUnique(ctx, tx, info.Queue, r, func() error { return fire(event) }); {
+	case isKeyInUse(err):
+		return nil, fmt.Errorf("%w", err)
+	case err != nil:
 		return nil, fmt.Errorf("asynq: enqueue task %s: %w", info.Type, err)
-	case duplicate.Key == r.IDKey:
-		return nil, fmt.Errorf("%w", asynq.ErrTaskIDConflict)
 	}
-	return nil, fmt.Errorf("%w", asynq.ErrDuplicateTask)
+	return info, nil
 }
 
 // compose returns a task with its options. Asynq's own client checks them, because they can
@@ -94,10 +93,10 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 		ID: info.ID, Type: info.Type, MaxRetry: info.MaxRetry, Timeout: info.Timeout, Deadline: info.Deadline, Retention: info.Retention,
 	}
 	if info.State == asynq.TaskStateScheduled {
-		r.ProcessAt = info.NextProcessAt
+		r.ProcessAt = o.processAt(info, task, opts)
 	}
-	if strings.Contains(c.keys[0], ":unique:") {
-		r.UniqueKey = digest("unique", c.keys[0])
+	if err := r.setUnique(c); err != nil {
+		return nil, nil, err
 	}
 	// A random id cannot be in use. A second client makes another one.
 	if again, _, err := encode(o.redis.redis, task, opts...); err == nil && again.ID == info.ID {
@@ -123,4 +122,7 @@ type recorded struct {
 	IDKey     string        `json:"id_key,omitempty"`
 	UniqueKey string        `json:"unique_key,omitempty"`
 	Encoding  string        `json:"encoding"` // of the payload: see store.EncodeBytes
+
+	Lock        string    `json:"lock,omitempty"` // the key of Unique in Redis
+	UniqueUntil time.Time `json:"unique_until,omitzero"`
 }

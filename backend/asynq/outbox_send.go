@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -28,18 +29,34 @@ type sender struct {
 const sendSize = 25
 
 func (s sender) Enqueue(ctx context.Context, queue string, messages []waybill.Message) error {
-	if err := s.servers.check(ctx, queue); err != nil {
+	if err := s.servers.check(queue); err != nil {
 		return &backend.EnqueueError{Err: err, NotSent: messages}
 	}
+	began := time.Now()
 	return inBatches(messages, sendSize, func(batch []waybill.Message, result *backend.EnqueueError) {
-		tasks, err := s.load(ctx, batch)
-		if err != nil {
-			result.Err, result.NotSent = err, append(result.NotSent, batch...)
-			return
+		for gap := activeGap; ; gap *= 2 {
+			s.send(ctx, queue, batch, time.Since(began) < activePatience, result)
+			if batch = removeActive(result); len(batch) == 0 {
+				return
+			}
+			time.Sleep(gap)
 		}
-		s.enqueue(ctx, queue, batch, result, func(message waybill.Message) (command, error) {
-			return s.encode(queue, message, tasks[message.DeliveryID])
-		})
+	})
+}
+
+// send sends the tasks of the rows that are still queued. If patient, it replaces no active copy.
+func (s sender) send(ctx context.Context, queue string, batch []waybill.Message, patient bool, result *backend.EnqueueError) {
+	tasks, err := s.load(ctx, batch)
+	if err != nil {
+		result.Err, result.NotSent = err, append(result.NotSent, batch...)
+		return
+	}
+	queued := slices.DeleteFunc(slices.Clone(batch), func(message waybill.Message) bool {
+		_, ok := tasks[message.DeliveryID]
+		return !ok
+	})
+	s.enqueue(ctx, queue, queued, result, func(message waybill.Message) (command, error) {
+		return s.encode(queue, message, tasks[message.DeliveryID], patient)
 	})
 }
 
@@ -96,7 +113,7 @@ func (s sender) read(ctx context.Context, ids []int64) (map[int64]sentTask, erro
 }
 
 // encode returns the command that enqueues a task in place of any earlier copy.
-func (s sender) encode(queue string, message waybill.Message, task sentTask) (command, error) {
+func (s sender) encode(queue string, message waybill.Message, task sentTask, patient bool) (command, error) {
 	if task.event == nil {
 		return command{}, errors.New("the delivery has no event: it may have been changed by hand")
 	}
@@ -116,12 +133,19 @@ func (s sender) encode(queue string, message waybill.Message, task sentTask) (co
 	headers[stampHeader] = stamp{headers[atHeader], fingerprint(queue), fingerprint(r.ID), task.event.UID}.String()
 	_, c, err := encode(s.redis, asynq.NewTaskWithHeaders(r.Type, payload, headers),
 		asynq.Queue(queue), asynq.TaskID(r.ID), asynq.MaxRetry(r.MaxRetry), asynq.Retention(r.Retention),
-		asynq.Timeout(longTimeout)) // runCall applies the task's own limits, which begin with the run
+		asynq.Timeout(r.outerTimeout()))
 	if err != nil {
 		return command{}, err
 	}
 	c.args[0] = withRetried(c.args[0].([]byte), task.attempts)
-	return c.replacing(queue), nil
+	return c.replacing(queue, task.event.UID, r, patient), nil
+}
+
+// outerTimeout returns the Timeout for Asynq: whole days, well after the task's own limits. runCall
+// applies those, because the wait for the database must not count.
+func (r *recorded) outerTimeout() time.Duration {
+	own := min(max(time.Until(r.end()), 0), forever)
+	return own.Round(longTimeout) + longTimeout
 }
 
 // withRetried sets how often a task was retried, which Asynq's client cannot do. Of a field that
@@ -129,44 +153,4 @@ func (s sender) encode(queue string, message waybill.Message, task sentTask) (co
 func withRetried(message []byte, retried int) []byte {
 	const field = 6 << 3 // the tag of TaskMessage.retried, a varint
 	return binary.AppendUvarint(append(message, field), uint64(retried))
-}
-
-// replaceScript wraps Asynq's own script. It first deletes an earlier copy of the task: one that
-// waits for a retry, was archived, or belongs to a worker that has lost its claim. Asynq would
-// refuse the new copy, because both have the same id.
-const replaceScript = `
-local function sent(task)
-	if redis.call("HEXISTS", KEYS[1], "` + sentField + `") == 1 then
-		return true
-	end
-	-- Release 0.2.0 sends a message without its stamp. A task with both has copied headers.
-	local _, name = string.find(task, "` + stampHeader + `\18", 1, true)
-	local at = name and string.match(task, "^%d+", name + 2)
-	local stamped = at and string.find(task, "` + atHeader + `\18" .. string.char(#at) .. at, 1, true)
-	return not stamped and string.find(task, "` + idHeader + `", 1, true)
-end
-local earlier = redis.call("HGET", KEYS[1], "msg")
-if earlier and not sent(earlier) then
-	return redis.error_reply("CONFLICT another task has the same id")
-end
-if redis.call("DEL", KEYS[1]) == 1 then
-	redis.call("LREM", KEYS[2], -1, ARGV[2])
-	redis.call("LREM", KEYS[3], -1, ARGV[2])
-	for i = 4, 8 do
-		redis.call("ZREM", KEYS[i], ARGV[2])
-	end
-end
-local answer = enqueue()
-redis.call("HSET", KEYS[1], "` + sentField + `", 1)
-return answer
-`
-
-// replacing adds the script to Asynq's command, whose first keys and arguments checkCapture
-// has checked.
-func (c command) replacing(queue string) command {
-	c.source = luaFunction("enqueue", c.source) + replaceScript
-	for _, name := range []string{"active", "lease", "scheduled", "retry", "archived", "completed"} {
-		c.keys = append(c.keys, key(queue, name))
-	}
-	return c
 }

@@ -35,7 +35,9 @@ func TestServerWithoutHandlerGetsNoTask(t *testing.T) {
 	s := &servers{store: st, redis: b, known: map[string]bool{}}
 	check := func() error {
 		s.asked = time.Time{}
-		return s.check(t.Context(), queue)
+		_ = s.check(queue) // asks
+		s.requests.Wait()
+		return s.check(queue)
 	}
 	poll.Until(t, "the server is found", func() bool {
 		if err := check(); err != nil {

@@ -64,7 +64,17 @@ func (b *outboxBundle) open() {
 	if err != nil {
 		b.Fatal(err)
 	}
+	outbox.AwaitRedis()
 	b.outbox = outbox
+}
+
+// outboxOn returns an Outbox with its own connection to Redis.
+func (b *outboxBundle) outboxOn(st store.Store, config hibiken.Config) *asynq.Outbox {
+	b.Helper()
+	outbox, err := asynq.NewOutbox(st, connection{connect(b, b.redisURL)}, config, asynq.OutboxOptions{Logger: slog.New(slog.DiscardHandler)})
+	b.must(err)
+	outbox.AwaitRedis()
+	return outbox
 }
 
 // start runs the Outbox and the server until the test ends. stop returns when the server has
@@ -274,12 +284,13 @@ func TestOtherTasksInTheQueue(t *testing.T) {
 		order.add("%s", task.Type())
 		return nil
 	})
+	b.open()
+	b.enqueue(hibiken.NewTask("recorded", nil), hibiken.TaskID("7"))
 	client := hibiken.NewClientFromRedisClient(b.redis)
 	if _, err := client.Enqueue(hibiken.NewTask("direct", nil), hibiken.Queue(b.queue), hibiken.TaskID("7"), hibiken.ProcessIn(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
 	b.start()
-	b.enqueue(hibiken.NewTask("recorded", nil), hibiken.TaskID("7"))
 	b.enqueue(hibiken.NewTask("other", nil))
 	poll.Until(t, "the other task runs", func() bool { return len(order.read()) == 1 })
 	if err := hibiken.NewInspectorFromRedisClient(b.redis).RunTask(b.queue, "7"); err != nil {

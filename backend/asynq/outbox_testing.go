@@ -83,7 +83,7 @@ func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Me
 	if err := o.redis.redis.FlushDB(ctx).Err(); err != nil {
 		return err
 	}
-	send := sender{o.redis, st, &servers{store: st, redis: o.redis, known: map[string]bool{}}}
+	send := sender{o.redis, st, nil}
 	if err := send.Enqueue(ctx, q.name, []waybill.Message{message}); err != nil {
 		return err
 	}

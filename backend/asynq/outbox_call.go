@@ -1,0 +1,165 @@
+package asynq
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+)
+
+// call is a recorded task in the team's server.
+type call struct {
+	outbox  *Outbox
+	ctx     context.Context // ends when Asynq gives up the task
+	task    *asynq.Task
+	arrival arrival
+	next    asynq.Handler
+
+	ran     bool
+	stopped bool  // by the end of Run
+	err     error // for Asynq
+}
+
+type callKey struct{}
+
+var (
+	errGivenUp  = errors.New("the task was cancelled in Asynq, or its server stops")
+	errRequeued = errors.New("the Asynq server stopped during the run")
+)
+
+// runCall is the receiver of recorded tasks.
+func runCall(ctx context.Context, d *waybill.Delivery) error {
+	c, ok := ctx.Value(callKey{}).(*call)
+	if !ok {
+		return errors.New("asynq: only Outbox.Handler can run this task")
+	}
+	r, err := recordedIn(d.Event)
+	if err != nil {
+		return waybill.Permanent(err)
+	}
+	c.ran = true
+	switch cause, err := c.run(ctx, r.end()); {
+	case errors.Is(cause, waybill.ErrStopping):
+		c.stopped = true
+		return err // the row is released, and Asynq has nothing to report
+	case errors.Is(cause, errGivenUp) && c.requeued():
+		return &retryError{error: errRequeued, free: true}
+	default:
+		c.err = err
+		return c.outcome(d, err)
+	}
+}
+
+// run calls the handler. As in Asynq, a timeout, a cancellation or a stop ends the run at once,
+// and the handler's result is ignored. Then run also returns that cause. A lost lease ends only
+// the handler's context, because the row may still accept the result.
+func (c *call) run(lease context.Context, end time.Time) (cause, err error) {
+	if base, ok := c.ctx.Deadline(); ok && base.Before(end) {
+		end = base
+	}
+	limit, stop := context.WithDeadline(context.WithoutCancel(lease), end)
+	defer stop()
+	limit, abandon := context.WithCancelCause(limit)
+	defer abandon(nil)
+	ctx, cancel := context.WithCancelCause(limit)
+	defer cancel(nil)
+	defer context.AfterFunc(c.ctx, func() { c.giveUp(abandon) })()
+	leaseEnded := func() {
+		if cause := context.Cause(lease); errors.Is(cause, waybill.ErrStopping) {
+			abandon(cause)
+		} else if cause != nil {
+			cancel(cause)
+		}
+	}
+	defer context.AfterFunc(lease, leaseEnded)()
+
+	leaseEnded()
+	if err = ctx.Err(); err == nil { // as in Asynq, a task does not run after its Deadline
+		select {
+		case err = <-c.start(ctx):
+		case <-limit.Done():
+		}
+	}
+	if limit.Err() != nil {
+		return context.Cause(limit), limit.Err()
+	}
+	return nil, err
+}
+
+// start runs the handler in its own goroutine.
+func (c *call) start(ctx context.Context) <-chan error {
+	result := make(chan error, 1)
+	go func() {
+		err := errors.New("the handler ended its goroutine with runtime.Goexit: return an error instead")
+		defer func() {
+			if value := recover(); value != nil {
+				err = recovered(ctx, value)
+			}
+			result <- err
+		}()
+		err = c.next.ProcessTask(ctx, c.task)
+	}()
+	return result
+}
+
+// end returns when a run that begins now ends by the task's Timeout and Deadline.
+func (r *recorded) end() time.Time {
+	switch timeout := time.Now().Add(r.Timeout); {
+	case r.Timeout == 0 && r.Deadline.IsZero(): // as in Asynq, for a Timeout below one second
+		return timeout.Add(30 * time.Minute)
+	case r.Timeout != 0 && (r.Deadline.IsZero() || timeout.Before(r.Deadline)):
+		return timeout
+	}
+	return r.Deadline
+}
+
+// giveUp cancels the run when an operator has cancelled the task or the server stops. Asynq also
+// gives up a task after 30 s without Redis. Then the run goes on, because only the row counts.
+func (c *call) giveUp(cancel context.CancelCauseFunc) {
+	ctx, stop := context.WithTimeout(context.Background(), requestTimeout)
+	defer stop()
+	if errors.Is(c.ctx.Err(), context.Canceled) && c.outbox.redis.redis.Ping(ctx).Err() == nil {
+		cancel(errGivenUp)
+	}
+}
+
+// requeued reports whether Asynq gave up the task in a shutdown, which costs no attempt. The context
+// does not show that. But Asynq records a failure only for a task that was cancelled.
+func (c *call) requeued() bool {
+	for began := time.Now(); time.Since(began) < requestTimeout; time.Sleep(activeGap) {
+		info, err := c.outbox.redisCopy(c.arrival)
+		switch {
+		case err != nil || info == nil:
+			return err == nil
+		case info.State != asynq.TaskStateActive || !info.LastFailedAt.IsZero():
+			return info.LastFailedAt.IsZero()
+		}
+	}
+	return false
+}
+
+// outcome turns the error of a handler into what the row records. As in Asynq, IsFailure is not
+// asked about the last attempt.
+func (c *call) outcome(d *waybill.Delivery, err error) error {
+	if err = settling(d, err); err == nil || waybill.IsPermanent(err) {
+		return err
+	}
+	retry := &retryError{error: err}
+	if server := c.outbox.server; d.Attempt < d.MaxAttempts {
+		retry.wait, retry.free = server.RetryDelayFunc(d.Attempt-1, err, c.task), !server.IsFailure(err)
+	}
+	return retry
+}
+
+// retryError asks for the next attempt after wait. A free attempt does not count.
+type retryError struct {
+	error
+	wait time.Duration
+	free bool
+}
+
+func (e *retryError) Unwrap() error                { return e.error }
+func (e *retryError) Retry() (time.Duration, bool) { return max(e.wait, time.Millisecond), e.free }

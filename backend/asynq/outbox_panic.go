@@ -1,0 +1,50 @@
+package asynq
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"reflect"
+	"runtime"
+	"runtime/debug"
+	"strings"
+
+	"github.com/waybill-go/waybill"
+)
+
+// panicError is the panic of a handler, with its place.
+type panicError string
+
+// recovered logs the stack of a panic, because Asynq sees only the second panic in deliver.
+func recovered(ctx context.Context, value any) error {
+	err := panicError(fmt.Sprintf("%v (%s)", value, panicPlace()))
+	waybill.LoggerFrom(ctx).Error("handler panicked", "error", err, "stack", string(debug.Stack()))
+	return err
+}
+
+func (e panicError) Error() string { return "panic: " + string(e) }
+
+// As lets asynq.IsPanicError report the error in IsFailure and RetryDelayFunc. Asynq does not export
+// the type that it looks for.
+func (panicError) As(target any) bool {
+	pointer := reflect.TypeOf(target).Elem()
+	return pointer.Kind() == reflect.Pointer && pointer.Elem().Name() == "PanicError" &&
+		strings.HasPrefix(pointer.Elem().PkgPath(), "github.com/hibiken/asynq/")
+}
+
+// panicPlace returns the line of the panic that is being recovered.
+func panicPlace() string {
+	var callers [64]uintptr
+	frames, panicking := runtime.CallersFrames(callers[:runtime.Callers(1, callers[:])]), false
+	for {
+		frame, more := frames.Next()
+		inRuntime := strings.HasPrefix(frame.Function, "runtime.")
+		if panicking && !inRuntime {
+			return fmt.Sprintf("%s:%d", filepath.Base(frame.File), frame.Line)
+		}
+		panicking = panicking || frame.Function == "runtime.gopanic"
+		if !more {
+			return "unknown place"
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package asynq
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
+)
+
+// sentLua defines sent, which reports whether a relay has sent the task with a key.
+const sentLua = `
+local function sent(key)
+	local task = redis.call("HGET", key, "msg")
+	if not task or redis.call("HEXISTS", key, "` + sentField + `") == 1 then
+		return true
+	end
+	-- Release 0.2.0 sends a message without its stamp. A task with both has copied headers.
+	local _, name = string.find(task, "` + stampHeader + `\18", 1, true)
+	local at = name and string.match(task, "^%d+", name + 2)
+	local stamped = at and string.find(task, "` + atHeader + `\18" .. string.char(#at) .. at, 1, true)
+	return not stamped and string.find(task, "` + idHeader + `", 1, true)
+end
+`
+
+// replaceScript wraps Asynq's own script. It first deletes an earlier copy of the task: one that
+// waits for a retry, was archived, or belongs to a worker that has lost its claim. Asynq would
+// refuse the new copy, because both have the same id. It also takes Asynq's lock for Unique, unless
+// a plain task has it. The new copy keeps the result of earlier attempts.
+const replaceScript = sentLua + `
+local event, patient, ttl, tasks = ARGV[#ARGV-3], ARGV[#ARGV-2] == "1", ARGV[#ARGV-1], ARGV[#ARGV]
+if not sent(KEYS[1]) then
+	return redis.error_reply("CONFLICT another task has the same id")
+end
+if patient and redis.call("HGET", KEYS[1], "state") == "active" then
+	return redis.error_reply("` + stillActive + `")
+end
+local result = redis.call("HGET", KEYS[1], "result")
+if not result or not string.find(redis.call("HGET", KEYS[1], "msg") or "", event, 1, true) then
+	result = redis.call("GET", KEYS[9])
+end
+if redis.call("DEL", KEYS[1]) == 1 then
+	redis.call("LREM", KEYS[2], -1, ARGV[2])
+	redis.call("LREM", KEYS[3], -1, ARGV[2])
+	for i = 4, 8 do
+		redis.call("ZREM", KEYS[i], ARGV[2])
+	end
+end
+local answer = enqueue()
+redis.call("HSET", KEYS[1], "` + sentField + `", 1)
+if result then
+	redis.call("HSET", KEYS[1], "result", result)
+	redis.call("DEL", KEYS[9])
+end
+if KEYS[10] then
+	local holder = redis.call("GET", KEYS[10])
+	if not holder or sent(tasks .. holder) then
+		redis.call("SET", KEYS[10], ARGV[2], "PX", ttl)
+	end
+	redis.call("HSET", KEYS[1], "unique_key", KEYS[10])
+end
+return answer
+`
+
+// A row can be due again before Asynq has finished its earlier copy. Asynq finishes a task by its
+// id, and would overwrite or delete the new copy. So a relay waits, but not for a killed server.
+const (
+	stillActive    = "ACTIVE an earlier copy is active"
+	activePatience = time.Second
+	activeGap      = 10 * time.Millisecond
+)
+
+// removeActive returns the messages that were rejected because of an active copy.
+func removeActive(result *backend.EnqueueError) (active []waybill.Message) {
+	result.Rejected = slices.DeleteFunc(result.Rejected, func(r backend.Rejection) bool {
+		if !strings.Contains(r.Err.Error(), stillActive) {
+			return false
+		}
+		active = append(active, r.Message)
+		return true
+	})
+	return active
+}
+
+// replacing adds the script to Asynq's command, whose first keys and arguments checkCapture
+// has checked.
+func (c command) replacing(queue, event string, r *recorded, patient bool) command {
+	c.source = luaFunction("enqueue", c.source) + replaceScript
+	for _, name := range []string{"active", "lease", "scheduled", "retry", "archived", "completed", keptResult + event} {
+		c.keys = append(c.keys, key(queue, name))
+	}
+	ttl := time.Until(r.UniqueUntil).Milliseconds()
+	if ttl > 0 {
+		c.keys, c.args[0] = append(c.keys, r.Lock), withLock(c.args[0].([]byte), r.Lock)
+	}
+	c.args = append(c.args, event, patient, ttl, key(queue, "t:"))
+	return c
+}
+
+// withLock names the lock that Asynq deletes when the task has succeeded.
+func withLock(message []byte, lock string) []byte {
+	const field = 10<<3 | 2 // the tag of TaskMessage.unique_key, a string
+	return append(binary.AppendUvarint(append(message, field), uint64(len(lock))), lock...)
+}
