@@ -28,3 +28,6 @@ func MaxLostRuns(ctx context.Context) int {
 	}
 	return math.MaxInt32
 }
+
+// NotRun begins the last error of a row that a worker has released because it could not run it.
+const NotRun = "not run: "
