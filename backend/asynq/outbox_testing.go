@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"strings"
 	"time"
 
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/internal/testhook"
 	"github.com/waybill-go/waybill/store"
 )
@@ -32,21 +32,19 @@ func init() {
 	}
 }
 
-func taskInTest(event *waybill.Event) (any, error) {
+func taskInTest(ctx context.Context, st store.Store, event *waybill.Event) (any, error) {
 	queue, ok := strings.CutPrefix(event.Name, nameOf(""))
 	if !ok {
 		return nil, nil
 	}
-	r, err := recordedIn(event)
-	if err != nil {
+	tasks, err := readRecorded(ctx, st, queue, store.Filter{Events: []int64{event.ID}})
+	if err != nil || len(tasks) == 0 || tasks[0].state == taskrows.Deleted {
 		return nil, err
 	}
-	info := &asynq.TaskInfo{
-		ID: r.ID, Queue: queue, Type: r.Type, Headers: maps.Clone(event.Headers),
-		MaxRetry: r.MaxRetry, Timeout: r.Timeout, Deadline: r.Deadline, Retention: r.Retention,
+	info, err := tasks[0].info(ctx, st)
+	if state := testhook.Of(st); err == nil && state != nil {
+		info.Result = state.Results[tasks[0].row.ID]
 	}
-	delete(info.Headers, header)
-	info.Payload, err = store.DecodeBytes(event.Payload, r.Encoding)
 	return info, err
 }
 

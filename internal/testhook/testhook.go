@@ -52,8 +52,8 @@ var (
 	// ServeTasks adds the lanes of an *Outbox to State.Served. They run an asynq.Handler in a server
 	// on the Redis at address, which must have no other use. The test closes the Outbox's connections.
 	ServeTasks func(outbox, handler any, address string) (connections io.Closer, err error)
-	// Task returns the *asynq.TaskInfo of an event, without its state. It is nil for other events.
-	Task func(event *waybill.Event) (any, error)
+	// Task returns the *asynq.TaskInfo of an event. It is nil for deleted tasks and other events.
+	Task func(ctx context.Context, st store.Store, event *waybill.Event) (any, error)
 	// Message returns the RabbitMQ message of an event. It is nil for other events.
 	Message func(event *waybill.Event) (*Published, error)
 )

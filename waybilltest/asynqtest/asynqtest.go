@@ -12,12 +12,10 @@ package asynqtest
 
 import (
 	"testing"
-	"time"
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/hibiken/asynq"
 
-	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/testhook"
 	"github.com/waybill-go/waybill/store"
@@ -50,53 +48,18 @@ func Serve(t testing.TB, outbox *waybillasynq.Outbox, handler asynq.Handler) {
 // completed tasks, also without Retention. It omits deleted ones.
 func Tasks(t testing.TB, st store.Store) (tasks []*asynq.TaskInfo) {
 	t.Helper()
-	now, err := st.Now(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	events, err := st.Events(t.Context(), store.EventFilter{Limit: -1})
+	events, err := st.Events(t.Context(), store.EventFilter{Limit: -1, NoPayload: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, event := range events {
-		found, err := testhook.Task(event)
+		found, err := testhook.Task(t.Context(), st, event)
 		if err != nil {
 			t.Fatalf("event %d: %v", event.ID, err)
 		}
-		task, ok := found.(*asynq.TaskInfo)
-		if !ok {
-			continue
+		if task, ok := found.(*asynq.TaskInfo); ok {
+			tasks = append(tasks, task)
 		}
-		newest, err := st.Deliveries(t.Context(), store.Filter{Events: []int64{event.ID}, Limit: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(newest) == 0 || newest[0].Status == waybill.Cancelled {
-			continue
-		}
-		setState(task, newest[0], now)
-		if state := testhook.Of(st); state != nil {
-			task.Result = state.Results[newest[0].ID]
-		}
-		tasks = append(tasks, task)
 	}
 	return tasks
-}
-
-func setState(task *asynq.TaskInfo, d store.Delivery, now time.Time) {
-	task.Retried, task.LastErr = d.Attempts, d.LastError
-	switch {
-	case d.Status == waybill.Succeeded:
-		task.State, task.Retried, task.CompletedAt = asynq.TaskStateCompleted, max(0, d.Attempts-1), d.SettledAt
-	case d.Status == waybill.Failed:
-		task.State, task.Retried = asynq.TaskStateArchived, max(0, d.Attempts-1)
-	case d.Status == waybill.Running:
-		task.State = asynq.TaskStateActive
-	case !d.AvailableAt.After(now):
-		task.State, task.NextProcessAt = asynq.TaskStatePending, now
-	case d.LastError != "":
-		task.State, task.NextProcessAt = asynq.TaskStateRetry, d.AvailableAt
-	default:
-		task.State, task.NextProcessAt = asynq.TaskStateScheduled, d.AvailableAt
-	}
 }

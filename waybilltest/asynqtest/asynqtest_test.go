@@ -166,6 +166,25 @@ func TestFailures(t *testing.T) {
 	})
 }
 
+func TestScheduled(t *testing.T) {
+	onAllStores(t, func(b *testBundle) {
+		const day = 24 * time.Hour
+		b.mux.HandleFunc("mail", func(context.Context, *asynq.Task) error { return nil })
+		b.mux.HandleFunc("daily", func(context.Context, *asynq.Task) error {
+			b.enqueue("mail")
+			b.enqueue("daily", asynq.ProcessIn(day))
+			return nil
+		})
+		b.enqueue("daily", asynq.ProcessIn(day))
+		b.deliverAfter(day-time.Hour, waybilltest.Delivered{})
+		b.deliverAfter(time.Hour, waybilltest.Delivered{Succeeded: 2})
+		b.wantTasks("daily completed 0", "mail completed 0", "daily scheduled 0")
+		b.enqueue("mail", asynq.ProcessAt(time.Now().Add(day+time.Hour)))
+		b.deliverAfter(time.Hour, waybilltest.Delivered{Succeeded: 1})
+		b.deliverAfter(day-time.Hour, waybilltest.Delivered{Succeeded: 2})
+	})
+}
+
 // A program can pass the handler of its server, which the Outbox has wrapped.
 func TestWrappedHandler(t *testing.T) {
 	onAllStores(t, func(b *testBundle) {
@@ -204,4 +223,31 @@ func TestTxOptional(t *testing.T) {
 	}
 	b.enqueue("alone")
 	b.wantTasks("committed pending 0", "alone pending 0")
+}
+
+func TestInspector(t *testing.T) {
+	onAllStores(t, func(b *testBundle) {
+		inspector, err := waybillasynq.NewInspector(b.store, asynqtest.Redis(b))
+		if err != nil {
+			b.Fatal(err)
+		}
+		defer inspector.Close()
+		for _, id := range []string{"delete", "archive", "run"} {
+			b.enqueue(id, asynq.TaskID(id), asynq.ProcessIn(time.Hour))
+		}
+		b.equal(nil, errors.Join(inspector.DeleteTask("default", "delete"),
+			inspector.ArchiveTask("default", "archive"), inspector.RunTask("default", "run")))
+		b.wantTasks("archive archived 0", "run pending 0")
+		b.equal(nil, inspector.DeleteTask("default", "archive"))
+		b.wantTasks("run pending 0")
+	})
+}
+
+func TestHandlerIgnoresTimeout(t *testing.T) {
+	t.Parallel()
+	b := setup(t, waybilltest.SQLite(t, waybill.NewRegistry()))
+	b.mux.HandleFunc("blocks", func(context.Context, *asynq.Task) error { <-t.Context().Done(); return nil })
+	b.enqueue("blocks", asynq.Timeout(time.Second))
+	b.deliverAfter(0, waybilltest.Delivered{Retried: 1})
+	b.wantTasks("blocks retry 1")
 }
