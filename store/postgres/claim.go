@@ -27,6 +27,10 @@ func (o *operations) Claim(ctx context.Context, request store.ClaimRequest) ([]s
 		return claimedOf(rows), err
 	}
 	from := o.claimFrom(receivers)
+	if len(receivers) == 1 && receivers[0] == orderedReceiver {
+		rows, err := o.claimOrdered(ctx, request.Relay, from, args)
+		return claimedOf(rows), err
+	}
 	text := claimOneSQL
 	if len(receivers) > 1 {
 		text = claimMergedSQL(len(receivers), request.Limit)
@@ -54,18 +58,29 @@ func claimedOf(rows []claimedRow) (claimed []store.Claimed) {
 // claim returns the rows of a claiming statement, oldest first.
 func (o *operations) claim(ctx context.Context, relay, text string, args ...any) ([]claimedRow, error) {
 	var rows []claimedRow
-	read := func(r scan.Row, c *claimedRow) error {
+	if err := o.sendClaim(ctx, &rows, query(&rows, scanClaimed(relay), text, args...)); err != nil {
+		return nil, err
+	}
+	return rows, nil
+}
+
+func scanClaimed(relay string) func(scan.Row, *claimedRow) error {
+	return func(r scan.Row, c *claimedRow) error {
 		c.ClaimedBy = relay
 		return r.Scan(&c.DeliveryID, scan.Time(&c.ClaimedAt), &c.Receiver, scan.Time(&c.availableAt), &c.LostRuns)
 	}
-	if err := o.send(ctx, append(o.endAbandoned(), query(&rows, read, text, args...))...); err != nil {
-		return nil, fmt.Errorf("claim rows: %w", err)
+}
+
+// sendClaim sends statements that fill rows, and sorts the rows.
+func (o *operations) sendClaim(ctx context.Context, rows *[]claimedRow, statements ...statement) error {
+	if err := o.send(ctx, append(o.endAbandoned(), statements...)...); err != nil {
+		return fmt.Errorf("claim rows: %w", err)
 	}
-	o.starts.includeClaimed(rows)
-	slices.SortFunc(rows, func(a, b claimedRow) int { // an UPDATE returns them in any order
+	o.starts.includeClaimed(*rows)
+	slices.SortFunc(*rows, func(a, b claimedRow) int { // an UPDATE returns them in any order
 		return cmp.Or(a.availableAt.Compare(b.availableAt), cmp.Compare(a.DeliveryID, b.DeliveryID))
 	})
-	return rows, nil
+	return nil
 }
 
 // claimSetSQL makes claimed_at later than any before on the row, so that no old message

@@ -161,7 +161,9 @@ WITH fired AS MATERIALIZED (
 ), deliveries AS (
     INSERT INTO waybill.delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at,
                   unique_key_1, unique_key_2)
-    SELECT fired.id, d.receiver, d.target, d.digest, d.max_attempts, due.at, due.at, d.key_1, d.key_2
+    SELECT fired.id, d.receiver, d.target, d.digest, d.max_attempts,
+           CASE d.receiver WHEN '` + orderedReceiver + `' THEN GREATEST(due.at, (SELECT clock_timestamp())) ELSE due.at END,
+           due.at, d.key_1, d.key_2
       FROM unnest($11::bigint[], $12::text[], $13::text[], $14::bytea[], $15::integer[], $16::timestamptz[], $17::bigint[],
                   $18::text[], $19::text[])
            WITH ORDINALITY AS d (event, receiver, target, digest, max_attempts, due_at, delay, key_1, key_2, n)

@@ -36,6 +36,7 @@ type claimStarts struct {
 	byReceiver map[string]time.Time // due rows
 	searching  bool
 	nextSearch time.Time
+	mark       orderMark
 
 	claimedFrom  int64 // the smallest id of a claimed row
 	claimedSince int64 // the smallest id that was claimed since the search began
