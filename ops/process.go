@@ -27,8 +27,13 @@ type Process struct {
 func (r *Report) addProcesses(all []store.Process) {
 	r.Processes, r.Lost = []Process{}, []Process{}
 	for _, process := range all {
+		var foreign []string
+		if process.Kind == "worker" && process.Queue != nil { // in a report, only relays have a queue
+			foreign, process.Queue = process.Queue.Foreign, nil
+		}
 		switch age := r.At.Sub(process.SeenAt); {
 		case age <= heartbeat.Alive:
+			r.foreign = append(r.foreign, foreign...)
 			r.Processes = append(r.Processes, Process{Process: process})
 		case age <= lostFor:
 			r.Lost = append(r.Lost, Process{Process: process, Lost: true})

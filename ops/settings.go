@@ -83,7 +83,7 @@ func (r *Report) findDifferentReceivers() {
 // their messages.
 func (r *Report) findForeignMessages() {
 	for _, lane := range r.Lanes {
-		if lane.Queue != nil && lane.Queue.Foreign {
+		if lane.Queue != nil && lane.Queue.Foreign || slices.Contains(r.foreign, lane.Name) {
 			r.add(Problem{Kind: "foreign_messages", Lane: lane.Name, Fix: "bridge status --watch"},
 				fmt.Sprintf("the queue of lane %s has messages of another program, which workers leave there", lane.Name),
 				"declare the lane with its own queue, and then check:")

@@ -36,6 +36,7 @@ type Report struct {
 	Pauses     []store.Pause `json:"pauses"` // of lanes and receivers
 
 	registry *waybill.Registry
+	foreign  []string // lanes in which running workers found foreign messages
 }
 
 // Lane is the state of one lane.

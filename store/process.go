@@ -37,6 +37,8 @@ type QueueState struct {
 	Fallback string `json:"fallback,omitempty"`
 	// Receivers are those of the relay's lane, because status can run without their declarations.
 	Receivers []string `json:"receivers,omitempty"`
+	// Foreign are the lanes in which a worker found messages of another program. Workers set no other field.
+	Foreign []string `json:"foreign,omitempty"`
 }
 
 // NewProcessID returns the id of a relay or worker: name, or host:pid if that is empty,

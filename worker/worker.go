@@ -84,6 +84,7 @@ type Worker struct {
 	held    sync.Map     // claims of runs without a recorded outcome
 	unable  sync.Map     // receivers with deliveries that this worker cannot run
 	tally   heartbeat.Tally
+	foreign heartbeat.Foreign
 
 	takes, takesAlone *takeBatcher
 	acks              *batcher[store.Ack, store.AckResult]
@@ -219,7 +220,7 @@ func (w *Worker) consume(ctx context.Context) error {
 	for _, lane := range w.config.Lanes {
 		queues.Go(func() error {
 			queue := w.store.Info().Queue(lane)
-			err := w.config.Backend.Consume(ctx, queue, w.config.Slots, w.Deliver)
+			err := w.config.Backend.Consume(w.foreign.Watch(ctx, lane), queue, w.config.Slots, w.Deliver)
 			if err == nil && ctx.Err() == nil {
 				err = errors.New("it ended before the worker")
 			}
@@ -284,5 +285,6 @@ func (w *Worker) describe() store.Process {
 	running := int(w.running.Load())
 	return store.Process{
 		ID: w.id, Kind: "worker", Lanes: w.config.Lanes, Slots: max(w.config.Slots, running), Running: running,
+		Queue: w.foreign.State(),
 	}
 }

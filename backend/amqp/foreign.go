@@ -8,6 +8,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill/internal/heartbeat"
 )
 
 // A lane's queue can have messages of other programs, and a consumer cannot select messages. A
@@ -51,6 +53,10 @@ func (s *subscriber) collect(ctx context.Context, held []amqp.Delivery) []amqp.D
 		size += len(d.Body)
 	}
 	for {
+		left := holdTime + time.Duration(len(held))*holdEach - time.Since(begun)
+		if len(held) > 0 {
+			heartbeat.ReportForeign(ctx, left)
+		}
 		more := s.foreign
 		if len(held) >= maxHeld || size >= maxHeldBytes {
 			more = nil
@@ -59,7 +65,7 @@ func (s *subscriber) collect(ctx context.Context, held []amqp.Delivery) []amqp.D
 		case d := <-more:
 			held, size = append(held, d), size+len(d.Body)
 			continue
-		case <-time.After(holdTime + time.Duration(len(held))*holdEach - time.Since(begun)):
+		case <-time.After(left):
 		case <-s.dead:
 		case <-ctx.Done():
 		}

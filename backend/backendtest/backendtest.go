@@ -117,6 +117,7 @@ var cases = []testCase{
 	{name: "Limiter", run: room, needs: implements[backend.Limiter]},
 	{name: "TxEnqueuer", run: transaction, needs: func(h Harness) bool { return h.Transaction != nil }},
 	{name: "Depther", run: depth, needs: holdsMessages},
+	{name: "Depther, foreign messages", run: foreignInStatus, needs: func(h Harness) bool { return holdsMessages(h) && h.Foreign != nil }},
 	{name: "Depther, server hangs", run: depthHung, needs: func(h Harness) bool { return holdsMessages(h) && h.Hang != nil }},
 	{name: "Depther, server down", run: depthDown, needs: func(h Harness) bool { return holdsMessages(h) && h.Down != nil }},
 

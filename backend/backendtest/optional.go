@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/heartbeat"
 	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
@@ -83,6 +84,34 @@ func foreign(t *testing.T, b *testBundle) {
 	if got := warnings(); got >= n {
 		t.Errorf("%d warnings for %d foreign messages", got, n)
 	}
+}
+
+// foreignInStatus requires that status finds foreign messages, by Depth.Foreign or by a worker's heartbeat.
+func foreignInStatus(t *testing.T, b *testBundle) {
+	var reports heartbeat.Foreign
+	found := func() bool {
+		depth, err := b.depth(t.Context(), 10*time.Second)
+		return err == nil && depth.Foreign || reports.State() != nil
+	}
+	messages := b.messages(3)
+	b.enqueue(t, messages)
+	Consume(t, watched{b.Backend, &reports}, b.Queue, 1, b.handle)
+	b.awaitAll(t, messages)
+	if found() {
+		t.Error("the lane's own messages count as foreign")
+	}
+	b.Foreign(t, 1)
+	poll.Until(t, "Depth.Foreign is set", found)
+}
+
+// watched consumes with the context of a worker.
+type watched struct {
+	backend.TaskBackend
+	reports *heartbeat.Foreign
+}
+
+func (w watched) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
+	return w.TaskBackend.Consume(w.reports.Watch(ctx, queue), queue, slots, handle)
 }
 
 // rejected requires that the other messages of the batch are enqueued, and that the error
