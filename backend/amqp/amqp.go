@@ -13,6 +13,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill/backend"
@@ -29,6 +30,7 @@ type Backend struct {
 	publishers *shared
 	inspectors *shared
 	declaring  chan struct{} // has one element while a queue is declared
+	consumers  atomic.Int64  // running calls of Consume
 	warned     sync.Map      // names of queues that were declared with other arguments
 }
 

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -33,6 +34,8 @@ func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle b
 		log: b.log.With("queue", queue), busy: make(chan struct{}, slots),
 	}
 	c.quiet = quiet.Logger(c.log)
+	b.consumers.Add(1)
+	defer b.consumers.Add(-1)
 	c.run(ctx)
 	return nil
 }
@@ -98,10 +101,11 @@ func (c *consumer) consume(ctx context.Context, s *subscriber) error {
 // subscriber is a session that receives messages.
 type subscriber struct {
 	*session
-	channels []*channel
-	waiting  waiting
-	foreign  chan amqp.Delivery // from the slots to keepForeign
-	ready    func(ctx context.Context) (messages int, err error)
+	channels  []*channel
+	waiting   waiting
+	consumers *atomic.Int64      // of the Backend
+	foreign   chan amqp.Delivery // from the slots to keepForeign
+	ready     func(ctx context.Context) (messages int, err error)
 }
 
 // channel is shared by several slots. They may acknowledge at the same time. Other requests
@@ -116,7 +120,7 @@ func (c *consumer) connect(ctx context.Context) (*subscriber, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &subscriber{session: dialed, foreign: make(chan amqp.Delivery), ready: func(ctx context.Context) (int, error) {
+	s := &subscriber{session: dialed, consumers: &c.backend.consumers, foreign: make(chan amqp.Delivery), ready: func(ctx context.Context) (int, error) {
 		state, err := dialed.inspect(ctx, c.queue)
 		return state.Messages, err
 	}}

@@ -8,6 +8,7 @@ import (
 )
 
 const (
+	// inspectInterval is for all queues of a Backend together, so that idle ones add no requests.
 	inspectInterval = 2 * time.Second
 	// While messages wait and a slot is free, the queue is inspected more often.
 	suspectInterval = 200 * time.Millisecond
@@ -38,7 +39,7 @@ func (s *subscriber) watchDeliveries(ctx context.Context) error {
 		longest := s.waiting.longest()
 		if err != nil || ready == 0 || longest < suspectInterval {
 			readySince = time.Time{}
-			timer.Reset(inspectInterval)
+			timer.Reset(inspectInterval * time.Duration(max(1, s.consumers.Load())))
 			continue
 		}
 		if readySince.IsZero() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,7 +58,7 @@ func TestWatchDeliveries(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				begun := time.Now()
-				s := &subscriber{session: &session{dead: make(chan struct{})}}
+				s := &subscriber{consumers: new(atomic.Int64), session: &session{dead: make(chan struct{})}}
 				s.ready = func(context.Context) (int, error) { return c.ready(time.Since(begun)) }
 				var slots sync.WaitGroup
 				slots.Go(func() { c.slots(&s.waiting) })
