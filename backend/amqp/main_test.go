@@ -293,3 +293,10 @@ func wantError(t testing.TB, err error, texts ...string) {
 		}
 	}
 }
+
+func wantNoError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

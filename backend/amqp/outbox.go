@@ -22,22 +22,29 @@ import (
 //
 //	outbox.Publish(ctx, tx, exchange, key, mandatory, immediate, msg) // in place of channel.PublishWithContext
 //
-// Each message arrives at least once. Copies have the same MessageId. The messages of a
-// transaction arrive in their order, unless one of them fails. See docs/from-rabbitmq.md.
+// Each message arrives at least once. Copies have the same MessageId. While nothing fails, a message
+// arrives after the earlier ones of its transaction, and after all that were committed before its
+// Publish. See docs/from-rabbitmq.md.
 type Outbox struct {
 	store   store.Store
 	url     string
+	dialer  *dialer
 	options OutboxOptions
 }
 
 // OutboxOptions are optional properties of an Outbox.
 type OutboxOptions struct {
+	// Logger defaults to slog.Default.
 	Logger *slog.Logger
+	// MaxMessageSize is the server's max_message_size, in bytes. Publish refuses larger bodies. It
+	// defaults to 128 MiB on RabbitMQ 3 and to 16 MiB on later versions. Without it, Publish
+	// connects to read the version for each body above 16 MiB.
+	MaxMessageSize int
 }
 
 const (
 	// outboxName is the name of the event and of its receiver. Receivers of "*" do not get events
-	// whose names begin with "waybill.".
+	// whose names begin with "waybill.". Package postgres keeps the order for this name.
 	outboxName = "waybill.rabbitmq"
 	outboxLane = "rabbitmq"
 	// outboxLease is longer than a batch can take. If a process is killed, its messages are
@@ -50,8 +57,13 @@ const (
 func NewOutbox(st store.Store, url string, opts ...OutboxOptions) (*Outbox, error) {
 	o := &Outbox{store: st, url: url, options: append(opts, OutboxOptions{})[0]}
 	o.options.Logger = cmp.Or(o.options.Logger, slog.Default())
-	if _, err := Open(url); err != nil {
+	nodes, err := parseURL(url)
+	if err != nil {
 		return nil, err
+	}
+	o.dialer = &dialer{nodes: nodes}
+	if o.options.MaxMessageSize < 0 {
+		return nil, fmt.Errorf("MaxMessageSize is %d: use a number of bytes, or 0 for the default", o.options.MaxMessageSize)
 	}
 	reg := st.Info().Registry
 	if reg.Receiver(outboxName) != nil {
@@ -83,7 +95,7 @@ var errNoTx = errors.New("there is no transaction: pass the one that writes your
 // if a mandatory message has no queue, the message is retried, and bridge status shows it. A
 // message without a MessageId gets one that all of its copies have.
 func (o *Outbox) Publish(ctx context.Context, tx waybill.Tx, exchange, key string, mandatory, immediate bool, msg amqp.Publishing) error {
-	return record(exchange, key, mandatory, immediate, msg, func(event waybill.Event) error {
+	return o.record(ctx, exchange, key, mandatory, immediate, msg, func(event waybill.Event) error {
 		if tx == nil {
 			return errNoTx
 		}
@@ -101,7 +113,7 @@ func (o *Outbox) PublishWithContext(ctx context.Context, exchange, key string, m
 
 // PublishNow is Publish in a transaction of its own.
 func (o *Outbox) PublishNow(ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing) error {
-	return record(exchange, key, mandatory, immediate, msg, func(event waybill.Event) error {
+	return o.record(ctx, exchange, key, mandatory, immediate, msg, func(event waybill.Event) error {
 		_, err := o.store.FireAll(ctx, event)
 		return err
 	})
@@ -109,10 +121,13 @@ func (o *Outbox) PublishNow(ctx context.Context, exchange, key string, mandatory
 
 var errImmediate = errors.New("RabbitMQ has not supported the flag immediate since version 3.0, and would close the connection: pass false")
 
-func record(exchange, key string, mandatory, immediate bool, msg amqp.Publishing, fire func(waybill.Event) error) error {
+func (o *Outbox) record(ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing, fire func(waybill.Event) error) error {
 	event, err := (&publishing{exchange: exchange, key: key, mandatory: mandatory, Publishing: msg}).event()
 	if immediate {
 		err = errImmediate
+	}
+	if err == nil {
+		err = o.checkSize(ctx, len(msg.Body))
 	}
 	if err == nil {
 		err = fire(event)
@@ -151,7 +166,8 @@ func (o *Outbox) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.relay = r.ID()
+	s.relay, s.routes = r.ID(), newRoutes(s.receiver.Backoff)
+	s.running, s.interrupt = context.WithCancel(context.WithoutCancel(ctx))
 	defer heartbeat.Start(o.store, s.log, s.process, &s.tally)() // at the end, because then another process publishes
 	defer connection.Close()
 	defer s.stop()

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -40,8 +39,7 @@ func (m *publishing) numbers() map[string]*uint8 {
 	return map[string]*uint8{"delivery_mode": &m.DeliveryMode, "priority": &m.Priority}
 }
 
-// event returns the event that records m. It returns an error if RabbitMQ would refuse m,
-// because later it could not be corrected.
+// event returns the event that records m. It returns an error if RabbitMQ would refuse m.
 func (m *publishing) event() (event waybill.Event, err error) {
 	event = waybill.Event{Name: outboxName, Headers: map[string]string{}}
 	for name, text := range m.texts() {
@@ -54,16 +52,8 @@ func (m *publishing) event() (event waybill.Event, err error) {
 			event.Headers[name] = *text
 		}
 	}
-	if n, err := strconv.ParseInt(m.Expiration, 10, 64); m.Expiration != "" && (err != nil || n < 0) {
-		return event, fmt.Errorf("the expiration %q is not a number of milliseconds", m.Expiration)
-	}
-	if m.DeliveryMode > amqp.Persistent {
-		return event, fmt.Errorf("the delivery mode is %d: use amqp091.Persistent", m.DeliveryMode)
-	}
-	for _, name := range []string{"CC", "BCC"} { // further routing keys
-		if value, ok := m.Headers[name]; ok && reflect.TypeOf(value) != reflect.TypeFor[[]any]() {
-			return event, fmt.Errorf("the header %s is a %T: use []any with strings", name, value)
-		}
+	if err := m.check(); err != nil {
+		return event, err
 	}
 	for name, number := range m.numbers() {
 		if *number != 0 {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -14,8 +16,12 @@ import (
 type delivery struct {
 	*waybill.Delivery
 	*publishing
-	err error // why RabbitMQ does not accept the message
+	err        error // why RabbitMQ does not accept the message
+	suspect    bool  // RabbitMQ closed the channel of its batch
+	background bool  // another goroutine ends it
 }
+
+func (d *delivery) answered() bool { return d.outcome != unsent && d.outcome != unknown }
 
 func newDelivery(d *waybill.Delivery) *delivery {
 	m, err := publishingOf(d.Event)
@@ -28,86 +34,106 @@ func newDelivery(d *waybill.Delivery) *delivery {
 	return &delivery{Delivery: d, publishing: m, err: err}
 }
 
-// send publishes messages in order. An error means that RabbitMQ does not work. If a message
-// is at fault, the message has the error.
+const (
+	// confirmTimeout is how long a batch waits for its confirms.
+	confirmTimeout = 5 * time.Second
+	// sendFor is how long send begins to publish. The rest of the lease is for the confirms.
+	sendFor = 4 * time.Second
+)
+
+// send publishes messages in order, and postpones those of failing routes. It can leave the last ones
+// unsent. An error means that RabbitMQ does not work. If a message is at fault, the message has the error.
 func (s *sender) send(ctx context.Context, all []*delivery) error {
-	for len(all) > 0 {
-		n := distinct(all)
-		if err := s.sendBatch(ctx, all[:n]); err != nil {
-			return err
+	s.routes.forget()
+	s.overdue = false
+	waiting := map[*route][]waybill.Message{}
+	closed := func(d *delivery) *route {
+		if r := s.routes.find(d); waiting[r] != nil { // it must not overtake these
+			return r
 		}
-		all = all[n:]
+		return s.routes.closed(d)
 	}
-	return nil
+	err := s.publishers.use(ctx, func(p *publisher) { p.checkExchanges(ctx, all) })
+	all = slices.DeleteFunc(slices.Clone(all), func(d *delivery) bool { return d.err != nil })
+	for begun := time.Now(); len(all) > 0 && err == nil; {
+		d := all[0]
+		if d.answered() {
+			all = all[1:]
+		} else if r := closed(d); r != nil {
+			waiting[r], all = append(waiting[r], d.Claim()), all[1:]
+		} else if s.overdue = time.Since(begun) > sendFor; s.overdue {
+			break
+		} else if s.routes.alone(d) {
+			err, all = s.sendAlone(ctx, d), all[1:]
+		} else {
+			err = s.sendBatch(ctx, nextBatch(all, func(d *delivery) bool { return closed(d) == nil && !s.routes.alone(d) }))
+		}
+	}
+	for r, claims := range waiting {
+		// After an error, finish releases the rows without a delay.
+		_, _ = s.store.Release(ctx, claims, r.postpone(len(claims)))
+	}
+	return err
 }
 
-// distinct returns how many of the first messages can be in one batch. RabbitMQ identifies a
-// message that it returns only by the MessageId.
-func distinct(all []*delivery) int {
+// nextBatch returns the first message and the next ones that fit. Their MessageIds differ, because
+// only that identifies a message that RabbitMQ returns.
+func nextBatch(all []*delivery, fits func(*delivery) bool) []*delivery {
 	seen := map[string]bool{}
 	for i, d := range all {
-		if d.mandatory && seen[d.MessageId] {
-			return i
+		if i > 0 && (d.answered() || d.mandatory && seen[d.MessageId] || !fits(d)) {
+			return all[:i]
 		}
 		seen[d.MessageId] = d.mandatory || seen[d.MessageId]
 	}
-	return len(all)
+	return all
 }
 
-// sendBatch publishes messages together. If RabbitMQ closes the channel because of one of them,
-// it publishes each alone that is not confirmed.
-func (s *sender) sendBatch(ctx context.Context, batch []*delivery) error {
-	err := s.publish(ctx, batch)
-	if _, ok := errors.AsType[refusal](err); !ok {
-		return err
+// sendBatch publishes messages together. If one of them blocks or closes the channel, those
+// without an answer are later published alone.
+func (s *sender) sendBatch(ctx context.Context, batch []*delivery) (err error) {
+	publishings := make([]*publishing, len(batch))
+	for i, d := range batch {
+		publishings[i] = d.publishing
 	}
-	if len(batch) == 1 {
-		batch[0].err = err
+	if connectErr := s.publishers.use(ctx, func(p *publisher) {
+		defer p.abandonWith(ctx)()
+		if err = p.publishWithin(publishings, confirmTimeout); errors.Is(err, errSilent) {
+			p.abandon(err)
+			s.routes.silentAt = time.Now()
+		}
+	}); connectErr != nil {
+		return connectErr
+	}
+	harmed := errors.Is(err, errSilent) || isRefusal(err)
+	for _, d := range batch {
+		s.noteAnswer(d)
+		d.suspect = harmed
+	}
+	if harmed || ctx.Err() != nil { // a blocked channel can also block the writes
+		s.routes.suspectAll()
+	}
+	if harmed {
 		return nil
 	}
-	for i, d := range batch {
-		if d.err != nil || d.outcome == confirmed {
-			continue
-		}
-		if err := s.sendBatch(ctx, batch[i:i+1]); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
-// publish publishes messages together, except those with an error.
-func (s *sender) publish(ctx context.Context, batch []*delivery) (err error) {
-	connectErr := s.publishers.use(ctx, func(p *publisher) {
-		defer p.abandonWith(ctx)()
-		p.checkExchanges(ctx, batch)
-		var publishings []*publishing
-		for _, d := range batch {
-			if d.err == nil {
-				publishings = append(publishings, d.publishing)
-			}
-		}
-		if err = p.publish(ctx, publishings); isRefusal(err) {
-			err = refusal{err}
-		}
-	})
-	for _, d := range batch {
-		switch d.outcome {
-		case returned:
-			d.err = fmt.Errorf("no queue takes the message: bind one to exchange %q with key %q", d.exchange, d.key)
-		case refused:
-			d.err = errRefused
-		}
+// noteAnswer sets the error of a message from its outcome.
+func (s *sender) noteAnswer(d *delivery) {
+	switch d.outcome {
+	case unsent, unknown:
+		return
+	case returned:
+		d.err = fmt.Errorf("no queue takes the message: bind one to exchange %q with key %q", d.exchange, d.key)
+	case refused:
+		d.err = fmt.Errorf("%w: check the queues of exchange %q with key %q", errRefused, d.exchange, d.key)
 	}
-	return errors.Join(connectErr, err)
+	s.routes.answered(d)
 }
 
-// refusal is the reason why RabbitMQ closed the channel or the connection because of a message.
-type refusal struct{ error }
-
-func (r refusal) Unwrap() error { return r.error }
-
-// isRefusal leaves out a shutdown, a close by an operator and an internal error.
+// isRefusal reports whether RabbitMQ closed the channel or the connection because of a message.
+// It leaves out a shutdown, a close by an operator and an internal error.
 func isRefusal(err error) bool {
 	reply, ok := errors.AsType[*amqp.Error](err)
 	return ok && reply.Server && reply.Code != amqp.ConnectionForced && reply.Code != amqp.InternalError

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,14 @@ type sender struct {
 	turn       *turn
 	down       atomic.Bool // RabbitMQ does not work, so that another process has to try
 
+	background sync.WaitGroup  // slow messages; see sendAlone
+	running    context.Context // of these
+	interrupt  context.CancelFunc
+
+	mu      sync.Mutex // for the fields below
+	routes  *routes
+	overdue bool // the last send had no time for all messages
+
 	// Nothing else is published until these are written, because older messages come first.
 	acks []store.Ack
 	held []int64 // rows to release, by id
@@ -42,6 +51,8 @@ var _ backend.Limiter = (*sender)(nil)
 // Room returns 0 while another process publishes. It first writes what is left of earlier
 // batches, because this process may have lost its turn in an outage of the database.
 func (s *sender) Room(string) (n int, more <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if err := s.finish(context.Background()); err == nil && s.turn.mine() {
 		return batchSize, nil
 	}
@@ -57,6 +68,8 @@ func (s *sender) Consume(ctx context.Context, _ string, _ int, _ backend.Handler
 // Enqueue publishes the messages that the rows record. An error means that RabbitMQ or the
 // database does not work. It uses up no attempt.
 func (s *sender) Enqueue(ctx context.Context, _ string, claims []waybill.Message) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if len(s.acks)+len(s.held) > 0 || !s.turn.mine() {
 		s.hold(claims)
 		return s.finish(ctx)
@@ -86,7 +99,7 @@ func (s *sender) takeAndSend(ctx context.Context, claims []waybill.Message) erro
 	taken, err := waybill.Take(ctx, s.store, s.id, claims)
 	if errors.Is(err, store.ErrTooLarge) && len(claims) > 1 {
 		half := len(claims) / 2
-		if err := s.takeAndSend(ctx, claims[:half]); err != nil {
+		if err := s.takeAndSend(ctx, claims[:half]); err != nil || s.overdue {
 			s.hold(claims[half:])
 			return err
 		}
@@ -96,7 +109,7 @@ func (s *sender) takeAndSend(ctx context.Context, claims []waybill.Message) erro
 		s.takeFailed(claims, err)
 		return err
 	}
-	var first, again []*delivery // RabbitMQ may have closed a channel because of one that is retried
+	var first, again []*delivery // retries come last, because they are slower
 	for _, t := range taken {
 		switch {
 		case t.Delivery == nil: // its receiver was paused a moment ago, for example
@@ -107,12 +120,12 @@ func (s *sender) takeAndSend(ctx context.Context, claims []waybill.Message) erro
 			first = append(first, newDelivery(t.Delivery))
 		}
 	}
-	err = s.send(ctx, first)
-	if err == nil {
-		err = s.send(ctx, again)
-	}
-	for _, d := range append(first, again...) {
-		s.end(d)
+	all := append(first, again...)
+	err = s.send(ctx, all)
+	for _, d := range all {
+		if !d.background {
+			s.end(d)
+		}
 	}
 	return err
 }
@@ -240,6 +253,9 @@ func (s *sender) release(ctx context.Context) error {
 
 // stop writes what is left when the relay has ended.
 func (s *sender) stop() {
+	defer s.interrupt()
+	defer time.AfterFunc(patience, s.interrupt).Stop()
+	s.background.Wait()
 	if err := s.finish(context.Background()); err != nil {
 		s.log.Warn("unfinished messages wait for their leases", "error", err)
 	}

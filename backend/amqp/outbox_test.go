@@ -137,6 +137,8 @@ func TestOutboxRefusesAtPublish(t *testing.T) {
 			"long property":     {msg: amqp091.Publishing{CorrelationId: long}, text: "the correlation_id has 256 bytes"},
 			"binary property":   {msg: amqp091.Publishing{Type: "\xff"}, text: "not valid text"},
 			"expiration":        {msg: amqp091.Publishing{Expiration: "10s"}, text: `"10s" is not a number of milliseconds`},
+			"long expiration":   {msg: amqp091.Publishing{Expiration: "3600000000000"}, text: "more than ten years"},
+			"timestamp":         {msg: amqp091.Publishing{Timestamp: time.Unix(1_790_000_000_000, 0)}, text: "check its unit"},
 			"delivery mode":     {msg: amqp091.Publishing{DeliveryMode: 3}, text: "the delivery mode is 3"},
 			"copies":            {msg: amqp091.Publishing{Headers: amqp091.Table{"CC": "b"}}, text: "header CC is a string"},
 			"type of a header":  {msg: amqp091.Publishing{Headers: amqp091.Table{"n": uint64(1)}}, text: "uint64 not supported"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -111,7 +112,15 @@ func (p *publisher) publish(ctx context.Context, batch []*publishing) error {
 	return err
 }
 
-func (p *publisher) publishOnce(batch []*publishing) (err error) {
+// publishOnce waits for the confirms as long as the session lives.
+func (p *publisher) publishOnce(batch []*publishing) error {
+	return p.publishWithin(batch, math.MaxInt64)
+}
+
+var errSilent = errors.New("RabbitMQ did not confirm the message")
+
+// publishWithin publishes each message once. It returns errSilent if confirms are missing after wait.
+func (p *publisher) publishWithin(batch []*publishing, wait time.Duration) (err error) {
 	p.readReturns() // discards those of earlier batches
 	for _, m := range batch {
 		m.outcome, m.confirm = unsent, nil
@@ -121,8 +130,8 @@ func (p *publisher) publishOnce(batch []*publishing) (err error) {
 			break
 		}
 	}
-	p.awaitConfirms(batch)
-	if failure := p.sort(batch); failure != nil {
+	late := p.awaitConfirms(batch, time.After(wait))
+	if failure := p.sort(batch, late); failure != nil {
 		return failure
 	}
 	return err
@@ -145,32 +154,35 @@ func (p *publisher) send(m *publishing) (err error) {
 	return err
 }
 
-// awaitConfirms returns when all messages are confirmed, the session is dead, or an alarm
-// begins. RabbitMQ confirms nothing during an alarm.
-func (p *publisher) awaitConfirms(batch []*publishing) {
+// awaitConfirms returns when all messages are confirmed, the session is dead, the time is over, or
+// an alarm begins. RabbitMQ confirms nothing during an alarm.
+func (p *publisher) awaitConfirms(batch []*publishing, timeout <-chan time.Time) (late bool) {
 	for _, m := range batch {
 		for confirmed := m.confirm == nil; !confirmed; {
 			if p.blocked != nil {
-				return
+				return false
 			}
 			select {
 			case <-m.confirm.Done():
 				confirmed = true
 			case <-p.dead:
-				return
+				return false
+			case <-timeout:
+				return true
 			case alarm, ok := <-p.alarms:
 				if !ok {
-					return // the connection has closed
+					return false // the connection has closed
 				}
 				p.noteAlarm(alarm)
 			}
 		}
 	}
+	return false
 }
 
 // sort sets the outcomes of the messages that were sent. It returns an error if RabbitMQ has
 // not answered for all of them.
-func (p *publisher) sort(batch []*publishing) (err error) {
+func (p *publisher) sort(batch []*publishing, late bool) (err error) {
 	// When the channel closes, the library reports unconfirmed messages as refused. So only
 	// answers count that arrived before IsClosed was checked.
 	answered := make([]bool, len(batch))
@@ -197,6 +209,8 @@ func (p *publisher) sort(batch []*publishing) (err error) {
 			m.outcome = refused
 		case p.blocked != nil:
 			err = p.blocked
+		case late && !closed:
+			err = errSilent
 		default:
 			<-p.dead // the library reports it with the reason
 			err = p.cause

@@ -43,6 +43,19 @@ func (s *shared) use(ctx context.Context, f func(*publisher)) error {
 	return nil
 }
 
+// borrow removes the connection. The caller closes it, or calls putBack.
+func (s *shared) borrow(ctx context.Context) (borrowed *publisher, err error) {
+	err = s.use(ctx, func(p *publisher) { borrowed, s.conn = p, nil })
+	return borrowed, err
+}
+
+func (s *shared) putBack(p *publisher) {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	s.closeConn()
+	s.conn = p
+}
+
 func (s *shared) connect(ctx context.Context) (err error) {
 	switch {
 	case s.closed:

@@ -25,6 +25,8 @@ type RabbitMQNode struct {
 	*Server
 	name string
 	env  []string
+
+	home, names, password string // are the same in a cluster
 }
 
 // OwnRabbitMQ starts a RabbitMQ for this test, with one user and the virtual host "/". Each
@@ -34,18 +36,32 @@ type RabbitMQNode struct {
 // was declared a few seconds before Kill. Such a queue never works again.
 func OwnRabbitMQ(t testing.TB) *RabbitMQNode {
 	t.Helper()
+	home := t.TempDir()
+	return ownRabbitMQ(t, home, ownPortMapper(t, home), random(12))
+}
+
+// AddNode starts another node in the cluster of n.
+func (n *RabbitMQNode) AddNode() *RabbitMQNode {
+	n.t.Helper()
+	other := ownRabbitMQ(n.t, n.home, n.names, n.password)
+	other.Ctl("stop_app")
+	other.Ctl("join_cluster", n.name)
+	other.Ctl("start_app")
+	return other
+}
+
+func ownRabbitMQ(t testing.TB, home, names, password string) *RabbitMQNode {
+	t.Helper()
 	program := filepath.Join(rabbitmqBin, "rabbitmq-server")
 	if _, err := os.Stat(program); err != nil {
 		t.Fatal("rabbitmq-server is not installed: run make services as root, or apt-get install rabbitmq-server")
 	}
 	s := own(t, "env", nil)
-	n := &RabbitMQNode{Server: s, name: "waybill-" + s.port() + "@localhost"}
-	names := ownPortMapper(t, s.dir)
+	n := &RabbitMQNode{Server: s, name: "waybill-" + s.port() + "@localhost", home: home, names: names, password: password}
 	distribution, err := FreeAddr()
 	if err != nil {
 		t.Fatal(err)
 	}
-	password := random(12)
 	config := filepath.Join(s.dir, "rabbitmq.conf")
 	n.write(config, fmt.Sprintf("listeners.tcp.1 = %s\ndefault_user = waybill\ndefault_pass = %s\n"+
 		"disk_free_limit.absolute = 50MB\nlog.file.level = warning\n", s.Addr, password))
@@ -53,7 +69,7 @@ func OwnRabbitMQ(t testing.TB) *RabbitMQNode {
 	n.write(plugins, "[].\n")
 	n.env = []string{
 		"PATH=" + os.Getenv("PATH"), "LANG=C.UTF-8",
-		"HOME=" + s.dir, // with the cookie that Ctl needs
+		"HOME=" + home, // with the cookie that Ctl needs
 		"ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + port(names),
 		"RABBITMQ_CONF_ENV_FILE=/dev/null", "RABBITMQ_NODENAME=" + n.name,
 		"RABBITMQ_CONFIG_FILE=" + config, "RABBITMQ_ENABLED_PLUGINS_FILE=" + plugins,
