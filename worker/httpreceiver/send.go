@@ -3,9 +3,13 @@ package httpreceiver
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -35,7 +39,7 @@ func (s *sender) run(ctx context.Context, d *waybill.Delivery) error {
 	passOn(request.Header, d.Event)
 	describe(request.Header, d)
 
-	response, err := s.transport.RoundTrip(request)
+	response, err := s.transport.RoundTrip(repeatedOnce(request))
 	switch {
 	case err == nil:
 		return s.outcome(d, response, stop)
@@ -44,4 +48,18 @@ func (s *sender) run(ctx context.Context, d *waybill.Delivery) error {
 	}
 	// The error can quote an answer that is no HTTP.
 	return fmt.Errorf("%s: %s", s.name, s.excerpt(err.Error(), false))
+}
+
+// repeatedOnce limits how often a transport sends a request. One with an Idempotency-Key would go to
+// each idle connection that closes without an answer.
+func repeatedOnce(request *http.Request) *http.Request {
+	var sent atomic.Int32
+	limited := request.WithContext(httptrace.WithClientTrace(request.Context(), &httptrace.ClientTrace{WroteHeaders: func() { sent.Add(1) }}))
+	limited.GetBody = func() (io.ReadCloser, error) {
+		if sent.Load() > 1 {
+			return nil, errors.New("the destination closed two connections without an answer")
+		}
+		return request.GetBody()
+	}
+	return limited
 }
