@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"time"
+
+	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/secrets"
+)
+
+// collector receives spans by HTTP. OpenTelemetry's own client would add gRPC and 20 MB to each program.
+type collector struct {
+	url       string
+	headers   http.Header
+	secrets   *secrets.Secrets
+	transport *http.Transport // a client would follow redirects, with the headers
+	timeout   time.Duration   // of a batch, with its retries
+}
+
+func (*collector) Start(context.Context) error { return nil }
+
+func (c *collector) Stop(context.Context) error {
+	c.transport.CloseIdleConnections()
+	return nil
+}
+
+var uploadWait = waybill.Backoff{Base: 200 * time.Millisecond, Max: 2 * time.Second}
+
+// UploadTraces sends spans, and retries the failures that OTLP calls transient.
+func (c *collector) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
+	body, err := c.encode(spans)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no answer from the collector within %s", c.timeout))
+	defer cancel()
+	deadline, _ := ctx.Deadline()
+	for try := 1; ; try++ {
+		retryAt, err := c.post(ctx, body)
+		half := uploadWait.Step(try) / 2
+		wait := max(time.Until(retryAt), half+rand.N(half))
+		if retryAt.IsZero() || wait >= time.Until(deadline) {
+			return err
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+func (c *collector) encode(spans []*tracepb.ResourceSpans) ([]byte, error) {
+	body, err := proto.Marshal(&tracepb.TracesData{ResourceSpans: spans}) // the same bytes as an export request
+	if err != nil || c.headers.Get("Content-Encoding") != "gzip" {
+		return body, err
+	}
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
+	_, err = w.Write(body)
+	err = errors.Join(err, w.Close())
+	return compressed.Bytes(), err
+}
+
+// post sends one request. retryAt is zero if it must not be repeated.
+func (c *collector) post(ctx context.Context, body []byte) (retryAt time.Time, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
+	if err != nil {
+		return time.Time{}, errors.New("the URL of the collector makes no valid request")
+	}
+	request.Header = c.headers.Clone()
+	response, err := c.transport.RoundTrip(request)
+	if err != nil {
+		return time.Now(), errors.New(c.secrets.Hide(cmp.Or(context.Cause(ctx), err).Error()))
+	}
+	response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		after := response.Header.Get("Retry-After")
+		if retryAt, err = http.ParseTime(after); err != nil {
+			seconds, _ := strconv.ParseInt(after, 10, 32)
+			retryAt = time.Now().Add(time.Duration(seconds) * time.Second)
+		}
+	}
+	if response.StatusCode/100 != 2 {
+		return retryAt, fmt.Errorf("the collector answers %d %s", response.StatusCode, http.StatusText(response.StatusCode))
+	}
+	return time.Time{}, nil
+}

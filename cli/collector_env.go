@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/secrets"
+)
+
+// collectorFromEnv returns nil if no spans have to be sent. An error beside a collector names the
+// variables that it ignores.
+func collectorFromEnv() (*collector, error) {
+	exporter, endpoint := os.Getenv("OTEL_TRACES_EXPORTER"), otlpVariable("ENDPOINT")
+	switch protocol := otlpVariable("PROTOCOL"); {
+	case strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true"), exporter == "none", exporter == "" && endpoint == "":
+		return nil, nil
+	case exporter != "" && exporter != "otlp":
+		return nil, fmt.Errorf("OTEL_TRACES_EXPORTER is %q: use otlp or none", exporter)
+	case protocol != "" && protocol != "http/protobuf":
+		return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_PROTOCOL is %q: use http/protobuf, usually on port 4318", protocol)
+	}
+	if os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") == "" {
+		endpoint = strings.TrimSuffix(cmp.Or(endpoint, "http://localhost:4318"), "/") + "/v1/traces"
+	}
+	if u, err := url.Parse(endpoint); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT is not a URL such as http://localhost:4318")
+	}
+	c := &collector{url: endpoint, headers: http.Header{"Content-Type": {"application/x-protobuf"}}}
+	var hidden []string
+	for pair := range strings.SplitSeq(otlpVariable("HEADERS"), ",") {
+		name, value, _ := strings.Cut(pair, "=")
+		if decoded, err := url.PathUnescape(value); err == nil {
+			value = decoded
+		}
+		if name = strings.TrimSpace(name); name != "" {
+			c.headers.Set(name, strings.TrimSpace(value))
+			hidden = append(append(hidden, value), strings.Fields(value)...)
+		}
+	}
+	c.secrets = secrets.New(hidden...)
+	c.transport = &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{}}
+	return c, errors.Join(c.readTimeout(), c.readCompression(), c.readAuthority(), c.readClientCertificate())
+}
+
+// otlpVariable returns a variable for traces, or else the one for all signals.
+func otlpVariable(name string) string {
+	return strings.TrimSpace(cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), os.Getenv("OTEL_EXPORTER_OTLP_"+name)))
+}
+
+func (c *collector) readTimeout() error {
+	c.timeout = 10 * time.Second
+	value := otlpVariable("TIMEOUT")
+	ms, err := strconv.ParseInt(value, 10, 32)
+	if err == nil && ms > 0 {
+		c.timeout = time.Duration(ms) * time.Millisecond
+	} else if value != "" {
+		return fmt.Errorf("OTEL_EXPORTER_OTLP_TIMEOUT is %q: use a positive number of milliseconds", value)
+	}
+	return nil
+}
+
+func (c *collector) readCompression() error {
+	switch value := otlpVariable("COMPRESSION"); strings.ToLower(value) {
+	case "", "none":
+	case "gzip":
+		c.headers.Set("Content-Encoding", "gzip")
+	default:
+		return fmt.Errorf("OTEL_EXPORTER_OTLP_COMPRESSION is %q: use gzip or none", value)
+	}
+	return nil
+}
+
+func (c *collector) readAuthority() error {
+	path := otlpVariable("CERTIFICATE")
+	if path == "" {
+		return nil
+	}
+	roots := x509.NewCertPool()
+	if text, err := os.ReadFile(path); err != nil || !roots.AppendCertsFromPEM(text) {
+		return errors.New("OTEL_EXPORTER_OTLP_CERTIFICATE is not the path of a readable PEM file with certificates")
+	}
+	c.transport.TLSClientConfig.RootCAs = roots
+	return nil
+}
+
+// readClientCertificate leaves the values out of its error, because a variable can hold the key itself.
+func (c *collector) readClientCertificate() error {
+	certificate, key := otlpVariable("CLIENT_CERTIFICATE"), otlpVariable("CLIENT_KEY")
+	if certificate+key == "" {
+		return nil
+	}
+	pair, err := tls.LoadX509KeyPair(certificate, key)
+	if err != nil {
+		return errors.New("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _CLIENT_KEY are not the paths of readable PEM files that match")
+	}
+	c.transport.TLSClientConfig.Certificates = []tls.Certificate{pair}
+	return nil
+}
