@@ -21,6 +21,7 @@ type Inspector struct {
 	rows    taskrows.Store
 	redis   redis.UniversalClient
 	plain   *asynq.Inspector // not embedded, because a method that Asynq adds would ignore recorded tasks
+	sender  sender
 	earlier *unlabelled
 }
 
@@ -40,7 +41,7 @@ func NewInspector(st store.Store, redis asynq.RedisConnOpt) (*Inspector, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &Inspector{st, rows, connection.redis, asynq.NewInspectorFromRedisClient(connection.redis), newUnlabelled()}, nil
+	return &Inspector{st, rows, connection.redis, asynq.NewInspectorFromRedisClient(connection.redis), sender{Backend: connection}, newUnlabelled()}, nil
 }
 
 // Close closes the connections to Redis. The store stays open.

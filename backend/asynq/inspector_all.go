@@ -108,14 +108,25 @@ func (i *Inspector) moveRows(ctx context.Context, queue string, from, to taskrow
 			ids = append(ids, e.ID)
 		}
 		moved, err := i.rows.Move(ctx, selection(queue, from), ids, to)
-		if n += len(moved); err == nil && to.Settled() { // a relay replaces the copy of a pending task
-			err = i.removeCopiesIn(ctx, queue, to, moved)
+		if n += len(moved); err == nil {
+			err = i.moveCopies(ctx, queue, to, moved)
 		}
 		if err != nil {
 			return n, err
 		}
 	}
 	return n, nil
+}
+
+// moveCopies updates Redis after rows have moved.
+func (i *Inspector) moveCopies(ctx context.Context, queue string, to taskrows.State, ids []int64) error {
+	switch to {
+	case taskrows.Archived:
+		return i.archiveCopies(ctx, queue, ids)
+	case taskrows.Deleted:
+		return i.removeCopiesIn(ctx, queue, to, ids)
+	}
+	return nil // a relay replaces the copy of a pending task
 }
 
 // removeCopiesIn removes the copies of those deliveries that are in a state.

@@ -155,15 +155,15 @@ func (i *Inspector) describe(ctx context.Context, t *recordedTask) (*asynq.TaskI
 	return info, nil
 }
 
-// tidyTimeout limits the requests to Redis after a row has changed. The change holds without them.
-const tidyTimeout = time.Second
+// announceTimeout limits how long a transaction waits for Redis after a row has changed.
+const announceTimeout = time.Second
 
 func (i *Inspector) move(queue, id string, to taskrows.State) error {
 	t, err := i.moveIn(context.Background(), i.rows, queue, id, to)
-	if t != nil && to.Settled() { // a relay replaces the copy of a pending task
-		ctx, cancel := context.WithTimeout(context.Background(), tidyTimeout)
+	if t != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		defer cancel()
-		_ = i.removeCopies(ctx, queue, t) // the Handler skips a copy that stays
+		_ = i.moveCopies(ctx, queue, to, []int64{t.row.ID}) // the row decides, also if Redis is down
 	}
 	return err
 }
@@ -190,7 +190,7 @@ func (i *Inspector) moveIn(ctx context.Context, rows taskrows.Store, queue, id s
 			return nil, prefixed(err)
 		}
 		if len(moved) > 0 {
-			ctx, cancel := context.WithTimeout(ctx, tidyTimeout)
+			ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 			i.redis.SAdd(ctx, queuesKey, queue) // a queue stays after its last task
 			cancel()
 			return t, nil

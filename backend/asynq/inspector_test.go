@@ -114,6 +114,41 @@ func TestInspectorChangesQueuedTasks(t *testing.T) {
 	})
 }
 
+func TestInspectorArchivesForAsynqsTools(t *testing.T) {
+	t.Parallel()
+	inspectStores(t, func(b *inspectBundle) {
+		named := hibiken.NewTask("ok", nil, hibiken.Queue(b.queue), hibiken.TaskID("mail"))
+		unique := hibiken.NewTask("ok", nil, hibiken.Queue(b.queue), hibiken.Unique(time.Hour))
+		b.ok(b.inspector.ArchiveTask(b.queue, b.enqueue(named, hibiken.ProcessIn(time.Hour)).ID))
+		id := b.enqueue(unique).ID
+		_, err := b.inspector.ArchiveAllPendingTasks(b.queue)
+		b.ok(err)
+		client := hibiken.NewClientFromRedisClient(b.redis)
+		for task, want := range map[*hibiken.Task]error{named: hibiken.ErrTaskIDConflict, unique: hibiken.ErrDuplicateTask} {
+			poll.Until(b.T, "the archived task keeps its key", func() bool { // Enqueue does not wait for a slow Redis
+				tx := b.begin(sql.LevelDefault)
+				defer tx.Rollback()
+				_, err := b.outbox.Enqueue(b.Context(), waybill.FromSQL(tx), task)
+				return errors.Is(err, want)
+			})
+		}
+		b.ok(b.inspector.DeleteTask(b.queue, id))
+		_, err = client.Enqueue(unique, hibiken.ProcessIn(time.Hour))
+		b.ok(err)
+		b.ok(b.plain.RunTask(b.queue, "mail"))
+		b.start()
+		var runs []string
+		poll.Until(b.T, "the archived task runs", func() bool {
+			runs = b.work()
+			return len(runs) > 0
+		})
+		if !slices.Equal(runs, []string{"mail"}) {
+			b.Errorf("the runs are %q", runs)
+		}
+		b.wantState("mail", "none")
+	})
+}
+
 func TestInspectorLeavesTasksOfAnotherStore(t *testing.T) {
 	t.Parallel()
 	b, other := setupInspect(t, "sqlite"), setupInspect(t, "sqlite")

@@ -23,7 +23,7 @@ func (o *Outbox) refused(ctx context.Context, task *asynq.Task, a arrival, next 
 		return nil
 	}
 	o.keepResult(a)
-	if !info.LastFailedAt.IsZero() || !info.CompletedAt.IsZero() {
+	if !info.LastFailedAt.IsZero() || !info.CompletedAt.IsZero() || a.message.ClaimedBy == archivedBy {
 		switch plain, err := o.rerun(a.message, info); {
 		case err != nil: // the archive keeps it, and a relay replaces it there if it is owed
 			return fmt.Errorf("asynq: run task %s again: %w: %w", a.id, err, asynq.SkipRetry)
@@ -102,7 +102,7 @@ func (o *Outbox) rerunSettled(ctx context.Context, filter store.Filter, info *as
 // a task although its row has failed. Unlike the archive, that retry counts the last attempt.
 func endedLike(d store.Delivery, info *asynq.TaskInfo) bool {
 	if d.Status == waybill.Failed {
-		return d.Answer != taskrows.ArchivedAnswer && info.Retried <= taskrows.Retried(d)
+		return (d.Answer != taskrows.ArchivedAnswer || info.Headers[byHeader] == archivedBy) && info.Retried <= taskrows.Retried(d)
 	}
 	return d.Status == waybill.Succeeded && !info.CompletedAt.IsZero()
 }
