@@ -39,7 +39,7 @@ func TestOutboxRefusesLikeRabbitMQ(t *testing.T) {
 		"CC with a number":    {Headers: amqp091.Table{"CC": []any{"b", 1}}},
 		"long header":         {Headers: amqp091.Table{"n": strings.Repeat("x", 120_000)}},
 		"many short values":   {Headers: amqp091.Table{"n": slices.Repeat([]any{""}, 30_000)}},
-		"17 MiB":              {Body: make([]byte, 17<<20)},
+		"large body":          {Body: make([]byte, size(1, 17)<<20)},
 	} {
 		compare(name, "", msg)
 	}
