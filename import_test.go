@@ -13,7 +13,7 @@ const module = "github.com/waybill-go/waybill"
 var importRules = map[string]string{
 	"@":                     "",
 	"@/store":               "@",
-	"@/backend":             "@",
+	"@/backend":             "@ @/internal/heartbeat",
 	"@/store/internal/scan": "@ @/store",
 	"@/store/postgres":      "@ @/store @/internal/taskrows @/store/internal/scan @/store/internal/lanes @/store/internal/fanout @/internal/schema @/internal/tracing github.com/jackc/pgx/v5",
 	"@/store/sqlite":        "@ @/store @/internal/taskrows @/store/internal/scan @/store/internal/lanes @/store/internal/fanout @/internal/schema @/internal/tracing modernc.org/sqlite",

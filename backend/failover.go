@@ -38,7 +38,7 @@ func Failover(first, second TaskBackend, opts ...FailoverOptions) TaskBackend {
 	options := append(opts, FailoverOptions{})[0]
 	f := &failover{
 		first: first, second: second, limit: cmp.Or(max(options.Limit, 0), time.Second), log: cmp.Or(options.Logger, slog.Default()),
-		watchers: map[*func(error)]bool{}, probing: make(chan struct{}, 1),
+		watchers: map[*func(error)]bool{}, probing: make(chan struct{}, 1), reporting: make(chan struct{}, 1),
 	}
 	f.use, f.leave = context.WithCancelCause(context.Background())
 	return f
@@ -50,6 +50,7 @@ type failover struct {
 	log           *slog.Logger
 	warned        sync.Once
 	probing       chan struct{} // is full while a call of Watch has its turn
+	reporting     chan struct{} // is full while a Consume asks the first queue
 
 	mu       sync.Mutex
 	use      context.Context // of the first queue; its cause is why the second one is used
@@ -205,6 +206,9 @@ func (f *failover) probe(ctx context.Context, queue string) {
 func (f *failover) Consume(ctx context.Context, queue string, slots int, handle Handler) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reporting.Go(func() { f.reportOutages(ctx, queue) })
 	ended := make(chan error, 2)
 	for _, one := range []TaskBackend{f.first, f.second} {
 		go func() {

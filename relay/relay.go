@@ -232,6 +232,7 @@ func (r *Relay) start(ctx context.Context) (stop func()) {
 	background.Go(func() { r.maintain(ctx) })
 	if switches {
 		background.Go(func() { queue.Watch(ctx, r.queue, r.noteSwitch) })
+		background.Go(func() { r.followWorkers(ctx) })
 	}
 	r.log.Info("relay started", "queue", r.queue)
 	return func() {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/store"
 )
 
 // resend enqueues lost messages again, also those of other relays. internal/window has the rule.
@@ -34,20 +33,4 @@ func (r *Relay) resend(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// noteSwitch is called when the messages go to another server. Without a reason they go to
-// the usual one again, and the other server still delivers what waits there.
-func (r *Relay) noteSwitch(reason error) {
-	r.state.update(func(state *store.QueueState) { state.Fallback = textOf(reason) })
-	if reason != nil {
-		r.switched.Store(true)
-		signal(r.notified, struct{}{})
-	}
-}
-
-func (r *Relay) checkSwitch() {
-	if r.switched.Swap(false) {
-		r.window.Switched()
-	}
 }

@@ -12,6 +12,7 @@ import (
 // shared is the work that the relays of one store do only once in a process.
 type shared struct {
 	maintaining chan struct{} // full while a relay deletes old events
+	following   chan struct{} // full while a relay reads the reports of workers
 	reading     chan struct{} // full while a relay uses last
 	last        reading
 	relays      sync.Map // has each *Relay that runs
@@ -20,7 +21,7 @@ type shared struct {
 var sharedByStore perstore.Values[*shared]
 
 func newShared() *shared {
-	return &shared{maintaining: make(chan struct{}, 1), reading: make(chan struct{}, 1)}
+	return &shared{maintaining: make(chan struct{}, 1), following: make(chan struct{}, 1), reading: make(chan struct{}, 1)}
 }
 
 // share makes the relay one of those that share the work.
