@@ -40,8 +40,8 @@ type Event struct {
 	Headers       map[string]string
 	RecordedAt    time.Time // by the database's clock
 	OccurredAt    time.Time // as given in the Envelope, else RecordedAt
-	CorrelationID string
-	CausationID   int64 // the event whose receiver fired this one, or 0
+	CorrelationID string    // defaults to that of its cause, or to the UID
+	CausationID   int64     // the event whose receiver fired this one, or 0
 }
 
 // traceID returns the trace id in the header traceparent, or "".

@@ -6,6 +6,7 @@ go 1.26.0
 require (
 	github.com/alicebob/miniredis/v2 v2.33.0
 	github.com/google/go-cmp v0.7.0
+	github.com/google/uuid v1.6.0
 	github.com/hibiken/asynq v0.26.0 // the first with task headers
 	github.com/jackc/pgx/v5 v5.9.2 // before v5.9, a failed batch leaks a goroutine or panics; v5.9.2 fixes an SQL injection
 	github.com/lib/pq v1.10.9
@@ -41,7 +42,6 @@ require (
 	github.com/dustin/go-humanize v1.0.1 // indirect
 	github.com/go-logr/logr v1.4.2 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
-	github.com/google/uuid v1.6.0 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
 	github.com/jackc/pgpassfile v1.0.0 // indirect
 	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761 // indirect

@@ -16,7 +16,7 @@ var importRules = map[string]string{
 	"@/backend":             "@ @/internal/heartbeat",
 	"@/store/internal/scan": "@ @/store",
 	"@/store/postgres":      "@ @/store @/internal/taskrows @/store/internal/scan @/store/internal/lanes @/store/internal/fanout @/internal/schema @/internal/tracing github.com/jackc/pgx/v5",
-	"@/store/sqlite":        "@ @/store @/internal/taskrows @/store/internal/scan @/store/internal/lanes @/store/internal/fanout @/internal/schema @/internal/tracing modernc.org/sqlite",
+	"@/store/sqlite":        "@ @/store @/internal/taskrows @/store/internal/scan @/store/internal/lanes @/store/internal/fanout @/internal/schema @/internal/tracing modernc.org/sqlite github.com/google/uuid",
 	"@/backend/local":       "@ @/backend",
 	"@/backend/asynq":       "@ @/internal/testhook @/backend @/internal/quiet @/store @/internal/taskrows @/relay @/worker github.com/hibiken/asynq github.com/redis/go-redis/v9 golang.org/x/sync",
 	"@/backend/river":       "@ @/backend @/internal/quiet github.com/riverqueue/river github.com/jackc/pgx/v5",

@@ -76,7 +76,7 @@ ATTEMPT  TIME (UTC)           TOOK   WORKER    OUTCOME  ANSWER
 1        2026-12-17 11:47:55  11 ms  worker-1  failed   sh exited with code 3: no such customer
 $ bridge show event 1
 event 1: order.placed, recorded at 2026-12-17 11:47:54 UTC
-correlation id  1
+correlation id  UUID
 header request  7
 payload         50 bytes, see --show-payload
 
@@ -86,7 +86,7 @@ delivery 3: Not delivered to audit.log yet: no relay runs for the lane audit
 $ bridge show --payload customer.email=ann@example.org --since 1h --show-payload
 
 event 1: order.placed, recorded at 2026-12-17 11:47:54 UTC
-correlation id  1
+correlation id  UUID
 header request  7
 payload
 {

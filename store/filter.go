@@ -24,7 +24,7 @@ type Filter struct {
 type EventFilter struct {
 	IDs           []int64   `json:"ids,omitempty"`
 	Name          string    `json:"name,omitempty"`
-	CorrelationID string    `json:"correlation_id,omitempty"`
+	CorrelationID string    `json:"correlation_id,omitempty"` // or the ID of the event with that UID
 	CausationID   int64     `json:"causation_id,omitempty"`
 	Since         time.Time `json:"since,omitzero"`
 	After         int64     `json:"after,omitempty"`  // only larger ids

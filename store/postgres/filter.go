@@ -126,7 +126,11 @@ func eventConditions(filter store.EventFilter) *conditions {
 	c.addIf(filter.IDs != nil, "id = ANY(%s::bigint[])", filter.IDs)
 	c.addIf(filter.Name != "", "name = %s::text", filter.Name)
 	// The correlation id of an event without one is its own id.
-	c.addIf(filter.CorrelationID != "", "COALESCE(correlation_id, id::text) = %s::text", filter.CorrelationID)
+	if filter.CorrelationID != "" {
+		first, _ := strconv.ParseInt(filter.CorrelationID, 10, 64)
+		c.add("COALESCE(correlation_id, id::text) IN (%s::text, (SELECT uid::text FROM waybill.event WHERE id = "+c.param(first)+"::bigint))",
+			filter.CorrelationID)
+	}
 	c.addIf(filter.CausationID != 0, "causation_id = %s::bigint", filter.CausationID)
 	c.addIf(!filter.Since.IsZero(), "recorded_at >= %s::timestamptz AND "+sinceSQL("event", "recorded_at"), filter.Since)
 	c.addIf(filter.After != 0, "id > %s::bigint", filter.After)

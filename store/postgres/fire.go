@@ -145,16 +145,16 @@ SELECT fired.id, written.id IS NOT NULL, false FROM fired LEFT JOIN written ON w
 // that key, because two calls that wait for each other's keys would deadlock.
 const writeSQL = `
 WITH fired AS MATERIALIZED (
-    SELECT nextval('waybill.event_id_seq') AS id, e.*
+    SELECT nextval('waybill.event_id_seq') AS id, gen_random_uuid() AS uid, e.*
       FROM unnest($1::text[], $2::integer[], $3::text[], $4::text[], $5::text[], $6::timestamptz[],
                   $7::text[], $8::bigint[], $9::text[], $10::integer[])
            WITH ORDINALITY AS e (name, version, payload, headers, dedupe_key, occurred_at,
                   correlation_id, causation_id, suppressed, keep_seconds, n)
 ), written AS (
-    INSERT INTO waybill.event (id, name, version, payload, headers, recorded_at, dedupe_key, occurred_at,
+    INSERT INTO waybill.event (id, uid, name, version, payload, headers, recorded_at, dedupe_key, occurred_at,
                   correlation_id, causation_id, suppressed, keep_seconds)
-    SELECT id, name, version, payload::json, headers::json, now(), dedupe_key, occurred_at,
-                  correlation_id, causation_id, suppressed, keep_seconds
+    SELECT id, uid, name, version, payload::json, headers::json, now(), dedupe_key, occurred_at,
+                  COALESCE(correlation_id, uid::text), causation_id, suppressed, keep_seconds
       FROM fired ORDER BY dedupe_key, n
         ON CONFLICT (dedupe_key) WHERE dedupe_key IS NOT NULL DO NOTHING
     RETURNING id

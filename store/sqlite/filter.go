@@ -75,7 +75,8 @@ func eventConditions(filter store.EventFilter) *conditions {
 	c := &conditions{}
 	addList(c, `id`, filter.IDs)
 	addIf(c, `name = ?`, filter.Name)
-	addIf(c, `COALESCE(correlation_id, CAST(id AS TEXT)) = ?`, filter.CorrelationID)
+	addIf(c, `COALESCE(correlation_id, CAST(id AS TEXT)) IN (
+       WITH asked (value) AS (VALUES (?)) SELECT value FROM asked UNION SELECT uid FROM waybill_event JOIN asked ON id = value)`, filter.CorrelationID)
 	addIf(c, `causation_id = ?`, filter.CausationID)
 	addIf(c, `id > ?`, filter.After)
 	addIf(c, `id < ?`, filter.Before)

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/google/uuid"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/tracing"
@@ -123,13 +126,13 @@ func (s *step) findDuplicate(plans []*waybill.Plan) (earlier []int64, err error)
 	return nil, nil
 }
 
-// Payloads are parameters of their own, because they can be large. 11 parameters for each
+// Payloads are parameters of their own, because they can be large. 12 parameters for each
 // event stay below SQLite's limit of 32,766.
 const (
 	insertEventsHead = `
-INSERT INTO waybill_event (name, version, payload, headers, recorded_at, dedupe_key, occurred_at,
+INSERT INTO waybill_event (uid, name, version, payload, headers, recorded_at, dedupe_key, occurred_at,
        correlation_id, causation_id, suppressed, keep_seconds) VALUES `
-	insertEventsRow = `(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`
+	insertEventsRow = `(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`
 	eventsPerInsert = 500
 )
 
@@ -145,8 +148,9 @@ func (s *step) insertEvents(plans []*waybill.Plan) ([]int64, error) {
 			}
 			headers = string(text)
 		}
-		args = append(args, event.Name, event.Version, string(event.Payload), headers, s.now, orNull(plan.DedupeKey), micros(event.OccurredAt),
-			orNull(event.CorrelationID), orNull(event.CausationID), orNull(plan.Suppressed), orNull(int64((plan.Keep+time.Second-1)/time.Second)))
+		uid := uuid.NewString()
+		args = append(args, uid, event.Name, event.Version, string(event.Payload), headers, s.now, orNull(plan.DedupeKey), micros(event.OccurredAt),
+			cmp.Or(event.CorrelationID, uid), orNull(event.CausationID), orNull(plan.Suppressed), orNull(int64((plan.Keep+time.Second-1)/time.Second)))
 	}
 	values := strings.Repeat(", "+insertEventsRow, len(plans))[len(", "):]
 	ids, err := collect(s.ctx, s, scan.One[int64], s.db.sql(insertEventsHead)+values+" RETURNING id", args...)

@@ -238,8 +238,12 @@ var fireCases = []testCase{
 			equal(b, "causation id", caused.CausationID, cause)
 			found, err := b.Store.Events(b.ctx, store.EventFilter{CausationID: cause})
 			equal(b, "events with the causation id", valueOf(b, found, err), []*waybill.Event{caused})
-			equal(b, "correlation id", caused.CorrelationID, strconv.FormatInt(root, 10))
+			equal(b, "correlation id", caused.CorrelationID, event.CorrelationID)
 			cause = ids[0]
+		}
+		for _, id := range []string{b.events()[0].CorrelationID, strconv.FormatInt(root, 10)} {
+			found, err := b.Store.Events(b.ctx, store.EventFilter{CorrelationID: id})
+			equal(b, "events with the correlation id "+id, len(valueOf(b, found, err)), 3)
 		}
 	}},
 	{"keeps a suppressed event without deliveries", func(b *testBundle) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,7 +34,7 @@ var takeCases = []testCase{
 		near(b, "recorded_at", recorded, now)
 		equal(b, "event", *taken[0].Event, waybill.Event{
 			ID: event, UID: taken[0].Event.UID, Name: parcelEvent, Version: 1, Payload: []byte(`{"n":7,"note":"fragile"}`),
-			RecordedAt: recorded, OccurredAt: recorded, CorrelationID: strconv.FormatInt(event, 10),
+			RecordedAt: recorded, OccurredAt: recorded, CorrelationID: taken[0].Event.CorrelationID,
 		})
 		taken[0].Event = nil
 		equal(b, "delivery", *taken[0], waybill.Delivery{

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -46,7 +45,7 @@ func (t *statement) fire(plan *waybill.Plan) int64 {
 		fired.OccurredAt = t.now
 	}
 	if fired.CorrelationID == "" {
-		fired.CorrelationID = strconv.FormatInt(fired.ID, 10)
+		fired.CorrelationID = fired.UID
 	}
 	t.events.put(fired.ID, fired)
 	for _, planned := range plan.Deliveries {
