@@ -19,14 +19,14 @@ func (b *testBundle) lost(request store.ClaimRequest) (messages []waybill.Messag
 	return messages
 }
 
-// withQueued runs a case with four queued rows that are a minute old, and a running one. A store
+// withQueued runs a case with four queued rows that are 20 s old, and a running one. A store
 // that does not count queued rows may ignore store.ClaimRequest.Lost.
 func withQueued(run func(b *testBundle, queued []waybill.Message)) func(*testBundle) {
 	return func(b *testBundle) {
 		b.setup("a")
 		messages := b.claimed(5)
 		b.take(messages[4])
-		b.SetClock(time.Minute)
+		b.SetClock(20 * time.Second)
 		if b.hints("default").Queued > 0 {
 			run(b, messages[:4])
 		}
@@ -38,7 +38,7 @@ var lostCases = []testCase{
 		b.claimed(1)
 		equal(b, "first queued", b.hints("default").FirstQueued, b.row(queued[0].DeliveryID).EnqueuedAt)
 		equal(b, "before a future time", b.lost(store.ClaimRequest{Passed: b.now().Add(hour), Limit: 3}), nil)
-		request := store.ClaimRequest{Passed: b.now().Add(-30 * time.Second), Limit: 3}
+		request := store.ClaimRequest{Passed: queued[0].ClaimedAt.Add(time.Second), Limit: 3}
 		equal(b, "first batch", b.lost(request), queued[:3])
 		equal(b, "second batch", b.lost(request), queued[3:])
 		equal(b, "third batch", b.lost(request), nil)
@@ -46,10 +46,10 @@ var lostCases = []testCase{
 		equal(b, "taken", len(b.take(queued...)), 4)
 	})},
 	{"returns the last message after a silence", withQueued(func(b *testBundle, queued []waybill.Message) {
-		request := store.ClaimRequest{Silent: 30 * time.Second, Limit: 1}
+		request := store.ClaimRequest{Silent: 20 * time.Second, Limit: 1}
 		equal(b, "after a silence", b.lost(request), queued[3:])
 		equal(b, "at once", b.lost(request), nil)
-		b.SetClock(95 * time.Second)
+		b.SetClock(40 * time.Second)
 		equal(b, "after another silence", b.lost(request), queued[3:])
 	})},
 	{"replaces a claim that is older than the lease", withQueued(func(b *testBundle, queued []waybill.Message) {

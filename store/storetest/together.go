@@ -131,9 +131,13 @@ func work(b *testBundle, worker string) error {
 	if err != nil {
 		return err
 	}
-	taken, err := b.Store.Take(b.ctx, worker, messagesOf(claimed))
-	if err != nil {
-		return err
+	var taken []*waybill.Delivery
+	for len(taken) < len(claimed) { // a take skips a row that another session locks
+		more, err := b.Store.Take(b.ctx, worker, messagesOf(claimed))
+		if err != nil {
+			return err
+		}
+		taken = append(taken, more...)
 	}
 	for left := acksOf(taken, succeeded); len(left) > 0; {
 		results, err := b.Store.Ack(b.ctx, left)
