@@ -30,15 +30,19 @@ end
 // refuse the new copy, because both have the same id. It also takes Asynq's lock for Unique, unless
 // a plain task has it. The new copy keeps the result of earlier attempts.
 const replaceScript = sentLua + `
-local event, patient, ttl, tasks = ARGV[#ARGV-3], ARGV[#ARGV-2] == "1", ARGV[#ARGV-1], ARGV[#ARGV]
+local stamp, event, patient, ttl, tasks = unpack(ARGV, #ARGV - 4)
+local earlier = redis.call("HGET", KEYS[1], "msg") or ""
 if not sent(KEYS[1]) then
 	return redis.error_reply("CONFLICT another task has the same id")
 end
-if patient and redis.call("HGET", KEYS[1], "state") == "active" then
+if string.find(earlier, stamp, 1, true) and redis.call("LPOS", KEYS[2], ARGV[2], "RANK", -1) then
+	return 0 -- the same message is pending, and keeps its place
+end
+if patient == "1" and redis.call("HGET", KEYS[1], "state") == "active" then
 	return redis.error_reply("` + stillActive + `")
 end
 local result = redis.call("HGET", KEYS[1], "result")
-if not result or not string.find(redis.call("HGET", KEYS[1], "msg") or "", event, 1, true) then
+if not result or not string.find(earlier, event, 1, true) then
 	result = redis.call("GET", KEYS[9])
 end
 if redis.call("DEL", KEYS[1]) == 1 then
@@ -86,16 +90,16 @@ func removeActive(result *backend.EnqueueError) (active []waybill.Message) {
 
 // replacing adds the script to Asynq's command, whose first keys and arguments checkCapture
 // has checked.
-func (c command) replacing(queue, event string, r *recorded, patient bool) command {
+func (c command) replacing(queue string, s stamp, r *recorded, patient bool) command {
 	c.source = luaFunction("enqueue", c.source) + replaceScript
-	for _, name := range []string{"active", "lease", "scheduled", "retry", "archived", "completed", keptResult + event} {
+	for _, name := range []string{"active", "lease", "scheduled", "retry", "archived", "completed", keptResult + s.event} {
 		c.keys = append(c.keys, key(queue, name))
 	}
 	ttl := time.Until(r.UniqueUntil).Milliseconds()
 	if ttl > 0 {
 		c.keys, c.args[0] = append(c.keys, r.Lock), withLock(c.args[0].([]byte), r.Lock)
 	}
-	c.args = append(c.args, event, patient, ttl, key(queue, "t:"))
+	c.args = append(c.args, s.String(), s.event, patient, ttl, key(queue, "t:"))
 	return c
 }
 

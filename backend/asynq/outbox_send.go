@@ -130,7 +130,8 @@ func (s sender) encode(queue string, message waybill.Message, task sentTask, pat
 	headers[idHeader] = strconv.FormatInt(message.DeliveryID, 10)
 	headers[byHeader] = message.ClaimedBy
 	headers[atHeader] = strconv.FormatInt(message.ClaimedAt.UnixMicro(), 10)
-	headers[stampHeader] = stamp{headers[atHeader], fingerprint(queue), fingerprint(r.ID), task.event.UID}.String()
+	stamped := stamp{headers[atHeader], fingerprint(queue), fingerprint(r.ID), task.event.UID}
+	headers[stampHeader] = stamped.String()
 	_, c, err := encode(s.redis, asynq.NewTaskWithHeaders(r.Type, payload, headers),
 		asynq.Queue(queue), asynq.TaskID(r.ID), asynq.MaxRetry(r.MaxRetry), asynq.Retention(r.Retention),
 		asynq.Timeout(r.outerTimeout()))
@@ -138,7 +139,7 @@ func (s sender) encode(queue string, message waybill.Message, task sentTask, pat
 		return command{}, err
 	}
 	c.args[0] = withRetried(c.args[0].([]byte), task.attempts)
-	return c.replacing(queue, task.event.UID, r, patient), nil
+	return c.replacing(queue, stamped, r, patient), nil
 }
 
 // outerTimeout returns the Timeout for Asynq: whole days, well after the task's own limits. runCall
