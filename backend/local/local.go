@@ -10,7 +10,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 )
 
-// Queue is a queue in memory. While runs are short, it holds one to three waiting messages
+// Queue is a queue in memory. While runs are short, it holds three waiting messages
 // for each slot of its workers, so that slots stay busy while the relay claims more rows. No
 // message waits behind long runs, because another process may have a free slot.
 type Queue struct {
@@ -29,13 +29,13 @@ func New() *Queue { return &Queue{lanes: map[string]*lane{}} }
 
 // lane is one queue. Its fields are guarded by Queue.mu.
 type lane struct {
-	slots   int // of all workers
-	running int
-	ahead   int       // how many messages may wait for each slot
-	began   time.Time // the newest run
-	waiting []message
-	changed sync.Cond     // a message has arrived, or a worker stops
-	more    chan struct{} // closed when there is room for a batch
+	slots    int // of all workers
+	running  int
+	promised int       // by Room, and not used yet
+	began    time.Time // the newest run that has ended
+	waiting  []message
+	changed  sync.Cond     // a message has arrived, or a worker stops
+	more     chan struct{} // closed when there is room for a batch
 }
 
 type message struct {
@@ -43,26 +43,26 @@ type message struct {
 	since time.Time
 }
 
-func (l *lane) room() int {
-	ahead := l.ahead
-	if l.running >= l.slots && time.Since(l.began) >= longRun {
-		ahead = 0 // another process may have a free slot
-	}
-	return max(0, (1+ahead)*l.slots-l.running-len(l.waiting))
-}
+const (
+	// perSlot messages may wait for each slot. More than one lets the relay claim large batches, which cost less.
+	perSlot = 3
+	// shortRun is the recent time in which a run must have begun and ended. Otherwise no message may wait.
+	shortRun = time.Second
+)
 
-const longRun = time.Second
-
-// aheadOf returns how many messages may wait for a slot after a run of that length. More than
-// one lets the relay claim large batches, which cost less.
-func aheadOf(run time.Duration) int {
-	switch {
-	case run < 100*time.Millisecond:
-		return 3
-	case run < longRun:
-		return 1
+// ahead returns how many messages may wait.
+func (l *lane) ahead() int {
+	if time.Since(l.began) < shortRun {
+		return perSlot * l.slots
 	}
 	return 0
+}
+
+func (l *lane) room() int { return max(0, l.slots+l.ahead()-l.running-len(l.waiting)) }
+
+func (l *lane) signalRoom() {
+	close(l.more)
+	l.more = make(chan struct{})
 }
 
 // lane returns the queue with that name. The caller holds the lock.
@@ -76,12 +76,14 @@ func (q *Queue) lane(name string) *lane {
 	return l
 }
 
-// Enqueue never waits. Messages without room are returned as not sent.
+// Enqueue never waits. It accepts what Room has promised, unless a worker has stopped since.
+// Messages without room are returned as not sent.
 func (q *Queue) Enqueue(_ context.Context, queue string, messages []waybill.Message) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l := q.lane(queue)
-	n := min(len(messages), l.room())
+	n := min(len(messages), max(l.room(), l.promised))
+	l.promised = max(0, l.promised-n)
 	for _, m := range messages[:n] {
 		l.waiting = append(l.waiting, message{m, time.Now()})
 	}
@@ -99,11 +101,13 @@ func (q *Queue) Consume(ctx context.Context, queue string, slots int, handle bac
 	q.mu.Lock()
 	l := q.lane(queue)
 	l.slots += slots
+	l.signalRoom()
 	q.mu.Unlock()
 	stop := context.AfterFunc(ctx, func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		l.slots -= slots // the relay sends no more messages for them
+		l.promised = 0
 		l.changed.Broadcast()
 	})
 	defer stop()
@@ -117,7 +121,7 @@ func (q *Queue) Consume(ctx context.Context, queue string, slots int, handle bac
 				}
 				began := time.Now()
 				_ = handle(ctx, message)
-				q.done(l, time.Since(began))
+				q.done(l, began)
 			}
 		})
 	}
@@ -138,19 +142,19 @@ func (q *Queue) next(ctx context.Context, l *lane) (waybill.Message, bool) {
 	first := l.waiting[0]
 	l.waiting = l.waiting[1:]
 	l.running++
-	l.began = time.Now()
 	return first.Message, true
 }
 
 // done frees a slot, and signals room once half of the waiting messages have started.
-func (q *Queue) done(l *lane, took time.Duration) {
+func (q *Queue) done(l *lane, began time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l.running--
-	l.ahead = aheadOf(took)
-	if len(l.waiting) <= l.ahead*l.slots/2 {
-		close(l.more)
-		l.more = make(chan struct{})
+	if began.After(l.began) {
+		l.began = began
+	}
+	if l.room() > l.ahead()/2 {
+		l.signalRoom()
 	}
 }
 
@@ -159,7 +163,9 @@ func (q *Queue) Room(queue string) (n int, more <-chan struct{}) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l := q.lane(queue)
-	return l.room(), l.more
+	n = l.room()
+	l.promised = max(l.promised, n)
+	return n, l.more
 }
 
 // Depth returns all values and never an error.

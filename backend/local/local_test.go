@@ -54,10 +54,12 @@ func TestDepthAndRoom(t *testing.T) {
 		run = time.Second / 2
 		enqueue(1)
 		time.Sleep(run)
-		want(0, 0, 6)
+		want(0, 0, 12)
 		run = time.Minute
 		enqueue(5)
-		want(2, 3, 1)
+		want(2, 3, 7)
+		time.Sleep(time.Second)
+		want(2, 3, 0)
 		_, more := queue.Room("mail")
 		<-more
 		time.Sleep(run)
@@ -66,5 +68,30 @@ func TestDepthAndRoom(t *testing.T) {
 			t.Error(err)
 		}
 		want(0, 0, 0)
+	})
+}
+
+// The room can shrink while a relay claims rows.
+func TestEnqueueAcceptsWhatRoomPromised(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		queue := local.New()
+		stop := backendtest.Consume(t, queue, "mail", 3, func(_ context.Context, message waybill.Message) error {
+			time.Sleep(time.Duration(message.DeliveryID) * time.Millisecond)
+			return nil
+		})
+		synctest.Wait()
+		if err := queue.Enqueue(t.Context(), "mail", []waybill.Message{{DeliveryID: 1}, {DeliveryID: 2000}}); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(10 * time.Millisecond)
+		promised, _ := queue.Room("mail")
+		time.Sleep(3 * time.Second)
+		if err := queue.Enqueue(t.Context(), "mail", make([]waybill.Message, promised)); err != nil || promised != 11 {
+			t.Errorf("enqueue %d messages: %v; want 11 accepted", promised, err)
+		}
+		if err := stop(); err != nil {
+			t.Error(err)
+		}
 	})
 }
