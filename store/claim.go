@@ -25,12 +25,13 @@ type Lane struct {
 	// Expired reports whether a row's lease has expired while its message was queued.
 	Expired bool
 
-	// A store may leave the fields below zero. They save a relay claims that would find nothing.
+	// A store may leave the fields below zero. They save needless claims and pauses.
 
 	NoneExpired bool          // no lease has expired, neither of a queued row nor of a running one
 	DueIn       time.Duration // no pending row is due before then, except those of paused receivers
 	Queued      int           // claimed rows that no worker has taken
 	FirstQueued time.Time     // when the oldest of them was enqueued
+	Idle        []string      // receivers without a queued or due row
 }
 
 // ClaimRequest asks for due rows of receivers, or for rows with an expired lease.

@@ -77,6 +77,17 @@ var laneCases = []testCase{
 		b.SetClock(hour)
 		equal(b, "none expired, after the lease of a run", b.hints("default").NoneExpired, false)
 	}},
+	{"names the receivers without waiting rows, or leaves that out", func(b *testBundle) {
+		b.setup("a")
+		offered := b.hints("default").Idle
+		messages := b.claimed(3)
+		equal(b, "idle with queued rows", len(b.hints("default").Idle), 0)
+		running := b.take(messages[:2]...)
+		b.release(10*time.Minute, messages[2])
+		equal(b, "idle with running and delayed rows", b.hints("default").Idle, offered)
+		b.release(0, running[0].Claim())
+		equal(b, "idle with a due row", len(b.hints("default").Idle), 0)
+	}},
 	{"reads several lanes and writes several heartbeats, if it can", func(b *testBundle) {
 		b.setupLanes()
 		st, can := b.Store.(batching)
@@ -100,6 +111,6 @@ var laneCases = []testCase{
 func (b *testBundle) lane(name string) store.Lane {
 	b.Helper()
 	lane := b.hints(name)
-	lane.NoneExpired, lane.DueIn, lane.Queued, lane.FirstQueued = false, 0, 0, time.Time{}
+	lane.NoneExpired, lane.DueIn, lane.Queued, lane.FirstQueued, lane.Idle = false, 0, 0, time.Time{}, nil
 	return lane
 }

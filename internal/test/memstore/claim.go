@@ -18,9 +18,15 @@ func (s *Store) Lane(ctx context.Context, lane string) (store.Lane, error) {
 			}
 		}
 		found.DueIn, found.NoneExpired = 24*time.Hour, true
+		for _, receiver := range t.info.Registry.Receivers(lane) {
+			found.Idle = append(found.Idle, receiver.Key)
+		}
 		for _, row := range t.deliveries.all() {
 			if receiver := t.info.Registry.Receiver(row.Receiver); receiver == nil || receiver.Lane != lane {
 				continue
+			}
+			if row.Status == claimed && row.TakenAt.IsZero() || row.Status != claimed && !row.AvailableAt.After(t.now) {
+				found.Idle = slices.DeleteFunc(found.Idle, func(key string) bool { return key == row.Receiver })
 			}
 			expired := t.claimable(row, store.ClaimRequest{Expired: true})
 			found.NoneExpired = found.NoneExpired && !expired

@@ -60,7 +60,9 @@ func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claime
 			lanes[pause.Lane] = lane
 		}
 	}
+	waits := map[string]bool{} // by receiver
 	for _, rows := range claimed {
+		waits[rows.receiver] = rows.queued > 0
 		name := reg.Receiver(rows.receiver).Lane
 		lane := lanes[name]
 		lane.EnqueuedAt, lane.TakenAt = latest(lane.EnqueuedAt, rows.enqueuedAt), latest(lane.TakenAt, rows.takenAt)
@@ -73,11 +75,18 @@ func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claime
 		lanes[name] = lane
 	}
 	for _, row := range next {
+		waits[row.receiver] = waits[row.receiver] || !row.availableAt.After(row.now)
 		name := reg.Receiver(row.receiver).Lane
 		lane := lanes[name]
 		if !slices.ContainsFunc(lane.Pauses, func(p store.Pause) bool { return p.Receiver == row.receiver }) {
 			lane.DueIn = min(lane.DueIn, max(row.availableAt.Sub(row.now), 0))
 			lanes[name] = lane
+		}
+	}
+	for _, receiver := range reg.Receivers("") {
+		if lane, asked := lanes[receiver.Lane]; asked && !waits[receiver.Key] {
+			lane.Idle = append(lane.Idle, receiver.Key)
+			lanes[receiver.Lane] = lane
 		}
 	}
 	return lanes
