@@ -56,9 +56,6 @@ func (w *Worker) releaseRun(r result) {
 	d := r.delivery
 	log := w.logOf(d)
 	switch {
-	case r.pause > 0: // before the release, because a relay can claim the row at once
-		w.logUnable(log.With("error", r.err), "receiver holds its share of the slots, so it is paused", d.Receiver, r.pause)
-		w.pause(r.receiver, r.pause, store.SlotsHeld, r.err.Error())
 	case r.delay > 0:
 		w.logUnable(log.With("error", r.err), "receiver did not run, row released", d.Receiver, r.delay)
 	default:

@@ -37,7 +37,7 @@ func (w *Worker) hasToRunAlone(taken waybill.Taken) bool {
 
 // runAlone takes and runs a delivery while no other receiver runs in this worker, or
 // releases the row.
-func (w *Worker) runAlone(ctx context.Context, refused waybill.Taken) (waybill.Taken, error) {
+func (w *Worker) runAlone(ctx context.Context, from *lane, refused waybill.Taken) (waybill.Taken, error) {
 	a := &w.alone
 	select {
 	case a.turn <- struct{}{}:
@@ -48,23 +48,31 @@ func (w *Worker) runAlone(ctx context.Context, refused waybill.Taken) (waybill.T
 	if left := time.Until(a.rest); left > 0 {
 		return w.runAloneLater(refused, left)
 	}
-	began, slots := time.Now(), cap(w.slots)
+	began := time.Now()
 	if w.running.Load() == 0 {
 		a.waits = 0
-	} else if a.waits == aloneWaits {
-		slots = 1
 	}
-	if !w.acquireSlots(ctx, slots, aloneWait) {
+	slot := w.acquire(ctx, from, a.waits < aloneWaits, aloneWait)
+	if slot == nil {
 		a.waits = min(a.waits+1, aloneWaits)
 		a.rest = time.Now().Add(aloneRest * aloneWait)
 		return w.runAloneLater(refused, aloneRest*aloneWait)
 	}
 	defer w.deliveries.Done()
-	taken, err := w.takeAndRun(ctx, w.takesAlone, refused.Message, slots)
-	if w.waiting.Load() > 0 {
+	taken, err := w.takeAndRun(ctx, w.takesAlone, refused.Message, slot)
+	if slot.delayedOthers {
 		a.rest = time.Now().Add(aloneRest * time.Since(began))
 	}
 	return taken, err
+}
+
+// awaitOutcome keeps the slots after a run alone. If the next run ended the process before the
+// outcome is recorded, the row would fail. The wait is limited, because the row may be locked.
+func awaitOutcome(recorded <-chan struct{}) {
+	select {
+	case <-recorded:
+	case <-time.After(slotWait):
+	}
 }
 
 func (w *Worker) runAloneLater(refused waybill.Taken, delay time.Duration) (waybill.Taken, error) {

@@ -116,7 +116,7 @@ func TestRowWithLostRunsRunsAlone(t *testing.T) {
 				return others.run(ctx, d)
 			}
 			before, _, runs := others.counts()
-			time.Sleep(10 * time.Second)
+			time.Sleep(5 * time.Second) // after 10 s the waiting rows would be released
 			_, _, after := others.counts()
 			alone = before == 0 && after == runs
 			return nil
@@ -134,6 +134,28 @@ func TestRowWithLostRunsRunsAlone(t *testing.T) {
 		}
 		b.wantSucceeded(11)
 		b.log.Want(t, 1, "level=WARN", "delivery runs alone", "lost_runs=3")
+	})
+}
+
+// The next run may end the process, and the row would then fail although it has succeeded.
+func TestOutcomeOfARunAloneIsRecordedBeforeTheNextRun(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var b *testBundle
+		b = setup(t, receiver("a", func(_ context.Context, d *waybill.Delivery) error {
+			if d.LostRuns > 0 {
+				b.enqueue(1)
+			} else {
+				b.wantSucceeded(1)
+			}
+			return nil
+		}))
+		b.queue.Enqueue(t.Context(), "", b.loseRuns(b.claim(1), store.AloneAfter))
+		b.fail("Ack", func(context.Context) error { time.Sleep(time.Second); return nil })
+		b.start()
+		time.Sleep(time.Minute)
+		b.stop()
+		b.wantSucceeded(2)
 	})
 }
 

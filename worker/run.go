@@ -28,7 +28,6 @@ type result struct {
 	lost      bool          // a transactional receiver found its claim lost
 	release   bool          // the run was no attempt: the row is released
 	delay     time.Duration // of the release
-	pause     time.Duration // of the receiver, because its runs hold too many slots
 }
 
 // withValues is a context that has the values of another one too.
@@ -57,11 +56,6 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 		r.err, r.release, r.delay = err, true, unableDelay
 		return r
 	}
-	end := w.shares.begin(w.stopping, &r)
-	if end == nil {
-		return r
-	}
-	defer end()
 	if d.LostRuns >= store.AloneAfter {
 		w.logOf(d).Warn("delivery runs alone, because its last runs ended without an outcome", "lost_runs", d.LostRuns)
 	}

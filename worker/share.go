@@ -1,213 +1,192 @@
 package worker
 
 import (
-	"context"
-	"fmt"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
 )
 
-// A destination that hangs must not hold all slots. While a worker also has deliveries of
-// other receivers, each receiver has a share of the slots:
+// A run cannot be interrupted, and any receiver can begin to hang. So two rules leave slots free:
 //
-//   - While its runs are short and end all the time, it may hold all but an eighth. These stay
-//     free because its destination can begin to hang at any time.
-//   - Otherwise it may hold half of what the other receivers leave. So several receivers that
-//     hang leave some slots too.
-//
-// Each target has a share of its receiver's share by the same rules.
+//   - Spare slots are only for lanes and receivers without a run.
+//   - A receiver beside others gets half of the slots that they leave, unless its runs are short.
 const (
-	longRun    = 5 * time.Second
-	stillMoves = 500 * time.Millisecond // longest time since the end of a run
-	othersSeen = time.Minute            // how long a delivery shows that its receiver has more
-
-	// endWait is how long a delivery waits in its slot for the end of another run.
-	endWait = 1500 * time.Millisecond
-	// longestTurn limits the delay of a delivery whose target has no slot.
-	longestTurn = 5 * time.Minute
-	// maxIdle limits how many shares are remembered that hold no slot.
-	maxIdle = 1000
+	// slotsPerSpare limits the spare slots, so that many idle lanes cost a busy one little.
+	slotsPerSpare = 8
+	// longRun is the longest run that is short.
+	longRun = 5 * time.Second
 )
 
-// shares count which receivers and targets hold the slots of a worker.
+// shares count which lanes, receivers and targets hold the slots of a worker.
 type shares struct {
-	mu    sync.Mutex
-	slots int
-	held  int // slots with a run
-	parts map[holder]*share
-
-	latest             string // the receiver with the last delivery
-	latestAt, othersAt time.Time
+	size       int
+	laneSpares int // the most slots that stay free for idle lanes
+	started    int // runs so far
+	lanes      []*lane
+	direct     *lane // of the program's calls of Deliver; it has no receivers, and so no rules
+	receivers  map[string]*receiverShare
+	targets    targets
 }
 
-// holder is a receiver, or one of its targets.
-type holder struct{ receiver, target string }
+// lane has the slots of one queue, and the tickets that wait for one.
+type lane struct {
+	name            string
+	receivers       []*receiverShare
+	taking, running int       // slots
+	fetched, taken  []*ticket // wait before and after the take, oldest first
+}
 
+func (l *lane) held() int { return l.taking + l.running }
+
+// share has the runs of a receiver or a target.
 type share struct {
-	starts []time.Time   // of the runs that have not returned, oldest first
-	last   time.Duration // how long the last run took; 0 if none has ended
-	moved  time.Time     // when a run ended last, or the first one began
-	turn   time.Time     // when the last delivery is due that was delayed
-	wake   chan struct{} // wakes a delivery that waits for the end of a run
+	runs     []*ticket // that have not returned, oldest first
+	moved    time.Time // when a run began or ended last
+	wasShort bool      // the last run
 }
 
-// newShares returns nil if the program calls Deliver itself. Then nothing is limited, because
-// the program chooses what runs side by side.
-func newShares(config Config, registry *waybill.Registry) *shares {
+type receiverShare struct {
+	share
+	lane      *lane
+	started   int  // runs so far
+	hadOthers bool // other receivers started runs during its last one
+}
+
+func newShares(config Config, registry *waybill.Registry) shares {
+	s := shares{size: config.capacity(), direct: &lane{}, receivers: map[string]*receiverShare{}, targets: targets{}}
+	s.lanes = []*lane{s.direct}
 	if config.Backend == nil {
-		return nil
+		return s // the program chooses what runs side by side
 	}
-	s, receivers := &shares{slots: config.Slots, parts: map[holder]*share{}}, 0
-	for _, lane := range config.Lanes {
-		receivers += len(registry.Receivers(lane))
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(config.Lanes))) {
+		l := &lane{name: name}
+		for _, receiver := range registry.Receivers(name) {
+			s.receivers[receiver.Key] = &receiverShare{lane: l}
+			l.receivers = append(l.receivers, s.receivers[receiver.Key])
+		}
+		if len(l.receivers) > 0 {
+			s.lanes = append(s.lanes, l)
+		}
 	}
-	if receivers > 1 {
-		s.latestAt = time.Now() // the first minute shows which ones have deliveries
+	lanes, spares := len(s.lanes)-1, (s.size+slotsPerSpare-1)/slotsPerSpare
+	if len(s.receivers) > lanes {
+		spares = max(1, spares-1) // one is for the idle receivers of busy lanes
 	}
+	s.laneSpares = max(0, min(spares, lanes-1, s.size-1))
 	return s
 }
 
-// begin counts a run until end is called. If a share is full, it first waits for the end of
-// another run. If none ends soon, it returns nil, and the row has to be released.
-func (s *shares) begin(ctx context.Context, r *result) (end func()) {
-	if s == nil {
-		return func() {}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	needed := s.find(r.delivery)
-	var patience <-chan time.Time
-	for {
-		now := time.Now()
-		full := s.full(needed, r.receiver.Timeout, now)
-		if full == nil {
-			s.start(needed, now)
-			return func() { s.end(needed, now) }
-		}
-		if patience == nil {
-			patience = time.After(min(endWait, r.delivery.Lease/10) - now.Sub(full.moved))
-		}
-		s.mu.Unlock()
-		ended := false
-		select {
-		case <-full.wake:
-			ended = true
-		case <-patience:
-		case <-ctx.Done():
-		}
-		s.mu.Lock()
-		if !ended {
-			r.release = true
-			if ctx.Err() == nil {
-				s.refuse(r, full, full != needed[0])
-			}
-			return nil
+func (s *shares) lane(name string) *lane {
+	for _, l := range s.lanes {
+		if l.name == name {
+			return l
 		}
 	}
+	return s.direct
 }
 
-// find returns the share of the delivery's receiver, and then that of its target.
-func (s *shares) find(d *waybill.Delivery) []*share {
-	if d.Receiver != s.latest {
-		s.latest, s.othersAt = d.Receiver, s.latestAt
-	}
-	s.latestAt = time.Now()
-	if len(s.parts) > maxIdle+2*s.slots {
-		maps.DeleteFunc(s.parts, func(_ holder, part *share) bool { return len(part.starts) == 0 })
-	}
-	holders := []holder{{d.Receiver, ""}}
-	if d.Target != "" {
-		holders = append(holders, holder{d.Receiver, d.Target})
-	}
-	needed := make([]*share, len(holders))
-	for i, holder := range holders {
-		if s.parts[holder] == nil {
-			s.parts[holder] = &share{wake: make(chan struct{}, 1)}
-		}
-		needed[i] = s.parts[holder]
-	}
-	return needed
+// perLane returns the most slots that a lane can have. Its queue fetches no more messages.
+func (s *shares) perLane() int { return s.size - s.laneSpares }
+
+// usage is the sum of all lanes.
+type usage struct {
+	free, running              int
+	laneSpares, receiverSpares int // among the free slots
 }
 
-// full returns the first share without room for another run.
-func (s *shares) full(needed []*share, timeout time.Duration, now time.Time) *share {
-	receiver := needed[0]
-	size, others := s.slots, s.held-len(receiver.starts)
-	mayReturn := receiver.longest(now) <= timeout+2*lateAfter
-	for _, part := range needed {
+func (s *shares) usage() usage {
+	u := usage{free: s.size}
+	for _, l := range s.lanes {
+		u.free, u.running = u.free-l.held(), u.running+l.running
 		switch {
-		case part == receiver && now.Sub(s.othersAt) >= othersSeen && mayReturn:
-			// It is the only one with deliveries.
-		case part.last > 0 && part.longest(now) <= longRun && now.Sub(part.moved) <= stillMoves:
-			size -= max(1, s.slots/8)
-		default:
-			size = (size - others) / 2
+		case l == s.direct:
+		case l.held() == 0:
+			u.laneSpares = min(u.laneSpares+1, s.laneSpares)
+		case len(l.receivers) > 1 && slices.ContainsFunc(l.receivers, (*receiverShare).idle):
+			u.receiverSpares = 1
 		}
-		if len(part.starts) >= max(size, 1) {
-			return part
-		}
-		others = 0
 	}
-	return nil
+	return u
 }
 
-// longest returns how long the last run took, or the oldest one that goes on.
-func (s *share) longest(now time.Time) time.Duration {
-	if len(s.starts) == 0 {
-		return s.last
+// room returns how many more runs a receiver may start.
+func (s *shares) room(r *receiverShare, u usage) int {
+	switch {
+	case r.lane.held() == 0:
+		return u.free
+	case r.idle():
+		return u.free - u.laneSpares
 	}
-	return max(s.last, now.Sub(s.starts[0]))
+	room := u.free - u.laneSpares - u.receiverSpares
+	if s.getsHalf(r) {
+		others := u.running - len(r.runs)
+		return min(room, (s.size-others)/2-len(r.runs))
+	}
+	return room
 }
 
-// refuse says when the row can be claimed again. A receiver is paused until then. Deliveries
-// of a target take turns instead, because a large backlog would otherwise go through the
-// queue again and again.
-func (s *shares) refuse(r *result, full *share, isTarget bool) {
-	now := time.Now()
-	runs, longest := len(full.starts), max(full.longest(now), endWait)
-	r.err = fmt.Errorf("%d runs hold their share of the %d slots, the longest for %s", runs, s.slots, longest.Round(time.Millisecond))
-	if !isTarget {
-		r.pause = min(max(longest/4, time.Second), 5*time.Second)
-		return
+// mayTake reports whether a lane gets a slot for a message. Only the take shows its receiver.
+// While a delivery waits, the lane takes no further ones for a spare slot.
+func (s *shares) mayTake(l *lane, u usage) bool {
+	if l == s.direct {
+		return u.free > 0
 	}
-	if full.turn.Before(now) {
-		full.turn = now
-	}
-	r.delay = min(full.turn.Sub(now)+longest/time.Duration(max(runs, 1)), longestTurn)
-	full.turn = now.Add(r.delay)
+	return slices.ContainsFunc(l.receivers, func(r *receiverShare) bool {
+		return s.room(r, u) > 0 && (len(l.taken) == 0 || u.free > u.laneSpares+u.receiverSpares)
+	})
 }
 
-func (s *shares) start(needed []*share, now time.Time) {
-	s.held++
-	for _, part := range needed {
-		if len(part.starts) == 0 {
-			part.moved = now
-		}
-		part.starts = append(part.starts, now)
-		part.wakeOne() // there may be room for another one
+// mayRun reports whether a delivery gets a slot. It goes before the later takes of its lane.
+func (s *shares) mayRun(t *ticket, u usage) bool {
+	u.free += t.lane.taking
+	room := s.room(t.receiver, u)
+	if t.lane.running == 0 {
+		room = u.free
+	}
+	return room > 0 && (t.target == nil || t.target.mayRun(len(t.receiver.runs), room))
+}
+
+func (s *shares) getsHalf(r *receiverShare) bool {
+	return (r.hadOthers || !r.idle() && s.othersStartedSince(r.runs[0])) && !r.short()
+}
+
+func (s *shares) othersStartedSince(t *ticket) bool {
+	return s.started-t.receiver.started > t.othersStarted
+}
+
+func (s *shares) start(t *ticket) {
+	t.began, t.othersStarted = time.Now(), s.started-t.receiver.started
+	s.started++
+	t.receiver.started++
+	t.lane.running++
+	t.receiver.add(t)
+	if t.target != nil {
+		t.target.add(t)
 	}
 }
 
-func (s *shares) end(needed []*share, began time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.held--
-	now := time.Now()
-	for _, part := range needed {
-		i := slices.Index(part.starts, began)
-		part.starts = slices.Delete(part.starts, i, i+1)
-		part.last, part.moved = max(now.Sub(began), 1), now
-		part.wakeOne()
+func (s *shares) end(t *ticket) {
+	t.lane.running--
+	t.receiver.remove(t)
+	t.receiver.hadOthers = s.othersStartedSince(t)
+	if t.target != nil {
+		t.target.remove(t)
 	}
 }
 
-func (s *share) wakeOne() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
+func (s *share) idle() bool    { return len(s.runs) == 0 }
+func (s *share) add(t *ticket) { s.runs, s.moved = append(s.runs, t), t.began }
+func (s *share) short() bool   { return s.wasShort && s.longest() <= longRun }
+
+func (s *share) remove(t *ticket) {
+	s.runs, s.moved, s.wasShort = without(s.runs, t), time.Now(), time.Since(t.began) <= longRun
+}
+
+// longest returns the age of the oldest run.
+func (s *share) longest() time.Duration {
+	if s.idle() {
+		return 0
 	}
+	return time.Since(s.runs[0].began)
 }

@@ -138,14 +138,14 @@ func (b *testBundle) countReleases() *atomic.Int64 {
 	return &released
 }
 
-// TestReceiverWithoutOthersUsesAllSlots, also if its runs are long.
+// TestReceiverWithoutOthersUsesAllSlots, also if its runs are long. One is spare for an idle receiver.
 func TestReceiverWithoutOthersUsesAllSlots(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name  string
 		other bool // is declared, and has no deliveries
-		after time.Duration
-	}{{"a single receiver", false, time.Second}, {"others without deliveries", true, 2 * time.Minute}} {
+		want  int
+	}{{"a single receiver", false, 10}, {"others without deliveries", true, 9}} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
@@ -158,10 +158,14 @@ func TestReceiverWithoutOthersUsesAllSlots(t *testing.T) {
 				b := setupWith(t, reg)
 				stop := b.runAll(1)
 				b.fire(200)
-				time.Sleep(c.after)
-				if now, _, _ := slow.counts(); now != 10 {
-					t.Errorf("%d runs after %s, want all 10 slots in use", now, c.after)
+				time.Sleep(time.Second / 2)
+				for second := range 120 {
+					if now, _, _ := slow.counts(); now != c.want {
+						t.Errorf("%d runs in second %d, want %d", now, second, c.want)
+					}
+					time.Sleep(time.Second)
 				}
+				b.log.Want(t, 0, "level=WARN")
 				stop()
 			})
 		})
@@ -286,11 +290,11 @@ func TestStopReleasesWhatWaitsForAShare(t *testing.T) {
 				released++
 			}
 		}
-		if pauses, err := b.store.Pauses(t.Context()); released != 5 || len(pauses) > 0 || err != nil {
-			t.Errorf("%d rows were released, want the 5 that waited; pauses %+v, %v", released, pauses, err)
+		if pauses, err := b.store.Pauses(t.Context()); released != 1 || len(pauses) > 0 || err != nil {
+			t.Errorf("%d rows were released, want the one that waited; pauses %+v, %v", released, pauses, err)
 		}
 		b.stop()
-		b.wantSucceeded(5)
+		b.wantSucceeded(9)
 	})
 }
 

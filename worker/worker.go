@@ -1,8 +1,9 @@
 // Package worker runs the receivers.
 //
 // The files follow a message: take.go exchanges it for a delivery, run.go runs the
-// receiver, and ack.go records how the run ended. share.go keeps slots free for receivers
-// with short runs, and alone.go runs deliveries whose receivers may end the process. stop.go
+// receiver, and ack.go records how the run ended. admit.go waits for a slot, which slots.go
+// assigns by the rules in share.go and target.go.
+// alone.go runs deliveries that may end the process. stop.go
 // ends a worker, and batch.go combines the statements of all slots.
 package worker
 
@@ -35,7 +36,8 @@ type Config struct {
 	Backend backend.TaskBackend
 	// Lanes defaults to all declared lanes, except those with InRelay or External.
 	Lanes []string
-	// Slots is how many receivers run at a time. Defaults to 10.
+	// Slots is how many receivers run at a time. About an eighth stay free for idle lanes and
+	// receivers. Defaults to 10.
 	Slots int
 	// Unlimited leaves the limit to the program that calls Deliver. Slots is then the expected
 	// number of runs. It has no effect with a Backend.
@@ -74,11 +76,9 @@ type Worker struct {
 	id       string
 	log      *slog.Logger
 
-	slots   chan struct{} // one element for each slot in use
+	slots   *slots
 	unacked chan struct{} // one element for each outcome that is not recorded yet
 	running atomic.Int64  // receivers that have not returned
-	waiting atomic.Int64  // messages that wait for a slot
-	shares  *shares
 	alone   alone
 	ackedAt atomic.Int64 // when an outcome was recorded last, in Unix nanoseconds
 	held    sync.Map     // claims of runs without a recorded outcome
@@ -110,14 +110,13 @@ func New(config Config) (*Worker, error) {
 	if err := w.check(); err != nil {
 		return nil, fmt.Errorf("worker: %w", err)
 	}
-	w.slots = make(chan struct{}, config.capacity())
+	w.slots = &slots{shares: newShares(w.config, w.registry)}
 	// Slots do not wait for commits. In an outage this limit holds them back.
 	w.unacked = make(chan struct{}, max(4*config.Slots, 200))
-	w.shares = newShares(w.config, w.registry)
 	w.alone.turn = make(chan struct{}, 1)
 	w.takes = newBatcher(w.takeBatch, w.databaseAnswers)
 	w.takesAlone = newBatcher(w.takeBatchAlone, w.databaseAnswers)
-	w.takes.complete = func(gathered int) bool { return gathered+int(w.running.Load()) >= config.Slots }
+	w.takes.complete = w.allGathered
 	failures := quiet.Logger(w.log) // every slot repeats its requests during an outage
 	w.takes.failed = func(n int, err error) { failures.Warn("take failed, trying again", "messages", n, "error", err) }
 	w.acks = newBatcher(w.ackBatch, w.databaseAnswers)
@@ -127,6 +126,11 @@ func New(config Config) (*Worker, error) {
 	w.releases = newBatcher(w.releaseBatch, w.databaseAnswers)
 	w.pauses = newBatcher(w.pauseBatch, w.databaseAnswers)
 	return w, nil
+}
+
+// allGathered reports whether no further message can join a batch of takes.
+func (w *Worker) allGathered(gathered int) bool {
+	return gathered+w.slots.waiting()+int(w.running.Load()) >= min(w.config.Slots, w.slots.perLane())
 }
 
 // check finds the lanes and refuses what could only fail at each run.
@@ -210,7 +214,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	return nil
 }
 
-// consume brings the messages of all lanes until ctx ends. Each queue may use all slots.
+// consume brings the messages of all lanes until ctx ends.
 func (w *Worker) consume(ctx context.Context) error {
 	if w.config.Backend == nil {
 		<-ctx.Done()
@@ -219,8 +223,9 @@ func (w *Worker) consume(ctx context.Context) error {
 	queues, ctx := errgroup.WithContext(ctx) // one failure ends all
 	for _, lane := range w.config.Lanes {
 		queues.Go(func() error {
-			queue := w.store.Info().Queue(lane)
-			err := w.config.Backend.Consume(w.foreign.Watch(ctx, lane), queue, w.config.Slots, w.Deliver)
+			queue, from := w.store.Info().Queue(lane), w.slots.lane(lane)
+			deliver := func(ctx context.Context, message waybill.Message) error { return w.deliver(ctx, from, message) }
+			err := w.config.Backend.Consume(w.foreign.Watch(ctx, lane), queue, w.slots.perLane(), deliver)
 			if err == nil && ctx.Err() == nil {
 				err = errors.New("it ended before the worker")
 			}
@@ -243,22 +248,28 @@ func (w *Worker) consume(ctx context.Context) error {
 // Without Config.Backend, Deliver returns when the outcome is recorded, because the program may
 // end then.
 func (w *Worker) Deliver(ctx context.Context, message waybill.Message) error {
+	return w.deliver(ctx, w.slots.direct, message)
+}
+
+func (w *Worker) deliver(ctx context.Context, from *lane, message waybill.Message) error {
 	if err := w.awaitRun(ctx); err != nil {
 		return fmt.Errorf("delivery %d: %w", message.DeliveryID, err)
 	}
-	for !w.acquireSlots(ctx, 1, slotWait) {
+	slot := w.acquire(ctx, from, false, slotWait)
+	for slot == nil {
 		err := w.release(message, 0) // another worker can have it
 		if err == nil || ctx.Err() != nil || w.stopping.Err() != nil {
 			return err
 		}
 		// The message waits for the database, because its row would wait for its lease.
+		slot = w.acquire(ctx, from, false, slotWait)
 	}
 	defer w.deliveries.Done()
 
 	began := time.Now()
-	taken, err := w.takeAndRun(ctx, w.takes, message, 1)
+	taken, err := w.takeAndRun(ctx, w.takes, message, slot)
 	if w.hasToRunAlone(taken) {
-		taken, err = w.runAlone(ctx, taken)
+		taken, err = w.runAlone(ctx, from, taken)
 	}
 	if err == nil && taken.Refusal != "" {
 		w.refused(taken, time.Since(began))
@@ -266,15 +277,16 @@ func (w *Worker) Deliver(ctx context.Context, message waybill.Message) error {
 	return err
 }
 
-// takeAndRun runs the delivery of a message, unless the row refuses it. Then it frees the
-// slots.
-func (w *Worker) takeAndRun(ctx context.Context, takes *takeBatcher, message waybill.Message, slots int) (waybill.Taken, error) {
-	defer w.freeSlots(slots)
+// takeAndRun runs the delivery of a message, unless the row refuses it. Then it frees the slot.
+func (w *Worker) takeAndRun(ctx context.Context, takes *takeBatcher, message waybill.Message, slot *ticket) (waybill.Taken, error) {
+	defer w.slots.leave(slot)
 	taken, err := w.take(takes, message)
-	if err == nil && taken.Refusal == "" {
+	if err == nil && taken.Refusal == "" && w.admit(slot, taken.Delivery) {
 		recorded := w.ack(w.run(ctx, taken))
 		if w.config.Backend == nil {
 			<-recorded
+		} else if takes == w.takesAlone {
+			awaitOutcome(recorded)
 		}
 	}
 	return taken, err

@@ -87,33 +87,18 @@ func (g *gauge) run(wait time.Duration) func(context.Context, *waybill.Delivery)
 	}
 }
 
-// TestLanesShareTheSlots: each queue is consumed with all slots, and together they never
-// run more receivers than that.
-func TestLanesShareTheSlots(t *testing.T) {
+// A message that cannot get a slot stays in its queue, for other workers.
+func TestQueuesFetchNothingForSpareSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var g gauge
-		b := setup(t, receiver("a", g.run(time.Second)), receiver("b", g.run(time.Second), waybill.Options{Lane: "mail"}))
+		b := setup(t, receiver("a", succeed), receiver("b", succeed, waybill.Options{Lane: "mail"}))
 		b.store.Info().Registry.AddLane("here", waybill.LaneOptions{InRelay: true})
 		b.config.Slots = 4
-		b.enqueue(1)
 		b.start()
-		time.Sleep(2 * time.Second) // both receivers have shown that their runs are short
-		b.enqueue(20)
-		for second := range 10 {
-			time.Sleep(500 * time.Millisecond)
-			if now := g.now.Load(); now != 4 {
-				t.Errorf("%d receivers run in second %d, want 4", now, second)
-			}
-			time.Sleep(510 * time.Millisecond)
-		}
+		synctest.Wait()
 		b.stop()
-		if g.runs.Load() != 42 || g.most.Load() != 4 {
-			t.Errorf("%d runs, at most %d at a time, want 42 and 4", g.runs.Load(), g.most.Load())
-		}
-		b.wantSucceeded(42)
-		if len(b.queue.consumed) != 2 || b.queue.consumed["waybill-default"] != 4 || b.queue.consumed["waybill-mail"] != 4 {
-			t.Errorf("consumed queues and slots %v, want 4 of waybill-default and waybill-mail", b.queue.consumed)
+		if len(b.queue.consumed) != 2 || b.queue.consumed["waybill-default"] != 3 || b.queue.consumed["waybill-mail"] != 3 {
+			t.Errorf("consumed queues and slots %v, want 3 of waybill-default and waybill-mail", b.queue.consumed)
 		}
 	})
 }
