@@ -103,6 +103,21 @@ func (p *Process) Kill() {
 	}
 }
 
+// Freeze suspends the program and its children until resume is called.
+func (p *Process) Freeze() (resume func()) {
+	signalAll := func(signal syscall.Signal) {
+		if !p.Running() {
+			return
+		}
+		p.Signal(signal)
+		for _, pid := range children(p.PID()) {
+			_ = syscall.Kill(pid, signal)
+		}
+	}
+	signalAll(syscall.SIGSTOP)
+	return func() { signalAll(syscall.SIGCONT) }
+}
+
 // children returns the processes that a process has started, on Linux.
 func children(pid int) (pids []int) {
 	list, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))

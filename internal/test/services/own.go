@@ -98,6 +98,20 @@ func startIn(dir string, user *syscall.Credential, program string, args ...strin
 	return process.Start(cmd)
 }
 
+// runIn runs a program to its end.
+func runIn(dir string, user *syscall.Credential, program string, args ...string) error {
+	run, err := startIn(dir, user, program, args...)
+	if err != nil {
+		return err
+	}
+	run.Wait(4 * timeout)
+	run.Kill()
+	if status := run.Status(); status != 0 {
+		return fmt.Errorf("%s: exit status %d: %s", program, status, printed(run))
+	}
+	return nil
+}
+
 // printed returns the last lines of a program.
 func printed(p *process.Process) string {
 	text := p.Output() + p.Log()
@@ -142,6 +156,10 @@ func (s *Server) Kill() {
 	}
 }
 
+// Freeze suspends the server until the end of the test. Its connections stay open without
+// an answer, like those of a lost machine.
+func (s *Server) Freeze() { s.t.Cleanup(s.run.Freeze()) }
+
 // reservations keeps the sockets of FreeAddr open until the process ends.
 var reservations sync.Map
 
@@ -149,17 +167,23 @@ var reservations sync.Map
 // is below those of outgoing connections. A UDP socket reserves it against the tests of all processes.
 func FreeAddr() (string, error) {
 	for range 100 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 22000+rand.IntN(8000))
-		reservation, err := net.ListenPacket("udp", addr)
-		if err != nil {
-			continue
-		}
-		reservations.Store(addr, reservation)
-		if listener, err := net.Listen("tcp", addr); err == nil {
-			return addr, listener.Close()
+		if addr := loopback(22000 + rand.IntN(8000)); reserve(addr) {
+			return addr, nil
 		}
 	}
 	return "", errors.New("no free port between 22000 and 30000")
+}
+
+func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+
+func reserve(addr string) bool {
+	reservation, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		return false
+	}
+	reservations.Store(addr, reservation)
+	listener, err := net.Listen("tcp", addr)
+	return err == nil && listener.Close() == nil
 }
 
 var sweep sync.Once

@@ -23,6 +23,16 @@ import (
 // PostgreSQL does not run as root, so a test of root starts it as the user postgres.
 func OwnPostgres(t testing.TB) *Server {
 	t.Helper()
+	s, password := newPostgres(t), random(12)
+	must(t, initdb(filepath.Dir(s.program), s.dir, filepath.Join(s.dir, "data"), password, s.user))
+	s.URL = fmt.Sprintf("postgres://waybill:%s@%s/postgres?sslmode=disable", password, s.Addr)
+	s.Start()
+	return s
+}
+
+// newPostgres returns a server without data.
+func newPostgres(t testing.TB) *Server {
+	t.Helper()
 	bin, err := postgresBin()
 	if err != nil {
 		t.Fatal(err)
@@ -38,18 +48,12 @@ func OwnPostgres(t testing.TB) *Server {
 		}
 	}
 	data := filepath.Join(s.dir, "data")
-	password := random(12)
-	if err := initdb(bin, s.dir, data, password, account); err != nil {
-		t.Fatal(err)
-	}
 	s.stopWith = syscall.SIGINT // does not wait for clients
-	s.URL = fmt.Sprintf("postgres://waybill:%s@%s/postgres?sslmode=disable", password, s.Addr)
 	s.args = []string{
 		"-D", data, "-p", s.port(), "-c", "listen_addresses=127.0.0.1",
 		"-c", "unix_socket_directories=", "-c", "fsync=off", "-c", "shared_buffers=32MB",
 	}
 	s.ready = pingPostgres
-	s.Start()
 	return s
 }
 
@@ -63,17 +67,8 @@ func initdb(bin, dir, data, password string, account *syscall.Credential) error 
 			return err
 		}
 	}
-	run, err := startIn(dir, account, filepath.Join(bin, "initdb"),
+	return runIn(dir, account, filepath.Join(bin, "initdb"),
 		"-D", data, "-U", "waybill", "-A", "scram-sha-256", "--pwfile", secret, "-E", "UTF8", "--locale=C.UTF-8", "-N")
-	if err != nil {
-		return fmt.Errorf("initdb: %w", err)
-	}
-	run.Wait(2 * timeout)
-	run.Kill()
-	if status := run.Status(); status != 0 {
-		return fmt.Errorf("initdb: exit status %d: %s", status, printed(run))
-	}
-	return nil
 }
 
 func pingPostgres(url string) error {
@@ -89,6 +84,9 @@ func pingPostgres(url string) error {
 // postgresBin returns the folder of the newest server. Debian has one folder for each
 // version, outside the PATH.
 func postgresBin() (string, error) {
+	if path := replacement("initdb"); path != "" {
+		return filepath.Dir(path), nil
+	}
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
 	version := func(path string) int {
 		n, _ := strconv.Atoi(strings.Split(path, "/")[4])
@@ -111,6 +109,9 @@ func postgresAccount() (*syscall.Credential, error) {
 		return nil, nil
 	}
 	account, err := user.Lookup("postgres")
+	if err != nil { // only Debian's package creates that user
+		account, err = user.Lookup("daemon")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("PostgreSQL does not run as root: %w", err)
 	}

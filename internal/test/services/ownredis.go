@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -15,11 +16,7 @@ import (
 // OwnRedis starts a Redis for this test. It is empty after each start.
 func OwnRedis(t testing.TB) *Server {
 	t.Helper()
-	program, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Fatal("redis-server is not installed: run make services as root, or apt-get install redis-server")
-	}
-	s := own(t, program, nil)
+	s := own(t, redisProgram(t), nil)
 	// The password reveals another server on the same port.
 	password := random(12)
 	s.URL = fmt.Sprintf("redis://default:%s@%s/0", password, s.Addr)
@@ -31,6 +28,15 @@ func OwnRedis(t testing.TB) *Server {
 	s.ready = pingRedis
 	s.Start()
 	return s
+}
+
+func redisProgram(t testing.TB) string {
+	t.Helper()
+	program, err := exec.LookPath(cmp.Or(replacement("valkey-server", "redis-server"), "redis-server"))
+	if err != nil {
+		t.Fatal("redis-server is not installed: run make services as root, or apt-get install redis-server")
+	}
+	return program
 }
 
 // pingRedis uses no client library, because that would log each failed attempt.

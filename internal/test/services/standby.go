@@ -1,0 +1,26 @@
+package services
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// OwnStandby starts an asynchronous standby of a server from OwnPostgres. both is a URL with the two hosts.
+func OwnStandby(t testing.TB, primary *Server) (standby *Server, both string) {
+	t.Helper()
+	s := newPostgres(t)
+	must(t, runIn(s.dir, s.user, filepath.Join(filepath.Dir(s.program), "pg_basebackup"),
+		"-d", primary.URL, "-D", "data", "--write-recovery-conf", "--checkpoint=fast", "--no-sync"))
+	s.URL = strings.Replace(primary.URL, primary.Addr, s.Addr, 1)
+	s.Start()
+	return s, strings.Replace(primary.URL, primary.Addr, primary.Addr+","+s.Addr, 1)
+}
+
+// Exec runs statements on a PostgreSQL, each in a new session.
+func (s *Server) Exec(statements ...string) {
+	s.t.Helper()
+	for _, statement := range statements {
+		adminExec(s.t, s.URL, statement)
+	}
+}
