@@ -13,16 +13,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/redisconn"
 )
 
 // Backend is a connection to Asynq's queues.
@@ -53,14 +52,20 @@ type Options struct {
 // requestTimeout limits each request to Redis.
 const requestTimeout = 5 * time.Second
 
-// Open returns a Backend for a redis:// or rediss:// URL. It does not connect. Parameters
-// such as ?read_timeout=4s and ?pool_size=200 set the options of package go-redis.
+// Open returns a Backend for one of these URLs. It does not connect.
+//
+//	redis://user:password@host:6379/0
+//	redis-sentinel://user:password@host1,host2/0?master=NAME
+//	redis-cluster://user:password@host1,host2
+//
+// For TLS, write rediss instead of redis. The parameters cacertfile, certfile and keyfile name a
+// private authority and a client certificate. Others, such as ?read_timeout=4s, are those of go-redis.
 func Open(url string, opts ...Options) (*Backend, error) {
-	options, err := parseURL(url)
+	client, err := redisconn.Open(url)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("asynq: %w", err)
 	}
-	return newBackend(redis.NewClient(options), opts)
+	return newBackend(client, opts)
 }
 
 // New returns a Backend for the connection options of asynq.NewClient. It does
@@ -70,7 +75,23 @@ func New(connection asynq.RedisConnOpt, opts ...Options) (*Backend, error) {
 	if !ok {
 		return nil, fmt.Errorf("asynq: %T does not create a client of go-redis v9", connection)
 	}
+	followFailovers(client, connection)
 	return newBackend(client, opts)
+}
+
+func followFailovers(client redis.UniversalClient, connection asynq.RedisConnOpt) {
+	if cluster, ok := client.(*redis.ClusterClient); ok {
+		redisconn.FollowCluster(cluster)
+	}
+	switch o := connection.(type) {
+	case *asynq.RedisFailoverClientOpt:
+		followFailovers(client, *o)
+	case asynq.RedisFailoverClientOpt:
+		redisconn.FollowSentinels(client, &redis.FailoverOptions{
+			MasterName: o.MasterName, SentinelAddrs: o.SentinelAddrs, SentinelUsername: o.SentinelUsername,
+			SentinelPassword: o.SentinelPassword, DialTimeout: o.DialTimeout, TLSConfig: o.TLSConfig,
+		})
+	}
 }
 
 func newBackend(client redis.UniversalClient, opts []Options) (*Backend, error) {
@@ -115,42 +136,4 @@ func (b *Backend) Close() error {
 		return fmt.Errorf("asynq: close while %d calls of Consume run: end their contexts and wait for them first", n)
 	}
 	return b.redis.Close()
-}
-
-// errURL does not quote the URL, because it may contain a password.
-var errURL = errors.New("asynq: the Redis URL is not valid: write redis://user:password@host:port/database, " +
-	"or rediss:// for TLS, and percent-encode special characters of the password")
-
-func parseURL(rawURL string) (*redis.Options, error) {
-	u, err := url.Parse(rawURL)
-	if err != nil || u.Fragment != "" || (u.Scheme != "redis" && u.Scheme != "rediss") {
-		return nil, errURL
-	}
-	o, err := redis.ParseURL(rawURL)
-	if err != nil {
-		o, err = redis.ParseURL(withoutNewOptions(*u))
-	}
-	if err != nil {
-		return nil, errURL
-	}
-	for _, timeout := range []*time.Duration{&o.DialTimeout, &o.ReadTimeout, &o.WriteTimeout, &o.PoolTimeout} {
-		*timeout = cmp.Or(*timeout, 2*time.Second)
-	}
-	o.PoolSize = cmp.Or(o.PoolSize, 100)
-	o.MaxRetries = cmp.Or(o.MaxRetries, 1) // reports an outage early
-	o.DialerRetries = 1
-	o.DisableIdentity = true // some proxies refuse the command
-	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
-	return o, nil
-}
-
-// withoutNewOptions removes the options of go-redis v9.23 that older versions refuse. They only
-// tune its pools, and the commands were released with that version.
-func withoutNewOptions(u url.URL) string {
-	query := u.Query()
-	for _, name := range []string{"conn_max_lifetime_jitter", "pipeline_pool_size", "pipeline_read_buffer_size", "pipeline_write_buffer_size"} {
-		query.Del(name)
-	}
-	u.RawQuery = query.Encode()
-	return u.String()
 }

@@ -40,9 +40,17 @@ func TestEnqueueLikeAsynqsClient(t *testing.T) {
 	}
 }
 
+func optionsOf(url string) (*redis.Options, error) {
+	b, err := Open(url)
+	if err != nil {
+		return nil, err
+	}
+	return b.redis.(*redis.Client).Options(), b.Close()
+}
+
 func TestParseURL(t *testing.T) {
 	t.Parallel()
-	o, err := parseURL("rediss://user:p%40ss@redis.example:6380/3?pool_size=7&read_timeout=4s")
+	o, err := optionsOf("rediss://user:p%40ss@redis.example:6380/3?pool_size=7&read_timeout=4s")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +112,7 @@ func TestNewLimitsWaits(t *testing.T) {
 }
 
 func TestURLWithOptionsOfNewerGoRedis(t *testing.T) {
-	o, err := parseURL("redis://127.0.0.1/0?pool_size=7&conn_max_lifetime_jitter=1s&pipeline_pool_size=2&pipeline_read_buffer_size=4096&pipeline_write_buffer_size=4096")
+	o, err := optionsOf("redis://127.0.0.1/0?pool_size=7&conn_max_lifetime_jitter=1s&pipeline_pool_size=2&pipeline_read_buffer_size=4096&pipeline_write_buffer_size=4096")
 	if err != nil || o.PoolSize != 7 {
 		t.Errorf("got %+v, %v", o, err)
 	}

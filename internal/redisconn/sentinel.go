@@ -1,0 +1,85 @@
+package redisconn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// FollowSentinels makes a client ask all Sentinels when it cannot connect. go-redis keeps asking
+// the same one after a timeout, so one silent Sentinel would prevent every new connection.
+func FollowSentinels(client redis.UniversalClient, o *redis.FailoverOptions) {
+	client.AddHook(sentinels{o})
+}
+
+type sentinels struct{ *redis.FailoverOptions }
+
+func (sentinels) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+
+func (sentinels) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (s sentinels) DialHook(next redis.DialHook) redis.DialHook {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		limit := cmp.Or(s.DialTimeout, timeout)
+		first, cancel := context.WithTimeout(ctx, limit/2)
+		defer cancel()
+		conn, err := next(first, network, address)
+		if err == nil || errors.Is(ctx.Err(), context.Canceled) {
+			return conn, err
+		}
+		// go-redis does not always return at the deadline, so the second try has its own time.
+		second, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+		defer cancel()
+		if address, err = s.primary(second); err != nil {
+			return nil, err
+		}
+		return redis.NewDialer(&redis.Options{DialTimeout: limit, TLSConfig: s.TLSConfig})(second, network, address)
+	}
+}
+
+// primary returns the first address that a Sentinel answers.
+func (s sentinels) primary(ctx context.Context) (address string, err error) {
+	found, failed := make(chan string, len(s.SentinelAddrs)), make(chan error, len(s.SentinelAddrs))
+	for _, sentinel := range s.SentinelAddrs {
+		client := newNode(&redis.Options{
+			Addr: sentinel, Username: s.SentinelUsername, Password: s.SentinelPassword, TLSConfig: s.TLSConfig,
+			DialTimeout: s.DialTimeout, MaxRetries: -1, ContextTimeoutEnabled: true,
+		})
+		defer client.Close()
+		go func() {
+			switch answer, err := client.Do(ctx, "SENTINEL", "get-master-addr-by-name", s.MasterName).StringSlice(); {
+			case len(answer) == 2:
+				found <- net.JoinHostPort(answer[0], answer[1])
+			case err == nil || errors.Is(err, redis.Nil):
+				failed <- &sentinelError{sentinel, fmt.Errorf("%w %q", errNoMaster, s.MasterName)}
+			default:
+				failed <- &sentinelError{sentinel, err}
+			}
+		}()
+	}
+	err = errors.New("the options name no Sentinel")
+	for range s.SentinelAddrs {
+		select {
+		case address := <-found:
+			return address, nil
+		case err = <-failed:
+		}
+	}
+	return "", err
+}
+
+var errNoMaster = errors.New("it monitors no master")
+
+type sentinelError struct {
+	address string
+	err     error
+}
+
+func (e *sentinelError) Error() string { return "ask Sentinel at " + e.address + ": " + e.err.Error() }
+func (e *sentinelError) Unwrap() error { return e.err }
