@@ -84,6 +84,7 @@ func newOwnPool(url string, reg *waybill.Registry) (*ownPool, error) {
 		}
 		return nil
 	}
+	FollowPrimary(config)
 	own.pool, err = pgxpool.NewWithConfig(context.Background(), config)
 	return own, err
 }

@@ -5,7 +5,16 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill/internal/primary"
 )
+
+// FollowPrimary prepares a new pool for failovers. Call it last before pgxpool.NewWithConfig.
+// Of several hosts, the pool then uses the one that accepts writes. It closes its connections to a
+// silent server once another one accepts writes. NewFromURL and the commands do this themselves.
+func FollowPrimary(config *pgxpool.Config) { primary.Follow(config) }
 
 // After a switchover, the connections of the pool can still lead to the old primary, which
 // accepts no writes or shuts down. New connections reach the new primary.
