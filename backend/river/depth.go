@@ -15,7 +15,7 @@ const maxCount = 100_000
 func (b *Backend) Depth(ctx context.Context, queue string) (backend.Depth, error) {
 	var ready, running int
 	var seconds float64
-	var foreign bool
+	var foreign, readOnly bool
 	err := b.pool.QueryRow(ctx, fmt.Sprintf(`
 SELECT (SELECT count(*) FROM (
            SELECT FROM %[1]s WHERE state = 'available' AND queue = $1 AND kind IS NOT DISTINCT FROM $3 AND scheduled_at <= now() LIMIT $2) AS ready),
@@ -25,13 +25,17 @@ SELECT (SELECT count(*) FROM (
            SELECT scheduled_at FROM %[1]s WHERE state = 'available' AND queue = $1 AND kind IS NOT DISTINCT FROM $3 AND scheduled_at <= now()
            ORDER BY priority, scheduled_at, id LIMIT 1)), 0)::float8,
        coalesce((SELECT kind <> $3 FROM %[1]s WHERE state = 'available' AND queue = $1
-                 ORDER BY priority, scheduled_at, id LIMIT 1), false)`, b.table("river_job")),
-		queue, maxCount, kind).Scan(&ready, &running, &seconds, &foreign)
+                 ORDER BY priority, scheduled_at, id LIMIT 1), false),
+       %[2]s`, b.table("river_job"), readOnlySQL),
+		queue, maxCount, kind).Scan(&ready, &running, &seconds, &foreign, &readOnly)
 	if err != nil {
 		if missing := b.checkTables(ctx, b.pool); missing != nil {
 			err = missing
 		}
 		return backend.Depth{}, fmt.Errorf("depth of queue %s: %w", queue, err)
+	}
+	if readOnly {
+		b.reconnectAfter(errReadOnly)
 	}
 	oldest := time.Duration(seconds * float64(time.Second))
 	return backend.Depth{Ready: &ready, Running: &running, Oldest: &oldest, Foreign: foreign}, nil

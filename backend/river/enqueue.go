@@ -36,6 +36,7 @@ func (b *Backend) Enqueue(ctx context.Context, queue string, messages []waybill.
 	}
 	var result backend.EnqueueError
 	b.enqueue(ctx, queue, messages, &result)
+	b.reconnectAfter(result.Err)
 	if result.Err == nil && result.Rejected == nil {
 		return nil
 	}

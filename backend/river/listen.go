@@ -15,7 +15,9 @@ const listenAgain = 5 * time.Second
 // listen starts a fetch when River's client has inserted a job into a consumed queue.
 func (s *shared) listen(ctx context.Context) {
 	for ctx.Err() == nil {
-		s.warn(ctx, "listening for river's jobs failed, polling until it works", s.listenOnce(ctx))
+		err := s.listenOnce(ctx)
+		s.backend.reconnectAfter(err)
+		s.warn(ctx, "listening for river's jobs failed, polling until it works", err)
 		sleep(ctx, pollInterval)
 	}
 }
@@ -29,10 +31,7 @@ func (s *shared) listenOnce(ctx context.Context) error {
 	defer conn.Release()
 	defer conn.Conn().Close(ctx) // in the pool it would collect notifications
 	for {
-		request, cancel := context.WithTimeout(ctx, requestTimeout)
-		_, err := conn.Exec(request, "LISTEN "+pgx.Identifier{s.backend.schema + ".river_insert"}.Sanitize())
-		cancel()
-		if err != nil {
+		if err := s.subscribe(ctx, conn.Conn()); err != nil {
 			return err
 		}
 		s.pollDue.send() // for jobs that were inserted before LISTEN
@@ -40,6 +39,16 @@ func (s *shared) listenOnce(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+func (s *shared) subscribe(ctx context.Context, conn *pgx.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	readOnly, err := conn.Exec(ctx, "LISTEN "+pgx.Identifier{s.backend.schema + ".river_insert"}.Sanitize()+"; SELECT WHERE "+readOnlySQL)
+	if readOnly.RowsAffected() > 0 {
+		return errReadOnly
+	}
+	return err
 }
 
 // receive reads notifications for the time of listenAgain.

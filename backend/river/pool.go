@@ -5,6 +5,8 @@ import (
 	"net"
 
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill/internal/primary"
 )
 
 // newPool returns the connections of the consumers, so that they cannot use up those of the store.
@@ -23,6 +25,7 @@ func (b *Backend) newPool(life context.Context) (*pgxpool.Pool, error) {
 		}
 		return connection{conn, context.AfterFunc(life, func() { conn.Close() })}, nil
 	}
+	primary.Follow(config)
 	return pgxpool.NewWithConfig(context.WithoutCancel(life), config)
 }
 

@@ -36,8 +36,9 @@ type Backend struct {
 
 	closeTimeout time.Duration
 
-	mu     sync.Mutex
-	shared *shared // nil while no Consume runs
+	mu            sync.Mutex
+	shared        *shared // nil while no Consume runs
+	reconnectedAt time.Time
 }
 
 var (
