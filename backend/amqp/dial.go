@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,12 +14,14 @@ import (
 )
 
 const (
-	dialTimeout  = 10 * time.Second // includes the login
+	dialTimeout  = 10 * time.Second       // includes the login
+	headStart    = 500 * time.Millisecond // of a node, before the next one is tried too
 	writeTimeout = 15 * time.Second
 	heartbeatGap = 10 * time.Second // a server that is silent for twice as long is considered dead
 )
 
-// dialer connects to the first node that answers. Each dial begins with the next node.
+// dialer connects to the first node that answers. Each dial begins with the next node, which
+// spreads the connections and leaves a node that accepts logins but does not work.
 type dialer struct {
 	nodes []node
 	dials atomic.Uint64
@@ -25,23 +29,47 @@ type dialer struct {
 
 // dial opens a connection. Its name contains the purpose, which RabbitMQ's tools show.
 func (d *dialer) dial(ctx context.Context, purpose string) (*session, error) {
-	var failed error
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	sessions, errs := make([]*session, len(d.nodes)), make([]error, len(d.nodes))
 	first := int(d.dials.Add(1)-1) % len(d.nodes)
+	var attempts sync.WaitGroup
 	for i := range d.nodes {
-		s, err := d.nodes[(first+i)%len(d.nodes)].dial(ctx, purpose)
-		if err == nil {
-			return s, nil
-		}
-		if failed == nil {
-			failed = err
-		} else {
-			failed = fmt.Errorf("%w; %w", failed, err)
+		failed := make(chan struct{})
+		attempts.Go(func() {
+			if sessions[i], errs[i] = d.nodes[(first+i)%len(d.nodes)].dial(ctx, purpose); errs[i] != nil {
+				close(failed)
+			} else {
+				cancel()
+			}
+		})
+		select {
+		case <-ctx.Done():
+		case <-failed:
+		case <-time.After(headStart):
 		}
 		if ctx.Err() != nil {
 			break
 		}
 	}
-	return nil, failed
+	attempts.Wait()
+	if sessions = slices.DeleteFunc(sessions, func(s *session) bool { return s == nil }); len(sessions) == 0 {
+		return nil, inOneLine(errs)
+	}
+	for _, spare := range sessions[1:] {
+		spare.close()
+	}
+	return sessions[0], nil
+}
+
+func inOneLine(errs []error) error {
+	all := errs[0]
+	for _, err := range errs[1:] {
+		if err != nil {
+			all = fmt.Errorf("%w; %w", all, err)
+		}
+	}
+	return all
 }
 
 // dial closes the socket when ctx ends, because the library's login accepts no context.
