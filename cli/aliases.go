@@ -256,7 +256,7 @@ func (a *app) queueURL(text string) string {
 	case scheme == "river+sqlite":
 		a.log.Warn("the queue of an earlier release cannot be used", "reason", noRiverOnSQLite)
 	case wire.HasTables(text):
-		text, value := cutOption(text, "poll_only")
+		text, value := wire.CutOption(text, "poll_only")
 		if value != "" {
 			a.warnIgnored("?poll_only", "River also polls without it")
 		}
@@ -275,8 +275,8 @@ func (a *app) rabbitURL(text string) string {
 	var kind, passive string
 	nodes := strings.Split(nextURL.ReplaceAllString(text, "\n$1"), "\n")
 	for i, node := range nodes {
-		node, nodeKind := cutOption(node, "queue_type")
-		node, nodePassive := cutOption(node, "passive")
+		node, nodeKind := wire.CutOption(node, "queue_type")
+		node, nodePassive := wire.CutOption(node, "passive")
 		nodes[i], kind, passive = node, cmp.Or(kind, nodeKind), cmp.Or(passive, nodePassive)
 	}
 	if passive != "" {
@@ -305,18 +305,6 @@ func (a *app) rabbitURL(text string) string {
 	}
 	first.Host, first.RawQuery = strings.Join(hosts, ","), query.Encode()
 	return first.String()
-}
-
-// cutOption removes an option from the query of a URL, and returns its value.
-func cutOption(text, name string) (rest, value string) {
-	before, after, _ := strings.Cut(text, "?")
-	query, err := url.ParseQuery(after)
-	if err != nil || !query.Has(name) {
-		return text, ""
-	}
-	value = query.Get(name)
-	query.Del(name)
-	return strings.TrimSuffix(before+"?"+query.Encode(), "?"), value
 }
 
 // JSON keys

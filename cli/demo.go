@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/cli/demo"
+	"github.com/waybill-go/waybill/internal/wire"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/web"
 )
@@ -66,7 +67,7 @@ schema and queue there, and removes them at the end.`,
 
 func checkDemo(config demo.Config) error {
 	switch {
-	case config.Store != "" && !strings.HasPrefix(strings.ToLower(config.Store), "postgres"):
+	case config.Store != "" && !wire.IsPostgres(config.Store):
 		return usagef("--store must be a postgres:// URL: omit it to use an SQLite file")
 	case config.Backend != demo.Asynq && config.Backend != demo.Local && !strings.Contains(config.Backend, ":"):
 		return usagef("--backend %s: use asynq, local or a URL", config.Backend)

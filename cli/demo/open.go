@@ -17,6 +17,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/redisconn"
 	"github.com/waybill-go/waybill/internal/wire"
 	"github.com/waybill-go/waybill/store"
 )
@@ -91,7 +92,7 @@ func (d *demo) openQueue(ctx context.Context) error {
 		options.URL = "redis://" + server.Addr() + "?read_timeout=10s" // a busy machine is slow
 	case Local:
 		options.URL = "local:"
-	case "redis", "rediss":
+	case "redis", "rediss", "redis-sentinel", "rediss-sentinel", "redis-cluster", "rediss-cluster":
 		remove = func(ctx context.Context) error { return d.deleteFromRedis(ctx, options.URL) }
 	case "amqp", "amqps":
 		remove = func(context.Context) error { return d.deleteFromRabbitMQ(options.URL) }
@@ -140,13 +141,18 @@ func (d *demo) queueName() string { return d.store.Info().Queue(waybill.DefaultL
 
 // deleteFromRedis deletes all keys of Asynq for the queue.
 func (d *demo) deleteFromRedis(ctx context.Context, rawURL string) error {
-	options, err := redis.ParseURL(rawURL)
+	client, err := redisconn.Open(rawURL)
 	if err != nil {
-		return errors.New("the URL of Redis cannot be parsed")
+		return err
 	}
-	client := redis.NewClient(options)
 	defer client.Close()
-	keys := client.Scan(ctx, 0, "asynq:{"+d.queueName()+"}:*", 1000).Iterator()
+	node, pattern := client, "asynq:{"+d.queueName()+"}:*"
+	if cluster, ok := client.(*redis.ClusterClient); ok {
+		if node, err = cluster.MasterForKey(ctx, pattern); err != nil {
+			return err
+		}
+	}
+	keys := node.Scan(ctx, 0, pattern, 1000).Iterator()
 	for keys.Next(ctx) {
 		if err := client.Unlink(ctx, keys.Val()).Err(); err != nil {
 			return err

@@ -9,7 +9,7 @@ func TestURLMeansTheSameWithEveryPgx(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c := config.ConnConfig; c.Password != "a+b c@d" || c.Host != "one" || c.Port != 5433 || !hasSeveralHosts(c) {
+	if c := config.ConnConfig; c.Password != "a+b c@d" || c.Host != "one" || c.Port != 5433 || place(c) == "one:5433" {
 		t.Errorf("password %q, host %s, port %d, other hosts %v", c.Password, c.Host, c.Port, c.Fallbacks)
 	}
 }

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -17,11 +18,13 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill/internal/primary"
 )
 
 const (
 	minConns       = 4 // for a few parallel calls
-	connectTimeout = 5 * time.Second
+	connectTimeout = primary.ConnectTimeout
 	closeTimeout   = time.Second
 )
 
@@ -73,9 +76,10 @@ func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
 			config.ConnConfig.RuntimeParams[setting] = value
 		}
 	}
-	if hasSeveralHosts(config.ConnConfig) && !strings.Contains(rawURL, "target_session_attrs=") {
-		// Any of them can be the primary after a switchover.
-		config.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
+	chosen := config.ConnConfig.ValidateConnect
+	primary.Follow(config)
+	if strings.Contains(rawURL, "target_session_attrs=") {
+		config.ConnConfig.ValidateConnect = chosen
 	}
 	return config, nil
 }
@@ -83,23 +87,19 @@ func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
 // atInPassword matches URLs that different versions of pgx split at different places.
 var atInPassword = regexp.MustCompile(`^[^/]*//[^/?]*@[^/?]*@`)
 
-func hasSeveralHosts(config *pgx.ConnConfig) bool {
-	return slices.ContainsFunc(config.Fallbacks, func(other *pgconn.FallbackConfig) bool {
-		return other.Host != config.Host || other.Port != config.Port
-	})
-}
-
 // behindPooler reports whether a pooler such as PgBouncer is between the program and the
 // server. Prepared statements fail there, because each transaction can use another
 // connection. A server reports the id of its process at the login. A pooler reports another
 // id than that of the process that runs a query.
 func behindPooler(ctx context.Context, config *pgx.ConnConfig) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, max(config.ConnectTimeout, connectTimeout))
-	defer cancel()
-	conn, err := pgx.ConnectConfig(ctx, config.Copy())
+	config = config.Copy()
+	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, connectTimeout) // pgx applies it to each address
+	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return false, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, max(config.ConnectTimeout, connectTimeout))
+	defer cancel()
 	defer conn.Close(ctx)
 	var pid uint32
 	err = conn.QueryRow(ctx, "SELECT pg_backend_pid()", pgx.QueryExecModeExec).Scan(&pid)
@@ -152,10 +152,15 @@ func remedyFor(refused *pgconn.PgError) string {
 }
 
 func place(config *pgx.ConnConfig) string {
-	if strings.HasPrefix(config.Host, "/") { // the folder of a socket
-		return config.Host
+	var places []string
+	for _, host := range append([]*pgconn.FallbackConfig{{Host: config.Host, Port: config.Port}}, config.Fallbacks...) {
+		if strings.HasPrefix(host.Host, "/") { // the folder of a socket
+			places = append(places, host.Host)
+		} else {
+			places = append(places, net.JoinHostPort(host.Host, strconv.Itoa(int(host.Port))))
+		}
 	}
-	return net.JoinHostPort(config.Host, strconv.Itoa(int(config.Port)))
+	return strings.Join(slices.Compact(places), ", ")
 }
 
 // closePool waits at most closeTimeout, because a server that does not answer would delay

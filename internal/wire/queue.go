@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net/url"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -14,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/backend/river"
+	"github.com/waybill-go/waybill/internal/redisconn"
 )
 
 // QueueOptions select a queue. Only URL is required.
@@ -39,7 +39,7 @@ func OpenQueue(ctx context.Context, o QueueOptions) (queue backend.TaskBackend, 
 	switch scheme, o.URL = splitScheme(o.URL); {
 	case IsLocal(o.URL):
 		return local.New(), func() {}, nil
-	case scheme == "redis" || scheme == "rediss":
+	case redisconn.IsURL(o.URL):
 		opened, err := asynq.Open(o.URL, asynq.Options{Logger: o.Logger})
 		if err != nil {
 			return nil, nil, err
@@ -90,25 +90,18 @@ func HasTables(rawURL string) bool {
 // river opens a separate pool for the queue, so that a busy queue cannot use up the store's
 // connections. The URL can set the schema of River's tables: river:?schema=queue.
 func (o QueueOptions) river(ctx context.Context) (*pgxpool.Pool, river.Options, error) {
-	options := river.Options{Logger: o.Logger}
-	u, err := url.Parse(o.URL)
-	if err != nil || hasLostPassword(o.URL) {
-		return nil, options, errUnreadable
-	}
-	query := u.Query()
-	options.Schema = query.Get("schema")
-	query.Del("schema")
-	u.RawQuery = query.Encode()
-	database, other := strings.CutPrefix(u.String(), "river+")
+	_, rawURL := splitScheme(o.URL)
+	rawURL, schema := CutOption(rawURL, "schema")
+	options := river.Options{Logger: o.Logger, Schema: schema}
+	database, other := strings.CutPrefix(rawURL, "river+")
 	if !other {
-		if u.Opaque != "" || u.Host != "" || u.Path != "" || len(query) > 0 {
+		if rawURL != "river:" && rawURL != "river://" {
 			return nil, options, errors.New("river: takes only ?schema=NAME: use river+postgres://… for another database")
 		}
-		scheme, storeURL := splitScheme(o.StoreURL)
-		if scheme != "postgres" && scheme != "postgresql" {
+		if !IsPostgres(o.StoreURL) {
 			return nil, options, errors.New("river: needs a store in PostgreSQL: set --store to postgres://…, or use river+postgres://…")
 		}
-		database = storeURL
+		_, database = splitScheme(o.StoreURL)
 	}
 	pool, err := openPool(ctx, database, o.Name, minConns)
 	return pool, options, err

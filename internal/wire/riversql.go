@@ -22,11 +22,11 @@ var riverSchemaPattern = regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_]*$`)
 // RiverSQL returns River's migrations for the schema in the URL, or for public. Each runs only if
 // the database lacks it, because the application may have River's tables already.
 func RiverSQL(rawURL string) (string, error) {
-	u, err := url.Parse(rawURL)
-	if err != nil || hasLostPassword(rawURL) {
+	if _, err := url.Parse(rawURL); err != nil && !strings.Contains(rawURL, ",") || hasLostPassword(rawURL) {
 		return "", errUnreadable
 	}
-	name := cmp.Or(u.Query().Get("schema"), "public")
+	_, name := CutOption(rawURL, "schema")
+	name = cmp.Or(name, "public")
 	if !riverSchemaPattern.MatchString(name) {
 		return "", fmt.Errorf("schema %q of River: use letters, digits and _", name)
 	}

@@ -4,24 +4,51 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 )
 
 // Examples for errors and help texts.
 const (
 	StoreExamples = "postgres://user:password@host:5432/database or sqlite:waybill.db"
-	QueueExamples = "redis://user:password@host:6379/0, amqp://user:password@host:5672/vhost, " +
+	QueueExamples = "redis://user:password@host:6379/0, redis-sentinel://host1,host2?master=NAME, " +
+		"redis-cluster://host1,host2, amqp://user:password@host:5672/vhost, " +
 		"river: (River in the store's database), river+postgres://… (River in another one) or local: (no queue, one process)"
 )
 
 // splitScheme returns a URL's scheme in lower case, and the URL with that scheme.
 func splitScheme(rawURL string) (scheme, normalized string) {
+	if converted, ok := keywordURL(rawURL); ok {
+		return "postgres", converted
+	}
 	scheme, _, _ = strings.Cut(rawURL, ":")
 	scheme = strings.ToLower(scheme)
 	return scheme, scheme + rawURL[len(scheme):]
+}
+
+// IsPostgres reports whether a store is in PostgreSQL.
+func IsPostgres(rawURL string) bool {
+	scheme, _ := splitScheme(rawURL)
+	return scheme == "postgres" || scheme == "postgresql"
+}
+
+// CutOption removes a parameter from a URL and returns its first value. It keeps all other bytes,
+// because pgx does not read + as a space.
+func CutOption(rawURL, name string) (rest, value string) {
+	address, query, _ := strings.Cut(rawURL, "?")
+	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
+		parsed, _ := url.ParseQuery(parameter)
+		value = cmp.Or(value, parsed.Get(name))
+		return parsed.Has(name)
+	})
+	if query = strings.Join(kept, "&"); query != "" {
+		address += "?" + query
+	}
+	return address, value
 }
 
 // unknownScheme quotes only a valid scheme, because the text before the colon could be a

@@ -1,10 +1,17 @@
 package wire
 
 import (
+	"fmt"
+	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill/internal/test/fault"
+	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // checkError checks that an error is one line with these parts and without a password.
@@ -106,5 +113,80 @@ func TestHide(t *testing.T) {
 		if got := hide(test.url, test.text); got != test.want {
 			t.Errorf("hide(%s, %q) = %q, want %q", test.url, test.text, got, test.want)
 		}
+	}
+}
+
+// The control is pgx, which reads the same text.
+func TestKeywords(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{
+		"host=db dbname=shop",
+		"  host = db1,db2 port=5433,5434\tuser=ann dbname='the shop' sslmode=disable ",
+		`host=/run/postgresql password='a \'b\' \\ +&@/#%:' options='-c search_path=a,b'`,
+		"host=::1 dbname=first dbname=second password=it's",
+	} {
+		want, err := pgx.ParseConfig(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, rawURL := splitScheme(text)
+		config, err := poolConfig(rawURL, "bridge", 0)
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		fields := func(c *pgx.ConnConfig) [5]string {
+			return [5]string{place(c), c.User, c.Password, c.Database, c.RuntimeParams["options"]}
+		}
+		if got := fields(config.ConnConfig); got != fields(want) {
+			t.Errorf("%s: got %q, want %q", text, got, fields(want))
+		}
+	}
+	for text, want := range map[string]string{
+		"host=db password=top secret dbname=shop": "this is not a URL",
+		"host=db password='secret":                "this is not a URL",
+		"DATABASE_URL=postgres://ann:secret@db":   "this is not a URL",
+		"host=db password=secret sslmode=no":      "the URL cannot be used",
+	} {
+		_, _, err := OpenStore(t.Context(), StoreOptions{URL: text})
+		checkError(t, err, want)
+	}
+}
+
+func TestRiverKeepsParameters(t *testing.T) {
+	t.Parallel()
+	database := services.Postgres(t)
+	c, err := pgx.ParseConfig(database)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keywords := fmt.Sprintf("host=%s port=%d user=%s password='%s' dbname=%s application_name='a b+c'", c.Host, c.Port, c.User, c.Password, c.Database)
+	address, _, _ := strings.Cut(database, "?")
+	for _, o := range []QueueOptions{
+		{URL: "river+" + address + "?schema=jobs&application_name=a%20b+c"},
+		{URL: "river:?schema=jobs", StoreURL: keywords},
+	} {
+		pool, options, err := o.river(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer pool.Close()
+		var name string
+		if err := pool.QueryRow(t.Context(), "SHOW application_name").Scan(&name); err != nil || name != "a b+c" || options.Schema != "jobs" {
+			t.Errorf("name %q, schema %q, error %v", name, options.Schema, err)
+		}
+	}
+}
+
+func TestSilentFirstHost(t *testing.T) {
+	t.Parallel()
+	u, err := url.Parse(services.Postgres(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	silent := fault.NewProxy(t, u.Host)
+	silent.Hold()
+	u.Host = silent.Addr() + "," + u.Host
+	if _, err := Migrate(t.Context(), StoreOptions{URL: u.String()}); err != nil {
+		t.Error(err)
 	}
 }
