@@ -48,7 +48,7 @@ PACKAGES = $(if $(ALL),./internal/test/e2e ./backend/... ./store/... ./web ./cli
 SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --include='*_test.go' '//go:build soak' .))),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test race sqlmodule lint compat old-program test-newest model bench bench-backends incident soak services services-stop
+.PHONY: help demo build dist test race sqlmodule lint compat old-program test-newest model bench bench-backends incident soak matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker and the tests faster.
 build test: export GOGC ?= 400
@@ -83,7 +83,7 @@ lint: ## run gofmt, go vet and staticcheck
 	@out="$$(gofmt -l .)"; [ -z "$$out" ] || { echo "run gofmt -w on:" $$out >&2; exit 1; }
 	@for module in $(dir $(shell find . -name go.mod -not -path '*/testdata/*')); do \
 		echo "lint $$module"; \
-		(cd $$module && $(GO) vet -tags soak ./... && $(STATICCHECK) -tags soak ./...) || exit 1; \
+		(cd $$module && $(GO) vet -tags soak,matrix ./... && $(STATICCHECK) -tags soak,matrix ./...) || exit 1; \
 	done
 
 compat: ## compare the exported Go API with its baseline
@@ -109,6 +109,10 @@ incident: ## run a burst that takes longer than its lease, with and without the 
 
 soak: ## run the long tests, with faults
 	@$(WITH_SERVICES); WAYBILL_TEST_LONGER=$(LONGER) $(TEST) -tags soak -p 1 -timeout $(LONGER)h $(ARGS) $(SOAK_PACKAGES)
+
+# Without a package as its argument, go test prints the output at once.
+matrix: ## test other server versions and failovers; needs micromamba (RUN=Suites, RUN=Failover/sentinel)
+	@cd internal/test/matrix && $(TEST) -tags matrix -timeout 1h $(ARGS)
 
 services: ## start PostgreSQL, Redis and RabbitMQ, and print their URLs
 	@$(SERVICES) up

@@ -156,7 +156,7 @@ func (s *Server) Kill() {
 	}
 }
 
-// Freeze suspends the server until the end of the test. Its connections stay open without
+// Freeze suspends the server until Kill or the end of the test. Its connections stay open without
 // an answer, like those of a lost machine.
 func (s *Server) Freeze() { s.t.Cleanup(s.run.Freeze()) }
 

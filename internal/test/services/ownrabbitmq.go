@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -18,6 +19,12 @@ import (
 // rabbitmqBin has RabbitMQ's own programs. Those in the PATH are wrappers that need Debian's
 // user and settings.
 const rabbitmqBin = "/usr/lib/rabbitmq/bin"
+
+func rabbitmqProgram(name string) string {
+	return cmp.Or(replacement(name), filepath.Join(rabbitmqBin, name))
+}
+
+func erlangProgram(name string) string { return cmp.Or(replacement(name), name) }
 
 // RabbitMQNode is a RabbitMQ for one test, without the management plugin. Use Eval, or Ctl,
 // which takes about 3 s.
@@ -52,7 +59,7 @@ func (n *RabbitMQNode) AddNode() *RabbitMQNode {
 
 func ownRabbitMQ(t testing.TB, home, names, password string) *RabbitMQNode {
 	t.Helper()
-	program := filepath.Join(rabbitmqBin, "rabbitmq-server")
+	program := rabbitmqProgram("rabbitmq-server")
 	if _, err := os.Stat(program); err != nil {
 		t.Fatal("rabbitmq-server is not installed: run make services as root, or apt-get install rabbitmq-server")
 	}
@@ -68,7 +75,7 @@ func ownRabbitMQ(t testing.TB, home, names, password string) *RabbitMQNode {
 	plugins := filepath.Join(s.dir, "enabled_plugins")
 	n.write(plugins, "[].\n")
 	n.env = []string{
-		"PATH=" + os.Getenv("PATH"), "LANG=C.UTF-8",
+		"PATH=" + strings.TrimPrefix(os.Getenv(Programs)+":"+os.Getenv("PATH"), ":"), "LANG=C.UTF-8",
 		"HOME=" + home, // with the cookie that Ctl needs
 		"ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=" + port(names),
 		"RABBITMQ_CONF_ENV_FILE=/dev/null", "RABBITMQ_NODENAME=" + n.name,
@@ -90,12 +97,27 @@ func ownRabbitMQ(t testing.TB, home, names, password string) *RabbitMQNode {
 	return n
 }
 
+// Manage starts the management plugin and returns its URL, for WAYBILL_TEST_AMQP_API.
+func (n *RabbitMQNode) Manage() string {
+	n.t.Helper()
+	addr, err := FreeAddr()
+	must(n.t, err)
+	n.Stop()
+	path := filepath.Join(n.dir, "rabbitmq.conf")
+	config, err := os.ReadFile(path)
+	must(n.t, err)
+	n.write(path, fmt.Sprintf("%smanagement.tcp.ip = 127.0.0.1\nmanagement.tcp.port = %s\n", config, port(addr)))
+	n.write(filepath.Join(n.dir, "enabled_plugins"), "[rabbitmq_management].\n")
+	n.Start()
+	return "http://" + addr
+}
+
 // Ctl runs rabbitmqctl on the node and returns its output.
 func (n *RabbitMQNode) Ctl(args ...string) string {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*timeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(rabbitmqBin, "rabbitmqctl"), append([]string{"-q", "-n", n.name}, args...)...)
+	cmd := exec.CommandContext(ctx, rabbitmqProgram("rabbitmqctl"), append([]string{"-q", "-n", n.name}, args...)...)
 	cmd.Env, cmd.Dir = n.env, n.dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // see startIn
 	output, err := cmd.CombinedOutput()
@@ -111,7 +133,7 @@ func (n *RabbitMQNode) Eval(expression string) string {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "erl_call", "-sname", n.name, "-e")
+	cmd := exec.CommandContext(ctx, erlangProgram("erl_call"), "-sname", n.name, "-e")
 	cmd.Env, cmd.Dir, cmd.Stdin = n.env, n.dir, strings.NewReader(expression+".\n")
 	output, err := cmd.CombinedOutput()
 	value, ok := strings.CutPrefix(string(output), "{ok, ")
@@ -136,7 +158,7 @@ func ownPortMapper(t testing.TB, dir string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run, err := startIn(dir, nil, "epmd", "-address", "127.0.0.1", "-port", port(addr))
+	run, err := startIn(dir, nil, erlangProgram("epmd"), "-address", "127.0.0.1", "-port", port(addr))
 	if err != nil {
 		t.Fatalf("start epmd: %v", err)
 	}

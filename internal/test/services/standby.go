@@ -3,6 +3,7 @@ package services
 import (
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -23,4 +24,11 @@ func (s *Server) Exec(statements ...string) {
 	for _, statement := range statements {
 		adminExec(s.t, s.URL, statement)
 	}
+}
+
+// Crash ends a PostgreSQL at once, without a checkpoint. Unlike Kill, it leaves no shared memory.
+func (s *Server) Crash() {
+	s.run.Signal(syscall.SIGQUIT)
+	s.run.Wait(timeout)
+	s.Kill()
 }
