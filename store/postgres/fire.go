@@ -162,7 +162,7 @@ WITH fired AS MATERIALIZED (
     INSERT INTO waybill.delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at,
                   unique_key_1, unique_key_2)
     SELECT fired.id, d.receiver, d.target, d.digest, d.max_attempts,
-           CASE d.receiver WHEN '` + orderedReceiver + `' THEN GREATEST(due.at, (SELECT clock_timestamp())) ELSE due.at END,
+           CASE d.receiver WHEN $20::text THEN GREATEST(due.at, (SELECT clock_timestamp())) ELSE due.at END,
            due.at, d.key_1, d.key_2
       FROM unnest($11::bigint[], $12::text[], $13::text[], $14::bytea[], $15::integer[], $16::timestamptz[], $17::bigint[],
                   $18::text[], $19::text[])
@@ -205,7 +205,7 @@ func (f *firedEvents) args() []any {
 		column(f.plans, func(p *waybill.Plan) *int64 { return orNull(p.Event.CausationID) }),
 		column(f.plans, func(p *waybill.Plan) *string { return orNull(p.Suppressed) }),
 		column(f.plans, func(p *waybill.Plan) *int32 { return orNull(int32((p.Keep + time.Second - 1) / time.Second)) }),
-	}, deliveryArgs(f.deliveries)...)
+	}, append(deliveryArgs(f.deliveries), orderedReceiver)...)
 }
 
 // plannedRow is a new delivery. event is the place of its event, from 1, or the id in a replay.
