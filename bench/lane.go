@@ -15,7 +15,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bench/scratch"
 	"github.com/waybill-go/waybill/internal/wire"
 	"github.com/waybill-go/waybill/relay"
@@ -32,10 +31,10 @@ const (
 
 // kind is a combination of store and queue.
 type kind struct {
-	name   string
-	queue  string        // its URL
-	check  time.Duration // Asynq: how often an idle worker polls the queue
-	sqlite bool          // the store is an SQLite file
+	name  string
+	queue string // its URL
+
+	sqlite bool // the store is an SQLite file
 }
 
 // lane is an empty store and an empty queue for one run.
@@ -96,28 +95,19 @@ func (b *bench) openStore(ctx context.Context, l *lane, k kind) error {
 }
 
 func (b *bench) openQueue(ctx context.Context, l *lane, k kind) error {
-	if k.check > 0 {
-		queue, err := asynq.Open(k.queue, asynq.Options{CheckInterval: k.check, Logger: log})
-		if err != nil {
-			return err
-		}
-		l.queue = queue
-		l.OnEnd(func(context.Context) error { return queue.Close() })
-	} else {
-		options := wire.QueueOptions{URL: k.queue, StoreURL: b.database, Logger: log}
-		if wire.HasTables(k.queue) { // each run needs new tables, because River keeps finished jobs
-			options.URL = withParameter(k.queue, "schema=river_"+scratch.Random())
-		}
-		if _, err := wire.MigrateQueue(ctx, options); err != nil {
-			return err
-		}
-		queue, closeQueue, err := wire.OpenQueue(ctx, options)
-		if err != nil {
-			return err
-		}
-		l.queue = queue
-		l.OnEnd(func(context.Context) error { closeQueue(); return nil })
+	options := wire.QueueOptions{URL: k.queue, StoreURL: b.database, Logger: log}
+	if wire.HasTables(k.queue) { // each run needs new tables, because River keeps finished jobs
+		options.URL = withParameter(k.queue, "schema=river_"+scratch.Random())
 	}
+	if _, err := wire.MigrateQueue(ctx, options); err != nil {
+		return err
+	}
+	queue, closeQueue, err := wire.OpenQueue(ctx, options)
+	if err != nil {
+		return err
+	}
+	l.queue = queue
+	l.OnEnd(func(context.Context) error { closeQueue(); return nil })
 	l.OnEnd(func(ctx context.Context) error { return scratch.DeleteQueue(ctx, k.queue, l.queueName()) })
 	return nil
 }

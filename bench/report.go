@@ -127,14 +127,12 @@ func (b *bench) asynqLatency(ctx context.Context) error {
 		return nil
 	}
 	fmt.Fprintf(b.out, "\nfrom fire to run, at %d events/s\n%-32s%12s%12s\n", firesPerSecond, "", "p50", "p99")
-	for _, check := range []time.Duration{100 * time.Millisecond, 10 * time.Millisecond} {
-		k := kind{name: fmt.Sprintf("asynq, check interval %s", check), queue: b.redis, check: check}
-		p50, p99, err := b.percentiles(ctx, k)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(b.out, "%-32s%12s%12s\n", k.name, p50, p99)
+	k := kind{name: "asynq", queue: b.redis}
+	p50, p99, err := b.percentiles(ctx, k)
+	if err != nil {
+		return err
 	}
+	fmt.Fprintf(b.out, "%-32s%12s%12s\n", k.name, p50, p99)
 	return nil
 }
 
@@ -149,7 +147,6 @@ func (b *bench) compareBackends(ctx context.Context) error {
 	}
 	kinds := []kind{
 		{name: "asynq", queue: b.redis},
-		{name: "asynq, check interval 10ms", queue: b.redis, check: 10 * time.Millisecond},
 		{name: "river, the store's database", queue: "river:"},
 		{name: "river, another database", queue: "river+" + other},
 		{name: "rabbitmq, quorum queue", queue: b.amqp},
