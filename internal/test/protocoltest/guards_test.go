@@ -12,6 +12,7 @@ var mustHappen = []string{
 	"the clock was set back during a run", "the clock was set back during a transaction",
 	"two workers tried to take a row at once", "two acks of a run overlapped", "a replay ran during an ack",
 	"a delivery was cancelled", "an operator tried to cancel a claimed delivery", "a delivery came back from the history",
+	"a message was sent again under its claim", "a message was sent again under a new claim",
 }
 
 func TestStoreWithAllGuards(t *testing.T) {

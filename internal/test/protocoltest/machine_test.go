@@ -91,6 +91,7 @@ func (m *machine) steps() map[string]step {
 	room := func() bool { return len(m.withStatus(owed)) < maxOwed }
 	any := func() bool { return len(m.deliveries) > 0 }
 	anyOwed := func() bool { return len(m.withStatus(owed)) > 0 }
+	anyQueued := func() bool { return len(m.withStatus(func(s waybill.Status) bool { return s == waybill.Queued })) > 0 }
 	settled := func() bool { return len(m.withStatus(waybill.Status.Settled)) > 0 && room() }
 	running := func() bool { return len(m.runs()) > 0 }
 	sent := func() bool { return len(m.sent) > 0 }
@@ -104,6 +105,7 @@ func (m *machine) steps() map[string]step {
 		"relay claims":      {6, anyOwed, func() { m.relayClaims(false) }},
 		"relay claims and sends in a transaction": {3, anyOwed, func() { m.relayClaims(true) }},
 		"relay sends":                    {4, relaying, m.relaySends},
+		"relay sends again":              {2, anyQueued, m.relayResends},
 		"relay releases":                 {1, relaying, m.relayReleases},
 		"relay is killed":                {1, relaying, m.relayIsKilled},
 		"old message returns":            {1, sent, func() { m.queue = append(m.queue, pick(m, "message", m.sent)) }},
