@@ -28,6 +28,3 @@ func MaxLostRuns(ctx context.Context) int {
 	}
 	return math.MaxInt32
 }
-
-// NotRun begins the last error of a row that a worker has released because it could not run it.
-const NotRun = "not run: "

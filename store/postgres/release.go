@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
 )
 
 func (o *operations) Release(ctx context.Context, messages []waybill.Message, delay time.Duration) (released int, err error) {
 	for _, round := range distinct(messages) {
 		held := column(round, func(i int) waybill.Message { return messages[i] })
 		what := fmt.Sprintf("release %d deliveries", len(round))
-		rows, err := find(ctx, o, what, scanOlder, releaseRowsSQL, append(claimArgs(held), delay.Microseconds())...)
+		rows, err := find(ctx, o, what, scanOlder, releaseRowsSQL, append(claimArgs(held), delay.Microseconds(), store.Reason(ctx))...)
 		if err != nil {
 			return released, err
 		}
@@ -26,7 +27,7 @@ func (o *operations) Release(ctx context.Context, messages []waybill.Message, de
 // stays on the row, because the next one has to be later.
 const releaseRowsSQL = `
 UPDATE waybill.delivery
-   SET status = 'pending',
+   SET status = 'pending', last_error = COALESCE(NULLIF($5::text, ''), last_error),
        available_at = CASE WHEN $4::bigint <= 0 THEN available_at ELSE now() + $4::bigint * interval '1 microsecond' END,
        starts = starts - CASE WHEN taken_at IS NULL THEN 0 ELSE 1 END,
        lease_expires_at = NULL, enqueued_at = NULL, taken_at = NULL

@@ -172,6 +172,7 @@ func (b *testBundle) expiredAfter(maxWait time.Duration, passed time.Time) []int
 }
 
 var releaseCases = []testCase{
+	{"writes its reason on the row, and not into the history", releaseWithReason},
 	{"makes the row pending and keeps its claim", func(b *testBundle) {
 		b.setup("a")
 		message := b.claimed(1)[0]

@@ -111,6 +111,7 @@ func (s *Store) Release(ctx context.Context, claims []waybill.Message, delay tim
 				row.Starts--
 			}
 			row.Status, row.EnqueuedAt, row.TakenAt, row.LeaseExpiresAt = pending, time.Time{}, time.Time{}, time.Time{}
+			row.LastError = cmp.Or(store.Reason(ctx), row.LastError)
 			if delay > 0 {
 				row.AvailableAt = t.now.Add(delay)
 			}
