@@ -29,9 +29,14 @@ func (o *operations) Take(ctx context.Context, worker string, messages []waybill
 		column(declared, func(r *waybill.Receiver) string { return r.Lane }),
 		store.MaxLostRuns(ctx), size)
 	ids := args[0]
-	err := o.send(ctx, query(&deliveries, scan.Taken, takeSQL, args...), query(&events, scan.Event, takenEventsSQL, ids, worker))
-	if err == nil && len(deliveries) == 0 && len(messages) > 1 {
-		err = o.checkSize(ctx, ids)
+	take := func(eventsRead bool) statement {
+		return query(&deliveries, scan.Taken, takeSQL, append(args, eventsRead)...)
+	}
+	err := o.send(ctx, take(false), query(&events, scan.Event, takenEventsSQL, ids, worker))
+	if err == nil && len(deliveries) == 0 {
+		if events, err = o.eventsFirst(ctx, messages, size); err == nil && events != nil {
+			err = o.send(ctx, take(true))
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("take %d deliveries: %w", len(messages), err)
@@ -49,22 +54,39 @@ func (o *operations) Take(ctx context.Context, worker string, messages []waybill
 	return deliveries, nil
 }
 
-// maxTakenSize limits the payloads of one answer, in bytes as they are stored. Otherwise a
+// maxTakenSize limits the payloads of one answer, in bytes as they are sent. Otherwise a
 // batch could take longer than its timeout each time. A single row has no limit.
 const maxTakenSize int64 = 4 << 20
 
-// checkSize returns an error if the rows were not taken because their payloads are too large.
-func (o *operations) checkSize(ctx context.Context, ids any) error {
-	size, err := findOne(ctx, o, "add up their payloads", scan.One[int64], `SELECT (`+takenSizeSQL+`)`, ids)
-	if err == nil && size > maxTakenSize {
-		err = fmt.Errorf("payloads of %d MB: %w", size>>20, store.ErrTooLarge)
+// eventsFirst finds out why a take got no rows. It returns the events if they have to be read
+// before the take, and otherwise nil.
+func (o *operations) eventsFirst(ctx context.Context, messages []waybill.Message, limit int64) ([]*waybill.Event, error) {
+	var size, suspects []int64
+	args := claimArgs(messages)
+	err := o.send(ctx, query(&size, scan.One, takenSizeSQL, args...), query(&suspects, scan.One, suspectsSQL, args...))
+	switch {
+	case err != nil:
+		return nil, err
+	case size[0] > limit:
+		return nil, fmt.Errorf("payloads of %d MB: %w", size[0]>>20, store.ErrTooLarge)
+	case len(suspects) == 0:
+		return nil, nil
 	}
-	return err
+	events, err := find(ctx, o, "read their events", scan.Event, `SELECT `+eventColumnsSQL("payload")+heldEventsSQL, args...)
+	return append([]*waybill.Event{}, events...), err // a row without its event is taken too
 }
 
+const heldEventsSQL = ` FROM waybill.event
+        WHERE id = ANY(ARRAY(SELECT event_id FROM waybill.delivery WHERE id = ANY(ARRAY(` + heldSQL + `))))`
+
+// takenSizeSQL measures the text, because pg_column_size counts compressed bytes.
 const takenSizeSQL = `
-       SELECT COALESCE(sum(pg_column_size(payload)), 0)::bigint FROM waybill.event
-        WHERE id = ANY(ARRAY(SELECT event_id FROM waybill.delivery WHERE id = ANY($1::bigint[])))`
+       SELECT (COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0))::bigint` + heldEventsSQL
+
+// suspectsSQL selects rows for which the answer to an earlier take may have been lost. Their events
+// are read before the take. Otherwise a payload that never arrives would count as a lost run each time.
+const suspectsSQL = heldSQL + `
+          AND (starts > attempts OR starts_with(last_error, '` + store.NotRun + `'))`
 
 // takeSQL compares the claim and not the lease: an expired row that no relay has claimed
 // again can still run. It changes no column that has an index.
@@ -84,6 +106,7 @@ UPDATE waybill.delivery
                 JOIN waybill.pause AS p ON p.lane = declared.lane AND p.receiver IN ('', declared.receiver)
                WHERE p.until IS NULL OR p.until > now()))
           AND starts - attempts <= $8::integer
+          AND ($10::boolean OR cardinality(ARRAY(` + suspectsSQL + `)) = 0)
           AND (` + takenSizeSQL + `) <= $9::bigint` + lockSQL + `))
 RETURNING id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at, claimed_by, claimed_at,
        starts - attempts - 1`

@@ -1,20 +1,27 @@
 package postgres
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 )
 
-// One answer would have 12 MB. The worker takes the halves of a batch after an error.
+// One answer would have 12 MB, although the payloads are stored in 150 kB.
+// The worker takes the halves of a batch after an error.
 func TestTakeLimitsTheSizeOfABatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t, 2)
-	run(t, b.pool, "ALTER TABLE waybill.event ALTER payload SET STORAGE EXTERNAL") // not compressed
 	payload := []byte(`"` + strings.Repeat("x", 2<<20) + `"`)
 	for range 6 {
 		if _, err := b.store.FireNow(t.Context(), waybill.Event{Name: "order.placed", Payload: payload}); err != nil {
@@ -51,4 +58,54 @@ func TestTakeARowThatTheDatabaseRefuses(t *testing.T) {
 		}
 	}
 	b.take(messages[0], messages[2])
+}
+
+// lossyConn breaks when a payload arrives.
+type lossyConn struct{ net.Conn }
+
+func (c lossyConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if bytes.Contains(p[:n], []byte("never arrives")) {
+		return 0, io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
+// Relays fail a row after four lost runs. A payload that never reaches a worker must not cause them.
+func TestLostAnswersAddUpToOneLostRun(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 2)
+	config := b.pool.Config()
+	config.ConnConfig.TLSConfig = nil
+	config.ConnConfig.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return lossyConn{conn}, err
+	}
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(pool.Close)
+	lossy, err := Open(t.Context(), pool, orders())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.store.FireNow(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte(`"never arrives"`)}); err != nil {
+		t.Fatal(err)
+	}
+	messages := b.claim(1, "mail")
+	for day := range time.Duration(5) {
+		if _, err := lossy.Take(t.Context(), "worker", messages); err == nil {
+			t.Fatal("the answer arrived")
+		}
+		b.store.SetClockOffset((day + 1) * 24 * time.Hour)
+		rows, err := b.store.Claim(t.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{"mail"}, Limit: 1, Lease: time.Minute, Expired: true})
+		if err != nil || len(rows) != 1 || rows[0].LostRuns > 1 {
+			t.Fatalf("claimed %+v, %v; want at most one lost run", rows, err)
+		}
+		messages[0] = rows[0].Message
+	}
+	if d := b.take(messages...)[0]; string(d.Event.Payload) != `"never arrives"` {
+		t.Errorf("another worker got the payload %q", d.Event.Payload)
+	}
 }
