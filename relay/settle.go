@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/record"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -17,25 +18,25 @@ func (r *Relay) crashes(row store.Claimed) bool { return row.LostRuns >= r.confi
 // others. If the database does not answer, these rows wait for their leases.
 func (r *Relay) failCrashing(ctx context.Context, rows []store.Claimed) []store.Claimed {
 	var crashing []store.Claimed
-	var acks []store.Ack
+	var acks []*record.Write
 	for _, row := range rows {
 		if r.crashes(row) {
 			crashing = append(crashing, row)
-			acks = append(acks, store.Ack{
+			acks = append(acks, &record.Write{Ack: store.Ack{
 				Message: row.Message, Status: waybill.Failed,
 				Error: fmt.Sprintf("%d runs ended without an outcome: the receiver may crash its worker", row.LostRuns),
-			})
+			}})
 		}
 	}
 	if len(acks) == 0 {
 		return rows
 	}
-	results, err := r.store.Ack(context.WithoutCancel(ctx), acks)
-	if err != nil {
-		r.log.Error("failing deliveries that crash workers did not succeed", "deliveries", len(acks), "error", err)
-	}
-	for i, result := range results {
-		if result != store.Recorded {
+	record.Send(context.WithoutCancel(ctx), r.store, acks)
+	for i, ack := range acks {
+		if ack.Err != nil {
+			r.log.Error("failing deliveries that crash workers did not succeed", "delivery_id", ack.DeliveryID, "error", ack.Err)
+		}
+		if ack.Err != nil || ack.Lost {
 			continue
 		}
 		r.log.Error("delivery failed for good", "delivery_id", crashing[i].DeliveryID, "receiver", crashing[i].Receiver, "error", acks[i].Error)

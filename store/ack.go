@@ -1,10 +1,15 @@
 package store
 
 import (
+	"errors"
 	"time"
 
 	"github.com/waybill-go/waybill"
 )
+
+// ErrTxUnusable means that the function of Store.Transaction has ended or broken the transaction.
+// The run of such a receiver counts as an attempt.
+var ErrTxUnusable = errors.New("the transaction cannot be used any more")
 
 // Ack is how a run ended, under the run's claim.
 type Ack struct {

@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/record"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -16,8 +17,6 @@ const (
 	// longestPause limits for how long a deferral pauses its receiver, because the other
 	// deliveries may be for destinations without a limit.
 	longestPause = 15 * time.Minute
-	// lockPatience is how long an outcome waits for a row that another session locks.
-	lockPatience = 10 * time.Minute
 	// maxAnswer limits what the history has of a destination's answer, in bytes.
 	maxAnswer = 300
 )
@@ -55,27 +54,26 @@ func shortAnswer(d *waybill.Delivery) string {
 func (w *Worker) releaseRun(r result) {
 	d := r.delivery
 	log := w.logOf(d)
-	switch {
-	case r.delay > 0:
+	if r.err != nil {
 		w.logUnable(log.With("error", r.err), "receiver did not run, row released", d.Receiver, r.delay)
-	default:
+	} else {
 		log.Info("run cancelled by the stop, row released", "took", r.took.Round(time.Millisecond).String())
 	}
-	w.releaseUntilAnswered(log, d.Claim(), r.delay)
+	w.awaitRelease(log, record.Release(d.Claim(), r.delay, r.err))
 }
 
 func (w *Worker) record(r result) {
 	d := r.delivery
 	// The end of the run by the database's clock.
 	endedAt := d.ClaimedAt.Add(r.took)
-	ack, answer, err := w.ackUntilAnswered(outcome(r.receiver, d, r.err, endedAt, rand.Float64()))
-	switch {
+	write := &record.Write{Ack: outcome(r.receiver, d, r.failure, endedAt, rand.Float64())}
+	w.write(write, func() bool { return true })
+	switch ack, err := write.Ack, write.Err; {
 	case err != nil:
 		w.logOf(d).Error("outcome not recorded, the delivery runs again after its lease", "status", ack.Status, "error", err)
 	case r.uncertain && w.succeeded(d):
-		r.err = nil
 		w.acked(r, success(d))
-	case answer == store.Lost:
+	case write.Lost:
 		w.lost(r)
 	default:
 		w.acked(r, ack)
@@ -84,21 +82,20 @@ func (w *Worker) record(r result) {
 }
 
 // outcome turns the error of a run into what the row records. random is in [0, 1).
-func outcome(receiver *waybill.Receiver, d *waybill.Delivery, err error, endedAt time.Time, random float64) store.Ack {
-	if err == nil {
+func outcome(receiver *waybill.Receiver, d *waybill.Delivery, f *failure, endedAt time.Time, random float64) store.Ack {
+	if f == nil {
 		return success(d)
 	}
-	ack := store.Ack{Message: d.Claim(), Status: waybill.Pending, Answer: shortAnswer(d), Error: store.CleanText(err.Error())}
-	wait, deferred, asked := askedWait(err)
-	switch {
-	case waybill.IsPermanent(err):
+	ack := store.Ack{Message: d.Claim(), Status: waybill.Pending, Answer: shortAnswer(d), Error: store.CleanText(f.text)}
+	switch wait := f.wait; {
+	case f.permanent:
 		ack.Status = waybill.Failed
 		return ack
-	case deferred:
+	case f.deferred:
 		// The random part keeps deliveries from returning together.
 		ack.Deferred, ack.Wait = true, wait+time.Duration(random*float64(wait)/5)
 		ack.Counts = !d.DeferredAt.IsZero() && endedAt.Sub(d.DeferredAt) >= receiver.GiveUpAfter
-	case asked:
+	case f.asked:
 		ack.Wait = wait
 	default:
 		ack.Wait = receiver.Backoff.Wait(d.Attempt, random)
@@ -109,73 +106,23 @@ func outcome(receiver *waybill.Receiver, d *waybill.Delivery, err error, endedAt
 	return ack
 }
 
-// askedWait returns what the receiver asked for with waybill.RetryAfter or waybill.Defer.
-func askedWait(err error) (wait time.Duration, deferred, asked bool) {
-	var retry interface{ Retry() (time.Duration, bool) }
-	if !errors.As(err, &retry) {
-		return 0, false, false
-	}
-	wait, deferred = retry.Retry()
-	return max(0, wait), deferred && wait > 0, true
+// write repeats an outcome or a release until it is done, again returns false, or runs are cancelled.
+func (w *Worker) write(write *record.Write, again func() bool) {
+	record.Repeat(w.runs, func() bool {
+		_, _ = w.records.do(write) // the write has its own error
+		return write.Done || !again()
+	})
 }
 
-// ackUntilAnswered repeats an ack while the database does not answer, and while another
-// session locks the row. It returns what was recorded, because the database can refuse the
-// outcome of a run for good.
-func (w *Worker) ackUntilAnswered(ack store.Ack) (store.Ack, store.AckResult, error) {
-	began, refused, send := time.Now(), 0, w.acks.do
-	for try := 1; ; try++ {
-		answer, err := send(ack)
-		switch {
-		case err == nil && answer != store.Busy:
-			w.ackedAt.Store(time.Now().UnixNano())
-			return ack, answer, nil
-		case err == nil:
-			err = errors.New("another session locks the row")
-			if time.Since(began) > lockPatience {
-				return ack, "", err
-			}
-			send = w.ackAlone // then the store can say if it refuses the outcome
-		case refusesData(err) || isRefused(err) && w.ackedAt.Load() > began.UnixNano():
-			if refused++; refused%refusedTries == 0 {
-				simpler, ok := simplify(ack, err)
-				if !ok {
-					return ack, "", err
-				}
-				ack = simpler
-			}
-		}
-		if !pause(w.runs, try) {
-			return ack, "", err
-		}
+func (w *Worker) writeBatch(writes []*record.Write) ([]struct{}, error) {
+	record.Send(w.writes, w.store, writes)
+	failed := slices.DeleteFunc(slices.Clone(writes), func(write *record.Write) bool {
+		return write.Done || write.IsRelease() || errors.Is(write.Err, record.ErrLocked)
+	})
+	if len(failed) > 0 {
+		w.failures.Warn("outcomes not recorded, trying again", "outcomes", len(failed), "error", failed[0].Err)
 	}
-}
-
-// simplify replaces an outcome that the database refuses. The first time it leaves out the
-// texts of the run, and then it makes the delivery fail. Both have the reason.
-func simplify(ack store.Ack, refusal error) (simpler store.Ack, ok bool) {
-	const reason = "the database refuses the outcome: "
-	simplified := strings.HasPrefix(ack.Error, reason)
-	if simplified && ack.Status == waybill.Failed {
-		return ack, false
-	}
-	if simplified {
-		ack = store.Ack{Message: ack.Message, Status: waybill.Failed}
-	}
-	ack.Answer, ack.Error = "", store.CleanText(reason+refusal.Error())
-	return ack, true
-}
-
-func (w *Worker) ackBatch(acks []store.Ack) ([]store.AckResult, error) {
-	return w.store.Ack(w.writes, acks)
-}
-
-func (w *Worker) ackAlone(ack store.Ack) (store.AckResult, error) {
-	results, err := w.ackBatch([]store.Ack{ack})
-	if err != nil {
-		return "", err
-	}
-	return results[0], nil
+	return make([]struct{}, len(writes)), nil
 }
 
 // succeeded reports whether the row has the success of a run, although its commit returned
@@ -189,7 +136,7 @@ func (w *Worker) succeeded(d *waybill.Delivery) bool {
 func (w *Worker) acked(r result, ack store.Ack) {
 	d := r.delivery
 	if w.config.Hooks.Acked != nil {
-		w.config.Hooks.Acked(d, ack)
+		w.hook("Acked", func() { w.config.Hooks.Acked(d, ack) })
 	}
 	if ack.Status == waybill.Succeeded {
 		w.tally.Add(store.Tally{Receiver: d.Receiver, Succeeded: 1})
@@ -222,7 +169,7 @@ func (w *Worker) acked(r result, ack store.Ack) {
 func (w *Worker) lost(r result) {
 	d := r.delivery
 	if w.config.Hooks.Lost != nil {
-		w.config.Hooks.Lost(d)
+		w.hook("Lost", func() { w.config.Hooks.Lost(d) })
 	}
 	w.logOf(d).Warn("lease lost, outcome not recorded: declare a longer lease or timeout",
 		"lease", d.Lease.String(), "took", r.took.Round(time.Millisecond).String())
@@ -231,11 +178,10 @@ func (w *Worker) lost(r result) {
 // pauseReceiver pauses the receiver of a deferral, so that its other deliveries do not
 // meet the same limit. A deferral with a target concerns that target only.
 func (w *Worker) pauseReceiver(r result, ack store.Ack) {
-	if _, outage := errors.AsType[databaseError](r.err); outage || !ack.Deferred || r.delivery.Target != "" {
+	if !ack.Deferred || r.failure.excused || r.delivery.Target != "" {
 		return
 	}
-	wait, _, _ := askedWait(r.err)
-	w.pause(r.receiver, min(wait, longestPause), store.Throttled, fmt.Sprintf("delivery %d: %s", r.delivery.ID, ack.Error))
+	w.pause(r.receiver, min(r.failure.wait, longestPause), store.Throttled, fmt.Sprintf("delivery %d: %s", r.delivery.ID, ack.Error))
 }
 
 // pause pauses a receiver. A failure is logged by the batch, and the next delivery asks again.

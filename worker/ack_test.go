@@ -303,11 +303,8 @@ func TestAckWhoseAnswerIsLost(t *testing.T) {
 // that of the locked row when the lock ends.
 func TestLockedRowDelaysOnlyItsOwnAck(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		lock     time.Duration
-		recorded int
-	}{{time.Minute, 10}, {time.Hour, 9}} {
-		t.Run(c.lock.String(), func(t *testing.T) {
+	for _, lock := range []time.Duration{time.Minute, time.Hour} {
+		t.Run(lock.String(), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				var g gauge
@@ -316,13 +313,13 @@ func TestLockedRowDelaysOnlyItsOwnAck(t *testing.T) {
 				b.start()
 				time.Sleep(500 * time.Millisecond)
 				row := b.row(messages[4].DeliveryID)
-				go b.lock(waybill.Message{DeliveryID: row.ID, ClaimedBy: row.ClaimedBy, ClaimedAt: row.ClaimedAt}, c.lock)
+				go b.lock(waybill.Message{DeliveryID: row.ID, ClaimedBy: row.ClaimedBy, ClaimedAt: row.ClaimedAt}, lock)
 				time.Sleep(time.Second)
 				b.wantSucceeded(9)
-				time.Sleep(c.lock + 10*time.Second)
+				time.Sleep(lock + 10*time.Second)
 				b.stop()
-				b.wantSucceeded(c.recorded)
-				b.log.Want(t, 10-c.recorded, "level=ERROR", "outcome not recorded", "another session locks the row")
+				b.wantSucceeded(10)
+				b.log.Want(t, 0, "level=ERROR")
 			})
 		})
 	}

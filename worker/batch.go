@@ -1,9 +1,10 @@
 package worker
 
 import (
-	"errors"
 	"sync"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/record"
 )
 
 const (
@@ -20,7 +21,7 @@ type batcher[In, Out any] struct {
 	divide func() bool
 	// complete reports whether no other request can join, so that waiting is useless.
 	complete func(gathered int) bool
-	// failed is called once for a batch that was not flushed at the first try.
+	// failed is called for requests that get an error.
 	failed func(rows int, err error)
 
 	mu       sync.Mutex
@@ -67,9 +68,7 @@ func (b *batcher[In, Out]) do(in In) (Out, error) {
 // run flushes until no request waits.
 func (b *batcher[In, Out]) run() {
 	for batch := b.next(); len(batch) > 0; batch = b.next() {
-		if err := b.answer(batch); err != nil {
-			b.failed(len(batch), err)
-		}
+		record.Split(batch, b.divide, b.answer, b.fail)
 	}
 }
 
@@ -96,38 +95,25 @@ func (b *batcher[In, Out]) next() []request[In, Out] {
 	}
 }
 
-// refusedError is the error of a request that failed alone although the database answers.
-type refusedError struct{ error }
-
-func (e refusedError) Unwrap() error { return e.error }
-
-func isRefused(err error) bool {
-	_, refused := errors.AsType[refusedError](err)
-	return refused
-}
-
-// answer flushes a batch. A batch that the database refuses is halved until the request
-// at fault is alone, so that only that one gets the error. It returns the first error.
+// answer flushes a batch, and answers its requests unless that fails.
 func (b *batcher[In, Out]) answer(batch []request[In, Out]) error {
 	ins := make([]In, len(batch))
 	for i, r := range batch {
 		ins[i] = r.in
 	}
 	outs, err := b.flush(ins)
-	if err != nil && b.divide() {
-		if half := len(batch) / 2; half > 0 {
-			b.answer(batch[:half])
-			b.answer(batch[half:])
-			return err
-		}
-		err = refusedError{err}
+	if err != nil {
+		return err
 	}
 	for i, r := range batch {
-		a := answer[Out]{err: err}
-		if err == nil {
-			a.out = outs[i]
-		}
-		r.answer <- a
+		r.answer <- answer[Out]{out: outs[i]}
 	}
-	return err
+	return nil
+}
+
+func (b *batcher[In, Out]) fail(batch []request[In, Out], err error) {
+	b.failed(len(batch), err)
+	for _, r := range batch {
+		r.answer <- answer[Out]{err: err}
+	}
 }

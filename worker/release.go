@@ -1,65 +1,43 @@
 package worker
 
 import (
+	"errors"
 	"log/slog"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/record"
 )
 
-// release is a row that this worker does not run. It may be claimed again after delay.
-type release struct {
-	claim waybill.Message
-	delay time.Duration
-}
-
-// release frees a row. It tries again while another session locks the row, as relays do for an
-// instant when they claim at the same time. Otherwise the row would wait for its lease.
+// release frees the row of a message without a slot. It waits out only a short lock, as that of
+// a relay's claim.
 func (w *Worker) release(claim waybill.Message, delay time.Duration) error {
-	for try := 1; ; try++ {
-		released, err := w.releases.do(release{claim, delay})
-		if released || err != nil || try == lockedTries || !pause(w.runs, try) {
-			return err
-		}
-	}
+	write, tries := record.Release(claim, delay, nil), 0
+	w.write(write, func() bool {
+		tries++
+		return tries < record.Tries && errors.Is(write.Err, record.ErrLocked)
+	})
+	return write.Err
 }
 
 // releaseLater frees a row without keeping the slot.
 func (w *Worker) releaseLater(log *slog.Logger, claim waybill.Message, delay time.Duration) {
-	w.background(func() { w.releaseUntilAnswered(log, claim, delay) })
+	w.releaseBecause(log, claim, delay, nil)
 }
 
-// releaseUntilAnswered keeps trying while the database does not answer. Otherwise a row that
-// was taken would count as a lost run, and several of these fail it.
-func (w *Worker) releaseUntilAnswered(log *slog.Logger, claim waybill.Message, delay time.Duration) {
-	for try := 1; ; try++ {
-		err := w.release(claim, delay)
-		if err == nil {
-			return
-		}
-		if isRefused(err) && try >= refusedTries || !pause(w.runs, try) {
-			log.Warn("row not released, it waits for its lease", "error", err)
-			return
-		}
-	}
+// releaseBecause is releaseLater with a reason for the row.
+func (w *Worker) releaseBecause(log *slog.Logger, claim waybill.Message, delay time.Duration, reason error) {
+	w.background(func() { w.awaitRelease(log, record.Release(claim, delay, reason)) })
 }
 
-// releaseBatch answers for each row whether all rows of its statement were released.
-func (w *Worker) releaseBatch(batch []release) ([]bool, error) {
-	claims, all := map[time.Duration][]waybill.Message{}, map[time.Duration]bool{} // by delay
-	for _, r := range batch {
-		claims[r.delay] = append(claims[r.delay], r.claim)
+// awaitRelease repeats a release, because a taken row would otherwise count as a lost run. One
+// session can lock thousands of queued rows. So their messages are dropped when outcomes need the
+// room, and relays send them again.
+func (w *Worker) awaitRelease(log *slog.Logger, write *record.Write) {
+	w.write(write, func() bool {
+		return write.ClaimedBy == w.id || w.stopping.Err() == nil && len(w.unacked) <= cap(w.unacked)/2
+	})
+	if write.Err != nil {
+		log.Warn("row not released, it waits for its lease", "error", write.Err)
 	}
-	for delay, messages := range claims {
-		released, err := w.store.Release(w.writes, messages, delay)
-		if err != nil {
-			return nil, err
-		}
-		all[delay] = released == len(messages)
-	}
-	answers := make([]bool, len(batch))
-	for i, r := range batch {
-		answers[i] = all[r.delay]
-	}
-	return answers, nil
 }

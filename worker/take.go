@@ -2,10 +2,12 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/record"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -13,17 +15,6 @@ const (
 	// unableDelay is the time before a relay claims a row again that this worker cannot
 	// run. Another worker may be able to, as during a rolling restart.
 	unableDelay = 5 * time.Second
-	// lockedTries is how often a row is released that another session may lock.
-	lockedTries = 5
-	// explainTries is how often a message is offered while its refusal has no explanation.
-	explainTries = 5
-	// refusedTries is how often a request is sent that the database refuses. The cause can
-	// be a connection that broke.
-	refusedTries = 5
-	// refusedDelay is the time before a row is tried again that the database refused.
-	refusedDelay = 5 * time.Minute
-	// refusedPatience is how long a slot waits if not even the refusal can be recorded.
-	refusedPatience = time.Minute
 	// warnAgain is how long equal warnings about a receiver are only debug lines.
 	warnAgain = 10 * time.Minute
 )
@@ -32,46 +23,24 @@ type takeBatcher = batcher[waybill.Message, waybill.Taken]
 
 // take exchanges a message for a delivery. While the database does not answer, it keeps
 // trying and the slot stays busy, so that the rest of the queue waits in the queue.
-func (w *Worker) take(takes *takeBatcher, message waybill.Message) (waybill.Taken, error) {
-	unexplained, refused := 0, 0
-	var since time.Time // of the refusals
-	for try := 1; ; try++ {
-		taken, err := takes.do(message)
-		done := err == nil
-		switch {
-		case err == nil && taken.Refusal == waybill.RefusedUnexplained:
-			unexplained++
-			done = unexplained == explainTries
-		case isRefused(err):
-			if refused++; refused == 1 {
-				since = time.Now()
-			}
-			if refused >= refusedTries && w.postpone(message, err, time.Since(since)) {
-				return waybill.Taken{Message: message, Refusal: waybill.RefusedUnexplained}, nil
-			}
+func (w *Worker) take(takes *takeBatcher, message waybill.Message) (taken waybill.Taken, err error) {
+	tries := 0
+	record.Repeat(w.stopping, func() bool {
+		taken, err = takes.do(message)
+		if record.FailedAlone(err) || taken.Refusal == waybill.RefusedUnexplained {
+			tries++
+			return tries == record.Tries
 		}
-		if done || !pause(w.stopping, try) {
-			return taken, err
-		}
+		return err == nil
+	})
+	if err == nil || tries < record.Tries {
+		return taken, err
 	}
-}
-
-// postpone records on a row why the database refuses to hand it out. It returns true if the
-// slot need not wait any longer. If nothing can be recorded, the database may not accept any
-// changes for a while.
-func (w *Worker) postpone(message waybill.Message, cause error, waited time.Duration) bool {
-	reason := store.CleanText(cause.Error())
-	log := w.log.With("delivery_id", message.DeliveryID, "error", reason)
-	_, err := w.acks.do(store.Ack{Message: message, Status: waybill.Pending, Wait: refusedDelay, Error: reason})
-	switch {
-	case err == nil:
-		log.Error("the database refuses a delivery, it is tried again later", "again_in", refusedDelay.String())
-	case waited >= refusedPatience:
-		log.Error("the database refuses a delivery, it waits for its lease")
-	default:
-		return false
-	}
-	return true
+	log := w.log.With("delivery_id", message.DeliveryID)
+	log.Error("the database refuses a delivery, it is tried again later",
+		"again_in", record.RefusedDelay.String(), "error", store.CleanText(err.Error()))
+	w.releaseBecause(log, message, record.RefusedDelay, err)
+	return waybill.Taken{Message: message, Refusal: waybill.RefusedUnexplained}, nil
 }
 
 // takeBatch takes deliveries that run beside others.
@@ -105,7 +74,7 @@ func keyOf(claim waybill.Message) claimKey {
 // process would do so before the lease ends.
 func (w *Worker) refused(taken waybill.Taken, took time.Duration) {
 	if w.config.Hooks.Refused != nil {
-		w.config.Hooks.Refused(taken, took)
+		w.hook("Refused", func() { w.config.Hooks.Refused(taken, took) })
 	}
 	if taken.Refusal == waybill.RefusedReclaimed {
 		w.tally.Add(store.Tally{Receiver: taken.Row.Receiver, Expired: 1})
@@ -115,13 +84,13 @@ func (w *Worker) refused(taken waybill.Taken, took time.Duration) {
 	switch {
 	case taken.Refusal == waybill.RefusedHere && w.registry.Receiver(taken.Row.Receiver) == nil:
 		w.logUnable(log, "receiver is not declared in this worker, row released", taken.Row.Receiver, unableDelay)
-		w.releaseLater(log, taken.Message, unableDelay)
+		w.releaseBecause(log, taken.Message, unableDelay, errors.New("a worker of its lane does not declare the receiver"))
 	case taken.Refusal == waybill.RefusedHere:
 		log.Debug("receiver is paused or row is locked, row released")
 		w.releaseLater(log, taken.Message, 0)
 	case taken.Row.Status == waybill.Running && taken.Row.ClaimedBy == w.id && !running:
 		log.Info("the answer of an earlier take was lost, row released")
-		w.releaseLater(log, taken.Row.Message, 0)
+		w.releaseBecause(log, taken.Row.Message, 0, errors.New("the answer of the database did not reach the worker"))
 	default:
 		log.Info("message refused", "reason", taken.Refusal,
 			"claimed_by", store.CleanText(taken.Message.ClaimedBy), "claimed_at", taken.Message.ClaimedAt)
@@ -139,18 +108,4 @@ func (w *Worker) logUnable(log *slog.Logger, message, receiver string, delay tim
 	log.Log(context.Background(), level, message, "again_in", delay.String())
 }
 
-// databaseAnswers reports after a failed statement whether the fault is in its rows.
-func (w *Worker) databaseAnswers() bool {
-	_, err := w.store.Now(w.runs)
-	return err == nil
-}
-
-// pause waits before another try: 50 ms, doubling to 5 s. It returns false when ctx ends.
-func pause(ctx context.Context, try int) bool {
-	select {
-	case <-time.After(waybill.Backoff{Base: 50 * time.Millisecond, Max: 5 * time.Second}.Step(try)):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+func (w *Worker) databaseWorks() bool { return record.Works(w.runs, w.store) }

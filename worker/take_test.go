@@ -126,6 +126,9 @@ func TestRowsThatCannotRunHereAreReleased(t *testing.T) {
 				time.Sleep(10 * time.Millisecond) // the release is batched
 				for _, message := range messages {
 					b.wantReleased(message.DeliveryID, c.delay)
+					if reason := b.row(message.DeliveryID).LastError; strings.HasPrefix(reason, store.NotRun) == c.pause {
+						t.Errorf("the row has the reason %q", reason)
+					}
 				}
 				b.log.Want(t, 2, c.log)
 				if !c.pause {
@@ -151,6 +154,59 @@ func TestRowThatIsLockedIsReleasedLater(t *testing.T) {
 		time.Sleep(time.Second)
 		b.wantReleased(message.DeliveryID, 0)
 		b.stop()
+	})
+}
+
+// TestLongLocksStopNoOtherRow. Some locked rows are released when their locks end. The
+// messages of the others are dropped, and relays send them again.
+func TestLongLocksStopNoOtherRow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := setup(t, receiver("a", succeed))
+		locked := b.enqueue(300)
+		for _, message := range locked {
+			go b.lock(message, 40*time.Second)
+		}
+		synctest.Wait()
+		b.enqueue(10)
+		b.start()
+		time.Sleep(5 * time.Second)
+		b.wantSucceeded(10)
+		time.Sleep(41 * time.Second)
+		if len(b.claimDue(store.ClaimRequest{})) == 0 {
+			t.Error("no row was released after its lock")
+		}
+		b.stop()
+	})
+}
+
+func TestRowRunsSecondsAfterItsLock(t *testing.T) {
+	t.Parallel()
+	for _, rows := range []int{1, 300} {
+		synctest.Test(t, func(t *testing.T) {
+			b := setup(t, receiver("a", succeed))
+			for _, message := range b.enqueue(rows) {
+				go b.lock(message, 40*time.Second)
+			}
+			synctest.Wait()
+			defer b.runAll(1)()
+			time.Sleep(55 * time.Second)
+			b.wantSucceeded(rows)
+		})
+	}
+}
+
+func TestTakeThatUsesUpTheLeaseIsNoAttempt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var end untilEnd
+		b := setup(t, receiver("a", end.run, waybill.Options{Lease: 5 * time.Second, MaxAttempts: 1}))
+		b.fail("Take", func(context.Context) error { time.Sleep(6 * time.Second); return nil })
+		messages := b.claim(1)
+		b.start()
+		b.deliver(t.Context(), messages...)
+		b.stop()
+		b.wantDelivery(messages[0].DeliveryID, waybill.Pending, 0)
 	})
 }
 
@@ -352,8 +408,8 @@ func TestRowThatTheDatabaseRefuses(t *testing.T) {
 		status  waybill.Status
 		reason  string
 	}{
-		{"take", []string{"Take"}, 2 * time.Second, waybill.Pending, "Take: refused with code 22P03"},
-		{"take and its refusal", []string{"Take", "Ack"}, 2 * time.Minute, waybill.Queued, ""},
+		{"take", []string{"Take"}, 2 * time.Second, waybill.Pending, store.NotRun + "Take: refused with code 22P03"},
+		{"take and its refusal", []string{"Take", "Release"}, 2 * time.Second, waybill.Queued, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

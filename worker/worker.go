@@ -26,6 +26,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/heartbeat"
 	"github.com/waybill-go/waybill/internal/quiet"
+	"github.com/waybill-go/waybill/internal/record"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -80,15 +81,14 @@ type Worker struct {
 	unacked chan struct{} // one element for each outcome that is not recorded yet
 	running atomic.Int64  // receivers that have not returned
 	alone   alone
-	ackedAt atomic.Int64 // when an outcome was recorded last, in Unix nanoseconds
-	held    sync.Map     // claims of runs without a recorded outcome
-	unable  sync.Map     // receivers with deliveries that this worker cannot run
+	held    sync.Map // claims of runs without a recorded outcome
+	unable  sync.Map // receivers with deliveries that this worker cannot run
 	tally   heartbeat.Tally
 	foreign heartbeat.Foreign
 
 	takes, takesAlone *takeBatcher
-	acks              *batcher[store.Ack, store.AckResult]
-	releases          *batcher[release, bool]
+	records           *batcher[*record.Write, struct{}]
+	failures          *slog.Logger // logs a warning once in a while
 	pauses            *batcher[store.PauseRequest, struct{}]
 
 	lifetime
@@ -114,17 +114,13 @@ func New(config Config) (*Worker, error) {
 	// Slots do not wait for commits. In an outage this limit holds them back.
 	w.unacked = make(chan struct{}, max(4*config.Slots, 200))
 	w.alone.turn = make(chan struct{}, 1)
-	w.takes = newBatcher(w.takeBatch, w.databaseAnswers)
-	w.takesAlone = newBatcher(w.takeBatchAlone, w.databaseAnswers)
+	w.takes = newBatcher(w.takeBatch, w.databaseWorks)
+	w.takesAlone = newBatcher(w.takeBatchAlone, w.databaseWorks)
 	w.takes.complete = w.allGathered
-	failures := quiet.Logger(w.log) // every slot repeats its requests during an outage
-	w.takes.failed = func(n int, err error) { failures.Warn("take failed, trying again", "messages", n, "error", err) }
-	w.acks = newBatcher(w.ackBatch, w.databaseAnswers)
-	w.acks.failed = func(n int, err error) {
-		failures.Warn("outcomes not recorded, trying again", "outcomes", n, "error", err)
-	}
-	w.releases = newBatcher(w.releaseBatch, w.databaseAnswers)
-	w.pauses = newBatcher(w.pauseBatch, w.databaseAnswers)
+	w.failures = quiet.Logger(w.log) // every slot repeats its requests during an outage
+	w.takes.failed = func(n int, err error) { w.failures.Warn("take failed, trying again", "messages", n, "error", err) }
+	w.records = newBatcher(w.writeBatch, w.databaseWorks)
+	w.pauses = newBatcher(w.pauseBatch, w.databaseWorks)
 	return w, nil
 }
 

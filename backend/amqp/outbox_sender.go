@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/heartbeat"
+	"github.com/waybill-go/waybill/internal/record"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -39,8 +41,7 @@ type sender struct {
 	overdue bool // the last send had no time for all messages
 
 	// Nothing else is published until these are written, because older messages come first.
-	acks []store.Ack
-	held []int64 // rows to release, by id
+	writes []*record.Write
 
 	failing int64 // a row that cannot be taken
 	tries   int   // in a row
@@ -70,8 +71,8 @@ func (s *sender) Consume(ctx context.Context, _ string, _ int, _ backend.Handler
 func (s *sender) Enqueue(ctx context.Context, _ string, claims []waybill.Message) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.acks)+len(s.held) > 0 || !s.turn.mine() {
-		s.hold(claims)
+	if len(s.writes) > 0 || !s.turn.mine() {
+		s.release(claims...)
 		return s.finish(ctx)
 	}
 	var err error
@@ -88,32 +89,44 @@ func (s *sender) Enqueue(ctx context.Context, _ string, claims []waybill.Message
 	return errors.Join(err, s.finish(ctx))
 }
 
-func (s *sender) hold(claims []waybill.Message) {
+// release notes rows to free. The answer of a take can be lost, so this process may hold them.
+func (s *sender) release(claims ...waybill.Message) {
 	for _, claim := range claims {
-		s.held = append(s.held, claim.DeliveryID)
+		write := record.Release(claim, 0, nil)
+		write.Taker = s.id
+		s.writes = append(s.writes, write)
 	}
 }
 
-// takeAndSend takes the rows and publishes what they record. Large messages go in several batches.
-func (s *sender) takeAndSend(ctx context.Context, claims []waybill.Message) error {
-	taken, err := waybill.Take(ctx, s.store, s.id, claims)
-	if errors.Is(err, store.ErrTooLarge) && len(claims) > 1 {
-		half := len(claims) / 2
-		if err := s.takeAndSend(ctx, claims[:half]); err != nil || s.overdue {
-			s.hold(claims[half:])
-			return err
+// takeAndSend takes the rows and publishes what they record. Large messages go in several parts.
+// After a part that is not published completely, the rest is released to keep the order.
+func (s *sender) takeAndSend(ctx context.Context, claims []waybill.Message) (failure error) {
+	stopped := false
+	works := func() bool { return record.Works(context.WithoutCancel(ctx), s.store) }
+	record.Split(claims, works, func(part []waybill.Message) error {
+		if failure != nil || stopped {
+			s.release(part...)
+			return nil
 		}
-		return s.takeAndSend(ctx, claims[half:])
-	}
-	if err != nil {
-		s.takeFailed(claims, err)
+		taken, err := waybill.Take(ctx, s.store, s.id, part)
+		if err == nil {
+			failure = s.sendTaken(ctx, taken)
+			stopped = s.overdue || slices.ContainsFunc(taken, func(t waybill.Taken) bool { return t.Delivery == nil })
+		}
 		return err
-	}
+	}, func(part []waybill.Message, err error) {
+		failure = err
+		s.takeFailed(part, err)
+	})
+	return failure
+}
+
+func (s *sender) sendTaken(ctx context.Context, taken []waybill.Taken) error {
 	var first, again []*delivery // retries come last, because they are slower
 	for _, t := range taken {
 		switch {
 		case t.Delivery == nil: // its receiver was paused a moment ago, for example
-			s.held = append(s.held, t.Message.DeliveryID)
+			s.release(t.Message)
 		case t.Delivery.Attempt > 1:
 			again = append(again, newDelivery(t.Delivery))
 		default:
@@ -121,7 +134,7 @@ func (s *sender) takeAndSend(ctx context.Context, claims []waybill.Message) erro
 		}
 	}
 	all := append(first, again...)
-	err = s.send(ctx, all)
+	err := s.send(ctx, all)
 	for _, d := range all {
 		if !d.background {
 			s.end(d)
@@ -130,25 +143,22 @@ func (s *sender) takeAndSend(ctx context.Context, claims []waybill.Message) erro
 	return err
 }
 
-const (
-	takeTries = 5
-	takeDelay = 5 * time.Minute
-)
-
-// takeFailed releases rows. After an error the relay tries the first row alone. If that one keeps
-// failing, it waits, because the others must not wait for it.
+// takeFailed releases rows. One that keeps failing alone is delayed, because the others must not
+// wait for it.
 func (s *sender) takeFailed(claims []waybill.Message, err error) {
-	if id := claims[0].DeliveryID; len(claims) > 1 || id != s.failing {
+	if id := claims[0].DeliveryID; !record.FailedAlone(err) || id != s.failing {
 		s.failing, s.tries = id, 0
 	}
-	if s.tries++; s.tries < takeTries {
-		s.hold(claims)
+	if s.tries++; s.tries < record.Tries {
+		s.release(claims...)
 		return
 	}
 	s.tries = 0
 	s.log.Error("the database does not return a message, it is tried again later",
-		"delivery_id", s.failing, "again_in", takeDelay.String(), "error", err)
-	s.acks = append(s.acks, store.Ack{Message: claims[0], Status: waybill.Pending, Wait: takeDelay, Error: store.CleanText(err.Error())})
+		"delivery_id", s.failing, "again_in", record.RefusedDelay.String(), "error", err)
+	write := record.Release(claims[0], record.RefusedDelay, err)
+	write.Taker = s.id
+	s.writes = append(s.writes, write)
 }
 
 // end notes how the publishing of a delivery ended.
@@ -165,90 +175,45 @@ func (s *sender) end(d *delivery) {
 		ack.Status, ack.Wait = waybill.Pending, s.receiver.Backoff.Wait(d.Attempt, rand.Float64())
 		log.Warn("message not published", "again_in", ack.Wait.Round(time.Millisecond).String())
 	case d.outcome != confirmed:
-		s.held = append(s.held, d.ID)
+		s.release(d.Claim())
 		return
 	}
-	s.acks = append(s.acks, ack)
+	s.writes = append(s.writes, &record.Write{Ack: ack})
 }
 
-const (
-	finishTimeout = 8 * time.Second // a busy SQLite file can lock writers out for seconds
-	finishGap     = 20 * time.Millisecond
-)
+const finishTimeout = 8 * time.Second // a busy SQLite file can lock writers out for seconds
 
 // finish records outcomes and releases rows. It tries again while other sessions lock rows or
 // the database does not answer.
 func (s *sender) finish(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
-	for {
-		err := errors.Join(s.record(ctx), s.release(ctx))
-		left := len(s.acks) + len(s.held)
-		if left == 0 {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("record what became of %d messages: %w", left, cmp.Or(err, errLocked))
-		case <-time.After(finishGap):
-		}
+	record.Repeat(ctx, func() bool {
+		record.Send(ctx, s.store, s.writes)
+		s.writes = slices.DeleteFunc(s.writes, s.written)
+		return len(s.writes) == 0
+	})
+	if len(s.writes) > 0 {
+		return fmt.Errorf("record what became of %d messages: %w", len(s.writes), s.writes[0].Err)
 	}
-}
-
-var errLocked = errors.New("other sessions lock the rows")
-
-func (s *sender) record(ctx context.Context) error {
-	if len(s.acks) == 0 {
-		return nil
-	}
-	results, err := s.store.Ack(ctx, s.acks)
-	if err != nil {
-		return err
-	}
-	var busy []store.Ack
-	did := store.Tally{Receiver: outboxName}
-	for i, ack := range s.acks {
-		switch {
-		case results[i] == store.Busy:
-			busy = append(busy, ack)
-		case results[i] == store.Lost:
-			s.log.Warn("outcome not recorded, so the message is published again", "delivery_id", ack.DeliveryID)
-		case ack.Status == waybill.Succeeded:
-			did.Succeeded++
-		case ack.Status == waybill.Failed:
-			did.Failed++
-		default:
-			did.Retried++
-		}
-	}
-	s.acks = busy
-	s.tally.Add(did)
 	return nil
 }
 
-// release releases the rows that this process still has. The answer of an earlier request can
-// be lost, so it asks for the current claims.
-func (s *sender) release(ctx context.Context) error {
-	if len(s.held) == 0 {
-		return nil
+// written reports whether a write is done, and then counts it.
+func (s *sender) written(write *record.Write) bool {
+	switch {
+	case !write.Done, write.IsRelease() && write.Err == nil:
+	case write.Lost, write.Err != nil:
+		s.log.Warn("outcome not recorded, so the message is published again",
+			"delivery_id", write.DeliveryID, "error", cmp.Or(write.Err, errors.New("the lease has expired")))
+	case write.Status == waybill.Succeeded:
+		s.tally.Add(store.Tally{Receiver: outboxName, Succeeded: 1})
+	case write.Status == waybill.Failed:
+		s.tally.Add(store.Tally{Receiver: outboxName, Failed: 1})
+	default:
+		s.tally.Add(store.Tally{Receiver: outboxName, Retried: 1})
 	}
-	rows, err := s.store.Lookup(ctx, s.held)
-	if err != nil {
-		return err
-	}
-	var claims []waybill.Message
-	s.held = nil
-	for _, row := range rows {
-		if !row.Status.Settled() && row.Status != waybill.Pending && (row.ClaimedBy == s.id || row.ClaimedBy == s.relay) {
-			claims = append(claims, row.Message)
-		}
-	}
-	if len(claims) == 0 {
-		return nil
-	}
-	s.hold(claims)
-	_, err = s.store.Release(ctx, claims, 0)
-	return err
+	return write.Done
 }
 
 // stop writes what is left when the relay has ended.

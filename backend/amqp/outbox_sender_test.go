@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/record"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
 )
@@ -34,7 +36,7 @@ func TestMessageThatCannotBeTaken(t *testing.T) {
 			return nil
 		})
 		s := &sender{store: database, id: "outbox", relay: "relay", log: slog.Default()}
-		for try := 1; try <= takeTries; try++ {
+		for try := 1; try <= record.Tries; try++ {
 			claimed, err := database.Claim(t.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{outboxName}, Limit: 1, Lease: time.Minute})
 			if err != nil || len(claimed) != 1 {
 				t.Fatalf("try %d: %d rows, %v", try, len(claimed), err)
@@ -47,8 +49,38 @@ func TestMessageThatCannotBeTaken(t *testing.T) {
 			}
 		}
 		row := database.Rows()[0]
-		if wait := time.Until(row.AvailableAt); wait < takeDelay-time.Second || !strings.Contains(row.LastError, "timeout") || row.Attempts != 0 {
-			t.Errorf("after %d tries the row is %+v", takeTries, row)
+		if wait := time.Until(row.AvailableAt); wait < record.RefusedDelay-time.Second || !strings.Contains(row.LastError, "timeout") || row.Attempts != 0 {
+			t.Errorf("after %d tries the row is %+v", record.Tries, row)
+		}
+	})
+}
+
+type constraintError struct{}
+
+func (constraintError) Error() string    { return "violates a constraint" }
+func (constraintError) SQLState() string { return "23514" }
+
+// The sender publishes nothing while an outcome is open, so a refused one must end.
+func TestOutcomeThatTheDatabaseRefuses(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		database := memstore.New(waybill.NewRegistry())
+		database.Before(func(_ context.Context, _ string, request any) error {
+			acks, _ := request.([]store.Ack)
+			if slices.ContainsFunc(acks, func(ack store.Ack) bool { return ack.DeliveryID == 2 }) {
+				return constraintError{}
+			}
+			return nil
+		})
+		s := &sender{store: database, log: slog.New(slog.DiscardHandler)}
+		for id := range int64(3) {
+			s.writes = append(s.writes, &record.Write{Ack: store.Ack{Message: waybill.Message{DeliveryID: id + 1}, Status: waybill.Succeeded}})
+		}
+		if err := s.finish(t.Context()); !errors.Is(err, constraintError{}) || len(s.writes) != 1 {
+			t.Errorf("%d outcomes are left, %v; want only the refused one", len(s.writes), err)
+		}
+		if err := s.finish(t.Context()); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -2,9 +2,7 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
@@ -12,9 +10,14 @@ import (
 )
 
 func (o *operations) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {
+	if o.tx != nil && o.tx.state != nil {
+		if err := o.tx.state(); err != nil {
+			return nil, err
+		}
+	}
 	results := make([]store.AckResult, len(acks))
 	for _, round := range distinct(column(acks, messageOf)) {
-		if err := o.ackAll(ctx, acks, round, results); err != nil {
+		if err := o.ackBatch(ctx, acks, round, results); err != nil {
 			return nil, fmt.Errorf("acknowledge %d deliveries: %w", len(round), err)
 		}
 	}
@@ -38,32 +41,7 @@ func distinct(messages []waybill.Message) (rounds [][]int) {
 	return rounds
 }
 
-// ackAll records the acks with these indexes. If the database refuses a value, it splits
-// them until the ack at fault is alone. That one is answered with busy, so that its worker
-// sends it again alone, and then gets the error. In a transaction the run needs the error.
-func (o *operations) ackAll(ctx context.Context, acks []store.Ack, indexes []int, results []store.AckResult) error {
-	err := o.ackBatch(ctx, acks, indexes, results)
-	if err == nil || o.tx != nil || !isRefused(err) || len(acks) == 1 {
-		return err
-	}
-	if len(indexes) == 1 {
-		ack := acks[indexes[0]]
-		o.logger.ErrorContext(ctx, "the database refuses the outcome of a run",
-			"delivery_id", ack.DeliveryID, "status", ack.Status, "error", err)
-		results[indexes[0]] = store.Busy
-		return nil
-	}
-	half := len(indexes) / 2
-	return errors.Join(o.ackAll(ctx, acks, indexes[:half], results), o.ackAll(ctx, acks, indexes[half:], results))
-}
-
-// isRefused reports whether the database refused a value. Trying again cannot help then.
-func isRefused(err error) bool {
-	code := sqlState(err)
-	// These are data exceptions, constraints, limits, and errors of triggers.
-	return len(code) == 5 && slices.Contains([]string{"22", "23", "54", "P0"}, code[:2])
-}
-
+// ackBatch records the acks with these indexes.
 func (o *operations) ackBatch(ctx context.Context, acks []store.Ack, indexes []int, results []store.AckResult) error {
 	var settled, retried []store.Ack
 	missing := make(map[int64]int, len(indexes)) // indexes of the acks without an answer, by delivery id

@@ -257,14 +257,13 @@ func TestAnAbandonedTransactionUnlocksItsRows(t *testing.T) {
 	}
 }
 
-// The database refuses one of the outcomes. The others are recorded.
+// The database refuses one of the outcomes. The others can be recorded without it.
 func TestAckWithARefusedValue(t *testing.T) {
 	t.Parallel()
 	b := setup(t, 2)
 	run(t, b.pool, `ALTER TABLE waybill.history ADD CHECK (error <> 'refused')`)
 	b.fire(10)
 	var acks []store.Ack
-	want := map[store.AckResult]int{store.Recorded: 18, store.Busy: 2}
 	for i, d := range b.take(b.claim(20, "mail", "stock")...) {
 		ack := store.Ack{Message: d.Claim(), Status: waybill.Failed, Error: "broken"}
 		if i%3 == 0 {
@@ -275,18 +274,13 @@ func TestAckWithARefusedValue(t *testing.T) {
 		}
 		acks = append(acks, ack)
 	}
-	for try := 1; try <= 2; try++ {
-		results, err := b.store.Ack(t.Context(), acks)
-		got := map[store.AckResult]int{}
-		for _, result := range results {
-			got[result]++
-		}
-		if err != nil || fmt.Sprint(got) != fmt.Sprint(want) || results[3] != store.Busy || results[7] != store.Busy {
-			t.Errorf("try %d: answers %v, %v; want %v", try, got, err, want)
+	for _, refused := range [][]store.Ack{acks, acks[3:4]} {
+		if _, err := b.store.Ack(t.Context(), refused); err == nil || !strings.Contains(err.Error(), "violates check constraint") {
+			t.Errorf("%d outcomes: got error %v, want that of the database", len(refused), err)
 		}
 	}
-	if _, err := b.store.Ack(t.Context(), acks[3:4]); err == nil || !strings.Contains(err.Error(), "violates check constraint") {
-		t.Errorf("alone: got error %v, want that of the database", err)
+	if results, err := b.store.Ack(t.Context(), acks[:3]); err != nil || fmt.Sprint(results) != "[recorded recorded recorded]" {
+		t.Errorf("the others: %v, %v", results, err)
 	}
 	// In a transaction the run fails, and its error has to say why.
 	err := b.store.Transaction(t.Context(), "", func(ctx context.Context, _ any, in store.Store) error {

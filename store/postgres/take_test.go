@@ -60,26 +60,26 @@ func TestTakeARowThatTheDatabaseRefuses(t *testing.T) {
 	b.take(messages[0], messages[2])
 }
 
-// lossyConn breaks when a payload arrives.
-type lossyConn struct{ net.Conn }
+// lossyConn breaks when a text arrives.
+type lossyConn struct {
+	net.Conn
+	text string
+}
 
 func (c lossyConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if bytes.Contains(p[:n], []byte("never arrives")) {
+	if bytes.Contains(p[:n], []byte(c.text)) {
 		return 0, io.ErrUnexpectedEOF
 	}
 	return n, err
 }
 
-// Relays fail a row after four lost runs. A payload that never reaches a worker must not cause them.
-func TestLostAnswersAddUpToOneLostRun(t *testing.T) {
-	t.Parallel()
-	b := setup(t, 2)
-	config := b.pool.Config()
+func openLossy(t *testing.T, config *pgxpool.Config, text string) *Store {
+	t.Helper()
 	config.ConnConfig.TLSConfig = nil
 	config.ConnConfig.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
-		return lossyConn{conn}, err
+		return lossyConn{conn, text}, err
 	}
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	if err != nil {
@@ -90,6 +90,14 @@ func TestLostAnswersAddUpToOneLostRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return lossy
+}
+
+// Relays fail a row after four lost runs. A payload that never reaches a worker must not cause them.
+func TestLostAnswersAddUpToOneLostRun(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 2)
+	lossy := openLossy(t, b.pool.Config(), "never arrives")
 	if _, err := b.store.FireNow(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte(`"never arrives"`)}); err != nil {
 		t.Fatal(err)
 	}

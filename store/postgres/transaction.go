@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,7 +23,8 @@ const (
 
 func (o *operations) Transaction(ctx context.Context, txType string, f func(ctx context.Context, tx any, in store.Store) error) error {
 	var level pgx.TxIsoLevel // a receiver gets the one that the application has chosen
-	if txType == "" {
+	forReceiver := txType != ""
+	if !forReceiver {
 		txType, level = o.Info().TxTypes[0], pgx.ReadCommitted
 	}
 	if !slices.Contains(o.Info().TxTypes, txType) {
@@ -41,7 +43,15 @@ func (o *operations) Transaction(ctx context.Context, txType string, f func(ctx 
 	finish := context.WithoutCancel(ctx)
 	defer o.within(finish, tx.rollback) // without effect after a commit
 	in := o.in(boundTx{handle: tx.handle, txType: txType, session: tx.session, run: true})
-	if err := f(ctx, tx.handle, in.store()); err != nil {
+	if forReceiver {
+		began := time.Now()
+		in.tx.state = tx.state
+		in.tx.explain = func(ctx context.Context, err error) error { return o.explainTx(ctx, tx, began, err) }
+		if handle, ok := tx.handle.(pgx.Tx); ok {
+			in.tx.handle = receiverTx{handle}
+		}
+	}
+	if err := f(ctx, in.tx.handle, in.store()); err != nil {
 		return err
 	}
 	if err := o.within(finish, tx.commit); err != nil {
@@ -58,17 +68,33 @@ type openTx struct {
 	handle           any
 	session          session
 	commit, rollback func(context.Context) error
+	state            func() error // see connState
 }
 
 func (o *operations) begin(ctx context.Context, txType string, level pgx.TxIsoLevel) (tx openTx, err error) {
 	if txType == sqlTx {
 		return o.beginSQL(ctx)
 	}
-	begun, err := o.pool.BeginTx(ctx, pgx.TxOptions{IsoLevel: level})
+	// A transaction of the pool would pass its connection on at the receiver's Rollback.
+	conn, err := o.pool.Acquire(ctx)
 	if err != nil {
 		return tx, err
 	}
-	return openTx{handle: begun, session: pgxSession{begun}, commit: begun.Commit, rollback: begun.Rollback}, nil
+	begun, err := conn.BeginTx(ctx, pgx.TxOptions{IsoLevel: level})
+	if err != nil {
+		conn.Release()
+		return tx, err
+	}
+	finish := func(f func(context.Context) error) func(context.Context) error {
+		return func(ctx context.Context) error {
+			defer conn.Release()
+			return f(ctx)
+		}
+	}
+	return openTx{
+		handle: begun, session: pgxSession{begun}, commit: finish(begun.Commit), rollback: finish(begun.Rollback),
+		state: func() error { return connState(begun.Conn().PgConn()) },
+	}, nil
 }
 
 // beginSQL begins a transaction of database/sql on a connection of the pool. The end of
@@ -77,7 +103,11 @@ func (o *operations) beginSQL(ctx context.Context) (openTx, error) {
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	db := stdlib.OpenDBFromPool(o.pool)
 	stop := context.AfterFunc(ctx, end)
-	tx, err := db.BeginTx(life, nil)
+	var tx *sql.Tx
+	conn, err := db.Conn(life)
+	if err == nil {
+		tx, err = conn.BeginTx(life, nil)
+	}
 	if !stop() {
 		err = context.Cause(ctx)
 	}
@@ -90,6 +120,9 @@ func (o *operations) beginSQL(ctx context.Context) (openTx, error) {
 	}
 	closeAll := func() error {
 		end()
+		if conn != nil {
+			_ = conn.Close() // a broken one is closed already
+		}
 		return db.Close()
 	}
 	if err != nil {
@@ -99,6 +132,13 @@ func (o *operations) beginSQL(ctx context.Context) (openTx, error) {
 	return openTx{
 		handle: tx, session: sqlSession{tx}, commit: finish(tx.Commit),
 		rollback: finish(func() error { return errors.Join(tx.Rollback(), closeAll()) }),
+		state: func() error {
+			err := conn.Raw(func(raw any) error { return connState(raw.(*stdlib.Conn).Conn().PgConn()) })
+			if errors.Is(err, sql.ErrConnDone) {
+				return errErrorIgnored
+			}
+			return err
+		},
 	}, nil
 }
 
@@ -112,6 +152,10 @@ type boundTx struct {
 	nested  bool          // that function is part of a larger transaction
 	turn    chan struct{} // has room for one call at a time
 	err     error         // why the store cannot work in it
+
+	// These are nil unless the transaction is for a receiver.
+	state   func() error
+	explain func(context.Context, error) error
 
 	committed []func() // called after the commit
 }
@@ -174,7 +218,11 @@ func (t *boundTx) send(ctx context.Context, settings statement, statements []sta
 		all = all[1:]
 	}
 	if err := t.session.send(ctx, all); err != nil {
-		return errors.Join(err, t.undo(ctx))
+		undone := t.undo(ctx)
+		if t.explain != nil {
+			err = t.explain(ctx, err)
+		}
+		return errors.Join(err, undone)
 	}
 	return nil
 }

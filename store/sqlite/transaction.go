@@ -178,10 +178,13 @@ func (b *boundTx) savepoint(ctx context.Context, f func(tx *sql.Tx) error) (err 
 // is full, for example, and would then commit each further statement by itself. BEGIN
 // succeeds only outside of a transaction.
 func (b *boundTx) check() error {
-	if err := b.exec("BEGIN"); err != nil {
+	err := b.exec("BEGIN")
+	if err == nil {
+		err = b.exec("ROLLBACK")
+	} else if !errors.Is(err, sql.ErrTxDone) {
 		return nil
 	}
-	return errors.Join(errors.New("the transaction was ended before its commit: nothing of it is recorded"), b.exec("ROLLBACK"))
+	return errors.Join(fmt.Errorf("%w: it was ended before its commit", store.ErrTxUnusable), err)
 }
 
 func (b *boundTx) exec(statement string) error {

@@ -1,0 +1,104 @@
+// Package record handles takes, outcomes and releases that fail, for workers and the RabbitMQ Outbox.
+//
+// A request is repeated while the database is down or its row is locked. A batch that fails while
+// the database works is halved. A request that fails alone Tries times is refused, and a simpler
+// one replaces it.
+package record
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Tries is how often a request may fail alone. One failure can be a broken connection.
+const Tries = 5
+
+var backoff = waybill.Backoff{Base: 50 * time.Millisecond, Max: 5 * time.Second}
+
+// Repeat calls try with growing pauses, until it is done or ctx ends. It calls try at least once.
+func Repeat(ctx context.Context, try func() (done bool)) {
+	for n := 1; !try(); n++ {
+		select {
+		case <-time.After(backoff.Step(n)):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Works reports whether the database accepts outcomes. It sends one that matches no row.
+func Works(ctx context.Context, st store.Store) bool {
+	_, err := st.Ack(ctx, []store.Ack{{Status: waybill.Succeeded}})
+	return err == nil
+}
+
+// Split sends a batch. If that fails while the database works, it sends the halves in order. It
+// calls failed for each part that it does not split further.
+func Split[T any](batch []T, works func() bool, send func([]T) error, failed func([]T, error)) {
+	if len(batch) == 0 {
+		return
+	}
+	switch err := send(batch); {
+	case err == nil:
+	case !errors.Is(err, store.ErrTooLarge) && !works():
+		failed(batch, err)
+	case len(batch) > 1:
+		Split(batch[:len(batch)/2], works, send, failed)
+		Split(batch[len(batch)/2:], works, send, failed)
+	case FaultOf(err) == Server:
+		failed(batch, err)
+	default:
+		failed(batch, aloneError{err})
+	}
+}
+
+type aloneError struct{ error }
+
+func (e aloneError) Unwrap() error { return e.error }
+
+// FailedAlone reports whether Split has traced an error to one request.
+func FailedAlone(err error) bool {
+	_, alone := errors.AsType[aloneError](err)
+	return alone
+}
+
+// Fault is the cause of an error, by the database's code.
+type Fault int
+
+const (
+	Unknown Fault = iota // there is no code, as after a timeout
+	Server               // the same request can work later
+	Request              // a value, a constraint, a trigger or a right
+)
+
+// serverStates begin the SQLSTATEs of connections, standbys, conflicts, resources, locks,
+// shutdowns and disks.
+var serverStates = []string{"08", "25006", "40", "53", "55P03", "57", "58"}
+
+// requestCodes are SQLITE_ERROR, SQLITE_TOOBIG, SQLITE_CONSTRAINT and SQLITE_MISMATCH.
+var requestCodes = []int{1, 18, 19, 20}
+
+// FaultOf reads the code of an error from PostgreSQL or SQLite.
+func FaultOf(err error) Fault {
+	var postgres interface{ SQLState() string }
+	var sqlite interface{ Code() int }
+	switch {
+	case errors.As(err, &postgres):
+		if slices.ContainsFunc(serverStates, func(s string) bool { return strings.HasPrefix(postgres.SQLState(), s) }) {
+			return Server
+		}
+		return Request
+	case errors.As(err, &sqlite):
+		if slices.Contains(requestCodes, sqlite.Code()&0xff) {
+			return Request
+		}
+		return Server
+	}
+	return Unknown
+}

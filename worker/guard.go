@@ -1,0 +1,102 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+var errGoexit = errors.New("ended its goroutine with runtime.Goexit: return an error instead")
+
+// guard calls code of the application in its own goroutine, because runtime.Goexit cannot be
+// recovered. It returns an error if f did not return.
+func guard(what string, f func()) error {
+	ended := make(chan error, 1)
+	go func() {
+		err := errGoexit
+		defer func() {
+			if value := recover(); value != nil { // printing the first value has panicked too
+				err = fmt.Errorf("panic: a value of type %T", value)
+			}
+			ended <- err
+		}()
+		defer func() {
+			if value := recover(); value != nil {
+				err = fmt.Errorf("panic: %v\n%s", value, debug.Stack())
+			}
+		}()
+		f()
+		err = nil
+	}()
+	err := <-ended
+	if err == errGoexit {
+		return fmt.Errorf("the %s %w", what, err)
+	}
+	return err
+}
+
+// hook calls a hook. Its failure does not change the outcome.
+func (w *Worker) hook(name string, f func()) {
+	if err := guard("hook", f); err != nil {
+		w.failures.Warn("hook failed", "hook", name, "error", err)
+	}
+}
+
+// protect returns a panic as an error with its stack, so that middlewares see it.
+func protect(run handler) handler {
+	return func(ctx context.Context, d *waybill.Delivery) (err error) {
+		defer func() {
+			if value := recover(); value != nil {
+				format := "panic: %v\n%s"
+				if _, ok := value.(error); ok {
+					format = "panic: %w\n%s"
+				}
+				err = fmt.Errorf(format, value, debug.Stack())
+			}
+		}()
+		if err = run(ctx, d); err != nil {
+			_ = err.Error() // a nil pointer as an error panics here, and not in a middleware
+		}
+		return err
+	}
+}
+
+// failure is a copy of all that the worker reads from the error of a run. The error's methods are
+// code of the application, so they run only inside the guard.
+type failure struct {
+	err          error // for Hooks.Ran
+	text         string
+	permanent    bool
+	asked        bool // for wait, with waybill.RetryAfter or waybill.Defer
+	deferred     bool
+	wait         time.Duration
+	disconnected bool // it looks like the error of a broken connection
+	excused      bool // the database is at fault
+}
+
+func (f *failure) Error() string { return f.text }
+
+// failureOf reads an error, and adds why the context of its run has ended. It returns nil for nil.
+func failureOf(ctx context.Context, err error) *failure {
+	if err == nil {
+		return nil
+	}
+	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
+		err = fmt.Errorf("%w (%w)", err, cause)
+	}
+	f := &failure{err: err, text: err.Error(), permanent: waybill.IsPermanent(err), disconnected: disconnected(err)}
+	var retry interface{ Retry() (time.Duration, bool) }
+	if f.asked = errors.As(err, &retry); f.asked {
+		wait, deferred := retry.Retry()
+		f.wait, f.deferred = max(0, wait), deferred && wait > 0
+	}
+	return f
+}
+
+// excuse defers the delivery, so that an outage uses up no attempts. If every run of a delivery
+// ends like this, the runs count after the receiver's GiveUpAfter.
+func (f *failure) excuse() { f.excused, f.deferred, f.wait = true, true, unableDelay }

@@ -1,0 +1,70 @@
+package worker
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"io"
+	"net"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/record"
+	"github.com/waybill-go/waybill/store"
+)
+
+// callInTransaction runs the receiver in the transaction that records its success.
+func (w *Worker) callInTransaction(ctx context.Context, r *result) {
+	ran := false
+	err := w.store.Transaction(ctx, r.receiver.TxType, func(ctx context.Context, tx any, in store.Store) error {
+		ran = true
+		r.failure = w.call(store.WithStore(ctx, in), r.delivery, func(ctx context.Context, d *waybill.Delivery) error {
+			return r.receiver.RunTx(ctx, tx, d)
+		})
+		if r.failure != nil {
+			if r.failure.disconnected && lostConnection(ctx, in) {
+				r.failure.excuse()
+			}
+			return r.failure
+		}
+		// A receiver that returned nil has succeeded, even if ctx has ended since.
+		results, err := in.Ack(context.WithoutCancel(ctx), []store.Ack{success(r.delivery)})
+		switch {
+		case err != nil:
+			return err
+		case results[0] == store.Busy:
+			return record.ErrLocked
+		case results[0] == store.Lost:
+			r.lost = true
+			return waybill.ErrLeaseLost
+		}
+		r.uncertain = true // until the commit has answered
+		return nil
+	})
+	if r.committed = err == nil; r.committed || r.failure != nil {
+		return
+	}
+	r.failure = failureOf(ctx, err)
+	if !ran || !w.receiverCaused(err) {
+		r.failure.excuse()
+	}
+}
+
+// receiverCaused reports whether a receiver that returned nil has made its transaction fail.
+func (w *Worker) receiverCaused(err error) bool {
+	return errors.Is(err, store.ErrTxUnusable) || record.FaultOf(err) == record.Request && w.databaseWorks()
+}
+
+func disconnected(err error) bool {
+	network, ok := errors.AsType[*net.OpError](err)
+	return ok && !network.Timeout() || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, driver.ErrBadConn) ||
+		record.FaultOf(err) == record.Server
+}
+
+// lostConnection reports whether the server or the network has ended a transaction. The
+// receiver's error does not prove that, because it can be about another connection.
+func lostConnection(ctx context.Context, in store.Store) bool {
+	_, err := in.Now(ctx)
+	ownFault := errors.Is(err, store.ErrTxUnusable) || errors.Is(err, sql.ErrTxDone) || record.FaultOf(err) == record.Request
+	return err != nil && ctx.Err() == nil && !ownFault
+}
