@@ -35,11 +35,14 @@ type Options struct {
 // all of them. It may run in any number of processes. Use local.New for queue to work
 // without a task queue. Run also logs the error that it returns, because programs often
 // start it with go.
+//
+// Run logs the errors of Check once. While the store's role lacks a grant, Run waits for it.
 func Run(ctx context.Context, st store.Store, queue backend.TaskBackend, opts ...Options) error {
 	options := append(opts, Options{})[0]
 	options.Logger = cmp.Or(options.Logger, slog.Default())
 	parts, err := open(st, queue, options)
 	if err == nil {
+		needs(st, queue).AwaitGrants(ctx, options.Logger)
 		running, ctx := errgroup.WithContext(ctx) // one failure ends all
 		for _, run := range parts {
 			running.Go(func() error { return run(ctx) })
@@ -52,10 +55,12 @@ func Run(ctx context.Context, st store.Store, queue backend.TaskBackend, opts ..
 	return err
 }
 
+var errIncomplete = errors.New("bridge: Run needs a store and a queue: use local.New to work without a task queue")
+
 // open returns what runs: the worker, the relays and a check of the queue.
 func open(st store.Store, queue backend.TaskBackend, options Options) (parts []func(context.Context) error, err error) {
 	if st == nil || queue == nil {
-		return nil, errors.New("bridge: Run needs a store and a queue: use local.New to work without a task queue")
+		return nil, errIncomplete
 	}
 	info := st.Info()
 	lanes := info.Registry.Lanes()
@@ -85,16 +90,10 @@ func open(st store.Store, queue backend.TaskBackend, options Options) (parts []f
 		}
 		parts = append(parts, r.Run)
 	}
-	if checker, ok := queue.(backend.Checker); ok {
-		parts = append(parts, func(ctx context.Context) error {
-			name := info.Queue(waybill.DefaultLane)
-			// A server that is down for a moment must not stop the program.
-			if err := checker.Check(ctx, name); err != nil && ctx.Err() == nil {
-				options.Logger.Warn("the queue may not work as it is configured", "queue", name, "error", err)
-			}
-			return nil
-		})
-	}
+	parts = append(parts, func(ctx context.Context) error {
+		needs(st, queue).WarnOfQueues(ctx, options.Logger)
+		return nil
+	})
 	return parts, nil
 }
 

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -143,23 +142,6 @@ func (a *app) sharedQueue(cmd *cobra.Command) (backend.TaskBackend, error) {
 		return nil, nil
 	}
 	return a.openQueue(cmd)
-}
-
-// checkQueues returns an error if the queue of a lane cannot be used.
-func checkQueues(ctx context.Context, info store.Info, queue backend.TaskBackend, lanes []string) error {
-	checker, ok := queue.(backend.Checker)
-	if !ok {
-		return nil
-	}
-	for _, lane := range lanes {
-		if err := checker.Check(ctx, info.Queue(lane)); err != nil {
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			return fmt.Errorf("queue of lane %s: %w", lane, err)
-		}
-	}
-	return nil
 }
 
 // conns returns the number of database connections that a process needs. A transactional

@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/admin"
+	"github.com/waybill-go/waybill/internal/ready"
 	"github.com/waybill-go/waybill/internal/wire"
 	"github.com/waybill-go/waybill/metrics"
 	"github.com/waybill-go/waybill/relay"
@@ -94,7 +95,12 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 	if p.store, err = a.openStore(cmd, a.conns(len(p.relays), p.slots, p.here)); err != nil {
 		return err
 	}
-	if err := checkQueues(cmd.Context(), p.store.Info(), p.queue, p.queued); err != nil {
+	switch err := p.needs().Check(cmd.Context()); {
+	case cmd.Context().Err() != nil:
+		return cmd.Context().Err()
+	case ready.IsBusy(err):
+		p.log.Warn("the process starts, but is not ready", "error", err)
+	case err != nil:
 		return err
 	}
 	if p.addr != "" {
@@ -117,6 +123,20 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 	return run(cmd.Context())
 }
 
+// needs returns the roles of the process in the store and in each queue.
+func (p *process) needs() ready.Process {
+	needs := ready.Process{Store: p.store, Queue: p.queue, Lanes: map[string]ready.Role{}}
+	for role, lanes := range map[ready.Role][]string{ready.Relay: p.relays, ready.Worker: p.here} {
+		for _, lane := range lanes {
+			needs.Role |= role
+			if slices.Contains(p.queued, lane) {
+				needs.Lanes[lane] |= role
+			}
+		}
+	}
+	return needs
+}
+
 // serveAdmin starts the admin endpoint, and sets the hooks that update the metrics.
 func (p *process) serveAdmin() (stop func(), err error) {
 	// Workers would report the same backlog as relays.
@@ -130,13 +150,8 @@ func (p *process) serveAdmin() (stop func(), err error) {
 	}
 	_, stop, err = admin.Start(admin.Config{
 		Addr: p.addr, Pprof: p.pprof, Metrics: collector, Logger: p.log,
-		Live: func() error { return loops.Live(p.poll) },
-		Ready: func(ctx context.Context) error {
-			if err := p.store.Check(ctx); err != nil {
-				return fmt.Errorf("store: %w", err)
-			}
-			return checkQueues(ctx, p.store.Info(), p.queue, p.queued)
-		},
+		Live:  func() error { return loops.Live(p.poll) },
+		Ready: p.needs().Check,
 	})
 	return stop, err
 }

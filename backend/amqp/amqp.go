@@ -32,6 +32,7 @@ type Backend struct {
 	declaring  chan struct{} // has one element while a queue is declared
 	consumers  atomic.Int64  // running calls of Consume
 	warned     sync.Map      // names of queues that were declared with other arguments
+	readable   sync.Map      // names of queues that Check has subscribed to since the last failure of Consume
 }
 
 var (

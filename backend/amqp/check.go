@@ -8,9 +8,11 @@ import (
 	"fmt"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill/internal/ready"
 )
 
-// Check connects and declares the queue.
+// Check connects and declares the queue. It also tries the permissions, and adds no message.
 func (b *Backend) Check(ctx context.Context, queue string) error {
 	s, err := b.dialer.dial(ctx, "check")
 	if err != nil {
@@ -21,7 +23,72 @@ func (b *Backend) Check(ctx context.Context, queue string) error {
 	if code(err) == amqp.AccessRefused {
 		return fmt.Errorf("%w: create the queue, or let the user configure it (rabbitmqctl set_permissions)", err)
 	}
+	if err != nil {
+		return err
+	}
+	return ready.TryQueue(ctx, func(role ready.Role) error {
+		if role == ready.Relay {
+			return s.checkPublish(ctx)
+		}
+		return b.checkConsume(ctx, s, queue)
+	})
+}
+
+// checkPublish publishes in a transaction and rolls it back. RabbitMQ reports an alarm only to a
+// connection that publishes, and then stops reading from it.
+func (s *session) checkPublish(ctx context.Context) error {
+	alarms := s.conn.NotifyBlocked(make(chan amqp.Blocking, 1))
+	s.watchers.Go(func() {
+		for alarm := range alarms {
+			s.abandon(ready.Busy{Err: s.alarmError(alarm)})
+		}
+	})
+	err := s.callAside(ctx, "try to publish", func(channel *amqp.Channel) error {
+		closed := channel.NotifyClose(make(chan *amqp.Error, 1))
+		err := channel.Tx()
+		if err == nil {
+			err = channel.PublishWithContext(ctx, "", "amq.waybill-check", false, false, amqp.Publishing{Body: []byte("{}")})
+		}
+		if err == nil {
+			err = channel.TxRollback()
+		}
+		if err != nil && channel.IsClosed() { // the refusal can arrive before the rollback is sent
+			if reason := <-closed; reason != nil {
+				return reason
+			}
+		}
+		return err
+	})
+	switch {
+	case !s.alive():
+		return s.cause
+	case code(err) == amqp.AccessRefused:
+		return fmt.Errorf("%w: let the user write to amq.default (rabbitmqctl set_permissions)", err)
+	}
 	return err
+}
+
+// checkConsume subscribes for a moment. That can return one message to the queue, so it is repeated
+// only after a failure.
+func (b *Backend) checkConsume(ctx context.Context, s *session, queue string) error {
+	if _, known := b.readable.Load(queue); known {
+		return nil
+	}
+	err := s.callAside(ctx, "try to consume queue "+queue, func(channel *amqp.Channel) error {
+		err := channel.Qos(1, 0, false)
+		if err == nil {
+			_, err = channel.Consume(queue, "", false, false, false, false, nil)
+		}
+		return err
+	})
+	switch {
+	case code(err) == amqp.AccessRefused:
+		return fmt.Errorf("%w: let the user read the queue (rabbitmqctl set_permissions)", err)
+	case err != nil:
+		return ready.Busy{Err: err} // a quorum queue has no leader for a moment
+	}
+	b.readable.Store(queue, true)
+	return nil
 }
 
 func connectHint(err error) string {

@@ -74,6 +74,7 @@ func (c *consumer) run(ctx context.Context) {
 			failures = 0
 		}
 		failures++
+		c.backend.readable.Delete(c.queue)
 		c.quiet.WarnContext(ctx, "consuming from rabbitmq failed, trying again", "error", err)
 		wait := min(firstWait<<min(failures-1, 6), longWait)
 		select {

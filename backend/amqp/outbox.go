@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/heartbeat"
+	"github.com/waybill-go/waybill/internal/ready"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 )
@@ -154,6 +155,8 @@ func (o *Outbox) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// RabbitMQ's permissions depend on each message's exchange, so only the store is checked.
+	ready.Process{Store: o.store, Role: ready.Relay | ready.Worker}.AwaitGrants(ctx, o.options.Logger)
 	id := store.NewProcessID("")
 	s := &sender{
 		store: o.store, id: id, publishers: connection.publishers, receiver: o.store.Info().Registry.Receiver(outboxName),

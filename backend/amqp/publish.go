@@ -252,6 +252,10 @@ func (p *publisher) readAlarms() {
 func (p *publisher) noteAlarm(alarm amqp.Blocking) {
 	p.blocked = nil
 	if alarm.Active {
-		p.blocked = fmt.Errorf("RabbitMQ at %s accepts no messages: %s: free memory or disk space there", p.place, alarm.Reason)
+		p.blocked = p.alarmError(alarm)
 	}
+}
+
+func (s *session) alarmError(alarm amqp.Blocking) error {
+	return fmt.Errorf("RabbitMQ at %s accepts no messages: %s: free memory or disk space there", s.place, alarm.Reason)
 }

@@ -30,6 +30,7 @@ type Backend struct {
 	checkInterval time.Duration
 	log           *slog.Logger
 	consuming     atomic.Int64 // calls of Consume
+	settingsRead  atomic.Bool  // by Check
 
 	joining sync.Mutex
 	group   *group // nil without a call of Consume

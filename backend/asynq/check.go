@@ -2,17 +2,15 @@ package asynq
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"strings"
-	"syscall"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/redisconn"
 )
 
-// Check returns an error if Redis does not answer or cannot be used for the queue. It
-// accepts hidden settings, because managed servers hide some.
+// Check returns an error if Redis does not answer or cannot be used for the queue. It tries a script
+// that writes. It accepts hidden settings, because managed servers hide some.
 func (b *Backend) Check(ctx context.Context, queue string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -20,50 +18,34 @@ func (b *Backend) Check(ctx context.Context, queue string) error {
 		return fmt.Errorf("asynq: queue name %q: remove the braces, because Redis Cluster reserves them", queue)
 	}
 	if err := b.redis.Ping(ctx).Err(); err != nil {
-		return b.connectError(err)
+		return redisconn.Explain(b.redis, err)
 	}
-	if version := b.info(ctx, "server", "redis_version"); tooOld(version) {
-		return fmt.Errorf("asynq: Redis %s is too old: use 6.2 or later", version)
-	}
-	switch policy := b.evictionPolicy(ctx); policy {
-	case "noeviction":
-	case "":
-		b.log.Warn("cannot read the maxmemory-policy of Redis: make sure that it is noeviction, because other policies can delete messages")
-	default:
-		return fmt.Errorf("asynq: Redis can delete messages, because its maxmemory-policy is %s: set it to noeviction", policy)
+	if err := b.checkSettings(ctx); err != nil {
+		return err
 	}
 	list := key(queue, "pending")
 	if kind, err := b.redis.Type(ctx, list).Result(); err == nil && kind != "none" && kind != "list" {
 		return fmt.Errorf("asynq: the Redis key %s is a %s, not a list of Asynq: delete it or use another queue", list, kind)
 	}
-	return nil
+	return ready.TryQueue(ctx, func(role ready.Role) error { return b.checkScripts(ctx, queue, role) })
 }
 
-// connectError returns an error with the address, the reason and a remedy.
-func (b *Backend) connectError(err error) error {
-	var address string
-	switch client := b.redis.(type) {
-	case *redis.Client:
-		address = " at " + client.Options().Addr
-	case *redis.ClusterClient:
-		address = " at " + strings.Join(client.Options().Addrs, ", ")
+// checkSettings runs until it has passed once, so that probes repeat no warning and no denied command.
+func (b *Backend) checkSettings(ctx context.Context) error {
+	if b.settingsRead.Load() {
+		return nil
 	}
-	var dns *net.DNSError
-	var network net.Error
-	reason, remedy := strings.TrimSuffix(err.Error(), "."), "correct the URL, and use rediss:// if the server requires TLS"
-	switch {
-	case redis.HasErrorPrefix(err, "WRONGPASS"), redis.HasErrorPrefix(err, "NOAUTH"):
-		remedy = "correct user and password"
-	case redis.HasErrorPrefix(err, "ERR"):
-		remedy = "correct the URL"
-	case errors.As(err, &dns):
-		reason, remedy = "there is no host "+dns.Name, "correct the host"
-	case errors.Is(err, syscall.ECONNREFUSED):
-		reason, remedy = "connection refused", "start Redis, or correct host and port"
-	case errors.As(err, &network) && network.Timeout():
-		reason, remedy = "no answer", "check that no firewall blocks it, and use rediss:// only if the server requires TLS"
+	if version := b.info(ctx, "server", "redis_version"); tooOld(version) {
+		return fmt.Errorf("asynq: Redis %s is too old: use 6.2 or later", version)
 	}
-	return fmt.Errorf("connect to Redis%s: %s: %s", address, reason, remedy)
+	switch policy := b.evictionPolicy(ctx); {
+	case ctx.Err() != nil || b.settingsRead.Swap(true) || policy == "noeviction":
+	case policy == "":
+		b.log.Warn("cannot read the maxmemory-policy of Redis: prefer noeviction, because other policies can delay deliveries")
+	default:
+		b.log.Warn("a full Redis evicts keys, which can delay deliveries: prefer the maxmemory-policy noeviction", "policy", policy)
+	}
+	return nil
 }
 
 // info returns a field of a section of INFO, or "" if it cannot be read.

@@ -2,12 +2,15 @@ package asynq_test
 
 import (
 	"context"
+	"errors"
+	"net"
 	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/ready"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
@@ -26,14 +29,15 @@ func TestCheck(t *testing.T) {
 	}
 	check(b, "mail", "")
 	check(b, "{mail}", "braces")
-	for policy, want := range map[string]string{"allkeys-lru": "allkeys-lru", "volatile-lru": "volatile-lru", "noeviction": ""} {
+	for policy, warnings := range map[string]int{"allkeys-lru": 1, "volatile-lru": 1, "noeviction": 0} {
 		if err := admin.ConfigSet(t.Context(), "maxmemory-policy", policy).Err(); err != nil {
 			t.Fatal(err)
 		}
-		check(b, "mail", want)
-	}
-	if err := admin.ConfigSet(t.Context(), "maxmemory-policy", "noeviction").Err(); err != nil {
-		t.Fatal(err)
+		logger, log := logtest.New()
+		b := open(t, connect(t, server.URL), asynq.Options{Logger: logger})
+		check(b, "mail", "")
+		check(b, "crm", "")
+		log.Want(t, warnings, "level=WARN", policy)
 	}
 	if err := admin.Set(t.Context(), "asynq:{other}:pending", "x", 0).Err(); err != nil {
 		t.Fatal(err)
@@ -60,7 +64,7 @@ func TestCheckWarnsAboutHiddenPolicy(t *testing.T) {
 	} {
 		logger, log := logtest.New()
 		b := open(t, connect(t, allow(t, server, c.user, c.rules...)), asynq.Options{Logger: logger})
-		if err := b.Check(t.Context(), "mail"); err != nil {
+		if err := errors.Join(b.Check(t.Context(), "mail"), b.Check(t.Context(), "mail")); err != nil {
 			t.Errorf("%s: %v", c.user, err)
 		}
 		log.Want(t, c.warnings, "level=WARN", "noeviction")
@@ -89,4 +93,45 @@ func TestCheckRefusesOldVersions(t *testing.T) {
 			t.Errorf("Redis %q: %v", version, err)
 		}
 	}
+}
+
+func TestCheckTriesAScriptThatWrites(t *testing.T) {
+	t.Parallel()
+	server := services.OwnRedis(t)
+	admin := connect(t, server.URL)
+	check := func(name, url string, refused ready.Role, want string) {
+		t.Helper()
+		b := open(t, connect(t, url), quiet())
+		for _, role := range []ready.Role{ready.Relay, ready.Worker} {
+			err := b.Check(ready.As(t.Context(), role), "mail")
+			if (err != nil) != refused.Has(role) || err != nil && !strings.Contains(err.Error(), want) {
+				t.Errorf("%s, role %d: %v", name, role, err)
+			}
+		}
+		if err := b.Check(t.Context(), "mail"); (err != nil) != (refused == ready.Relay|ready.Worker) {
+			t.Errorf("%s, no role: %v", name, err)
+		}
+		if keys, err := admin.Keys(t.Context(), "*").Result(); err != nil || len(keys) > 0 {
+			t.Errorf("%s: the check left %v, %v", name, keys, err)
+		}
+	}
+	both := ready.Relay | ready.Worker
+	for rule, refused := range map[string]ready.Role{
+		"-eval": both, "-evalsha": both, "-@write": both, "-del": both, "-lpush": both, "resetkeys": both,
+		"-@sortedset": ready.Worker, "-expire": ready.Worker, "-@pubsub": 0, "-script": 0, "-@set": 0,
+	} {
+		check(rule, allow(t, server, strings.Trim(rule, "-@"), rule), refused, "ACL rules")
+	}
+	for _, c := range []struct {
+		setting string
+		refused ready.Role
+		want    string
+	}{{"maxmemory", ready.Relay, "OOM"}, {"min-replicas-to-write", both, "NOREPLICAS"}} {
+		admin.ConfigSet(t.Context(), c.setting, "1")
+		check(c.setting, server.URL, c.refused, c.want)
+		admin.ConfigSet(t.Context(), c.setting, "0")
+	}
+	host, port, _ := net.SplitHostPort(services.OwnRedis(t).Addr)
+	admin.Do(t.Context(), "REPLICAOF", host, port)
+	check("replica", server.URL, both, "connect to the primary")
 }

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/ready"
 	"github.com/waybill-go/waybill/internal/testhook"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
@@ -173,7 +174,9 @@ func (o *Outbox) run(ctx context.Context) error {
 	defer o.ended.Store(true)
 	queue := sender{o.redis, o.store, others}
 	parts := []interface{ Run(context.Context) error }{o.worker}
+	needs := ready.Process{Store: o.store, Role: ready.Relay | ready.Worker, Queue: o.redis, Lanes: map[string]ready.Role{}}
 	for _, lane := range o.lanes {
+		needs.Lanes[lane] = ready.Relay // the application's server fetches the tasks
 		r, err := relay.New(relay.Config{Store: o.store, Backend: queue, Lane: lane, Logger: o.log})
 		if err != nil {
 			return fmt.Errorf("asynq: %w", err)
@@ -183,7 +186,12 @@ func (o *Outbox) run(ctx context.Context) error {
 	if !o.awaitHandler(ctx) {
 		return nil
 	}
+	needs.AwaitGrants(ctx, o.log)
 	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error {
+		needs.WarnOfQueues(ctx, o.log)
+		return nil
+	})
 	for _, part := range parts {
 		group.Go(func() error { return part.Run(ctx) })
 	}

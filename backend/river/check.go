@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/riverqueue/river"
+
+	"github.com/waybill-go/waybill/internal/ready"
 )
 
 // oldestTables is the migration of River that Waybill needs. It does not depend on River's
@@ -15,12 +18,50 @@ import (
 const oldestTables = 6
 
 // Check returns an error if River's tables are missing or old, or if River does not
-// allow the queue's name.
+// allow the queue's name. It also checks the role's grants, and that the server accepts writes.
 func (b *Backend) Check(ctx context.Context, queue string) error {
 	if err := b.validate(queue, 1); err != nil {
 		return err
 	}
-	return b.checkTables(ctx, b.pool)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := b.checkTables(ctx, b.pool); err != nil {
+		return err
+	}
+	err := b.checkWrites(ctx)
+	if err == nil {
+		err = ready.TryQueue(ctx, func(role ready.Role) error { return b.checkGrants(ctx, role) })
+	}
+	if err != nil {
+		return fmt.Errorf("check River in %s: %w", b.place(), err)
+	}
+	return nil
+}
+
+func (b *Backend) checkWrites(ctx context.Context) error {
+	var readOnly bool // also on a standby
+	if err := b.pool.QueryRow(ctx, "SELECT "+readOnlySQL).Scan(&readOnly); err != nil || !readOnly {
+		return err
+	}
+	b.reconnectAfter(errReadOnly)
+	return fmt.Errorf("%w: connect to the primary, or turn default_transaction_read_only off", errReadOnly)
+}
+
+// grants omits those of maintain.go, because deliveries go on without them.
+var grants = []ready.Grant{
+	{Roles: ready.Relay, Privilege: "INSERT", Table: "river_job"},
+	{Roles: ready.Worker, Privilege: "SELECT", Table: "river_job"},
+	{Roles: ready.Worker, Privilege: "UPDATE", Table: "river_job"},
+	{Roles: ready.Worker, Privilege: "SELECT", Table: "river_queue"},
+}
+
+func (b *Backend) checkGrants(ctx context.Context, role ready.Role) error {
+	rows, _ := b.pool.Query(ctx, ready.MissingSQL(grants, role), b.schema) // rows also have its error
+	missing, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if len(missing) > 0 {
+		return ready.Missing(missing)
+	}
+	return err
 }
 
 // validate returns River's own error if it does not allow the queue's name or the number
@@ -51,9 +92,24 @@ func (b *Backend) tablesVersion(ctx context.Context, pool *pgxpool.Pool) (versio
 	err = pool.QueryRow(ctx, fmt.Sprintf(`
 SELECT coalesce(max(version), 0) FROM %s AS m WHERE coalesce(to_jsonb(m) ->> 'line', 'main') = 'main'`,
 		b.table("river_migration"))).Scan(&version)
-	const undefinedTable = "42P01"
-	if refusal, ok := errors.AsType[*pgconn.PgError](err); err == nil || ok && refusal.Code == undefinedTable {
+	switch {
+	case err == nil || sqlState(err) == undefinedTable:
 		return version, nil
+	case sqlState(err) == noPermission:
+		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)
 	}
 	return 0, fmt.Errorf("read River's migrations in %s: %w", b.place(), err)
+}
+
+const (
+	undefinedTable = "42P01"
+	noPermission   = "42501"
+	lockTimedOut   = "55P03"
+)
+
+func sqlState(err error) string {
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return refusal.Code
+	}
+	return ""
 }

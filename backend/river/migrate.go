@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -11,7 +13,8 @@ import (
 )
 
 // Migrate creates or updates River's tables, and reports whether it changed anything.
-// Several processes may call it at once.
+// Several processes may call it at once. It waits for up to a minute for other transactions on the
+// tables, and lets new ones pass in that time.
 func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed bool, err error) {
 	b, err := Open(ctx, pool, opts...)
 	if err != nil {
@@ -34,6 +37,10 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 		if err = b.migrate(ctx, migrator); err == nil {
 			return true, nil
 		}
+		if sqlState(err) == lockTimedOut {
+			err = fmt.Errorf("%w: end the open transactions on River's tables, and migrate again", err)
+			break
+		}
 	}
 	return false, fmt.Errorf("migrate River in %s: %w", b.place(), err)
 }
@@ -49,8 +56,38 @@ func (b *Backend) migrate(ctx context.Context, migrator *rivermigrate.Migrator[p
 	if err == nil && !exists {
 		_, err = b.pool.Exec(ctx, "CREATE SCHEMA "+pgx.Identifier{b.schema}.Sanitize())
 	}
-	if err == nil {
-		_, err = migrator.Migrate(ctx, rivermigrate.DirectionUp, nil)
+	for applied := true; applied && err == nil; {
+		deadline := time.Now().Add(lockTries)
+		applied, err = b.migrateStep(ctx, migrator)
+		for sqlState(err) == lockTimedOut && time.Now().Before(deadline) && sleep(ctx, lockPause+rand.N(lockPause)) {
+			applied, err = b.migrateStep(ctx, migrator)
+		}
 	}
 	return err
+}
+
+const (
+	lockTries = time.Minute // for one step
+	lockPause = 500 * time.Millisecond
+)
+
+// limitLocksSQL makes each try short, because inserts wait behind a request for a lock. Its own lock
+// delays no reader or writer, and autovacuum yields to it after deadlock_timeout.
+const limitLocksSQL = `
+SELECT set_config('lock_timeout', (setting::integer + 1000)::text, true) FROM pg_settings WHERE name = 'deadlock_timeout';
+DO $$ BEGIN LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE; EXCEPTION WHEN undefined_table THEN END $$;
+SET LOCAL lock_timeout = '200ms'`
+
+// migrateStep applies the next migration, if there is one.
+func (b *Backend) migrateStep(ctx context.Context, migrator *rivermigrate.Migrator[pgx.Tx]) (applied bool, err error) {
+	err = pgx.BeginFunc(ctx, b.pool, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, fmt.Sprintf(limitLocksSQL, b.table("river_job"))); err != nil {
+			return err
+		}
+		//lint:ignore SA1019 River deprecates it because several steps cannot share a transaction.
+		result, err := migrator.MigrateTx(ctx, tx, rivermigrate.DirectionUp, &rivermigrate.MigrateOpts{MaxSteps: 1})
+		applied = err == nil && len(result.Versions) > 0
+		return err
+	})
+	return applied, err
 }

@@ -4,14 +4,16 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/ready"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 const noPermission = "42501"
 
 // Check returns an error if the schema, the database or a connection pooler cannot work.
 func (o *operations) Check(ctx context.Context) error {
-	if err := o.awaitCheck(ctx); err != nil {
+	if err := o.awaitCheck(ready.As(ctx, 0)); err != nil { // calls of Fire share its result
 		return err
 	}
 	if err := o.within(ctx, o.checkPooler); err != nil {
@@ -33,7 +35,30 @@ func (o *operations) Check(ctx context.Context) error {
 	if first := o.format.Swap(int64(format)) == 0; first && format < schema.Serializable && found.isolation == "serializable" {
 		o.logger.WarnContext(ctx, serializableAdvice, "schema", o.namespace, "format", format)
 	}
-	return nil
+	return o.checkGrants(ctx, ready.RoleOf(ctx))
+}
+
+// grants are those of the claim, the take and the ack. Heartbeats, tallies and prunes log their own
+// errors, and deliveries go on without them.
+var grants = []ready.Grant{
+	{Roles: ready.Relay | ready.Worker, Privilege: "SELECT", Table: "delivery"},
+	{Roles: ready.Relay | ready.Worker, Privilege: "UPDATE", Table: "delivery"},
+	{Roles: ready.Relay | ready.Worker, Privilege: "SELECT", Table: "pause"},
+	{Roles: ready.Worker, Privilege: "DELETE", Table: "delivery"},
+	{Roles: ready.Worker, Privilege: "SELECT", Table: "event"},
+	{Roles: ready.Worker, Privilege: "SELECT", Table: "history"},
+	{Roles: ready.Worker, Privilege: "INSERT", Table: "history"},
+}
+
+func (o *operations) checkGrants(ctx context.Context, role ready.Role) error {
+	if role == 0 {
+		return nil
+	}
+	missing, err := find(ctx, o, "check the grants", scan.One[string], ready.MissingSQL(grants, role), o.namespace)
+	if len(missing) > 0 {
+		return ready.Missing(missing)
+	}
+	return err
 }
 
 func (o *operations) checkTables(ctx context.Context) (format int, err error) {

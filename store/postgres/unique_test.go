@@ -3,6 +3,8 @@ package postgres
 import (
 	"context"
 	"errors"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -218,11 +220,16 @@ func TestFireWithFewRights(t *testing.T) {
 		run(t, b.pool, "DROP OWNED BY "+quoted+" CASCADE")
 		run(t, b.pool, "DROP ROLE "+quoted)
 	})
-	grant := func(rights string) { run(t, b.pool, "GRANT "+rights+" TO "+quoted) }
-	grant("USAGE ON SCHEMA waybill")
-	grant("SELECT ON waybill.event, waybill.version")
-	grant("INSERT ON waybill.event, waybill.delivery")
-	grant("USAGE ON SEQUENCE waybill.event_id_seq")
+	page, err := os.ReadFile("../../docs/operate/postgres.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	grant := func(comment string) {
+		_, grants, _ := strings.Cut(string(page), comment)
+		grants, _, _ = strings.Cut(grants, "\n\n")
+		run(t, b.pool, comment+strings.NewReplacer("shop_web", quoted, "```", "").Replace(grants))
+	}
+	grant("-- applications that only fire")
 	config := b.pool.Config()
 	config.ConnConfig.RuntimeParams["role"] = role
 	web := &testBundle{T: t, pool: newPoolOf(t, config)}
@@ -233,7 +240,7 @@ func TestFireWithFewRights(t *testing.T) {
 	if _, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}}); sqlState(err) != "42501" {
 		t.Errorf("with a unique key: %v, want a missing right before the first conflict", err)
 	}
-	grant("SELECT, DELETE ON waybill.event, waybill.delivery")
+	grant("-- and if their deliveries have unique keys")
 	holder, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}})
 	if err != nil {
 		t.Fatal(err)

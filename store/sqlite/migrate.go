@@ -59,20 +59,3 @@ func repair(ctx context.Context, tx *sql.Tx, namespace schema.SQLite) ([]schema.
 	}
 	return state.Repairs, nil
 }
-
-// Check returns an error if the file or its tables cannot be used.
-func (d *database) Check(ctx context.Context) error {
-	if err := d.checkFile(); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, d.timeout)
-	defer cancel()
-	state, err := schema.SQLite(d.namespace).Inspect(schema.QueryOf(ctx, d.reader()))
-	if err == nil {
-		err = state.Err()
-	}
-	if err != nil {
-		return fmt.Errorf("check namespace %s in the SQLite store %s: %w", d.namespace, d.path, err)
-	}
-	return nil
-}

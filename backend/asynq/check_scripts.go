@@ -1,0 +1,75 @@
+package asynq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/redisconn"
+)
+
+// tryScript runs each command on a key and deletes the key again. It returns the first refusal.
+var tryScript = redis.NewScript(`
+for _, line in ipairs(ARGV) do
+	local words = {}
+	for word in string.gmatch(line, "%S+") do
+		words[#words + 1] = word
+	end
+	local answer = redis.pcall(words[1], KEYS[1], unpack(words, 2))
+	if type(answer) == "table" and answer.err then
+		return words[1] .. ": " .. answer.err
+	end
+	redis.call("DEL", KEYS[1])
+end
+return ""`)
+
+// neededCommands are those of enqueue.go and fetch.go for an ordinary message. A full Redis refuses a
+// script only if its first write needs memory, so workers can still empty it.
+var neededCommands = map[ready.Role][]any{
+	ready.Relay: {"HSET f v", "LPUSH v", "EXISTS"},
+	ready.Worker: {
+		"LREM 1 v", "LLEN", "LINDEX 0", "LRANGE 0 0", "LPUSH v", "RPUSH v", "HGET f", "HSET f v", "HDEL f",
+		"ZADD 1 v", "ZREM v", "INCRBY 1", "EXISTS", "EXPIRE 1",
+	},
+}
+
+// checkScripts tries DEL first, because the other commands would leave the key without it. The two
+// requests also try EVAL and EVALSHA.
+func (b *Backend) checkScripts(ctx context.Context, queue string, role ready.Role) error {
+	keys := []string{key(queue, "t:waybill-check"), key(queue, "pending")}
+	refusal, err := tryScript.Eval(ctx, b.redis, keys, "DEL").Text()
+	if refusal == "" && err == nil {
+		refusal, err = tryScript.Run(ctx, b.redis, keys, neededCommands[role]...).Text()
+	}
+	if answer, ok := errors.AsType[redis.Error](err); ok {
+		refusal = answer.Error()
+	} else if err != nil {
+		return redisconn.Explain(b.redis, err)
+	}
+	if refusal == "" {
+		return nil
+	}
+	return scriptError(strings.TrimRight(refusal, ". \r\n"))
+}
+
+func scriptError(refusal string) error {
+	has := func(text string) bool { return strings.Contains(refusal, text) }
+	with := func(remedy string) error {
+		return fmt.Errorf("asynq: Redis refuses a script that writes: %s: %s", refusal, remedy)
+	}
+	switch {
+	case has("OOM "):
+		return ready.Busy{Err: with("free memory, or raise maxmemory")}
+	case has("NOREPLICAS "), has("MISCONF "), has("CLUSTERDOWN "), has("TRYAGAIN "), has("BUSY "):
+		return ready.Busy{Err: with("see the log of Redis")}
+	case has("READONLY "):
+		return with("connect to the primary, or use redis-sentinel://")
+	case has("MOVED "):
+		return with("this is a node of a cluster, so use redis-cluster://")
+	}
+	return with("give the user the ACL rules of docs/backends/asynq.md")
+}

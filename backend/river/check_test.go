@@ -1,0 +1,56 @@
+package river_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/riverqueue/river/riverdriver/riverpgxv5"
+	"github.com/riverqueue/river/rivermigrate"
+
+	"github.com/waybill-go/waybill/backend/river"
+	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+)
+
+func TestCheckNeedsWrites(t *testing.T) {
+	t.Parallel()
+	err := open(t, connect(t, setup(t).url+"&default_transaction_read_only=on")).Check(t.Context(), queue)
+	if err == nil || !strings.Contains(err.Error(), "accepts no writes") {
+		t.Errorf("check: %v", err)
+	}
+}
+
+func TestInsertsPassAWaitingMigration(t *testing.T) {
+	t.Parallel()
+	pool, ctx := connect(t, services.Postgres(t)), t.Context()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	logger, _ := logtest.New()
+	older, err := rivermigrate.New(riverpgxv5.New(pool), &rivermigrate.Config{Logger: logger})
+	must(nil, err)
+	must(older.Migrate(ctx, rivermigrate.DirectionUp, &rivermigrate.MigrateOpts{TargetVersion: 5}))
+	reader, err := pool.Begin(ctx)
+	must(nil, err)
+	defer reader.Rollback(context.Background())
+	must(reader.Exec(ctx, "SELECT FROM river_job"))
+
+	migrated := make(chan error, 1)
+	go func() {
+		_, err := river.Migrate(ctx, pool)
+		migrated <- err
+	}()
+	poll.Until(t, "the migration waits", func() (waits bool) {
+		must(nil, pool.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'river_job'::regclass AND NOT granted)`).Scan(&waits))
+		return waits
+	})
+	must(pool.Exec(ctx, `SET LOCAL lock_timeout = '20s'; INSERT INTO river_job (kind, args, max_attempts) VALUES ('own', '{}', 1)`))
+	must(nil, reader.Rollback(ctx))
+	must(nil, <-migrated)
+	must(nil, open(t, pool).Check(ctx, queue))
+}

@@ -1,0 +1,57 @@
+// Package ready checks whether a process can deliver.
+//
+// Relays and workers need different rights. The role is in the context of Check, so that it passes
+// through types that wrap a store or a queue.
+package ready
+
+import "context"
+
+// Role is a set of Relay and Worker. The empty set needs no rights.
+type Role uint8
+
+// The roles of a process that delivers.
+const (
+	Relay Role = 1 << iota
+	Worker
+)
+
+// Has reports whether the sets have a role in common.
+func (r Role) Has(other Role) bool { return r&other != 0 }
+
+type roleKey struct{}
+
+// As returns the context for a Check that tries what a role needs.
+func As(ctx context.Context, role Role) context.Context {
+	return context.WithValue(ctx, roleKey{}, role)
+}
+
+// RoleOf returns the role for the check of a store. It is empty in programs that only fire or read.
+func RoleOf(ctx context.Context) Role {
+	role, _ := ctx.Value(roleKey{}).(Role)
+	return role
+}
+
+// TryQueue calls try with each role of the context. Without As, one working role is enough.
+func TryQueue(ctx context.Context, try func(Role) error) error {
+	roles, known := ctx.Value(roleKey{}).(Role)
+	if !known {
+		if err := try(Relay); err != nil && try(Worker) != nil {
+			return err
+		}
+	}
+	for _, role := range []Role{Worker, Relay} { // a relay's Busy must not hide another error
+		if roles.Has(role) {
+			if err := try(role); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Busy is the error of a server that is full or locked. The process is not ready. It still starts,
+// because its workers can empty the server.
+type Busy struct{ Err error }
+
+func (b Busy) Error() string { return b.Err.Error() }
+func (b Busy) Unwrap() error { return b.Err }
