@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -85,6 +86,8 @@ func (r *Report) waits(d *DeliveryDetails) (why, fix string) {
 	}
 	retry := fmt.Sprintf("bridge retry --wait %d", d.ID)
 	switch {
+	case strings.HasPrefix(d.LastError, store.NotRun):
+		return "workers cannot run it, and try again: " + Brief(strings.TrimPrefix(d.LastError, store.NotRun)), "bridge processes"
 	case d.Status == waybill.Queued && r.isLost(d):
 		return fmt.Sprintf("it is in the queue while workers are free, so its message is probably lost: it is sent again at %s", r.utc(d.LeaseEndsAt)), "bridge status"
 	case d.Status == waybill.Queued:

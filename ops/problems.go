@@ -2,11 +2,14 @@ package ops
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/waybill-go/waybill/store"
 )
 
 const (
@@ -39,7 +42,8 @@ const (
 //	slots_held           a receiver holds the slots of others for 2 minutes
 //	throttled            a destination asks to wait, and deliveries wait for 5 minutes
 //	late                 deliveries wait for 5 minutes, and will for half an hour more, or
-//	                     wait for 2 minutes in a queue that has lost them
+//	                     wait for 2 minutes in a queue that has lost them, or make no progress
+//	                     for 10 minutes for any other reason
 //	fallback             the first queue does not work, so relays use the other one
 //	failed               deliveries failed for good in the last day
 //	missed               recent events have no delivery for a declared receiver
@@ -71,7 +75,7 @@ var kinds = []string{
 
 // findProblems looks for problems that the state shows. A receiver belongs to the first one
 // that explains its state.
-func (r *Report) findProblems() {
+func (r *Report) findProblems(ctx context.Context, st store.Store) error {
 	r.findQueueDown()
 	r.findUnserved()
 	r.findCrashing()
@@ -79,6 +83,9 @@ func (r *Report) findProblems() {
 	r.findFailing()
 	r.findThrottled()
 	r.findLostMessages()
+	if err := r.findStuck(ctx, st); err != nil {
+		return err
+	}
 	r.findLate()
 	r.findFallback()
 	r.findRefusals()
@@ -89,6 +96,7 @@ func (r *Report) findProblems() {
 	r.findForeignMessages()
 	r.findPolling()
 	r.findOldTransaction()
+	return nil
 }
 
 // add adds a problem with the lines of its text. It leaves out empty ones.

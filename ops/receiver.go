@@ -36,6 +36,8 @@ type Receiver struct {
 	failedAt   time.Time     // when the last delivery failed for good
 	failedWith string
 	problem    string // the kind of the problem that explains its state
+
+	pendingSince, queuedSince time.Time // Oldest of each status
 }
 
 // Owed returns the number of deliveries that are not settled.
@@ -72,10 +74,11 @@ func (r *Receiver) add(count store.Count) {
 		r.Waiting += count.Rows - max(count.Later, count.Retrying)
 		r.Ready += count.Rows - count.Later
 		r.LastError = count.LastError
+		r.pendingSince = count.OwedSince
 	case waybill.Queued:
 		r.Waiting += count.Rows
 		r.Ready += count.Rows
-		r.queued = count.Rows
+		r.queued, r.queuedSince = count.Rows, count.OwedSince
 	case waybill.Running:
 		r.Running += count.Rows
 		r.runs = count.Oldest

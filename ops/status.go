@@ -82,7 +82,9 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	r.addLanes()
 	r.addPauses()
 	askQueues(ctx, st.Info(), queue, r.Lanes)
-	r.findProblems()
+	if err := r.findProblems(ctx, st); err != nil {
+		return nil, err
+	}
 	if err := r.findMissed(ctx, st); err != nil {
 		return nil, err
 	}

@@ -166,7 +166,7 @@ func (r *Report) findThrottled() {
 func (r *Report) findLate() {
 	byLane := map[string][]*Receiver{}
 	for _, receiver := range r.affected("late", func(receiver *Receiver) bool {
-		return r.waitsFor(receiver, late) && !r.willBeDone(receiver) && r.hasWorked(receiver.Lane)
+		return r.waitsFor(receiver, late) && !r.willBeDone(receiver) && r.hasWorked(receiver.Lane, grace)
 	}) {
 		byLane[receiver.Lane] = append(byLane[receiver.Lane], receiver)
 	}
@@ -177,10 +177,10 @@ func (r *Report) findLate() {
 	}
 }
 
-// hasWorked reports whether a worker of the lane runs for long enough to have a rate.
-func (r *Report) hasWorked(lane string) bool {
+// hasWorked reports whether a worker of the lane has run for a time. A new one has no rate yet.
+func (r *Report) hasWorked(lane string, length time.Duration) bool {
 	return slices.ContainsFunc(r.Processes, func(process Process) bool {
-		return process.Kind == "worker" && slices.Contains(process.Lanes, lane) && r.At.Sub(process.StartedAt) >= grace
+		return process.Kind == "worker" && slices.Contains(process.Lanes, lane) && r.At.Sub(process.StartedAt) >= length
 	})
 }
 
