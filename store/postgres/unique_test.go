@@ -248,4 +248,18 @@ func TestFireWithFewRights(t *testing.T) {
 	if id, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}}); id != holder || !errors.Is(err, waybill.ErrDuplicate) {
 		t.Errorf("a key of event %d is in use: got %d, %v", holder, id, err)
 	}
+
+	grant("-- and if they enqueue Asynq tasks")
+	if _, err := s.FireNow(t.Context(), uniqueJob{{"", "expired"}}); err != nil {
+		t.Fatal(err)
+	}
+	if free, err := s.FreeKey(t.Context(), nil, "expired", func(map[string]string) bool { return true }); !free || err != nil {
+		t.Errorf("the key is free: %t, %v", free, err)
+	}
+	if _, err := b.store.Cancel(t.Context(), store.Filter{IDs: []int64{1}}); err != nil {
+		t.Fatal(err)
+	}
+	if cancelled, err := s.Cancelled(t.Context(), nil, 1); !cancelled || err != nil {
+		t.Errorf("the delivery is cancelled: %t, %v", cancelled, err)
+	}
 }
