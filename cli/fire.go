@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
@@ -82,7 +83,7 @@ func (a *app) fire(cmd *cobra.Command, events []any) error {
 	if err != nil {
 		return err
 	}
-	deliveries := 0
+	deliveries, counts := 0, true
 	err = st.Transaction(cmd.Context(), "", func(ctx context.Context, _ any, in store.Store) error {
 		for left := events; len(left) > 0; {
 			n := chunk(left)
@@ -90,12 +91,14 @@ func (a *app) fire(cmd *cobra.Command, events []any) error {
 			if err != nil {
 				return err
 			}
+			if left = left[n:]; !counts {
+				continue
+			}
 			written, err := in.Matching(ctx, store.Filter{Events: ids})
-			if err != nil {
+			if counts = !isDenied(err); counts && err != nil { // a role that only fires cannot read deliveries
 				return err
 			}
 			deliveries += written
-			left = left[n:]
 		}
 		return nil
 	})
@@ -106,8 +109,17 @@ func (a *app) fire(cmd *cobra.Command, events []any) error {
 		return fmt.Errorf("write %s: %w", plural(len(events), "event", "events"), err)
 	}
 	a.warnNoReceiver(cmd, events)
-	fmt.Fprintf(cmd.OutOrStdout(), "fired %s, %s\n", plural(len(events), "event", "events"), plural(deliveries, "delivery", "deliveries"))
+	fired := plural(len(events), "event", "events")
+	if counts {
+		fired += ", " + plural(deliveries, "delivery", "deliveries")
+	}
+	fmt.Fprintln(cmd.OutOrStdout(), "fired", fired)
 	return nil
+}
+
+func isDenied(err error) bool {
+	refusal, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && refusal.Code == "42501"
 }
 
 // warnNoReceiver warns about events without a receiver, because their names may be
