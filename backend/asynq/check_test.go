@@ -135,3 +135,23 @@ func TestCheckTriesAScriptThatWrites(t *testing.T) {
 	admin.Do(t.Context(), "REPLICAOF", host, port)
 	check("replica", server.URL, both, "connect to the primary")
 }
+
+func TestCheckOnCluster(t *testing.T) {
+	t.Parallel()
+	cluster := services.OwnRedisCluster(t)
+	whole, err := asynq.Open(cluster.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer whole.Close()
+	if err := whole.Check(ready.As(t.Context(), ready.Relay|ready.Worker), "mail"); err != nil {
+		t.Error(err)
+	}
+	other := cluster.Nodes[0]
+	if primary, _ := cluster.Shard("mail"); primary == other {
+		other = cluster.Nodes[1]
+	}
+	if err := open(t, other.Client).Check(t.Context(), "mail"); err == nil || !strings.Contains(err.Error(), "use redis-cluster://") {
+		t.Errorf("a node without the queue: %v", err)
+	}
+}

@@ -256,7 +256,7 @@ func TestFireWithFewRights(t *testing.T) {
 	if free, err := s.FreeKey(t.Context(), nil, "expired", func(map[string]string) bool { return true }); !free || err != nil {
 		t.Errorf("the key is free: %t, %v", free, err)
 	}
-	if _, err := b.store.Cancel(t.Context(), store.Filter{IDs: []int64{1}}); err != nil {
+	if _, _, err := b.store.Cancel(t.Context(), store.Filter{IDs: []int64{1}}); err != nil {
 		t.Fatal(err)
 	}
 	if cancelled, err := s.Cancelled(t.Context(), nil, 1); !cancelled || err != nil {
