@@ -31,10 +31,9 @@ const (
 
 // kind is a combination of store and queue.
 type kind struct {
-	name  string
-	queue string // its URL
-
-	sqlite bool // the store is an SQLite file
+	name   string
+	queue  string // its URL
+	sqlite bool   // the store is an SQLite file
 }
 
 // lane is an empty store and an empty queue for one run.

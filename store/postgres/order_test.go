@@ -30,7 +30,7 @@ func TestOrderedStartWaitsForOpenTransactions(t *testing.T) {
 
 func TestOrderOfCommitsInAnotherNamespace(t *testing.T) {
 	t.Parallel()
-	ctx, pool, reg := t.Context(), setup(t, 1).pool, waybill.NewRegistry()
+	ctx, pool, reg := t.Context(), setup(t, 2).pool, waybill.NewRegistry()
 	reg.Add(waybill.Receiver{Key: orderedReceiver, Event: "e", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	s, err := New(pool, reg, Options{Namespace: "shop"})
 	if err == nil {
