@@ -9,48 +9,36 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/internal/taskrows"
 )
 
 // The database has the keys of TaskID and Unique while a recorded task is owed. Redis has those
 // of plain tasks, and of recorded tasks that are archived or retained.
-
-// keyStore is what both stores offer for these keys.
-type keyStore interface {
-	FreeKey(ctx context.Context, tx waybill.Tx, key string, expired func(headers map[string]string) bool) (bool, error)
-	Cancelled(ctx context.Context, tx waybill.Tx, id int64) (bool, error)
-}
-
-// keyStoreOf returns nil if st neither is nor embeds such a store.
-func keyStoreOf(st store.Store) keyStore {
-	for inner := any(st); inner != nil; inner = store.Embedded[store.Store](inner) {
-		if keys, ok := inner.(keyStore); ok {
-			return keys
-		}
-	}
-	return nil
-}
 
 // fireUnique calls fire unless a key of the task is in use. As in Asynq, Unique is checked first.
 func (o *Outbox) fireUnique(ctx context.Context, tx waybill.Tx, queue string, r *recorded, fire func() error) error {
 	if r.IDKey+r.UniqueKey == "" {
 		return fire()
 	}
-	keys, inRedis := keyStoreOf(o.store), o.keys.holders(ctx, queue, r)
-	if err := inRedis.unique.refuse(ctx, keys, tx, asynq.ErrDuplicateTask); err != nil {
+	rows, err := taskrows.In(o.store, tx)
+	if err != nil {
+		rows = nil // other stores only compare keys, and fire reports a wrong transaction
+	}
+	inRedis := o.keys.holders(ctx, queue, r)
+	if err := inRedis.unique.refuse(ctx, rows, asynq.ErrDuplicateTask); err != nil {
 		return err
 	}
 	try := func() error {
-		if err := inRedis.id.refuse(ctx, keys, tx, asynq.ErrTaskIDConflict); err != nil {
+		if err := inRedis.id.refuse(ctx, rows, asynq.ErrTaskIDConflict); err != nil {
 			return err
 		}
 		return r.translate(fire())
 	}
-	err := try()
-	if keys == nil || r.UniqueKey == "" || !isKeyInUse(err) {
+	err = try()
+	if rows == nil || r.UniqueKey == "" || !isKeyInUse(err) {
 		return err
 	}
-	switch free, err := keys.FreeKey(ctx, tx, r.UniqueKey, uniqueExpired); {
+	switch free, err := rows.FreeKey(ctx, r.UniqueKey, uniqueExpired); {
 	case err != nil:
 		return err
 	case !free:
@@ -61,12 +49,12 @@ func (o *Outbox) fireUnique(ctx context.Context, tx waybill.Tx, queue string, r 
 
 // refuse returns conflict if the holder still has its key. The copy of a deleted task stays in the
 // archive when a transaction or a command has deleted it.
-func (h keyHolder) refuse(ctx context.Context, keys keyStore, tx waybill.Tx, conflict error) error {
+func (h keyHolder) refuse(ctx context.Context, rows taskrows.Store, conflict error) error {
 	if h == noHolder {
 		return nil
 	}
-	if h != otherHolder && keys != nil {
-		if deleted, err := keys.Cancelled(ctx, tx, int64(h)); deleted || err != nil {
+	if h != otherHolder && rows != nil {
+		if deleted, err := rows.Cancelled(ctx, int64(h)); deleted || err != nil {
 			return err
 		}
 	}

@@ -82,10 +82,12 @@ func TestKeysWithFewPermissions(t *testing.T) {
 	b.must(err)
 	var key string
 	b.must(tx.QueryRow(ctx, "SELECT unique_key_2 FROM waybill.delivery").Scan(&key))
-	if free, err := st.FreeKey(ctx, tx, key, func(map[string]string) bool { return true }); free || err != nil {
+	rows, err := st.TaskRows(tx)
+	b.must(err)
+	if free, err := rows.FreeKey(ctx, key, func(map[string]string) bool { return true }); free || err != nil {
 		t.Errorf("FreeKey: got %t, error %v", free, err)
 	}
-	if cancelled, err := st.Cancelled(ctx, tx, 1); cancelled || err != nil {
+	if cancelled, err := rows.Cancelled(ctx, 1); cancelled || err != nil {
 		t.Errorf("Cancelled: got %t, error %v", cancelled, err)
 	}
 }

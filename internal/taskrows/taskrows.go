@@ -1,4 +1,4 @@
-// Package taskrows is the port through which the Inspector of backend/asynq reads and changes the
+// Package taskrows is the port through which package backend/asynq reads and changes the
 // rows of recorded tasks. Both stores implement it.
 package taskrows
 
@@ -28,6 +28,11 @@ type Store interface {
 	Move(ctx context.Context, from Selection, ids []int64, to State) ([]int64, error)
 	// Rewrite replaces the payload and the headers of an event if its delivery is Scheduled.
 	Rewrite(ctx context.Context, delivery int64, payload, headers string) (bool, error)
+	// FreeKey reports whether no owed row has a second unique key. It first removes the key if expired
+	// returns true for its event, and the role may update deliveries.
+	FreeKey(ctx context.Context, key string, expired func(headers map[string]string) bool) (bool, error)
+	// Cancelled reports whether a row is Deleted. It returns false if the role may not read the history.
+	Cancelled(ctx context.Context, id int64) (bool, error)
 }
 
 // In returns the Store of st, or of a store that st embeds. It works inside tx unless that is nil.

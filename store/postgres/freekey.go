@@ -8,43 +8,31 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// FreeKey is for the Outbox of backend/asynq. It reports whether no owed delivery has a second unique
-// key. It first removes the key if expired returns true for its event. tx may be nil.
-// The key stays if the role may not update deliveries, because an error would end the transaction.
-func (s *Store) FreeKey(ctx context.Context, tx waybill.Tx, key string, expired func(headers map[string]string) bool) (bool, error) {
-	o := s.operations.withOptionalTx(tx)
-	holders, err := find(ctx, o, "find the event with a unique key", scan.Event, secondKeyEventSQL, key)
+// FreeKey and Cancelled check their permissions first, because an error would end the caller's transaction.
+
+func (t taskRows) FreeKey(ctx context.Context, key string, expired func(headers map[string]string) bool) (bool, error) {
+	holders, err := find(ctx, t.operations, "find the event with a unique key", scan.Event, secondKeyEventSQL, key)
 	if err != nil || len(holders) == 0 {
 		return err == nil, err
 	}
 	if !expired(holders[0].Headers) {
 		return false, nil
 	}
-	if allowed, err := findOne(ctx, o, "check a permission", scan.One[bool], mayFreeKeySQL); !allowed {
+	if allowed, err := findOne(ctx, t.operations, "check a permission", scan.One[bool], mayFreeKeySQL); !allowed {
 		return false, err
 	}
-	if err := o.send(ctx, exec(freeKeySQL, key, holders[0].ID)); err != nil {
+	if err := t.send(ctx, exec(freeKeySQL, key, holders[0].ID)); err != nil {
 		return false, fmt.Errorf("free the unique key of event %d: %w", holders[0].ID, err)
 	}
 	return true, nil
 }
 
-// Cancelled is for the Outbox of backend/asynq. It reports whether a delivery is cancelled. tx may be nil.
-// It returns false if the role may not read the history.
-func (s *Store) Cancelled(ctx context.Context, tx waybill.Tx, id int64) (bool, error) {
-	o := s.operations.withOptionalTx(tx)
-	if allowed, err := findOne(ctx, o, "check a permission", scan.One[bool], mayReadHistorySQL); !allowed {
+func (t taskRows) Cancelled(ctx context.Context, id int64) (bool, error) {
+	if allowed, err := findOne(ctx, t.operations, "check a permission", scan.One[bool], mayReadHistorySQL); !allowed {
 		return false, err
 	}
-	rows, err := o.Lookup(ctx, []int64{id})
+	rows, err := t.Lookup(ctx, []int64{id})
 	return len(rows) == 1 && rows[0].Status == waybill.Cancelled, err
-}
-
-func (o *operations) withOptionalTx(tx waybill.Tx) *operations {
-	if tx == nil {
-		return o
-	}
-	return o.withTx(tx)
 }
 
 var secondKeyEventSQL = `

@@ -9,14 +9,8 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
-// FreeKey is for the Outbox of backend/asynq. It reports whether no owed delivery has a second unique
-// key. It first removes the key if expired returns true for its event. tx may be nil.
-func (s *Store) FreeKey(ctx context.Context, tx waybill.Tx, key string, expired func(headers map[string]string) bool) (bool, error) {
-	d, err := s.db.withOptionalTx(tx)
-	if err != nil {
-		return false, err
-	}
-	return write(ctx, d, "free a unique key", func(s *step) (bool, error) {
+func (t taskRows) FreeKey(ctx context.Context, key string, expired func(headers map[string]string) bool) (bool, error) {
+	return write(ctx, t.database, "free a unique key", func(s *step) (bool, error) {
 		holder, err := s.prepare(secondKeyHeadersSQL)
 		if err != nil {
 			return false, err
@@ -37,25 +31,9 @@ func (s *Store) FreeKey(ctx context.Context, tx waybill.Tx, key string, expired 
 	})
 }
 
-// Cancelled is for the Outbox of backend/asynq. It reports whether a delivery is cancelled. tx may be nil.
-func (s *Store) Cancelled(ctx context.Context, tx waybill.Tx, id int64) (bool, error) {
-	d, err := s.db.withOptionalTx(tx)
-	if err != nil {
-		return false, err
-	}
-	rows, err := d.Lookup(ctx, []int64{id})
+func (t taskRows) Cancelled(ctx context.Context, id int64) (bool, error) {
+	rows, err := t.Lookup(ctx, []int64{id})
 	return len(rows) == 1 && rows[0].Status == waybill.Cancelled, err
-}
-
-func (d *database) withOptionalTx(tx waybill.Tx) (*database, error) {
-	if tx == nil {
-		return d, nil
-	}
-	callers, err := callersTx(tx)
-	if err != nil {
-		return nil, err
-	}
-	return d.withTx(callers), nil
 }
 
 const (

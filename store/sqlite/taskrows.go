@@ -10,7 +10,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// TaskRows is for the Inspector of backend/asynq. Applications do not call it.
+// TaskRows is for the Outbox and the Inspector of backend/asynq. Applications do not call it.
 func (s *Store) TaskRows(tx waybill.Tx) (taskrows.Store, error) {
 	if tx == nil {
 		return taskRows{s.db}, nil
