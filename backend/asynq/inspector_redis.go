@@ -27,29 +27,6 @@ func (e redisEntry) copyOf(t *recordedTask) bool {
 	return e.delivery == t.row.ID && e.id == t.options.ID && (e.event == "" || e.event == t.event.UID)
 }
 
-// originLua returns the delivery and the event of a copy, and empty texts for a plain task. In
-// protocol buffers, a header is its name, the byte 18, the length of its value, and the value.
-const originLua = `
-local function header(task, name)
-	local _, last = string.find(task, name .. "\18", 1, true)
-	return last and string.sub(task, last + 2, last + 1 + (string.byte(task, last + 1) or 0)) or ""
-end
-local function origin(key)
-	local task, marked = unpack(redis.call("HMGET", key, "msg", "` + sentField + `"))
-	local delivery = header(task or "", "` + idHeader + `")
-	if delivery == "" then
-		return "", ""
-	end
-	local at, event = string.match(header(task, "` + stampHeader + `"), "^(%d+) %S+ %S+ (%S+)")
-	if at ~= header(task, "` + atHeader + `") then
-		return delivery, ""
-	elseif marked then
-		return delivery, event
-	end
-	return "", ""
-end
-`
-
 var entriesScript = redis.NewScript(originLua + `
 local found = {}
 for _, key in ipairs(KEYS) do

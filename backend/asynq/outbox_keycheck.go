@@ -80,18 +80,16 @@ func (k *keyCheck) ask(queue string, r *recorded) keyHolders {
 }
 
 // holdersScript ignores the copy of a recorded task that has not ended, because its row has the keys.
-var holdersScript = redis.NewScript(sentLua + `
+var holdersScript = redis.NewScript(originLua + `
 local function holder(key)
-	if not sent(key) then
+	if plain(key) then
 		return -1
 	end
 	local state = redis.call("HGET", key, "state")
 	if state ~= "archived" and state ~= "completed" then
 		return 0
 	end
-	local task = redis.call("HGET", key, "msg")
-	local _, name = string.find(task, "` + idHeader + `\18", 1, true)
-	return name and tonumber(string.sub(task, name + 2, name + 1 + string.byte(task, name + 1))) or -1
+	return tonumber((origin(key))) or -1
 end
 local locked = KEYS[2] and redis.call("GET", KEYS[2])
 return {holder(KEYS[1]), locked and holder(ARGV[1] .. locked) or 0}

@@ -1,7 +1,6 @@
 package asynq
 
 import (
-	"encoding/binary"
 	"slices"
 	"strings"
 	"time"
@@ -10,29 +9,14 @@ import (
 	"github.com/waybill-go/waybill/backend"
 )
 
-// sentLua defines sent, which reports whether a relay has sent the task with a key.
-const sentLua = `
-local function sent(key)
-	local task = redis.call("HGET", key, "msg")
-	if not task or redis.call("HEXISTS", key, "` + sentField + `") == 1 then
-		return true
-	end
-	-- Release 0.2.0 sends a message without its stamp. A task with both has copied headers.
-	local _, name = string.find(task, "` + stampHeader + `\18", 1, true)
-	local at = name and string.match(task, "^%d+", name + 2)
-	local stamped = at and string.find(task, "` + atHeader + `\18" .. string.char(#at) .. at, 1, true)
-	return not stamped and string.find(task, "` + idHeader + `", 1, true)
-end
-`
-
 // replaceScript wraps Asynq's own script. It first deletes an earlier copy of the task: one that
 // waits for a retry, was archived, or belongs to a worker that has lost its claim. Asynq would
 // refuse the new copy, because both have the same id. It also takes Asynq's lock for Unique, unless
 // a plain task has it. The new copy keeps the result of earlier attempts.
-const replaceScript = sentLua + `
+const replaceScript = originLua + `
 local stamp, event, patient, ttl, tasks = unpack(ARGV, #ARGV - 4)
 local earlier = redis.call("HGET", KEYS[1], "msg") or ""
-if not sent(KEYS[1]) then
+if plain(KEYS[1]) then
 	return redis.error_reply("CONFLICT another task has the same id")
 end
 if string.find(earlier, stamp, 1, true) and redis.call("LPOS", KEYS[2], ARGV[2], "RANK", -1) then
@@ -60,7 +44,7 @@ if result then
 end
 if KEYS[10] then
 	local holder = redis.call("GET", KEYS[10])
-	if not holder or sent(tasks .. holder) then
+	if not holder or not plain(tasks .. holder) then
 		redis.call("SET", KEYS[10], ARGV[2], "PX", ttl)
 	end
 	redis.call("HSET", KEYS[1], "unique_key", KEYS[10])
@@ -97,14 +81,11 @@ func (c command) replacing(queue string, s stamp, r *recorded, patient bool) com
 	}
 	ttl := time.Until(r.UniqueUntil).Milliseconds()
 	if ttl > 0 {
-		c.keys, c.args[0] = append(c.keys, r.Lock), withLock(c.args[0].([]byte), r.Lock)
+		c.keys, c.args[0] = append(c.keys, r.Lock), []byte(protoMessage(c.args[0].([]byte)).text(lockField, r.Lock))
 	}
 	c.args = append(c.args, s.String(), s.event, patient, ttl, key(queue, "t:"))
 	return c
 }
 
-// withLock names the lock that Asynq deletes when the task has succeeded.
-func withLock(message []byte, lock string) []byte {
-	const field = 10<<3 | 2 // the tag of TaskMessage.unique_key, a string
-	return append(binary.AppendUvarint(append(message, field), uint64(len(lock))), lock...)
-}
+// lockField is TaskMessage.unique_key, the lock that Asynq deletes when the task has succeeded.
+const lockField = 10

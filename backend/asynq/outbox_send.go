@@ -2,7 +2,6 @@ package asynq
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -152,6 +151,6 @@ func (r *recorded) outerTimeout() time.Duration {
 // withRetried sets how often a task was retried, which Asynq's client cannot do. Of a field that
 // occurs twice, protocol buffers use the last one.
 func withRetried(message []byte, retried int) []byte {
-	const field = 6 << 3 // the tag of TaskMessage.retried, a varint
-	return binary.AppendUvarint(append(message, field), uint64(retried))
+	const field = 6 // TaskMessage.retried
+	return protoMessage(message).integer(field, int64(retried))
 }
