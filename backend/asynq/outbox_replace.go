@@ -14,13 +14,16 @@ import (
 // refuse the new copy, because both have the same id. It also takes Asynq's lock for Unique, unless
 // a plain task has it. The new copy keeps the result of earlier attempts.
 const replaceScript = originLua + `
-local stamp, event, patient, ttl, tasks = unpack(ARGV, #ARGV - 4)
+local stamp, event, patient, ttl, tasks, now = unpack(ARGV, #ARGV - 5)
 local earlier = redis.call("HGET", KEYS[1], "msg") or ""
 if plain(KEYS[1]) then
 	return redis.error_reply("CONFLICT another task has the same id")
 end
-if string.find(earlier, stamp, 1, true) and redis.call("LPOS", KEYS[2], ARGV[2], "RANK", -1) then
-	return 0 -- the same message is pending, and keeps its place
+if string.find(earlier, stamp, 1, true) then
+	local held = tonumber(redis.call("ZSCORE", KEYS[4], ARGV[2]) or 0) > tonumber(now)
+	if held or redis.call("LPOS", KEYS[2], ARGV[2], "RANK", -1) then
+		return 0 -- the same message is not lost: a server has it, or it is pending
+	end
 end
 if patient == "1" and redis.call("HGET", KEYS[1], "state") == "active" then
 	return redis.error_reply("` + stillActive + `")
@@ -83,7 +86,7 @@ func (c command) replacing(queue string, s stamp, r *recorded, patient bool) com
 	if ttl > 0 {
 		c.keys, c.args[0] = append(c.keys, r.Lock), []byte(protoMessage(c.args[0].([]byte)).text(lockField, r.Lock))
 	}
-	c.args = append(c.args, s.String(), s.event, patient, ttl, key(queue, "t:"))
+	c.args = append(c.args, s.String(), s.event, patient, ttl, key(queue, "t:"), time.Now().Unix())
 	return c
 }
 
