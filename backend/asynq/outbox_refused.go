@@ -24,10 +24,10 @@ func (o *Outbox) refused(ctx context.Context, task *asynq.Task, a arrival, next 
 	}
 	o.keepResult(a)
 	if !info.LastFailedAt.IsZero() || !info.CompletedAt.IsZero() || a.message.ClaimedBy == archivedBy {
-		switch plain, err := o.rerun(a.message, info); {
+		switch pruned, err := o.rerun(a.message, info); {
 		case err != nil: // the archive keeps it, and a relay replaces it there if it is owed
 			return fmt.Errorf("asynq: run task %s again: %w: %w", a.id, err, asynq.SkipRetry)
-		case plain:
+		case pruned && !o.isRetry(a):
 			return next.ProcessTask(ctx, task)
 		}
 	}
@@ -35,6 +35,29 @@ func (o *Outbox) refused(ctx context.Context, task *asynq.Task, a arrival, next 
 		o.dropCompleted(ctx, a)
 	}
 	return nil
+}
+
+// retryMark is the value of sentField in a copy that Asynq retries. Without its row, such a task was
+// deleted. Any other one was run by an operator.
+const retryMark = "retry"
+
+func (o *Outbox) markRetry(a arrival) {
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	markRetryScript.Run(ctx, o.redis.redis, []string{key(a.queue, "t:"+a.id)}, a.claimedAt())
+}
+
+var markRetryScript = redis.NewScript(`
+if string.find(redis.call("HGET", KEYS[1], "msg") or "", ARGV[1], 1, true) then
+	redis.call("HSET", KEYS[1], "` + sentField + `", "` + retryMark + `")
+end
+return 0
+`)
+
+func (o *Outbox) isRetry(a arrival) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	return o.redis.redis.HGet(ctx, key(a.queue, "t:"+a.id), sentField).Val() == retryMark
 }
 
 // redisCopy returns the task as Redis has it now, or nil if it is gone or was replaced.
@@ -48,9 +71,8 @@ func (o *Outbox) redisCopy(a arrival) (*asynq.TaskInfo, error) {
 
 func (a arrival) claimedAt() string { return strconv.FormatInt(a.message.ClaimedAt.UnixMicro(), 10) }
 
-// rerun makes the row due of a task that had ended in Asynq. It returns true if the task has to run
-// without its row, because that was pruned.
-func (o *Outbox) rerun(message waybill.Message, info *asynq.TaskInfo) (plain bool, err error) {
+// rerun makes the row due of a task that had ended in Asynq. It returns true if the row was pruned.
+func (o *Outbox) rerun(message waybill.Message, info *asynq.TaskInfo) (pruned bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
 	filter := store.Filter{IDs: []int64{message.DeliveryID}}

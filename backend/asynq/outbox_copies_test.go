@@ -1,0 +1,108 @@
+package asynq_test
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	hibiken "github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/store"
+)
+
+// resendCounter counts the messages that a relay takes for lost.
+type resendCounter struct {
+	store.Store
+	resent atomic.Int64
+}
+
+func (s *resendCounter) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
+	rows, err := s.Store.Claim(ctx, request)
+	if request.Lost {
+		s.resent.Add(int64(len(rows)))
+	}
+	return rows, err
+}
+
+// A rate limiter around the Handler holds a task before its row is taken.
+func TestHeldTaskGetsNoSecondCopy(t *testing.T) {
+	t.Parallel()
+	b := setupOutbox(t)
+	st := &resendCounter{Store: b.store}
+	b.outbox = b.outboxOn(st, b.config)
+	handler := b.outbox.Handler(hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error { return nil }))
+	held, release := context.WithCancel(t.Context())
+	defer release()
+	var arrivals atomic.Int64
+	server := hibiken.NewServerFromRedisClient(b.redis, b.config)
+	b.must(server.Start(hibiken.HandlerFunc(func(ctx context.Context, task *hibiken.Task) error {
+		arrivals.Add(1)
+		<-held.Done()
+		return handler.ProcessTask(ctx, task)
+	})))
+	t.Cleanup(server.Shutdown)
+	var running sync.WaitGroup
+	running.Go(func() { b.outbox.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+
+	b.enqueue(hibiken.NewTask("a", nil))
+	poll.Until(t, "the relay has sent probes", func() bool { return st.resent.Load() >= 2 && arrivals.Load() > 0 })
+	info, err := hibiken.NewInspectorFromRedisClient(b.redis).GetQueueInfo(b.queue)
+	b.must(err)
+	if arrivals.Load() != 1 || info.Pending != 0 {
+		t.Errorf("the task has arrived %d times, and %d copies are pending", arrivals.Load(), info.Pending)
+	}
+	release()
+	if d := b.await(1)[0]; d.Status != waybill.Succeeded {
+		t.Errorf("got %+v", d)
+	}
+}
+
+// A payload can have the headers of a recorded task, for example in a report of its failure.
+func TestPayloadMakesNoCopyOfPlainTask(t *testing.T) {
+	t.Parallel()
+	b := setupInspect(t, "sqlite")
+	b.outbox.AwaitRedis()
+	for id, payload := range map[string]string{"json": `{"waybill-delivery-id":"7"}`, "protobuf": "\x7a\x18\x0a\x13waybill-delivery-id\x12\x017"} {
+		b.enqueuePlain(hibiken.NewTask("a", []byte(payload)), hibiken.TaskID(id), hibiken.MaxRetry(1<<30))
+		_, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("a", nil), hibiken.Queue(b.queue), hibiken.TaskID(id))
+		if !errors.Is(err, hibiken.ErrTaskIDConflict) {
+			t.Errorf("%s: got %v", id, err)
+		}
+		b.wantState(id, "pending")
+	}
+}
+
+// Asynq can keep a copy for longer than the store keeps its row.
+func TestPrunedTaskRunsOnlyFromTheArchive(t *testing.T) {
+	t.Parallel()
+	inspectStores(t, func(b *inspectBundle) {
+		b.start()
+		b.enqueue(hibiken.NewTask("fail", nil), hibiken.TaskID("deleted"), hibiken.MaxRetry(1))
+		b.enqueue(hibiken.NewTask("fail", nil), hibiken.TaskID("archived"), hibiken.MaxRetry(0))
+		b.awaitCopy("deleted")
+		b.awaitCopy("archived")
+		b.work()
+		tx := b.begin(sql.LevelDefault)
+		b.ok(b.inspector.DeleteTaskTx(b.Context(), waybill.FromSQL(tx), b.queue, "deleted"))
+		b.ok(tx.Commit())
+		poll.Until(b.T, "the rows are pruned", func() bool {
+			_, err := b.store.Prune(b.Context(), store.PruneRequest{Keep: time.Millisecond})
+			b.ok(err)
+			rows, err := b.store.Deliveries(b.Context(), store.Filter{})
+			return err == nil && len(rows) == 0
+		})
+		b.ok(b.plain.RunTask(b.queue, "deleted")) // as when its retry is due
+		b.ok(b.plain.RunTask(b.queue, "archived"))
+		if runs := b.work(); !slices.Equal(runs, []string{"archived"}) {
+			b.Errorf("got the runs %q", runs)
+		}
+	})
+}
