@@ -2,6 +2,7 @@ package asynq
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -32,13 +33,32 @@ func selection(queue string, state taskrows.State) taskrows.Selection {
 	return taskrows.Selection{Receiver: nameOf(queue), State: state}
 }
 
-// findRecorded returns the task with an id, or nil. It looks at the indexes and at further events. Of
-// several tasks it returns the owed one, else the newest archived one, else the newest one.
-func findRecorded(ctx context.Context, rows taskrows.Store, queue, id string, further ...int64) (*recordedTask, error) {
-	events, err := rows.Find(ctx, taskrows.Search{ID: id, Event: nameOf(queue), UniqueKey: digest("id", queue, id)})
-	if events = append(events, further...); err != nil || len(events) == 0 {
-		return nil, err
+// findRecorded returns the task with an id, or nil. It looks at the indexes and at further events.
+// It looks again after an ended task, because a transaction can replace the task between two reads.
+func findRecorded(ctx context.Context, rows taskrows.Store, queue, id string, further ...int64) (t *recordedTask, err error) {
+	var read []int64
+	for range changeTries {
+		events, err := rows.Find(ctx, taskrows.Search{ID: id, Event: nameOf(queue), UniqueKey: digest("id", queue, id)})
+		if events = append(events, further...); err != nil || slices.Equal(events, read) {
+			return t, err
+		}
+		if t, err = chooseRecorded(ctx, rows, queue, id, events); err != nil || t.live() {
+			return t, err
+		}
+		read = events
 	}
+	return nil, keepsChanging(id)
+}
+
+// changeTries limits how often other callers may change a task during one call. They do not take turns.
+const changeTries = 1000
+
+func keepsChanging(id string) error {
+	return fmt.Errorf("task %s changed its state %d times during the call: try again", id, changeTries)
+}
+
+// chooseRecorded returns the owed task of the events, else the newest archived one, else the newest one.
+func chooseRecorded(ctx context.Context, rows taskrows.Store, queue, id string, events []int64) (*recordedTask, error) {
 	tasks, err := readRecorded(ctx, rows, queue, store.Filter{Events: events})
 	tasks = slices.DeleteFunc(tasks, func(t *recordedTask) bool { return t.options.ID != id })
 	if err != nil || len(tasks) == 0 {

@@ -35,7 +35,8 @@ func (i *Inspector) DeleteTask(queue, id string) error {
 }
 
 // DeleteTaskTx is DeleteTask in the caller's transaction. A rollback keeps a recorded task, and the
-// transaction can enqueue its id again. It can also go on after asynq.ErrTaskNotFound.
+// transaction can enqueue its id again. It can also go on after asynq.ErrTaskNotFound and
+// asynq.ErrQueueNotFound.
 //
 // Plain and completed tasks are deleted at once, because Redis is not part of the transaction.
 func (i *Inspector) DeleteTaskTx(ctx context.Context, tx waybill.Tx, queue, id string) error {
@@ -168,12 +169,9 @@ func (i *Inspector) move(queue, id string, to taskrows.State) error {
 	return err
 }
 
-// moveTries limits how often a task may change between the look-up and the move.
-const moveTries = 10
-
 // moveIn changes the state of a task. It returns the task if it has changed a row.
 func (i *Inspector) moveIn(ctx context.Context, rows taskrows.Store, queue, id string, to taskrows.State) (*recordedTask, error) {
-	for range moveTries {
+	for range changeTries {
 		t, err := i.locate(ctx, rows, queue, id)
 		switch {
 		case err != nil:
@@ -196,7 +194,7 @@ func (i *Inspector) moveIn(ctx context.Context, rows taskrows.Store, queue, id s
 			return t, nil
 		}
 	}
-	return nil, fmt.Errorf("asynq: task %s changed its state %d times during the call: try again", id, moveTries)
+	return nil, prefixed(keepsChanging(id))
 }
 
 func (i *Inspector) movePlain(queue, id string, to taskrows.State) error {
