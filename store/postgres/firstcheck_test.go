@@ -135,7 +135,10 @@ func TestNewFromURL(t *testing.T) {
 
 func TestNewFromURLHidesPassword(t *testing.T) {
 	t.Parallel()
-	for _, url := range []string{"postgres://shop:secret/x@127.0.0.1/shop", "password = secret port=x"} {
+	for _, url := range []string{
+		"postgres://shop:secret/x@127.0.0.1/shop", "password = secret port=x", "postgres://localhost:12/secret=@127.0.0.1/shop",
+		"postgresql://shop:a@localhost/secret@127.0.0.1/shop", "postgres://localhost:12?secret@127.0.0.1/shop",
+	} {
 		if _, err := NewFromURL(url, orders()); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", url, err)
 		}

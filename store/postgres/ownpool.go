@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -64,9 +65,12 @@ var driverParameters = []string{
 var errURL = errors.New("the URL cannot be used: write postgres://user:password@host:port/database or key=value pairs, " +
 	"percent-encode special characters of the password, and check the parameters and their files")
 
+// lostPassword matches an @ after the host. Errors would show parts of the password as host and database.
+var lostPassword = regexp.MustCompile(`^postgres(ql)?://[^/?#]*:[^/?#]*(/[^?]*|[/?#][^=]*)@`)
+
 func newOwnPool(url string, reg *waybill.Registry) (*ownPool, error) {
 	config, err := pgxpool.ParseConfig(url)
-	if err != nil {
+	if err != nil || lostPassword.MatchString(url) {
 		return nil, errURL
 	}
 	if !strings.Contains(url, "pool_max_conns") {
