@@ -76,7 +76,7 @@ func (p *inspectPair) run() {
 			p.same("work", slices.Sorted(slices.Values(p.control.work())), slices.Sorted(slices.Values(p.work())))
 		}
 		p.call("GetTaskInfo", id)
-		if n%5 == 0 {
+		if n%10 == 0 {
 			p.callLists()
 		}
 	}

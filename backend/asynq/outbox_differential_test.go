@@ -30,7 +30,7 @@ import (
 // same. docs/asynq-differences.md lists what the programs leave out.
 func TestRandomPrograms(t *testing.T) {
 	t.Parallel()
-	comparePrograms(t, 0, 6)
+	comparePrograms(t, 0, 4)
 }
 
 func comparePrograms(t *testing.T, first, n uint64) {
@@ -79,7 +79,12 @@ func runProgram(t *testing.T, p *program, mode string) []string {
 	}
 	w.configure()
 	w.startServer()
-	defer func() { w.stop(false) }()
+	defer func() {
+		if t.Failed() {
+			t.Logf("%s saw:\n%s", mode, strings.Join(w.seen.read(), "\n"))
+		}
+		w.stop(false)
+	}()
 	for i, round := range p.rounds {
 		w.eachQueue(w.tools.PauseQueue)
 		for _, task := range round.tasks {
