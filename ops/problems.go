@@ -82,10 +82,10 @@ func (r *Report) findProblems(ctx context.Context, st store.Store) error {
 	r.findSlotsHeld()
 	r.findFailing()
 	r.findThrottled()
-	r.findLostMessages()
 	if err := r.findStuck(ctx, st); err != nil {
 		return err
 	}
+	r.findLostMessages()
 	r.findLate()
 	r.findFallback()
 	r.findRefusals()

@@ -69,6 +69,8 @@ func (r *Report) whyStuck(ctx context.Context, st store.Store, receiver *Receive
 		return "", "", err
 	}
 	switch {
+	case r.lostFromQueue(receiver, grace):
+		return "", "", nil // findLostMessages reports them
 	case queued:
 		return waybill.Queued, cmp.Or(r.queueError([]string{receiver.Lane}),
 			"no worker takes their messages: the queue is paused or loses them, or workers cannot use it or the rows"), nil

@@ -116,6 +116,22 @@ func TestHealthyBacklogIsNotStuck(t *testing.T) {
 	}
 }
 
+func TestDeliveryShowsWhyItIsNotRun(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, 0)
+		s.open()
+		s.fire(99)
+		defer s.start()()
+		time.Sleep(3 * time.Second)
+		d, err := ops.Delivery(t.Context(), s.store, 1, false)
+		s.must(nil, err)
+		if !strings.Contains(d.Text, "workers cannot run it") || !strings.Contains(d.Text, "version 99") {
+			t.Errorf("the text lacks the reason: %s", d.Text)
+		}
+	})
+}
+
 // site runs real relays and workers. It is also their queue.
 type site struct {
 	t        *testing.T
@@ -205,9 +221,17 @@ func (s *site) start() (stop func()) {
 		run(worker.New(worker.Config{Store: s.store, Backend: s, Slots: s.slots, Logger: log}))
 	}
 	for range s.relays {
-		run(relay.New(relay.Config{Store: sqlitetest.FewPolls(s.store, 3*time.Second), Backend: s, Poll: 5 * time.Second, Logger: log}))
+		run(relay.New(relay.Config{Store: sqlitetest.FewPolls(slowLookups{s.store}, 3*time.Second), Backend: s, Poll: 5 * time.Second, Logger: log}))
 	}
 	return func() { cancel(); running.Wait() }
+}
+
+// slowLookups saves most lookups of a relay with a full window.
+type slowLookups struct{ store.Store }
+
+func (s slowLookups) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, error) {
+	time.Sleep(500 * time.Millisecond)
+	return s.Store.Lookup(ctx, ids)
 }
 
 func (s *site) status() *ops.Report {
