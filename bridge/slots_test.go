@@ -171,6 +171,16 @@ func TestIdleOnesCostOnlyTheSpareSlots(t *testing.T) {
 	}
 }
 
+func TestIdleReceiverCostsASmallWorkerNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := startLoad(t, local.New(), 2, "busy.a", "busy.b")
+		l.fire("busy.a", 12, 2*time.Second)
+		time.Sleep(13 * time.Second)
+		l.want("busy.a", 0, 12)
+	})
+}
+
 func TestBusyLanesShareAllSlotsEqually(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

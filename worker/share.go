@@ -15,7 +15,8 @@ const (
 	// slotsPerSpare limits the spare slots, so that many idle lanes cost a busy one little.
 	slotsPerSpare = 8
 	// longRun is the longest run that is short.
-	longRun = 5 * time.Second
+	longRun   = 5 * time.Second
+	recentRun = time.Minute
 )
 
 // shares count which lanes, receivers and targets hold the slots of a worker.
@@ -103,11 +104,17 @@ func (s *shares) usage() usage {
 		case l == s.direct:
 		case l.held() == 0:
 			u.laneSpares = min(u.laneSpares+1, s.laneSpares)
-		case len(l.receivers) > 1 && slices.ContainsFunc(l.receivers, (*receiverShare).idle):
+		case len(l.receivers) > 1 && slices.ContainsFunc(l.receivers, s.getsSpare):
 			u.receiverSpares = 1
 		}
 	}
 	return u
+}
+
+// getsSpare reports whether a slot stays free for a receiver. In a small worker that costs much, so
+// it needs a recent run there.
+func (s *shares) getsSpare(r *receiverShare) bool {
+	return r.idle() && (s.size >= slotsPerSpare || time.Since(r.moved) < recentRun)
 }
 
 // room returns how many more runs a receiver may start.

@@ -84,7 +84,7 @@ type Worker struct {
 	held    sync.Map // claims of runs without a recorded outcome
 	unable  sync.Map // receivers with deliveries that this worker cannot run
 	tally   heartbeat.Tally
-	foreign heartbeat.Foreign
+	reports heartbeat.Reports
 
 	takes, takesAlone *takeBatcher
 	records           *batcher[*record.Write, struct{}]
@@ -221,7 +221,7 @@ func (w *Worker) consume(ctx context.Context) error {
 		queues.Go(func() error {
 			queue, from := w.store.Info().Queue(lane), w.slots.lane(lane)
 			deliver := func(ctx context.Context, message waybill.Message) error { return w.deliver(ctx, from, message) }
-			err := w.config.Backend.Consume(w.foreign.Watch(ctx, lane), queue, w.slots.perLane(), deliver)
+			err := w.config.Backend.Consume(w.reports.Watch(ctx, lane), queue, w.slots.perLane(), deliver)
 			if err == nil && ctx.Err() == nil {
 				err = errors.New("it ended before the worker")
 			}
@@ -293,6 +293,6 @@ func (w *Worker) describe() store.Process {
 	running := int(w.running.Load())
 	return store.Process{
 		ID: w.id, Kind: "worker", Lanes: w.config.Lanes, Slots: max(w.config.Slots, running), Running: running,
-		Queue: w.foreign.State(),
+		Queue: w.reports.State(),
 	}
 }

@@ -88,7 +88,7 @@ func foreign(t *testing.T, b *testBundle) {
 
 // foreignInStatus requires that status finds foreign messages, by Depth.Foreign or by a worker's heartbeat.
 func foreignInStatus(t *testing.T, b *testBundle) {
-	var reports heartbeat.Foreign
+	var reports heartbeat.Reports
 	found := func() bool {
 		depth, err := b.depth(t.Context(), 10*time.Second)
 		return err == nil && depth.Foreign || reports.State() != nil
@@ -107,7 +107,7 @@ func foreignInStatus(t *testing.T, b *testBundle) {
 // watched consumes with the context of a worker.
 type watched struct {
 	backend.TaskBackend
-	reports *heartbeat.Foreign
+	reports *heartbeat.Reports
 }
 
 func (w watched) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {

@@ -10,8 +10,8 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Foreign is what a worker's queue reports, because only a consumer can see it.
-type Foreign struct {
+// Reports is what a worker's queue reports, because only a consumer can see it.
+type Reports struct {
 	mu       sync.Mutex
 	until    map[string]time.Time // lanes with messages of other programs
 	fallback string
@@ -20,13 +20,13 @@ type Foreign struct {
 type watchKey struct{}
 
 type watched struct {
-	*Foreign
+	*Reports
 	lane string
 }
 
 // Watch returns the context for the Consume of a lane. A context also passes wrapped backends.
-func (f *Foreign) Watch(ctx context.Context, lane string) context.Context {
-	return context.WithValue(ctx, watchKey{}, watched{f, lane})
+func (r *Reports) Watch(ctx context.Context, lane string) context.Context {
+	return context.WithValue(ctx, watchKey{}, watched{r, lane})
 }
 
 func report(ctx context.Context, change func(watched)) {
@@ -58,12 +58,12 @@ func ReportFallback(ctx context.Context, reason error) {
 }
 
 // State returns Process.Queue of the worker. It is nil without a current report.
-func (f *Foreign) State() *store.QueueState {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	maps.DeleteFunc(f.until, func(_ string, until time.Time) bool { return time.Now().After(until) })
-	if len(f.until) == 0 && f.fallback == "" {
+func (r *Reports) State() *store.QueueState {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.until, func(_ string, until time.Time) bool { return time.Now().After(until) })
+	if len(r.until) == 0 && r.fallback == "" {
 		return nil
 	}
-	return &store.QueueState{Foreign: slices.Sorted(maps.Keys(f.until)), Fallback: f.fallback}
+	return &store.QueueState{Foreign: slices.Sorted(maps.Keys(r.until)), Fallback: r.fallback}
 }
