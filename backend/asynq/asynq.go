@@ -72,27 +72,31 @@ func Open(url string, opts ...Options) (*Backend, error) {
 // New returns a Backend for the connection options of asynq.NewClient. It does
 // not connect.
 func New(connection asynq.RedisConnOpt, opts ...Options) (*Backend, error) {
+	switch o := connection.(type) {
+	case asynq.RedisFailoverClientOpt:
+		return newBackend(sentinelClient(o), opts)
+	case *asynq.RedisFailoverClientOpt:
+		return newBackend(sentinelClient(*o), opts)
+	}
 	client, ok := connection.MakeRedisClient().(redis.UniversalClient)
 	if !ok {
 		return nil, fmt.Errorf("asynq: %T does not create a client of go-redis v9", connection)
 	}
-	followFailovers(client, connection)
-	return newBackend(client, opts)
-}
-
-func followFailovers(client redis.UniversalClient, connection asynq.RedisConnOpt) {
 	if cluster, ok := client.(*redis.ClusterClient); ok {
 		redisconn.FollowCluster(cluster)
 	}
-	switch o := connection.(type) {
-	case *asynq.RedisFailoverClientOpt:
-		followFailovers(client, *o)
-	case asynq.RedisFailoverClientOpt:
-		redisconn.FollowSentinels(client, &redis.FailoverOptions{
-			MasterName: o.MasterName, SentinelAddrs: o.SentinelAddrs, SentinelUsername: o.SentinelUsername,
-			SentinelPassword: o.SentinelPassword, DialTimeout: o.DialTimeout, TLSConfig: o.TLSConfig,
-		})
-	}
+	return newBackend(client, opts)
+}
+
+func sentinelClient(o asynq.RedisFailoverClientOpt) redis.UniversalClient {
+	// Without a timeout, go-redis waits forever for the TLS handshake of a silent primary.
+	o.DialTimeout = cmp.Or(o.DialTimeout, requestTimeout)
+	client := o.MakeRedisClient().(redis.UniversalClient)
+	redisconn.FollowSentinels(client, &redis.FailoverOptions{
+		MasterName: o.MasterName, SentinelAddrs: o.SentinelAddrs, SentinelUsername: o.SentinelUsername,
+		SentinelPassword: o.SentinelPassword, DialTimeout: o.DialTimeout, TLSConfig: o.TLSConfig,
+	})
+	return client
 }
 
 func newBackend(client redis.UniversalClient, opts []Options) (*Backend, error) {

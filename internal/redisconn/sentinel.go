@@ -1,7 +1,6 @@
 package redisconn
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +25,7 @@ func (sentinels) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proce
 
 func (s sentinels) DialHook(next redis.DialHook) redis.DialHook {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		limit := cmp.Or(s.DialTimeout, timeout)
+		limit := s.DialTimeout
 		first, cancel := context.WithTimeout(ctx, limit/2)
 		defer cancel()
 		conn, err := next(first, network, address)
