@@ -103,10 +103,11 @@ func failOver(t *testing.T, survivor string, programs []*program, fail func()) {
 	failed := time.Now()
 	fail()
 	well := time.Now()
+	deadline := well.Add(3 * limit)
 	// await does not end the test, so that the summary has all programs.
 	await := func(condition func() bool) bool {
 		for !condition() {
-			if time.Since(well) > 4*limit {
+			if time.Now().After(deadline) {
 				return false
 			}
 			time.Sleep(100 * time.Millisecond)
@@ -119,6 +120,7 @@ func failOver(t *testing.T, survivor string, programs []*program, fail func()) {
 	stop()
 	loads.Wait()
 	for _, p := range programs {
+		deadline = time.Now().Add(runLease + limit)
 		committed := numbers(t, survivor, "SELECT number FROM "+p.namespace+".orders")
 		settled := await(func() bool {
 			return p.since(well, committed).lost == 0 && len(numbers(t, survivor, "SELECT id FROM "+p.namespace+".delivery")) == 0
@@ -126,7 +128,10 @@ func failOver(t *testing.T, survivor string, programs []*program, fail func()) {
 		ready, f := await(p.ready), p.since(well, committed)
 		ok := settled && ready && f.fresh >= enough && max(f.gap, f.caughtUp) <= limit
 		if !ok {
-			t.Errorf("%s: settled %t, ready %t, %+v after %s\n%s", p.name, settled, ready, f, well.Format(time.StampMilli), p.logs())
+			t.Fail()
+		}
+		if !ok || testing.Verbose() {
+			t.Logf("%s: settled %t, ready %t, %+v after %s\n%s", p.name, settled, ready, f, well.Format(time.StampMilli), p.logs())
 		}
 		failovers.add(ok, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d", part(t), p.name,
 			seconds(well.Sub(failed)), seconds(f.gap), seconds(f.caughtUp), len(committed), f.lost, f.repeats)
