@@ -253,13 +253,17 @@ func TestFireWithFewRights(t *testing.T) {
 	if _, err := s.FireNow(t.Context(), uniqueJob{{"", "expired"}}); err != nil {
 		t.Fatal(err)
 	}
-	if free, err := s.FreeKey(t.Context(), nil, "expired", func(map[string]string) bool { return true }); !free || err != nil {
+	rows, err := s.TaskRows(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if free, err := rows.FreeKey(t.Context(), "expired", func(map[string]string) bool { return true }); !free || err != nil {
 		t.Errorf("the key is free: %t, %v", free, err)
 	}
 	if _, _, err := b.store.Cancel(t.Context(), store.Filter{IDs: []int64{1}}); err != nil {
 		t.Fatal(err)
 	}
-	if cancelled, err := s.Cancelled(t.Context(), nil, 1); !cancelled || err != nil {
+	if cancelled, err := rows.Cancelled(t.Context(), 1); !cancelled || err != nil {
 		t.Errorf("the delivery is cancelled: %t, %v", cancelled, err)
 	}
 }
