@@ -19,7 +19,6 @@ type call struct {
 	next    asynq.Handler
 
 	ran     bool
-	retries bool  // the row waits for its next attempt
 	stopped bool  // by the end of Run
 	err     error // for Asynq
 }
@@ -150,7 +149,7 @@ func (c *call) outcome(d *waybill.Delivery, err error) error {
 	}
 	retry := &retryError{error: err}
 	if server := c.outbox.server; d.Attempt < d.MaxAttempts {
-		c.retries = true
+		c.outbox.markRetry(c.arrival)
 		retry.wait, retry.free = server.RetryDelayFunc(d.Attempt-1, err, c.task), !server.IsFailure(err)
 	}
 	return retry

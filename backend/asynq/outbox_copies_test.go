@@ -106,3 +106,32 @@ func TestPrunedTaskRunsOnlyFromTheArchive(t *testing.T) {
 		}
 	})
 }
+
+// Asynq ends an attempt by the task's id. That would remove the copy and the cancellation of the next one.
+func TestRetryWaitsForSlowErrorHandler(t *testing.T) {
+	t.Parallel()
+	b := setupOutbox(t)
+	held, release := context.WithCancel(t.Context())
+	defer release()
+	b.config.ErrorHandler = hibiken.ErrorHandlerFunc(func(context.Context, *hibiken.Task, error) { <-held.Done() })
+	st := &resendCounter{Store: b.store}
+	var runs atomic.Int64
+	b.mux.HandleFunc("a", func(context.Context, *hibiken.Task) error {
+		if runs.Add(1) == 1 {
+			st.resent.Store(0)
+			return errBusy
+		}
+		return nil
+	})
+	b.outbox = b.outboxOn(st, b.config)
+	b.start()
+	b.enqueue(hibiken.NewTask("a", nil))
+	poll.Until(t, "the relay has tried to send the retry", func() bool { return runs.Load() > 1 || runs.Load() == 1 && st.resent.Load() > 0 })
+	if runs.Load() > 1 {
+		t.Error("the retry ran beside the ErrorHandler")
+	}
+	release()
+	if d := b.await(1)[0]; d.Status != waybill.Succeeded || runs.Load() != 2 {
+		t.Errorf("got %+v after %d runs", d, runs.Load())
+	}
+}

@@ -51,9 +51,6 @@ func (o *Outbox) deliver(ctx context.Context, task *asynq.Task, a arrival, next 
 	defer o.running.Delete(task)
 	c := &call{outbox: o, ctx: ctx, task: task, arrival: a, next: next}
 	err := o.worker.Deliver(context.WithValue(ctx, callKey{}, c), a.message)
-	if c.retries {
-		o.markRetry(a)
-	}
 	switch panicked, ok := errors.AsType[panicError](c.err); {
 	case !c.ran && o.enqueuedAgain(ctx, a):
 		return next.ProcessTask(ctx, task)

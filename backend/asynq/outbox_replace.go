@@ -19,14 +19,15 @@ local earlier = redis.call("HGET", KEYS[1], "msg") or ""
 if plain(KEYS[1]) then
 	return redis.error_reply("CONFLICT another task has the same id")
 end
-if string.find(earlier, stamp, 1, true) then
-	local held = tonumber(redis.call("ZSCORE", KEYS[4], ARGV[2]) or 0) > tonumber(now)
-	if held or redis.call("LPOS", KEYS[2], ARGV[2], "RANK", -1) then
-		return 0 -- the same message is not lost: a server has it, or it is pending
-	end
+local held = tonumber(redis.call("ZSCORE", KEYS[4], ARGV[2]) or 0) > tonumber(now)
+if string.find(earlier, stamp, 1, true) and (held or redis.call("LPOS", KEYS[2], ARGV[2], "RANK", -1)) then
+	return 0 -- the same message is not lost: a server has it, or it is pending
 end
 if patient == "1" and redis.call("HGET", KEYS[1], "state") == "active" then
 	return redis.error_reply("` + stillActive + `")
+end
+if held and redis.call("HGET", KEYS[1], "` + sentField + `") == "` + retryMark + `" then
+	return 0 -- a server still ends the failed attempt, so this message is sent again like a lost one
 end
 local result = redis.call("HGET", KEYS[1], "result")
 if not result or not string.find(earlier, event, 1, true) then
