@@ -862,6 +862,11 @@ components:
               fallback:
                   description: Fallback is why messages go to the second queue.
                   type: string
+              foreign:
+                  description: Foreign are the lanes in which a worker found messages of another program. Workers set only this and Fallback.
+                  type: array
+                  items:
+                      type: string
               lease:
                   description: of its messages, in seconds
                   type: number
