@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -148,11 +149,14 @@ func (r request) record(pipelineErr error, result *backend.EnqueueError) {
 	}
 }
 
+// scriptPrefix is the text that Redis 6.2 puts before the error of a command in a script.
+var scriptPrefix = regexp.MustCompile(`^ERR Error running script \(.*?\): (@user_script: ?\d+: )+-?`)
+
 // concernsQueue reports whether the error would affect every message.
 func concernsQueue(answer redis.Error) bool {
-	code, _, _ := strings.Cut(answer.Error(), " ")
+	code, _, _ := strings.Cut(scriptPrefix.ReplaceAllString(answer.Error(), ""), " ")
 	switch code {
-	case "OOM", "READONLY", "LOADING", "MASTERDOWN", "NOREPLICAS", "CLUSTERDOWN", "TRYAGAIN",
+	case "OOM", "READONLY", "LOADING", "MASTERDOWN", "NOREPLICAS", "CLUSTERDOWN", "TRYAGAIN", "MOVED", "ASK",
 		"MISCONF", "BUSY", "NOAUTH", "NOPERM", "WRONGPASS", "WRONGTYPE", "NOSCRIPT":
 		return true
 	}
