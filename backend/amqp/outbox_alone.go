@@ -26,8 +26,12 @@ func (s *sender) sendAlone(ctx context.Context, d *delivery) error {
 		return err
 	}
 	deadline, _ := ctx.Deadline()
+	wait := max(time.Until(deadline), patience)
+	if d.Attempt == 1 { // a channel can keep waiting for a lost leader, while a new one works
+		wait = min(wait, confirmTimeout)
+	}
 	done := make(chan error, 1)
-	go func() { done <- p.publishAlone(s.running, d.publishing, max(time.Until(deadline), patience)) }()
+	go func() { done <- p.publishAlone(s.running, d.publishing, wait) }()
 	select {
 	case err := <-done:
 		s.publishers.putBack(p)
