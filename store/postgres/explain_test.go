@@ -200,3 +200,7 @@ func (b bounds) check(t *testing.T, step string, plan explained, c *cost) {
 }
 
 const planTimeout = 5 * time.Minute
+
+// flushCountersSQL makes a session report its counters. Before PostgreSQL 15, a session reports
+// them after a statement if its last report is 500 ms old.
+const flushCountersSQL = `DO $$ BEGIN PERFORM pg_stat_force_next_flush(); EXCEPTION WHEN undefined_function THEN PERFORM pg_sleep(0.6); END $$`

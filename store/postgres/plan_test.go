@@ -392,7 +392,7 @@ func TestRelaysOfOneLane(t *testing.T) {
 		t.Errorf("%d claims for %d rows", n, rows)
 	}
 	pool.Close() // reports its counters
-	p.run("SELECT pg_stat_force_next_flush()")
+	p.run(flushCountersSQL)
 	if read := count(t, p.pool, "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'delivery_due'"); read > 60*rows {
 		t.Errorf("%d index entries were read for %d rows", read, rows)
 	}
@@ -411,7 +411,7 @@ func TestReplayBesideAHistory(t *testing.T) {
 		t.Fatalf("created %d deliveries, want %d: %v", n, planBatch, err)
 	}
 	pool.Close() // reports its counters
-	p.run("SELECT pg_stat_force_next_flush()")
+	p.run(flushCountersSQL)
 	if read := count(t, p.pool, "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'history_event'"); read > settled/10 {
 		t.Errorf("%d entries of the history were read for %d events", read, planBatch)
 	}

@@ -173,8 +173,8 @@ func TestPruneBesideAHistory(t *testing.T) {
 // a pool has reported its counters.
 func (p *planTables) rowsRead(pool *pgxpool.Pool) int {
 	p.Helper()
-	run(p, pool, "SELECT pg_stat_force_next_flush()")
-	p.run("SELECT pg_stat_force_next_flush()")
+	run(p, pool, flushCountersSQL)
+	p.run(flushCountersSQL)
 	return count(p, p.pool, `SELECT sum(seq_tup_read + COALESCE(idx_tup_fetch, 0)) FROM pg_stat_user_tables
  WHERE relname IN ('event', 'delivery', 'history')`)
 }
@@ -239,7 +239,7 @@ SELECT count(*) FROM (SELECT event_id FROM waybill.delivery UNION ALL SELECT eve
 func (b *testBundle) deadlocks() int {
 	b.Helper()
 	for _, conn := range b.pool.AcquireAllIdle(b.Context()) { // each reports its own
-		run(b, conn, "SELECT pg_stat_force_next_flush()")
+		run(b, conn, flushCountersSQL)
 		conn.Release()
 	}
 	return count(b, b.pool, "SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()")

@@ -195,7 +195,7 @@ SELECT 1, 'mail', int4send(i), 'claimed', 1, now(), now() FROM generate_series(1
 		}
 	}
 	pool.Close() // reports its counters
-	run(t, b.pool, "SELECT pg_stat_force_next_flush()")
+	run(t, b.pool, flushCountersSQL)
 	if read := count(t, b.pool, "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'delivery_claimed'"); read > reads*settled {
 		t.Errorf("%d index entries were read %d times: %d in all", settled, 2*reads, read)
 	}
