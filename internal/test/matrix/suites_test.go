@@ -37,7 +37,7 @@ func TestSuites(t *testing.T) {
 			if suite.start != nil {
 				suite.start(t)
 			}
-			cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-C", "../../..", "-vet=off", "-count=1"}, suite.args...)...)
+			cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-C", "../../..", "-vet=off", "-count=1", "-timeout=4m"}, suite.args...)...)
 			if output, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v:\n%s", err, output)
 			}
