@@ -84,7 +84,7 @@ func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
 	} else {
 		w.sent = w.sent[border:]
 	}
-	w.checkProbe(now, current[w.probe.DeliveryID])
+	w.checkProbe(current[w.probe.DeliveryID])
 	w.lookedAt = now
 	return taken
 }

@@ -135,13 +135,13 @@ func (w *Window) Resent(now time.Time, request store.ClaimRequest, rows []store.
 
 // checkProbe learns from the probe's row. The probe was the last message, so either copy of it
 // overtakes all others.
-func (w *Window) checkProbe(now time.Time, row waybill.Row) {
+func (w *Window) checkProbe(row waybill.Row) {
 	if w.probe.ResentAt.IsZero() || row.Status == waybill.Queued {
 		return
 	}
 	if !row.TakenAt.IsZero() {
 		w.overtaken, w.backoff = latest(w.overtaken, w.probe.ResentAt), 0
-		w.noticed, w.noticedAt = w.overtaken, now
+		w.noticed, w.noticedAt = w.overtaken, time.Time{} // the silence was the wait, and lost messages go before new ones
 	}
 	w.probe = store.Claimed{}
 }
