@@ -29,6 +29,7 @@ func TestTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, _ = x509.SystemCertPool() // on a busy machine, loading them can use the whole time of a dial
 	certificate := newCertificate(t)
 	port := terminateTLS(t, certificate, u.Host)
 	authority := filepath.Join(t.TempDir(), "ca.pem")
