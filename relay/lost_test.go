@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/store"
 )
 
 // lose deletes the messages at some places of the queue.
@@ -149,5 +150,23 @@ func TestFirstMessageStaysValid(t *testing.T) {
 		}
 		b.deliver(message, 0)
 		b.wantRuns(1)
+	})
+}
+
+func TestHealthyLaneLooksForNoLostMessages(t *testing.T) {
+	test(t, func(b *testBundle) {
+		b.before("Claim", func(_ context.Context, request any) error {
+			if request.(store.ClaimRequest).Lost {
+				b.Errorf("the relay asks for %+v", request)
+			}
+			return nil
+		})
+		b.work(4, time.Millisecond)
+		b.run(Config{})
+		for range 100 {
+			b.fire("a", 1)
+			b.sleep(170 * time.Millisecond)
+		}
+		b.wantRuns(100)
 	})
 }

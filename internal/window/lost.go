@@ -50,7 +50,9 @@ func (w *Window) Lane(now time.Time, lane store.Lane) {
 }
 
 // Watching reports whether messages wait. Then Lane has to be called once per Patience.
-func (w *Window) Watching() bool { return len(w.sent) > 0 || w.lane.Queued > 0 || w.lane.Expired }
+func (w *Window) Watching() bool { return len(w.sent) > 0 || w.anyQueued() }
+
+func (w *Window) anyQueued() bool { return w.lane.Queued > 0 || w.lane.Expired }
 
 // overtake notes that a worker took a message that was claimed at that time.
 func (w *Window) overtake(claimed time.Time) {
@@ -67,7 +69,7 @@ func (w *Window) Hold() time.Duration { return w.rules.Lease + longestHold }
 // adds Relay and Receivers, and passes the rows to Resent. depth is called only if it is needed.
 func (w *Window) Lost(now time.Time, limit int, depth func() backend.Depth) (request store.ClaimRequest, due bool) {
 	if now.Sub(w.noticedAt) >= Patience {
-		if w.Watching() && w.lane.FirstQueued.Before(w.noticed) {
+		if w.anyQueued() && w.lane.FirstQueued.Before(w.noticed) {
 			w.lost = latest(w.lost, w.noticed.Add(-w.disorder(depth)))
 		}
 		w.noticed, w.noticedAt = w.overtaken, now
