@@ -51,7 +51,7 @@ func (w *Worker) admit(t *ticket, d *waybill.Delivery) bool {
 		full.delay = 0
 	case full.delay > 0:
 		w.logUnable(log, "receiver did not run, row released", d.Receiver, full.delay)
-	case full.pause > 0 && len(t.lane.receivers) > 1 && (full.slow || w.othersWait(receiver)):
+	case full.pause > 0 && (full.slow || len(t.lane.receivers) > 1 && w.othersWait(receiver)):
 		w.slots.leave(t)
 		w.logUnable(log, "receiver holds its share of the slots, so it is paused", d.Receiver, full.pause)
 		w.pause(receiver, full.pause, store.SlotsHeld, full.reason) // first, because a relay can claim the row at once
