@@ -19,7 +19,7 @@ import (
 type TaskBackend interface {
 	// Enqueue adds one or more messages to a queue, in order, before ctx ends. Nil means
 	// that the queue has all of them. After an error any of them may be in the queue, so
-	// their rows stay claimed until the leases expire. Return an *EnqueueError to list
+	// their rows stay claimed, and a relay sends lost ones again. Return an *EnqueueError to list
 	// messages with a known result.
 	Enqueue(ctx context.Context, queue string, messages []waybill.Message) error
 	// Consume calls handle for each message, with at most slots calls at the same time. It
@@ -31,8 +31,7 @@ type TaskBackend interface {
 }
 
 // Handler handles one message and returns when its slot is free again. After an error the
-// queue may repeat or drop the message. A relay enqueues the row again when its lease has
-// expired.
+// queue may repeat or drop the message. A relay sends a dropped message again.
 //
 // ctx does not end when a connection to the queue is lost, because only the lease of the
 // row limits a run.
