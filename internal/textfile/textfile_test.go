@@ -1,0 +1,130 @@
+package textfile
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"unicode/utf16"
+)
+
+func asUTF16(order binary.AppendByteOrder, text string) string {
+	var data []byte
+	for _, unit := range utf16.Encode([]rune(text)) {
+		data = order.AppendUint16(data, unit)
+	}
+	return string(data)
+}
+
+func save(t *testing.T, data string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "f")
+	if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func numbered(in io.Reader, limit int) (string, error) {
+	var all strings.Builder
+	err := Lines(in, "f", limit, func(number int, line []byte) error {
+		fmt.Fprintf(&all, "%d=%s;", number, line)
+		return nil
+	})
+	return all.String(), err
+}
+
+func TestEveryEncodingGivesTheSameText(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("ü📦\u010a", bufferSize/7) // in UTF-16, the last has the byte of \n
+	text := "Müller\n\n  " + long + " \n\uFFFD\n"
+	for _, end := range []string{"\n", "\r\n", "\r"} {
+		for _, mark := range []string{"", byteOrderMark} {
+			saved := mark + strings.ReplaceAll(text, "\n", end)
+			for _, data := range []string{saved, asUTF16(binary.LittleEndian, saved), asUTF16(binary.BigEndian, saved)} {
+				if got, err := Read(save(t, data), len(data)); string(got) != text || err != nil {
+					t.Errorf("Read(%.24q) = %.24q, %v", data, got, err)
+				}
+				got, err := numbered(iotest.HalfReader(strings.NewReader(data)), 1<<20)
+				if got != "1=Müller;3="+long+";4=\uFFFD;" || err != nil {
+					t.Errorf("Lines(%.24q) = %.24q, %v", data, got, err)
+				}
+			}
+		}
+	}
+}
+
+func TestLines(t *testing.T) {
+	t.Parallel()
+	for data, want := range map[string]string{
+		"":                   "",
+		"a":                  "1=a;",
+		"a\rb\nc":            "1=a\rb;2=c;",
+		"\uFEFFa\n\uFEFFb\n": "1=a;2=b;",
+		"a\r\r\nb\n":         "1=a;2=b;",
+	} {
+		if got, err := numbered(strings.NewReader(data), 10); got != want || err != nil {
+			t.Errorf("Lines(%q) = %q, %v; want %q", data, got, err, want)
+		}
+	}
+}
+
+func TestRefusalNamesLineAndCause(t *testing.T) {
+	t.Parallel()
+	wide := asUTF16(binary.LittleEndian, "\uFEFFa\nb")
+	for data, want := range map[string]string{
+		"a\näM\xfcller":                 "f:2: the file is not UTF-8 text at column 3",
+		"a\nb\x00c":                     "f:2: the file is not text",
+		wide + "c":                      "f:2: the file is UTF-16 with an incomplete",
+		wide + "\x3d\xd8":               "f:2: the file is UTF-16 with an incomplete",
+		wide + "\x3d\xd8a\x00":          "f:2: the file is UTF-16 with an incomplete",
+		"\xff\xfe\x00\x00a\x00\x00\x00": "f:1: the file is UTF-32",
+		"\x1f\x8b\x08\x00":              "f:1: the file is compressed with gzip",
+	} {
+		_, ofRead := Read(save(t, data), 100)
+		_, ofLines := numbered(strings.NewReader(data), 100)
+		if !strings.Contains(fmt.Sprint(ofRead), want) || !strings.Contains(fmt.Sprint(ofLines), want) {
+			t.Errorf("%q: Read: %v; Lines: %v; want %s", data, ofRead, ofLines, want)
+		}
+	}
+}
+
+func TestFailedReadIsNotTheEnd(t *testing.T) {
+	t.Parallel()
+	for _, data := range []string{"", "a\nbcd", asUTF16(binary.BigEndian, "a\nbcd")} {
+		got, err := numbered(io.MultiReader(strings.NewReader(data), iotest.ErrReader(os.ErrClosed)), 100)
+		if strings.Contains(got, "b") || !errors.Is(err, os.ErrClosed) {
+			t.Errorf("Lines(%q) = %q, %v", data, got, err)
+		}
+	}
+}
+
+func TestLimitsAreExact(t *testing.T) {
+	t.Parallel()
+	for _, limit := range []int{10, bufferSize - 1, bufferSize, 2*bufferSize + 1} {
+		full := strings.Repeat("x", limit)
+		for _, end := range []string{"", "\n", "\r\n"} {
+			if got, err := numbered(strings.NewReader(full+end), limit); got != "1="+full+";" || err != nil {
+				t.Errorf("%d bytes and %q: %v", limit, end, err)
+			}
+			if _, err := numbered(strings.NewReader(full+"x"+end), limit); !errors.Is(err, ErrLongLine) {
+				t.Errorf("%d bytes and %q: %v, want a refusal", limit+1, end, err)
+			}
+		}
+		if _, err := Read(save(t, full+"x"), limit); !strings.Contains(fmt.Sprint(err), "is longer than "+size(limit)) {
+			t.Errorf("a file of %d bytes: %v", limit+1, err)
+		}
+	}
+}
+
+func TestReadLooseKeepsOtherEncodings(t *testing.T) {
+	t.Parallel()
+	if got, err := ReadLoose(save(t, "# M\xfcller\r\na\n\x00"), 100); string(got) != "# M\xfcller\na\n" || err != nil {
+		t.Errorf("ReadLoose = %q, %v", got, err)
+	}
+}
