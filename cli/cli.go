@@ -141,6 +141,7 @@ func (a *app) ownCommand(command Command) *cobra.Command {
 	cmd := &cobra.Command{Use: command.Name, Short: command.Help, RunE: func(cmd *cobra.Command, args []string) error {
 		return a.withStore(cmd, func(st store.Store) error { return command.Run(cmd.Context(), st, args) })
 	}}
+	cmd.Annotations = map[string]string{ofApplication: "true"}
 	if command.Flags != nil {
 		cmd.Flags().AddGoFlagSet(command.Flags)
 	}
@@ -162,6 +163,7 @@ func (a *app) main() int {
 
 // execute runs one command, reports its error and returns the exit status.
 func (a *app) execute(ctx context.Context, args []string) int {
+	shareReaders(a.root)
 	a.root.SetArgs(args)
 	cmd, err := a.root.ExecuteContextC(ctx)
 	for _, end := range slices.Backward(a.exits) {

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
+
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 // globalFlags are the flags of every command.
@@ -48,7 +50,7 @@ func (g *globalFlags) addKeepFlag(flags *pflag.FlagSet) {
 			g.keep = -1
 			return nil
 		}
-		g.keep, err = parseSpan(text)
+		g.keep, err = parse.PositiveDuration(text)
 		return err
 	})
 	fromEnv(flags, "keep")
