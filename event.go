@@ -26,6 +26,9 @@ type EventOptions struct {
 	// Keep deletes the payload that long after all deliveries have succeeded. An event and its
 	// history stay for 30 days, or for Keep if that is longer.
 	Keep time.Duration
+	// Delete deletes the whole event instead of its payload: at the next prune, or after a Keep of
+	// more than a second. That frees its dedupe key.
+	Delete Deletion
 }
 
 // Event is an event as the store has recorded it. Fire also accepts one, with Name
@@ -65,6 +68,7 @@ type Envelope struct {
 	Headers       map[string]string
 	CorrelationID string        // defaults to that of the context
 	Keep          time.Duration // defaults to EventOptions.Keep
+	Delete        Deletion      // defaults to EventOptions.Delete
 }
 
 // ErrDuplicate means that an earlier event has the same DedupeKey, or that a delivery with the
@@ -131,6 +135,9 @@ func (r *Registry) declare(t reflect.Type, name string, opts EventOptions) {
 		}
 	}
 	r.types[t] = eventType{EventOptions: opts, name: name}
+	if opts.Delete != "" {
+		r.retain(name, retention{opts.Keep, opts.Delete})
+	}
 }
 
 func checkDeclaration(t reflect.Type, name string, opts EventOptions) error {
@@ -149,17 +156,8 @@ func checkDeclaration(t reflect.Type, name string, opts EventOptions) error {
 	case opts.Upgrade != nil && opts.Version < 2:
 		return errors.New("it has an Upgrade function, which needs a Version of 2 or more")
 	}
-	return checkKeep(opts.Keep)
+	return retention{opts.Keep, opts.Delete}.check()
 }
-
-func checkKeep(keep time.Duration) error {
-	if keep < 0 || keep > maxKeep {
-		return fmt.Errorf("keep %s is not between 0 and %s", keep, maxKeep)
-	}
-	return nil
-}
-
-const maxKeep = math.MaxInt32 * time.Second // the column has 32 bits: 68 years
 
 // option returns the only element of an optional argument, or its zero value.
 func option[T any](opts []T) (value T) {

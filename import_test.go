@@ -11,12 +11,12 @@ const module = "github.com/waybill-go/waybill"
 // importRules lists what packages may import besides the standard library. @ is this
 // module. A package that is not listed may import everything, except test support.
 var importRules = map[string]string{
-	"@":                     "",
+	"@":                     "@/internal/mark",
 	"@/store":               "@",
 	"@/backend":             "@ @/internal/heartbeat",
-	"@/store/internal/scan": "@ @/store",
-	"@/store/postgres":      "@ @/internal/ready @/store @/internal/taskrows @/store/internal/scan @/store/internal/lanes @/store/internal/fanout @/internal/schema @/internal/tracing @/internal/primary github.com/jackc/pgx/v5",
-	"@/store/sqlite":        "@ @/internal/ready @/store @/internal/taskrows @/store/internal/scan @/store/internal/lanes @/store/internal/fanout @/internal/schema @/internal/tracing modernc.org/sqlite github.com/google/uuid",
+	"@/store/internal/scan": "@ @/store @/internal/mark",
+	"@/store/postgres":      "@ @/internal/mark @/store/internal/prune @/internal/ready @/store @/internal/taskrows @/store/internal/scan @/store/internal/lanes @/store/internal/fanout @/internal/schema @/internal/tracing @/internal/primary github.com/jackc/pgx/v5",
+	"@/store/sqlite":        "@ @/internal/mark @/store/internal/prune @/internal/ready @/store @/internal/taskrows @/store/internal/scan @/store/internal/lanes @/store/internal/fanout @/internal/schema @/internal/tracing modernc.org/sqlite github.com/google/uuid",
 	"@/backend/local":       "@ @/backend",
 	"@/backend/asynq":       "@ @/internal/ready @/internal/testhook @/backend @/internal/quiet @/store @/internal/taskrows @/relay @/worker @/internal/redisconn github.com/hibiken/asynq github.com/redis/go-redis/v9 golang.org/x/sync",
 	"@/backend/river":       "@ @/internal/ready @/backend @/internal/quiet @/internal/primary github.com/riverqueue/river github.com/jackc/pgx/v5",

@@ -56,11 +56,14 @@ func (r *Registry) plan(ctx context.Context, fired any, plan *Plan) (err error) 
 	if err := plan.addMetadata(envelope); err != nil {
 		return err
 	}
+	if err := r.addRetention(plan, envelope); err != nil {
+		return err
+	}
 	if plan.Suppressed, err = suppressed(ctx); err != nil || plan.Suppressed != "" {
 		return err
 	}
 	for _, receiver := range r.Receivers("") {
-		if !receiver.receives(plan.Event.Name) {
+		if receiver.renamedTo != "" || !receiver.receives(plan.Event.Name) {
 			continue
 		}
 		deliveries, err := receiver.plan(ctx, plan.Event)
@@ -142,8 +145,8 @@ func (p *Plan) addMetadata(envelope Envelope) (err error) {
 		return fmt.Errorf("OccurredAt: %w", err)
 	}
 	event.CorrelationID = cmp.Or(envelope.CorrelationID, event.CorrelationID)
-	p.DedupeKey, p.Keep = envelope.DedupeKey, cmp.Or(envelope.Keep, p.Keep)
-	return cmp.Or(checkOptional("correlation id", event.CorrelationID), checkOptional("dedupe key", p.DedupeKey), checkKeep(p.Keep))
+	p.DedupeKey = envelope.DedupeKey
+	return cmp.Or(checkOptional("correlation id", event.CorrelationID), checkOptional("dedupe key", p.DedupeKey))
 }
 
 // plan returns the deliveries of one receiver.

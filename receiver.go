@@ -11,7 +11,7 @@ import (
 )
 
 // On registers a receiver of the event that T is declared as. The key names the
-// receiver in the database and must stay the same.
+// receiver in the database. To change it, see Registry.Rename.
 func On[T any](reg *Registry, key string, run func(ctx context.Context, event T) error, opts ...Options) {
 	reg.addTyped(reflect.TypeFor[T](), Receiver{
 		Key: key, Options: option(opts),
@@ -123,7 +123,8 @@ type Receiver struct {
 	// Targets is as in OnEach. Nil is one delivery without a target.
 	Targets func(ctx context.Context, event *Event) ([]Target, error)
 
-	version int // newest version of the event that it can decode; 0 is any
+	version   int    // newest version of the event that it can decode; 0 is any
+	renamedTo string // the current key, if Key is a former one
 }
 
 // Accepts returns an error if the receiver cannot run the event in this program,

@@ -18,16 +18,17 @@ const DefaultLane = "default"
 // for the receivers in this list, so every program that fires needs all of them.
 // Declare everything before a store is opened with the registry.
 type Registry struct {
-	mu        sync.RWMutex
-	types     map[reflect.Type]eventType
-	receivers []*Receiver
-	lanes     map[string]LaneOptions // as declared by AddLane
-	errs      []error
+	mu         sync.RWMutex
+	types      map[reflect.Type]eventType
+	receivers  []*Receiver
+	lanes      map[string]LaneOptions // as declared by AddLane
+	retentions map[string]retention   // by the name of the event
+	errs       []error
 }
 
 // NewRegistry returns an empty registry.
 func NewRegistry() *Registry {
-	return &Registry{types: map[reflect.Type]eventType{}, lanes: map[string]LaneOptions{}}
+	return &Registry{types: map[reflect.Type]eventType{}, lanes: map[string]LaneOptions{}, retentions: map[string]retention{}}
 }
 
 // Add registers a receiver in its general form.
@@ -143,7 +144,7 @@ func (r *Registry) find(key string) *Receiver {
 }
 
 // Receivers returns the receivers of a lane, or all if lane is empty, in the order of
-// their declaration.
+// their declaration. A renamed receiver occurs once for each of its keys.
 func (r *Registry) Receivers(lane string) []*Receiver {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

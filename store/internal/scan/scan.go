@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/mark"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -50,6 +51,10 @@ func Event(r Row, event **waybill.Event) error {
 	err := r.Scan(&e.ID, &e.UID, &e.Name, &e.Version, (*[]byte)(&e.Payload), &headers, Time(&e.RecordedAt),
 		Time(&e.OccurredAt), &e.CorrelationID, &e.CausationID)
 	_ = json.Unmarshal(headers, &e.Headers) // an event that was changed by hand must still run
+	if _, marked := e.Headers[mark.Delete]; marked && len(e.Headers) == 1 {
+		e.Headers = nil
+	}
+	delete(e.Headers, mark.Delete)
 	return err
 }
 

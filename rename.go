@@ -1,0 +1,53 @@
+package waybill
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Rename declares that a receiver had another key before. Call it after the receiver is declared,
+// once for each former key.
+//
+// New deliveries get the new key. Existing ones keep the former key, and so their idempotency keys.
+// The receiver runs both kinds, and pauses, filters and replays cover both. Receiver and Receivers
+// return a copy of the receiver for each former key.
+func (r *Registry) Rename(former, key string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	receiver := r.find(key)
+	err := checkName("former key", former)
+	switch {
+	case err != nil:
+	case receiver == nil || receiver.renamedTo != "":
+		err = errors.New("no receiver has the new key: declare it first, and name its newest key")
+	case r.find(former) != nil:
+		err = errors.New("the former key is in use: a key belongs to one receiver")
+	}
+	if err != nil {
+		r.fail(fmt.Errorf("rename receiver %q to %q: %w", former, key, err))
+		return
+	}
+	old := *receiver
+	old.Key, old.renamedTo = former, key
+	r.receivers = append(r.receivers, &old)
+}
+
+// Keys returns all keys of the receiver that has or had the key: the current one, and then the
+// former ones. For an undeclared receiver it returns the key alone.
+func (r *Registry) Keys(key string) []string {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if receiver := r.find(key); receiver != nil && receiver.renamedTo != "" {
+		key = receiver.renamedTo
+	}
+	keys := []string{key}
+	for _, receiver := range r.receivers {
+		if key != "" && receiver.renamedTo == key {
+			keys = append(keys, receiver.Key)
+		}
+	}
+	return keys
+}
+
+// RenamedTo returns the current key if Key is a former one, and otherwise "". See Registry.Rename.
+func (r *Receiver) RenamedTo() string { return r.renamedTo }

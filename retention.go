@@ -1,0 +1,77 @@
+package waybill
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/mark"
+)
+
+// Deletion says when an event is deleted whole, with its headers and its history. The event's Keep
+// delays that. A deleted event cannot be retried or replayed, and its dedupe key is free again.
+type Deletion string
+
+const (
+	// WhenSucceeded deletes the event when each delivery has succeeded or been cancelled. With a
+	// failed delivery it stays as long as other events.
+	WhenSucceeded Deletion = "succeeded"
+	// WhenSettled deletes the event when no delivery is owed, also if some have failed.
+	WhenSettled Deletion = "settled"
+)
+
+// SetRetention sets Keep and Delete of EventOptions for the events with a name, which need no Go type.
+func (r *Registry) SetRetention(event string, keep time.Duration, when Deletion) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.retain(event, retention{keep, when})
+}
+
+func (r *Registry) retain(event string, own retention) {
+	err := cmp.Or(checkEventName(event), own.check())
+	if had, ok := r.retentions[event]; ok && had != own {
+		err = errors.New("its retention is declared twice: remove one")
+	}
+	if err != nil {
+		r.fail(fmt.Errorf("event %q: %w", event, err))
+		return
+	}
+	r.retentions[event] = own
+}
+
+// retention is how long an event stays.
+type retention struct {
+	keep time.Duration
+	when Deletion
+}
+
+const maxKeep = math.MaxInt32 * time.Second // the column has 32 bits: 68 years
+
+func (r retention) check() error {
+	if r.keep < 0 || r.keep > maxKeep {
+		return fmt.Errorf("keep %s is not between 0 and %s", r.keep, maxKeep)
+	}
+	if r.when != "" && r.when != WhenSucceeded && r.when != WhenSettled {
+		return fmt.Errorf("%.60q is no time to delete an event: use %s or %s", r.when, WhenSucceeded, WhenSettled)
+	}
+	return nil
+}
+
+// addRetention records the retention with the event, so that a prune needs no declarations.
+func (r *Registry) addRetention(plan *Plan, envelope Envelope) error {
+	r.mu.RLock()
+	named := r.retentions[plan.Event.Name]
+	r.mu.RUnlock()
+	own := retention{cmp.Or(envelope.Keep, named.keep, plan.Keep), cmp.Or(envelope.Delete, named.when)}
+	plan.Keep = own.keep
+	delete(plan.Event.Headers, mark.Delete) // headers can be copied from elsewhere
+	if own.when != "" {
+		if plan.Event.Headers == nil {
+			plan.Event.Headers = map[string]string{}
+		}
+		plan.Event.Headers[mark.Delete], plan.Keep = string(own.when), max(own.keep, mark.AtOnce)
+	}
+	return own.check()
+}
