@@ -25,6 +25,12 @@ func (r *Relay) process() store.Process {
 	state.Lease = r.lease.Seconds()
 	for _, receiver := range r.store.Info().Registry.Receivers(r.config.Lane) {
 		state.Receivers = append(state.Receivers, receiver.Key)
+		if key := receiver.RenamedTo(); key != "" {
+			if state.Renamed == nil {
+				state.Renamed = map[string]string{}
+			}
+			state.Renamed[receiver.Key] = key
+		}
 	}
 	return store.Process{ID: r.id, Kind: "relay", Lanes: []string{r.config.Lane}, Queue: &state}
 }

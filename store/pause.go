@@ -9,7 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
-// Pause stops the claims and the takes of a lane, or of one receiver.
+// Pause stops the claims and the takes of a lane, or of one receiver in whichever lane it is.
 type Pause struct {
 	Lane     string        `json:"lane"`
 	Receiver string        `json:"receiver,omitempty"` // empty: the whole lane
@@ -24,7 +24,7 @@ type Pause struct {
 // Paused reports whether one of the pauses concerns a receiver.
 func Paused(pauses []Pause, receiver *waybill.Receiver) bool {
 	return slices.ContainsFunc(pauses, func(p Pause) bool {
-		return p.Lane == receiver.Lane && (p.Receiver == "" || p.Receiver == receiver.Key)
+		return p.Receiver == receiver.Key || p.Receiver == "" && p.Lane == receiver.Lane
 	})
 }
 

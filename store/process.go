@@ -37,6 +37,8 @@ type QueueState struct {
 	Fallback string `json:"fallback,omitempty"`
 	// Receivers are those of the relay's lane, because status can run without their declarations.
 	Receivers []string `json:"receivers,omitempty"`
+	// Renamed has the current key for each former key among Receivers.
+	Renamed map[string]string `json:"renamed,omitempty"`
 	// Foreign are the lanes in which a worker found messages of another program. Workers set only this and Fallback.
 	Foreign []string `json:"foreign,omitempty"`
 }

@@ -29,7 +29,7 @@ func (d *database) Take(ctx context.Context, worker string, messages []waybill.M
 		return nil, nil
 	}
 	return write(ctx, d, fmt.Sprintf("take %d deliveries", len(messages)), func(s *step) (taken []*waybill.Delivery, err error) {
-		pauses, err := s.pauses("")
+		pauses, err := s.pauses()
 		if err != nil {
 			return nil, err
 		}

@@ -11,12 +11,20 @@ import (
 
 type pauseKey struct{ lane, receiver string }
 
+// keyOfPause returns the same key for a receiver in each lane and under each of its keys.
+func (t *statement) keyOfPause(lane, receiver string) pauseKey {
+	if receiver == "" {
+		return pauseKey{lane: lane}
+	}
+	return pauseKey{receiver: t.info.Registry.Keys(receiver)[0]}
+}
+
 func (s *Store) Pause(ctx context.Context, request store.PauseRequest) (store.Pause, error) {
 	if err := request.Check(); err != nil {
 		return store.Pause{}, err
 	}
 	return do(ctx, s, "Pause", request, func(t *statement) (store.Pause, error) {
-		key := pauseKey{request.Lane, request.Receiver}
+		key := t.keyOfPause(request.Lane, request.Receiver)
 		if err := t.wait(key); err != nil {
 			return store.Pause{}, err
 		}
@@ -41,7 +49,7 @@ func (s *Store) Pause(ctx context.Context, request store.PauseRequest) (store.Pa
 
 func (s *Store) Resume(ctx context.Context, lane, receiver string) (bool, error) {
 	return do(ctx, s, "Resume", pauseKey{lane, receiver}, func(t *statement) (bool, error) {
-		key := pauseKey{lane, receiver}
+		key := t.keyOfPause(lane, receiver)
 		if err := t.wait(key); err != nil {
 			return false, err
 		}
@@ -61,7 +69,13 @@ func (s *Store) Pauses(ctx context.Context) ([]store.Pause, error) {
 
 func (t *statement) pausesInForce() (pauses []store.Pause) {
 	for _, pause := range t.pauses.all() {
-		if inForce(pause, t.now) {
+		if !inForce(pause, t.now) {
+			continue
+		}
+		if declared := t.info.Registry.Receiver(pause.Receiver); declared != nil {
+			pause.Lane = declared.Lane
+		}
+		for _, pause.Receiver = range t.info.Registry.Keys(pause.Receiver) {
 			pauses = append(pauses, withLeft(pause, t.now))
 		}
 	}

@@ -54,7 +54,7 @@ func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claime
 	for _, name := range names {
 		lanes[name] = store.Lane{DueIn: horizon, NoneExpired: true}
 	}
-	for _, pause := range pauses {
+	for _, pause := range Pauses(reg, pauses) {
 		if lane, asked := lanes[pause.Lane]; asked {
 			lane.Pauses = append(lane.Pauses, pause)
 			lanes[pause.Lane] = lane
