@@ -41,6 +41,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/buildinfo"
+	"github.com/waybill-go/waybill/internal/escape"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -197,7 +198,7 @@ func (a *app) report(out io.Writer, text string) {
 		text = a.named(text)
 	}
 	for line := range strings.Lines(text) {
-		fmt.Fprintf(out, "%s: %s\n", a.root.Name(), strings.TrimSpace(line))
+		fmt.Fprintf(out, "%s: %s\n", a.root.Name(), printable(strings.TrimSpace(line)))
 	}
 }
 
@@ -205,7 +206,7 @@ var command = regexp.MustCompile("(^|`|&& )bridge ")
 
 // named replaces "bridge" in commands by the name of the program.
 func (a *app) named(text string) string {
-	return command.ReplaceAllString(text, "${1}"+a.root.Name()+" ")
+	return command.ReplaceAllString(text, "${1}"+strings.ReplaceAll(escape.Shell(a.root.Name()), "$", "$$")+" ")
 }
 
 // exitStatus ends a command with this status and without an error message.

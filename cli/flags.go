@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"github.com/waybill-go/waybill/internal/escape"
 	"github.com/waybill-go/waybill/internal/parse"
 )
 
@@ -138,9 +139,9 @@ func (g *globalFlags) logger(cmd *cobra.Command) (*slog.Logger, error) {
 	out := cmd.ErrOrStderr()
 	switch {
 	case g.logFormat == "text", g.logFormat == "auto" && isTerminal(out):
-		return slog.New(slog.NewTextHandler(out, options)), nil
+		return slog.New(slog.NewTextHandler(escape.Log(out), options)), nil
 	case g.logFormat == "json", g.logFormat == "auto":
-		return slog.New(slog.NewJSONHandler(out, options)), nil
+		return slog.New(slog.NewJSONHandler(escape.Log(out), options)), nil
 	}
 	return nil, usagef("--log-format %s: use text, json or auto", g.logFormat)
 }

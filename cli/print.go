@@ -1,18 +1,18 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
-	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/waybill-go/waybill/internal/escape"
 )
 
 // table aligns text to the left and numbers to the right.
@@ -86,14 +86,8 @@ func terminalWidth(out io.Writer) int {
 	return 0
 }
 
-// printable quotes text with control characters, because untrusted names and errors could
-// otherwise control the terminal.
-func printable(text string) string {
-	if quoted := strconv.Quote(text); strings.ReplaceAll(quoted, `\"`, `"`) != `"`+text+`"` {
-		return quoted
-	}
-	return text
-}
+// printable is for every name and error that a command prints.
+func printable(text string) string { return escape.Terminal(text) }
 
 // withJSON adds the flag --json, which printAs reads.
 func withJSON(cmd *cobra.Command) *cobra.Command {
@@ -124,24 +118,13 @@ func printJSON(cmd *cobra.Command, value any) error {
 	return err
 }
 
-// jsonText escapes characters that could control the terminal. JSON has them only inside
-// strings, so the value stays the same.
 func jsonText(value any) (string, error) {
-	var text, printable strings.Builder
+	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
 	encoder.SetIndent("", "  ")
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(value); err != nil {
 		return "", err
 	}
-	for _, r := range text.String() {
-		if unicode.IsPrint(r) || r == '\n' {
-			printable.WriteRune(r)
-			continue
-		}
-		for _, unit := range utf16.AppendRune(nil, r) {
-			fmt.Fprintf(&printable, `\u%04x`, unit)
-		}
-	}
-	return printable.String(), nil
+	return string(escape.JSON(text.Bytes())), nil
 }

@@ -228,7 +228,7 @@ func queuesText(report *ops.Report) string {
 	asked, waiting := 0, 0
 	for _, lane := range report.Lanes {
 		if lane.QueueError != "" {
-			text := "no answer from the queue of " + lane.Name
+			text := "no answer from the queue of " + printable(lane.Name)
 			if !slices.ContainsFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == "queue_down" || p.Kind == "fallback" }) {
 				text += ": " + printable(ops.Brief(lane.QueueError))
 			}

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/escape"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -230,12 +230,5 @@ func laneNames(lanes []string) string {
 	return "the lanes " + names(lanes)
 }
 
-var plainArgument = regexp.MustCompile(`^[\w.:/@%+=,][\w.:/@%+=,-]*$`)
-
-// argument quotes a value for a shell. Receivers can have any name.
-func argument(value string) string {
-	if plainArgument.MatchString(value) {
-		return value
-	}
-	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
-}
+// argument is for every name in a recommended command.
+func argument(name string) string { return escape.Shell(name) }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/escape"
 )
 
 // reserved headers are set by this package or by the transport.
@@ -72,33 +73,18 @@ func describe(headers http.Header, d *waybill.Delivery) {
 	for name, value := range map[string]string{
 		"Idempotency-Key":        d.IdempotencyKey(),
 		"Waybill-Delivery-Id":    strconv.FormatInt(d.ID, 10),
-		"Waybill-Event":          escape(d.Event.Name),
+		"Waybill-Event":          escape.Header(d.Event.Name),
 		"Waybill-Event-Id":       strconv.FormatInt(d.Event.ID, 10),
 		"Waybill-Event-Version":  strconv.Itoa(d.Event.Version),
-		"Waybill-Correlation-Id": escape(d.Event.CorrelationID),
+		"Waybill-Correlation-Id": escape.Header(d.Event.CorrelationID),
 		"Waybill-Attempt":        strconv.Itoa(d.Attempt),
-		"Waybill-Receiver":       escape(d.Receiver),
-		"Waybill-Target":         escape(d.Target),
+		"Waybill-Receiver":       escape.Header(d.Receiver),
+		"Waybill-Target":         escape.Header(d.Target),
 	} {
 		if value != "" {
 			headers.Set(name, value)
 		}
 	}
-}
-
-// escape percent-encodes what a header cannot contain, and the percent sign.
-// url.PathUnescape returns the original text.
-func escape(text string) string {
-	var b strings.Builder
-	for i := range len(text) {
-		switch c := text[i]; {
-		case c > ' ' && c < 0x7f && c != '%', c == ' ' && i > 0 && i < len(text)-1:
-			b.WriteByte(c)
-		default:
-			fmt.Fprintf(&b, "%%%02X", c)
-		}
-	}
-	return b.String()
 }
 
 // secretsOf returns what an answer must not show in an error: a destination can quote the
