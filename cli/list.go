@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -53,7 +54,7 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 	table := newTable(7, "DELIVERY", "EVENT", "NAME", "RECEIVER", "ATTEMPTS", "STATUS (UTC)", "ERROR")
 	for _, d := range deliveries {
 		attempts := fmt.Sprintf("%d of %d", d.Attempts, d.MaxAttempts)
-		table.add(d.ID, d.EventID, d.Event, receiverText(d.Receiver, d.Target), attempts, statusText(d, now), ops.Brief(d.LastError))
+		table.add(d.ID, d.EventID, cmp.Or(d.Event, "(deleted)"), receiverText(d.Receiver, d.Target), attempts, statusText(d, now), ops.Brief(d.LastError))
 	}
 	table.print(out)
 }

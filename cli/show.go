@@ -143,7 +143,11 @@ func (a *app) showFound(cmd *cobra.Command, f showFlags) error {
 func (a *app) printDelivery(out io.Writer, d *ops.DeliveryDetails) {
 	fmt.Fprintln(out, printable(d.Text))
 	a.printFix(out, d.Fix)
-	fmt.Fprintf(out, "\ndelivery %d of event %d (%s), recorded at %s UTC\n", d.ID, d.EventID, printable(d.Event), d.RecordedAt.Format(time.DateTime))
+	event := "(deleted)"
+	if d.Event != "" {
+		event = fmt.Sprintf("(%s), recorded at %s UTC", printable(d.Event), d.RecordedAt.Format(time.DateTime))
+	}
+	fmt.Fprintf(out, "\ndelivery %d of event %d %s\n", d.ID, d.EventID, event)
 	printPayload(out, d.Payload)
 	if len(d.History) == 0 {
 		return

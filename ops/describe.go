@@ -21,7 +21,11 @@ func (r *Report) describe(d *DeliveryDetails) (text, fix string) {
 	}
 	switch d.Status {
 	case waybill.Succeeded:
-		text = fmt.Sprintf("Delivered to %s at %s, %s after the event, %s", to, r.utc(d.SettledAt), Span(d.SettledAt.Sub(d.RecordedAt)), nth(d.Attempts))
+		text = fmt.Sprintf("Delivered to %s at %s, ", to, r.utc(d.SettledAt))
+		if !d.RecordedAt.IsZero() {
+			text += Span(d.SettledAt.Sub(d.RecordedAt)) + " after the event, "
+		}
+		text += nth(d.Attempts)
 		if wasSettled(d) {
 			text += " after a manual retry"
 		}

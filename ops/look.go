@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -86,15 +87,21 @@ func Delivery(ctx context.Context, st store.Store, id int64, payload bool) (*Del
 		return nil, notFound("delivery", nil, id)
 	}
 	event, err := findEvent(ctx, st, found[0].EventID)
-	if err != nil {
+	_, deleted := errors.AsType[*NotFoundError](err)
+	if deleted {
+		event = &waybill.Event{}
+	} else if err != nil {
 		return nil, err
 	}
 	details, err := explain(ctx, st, event, found, store.HistoryFilter{Delivery: id})
 	if err != nil {
 		return nil, err
 	}
+	if deleted {
+		details[0].Text, details[0].Fix = details[0].Text+"; its event is deleted, so it cannot run again", ""
+	}
 	if payload {
-		details[0].Payload = event.Payload
+		details[0].Payload = payloadOf(event)
 	}
 	details[0].Done, err = doneTo(ctx, st, &details[0])
 	return &details[0], err
@@ -178,13 +185,22 @@ func findEvent(ctx context.Context, st store.Store, id int64) (*waybill.Event, e
 	return events[0], nil
 }
 
+// payloadOf returns a damaged payload as a string, because it would fail a whole answer in JSON.
+func payloadOf(event *waybill.Event) json.RawMessage {
+	if event.Payload == nil || json.Valid(event.Payload) {
+		return event.Payload
+	}
+	text, _ := json.Marshal(string(event.Payload)) // cannot fail on text
+	return text
+}
+
 func eventDetails(ctx context.Context, st store.Store, event *waybill.Event, payload bool) (*EventDetails, error) {
 	details := &EventDetails{
 		ID: event.ID, UID: event.UID, Name: event.Name, Version: event.Version, RecordedAt: event.RecordedAt, OccurredAt: event.OccurredAt,
 		CorrelationID: event.CorrelationID, Headers: event.Headers, PayloadBytes: len(event.Payload), Effects: []EventName{},
 	}
 	if payload || event.Name == actionEvent { // the record of an action has nothing confidential
-		details.Payload = event.Payload
+		details.Payload = payloadOf(event)
 	}
 	if event.CausationID != 0 {
 		details.Cause = &EventName{ID: event.CausationID} // without its name if it is deleted

@@ -4,7 +4,6 @@ package scan
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -40,6 +39,22 @@ func (m Moment) Scan(value any) error {
 	return nil
 }
 
+// shown reads a time for an operator. It limits the year, because JSON has four digits for it.
+type shown Moment
+
+var lastShown = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
+
+func (s shown) Scan(value any) error {
+	err := Moment(s).Scan(value)
+	switch {
+	case s.Into.After(lastShown):
+		*s.Into = lastShown
+	case s.Into.Before(time.Time{}):
+		*s.Into = time.Time{}
+	}
+	return err
+}
+
 // One reads rows of one column.
 func One[T any](r Row, value *T) error { return r.Scan(value) }
 
@@ -48,8 +63,8 @@ func Event(r Row, event **waybill.Event) error {
 	e := &waybill.Event{}
 	*event = e
 	// As *[]byte the payload is read byte for byte.
-	err := r.Scan(&e.ID, &e.UID, &e.Name, &e.Version, (*[]byte)(&e.Payload), &headers, Time(&e.RecordedAt),
-		Time(&e.OccurredAt), &e.CorrelationID, &e.CausationID)
+	err := r.Scan(&e.ID, &e.UID, &e.Name, &e.Version, (*[]byte)(&e.Payload), &headers, shown{&e.RecordedAt},
+		shown{&e.OccurredAt}, &e.CorrelationID, &e.CausationID)
 	_ = json.Unmarshal(headers, &e.Headers) // an event that was changed by hand must still run
 	if _, marked := e.Headers[mark.Delete]; marked && len(e.Headers) == 1 {
 		e.Headers = nil
@@ -72,31 +87,31 @@ func State(r Row, s *waybill.Row) error {
 
 func Delivery(r Row, d *store.Delivery) error {
 	return r.Scan(&d.ID, &d.EventID, &d.Event, &d.Receiver, &d.Target, &d.Status, &d.Attempts, &d.MaxAttempts,
-		&d.LostRuns, Time(&d.DueAt), Time(&d.AvailableAt), &d.ClaimedBy, Time(&d.LeaseEndsAt), Time(&d.TakenAt),
-		Time(&d.SettledAt), &d.Answer, &d.LastError)
+		&d.LostRuns, shown{&d.DueAt}, shown{&d.AvailableAt}, &d.ClaimedBy, shown{&d.LeaseEndsAt}, shown{&d.TakenAt},
+		shown{&d.SettledAt}, &d.Answer, &d.LastError)
 }
 
 func Attempt(r Row, a *store.Attempt) error {
-	return r.Scan(&a.DeliveryID, &a.EventID, &a.Receiver, &a.Target, &a.Outcome, &a.Attempts, Time(&a.DueAt),
-		Time(&a.EnqueuedAt), Time(&a.TakenAt), Time(&a.EndedAt), &a.Worker, &a.Answer, &a.Error)
+	return r.Scan(&a.DeliveryID, &a.EventID, &a.Receiver, &a.Target, &a.Outcome, &a.Attempts, shown{&a.DueAt},
+		shown{&a.EnqueuedAt}, shown{&a.TakenAt}, shown{&a.EndedAt}, &a.Worker, &a.Answer, &a.Error)
 }
 
 func Count(r Row, c *store.Count) error {
-	return r.Scan(&c.Receiver, &c.Status, &c.Rows, &c.Later, &c.Retrying, Time(&c.Oldest), Time(&c.Newest), Time(&c.OwedSince), &c.LastError)
+	return r.Scan(&c.Receiver, &c.Status, &c.Rows, &c.Later, &c.Retrying, shown{&c.Oldest}, shown{&c.Newest}, shown{&c.OwedSince}, &c.LastError)
 }
 
 func ErrorCount(r Row, c *store.ErrorCount) error {
-	return r.Scan(&c.Receiver, &c.Error, &c.Attempts, &c.Failed, Time(&c.First), Time(&c.Last), &c.Delivery)
+	return r.Scan(&c.Receiver, &c.Error, &c.Attempts, &c.Failed, shown{&c.First}, shown{&c.Last}, &c.Delivery)
 }
 
 func Tally(r Row, t *store.Tally) error {
-	return r.Scan(Time(&t.Minute), &t.Receiver, &t.Succeeded, &t.Failed, &t.Retried, &t.Expired, &t.Owed, &t.Bytes)
+	return r.Scan(shown{&t.Minute}, &t.Receiver, &t.Succeeded, &t.Failed, &t.Retried, &t.Expired, &t.Owed, &t.Bytes)
 }
 
 // Pause also reads the time now, to which Left refers.
 func Pause(r Row, p *store.Pause) error {
 	var now time.Time
-	err := r.Scan(&p.Lane, &p.Receiver, Time(&p.Until), &p.By, &p.Reason, &p.Cause, Time(&p.Since), Time(&now))
+	err := r.Scan(&p.Lane, &p.Receiver, shown{&p.Until}, &p.By, &p.Reason, &p.Cause, shown{&p.Since}, Time(&now))
 	if !p.Until.IsZero() {
 		p.Left = p.Until.Sub(now)
 	}
@@ -106,13 +121,13 @@ func Pause(r Row, p *store.Pause) error {
 // Process reads lists as JSON, because database/sql has no arrays.
 func Process(r Row, p *store.Process) error {
 	var lanes, receivers, queue []byte
-	if err := r.Scan(&p.ID, &p.Kind, &p.Version, Time(&p.StartedAt), Time(&p.SeenAt), &lanes, &receivers,
+	if err := r.Scan(&p.ID, &p.Kind, &p.Version, shown{&p.StartedAt}, shown{&p.SeenAt}, &lanes, &receivers,
 		&p.Slots, &p.Running, &p.Digest, &queue); err != nil {
 		return err
 	}
-	err := errors.Join(json.Unmarshal(lanes, &p.Lanes), json.Unmarshal(receivers, &p.Receivers))
-	if queue != nil { // workers of earlier versions write NULL
-		err = errors.Join(err, json.Unmarshal(queue, &p.Queue))
-	}
-	return err
+	// A row that was changed by hand must not hide the other processes.
+	_ = json.Unmarshal(lanes, &p.Lanes)
+	_ = json.Unmarshal(receivers, &p.Receivers)
+	_ = json.Unmarshal(queue, &p.Queue) // workers of earlier versions write NULL
+	return nil
 }
