@@ -33,7 +33,7 @@ var units = func() map[string]time.Duration {
 var (
 	durationPart  = regexp.MustCompile(`^(\d+\.?\d*|\.\d+) ?(\pL+)(?:, | and | )?`)
 	isoDuration   = regexp.MustCompile(`(?i)^P((?:[\d.]+[YMWD])*)(?:T((?:[\d.]+[HMS])+))?$`)
-	clockDuration = regexp.MustCompile(`(?:(\d+)\.)?(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`) // as in psql and PowerShell
+	clockDuration = regexp.MustCompile(`(^|[-+ ])(?:(\d+)\.)?(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`) // as in psql and PowerShell
 	calendarUnit  = regexp.MustCompile(`(?i)^(mo|mon|month|y|yr|year)s?$`)
 
 	errDuration = errors.New("write a duration like 90s, 5m, 1h30m or 3d")
@@ -50,6 +50,12 @@ func Duration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
 	}
+	if first, second, ok := strings.Cut(text, " ("); ok && strings.HasSuffix(second, ")") { // as in 900s (15m)
+		d, err := Duration(first)
+		if same, wrong := Duration(strings.TrimSuffix(second, ")")); err == nil && wrong == nil && same == d {
+			return d, nil
+		}
+	}
 	if _, isNumber := digits(text); isNumber {
 		return 0, errNoUnit
 	}
@@ -60,7 +66,7 @@ func Duration(text string) (time.Duration, error) {
 		text = strings.ReplaceAll(iso[1], "m", "month") + iso[2]
 	}
 	if clock := clockDuration.FindStringSubmatch(text); clock != nil {
-		text = strings.TrimSuffix(text, clock[0]) + cmp.Or(clock[1], "0") + "d" + clock[2] + "h" + clock[3] + "m" + clock[4] + "s"
+		text = strings.TrimSuffix(text, clock[0]) + clock[1] + cmp.Or(clock[2], "0") + "d" + clock[3] + "h" + clock[4] + "m" + clock[5] + "s"
 	}
 	return sumOfParts(text)
 }
@@ -68,7 +74,7 @@ func Duration(text string) (time.Duration, error) {
 // sumOfParts adds numbers with units. A sign applies to all that follow, as in 1d-1h30m.
 func sumOfParts(text string) (time.Duration, error) {
 	sum, sign := new(big.Rat), time.Duration(1)
-	for first := true; first || text != "" && text != "0"; first = false {
+	for first := true; first || text != ""; first = false {
 		if rest, ok := strings.CutPrefix(text, "-"); ok {
 			text, sign = rest, -1
 		} else if rest, ok := strings.CutPrefix(text, "+"); ok {

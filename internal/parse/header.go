@@ -13,28 +13,40 @@ import (
 // because a:b=c has the name a:b.
 var httpHeader = regexp.MustCompile("^([-!#$%&'*+.^_`|~0-9A-Za-z]+):([ \t].*|[^=]*)$")
 
-// Headers reads one header as Name: value or Name=value, or several as a=1,b=2. In such a list,
-// a pair with a comma needs double quotes around it.
-func Headers(text string) (map[string]string, error) {
+var errHeader = errors.New("write a header as NAME=VALUE or 'NAME: VALUE'")
+
+// Header reads Name: value or Name=value.
+func Header(text string) (name, value string, err error) {
 	if header := httpHeader.FindStringSubmatch(Trim(text)); header != nil {
-		return map[string]string{header[1]: Trim(header[2])}, nil
+		return header[1], Trim(header[2]), nil
 	}
-	wrong := errors.New("write a header as NAME=VALUE or 'NAME: VALUE'")
+	name, value, ok := strings.Cut(text, "=")
+	if name = Trim(name); !ok || name == "" {
+		return "", "", errHeader
+	}
+	return name, value, nil
+}
+
+// Headers reads one Header, or several as a=1,b=2. In such a list, a pair with a comma needs
+// double quotes around it.
+func Headers(text string) (map[string]string, error) {
 	pairs := []string{text}
-	if strings.Count(text, "=") > 1 {
+	switch {
+	case httpHeader.MatchString(Trim(text)):
+	case strings.Count(text, "=") > 1:
 		lines, err := csv.NewReader(strings.NewReader(text)).ReadAll()
 		if err != nil || len(lines) != 1 {
-			return nil, wrong
+			return nil, errHeader
 		}
 		pairs = lines[0]
-	} else if strings.HasPrefix(text, `"`) {
+	case strings.HasPrefix(text, `"`):
 		pairs[0] = strings.Trim(text, `"`)
 	}
 	headers := map[string]string{}
 	for _, pair := range pairs {
-		name, value, ok := strings.Cut(pair, "=")
-		if name = Trim(name); !ok || name == "" {
-			return nil, wrong
+		name, value, err := Header(pair)
+		if err != nil || len(pairs) > 1 && !strings.Contains(pair, "=") {
+			return nil, errHeader
 		}
 		headers[name] = value
 	}
@@ -59,6 +71,9 @@ func RetryAfter(text, date string, now time.Time) (wait time.Duration, ok bool) 
 		text = text[:end]
 	}
 	if n, err := Float(text); err == nil {
+		if strings.ContainsAny(text, "eE") {
+			return 0, false
+		}
 		for _, unix := range []float64{n, n / 1000} { // seconds or milliseconds
 			if ahead := unix - float64(now.UnixMilli())/1000; unix > 1e9 && math.Abs(ahead) < (365*day).Seconds() {
 				return max(0, time.Duration(ahead*float64(time.Second))), true

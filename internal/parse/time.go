@@ -17,7 +17,7 @@ var (
 	weekday   = regexp.MustCompile(`^(MON|TUE|WED|THU|FRI|SAT|SUN)[A-Z]* `)
 	yearLast  = regexp.MustCompile(`^\d\d?[-./]\d\d?[-./]\d+$`)
 
-	dateLayouts = []string{"2006-1-2", "2006/1/2", "2 Jan 2006", "2 January 2006", "Jan 2 2006", "January 2 2006", "2-Jan-2006"}
+	dateLayouts = []string{"2006-1-2", "2006/1/2", "2 Jan 2006", "2 January 2006", "Jan 2 2006", "January 2 2006", "2-Jan-2006", "02-Jan-06"}
 
 	errTime = errors.New("write the time like 2026-12-01T09:30:00Z or 2026-12-01 09:30 (UTC)")
 )
@@ -26,7 +26,7 @@ var (
 // without an offset is in UTC, because Waybill prints it so.
 func Time(text string) (time.Time, error) {
 	text = words(text)
-	for _, layout := range []string{time.RFC3339, "20060102T150405Z0700", "Monday, 02-Jan-06 15:04:05 GMT"} {
+	for _, layout := range []string{time.RFC3339, "20060102T150405Z0700", "Mon Jan 2 15:04:05 2006 -0700"} {
 		if at, err := time.Parse(layout, text); err == nil {
 			return at.UTC(), nil
 		}
@@ -103,7 +103,7 @@ func Since(text string, now time.Time) (time.Time, error) {
 		}
 	}
 	length, err := PositiveDuration(text)
-	if errors.Is(err, errDuration) {
+	if n, _ := Float(text); errors.Is(err, errDuration) || n > 1e7 { // such a number is a date or a Unix time
 		err = errors.New("write it like 90m, 2d, 06:33 (UTC) or 2026-12-31T23:59:59Z")
 	}
 	if err != nil {
