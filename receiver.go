@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 	"time"
 )
 
@@ -112,7 +111,7 @@ const (
 // and RunTx is set.
 type Receiver struct {
 	Key   string
-	Event string // the event's name, or "*" for every event
+	Event string // the event's name, a pattern such as "order.*", or "*" for every event
 	Options
 
 	Run func(ctx context.Context, d *Delivery) error
@@ -139,10 +138,8 @@ func (r *Receiver) Accepts(event *Event) error {
 	return nil
 }
 
-// receives reports whether the receiver gets an event. "*" does not include the events of
-// Waybill itself, such as waybill.action.
 func (r *Receiver) receives(event string) bool {
-	return r.Event == event || r.Event == "*" && !strings.HasPrefix(event, "waybill.")
+	return r.Event == event || r.matches(event)
 }
 
 func (o Options) withDefaults() Options {
