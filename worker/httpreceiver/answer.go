@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 const (
@@ -75,24 +75,11 @@ func (s *sender) excerpt(text string, cut bool) string {
 	return text
 }
 
-// retryAfter returns the wait that the header asks for, at least a second, or 0. A date is
-// compared with the answer's own Date, because both are from one clock.
+// retryAfter returns the wait that the header asks for, at least a second, or 0.
 func retryAfter(header http.Header) time.Duration {
-	value := strings.TrimSpace(header.Get("Retry-After"))
-	if value != "" && strings.Trim(value, "0123456789") == "" {
-		seconds, err := strconv.Atoi(value)
-		if err != nil || seconds > int(longest/time.Second) {
-			return longest
-		}
-		return max(time.Duration(seconds)*time.Second, time.Second)
-	}
-	at, err := http.ParseTime(value)
-	if err != nil {
+	wait, ok := parse.RetryAfter(header.Get("Retry-After"), header.Get("Date"), time.Now())
+	if !ok {
 		return 0
 	}
-	now, err := http.ParseTime(header.Get("Date"))
-	if err != nil {
-		now = time.Now()
-	}
-	return min(max(at.Sub(now), time.Second), longest)
+	return min(max(wait, time.Second), longest)
 }

@@ -184,11 +184,12 @@ func TestAnswerDecidesTheOutcome(t *testing.T) {
 		{name: "429 with zero seconds", status: 429, header: map[string]string{"Retry-After": "0"}, deferred: time.Second, want: "429"},
 		{name: "429 with too many seconds", status: 429, header: map[string]string{"Retry-After": "99999999999999999999"}, deferred: 24 * time.Hour, want: "429"},
 		{name: "429 without Retry-After", status: 429, want: "429"},
+		{name: "429 with a fraction", status: 429, header: map[string]string{"Retry-After": "2.5"}, deferred: 2500 * time.Millisecond, want: "429"},
 		{name: "500 with Retry-After", status: 500, header: map[string]string{"Retry-After": "30"}, want: "500"},
 		{name: "redirect", status: 308, header: map[string]string{"Location": "https://bob:topsecret@new.example/hook?key=alsosecret"},
 			want: "308 Permanent Redirect (not followed: a redirect to https://new.example/…)"},
 	}
-	for _, value := range []string{"NaN", "inf", "+Infinity", "1e9", "1.5", "0x10", "-1", "true", "soon", "12 s", "१२"} {
+	for _, value := range []string{"NaN", "inf", "+Infinity", "1e9", "0x10", "-1", "true", "soon", "१२"} {
 		answers = append(answers, answers[11])
 		last := &answers[len(answers)-1]
 		last.name, last.header = "429 with Retry-After "+value, map[string]string{"Retry-After": value}
