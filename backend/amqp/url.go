@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 // node is one host of the URL.
@@ -32,6 +35,7 @@ var parameters = []string{
 
 // parseURL returns the hosts of a URL, each with its own URL.
 func parseURL(text string) ([]node, error) {
+	text = parse.Unquote(text)
 	scheme, rest, _ := strings.Cut(text, "://")
 	end := strings.IndexAny(rest+"/", "/?#")
 	authority, path := rest[:end], rest[end:]
@@ -44,7 +48,7 @@ func parseURL(text string) ([]node, error) {
 	for host := range strings.SplitSeq(hosts, ",") {
 		n, err := parseNode(scheme + "://" + credentials + strings.TrimSpace(host) + path)
 		if err != nil {
-			return nil, err
+			return nil, cmp.Or(parse.URLMistake(text), err)
 		}
 		nodes = append(nodes, n)
 	}
@@ -64,6 +68,12 @@ func parseNode(text string) (node, error) {
 		if !slices.Contains(parameters, name) {
 			return node{}, fmt.Errorf("the RabbitMQ URL has an unknown parameter %q: use %s", name, strings.Join(parameters, ", "))
 		}
+	}
+	text, err = parse.URLOptions(text, map[string]parse.Translator{
+		"heartbeat": parse.ToCount(time.Second), "connection_timeout": parse.ToCount(time.Millisecond), "channel_max": parse.ToGo(parse.Int),
+	})
+	if err != nil {
+		return node{}, fmt.Errorf("the RabbitMQ URL is not valid: %w", err)
 	}
 	uri, err := amqp.ParseURI(text)
 	if err != nil || uri.Port < 1 || uri.Port > 65535 || uri.ConnectionTimeout < 0 {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
+
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 // Defaults for options that the URL does not set.
@@ -19,9 +21,9 @@ const (
 
 // Open returns a client for a URL. It does not connect.
 func Open(rawURL string) (redis.UniversalClient, error) {
-	a, err := parse(rawURL)
+	a, err := parseAddress(rawURL)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(parse.URLMistake(parse.Unquote(rawURL)), err)
 	}
 	secure, err := a.takeTLS()
 	if err != nil {

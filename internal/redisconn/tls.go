@@ -5,15 +5,22 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
+
+	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/internal/textfile"
 )
 
 // takeTLS removes the parameters for TLS, which have the names of RabbitMQ's. It returns a function
 // that applies them to the configuration of go-redis.
 func (a *address) takeTLS() (apply func(*tls.Config), err error) {
 	authority, certificate, key, name := a.take("cacertfile"), a.take("certfile"), a.take("keyfile"), a.take("server_name_indication")
+	skip := false // also after a wrong value, which Ignored reports
+	for _, text := range a.query["skip_verify"] {
+		skip, _ = parse.Bool(text)
+	}
+	a.query.Del("skip_verify")
 	if a.base.Scheme != "rediss" {
-		if authority+certificate+key+name != "" {
+		if authority+certificate+key+name != "" || skip {
 			return nil, fmt.Errorf("the Redis URL has parameters for TLS: use rediss%s://", a.topology)
 		}
 		return func(*tls.Config) {}, nil
@@ -26,7 +33,7 @@ func (a *address) takeTLS() (apply func(*tls.Config), err error) {
 		return nil, err
 	}
 	return func(config *tls.Config) {
-		config.RootCAs = roots
+		config.RootCAs, config.InsecureSkipVerify = roots, skip
 		// Each connection reads the files, so that a renewed certificate needs no restart.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return readCertificate(certificate, key)
@@ -42,7 +49,7 @@ func readAuthority(path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.PEM(path)
 	if err != nil {
 		return nil, fmt.Errorf("read cacertfile of the Redis URL: %w", err)
 	}
@@ -60,7 +67,7 @@ func readCertificate(path, keyPath string) (*tls.Certificate, error) {
 	case path == "" || keyPath == "":
 		return nil, errors.New("the Redis URL has only one of certfile and keyfile: set both")
 	}
-	certificate, err := tls.LoadX509KeyPair(path, keyPath)
+	certificate, err := textfile.KeyPair(path, keyPath)
 	if err != nil {
 		return nil, fmt.Errorf("read certfile and keyfile of the Redis URL: %w", err)
 	}

@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 type topology string
@@ -27,7 +29,11 @@ var errURL = errors.New("the Redis URL is not valid: write redis://user:password
 	"and percent-encode special characters of the password")
 
 // IsURL reports whether a URL has one of the schemes of Open.
-func IsURL(rawURL string) bool { return urlParts.MatchString(rawURL) }
+func IsURL(rawURL string) bool { return urlParts.MatchString(asRedis(rawURL)) }
+
+var valkey = regexp.MustCompile(`(?i)^valkey`)
+
+func asRedis(rawURL string) string { return valkey.ReplaceAllString(parse.Unquote(rawURL), "redis") }
 
 // address is a URL in the form of go-redis, which has further hosts in the parameter addr.
 type address struct {
@@ -36,7 +42,8 @@ type address struct {
 	query    url.Values
 }
 
-func parse(rawURL string) (*address, error) {
+func parseAddress(rawURL string) (*address, error) {
+	rawURL = asRedis(rawURL)
 	parts := urlParts.FindStringSubmatch(rawURL)
 	if parts == nil {
 		return nil, errURL
@@ -89,23 +96,4 @@ func (a *address) url() string {
 	u := a.base
 	u.RawQuery = a.query.Encode()
 	return u.String()
-}
-
-// newOptions are options of go-redis v9.23 that older versions refuse. They only tune its pools,
-// and the commands were released with that version.
-var newOptions = []string{"conn_max_lifetime_jitter", "pipeline_pool_size", "pipeline_read_buffer_size", "pipeline_write_buffer_size"}
-
-// options passes the address to a parser of go-redis.
-func options[T any](a *address, parser func(string) (*T, error)) (*T, error) {
-	if o, err := parser(a.url()); err == nil {
-		return o, nil
-	}
-	for _, name := range newOptions {
-		a.query.Del(name)
-	}
-	o, err := parser(a.url())
-	if err != nil {
-		return nil, errURL
-	}
-	return o, nil
 }

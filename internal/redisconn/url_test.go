@@ -17,7 +17,7 @@ func TestSentinelURLs(t *testing.T) {
 		"redis-sentinel://ann:one@a?master=m&password=":               "[a:26379] m 0 ann:one :",
 		"redis://a:1/2?master_name=m&addr=b:2":                        "[a:1 b:2] m 2 : :",
 	} {
-		a, err := parse(url)
+		a, err := parseAddress(url)
 		if err != nil || a.topology != sentinel {
 			t.Fatalf("%s: %+v, %v", url, a, err)
 		}
@@ -39,7 +39,7 @@ func TestClusterURLs(t *testing.T) {
 		"rediss-cluster://ann:one@[::1]:1,b/0?read_timeout=4s": "[[::1]:1 b:6379] ann:one 4s",
 		"redis://a:1?addr=b:2&addr=c:3":                        "[a:1 b:2 c:3] : 2s",
 	} {
-		a, err := parse(url)
+		a, err := parseAddress(url)
 		if err != nil || a.topology != cluster {
 			t.Fatalf("%s: %+v, %v", url, a, err)
 		}

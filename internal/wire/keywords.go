@@ -8,6 +8,7 @@ import (
 
 var (
 	keyword = regexp.MustCompile(`(?s)^\s*([\w.]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s'\\]|\\.)(?:[^\s\\]|\\.)*)|$)\s*`)
+	dotNet  = regexp.MustCompile(`(?i);(host|port|database|user|username|password)(=|$)`) // as in host=db;password=…
 	escaped = regexp.MustCompile(`(?s)\\(.)`)
 )
 
@@ -17,7 +18,7 @@ func keywordURL(text string) (rawURL string, ok bool) {
 	query := url.Values{}
 	for text != "" {
 		pair := keyword.FindStringSubmatch(text)
-		if pair == nil {
+		if pair == nil || len(query) == 0 && dotNet.MatchString(pair[3]) {
 			return "", false
 		}
 		query.Set(pair[1], escaped.ReplaceAllString(pair[2]+pair[3], "$1"))

@@ -12,10 +12,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 // The commands were released with pgx v5.12, and go.mod allows older versions. With this file and
@@ -39,7 +40,7 @@ func parseConfig(rawURL string) (*pgxpool.Config, error) {
 		return os.Getenv(variable)
 	}
 	if value := take("pool_ping_timeout", ""); value != "" {
-		if config.PingTimeout, err = time.ParseDuration(value); err != nil {
+		if config.PingTimeout, err = parse.Duration(value); err != nil {
 			return nil, fmt.Errorf("pool_ping_timeout: %w", err)
 		}
 	}

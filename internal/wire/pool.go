@@ -19,6 +19,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/internal/primary"
 )
 
@@ -48,14 +49,33 @@ func openPool(ctx context.Context, rawURL, name string, conns int) (*pgxpool.Poo
 	return pgxpool.NewWithConfig(context.WithoutCancel(ctx), config)
 }
 
+// poolOptions are the options that pgx reads. It sends unknown ones to the server.
+var poolOptions = map[string]parse.Translator{
+	"connect_timeout":               parse.ToCount(time.Second),
+	"pool_max_conns":                parse.ToGo(parse.Int),
+	"pool_min_conns":                parse.ToGo(parse.Int),
+	"pool_min_idle_conns":           parse.ToGo(parse.Int),
+	"statement_cache_capacity":      parse.ToGo(parse.Int),
+	"description_cache_capacity":    parse.ToGo(parse.Int),
+	"pool_max_conn_lifetime":        parse.ToGo(parse.Duration),
+	"pool_max_conn_lifetime_jitter": parse.ToGo(parse.Duration),
+	"pool_max_conn_idle_time":       parse.ToGo(parse.Duration),
+	"pool_health_check_period":      parse.ToGo(parse.PositiveDuration), // pgx panics at 0
+	"pool_ping_timeout":             parse.ToGo(parse.Duration),
+}
+
 func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
-	config, err := parseConfig(rawURL)
 	if hasLostPassword(rawURL) || atInPassword.MatchString(rawURL) {
 		return nil, errUnreadable
 	}
+	rawURL, err := parse.URLOptions(rawURL, poolOptions)
+	if err != nil {
+		return nil, fmt.Errorf("the URL cannot be used: %w", err)
+	}
+	config, err := parseConfig(rawURL)
 	// Package url refuses several hosts, which pgx accepts.
 	if _, wrong := url.Parse(rawURL); wrong != nil && (err != nil || !strings.Contains(rawURL, ",")) {
-		return nil, errUnreadable
+		return nil, cmp.Or(parse.URLMistake(rawURL), errUnreadable)
 	}
 	if err != nil {
 		text := hide(rawURL, err.Error())
@@ -117,7 +137,7 @@ func explain(rawURL string, config *pgx.ConnConfig, err error) error {
 	case strings.Contains(err.Error(), "read only connection"): // pgx has no type for it
 		reason, remedy = "no host accepts writes", "promote one of the servers, or add the primary to the URL"
 	case errors.As(err, &refused):
-		reason, remedy = refused.Message, remedyFor(refused)
+		reason, remedy = refused.Message, remedyFor(refused, config)
 	case errors.As(err, &dns):
 		reason, remedy = "there is no host "+dns.Name, "correct the host in the URL"
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):
@@ -134,9 +154,28 @@ func explain(rawURL string, config *pgx.ConnConfig, err error) error {
 	return fmt.Errorf("connect to PostgreSQL at %s: %s: %s", place(config), hide(rawURL, reason), remedy)
 }
 
+// ofOtherClients has the replacements for options of Prisma, JDBC and others.
+var ofOtherClients = map[string]string{
+	"schema":           " (--namespace names the schema of Waybill's tables)",
+	"currentSchema":    " (--namespace names the schema of Waybill's tables)",
+	"pgbouncer":        " (a pooler is detected)",
+	"connection_limit": ", or write pool_max_conns",
+	"pool":             ", or write pool_max_conns",
+	"ssl":              ", and write sslmode=require or sslmode=disable",
+}
+
 // remedyFor returns the remedy for an error of the server.
-func remedyFor(refused *pgconn.PgError) string {
+func remedyFor(refused *pgconn.PgError, config *pgx.ConnConfig) string {
 	switch refused.Code {
+	case "42704", "42602", "55P02": // an unknown setting, or one that a session cannot change
+		for name := range config.RuntimeParams {
+			if strings.Contains(refused.Message, `"`+name+`"`) {
+				return fmt.Sprintf("remove the option %q from the URL%s", name, ofOtherClients[name])
+			}
+		}
+		return "remove this option from the URL, or from PGOPTIONS"
+	case "22023":
+		return "correct this option in the URL, or in PGOPTIONS"
 	case "28P01", "28000":
 		return "correct user and password in the URL, or the server's pg_hba.conf"
 	case "3D000":

@@ -102,3 +102,13 @@ func sqlitePath(rawURL string) (path string, exists bool, err error) {
 	}
 	return path, false, nil
 }
+
+// IsSQLiteFile reports whether a URL names an SQLite file that exists.
+func IsSQLiteFile(rawURL string) bool {
+	scheme, rawURL := splitScheme(rawURL)
+	if scheme != "sqlite" {
+		return false
+	}
+	_, exists, _ := sqlitePath(rawURL)
+	return exists
+}

@@ -8,8 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 // Examples for errors and help texts.
@@ -25,10 +28,14 @@ func splitScheme(rawURL string) (scheme, normalized string) {
 	if converted, ok := keywordURL(rawURL); ok {
 		return "postgres", converted
 	}
-	scheme, _, _ = strings.Cut(rawURL, ":")
-	scheme = strings.ToLower(scheme)
-	return scheme, scheme + rawURL[len(scheme):]
+	rawURL = withDriver.ReplaceAllString(rawURL, "postgres://")
+	written, _, _ := strings.Cut(rawURL, ":")
+	scheme = strings.ToLower(written)
+	return scheme, scheme + rawURL[len(written):]
 }
+
+// withDriver matches the schemes of JDBC and SQLAlchemy.
+var withDriver = regexp.MustCompile(`(?i)^(jdbc:postgresql|postgres(ql)?\+\w+)://`)
 
 // IsPostgres reports whether a store is in PostgreSQL.
 func IsPostgres(rawURL string) bool {
@@ -54,6 +61,9 @@ func CutOption(rawURL, name string) (rest, value string) {
 // unknownScheme quotes only a valid scheme, because the text before the colon could be a
 // password.
 func unknownScheme(rawURL, examples string) error {
+	if err := parse.URLMistake(rawURL); err != nil {
+		return fmt.Errorf("this is not a URL: %w", err)
+	}
 	scheme, _ := splitScheme(rawURL)
 	if !strings.Contains(rawURL, "://") || strings.Trim(scheme, "abcdefghijklmnopqrstuvwxyz0123456789+-.") != "" {
 		return fmt.Errorf("this is not a URL: use %s", examples)
