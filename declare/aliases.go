@@ -2,7 +2,6 @@ package declare
 
 import (
 	"cmp"
-	"log/slog"
 	"slices"
 
 	"go.yaml.in/yaml/v4"
@@ -57,7 +56,7 @@ func (s *section) readOldFields(receiver waybill.Receiver) {
 }
 
 func (s *section) warnIgnored(name, reason string) {
-	slog.Warn("a setting of an earlier release is ignored", "setting", name, "file", s.file.path, "line", s.fields[name].line, "reason", reason)
+	s.warn("a setting of an earlier release is ignored", name, reason)
 }
 
 // applySites sets InRelay for lanes in which all receivers have site: relay, and adds them to

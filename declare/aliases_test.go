@@ -77,9 +77,9 @@ func TestOldFieldsThatCannotApply(t *testing.T) {
 		"site: relay, lane: own":                   "no-such-program",
 		"site: moon":                               "site: moon is not task or relay",
 		"heartbeat: false, lease: 1s, timeout: 2s": "is ignored setting=heartbeat",
-		"heartbeat: often":                         "heartbeat: often is not true or false",
+		"heartbeat: often":                         "heartbeat: often: write true or false",
 		"backoff: {cap: 1m, max: 2m}":              "backoff.cap: this is the earlier name of max",
-		"backoff: {cap: 60}":                       "backoff.cap: 60 has no unit",
+		"backoff: {cap: 60}":                       "backoff.cap: 60: the unit is missing",
 	} {
 		reg := waybill.NewRegistry()
 		reg.AddLane("of-program", waybill.LaneOptions{})

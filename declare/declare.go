@@ -3,7 +3,7 @@
 //
 //	receivers:
 //	  - key: crm.sync                 # required: names the receiver in the database
-//	    event: order.placed           # required: '*' means every event
+//	    event: order.placed           # required: also order.*, or '*' for every event
 //	    http: https://crm.example.com/hooks
 //
 //	  - key: mail.receipt             # with every option
@@ -41,7 +41,9 @@
 //	    in_relay: false               # true: the relay runs the receivers
 //
 // The fields are described in waybill.Options, waybill.LaneOptions, httpreceiver.Config
-// and execreceiver.Config.
+// and execreceiver.Config. docs/values.md has the forms of durations, numbers and booleans.
+//
+// Anchors and << share fields. A field at the top with a name such as x-defaults can hold them.
 //
 // ${NAME} inserts an environment variable in http.url and in the values of http.headers
 // and exec.env. Write $${ for a plain ${. The arguments of a command are not expanded,
@@ -53,13 +55,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"os"
+	"log/slog"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/textfile"
 )
 
 // Load adds the receivers and lanes of a file to the registry. If the file has mistakes,
@@ -68,17 +71,32 @@ import (
 // Load does not require the environment variables and programs of the receivers, because
 // not every process runs them. Without them each run fails. LoadToRun requires them.
 func Load(reg *waybill.Registry, path string) error {
-	return LoadToRun(reg, path, func(string, waybill.LaneOptions) bool { return false })
+	return LoadWith(reg, path, Options{})
 }
 
 // LoadToRun is Load for a process that runs receivers. If runs returns true for a lane,
 // the environment variables and programs of its receivers must exist.
 func LoadToRun(reg *waybill.Registry, path string, runs func(lane string, options waybill.LaneOptions) bool) error {
-	data, err := readFile(path)
-	if err != nil {
+	return LoadWith(reg, path, Options{Runs: runs})
+}
+
+// Options are optional properties of LoadWith.
+type Options struct {
+	// Runs is as in LoadToRun. Defaults to no lane.
+	Runs func(lane string, options waybill.LaneOptions) bool
+	// Logger gets warnings of values that are probably mistakes. Defaults to slog.Default().
+	Logger *slog.Logger
+}
+
+// LoadWith is Load with options.
+func LoadWith(reg *waybill.Registry, path string, opts Options) error {
+	data, err := textfile.Read(path, maxFile)
+	if _, inText := errors.AsType[*textfile.Error](err); inText {
+		return err
+	} else if err != nil {
 		return fmt.Errorf("read receivers: %w: correct the path of the file", err)
 	}
-	f := &file{path: path, reg: reg, runs: runs, lanes: reg.Lanes()}
+	f := &file{path: path, reg: reg, runs: opts.Runs, lanes: reg.Lanes(), log: cmp.Or(opts.Logger, slog.Default())}
 	lanes, receivers := f.read(data)
 	if len(f.mistakes) > 0 {
 		return f.err()
@@ -94,20 +112,6 @@ func LoadToRun(reg *waybill.Registry, path string, runs func(lane string, option
 
 const maxFile = 4 << 20
 
-// readFile has a limit, because a wrong path can name a device without an end.
-func readFile(path string) ([]byte, error) {
-	in, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer in.Close()
-	data, err := io.ReadAll(io.LimitReader(in, maxFile+1))
-	if len(data) > maxFile {
-		return nil, fmt.Errorf("%s is longer than %d MiB", path, maxFile>>20)
-	}
-	return data, err
-}
-
 // file reads one file and collects its mistakes.
 type file struct {
 	path     string
@@ -115,6 +119,8 @@ type file struct {
 	runs     func(lane string, options waybill.LaneOptions) bool
 	lanes    map[string]waybill.LaneOptions // of the registry and of this file
 	mistakes []mistake
+	sources  map[*yaml.Node]*section // of merged fields
+	log      *slog.Logger            // nil for a first look at a section
 }
 
 type mistake struct {
@@ -149,6 +155,7 @@ func (f *file) read(data []byte) (lanes []string, receivers []waybill.Receiver) 
 	if section := top.take("lanes"); section != nil {
 		lanes = f.readLanes(f.section(section, "lanes: "))
 	}
+	top.names = slices.DeleteFunc(top.names, func(name string) bool { return strings.HasPrefix(name, "x-") }) // they hold anchors
 	top.finish()
 	switch {
 	case list == nil && len(f.mistakes) == 0:
@@ -174,6 +181,9 @@ func (f *file) readLanes(all *section) (names []string) {
 		s := f.section(value, fmt.Sprintf("lane %.60q: ", name))
 		options := waybill.LaneOptions{Queue: s.text("queue"), QueueLease: s.duration(s.spelling("queue_lease")), InRelay: s.boolean("in_relay")}
 		s.finish()
+		if options.InRelay && options.Queue != "" {
+			s.warn(noEffect, "queue", "a lane with in_relay: true has no queue")
+		}
 		probe := waybill.NewRegistry()
 		probe.AddLane(name, options)
 		all.failWith(name, probe.Err())

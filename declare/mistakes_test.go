@@ -44,7 +44,7 @@ func TestErrorListsEveryMistake(t *testing.T) {
     ecec: [sh]
 lanes:
   Not A Lane: {queue_lease: 25m}
-  mail: {queue_leese: 25m, in_relay: yes}
+  mail: {queue_leese: 25m, in_relay: maybe}
   none:
   text: 25m
 `)
@@ -52,9 +52,9 @@ lanes:
 		t.Fatal("the file is accepted")
 	}
 	want := `r.yaml:4: receiver "one": leese: unknown field: did you mean lease?
-r.yaml:5: receiver "one": lease: 60 has no unit: write 60s, 60m or 60h
+r.yaml:5: receiver "one": lease: 60: the unit is missing: add s, m, h or d, as in 30s
 r.yaml:6: receiver "one": lane: use at most 100 lower-case letters and digits, with single - or _ between them
-r.yaml:7: receiver "one": max_attempts: none is not a whole number above 0
+r.yaml:7: receiver "one": max_attempts: none: write a whole number, like 20 or 10,000
 r.yaml:12: receiver "two": event: line 11 has the same field: remove one
 r.yaml:14: receiver "two": http.url: this field is missing: name the destination
 r.yaml:14: receiver "two": http.urL: unknown field: did you mean url?
@@ -68,7 +68,7 @@ r.yaml:25: receiver "four": exec.permanent_exit: none is not an exit code of a f
 r.yaml:26: receiver "five": http: this field is missing: give a URL, or a command in exec
 r.yaml:28: receiver "five": ecec: unknown field: did you mean exec?
 r.yaml:30: lanes: Not A Lane: use at most 100 lower-case letters and digits, with single - or _ between them
-r.yaml:31: lane "mail": in_relay: yes is not true or false
+r.yaml:31: lane "mail": in_relay: maybe: write true or false
 r.yaml:31: lane "mail": queue_leese: unknown field: did you mean queue_lease?
 r.yaml:32: lanes: none: this field has no value: add one, or remove the field
 r.yaml:33: lane "text": this has no fields: write each as name: value`
@@ -121,12 +121,12 @@ func TestMistakes(t *testing.T) {
 		{"Latin-1", "receivers:\n- key: caf\xe9\n", "r.yaml:2: the file is not UTF-8"},
 		{"list of events", "receivers:\n- key: a\n  event: [x, y]\n  http: 'http://sink.example'", `r.yaml:3: receiver "a": event: a receiver has one event`},
 		{"no event", "receivers:\n- key: a\n  http: 'http://sink.example'", `r.yaml:2: receiver "a": event: this field is missing`},
-		{"not a duration", receiver("  lease: 1 day\n"), `r.yaml:5: receiver "a": lease: 1 day is not a duration: write it like 90s, 5m or 1h30m`},
+		{"not a duration", receiver("  lease: long\n"), `r.yaml:5: receiver "a": lease: long: write a duration like 90s`},
 		{"zero", receiver("  lease: 0s\n"), `lease: 0s is not positive`},
 		{"negative", receiver("  give_up_after: -5m\n"), `give_up_after: -5m is not positive`},
 		{"no attempts", receiver("  max_attempts: 0\n"), `max_attempts: 0 is not a whole number above 0`},
 		{"too many attempts", receiver("  max_attempts: 1000001\n"), `r.yaml:5: receiver "a": max_attempts: max attempts 1000001 is not between 1 and 1000000`},
-		{"more attempts than a number can have", receiver("  max_attempts: 99999999999999999999\n"), `is not between 1 and 1000000`},
+		{"more attempts than a number can have", receiver("  max_attempts: 99999999999999999999\n"), `the number is too large`},
 		{"too short lease", receiver("  lease: 1ns\n"), `r.yaml:5: receiver "a": lease: lease 1ns is too short`},
 		{"backoff maximum below base", receiver("  backoff:\n    base: 1m\n    max: 1s\n"), `r.yaml:5: receiver "a": backoff: backoff maximum 1s is below the base 1m0s`},
 		{"unknown field without a similar one", receiver("  command: [sh]\n"), `command: unknown field: use one of key, event, lane, delay, lease, timeout, max_attempts, backoff, give_up_after, http, exec`},
@@ -138,6 +138,11 @@ func TestMistakes(t *testing.T) {
 		{"missing folder", "receivers:\n- key: a\n  event: x\n  exec:\n    command: [sh]\n    dir: /no/such/dir\n", `r.yaml:6: receiver "a": exec.dir: `},
 		{"missing program", "receivers:\n- key: a\n  event: x\n  exec: [no-such-program]\n", `r.yaml:4: receiver "a": exec.command: `},
 		{"unfinished reference", receiver("") + "- {key: b, event: x, http: 'http://${WAYBILL'}\n", `http.url: ${ has no closing }`},
+		{"default value", receiver("") + "- {key: b, event: x, http: '${URL:-http://sink.example}'}\n", `http.url: there are no default values`},
+		{"name of a variable", receiver("") + "- {key: b, event: x, http: '${ URL }'}\n", `only letters, digits and _`},
+		{"variable in a duration", receiver("  lease: ${LEASE}\n"), `lease: ${LEASE}: variables are inserted only in`},
+		{"merge without an anchor", receiver("  <<: defaults\n"), `r.yaml:5: receiver "a": <<: this has no fields`},
+		{"merge of itself", "receivers:\n- &a {<<: *a, key: a, event: x, exec: [sh]}\n", `r.yaml:2: `},
 		{"long name", receiver("  " + strings.Repeat("x", 500) + ": 1\n"), `x": unknown field`},
 		{"lanes without a value", receiver("lanes:\n"), "r.yaml:5: lanes: this field has no value"},
 		{"list of lanes", receiver("lanes: [mail]\n"), "r.yaml:5: lanes: this has no fields"},
@@ -162,6 +167,9 @@ func TestSpecialValuesAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, field := range []string{"delay", "lease", "timeout", "give_up_after", "max_attempts", "backoff: {base", "backoff: {max"} {
 		for _, value := range []string{".nan", "NaN", ".inf", "-.inf", "inf", "true", "yes", "1e400", "0x10", "-1", "-1s", "0", "''"} {
+			if field == "delay" && value == "0" {
+				continue
+			}
 			text := "receivers:\n- key: a\n  event: x\n  http: 'http://sink.example'\n  " + field + ": " + value
 			name, nested := strings.CutPrefix(field, "backoff: {")
 			if nested {

@@ -41,6 +41,7 @@ func (s *section) receiver() waybill.Receiver {
 	s.check("lease", waybill.Receiver{Options: waybill.Options{Lease: receiver.Lease}})
 	s.check("max_attempts", waybill.Receiver{Options: waybill.Options{MaxAttempts: receiver.MaxAttempts}})
 	s.check("backoff", waybill.Receiver{Options: waybill.Options{Backoff: receiver.Backoff}})
+	s.warnOfEvent(receiver.Event)
 	receiver.Run = s.run(receiver)
 	s.readOldFields(receiver)
 	s.finish()
@@ -58,7 +59,7 @@ func (s *section) required(name, remedy string) string {
 func (s *section) event() string {
 	if f, ok := s.fields["event"]; ok && f.value.Kind == yaml.SequenceNode {
 		s.take("event")
-		s.fail("event", "a receiver has one event: declare one receiver for each, or use '*' for every event")
+		s.fail("event", "a receiver has one event: declare one receiver for each, or use a pattern such as order.*")
 		return ""
 	}
 	return s.required("event", "name an event, or use '*' for every event")
@@ -89,7 +90,7 @@ func (s *section) check(name string, receiver waybill.Receiver) {
 func (s *section) run(receiver waybill.Receiver) func(context.Context, *waybill.Delivery) error {
 	url, program := s.take("http"), s.take("exec")
 	lane := cmp.Or(receiver.Lane, waybill.DefaultLane)
-	r := runner{here: s.runs(lane, s.lanes[lane]), timeout: receiver.Timeout}
+	r := runner{here: s.runs != nil && s.runs(lane, s.lanes[lane]), timeout: receiver.Timeout}
 	switch {
 	case url != nil && program != nil:
 		s.fail("exec", "a receiver has http or exec: remove one of them")

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/worker/execreceiver"
 	"github.com/waybill-go/waybill/worker/httpreceiver"
 )
@@ -21,12 +21,14 @@ import (
 type runner struct {
 	here    bool // this process runs the receiver, so variables and programs must exist
 	timeout time.Duration
+	oneLine bool     // values cannot have line breaks
 	missing error    // the first missing variable, unless here
 	secrets []string // the values of all variables
 }
 
 func (r *runner) http(s *section) func(context.Context, *waybill.Delivery) error {
 	before := len(s.mistakes)
+	r.oneLine = true
 	config := httpreceiver.Config{
 		URL: r.expand(s, "url", s.required("url", "name the destination")), Method: s.text("method"), Headers: r.variables(s, "headers"), Timeout: r.timeout,
 	}
@@ -38,6 +40,7 @@ func (r *runner) http(s *section) func(context.Context, *waybill.Delivery) error
 	if r.missing != nil {
 		return cannotRun(r.missing)
 	}
+	s.warnOfURL(config)
 	run, err := httpreceiver.New(config)
 	if err != nil {
 		s.fail(fieldOf(err, "url", map[string]string{"header": "headers", "method": "method"}), "%s", err)
@@ -51,9 +54,10 @@ func (r *runner) exec(s *section) func(context.Context, *waybill.Delivery) error
 		Command: s.command(), Dir: s.text("dir"), Env: r.variables(s, "env"), DeferFor: s.duration("defer_for"), Timeout: r.timeout,
 	}
 	config.Secrets = r.secrets
+	s.warnOfArguments(config.Command)
 	s.dropEmpty("permanent_exit")
 	for _, text := range s.list("permanent_exit") {
-		code, err := strconv.Atoi(text)
+		code, err := parse.Int(text)
 		if err != nil || code < 1 || code > 255 {
 			s.fail("permanent_exit", "%s is not an exit code of a failure: use 1 to 255", quote(text))
 		}
@@ -130,22 +134,31 @@ func (r *runner) variables(s *section, name string) map[string]string {
 	return values
 }
 
-// reference matches ${NAME}, $${ and the start of an incomplete reference.
-var reference = regexp.MustCompile(`\$?\$\{([A-Za-z_][A-Za-z0-9_]*\})?`)
+// reference matches ${NAME}, $${ and the start of any other reference.
+var reference = regexp.MustCompile(`\$?\$\{([A-Za-z_][A-Za-z0-9_]*(\}|[-:=?+]))?`)
+
+// trim removes the line breaks that a file with a secret or a block of YAML has at its ends.
+func (r *runner) trim(text string) string {
+	if r.oneLine {
+		return strings.Trim(text, "\r\n\uFEFF")
+	}
+	return text
+}
 
 // expand replaces references by the values of environment variables. Errors never contain
 // these values.
 func (r *runner) expand(s *section, name, text string) string {
-	return reference.ReplaceAllStringFunc(text, func(found string) string {
+	s.warnOfOtherReferences(name, text)
+	return reference.ReplaceAllStringFunc(r.trim(text), func(found string) string {
 		if plain, ok := strings.CutPrefix(found, "$$"); ok {
 			return "$" + plain
 		}
 		variable, complete := strings.CutSuffix(strings.TrimPrefix(found, "${"), "}")
 		if !complete {
-			s.fail(name, "${ has no closing }: write ${NAME}, or $${ for a plain ${")
+			s.fail(name, "%s: write ${NAME}, or $${ for a plain ${", wrongReference(text, variable))
 			return ""
 		}
-		value := os.Getenv(variable)
+		value := r.trim(os.Getenv(variable))
 		if value == "" && r.here {
 			s.fail(name, "the environment variable %s is not set or empty: set it for this process", variable)
 		} else if value == "" && r.missing == nil {
@@ -154,4 +167,15 @@ func (r *runner) expand(s *section, name, text string) string {
 		r.secrets = append(r.secrets, value)
 		return value
 	})
+}
+
+// wrongReference returns the cause of a mistake. start is the name with the operator after it, or "".
+func wrongReference(text, start string) string {
+	switch {
+	case !strings.Contains(text[strings.LastIndex(text, "${"):], "}"):
+		return "${ has no closing }"
+	case start != "":
+		return "there are no default values or other operators in ${…}"
+	}
+	return "the name of a variable has only letters, digits and _"
 }

@@ -153,7 +153,7 @@ func TestNoSecretInErrorsOfTheFile(t *testing.T) {
 			"http: 'http://" + value + "\t'",
 			"http: 'http://sink.example:" + value + "'",
 			"http: {url: 'http://sink.example', method: '" + value + "'}",
-			"http: {url: 'http://sink.example', headers: {X: \"" + value + "\\n\"}}",
+			"http: {url: 'http://sink.example', headers: {X: \"" + value + "\\nx\"}}",
 			"exec: {command: [sh], env: {X: \"" + value + "\\0\"}}",
 		} {
 			_, err := load(t, "receivers:\n- key: a\n  event: x\n  "+receiver+"\n")

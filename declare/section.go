@@ -1,14 +1,14 @@
 package declare
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 // section is one mapping of the file. take returns one field, and finish reports the
@@ -46,8 +46,52 @@ func (f *file) section(node *yaml.Node, path string) *section {
 		}
 		s.fields[name.Value] = field{line: name.Line, value: resolve(node.Content[i+1])}
 		s.names = append(s.names, name.Value)
+		s.warnOfTag(name.Value, s.fields[name.Value].value)
 	}
+	s.merge()
 	return s
+}
+
+// merge replaces << by the fields that it refers to. Own fields win, then those of earlier mappings.
+func (s *section) merge() {
+	const key = "<<"
+	merged, ok := s.fields[key]
+	if !ok {
+		return
+	}
+	s.names = slices.DeleteFunc(s.names, func(name string) bool { return name == key })
+	sources := []*yaml.Node{merged.value}
+	if merged.value.Kind == yaml.SequenceNode {
+		sources = merged.value.Content
+	}
+	for _, source := range sources {
+		if source = resolve(source); source.Kind != yaml.MappingNode {
+			s.fail(key, "this has no fields: refer to an anchor, as in <<: *defaults")
+			continue
+		}
+		from := s.mergeSource(source)
+		if from == nil {
+			s.fail(key, "the anchor contains itself: refer to another one")
+			continue
+		}
+		for _, name := range from.names {
+			if _, has := s.fields[name]; !has {
+				s.fields[name], s.names = from.fields[name], append(s.names, name)
+			}
+		}
+	}
+}
+
+// mergeSource reads each mapping only once. It returns nil while that mapping is being read.
+func (s *section) mergeSource(node *yaml.Node) *section {
+	if s.sources == nil {
+		s.sources = map[*yaml.Node]*section{}
+	}
+	if _, seen := s.sources[node]; !seen {
+		s.sources[node] = nil
+		s.sources[node] = s.section(node, s.path)
+	}
+	return s.sources[node]
 }
 
 func (s *section) has(name string) bool {
@@ -123,47 +167,47 @@ func (s *section) text(name string) string {
 	if ok && text == "" {
 		s.fail(name, "this field is empty: add a value, or remove the field")
 	}
+	s.warnOfReferences(name, text)
 	return text
 }
 
-func (s *section) duration(name string) time.Duration {
+// valueOf reads a field with a reader of package parse. ok is false if it is absent or wrong.
+func valueOf[T any](s *section, name string, read func(string) (T, error)) (value T, ok bool) {
 	text, ok := s.scalar(name)
 	if !ok {
+		return value, false
+	}
+	value, err := read(text)
+	if err != nil && reference.MatchString(text) {
+		s.fail(name, "%s: %s", quote(text), whereVariables)
+	} else if err != nil {
+		s.fail(name, "%s: %v", quote(text), err)
+	}
+	return value, err == nil
+}
+
+// duration refuses 0, which would select the default. Only the default of delay is 0.
+func (s *section) duration(name string) time.Duration {
+	d, ok := valueOf(s, name, parse.Duration)
+	if ok && (d < 0 || d == 0 && name != "delay") {
+		s.fail(name, "%s is not positive: use a longer time, or remove the field", quote(s.fields[name].value.Value))
 		return 0
 	}
-	d, err := time.ParseDuration(text)
-	switch _, number := strconv.ParseFloat(text, 64); {
-	case number == nil:
-		s.fail(name, "%s has no unit: write %ss, %sm or %sh", text, text, text, text)
-	case err != nil:
-		s.fail(name, "%s is not a duration: write it like 90s, 5m or 1h30m", quote(text))
-	case d <= 0:
-		s.fail(name, "%s is not positive: use a longer time, or remove the field", text)
-	default:
-		return d
-	}
-	return 0
+	return d
 }
 
 func (s *section) count(name string) int {
-	text, ok := s.scalar(name)
-	n, err := strconv.Atoi(text)
-	if errors.Is(err, strconv.ErrRange) { // the limits are checked later
-		err = nil
-	}
-	if ok && (err != nil || n < 1) {
-		s.fail(name, "%s is not a whole number above 0", quote(text))
+	n, ok := valueOf(s, name, parse.Int)
+	if ok && n < 1 {
+		s.fail(name, "%d is not a whole number above 0", n)
 		return 0
 	}
 	return n
 }
 
 func (s *section) boolean(name string) bool {
-	text, ok := s.scalar(name)
-	if ok && text != "true" && text != "false" {
-		s.fail(name, "%s is not true or false", quote(text))
-	}
-	return text == "true"
+	value, _ := valueOf(s, name, parse.Bool)
+	return value
 }
 
 // list returns a field that is a list of single values.
@@ -182,6 +226,7 @@ func (s *section) list(name string) []string {
 		if item.Kind != yaml.ScalarNode || isNull(item) {
 			s.fail(name, "item %d is not a single value", i+1)
 		}
+		s.warnOfTag(name, item)
 		list[i] = item.Value
 	}
 	return list

@@ -5,43 +5,36 @@ import (
 	"errors"
 	"io"
 	"strings"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 // parse returns the root of the file's only document, or nil for an empty file.
 func (f *file) parse(data []byte) *yaml.Node {
-	number := 0
-	for line := range bytes.Lines(data) {
-		if number++; !utf8.Valid(line) {
-			f.fail(number, "the file is not UTF-8 text")
-			return nil
-		}
-	}
 	loader, err := yaml.NewLoader(bytes.NewReader(data))
 	if err != nil {
 		f.failParse(err)
 		return nil
 	}
-	var document, second yaml.Node
-	if err := loader.Load(&document); err != nil {
-		if !errors.Is(err, io.EOF) {
+	var root *yaml.Node
+	for {
+		var document yaml.Node
+		switch err := loader.Load(&document); {
+		case errors.Is(err, io.EOF):
+			return root
+		case err != nil:
 			f.failParse(err)
+			return nil
+		case len(document.Content) == 0 || isNull(resolve(document.Content[0])): // templates leave empty documents
+		case root != nil:
+			f.fail(document.Line, "a second document begins here: use one document")
+			return nil
+		default:
+			root = resolve(document.Content[0])
 		}
-		return nil
 	}
-	if err := loader.Load(&second); err == nil {
-		f.fail(second.Line, "a second document begins here: use one document")
-		return nil
-	} else if !errors.Is(err, io.EOF) {
-		f.failParse(err)
-		return nil
-	}
-	if document.Kind != yaml.DocumentNode || len(document.Content) == 0 || isNull(resolve(document.Content[0])) {
-		return nil
-	}
-	return resolve(document.Content[0])
 }
 
 func (f *file) failParse(err error) {
@@ -78,30 +71,10 @@ func nearest(name string, known []string) string {
 	}
 	best, least := "", len(name)
 	for _, candidate := range known {
-		distance := editDistance(name, candidate)
+		distance := parse.Distance(name, candidate)
 		if distance < least && distance <= max(2, len(candidate)/3) {
 			best, least = candidate, distance
 		}
 	}
 	return best
-}
-
-// editDistance counts the letters to insert, delete or replace.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			diagonal, row[j+1] = row[j+1], min(row[j+1]+1, row[j]+1, diagonal+cost)
-		}
-	}
-	return row[len(b)]
 }

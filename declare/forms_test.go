@@ -1,0 +1,105 @@
+package declare_test
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/declare"
+)
+
+func TestMergedFields(t *testing.T) {
+	t.Parallel()
+	const text = `---
+x-slow: &slow {lease: 1h, max_attempts: 3}
+receivers:
+  - &crm {key: crm, event: order.placed, http: 'http://sink.example', lease: 1m, delay: 0, give_up_after: 3d}
+  - key: crm.paid
+    <<: [*slow, *crm]
+    event: order.paid
+lanes:
+  default: {in_relay: True}
+---
+`
+	utf16 := "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
+	for _, saved := range []string{text, "\uFEFF" + strings.ReplaceAll(text, "\n", "\r\n"), utf16} {
+		reg, err := load(t, saved)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := reg.Receiver("crm.paid")
+		if r.Event != "order.paid" || r.Lease != time.Hour || r.MaxAttempts != 3 || r.Delay != 0 || r.GiveUpAfter != 72*time.Hour {
+			t.Errorf("the receiver is %+v", r)
+		}
+		if reg.Receiver("crm").Lease != time.Minute || !reg.Lanes()["default"].InRelay {
+			t.Errorf("crm is %+v, and the lanes are %v", reg.Receiver("crm"), reg.Lanes())
+		}
+	}
+}
+
+func TestLineBreakAfterSecret(t *testing.T) {
+	t.Setenv("WAYBILL_DECLARE_TOKEN", "t0ps3cret\r\n")
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/t0ps3cret/x" || r.Header.Get("Token") != "t0ps3cret" {
+			t.Errorf("the request has %q and %q", r.URL, r.Header)
+		}
+	}))
+	defer server.Close()
+	reg, err := load(t, `receivers:
+- key: a
+  event: x
+  http:
+    url: >
+      `+server.URL+`/${WAYBILL_DECLARE_TOKEN}/x
+    headers: {Token: '${WAYBILL_DECLARE_TOKEN}'}`)
+	if err == nil {
+		err = run(t, reg, "a")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	t.Parallel()
+	header := func(value string) string { return "event: x, http: {url: 'http://a', headers: {A: " + value + "}}" }
+	const braces = "write ${WAYBILL_DECLARE_TOKEN}"
+	for fields, want := range map[string]string{
+		header("Bearer $WAYBILL_DECLARE_TOKEN"):                                      braces,
+		header("$(WAYBILL_DECLARE_TOKEN)"):                                           braces,
+		header("'%WAYBILL_DECLARE_TOKEN%'"):                                          braces,
+		header("'{{ WAYBILL_DECLARE_TOKEN }}'"):                                      braces,
+		header("$T0PS3CRET"):                                                         "write ${NAME}",
+		header("!env TOKEN"):                                                         "begins with !",
+		header("'${WAYBILL_DECLARE_TOKEN} $${A}'"):                                   "",
+		header("!!str pa$SWORD"):                                                     "",
+		"event: x, http: 'http://a/%C3%BC%EF%BB?$filter=1'":                          "",
+		"event: x, http: 'http://a?key=1#t0ps3cret'":                                 "after # is not sent",
+		"event: x, http: {url: 'http://b:t0ps3cret@a', headers: {authorization: c}}": "replaces the user",
+		"event: x, exec: {command: [echo], env: {A: $WAYBILL_DECLARE_TOKEN}}":        braces,
+		"event: x, exec: [echo, '${A}']":                                             "inserted only in",
+		"event: x, exec: [sh, -ec, 'echo ${A}']":                                     "",
+		"event: '${EVENT}', exec: [echo]":                                            "inserted only in",
+		"event: 'a, b', exec: [echo]":                                                "write one name",
+		"event: 'order.#', exec: [echo]":                                             "as in order.*",
+		"event: order.*, exec: [echo]":                                               "",
+		"event: x, exec: [echo]}\nlanes: {default: {in_relay: on, queue: q}":         "has no queue",
+	} {
+		path := filepath.Join(t.TempDir(), "r.yaml")
+		if err := os.WriteFile(path, []byte("receivers:\n- {key: a, "+fields+"}"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var log strings.Builder
+		err := declare.LoadWith(waybill.NewRegistry(), path, declare.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		got := log.String()
+		if err != nil || strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) || strings.Contains(strings.ToLower(got), "t0ps3cret") {
+			t.Errorf("%s: error %v, log %q; want %q", fields, err, got, want)
+		}
+	}
+}

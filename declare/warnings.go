@@ -1,0 +1,93 @@
+package declare
+
+import (
+	"cmp"
+	"net/url"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/waybill-go/waybill/worker/httpreceiver"
+)
+
+// This file finds values that are valid, but probably mean something else than intended.
+
+const (
+	takenLiterally = "a value is used as it is written"
+	noEffect       = "a setting has no effect"
+	whereVariables = "variables are inserted only in http.url, http.headers and exec.env"
+)
+
+func (s *section) warn(message, name, reason string) {
+	if s.log != nil {
+		s.log.Warn(message, "setting", name, "file", s.file.path, "line", s.fields[name].line, "reason", reason)
+	}
+}
+
+// otherReference matches variables in the forms of shells, Kubernetes, Windows and templates.
+var otherReference = regexp.MustCompile(`\$(?:env:|\()?([A-Za-z_]\w*)|%([A-Za-z_]\w+)%|\{\{[ .]*([A-Za-z_]\w*) *\}\}`)
+
+// likelyReference leaves out $filter of OData, and most dollar signs in passwords.
+var likelyReference = regexp.MustCompile(`(^|\W)(\$(env:|\()?|\{\{[ .]*)[A-Z][A-Z0-9_]+\b|%[A-Z_]{3,}%`)
+
+// warnOfOtherReferences names only a variable that is set, because other text can be a part of a secret.
+func (s *section) warnOfOtherReferences(name, text string) {
+	for _, found := range otherReference.FindAllStringSubmatch(text, -1) {
+		if variable := cmp.Or(found[1:]...); len(variable) > 1 && os.Getenv(variable) != "" {
+			s.warn(takenLiterally, name, "write ${"+variable+"} to insert the environment variable")
+			return
+		}
+	}
+	if likelyReference.MatchString(text) {
+		s.warn(takenLiterally, name, "write ${NAME} to insert an environment variable")
+	}
+}
+
+// warnOfReferences is for the fields without variables.
+func (s *section) warnOfReferences(name, text string) {
+	if name != "url" && (reference.MatchString(text) || likelyReference.MatchString(text)) {
+		s.warn(takenLiterally, name, whereVariables)
+	}
+}
+
+// scriptFlag matches the flags before a script, as in sh -c. A script reads variables itself.
+var scriptFlag = regexp.MustCompile(`(?i)^(-[a-z]{0,3}[ce]|/c|-command)$`)
+
+func (s *section) warnOfArguments(command []string) {
+	if !slices.ContainsFunc(command, scriptFlag.MatchString) {
+		s.warnOfReferences("command", strings.Join(command, " "))
+	}
+}
+
+// otherPattern matches lists, regular expressions and the wildcards of brokers and of SQL.
+var otherPattern = regexp.MustCompile(`[,|?^%]|(^|[./])[#>+]($|[./])|\\\.|\[.+\]`)
+
+func (s *section) warnOfEvent(event string) {
+	if otherPattern.MatchString(event) {
+		s.warn(takenLiterally, "event", "write one name, or a pattern with * as in order.*")
+	}
+}
+
+func (s *section) warnOfTag(name string, node *yaml.Node) {
+	if tag := node.ShortTag(); node.Style&yaml.TaggedStyle != 0 && (tag == "!!binary" || !strings.HasPrefix(tag, "!!")) {
+		s.warn(noEffect, name, "YAML drops a word that begins with !: put the value into quotes, or write ${NAME} for a variable")
+	}
+}
+
+func (s *section) warnOfURL(config httpreceiver.Config) {
+	u, err := url.Parse(config.URL)
+	if err != nil {
+		return
+	}
+	if u.Fragment != "" {
+		s.warn(noEffect, "url", "the text after # is not sent: write # as %23")
+	}
+	for name, value := range config.Headers {
+		if u.User != nil && value != "" && strings.EqualFold(name, "Authorization") {
+			s.warn(noEffect, "url", "the header Authorization replaces the user and password of the URL: remove one")
+		}
+	}
+}
