@@ -35,6 +35,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/spf13/cobra"
@@ -72,6 +73,7 @@ type app struct {
 	started bool // a command has begun, so later errors are no usage errors
 	log     *slog.Logger
 	exits   []func()
+	warned  sync.Map
 }
 
 // onExit registers what to do after the command. The last one comes first.
@@ -128,7 +130,8 @@ func (a *app) finish() {
 		}
 		if err == nil {
 			a.started = true
-			a.backend = a.queueURL(a.backend)
+			a.cleanValues(cmd)
+			a.warnOfVariables(cmd, os.Environ())
 			a.onExit(startTracing(a.root.Name(), a.log))
 		}
 		return err

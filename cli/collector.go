@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"strconv"
 	"time"
 
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/internal/secrets"
 )
 
@@ -87,11 +87,8 @@ func (c *collector) post(ctx context.Context, body []byte) (retryAt time.Time, e
 	response.Body.Close()
 	switch response.StatusCode {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		after := response.Header.Get("Retry-After")
-		if retryAt, err = http.ParseTime(after); err != nil {
-			seconds, _ := strconv.ParseInt(after, 10, 32)
-			retryAt = time.Now().Add(time.Duration(seconds) * time.Second)
-		}
+		wait, _ := parse.RetryAfter(response.Header.Get("Retry-After"), response.Header.Get("Date"), time.Now())
+		retryAt = time.Now().Add(wait)
 	}
 	if response.StatusCode/100 != 2 {
 		return retryAt, fmt.Errorf("the collector answers %d %s", response.StatusCode, http.StatusText(response.StatusCode))

@@ -8,60 +8,76 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/internal/secrets"
+	"github.com/waybill-go/waybill/internal/textfile"
 )
 
 // collectorFromEnv returns nil if no spans have to be sent. An error beside a collector names the
 // variables that it ignores.
 func collectorFromEnv() (*collector, error) {
-	exporter, endpoint := os.Getenv("OTEL_TRACES_EXPORTER"), otlpVariable("ENDPOINT")
-	switch protocol := otlpVariable("PROTOCOL"); {
-	case strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true"), exporter == "none", exporter == "" && endpoint == "":
+	exporter, endpoint := strings.ToLower(getenv("OTEL_TRACES_EXPORTER")), otlpVariable("ENDPOINT")
+	switch protocol := strings.ToLower(otlpVariable("PROTOCOL")); {
+	case strings.EqualFold(getenv("OTEL_SDK_DISABLED"), "true"), exporter == "none", exporter == "" && endpoint == "":
 		return nil, nil
 	case exporter != "" && exporter != "otlp":
 		return nil, fmt.Errorf("OTEL_TRACES_EXPORTER is %q: use otlp or none", exporter)
 	case protocol != "" && protocol != "http/protobuf":
 		return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_PROTOCOL is %q: use http/protobuf, usually on port 4318", protocol)
 	}
-	if os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") == "" {
+	if getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") == "" {
 		endpoint = strings.TrimSuffix(cmp.Or(endpoint, "http://localhost:4318"), "/") + "/v1/traces"
 	}
 	if u, err := url.Parse(endpoint); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT is not a URL such as http://localhost:4318")
 	}
 	c := &collector{url: endpoint, headers: http.Header{"Content-Type": {"application/x-protobuf"}}}
-	var hidden []string
-	for pair := range strings.SplitSeq(otlpVariable("HEADERS"), ",") {
-		name, value, _ := strings.Cut(pair, "=")
-		if decoded, err := url.PathUnescape(value); err == nil {
-			value = decoded
-		}
-		if name = strings.TrimSpace(name); name != "" {
-			c.headers.Set(name, strings.TrimSpace(value))
-			hidden = append(append(hidden, value), strings.Fields(value)...)
-		}
-	}
-	c.secrets = secrets.New(hidden...)
 	c.transport = &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{}}
-	return c, errors.Join(c.readTimeout(), c.readCompression(), c.readAuthority(), c.readClientCertificate())
+	return c, errors.Join(checkDisabled(), c.readHeaders(), c.readTimeout(), c.readCompression(), c.readAuthority(), c.readClientCertificate())
 }
 
 // otlpVariable returns a variable for traces, or else the one for all signals.
 func otlpVariable(name string) string {
-	return strings.TrimSpace(cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), os.Getenv("OTEL_EXPORTER_OTLP_"+name)))
+	return cmp.Or(getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), getenv("OTEL_EXPORTER_OTLP_"+name))
+}
+
+// checkDisabled does not use parse.Bool, because OpenTelemetry allows only the word true.
+func checkDisabled() error {
+	if value := getenv("OTEL_SDK_DISABLED"); value != "" && !strings.EqualFold(value, "false") {
+		return errors.New("OTEL_SDK_DISABLED: write true or false")
+	}
+	return nil
+}
+
+func (c *collector) readHeaders() (wrong error) {
+	var hidden []string
+	for pair := range strings.SplitSeq(otlpVariable("HEADERS"), ",") {
+		name, value, err := parse.Header(pair)
+		if err != nil {
+			if parse.Trim(pair) != "" {
+				wrong = fmt.Errorf("OTEL_EXPORTER_OTLP_HEADERS: %w", err)
+			}
+			continue
+		}
+		if decoded, err := url.PathUnescape(value); err == nil {
+			value = decoded
+		}
+		c.headers.Set(name, strings.TrimSpace(value))
+		hidden = append(append(hidden, value), strings.Fields(value)...)
+	}
+	c.secrets = secrets.New(hidden...)
+	return wrong
 }
 
 func (c *collector) readTimeout() error {
 	c.timeout = 10 * time.Second
 	value := otlpVariable("TIMEOUT")
-	ms, err := strconv.ParseInt(value, 10, 32)
-	if err == nil && ms > 0 {
-		c.timeout = time.Duration(ms) * time.Millisecond
+	ms, err := parse.ToCount(time.Millisecond)(value)
+	if timeout, _ := parse.Duration(ms + "ms"); err == nil && timeout > 0 {
+		c.timeout = timeout
 	} else if value != "" {
 		return fmt.Errorf("OTEL_EXPORTER_OTLP_TIMEOUT is %q: use a positive number of milliseconds", value)
 	}
@@ -85,7 +101,7 @@ func (c *collector) readAuthority() error {
 		return nil
 	}
 	roots := x509.NewCertPool()
-	if text, err := os.ReadFile(path); err != nil || !roots.AppendCertsFromPEM(text) {
+	if text, err := textfile.PEM(path); err != nil || !roots.AppendCertsFromPEM(text) {
 		return errors.New("OTEL_EXPORTER_OTLP_CERTIFICATE is not the path of a readable PEM file with certificates")
 	}
 	c.transport.TLSClientConfig.RootCAs = roots
@@ -98,7 +114,7 @@ func (c *collector) readClientCertificate() error {
 	if certificate+key == "" {
 		return nil
 	}
-	pair, err := tls.LoadX509KeyPair(certificate, key)
+	pair, err := textfile.KeyPair(certificate, key)
 	if err != nil {
 		return errors.New("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _CLIENT_KEY are not the paths of readable PEM files that match")
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/cli/demo"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/internal/wire"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/web"
@@ -45,6 +46,7 @@ schema and queue there, and removes them at the end.`,
   bridge demo --store postgres://app:secret@localhost:5432/app --backend river:`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			config.Store, config.Backend = parse.Unquote(config.Store), parse.Unquote(config.Backend)
 			config.Backend = a.demoBackend(config)
 			if err := checkDemo(config); err != nil {
 				return err
@@ -55,6 +57,7 @@ schema and queue there, and removes them at the end.`,
 					return err
 				}
 			}
+			a.unusedIf(true, cmd, "the demo has its own settings", "receivers", "namespace", "fallback-backend", "poll-only")
 			return a.demo(cmd, config)
 		},
 	})

@@ -68,8 +68,10 @@ func fromEnv(flags *pflag.FlagSet, names ...string) {
 	}
 }
 
+const variablePrefix = "WAYBILL_"
+
 func variableName(flag string) string {
-	return "WAYBILL_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
 // fromVariables is fromEnv for one flag with other names. The first variable that is set wins.
@@ -89,17 +91,19 @@ func readEnvironment(cmd *cobra.Command) error {
 		if flag.Changed || variable == "" {
 			return
 		}
-		if flag.Value.Set(os.Getenv(variable)) != nil { // its error quotes the value, which may be a secret
-			errs = append(errs, usagef("the value of %s is not valid for --%s", variable, flag.Name))
+		if err := flag.Value.Set(getenv(variable)); err != nil { // the value may be a secret
+			errs = append(errs, usagef("the value of %s is not valid for --%s: %v", variable, flag.Name, err))
 		}
 	})
 	return errors.Join(errs...)
 }
 
+func getenv(name string) string { return parse.Unquote(os.Getenv(name)) }
+
 // variableOf returns the environment variable that is set for a flag, or "".
 func variableOf(flag *pflag.Flag) string {
 	for _, variable := range flag.Annotations[variables] {
-		if os.Getenv(variable) != "" {
+		if getenv(variable) != "" {
 			return variable
 		}
 	}
@@ -124,7 +128,7 @@ func keepGiven(cmd *cobra.Command, replace func()) {
 // source returns the flag or the environment variable that has the value, for errors.
 func source(cmd *cobra.Command, name string) string {
 	flag := cmd.Flags().Lookup(name)
-	if variable := variableOf(flag); variable != "" && os.Getenv(variable) == flag.Value.String() {
+	if variable := variableOf(flag); variable != "" && getenv(variable) == flag.Value.String() {
 		return variable
 	}
 	return "--" + name
@@ -132,15 +136,15 @@ func source(cmd *cobra.Command, name string) string {
 
 func (g *globalFlags) logger(cmd *cobra.Command) (*slog.Logger, error) {
 	var level slog.Level
-	if err := level.UnmarshalText([]byte(g.logLevel)); err != nil {
+	if err := level.UnmarshalText([]byte(strings.Replace(strings.ToLower(g.logLevel), "warning", "warn", 1))); err != nil {
 		return nil, usagef("--log-level %s: use debug, info, warn or error", g.logLevel)
 	}
 	options := &slog.HandlerOptions{Level: level}
 	out := cmd.ErrOrStderr()
-	switch {
-	case g.logFormat == "text", g.logFormat == "auto" && isTerminal(out):
+	switch format := strings.ToLower(g.logFormat); {
+	case format == "text", format == "auto" && isTerminal(out):
 		return slog.New(slog.NewTextHandler(escape.Log(out), options)), nil
-	case g.logFormat == "json", g.logFormat == "auto":
+	case format == "json", format == "auto":
 		return slog.New(slog.NewJSONHandler(escape.Log(out), options)), nil
 	}
 	return nil, usagef("--log-format %s: use text, json or auto", g.logFormat)

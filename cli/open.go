@@ -21,11 +21,8 @@ type runsLane func(lane string, options waybill.LaneOptions) bool
 // declare adds the receivers of the files. Receivers that run in this process need their
 // secrets and programs.
 func (a *app) declare(runs runsLane) error {
-	if runs == nil {
-		runs = func(string, waybill.LaneOptions) bool { return false }
-	}
 	for _, path := range a.receivers {
-		if err := declare.LoadToRun(a.registry, path, runs); err != nil {
+		if err := declare.LoadWith(a.registry, path, declare.Options{Runs: runs, Logger: a.log}); err != nil {
 			return err
 		}
 	}
@@ -62,6 +59,7 @@ func (a *app) storeOptions(conns int) (wire.StoreOptions, error) {
 	if a.store == "" {
 		return wire.StoreOptions{}, usagef("there is no store: set --store or WAYBILL_STORE to %s", wire.StoreExamples)
 	}
+	a.warnOfURL(a.store)
 	return wire.StoreOptions{
 		URL: a.store, Registry: a.registry, Namespace: a.namespace, Name: a.root.Name(), Conns: conns, PollOnly: a.pollOnly,
 		Keep: a.keep, Logger: a.log,
@@ -80,6 +78,9 @@ func (a *app) openStore(cmd *cobra.Command, conns int) (store.Store, error) {
 		return nil, fmt.Errorf("%s: %w", source(cmd, "store"), err)
 	}
 	a.onExit(closeStore)
+	if needed := options.RaisedConns(); needed > 0 {
+		a.noEffect("?pool_max_conns", fmt.Sprintf("the command can need %d connections", needed))
+	}
 	return st, nil
 }
 
@@ -105,6 +106,7 @@ func (a *app) look(cmd *cobra.Command, f func(cmd *cobra.Command, st store.Store
 }
 
 func (a *app) queueOptions(url string) wire.QueueOptions {
+	a.warnOfURL(url)
 	return wire.QueueOptions{URL: url, StoreURL: a.store, Name: a.root.Name(), Logger: a.log}
 }
 

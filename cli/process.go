@@ -103,6 +103,9 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 	case err != nil:
 		return err
 	}
+	a.warnOfEmptyLanes()
+	a.unusedIf(p.ui.listen == "", cmd, "the process serves no dashboard", "ui-users")
+	a.unusedIf(len(p.here) == 0, cmd, "no receiver runs in this process", "slots", "drain")
 	if p.addr != "" {
 		stop, err := p.serveAdmin()
 		if err != nil {

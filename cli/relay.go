@@ -124,12 +124,14 @@ func (a *app) relay(cmd *cobra.Command, f *relayFlags) error {
 			return err
 		}
 	}
+	a.warnOfExternalLanes(f.lanes)
 	f.here = a.lanes(runsHere)
 	f.queued = a.lanes(func(lane string, _ waybill.LaneOptions) bool { return f.serves(lane) && !slices.Contains(f.here, lane) })
 	if a.backend == "" && len(f.here) > 0 { // the default lane exists also without receivers, and then needs no queue
 		f.queued = slices.DeleteFunc(f.queued, func(lane string) bool { return len(a.registry.Receivers(lane)) == 0 })
 	}
 	f.relays = slices.Concat(f.queued, f.here)
+	a.unusedIf(f.once, cmd, "--once moves all due deliveries and exits", "admin", "pprof", "ui", "poll", "max-wait")
 	if !f.once {
 		return a.deliver(cmd, &f.process, f.run)
 	}

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -80,6 +80,11 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 	if err := f.complete(cmd); err != nil {
 		return err
 	}
+	a.unusedIf(f.fault.Kind != sizing.SlowRuns, cmd, "it is for the scenario slow", "slowdown")
+	a.unusedIf(f.fault.Kind == sizing.SlowRuns, cmd, "all runs are slow in this scenario", "fault-share")
+	a.unusedIf(f.simulation.NoWindow, cmd, "there is no window", "max-wait")
+	a.unusedIf(f.arrivalsFrom != "", cmd, "--arrivals-from has the rows", "backlog", "arrivals")
+	a.unusedIf(f.arrivalsFrom != "store", cmd, "it needs --arrivals-from store", "newest")
 	if f.arrivalsFrom != "" {
 		var err error
 		if f.simulation.DueAt, err = a.arrivals(cmd, f); err != nil {
@@ -193,9 +198,15 @@ func (a *app) arrivals(cmd *cobra.Command, f *simulateFlags) (arrivals []time.Du
 	return arrivals, err
 }
 
-// readArrivals reads one RFC 3339 time or number of seconds per line. The lines are sorted.
+// maxArrivals is the largest number of rows that a simulation accepts.
+const maxArrivals = 2_000_000
+
+// readArrivals reads one time or number of seconds per line. The lines are sorted.
 func readArrivals(stdin io.Reader, path string) (times []time.Time, err error) {
 	err = readLines(stdin, path, func(line []byte) error {
+		if len(times) == maxArrivals {
+			return fmt.Errorf("a simulation has at most %s rows: use a part of the file", count(maxArrivals))
+		}
 		at, err := parseMoment(string(line))
 		if err == nil && len(times) > 0 && at.Before(times[len(times)-1]) {
 			err = errors.New("the time is earlier than in the line above: sort the file")
@@ -207,11 +218,15 @@ func readArrivals(stdin io.Reader, path string) (times []time.Time, err error) {
 }
 
 func parseMoment(text string) (time.Time, error) {
-	if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
+	seconds, err := parse.Float(text)
+	if err != nil {
+		at, err := parse.Time(parse.Unquote(text))
+		if err != nil {
+			return at, fmt.Errorf("%.60s is not a time or a number of seconds: %w", printable(text), err)
+		}
 		return at, nil
 	}
-	seconds, err := strconv.ParseFloat(text, 64)
-	if err != nil || !(seconds >= 0 && seconds < 1e12) {
+	if strings.Contains(text, ",") || seconds < 0 || seconds >= 1e12 { // 1,250 is more likely a fraction or two columns
 		return time.Time{}, fmt.Errorf("%s is not a time like 2026-01-31T12:00:00Z or a number of seconds", printable(text))
 	}
 	whole := int64(seconds)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -78,6 +79,7 @@ it is left, 5 if it is too short, and 6 if there is no result.`,
 
 func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 	if asksForBatch(cmd.Flags()) {
+		a.unusedIf(true, cmd, "it needs --backlog or --live", "cv", "confidence", "stale-cost", "lane")
 		return sizeBatch(cmd, f.load)
 	}
 	f.plot = a.plotPath(f.plot)
@@ -138,8 +140,11 @@ func parseStaleCost(text string) (time.Duration, error) {
 	if text == "full" {
 		return sizing.FullSlot, nil
 	}
-	cost, err := time.ParseDuration(text)
-	if err != nil || cost < 0 {
+	cost, err := parse.Duration(text)
+	if err != nil {
+		return 0, usagef("--stale-cost %s: %v, or full", text, err)
+	}
+	if cost < 0 {
 		return 0, usagef("--stale-cost %s: use a time such as 5ms, or full", text)
 	}
 	return cost, nil

@@ -1,12 +1,16 @@
 package cli
 
 import (
-	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/internal/wire"
 )
 
 // ofApplication is the annotation of a command that has the application's own flags.
@@ -19,7 +23,7 @@ func shareReaders(cmd *cobra.Command) {
 	}
 	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 		if read := readerOf(flag); read != nil {
-			flag.Value = sharedValue{flag.Value, read}
+			flag.Value = &sharedValue{Value: flag.Value, read: read}
 			if flag.DefValue == "0s" {
 				flag.DefValue = "0" // the help omits it
 			}
@@ -30,42 +34,34 @@ func shareReaders(cmd *cobra.Command) {
 	}
 }
 
-// reader translates a value to the form that pflag reads.
-type reader func(text string) (string, error)
-
-func readerOf(flag *pflag.Flag) reader {
+func readerOf(flag *pflag.Flag) parse.Translator {
 	switch flag.Value.Type() {
 	case "duration":
-		return asText(parse.Duration)
+		return parse.ToGo(parse.Duration)
 	case "bool":
-		return asText(parse.Bool)
+		return parse.ToGo(parse.Bool)
 	case "int", "int64", "uint64":
-		return asText(parse.Int64)
+		return parse.ToGo(parse.Int64)
 	case "float64":
 		switch flag.Name {
 		case "rate", "arrivals":
-			return asText(parse.Rate)
+			return parse.ToGo(parse.Rate)
 		case "confidence", "fault-share", "cv":
-			return asText(parse.Share)
+			return parse.ToGo(parse.Share)
 		}
-		return asText(parse.Float)
+		return parse.ToGo(parse.Float)
 	}
 	return nil
 }
 
-func asText[T any](read func(string) (T, error)) reader {
-	return func(text string) (string, error) {
-		value, err := read(text)
-		return fmt.Sprint(value), err
-	}
-}
-
 type sharedValue struct {
 	pflag.Value
-	read reader
+	read parse.Translator
+	text string // as it was given
 }
 
-func (v sharedValue) Set(text string) error {
+func (v *sharedValue) Set(text string) error {
+	v.text = text
 	if v.Value.Set(text) == nil { // Go's forms, such as 0x10, keep their meaning
 		return nil
 	}
@@ -74,4 +70,42 @@ func (v sharedValue) Set(text string) error {
 		return usageError("the number is out of range")
 	}
 	return err
+}
+
+var octal = regexp.MustCompile(`^0+[1-7][0-7]+$`)
+
+// cleanValues removes spaces and quotes from URLs and lists, and warns of surprising values.
+func (a *app) cleanValues(cmd *cobra.Command) {
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		switch value := flag.Value.(type) {
+		case *sharedValue:
+			if strings.Contains(value.Type(), "int") && octal.MatchString(value.text) {
+				a.log.Warn("a number that begins with 0 is octal", "setting", "--"+flag.Name, "value", value.String())
+			}
+		case pflag.SliceValue:
+			if flag.Name == "lane" || flag.Name == "receivers" {
+				items := value.GetSlice()
+				for i := range items {
+					items[i] = parse.Trim(items[i])
+				}
+				_ = value.Replace(slices.DeleteFunc(items, func(item string) bool { return item == "" && len(items) > 1 })) // every text is valid
+			}
+		}
+	})
+	written := a.store
+	if flag := a.root.Flag("store"); !flag.Changed && written != "" {
+		written = os.Getenv(variableOf(flag))
+	}
+	a.store, a.backend, a.fallback = a.storeURL(written), a.queueURL(parse.Unquote(a.backend)), a.queueURL(parse.Unquote(a.fallback))
+}
+
+// storeURL keeps the line break after the path of an SQLite file that exists under that name.
+// Earlier releases created such files, and they can have owed deliveries.
+func (a *app) storeURL(written string) string {
+	clean := parse.Unquote(written)
+	if clean != written && wire.IsSQLiteFile(written) {
+		a.log.Warn("the name of the SQLite file ends with a space or a line break", "store", written)
+		return written
+	}
+	return clean
 }

@@ -40,6 +40,7 @@ workers run those deliveries again.`,
 			if err := errors.Join(a.declareSome(serves), a.checkLanes(lanes)); err != nil {
 				return err
 			}
+			a.warnOfExternalLanes(lanes)
 			p.here = a.lanes(serves)
 			p.queued = p.here
 			return stoppedIsSuccess(cmd.Context(), a.deliver(cmd, &p, func(ctx context.Context) error {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/internal/plot"
 	"github.com/waybill-go/waybill/sizing"
 )
@@ -83,12 +84,23 @@ func (s *slider) read(r *request) error {
 	if text == "" {
 		return nil
 	}
-	value, err := strconv.ParseFloat(text, 64)
-	if err != nil || !(value >= least && value <= most) {
+	value, err := s.parse(text)
+	if err != nil {
+		return fail(http.StatusBadRequest, "%s=%.60s: %w", s.Name, text, err)
+	}
+	if value < least || value > most {
 		return fail(http.StatusBadRequest, "%s=%s is out of range: use %v to %.0f", s.Name, text, least, most)
 	}
 	s.Value, s.Max = value, math.Max(s.Max, value)
 	return nil
+}
+
+func (s *slider) parse(text string) (float64, error) {
+	if s.Name != "run" {
+		return parse.Float(text) // a step of the slider can be a fraction
+	}
+	run, err := parse.Seconds(text)
+	return run.Seconds(), err
 }
 
 // roundTo rounds to a number of significant digits.

@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/internal/wire"
+)
+
+// This file warns of settings without an effect. A refusal would break scripts that have them.
+
+// noEffect logs each warning once.
+func (a *app) noEffect(setting, reason string) {
+	if _, logged := a.warned.LoadOrStore(setting+reason, true); !logged {
+		a.log.Warn("a setting has no effect", "setting", setting, "reason", reason)
+	}
+}
+
+// unusedIf warns of flags on the command line. It leaves out their variables, because processes
+// of several kinds share an environment.
+func (a *app) unusedIf(unused bool, cmd *cobra.Command, reason string, flags ...string) {
+	for _, name := range flags {
+		if unused && cmd.Flags().Changed(name) {
+			a.noEffect("--"+name, reason)
+		}
+	}
+}
+
+func (a *app) warnOfURL(url string) {
+	ignored := wire.Ignored(url)
+	for _, part := range slices.Sorted(maps.Keys(ignored)) {
+		a.noEffect(part, ignored[part])
+	}
+}
+
+// warnOfEmptyLanes finds a misspelled name in the section lanes of a file.
+func (a *app) warnOfEmptyLanes() {
+	for _, lane := range a.lanes(func(lane string, _ waybill.LaneOptions) bool { return lane != waybill.DefaultLane }) {
+		if len(a.registry.Receivers(lane)) == 0 {
+			a.noEffect("lane "+lane, "no receiver has this lane")
+		}
+	}
+}
+
+// warnOfVariables finds variables that look like settings. Other names are no mistake, because
+// Kubernetes and files of receivers also use the prefix.
+func (a *app) warnOfVariables(cmd *cobra.Command, environment []string) {
+	if os.Getenv("WAYBILL_DELIVERY_ID") != "" { // the variables describe the delivery to a command
+		return
+	}
+	known := knownVariables(a.root)
+	for _, variable := range environment {
+		name, value, _ := strings.Cut(variable, "=")
+		suffix, ours := strings.CutPrefix(strings.ToUpper(name), variablePrefix)
+		if !ours || value == "" {
+			continue
+		}
+		flag := cmd.Flags().Lookup(strings.ToLower(strings.ReplaceAll(suffix, "_", "-")))
+		switch similar := similarVariable(suffix, known); {
+		case slices.Contains(known, name):
+			if flag == nil && cmd.Name() == "run" {
+				a.noEffect(name, "run does not have this setting: use the commands relay and worker")
+			}
+		case flag != nil && flag.Annotations[variables] == nil && flag.Name != "version":
+			if !flag.Changed && cmd.Annotations[ofApplication] == "" {
+				a.noEffect(name, "there is no such variable: use --"+flag.Name)
+			}
+		case similar != "" && os.Getenv(similar) == "":
+			a.noEffect(name, "there is no such variable: did you mean "+similar+"?")
+		}
+	}
+}
+
+func knownVariables(cmd *cobra.Command) (names []string) {
+	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Annotations[variables]...) })
+	for _, sub := range cmd.Commands() {
+		names = append(names, knownVariables(sub)...)
+	}
+	return names
+}
+
+var synonyms = strings.NewReplacer("_URL", "", "_FILE", "", "DATABASE", "STORE", "REDIS", "BACKEND", "QUEUE", "BACKEND", "CONCURRENCY", "SLOTS")
+
+// similarVariable returns the known variable that is close to WAYBILL_ and the suffix, or "".
+func similarVariable(suffix string, known []string) string {
+	for _, name := range known {
+		if want, ours := strings.CutPrefix(name, variablePrefix); ours && parse.Distance(synonyms.Replace(suffix), want) <= min(2, len(want)/4) {
+			return name
+		}
+	}
+	return ""
+}
+
+func (a *app) warnOfExternalLanes(lanes []string) {
+	for _, lane := range lanes {
+		if a.registry.Lanes()[lane].External {
+			a.noEffect("--lane "+lane, "the lane has its own relays and workers")
+		}
+	}
+}
