@@ -95,34 +95,48 @@ const (
 // write sends one batch and returns the ids of its events. With an error it returns only the
 // id of the event that has one of the keys.
 func (o *operations) write(ctx context.Context, s session, batch *firedEvents) (ids []int64, err error) {
-	type firedRow struct {
-		id      int64
-		written bool
-		refused bool // a delivery of the batch has a unique key that is in use
-	}
 	var rows []firedRow
-	read := func(r scan.Row, fired *firedRow) error { return r.Scan(&fired.id, &fired.written, &fired.refused) }
-	text := fireSQL
-	if slices.ContainsFunc(batch.deliveries, func(d plannedRow) bool { return len(d.UniqueKeys) > 0 }) {
-		text = fireUniqueSQL
-	}
-	statements := []statement{query(&rows, read, o.sql(text), batch.args()...)}
+	statements := []statement{o.fireStatement(batch, &rows)}
 	if lanes := o.lanesToNotify(batch.plans); len(lanes) > 0 {
 		statements = append(statements, o.notify(o.dueChannel(), lanes...))
 	}
 	if err := s.send(ctx, statements); err != nil {
 		return nil, fmt.Errorf("fire %s: %w", store.EventNames(batch.plans), o.withFormatAdvice(err))
 	}
-	for i, fired := range rows {
-		if !fired.written {
+	for i := range batch.plans {
+		if i == len(rows) || !rows[i].written {
 			return o.duplicate(ctx, s, batch.plans[i].DedupeKey)
 		}
-		ids = append(ids, fired.id)
+		ids = append(ids, rows[i].id)
 	}
 	if rows[0].refused {
 		return o.refuse(ctx, s, batch, ids)
 	}
 	return ids, nil
+}
+
+// firedRow is the answer for one event.
+type firedRow struct {
+	id      int64
+	written bool
+	refused bool // a delivery of the batch has a unique key that is in use
+}
+
+// fireStatement returns the cheapest statement that can write the batch.
+func (o *operations) fireStatement(batch *firedEvents, rows *[]firedRow) statement {
+	if shape, ok := batch.shape(); ok {
+		read := func(r scan.Row, fired *firedRow) error {
+			fired.written = true
+			return r.Scan(&fired.id)
+		}
+		return query(rows, read, o.sql(shape.sql()), batch.oneArgs()...)
+	}
+	text := fireSQL
+	if batch.hasUniqueKeys() {
+		text = fireUniqueSQL
+	}
+	read := func(r scan.Row, fired *firedRow) error { return r.Scan(&fired.id, &fired.written, &fired.refused) }
+	return query(rows, read, o.sql(text), batch.args()...)
 }
 
 func (o *operations) duplicate(ctx context.Context, s session, key string) (holder []int64, err error) {
@@ -193,6 +207,10 @@ func (f *firedEvents) add(plan *waybill.Plan) {
 	}
 }
 
+func (f *firedEvents) hasUniqueKeys() bool {
+	return slices.ContainsFunc(f.deliveries, func(d plannedRow) bool { return len(d.UniqueKeys) > 0 })
+}
+
 func (f *firedEvents) args() []any {
 	return append([]any{
 		column(f.plans, func(p *waybill.Plan) string { return p.Event.Name }),
@@ -204,8 +222,12 @@ func (f *firedEvents) args() []any {
 		column(f.plans, func(p *waybill.Plan) *string { return orNull(p.Event.CorrelationID) }),
 		column(f.plans, func(p *waybill.Plan) *int64 { return orNull(p.Event.CausationID) }),
 		column(f.plans, func(p *waybill.Plan) *string { return orNull(p.Suppressed) }),
-		column(f.plans, func(p *waybill.Plan) *int32 { return orNull(int32((p.Keep + time.Second - 1) / time.Second)) }),
+		column(f.plans, keepSeconds),
 	}, append(deliveryArgs(f.deliveries), orderedReceiver)...)
+}
+
+func keepSeconds(p *waybill.Plan) *int32 {
+	return orNull(int32((p.Keep + time.Second - 1) / time.Second))
 }
 
 // plannedRow is a new delivery. event is the place of its event, from 1, or the id in a replay.
@@ -214,13 +236,15 @@ type plannedRow struct {
 	event int64
 }
 
+func (d plannedRow) maxAttempts() int32 { return int32(min(d.MaxAttempts, math.MaxInt32)) }
+
 func deliveryArgs(rows []plannedRow) []any {
 	return []any{
 		column(rows, func(d plannedRow) int64 { return d.event }),
 		column(rows, func(d plannedRow) string { return d.Receiver }),
 		column(rows, func(d plannedRow) string { return d.Target }),
 		column(rows, func(d plannedRow) []byte { return store.TargetDigest(d.Target) }),
-		column(rows, func(d plannedRow) int32 { return int32(min(d.MaxAttempts, math.MaxInt32)) }),
+		column(rows, plannedRow.maxAttempts),
 		column(rows, func(d plannedRow) *time.Time { return orNull(d.DueAt) }),
 		column(rows, func(d plannedRow) int64 { return d.Delay.Microseconds() }),
 		uniqueKeys(rows, 0), uniqueKeys(rows, 1),

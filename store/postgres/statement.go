@@ -150,6 +150,10 @@ func textArgs(args []any) ([]any, error) {
 		if arg == nil {
 			continue
 		}
+		if bytes, ok := arg.([]byte); ok && bytes != nil { // lib/pq would encode its text again
+			texts[i] = bytes
+			continue
+		}
 		kind, ok := types.TypeForValue(arg)
 		if !ok {
 			return nil, fmt.Errorf("parameter $%d: the type %T has no text form", i+1, arg)
