@@ -67,7 +67,7 @@ func (o *operations) ackBatch(ctx context.Context, acks []store.Ack, indexes []i
 		args := append(ackArgs(retried), column(retried, func(a store.Ack) int64 { return a.Wait.Microseconds() }), column(retried, store.Ack.IsAttempt))
 		statements = append(statements, query(&retriedIDs, scan.One, retryLaterSQL(lock), args...))
 	}
-	if err := o.send(ctx, statements...); err != nil {
+	if err := o.planned().send(ctx, statements...); err != nil {
 		return err
 	}
 	for _, id := range append(settledIDs, retriedIDs...) {
@@ -127,9 +127,15 @@ func ackArgs(acks []store.Ack) []any {
 // settleSQL moves rows to the history. The time is the clock's, because the transaction of
 // a receiver can be old.
 func settleSQL(lock string) string {
+	// The place saves a second lookup. It misses a row that has changed since the statement began,
+	// which counts as busy. That is likely after a wait for its lock.
+	key := "ctid"
+	if lock == awaitLockSQL {
+		key = "id"
+	}
 	return `
 WITH settled AS (
-    DELETE FROM waybill.delivery WHERE id = ANY(ARRAY(` + heldSQL + lock + `))
+    DELETE FROM waybill.delivery WHERE ` + key + ` = ANY(ARRAY(SELECT ` + key + heldRowsSQL + lock + `))
     RETURNING *, array_position($1::bigint[], id) AS n
 )` + recordSQL + `
 SELECT id, event_id, receiver, target, target_digest, ($4::text[])[n],

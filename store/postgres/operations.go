@@ -24,7 +24,7 @@ type operations struct {
 	namespace string
 	timeout   time.Duration
 	pollOnly  bool
-	searches  bool // plan each statement by itself, because its filter decides how many rows it reads
+	plans     string // the plan_cache_mode of its calls; empty leaves it
 	keep      time.Duration
 	logger    *slog.Logger
 
@@ -139,8 +139,16 @@ func findOne[T any](ctx context.Context, o *operations, what string, read func(s
 func (o *operations) searching() *operations {
 	patient := *o
 	patient.timeout *= 6
-	patient.searches = true
+	patient.plans = "force_custom_plan"
 	return &patient
+}
+
+// planned returns the store for statements with one good plan. The server would plan them again for
+// each small batch, which takes longer than to run them.
+func (o *operations) planned() *operations {
+	once := *o
+	once.plans = "force_generic_plan"
+	return &once
 }
 
 // sql adapts a statement to the namespace, and to the clock of a test.
@@ -205,7 +213,9 @@ func claimArgs(messages []waybill.Message) []any {
 
 // heldSQL selects the rows that the claims in $1, $2 and $3 hold.
 const heldSQL = `
-       SELECT id FROM waybill.delivery
+       SELECT id` + heldRowsSQL
+
+const heldRowsSQL = ` FROM waybill.delivery
         WHERE id = ANY($1::bigint[]) AND status = 'claimed'
           AND claimed_by = ($2::text[])[array_position($1::bigint[], id)]
           AND claimed_at = ($3::timestamptz[])[array_position($1::bigint[], id)]`

@@ -16,6 +16,7 @@ var callSettings = []struct{ name, value string }{
 	// table was small. Bitmap scans would also lock rows in another order than the other
 	// statements, and two of them could wait for each other.
 	{"enable_seqscan", "off"}, {"enable_bitmapscan", "off"}, {"jit", "off"},
+	{"enable_nestloop", "on"}, {"enable_tidscan", "on"},
 	{"datestyle", "ISO, MDY"}, // pgx reads no other times in text format
 	{"lock_timeout", "0"},
 }
@@ -40,8 +41,8 @@ var changeSettingsSQL, keepSettingsSQL, resetSettingsSQL = func() (change, keep,
 func (o *operations) settings() statement {
 	limit := min((o.timeout + time.Second).Milliseconds(), math.MaxInt32)
 	text := fmt.Sprintf(`SELECT set_config('statement_timeout', '%d', true)`, limit) + changeSettingsSQL
-	if o.searches {
-		text += `, set_config('plan_cache_mode', 'force_custom_plan', true)`
+	if o.plans != "" {
+		text += `, set_config('plan_cache_mode', '` + o.plans + `', true)`
 	}
 	return exec(text)
 }

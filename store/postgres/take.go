@@ -1,11 +1,13 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
@@ -27,31 +29,40 @@ func (o *operations) Take(ctx context.Context, worker string, messages []waybill
 		column(declared, func(r *waybill.Receiver) string { return r.Key }),
 		column(declared, func(r *waybill.Receiver) int64 { return r.Lease.Microseconds() }),
 		column(declared, func(r *waybill.Receiver) string { return r.Lane }),
-		store.MaxLostRuns(ctx), size)
-	ids := args[0]
-	take := func(eventsRead bool) statement {
-		return query(&deliveries, scan.Taken, takeSQL, append(args, eventsRead)...)
+		store.MaxLostRuns(ctx), size, !taskrows.HasOwnPayloads(ctx, worker))
+	take := func(eventsRead bool) error {
+		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, takeSQL, append(args, eventsRead)...))
 	}
-	err := o.send(ctx, take(false), query(&events, scan.Event, takenEventsSQL, ids, worker))
+	err := take(false)
 	if err == nil && len(deliveries) == 0 {
 		if events, err = o.eventsFirst(ctx, messages, size); err == nil && events != nil {
-			err = o.send(ctx, take(true))
+			err = take(true)
 		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("take %d deliveries: %w", len(messages), err)
 	}
-	share := make(map[int64]*waybill.Event, len(events)) // by id
-	for _, event := range events {
-		share[event.ID] = event
-	}
+	shareEvents(deliveries, events)
 	for _, d := range deliveries {
-		if event := share[d.Event.ID]; event != nil {
-			d.Event = event
-		}
 		d.Lease = o.registry.Receiver(d.Receiver).Lease
 	}
 	return deliveries, nil
+}
+
+// shareEvents gives each delivery its event, which has come with one of them or was read before.
+func shareEvents(deliveries []*waybill.Delivery, read []*waybill.Event) {
+	events := make(map[int64]*waybill.Event, len(deliveries))
+	for _, event := range read {
+		events[event.ID] = event
+	}
+	for _, d := range deliveries {
+		if d.Event.UID != "" {
+			events[d.Event.ID] = d.Event
+		}
+	}
+	for _, d := range deliveries {
+		d.Event = cmp.Or(events[d.Event.ID], d.Event)
+	}
 }
 
 // maxTakenSize limits the payloads of one answer, in bytes as they are sent. Otherwise a
@@ -79,43 +90,49 @@ func (o *operations) eventsFirst(ctx context.Context, messages []waybill.Message
 const heldEventsSQL = ` FROM waybill.event
         WHERE id = ANY(ARRAY(SELECT event_id FROM waybill.delivery WHERE id = ANY(ARRAY(` + heldSQL + `))))`
 
-// takenSizeSQL measures the text, because pg_column_size counts compressed bytes.
-const takenSizeSQL = `
-       SELECT (COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0))::bigint` + heldEventsSQL
+// sentBytesSQL measures the text, because pg_column_size counts compressed bytes.
+const (
+	sentBytesSQL = `(COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0))::bigint`
+	takenSizeSQL = `SELECT ` + sentBytesSQL + heldEventsSQL
+)
 
 // suspectsSQL selects rows for which the answer to an earlier take may have been lost. Their events
 // are read before the take. Otherwise a payload that never arrives would count as a lost run each time.
-const suspectsSQL = heldSQL + `
-          AND (starts > attempts OR starts_with(last_error, '` + store.NotRun + `'))`
+const (
+	suspectsSQL = heldSQL + ` AND ` + suspectSQL
+	suspectSQL  = `(starts > attempts OR starts_with(last_error, '` + store.NotRun + `'))`
+)
 
 // takeSQL compares the claim and not the lease: an expired row that no relay has claimed
 // again can still run. It changes no column that has an index.
 //
-// Receivers are compared by array_position, because the planner could otherwise read all of
-// an index that has them. Pauses are read once for the statement.
+// It looks up each row and each event once. An event comes with only one of its deliveries. Receivers are
+// compared by array_position, because the planner could otherwise read all of an index that has them.
 const takeSQL = `
-UPDATE waybill.delivery
+WITH paused AS MATERIALIZED (
+    SELECT lane, receiver FROM waybill.pause WHERE lane >= '' AND (until IS NULL OR until > now())
+), held AS MATERIALIZED (
+    SELECT place, declared, suspect, e.*
+      FROM (SELECT d.*, row_number() OVER (PARTITION BY event_id) AS nth
+              FROM unnest($1::bigint[], $2::text[], $3::timestamptz[]) AS m (id, claimed_by, claimed_at), LATERAL (
+                   SELECT ctid AS place, event_id, receiver, array_position($5::text[], receiver) AS declared, ` + suspectSQL + ` AS suspect
+                     FROM waybill.delivery
+                    WHERE id = m.id AND status = 'claimed' AND claimed_by = m.claimed_by AND claimed_at = m.claimed_at
+                      AND starts - attempts <= $8::integer
+                   OFFSET 0` + lockSQL + `) AS d
+             WHERE declared IS NOT NULL AND NOT EXISTS (
+                   SELECT FROM paused AS p WHERE p.receiver = d.receiver OR p.receiver = '' AND p.lane = ($7::text[])[declared])) AS d
+      LEFT JOIN LATERAL (
+           SELECT uid, name, version, CASE WHEN $10::boolean THEN payload END AS payload, headers, recorded_at, occurred_at,
+                  COALESCE(correlation_id, id::text) AS correlation_id, causation_id
+             FROM waybill.event WHERE id = event_id AND nth = 1 AND NOT $11::boolean OFFSET 0) AS e ON true
+)
+UPDATE waybill.delivery AS d
    SET claimed_by = $4::text, claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
        taken_at = now(), starts = starts + 1,
-       lease_expires_at = now() + ($6::bigint[])[array_position($5::text[], receiver)] * interval '1 microsecond'
- WHERE id = ANY(ARRAY(` + heldSQL + `
-          AND array_position($5::text[], receiver) IS NOT NULL
-          AND receiver <> ALL(ARRAY(
-              SELECT declared.receiver
-                FROM unnest($5::text[], $7::text[]) AS declared (receiver, lane)
-                JOIN waybill.pause AS p ON p.lane = declared.lane AND p.receiver IN ('', declared.receiver)
-               WHERE p.until IS NULL OR p.until > now()))
-          AND starts - attempts <= $8::integer
-          AND ($10::boolean OR cardinality(ARRAY(` + suspectsSQL + `)) = 0)
-          AND (` + takenSizeSQL + `) <= $9::bigint` + lockSQL + `))
+       lease_expires_at = now() + ($6::bigint[])[declared] * interval '1 microsecond'
+  FROM held
+ WHERE d.ctid = place AND (SELECT $11::boolean OR NOT bool_or(suspect) AND ` + sentBytesSQL + ` <= $9::bigint FROM held)
 RETURNING id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at, claimed_by, claimed_at,
-       starts - attempts - 1`
-
-// takenEventsSQL reads each event once, because deliveries can share it. now() is the
-// same in both statements.
-var takenEventsSQL = `
-SELECT ` + eventColumnsSQL("payload") + `
-  FROM waybill.event
- WHERE id = ANY(ARRAY(
-       SELECT event_id FROM waybill.delivery
-        WHERE id = ANY($1::bigint[]) AND status = 'claimed' AND claimed_by = $2::text AND taken_at = now()))`
+       starts - attempts - 1, COALESCE(uid::text, ''), COALESCE(name, ''), COALESCE(version, 0), payload, headers, recorded_at,
+       COALESCE(occurred_at, recorded_at), COALESCE(correlation_id, ''), COALESCE(causation_id, 0)`

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -115,5 +116,39 @@ func TestLostAnswersAddUpToOneLostRun(t *testing.T) {
 	}
 	if d := b.take(messages...)[0]; string(d.Event.Payload) != `"never arrives"` {
 		t.Errorf("another worker got the payload %q", d.Event.Payload)
+	}
+}
+
+func TestTakeAndAckArePlannedOnce(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 1)
+	if count(t, b.pool, `SELECT current_setting('server_version_num')::int`) < 140000 {
+		t.Skip("PostgreSQL 13 does not count plans")
+	}
+	b.fire(10)
+	for _, message := range b.claim(10, "mail") {
+		if _, err := b.store.Ack(t.Context(), []store.Ack{succeeded(b.take(message)[0])}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const reused = `SELECT sum(generic_plans) FROM pg_prepared_statements WHERE statement ~ 'WITH (paused|settled)'`
+	if n := count(t, b.pool, reused); n != 20 {
+		t.Errorf("%d of 20 statements used a kept plan", n)
+	}
+}
+
+func TestOnlyAWorkerWithOwnPayloadsGetsNone(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 2)
+	b.fire(2)
+	ctx := taskrows.WithOwnPayloads(t.Context(), "outbox")
+	for worker, want := range map[string]bool{"outbox": false, "other": true} {
+		taken, err := b.store.Take(ctx, worker, b.claim(1, "mail"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if e := taken[0].Event; e.Name != "order.placed" || (e.Payload != nil) != want {
+			t.Errorf("%s got %+v", worker, e)
+		}
 	}
 }

@@ -65,12 +65,21 @@ func Event(r Row, event **waybill.Event) error {
 	// As *[]byte the payload is read byte for byte.
 	err := r.Scan(&e.ID, &e.UID, &e.Name, &e.Version, (*[]byte)(&e.Payload), &headers, shown{&e.RecordedAt},
 		shown{&e.OccurredAt}, &e.CorrelationID, &e.CausationID)
-	_ = json.Unmarshal(headers, &e.Headers) // an event that was changed by hand must still run
-	if _, marked := e.Headers[mark.Delete]; marked && len(e.Headers) == 1 {
-		e.Headers = nil
-	}
-	delete(e.Headers, mark.Delete)
+	e.Headers = Headers(headers)
 	return err
+}
+
+// Headers decodes the headers of an event.
+func Headers(text []byte) (headers map[string]string) {
+	if text == nil {
+		return nil
+	}
+	_ = json.Unmarshal(text, &headers) // an event that was changed by hand must still run
+	if _, marked := headers[mark.Delete]; marked && len(headers) == 1 {
+		return nil
+	}
+	delete(headers, mark.Delete)
+	return headers
 }
 
 // Taken reads a row as it is for the worker that takes it. The event has its id only.
@@ -79,6 +88,20 @@ func Taken(r Row, taken **waybill.Delivery) error {
 	*taken = d
 	return r.Scan(&d.ID, &d.Event.ID, &d.Receiver, &d.Target, &d.Attempt, &d.MaxAttempts, Time(&d.DueAt),
 		Time(&d.EnqueuedAt), Time(&d.DeferredAt), &d.ClaimedBy, Time(&d.ClaimedAt), &d.LostRuns)
+}
+
+// TakenWithEvent reads the columns of Taken, and then those of Event without the id.
+func TakenWithEvent(r Row, taken **waybill.Delivery) error {
+	var headers []byte
+	e := &waybill.Event{}
+	d := &waybill.Delivery{Event: e}
+	*taken = d
+	err := r.Scan(&d.ID, &e.ID, &d.Receiver, &d.Target, &d.Attempt, &d.MaxAttempts, Time(&d.DueAt),
+		Time(&d.EnqueuedAt), Time(&d.DeferredAt), &d.ClaimedBy, Time(&d.ClaimedAt), &d.LostRuns,
+		&e.UID, &e.Name, &e.Version, (*[]byte)(&e.Payload), &headers, Time(&e.RecordedAt),
+		Time(&e.OccurredAt), &e.CorrelationID, &e.CausationID)
+	e.Headers = Headers(headers)
+	return err
 }
 
 func State(r Row, s *waybill.Row) error {
