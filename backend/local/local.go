@@ -60,6 +60,9 @@ func (l *lane) ahead() int {
 
 func (l *lane) room() int { return max(0, l.slots+l.ahead()-l.running-len(l.waiting)) }
 
+// batchFits reports whether half of the waiting messages have started.
+func (l *lane) batchFits() bool { return l.room() > l.ahead()/2 }
+
 func (l *lane) signalRoom() {
 	close(l.more)
 	l.more = make(chan struct{})
@@ -153,7 +156,7 @@ func (q *Queue) done(l *lane, began time.Time) {
 	if began.After(l.began) {
 		l.began = began
 	}
-	if l.room() > l.ahead()/2 {
+	if l.batchFits() {
 		l.signalRoom()
 	}
 }
@@ -163,7 +166,9 @@ func (q *Queue) Room(queue string) (n int, more <-chan struct{}) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l := q.lane(queue)
-	n = l.room()
+	if l.batchFits() {
+		n = l.room()
+	}
 	l.promised = max(l.promised, n)
 	return n, l.more
 }
