@@ -76,7 +76,8 @@ func (l *Lease) expire() {
 // database does not answer, it tries again until the deadline. Call Context first.
 func (l *Lease) Keep(ctx context.Context, rows Rows, report func(error)) {
 	period := l.length / 3
-	timer := time.NewTimer(period)
+	asked := l.Deadline().Add(margin(l.length) - l.length)
+	timer := time.NewTimer(period - time.Since(asked))
 	defer timer.Stop()
 	for {
 		select {

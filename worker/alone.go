@@ -59,7 +59,7 @@ func (w *Worker) runAlone(ctx context.Context, from *lane, refused waybill.Taken
 		return w.runAloneLater(refused, aloneRest*aloneWait)
 	}
 	defer w.deliveries.Done()
-	taken, err := w.takeAndRun(ctx, w.takesAlone, refused.Message, slot)
+	taken, _, err := w.takeAndRun(ctx, w.takesAlone, refused.Message, slot)
 	if slot.delayedOthers {
 		a.rest = time.Now().Add(aloneRest * time.Since(began))
 	}
@@ -68,7 +68,10 @@ func (w *Worker) runAlone(ctx context.Context, from *lane, refused waybill.Taken
 
 // awaitOutcome keeps the slots after a run alone. If the next run ended the process before the
 // outcome is recorded, the row would fail. The wait is limited, because the row may be locked.
-func awaitOutcome(recorded <-chan struct{}) {
+func (w *Worker) awaitOutcome(recorded <-chan struct{}) {
+	if w.config.Backend == nil {
+		<-recorded // see Deliver
+	}
 	select {
 	case <-recorded:
 	case <-time.After(slotWait):

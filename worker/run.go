@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -107,8 +106,10 @@ func (w *Worker) logOf(d *waybill.Delivery) *slog.Logger {
 // extend keeps the lease of a run until the returned function is called.
 func (w *Worker) extend(ctx context.Context, taken waybill.Taken) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	var keeping sync.WaitGroup
-	keeping.Go(func() {
+	kept := make(chan struct{})
+	// Most runs end long before their first extension, and need no goroutine.
+	keeping := time.AfterFunc(time.Until(taken.Lease.Deadline())-taken.Delivery.Lease/3*2, func() {
+		defer close(kept)
 		taken.Lease.Keep(ctx, w.store, func(err error) {
 			if w.config.Hooks.Extended != nil {
 				w.hook("Extended", func() { w.config.Hooks.Extended(taken.Delivery, err) })
@@ -120,7 +121,9 @@ func (w *Worker) extend(ctx context.Context, taken waybill.Taken) (stop func()) 
 	})
 	return func() {
 		cancel()
-		keeping.Wait()
+		if !keeping.Stop() {
+			<-kept
+		}
 	}
 }
 

@@ -220,7 +220,10 @@ func (w *Worker) consume(ctx context.Context) error {
 	for _, lane := range w.config.Lanes {
 		queues.Go(func() error {
 			queue, from := w.store.Info().Queue(lane), w.slots.lane(lane)
-			deliver := func(ctx context.Context, message waybill.Message) error { return w.deliver(ctx, from, message) }
+			deliver := func(ctx context.Context, message waybill.Message) error {
+				_, err := w.deliver(ctx, from, message)
+				return err
+			}
 			err := w.config.Backend.Consume(w.reports.Watch(ctx, lane), queue, w.slots.perLane(), deliver)
 			if err == nil && ctx.Err() == nil {
 				err = errors.New("it ended before the worker")
@@ -244,18 +247,23 @@ func (w *Worker) consume(ctx context.Context) error {
 // Without Config.Backend, Deliver returns when the outcome is recorded, because the program may
 // end then.
 func (w *Worker) Deliver(ctx context.Context, message waybill.Message) error {
-	return w.deliver(ctx, w.slots.direct, message)
+	recorded, err := w.deliver(ctx, w.slots.direct, message)
+	if recorded != nil && w.config.Backend == nil && !record.HandOver(ctx, message, recorded) {
+		<-recorded
+	}
+	return err
 }
 
-func (w *Worker) deliver(ctx context.Context, from *lane, message waybill.Message) error {
+// deliver returns a channel that is closed when the outcome is recorded, or nil if nothing has run.
+func (w *Worker) deliver(ctx context.Context, from *lane, message waybill.Message) (recorded <-chan struct{}, err error) {
 	if err := w.awaitRun(ctx); err != nil {
-		return fmt.Errorf("delivery %d: %w", message.DeliveryID, err)
+		return nil, fmt.Errorf("delivery %d: %w", message.DeliveryID, err)
 	}
 	slot := w.acquire(ctx, from, false, slotWait)
 	for slot == nil {
 		err := w.release(message, 0) // another worker can have it
 		if err == nil || ctx.Err() != nil || w.stopping.Err() != nil {
-			return err
+			return nil, err
 		}
 		// The message waits for the database, because its row would wait for its lease.
 		slot = w.acquire(ctx, from, false, slotWait)
@@ -263,29 +271,29 @@ func (w *Worker) deliver(ctx context.Context, from *lane, message waybill.Messag
 	defer w.deliveries.Done()
 
 	began := time.Now()
-	taken, err := w.takeAndRun(ctx, w.takes, message, slot)
+	taken, recorded, err := w.takeAndRun(ctx, w.takes, message, slot)
 	if w.hasToRunAlone(taken) {
 		taken, err = w.runAlone(ctx, from, taken)
 	}
 	if err == nil && taken.Refusal != "" {
 		w.refused(taken, time.Since(began))
 	}
-	return err
+	return recorded, err
 }
 
 // takeAndRun runs the delivery of a message, unless the row refuses it. Then it frees the slot.
-func (w *Worker) takeAndRun(ctx context.Context, takes *takeBatcher, message waybill.Message, slot *ticket) (waybill.Taken, error) {
+func (w *Worker) takeAndRun(
+	ctx context.Context, takes *takeBatcher, message waybill.Message, slot *ticket,
+) (taken waybill.Taken, recorded <-chan struct{}, err error) {
 	defer w.slots.leave(slot)
-	taken, err := w.take(takes, message)
+	taken, err = w.take(takes, message)
 	if err == nil && taken.Refusal == "" && w.admit(slot, taken.Delivery) {
-		recorded := w.ack(w.run(ctx, taken))
-		if w.config.Backend == nil {
-			<-recorded
-		} else if takes == w.takesAlone {
-			awaitOutcome(recorded)
+		recorded = w.ack(w.run(ctx, taken))
+		if takes == w.takesAlone {
+			w.awaitOutcome(recorded)
 		}
 	}
-	return taken, err
+	return taken, recorded, err
 }
 
 // describe returns the worker's row in the process table.

@@ -26,9 +26,17 @@ const queuesKey = "asynq:queues"
 
 // command is one call of Asynq's enqueue script.
 type command struct {
-	source string
-	keys   []string
-	args   []any
+	source  string
+	keys    []string
+	args    []any
+	wrapper string // calls the source as the function enqueue
+}
+
+func (c command) script() string {
+	if c.wrapper == "" {
+		return c.source
+	}
+	return luaFunction("enqueue", c.source) + c.wrapper
 }
 
 // capture records calls of scripts. Its other commands fail, because encode gives them a
@@ -52,7 +60,7 @@ func (noScript) RedisError()          {}
 func (noScript) Is(target error) bool { return strings.HasPrefix(target.Error(), "NOSCRIPT") }
 
 func (c *capture) Eval(_ context.Context, source string, keys []string, args ...any) *redis.Cmd {
-	c.commands = append(c.commands, command{source, keys, args})
+	c.commands = append(c.commands, command{source: source, keys: keys, args: args})
 	return redis.NewCmdResult(int64(1), nil)
 }
 

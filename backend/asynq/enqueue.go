@@ -43,7 +43,7 @@ redis.call("ZREM", KEYS[5], ARGV[2])
 return enqueue()`
 
 func (c command) unlessPending(queue string) command {
-	c.source = luaFunction("enqueue", c.source) + unlessPendingScript
+	c.wrapper = unlessPendingScript
 	c.keys = append(c.keys, key(queue, "active"), key(queue, "lease"), key(queue, "archived"))
 	return c
 }
@@ -75,6 +75,7 @@ func (b *Backend) enqueue(
 	pipe := b.redis.Pipeline()
 	pipe.SAdd(ctx, queuesKey, queue) // only for Asynq's tools, so its answer does not matter
 	var requests []request
+	var hash string // all messages have the same script
 	for _, message := range messages {
 		c, err := encode(message)
 		if err != nil {
@@ -85,9 +86,9 @@ func (b *Backend) enqueue(
 		r := request{message: message, body: &body{data: c.args[0].([]byte)}}
 		c.args[0] = r.body
 		if len(requests) == 0 { // includes the source, because a restarted Redis lacks the script
-			r.reply = pipe.Eval(ctx, c.source, c.keys, c.args...)
+			r.reply, hash = pipe.Eval(ctx, c.script(), c.keys, c.args...), redis.NewScript(c.script()).Hash()
 		} else {
-			r.reply = pipe.EvalSha(ctx, redis.NewScript(c.source).Hash(), c.keys, c.args...)
+			r.reply = pipe.EvalSha(ctx, hash, c.keys, c.args...)
 		}
 		requests = append(requests, r)
 	}

@@ -45,11 +45,11 @@ func (i *Inspector) archiveCopy(ctx context.Context, t *recordedTask) error {
 		return err
 	}
 	message := waybill.Message{DeliveryID: t.row.ID, ClaimedBy: archivedBy, ClaimedAt: t.row.SettledAt}
-	c, err := i.sender.encode(t.queue, message, sentTask{attempts: t.row.Attempts, event: events[0]}, true)
+	c, err := i.sender.encode(t.queue, message, taskrows.Queued{Attempts: t.row.Attempts, Event: events[0]}, true)
 	if err != nil {
 		return err
 	}
-	script := redis.NewScript(archiveHead + luaFunction("send", c.source) + archiveTail)
+	script := redis.NewScript(archiveHead + luaFunction("send", c.script()) + archiveTail)
 	err = script.Run(ctx, i.redis, append(c.keys, key(t.queue, "archived")), append(c.args, t.row.SettledAt.Unix())...).Err()
 	if err != nil && (strings.Contains(err.Error(), stillActive) || strings.Contains(err.Error(), "CONFLICT")) {
 		return nil // a server has just fetched the copy, or a plain task has the id

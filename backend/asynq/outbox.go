@@ -22,6 +22,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/internal/testhook"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
@@ -53,7 +54,8 @@ type Outbox struct {
 	log     *slog.Logger
 	wrapped chan struct{} // closed when Handler is called
 	wrap    sync.Once
-	running sync.Map    // has each *asynq.Task that Handler runs
+	running sync.Map // has each *asynq.Task that Handler runs
+	pending pendingOutcomes
 	ended   atomic.Bool // Run has returned
 }
 
@@ -187,7 +189,7 @@ func (o *Outbox) run(ctx context.Context) error {
 		return nil
 	}
 	needs.AwaitGrants(ctx, o.log)
-	group, ctx := errgroup.WithContext(ctx)
+	group, ctx := errgroup.WithContext(taskrows.WithOwnPayloads(ctx, o.worker.ID()))
 	group.Go(func() error {
 		needs.WarnOfQueues(ctx, o.log)
 		return nil

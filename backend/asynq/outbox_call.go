@@ -18,9 +18,10 @@ type call struct {
 	arrival arrival
 	next    asynq.Handler
 
-	ran     bool
-	stopped bool  // by the end of Run
-	err     error // for Asynq
+	ran          bool
+	plainSuccess bool  // of a task without TaskID, Unique and Retention
+	stopped      bool  // by the end of Run
+	err          error // for Asynq
 }
 
 type callKey struct{}
@@ -41,6 +42,9 @@ func runCall(ctx context.Context, d *waybill.Delivery) error {
 		return waybill.Permanent(err)
 	}
 	c.ran = true
+	if d.Event.Payload == nil {
+		d.Event.Payload = r.eventPayload(c.task.Payload())
+	}
 	switch cause, err := c.run(ctx, r.end()); {
 	case errors.Is(cause, waybill.ErrStopping):
 		c.stopped = true
@@ -48,7 +52,7 @@ func runCall(ctx context.Context, d *waybill.Delivery) error {
 	case errors.Is(cause, errGivenUp) && c.requeued():
 		return &retryError{error: errRequeued, free: true}
 	default:
-		c.err = err
+		c.err, c.plainSuccess = err, err == nil && r.IDKey+r.UniqueKey == "" && r.Retention == 0
 		return c.outcome(d, err)
 	}
 }

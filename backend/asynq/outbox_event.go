@@ -36,6 +36,14 @@ func (r *recorded) event(info *asynq.TaskInfo) (waybill.Envelope, error) {
 	return waybill.Envelope{Event: event, DedupeKey: taskrows.Label(r.ID)}, nil
 }
 
+// eventPayload returns the payload of a task as its event has it.
+func (r *recorded) eventPayload(payload []byte) json.RawMessage {
+	if r.Encoding != "json" {
+		payload, _ = store.EncodeBytes(payload)
+	}
+	return payload
+}
+
 // recordedIn returns the options of the task of an event.
 func recordedIn(event *waybill.Event) (*recorded, error) {
 	r := &recorded{}

@@ -9,6 +9,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/record"
 )
 
 // Handler returns the handler for the team's server. It runs recorded tasks through next, and
@@ -50,7 +51,7 @@ func (o *Outbox) deliver(ctx context.Context, task *asynq.Task, a arrival, next 
 	o.running.Store(task, true)
 	defer o.running.Delete(task)
 	c := &call{outbox: o, ctx: ctx, task: task, arrival: a, next: next}
-	err := o.worker.Deliver(context.WithValue(ctx, callKey{}, c), a.message)
+	err := o.work(ctx, c)
 	switch panicked, ok := errors.AsType[panicError](c.err); {
 	case !c.ran && o.enqueuedAgain(ctx, a):
 		return next.ProcessTask(ctx, task)
@@ -67,6 +68,20 @@ func (o *Outbox) deliver(ctx context.Context, task *asynq.Task, a arrival, next 
 	// Asynq counts an error, shows it and calls the ErrorHandler. Its own retry brings a
 	// message with an old claim.
 	return c.err
+}
+
+// work gives a task to the worker. Only a success without a key may be recorded later. Otherwise Asynq
+// could repeat the task, or a client could use its key, before the row has changed.
+func (o *Outbox) work(ctx context.Context, c *call) error {
+	var recorded <-chan struct{}
+	o.pending.enter()
+	defer func() { o.pending.leave(recorded) }()
+	ctx = record.WithHandOver(context.WithValue(ctx, callKey{}, c), c.arrival.message, &recorded)
+	err := o.worker.Deliver(ctx, c.arrival.message)
+	if recorded != nil && !c.plainSuccess {
+		<-recorded
+	}
+	return err
 }
 
 const storeTimeout = 5 * time.Second

@@ -13,7 +13,10 @@ import (
 // waits for a retry, was archived, or belongs to a worker that has lost its claim. Asynq would
 // refuse the new copy, because both have the same id. It also takes Asynq's lock for Unique, unless
 // a plain task has it. The new copy keeps the result of earlier attempts.
-const replaceScript = originLua + `
+const replaceScript = `
+if not KEYS[10] and redis.call("EXISTS", KEYS[9]) == 0 and enqueue() == 1 then
+	return redis.call("HSET", KEYS[1], "` + sentField + `", 1) -- the first copy needs nothing else
+end` + originLua + `
 local stamp, event, patient, ttl, tasks, now = unpack(ARGV, #ARGV - 5)
 local earlier = redis.call("HGET", KEYS[1], "msg") or ""
 if plain(KEYS[1]) then
@@ -79,7 +82,7 @@ func removeActive(result *backend.EnqueueError) (active []waybill.Message) {
 // replacing adds the script to Asynq's command, whose first keys and arguments checkCapture
 // has checked.
 func (c command) replacing(queue string, s stamp, r *recorded, patient bool) command {
-	c.source = luaFunction("enqueue", c.source) + replaceScript
+	c.wrapper = replaceScript
 	for _, name := range []string{"active", "lease", "scheduled", "retry", "archived", "completed", keptResult + s.event} {
 		c.keys = append(c.keys, key(queue, name))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
@@ -23,7 +24,7 @@ func TestRepeatedMessageKeepsItsPlace(t *testing.T) {
 	for _, id := range []string{"first", "second", "first"} {
 		event := &waybill.Event{UID: id, Payload: []byte("{}"), Headers: map[string]string{header: `{"id":"` + id + `","type":"a","encoding":"json"}`}}
 		b.enqueue(t.Context(), queue, []waybill.Message{{DeliveryID: 1}}, result, func(m waybill.Message) (command, error) {
-			return sender{Backend: b}.encode(queue, m, sentTask{event: event}, true)
+			return sender{Backend: b}.encode(queue, m, taskrows.Queued{Event: event}, true)
 		})
 	}
 	tasks, err := asynq.NewInspectorFromRedisClient(b.redis).ListPendingTasks(queue)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -24,7 +25,7 @@ type sender struct {
 	servers *servers
 }
 
-// sendSize is the number of tasks in one request. Their payloads are in memory.
+// sendSize is the number of tasks in one request if their payloads can be large. These are in memory.
 const sendSize = 25
 
 func (s sender) Enqueue(ctx context.Context, queue string, messages []waybill.Message) error {
@@ -32,7 +33,7 @@ func (s sender) Enqueue(ctx context.Context, queue string, messages []waybill.Me
 		return &backend.EnqueueError{Err: err, NotSent: messages}
 	}
 	began := time.Now()
-	return inBatches(messages, sendSize, func(batch []waybill.Message, result *backend.EnqueueError) {
+	return inBatches(messages, pipelineSize, func(batch []waybill.Message, result *backend.EnqueueError) {
 		for gap := activeGap; ; gap *= 2 {
 			s.send(ctx, queue, batch, time.Since(began) < activePatience, result)
 			if batch = removeActive(result); len(batch) == 0 {
@@ -45,11 +46,28 @@ func (s sender) Enqueue(ctx context.Context, queue string, messages []waybill.Me
 
 // send sends the tasks of the rows that are still queued. If patient, it replaces no active copy.
 func (s sender) send(ctx context.Context, queue string, batch []waybill.Message, patient bool, result *backend.EnqueueError) {
-	tasks, err := s.load(ctx, batch)
-	if err != nil {
-		result.Err, result.NotSent = err, append(result.NotSent, batch...)
-		return
+	if reader := taskrows.QueuedReaderOf(s.store); reader != nil {
+		if tasks, err := reader.ReadQueued(ctx, deliveryIDs(batch)); err == nil && len(tasks) == len(batch) {
+			s.sendTasks(ctx, queue, batch, tasks, patient, result)
+			return
+		}
 	}
+	for part := range slices.Chunk(batch, sendSize) {
+		var tasks map[int64]taskrows.Queued
+		if result.Err == nil {
+			tasks, result.Err = s.load(ctx, deliveryIDs(part))
+		}
+		if result.Err != nil {
+			result.NotSent = append(result.NotSent, part...)
+			continue
+		}
+		s.sendTasks(ctx, queue, part, tasks, patient, result)
+	}
+}
+
+func (s sender) sendTasks(
+	ctx context.Context, queue string, batch []waybill.Message, tasks map[int64]taskrows.Queued, patient bool, result *backend.EnqueueError,
+) {
 	queued := slices.DeleteFunc(slices.Clone(batch), func(message waybill.Message) bool {
 		_, ok := tasks[message.DeliveryID]
 		return !ok
@@ -59,19 +77,17 @@ func (s sender) send(ctx context.Context, queue string, batch []waybill.Message,
 	})
 }
 
-// sentTask is a recorded task that is due.
-type sentTask struct {
-	attempts int
-	event    *waybill.Event
-}
-
-// load reads the tasks of messages by their delivery ids. While the database does not answer it
-// tries again, because the rows would wait for their leases.
-func (s sender) load(ctx context.Context, messages []waybill.Message) (map[int64]sentTask, error) {
+func deliveryIDs(messages []waybill.Message) []int64 {
 	ids := make([]int64, len(messages))
 	for i, message := range messages {
 		ids[i] = message.DeliveryID
 	}
+	return ids
+}
+
+// load reads tasks by their delivery ids. While the database does not answer it
+// tries again, because the rows would wait for their leases.
+func (s sender) load(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error) {
 	for {
 		tasks, err := s.read(ctx, ids)
 		if err == nil {
@@ -87,7 +103,7 @@ func (s sender) load(ctx context.Context, messages []waybill.Message) (map[int64
 
 const loadWait = 200 * time.Millisecond
 
-func (s sender) read(ctx context.Context, ids []int64) (map[int64]sentTask, error) {
+func (s sender) read(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error) {
 	deliveries, err := s.store.Deliveries(ctx, store.Filter{IDs: ids, Status: waybill.Queued, Limit: len(ids)})
 	if err != nil {
 		return nil, err
@@ -104,32 +120,32 @@ func (s sender) read(ctx context.Context, ids []int64) (map[int64]sentTask, erro
 	for _, event := range found {
 		byID[event.ID] = event
 	}
-	tasks := make(map[int64]sentTask, len(deliveries))
+	tasks := make(map[int64]taskrows.Queued, len(deliveries))
 	for _, d := range deliveries {
-		tasks[d.ID] = sentTask{d.Attempts, byID[d.EventID]}
+		tasks[d.ID] = taskrows.Queued{Attempts: d.Attempts, Event: byID[d.EventID]}
 	}
 	return tasks, nil
 }
 
 // encode returns the command that enqueues a task in place of any earlier copy.
-func (s sender) encode(queue string, message waybill.Message, task sentTask, patient bool) (command, error) {
-	if task.event == nil {
+func (s sender) encode(queue string, message waybill.Message, task taskrows.Queued, patient bool) (command, error) {
+	if task.Event == nil {
 		return command{}, errors.New("the delivery has no event: it may have been changed by hand")
 	}
-	r, err := recordedIn(task.event)
+	r, err := recordedIn(task.Event)
 	if err != nil {
 		return command{}, err
 	}
-	payload, err := store.DecodeBytes(task.event.Payload, r.Encoding)
+	payload, err := store.DecodeBytes(task.Event.Payload, r.Encoding)
 	if err != nil {
 		return command{}, err
 	}
-	headers := maps.Clone(task.event.Headers)
+	headers := maps.Clone(task.Event.Headers)
 	delete(headers, header)
 	headers[idHeader] = strconv.FormatInt(message.DeliveryID, 10)
 	headers[byHeader] = message.ClaimedBy
 	headers[atHeader] = strconv.FormatInt(message.ClaimedAt.UnixMicro(), 10)
-	stamped := stamp{headers[atHeader], fingerprint(queue), fingerprint(r.ID), task.event.UID}
+	stamped := stamp{headers[atHeader], fingerprint(queue), fingerprint(r.ID), task.Event.UID}
 	headers[stampHeader] = stamped.String()
 	_, c, err := encode(s.redis, asynq.NewTaskWithHeaders(r.Type, payload, headers),
 		asynq.Queue(queue), asynq.TaskID(r.ID), asynq.MaxRetry(r.MaxRetry), asynq.Retention(r.Retention),
@@ -137,7 +153,7 @@ func (s sender) encode(queue string, message waybill.Message, task sentTask, pat
 	if err != nil {
 		return command{}, err
 	}
-	c.args[0] = withRetried(c.args[0].([]byte), task.attempts)
+	c.args[0] = withRetried(c.args[0].([]byte), task.Attempts)
 	return c.replacing(queue, stamped, r, patient), nil
 }
 
