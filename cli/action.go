@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -26,6 +26,8 @@ type action struct {
 	limit int
 	yes   bool
 
+	omitted error // why the question left out some rows
+
 	done     string // as in "retried"
 	question func(rows string) string
 	counted  int // how many rows to count for the question at most, because it is slow; 0 is all
@@ -38,7 +40,7 @@ func (a *action) addFlags(cmd *cobra.Command, rows string) {
 	a.By = operator()
 	flags := cmd.Flags()
 	flags.Func("limit", "change at most `N` "+rows+", the oldest first (default all)", func(text string) (err error) {
-		if a.limit, err = strconv.Atoi(text); err != nil || a.limit < 1 { // 0 would mean all
+		if a.limit, err = parse.Int(text); err != nil || a.limit < 1 { // 0 would mean all
 			return errors.New("use 1 or more, or omit the flag for all")
 		}
 		return nil
@@ -62,7 +64,18 @@ func (a *action) run(cmd *cobra.Command) (changed int, err error) {
 	if err == nil || changed > 0 {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s: %d\n", done, changed)
 	}
-	return changed, err
+	if others := a.Set.Len() - changed; others > 0 && err == nil {
+		fmt.Fprintf(cmd.OutOrStdout(), "left alone, because they changed after they were counted: %d\n", others)
+	}
+	return changed, cmp.Or(err, a.omitted)
+}
+
+// alsoEarly ends a question.
+func (a *action) alsoEarly() string {
+	if a.Early {
+		return "; those that are scheduled for later are sent now"
+	}
+	return ""
 }
 
 // explained is for how many ids a command says why it left some alone.
@@ -95,8 +108,10 @@ func explainDeliveries(cmd *cobra.Command, st store.Store, ids []int64, changed 
 	})
 }
 
-// ask returns an error unless the user agrees. A few rows need no question.
+// ask returns an error unless the user agrees. A few rows need no question. The change then
+// takes only the rows that were counted.
 func (a *action) ask(cmd *cobra.Command) error {
+	a.Set = new(ops.Set)
 	dry := a.Action
 	dry.DryRun = true
 	limit := a.limit
@@ -107,7 +122,8 @@ func (a *action) ask(cmd *cobra.Command) error {
 	if n == 0 {
 		return err
 	}
-	if n <= askedAbove { // if there is an error too, the change reports it
+	a.omitted = err
+	if n <= askedAbove {
 		return nil
 	}
 	rows := count(n)
@@ -141,7 +157,7 @@ func onTerminal(cmd *cobra.Command) bool {
 // parseIDs reads the ids of deliveries or events.
 func parseIDs(args []string) (ids []int64, err error) {
 	for _, arg := range args {
-		id, err := strconv.ParseInt(arg, 10, 64)
+		id, err := parse.ID(arg)
 		if err != nil || id < 1 {
 			return nil, usagef("%q is not an id: use a number, as `bridge list` prints it", arg)
 		}
@@ -205,56 +221,6 @@ With --status failed, dismiss failed deliveries: "bridge status" reports them no
 	return cmd
 }
 
-func (a *app) replayCommand() *cobra.Command {
-	var r action
-	var filter store.EventFilter
-	var receiver string
-	cmd := &cobra.Command{
-		Use:   "replay --receiver KEY [EVENT…]",
-		Short: "Create the deliveries that a receiver has missed",
-		Long: `Create the deliveries that a receiver has missed, for example because it is new.
-
-The command looks at all recorded events, or at those that the ids and flags select. It
-skips events for which the receiver has a delivery, so repeating it changes nothing. To send
-a delivery again, use "bridge retry".
-
-Receivers that are declared in Go need the program that declares them.`,
-		Example: `  bridge replay --receiver audit.log --since 7d
-  bridge replay --receiver audit.log --event-name order.placed --dry-run`,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if receiver == "" {
-				return usagef("name the receiver with --receiver")
-			}
-			if filter.IDs, err = parseIDs(args); err != nil {
-				return err
-			}
-			return a.withStore(cmd, func(st store.Store) error {
-				r.done, r.counted = "replayed", 10_000
-				r.question = func(rows string) string {
-					return fmt.Sprintf("%s events that %s has missed will be delivered to it, the oldest first", rows, printable(receiver))
-				}
-				r.change = func(ctx context.Context, limit int, action ops.Action) (int, error) {
-					filter.Limit = limit
-					return ops.Replay(ctx, st, receiver, filter, action)
-				}
-				created, err := r.run(cmd)
-				if err != nil {
-					return err
-				}
-				return explainIDs(cmd, "event", filter.IDs, created, func(id int64) (string, error) {
-					return ops.NotReplayed(cmd.Context(), st, receiver, id)
-				})
-			})
-		},
-	}
-	flags := cmd.Flags()
-	flags.Func("receiver", "`key` of the receiver; required", once(&receiver))
-	flags.Func("event-name", "only events with this `name`", once(&filter.Name))
-	flags.Func("since", "only events that were recorded since this `time`, as in 90m, 2d or 06:33 (UTC)", sinceTime(&filter.Since))
-	r.addFlags(cmd, "deliveries")
-	return cmd
-}
-
 const filesStay = "files do not shrink, because the space is used again; VACUUM FULL (SQLite: VACUUM) shrinks them and locks tables"
 
 func (a *app) pruneCommand() *cobra.Command {
@@ -298,7 +264,7 @@ The files of the database do not shrink, because the database uses the free spac
 	}
 	cmd.Flags().Func("older-than", "delete what settled longer ago than this `time` (default 30d)", func(text string) (err error) {
 		olderThan = text
-		keep, err = parseSpan(text)
+		keep, err = parse.PositiveDuration(text)
 		return err
 	})
 	p.addFlags(cmd, "events")

@@ -208,7 +208,7 @@ receiver crm was not paused
 next: bridge retry --now --receiver crm
 $ bridge retry --now 1 99
 retried: 1
-bridge: retry: there is no delivery 99: correct the id; events are deleted 30 days after their last delivery has settled
+bridge: there is no delivery 99: correct the id; events are deleted 30 days after their last delivery has settled
 exit status 1
 `)
 }

@@ -3,16 +3,14 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -26,6 +24,9 @@ func (a *app) retryCommand() *cobra.Command {
 
 Select them by id or with flags. With --now, the command also takes the pending deliveries
 that wait for their next attempt. With --status it takes only that status.
+
+A delivery that is scheduled for later keeps its time, also if it was cancelled. With
+--early it is due now.
 
 With --wait it sends only one delivery, the oldest that waits or has failed, and prints the
 answer. This shows whether a destination works again.`,
@@ -49,13 +50,14 @@ answer. This shows whether a destination works again.`,
 	}
 	flags := cmd.Flags()
 	addFilterFlags(flags, &r.filter)
-	flags.BoolVar(&r.now, "now", false, "also take pending deliveries: end their wait for the next attempt")
+	flags.BoolVar(&r.Waiting, "now", false, "also take pending deliveries: end their wait for the next attempt")
 	flags.Func("rate", "send at most `N/s` deliveries a second, as in 20/s (default no limit)", func(text string) (err error) {
-		r.Rate, err = parseRate(text)
+		r.Rate, err = parse.PositiveRate(text)
 		return err
 	})
 	flags.BoolVar(&r.wait, "wait", false, "send one delivery and print the answer of the destination")
 	flags.DurationVar(&r.timeout, "timeout", r.timeout, "how long --wait waits for the answer")
+	flags.BoolVar(&r.Early, "early", false, "also take deliveries that are scheduled for later, and make them due now")
 	r.addFlags(cmd, "deliveries")
 	return cmd
 }
@@ -65,7 +67,6 @@ type retry struct {
 	app     *app
 	store   store.Store
 	filter  store.Filter
-	now     bool
 	wait    bool
 	timeout time.Duration
 }
@@ -85,7 +86,7 @@ func (r *retry) check() error {
 func (r *retry) run(cmd *cobra.Command) error {
 	r.done = "retried"
 	r.question = func(rows string) string {
-		return fmt.Sprintf("%s deliveries%s will be sent again, the oldest first", rows, ofReceiver(r.filter.Receiver))
+		return fmt.Sprintf("%s deliveries%s will be sent again, the oldest first%s", rows, ofReceiver(r.filter.Receiver), r.alsoEarly())
 	}
 	r.change = r.retry
 	retried, err := r.action.run(cmd)
@@ -111,8 +112,11 @@ func (r *retry) explainNone(cmd *cobra.Command) error {
 		fmt.Fprintf(out, "%s: %d, for example delivery %d: %s\n", o.Status, o.Rows, o.Example.ID, printable(o.Text))
 		r.app.printFix(out, o.Fix)
 	}
-	if len(owed) > 0 && owed[0].Example.LastError != "" && !r.now && r.filter.Status == "" {
+	if len(owed) > 0 && owed[0].Example.LastError != "" && !r.Waiting && r.filter.Status == "" {
 		fmt.Fprintln(out, "add --now to end the wait for their next attempt")
+	}
+	if len(owed) > 0 && owed[0].Example.DueAt.After(time.Now()) && !r.Early {
+		fmt.Fprintln(out, "add --early to send them before their time")
 	}
 	return nil
 }
@@ -130,23 +134,10 @@ func (r *retry) explainPause(cmd *cobra.Command) error {
 	return err
 }
 
-// retry takes the failed deliveries, and with --now the pending ones too.
-func (r *retry) retry(ctx context.Context, limit int, action ops.Action) (retried int, err error) {
-	statuses := []waybill.Status{r.filter.Status}
-	if r.now && r.filter.Status == "" {
-		statuses = []waybill.Status{waybill.Failed, waybill.Pending}
-	}
-	for _, status := range statuses {
-		filter := r.filter
-		filter.Status, filter.Limit = status, limit
-		n, failed := ops.Retry(ctx, r.store, filter, action)
-		retried, err = retried+n, cmp.Or(err, failed) // an unknown id does not stop the others
-		if limit > 0 && n >= limit {
-			break
-		}
-		limit = max(0, limit-n)
-	}
-	return retried, err
+func (r *retry) retry(ctx context.Context, limit int, action ops.Action) (int, error) {
+	filter := r.filter
+	filter.Limit = limit
+	return ops.Retry(ctx, r.store, filter, action)
 }
 
 // attempt sends one delivery and prints what the destination said. The exit status is 1 if
@@ -154,6 +145,7 @@ func (r *retry) retry(ctx context.Context, limit int, action ops.Action) (retrie
 func (r *retry) attempt(cmd *cobra.Command) (err error) {
 	id := append(r.filter.IDs, 0)[0]
 	if id == 0 {
+		r.filter.Early = r.Early
 		if id, err = ops.Oldest(cmd.Context(), r.store, r.filter); err != nil {
 			return err
 		}
@@ -176,15 +168,4 @@ func ofReceiver(receiver string) string {
 		return ""
 	}
 	return " of " + printable(receiver)
-}
-
-// parseRate returns deliveries per second.
-func parseRate(text string) (float64, error) {
-	count, unit, _ := strings.Cut(text, "/")
-	seconds, ok := map[string]float64{"": 1, "s": 1, "m": 60, "h": 3600}[unit]
-	n, err := strconv.ParseFloat(count, 64)
-	if err != nil || !ok || !(n > 0 && n <= 1e9) {
-		return 0, errors.New("write it like 20/s or 100/m")
-	}
-	return n / seconds, nil
 }

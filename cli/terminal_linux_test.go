@@ -101,6 +101,21 @@ func TestQuestion(t *testing.T) {
 	}
 }
 
+func TestAnswerConcernsOnlyWhatWasAsked(t *testing.T) {
+	t.Parallel()
+	b := setup(t, oneReceiver)
+	b.fire(101)
+	tty := newTerminal(t)
+	got := b.runOn(t.Context(), tty, func() {
+		b.fire(5)
+		b.succeeds("cancel", "1")
+		io.WriteString(tty, "y\n")
+	}, "cancel", "--all")
+	if want := "cancelled: 100\nleft alone, because they changed after they were counted: 1\n"; got.out != want {
+		t.Errorf("output %q, want %q", got.out, want)
+	}
+}
+
 // Ctrl-C ends the question.
 func TestQuestionInterrupted(t *testing.T) {
 	t.Parallel()

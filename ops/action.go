@@ -14,10 +14,13 @@ import (
 // which also fires an event named waybill.action. In the store of a caller's transaction,
 // all batches belong to that transaction.
 type Action struct {
-	By     string // as in "ann@host"
-	Reason string
-	DryRun bool    // change nothing, and return how much would change
-	Rate   float64 // Retry: how many deliveries a second; 0 is no limit
+	By      string // as in "ann@host"
+	Reason  string
+	DryRun  bool    // change nothing, and return how much would change
+	Rate    float64 // Retry: how many deliveries a second; 0 is no limit
+	Waiting bool    // Retry without a status: also take pending deliveries that wait for their next attempt
+	Early   bool    // Retry, Replay and Attempt: make scheduled deliveries due now
+	Set     *Set    // optional: change only what a dry run has announced
 }
 
 // recorded is the payload of the event waybill.action.
@@ -27,6 +30,8 @@ type recorded struct {
 	Reason     string `json:"reason,omitempty"`
 	Filter     any    `json:"filter"`
 	Deliveries int    `json:"deliveries,omitempty"`
+	Reopened   int    `json:"reopened,omitempty"` // of the deliveries
+	Early      bool   `json:"early,omitempty"`
 	Events     int64  `json:"events,omitempty"`
 }
 

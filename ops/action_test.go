@@ -66,39 +66,45 @@ func registry(t *testing.T, keys ...string) *waybill.Registry {
 	return reg
 }
 
-// fire fires events, with one delivery for each receiver, and returns their ids.
-func (b *testBundle) fire(n int) []int64 {
-	b.Helper()
-	ids, err := b.FireAll(b.Context(), slices.Repeat([]any{waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}}, n)...)
+func (b *testBundle) fire(n int) []int64 { return fireOrders(b.T, b, n) }
+
+func (b *testBundle) end(receiver string, ack store.Ack) []int64 {
+	return endDue(b.T, b, receiver, ack)
+}
+
+// fireOrders fires events, with one delivery for each receiver, and returns their ids.
+func fireOrders(t *testing.T, st store.Store, n int) []int64 {
+	t.Helper()
+	ids, err := st.FireAll(t.Context(), slices.Repeat([]any{waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}}, n)...)
 	if err != nil {
-		b.Fatal(err)
+		t.Fatal(err)
 	}
 	return ids
 }
 
-// end runs the due deliveries of a receiver, which all end with the ack, and returns them.
-func (b *testBundle) end(receiver string, ack store.Ack) (ids []int64) {
-	b.Helper()
-	ctx := context.WithoutCancel(b.Context())
-	claimed, err := b.Claim(ctx, store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 1e6, Lease: time.Hour})
+// endDue runs the due deliveries of a receiver, which all end with the ack, and returns them.
+func endDue(t *testing.T, st store.Store, receiver string, ack store.Ack) (ids []int64) {
+	t.Helper()
+	ctx := context.WithoutCancel(t.Context())
+	claimed, err := st.Claim(ctx, store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 1e6, Lease: time.Hour})
 	if err != nil {
-		b.Fatal(err)
+		t.Fatal(err)
 	}
 	var messages []waybill.Message
 	for _, row := range claimed {
 		messages, ids = append(messages, row.Message), append(ids, row.DeliveryID)
 	}
-	taken, err := b.Take(ctx, "worker", messages)
+	taken, err := st.Take(ctx, "worker", messages)
 	if err != nil || len(taken) != len(messages) {
-		b.Fatalf("took %d of %d rows, %v", len(taken), len(messages), err)
+		t.Fatalf("took %d of %d rows, %v", len(taken), len(messages), err)
 	}
 	var acks []store.Ack
 	for _, delivery := range taken {
 		ack.Message = delivery.Claim()
 		acks = append(acks, ack)
 	}
-	if _, err := b.Ack(ctx, acks); err != nil {
-		b.Fatal(err)
+	if _, err := st.Ack(ctx, acks); err != nil {
+		t.Fatal(err)
 	}
 	return ids
 }

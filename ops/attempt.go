@@ -16,7 +16,8 @@ const attemptPoll = 200 * time.Millisecond
 
 // Attempt sends one delivery again and returns the attempt once it has ended. It ends a
 // backoff. It only waits for a delivery that is due, queued or running. A delivery that
-// has succeeded or was cancelled is sent again only if status says so.
+// has succeeded or was cancelled is sent again only if status says so. One that is scheduled
+// for later needs action.Early.
 //
 // If no attempt ends within the timeout, the error says what the delivery waits for.
 func Attempt(ctx context.Context, st store.Store, id int64, status waybill.Status, timeout time.Duration, action Action) (ended store.Attempt, err error) {
@@ -33,8 +34,8 @@ func Attempt(ctx context.Context, st store.Store, id int64, status waybill.Statu
 	switch {
 	case before.Status.Settled() && !again:
 		return ended, fmt.Errorf("delivery %d has %s: to send it again, run `bridge retry %d --status %s --wait`", id, pastTense(before.Status), id, before.Status)
-	case before.Status == waybill.Pending && before.DueAt.After(now.At):
-		return ended, fmt.Errorf("delivery %d is not due: %s", id, before.Text)
+	case before.DueAt.After(now.At) && !action.Early:
+		return ended, fmt.Errorf("delivery %d is not due: %s: to send it now, add --early", id, before.Text)
 	case before.Status != waybill.Running && pause != nil && (pause.Until.IsZero() || pause.Until.Sub(now.At) > timeout):
 		why, fix := now.describePause(pause)
 		return ended, fmt.Errorf("delivery %d is not sent, because %s: run `%s`", id, why, fix)

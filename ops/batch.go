@@ -23,26 +23,29 @@ type batches struct {
 	row    string  // what the ids are, for errors
 	rate   float64 // rows a second; 0 is no limit
 	change func(ctx context.Context, ids []int64) error
+	wait   time.Duration // before the next batch
 	faults []error
 	ended  error // why the rest is not tried
 }
 
 // run changes all rows, and returns what went wrong.
 func (b *batches) run(ctx context.Context, ids []int64) error {
-	size, wait := batchSize, time.Duration(0)
+	size := batchSize
 	if b.rate > 0 {
 		size = int(min(max(b.rate, 1), batchSize))
-		wait = time.Duration(float64(size) / b.rate * float64(time.Second))
 	}
-	for len(ids) > 0 && b.ended == nil {
-		n := min(size, len(ids))
-		b.try(ctx, ids[:n])
-		if ids = ids[n:]; len(ids) > 0 && wait > 0 {
+	for batch := range slices.Chunk(ids, size) {
+		if b.ended != nil {
+			break
+		}
+		if b.rate > 0 {
 			select {
-			case <-time.After(wait):
+			case <-time.After(b.wait):
 			case <-ctx.Done():
 			}
+			b.wait = time.Duration(float64(len(batch)) / b.rate * float64(time.Second))
 		}
+		b.try(ctx, batch)
 	}
 	return b.err()
 }

@@ -14,6 +14,8 @@ import (
 // all that match now. To cancel everything, set the filter's status to pending. With status
 // failed it dismisses failed deliveries, so that Status reports them no more.
 //
+// It first waits for open replays and retries, so that it also cancels their deliveries.
+//
 // It returns the number of cancelled ones also beside an error.
 func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Action) (cancelled, busy int, err error) {
 	if err := checkFilter(filter); err != nil {
@@ -23,14 +25,18 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 	if filter.Status != waybill.Pending && filter.Status != waybill.Failed {
 		return 0, 0, fmt.Errorf("cancel: %s deliveries cannot be cancelled: only pending and failed ones can", filter.Status)
 	}
-	ids, err := selected(ctx, st, filter, nil)
-	if err != nil {
-		return 0, 0, fmt.Errorf("cancel: %w", err)
+	onlyCounts := action.DryRun && action.Set == nil
+	if waiter := storeAs[replayAwaiter](ctx, st); waiter != nil && filter.Status == waybill.Pending && !onlyCounts {
+		if err := waiter.AwaitReplays(ctx, filter); err != nil {
+			return 0, 0, fmt.Errorf("cancel: %w", err)
+		}
 	}
-	cancelled, err = action.change(ctx, st, "cancel", filter, ids, func(ctx context.Context, in store.Store, batch store.Filter) (int, error) {
+	cancel := change{Action: action, name: "cancel", filter: filter, statuses: []waybill.Status{filter.Status}}
+	cancel.step = func(ctx context.Context, in store.Store, batch store.Filter) (int, error) {
 		n, _, err := in.Cancel(ctx, batch)
 		return n, err
-	})
+	}
+	cancelled, err = cancel.run(ctx, st)
 	if err == nil && filter.Status == waybill.Pending { // now, because relays claim deliveries at the same time
 		busy, err = claimed(ctx, st, filter)
 	}

@@ -21,6 +21,12 @@ type Done struct {
 // doneTo returns what operators did to a delivery, oldest first. It leaves out retries that
 // only ended a backoff, because the history does not have them.
 func doneTo(ctx context.Context, st store.Store, d *DeliveryDetails) (all []Done, err error) {
+	var replaced []time.Time // for each settled attempt but the current one
+	if history := storeAs[retryHistory](ctx, st); history != nil {
+		if replaced, err = history.RetryTimes(ctx, d.ID); err != nil {
+			return nil, err
+		}
+	}
 	for i, attempt := range d.History {
 		if attempt.Outcome == string(waybill.Cancelled) {
 			all = append(all, Done{Action: "cancel", At: attempt.EndedAt})
@@ -28,12 +34,17 @@ func doneTo(ctx context.Context, st store.Store, d *DeliveryDetails) (all []Done
 		if !waybill.Status(attempt.Outcome).Settled() {
 			continue
 		}
-		dueAgain := d.DueAt
+		next := store.Attempt{DueAt: d.DueAt}
 		if i+1 < len(d.History) {
-			dueAgain = d.History[i+1].DueAt
+			next = d.History[i+1]
 		}
-		if !dueAgain.Equal(attempt.DueAt) { // a cancel of a failed delivery keeps the time
-			all = append(all, Done{Action: "retry", At: dueAgain})
+		at, retried := next.DueAt, !next.DueAt.Equal(attempt.DueAt) // a cancel of a failed delivery keeps the time
+		if len(replaced) > 0 {                                      // so does a retry of a scheduled one
+			at, replaced = replaced[0], replaced[1:]
+			retried = retried || attempt.Outcome != string(waybill.Failed)
+		}
+		if retried {
+			all = append(all, Done{Action: "retry", At: at})
 		}
 	}
 	for i := range all {
@@ -64,14 +75,22 @@ func (d *Done) readRecord(ctx context.Context, st store.Store, delivery *store.D
 			recorded
 			Filter store.Filter `json:"filter"`
 		}
-		if event.RecordedAt.Before(d.At) || json.Unmarshal(event.Payload, &record) != nil || record.Action != d.Action {
+		if event.RecordedAt.Before(d.At) || json.Unmarshal(event.Payload, &record) != nil {
 			continue
 		}
 		if event.RecordedAt.Sub(d.At) > batchTimeout {
 			return nil
 		}
+		reopened := d.Action == "retry" && record.Reopened > 0
+		if record.Action != d.Action && !reopened {
+			continue
+		}
+		named := delivery.ID
+		if reopened { // a replay names events
+			named = delivery.EventID
+		}
 		ids, receiver := record.Filter.IDs, record.Filter.Receiver
-		if (ids == nil || slices.Contains(ids, delivery.ID)) && (receiver == "" || receiver == delivery.Receiver) {
+		if (ids == nil || slices.Contains(ids, named)) && (receiver == "" || receiver == delivery.Receiver) {
 			d.By, d.Reason = record.By, record.Reason
 			return nil
 		}

@@ -19,7 +19,8 @@ type Cause struct {
 }
 
 // Errors returns why attempts have failed since a time, most frequent first. Errors with the
-// same cause are one entry, which has the text of the newest one.
+// same cause are one entry, which has the text of the newest one. Its Failed counts the
+// deliveries that FailedBetween returns for its First and Last.
 func Errors(ctx context.Context, st store.Store, since time.Time) ([]Cause, error) {
 	counts, err := st.Errors(ctx, since)
 	if err != nil {
@@ -29,10 +30,9 @@ func Errors(ctx context.Context, st store.Store, since time.Time) ([]Cause, erro
 	if err != nil {
 		return nil, err
 	}
-	type key struct{ receiver, text string }
-	causes, index := []Cause{}, map[key]int{}
+	causes, index := []Cause{}, map[causeKey]int{}
 	for _, count := range counts {
-		key := key{count.Receiver, causeOf(count.Error)}
+		key := causeKey{count.Receiver, causeOf(count.Error)}
 		i, known := index[key]
 		if !known {
 			index[key] = len(causes)
@@ -41,15 +41,55 @@ func Errors(ctx context.Context, st store.Store, since time.Time) ([]Cause, erro
 		}
 		causes[i].ErrorCount = sum(causes[i].ErrorCount, count)
 	}
+	if len(counts) < errorsRead { // then the store's limit on attempts also limits the next step
+		since = time.Time{}
+		for _, count := range counts {
+			since = earliest(since, count.First)
+		}
+	}
+	if err := countFailed(ctx, st, causes, index, since); err != nil {
+		return nil, err
+	}
 	slices.SortStableFunc(causes, func(a, b Cause) int { return cmp.Compare(b.Attempts, a.Attempts) })
 	return causes, nil
+}
+
+// errorsRead is how many different texts a store returns.
+const errorsRead = 1000
+
+type causeKey struct{ receiver, text string }
+
+// countFailed counts the deliveries that are still failed, because a retry takes only those.
+func countFailed(ctx context.Context, st store.Store, causes []Cause, index map[causeKey]int, since time.Time) error {
+	if len(causes) == 0 {
+		return nil
+	}
+	for i := range causes {
+		causes[i].Failed = 0
+	}
+	var text, cause string // of the last delivery, because causeOf is slow
+	return eachDelivery(ctx, st, store.Filter{Status: waybill.Failed, SettledSince: since}, func(d store.Delivery) {
+		if d.LastError != text {
+			text, cause = d.LastError, causeOf(d.LastError)
+		}
+		if i, listed := index[causeKey{d.Receiver, cause}]; listed {
+			c := &causes[i].ErrorCount
+			*c = sum(*c, store.ErrorCount{Receiver: d.Receiver, Error: text, Failed: 1, First: d.SettledAt, Last: d.SettledAt, Delivery: d.ID})
+			c.Attempts = max(c.Attempts, c.Failed)
+		}
+	})
 }
 
 // FailedWith returns the ids of a receiver's failed deliveries whose last error has the same cause
 // as an error.
 func FailedWith(ctx context.Context, st store.Store, receiver, text string) (ids []int64, err error) {
+	return FailedBetween(ctx, st, receiver, text, time.Time{}, time.Time{})
+}
+
+// FailedBetween is FailedWith for deliveries that failed from first to last. A zero time is no limit.
+func FailedBetween(ctx context.Context, st store.Store, receiver, text string, first, last time.Time) (ids []int64, err error) {
 	cause := causeOf(text)
-	filter := store.Filter{Receiver: receiver, Status: waybill.Failed}
+	filter := store.Filter{Receiver: receiver, Status: waybill.Failed, SettledSince: first, SettledUntil: last}
 	return selected(ctx, st, filter, func(d store.Delivery) bool { return causeOf(d.LastError) == cause })
 }
 

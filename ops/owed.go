@@ -81,7 +81,7 @@ func Paused(ctx context.Context, st store.Store, receiver string) (why, fix stri
 }
 
 // Oldest returns the oldest matching delivery that Attempt can send: a pending one that has
-// been due, or else a failed one.
+// been due, or else a failed one. With filter.Early it can be scheduled for later.
 func Oldest(ctx context.Context, st store.Store, filter store.Filter) (id int64, err error) {
 	now, err := st.Now(ctx)
 	if err != nil {
@@ -92,7 +92,7 @@ func Oldest(ctx context.Context, st store.Store, filter store.Filter) (id int64,
 		statuses = []waybill.Status{waybill.Pending, waybill.Failed}
 	}
 	for _, filter.Status = range statuses {
-		ids, err := selected(ctx, st, filter, func(d store.Delivery) bool { return !d.DueAt.After(now) })
+		ids, err := selected(ctx, st, filter, func(d store.Delivery) bool { return filter.Early || !d.DueAt.After(now) })
 		if err != nil || len(ids) > 0 {
 			return append(ids, 0)[0], err
 		}

@@ -1,48 +1,104 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
-	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 )
 
 // Replay creates the deliveries that a receiver has missed, the oldest events first, and
 // returns how many. A second call changes nothing. Without a limit in the filter it looks at
-// all events until now.
+// all events until now. A scheduled delivery is due as if it had been fired with its event.
 //
 // It returns the number also beside an error. The error is a *store.SkippedError if only the
 // receiver's Targets function has failed, for some events.
 func Replay(ctx context.Context, st store.Store, receiver string, filter store.EventFilter, action Action) (created int, err error) {
-	if err := checkReplay(ctx, st, receiver, filter); err != nil {
-		return 0, fmt.Errorf("replay: %w", err)
-	}
-	r := &replay{receiver: receiver, filter: filter, left: filter.Limit, action: action, skipped: &store.SkippedError{}}
-	if filter.Limit == 0 {
-		r.left = math.MaxInt
-	}
-	r.batches = batches{store: st, row: "replay event", change: r.batch}
-	if filter.IDs != nil {
-		err = r.run(ctx, slices.Compact(slices.Sorted(slices.Values(filter.IDs))))
-	} else {
-		err = r.all(ctx)
-	}
-	if err == nil {
-		err = checkEvents(ctx, st, filter.IDs)
-	}
-	if err == nil {
-		return r.created, r.skipped.OrNil()
-	}
-	return r.created, errors.Join(err, r.skipped.OrNil())
+	did, err := ReplayAll(ctx, st, ReplayRequest{Receivers: []string{receiver}, Events: filter}, action)
+	return did.Added, err
 }
 
-func checkReplay(ctx context.Context, st store.Store, receiver string, filter store.EventFilter) error {
+// ReplayRequest says what ReplayAll does.
+type ReplayRequest struct {
+	Receivers []string // defaults to all that this program declares
+	// Events selects the events. Its limit counts deliveries, but never splits a receiver's targets of one event.
+	Events store.EventFilter
+	// NewTargets calls the Targets function also for events that the receiver has a delivery of. It
+	// adds a delivery for each target without one.
+	NewTargets bool
+	// Reopen also sends the settled deliveries of the current targets again, with all their attempts.
+	// It includes NewTargets. Events must not be empty.
+	Reopen bool
+}
+
+// Replayed counts the deliveries of a replay.
+type Replayed struct {
+	Added    int `json:"added"`
+	Reopened int `json:"reopened"`
+}
+
+// ReplayAll is Replay for several receivers, later targets and settled deliveries. It never changes
+// a delivery that is owed.
+func ReplayAll(ctx context.Context, st store.Store, request ReplayRequest, action Action) (Replayed, error) {
+	request.Receivers = currentKeys(st.Info().Registry, request.Receivers)
+	if err := cmp.Or(request.check(ctx, st), action.Set.check("replay")); err != nil {
+		return Replayed{}, fmt.Errorf("replay: %w", err)
+	}
+	r := &replay{
+		ReplayRequest: request, action: action, left: cmp.Or(request.Events.Limit, math.MaxInt),
+		batches: batches{store: st, row: "replay event"},
+	}
+	err := r.replay(ctx)
+	action.Set.fill("replay", r.found)
+	if err == nil {
+		err = checkEvents(ctx, st, request.Events.IDs)
+	}
+	if err == nil {
+		return r.did, r.skipped.OrNil()
+	}
+	return r.did, errors.Join(err, r.skipped.OrNil())
+}
+
+// currentKeys returns each of the named receivers once, or all if none is named.
+func currentKeys(reg *waybill.Registry, named []string) (keys []string) {
+	if keys = slices.Clone(named); len(keys) == 0 {
+		for _, receiver := range reg.Receivers("") {
+			keys = append(keys, receiver.Key)
+		}
+	}
+	for i, key := range keys {
+		keys[i] = reg.Keys(key)[0]
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+func (r ReplayRequest) check(ctx context.Context, st store.Store) error {
+	events := r.Events
+	events.Limit, events.NoPayload, events.Replay = 0, false, store.ReplayOptions{}
+	switch {
+	case len(r.Receivers) == 0:
+		return errors.New("this program declares no receiver: add their file with --receivers, or use the program that declares them in Go")
+	case r.Reopen && reflect.ValueOf(events).IsZero():
+		return errors.New("this would send every recorded event again: select events by id, name or time")
+	}
+	for _, receiver := range r.Receivers {
+		if err := checkReplay(ctx, st, receiver); err != nil {
+			return err
+		}
+	}
+	return checkLimit(r.Events.Limit)
+}
+
+func checkReplay(ctx context.Context, st store.Store, receiver string) error {
 	if st.Info().Registry.Receiver(receiver) != nil {
-		return checkLimit(filter.Limit)
+		return nil
 	}
 	now, err := readReport(ctx, st)
 	if err != nil {
@@ -64,116 +120,15 @@ func NotReplayed(ctx context.Context, st store.Store, receiver string, id int64)
 		return "", err
 	}
 	for _, delivery := range event.Deliveries {
-		if delivery.Receiver == receiver {
+		if slices.Contains(st.Info().Registry.Keys(receiver), delivery.Receiver) {
 			return fmt.Sprintf("delivery %d: %s", delivery.ID, delivery.Text), nil
 		}
 	}
 	if event.PayloadBytes == 0 {
 		return "its payload is deleted, because the event's Keep is over", nil
 	}
-	if declared := st.Info().Registry.Receiver(receiver); declared != nil && declared.Event != event.Name && declared.Event != "*" {
+	if declared := st.Info().Registry.Receiver(receiver); declared != nil && declared.Accepts(&waybill.Event{Name: event.Name}) != nil {
 		return fmt.Sprintf("its name is %s, and %s receives %s", event.Name, receiver, declared.Event), nil
 	}
 	return "it was suppressed, or the receiver has no target for it", nil
-}
-
-// replay is a call of Replay.
-type replay struct {
-	batches
-	receiver string
-	filter   store.EventFilter
-	left     int // until the limit is reached
-	action   Action
-	created  int
-	skipped  *store.SkippedError
-}
-
-// all looks at all events, in the order of their ids.
-func (r *replay) all(ctx context.Context) error {
-	now, err := r.store.Now(ctx)
-	if err != nil {
-		return err
-	}
-	after := r.filter.After
-	if !r.filter.Since.IsZero() {
-		// Ids grow with time, except in transactions that were open for long.
-		start, err := idBefore(ctx, r.store, r.filter.Since.Add(-24*time.Hour))
-		if err != nil {
-			return err
-		}
-		after = max(after, start)
-	}
-	for r.left > 0 && r.ended == nil {
-		next, err := r.store.Events(ctx, store.EventFilter{After: after, Before: r.filter.Before, Limit: 1})
-		if err != nil {
-			return err
-		}
-		if len(next) == 0 || next[0].RecordedAt.After(now) {
-			break
-		}
-		ids := make([]int64, batchSize)
-		for i := range ids {
-			ids[i] = next[0].ID + int64(i)
-		}
-		r.try(ctx, ids)
-		after = ids[batchSize-1]
-	}
-	return r.err()
-}
-
-// batch replays the events with these ids, if they match the filter.
-func (r *replay) batch(ctx context.Context, ids []int64) error {
-	if r.left <= 0 {
-		return nil
-	}
-	filter := r.filter
-	filter.Limit = r.left
-	if filter.IDs != nil {
-		filter.IDs = ids
-	} else {
-		filter.After, filter.Before = ids[0]-1, ids[len(ids)-1]+1
-	}
-	created, skipped := 0, &store.SkippedError{}
-	err := r.action.batch(ctx, r.store, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		created, err = in.Replay(ctx, r.receiver, filter)
-		if errors.As(err, &skipped) {
-			err = nil
-		}
-		if err != nil || created == 0 {
-			return nil, err
-		}
-		filter.Limit = r.filter.Limit
-		return &recorded{Action: "replay", Filter: replayFilter{r.receiver, filter}, Deliveries: created}, nil
-	})
-	if err == nil {
-		r.created, r.left = r.created+created, r.left-created
-		for _, event := range skipped.Events {
-			r.skipped.Add(event, skipped.Err)
-		}
-	}
-	return err
-}
-
-type replayFilter struct {
-	Receiver string `json:"receiver"`
-	store.EventFilter
-}
-
-// idBefore returns the id of the last event before a time, or one near it, because the ids of
-// long transactions are not in the order of their times.
-func idBefore(ctx context.Context, st store.Store, since time.Time) (int64, error) {
-	low, high := int64(0), int64(math.MaxInt64)
-	for low < high {
-		middle := low + (high-low)/2
-		next, err := st.Events(ctx, store.EventFilter{After: middle, Limit: 1})
-		switch {
-		case err != nil:
-			return 0, err
-		case len(next) == 0 || !next[0].RecordedAt.Before(since):
-			high = middle
-		default:
-			low = next[0].ID
-		}
-	}
-	return low, nil
 }

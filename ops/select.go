@@ -8,13 +8,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 )
 
 // checkFilter refuses a filter that selects everything by mistake. A status is a choice too.
 func checkFilter(filter store.Filter) error {
 	limit := filter.Limit
-	if filter.Limit = 0; reflect.ValueOf(filter).IsZero() {
+	if filter.Limit, filter.Early = 0, false; reflect.ValueOf(filter).IsZero() {
 		return errors.New("the filter is empty: name deliveries, an event, a receiver or a status")
 	}
 	return checkLimit(limit)
@@ -27,11 +28,8 @@ func checkLimit(limit int) error {
 	return nil
 }
 
-// selected returns the ids of matching deliveries, the oldest first, up to the limit of the
-// filter. The choice is complete before the first change. A delivery that is sent again
-// can fail at once, and would otherwise be selected again and again.
-func selected(ctx context.Context, st store.Store, filter store.Filter, keep func(store.Delivery) bool) (ids []int64, err error) {
-	limit := filter.Limit
+// eachDelivery calls visit for all matching deliveries, the newest first. It ignores the filter's limit.
+func eachDelivery(ctx context.Context, st store.Store, filter store.Filter, visit func(store.Delivery)) error {
 	filter.Limit = batchSize
 	if filter.Since.IsZero() {
 		filter.Since = time.Unix(0, 0) // without a time, stores can leave out old ones
@@ -39,57 +37,126 @@ func selected(ctx context.Context, st store.Store, filter store.Filter, keep fun
 	for {
 		page, err := st.Deliveries(ctx, filter)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, delivery := range page {
-			if keep == nil || keep(delivery) {
-				ids = append(ids, delivery.ID)
-			}
+			visit(delivery)
 		}
 		if len(page) < batchSize {
-			break
+			return nil
 		}
 		filter.Before = page[batchSize-1].ID
 	}
-	if len(ids) == 0 {
-		return nil, checkNames(ctx, st, filter)
-	}
-	slices.Reverse(ids)
-	if limit > 0 && len(ids) > limit {
-		ids = ids[:limit]
-	}
-	return ids, nil
 }
 
-// change changes deliveries in batches, and returns how many also beside an error. It reports
-// unknown ids after it has changed the others.
-func (a Action) change(
-	ctx context.Context, st store.Store, name string, filter store.Filter, ids []int64,
-	step func(ctx context.Context, in store.Store, batch store.Filter) (int, error),
-) (changed int, err error) {
-	if a.DryRun {
-		return len(ids), checkDeliveries(ctx, st, filter.IDs)
-	}
-	rows := batches{store: st, row: name + " delivery", rate: a.Rate}
-	rows.change = func(ctx context.Context, ids []int64) error {
-		n, record := 0, filter
-		if filter.IDs != nil {
-			record.IDs = ids
+// selected returns the ids of the matching deliveries that keep accepts, the oldest first.
+func selected(ctx context.Context, st store.Store, filter store.Filter, keep func(store.Delivery) bool) ([]int64, error) {
+	c := change{filter: filter, statuses: []waybill.Status{filter.Status}, keep: keep}
+	found, err := c.find(ctx, st)
+	return idsWith(found.members, filter.Status), err
+}
+
+func idsWith(members []member, status waybill.Status) (ids []int64) {
+	tag := tagOf(status)
+	for _, m := range members {
+		if m.tag == tag {
+			ids = append(ids, m.id)
 		}
-		err := a.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-			if n, err = step(ctx, in, store.Filter{IDs: ids, Status: filter.Status, Limit: len(ids)}); n == 0 {
-				return nil, err
-			}
-			return &recorded{Action: name, Filter: record, Deliveries: n}, err
-		})
-		if err == nil {
+	}
+	return ids
+}
+
+// change is a retry or a cancel. It selects all deliveries before it changes the first, because one
+// that is sent again can fail at once, and would then match again.
+type change struct {
+	Action
+	name     string
+	filter   store.Filter
+	statuses []waybill.Status          // instead of the filter's, in the order of the change
+	keep     func(store.Delivery) bool // optional
+	step     func(ctx context.Context, in store.Store, batch store.Filter) (int, error)
+}
+
+// run returns how many deliveries it has changed, also beside an error. It reports unknown ids
+// after it has changed the others.
+func (c change) run(ctx context.Context, st store.Store) (changed int, err error) {
+	found, err := c.find(ctx, st)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", c.name, err)
+	}
+	c.Set.fill(c.name, found)
+	rows := batches{store: st, row: c.name + " delivery", rate: c.Rate}
+	for _, status := range c.statuses {
+		ids := idsWith(found.members, status)
+		if c.DryRun {
+			changed += len(ids)
+			continue
+		}
+		rows.change = func(ctx context.Context, ids []int64) error {
+			n, err := c.apply(ctx, st, ids, status, found.until)
 			changed += n
+			return err
 		}
-		return err
+		err = rows.run(ctx, ids) // includes the errors of earlier runs
 	}
-	err = rows.run(ctx, ids)
 	if err == nil {
-		err = checkDeliveries(ctx, st, filter.IDs)
+		err = checkDeliveries(ctx, st, c.filter.IDs)
 	}
 	return changed, err
+}
+
+// find returns the announced deliveries, or else those that match now.
+func (c change) find(ctx context.Context, st store.Store) (found Set, err error) {
+	if c.Set.filled() {
+		found, err = Set{until: c.Set.until, members: c.Set.among(c.filter.IDs)}, c.Set.check(c.name)
+	} else if found, err = c.matching(ctx, st); err == nil && found.Len() == 0 {
+		err = checkNames(ctx, st, c.filter)
+	}
+	if c.filter.Limit > 0 {
+		found.members = found.members[:min(found.Len(), c.filter.Limit)]
+	}
+	return found, err
+}
+
+// matching returns deliveries by status, the oldest first. One that changes its status between two
+// reads counts once.
+func (c change) matching(ctx context.Context, st store.Store) (found Set, err error) {
+	var earlier []int64
+	for _, status := range c.statuses {
+		filter, first := c.filter, found.Len()
+		filter.Status = status
+		err := eachDelivery(ctx, st, filter, func(d store.Delivery) {
+			if _, twice := slices.BinarySearch(earlier, d.ID); !twice && (c.keep == nil || c.keep(d)) {
+				found.add(member{d.ID, tagOf(status)}, d.SettledAt)
+			}
+		})
+		if err != nil {
+			return Set{}, err
+		}
+		slices.Reverse(found.members[first:])
+		earlier = append(earlier, idsWith(found.members, status)...)
+		slices.Sort(earlier)
+	}
+	return found, nil
+}
+
+// apply changes one batch, without the deliveries that have settled again after until.
+func (c change) apply(ctx context.Context, st store.Store, ids []int64, status waybill.Status, until time.Time) (n int, err error) {
+	record := c.filter
+	if record.Status = status; record.IDs != nil {
+		record.IDs = ids
+	}
+	batch := record
+	batch.IDs, batch.Limit, batch.SettledUntil = ids, len(ids), until
+	batch.Since = time.Time{} // "the last hour" has moved since the question
+	err = c.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+		if n, err = c.step(ctx, in, batch); n == 0 {
+			return nil, err
+		}
+		return &recorded{Action: c.name, Filter: record, Deliveries: n, Early: batch.Early}, err
+	})
+	if err != nil {
+		return 0, err
+	}
+	return n, nil
 }

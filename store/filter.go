@@ -18,6 +18,13 @@ type Filter struct {
 	Since    time.Time      `json:"since,omitzero"`
 	Before   int64          `json:"before,omitempty"` // only smaller ids, to read the next page
 	Limit    int            `json:"limit,omitempty"`  // defaults to 100
+
+	// These three restrict only settled deliveries. Both times are included.
+	SettledSince time.Time `json:"-"`
+	SettledUntil time.Time `json:"-"`
+	Retriable    bool      `json:"-"` // the payload exists, and the unique keys are free
+
+	Early bool `json:"-"` // Retry makes scheduled deliveries due now
 }
 
 // EventFilter selects events. Fields that are set must all match.
@@ -31,6 +38,8 @@ type EventFilter struct {
 	Before        int64     `json:"before,omitempty"` // only smaller ids
 	Limit         int       `json:"limit,omitempty"`  // defaults to 100
 	NoPayload     bool      `json:"-"`                // payloads can be large; Replay ignores this
+
+	Replay ReplayOptions `json:"-"` // only for Replay
 }
 
 // Search selects events by a value in their payload, or by their headers.

@@ -2,9 +2,28 @@ package store
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/waybill-go/waybill"
 )
+
+// ReplayOptions change what Store.Replay does. Applications use ops.ReplayAll.
+type ReplayOptions struct {
+	NewTargets bool // also add the missing targets of events that the receiver has a delivery of
+	Reopen     bool // also make settled deliveries of the current targets owed again; includes NewTargets
+	Early      bool // make scheduled deliveries due now
+	DryRun     bool // the caller rolls back, so the store may omit writes
+
+	Choose  func(ReplayedDelivery) bool // optional: reports whether to add or reopen a delivery
+	Changed func(ReplayedDelivery)      // optional: called for each one that was added or reopened
+}
+
+// ReplayedDelivery is a delivery that a replay adds or reopens.
+type ReplayedDelivery struct {
+	Event     int64
+	Target    string
+	SettledAt time.Time // zero if it is added
+}
 
 // SkippedError is what Replay returns beside the number of deliveries that it has created.
 // The Targets function of the receiver failed for these events.
@@ -39,9 +58,9 @@ func (e *SkippedError) OrNil() error {
 }
 
 // ForReplay returns a declared receiver, and a registry that plans deliveries for it alone. They
-// have no delay, because the events are old.
+// have no delay, because that counts from the time of the event.
 func ForReplay(reg *waybill.Registry, receiver string) (*waybill.Receiver, *waybill.Registry, error) {
-	declared := reg.Receiver(receiver)
+	declared := reg.Receiver(reg.Keys(receiver)[0])
 	if declared == nil {
 		return nil, nil, fmt.Errorf("replay for receiver %s: it is not declared", receiver)
 	}

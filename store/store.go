@@ -119,18 +119,20 @@ type Store interface {
 	// Retry makes deliveries due now, the oldest first, at most filter.Limit, with no attempts spent.
 	// Without a status in the filter it takes the failed ones. Pending ones skip their
 	// backoff and keep their attempts. Queued and running ones are left alone, and so are those
-	// with a unique key that is in use.
+	// with a unique key that is in use. A due time that is still ahead stays, unless filter.Early is set.
 	Retry(ctx context.Context, filter Filter) (int, error)
 	// Cancel cancels pending deliveries, at most filter.Limit. It also returns how many
 	// were queued or running, because those are left alone. With status failed in the filter
-	// it cancels failed deliveries instead, which then count as failed no more.
+	// it cancels failed deliveries instead, which then count as failed no more. It first waits
+	// for open replays and retries, so that it also cancels their deliveries.
 	Cancel(ctx context.Context, filter Filter) (cancelled, busy int, err error)
 	// Replay creates deliveries of recorded events for a receiver, where it has none. It
 	// locks the events first, in the order of their ids, and then looks into both tables.
 	// It skips suppressed events, those whose payload is gone, and deliveries with a unique key
 	// that is in use. It ends with the event that brings the number of deliveries to
 	// filter.Limit. If the receiver's Targets function fails for some events, it returns a
-	// *SkippedError beside the number.
+	// *SkippedError beside the number. A scheduled delivery is due as if it had been fired with
+	// its event. See ReplayOptions for more.
 	Replay(ctx context.Context, receiver string, filter EventFilter) (int, error)
 	// Prune deletes one batch of what settled long ago. See PruneRequest.
 	Prune(ctx context.Context, request PruneRequest) (Pruned, error)

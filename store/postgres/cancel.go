@@ -13,11 +13,11 @@ func (o *operations) Cancel(ctx context.Context, filter store.Filter) (cancelled
 	var ids []int64
 	claimed := []int{0}
 	if filter.Status == waybill.Failed {
-		where := settledConditions(filter)
+		where := o.settledConditions(filter)
 		text := fmt.Sprintf(lockSettledSQL+cancelFailedSQL, where.text(), "true", limitSQL(filter.Limit))
 		err = o.searching().send(ctx, query(&ids, scan.One, text, where.args...))
-	} else {
-		where := owedConditions(filter)
+	} else if err = o.AwaitReplays(ctx, filter); err == nil {
+		where := o.owedConditions(filter)
 		err = o.searching().send(ctx,
 			query(&ids, scan.One, fmt.Sprintf(cancelSQL, where.text(), limitSQL(filter.Limit)), where.args...),
 			query(&claimed, scan.One, fmt.Sprintf(countClaimedSQL, where.text()), where.args...))

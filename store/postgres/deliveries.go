@@ -57,19 +57,19 @@ func (o *operations) endedSince(ctx context.Context, since time.Time) (first int
 // list reads both tables with one statement, because a delivery can move between two.
 func (o *operations) list(ctx context.Context, filter store.Filter, part history) ([]store.Delivery, error) {
 	end := " ORDER BY id DESC LIMIT " + limitSQL(filter.Limit)
-	queries, args := queriesOf(filter, part, owedDeliveriesSQL, settledDeliveriesSQL, end)
+	queries, args := o.queriesOf(filter, part, owedDeliveriesSQL, settledDeliveriesSQL, end)
 	text := "SELECT * FROM (" + strings.Join(queries, "\n UNION ALL ") + ") AS found" + end
 	return find(ctx, o.searching(), "read deliveries", scan.Delivery, text, args...)
 }
 
 // queriesOf returns a query for each table that can have such deliveries.
-func queriesOf(filter store.Filter, part history, owed, settled, end string) (queries []string, args []any) {
+func (o *operations) queriesOf(filter store.Filter, part history, owed, settled, end string) (queries []string, args []any) {
 	if !filter.Status.Settled() {
-		where := owedConditions(filter)
+		where := o.owedConditions(filter)
 		queries, args = append(queries, "("+owed+" FROM waybill.delivery WHERE "+where.text()+end+")"), where.args
 	}
 	if filter.Status == "" || filter.Status.Settled() {
-		where := settledConditions(filter, args...)
+		where := o.settledConditions(filter, args...)
 		if part.newest {
 			where.addNewest(filter.Before)
 		}
@@ -104,7 +104,7 @@ SELECT delivery_id AS id, event_id, COALESCE((SELECT name FROM waybill.event WHE
        NULL::timestamptz, claimed_by, NULL::timestamptz, taken_at, ended_at, answer, error`
 
 func (o *operations) Matching(ctx context.Context, filter store.Filter) (int, error) {
-	queries, args := queriesOf(filter, history{}, "SELECT count(*)", "SELECT count(*)", "")
+	queries, args := o.queriesOf(filter, history{}, "SELECT count(*)", "SELECT count(*)", "")
 	return findOne(ctx, o.searching(), "count matching deliveries", scan.One[int], "SELECT "+strings.Join(queries, " + "), args...)
 }
 

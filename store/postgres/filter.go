@@ -53,13 +53,17 @@ func limitSQL(limit int) string {
 
 // deliveryConditions are those of a filter, without its status. Tables delivery and
 // history differ in the names of two columns.
-func deliveryConditions(filter store.Filter, id, lastError string, args []any) *conditions {
+func (o *operations) deliveryConditions(filter store.Filter, id, lastError string, args []any) *conditions {
 	c := &conditions{args: args}
 	c.addIf(filter.IDs != nil, id+" = ANY(%s::bigint[])", filter.IDs)
 	c.addIf(filter.Events != nil, "event_id = ANY(%s::bigint[])", filter.Events)
 	// OFFSET 0 keeps the planner from a join, which would read all events.
 	c.addIf(filter.Event != "", "EXISTS (SELECT FROM waybill.event AS e WHERE e.id = event_id AND e.name = %s::text OFFSET 0)", filter.Event)
-	c.addIf(filter.Receiver != "", "receiver = %s::text", filter.Receiver)
+	if keys := o.registry.Keys(filter.Receiver); len(keys) > 1 && keys[0] == filter.Receiver {
+		c.add("receiver = ANY(%s::text[])", keys)
+	} else {
+		c.addIf(filter.Receiver != "", "receiver = %s::text", filter.Receiver)
+	}
 	c.addIf(filter.Target != "", "target = %s::text", filter.Target)
 	c.addIf(filter.Error != "", "strpos("+lastError+", %s::text) > 0", filter.Error)
 	c.addIf(!filter.Since.IsZero(), "due_at >= %s::timestamptz", filter.Since)
@@ -68,8 +72,8 @@ func deliveryConditions(filter store.Filter, id, lastError string, args []any) *
 }
 
 // owedConditions select rows of table delivery. args are those of the statement before.
-func owedConditions(filter store.Filter, args ...any) *conditions {
-	c := deliveryConditions(filter, "id", "last_error", args)
+func (o *operations) owedConditions(filter store.Filter, args ...any) *conditions {
+	c := o.deliveryConditions(filter, "id", "last_error", args)
 	if filter.Status != "" {
 		c.texts = append(c.texts, cmp.Or(owedStatuses[filter.Status], "false"))
 	}
@@ -84,10 +88,15 @@ var owedStatuses = map[waybill.Status]string{
 }
 
 // settledConditions select the rows of table history that settled matching deliveries.
-func settledConditions(filter store.Filter, args ...any) *conditions {
-	c := deliveryConditions(filter, "delivery_id", "error", args)
+func (o *operations) settledConditions(filter store.Filter, args ...any) *conditions {
+	c := o.deliveryConditions(filter, "delivery_id", "error", args)
 	// A delivery ends after it is due.
 	c.addIf(!filter.Since.IsZero() && !hasIndex(filter), sinceSQL("history", "ended_at"), filter.Since)
+	c.addIf(!filter.SettledSince.IsZero(), "ended_at >= %s::timestamptz", filter.SettledSince)
+	c.addIf(!filter.SettledUntil.IsZero(), "ended_at <= %s::timestamptz", filter.SettledUntil)
+	if filter.Retriable {
+		c.texts = append(c.texts, retriableSQL)
+	}
 	if filter.Status.Settled() { // as a parameter it would not match the index of failed rows
 		c.texts = append(c.texts, "outcome = '"+string(filter.Status)+"' AND retried_at IS NULL")
 	} else {
@@ -95,6 +104,11 @@ func settledConditions(filter store.Filter, args ...any) *conditions {
 	}
 	return c
 }
+
+const retriableSQL = `
+       EXISTS (SELECT FROM waybill.event AS e WHERE e.id = event_id AND payload IS NOT NULL OFFSET 0)
+   AND NOT EXISTS (SELECT FROM waybill.delivery AS d WHERE d.unique_key_1 = history.unique_key_1 OFFSET 0)
+   AND NOT EXISTS (SELECT FROM waybill.delivery AS d WHERE d.unique_key_2 = history.unique_key_2 OFFSET 0)`
 
 // hasIndex reports whether an index has the settled deliveries of a filter. Otherwise a
 // search reads the history.

@@ -1,11 +1,27 @@
 package postgres
 
 import (
+	"context"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
 )
+
+// Notify makes the relays of a lane look for due deliveries now, for example after your own SQL has
+// changed rows. An empty lane means all. With WithTx it takes effect at the commit.
+// Options.PollOnly and Options.NotifyInterval apply.
+func (s *Store) Notify(ctx context.Context, lane string) error {
+	o := s.operations
+	if o.pollOnly || !o.notices.allow(lane, time.Now()) {
+		return nil
+	}
+	if err := o.send(ctx, o.notifyLane(lane)...); err != nil {
+		return fmt.Errorf("notify the relays: %w", err)
+	}
+	return nil
+}
 
 // dueChannel carries the names of lanes with new rows that are due.
 func (o *operations) dueChannel() string { return o.namespace + "_due" }
@@ -66,8 +82,15 @@ type notices struct {
 	full map[string]time.Time // when each lane may send a whole burst again
 }
 
-func newNotices() *notices {
-	return &notices{burst: 10, interval: time.Second / 20, full: map[string]time.Time{}}
+func newNotices(interval time.Duration) *notices {
+	n := &notices{interval: interval, full: map[string]time.Time{}}
+	switch {
+	case interval == 0:
+		n.burst, n.interval = 10, time.Second/20
+	case interval > 0:
+		n.burst = 1
+	}
+	return n
 }
 
 func (n *notices) allow(lane string, now time.Time) bool {

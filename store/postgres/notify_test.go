@@ -116,7 +116,7 @@ func TestWhatNotifies(t *testing.T) {
 // A process sends 10 notifications at once for each lane, and then 20 per second.
 func TestNotificationsAreLimited(t *testing.T) {
 	t.Parallel()
-	n, now := newNotices(), time.Now()
+	n, now := newNotices(0), time.Now()
 	allowed := func(lane string, at time.Duration) (sent int) {
 		for range 100 {
 			if n.allow(lane, now.Add(at)) {
@@ -133,5 +133,25 @@ func TestNotificationsAreLimited(t *testing.T) {
 		if sent := allowed(c.lane, c.at); sent != c.want {
 			t.Errorf("lane %s sent %d notifications after %s, want %d", c.lane, sent, c.at, c.want)
 		}
+	}
+}
+
+func TestNotify(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 3)
+	w := newWitness(t, b.pool)
+	for _, c := range []struct {
+		name    string
+		options Options
+		want    int
+	}{{"none", Options{PollOnly: true}, 0}, {"one an hour", Options{NotifyInterval: time.Hour}, 1}, {"all", Options{NotifyInterval: -1}, 30}} {
+		s, err := newStore(b.pool, orders(), c.options)
+		for i := 0; i < 30 && err == nil; i++ {
+			err = s.Notify(t.Context(), "mail")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.expect(t, c.name, slices.Repeat([]string{"mail"}, c.want)...)
 	}
 }

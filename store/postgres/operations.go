@@ -47,7 +47,7 @@ func newOperations(pool *pgxpool.Pool, reg *waybill.Registry, options Options) *
 	return &operations{
 		pool: pool, registry: reg, namespace: options.Namespace, timeout: options.Timeout, pollOnly: options.PollOnly,
 		keep: options.Keep, logger: options.Logger, strict: new(atomic.Bool), format: new(atomic.Int64), clockOffset: new(atomic.Int64),
-		notices: newNotices(), starts: newClaimStarts(), reconnects: new(reconnects), spare: make(chan struct{}, 1),
+		notices: newNotices(options.NotifyInterval), starts: newClaimStarts(), reconnects: new(reconnects), spare: make(chan struct{}, 1),
 		listeners: new(fanout.Listeners),
 	}
 }

@@ -33,7 +33,7 @@ SELECT delivery_id, event_id, receiver, target, target_digest, 'cancelled', atte
 
 func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
 	cancelled, err = write(ctx, d, "cancel deliveries", func(s *step) (int, error) {
-		where := deliveryConditions(filter)
+		where := d.deliveryConditions(filter)
 		if err := s.QueryRowContext(s.ctx, d.sql(countClaimedSQL+where.clause(``)), where.args...).Scan(&busy); err != nil {
 			return 0, err
 		}
@@ -46,7 +46,7 @@ func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, 
 		default:
 			return 0, nil
 		}
-		found, err := s.deliveries(filter, deliveryConditions(filter), newestFirst)
+		found, err := s.deliveries(filter, d.deliveryConditions(filter), newestFirst)
 		for _, delivery := range found {
 			if _, err = s.change(record, s.now, delivery.ID); err == nil {
 				_, err = s.change(end, s.now, delivery.ID)
@@ -61,4 +61,12 @@ func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, 
 		busy = 0
 	}
 	return cancelled, busy, err
+}
+
+// AwaitReplays waits for the transaction that writes. Package ops calls it before it selects what to cancel.
+func (d *database) AwaitReplays(ctx context.Context, _ store.Filter) error {
+	if err := d.step(ctx, func(*step) error { return nil }); err != nil {
+		return fmt.Errorf("wait for open replays and retries: %w", err)
+	}
+	return nil
 }

@@ -84,7 +84,7 @@ func configure(path string, reg *waybill.Registry, opts []Options) (*database, e
 	}
 	return &database{
 		path: path, namespace: o.Namespace, registry: reg, timeout: o.Timeout, keep: o.Keep, logger: o.Logger,
-		clock: new(clock), notifier: newNotifier(),
+		clock: new(clock), notifier: newNotifier(o.NotifyInterval),
 	}, nil
 }
 

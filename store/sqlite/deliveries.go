@@ -39,7 +39,7 @@ SELECT id, event_id, COALESCE((SELECT name FROM waybill_event WHERE id = event_i
 )
 
 func (d *database) Deliveries(ctx context.Context, filter store.Filter) ([]store.Delivery, error) {
-	query, args := deliveriesQuery(filter, deliveryConditions(filter), newestFirst)
+	query, args := deliveriesQuery(filter, d.deliveryConditions(filter), newestFirst)
 	return find(ctx, d, "read deliveries", scan.Delivery, query, args...)
 }
 
@@ -79,7 +79,7 @@ func tablesOf(filter store.Filter) (tables []string) {
 }
 
 func (d *database) Matching(ctx context.Context, filter store.Filter) (matching int, err error) {
-	where := deliveryConditions(filter)
+	where := d.deliveryConditions(filter)
 	for _, table := range tablesOf(filter) {
 		query := `SELECT count(*) FROM (` + table + `)` + where.clause(``)
 		rows, err := findOne(ctx, d.searching(), "count matching deliveries", scan.One[int], query, where.args...)

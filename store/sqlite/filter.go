@@ -51,12 +51,16 @@ func (c *conditions) query(text, order string, n int) (query string, args []any)
 // limit returns the limit of a filter. Less than 0 is none, as in SQLite.
 func limit(n int) int { return cmp.Or(n, 100) }
 
-func deliveryConditions(filter store.Filter) *conditions {
+func (d *database) deliveryConditions(filter store.Filter) *conditions {
 	c := &conditions{}
 	addList(c, `id`, filter.IDs)
 	addList(c, `event_id`, filter.Events)
 	addIf(c, `EXISTS (SELECT 1 FROM waybill_event AS e WHERE e.id = event_id AND e.name = ?)`, filter.Event)
-	addIf(c, `receiver = ?`, filter.Receiver)
+	if keys := d.registry.Keys(filter.Receiver); len(keys) > 1 && keys[0] == filter.Receiver {
+		addList(c, `receiver`, keys)
+	} else {
+		addIf(c, `receiver = ?`, filter.Receiver)
+	}
 	addIf(c, `target = ?`, filter.Target)
 	if filter.Status == waybill.Failed {
 		c.add(`status = 'failed'`) // the index of failed rows needs the text
@@ -68,8 +72,20 @@ func deliveryConditions(filter store.Filter) *conditions {
 	if !filter.Since.IsZero() {
 		c.add(`due_at >= ?`, filter.Since.UnixMicro())
 	}
+	addIf(c, `(settled_at IS NULL OR settled_at >= ?)`, micros(filter.SettledSince))
+	addIf(c, `(settled_at IS NULL OR settled_at <= ?)`, micros(filter.SettledUntil))
+	if filter.Retriable {
+		c.add(`(settled_at IS NULL OR ` + hasPayload + ` AND ` + hasFreeKeys + `)`)
+	}
 	return c
 }
+
+// hasFreeKeys renames the outer id first, because the inner tables have such a column too.
+const hasFreeKeys = `NOT EXISTS (
+SELECT * FROM (SELECT id AS wanted) CROSS JOIN waybill_history AS h
+ WHERE delivery_id = wanted AND ` + isSettled + `
+   AND (EXISTS (SELECT * FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_1 WHERE unique_key_1 = h.unique_key_1)
+     OR EXISTS (SELECT * FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_2 WHERE unique_key_2 = h.unique_key_2)))`
 
 func eventConditions(filter store.EventFilter) *conditions {
 	c := &conditions{}

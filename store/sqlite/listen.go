@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,10 +13,25 @@ import (
 	"github.com/waybill-go/waybill/store/internal/fanout"
 )
 
+// Notify makes this store's relays of a lane look for due deliveries now, for example after your own
+// SQL has changed rows. An empty lane means all. With WithTx it takes effect at the commit.
+// Relays of other processes find changed rows by polling.
+func (s *Store) Notify(ctx context.Context, lane string) error {
+	err := s.db.step(ctx, func(*step) error {
+		s.db.notifier.add(lane, true)
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("notify the relays: %w", err)
+	}
+	return nil
+}
+
 // notifier brings notifications from a commit to the listeners of this process.
 type notifier struct {
 	listeners fanout.Listeners
 	committed chan struct{} // signals a commit that made rows due
+	interval  time.Duration // of the watch
 
 	mu    sync.Mutex
 	open  bool            // a transaction of the pool has the write lock
@@ -23,8 +39,9 @@ type notifier struct {
 	due   map[string]bool // lanes with old rows that are due, because the watch finds only new ones
 }
 
-func newNotifier() *notifier {
-	return &notifier{committed: make(chan struct{}, 1), lanes: map[string]bool{}, due: map[string]bool{}}
+func newNotifier(interval time.Duration) *notifier {
+	interval = max(cmp.Or(interval, watchEvery), time.Millisecond)
+	return &notifier{interval: interval, committed: make(chan struct{}, 1), lanes: map[string]bool{}, due: map[string]bool{}}
 }
 
 func (n *notifier) begin() {
@@ -81,7 +98,7 @@ func (d *database) notifyAtCommit(receivers map[string]bool, old bool) {
 }
 
 // Listen calls notify once after each commit on this store's pool that made rows of the lane
-// due, and within 50 ms after other connections have added some.
+// due, and within Options.NotifyInterval after other connections have added some.
 func (d *database) Listen(ctx context.Context, lane string, notify func()) error {
 	if d.bound != nil {
 		return store.ErrNoNotifications // no other process sees the transaction
@@ -99,7 +116,7 @@ func (d *database) listen(ctx context.Context, notify func(lane string)) error {
 		return err
 	}
 	defer watch.close()
-	ticker := time.NewTicker(watchEvery)
+	ticker := time.NewTicker(d.notifier.interval)
 	defer ticker.Stop()
 	for notify(""); ; {
 		select {

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 const hasPayload = `EXISTS (SELECT * FROM waybill_event AS e WHERE e.id = event_id AND payload IS NOT NULL)`
@@ -25,30 +27,26 @@ SELECT delivery_id, event_id, receiver, target, target_digest, max_attempts, ?1,
 
 	markRetriedSQL = `UPDATE waybill_history SET retried_at = ?1 WHERE delivery_id = ?2 AND ` + isSettled
 
-	skipBackoffSQL = `UPDATE waybill_delivery SET available_at = ?1 WHERE id = ?2 AND status = 'pending'`
+	skipBackoffSQL = `UPDATE waybill_delivery SET available_at = ?1, due_at = min(due_at, ?1) WHERE id = ?2 AND status = 'pending'`
 )
 
 func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) {
 	filter.Status = cmp.Or(filter.Status, waybill.Failed)
 	return write(ctx, d, "retry deliveries", func(s *step) (retried int, err error) {
-		where, change := deliveryConditions(filter), oweAgainSQL
+		where := d.deliveryConditions(filter)
 		if filter.Status == waybill.Pending { // one that was never due keeps its time
-			where.add(`available_at > ? AND due_at <= ?`, s.now, s.now)
-			change = skipBackoffSQL
+			where.add(`available_at > ? AND (due_at <= ? OR ?)`, s.now, s.now, filter.Early)
 		} else { // one without its payload would take the place of another one
 			where.add(hasPayload)
 		}
 		found, err := s.deliveries(filter, where, oldestFirst)
 		receivers := map[string]bool{}
 		for _, delivery := range found {
-			rows, err := s.change(change, s.now, delivery.ID)
-			if err == nil && rows > 0 && filter.Status.Settled() {
-				_, err = s.change(markRetriedSQL, s.now, delivery.ID)
-			}
+			changed, err := s.retryDelivery(delivery, filter.Early)
 			if err != nil {
 				return 0, fmt.Errorf("delivery %d: %w", delivery.ID, err)
 			}
-			if rows > 0 {
+			if changed {
 				retried++
 				receivers[delivery.Receiver] = true
 			}
@@ -56,4 +54,30 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 		d.notifyAtCommit(receivers, true)
 		return retried, err
 	})
+}
+
+func (s *step) retryDelivery(delivery store.Delivery, early bool) (changed bool, err error) {
+	switch {
+	case !delivery.Status.Settled():
+		rows, err := s.change(skipBackoffSQL, s.now, delivery.ID)
+		return rows > 0, err
+	case early, !delivery.DueAt.After(delivery.SettledAt): // also if the clock was set back
+		return s.oweAgain(delivery.ID, s.now)
+	}
+	return s.oweAgain(delivery.ID, max(s.now, delivery.DueAt.UnixMicro()))
+}
+
+func (s *step) oweAgain(id, dueAt int64) (changed bool, err error) {
+	rows, err := s.change(oweAgainSQL, dueAt, id)
+	if err == nil && rows > 0 {
+		_, err = s.change(markRetriedSQL, s.now, id)
+	}
+	return rows > 0, err
+}
+
+// RetryTimes returns when each settled attempt of a delivery was replaced, oldest first. Package ops uses it.
+func (d *database) RetryTimes(ctx context.Context, delivery int64) ([]time.Time, error) {
+	const text = `SELECT retried_at FROM waybill_history WHERE delivery_id = ? AND retried_at IS NOT NULL ORDER BY id`
+	read := func(r scan.Row, at *time.Time) error { return r.Scan(scan.Time(at)) }
+	return find(ctx, d, "read the times of retries", read, text, delivery)
 }

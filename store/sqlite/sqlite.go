@@ -33,6 +33,9 @@ type Options struct {
 	Namespace string
 	// Timeout limits each call. Defaults to 10s. Open may take as long in any case.
 	Timeout time.Duration
+	// NotifyInterval is how often relays look for new deliveries of other processes. Commits on
+	// Store.DB notify at once. Defaults to 50ms, and is at least 1ms.
+	NotifyInterval time.Duration
 	// Keep is how long relays keep events and their history after the last delivery has settled.
 	// The shortest time of all programs applies. Defaults to 30 days. A negative Keep deletes nothing.
 	Keep   time.Duration

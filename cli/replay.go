@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func (a *app) replayCommand() *cobra.Command {
+	var r replay
+	cmd := &cobra.Command{
+		Use:   "replay EVENT… | replay --receiver KEY [EVENT…] | replay --all-receivers",
+		Short: "Create the deliveries that receivers have missed",
+		Long: `Create the deliveries that receivers have missed, for example because they are new.
+
+The command looks at all recorded events, or at those that the ids and flags select. With
+ids and no --receiver it takes all receivers. It skips events for which the receiver has a
+delivery, unless you add --new-targets or --reopen. It never changes an owed delivery.
+
+A scheduled delivery is due as if it had been fired with its event. --limit never splits
+a receiver's targets of one event.
+
+Receivers that are declared in Go need the program that declares them.`,
+		Example: `  bridge replay --receiver audit.log --since 7d
+  bridge replay --receiver audit.log --event-name order.placed --dry-run
+  bridge replay --reopen 41 42`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if r.Events.IDs, err = parseIDs(args); err != nil {
+				return err
+			}
+			if err := r.check(); err != nil {
+				return err
+			}
+			return a.withStore(cmd, func(st store.Store) error { return r.run(cmd, st) })
+		},
+	}
+	flags := cmd.Flags()
+	flags.Func("receiver", "`key` of a receiver; repeat the flag for several", func(key string) error {
+		if key == "" {
+			return errors.New("the value is empty")
+		}
+		r.Receivers = append(r.Receivers, key)
+		return nil
+	})
+	flags.BoolVar(&r.all, "all-receivers", false, "take all receivers that this program declares")
+	flags.Func("event-name", "only events with this `name`", once(&r.Events.Name))
+	flags.Func("since", "only events that were recorded since this `time`, as in 90m, 2d or 06:33 (UTC)", sinceTime(&r.Events.Since))
+	flags.BoolVar(&r.NewTargets, "new-targets", false, "also reach targets that were added after the event")
+	flags.BoolVar(&r.Reopen, "reopen", false, "also send succeeded, failed and cancelled deliveries again; includes --new-targets")
+	flags.BoolVar(&r.Early, "early", false, "make deliveries due now, also if they are scheduled for later")
+	r.addFlags(cmd, "deliveries")
+	return cmd
+}
+
+type replay struct {
+	action
+	ops.ReplayRequest
+	all bool
+}
+
+func (r *replay) check() error {
+	switch {
+	case r.all && r.Receivers != nil:
+		return usagef("use --receiver or --all-receivers, not both")
+	case !r.all && r.Receivers == nil && r.Events.IDs == nil:
+		return usagef("name the receiver with --receiver, name events, or use --all-receivers")
+	case r.Reopen && r.Events.IDs == nil && r.Events.Name == "" && r.Events.Since.IsZero():
+		return usagef("--reopen would send every recorded event again: name events, or use --event-name or --since")
+	}
+	return nil
+}
+
+func (r *replay) run(cmd *cobra.Command, st store.Store) error {
+	var did ops.Replayed
+	r.done = "replayed"
+	r.question = func(string) string {
+		text := count(did.Added) + " missed deliveries"
+		if len(r.Receivers) == 1 {
+			text += ofReceiver(r.Receivers[0])
+		}
+		if text += " will be created"; r.Reopen {
+			text += ", and " + count(did.Reopened) + " settled ones will be sent again"
+		}
+		return text + r.alsoEarly()
+	}
+	r.change = func(ctx context.Context, limit int, action ops.Action) (_ int, err error) {
+		r.Events.Limit = limit
+		did, err = ops.ReplayAll(ctx, st, r.ReplayRequest, action)
+		return did.Added + did.Reopened, err
+	}
+	changed, err := r.action.run(cmd)
+	if r.Reopen && (err == nil || changed > 0) {
+		fmt.Fprintf(cmd.OutOrStdout(), "added: %d\nreopened: %d\n", did.Added, did.Reopened)
+	}
+	if err != nil {
+		return err
+	}
+	for _, receiver := range r.Receivers {
+		why := func(id int64) (string, error) { return ops.NotReplayed(cmd.Context(), st, receiver, id) }
+		if err := explainIDs(cmd, "event", r.Events.IDs, changed, why); err != nil {
+			return err
+		}
+	}
+	if changed == 0 && r.Receivers == nil && !r.Reopen {
+		fmt.Fprintln(cmd.OutOrStdout(), "add --reopen to send settled deliveries again")
+	}
+	return nil
+}

@@ -1,0 +1,173 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/store"
+)
+
+// replay is a call of ReplayAll.
+type replay struct {
+	ReplayRequest
+	batches
+	action  Action
+	left    int // until the limit is reached
+	did     Replayed
+	found   Set
+	skipped store.SkippedError
+}
+
+// replay takes the announced events, the named ones or all.
+func (r *replay) replay(ctx context.Context) error {
+	var ids []int64
+	switch {
+	case r.action.Set.filled():
+		r.Events.Since = time.Time{} // "the last hour" has moved since the question
+		for _, m := range r.action.Set.among(r.Events.IDs) {
+			ids = append(ids, m.id)
+		}
+	case r.Events.IDs != nil:
+		ids = slices.Sorted(slices.Values(r.Events.IDs))
+	default:
+		return r.all(ctx)
+	}
+	for batch := range slices.Chunk(slices.Compact(ids), batchSize) {
+		r.toReceivers(ctx, batch)
+	}
+	return r.err()
+}
+
+// all looks at the events in the order of their ids. It omits those after its start, because its
+// own records and deliveries cause new ones.
+func (r *replay) all(ctx context.Context) error {
+	newest, err := idBefore(ctx, r.store, time.UnixMicro(math.MaxInt64))
+	if err != nil {
+		return err
+	}
+	after := r.Events.After
+	if !r.Events.Since.IsZero() {
+		// Ids grow with time, except in transactions that were open for long.
+		start, err := idBefore(ctx, r.store, r.Events.Since.Add(-24*time.Hour))
+		if err != nil {
+			return err
+		}
+		after = max(after, start)
+	}
+	for r.left > 0 && r.ended == nil {
+		next, err := r.store.Events(ctx, store.EventFilter{After: after, Before: r.Events.Before, Limit: 1, NoPayload: true})
+		if err != nil {
+			return err
+		}
+		if len(next) == 0 || next[0].ID > newest {
+			break
+		}
+		ids := make([]int64, min(batchSize, newest-next[0].ID+1))
+		for i := range ids {
+			ids[i] = next[0].ID + int64(i)
+		}
+		r.toReceivers(ctx, ids)
+		after = ids[len(ids)-1]
+	}
+	return r.err()
+}
+
+// toReceivers uses a transaction for each receiver, so that one at fault does not stop the others.
+func (r *replay) toReceivers(ctx context.Context, events []int64) {
+	for _, receiver := range r.Receivers {
+		if r.ended == nil {
+			r.change = func(ctx context.Context, ids []int64) error { return r.batch(ctx, receiver, ids) }
+			r.try(ctx, events)
+		}
+	}
+}
+
+// batch replays the events with these ids, if they match the filter.
+func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error {
+	if r.left <= 0 {
+		return nil
+	}
+	record := &recorded{Action: "replay", Filter: r.recordedFilter(receiver, ids), Early: r.action.Early}
+	filter := r.Events
+	filter.IDs, filter.Limit, filter.Replay = ids, r.left, r.options(receiver)
+	found := r.found // counts only if the batch succeeds
+	filter.Replay.Changed = func(d store.ReplayedDelivery) {
+		if !d.SettledAt.IsZero() {
+			record.Reopened++
+		}
+		if set := r.action.Set; set != nil && !set.filled() {
+			found.add(replayedMember(receiver, d), d.SettledAt)
+		}
+	}
+	skipped := &store.SkippedError{}
+	err := r.action.batch(ctx, r.store, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+		if record.Deliveries, err = in.Replay(ctx, receiver, filter); errors.As(err, &skipped) {
+			err = nil
+		}
+		if record.Deliveries == 0 {
+			return nil, err
+		}
+		return record, err
+	})
+	if err != nil {
+		return err
+	}
+	r.found, r.left = found, r.left-record.Deliveries
+	r.did.Added += record.Deliveries - record.Reopened
+	r.did.Reopened += record.Reopened
+	for _, event := range skipped.Events {
+		r.skipped.Add(event, skipped.Err)
+	}
+	return nil
+}
+
+func (r *replay) options(receiver string) store.ReplayOptions {
+	options := store.ReplayOptions{NewTargets: r.NewTargets, Reopen: r.Reopen, Early: r.action.Early, DryRun: r.action.DryRun}
+	if set := r.action.Set; set.filled() {
+		options.Choose = func(d store.ReplayedDelivery) bool { return set.has(replayedMember(receiver, d), d.SettledAt) }
+	}
+	return options
+}
+
+func replayedMember(receiver string, d store.ReplayedDelivery) member {
+	return member{d.Event, tagOf(fmt.Sprintf("%q %q %t", receiver, d.Target, d.SettledAt.IsZero()))}
+}
+
+// recordedFilter describes a batch. It lists the ids only if the operator named them.
+func (r *replay) recordedFilter(receiver string, ids []int64) replayFilter {
+	filter := r.Events
+	if filter.IDs != nil {
+		filter.IDs = ids
+	} else {
+		filter.After, filter.Before = ids[0]-1, ids[len(ids)-1]+1
+	}
+	return replayFilter{receiver, filter}
+}
+
+type replayFilter struct {
+	Receiver string `json:"receiver"`
+	store.EventFilter
+}
+
+// idBefore returns the id of the last event before a time, or one near it, because the ids of
+// long transactions are not in the order of their times.
+func idBefore(ctx context.Context, st store.Store, since time.Time) (int64, error) {
+	low, high := int64(0), int64(math.MaxInt64)
+	for low < high {
+		middle := low + (high-low)/2
+		next, err := st.Events(ctx, store.EventFilter{After: middle, Limit: 1, NoPayload: true})
+		switch {
+		case err != nil:
+			return 0, err
+		case len(next) == 0 || !next[0].RecordedAt.Before(since):
+			high = middle
+		default:
+			low = next[0].ID
+		}
+	}
+	return low, nil
+}

@@ -1,0 +1,161 @@
+package ops
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"compress/zlib"
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/store"
+)
+
+// Set binds an action to the question before it. Give a new Set to the dry run, which fills it, and
+// then to the action. That changes only the members, and only if they still have the announced status.
+type Set struct {
+	action  uint32    // the tag of its name; 0 until the set is filled
+	until   time.Time // what settled later is no member
+	members []member  // sorted
+}
+
+// member is a delivery with the tag of its status. In a replay it is an event with the tag of a
+// receiver and a target. A prune has no members, because its time selects the events.
+type member struct {
+	id  int64
+	tag uint32
+}
+
+func tagOf[T ~string](text T) uint32 { return crc32.ChecksumIEEE([]byte(text)) }
+
+func (m member) compare(other member) int {
+	return cmp.Or(cmp.Compare(m.id, other.id), cmp.Compare(m.tag, other.tag))
+}
+
+// Len returns how many deliveries the dry run has announced.
+func (s *Set) Len() int {
+	if s == nil {
+		return 0
+	}
+	return len(s.members)
+}
+
+func (s *Set) filled() bool { return s != nil && s.action != 0 }
+
+// check refuses the set of another action.
+func (s *Set) check(action string) error {
+	if s.filled() && s.action != tagOf(action) {
+		return errors.New("the set is from another action: repeat the dry run")
+	}
+	return nil
+}
+
+func (s *Set) add(m member, settledAt time.Time) {
+	s.members = append(s.members, m)
+	if settledAt.After(s.until) {
+		s.until = settledAt
+	}
+}
+
+// fill keeps what an action has found, unless s is nil or filled.
+func (s *Set) fill(action string, found Set) {
+	if s != nil && !s.filled() {
+		*s = Set{tagOf(action), found.until, slices.SortedFunc(slices.Values(found.members), member.compare)}
+	}
+}
+
+func (s *Set) has(m member, settledAt time.Time) bool {
+	_, found := slices.BinarySearchFunc(s.members, m, member.compare)
+	return found && !settledAt.After(s.until)
+}
+
+// among returns the members with one of the ids. Nil means all.
+func (s *Set) among(ids []int64) []member {
+	sorted := slices.Sorted(slices.Values(ids))
+	return slices.DeleteFunc(slices.Clone(s.members), func(m member) bool {
+		_, found := slices.BinarySearch(sorted, m.id)
+		return ids != nil && !found
+	})
+}
+
+// asOf returns the database's time at the question, or now if there was none.
+func (a Action) asOf(ctx context.Context, st store.Store, action string) (time.Time, error) {
+	if a.Set.filled() {
+		return a.Set.until, a.Set.check(action)
+	}
+	now, err := st.Now(ctx)
+	if err == nil {
+		a.Set.fill(action, Set{until: now})
+	}
+	return now, err
+}
+
+// String returns a text for forms and URLs, which ParseSet reads in any process. It is empty until the
+// set is filled.
+func (s *Set) String() string {
+	if !s.filled() {
+		return ""
+	}
+	plain := binary.AppendVarint(binary.AppendVarint(nil, s.until.UnixMicro()), int64(s.action))
+	var last int64
+	for _, m := range s.members { // differences compress well
+		plain = binary.AppendVarint(binary.AppendVarint(plain, m.id-last), int64(m.tag))
+		last = m.id
+	}
+	var packed bytes.Buffer
+	w := zlib.NewWriter(&packed)
+	w.Write(plain) // a buffer cannot fail
+	w.Close()
+	return base64.RawURLEncoding.EncodeToString(packed.Bytes())
+}
+
+// maxParsedSet limits the memory that a short text can ask for.
+const maxParsedSet = 5_000_000
+
+var errDamagedSet = errors.New("the set is damaged: repeat the dry run, and pass its set unchanged")
+
+// ParseSet reads the text of Set.String, with at most 5 million deliveries.
+func ParseSet(text string) (*Set, error) {
+	unpacked, err := zlib.NewReader(base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(text)))
+	if err != nil {
+		return nil, errDamagedSet
+	}
+	plain := bufio.NewReader(unpacked)
+	until, action, err := readTagged(plain)
+	if err != nil || action == 0 {
+		return nil, errDamagedSet
+	}
+	set := &Set{action: action, until: time.UnixMicro(until).UTC()}
+	for id := int64(0); set.Len() <= maxParsedSet; {
+		step, tag, err := readTagged(plain)
+		if errors.Is(err, io.EOF) && slices.IsSortedFunc(set.members, member.compare) {
+			return set, nil
+		}
+		if err != nil {
+			return nil, errDamagedSet
+		}
+		id += step
+		set.members = append(set.members, member{id, tag})
+	}
+	return nil, fmt.Errorf("the set has more than %d deliveries: select fewer, or use the command line", maxParsedSet)
+}
+
+func readTagged(r io.ByteReader) (int64, uint32, error) {
+	number, err := binary.ReadVarint(r)
+	if err != nil {
+		return 0, 0, err
+	}
+	tag, err := binary.ReadVarint(r)
+	if err != nil {
+		return 0, 0, errDamagedSet
+	}
+	return number, uint32(tag), nil
+}
