@@ -79,7 +79,7 @@ func (s *Secrets) Hide(text string) string {
 		if !secret[i] {
 			hidden.WriteByte(text[i])
 		} else if i == 0 || !secret[i-1] {
-			hidden.WriteString("[hidden]")
+			hidden.WriteString(Hidden)
 		}
 	}
 	return hidden.String()
