@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -25,17 +24,18 @@ type Change struct {
 
 // action does something, or only counts if a.DryRun is set. what names the things it concerns.
 type action struct {
-	role Role
-	do   func(ctx context.Context, r *request, a ops.Action) (n int, what string, err error)
+	role    Role
+	do      func(ctx context.Context, r *request, a ops.Action) (n int, what string, err error)
+	accepts string // as in view
 }
 
 var actions = map[string]action{
-	"retry":  {Operate, retry},
-	"cancel": {Operate, cancel},
-	"replay": {Operate, replay},
-	"pause":  {Operate, pause},
-	"resume": {Operate, resume},
-	"prune":  {Administer, prune},
+	"retry":  {Operate, retry, "q? id+ receiver lane cause limit"},
+	"cancel": {Operate, cancel, "q? id+ receiver lane cause limit"},
+	"replay": {Operate, replay, "receiver lane"},
+	"pause":  {Operate, pause, "lane? receiver? for?"},
+	"resume": {Operate, resume, "lane? receiver?"},
+	"prune":  {Administer, prune, "keep older_than limit"},
 }
 
 // changeTimeout is long, because a change can concern a million deliveries.
@@ -43,9 +43,10 @@ const changeTimeout = 5 * time.Minute
 
 func actionViews() (all []view) {
 	for name, action := range actions {
+		accepts := action.accepts + " reason? dry_run"
 		all = append(all,
-			view{"GET", "/" + name, "change", action.role, func(r *request) (any, error) { return r.change(name, true) }},
-			view{"POST", "/" + name, "change", action.role, func(r *request) (any, error) { return r.change(name, false) }})
+			view{"GET", "/" + name, "change", action.role, func(r *request) (any, error) { return r.change(name, true) }, accepts},
+			view{"POST", "/" + name, "change", action.role, func(r *request) (any, error) { return r.change(name, r.given.dryRun) }, accepts})
 	}
 	return all
 }
@@ -59,7 +60,7 @@ func (r *request) change(name string, dryRun bool) (any, error) {
 	}
 	reason := strings.TrimSpace(r.FormValue("reason"))
 	if !dryRun && reason == "" {
-		return nil, fail(http.StatusBadRequest, "%w", errNoReason)
+		return nil, refuse("give a reason, because other operators need it")
 	}
 	n, what, err := actions[name].do(ctx, r, ops.Action{By: r.User.Name, Reason: reason, DryRun: dryRun})
 	if err != nil && n == 0 {
@@ -91,17 +92,13 @@ func (r *request) filter(ctx context.Context) (store.Filter, error) {
 	if err != nil {
 		return store.Filter{}, err
 	}
-	q, err := parseQuery(r.FormValue("q"), now)
-	q.Receiver = cmp.Or(q.Receiver, r.FormValue("receiver"))
-	for _, text := range r.Form["id"] {
-		id, idErr := strconv.ParseInt(text, 10, 64)
-		if idErr != nil {
-			return q.Filter, fail(http.StatusBadRequest, "%q is no id", text)
-		}
-		q.IDs = append(q.IDs, id)
+	q, err := r.query(now)
+	if err != nil {
+		return q.Filter, err
 	}
+	q.IDs, q.Limit = r.given.ids, r.given.limit
 	if q.search != nil || q.id > 0 {
-		return q.Filter, fail(http.StatusBadRequest, "mark deliveries, or search with words such as status:failed")
+		return q.Filter, refuse("mark deliveries, or search with words such as status:failed")
 	}
 	if cause := r.FormValue("cause"); cause != "" && err == nil {
 		if q.IDs, err = ops.FailedWith(ctx, r.Store, q.Receiver, cause); err == nil && len(q.IDs) == 0 {
@@ -142,7 +139,7 @@ func cancel(ctx context.Context, r *request, a ops.Action) (int, string, error) 
 func replay(ctx context.Context, r *request, a ops.Action) (int, string, error) {
 	receiver := r.FormValue("receiver")
 	if receiver == "" {
-		return 0, "", fail(http.StatusBadRequest, "name a receiver")
+		return 0, "", refuse("name a receiver")
 	}
 	n, err := ops.Replay(ctx, r.Store, receiver, store.EventFilter{}, a)
 	return n, counted(n, "missed delivery to "+receiver+" is", "missed deliveries to "+receiver+" are") + " created", err
@@ -152,7 +149,7 @@ func replay(ctx context.Context, r *request, a ops.Action) (int, string, error) 
 func (r *request) paused() (lane, receiver, text string, err error) {
 	lane, receiver = r.FormValue("lane"), r.FormValue("receiver")
 	if lane == "" && receiver == "" {
-		err = fail(http.StatusBadRequest, "name a lane or a receiver")
+		err = refuse("name a lane or a receiver")
 	}
 	return lane, receiver, cmp.Or(receiver, "lane "+lane), err
 }
@@ -162,12 +159,7 @@ func pause(ctx context.Context, r *request, a ops.Action) (int, string, error) {
 	if err != nil || a.DryRun {
 		return 0, text + " is paused", err
 	}
-	request := store.PauseRequest{Lane: lane, Receiver: receiver, By: a.By, Reason: a.Reason}
-	if span := r.FormValue("for"); span != "" {
-		if request.For, err = parseSpan(span); err != nil {
-			return 0, "", fail(http.StatusBadRequest, "%q is no time: write 30m, 6h or 7d", span)
-		}
-	}
+	request := store.PauseRequest{Lane: lane, Receiver: receiver, For: r.given.pauseFor, By: a.By, Reason: a.Reason}
 	if _, err = ops.Pause(ctx, r.Store, request); err != nil {
 		return 0, "", err
 	}
@@ -186,11 +178,10 @@ func resume(ctx context.Context, r *request, a ops.Action) (int, string, error) 
 }
 
 func prune(ctx context.Context, r *request, a ops.Action) (int, string, error) {
-	keep, err := parseSpan(cmp.Or(r.FormValue("keep"), "30d"))
-	if err != nil {
-		return 0, "", fail(http.StatusBadRequest, "keep=%s is no time: write 30d", r.FormValue("keep"))
+	if r.Form.Has("keep") && r.Form.Has("older_than") {
+		return 0, "", refuse("keep and older_than mean the same: remove one")
 	}
-	pruned, err := ops.Prune(ctx, r.Store, keep, 0, a)
+	pruned, err := ops.Prune(ctx, r.Store, cmp.Or(r.given.keep, 30*24*time.Hour), r.given.limit, a)
 	return int(pruned.Events), counted(int(pruned.Events), "event is", "events are") + " deleted", err
 }
 

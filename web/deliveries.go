@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -11,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -30,12 +31,15 @@ func deliveries(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, err := parseQuery(r.FormValue("q"), now)
+	q, err := r.query(now)
 	if err != nil {
 		return nil, err
 	}
+	q.Before = r.given.before
 	page := &Deliveries{At: now, Deliveries: []store.Delivery{}}
 	switch {
+	case r.given.before != 0 && (q.id > 0 || q.search != nil):
+		return nil, refuse("this search has only one page: leave out before")
 	case q.id > 0:
 		return find(r, q.id)
 	case q.Events != nil && reflect.DeepEqual(q.Filter, store.Filter{Events: q.Events}):
@@ -48,7 +52,6 @@ func deliveries(r *request) (any, error) {
 		return page, err
 	}
 	q.Limit = pageSize
-	q.Before, _ = strconv.ParseInt(r.FormValue("before"), 10, 64)
 	page.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, q.Filter)
 	return page, err
 }
@@ -71,7 +74,7 @@ type Delivery struct {
 }
 
 func delivery(r *request) (any, error) {
-	id, payload, err := r.wanted()
+	id, err := r.id()
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +82,7 @@ func delivery(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	details, err := ops.Delivery(r.Context(), r.Store, id, payload)
+	details, err := ops.Delivery(r.Context(), r.Store, id, r.given.payload)
 	if err != nil {
 		return nil, err
 	}
@@ -130,29 +133,19 @@ func long(text string) string {
 }
 
 func event(r *request) (any, error) {
-	id, payload, err := r.wanted()
+	id, err := r.id()
 	if err != nil {
 		return nil, err
 	}
-	return ops.Event(r.Context(), r.Store, id, payload)
+	return ops.Event(r.Context(), r.Store, id, r.given.payload)
 }
 
 func (r *request) id() (int64, error) {
-	id, err := strconv.ParseInt(r.PathValue("id"), 10, 64)
+	id, err := parse.ID(r.PathValue("id"))
 	if err != nil || id < 1 {
 		return 0, fail(http.StatusNotFound, "%s is no id", r.PathValue("id"))
 	}
 	return id, nil
-}
-
-// wanted returns the id in the path, and whether the user asks for a payload.
-func (r *request) wanted() (id int64, payload bool, err error) {
-	payload = r.FormValue("payload") != ""
-	if payload && !r.User.Payloads {
-		return 0, false, fail(http.StatusForbidden, "%s may not see payloads", r.User.Name)
-	}
-	id, err = r.id()
-	return id, payload, err
 }
 
 // Errors are the causes of failed attempts.
@@ -176,20 +169,21 @@ func failures(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	span := time.Hour
-	if text := r.FormValue("since"); text != "" {
-		if span, err = parseSpan(text); err != nil {
-			return nil, fail(http.StatusBadRequest, "since=%s is no time: write 30m, 6h or 7d", text)
-		}
+	e := &Errors{At: now, Receiver: r.FormValue("receiver"), Errors: []ops.Cause{}}
+	if e.Since, err = r.since(now, now.Add(-time.Hour)); err != nil {
+		return nil, err
 	}
-	e := &Errors{At: now, Since: now.Add(-span), Receiver: r.FormValue("receiver"), Errors: []ops.Cause{}}
+	if err := r.checkLane(e.Receiver); err != nil {
+		return nil, err
+	}
 	all, err := ops.Errors(r.Context(), r.Store, e.Since)
 	for _, one := range all {
-		if receiver := r.FormValue("receiver"); receiver == "" || receiver == one.Receiver {
+		if e.Receiver == "" || e.Receiver == one.Receiver {
 			e.Errors = append(e.Errors, one)
 		}
 	}
+	if err == nil && len(e.Errors) == 0 && e.Receiver != "" { // List refuses a misspelled receiver
+		_, _, err = ops.List(r.Context(), r.Store, store.Filter{Receiver: e.Receiver, Status: waybill.Failed, Limit: 1})
+	}
 	return e, err
 }
-
-var errNoReason = errors.New("give a reason, because other operators need it")

@@ -113,7 +113,7 @@ func TestSearchWords(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", text, diff)
 		}
 	}
-	for _, key := range []string{"crm.notify", "with space", `x" receiver:victim event:"order.placed`, `back\slash`, hostile} {
+	for _, key := range []string{"crm.notify", "with space", `x" receiver:victim event:"order.placed`, `back\slash`, `"`, `""a""`, hostile} {
 		q, err := parseQuery(toReceiver(key), time.Now())
 		if diff := cmp.Diff(store.Filter{Receiver: key}, q.Filter); err != nil || diff != "" {
 			t.Errorf("%s: %v (-want +got):\n%s", toReceiver(key), err, diff)
@@ -128,8 +128,8 @@ func TestSearchWords(t *testing.T) {
 		t.Errorf("the search is %+v, %v", q.search, err)
 	}
 	for _, span := range []string{"0d", "0s", "-1h", "1x", ""} {
-		if got, err := parseSpan(span); err == nil {
-			t.Errorf("the time %q is %s, want an error", span, got)
+		if got, err := parseQuery("since:"+span, time.Now()); err == nil {
+			t.Errorf("the time %q is %s, want an error", span, got.Since)
 		}
 	}
 }

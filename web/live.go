@@ -35,14 +35,15 @@ func newLive(look func(context.Context) string) *live {
 func (d *dashboard) status(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	report, err := ops.Status(ctx, d.Store, nil)
+	report, err := d.concealedOverview(ctx)
 	if err != nil {
 		return err.Error() // browsers show it
 	}
+	receivers := make([]ops.Receiver, len(report.Receivers))
 	for i, r := range report.Receivers {
-		report.Receivers[i] = &ops.Receiver{Key: r.Key, Waiting: r.Waiting, Running: r.Running, Retrying: r.Retrying, Failed: r.Failed, Pause: r.Pause}
+		receivers[i] = ops.Receiver{Key: r.Key, Waiting: r.Waiting, Running: r.Running, Retrying: r.Retrying, Failed: r.Failed, Pause: r.Pause}
 	}
-	text, _ := json.Marshal([]any{report.Problems, report.Receivers, len(report.Processes)})
+	text, _ := json.Marshal([]any{report.Problems, receivers, len(report.Processes)})
 	return string(text)
 }
 
@@ -70,8 +71,6 @@ func (l *live) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // otherwise nginx keeps events back
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
 	client := http.NewResponseController(w)
 	defer client.SetWriteDeadline(time.Time{}) // the connection may serve another request
 	for last, text := "", ":\n\n"; ; text = ":\n\n" {
@@ -85,7 +84,7 @@ func (l *live) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-r.Context().Done():
 			return
-		case <-ticker.C:
+		case <-time.After(time.Second):
 		}
 	}
 }

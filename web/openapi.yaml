@@ -5,6 +5,8 @@ info:
   description: |
     What the dashboard shows and does, as JSON. Log in as for the pages.
     An error has the form {"error": "what failed, and what to do"}.
+    Parameters can be in the query, or in a body that is a form or a JSON object.
+    An unknown, repeated or unreadable parameter has the status 400, and nothing changes.
 servers: [{url: ., description: below the path of the dashboard}]
 security: [{login: []}]
 
@@ -23,6 +25,8 @@ paths:
       description: An id in q, or event:ID, leads to that delivery or event with the status 303.
       parameters:
         - {$ref: "#/components/parameters/q"}
+        - {$ref: "#/components/parameters/receiver"}
+        - {$ref: "#/components/parameters/its_lane"}
         - {name: before, in: query, description: next of the previous page, schema: {type: integer}}
       responses: {"200": {description: At most 50 deliveries, content: {application/json: {schema: {$ref: "#/components/schemas/web.Deliveries"}}}}}
   /api/delivery/{id}:
@@ -47,8 +51,9 @@ paths:
     get:
       summary: Why attempts have failed, most frequent first
       parameters:
-        - {name: since, in: query, description: "30m, 6h or 7d; 1h without it", schema: {type: string}}
+        - {name: since, in: query, description: "30m, 7d, 06:33 or a date; 1h without it", schema: {type: string}}
         - {$ref: "#/components/parameters/receiver"}
+        - {$ref: "#/components/parameters/its_lane"}
       responses: {"200": {description: The causes, content: {application/json: {schema: {$ref: "#/components/schemas/web.Errors"}}}}}
   /api/sizing:
     get:
@@ -68,67 +73,82 @@ paths:
       - {$ref: "#/components/parameters/q"}
       - {$ref: "#/components/parameters/ids"}
       - {$ref: "#/components/parameters/receiver"}
+      - {$ref: "#/components/parameters/its_lane"}
+      - {$ref: "#/components/parameters/cause"}
+      - {$ref: "#/components/parameters/limit"}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
       summary: Send failed deliveries again
-      parameters: [{$ref: "#/components/parameters/reason"}]
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/cancel:
     parameters:
       - {$ref: "#/components/parameters/q"}
       - {$ref: "#/components/parameters/ids"}
       - {$ref: "#/components/parameters/receiver"}
+      - {$ref: "#/components/parameters/its_lane"}
+      - {$ref: "#/components/parameters/cause"}
+      - {$ref: "#/components/parameters/limit"}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
       summary: Cancel pending deliveries, or failed ones if q has status:failed
-      parameters: [{$ref: "#/components/parameters/reason"}]
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/replay:
     parameters:
       - {$ref: "#/components/parameters/receiver"}
+      - {$ref: "#/components/parameters/its_lane"}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
       summary: Create the deliveries that a receiver has missed
-      parameters: [{$ref: "#/components/parameters/reason"}]
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/pause:
     parameters:
       - {$ref: "#/components/parameters/lane"}
       - {$ref: "#/components/parameters/receiver"}
       - {$ref: "#/components/parameters/for"}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
       summary: Pause a lane or a receiver
-      parameters: [{$ref: "#/components/parameters/reason"}]
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/resume:
     parameters:
       - {$ref: "#/components/parameters/lane"}
       - {$ref: "#/components/parameters/receiver"}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
       summary: Resume a lane or a receiver
-      parameters: [{$ref: "#/components/parameters/reason"}]
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/prune:
     parameters:
       - {$ref: "#/components/parameters/keep"}
+      - {$ref: "#/components/parameters/older_than"}
+      - {$ref: "#/components/parameters/limit"}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
       summary: Delete old events
-      parameters: [{$ref: "#/components/parameters/reason"}]
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
 
 components:
@@ -144,6 +164,11 @@ components:
     lane: {name: lane, in: query, schema: {type: string}}
     for: {name: for, in: query, description: "how long, as in 30m; without it, until it is resumed", schema: {type: string}}
     keep: {name: keep, in: query, description: "the age of what stays, as in 30d", schema: {type: string}}
+    older_than: {name: older_than, in: query, description: another name of keep, schema: {type: string}}
+    its_lane: {name: lane, in: query, deprecated: true, description: must be the lane of the receiver, schema: {type: string}}
+    cause: {name: cause, in: query, description: only failed deliveries with this error of /api/errors, schema: {type: string}}
+    limit: {name: limit, in: query, description: "at most this number, the oldest first", schema: {type: integer, minimum: 1}}
+    dry_run: {name: dry_run, in: query, description: "a POST only counts, as a GET does", schema: {type: boolean}}
   # The rest comes from the Go types: go test ./web -run OpenAPI -update
   schemas:
       advice.Lane:
@@ -877,6 +902,11 @@ components:
                   description: Receivers are those of the relay's lane, because status can run without their declarations.
                   type: array
                   items:
+                      type: string
+              renamed:
+                  description: Renamed has the current key for each former key among Receivers.
+                  type: object
+                  additionalProperties:
                       type: string
               size:
                   description: how many of its messages may wait

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"reflect"
 	"slices"
@@ -38,11 +39,32 @@ type schema struct {
 }
 
 type document struct {
-	Paths map[string]struct{ Get, Post *operation }
+	Paths map[string]struct {
+		Parameters []parameter
+		Get, Post  *operation
+	}
+	Components struct{ Parameters map[string]parameter }
+}
+
+type parameter struct {
+	Ref      string `yaml:"$ref"`
+	Name, In string
+}
+
+// names returns the sorted names of the parameters that are not in the path.
+func (d document) names(lists ...[]parameter) (all []string) {
+	for _, p := range slices.Concat(lists...) {
+		if p = cmp.Or(d.Components.Parameters[strings.TrimPrefix(p.Ref, "#/components/parameters/")], p); p.In == "query" {
+			all = append(all, p.Name)
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 type operation struct {
-	Responses map[string]struct {
+	Parameters []parameter
+	Responses  map[string]struct {
 		Content map[string]struct{ Schema schema }
 	}
 }
@@ -84,13 +106,19 @@ func TestOpenAPI(t *testing.T) {
 			if v.name == "event" {
 				id = failed.EventID
 			}
-			r := httptest.NewRequest(v.method, strings.NewReplacer("{id}", fmt.Sprint(id), "{lane}", "crm").Replace(path)+"?receiver=mail.receipt&reason=test&payload=1", nil)
+			form := url.Values{"receiver": {"mail.receipt"}, "reason": {"test"}, "payload": {"1"}}
+			accepted := slices.Sorted(maps.Keys(v.rules()))
+			maps.DeleteFunc(form, func(name string, _ []string) bool { return !slices.Contains(accepted, name) })
+			if got := described.names(described.Paths[path].Parameters, operations[route].Parameters); !slices.Equal(got, accepted) {
+				t.Errorf("%s accepts %v, and openapi.yaml has %v", route, accepted, got)
+			}
+			r := httptest.NewRequest(v.method, strings.NewReplacer("{id}", fmt.Sprint(id), "{lane}", "crm").Replace(path)+"?"+form.Encode(), nil)
 			r.Header.Set("User", "ada")
 			var answer any
 			var handler http.ServeMux // it finds the id in the path
-			handler.HandleFunc(v.method+" /api"+v.path, func(_ http.ResponseWriter, r *http.Request) {
+			handler.HandleFunc(v.method+" /api"+v.path, func(w http.ResponseWriter, r *http.Request) {
 				var err error
-				if answer, err = v.answer(&request{r, &dashboard{Config: b.config}, users["ada"], v, true}); err != nil {
+				if answer, err = (&dashboard{Config: b.config}).newRequest(r, users["ada"], v, true).answer(w); err != nil {
 					t.Errorf("%s: %v", path, err)
 				}
 			})

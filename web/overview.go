@@ -2,11 +2,14 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
 // Overview is the first page: what is wrong, and how each receiver works.
@@ -17,15 +20,41 @@ type Overview struct {
 	Slots *ops.Slots              `json:"slots"`
 }
 
+// sharedOverview is the overview for users who may not see payloads.
+type sharedOverview struct {
+	*Overview
+	complete bool // nothing is hidden, so it is also that of the others
+}
+
 // shownReceivers limits the page. Receivers with most to do come first if there are more.
 const shownReceivers = 500
 
 func overview(r *request) (any, error) {
-	report, err := ops.Status(r.Context(), r.Store, r.Queue)
+	o, err := r.concealedOverview(r.Context())
+	if err != nil || o.complete || !r.User.Payloads {
+		return o.Overview, err
+	}
+	return r.shared.get(r.Context(), question{payloads: true}, func() (any, error) { return r.readOverview(r.Context(), r.Store) })
+}
+
+func (d *dashboard) concealedOverview(ctx context.Context) (sharedOverview, error) {
+	data, err := d.shared.get(ctx, question{}, func() (any, error) {
+		st := &concealed{Store: d.Store, texts: &d.texts}
+		o, err := d.readOverview(ctx, st)
+		return sharedOverview{o, !st.hid}, err
+	})
+	if err != nil {
+		return sharedOverview{}, failure{http.StatusServiceUnavailable, err}
+	}
+	return data.(sharedOverview), nil
+}
+
+func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview, error) {
+	report, err := ops.Status(ctx, st, d.Queue)
 	if err != nil {
 		return nil, err
 	}
-	slots, err := ops.Running(r.Context(), r.Store)
+	slots, err := ops.Running(ctx, st)
 	if err != nil {
 		return nil, err
 	}

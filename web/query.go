@@ -1,14 +1,14 @@
 package web
 
 import (
-	"fmt"
-	"net/http"
 	"reflect"
-	"strconv"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -23,11 +23,30 @@ type query struct {
 	search *store.Search // key=value: events by their payload
 }
 
+// search returns the parameter q, with the parameter receiver as one more word.
+func (r *request) search() string {
+	text := r.FormValue("q")
+	_, searches := r.view.rules()["q"]
+	if key := r.FormValue("receiver"); searches && key != "" && !slices.Contains(splitWords(text), "receiver:"+key) {
+		return strings.TrimSpace(toReceiver(key) + " " + text)
+	}
+	return text
+}
+
+func (r *request) query(now time.Time) (query, error) {
+	q, err := parseQuery(r.search(), now)
+	if err != nil {
+		return q, err
+	}
+	return q, r.checkLane(q.Receiver)
+}
+
 func parseQuery(text string, now time.Time) (q query, err error) {
 	bad := func(format string, args ...any) (query, error) {
-		return q, fail(http.StatusBadRequest, format, args...)
+		return q, refuse(format, args...)
 	}
-	for _, word := range splitWords(text) {
+	typed, seen := splitWords(text), map[string]string{}
+	for _, word := range typed {
 		name, value, named := strings.Cut(word, ":")
 		if key, wanted, found := strings.Cut(word, "="); found && (!named || len(key) < len(name)) {
 			if q.search != nil {
@@ -36,10 +55,17 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 			q.search = &store.Search{Path: strings.Split(key, "."), Value: wanted}
 			continue
 		}
-		if id, err := strconv.ParseInt(word, 10, 64); err == nil && id > 0 {
+		if id, err := parse.ID(word); err == nil && id > 0 {
+			if len(typed) > 1 {
+				return bad("search for the id %d alone, or put a value with spaces in quotes", id)
+			}
 			q.id = id
 			continue
 		}
+		if earlier, repeated := seen[name]; repeated && earlier != word {
+			return bad("%s and %s exclude each other: remove one", earlier, word)
+		}
+		seen[name] = word
 		switch name {
 		case "status":
 			q.Status = waybill.Status(value)
@@ -51,7 +77,7 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 		case "target":
 			q.Target = value
 		case "event":
-			if id, err := strconv.ParseInt(value, 10, 64); err == nil {
+			if id, err := parse.ID(value); err == nil {
 				q.Events = []int64{id}
 			} else {
 				q.Event = value
@@ -59,11 +85,9 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 		case "error":
 			q.Error = value
 		case "since":
-			span, err := parseSpan(value)
-			if err != nil {
-				return bad("since:%s is no time: write 30m, 6h or 7d", value)
+			if q.Since, err = parse.Since(value, now); err != nil {
+				return bad("%s: %w", word, err)
 			}
-			q.Since = now.Add(-span)
 		default:
 			return bad("%q means nothing here: write an id, a word such as %s, or key=value of a payload", word, strings.Join(words[6:], ", "))
 		}
@@ -73,7 +97,7 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 	}
 	if q.search != nil {
 		q.search.Since, q.Since = q.Since, time.Time{}
-		if q.id > 0 || !reflect.ValueOf(q.Filter).IsZero() {
+		if !reflect.ValueOf(q.Filter).IsZero() {
 			return bad("with %s=%s, only since: can limit the search", strings.Join(q.search.Path, "."), q.search.Value)
 		}
 	}
@@ -88,7 +112,7 @@ func toReceiver(key string) string {
 	return "receiver:" + key
 }
 
-var unquote = strings.NewReplacer(`""`, `"`, `"`, "")
+var quotedPart = regexp.MustCompile(`"((?:[^"]|"")*)"?`)
 
 // splitWords separates words by spaces. Quotes keep spaces, as in error:"no answer". Two quotes are
 // one in the word.
@@ -99,20 +123,7 @@ func splitWords(text string) []string {
 		return c == ' ' && !quoted
 	})
 	for i := range words {
-		words[i] = unquote.Replace(words[i])
+		words[i] = strings.ReplaceAll(quotedPart.ReplaceAllString(words[i], "$1"), `""`, `"`)
 	}
 	return words
-}
-
-func parseSpan(text string) (time.Duration, error) {
-	span, err := time.ParseDuration(text)
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16)
-		span = time.Duration(n) * 24 * time.Hour
-	}
-	if err == nil && span <= 0 {
-		err = fmt.Errorf("%s is not positive", text)
-	}
-	return span, err
 }

@@ -18,10 +18,13 @@ func remedies(p ops.Problem, role Role) (all []Button) {
 			return
 		}
 		form := url.Values{}
-		for name, value := range map[string]string{"receiver": p.Receiver, "lane": p.Lane, "q": query} {
-			if value != "" {
-				form.Set(name, value)
-			}
+		if query != "" {
+			form.Set("q", query)
+		}
+		if p.Receiver != "" {
+			form.Set("receiver", p.Receiver)
+		} else if page == "resume" {
+			form.Set("lane", p.Lane)
 		}
 		all = append(all, Button{text, page + "?" + form.Encode()})
 	}
@@ -45,13 +48,9 @@ func remedies(p ops.Problem, role Role) (all []Button) {
 	case "missed":
 		add(fmt.Sprintf("Create %s deliveries", number(p.Deliveries)), "replay", "")
 	case "lease_too_short":
-		add("Size the lease", "sizing/"+p.Lane, "")
+		all = append(all, Button{"Size the lease", "sizing/" + url.PathEscape(p.Lane)})
 	case "late", "throttled", "slots_held", "no_relay", "no_worker", "undeclared", "queue_down":
-		query := ""
-		if p.Receiver != "" {
-			query = toReceiver(p.Receiver)
-		}
-		add("Show the deliveries", "deliveries", query)
+		add("Show the deliveries", "deliveries", "")
 	}
 	return all
 }

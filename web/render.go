@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/escape"
 	"github.com/waybill-go/waybill/internal/plot"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -105,7 +106,7 @@ func (r *request) write(w http.ResponseWriter, data any, err error) {
 
 func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 	p := page{
-		Root: root(r.Request), Name: r.view.name, User: r.User, Query: r.FormValue("q"), Done: r.FormValue("done"), Data: data,
+		Root: root(r.Request), Name: r.view.name, User: r.User, Query: r.search(), Done: r.FormValue("done"), Data: data,
 		Refresh: r.Method == http.MethodGet && r.view.name != "change", // it has fields to fill in
 	}
 	name, status := r.view.name, statusOf(err)
@@ -124,12 +125,16 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 }
 
 func (r *request) writeJSON(w http.ResponseWriter, data any, err error) {
+	var body []byte
+	if err == nil {
+		body, err = json.Marshal(data)
+	}
 	if err != nil {
-		data = map[string]string{"error": err.Error()}
+		body, _ = json.Marshal(map[string]string{"error": err.Error()}) // cannot fail on text
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(statusOf(err))
-	_ = json.NewEncoder(w).Encode(data) // the client is gone
+	_, _ = w.Write(append(escape.JSON(body), '\n')) // the client is gone
 }
 
 func statusOf(err error) int {

@@ -5,8 +5,8 @@
 //	mux.Handle("/waybill/", http.StripPrefix("/waybill", dashboard))
 //
 // Pages work without JavaScript, and get all data from package ops. The files follow a request:
-// web.go finds the user and the view, the other files have the views, and render.go writes the
-// answer.
+// web.go finds the user and the view, form.go and parameters.go read the input, the view gets
+// the data, and render.go writes the answer.
 package web
 
 import (
@@ -36,7 +36,7 @@ type Config struct {
 type User struct {
 	Name     string // as it is recorded with actions
 	Role     Role
-	Payloads bool // may see the payloads of events
+	Payloads bool // may see the payloads and headers of events, also where errors quote them
 }
 
 // Role is what a user may do. Each role includes those before it.
@@ -57,6 +57,8 @@ const timeout = 15 * time.Second
 type dashboard struct {
 	Config
 	routes http.ServeMux
+	shared shared
+	texts  concealedTexts
 }
 
 // New returns the dashboard. It works below any path if the path is stripped.
@@ -87,24 +89,25 @@ func New(config Config) (http.Handler, error) {
 
 // view is a page, and the same data as JSON.
 type view struct {
-	method string
-	path   string // as package http writes patterns
-	name   string // of the template
-	role   Role
-	answer func(*request) (any, error)
+	method  string
+	path    string // as package http writes patterns
+	name    string // of the template
+	role    Role
+	answer  func(*request) (any, error)
+	accepts string // the names of its parameters, each with its rule
 }
 
 // views returns all pages.
 func views() []view {
 	return append(actionViews(),
-		view{"GET", "/{$}", "overview", Read, overview},
-		view{"GET", "/deliveries", "deliveries", Read, deliveries},
-		view{"GET", "/delivery/{id}", "delivery", Read, delivery},
-		view{"POST", "/delivery/{id}/attempt", "delivery", Operate, attempt},
-		view{"GET", "/event/{id}", "event", Read, event},
-		view{"GET", "/errors", "errors", Read, failures},
-		view{"GET", "/sizing", "sizing", Read, lanes},
-		view{"GET", "/sizing/{lane}", "sizing_lane", Read, lane},
+		view{"GET", "/{$}", "overview", Read, overview, ""},
+		view{"GET", "/deliveries", "deliveries", Read, sharingPages(deliveries), "q? receiver? lane? before?"},
+		view{"GET", "/delivery/{id}", "delivery", Read, sharingPages(delivery), "payload?"},
+		view{"POST", "/delivery/{id}/attempt", "delivery", Operate, attempt, "reason?"},
+		view{"GET", "/event/{id}", "event", Read, sharingPages(event), "payload?"},
+		view{"GET", "/errors", "errors", Read, sharing(failures), "since? receiver? lane?"},
+		view{"GET", "/sizing", "sizing", Read, sharing(lanes), ""},
+		view{"GET", "/sizing/{lane}", "sizing_lane", Read, sharing(lane), "backlog? workers? run?"},
 	)
 }
 
@@ -112,9 +115,19 @@ func views() []view {
 type request struct {
 	*http.Request
 	*dashboard
-	User User
-	view view
-	api  bool // the answer is JSON
+	User  User
+	view  view
+	api   bool        // the answer is JSON
+	Store store.Store // as the user may see it
+	given parameters
+}
+
+func (d *dashboard) newRequest(r *http.Request, user User, v view, api bool) *request {
+	in := &request{Request: r, dashboard: d, User: user, view: v, api: api, Store: d.Store}
+	if !user.Payloads {
+		in.Store = &concealed{Store: d.Store, texts: &d.texts}
+	}
+	return in
 }
 
 // failure is an error with the status that it has for a client.
@@ -142,70 +155,56 @@ func (d *dashboard) serve(v view, api bool) http.Handler {
 		if !known {
 			return
 		}
-		if err := readForm(w, r); err != nil {
-			http.Error(w, "the form cannot be read: "+err.Error(), http.StatusBadRequest)
-			return
-		}
-		client := http.NewResponseController(w)
-		defer client.SetWriteDeadline(time.Time{}) // the connection may serve another request
-		in := &request{r, d, user, v, api}
-		write := func(data any, err error) {
-			_ = client.SetWriteDeadline(time.Now().Add(timeout)) // not every server has deadlines
-			in.write(w, data, err)
-		}
-		if user.Role < v.role {
-			write(nil, fail(http.StatusForbidden, "this needs the role %s, and %s has the role %s", v.role, user.Name, user.Role))
-			return
-		}
-		limit := timeout
-		if v.name == "change" {
-			limit = changeTimeout
-		}
-		ctx, cancel := context.WithTimeout(r.Context(), limit)
-		defer cancel()
-		in.Request = r.WithContext(ctx)
-		data, err := v.answer(in)
-		if err != nil {
-			err = in.explain(err)
-		}
+		in := d.newRequest(r.WithContext(r.Context()), user, v, api) // a copy, because its form changes
+		data, err := in.answer(w)
 		if statusOf(err) >= 500 && r.Context().Err() == nil {
 			d.Logger.Warn("a page of the dashboard failed", "path", r.URL.Path, "user", user.Name, "error", err)
 		}
-		write(data, err)
+		client := http.NewResponseController(w)
+		_ = client.SetWriteDeadline(time.Now().Add(timeout)) // not every server has deadlines
+		defer client.SetWriteDeadline(time.Time{})           // the connection may serve another request
+		in.write(w, data, err)
 	})
 }
 
-// readForm reads a small form in a short time, so that a client cannot keep memory or a connection.
-func readForm(w http.ResponseWriter, r *http.Request) error {
-	if r.Method != http.MethodPost {
-		return nil
+// answer checks the request, and returns the data of its view.
+func (r *request) answer(w http.ResponseWriter) (any, error) {
+	if err := readForm(w, r.Request); err != nil {
+		return nil, refuse("the form cannot be read: %w", err)
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
-	client := http.NewResponseController(w)
-	_ = client.SetReadDeadline(time.Now().Add(timeout)) // not every server has deadlines
-	defer client.SetReadDeadline(time.Time{})
-	if err := r.ParseForm(); err != nil {
-		return err
+	if r.User.Role < r.view.role {
+		return nil, fail(http.StatusForbidden, "this needs the role %s, and %s has the role %s", r.view.role, r.User.Name, r.User.Role)
 	}
-	if err := r.ParseMultipartForm(maxForm); !errors.Is(err, http.ErrNotMultipart) {
-		return err
+	if err := r.readParameters(); err != nil {
+		return nil, err
 	}
-	return nil
+	if r.given.payload && !r.User.Payloads {
+		return nil, fail(http.StatusForbidden, "%s may not see payloads", r.User.Name)
+	}
+	if r.Method == http.MethodPost {
+		defer r.shared.forget() // the next page shows the change
+	}
+	limit := timeout
+	if r.view.name == "change" {
+		limit = changeTimeout
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), limit)
+	defer cancel()
+	r.Request = r.WithContext(ctx)
+	data, err := r.view.answer(r)
+	return data, r.explain(err)
 }
-
-// maxForm is enough for the ids of 50,000 deliveries.
-const maxForm = 1 << 20
 
 // explain makes an error the client's fault if the database answers.
 func (r *request) explain(err error) error {
 	if _, unknown := errors.AsType[*ops.NotFoundError](err); unknown {
 		return failure{http.StatusNotFound, err}
 	}
-	if f := (failure{}); errors.As(err, &f) || r.Context().Err() != nil {
+	if f := (failure{}); err == nil || errors.As(err, &f) || r.Context().Err() != nil {
 		return err
 	}
 	if _, down := r.Store.Now(r.Context()); down != nil {
-		return err
+		return failure{http.StatusServiceUnavailable, err}
 	}
 	return failure{http.StatusBadRequest, err}
 }

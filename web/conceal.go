@@ -1,0 +1,206 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/secrets"
+	"github.com/waybill-go/waybill/store"
+)
+
+// concealed is the store of one request of a user who may not see payloads. It hides headers, and
+// what errors and answers quote of their event. So no page can show them by mistake.
+type concealed struct {
+	store.Store
+	texts *concealedTexts
+	hid   bool // a text has changed
+}
+
+// concealedTexts remembers results, so that a repeated error costs one read of a payload.
+type concealedTexts struct {
+	mu     sync.Mutex
+	byText map[string]string
+}
+
+const (
+	rememberedTexts = 5000
+	comparedPayload = 1 << 20 // bytes; errors of larger payloads are hidden whole
+)
+
+func (t *concealedTexts) get(text string) (shown string, known bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	shown, known = t.byText[text]
+	return shown, known
+}
+
+func (t *concealedTexts) put(text, shown string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byText == nil || len(t.byText) >= rememberedTexts {
+		t.byText = map[string]string{}
+	}
+	t.byText[text] = shown
+}
+
+// origin is the event that a text can quote, or else a filter for the delivery with the text.
+type origin struct {
+	event    int64
+	delivery store.Filter
+}
+
+// hide changes texts. It leaves only the HTTP status if their event cannot be read.
+func (c *concealed) hide(ctx context.Context, from origin, texts ...*string) {
+	for _, text := range texts {
+		status := httpStatusIn(*text)
+		if *text == status {
+			continue
+		}
+		shown, known := c.texts.get(*text)
+		if !known {
+			shown = strings.TrimSpace(status + " " + secrets.Hidden)
+			if event := c.eventOf(ctx, from); event != nil && event.Payload != nil {
+				if len(event.Payload) <= comparedPayload {
+					shown = withoutCopies(*text, event)
+				}
+				c.texts.put(*text, shown)
+			}
+		}
+		*text, c.hid = shown, c.hid || shown != *text
+	}
+}
+
+func withoutCopies(text string, event *waybill.Event) string {
+	if reason, found := strings.CutPrefix(text, store.NotRun); found { // package ops needs the prefix
+		return store.NotRun + withoutCopies(reason, event)
+	}
+	return secrets.HideCopies(text, append(slices.Collect(maps.Values(event.Headers)), string(event.Payload))...)
+}
+
+var statusCode = regexp.MustCompile(`\b[1-5]\d\d\b`)
+
+// httpStatusIn returns a part such as "200 OK", or "".
+func httpStatusIn(text string) string {
+	for _, digits := range statusCode.FindAllString(text, -1) {
+		code, _ := strconv.Atoi(digits)
+		if name := http.StatusText(code); name != "" && strings.Contains(text, digits+" "+name) {
+			return digits + " " + name
+		}
+	}
+	return ""
+}
+
+func (c *concealed) eventOf(ctx context.Context, from origin) *waybill.Event {
+	if from.event == 0 {
+		from.delivery.Limit = 1
+		found, err := c.Store.Deliveries(ctx, from.delivery)
+		if err != nil || len(found) == 0 {
+			return nil
+		}
+		from.event = found[0].EventID
+	}
+	events, err := c.Store.Events(ctx, store.EventFilter{IDs: []int64{from.event}})
+	if err != nil || len(events) == 0 {
+		return nil
+	}
+	return events[0]
+}
+
+// Deliveries matches Filter.Error with the shown text, because a search would reveal the rest.
+func (c *concealed) Deliveries(ctx context.Context, filter store.Filter) (found []store.Delivery, err error) {
+	filter.Limit = cmp.Or(filter.Limit, 100)
+	for {
+		page, err := c.Store.Deliveries(ctx, filter)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range page {
+			whole := d.LastError
+			c.hide(ctx, origin{event: d.EventID}, &d.LastError, &d.Answer)
+			if d.LastError == whole || strings.Contains(d.LastError, filter.Error) {
+				found = append(found, d)
+			}
+			if len(found) == filter.Limit {
+				return found, nil
+			}
+			filter.Before = d.ID
+		}
+		if len(page) != filter.Limit {
+			return found, nil
+		}
+	}
+}
+
+func (c *concealed) Matching(ctx context.Context, filter store.Filter) (int, error) {
+	if filter.Error == "" {
+		return c.Store.Matching(ctx, filter)
+	}
+	filter.Limit = -1
+	found, err := c.Deliveries(ctx, filter)
+	return len(found), err
+}
+
+func (c *concealed) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
+	all, err := c.Store.History(ctx, filter)
+	for i := range all {
+		c.hide(ctx, origin{event: all[i].EventID}, &all[i].Error, &all[i].Answer)
+	}
+	return all, err
+}
+
+func (c *concealed) Errors(ctx context.Context, since time.Time) ([]store.ErrorCount, error) {
+	all, err := c.Store.Errors(ctx, since)
+	for i, count := range all {
+		c.hide(ctx, origin{delivery: store.Filter{IDs: []int64{count.Delivery}}}, &all[i].Error)
+	}
+	return all, err
+}
+
+func (c *concealed) Counts(ctx context.Context) ([]store.Count, error) {
+	all, err := c.Store.Counts(ctx)
+	for i, count := range all {
+		c.hide(ctx, origin{delivery: store.Filter{Receiver: count.Receiver, Status: count.Status, Error: count.LastError}}, &all[i].LastError)
+	}
+	return all, err
+}
+
+// Pauses hides the error that a worker gives as its reason.
+func (c *concealed) Pauses(ctx context.Context) ([]store.Pause, error) {
+	all, err := c.Store.Pauses(ctx)
+	for i, pause := range all {
+		if pause.Cause == store.Throttled {
+			var id int64
+			_, _ = fmt.Sscanf(pause.Reason, "delivery %d:", &id) // without it, the whole reason is hidden
+			c.hide(ctx, origin{delivery: store.Filter{IDs: []int64{id}}}, &all[i].Reason)
+		}
+	}
+	return all, err
+}
+
+// searchedError is in the filter of a recorded action, which all users see.
+var searchedError = regexp.MustCompile(`"error":"(?:[^"\\]|\\.)*"`)
+
+func (c *concealed) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
+	all, err := c.Store.Events(ctx, filter)
+	for _, event := range all {
+		for name := range event.Headers {
+			if name != "traceparent" {
+				event.Headers[name] = secrets.Hidden
+			}
+		}
+		if event.Name == "waybill.action" {
+			event.Payload = searchedError.ReplaceAll(event.Payload, []byte(`"error":"`+secrets.Hidden+`"`))
+		}
+	}
+	return all, err
+}

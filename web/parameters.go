@@ -1,0 +1,147 @@
+package web
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/waybill-go/waybill/internal/parse"
+)
+
+// parameters are the values of a request that are not text. Views read text with FormValue.
+type parameters struct {
+	ids      []int64
+	before   int64
+	limit    int
+	keep     time.Duration
+	pauseFor time.Duration
+	dryRun   bool
+	payload  bool
+}
+
+func (p *parameters) set(name, text string) (err error) {
+	switch name {
+	case "id":
+		var id int64
+		id, err = parse.ID(text)
+		p.ids = append(p.ids, id)
+	case "before":
+		p.before, err = parse.ID(text)
+	case "limit":
+		p.limit, err = positive(text)
+	case "keep", "older_than":
+		p.keep, err = parse.PositiveDuration(text)
+	case "for":
+		p.pauseFor, err = parse.PositiveDuration(text)
+	case "dry_run":
+		p.dryRun, err = parse.Bool(text)
+	case "payload":
+		if p.payload = text == "show"; !p.payload {
+			p.payload, err = parse.Bool(text)
+		}
+	}
+	return err
+}
+
+func positive(text string) (int, error) {
+	n, err := parse.Int(text)
+	if err == nil && n < 1 {
+		err = errors.New("use 1 or more")
+	}
+	return n, err
+}
+
+// rule says how a view accepts a parameter. In view.accepts it follows the name.
+type rule string
+
+const (
+	once       rule = ""
+	mayBeEmpty rule = "?" // as if it was left out
+	mayRepeat  rule = "+"
+)
+
+// rules returns the parameters of a view.
+func (v view) rules() map[string]rule {
+	all := map[string]rule{}
+	for word := range strings.FieldsSeq(v.accepts) {
+		name := strings.TrimRight(word, string(mayBeEmpty+mayRepeat))
+		all[name] = rule(word[len(name):])
+	}
+	return all
+}
+
+// readParameters understands each parameter or refuses the request, before anything changes.
+func (r *request) readParameters() error {
+	rules := r.view.rules()
+	for _, name := range slices.Sorted(maps.Keys(r.Form)) {
+		values := r.Form[name]
+		rule, known := rules[name]
+		switch {
+		case name == "done", name == "back": // they only lead from page to page
+			continue
+		case !known:
+			return refuse("there is no parameter %.100q: this request takes %s", name, cmp.Or(strings.Join(slices.Sorted(maps.Keys(rules)), ", "), "none"))
+		case rule != mayRepeat && slices.ContainsFunc(values, func(text string) bool { return text != values[0] }):
+			return refuse("%s has several values: give one", name)
+		}
+		for _, text := range slices.Compact(slices.Clone(values)) {
+			if err := r.readParameter(name, text, rule); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *request) readParameter(name, text string, rule rule) error {
+	switch {
+	case text == "" && rule == mayBeEmpty:
+		return nil
+	case text == "": // as from a variable that is not set
+		return refuse("%s is empty: give a value, or leave it out", name)
+	case name != "reason" && (!utf8.ValidString(text) || strings.ContainsRune(text, 0)): // ops repairs a reason
+		return refuse("%s is not text: use UTF-8 without NUL", name)
+	}
+	if err := r.given.set(name, text); err != nil {
+		return refuse("%s=%.100s: %w", name, text, err)
+	}
+	return nil
+}
+
+// since reads the parameter since, by the clock of the database.
+func (r *request) since(now, otherwise time.Time) (time.Time, error) {
+	text := r.FormValue("since")
+	if text == "" {
+		return otherwise, nil
+	}
+	since, err := parse.Since(text, now)
+	if err != nil {
+		return since, refuse("since=%.100s: %w", text, err)
+	}
+	return since, nil
+}
+
+// checkLane accepts a lane that only repeats the lane of the receiver, as in older links.
+func (r *request) checkLane(receiver string) error {
+	lane := r.FormValue("lane")
+	if lane == "" {
+		return nil
+	}
+	o, err := r.concealedOverview(r.Context())
+	if err != nil {
+		return err
+	}
+	for _, known := range o.Lanes {
+		if known.Name == lane && slices.Contains(known.Receivers, receiver) {
+			return nil
+		}
+	}
+	return refuse("lane=%.100s selects nothing here: name a receiver of that lane", lane)
+}
+
+func refuse(format string, args ...any) error { return fail(http.StatusBadRequest, format, args...) }
