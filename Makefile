@@ -26,6 +26,9 @@ BACKEND ?= asynq
 # three times slower.
 RACEFLAGS = -gcflags=modernc.org/...=-d=checkptr=0
 
+# The JSON Lines file of `make bench-payloads`
+PAYLOADS ?= $(BIN)/github-webhooks.jsonl
+
 # The archives of `make dist`
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
@@ -39,16 +42,19 @@ WITH_DURABLE_SERVICES = export WAYBILL_SERVICES_FSYNC=on; $(WITH_SERVICES)
 # -count 1 disables the test cache, because the servers can have changed.
 TEST = $(GO) test -vet=off -count 1 -run '$(RUN)'
 
-# These libraries are in a separate module, so that users of Waybill do not download them.
+# These libraries are in separate modules, so that users of Waybill do not download them.
 SQLMODULE = internal/test/sqlmodule
+PEERS     = bench/peers
+
+BENCH = $(WITH_DURABLE_SERVICES); $(GO) build -C $(PEERS) -o '$(abspath $(BIN))/bench' . && $(BIN)/bench
 
 ALL = $(filter ./...,$(PKG))
 # Go starts packages in this order. The longest come first, so that others run while they wait.
 PACKAGES = $(if $(ALL),./internal/test/e2e ./backend/... ./store/... ./web ./cli) $(PKG)
-SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --include='*_test.go' '//go:build soak' .))),$(PKG))
+SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --exclude-dir=peers --include='*_test.go' '//go:build soak' .))),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test race sqlmodule lint compat old-program test-newest model bench bench-backends incident soak matrix services services-stop
+.PHONY: help demo build dist test race sqlmodule lint compat old-program test-newest model bench bench-backends bench-payloads bench-scale incident soak matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker and the tests faster.
 build test: export GOGC ?= 400
@@ -98,17 +104,27 @@ test-newest: ## run the tests with the newest versions of the dependencies
 model: ## check all states of the protocol's model (ARGS=full: also larger models)
 	@$(SERVICES) spin && docs/protocol/check.sh $(ARGS)
 
-bench: ## measure throughput and latency (ARGS=-h lists the options)
-	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench $(ARGS)
+bench: ## measure Waybill beside River, Asynq and Watermill (ARGS=-h lists the options)
+	@$(BENCH) $(ARGS)
 
 bench-backends: ## measure every kind of queue
-	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench -backends $(ARGS)
+	@$(BENCH) -backends $(ARGS)
+
+bench-payloads: $(PAYLOADS) ## measure with GitHub's webhooks as payloads; needs npm and jq, or PAYLOADS=FILE
+	@$(BENCH) -payloads '$(PAYLOADS)' -cases fire,outbox,local,rabbitmq $(ARGS)
+
+$(BIN)/github-webhooks.jsonl:
+	@mkdir -p $(BIN) && bench/webhooks.sh $@
+
+bench-scale: ## measure the cost of a delivery beside large tables (ARGS=-h lists the cases)
+	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/scale $(ARGS)
 
 incident: ## run a burst that takes longer than its lease, with and without the window (ARGS=-all: with faults)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/incident $(ARGS)
 
 soak: ## run the long tests, with faults
-	@$(WITH_SERVICES); WAYBILL_TEST_LONGER=$(LONGER) $(TEST) -tags soak -p 1 -timeout $(LONGER)h $(ARGS) $(SOAK_PACKAGES)
+	@$(WITH_SERVICES); WAYBILL_TEST_LONGER=$(LONGER) $(TEST) -tags soak -p 1 -timeout $(LONGER)h $(ARGS) $(SOAK_PACKAGES) \
+	$(if $(ALL),&& cd $(PEERS) && $(TEST) -tags soak $(ARGS) .)
 
 # Without a package as its argument, go test prints the output at once.
 matrix: ## test other server versions and failovers; needs micromamba (RUN=Suites, RUN=Failover/sentinel)

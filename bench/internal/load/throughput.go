@@ -1,4 +1,4 @@
-package main
+package load
 
 import (
 	"context"
@@ -12,9 +12,29 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// deliver measures a relay and a worker, from the first fire to the last ack.
+// Deliver measures a relay and a worker, from the first fire to the last ack.
+func (l Load) Deliver(ctx context.Context, q Queue) (Sample, error) { return l.rate(ctx, q, deliver) }
+
+// QueueAlone measures Enqueue and Consume of Waybill's adapter, without a store.
+func (l Load) QueueAlone(ctx context.Context, q Queue) (Sample, error) {
+	return l.rate(ctx, q, queueAlone)
+}
+
+// SQLAlone measures fire, claim, take and ack in full batches, without a queue.
+func (l Load) SQLAlone(ctx context.Context) (Sample, error) { return l.rate(ctx, Local, sqlAlone) }
+
+func (l Load) rate(ctx context.Context, q Queue, f func(context.Context, *lane) (time.Duration, error)) (Sample, error) {
+	return l.measure(ctx, func(ctx context.Context, r *run) (Sample, error) {
+		lane, err := r.openLane(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		return r.sample(ctx, func() (time.Duration, error) { return f(ctx, lane) })
+	})
+}
+
 func deliver(ctx context.Context, l *lane) (took time.Duration, err error) {
-	acks := newCountdown(l.deliveries)
+	acks := newCountdown(l.Jobs)
 	err = l.serve(ctx, acks.count, func(ctx context.Context) error {
 		began := time.Now()
 		if err := l.fire(ctx); err != nil {
@@ -30,12 +50,12 @@ func deliver(ctx context.Context, l *lane) (took time.Duration, err error) {
 // fire fires all events on two connections.
 func (l *lane) fire(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for _, n := range []int{l.deliveries / 2, l.deliveries - l.deliveries/2} {
+	for _, n := range []int{l.Jobs / 2, l.Jobs - l.Jobs/2} {
 		group.Go(func() error {
 			for ; n > 0; n -= batch {
 				events := make([]any, min(batch, n))
 				for i := range events {
-					events[i] = event(i)
+					events[i] = l.event(n - i)
 				}
 				if _, err := l.store.FireAll(ctx, events...); err != nil {
 					return err
@@ -47,29 +67,31 @@ func (l *lane) fire(ctx context.Context) error {
 	return group.Wait()
 }
 
-// event returns an event with a payload of 300 bytes.
-func event(n int) waybill.Event {
+// event returns an event with its number. A generated payload has 300 bytes.
+func (l Load) event(n int) waybill.Event {
+	if l.Payloads != nil {
+		return waybill.Event{Name: name, Payload: fmt.Appendf(nil, `{"n":%d,"data":%s}`, n, l.Payloads[n%len(l.Payloads)])}
+	}
 	start := fmt.Sprintf(`{"n":%d,"text":"`, n)
 	return waybill.Event{Name: name, Payload: []byte(start + strings.Repeat("x", 298-len(start)) + `"}`)}
 }
 
-// queueAlone measures the queue without a database.
 func queueAlone(ctx context.Context, l *lane) (took time.Duration, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	received := newCountdown(l.deliveries)
+	received := newCountdown(l.Jobs)
 	began := time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		return l.queue.Consume(ctx, l.queueName(), l.slots, func(context.Context, waybill.Message) error {
+		return l.queue.Consume(ctx, l.queueName(), l.Slots, func(context.Context, waybill.Message) error {
 			received.count()
 			return nil
 		})
 	})
 	group.Go(func() error {
 		defer stop()
-		for id := 1; id <= l.deliveries; {
-			messages := make([]waybill.Message, min(batch, l.deliveries-id+1))
+		for id := 1; id <= l.Jobs; {
+			messages := make([]waybill.Message, min(batch, l.Jobs-id+1))
 			for i := range messages {
 				messages[i] = waybill.Message{DeliveryID: int64(id), ClaimedBy: "bench", ClaimedAt: began}
 				id++
@@ -82,10 +104,10 @@ func queueAlone(ctx context.Context, l *lane) (took time.Duration, err error) {
 		took = time.Since(began)
 		return err
 	})
-	return took, group.Wait()
+	err = group.Wait()
+	return took, err
 }
 
-// sqlAlone measures the statements of deliveries without a queue.
 func sqlAlone(ctx context.Context, l *lane) (time.Duration, error) {
 	const workers = 4
 	claimed := make(chan []waybill.Message, workers)
@@ -110,7 +132,7 @@ func sqlAlone(ctx context.Context, l *lane) (time.Duration, error) {
 func (l *lane) claim(ctx context.Context, claimed chan<- []waybill.Message) error {
 	defer close(claimed)
 	request := store.ClaimRequest{Relay: "bench relay", Receivers: []string{name}, Limit: batch, Lease: time.Minute}
-	for left := l.deliveries; left > 0; {
+	for left := l.Jobs; left > 0; {
 		rows, err := l.store.Claim(ctx, request)
 		if err != nil {
 			return err

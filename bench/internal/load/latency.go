@@ -1,4 +1,4 @@
-package main
+package load
 
 import (
 	"context"
@@ -13,10 +13,23 @@ import (
 // firesPerSecond is so low that every step is idle most of the time.
 const firesPerSecond = 50
 
-// measureLatency returns the sorted times from the start of a firing transaction to the run
-// of its receiver.
-func measureLatency(ctx context.Context, l *lane) ([]time.Duration, error) {
-	n := max(1, int(l.latency.Seconds()*firesPerSecond))
+// Latency measures the time from the start of a firing transaction to the run of its receiver.
+func (l Load) Latency(ctx context.Context, q Queue) (Sample, error) {
+	return l.measure(ctx, func(ctx context.Context, r *run) (Sample, error) {
+		lane, err := r.openLane(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		n := max(1, int(l.Length.Seconds()*firesPerSecond))
+		early := n / 8 // these are not counted, because the relay and the worker still connect
+		all, err := lane.latencies(ctx, early+n)
+		sorted := slices.Sorted(slices.Values(all[early:]))
+		at := func(percent int) float64 { return sorted[(n-1)*percent/100].Seconds() * 1000 }
+		return Sample{P50: at(50), P99: at(99)}, err
+	})
+}
+
+func (l *lane) latencies(ctx context.Context, n int) ([]time.Duration, error) {
 	fired := make([]time.Time, n)
 	latencies := make([]time.Duration, n)
 	var mu sync.Mutex
@@ -39,7 +52,7 @@ func measureLatency(ctx context.Context, l *lane) ([]time.Duration, error) {
 			mu.Lock()
 			fired[i] = time.Now()
 			mu.Unlock()
-			if _, err := l.store.FireAll(ctx, event(i)); err != nil {
+			if _, err := l.store.FireAll(ctx, l.event(i)); err != nil {
 				return err
 			}
 			select {
@@ -49,6 +62,5 @@ func measureLatency(ctx context.Context, l *lane) ([]time.Duration, error) {
 		}
 		return acks.wait(ctx)
 	})
-	slices.Sort(latencies)
 	return latencies, err
 }

@@ -1,0 +1,103 @@
+// Package load has the measurements. Each call is one run in a new database.
+//
+// application.go and idle.go measure any system as an application uses it. lane.go, throughput.go
+// and latency.go measure Waybill's relay and worker with each queue.
+package load
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/waybill-go/waybill/bench/internal/system"
+	"github.com/waybill-go/waybill/bench/scratch"
+)
+
+// Load describes a run.
+type Load struct {
+	Postgres, Redis, AMQP string // URLs
+
+	Jobs     int
+	Slots    int
+	Work     time.Duration     // of one job
+	Delay    time.Duration     // of each answer of PostgreSQL and Redis, while jobs run
+	Length   time.Duration     // of a measurement of latency or of an idle system
+	Payloads []json.RawMessage // used in turns; nil for small generated ones
+	NoWindow bool
+	Profile  string // the file for a CPU profile
+}
+
+// run has the resources of one measurement.
+type run struct {
+	Load
+	env      system.Env
+	database string // its URL
+	network  network
+}
+
+// measure creates a database, calls f and removes everything.
+func (l Load) measure(ctx context.Context, f func(context.Context, *run) (Sample, error)) (_ Sample, err error) {
+	limit := 2*time.Minute + 3*l.Length + time.Duration(l.Jobs)*20*time.Millisecond
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the run did not end within %s", limit))
+	defer cancel()
+	r := &run{Load: l, env: system.Env{Redis: l.Redis, AMQP: l.AMQP, Name: "bench_" + scratch.Random(), Slots: l.Slots}}
+	defer func() { err = errors.Join(err, r.env.End()) }()
+	if err := r.connect(ctx); err != nil {
+		return nil, err
+	}
+	return f(ctx, r)
+}
+
+func (r *run) connect(ctx context.Context) (err error) {
+	if r.database, err = r.env.Database(ctx, r.Postgres); err != nil {
+		return err
+	}
+	if r.Delay > 0 {
+		if r.database, err = r.network.proxy(&r.env.Cleanup, r.database); err != nil {
+			return err
+		}
+		if r.env.Redis, err = r.network.proxy(&r.env.Cleanup, r.Redis); err != nil {
+			return err
+		}
+	}
+	config, err := pgxpool.ParseConfig(r.database)
+	if err != nil {
+		return errors.New("the URL of PostgreSQL is not valid")
+	}
+	config.MaxConns = 16
+	if r.env.Pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
+		return err
+	}
+	r.env.OnEnd(func(context.Context) error { r.env.Pool.Close(); return nil })
+	for range writers { // logins are not part of a measurement
+		conn, err := r.env.Pool.Acquire(ctx)
+		if err != nil {
+			return err
+		}
+		defer conn.Release()
+	}
+	return nil
+}
+
+// Describe returns the version and the durability of PostgreSQL.
+func (l Load) Describe(ctx context.Context) (text string, err error) {
+	_, err = l.measure(ctx, func(ctx context.Context, r *run) (Sample, error) {
+		return nil, r.env.Pool.QueryRow(ctx, `SELECT format('%s, fsync=%s, synchronous_commit=%s',
+			current_setting('server_version'), current_setting('fsync'), current_setting('synchronous_commit'))`).Scan(&text)
+	})
+	return text, err
+}
+
+// during runs serve until f has returned.
+func during(ctx context.Context, serve, f func(context.Context) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	serving, stop := context.WithCancel(ctx)
+	group.Go(func() error { return serve(serving) })
+	group.Go(func() error { defer stop(); return f(ctx) })
+	return group.Wait()
+}

@@ -1,0 +1,80 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/waybill-go/waybill/bench/scratch"
+)
+
+// network delays the answers of servers, without limiting their bandwidth.
+type network struct {
+	delay atomic.Int64 // in nanoseconds
+}
+
+// proxy returns a URL on loopback that leads to the server.
+func (n *network) proxy(cleanup *scratch.Cleanup, server string) (string, error) {
+	u, err := url.Parse(server)
+	if err != nil || u.Port() == "" {
+		return "", errors.New("delay answers: the URLs of PostgreSQL and Redis need a host and a port")
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", err
+	}
+	cleanup.OnEnd(func(context.Context) error { return listener.Close() })
+	go n.accept(listener, u.Host)
+	u.Host = listener.Addr().String()
+	return u.String(), nil
+}
+
+func (n *network) accept(listener net.Listener, address string) {
+	for {
+		client, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		go n.forward(client, address)
+	}
+}
+
+// forward returns when one side has closed its connection. The client reports any failure.
+func (n *network) forward(client net.Conn, address string) {
+	defer client.Close()
+	server, err := net.DialTimeout("tcp", address, 5*time.Second)
+	if err != nil {
+		return
+	}
+	go func() {
+		defer server.Close()
+		_, _ = io.Copy(server, client)
+	}()
+	answers := make(chan answer, 1024)
+	go n.read(server, answers)
+	for a := range answers {
+		time.Sleep(time.Until(a.due))
+		_, _ = client.Write(a.data)
+	}
+}
+
+type answer struct {
+	data []byte
+	due  time.Time
+}
+
+func (n *network) read(server net.Conn, answers chan<- answer) {
+	defer close(answers)
+	for buffer := make([]byte, 64<<10); ; {
+		size, err := server.Read(buffer)
+		if err != nil {
+			return
+		}
+		answers <- answer{slices.Clone(buffer[:size]), time.Now().Add(time.Duration(n.delay.Load()))}
+	}
+}

@@ -1,0 +1,73 @@
+package load
+
+import (
+	"context"
+	"os"
+	"runtime/pprof"
+	"syscall"
+	"time"
+)
+
+// Sample is the result of one run.
+type Sample map[Figure]float64
+
+// Figure is a measured quantity. Its text is the key in JSON.
+type Figure string
+
+// CPU counts only this process. WAL and RedisCommands count the whole server.
+const (
+	Rate          Figure = "jobs_per_second"
+	CPU           Figure = "cpu_us_per_job"
+	WAL           Figure = "wal_bytes_per_job"
+	P50           Figure = "p50_ms"
+	P99           Figure = "p99_ms"
+	Transactions  Figure = "transactions_per_second"
+	RedisCommands Figure = "redis_commands_per_second"
+)
+
+// sample returns the rate and the costs of f, which returns the time of all jobs.
+func (r *run) sample(ctx context.Context, f func() (time.Duration, error)) (Sample, error) {
+	if r.Profile != "" {
+		file, err := os.Create(r.Profile)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		if err := pprof.StartCPUProfile(file); err != nil {
+			return nil, err
+		}
+		defer pprof.StopCPUProfile()
+	}
+	before, err := r.costs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	took, err := f()
+	if err != nil {
+		return nil, err
+	}
+	after, err := r.costs(ctx)
+	sample := growth(before, after, float64(r.Jobs))
+	sample[Rate] = float64(r.Jobs) / max(took, time.Microsecond).Seconds()
+	return sample, err
+}
+
+// costs returns the totals so far.
+func (r *run) costs(ctx context.Context) (Sample, error) {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		return nil, err
+	}
+	var wal float64
+	err := r.env.Pool.QueryRow(ctx, "SELECT (pg_current_wal_insert_lsn() - '0/0')::float8").Scan(&wal)
+	return Sample{WAL: wal, CPU: float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1000}, err
+}
+
+// growth returns the differences of totals, divided by per.
+func growth(before, after Sample, per float64) Sample {
+	sample := Sample{}
+	for figure := range after {
+		sample[figure] = (after[figure] - before[figure]) / per
+	}
+	return sample
+}

@@ -1,0 +1,136 @@
+package suite
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill/bench/internal/load"
+	"github.com/waybill-go/waybill/bench/internal/system"
+)
+
+// benchCase is one table of the report.
+type benchCase struct {
+	name, title string
+	rows        []row
+	goals       []goal
+	once        bool // it counts requests, which a busy machine does not change
+	off         bool // its duration is 0
+}
+
+const (
+	appJobs, appSlots   = 6000, 10 // one job per transaction
+	laneJobs, laneSlots = 20_000, 64
+)
+
+// cases returns all cases, first those of an ordinary application.
+func (c *config) cases(forwarders []system.System) []benchCase {
+	all := []benchCase{
+		c.fire(), c.outboxNetwork(), c.outboxEmpty(), c.local(appSlots), c.local(100),
+		c.fireToRun("latency", load.Asynq, load.RabbitMQ), c.idleRequests(), c.rabbitMQ(forwarders),
+	}
+	for _, slots := range c.slots {
+		all = append(all, c.ideal(slots))
+	}
+	queues := []load.Queue{load.Asynq, load.River, load.RiverApart, load.RabbitMQ, load.RabbitMQClassic, load.Local, load.SQLite}
+	return append(all, c.backends(queues), c.fireToRun("backends-latency", queues...))
+}
+
+// faster is a goal for the ratio of two rates. With a factor of 0, the ratio is only shown.
+func faster(s, peer system.System, factor float64) goal {
+	return goal{System: s.Name, Figure: load.Rate, Peers: []string{peer.Name}, AtLeast: factor}
+}
+
+func (c *config) fire() benchCase {
+	return benchCase{
+		name: "fire", title: "business transactions with one Fire, Outbox.Enqueue or InsertTx, 8 connections",
+		rows:  c.systems(load.Load.Fire, c.load(appJobs, appSlots), system.Local, system.AsynqOutbox, system.River),
+		goals: []goal{faster(system.Local, system.River, 1.4), faster(system.AsynqOutbox, system.River, 1.25)},
+	}
+}
+
+func (c *config) outboxNetwork() benchCase {
+	l := c.load(appJobs/3, appSlots)
+	l.Work, l.Delay = 10*time.Millisecond, time.Millisecond
+	return benchCase{
+		name: "outbox-network", title: "Asynq Outbox, 10 slots, runs of 10 ms, answers 1 ms late",
+		rows:  c.systems(load.Load.Drain, l, system.AsynqOutbox, system.Asynq),
+		goals: []goal{faster(system.AsynqOutbox, system.Asynq, 0.8)},
+	}
+}
+
+func (c *config) outboxEmpty() benchCase {
+	return benchCase{
+		name: "outbox-empty", title: "Asynq Outbox, 10 slots, empty tasks",
+		rows:  c.systems(load.Load.Drain, c.load(appJobs, appSlots), system.AsynqOutbox, system.Asynq),
+		goals: []goal{faster(system.AsynqOutbox, system.Asynq, 0.4)},
+	}
+}
+
+func (c *config) local(slots int) benchCase {
+	return benchCase{
+		name: fmt.Sprint("local-", slots), title: fmt.Sprintf("%d slots, empty runs, River with a fetch cooldown of 1 ms", slots),
+		rows:  c.systems(load.Load.Drain, c.load(appJobs, slots), system.Local, system.River),
+		goals: []goal{faster(system.Local, system.River, 1.5)},
+	}
+}
+
+func (c *config) fireToRun(name string, queues ...load.Queue) benchCase {
+	l := c.load(0, laneSlots)
+	l.Length = c.latency
+	return benchCase{
+		name: name, title: "from fire to run, 50 events per second", off: c.latency == 0,
+		rows:  c.lanes(load.Load.Latency, l, queues...),
+		goals: []goal{{System: own + string(load.Asynq), Figure: load.P50, Peers: []string{own + string(load.RabbitMQ)}, AtMost: 1.2}},
+	}
+}
+
+func (c *config) idleRequests() benchCase {
+	l := c.load(0, appSlots)
+	l.Length = c.idle
+	waybill := []system.System{system.Local, system.AsynqLane, system.AsynqOutbox}
+	b := benchCase{
+		name: "idle", title: "requests without work", once: true, off: c.idle == 0,
+		rows: c.systems(load.Load.Idle, l, append(waybill, system.River)...),
+	}
+	for _, s := range waybill {
+		b.goals = append(b.goals, goal{System: s.Name, Figure: load.Transactions, AtMost: 2})
+	}
+	b.goals = append(b.goals, goal{System: system.AsynqLane.Name, Figure: load.RedisCommands, AtMost: 64})
+	return b
+}
+
+func (c *config) rabbitMQ(forwarders []system.System) benchCase {
+	systems := append([]system.System{system.RabbitOutbox, system.ConfirmBatches, system.ConfirmEach}, forwarders...)
+	b := benchCase{
+		name: "rabbitmq", title: "RabbitMQ Outbox, a backlog through a quorum queue to one consumer",
+		rows:  c.systems(load.Load.Drain, c.load(appJobs, 1), systems...),
+		goals: []goal{faster(system.RabbitOutbox, system.ConfirmBatches, 0), faster(system.RabbitOutbox, system.ConfirmEach, 0)},
+	}
+	for _, peer := range forwarders {
+		b.goals = append(b.goals, faster(system.RabbitOutbox, peer, 1))
+	}
+	return b
+}
+
+func (c *config) ideal(slots int) benchCase {
+	l := c.load(laneJobs, slots)
+	sql := row{"sql-alone", l.Jobs, l.SQLAlone}
+	b := benchCase{
+		name: fmt.Sprint("ideal-", slots), title: fmt.Sprintf("relay and worker beside their parts, %d slots, fired in batches", slots),
+		rows: []row{sql},
+	}
+	for _, q := range []load.Queue{load.Asynq, load.River, load.RabbitMQ} {
+		alone := newRow(c, string(q)+"-alone", load.Load.QueueAlone, l, q)
+		both := newRow(c, own+string(q), load.Load.Deliver, l, q)
+		b.rows = append(b.rows, alone, both)
+		b.goals = append(b.goals, goal{System: both.name, Figure: load.Rate, Peers: []string{sql.name, alone.name}, AtLeast: 0.9})
+	}
+	return b
+}
+
+func (c *config) backends(queues []load.Queue) benchCase {
+	return benchCase{
+		name: "backends-rate", title: "from fire to ack, 64 slots, fired in batches",
+		rows: c.lanes(load.Load.Deliver, c.load(laneJobs, laneSlots), queues...),
+	}
+}

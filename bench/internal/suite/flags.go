@@ -1,0 +1,137 @@
+package suite
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/bench/internal/load"
+	"github.com/waybill-go/waybill/bench/internal/system"
+)
+
+// config has the servers and the flags.
+type config struct {
+	base          load.Load // of all cases
+	runs          int
+	slots         []int
+	latency, idle time.Duration
+	profile       string
+	json          bool
+	selected      []benchCase
+}
+
+const defaultCases = "fire,outbox-network,outbox-empty,local,latency,idle,rabbitmq,ideal"
+
+func parse(args []string, stderr io.Writer, forwarders []system.System) (*config, error) {
+	c := &config{slots: []int{laneSlots}, base: load.Load{
+		Postgres: os.Getenv("WAYBILL_TEST_POSTGRES"), Redis: os.Getenv("WAYBILL_TEST_REDIS"), AMQP: os.Getenv("WAYBILL_TEST_AMQP"),
+	}}
+	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
+	flags.SetOutput(stderr)
+	cases := flags.String("cases", defaultCases, "`names` of cases, or their first words")
+	only := flags.String("only", "", "measure only the systems with these `names`, such as waybill-local,river")
+	backends := flags.Bool("backends", false, "measure every kind of queue; the same as -cases backends")
+	payloads := flags.String("payloads", "", "use each line of this JSON Lines `file` as a payload")
+	flags.BoolVar(&c.json, "json", false, "write JSON to stdout, and the tables to stderr")
+	flags.IntVar(&c.base.Jobs, "n", 0, "jobs per run (default: depends on the case)")
+	flags.IntVar(&c.runs, "runs", 3, "runs of each system; the report has their medians")
+	flags.Func("slots", "`numbers` of slots in the case ideal, one table for each (default 64)", c.setSlots)
+	flags.DurationVar(&c.latency, "latency", 4*time.Second, "duration of a run that measures latency, or 0 for none")
+	flags.DurationVar(&c.idle, "idle", 10*time.Second, "how long the case idle counts requests, or 0 for none")
+	flags.BoolVar(&c.base.NoWindow, "no-window", false, "enqueue all due deliveries at once, in the cases latency, ideal and backends")
+	flags.StringVar(&c.profile, "cpuprofile", "", "write a CPU profile of the last run that measures a rate of Waybill to this `file`")
+	switch err := flags.Parse(args); {
+	case err != nil:
+		return nil, err
+	case flags.NArg() > 0:
+		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	case c.runs < 1 || c.base.Jobs < 0 || min(c.latency, c.idle) < 0:
+		return nil, errors.New("-runs must be at least 1, and -n, -latency and -idle must not be negative")
+	case c.base.Postgres == "" || c.base.Redis == "" || c.base.AMQP == "":
+		return nil, errors.New("WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP must be set: run `make bench`")
+	}
+	if *backends {
+		*cases = "backends"
+	}
+	if err := c.readPayloads(*payloads); err != nil {
+		return nil, fmt.Errorf("-payloads: %w", err)
+	}
+	if err := c.selectCases(c.cases(forwarders), *cases); err != nil {
+		return nil, err
+	}
+	return c, c.selectSystems(*only)
+}
+
+func (c *config) setSlots(list string) error {
+	c.slots = nil
+	for text := range strings.SplitSeq(list, ",") {
+		n, err := strconv.Atoi(text)
+		if err != nil || n < 1 {
+			return errors.New("use numbers such as 16,64")
+		}
+		c.slots = append(c.slots, n)
+	}
+	return nil
+}
+
+func (c *config) readPayloads(path string) error {
+	if path == "" {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	for i, line := range bytes.Split(text, []byte("\n")) {
+		if line = bytes.TrimSpace(line); json.Valid(line) {
+			c.base.Payloads = append(c.base.Payloads, line)
+		} else if len(line) > 0 {
+			return fmt.Errorf("line %d of %s is not JSON: write one value on each line", i+1, path)
+		}
+	}
+	if c.base.Payloads == nil {
+		return fmt.Errorf("%s is empty", path)
+	}
+	return nil
+}
+
+func (c *config) selectCases(all []benchCase, list string) error {
+	for name := range strings.SplitSeq(list, ",") {
+		found := slices.DeleteFunc(slices.Clone(all), func(b benchCase) bool { return !strings.HasPrefix(b.name+"-", name+"-") })
+		if len(found) == 0 {
+			return fmt.Errorf("-cases: there is no case %q: use some of %s,backends", name, defaultCases)
+		}
+		c.selected = append(c.selected, slices.DeleteFunc(found, func(b benchCase) bool { return b.off })...)
+	}
+	return nil
+}
+
+func (c *config) selectSystems(list string) error {
+	if list == "" {
+		return nil
+	}
+	names := strings.Split(list, ",")
+	var known []string
+	for i, b := range c.selected {
+		for _, r := range b.rows {
+			known = append(known, r.name)
+		}
+		c.selected[i].rows = slices.DeleteFunc(slices.Clone(b.rows), func(r row) bool { return !slices.Contains(names, r.name) })
+	}
+	slices.Sort(known)
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("-only: the cases have no system %q: use some of %s", name, strings.Join(slices.Compact(known), ","))
+		}
+	}
+	c.selected = slices.DeleteFunc(c.selected, func(b benchCase) bool { return len(b.rows) == 0 })
+	return nil
+}

@@ -1,0 +1,77 @@
+package suite
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/waybill-go/waybill/bench/internal/load"
+)
+
+type column struct {
+	figure   load.Figure
+	title    string
+	decimals int
+}
+
+var columns = []column{
+	{load.Rate, "jobs/s", 0}, {load.CPU, "Go CPU µs/job", 0}, {load.WAL, "WAL B/job", 0},
+	{load.P50, "p50 ms", 1}, {load.P99, "p99 ms", 1},
+	{load.Transactions, "transactions/s", 1}, {load.RedisCommands, "Redis commands/s", 1},
+}
+
+func (r report) printHead(out io.Writer) {
+	fmt.Fprintf(out, "%s, %d CPUs, PostgreSQL %s\n", r.Go, r.CPUs, r.Postgres)
+	if r.Payloads > 0 {
+		fmt.Fprintf(out, "%d payloads from a file; the goals are set for small ones\n", r.Payloads)
+	}
+}
+
+// print shows the medians, and the first figure of each run.
+func (r caseResult) print(out io.Writer) {
+	shown := slices.DeleteFunc(slices.Clone(columns), func(c column) bool {
+		_, measured := r.Systems[0].Median[c.figure]
+		return !measured
+	})
+	fmt.Fprintf(out, "\n%s: %s\n  %-28s", r.Name, r.Title, "medians")
+	for _, c := range shown {
+		fmt.Fprintf(out, "%17s", c.title)
+	}
+	fmt.Fprintln(out, "   all runs")
+	for _, s := range r.Systems {
+		fmt.Fprintf(out, "  %-28s", s.Name)
+		for _, c := range shown {
+			fmt.Fprintf(out, "%17.*f", c.decimals, s.Median[c.figure])
+		}
+		fmt.Fprintf(out, "   %.*f\n", shown[0].decimals, s.sorted(shown[0].figure))
+	}
+	for _, c := range r.Comparisons {
+		fmt.Fprintf(out, "  => %s: %s%s\n", c.System, c.measured(), c.verdict())
+	}
+}
+
+func (c comparison) measured() string {
+	switch len(c.Peers) {
+	case 0:
+		i := slices.IndexFunc(columns, func(other column) bool { return other.figure == c.Figure })
+		return fmt.Sprintf("%.1f %s", c.Value, columns[i].title)
+	case 1:
+		return fmt.Sprintf("%.2f × %s", c.Value, c.Peers[0])
+	}
+	return fmt.Sprintf("%.2f × 1/(1/%s)", c.Value, strings.Join(c.Peers, " + 1/"))
+}
+
+func (c comparison) verdict() string {
+	word := "met"
+	if c.Missed {
+		word = "MISSED"
+	}
+	switch {
+	case c.AtLeast > 0:
+		return fmt.Sprintf(", goal at least %g: %s", c.AtLeast, word)
+	case c.AtMost > 0:
+		return fmt.Sprintf(", goal at most %g: %s", c.AtMost, word)
+	}
+	return ""
+}

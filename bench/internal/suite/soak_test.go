@@ -1,0 +1,102 @@
+//go:build soak
+
+package suite
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/waybill-go/waybill/bench/internal/load"
+)
+
+func TestMain(m *testing.M) {
+	// Only Run closes the Redis client of an Outbox, and the case fire does not call it.
+	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/redis/go-redis/v9/maintnotifications.(*CircuitBreakerManager).cleanupLoop"))
+}
+
+func TestShortRuns(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		args, cases string
+		comparisons int
+	}{
+		{"-slots 4 -no-window", "fire outbox-network outbox-empty local-10 local-100 latency idle rabbitmq ideal-4", 16},
+		{"-backends", "backends-rate backends-latency", 1},
+		{"-cases local-10,latency -only river,waybill-asynq -payloads " + file(t, "{}\r\n\n[1]"), "local-10 latency", 0},
+	} {
+		t.Run(test.cases, func(t *testing.T) {
+			t.Parallel()
+			var stdout, stderr bytes.Buffer
+			code := Run(t.Context(), strings.Fields(test.args+" --json -n 150 -runs 1 -latency 50ms -idle 200ms"), &stdout, &stderr)
+			var got report
+			if err := json.Unmarshal(stdout.Bytes(), &got); err != nil || code != 0 {
+				t.Fatalf("exit code %d, %v:\n%s", code, err, &stderr)
+			}
+			var names []string
+			var comparisons int
+			for _, c := range got.Cases {
+				names, comparisons = append(names, c.Name), comparisons+len(c.Comparisons)
+				for _, s := range c.Systems {
+					if s.Median[load.Rate]+s.Median[load.P50]+s.Median[load.RedisCommands] <= 0 {
+						t.Errorf("case %s, %s measured %v", c.Name, s.Name, s.Median)
+					}
+				}
+			}
+			if strings.Join(names, " ") != test.cases || comparisons != test.comparisons {
+				t.Errorf("got %v with %d comparisons, want %d", names, comparisons, test.comparisons)
+			}
+		})
+	}
+}
+
+func TestWrongFlags(t *testing.T) {
+	t.Parallel()
+	for args, want := range map[string]string{
+		"-cases fir":                    `no case "fir"`,
+		"-cases fire -only asynq":       "use some of river,waybill-local,waybill-outbox",
+		"-slots 0":                      "use numbers",
+		"-runs 0":                       "at least 1",
+		"-payloads " + file(t, "{}\n{"): "line 2",
+		"-payloads " + file(t, "\n"):    "is empty",
+	} {
+		var out bytes.Buffer
+		if code := Run(t.Context(), strings.Fields(args), &out, &out); code != 2 || !strings.Contains(out.String(), want) {
+			t.Errorf("%s: exit code %d, want 2 and %q:\n%s", args, code, want, &out)
+		}
+	}
+}
+
+func TestComparisons(t *testing.T) {
+	t.Parallel()
+	b := benchCase{rows: []row{{name: "both"}, {name: "sql"}, {name: "queue"}}, goals: []goal{
+		{System: "both", Figure: load.Rate, Peers: []string{"sql", "queue"}, AtLeast: 0.9},
+		{System: "sql", Figure: load.Rate, Peers: []string{"both"}, AtLeast: 2},
+		{System: "sql", Figure: load.Rate, AtMost: 199},
+	}}
+	var out bytes.Buffer
+	summarize(b, [][]load.Sample{
+		{{load.Rate: 900}, {load.Rate: 1}, {load.Rate: 100}}, {{load.Rate: 100}, {load.Rate: 300}}, {{load.Rate: 400}},
+	}).print(&out)
+	want := `
+  => both: 0.75 × 1/(1/sql + 1/queue), goal at least 0.9: MISSED
+  => sql: 2.00 × both, goal at least 2: met
+  => sql: 200.0 jobs/s, goal at most 199: MISSED
+`
+	if !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got%swant%s", &out, want)
+	}
+}
+
+func file(t *testing.T, text string) string {
+	path := filepath.Join(t.TempDir(), "payloads.jsonl")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}

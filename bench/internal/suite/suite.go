@@ -1,0 +1,89 @@
+// Package suite is the command bench. cases.go lists the cases with their goals.
+package suite
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"runtime"
+	"syscall"
+	"time"
+
+	"github.com/waybill-go/waybill/bench/internal/load"
+	"github.com/waybill-go/waybill/bench/internal/system"
+)
+
+// Main runs the command and exits. forwarders are further peers of the Outbox for RabbitMQ.
+func Main(forwarders ...system.System) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	code := Run(ctx, os.Args[1:], os.Stdout, os.Stderr, forwarders...)
+	stop()
+	os.Exit(code)
+}
+
+// Run returns the exit code. A missed goal is not an error, because it depends on the machine.
+func Run(ctx context.Context, args []string, stdout, stderr io.Writer, forwarders ...system.System) int {
+	c, err := parse(args, stderr, forwarders)
+	if errors.Is(err, flag.ErrHelp) {
+		return 0
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, "bench:", err)
+		return 2
+	}
+	tables, data := stdout, io.Discard
+	if c.json {
+		tables, data = stderr, stdout
+	}
+	if err := c.run(ctx, tables, data); err != nil {
+		fmt.Fprintln(stderr, "bench:", err)
+		return 1
+	}
+	return 0
+}
+
+func (c *config) run(ctx context.Context, tables, data io.Writer) (err error) {
+	all := report{Go: runtime.Version(), CPUs: runtime.GOMAXPROCS(0), Payloads: len(c.base.Payloads)}
+	if all.Postgres, err = c.base.Describe(ctx); err != nil {
+		return err
+	}
+	all.printHead(tables)
+	for _, selected := range c.selected {
+		result, err := c.measure(ctx, selected)
+		if err != nil {
+			return err
+		}
+		result.print(tables)
+		all.Cases = append(all.Cases, result)
+	}
+	encoder := json.NewEncoder(data)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(all)
+}
+
+// measure runs the systems in turns, so that a busy machine affects all of them equally.
+func (c *config) measure(ctx context.Context, b benchCase) (caseResult, error) {
+	began, runs := time.Now(), c.runs
+	if b.once {
+		runs = 1
+	}
+	samples := make([][]load.Sample, len(b.rows))
+	for range runs {
+		for i, row := range b.rows {
+			runtime.GC() // of the previous system
+			sample, err := row.run(ctx)
+			if err != nil {
+				return caseResult{}, fmt.Errorf("case %s, %s: %w", b.name, row.name, err)
+			}
+			samples[i] = append(samples[i], sample)
+		}
+	}
+	result := summarize(b, samples)
+	result.Seconds = time.Since(began).Seconds()
+	return result, nil
+}

@@ -1,0 +1,56 @@
+package system
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/wire"
+	"github.com/waybill-go/waybill/store/postgres"
+)
+
+// Local is Fire and bridge.Run with the queue in memory.
+var Local = System{Name: "waybill-local", Open: func(ctx context.Context, e *Env) (Instance, error) {
+	return openBridge(ctx, e, "local:")
+}}
+
+// AsynqLane is Fire and bridge.Run with Asynq.
+var AsynqLane = System{Name: "waybill-asynq", Open: func(ctx context.Context, e *Env) (Instance, error) {
+	return openBridge(ctx, e, e.Redis)
+}}
+
+func openBridge(ctx context.Context, e *Env, queueURL string) (Instance, error) {
+	reg := waybill.NewRegistry()
+	waybill.Declare[Order](reg, Order{}.Kind())
+	waybill.On(reg, "job", func(context.Context, Order) error { e.Job(); return nil })
+	st, err := e.OpenStore(ctx, reg)
+	if err != nil {
+		return Instance{}, err
+	}
+	e.DeleteAtEnd(queueURL, st.Info().Queue(waybill.DefaultLane))
+	return Instance{
+		Add: func(ctx context.Context, tx pgx.Tx, o Order) error {
+			_, err := st.Fire(ctx, tx, o)
+			return err
+		},
+		Serve: func(ctx context.Context) error {
+			queue, closeQueue, err := wire.OpenQueue(ctx, wire.QueueOptions{URL: queueURL, Logger: log})
+			if err != nil {
+				return err
+			}
+			defer closeQueue()
+			return bridge.Run(ctx, st, queue, bridge.Options{Slots: e.Slots, Logger: log})
+		},
+	}, nil
+}
+
+// OpenStore creates Waybill's tables.
+func (e *Env) OpenStore(ctx context.Context, reg *waybill.Registry) (*postgres.Store, error) {
+	options := postgres.Options{Namespace: e.Name, Logger: log}
+	if _, err := postgres.Migrate(ctx, e.Pool, options); err != nil {
+		return nil, err
+	}
+	return postgres.Open(ctx, e.Pool, reg, options)
+}

@@ -1,0 +1,51 @@
+package system
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/riverqueue/river"
+	"github.com/riverqueue/river/riverdriver/riverpgxv5"
+	"github.com/riverqueue/river/rivermigrate"
+)
+
+// River is plain River. Its workers have the shortest fetch cooldown, because the default allows
+// only ten jobs per slot and second. Its producer keeps the default, which notifies less often.
+var River = System{Name: "river", Open: func(ctx context.Context, e *Env) (Instance, error) {
+	driver := riverpgxv5.New(e.Pool)
+	migrator, err := rivermigrate.New(driver, &rivermigrate.Config{Logger: log})
+	if err != nil {
+		return Instance{}, err
+	}
+	if _, err := migrator.Migrate(ctx, rivermigrate.DirectionUp, nil); err != nil {
+		return Instance{}, err
+	}
+	producer, err := river.NewClient(driver, &river.Config{Logger: log})
+	return Instance{
+		Add: func(ctx context.Context, tx pgx.Tx, o Order) error {
+			_, err := producer.InsertTx(ctx, tx, o, nil)
+			return err
+		},
+		Serve: func(ctx context.Context) error { return serveRiver(ctx, e) },
+	}, err
+}}
+
+func serveRiver(ctx context.Context, e *Env) error {
+	workers := river.NewWorkers()
+	river.AddWorker(workers, river.WorkFunc(func(context.Context, *river.Job[Order]) error { e.Job(); return nil }))
+	client, err := river.NewClient(riverpgxv5.New(e.Pool), &river.Config{
+		Workers: workers, Logger: log, FetchCooldown: time.Millisecond,
+		Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: e.Slots}},
+	})
+	if err != nil {
+		return err
+	}
+	if err := client.Start(context.WithoutCancel(ctx)); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	return client.Stop(stopping)
+}

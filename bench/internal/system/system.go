@@ -1,0 +1,71 @@
+// Package system sets up Waybill and its peers as an application does.
+package system
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/waybill-go/waybill/bench/scratch"
+)
+
+// System is one way to run a job after a business transaction.
+type System struct {
+	Name string
+	Open func(context.Context, *Env) (Instance, error)
+	Slow bool // by default it gets a tenth of the jobs
+}
+
+// Instance is a System in one run.
+type Instance struct {
+	Add   func(context.Context, pgx.Tx, Order) error
+	Serve func(context.Context) error // runs jobs until the context ends
+}
+
+// Env has the resources of one run.
+type Env struct {
+	scratch.Cleanup
+	Pool        *pgxpool.Pool // of an empty database
+	Redis, AMQP string        // URLs
+	Name        string        // unique, for schemas and queues
+	Slots       int
+	Job         func() // the body of every handler
+}
+
+// DeleteAtEnd deletes a queue of Redis or RabbitMQ after the run.
+func (e *Env) DeleteAtEnd(server, queue string) {
+	e.OnEnd(func(ctx context.Context) error { return scratch.DeleteQueue(ctx, server, queue) })
+}
+
+// Order is the payload of a job.
+type Order struct {
+	ID   int
+	Note string          `json:",omitempty"`
+	Data json.RawMessage `json:",omitempty"`
+}
+
+// Kind is the name of the job, task or event.
+func (Order) Kind() string { return "order" }
+
+// JSON encodes the order. Data must be valid.
+func (o Order) JSON() []byte {
+	body, _ := json.Marshal(o)
+	return body
+}
+
+// Together returns a function that runs all parts at the same time. An error stops the others.
+func Together(parts ...func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		group, ctx := errgroup.WithContext(ctx)
+		for _, part := range parts {
+			group.Go(func() error { return part(ctx) })
+		}
+		return group.Wait()
+	}
+}
+
+var log = slog.New(slog.DiscardHandler)
