@@ -9,21 +9,27 @@ import (
 )
 
 // Prune deletes events with their history, if their last delivery settled longer ago than
-// keep. Owed deliveries and their events always stay. It ends when limit events are deleted, or never if limit
-// is 0. Relays do the same every minute, unless that is turned off.
+// keep, or if their own time is over. Owed deliveries and their events always stay. It ends when limit
+// events are deleted, or never if limit is 0. Relays do the same every minute, unless that is turned off.
 //
 // It returns what it deleted also beside an error.
 func Prune(ctx context.Context, st store.Store, keep time.Duration, limit int, action Action) (total store.Pruned, err error) {
+	return PruneInBatches(ctx, st, keep, limit, 0, action)
+}
+
+// PruneInBatches is Prune with at most rows events, attempts and payloads in each transaction.
+// 0 is the store's default.
+func PruneInBatches(ctx context.Context, st store.Store, keep time.Duration, limit, rows int, action Action) (total store.Pruned, err error) {
 	if err := checkLimit(limit); err != nil {
 		return total, fmt.Errorf("prune: %w", err)
 	}
-	request := store.PruneRequest{Keep: keep, Limit: batchSize}
+	request := store.PruneRequest{Keep: keep, Limit: max(batchSize, rows), Rows: rows, DryRun: action.DryRun}
 	for {
 		if err := ctx.Err(); err != nil {
 			return total, err
 		}
 		if limit > 0 {
-			request.Limit = min(batchSize, limit-int(total.Events))
+			request.Limit = min(request.Limit, limit-int(total.Events))
 		}
 		var pruned store.Pruned
 		err := action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {

@@ -11,9 +11,10 @@ const (
 	maintainEvery = time.Minute
 	// pruneShare keeps a prune from slowing down claims: it works for a fifth of the time.
 	pruneShare = 5
-	// A prune goes on where the last one ended, because old events that are still owed would
-	// be read each minute. It begins with the oldest event again after this many minutes.
-	pruneAll = 60
+	// A prune begins with the oldest event, unless many events before the last one have to stay.
+	// Then it reads those again after a minute for each idleBatches, and after pruneAll at the latest.
+	idleBatches = 10
+	pruneAll    = time.Hour
 )
 
 // maintain writes the figures for the status and deletes old events, each minute until ctx
@@ -25,15 +26,26 @@ func (r *Relay) maintain(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	var after int64 // the last event that a prune has looked at
-	for minute := 0; ctx.Err() == nil; minute++ {
-		if minute%pruneAll == 0 {
-			after = 0
-		}
+	r.sample(ctx)
+	sleep(ctx, maintainEvery) // an operator can still stop a relay with a wrong Keep
+	var pass prunePass
+	for ctx.Err() == nil {
 		r.sample(ctx)
-		after = r.prune(ctx, after)
-		sleep(ctx, maintainEvery)
+		if !pass.more && time.Since(pass.began) >= min(time.Duration(pass.idle/idleBatches)*maintainEvery, pruneAll) {
+			pass = prunePass{began: time.Now()}
+		}
+		if r.prune(ctx, &pass); !pass.more {
+			sleep(ctx, maintainEvery)
+		}
 	}
+}
+
+// prunePass is the way of a prune from the oldest event to the newest.
+type prunePass struct {
+	began time.Time
+	after int64 // the last event that it has looked at
+	idle  int   // batches that deleted nothing
+	more  bool  // it was interrupted for the figures of the next minute
 }
 
 // maintainOnce is maintain for one minute, and takes 10 s at most.
@@ -41,7 +53,7 @@ func (r *Relay) maintainOnce(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	r.sample(ctx)
-	r.prune(ctx, 0)
+	r.prune(ctx, &prunePass{})
 }
 
 func (r *Relay) sample(ctx context.Context) {
@@ -50,34 +62,30 @@ func (r *Relay) sample(ctx context.Context) {
 	}
 }
 
-// prune deletes old events in small batches. It returns the last one that it looked at.
-func (r *Relay) prune(ctx context.Context, after int64) int64 {
+// prune deletes old events in small batches, for a minute at most.
+func (r *Relay) prune(ctx context.Context, pass *prunePass) {
 	if r.keep < 0 {
-		return after
+		return
 	}
 	var total store.Pruned
-	defer func() {
-		if total.Events+total.Payloads > 0 {
-			r.log.Info("old events deleted", "events", total.Events, "attempts", total.Attempts, "payloads", total.Payloads)
-		}
-	}()
-	for ctx.Err() == nil {
+	for end := time.Now().Add(maintainEvery); ctx.Err() == nil && time.Now().Before(end); {
 		began := time.Now()
-		pruned, err := r.store.Prune(ctx, store.PruneRequest{Keep: r.keep, After: after})
-		if err != nil {
-			if ctx.Err() == nil {
-				r.log.Warn("old events not deleted, trying again in a minute", "error", err)
-			}
-			return after
+		pruned, err := r.store.Prune(ctx, store.PruneRequest{Keep: r.keep, After: pass.after})
+		if err != nil && ctx.Err() == nil {
+			r.log.Warn("old events not deleted, trying again in a minute", "error", err)
 		}
 		total.Events += pruned.Events
 		total.Attempts += pruned.Attempts
 		total.Payloads += pruned.Payloads
-		if pruned.Next == 0 {
-			return after
+		if pass.more = err == nil && pruned.Next != 0; !pass.more {
+			break
 		}
-		after = pruned.Next
+		if pass.after = pruned.Next; pruned.Events+pruned.Attempts+pruned.Payloads == 0 {
+			pass.idle++
+		}
 		sleep(ctx, (pruneShare-1)*time.Since(began))
 	}
-	return after
+	if total != (store.Pruned{}) {
+		r.log.Info("old events deleted", "events", total.Events, "attempts", total.Attempts, "payloads", total.Payloads)
+	}
 }

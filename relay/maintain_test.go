@@ -3,6 +3,7 @@ package relay
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -21,6 +22,7 @@ type pruningStore struct {
 	keep     time.Duration
 	requests []int64 // PruneRequest.After of each call
 	fails    bool
+	owed     bool // all events stay
 }
 
 func (s *pruningStore) Info() store.Info {
@@ -40,6 +42,9 @@ func (s *pruningStore) Prune(_ context.Context, request store.PruneRequest) (sto
 	next := min(request.After+1000, s.old)
 	if next == request.After {
 		return store.Pruned{}, nil
+	}
+	if s.owed {
+		return store.Pruned{Next: next}, nil
 	}
 	return store.Pruned{Events: next - request.After, Next: next}, nil
 }
@@ -61,23 +66,35 @@ func TestOldEventsAreDeletedEachMinute(t *testing.T) {
 	test(t, func(b *testBundle) {
 		old := &pruningStore{Store: b.store, old: 2500}
 		b.run(Config{Store: old})
-		b.sleep(time.Second)
-		b.wantIDs("first minute, from the oldest event on", old.made(), []int64{0, 1000, 2000, 2500})
-		old.setOld(2600)
+		b.sleep(59 * time.Second)
+		b.wantIDs("before the first minute is over", old.made(), nil)
+		b.sleep(2 * time.Second)
+		b.wantIDs("first prune", old.made(), []int64{0, 1000, 2000, 2500})
+		old.setOld(600)
 		b.sleep(time.Minute)
-		b.wantIDs("second minute, from the last event on", old.made()[4:], []int64{2500, 2600})
+		b.wantIDs("second prune, because older events may have settled", old.made()[4:], []int64{0, 600})
 		if old.keep != 30*24*time.Hour {
 			b.Errorf("events are kept for %s, want 30 days", old.keep)
 		}
-		n := len(old.made())
-		b.sleep(time.Hour)
-		if from := old.made()[n:]; len(from) < 60 || from[58] != 0 {
-			b.Errorf("prunes of the next hour began at %v, want one at 0 after an hour", from)
-		}
-		if b.count("Sample") != 62 {
-			b.Errorf("%d samples in 62 minutes", b.count("Sample"))
+		if b.count("Sample") != 3 {
+			b.Errorf("%d samples in 3 minutes", b.count("Sample"))
 		}
 	})
+}
+
+func TestEventsThatStayAreReadSeldom(t *testing.T) {
+	for events, want := range map[int64]int{5000: 61, 100_000: 7, 10_000_000: 2} {
+		t.Run(fmt.Sprint(events), func(t *testing.T) {
+			test(t, func(b *testBundle) {
+				old := &pruningStore{Store: b.store, old: events, owed: true}
+				b.run(Config{Store: old})
+				b.sleep(61*time.Minute + time.Second)
+				if got := len(slices.DeleteFunc(old.made(), func(after int64) bool { return after != 0 })); got != want {
+					b.Errorf("%d owed events were read %d times in 61 minutes, want %d", events, got, want)
+				}
+			})
+		})
+	}
 }
 
 func TestPruneFailsAlone(t *testing.T) {
@@ -87,7 +104,7 @@ func TestPruneFailsAlone(t *testing.T) {
 		b.run(Config{Store: old})
 		b.fire("a", 10)
 		b.settles(time.Minute)
-		b.sleep(2 * time.Minute)
+		b.sleep(3 * time.Minute)
 		if len(old.made()) != 4 && len(old.made()) != 3 {
 			b.Errorf("%d prunes in three minutes, want one each", len(old.made()))
 		}

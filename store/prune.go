@@ -11,17 +11,26 @@ import (
 //
 // An event goes if its last delivery settled before Keep, or if it never had one. With an own
 // Keep it stays longer, or loses its payload earlier unless one of its deliveries has failed.
-// What is owed always stays. Locked events are left for the next time.
+// With a waybill.Deletion it goes whole at that time. Owed events always stay. Locked events are
+// left for the next time.
 type PruneRequest struct {
 	Keep  time.Duration
 	After int64 // only events with larger ids
 	Limit int   // how many events to look at; defaults to 1000, and a store may look at fewer
+	// Rows limits the events, attempts and payloads that the batch deletes. A larger event takes
+	// several batches, and replays skip it after the first. The default depends on the store.
+	Rows int
+	// DryRun only counts. Callers roll back too, because a store may ignore it.
+	DryRun bool
 }
 
 // Check refuses what would delete everything by mistake.
 func (p PruneRequest) Check() error {
 	if p.Keep <= 0 {
 		return fmt.Errorf("prune what settled %s ago: say how long to keep it", p.Keep)
+	}
+	if p.Rows < 0 || p.Rows > math.MaxInt32 {
+		return fmt.Errorf("prune in batches of %d rows: use 1 to %d", p.Rows, math.MaxInt32)
 	}
 	return nil
 }

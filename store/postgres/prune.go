@@ -4,19 +4,26 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/waybill-go/waybill/internal/mark"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/prune"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// defaultPruned is how many events a prune looks at, unless the request says otherwise.
-const defaultPruned = 1000
+// The defaults of a prune: how many events it looks at, and how many rows it deletes.
+const (
+	defaultPruned     = 1000
+	defaultPrunedRows = 5000
+)
 
 func (o *operations) Prune(ctx context.Context, request store.PruneRequest) (pruned store.Pruned, err error) {
 	if err := request.Check(); err != nil {
 		return store.Pruned{}, err
 	}
-	request.Limit = cmp.Or(request.Limit, defaultPruned)
+	request.Rows = cmp.Or(request.Rows, defaultPrunedRows)
+	request.Limit = min(cmp.Or(request.Limit, defaultPruned), request.Rows)
 	err = o.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
 		pruned, err = in.(*Store).operations.prune(ctx, request)
 		return err
@@ -27,8 +34,8 @@ func (o *operations) Prune(ctx context.Context, request store.PruneRequest) (pru
 	return pruned, nil
 }
 
-// prune locks events and then looks at them again. A retry or replay locks them as well, so
-// none can make a delivery of an event that is being deleted.
+// prune locks the events that are due, and then looks at them again. A retry or replay locks
+// them as well, so none can make a delivery of an event that is being deleted.
 func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pruned store.Pruned, err error) {
 	if err := o.checkIsolation(ctx); err != nil {
 		return pruned, err
@@ -39,23 +46,59 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 		return pruned, err
 	}
 	ids, next := request.Choose(old)
+	batch, err := o.planPrune(ctx, request, ids, next)
+	if err != nil || request.DryRun {
+		return batch.Pruned, err
+	}
 	var locked []int64
+	if ids = slices.Concat(batch.Whole, batch.Emptied); batch.Large != 0 {
+		ids = append(ids, batch.Large)
+	}
 	if err := o.send(ctx, append(o.endAbandoned(), query(&locked, scan.One, lockEventsSQL, ids))...); err != nil {
 		return pruned, fmt.Errorf("lock %d events: %w", len(ids), err)
 	}
-	var deleted []store.Pruned
-	readPruned := func(r scan.Row, p *store.Pruned) error { return r.Scan(&p.Events, &p.Attempts, &p.Payloads) }
-	err = o.send(ctx, query(&deleted, readPruned, pruneSQL, locked, request.Keep.Microseconds()), exec(pruneTalliesSQL))
-	if err != nil {
+	// The prune passes a large event that is locked, or not due any more.
+	if batch, err = o.planPrune(ctx, request, locked, cmp.Or(batch.Large, batch.Next)); err != nil {
+		return pruned, err
+	}
+	if err := o.send(ctx, pruneStatements(batch)...); err != nil {
 		return pruned, fmt.Errorf("delete up to %d events: %w", len(locked), err)
 	}
-	deleted[0].Next = next
-	return deleted[0], nil
+	return batch.Pruned, nil
+}
+
+// planPrune reads the history of events until a batch is full.
+func (o *operations) planPrune(ctx context.Context, request store.PruneRequest, ids []int64, next int64) (_ prune.Batch, err error) {
+	var events []prune.Event
+	if len(ids) > 0 {
+		events, err = find(ctx, o.searching(), "read the history of old events", prune.Scan, dueEventsSQL,
+			ids, request.Keep.Microseconds(), request.Rows, request.DryRun)
+		if err != nil {
+			return prune.Batch{}, err
+		}
+	}
+	if len(events) < len(ids) {
+		next = events[len(events)-1].ID
+	}
+	return prune.Fill(request, events, next), nil
+}
+
+func pruneStatements(batch prune.Batch) (statements []statement) {
+	if len(batch.Whole) > 0 {
+		statements = append(statements, exec(pruneEventsSQL, batch.Whole))
+	}
+	if len(batch.Emptied) > 0 {
+		statements = append(statements, exec(prunePayloadsSQL, batch.Emptied))
+	}
+	if batch.Large != 0 {
+		statements = append(statements, exec(pruneLargeSQL, batch.Large, batch.Attempts))
+	}
+	return append(statements, exec(pruneTalliesSQL))
 }
 
 // oldEventsSQL finds each own Keep by one step in the index. There are few different ones, and
 // the events of each are old in the order of their ids. A time in the future, from a wrong clock,
-// ends nothing.
+// ends nothing. A Keep of one second can be mark.AtOnce.
 const oldEventsSQL = `
 WITH RECURSIVE keep (seconds) AS (
     SELECT min(keep_seconds) FROM waybill.event WHERE keep_seconds IS NOT NULL AND payload IS NOT NULL
@@ -66,7 +109,7 @@ WITH RECURSIVE keep (seconds) AS (
     (SELECT 0 AS keep, id, recorded_at, now() - $1::bigint * interval '1 microsecond' AS before
        FROM waybill.event WHERE id > $2::bigint ORDER BY id LIMIT $3::integer)
      UNION ALL
-    SELECT seconds, e.id, e.recorded_at, now() - seconds * interval '1 second'
+    SELECT seconds, e.id, e.recorded_at, now() - CASE seconds WHEN 1 THEN 0 ELSE seconds END * interval '1 second'
       FROM keep CROSS JOIN LATERAL (
            SELECT id, recorded_at FROM waybill.event
             WHERE keep_seconds = seconds AND payload IS NOT NULL AND id > $2::bigint ORDER BY id LIMIT $3::integer) AS e
@@ -78,28 +121,59 @@ SELECT keep, id,
 
 const lockEventsSQL = `SELECT id FROM waybill.event WHERE id = ANY($1::bigint[]) ORDER BY id FOR UPDATE SKIP LOCKED`
 
-// pruneSQL deletes locked events with their history, or their payloads.
-const pruneSQL = `
-WITH settled AS MATERIALIZED (
-    SELECT id, GREATEST(recorded_at, ended_at) AS at, failed,
-           now() - GREATEST($2::bigint * interval '1 microsecond', keep_seconds * interval '1 second') AS before,
-           payload IS NOT NULL AND GREATEST(recorded_at, ended_at) < now() - keep_seconds * interval '1 second' AS outlived
-      FROM waybill.event AS e
-     CROSS JOIN LATERAL (
-           SELECT max(ended_at), COALESCE(bool_or(outcome = 'failed' AND retried_at IS NULL), false)
-             FROM waybill.history WHERE event_id = e.id) AS h (ended_at, failed)
-     WHERE id = ANY($1::bigint[])
-       AND NOT EXISTS (SELECT FROM waybill.delivery WHERE event_id = e.id OFFSET 0)
-), events AS (
-    DELETE FROM waybill.event
-     WHERE id = ANY(ARRAY(SELECT id FROM settled WHERE at < before))
-    RETURNING id
-), attempts AS (
-    DELETE FROM waybill.history WHERE event_id = ANY(ARRAY(SELECT id FROM events)) RETURNING id
-), payloads AS (
-    UPDATE waybill.event SET payload = NULL
-     WHERE id = ANY(ARRAY(
-           SELECT id FROM settled WHERE outlived AND NOT failed AND at >= before))
-    RETURNING id
+// dueEventsSQL returns a prune.Event for one id after the other, until it has read $3 rows. Of an event
+// that is being deleted it reads only the next batch, so that all steps together read it once.
+// It searches the headers as text, because PostgreSQL cannot parse all JSON that it stores.
+const dueEventsSQL = `
+WITH RECURSIVE seen (n, rows, attempts, whole, emptied) AS (
+    SELECT 0, 0::bigint, 0::bigint, false, false
+     UNION ALL
+    SELECT n + 1, rows + 1 + COALESCE(due.attempts, 0), COALESCE(due.attempts, 0), due.whole IS TRUE, due.emptied IS TRUE
+      FROM seen LEFT JOIN LATERAL (
+           SELECT h.attempts,
+                  CASE WHEN deletion = 'settled' OR deletion = 'succeeded' AND NOT failed THEN keep_seconds = 1 OR at < now() - keep
+                       ELSE at < now() - GREATEST($2::bigint * interval '1 microsecond', keep) END,
+                  has_payload AND NOT failed AND at < now() - keep
+             FROM (SELECT id, recorded_at, suppressed, payload IS NOT NULL AS has_payload,
+                          keep_seconds, keep_seconds * interval '1 second' AS keep,
+                          CASE WHEN keep_seconds > 0 THEN substring(headers::text, '[{,]"` + mark.Delete + `":"([a-z]+)"') END AS deletion
+                     FROM waybill.event
+                    WHERE id = ($1::bigint[])[n + 1]
+                      AND NOT EXISTS (SELECT FROM waybill.delivery WHERE event_id = event.id OFFSET 0) OFFSET 0) AS e
+            CROSS JOIN LATERAL (
+                  SELECT count(*), GREATEST(recorded_at, max(ended_at)), COALESCE(bool_or(outcome = 'failed' AND retried_at IS NULL), false)
+                    FROM (SELECT ended_at, outcome, retried_at FROM waybill.history WHERE event_id = e.id
+                           LIMIT CASE WHEN suppressed IS NOT NULL AND NOT $4::boolean THEN $3::bigint END) AS a) AS h (attempts, at, failed)
+           OFFSET 0) AS due (attempts, whole, emptied) ON true
+     WHERE n < cardinality($1::bigint[]) AND rows < $3::bigint
 )
-SELECT (SELECT count(*) FROM events), (SELECT count(*) FROM attempts), (SELECT count(*) FROM payloads)`
+SELECT ($1::bigint[])[n], attempts, whole, emptied FROM seen WHERE n > 0 ORDER BY n`
+
+const pruneEventsSQL = `
+WITH events AS (
+    DELETE FROM waybill.event WHERE id = ANY($1::bigint[])
+), deleted AS (
+    DELETE FROM waybill.history WHERE event_id = ANY($1::bigint[]) RETURNING receiver, outcome, ended_at
+)` + keepSuccessesSQL
+
+const prunePayloadsSQL = `UPDATE waybill.event SET payload = NULL WHERE id = ANY($1::bigint[])`
+
+// pruneLargeSQL deletes the rows that dueEventsSQL has read: both use the order of the index.
+const pruneLargeSQL = `
+WITH marked AS (
+    UPDATE waybill.event SET suppressed = '` + mark.Deleting + `' WHERE id = $1::bigint AND suppressed IS NULL
+), deleted AS (
+    DELETE FROM waybill.history WHERE id = ANY(ARRAY(SELECT id FROM waybill.history WHERE event_id = $1::bigint LIMIT $2::bigint))
+    RETURNING receiver, outcome, ended_at
+)` + keepSuccessesSQL
+
+// keepSuccessesSQL records the newest deleted success of each receiver, if a killed worker has not.
+// The next heartbeat counts those of the last seconds.
+const keepSuccessesSQL = `
+INSERT INTO waybill.tally AS t (minute, receiver, succeeded)
+SELECT minute, receiver, 1
+  FROM (SELECT date_trunc('minute', max(ended_at), 'UTC') AS minute, receiver FROM deleted
+         WHERE outcome = 'succeeded' AND ended_at < now() - interval '15 seconds' GROUP BY receiver) AS newest
+ WHERE NOT EXISTS (SELECT FROM waybill.tally WHERE succeeded > 0 AND receiver = newest.receiver AND minute >= newest.minute OFFSET 0)
+ ORDER BY receiver
+    ON CONFLICT (minute, receiver) DO UPDATE SET succeeded = GREATEST(t.succeeded, 1)`

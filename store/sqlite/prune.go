@@ -3,16 +3,22 @@ package sqlite
 import (
 	"cmp"
 	"context"
+	"database/sql"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/mark"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/prune"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 const (
 	// pruneBatch limits the events of one prune, because other transactions wait for it.
 	pruneBatch = 100
+	// pruneRows is the default of PruneRequest.Rows.
+	pruneRows = 1000
 	// tallyKept is how long the figures of a minute stay.
 	tallyKept = 7 * 24 * time.Hour
 )
@@ -22,66 +28,111 @@ func (d *database) Prune(ctx context.Context, request store.PruneRequest) (store
 	if err := request.Check(); err != nil {
 		return store.Pruned{}, err
 	}
+	request.Rows = cmp.Or(request.Rows, pruneRows)
 	ids, next, err := d.oldEvents(ctx, request)
 	if err != nil || len(ids) == 0 && request.After != 0 {
 		return store.Pruned{Next: next}, err
 	}
 	return write(ctx, d, fmt.Sprintf("prune what settled %s ago", request.Keep), func(s *step) (store.Pruned, error) {
-		pruned, err := s.prune(ids, s.now-request.Keep.Microseconds())
-		pruned.Next = next
-		return pruned, err
+		batch, err := s.planPrune(request, ids, next)
+		if err == nil && !request.DryRun {
+			err = s.prune(batch)
+		}
+		return batch.Pruned, err
 	})
 }
 
-// The conditions are compared under the write lock, because a retry may have been first. ?2
-// is the time before which the last delivery has settled, and ?3 the time now.
-const (
-	deleteEventSQL = `
-DELETE FROM waybill_event
- WHERE id = ?1 AND recorded_at < min(?2, ?3 - 1000000 * COALESCE(keep_seconds, 0))
-   AND NOT EXISTS (SELECT * FROM waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1 WHERE event_id = ?1)
-   AND NOT EXISTS (SELECT * FROM waybill_history WHERE event_id = ?1
-                      AND ended_at >= min(?2, ?3 - 1000000 * COALESCE(keep_seconds, 0)))`
+// dueEventSQL returns a prune.Event at the time ?2, with the request's Keep ?3. Of an event that is
+// being deleted it reads only ?4 rows, so that all steps together read it once.
+const dueEventSQL = `
+SELECT id, attempts,
+       CASE WHEN deletion = 'settled' OR deletion = 'succeeded' AND NOT failed THEN keep = 1000000 OR max(recorded_at, ended_at) < ?2 - keep
+            ELSE max(recorded_at, ended_at) < ?2 - max(?3, keep) END,
+       has_payload AND NOT failed AND keep > 0 AND max(recorded_at, ended_at) < ?2 - keep
+  FROM (SELECT id, recorded_at, payload IS NOT NULL AS has_payload, 1000000 * COALESCE(keep_seconds, 0) AS keep,
+               CASE WHEN keep_seconds > 0 AND json_valid(headers) THEN json_extract(headers, '$."` + mark.Delete + `"') END AS deletion
+          FROM waybill_event WHERE id = ?1 AND NOT EXISTS (` + owedOfEventSQL + `?1))
+ CROSS JOIN (
+       SELECT count(*) AS attempts, COALESCE(max(ended_at), 0) AS ended_at, COALESCE(max(outcome = 'failed' AND retried_at IS NULL), 0) AS failed
+         FROM (SELECT ended_at, outcome, retried_at FROM waybill_history WHERE event_id = ?1 ORDER BY id
+                LIMIT COALESCE((SELECT ?4 FROM waybill_event WHERE id = ?1 AND suppressed IS NOT NULL), -1)))`
 
-	deleteAttemptsSQL = `DELETE FROM waybill_history WHERE event_id = ?1`
+const owedOfEventSQL = `SELECT * FROM waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1 WHERE event_id = `
 
-	// ?2 is the time now.
-	deletePayloadSQL = `
-UPDATE waybill_event SET payload = NULL
- WHERE id = ?1 AND payload IS NOT NULL AND recorded_at < ?2 - 1000000 * keep_seconds
-   AND NOT EXISTS (SELECT * FROM waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1 WHERE event_id = ?1)
-   AND NOT EXISTS (SELECT * FROM waybill_history WHERE event_id = ?1
-                      AND (ended_at >= ?2 - 1000000 * keep_seconds OR outcome = 'failed' AND retried_at IS NULL))`
-
-	deleteTalliesSQL = `DELETE FROM waybill_tally WHERE minute < ?1 AND (minute, receiver) NOT IN (` + lastSuccessesSQL + `)`
-)
-
-// prune deletes events that settled before the given time, and payloads.
-func (s *step) prune(ids []int64, before int64) (pruned store.Pruned, err error) {
-	if _, err := s.change(deleteTalliesSQL, s.now-tallyKept.Microseconds()); err != nil {
-		return pruned, fmt.Errorf("delete old figures: %w", err)
+// planPrune reads the history of events until a batch is full. It has the write lock, because a
+// retry could otherwise follow.
+func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (prune.Batch, error) {
+	due, err := s.prepare(dueEventSQL)
+	if err != nil {
+		return prune.Batch{}, err
 	}
-	for _, id := range ids {
-		deleted, err := s.change(deleteEventSQL, id, before, s.now)
-		var attempts, payloads int64
-		if err == nil && deleted > 0 {
-			attempts, err = s.change(deleteAttemptsSQL, id)
-		} else if err == nil {
-			payloads, err = s.change(deletePayloadSQL, id, s.now)
-		}
-		if err != nil {
-			return pruned, fmt.Errorf("event %d: %w", id, err)
-		}
-		pruned.Events, pruned.Attempts, pruned.Payloads = pruned.Events+deleted, pruned.Attempts+attempts, pruned.Payloads+payloads
+	most := request.Rows
+	if request.DryRun {
+		most = -1
 	}
-	return pruned, nil
+	var events []prune.Event
+	var read int64
+	for i, id := range ids {
+		if read >= int64(request.Rows) {
+			next = ids[i-1]
+			break
+		}
+		var event prune.Event
+		err := prune.Scan(due.QueryRowContext(s.ctx, id, s.now, request.Keep.Microseconds(), most), &event)
+		if err != nil && !errors.Is(err, sql.ErrNoRows) {
+			return prune.Batch{}, fmt.Errorf("event %d: %w", id, err)
+		}
+		events, read = append(events, event), read+1+event.Attempts
+	}
+	return prune.Fill(request, events, next), nil
 }
 
 const (
-	oldestEventsSQL = `SELECT id, recorded_at FROM waybill_event WHERE id > ?1 ORDER BY id LIMIT ?2`
+	// prunedAttemptsSQL selects at most ?2 attempts of the events ?1.
+	prunedAttemptsSQL = `SELECT id FROM waybill_history WHERE event_id IN (SELECT value FROM json_each(?1)) ORDER BY event_id, id LIMIT ?2`
+
+	// keepSuccessesSQL records the newest deleted success of each receiver, if a killed worker has not.
+	// The next heartbeat counts those of the last 15 seconds before ?3.
+	keepSuccessesSQL = `
+INSERT INTO waybill_tally (minute, receiver, succeeded)
+SELECT minute, receiver, 1
+  FROM (SELECT max(ended_at) / 60000000 * 60000000 AS minute, receiver FROM waybill_history
+         WHERE id IN (` + prunedAttemptsSQL + `) AND outcome = 'succeeded' AND ended_at < ?3 - 15000000 GROUP BY receiver) AS newest
+ WHERE NOT EXISTS (SELECT * FROM waybill_tally WHERE succeeded > 0 AND receiver = newest.receiver AND minute >= newest.minute)
+    ON CONFLICT (minute, receiver) DO UPDATE SET succeeded = 1`
+
+	deleteAttemptsSQL = `DELETE FROM waybill_history WHERE id IN (` + prunedAttemptsSQL + `)`
+	pruneEventsSQL    = `DELETE FROM waybill_event WHERE id IN (SELECT value FROM json_each(?1))`
+	prunePayloadsSQL  = `UPDATE waybill_event SET payload = NULL WHERE id IN (SELECT value FROM json_each(?1))`
+	markDeletingSQL   = `UPDATE waybill_event SET suppressed = '` + mark.Deleting + `' WHERE id = ?1 AND suppressed IS NULL`
+	deleteTalliesSQL  = `DELETE FROM waybill_tally WHERE minute < ?1 AND (minute, receiver) NOT IN (` + lastSuccessesSQL + `)`
+)
+
+// prune deletes a batch, and old figures.
+func (s *step) prune(batch prune.Batch) (err error) {
+	change := func(needed bool, text string, args ...any) {
+		if needed && err == nil {
+			_, err = s.change(text, args...)
+		}
+	}
+	events := jsonArray(batch.Whole)
+	if batch.Large != 0 {
+		events = jsonArray([]int64{batch.Large})
+	}
+	change(batch.Large != 0, markDeletingSQL, batch.Large)
+	change(batch.Attempts > 0, keepSuccessesSQL, events, batch.Attempts, s.now)
+	change(batch.Attempts > 0, deleteAttemptsSQL, events, batch.Attempts)
+	change(batch.Events > 0, pruneEventsSQL, events)
+	change(batch.Payloads > 0, prunePayloadsSQL, jsonArray(batch.Emptied))
+	change(true, deleteTalliesSQL, s.now-tallyKept.Microseconds())
+	return err
+}
+
+const (
+	oldestEventsSQL = `SELECT id, recorded_at, EXISTS (` + owedOfEventSQL + `e.id) FROM waybill_event AS e WHERE id > ?1 ORDER BY id LIMIT ?2`
 
 	oldestOfKeepSQL = `
-SELECT id, recorded_at FROM waybill_event INDEXED BY waybill_event_keep
+SELECT id, recorded_at, EXISTS (` + owedOfEventSQL + `e.id) FROM waybill_event AS e INDEXED BY waybill_event_keep
  WHERE keep_seconds = ?3 AND payload IS NOT NULL AND id > ?1 ORDER BY id LIMIT ?2`
 
 	// There are few different ones. It finds each by one step in the index.
@@ -103,10 +154,14 @@ func (d *database) oldEvents(ctx context.Context, request store.PruneRequest) (i
 	look := func(keep int64, length time.Duration, query string, args ...any) error {
 		now := d.now()
 		before := now - length.Microseconds()
+		if keep > 0 && length == mark.AtOnce {
+			before = now + 1
+		}
 		events, err := find(ctx, d, "look for old events", func(r scan.Row, e *store.OldEvent) error {
 			var recordedAt int64
-			err := r.Scan(&e.ID, &recordedAt)
-			e.Keep, e.Old, e.Last = keep, recordedAt < before, recordedAt >= before && recordedAt <= now
+			var owed bool
+			err := r.Scan(&e.ID, &recordedAt, &owed)
+			e.Keep, e.Old, e.Last = keep, recordedAt < before && !owed, recordedAt >= before && recordedAt <= now
 			return err
 		}, query, append([]any{request.After, request.Limit}, args...)...)
 		all = append(all, events...)

@@ -86,7 +86,14 @@ SELECT minute, receiver, succeeded, failed, retried, expired,
  WHERE minute >= ?1 OR (minute, receiver) IN (` + lastSuccessesSQL + `)
  ORDER BY minute, receiver`
 
-const lastSuccessesSQL = `SELECT max(minute), receiver FROM waybill_tally WHERE succeeded > 0 GROUP BY receiver`
+// lastSuccessesSQL needs two steps in the index for each receiver.
+const lastSuccessesSQL = `
+WITH RECURSIVE success (name) AS (
+    SELECT min(receiver) FROM waybill_tally WHERE succeeded > 0
+     UNION ALL
+    SELECT (SELECT min(receiver) FROM waybill_tally WHERE succeeded > 0 AND receiver > name) FROM success WHERE name IS NOT NULL
+)
+SELECT (SELECT max(minute) FROM waybill_tally WHERE succeeded > 0 AND receiver = name), name FROM success WHERE name IS NOT NULL`
 
 func (d *database) Tallies(ctx context.Context, since time.Time) ([]store.Tally, error) {
 	return find(ctx, d, "read the figures since "+since.UTC().Format(time.DateTime), scan.Tally, talliesSQL, since.UnixMicro())

@@ -99,7 +99,7 @@ func Run(t *testing.T, open Open, without ...string) {
 		{"Errors", open, errorsCases},
 		{"Events", open, eventsCases},
 		{"FindEvents", open, findEventsCases},
-		{"Prune", open, pruneCases},
+		{"Prune", open, slices.Concat(pruneCases, deletionCases)},
 		{"Tally", open, tallyCases},
 		{"Status", open, statusCases},
 		{"Processes", open, processCases},
