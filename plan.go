@@ -62,7 +62,7 @@ func (r *Registry) plan(ctx context.Context, fired any, plan *Plan) (err error) 
 	if plan.Suppressed, err = suppressed(ctx); err != nil || plan.Suppressed != "" {
 		return err
 	}
-	for _, receiver := range r.Receivers("") {
+	for _, receiver := range r.all() {
 		if receiver.renamedTo != "" || !receiver.receives(plan.Event.Name) {
 			continue
 		}

@@ -21,6 +21,7 @@ type Registry struct {
 	mu         sync.RWMutex
 	types      map[reflect.Type]eventType
 	receivers  []*Receiver
+	byKey      map[string]*Receiver
 	lanes      map[string]LaneOptions // as declared by AddLane
 	retentions map[string]retention   // by the name of the event
 	errs       []error
@@ -48,7 +49,7 @@ func (r *Registry) add(receiver Receiver) {
 		r.fail(fmt.Errorf("receiver %q: the key is used twice: every receiver needs its own", receiver.Key))
 		return
 	}
-	r.receivers = append(r.receivers, &receiver)
+	r.insert(&receiver)
 }
 
 // addTyped registers a receiver of a declared Go type.
@@ -134,13 +135,20 @@ func (r *Registry) Receiver(key string) *Receiver {
 	return r.find(key)
 }
 
-func (r *Registry) find(key string) *Receiver {
-	for _, receiver := range r.receivers {
-		if receiver.Key == key {
-			return receiver
-		}
+func (r *Registry) find(key string) *Receiver { return r.byKey[key] }
+
+func (r *Registry) insert(receiver *Receiver) {
+	if r.byKey == nil {
+		r.byKey = map[string]*Receiver{}
 	}
-	return nil
+	r.receivers, r.byKey[receiver.Key] = append(r.receivers, receiver), receiver
+}
+
+// all returns the receivers without a copy, because the list only grows.
+func (r *Registry) all() []*Receiver {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.receivers
 }
 
 // Receivers returns the receivers of a lane, or all if lane is empty, in the order of

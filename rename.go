@@ -29,7 +29,7 @@ func (r *Registry) Rename(former, key string) {
 	}
 	old := *receiver
 	old.Key, old.renamedTo = former, key
-	r.receivers = append(r.receivers, &old)
+	r.insert(&old)
 }
 
 // Keys returns all keys of the receiver that has or had the key: the current one, and then the

@@ -27,6 +27,7 @@ type globalFlags struct {
 	logLevel  string
 	logFormat string
 	keep      time.Duration
+	keepText  string // as it was given
 }
 
 func (g *globalFlags) addGlobalFlags(cmd *cobra.Command) {
@@ -47,6 +48,7 @@ func (g *globalFlags) addGlobalFlags(cmd *cobra.Command) {
 // addKeepFlag adds the flag of the commands that run relays.
 func (g *globalFlags) addKeepFlag(flags *pflag.FlagSet) {
 	flags.Func("keep", "`time` that events and their history stay after the last delivery, as in 90d or forever (default 30d)", func(text string) (err error) {
+		g.keepText = text
 		if text == "forever" {
 			g.keep = -1
 			return nil

@@ -73,6 +73,7 @@ func (a *app) openStore(cmd *cobra.Command, conns int) (store.Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.warnOfMinutes("--keep", a.keepText, a.keep)
 	st, closeStore, err := wire.OpenStore(cmd.Context(), options)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", source(cmd, "store"), err)

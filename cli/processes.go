@@ -134,7 +134,9 @@ func explains(problem ops.Problem, pause store.Pause) bool {
 }
 
 func (a *app) receiversCommand() *cobra.Command {
-	return withJSON(&cobra.Command{
+	var lastSuccess bool
+	var quietFor time.Duration
+	cmd := withJSON(&cobra.Command{
 		Use:   "receivers",
 		Short: "List the declared receivers and how long they are retried",
 		Long: `List the declared receivers and how long they are retried.
@@ -143,10 +145,18 @@ ATTEMPTS is how many runs may fail, and the time between the first and the last 
 Up to a fifth of that time is added at random.
 
 Without a file of receivers, the command lists those of the running relays and workers, with
-their lanes.`,
-		Example: "  bridge receivers --receivers receivers.yaml",
+their lanes.
+
+--last-success and --quiet-for read from the store when each receiver last succeeded.`,
+		Example: "  bridge receivers --receivers receivers.yaml\n  bridge receivers --quiet-for 26h",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("quiet-for") && quietFor <= 0 {
+				return usagef("--quiet-for %s: use a time above 0", quietFor)
+			}
+			if lastSuccess || quietFor > 0 {
+				return a.withStore(cmd, func(st store.Store) error { return printSuccesses(cmd, st, quietFor) })
+			}
 			if err := a.declare(nil); err != nil {
 				return err
 			}
@@ -165,6 +175,9 @@ their lanes.`,
 			})
 		},
 	})
+	cmd.Flags().BoolVar(&lastSuccess, "last-success", false, "list when each receiver last succeeded")
+	cmd.Flags().DurationVar(&quietFor, "quiet-for", 0, "list only the receivers without a success in this `time`")
+	return cmd
 }
 
 func printDeclarations(out io.Writer, declarations []ops.Declaration) {

@@ -8,6 +8,7 @@
 //
 //	  - key: mail.receipt             # with every option
 //	    event: order.placed
+//	    renamed_from: mail            # its former key, or a list of them
 //	    lane: mail                    # defaults to default
 //	    delay: 10m                    # wait between the event and the first run
 //	    lease: 60s
@@ -40,8 +41,13 @@
 //	    queue_lease: 25m
 //	    in_relay: false               # true: the relay runs the receivers
 //
-// The fields are described in waybill.Options, waybill.LaneOptions, httpreceiver.Config
-// and execreceiver.Config. docs/values.md has the forms of durations, numbers and booleans.
+//	events:                           # optional
+//	  stock.counted:
+//	    delete: succeeded             # or settled; without it, keep deletes only the payload
+//	    keep: 1h
+//
+// The fields are described in waybill.Options, waybill.LaneOptions, waybill.EventOptions,
+// httpreceiver.Config and execreceiver.Config. docs/values.md has the forms of durations, numbers and booleans.
 //
 // Anchors and << share fields. A field at the top with a name such as x-defaults can hold them.
 //
@@ -107,6 +113,12 @@ func LoadWith(reg *waybill.Registry, path string, opts Options) error {
 	for _, receiver := range receivers {
 		reg.Add(receiver)
 	}
+	for _, r := range f.renames {
+		reg.Rename(r.former, r.key)
+	}
+	for _, r := range f.retentions {
+		reg.SetRetention(r.event, r.keep, r.when)
+	}
 	return reg.Err()
 }
 
@@ -121,6 +133,9 @@ type file struct {
 	mistakes []mistake
 	sources  map[*yaml.Node]*section // of merged fields
 	log      *slog.Logger            // nil for a first look at a section
+
+	renames    []rename
+	retentions []retention
 }
 
 type mistake struct {
@@ -156,6 +171,9 @@ func (f *file) read(data []byte) (lanes []string, receivers []waybill.Receiver) 
 		lanes = f.readLanes(f.section(section, "lanes: "))
 	}
 	top.names = slices.DeleteFunc(top.names, func(name string) bool { return strings.HasPrefix(name, "x-") }) // they hold anchors
+	if section := top.take("events"); section != nil {
+		f.readEvents(f.section(section, "events: "))
+	}
 	top.finish()
 	switch {
 	case list == nil && len(f.mistakes) == 0:
@@ -210,5 +228,6 @@ func (f *file) readReceivers(list []*yaml.Node) (receivers []waybill.Receiver) {
 		lines[receiver.Key] = s.fields["key"].line
 		receivers = append(receivers, receiver)
 	}
+	f.checkRenames(lines)
 	return receivers
 }

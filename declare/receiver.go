@@ -43,6 +43,7 @@ func (s *section) receiver() waybill.Receiver {
 	s.check("backoff", waybill.Receiver{Options: waybill.Options{Backoff: receiver.Backoff}})
 	s.warnOfEvent(receiver.Event)
 	receiver.Run = s.run(receiver)
+	s.readRenames(receiver.Key)
 	s.readOldFields(receiver)
 	s.finish()
 	return receiver

@@ -28,6 +28,9 @@ type Declaration struct {
 func Declarations(registry *waybill.Registry) []Declaration {
 	declarations := []Declaration{}
 	for _, receiver := range registry.Receivers("") {
+		if receiver.RenamedTo() != "" {
+			continue
+		}
 		span := 0.0
 		for attempt := 1; attempt < receiver.MaxAttempts; attempt++ {
 			span += receiver.Backoff.Step(attempt).Seconds()
@@ -51,6 +54,7 @@ func Reported(ctx context.Context, st store.Store) ([]Declaration, error) {
 	reported := []Declaration{}
 	for _, process := range now.Processes {
 		for _, key := range process.Receivers {
+			key = now.renames.current(key)
 			reported = append(reported, Declaration{Receiver: key, Lane: now.laneOf(key)})
 		}
 	}

@@ -26,7 +26,7 @@ func (r *Report) findMissed(ctx context.Context, st store.Store) error {
 		}
 	}
 	receivers := slices.DeleteFunc(r.registry.Receivers(""), func(receiver *waybill.Receiver) bool {
-		return receiver.Targets != nil || since[receiver.Key].IsZero()
+		return receiver.Targets != nil || receiver.RenamedTo() != "" || since[receiver.Key].IsZero()
 	})
 	if len(receivers) == 0 {
 		return nil
@@ -38,6 +38,9 @@ func (r *Report) findMissed(ctx context.Context, st store.Store) error {
 	var missed []store.Route // newest first
 	lacking := map[string]bool{}
 	for _, route := range routes {
+		for i, key := range route.Receivers {
+			route.Receivers[i] = r.renames.current(key)
+		}
 		found := false
 		for _, receiver := range receivers {
 			if !route.RecordedAt.Before(since[receiver.Key]) && !slices.Contains(route.Receivers, receiver.Key) &&

@@ -24,10 +24,20 @@ func Pause(ctx context.Context, st store.Store, request store.PauseRequest) (pau
 	if err != nil {
 		return pause, fmt.Errorf("pause: %w", err)
 	}
+	keys, err := pausedKeys(ctx, st, request.Receiver)
+	if err != nil {
+		return pause, fmt.Errorf("pause: %w", err)
+	}
 	request.Replace = true
 	action := Action{By: request.By, Reason: request.Reason}
 	err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		pause, err = in.Pause(ctx, request)
+		each := request
+		for _, each.Receiver = range keys {
+			if pause, err = in.Pause(ctx, each); err != nil {
+				return nil, err
+			}
+		}
+		pause.Receiver = request.Receiver
 		return &recorded{Action: "pause", Filter: paused{pause.Lane, pause.Receiver, pause.Until}}, err
 	})
 	return pause, err
@@ -40,13 +50,30 @@ func Resume(ctx context.Context, st store.Store, lane, receiver string, action A
 	if err != nil {
 		return false, fmt.Errorf("resume: %w", err)
 	}
+	keys, err := pausedKeys(ctx, st, receiver)
+	if err != nil {
+		return false, fmt.Errorf("resume: %w", err)
+	}
 	err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		if ended, err = in.Resume(ctx, lane, receiver); !ended {
-			return nil, err
+		for _, key := range keys {
+			was, err := in.Resume(ctx, lane, key)
+			if err != nil {
+				return nil, err
+			}
+			ended = ended || was
+		}
+		if !ended {
+			return nil, nil
 		}
 		return &recorded{Action: "resume", Filter: paused{Lane: lane, Receiver: receiver}}, err
 	})
 	return ended, err
+}
+
+// pausedKeys returns the keys that the pause of a receiver covers. That of a lane has the empty key.
+func pausedKeys(ctx context.Context, st store.Store, receiver string) ([]string, error) {
+	processes, err := st.Processes(ctx)
+	return renamesOf(st.Info().Registry, processes).keys(receiver), err
 }
 
 // paused is the filter that is recorded with a pause.
@@ -77,6 +104,7 @@ func laneOf(ctx context.Context, st store.Store, lane, receiver string) (string,
 	for _, pause := range pauses {
 		add(pause.Lane, pause.Receiver)
 	}
+	slices.SortFunc(processes, func(a, b store.Process) int { return a.SeenAt.Compare(b.SeenAt) }) // receivers can move
 	for _, process := range processes {
 		for _, name := range process.Lanes {
 			add(name)

@@ -14,6 +14,8 @@ import (
 type Receiver struct {
 	Key  string `json:"receiver"`
 	Lane string `json:"lane"` // empty if it is unknown
+	// RenamedTo is the current key, if deliveries with this former key are still owed or have failed.
+	RenamedTo string `json:"renamed_to,omitempty"`
 	// Declared reports whether this program or a running process declares the receiver.
 	// Deliveries of other receivers stay pending.
 	Declared  bool  `json:"declared"`
@@ -47,7 +49,7 @@ func (r *Report) addReceivers(counts []store.Count) {
 	byKey := map[string]*Receiver{}
 	receiver := func(key string) *Receiver {
 		if byKey[key] == nil {
-			byKey[key] = &Receiver{Key: key, Lane: r.laneOf(key)}
+			byKey[key] = &Receiver{Key: key, Lane: r.laneOf(key), RenamedTo: r.renames[key]}
 		}
 		return byKey[key]
 	}

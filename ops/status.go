@@ -36,6 +36,7 @@ type Report struct {
 	Pauses     []store.Pause `json:"pauses"` // of lanes and receivers
 
 	registry *waybill.Registry
+	renames  renames
 	foreign  []string // lanes in which running workers found foreign messages
 }
 
@@ -78,6 +79,7 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	}
 	r.Database.Growth = growth(tallies)
 	r.addReceivers(counts)
+	r.hideFormerKeys()
 	r.addTallies(tallies)
 	r.addLanes()
 	r.addPauses()
@@ -113,6 +115,8 @@ func readReport(ctx context.Context, st store.Store) (*Report, error) {
 		return nil, err
 	}
 	r.addProcesses(processes)
+	r.renames = renamesOf(r.registry, processes)
+	r.followPauses()
 	return r, nil
 }
 

@@ -20,6 +20,8 @@ type PruneRequest struct {
 	// Rows limits the events, attempts and payloads that the batch deletes. A larger event takes
 	// several batches, and replays skip it after the first. The default depends on the store.
 	Rows int
+	// At is the time at which events must have been due. Defaults to now.
+	At time.Time
 	// DryRun only counts. Callers roll back too, because a store may ignore it.
 	DryRun bool
 }

@@ -72,7 +72,7 @@ func (o *operations) planPrune(ctx context.Context, request store.PruneRequest, 
 	var events []prune.Event
 	if len(ids) > 0 {
 		events, err = find(ctx, o.searching(), "read the history of old events", prune.Scan, dueEventsSQL,
-			ids, request.Keep.Microseconds(), request.Rows, request.DryRun)
+			ids, request.Keep.Microseconds(), request.Rows, request.DryRun, orNull(request.At))
 		if err != nil {
 			return prune.Batch{}, err
 		}
@@ -131,10 +131,11 @@ WITH RECURSIVE seen (n, rows, attempts, whole, emptied) AS (
     SELECT n + 1, rows + 1 + COALESCE(due.attempts, 0), COALESCE(due.attempts, 0), due.whole IS TRUE, due.emptied IS TRUE
       FROM seen LEFT JOIN LATERAL (
            SELECT h.attempts,
-                  CASE WHEN deletion = 'settled' OR deletion = 'succeeded' AND NOT failed THEN keep_seconds = 1 OR at < now() - keep
-                       ELSE at < now() - GREATEST($2::bigint * interval '1 microsecond', keep) END,
-                  has_payload AND NOT failed AND at < now() - keep
-             FROM (SELECT id, recorded_at, suppressed, payload IS NOT NULL AS has_payload,
+                  CASE WHEN deletion = 'settled' OR deletion = 'succeeded' AND NOT failed
+                       THEN keep_seconds = 1 AND at <= asked OR at < asked - keep
+                       ELSE at < asked - GREATEST($2::bigint * interval '1 microsecond', keep) END,
+                  has_payload AND NOT failed AND at < asked - keep
+             FROM (SELECT id, recorded_at, suppressed, payload IS NOT NULL AS has_payload, LEAST($5::timestamptz, now()) AS asked,
                           keep_seconds, keep_seconds * interval '1 second' AS keep,
                           CASE WHEN keep_seconds > 0 THEN substring(headers::text, '[{,]"` + mark.Delete + `":"([a-z]+)"') END AS deletion
                      FROM waybill.event

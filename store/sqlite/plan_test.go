@@ -52,9 +52,11 @@ func TestStatementsReadNoWholeTable(t *testing.T) {
 		{"owed of each receiver", owedOfEachSQL, []string{claimed}},
 		{"different Keeps", keepsSQL, []string{`waybill_event_keep (keep_seconds>?)`}},
 		{"oldest events with a Keep", oldestOfKeepSQL, []string{`waybill_event_keep (keep_seconds=? AND id>?)`}},
-		{"delete an event", deleteEventSQL, []string{`SEARCH waybill_event USING INTEGER PRIMARY KEY (rowid=?)`}},
-		{"delete attempts", deleteAttemptsSQL, []string{`SEARCH waybill_history USING INDEX waybill_history_event (event_id=?)`}},
-		{"delete a payload", deletePayloadSQL, []string{`SEARCH waybill_event USING INTEGER PRIMARY KEY (rowid=?)`}},
+		{"history of an old event", dueEventSQL, []string{`waybill_history_event (event_id=?)`}},
+		{"last successes of a prune", keepSuccessesSQL, []string{`waybill_history_event (event_id=?)`}},
+		{"delete an event", pruneEventsSQL, []string{`SEARCH waybill_event USING INTEGER PRIMARY KEY (rowid=?)`}},
+		{"delete attempts", deleteAttemptsSQL, []string{`SEARCH waybill_history USING COVERING INDEX waybill_history_event (event_id=?)`}},
+		{"delete a payload", prunePayloadsSQL, []string{`SEARCH waybill_event USING INTEGER PRIMARY KEY (rowid=?)`}},
 		{"counts", countsSQL, []string{claimed, `SCAN waybill_history USING INDEX waybill_history_failed`}},
 	}
 	wholeTable := regexp.MustCompile(`SCAN waybill_(delivery|event|history)( USING (COVERING )?INDEX (sqlite_autoindex\S*|waybill_history_delivery|waybill_history_event))?\n`)

@@ -46,7 +46,8 @@ func (d *database) Prune(ctx context.Context, request store.PruneRequest) (store
 // being deleted it reads only ?4 rows, so that all steps together read it once.
 const dueEventSQL = `
 SELECT id, attempts,
-       CASE WHEN deletion = 'settled' OR deletion = 'succeeded' AND NOT failed THEN keep = 1000000 OR max(recorded_at, ended_at) < ?2 - keep
+       CASE WHEN deletion = 'settled' OR deletion = 'succeeded' AND NOT failed
+            THEN keep = 1000000 AND max(recorded_at, ended_at) <= ?2 OR max(recorded_at, ended_at) < ?2 - keep
             ELSE max(recorded_at, ended_at) < ?2 - max(?3, keep) END,
        has_payload AND NOT failed AND keep > 0 AND max(recorded_at, ended_at) < ?2 - keep
   FROM (SELECT id, recorded_at, payload IS NOT NULL AS has_payload, 1000000 * COALESCE(keep_seconds, 0) AS keep,
@@ -66,7 +67,10 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (p
 	if err != nil {
 		return prune.Batch{}, err
 	}
-	most := request.Rows
+	most, at := request.Rows, s.now
+	if !request.At.IsZero() {
+		at = min(at, request.At.UnixMicro())
+	}
 	if request.DryRun {
 		most = -1
 	}
@@ -78,7 +82,7 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (p
 			break
 		}
 		var event prune.Event
-		err := prune.Scan(due.QueryRowContext(s.ctx, id, s.now, request.Keep.Microseconds(), most), &event)
+		err := prune.Scan(due.QueryRowContext(s.ctx, id, at, request.Keep.Microseconds(), most), &event)
 		if err != nil && !errors.Is(err, sql.ErrNoRows) {
 			return prune.Batch{}, fmt.Errorf("event %d: %w", id, err)
 		}
@@ -129,10 +133,10 @@ func (s *step) prune(batch prune.Batch) (err error) {
 }
 
 const (
-	oldestEventsSQL = `SELECT id, recorded_at, EXISTS (` + owedOfEventSQL + `e.id) FROM waybill_event AS e WHERE id > ?1 ORDER BY id LIMIT ?2`
+	oldestEventsSQL = `SELECT id, recorded_at, EXISTS (` + owedOfEventSQL + `waybill_event.id) FROM waybill_event WHERE id > ?1 ORDER BY id LIMIT ?2`
 
 	oldestOfKeepSQL = `
-SELECT id, recorded_at, EXISTS (` + owedOfEventSQL + `e.id) FROM waybill_event AS e INDEXED BY waybill_event_keep
+SELECT id, recorded_at, EXISTS (` + owedOfEventSQL + `waybill_event.id) FROM waybill_event INDEXED BY waybill_event_keep
  WHERE keep_seconds = ?3 AND payload IS NOT NULL AND id > ?1 ORDER BY id LIMIT ?2`
 
 	// There are few different ones. It finds each by one step in the index.

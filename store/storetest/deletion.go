@@ -60,6 +60,16 @@ var deletionCases = []testCase{
 		b.SetClock(day)
 		equal(b, "pruned", b.prune(keep), store.Pruned{Payloads: 1})
 	}},
+	{"leaves what became due after the time of the request", func(b *testBundle) {
+		b.setup()
+		atOnce := waybill.Envelope{Event: parcel{}, Delete: waybill.WhenSettled}
+		b.fire(atOnce, parcel{})
+		asked := b.now()
+		b.SetClock(40 * day)
+		b.fire(atOnce)
+		pruned, err := b.pruneAll(store.PruneRequest{Keep: keep, At: asked})
+		equal(b, "pruned", valueOf(b, pruned, err), store.Pruned{Events: 1})
+	}},
 	{"counts rows, and deletes a large event in steps", func(b *testBundle) {
 		b.oldFanOuts(25, 3, 3, 3, 10, 9, 0)
 		request, want := store.PruneRequest{Keep: keep, Rows: 10, DryRun: true}, store.Pruned{Events: 7, Attempts: 53}

@@ -92,6 +92,7 @@ func Run(t *testing.T, open Open, without ...string) {
 		{"Retry", open, retryCases},
 		{"Replay", open, replayCases},
 		{"Pause", open, pauseCases},
+		{"Rename", open, renameCases},
 		{"Deliveries", open, deliveriesCases},
 		{"History", open, historyCases},
 		{"Counts", open, countsCases},

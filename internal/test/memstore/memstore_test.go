@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // how this store fires, cancels, retries and replays.
 var features = []string{
 	"Fire", "Dedupe", "Unique", "Due", "Cancel", "Retry", "Replay", "Deliveries", "History", "Counts", "Matching",
-	"Errors", "Events", "FindEvents", "Prune", "Tally", "Status", "Namespace", "Context", "Races",
+	"Errors", "Events", "FindEvents", "Prune", "Tally", "Status", "Namespace", "Context", "Races", "Rename",
 }
 
 func TestStore(t *testing.T) {
