@@ -27,7 +27,7 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 	err := o.send(ctx,
 		query(&claimed, lanes.ScanClaimed, laneSQL, receivers, o.oldestClaimed(receivers)),
 		query(&next, lanes.ScanNext, nextDueSQL, receivers, o.claimFrom(receivers)),
-		query(&pauses, scan.Pause, pausesSQL+` AND (lane = ANY($1::text[]) OR receiver <> '')`, names))
+		query(&pauses, scan.Pause, pausesSQL+` AND (lane = ANY($1::text[]) OR receiver <> '') ORDER BY lane, receiver`, names))
 	if err != nil {
 		return nil, fmt.Errorf("read the state of %s: %w", what, err)
 	}
