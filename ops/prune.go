@@ -24,6 +24,9 @@ func PruneInBatches(ctx context.Context, st store.Store, keep time.Duration, lim
 		return total, fmt.Errorf("prune: %w", err)
 	}
 	request := store.PruneRequest{Keep: keep, Limit: max(batchSize, rows), Rows: rows, DryRun: action.DryRun}
+	if request.At, err = action.asOf(ctx, st, "prune"); err != nil {
+		return total, fmt.Errorf("prune: %w", err)
+	}
 	for {
 		if err := ctx.Err(); err != nil {
 			return total, err

@@ -20,6 +20,23 @@ func (b *testBundle) renamed() *testBundle {
 }
 
 var renameCases = []testCase{
+	{"keeps owed deliveries, history and idempotency keys", func(b *testBundle) {
+		b.setup("a")
+		b.settle(waybill.Succeeded)
+		failed := b.running()
+		b.record(failed, store.Ack{Status: waybill.Failed})
+		next := b.renamed()
+		next.fire(parcel{})
+		b.fire(parcel{})
+		next.replay("new", store.EventFilter{}, 0)
+		next.replay("a", store.EventFilter{}, 0)
+		equal(b, "deliveries", len(next.find(store.Filter{Receiver: "new"})), 4)
+		next.record(next.takeNext("a"), succeeded)
+		next.retry(store.Filter{Receiver: "new"}, 1)
+		equal(b, "idempotency key", next.takeNext("a").IdempotencyKey(), failed.IdempotencyKey())
+		b.fire(parcel{})
+		next.cancel(store.Filter{Receiver: "new"}, 2, 1)
+	}},
 	{"keeps the pause, which both releases see replaced and ended", func(b *testBundle) {
 		b.setup("a")
 		b.pause(store.PauseRequest{Lane: "default", Receiver: "a"})
