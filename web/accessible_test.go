@@ -138,6 +138,8 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"event", busy, "event/" + path(failed[0].EventID)},
 		{"errors", busy, "errors"},
 		{"retry", busy, "retry?receiver=search.index"},
+		{"replay", busy, "replay?reopen=1&event=" + path(failed[0].EventID)},
+		{"prune", busy, "prune?older_than=30m"},
 		{"pause", busy, "pause?receiver=crm.notify"},
 		{"sizing", busy, "sizing"},
 		{"sizing-lane", busy, "sizing/mail"},

@@ -3,9 +3,11 @@ package web
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,135 +16,155 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Change is an action with what it concerns. A page shows it first, and then a form does it.
-type Change struct {
-	Action string     `json:"action"`
-	Text   string     `json:"text"`  // what will happen, or what has happened
-	Count  int        `json:"count"` // deliveries or events
-	Fields url.Values `json:"-"`     // of the form
-}
-
-// action does something, or only counts if a.DryRun is set. what names the things it concerns.
+// action does something, or only counts if a.DryRun is set.
 type action struct {
 	role    Role
-	do      func(ctx context.Context, r *request, a ops.Action) (n int, what string, err error)
+	do      func(ctx context.Context, r *request, a ops.Action) (Change, error)
 	accepts string // as in view
+	options []option
 }
+
+// selecting are the parameters that select deliveries.
+const selecting = "q? id+ receiver lane cause first last example limit set"
+
+var (
+	earlyOption = option{"early", "Run scheduled deliveries now, before they are due", true}
+	limitOption = option{"limit", "At most this number, the oldest first", false}
+)
 
 var actions = map[string]action{
-	"retry":  {Operate, retry, "q? id+ receiver lane cause limit"},
-	"cancel": {Operate, cancel, "q? id+ receiver lane cause limit"},
-	"replay": {Operate, replay, "receiver lane"},
-	"pause":  {Operate, pause, "lane? receiver? for?"},
-	"resume": {Operate, resume, "lane? receiver?"},
-	"prune":  {Administer, prune, "keep older_than limit"},
-}
-
-// changeTimeout is long, because a change can concern a million deliveries.
-const changeTimeout = 5 * time.Minute
-
-func actionViews() (all []view) {
-	for name, action := range actions {
-		accepts := action.accepts + " reason? dry_run"
-		all = append(all,
-			view{"GET", "/" + name, "change", action.role, func(r *request) (any, error) { return r.change(name, true) }, accepts},
-			view{"POST", "/" + name, "change", action.role, func(r *request) (any, error) { return r.change(name, r.given.dryRun) }, accepts})
-	}
-	return all
-}
-
-func (r *request) change(name string, dryRun bool) (any, error) {
-	ctx := r.Context()
-	if !dryRun { // a change goes on when the client has gone
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
-		defer cancel()
-	}
-	reason := strings.TrimSpace(r.FormValue("reason"))
-	if !dryRun && reason == "" {
-		return nil, refuse("give a reason, because other operators need it")
-	}
-	n, what, err := actions[name].do(ctx, r, ops.Action{By: r.User.Name, Reason: reason, DryRun: dryRun})
-	if err != nil && n == 0 {
-		return nil, err
-	}
-	c := &Change{Action: name, Count: n, Text: what, Fields: r.Form}
-	if err != nil {
-		c.Text += fmt.Sprintf("; then it stopped: %v", err)
-	}
-	if dryRun || r.api {
-		return c, nil
-	}
-	next := url.Values{"done": {c.Text}}
-	back := r.FormValue("back")
-	switch back {
-	case "deliveries":
-		next.Set("q", r.FormValue("q"))
-	case "errors":
-	default: // the overview, and never another site
-		back = ""
-	}
-	return redirect(back + "?" + next.Encode()), nil
+	"retry":  {Operate, retry, selecting + " now early", []option{{"now", "Also those that wait for their next attempt", true}, earlyOption, limitOption}},
+	"cancel": {Operate, cancel, selecting, []option{limitOption}},
+	"replay": {Operate, replay, "receiver+ all_receivers lane event+ event_name since new_targets reopen early limit set", []option{
+		{"new_targets", "Also to targets that were added later", true}, {"reopen", "Also send settled deliveries again", true}, earlyOption,
+		{"event_name", "Only events with this name", false}, {"since", "Only events since, as in 2d or 06:33 (UTC)", false}, limitOption,
+	}},
+	"pause":  {Operate, pause, "lane? receiver? for?", nil},
+	"resume": {Operate, resume, "lane? receiver?", nil},
+	"prune": {Administer, prune, "keep older_than limit batch_size set", []option{
+		{"keep", "Keep settled events for this long; empty for 30d", false}, limitOption, {"batch_size", "Rows in each transaction", false},
+	}},
 }
 
 // filter returns the deliveries that a form concerns: those that are marked, those that failed for
-// one cause, or all that match.
-func (r *request) filter(ctx context.Context) (store.Filter, error) {
+// one cause, or all that match. st is the store in which to select them.
+func (r *request) filter(ctx context.Context) (st store.Store, filter store.Filter, err error) {
 	now, err := r.Store.Now(ctx)
 	if err != nil {
-		return store.Filter{}, err
+		return nil, filter, err
 	}
 	q, err := r.query(now)
-	if err != nil {
-		return q.Filter, err
-	}
 	q.IDs, q.Limit = r.given.ids, r.given.limit
-	if q.search != nil || q.id > 0 {
-		return q.Filter, refuse("mark deliveries, or search with words such as status:failed")
-	}
-	if cause := r.FormValue("cause"); cause != "" && err == nil {
-		if q.IDs, err = ops.FailedWith(ctx, r.Store, q.Receiver, cause); err == nil && len(q.IDs) == 0 {
-			err = fail(http.StatusNotFound, "no delivery has failed with this error: %s", ops.Brief(cause))
+	switch {
+	case err != nil:
+	case q.search != nil || q.id > 0:
+		err = refuse("mark deliveries, or search with words such as status:failed")
+	case r.Form.Has("cause"):
+		if q.Status = cmp.Or(q.Status, waybill.Failed); q.IDs != nil || q.Status != waybill.Failed {
+			return nil, filter, refuse("cause selects failed deliveries: leave out id and status")
 		}
+		q.IDs, err = r.failedWith(ctx, q.Receiver, r.FormValue("cause"))
+	case slices.ContainsFunc([]string{"first", "last", "example"}, r.Form.Has):
+		err = refuse("first, last and example need cause")
 	}
-	return q.Filter, err
+	if q.Error == "" { // a count reveals nothing, and concealing would read each payload
+		return r.Config.Store, q.Filter, err
+	}
+	return r.Store, q.Filter, err
 }
 
-func retry(ctx context.Context, r *request, a ops.Action) (int, string, error) {
-	filter, err := r.filter(ctx)
-	if err != nil {
-		return 0, "", err
+// failedWith returns the deliveries of a row on the page of errors.
+func (r *request) failedWith(ctx context.Context, receiver, shown string) (ids []int64, err error) {
+	st, cause := r.Store, shown
+	if c, conceals := st.(*concealed); conceals && r.given.example != 0 {
+		st = c.Store
+		if cause, err = c.wholeError(ctx, r.given.example, shown); err != nil {
+			return nil, err
+		}
 	}
-	n, err := ops.Retry(ctx, r.Store, filter, a)
-	text := subject(n, filter) + " sent again"
-	if filter.Receiver != "" && n > 0 && err == nil {
+	if ids, err = ops.FailedBetween(ctx, st, receiver, cause, r.given.first, r.given.last); err == nil && len(ids) == 0 {
+		err = fail(http.StatusNotFound, "no delivery has failed with this error: %s", ops.Brief(shown))
+	}
+	return ids, err
+}
+
+func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) {
+	st, filter, err := r.filter(ctx)
+	if err != nil {
+		return c, err
+	}
+	if a.Waiting && filter.Status.Settled() {
+		return c, refuse("now adds pending deliveries, but only %s ones are selected: remove one", filter.Status)
+	}
+	c.Count, err = ops.Retry(ctx, st, filter, a)
+	c.Text = subject(c.Count, "", filter.Receiver) + " sent again"
+	if filter.Receiver != "" && c.Count > 0 && err == nil {
 		if why, _, err := ops.Paused(ctx, r.Store, filter.Receiver); err == nil && why != "" {
-			text += " later, because " + why
+			c.Text += " later, because " + why
 		}
 	}
-	return n, text, err
+	c.Text += earlyText(a)
+	return c, err
 }
 
-func cancel(ctx context.Context, r *request, a ops.Action) (int, string, error) {
-	filter, err := r.filter(ctx)
-	if err != nil {
-		return 0, "", err
+func earlyText(a ops.Action) string {
+	if a.Early {
+		return "; scheduled deliveries run before they are due"
 	}
-	n, busy, err := ops.Cancel(ctx, r.Store, filter, a)
-	text := subject(n, filter) + " cancelled"
+	return ""
+}
+
+func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
+	st, filter, err := r.filter(ctx)
+	if err != nil {
+		return Change{}, err
+	}
+	n, busy, err := ops.Cancel(ctx, st, filter, a)
+	text := subject(n, "", filter.Receiver) + " cancelled"
 	if busy > 0 {
 		text += fmt.Sprintf("; %d are in a queue or running, and go on", busy)
 	}
-	return n, text, err
+	return Change{Count: n, Text: text}, err
 }
 
-func replay(ctx context.Context, r *request, a ops.Action) (int, string, error) {
-	receiver := r.FormValue("receiver")
-	if receiver == "" {
-		return 0, "", refuse("name a receiver")
+func (r *request) replayRequest(ctx context.Context) (ops.ReplayRequest, error) {
+	request := ops.ReplayRequest{
+		Receivers: r.Form["receiver"], NewTargets: r.given.newTargets, Reopen: r.given.reopen,
+		Events: store.EventFilter{IDs: r.given.events, Name: r.FormValue("event_name"), Limit: r.given.limit},
 	}
-	n, err := ops.Replay(ctx, r.Store, receiver, store.EventFilter{}, a)
-	return n, counted(n, "missed delivery to "+receiver+" is", "missed deliveries to "+receiver+" are") + " created", err
+	switch named := request.Receivers != nil; {
+	case named && r.given.allReceivers:
+		return request, refuse("receiver and all_receivers exclude each other: remove one")
+	case !named && !r.given.allReceivers && (r.given.events == nil || r.Form.Has("all_receivers")):
+		return request, refuse("name a receiver, or set all_receivers")
+	case len(request.Receivers) > 1 && r.Form.Has("lane"):
+		return request, refuse("lane selects nothing here: leave it out")
+	}
+	now, err := r.Store.Now(ctx)
+	if err != nil {
+		return request, err
+	}
+	request.Events.Since, err = r.since(now, time.Time{})
+	return request, cmp.Or(err, r.checkLane(r.FormValue("receiver")))
+}
+
+func replay(ctx context.Context, r *request, a ops.Action) (Change, error) {
+	request, err := r.replayRequest(ctx)
+	if err != nil {
+		return Change{}, err
+	}
+	did, err := ops.ReplayAll(ctx, r.Config.Store, request, a)
+	skipped, hasSkipped := errors.AsType[*store.SkippedError](err)
+	if c, conceals := r.Store.(*concealed); conceals && hasSkipped { // Targets functions read payloads
+		reason := skipped.Err.Error()
+		c.hide(ctx, origin{event: skipped.Events[0]}, &reason)
+		err = errors.New(strings.ReplaceAll(err.Error(), skipped.Err.Error(), reason))
+	}
+	text := subject(did.Added, "missed ", strings.Join(request.Receivers, ", ")) + " created"
+	if request.Reopen {
+		text += ", and " + counted(did.Reopened, "settled one is", "settled ones are") + " sent again"
+	}
+	return Change{Count: did.Added + did.Reopened, Added: did.Added, Reopened: did.Reopened, Text: text + earlyText(a)}, err
 }
 
 // paused returns what a pause concerns: a receiver, or a whole lane.
@@ -154,44 +176,60 @@ func (r *request) paused() (lane, receiver, text string, err error) {
 	return lane, receiver, cmp.Or(receiver, "lane "+lane), err
 }
 
-func pause(ctx context.Context, r *request, a ops.Action) (int, string, error) {
+func pause(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	lane, receiver, text, err := r.paused()
-	if err != nil || a.DryRun {
-		return 0, text + " is paused", err
+	c := Change{Text: text + " is paused"}
+	if err != nil {
+		return c, err
+	}
+	if a.DryRun { // a resume checks the same names, and has a dry run
+		_, err = ops.Resume(ctx, r.Store, lane, receiver, a)
+		return c, cmp.Or(errors.Unwrap(err), err)
 	}
 	request := store.PauseRequest{Lane: lane, Receiver: receiver, For: r.given.pauseFor, By: a.By, Reason: a.Reason}
-	if _, err = ops.Pause(ctx, r.Store, request); err != nil {
-		return 0, "", err
+	if _, err = ops.Pause(ctx, r.Store, request); err == nil {
+		c.Count = 1
 	}
-	return 1, text + " is paused", nil
+	return c, err
 }
 
-func resume(ctx context.Context, r *request, a ops.Action) (int, string, error) {
+func resume(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	lane, receiver, text, err := r.paused()
-	if err != nil || a.DryRun {
-		return 0, text + " is resumed", err
+	c := Change{Text: text + " is resumed"}
+	if err != nil {
+		return c, err
 	}
-	if _, err = ops.Resume(ctx, r.Store, lane, receiver, a); err != nil {
-		return 0, "", err
+	ended, err := ops.Resume(ctx, r.Store, lane, receiver, a)
+	if !ended {
+		c.Text = "nothing changes, because " + text + " has no pause of its own"
+	} else if err == nil && !a.DryRun {
+		c.Count = 1
 	}
-	return 1, text + " is resumed", nil
+	return c, err
 }
 
-func prune(ctx context.Context, r *request, a ops.Action) (int, string, error) {
-	if r.Form.Has("keep") && r.Form.Has("older_than") {
-		return 0, "", refuse("keep and older_than mean the same: remove one")
+func prune(ctx context.Context, r *request, a ops.Action) (Change, error) {
+	if r.Form.Has("older_than") {
+		if r.Form.Has("keep") {
+			return Change{}, refuse("keep and older_than mean the same: remove one")
+		}
+		r.Form["keep"] = r.Form["older_than"] // the page has one input for both
+		r.Form.Del("older_than")
 	}
-	pruned, err := ops.Prune(ctx, r.Store, cmp.Or(r.given.keep, 30*24*time.Hour), r.given.limit, a)
-	return int(pruned.Events), counted(int(pruned.Events), "event is", "events are") + " deleted", err
+	pruned, err := ops.PruneInBatches(ctx, r.Config.Store, cmp.Or(r.given.keep, 30*24*time.Hour), r.given.limit, r.given.batchSize, a)
+	c := Change{Count: int(pruned.Events), Text: counted(int(pruned.Events), "event is", "events are") + " deleted"}
+	if pruned.Payloads > 0 {
+		c.Text += ", and the payload of " + counted(int(pruned.Payloads), "other event", "other events")
+	}
+	return c, err
 }
 
-// subject begins a sentence about the deliveries that a filter has selected.
-func subject(n int, filter store.Filter) string {
-	to := ""
-	if filter.Receiver != "" {
-		to = " to " + filter.Receiver
+// subject begins a sentence about deliveries, as in "2 missed deliveries to crm are".
+func subject(n int, adjective, to string) string {
+	if to != "" {
+		to = " to " + to
 	}
-	return counted(n, "delivery"+to+" is", "deliveries"+to+" are")
+	return counted(n, adjective+"delivery"+to+" is", adjective+"deliveries"+to+" are")
 }
 
 func counted(n int, one, many string) string {
@@ -209,7 +247,7 @@ func attempt(r *request) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), changeTimeout)
 	defer cancel()
-	action := ops.Action{By: r.User.Name, Reason: cmp.Or(r.FormValue("reason"), "retry now")}
+	action := ops.Action{By: r.User.Name, Reason: cmp.Or(r.FormValue("reason"), "retry now"), Early: r.given.early}
 	ended, err := ops.Attempt(ctx, r.Store, id, waybill.Failed, attemptTimeout, action)
 	if err != nil {
 		return nil, err

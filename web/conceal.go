@@ -15,11 +15,12 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/secrets"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 // concealed is the store of one request of a user who may not see payloads. It hides headers, and
-// what errors and answers quote of their event. So no page can show them by mistake.
+// what errors and answers quote of their event. Use causes in place of Errors.
 type concealed struct {
 	store.Store
 	texts *concealedTexts
@@ -158,12 +159,29 @@ func (c *concealed) History(ctx context.Context, filter store.HistoryFilter) ([]
 	return all, err
 }
 
-func (c *concealed) Errors(ctx context.Context, since time.Time) ([]store.ErrorCount, error) {
-	all, err := c.Store.Errors(ctx, since)
-	for i, count := range all {
-		c.hide(ctx, origin{delivery: store.Filter{IDs: []int64{count.Delivery}}}, &all[i].Error)
+// causes is ops.Errors. It groups the whole texts, so that it reads one payload for each cause.
+func (c *concealed) causes(ctx context.Context, since time.Time) ([]ops.Cause, error) {
+	all, err := ops.Errors(ctx, c.Store, since)
+	for i, cause := range all {
+		c.hide(ctx, origin{delivery: store.Filter{IDs: []int64{cause.Delivery}}}, &all[i].Error)
+		if cause.Pause != nil {
+			all[i].Pause = new(c.pause(ctx, *cause.Pause))
+		}
 	}
 	return all, err
+}
+
+// wholeError returns the error of a delivery that the user sees as shown.
+func (c *concealed) wholeError(ctx context.Context, delivery int64, shown string) (string, error) {
+	attempts, err := c.Store.History(ctx, store.HistoryFilter{Delivery: delivery})
+	for _, attempt := range attempts {
+		text := attempt.Error
+		c.hide(ctx, origin{event: attempt.EventID}, &text)
+		if slices.Equal(strings.Fields(text), strings.Fields(shown)) { // forms change line breaks
+			return attempt.Error, nil
+		}
+	}
+	return "", cmp.Or(err, fail(http.StatusNotFound, "delivery %d has no such error: read the errors again", delivery))
 }
 
 func (c *concealed) Counts(ctx context.Context) ([]store.Count, error) {
@@ -174,17 +192,22 @@ func (c *concealed) Counts(ctx context.Context) ([]store.Count, error) {
 	return all, err
 }
 
-// Pauses hides the error that a worker gives as its reason.
 func (c *concealed) Pauses(ctx context.Context) ([]store.Pause, error) {
 	all, err := c.Store.Pauses(ctx)
-	for i, pause := range all {
-		if pause.Cause == store.Throttled {
-			var id int64
-			_, _ = fmt.Sscanf(pause.Reason, "delivery %d:", &id) // without it, the whole reason is hidden
-			c.hide(ctx, origin{delivery: store.Filter{IDs: []int64{id}}}, &all[i].Reason)
-		}
+	for i := range all {
+		all[i] = c.pause(ctx, all[i])
 	}
 	return all, err
+}
+
+// pause conceals the error that a worker gives as its reason.
+func (c *concealed) pause(ctx context.Context, pause store.Pause) store.Pause {
+	if pause.Cause == store.Throttled {
+		var id int64
+		_, _ = fmt.Sscanf(pause.Reason, "delivery %d:", &id) // without it, the whole reason is hidden
+		c.hide(ctx, origin{delivery: store.Filter{IDs: []int64{id}}}, &pause.Reason)
+	}
+	return pause
 }
 
 // searchedError is in the filter of a recorded action, which all users see.

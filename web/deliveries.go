@@ -176,7 +176,7 @@ func failures(r *request) (any, error) {
 	if err := r.checkLane(e.Receiver); err != nil {
 		return nil, err
 	}
-	all, err := ops.Errors(r.Context(), r.Store, e.Since)
+	all, err := r.causes(e.Since)
 	for _, one := range all {
 		if e.Receiver == "" || e.Receiver == one.Receiver {
 			e.Errors = append(e.Errors, one)
@@ -186,4 +186,11 @@ func failures(r *request) (any, error) {
 		_, _, err = ops.List(r.Context(), r.Store, store.Filter{Receiver: e.Receiver, Status: waybill.Failed, Limit: 1})
 	}
 	return e, err
+}
+
+func (r *request) causes(since time.Time) ([]ops.Cause, error) {
+	if c, conceals := r.Store.(*concealed); conceals {
+		return c.causes(r.Context(), since)
+	}
+	return ops.Errors(r.Context(), r.Store, since)
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// maxForm is enough for the ids of 50,000 deliveries.
-const maxForm = 1 << 20
+// maxForm is enough for the set of a million deliveries.
+const maxForm = 4 << 20
 
 // readForm sets r.Form to the parameters of the query and the body. It refuses what it cannot read,
 // because a lost parameter widens an action. Size and time are limited.

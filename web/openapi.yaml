@@ -39,7 +39,7 @@ paths:
     parameters: [{$ref: "#/components/parameters/id"}]
     post:
       summary: Send one delivery again, and wait up to 30 seconds for the answer
-      parameters: [{$ref: "#/components/parameters/reason"}]
+      parameters: [{$ref: "#/components/parameters/reason"}, {$ref: "#/components/parameters/early"}]
       responses: {"200": {description: The attempt, content: {application/json: {schema: {$ref: "#/components/schemas/store.Attempt"}}}}}
   /api/event/{id}:
     parameters: [{$ref: "#/components/parameters/id"}]
@@ -75,7 +75,13 @@ paths:
       - {$ref: "#/components/parameters/receiver"}
       - {$ref: "#/components/parameters/its_lane"}
       - {$ref: "#/components/parameters/cause"}
+      - {$ref: "#/components/parameters/first"}
+      - {$ref: "#/components/parameters/last"}
+      - {$ref: "#/components/parameters/example"}
       - {$ref: "#/components/parameters/limit"}
+      - {$ref: "#/components/parameters/set"}
+      - {$ref: "#/components/parameters/now"}
+      - {$ref: "#/components/parameters/early"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
     get:
@@ -91,7 +97,11 @@ paths:
       - {$ref: "#/components/parameters/receiver"}
       - {$ref: "#/components/parameters/its_lane"}
       - {$ref: "#/components/parameters/cause"}
+      - {$ref: "#/components/parameters/first"}
+      - {$ref: "#/components/parameters/last"}
+      - {$ref: "#/components/parameters/example"}
       - {$ref: "#/components/parameters/limit"}
+      - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
     get:
@@ -102,15 +112,24 @@ paths:
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/replay:
     parameters:
-      - {$ref: "#/components/parameters/receiver"}
+      - {$ref: "#/components/parameters/receivers"}
+      - {$ref: "#/components/parameters/all_receivers"}
       - {$ref: "#/components/parameters/its_lane"}
+      - {$ref: "#/components/parameters/events"}
+      - {$ref: "#/components/parameters/event_name"}
+      - {$ref: "#/components/parameters/since"}
+      - {$ref: "#/components/parameters/new_targets"}
+      - {$ref: "#/components/parameters/reopen"}
+      - {$ref: "#/components/parameters/early"}
+      - {$ref: "#/components/parameters/limit"}
+      - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
-      summary: Create the deliveries that a receiver has missed
+      summary: Create the deliveries that receivers have missed, and with reopen send settled ones again
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/pause:
     parameters:
@@ -142,6 +161,8 @@ paths:
       - {$ref: "#/components/parameters/keep"}
       - {$ref: "#/components/parameters/older_than"}
       - {$ref: "#/components/parameters/limit"}
+      - {$ref: "#/components/parameters/batch_size"}
+      - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
     get:
@@ -169,6 +190,20 @@ components:
     cause: {name: cause, in: query, description: only failed deliveries with this error of /api/errors, schema: {type: string}}
     limit: {name: limit, in: query, description: "at most this number, the oldest first", schema: {type: integer, minimum: 1}}
     dry_run: {name: dry_run, in: query, description: "a POST only counts, as a GET does", schema: {type: boolean}}
+    set: {name: set, in: query, description: "from the dry run with the same parameters; send a long one in the body", schema: {type: string}}
+    first: {name: first, in: query, description: "with cause: its first", schema: {type: string}}
+    last: {name: last, in: query, description: "with cause: its last", schema: {type: string}}
+    example: {name: example, in: query, description: "with cause: its delivery_id, which identifies a cause with hidden parts", schema: {type: integer}}
+    now: {name: now, in: query, description: "also deliveries that wait for their next attempt", schema: {type: boolean}}
+    early: {name: early, in: query, description: "scheduled deliveries run before they are due", schema: {type: boolean}}
+    receivers: {name: receiver, in: query, description: "one or more", schema: {type: array, items: {type: string}}}
+    all_receivers: {name: all_receivers, in: query, description: "in place of receiver; the default with event", schema: {type: boolean}}
+    events: {name: event, in: query, description: "ids of events", schema: {type: array, items: {type: integer}}}
+    event_name: {name: event_name, in: query, description: "only events with this name", schema: {type: string}}
+    since: {name: since, in: query, description: "only events since 2d, 06:33 or a date", schema: {type: string}}
+    new_targets: {name: new_targets, in: query, description: "also targets that were added after the event", schema: {type: boolean}}
+    reopen: {name: reopen, in: query, description: "also send settled deliveries again; needs event, event_name or since", schema: {type: boolean}}
+    batch_size: {name: batch_size, in: query, description: "rows in each transaction", schema: {type: integer, minimum: 1}}
   # The rest comes from the Go types: go test ./web -run OpenAPI -update
   schemas:
       advice.Lane:

@@ -11,25 +11,31 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/ops"
 )
 
 // parameters are the values of a request that are not text. Views read text with FormValue.
 type parameters struct {
-	ids      []int64
-	before   int64
-	limit    int
-	keep     time.Duration
-	pauseFor time.Duration
-	dryRun   bool
-	payload  bool
+	ids, events      []int64
+	before, example  int64
+	limit, batchSize int
+	keep, pauseFor   time.Duration
+	first, last      time.Time
+	set              *ops.Set
+
+	dryRun, payload, now, early, allReceivers, newTargets, reopen bool
 }
 
-func (p *parameters) set(name, text string) (err error) {
+func (p *parameters) read(name, text string) (err error) {
 	switch name {
 	case "id":
 		var id int64
 		id, err = parse.ID(text)
 		p.ids = append(p.ids, id)
+	case "event":
+		var id int64
+		id, err = parse.ID(text)
+		p.events = append(p.events, id)
 	case "before":
 		p.before, err = parse.ID(text)
 	case "limit":
@@ -38,6 +44,26 @@ func (p *parameters) set(name, text string) (err error) {
 		p.keep, err = parse.PositiveDuration(text)
 	case "for":
 		p.pauseFor, err = parse.PositiveDuration(text)
+	case "example":
+		p.example, err = parse.ID(text)
+	case "batch_size":
+		p.batchSize, err = positive(text)
+	case "first":
+		p.first, err = parse.Time(text)
+	case "last":
+		p.last, err = parse.Time(text)
+	case "set":
+		p.set, err = ops.ParseSet(text)
+	case "now":
+		p.now, err = parse.Bool(text)
+	case "early":
+		p.early, err = parse.Bool(text)
+	case "all_receivers":
+		p.allReceivers, err = parse.Bool(text)
+	case "new_targets":
+		p.newTargets, err = parse.Bool(text)
+	case "reopen":
+		p.reopen, err = parse.Bool(text)
 	case "dry_run":
 		p.dryRun, err = parse.Bool(text)
 	case "payload":
@@ -86,6 +112,9 @@ func (r *request) readParameters() error {
 			continue
 		case !known:
 			return refuse("there is no parameter %.100q: this request takes %s", name, cmp.Or(strings.Join(slices.Sorted(maps.Keys(rules)), ", "), "none"))
+		case !r.api && r.Method == http.MethodGet && slices.Equal(values, []string{""}): // browsers send empty inputs
+			r.Form.Del(name)
+			continue
 		case rule != mayRepeat && slices.ContainsFunc(values, func(text string) bool { return text != values[0] }):
 			return refuse("%s has several values: give one", name)
 		}
@@ -107,7 +136,7 @@ func (r *request) readParameter(name, text string, rule rule) error {
 	case name != "reason" && (!utf8.ValidString(text) || strings.ContainsRune(text, 0)): // ops repairs a reason
 		return refuse("%s is not text: use UTF-8 without NUL", name)
 	}
-	if err := r.given.set(name, text); err != nil {
+	if err := r.given.read(name, text); err != nil {
 		return refuse("%s=%.100s: %w", name, text, err)
 	}
 	return nil

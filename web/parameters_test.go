@@ -61,6 +61,13 @@ func TestParametersAreUnderstoodOrRefused(t *testing.T) {
 			"retry?q=status:failed+status:succeeded":            "exclude each other",
 			"retry?q=receiver:crm.notify&receiver=mail.receipt": "exclude each other",
 			`cancel?q=status:failed+error:""`:                   "has no value",
+			"pause?lane=cmr&receiver=crm.notify&dry_run=1":      "not in cmr",
+			"retry?receiver=crm.notify&set=x":                   "set is damaged",
+			"retry?receiver=crm.notify&last=2000-01-01":         "need cause",
+			"retry?id=1&cause=x":                                "leave out id",
+			"replay?since=1h":                                   "name a receiver",
+			"replay?event=1&all_receivers=no":                   "name a receiver",
+			"replay?all_receivers=1&reopen=1":                   "select events",
 			"cancel?receiver=a%00":                              "not text",
 			"pause?lane=crm&for=soon&dry_run=1":                 "for=soon",
 		} {

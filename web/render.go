@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/escape"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/internal/plot"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -59,6 +61,10 @@ var functions = template.FuncMap{
 	"title":    func(word string) string { return strings.ToUpper(word[:1]) + word[1:] },
 	"json":     indented,
 	"process":  ops.ProcessName,
+	"exact":    func(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) },
+	"options":  func(action string) []option { return actions[action].options },
+	"hidden":   hiddenFields,
+	"checked":  func(text string) (bool, error) { return parse.Bool(cmp.Or(text, "false")) },
 	"curve":    curve,
 	"remedies": remedies,
 	"steps":    arithmetic,

@@ -103,7 +103,7 @@ func views() []view {
 		view{"GET", "/{$}", "overview", Read, overview, ""},
 		view{"GET", "/deliveries", "deliveries", Read, sharingPages(deliveries), "q? receiver? lane? before?"},
 		view{"GET", "/delivery/{id}", "delivery", Read, sharingPages(delivery), "payload?"},
-		view{"POST", "/delivery/{id}/attempt", "delivery", Operate, attempt, "reason?"},
+		view{"POST", "/delivery/{id}/attempt", "delivery", Operate, attempt, "reason? early"},
 		view{"GET", "/event/{id}", "event", Read, sharingPages(event), "payload?"},
 		view{"GET", "/errors", "errors", Read, sharing(failures), "since? receiver? lane?"},
 		view{"GET", "/sizing", "sizing", Read, sharing(lanes), ""},

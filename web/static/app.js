@@ -55,6 +55,12 @@ document.addEventListener("submit", (event) => {
   if (button) { button.disabled = true; button.textContent = "Waiting for the answer…"; }
 });
 
+// After a change of the selection, the announced action is not what the user wants.
+document.getElementById("options")?.addEventListener("input", () => {
+  const button = document.querySelector("form[method=post] button");
+  if (button) { button.disabled = true; button.textContent = "Count first"; }
+});
+
 // The search completes the last word. It asks once for the receivers.
 const search = document.getElementById("q"), offers = document.getElementById("words");
 const words = [...offers.options].map((offer) => offer.value);

@@ -1,0 +1,132 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"html"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/browser"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/store"
+)
+
+var hiddenInput = regexp.MustCompile(`type="hidden" name="([^"]*)" value="([^"]*)"`)
+
+// confirmation returns what a browser sends from the page of an action.
+func (a answer) confirmation() string {
+	_, form, _ := strings.Cut(a.body, `<form method="post"`)
+	form, _, _ = strings.Cut(form, "</form>")
+	values := url.Values{"reason": {"test"}}
+	for _, input := range hiddenInput.FindAllStringSubmatch(form, -1) {
+		values.Add(input[1], html.UnescapeString(input[2]))
+	}
+	return values.Encode()
+}
+
+func TestListQuestionAndActionHaveOneSet(t *testing.T) {
+	reg := waybill.NewRegistry()
+	reg.Add(waybill.Receiver{Key: "crm", Event: "*", Options: waybill.Options{MaxAttempts: 1}, Run: func(_ context.Context, d *waybill.Delivery) error {
+		if d.Event.Name == "waybill.action" {
+			return nil
+		}
+		return errors.New(d.Event.Name)
+	}})
+	onBothStores(t, reg, func(b *testBundle, st store.Store) {
+		total := 0
+		fail := func(n int, text string) {
+			for range n {
+				if _, err := st.FireAll(b.t.Context(), waybill.Event{Name: text, Payload: []byte("{}")}); err != nil {
+					b.t.Fatal(err)
+				}
+			}
+			total += n
+			poll.Until(b.t, "failed deliveries", func() bool {
+				failed, _ := st.Matching(b.t.Context(), store.Filter{Status: waybill.Failed})
+				return failed == total
+			})
+		}
+		fail(3, "timeout")
+		fail(6, "timeout after 30s")
+		button := ""
+		for _, link := range b.get("oscar", "errors").links(b.t, &url.URL{Path: "/errors"}) {
+			if link.Query().Get("cause") == "timeout" {
+				button = link.String()[1:]
+			}
+		}
+		fail(1, "timeout")
+		for _, c := range []struct{ action, page, want string }{
+			{"retry", button, "3 deliveries to crm are sent again"},
+			{"retry", "retry?receiver=crm&dry_run=1&limit=", "11 deliveries to crm are sent again"},
+			{"replay", "replay?all_receivers=1&event_name=timeout&reopen=1", "6 settled ones are sent again"},
+			{"cancel", "cancel?q=status:failed", "13 deliveries are cancelled"},
+		} {
+			question := b.get("oscar", c.page)
+			b.shows(question, 200, c.want)
+			fail(1, "timeout")
+			b.serve(st) // another process gets the confirmation
+			b.shows(b.post("oscar", "api/"+c.action, question.confirmation()), 200, c.want, `"dry_run":false`)
+			if c.action != "cancel" {
+				fail(0, "")
+			}
+			if c.page != button {
+				b.shows(b.post("oscar", "api/"+c.action, question.confirmation()), 200, `"count":0`, "others match no longer")
+			}
+		}
+	})
+}
+
+func TestPruneDeletesWhatItAnnounced(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		unheard := waybill.Event{Name: "unheard", Payload: []byte("{}")}
+		b.fire(3, unheard)
+		time.Sleep(2 * time.Hour)
+		b.fire(2, unheard)
+		question := b.get("ada", "prune?older_than=1h&batch_size=1")
+		b.shows(question, 200, "3 events are deleted")
+		time.Sleep(2 * time.Hour)
+		b.shows(b.post("ada", "api/prune", question.confirmation()), 200, "3 events are deleted")
+		if batches := len(b.records()); batches != 3 {
+			t.Errorf("%d batches, want 3", batches)
+		}
+		b.shows(b.post("ada", "api/prune", "keep=1h&limit=1&reason=x"), 200, "1 event is deleted")
+	})
+}
+
+func TestScheduledDeliveryInABrowser(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.store.Info().Registry.Add(waybill.Receiver{
+		Key: "remind", Event: "signed.up", Options: waybill.Options{Delay: 7 * 24 * time.Hour},
+		Run: func(context.Context, *waybill.Delivery) error { return nil },
+	})
+	b.work()
+	b.fire(1, waybill.Event{Name: "signed.up", Payload: []byte("{}")})
+	page := b.open(browser.Options{})
+	home := page.Eval("location.href").(string)
+	page.Open(home + "event/1")
+	page.Click("Cancel its deliveries")
+	confirm(page, "a mistake", "Cancel 1")
+	page.WaitFor("OK: everything")
+
+	page.Open(home + "event/1")
+	page.Click("Replay")
+	page.Click("Also send settled")
+	page.Click("Count again")
+	page.WaitFor("1 settled one is sent again")
+	confirm(page, "no mistake", "Replay 1")
+	page.WaitFor("OK: everything")
+
+	page.Open(home + "delivery/1")
+	page.Click("Run early")
+	confirm(page, "the customer asked", "Retry 1")
+	poll.Until(t, "the early run", func() bool { return len(b.deliveries(store.Filter{Status: waybill.Succeeded})) == 1 })
+	for _, fault := range page.Faults() {
+		t.Errorf("the browser complains: %s", fault)
+	}
+}
