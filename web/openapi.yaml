@@ -666,6 +666,9 @@ components:
                   type: integer
               receiver:
                   type: string
+              renamed_to:
+                  description: RenamedTo is the current key, if deliveries with this former key are still owed or have failed.
+                  type: string
               retrying:
                   description: for another attempt
                   type: integer
@@ -966,13 +969,25 @@ components:
                   type: string
       web.Change:
           type: object
-          required: [action, count, text]
+          required: [action, count, dry_run, text]
           properties:
               action:
                   type: string
+              added:
+                  description: deliveries that a replay creates
+                  type: integer
               count:
                   description: deliveries or events
                   type: integer
+              dry_run:
+                  description: nothing has changed
+                  type: boolean
+              reopened:
+                  description: settled deliveries that a replay sends again
+                  type: integer
+              set:
+                  description: of a dry run; an action with this parameter changes nothing else
+                  type: string
               text:
                   description: what will happen, or what has happened
                   type: string

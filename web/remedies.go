@@ -3,6 +3,8 @@ package web
 import (
 	"fmt"
 	"net/url"
+	"strconv"
+	"time"
 
 	"github.com/waybill-go/waybill/ops"
 )
@@ -26,6 +28,10 @@ func remedies(p ops.Problem, role Role) (all []Button) {
 		} else if page == "resume" {
 			form.Set("lane", p.Lane)
 		}
+		if page == "replay" { // not the events from before the problem
+			form.Set("since", p.Since.UTC().Format(time.RFC3339))
+			form.Set("all_receivers", strconv.FormatBool(p.Receiver == ""))
+		}
 		all = append(all, Button{text, page + "?" + form.Encode()})
 	}
 	switch p.Kind {
@@ -46,7 +52,7 @@ func remedies(p ops.Problem, role Role) (all []Button) {
 	case "paused":
 		add("Resume", "resume", "")
 	case "missed":
-		add(fmt.Sprintf("Create %s deliveries", number(p.Deliveries)), "replay", "")
+		add("Replay "+counted(int(p.Deliveries), "event", "events"), "replay", "")
 	case "lease_too_short":
 		all = append(all, Button{"Size the lease", "sizing/" + url.PathEscape(p.Lane)})
 	case "late", "throttled", "slots_held", "no_relay", "no_worker", "undeclared", "queue_down":

@@ -1,8 +1,11 @@
 package web
 
 import (
+	"context"
 	"testing"
+	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -16,4 +19,20 @@ func TestRemediesIgnoreTheCommand(t *testing.T) {
 			t.Errorf("the buttons for %s are %v, want %q", problem.Fix, buttons, want)
 		}
 	}
+}
+
+func TestRemediesLeadToPages(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.fire(2, waybill.Event{Name: "unheard", Payload: []byte("{}")})
+		time.Sleep(time.Hour)
+		b.fire(1, waybill.Event{Name: "unheard", Payload: []byte("{}")})
+		b.store.Info().Registry.Add(waybill.Receiver{Key: "new", Event: "unheard", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		for _, kind := range []string{"failing", "paused", "missed", "lease_too_short", "late"} {
+			for _, receiver := range []string{"", "new"} {
+				for _, button := range remedies(ops.Problem{Kind: kind, Receiver: receiver, Lane: "default", Since: time.Now()}, Operate) {
+					b.shows(b.get("oscar", button.Path), 200, map[string]string{"missed": "1 missed delivery"}[kind])
+				}
+			}
+		}
+	})
 }
