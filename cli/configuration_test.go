@@ -23,7 +23,7 @@ const configurationIntro = `# Configuration
 These are the flags of ` + "`bridge`" + ` and of every program that calls ` + "`cli.Main`" + `. A flag overrides its environment variable,
 and the variable overrides the default. The program ` + "`worker`" + ` has the flags of ` + "`bridge worker`" + `.
 
-The variables of OpenTelemetry switch on [traces](operate/trace.md).
+See [how values are written](values.md). The variables of OpenTelemetry switch on [traces](operate/trace.md).
 
 This page is generated from the flags: ` + "`go test ./cli -run TestConfigurationPage -update`" + `.
 `
