@@ -76,6 +76,7 @@ func TestWarnings(t *testing.T) {
 		header("'%WAYBILL_DECLARE_TOKEN%'"):                                          braces,
 		header("'{{ WAYBILL_DECLARE_TOKEN }}'"):                                      braces,
 		header("$T0PS3CRET"):                                                         "write ${NAME}",
+		header("“a”"):                                                                "typographic quotes",
 		header("!env TOKEN"):                                                         "begins with !",
 		header("'${WAYBILL_DECLARE_TOKEN} $${A}'"):                                   "",
 		header("!!str pa$SWORD"):                                                     "",

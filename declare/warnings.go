@@ -71,7 +71,10 @@ func (s *section) warnOfEvent(event string) {
 	}
 }
 
-func (s *section) warnOfTag(name string, node *yaml.Node) {
+func (s *section) warnOfSyntax(name string, node *yaml.Node) {
+	if node.Style == 0 && strings.IndexAny(node.Value, "“„‘") == 0 {
+		s.warn(takenLiterally, name, "typographic quotes are a part of the value: write plain ones")
+	}
 	if tag := node.ShortTag(); node.Style&yaml.TaggedStyle != 0 && (tag == "!!binary" || !strings.HasPrefix(tag, "!!")) {
 		s.warn(noEffect, name, "YAML drops a word that begins with !: put the value into quotes, or write ${NAME} for a variable")
 	}

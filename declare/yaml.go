@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -15,7 +16,7 @@ import (
 func (f *file) parse(data []byte) *yaml.Node {
 	loader, err := yaml.NewLoader(bytes.NewReader(data))
 	if err != nil {
-		f.failParse(err)
+		f.failParse(err, data)
 		return nil
 	}
 	var root *yaml.Node
@@ -25,7 +26,7 @@ func (f *file) parse(data []byte) *yaml.Node {
 		case errors.Is(err, io.EOF):
 			return root
 		case err != nil:
-			f.failParse(err)
+			f.failParse(err, data)
 			return nil
 		case len(document.Content) == 0 || isNull(resolve(document.Content[0])): // templates leave empty documents
 		case root != nil:
@@ -37,10 +38,14 @@ func (f *file) parse(data []byte) *yaml.Node {
 	}
 }
 
-func (f *file) failParse(err error) {
+func (f *file) failParse(err error, data []byte) {
 	var wrong *yaml.LoadError
 	if !errors.As(err, &wrong) {
 		f.fail(1, "this is not YAML: %v", err)
+		return
+	}
+	if line, cause := likelyCause(data, wrong.Mark.Line); cause != "" {
+		f.fail(line, "this is not YAML: %s", cause)
 		return
 	}
 	text := wrong.Message
@@ -51,6 +56,30 @@ func (f *file) failParse(err error) {
 		text += ": put a value that begins with * into quotes, as in event: '*'"
 	}
 	f.fail(max(wrong.Mark.Line, 1), "this is not YAML: %s", text)
+}
+
+// causes are mistakes that the parser's errors do not name.
+var causes = []struct {
+	line *regexp.Regexp
+	text string
+}{
+	{regexp.MustCompile(`^ *\t\s*[^\s#]`), "the line begins with a tab: indent with spaces"},
+	{regexp.MustCompile(`^[-\w :]*\x{A0}`), "the line has a no-break space: replace it by a plain one"},
+	{regexp.MustCompile("^```"), "the line is Markdown: remove it"},
+	{regexp.MustCompile(`^[^'"#]* [{\[][^'"#]*\$\{`), "between braces or brackets, a value with ${NAME} needs quotes"},
+}
+
+// likelyCause also looks at the line before the failed one, because the parser can notice a mistake late.
+func likelyCause(data []byte, failed int) (number int, text string) {
+	for line := range bytes.Lines(data) {
+		number++
+		for _, cause := range causes {
+			if (number == failed || number == failed-1) && cause.line.Match(line) {
+				return number, cause.text
+			}
+		}
+	}
+	return 0, ""
 }
 
 // resolve returns the node that an alias refers to.
