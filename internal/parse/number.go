@@ -89,7 +89,7 @@ func Share(text string) (float64, error) {
 	return strconv.ParseFloat(strconv.FormatFloat(n, 'f', -1, 64)+"e-2", 64) // 99.9 / 100 is not 0.999
 }
 
-var per = regexp.MustCompile(`/|(?i: per | an? )`)
+var per = regexp.MustCompile(`(?i)( rows| deliveries| events| messages| runs)?(/| per | an? )`)
 
 // Rate reads 20/s, 100 per minute or 5/10s, and returns the number per second. A number alone is per second.
 func Rate(text string) (float64, error) {

@@ -60,6 +60,7 @@ var Times = Kind[time.Time]{
 var Rates = Kind[float64]{
 	Right: map[string]float64{
 		"20": 20, "20/s": 20, "0.5/sec": 0.5, "120/m": 2, "1,200/min": 20, "7200 / h": 2, "86400/day": 1, "20 per second": 20, "5/10s": 0.5,
+		"20 rows/s": 20,
 	},
 	Wrong: map[string]string{"1,5/s": "decimal point", "-1/s": "20/s", "5/0s": "20/s", "5/M": "20/s", "fast": "20/s"},
 }
