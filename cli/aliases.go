@@ -43,7 +43,7 @@ func (a *app) addAliases(name string, cmd *cobra.Command) {
 	in := func(names ...string) bool { return slices.Contains(names, name) }
 	if in("relay", "worker", "fire") {
 		old.String("wake", "", "notify, or poll for --poll-only")
-		old.Duration("wake-interval", 0, "notifications are limited automatically")
+		old.Duration("wake-interval", 0, "notifications are limited automatically, or by --notify-interval")
 	}
 	if in("relay", "worker") {
 		old.Bool("strict", false, "a RabbitMQ queue with other arguments is used, with a warning")

@@ -57,7 +57,7 @@ schema and queue there, and removes them at the end.`,
 					return err
 				}
 			}
-			a.unusedIf(true, cmd, "the demo has its own settings", "receivers", "namespace", "fallback-backend", "poll-only")
+			a.unusedIf(true, cmd, "the demo has its own settings", "receivers", "namespace", "fallback-backend", "poll-only", "notify-interval")
 			return a.demo(cmd, config)
 		},
 	})

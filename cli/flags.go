@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"log/slog"
@@ -18,16 +19,17 @@ import (
 
 // globalFlags are the flags of every command.
 type globalFlags struct {
-	store     string
-	backend   string
-	fallback  string
-	receivers []string
-	namespace string
-	pollOnly  bool
-	logLevel  string
-	logFormat string
-	keep      time.Duration
-	keepText  string // as it was given
+	store          string
+	backend        string
+	fallback       string
+	receivers      []string
+	namespace      string
+	pollOnly       bool
+	notifyInterval time.Duration // as in postgres.Options
+	logLevel       string
+	logFormat      string
+	keep           time.Duration
+	keepText       string // as it was given
 }
 
 func (g *globalFlags) addGlobalFlags(cmd *cobra.Command) {
@@ -38,11 +40,21 @@ func (g *globalFlags) addGlobalFlags(cmd *cobra.Command) {
 	flags.StringSliceVar(&g.receivers, "receivers", nil, "YAML `file` with receivers; can be repeated")
 	flags.StringVar(&g.namespace, "namespace", "waybill", "name of the schema, and prefix of the queue names")
 	flags.BoolVar(&g.pollOnly, "poll-only", false, "send no notification when events are fired: relays find them by polling")
+	flags.Func("notify-interval", "shortest `time` between two notifications of a lane; 0 sends all (default 10 at once, then 50ms)", g.setNotifyInterval)
 	flags.StringVar(&g.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&g.logFormat, "log-format", "auto", "text, json or auto, which is text on a terminal")
 	fromVariables(flags, "store", "WAYBILL_STORE", "DATABASE_URL")
 	fromVariables(flags, "backend", "WAYBILL_BACKEND", "REDIS_URL")
-	fromEnv(flags, "fallback-backend", "receivers", "namespace", "poll-only", "log-level", "log-format")
+	fromEnv(flags, "fallback-backend", "receivers", "namespace", "poll-only", "notify-interval", "log-level", "log-format")
+}
+
+func (g *globalFlags) setNotifyInterval(text string) error {
+	interval, err := parse.Duration(text)
+	if interval < 0 {
+		return errors.New("write 0 or more")
+	}
+	g.notifyInterval = cmp.Or(interval, -1)
+	return err
 }
 
 // addKeepFlag adds the flag of the commands that run relays.

@@ -62,7 +62,7 @@ func (a *app) storeOptions(conns int) (wire.StoreOptions, error) {
 	a.warnOfURL(a.store)
 	return wire.StoreOptions{
 		URL: a.store, Registry: a.registry, Namespace: a.namespace, Name: a.root.Name(), Conns: conns, PollOnly: a.pollOnly,
-		Keep: a.keep, Logger: a.log,
+		NotifyInterval: a.notifyInterval, Keep: a.keep, Logger: a.log,
 	}, nil
 }
 
@@ -79,6 +79,7 @@ func (a *app) openStore(cmd *cobra.Command, conns int) (store.Store, error) {
 		return nil, fmt.Errorf("%s: %w", source(cmd, "store"), err)
 	}
 	a.onExit(closeStore)
+	a.unusedIf(a.pollOnly && wire.IsPostgres(a.store), cmd, "--poll-only sends no notifications", "notify-interval")
 	if needed := options.RaisedConns(); needed > 0 {
 		a.noEffect("?pool_max_conns", fmt.Sprintf("the command can need %d connections", needed))
 	}

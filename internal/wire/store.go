@@ -20,22 +20,23 @@ import (
 
 // StoreOptions select a store. Only URL is required.
 type StoreOptions struct {
-	URL       string
-	Registry  *waybill.Registry
-	Namespace string
-	Name      string // of the program, for the server's list of connections
-	Conns     int    // number of connections that the process needs
-	PollOnly  bool
-	Keep      time.Duration
-	Logger    *slog.Logger
+	URL            string
+	Registry       *waybill.Registry
+	Namespace      string
+	Name           string // of the program, for the server's list of connections
+	Conns          int    // number of connections that the process needs
+	PollOnly       bool
+	NotifyInterval time.Duration
+	Keep           time.Duration
+	Logger         *slog.Logger
 }
 
 func (o StoreOptions) postgres() postgres.Options {
-	return postgres.Options{Namespace: o.Namespace, PollOnly: o.PollOnly, Keep: o.Keep, Logger: o.Logger}
+	return postgres.Options{Namespace: o.Namespace, PollOnly: o.PollOnly, NotifyInterval: o.NotifyInterval, Keep: o.Keep, Logger: o.Logger}
 }
 
 func (o StoreOptions) sqlite() sqlite.Options {
-	return sqlite.Options{Namespace: o.Namespace, Keep: o.Keep, Logger: o.Logger}
+	return sqlite.Options{Namespace: o.Namespace, NotifyInterval: o.NotifyInterval, Keep: o.Keep, Logger: o.Logger}
 }
 
 func (o StoreOptions) pool(ctx context.Context) (*pgxpool.Pool, error) {
