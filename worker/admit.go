@@ -71,9 +71,10 @@ func (w *Worker) othersWait(receiver *waybill.Receiver) bool {
 	if err != nil {
 		return w.stopping.Err() == nil
 	}
+	own := w.registry.Keys(receiver.Key)
 	return slices.ContainsFunc(w.registry.Receivers(receiver.Lane), func(other *waybill.Receiver) bool {
 		paused := slices.ContainsFunc(state.Pauses, func(p store.Pause) bool { return p.Receiver == other.Key })
-		return other.Key != receiver.Key && !paused && !slices.Contains(state.Idle, other.Key)
+		return !slices.Contains(own, other.Key) && !paused && !slices.Contains(state.Idle, other.Key)
 	})
 }
 

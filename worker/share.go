@@ -63,6 +63,10 @@ func newShares(config Config, registry *waybill.Registry) shares {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(config.Lanes))) {
 		l := &lane{name: name}
 		for _, receiver := range registry.Receivers(name) {
+			if key := receiver.RenamedTo(); key != "" {
+				s.receivers[receiver.Key] = s.receivers[key]
+				continue
+			}
 			s.receivers[receiver.Key] = &receiverShare{lane: l}
 			l.receivers = append(l.receivers, s.receivers[receiver.Key])
 		}
@@ -71,7 +75,7 @@ func newShares(config Config, registry *waybill.Registry) shares {
 		}
 	}
 	lanes, spares := len(s.lanes)-1, (s.size+slotsPerSpare-1)/slotsPerSpare
-	if len(s.receivers) > lanes {
+	if slices.ContainsFunc(s.lanes, func(l *lane) bool { return len(l.receivers) > 1 }) {
 		spares = max(1, spares-1) // one is for the idle receivers of busy lanes
 	}
 	s.laneSpares = max(0, min(spares, lanes-1, s.size-1))
