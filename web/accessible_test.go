@@ -136,6 +136,7 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"found", busy, "deliveries?q=customer.id=7"},
 		{"delivery", busy, "delivery/" + path(failed[0].ID) + "?payload=1"},
 		{"event", busy, "event/" + path(failed[0].EventID)},
+		{"receivers", busy, "receivers"},
 		{"errors", busy, "errors"},
 		{"retry", busy, "retry?receiver=search.index"},
 		{"replay", busy, "replay?reopen=1&event=" + path(failed[0].EventID)},

@@ -55,6 +55,12 @@ paths:
         - {$ref: "#/components/parameters/receiver"}
         - {$ref: "#/components/parameters/its_lane"}
       responses: {"200": {description: The causes, content: {application/json: {schema: {$ref: "#/components/schemas/web.Errors"}}}}}
+  /api/receivers:
+    get:
+      summary: When each receiver last succeeded
+      parameters:
+        - {name: quiet_for, in: query, description: "only those without a success in this time, as in 26h", schema: {type: string}}
+      responses: {"200": {description: The receivers, content: {application/json: {schema: {$ref: "#/components/schemas/web.successes"}}}}}
   /api/sizing:
     get:
       summary: How long messages wait in each lane, compared with its queue lease

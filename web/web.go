@@ -106,6 +106,7 @@ func views() []view {
 		view{"POST", "/delivery/{id}/attempt", "delivery", Operate, attempt, "reason? early"},
 		view{"GET", "/event/{id}", "event", Read, sharingPages(event), "payload?"},
 		view{"GET", "/errors", "errors", Read, sharing(failures), "since? receiver? lane?"},
+		view{"GET", "/receivers", "receivers", Read, sharing(lastSuccesses), "quiet_for?"},
 		view{"GET", "/sizing", "sizing", Read, sharing(lanes), ""},
 		view{"GET", "/sizing/{lane}", "sizing_lane", Read, sharing(lane), "backlog? workers? run?"},
 	)
