@@ -29,6 +29,9 @@ type Options struct {
 	Logger      *slog.Logger
 	RelayHooks  relay.Hooks
 	WorkerHooks worker.Hooks
+
+	PruneEvery     time.Duration // as in relay.Config
+	PruneBatchSize int
 }
 
 // Run serves all declared lanes, except External ones, until ctx ends: one relay for each, and one worker for
@@ -84,6 +87,7 @@ func open(st store.Store, queue backend.TaskBackend, options Options) (parts []f
 	for _, lane := range names {
 		r, err := relay.New(relay.Config{
 			Store: st, Backend: queues.of(info.Queue(lane)), Lane: lane, Logger: options.Logger, Hooks: options.RelayHooks,
+			PruneEvery: options.PruneEvery, PruneBatchSize: options.PruneBatchSize,
 		})
 		if err != nil {
 			return nil, err

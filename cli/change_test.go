@@ -94,6 +94,21 @@ func TestPauseHoldsForTheReleaseBefore(t *testing.T) {
 	})
 }
 
+func TestRenamedReceiverSendsOnlyWhatIsOwed(t *testing.T) {
+	withChangingReceiver(t, func(b *changing) {
+		b.fire()
+		first := b.deliver(1)
+		b.fire()
+		b.release("key: crm.sync, renamed_from: crm", "")
+		b.succeeds("replay", "--receiver", "crm.sync", "--since", "1h")
+		b.deliver(1)
+		b.succeeds("replay", "1", "--receiver", "crm.sync", "--reopen")
+		if again := b.deliver(1); again[0] != first[0] {
+			b.t.Errorf("the idempotency key has changed from %s to %s", first, again)
+		}
+	})
+}
+
 func TestQuietReceivers(t *testing.T) {
 	withChangingReceiver(t, func(b *changing) {
 		b.prints("never", "receivers", "--quiet-for", "1d")

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -61,12 +60,7 @@ The files of the database do not shrink, because the database uses the free spac
 		keep, err = parse.PositiveDuration(text)
 		return err
 	})
-	cmd.Flags().Func("batch-size", "delete at most `N` rows of events and attempts in one transaction (default 5000, or 1000 in SQLite)", func(text string) (err error) {
-		if batchSize, err = parse.Int(text); err == nil && batchSize < 1 {
-			return errors.New("use 1 or more")
-		}
-		return err
-	})
+	addPruneBatchFlag(cmd.Flags(), "batch-size", &batchSize)
 	p.addFlags(cmd, "events")
 	return cmd
 }

@@ -31,6 +31,7 @@ type relayFlags struct {
 	batchSize int
 	id        string
 	maxWait   time.Duration
+	prune     pruneFlags
 	noWindow  bool
 }
 
@@ -59,6 +60,7 @@ ago than --keep. It never deletes what is owed.`,
   bridge relay --once --all-lanes --backend local:`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			a.warnOfUnusedPrune(cmd, f.once)
 			if err := f.check(cmd); err != nil {
 				return err
 			}
@@ -83,6 +85,7 @@ ago than --keep. It never deletes what is owed.`,
 	flags.BoolVar(&f.noWindow, "no-window", false, "enqueue all due deliveries at once")
 	fromEnv(flags, "lane", "batch-size", "worker-id", "poll", "max-wait")
 	a.addKeepFlag(flags)
+	f.prune.add(flags)
 	f.ui.add(flags)
 	f.addFlags(flags)
 	return cmd
@@ -218,6 +221,7 @@ func (f *relayFlags) start(ctx context.Context, move func(context.Context, []*re
 		r, err := relay.New(relay.Config{
 			Store: f.store, Backend: queue, Lane: lane, BatchSize: f.batchSize, Poll: f.poll, MaxWait: f.maxWait,
 			Passes: f.passes, ID: f.id, Logger: f.log, Hooks: f.relayHooks,
+			PruneEvery: f.prune.every, PruneBatchSize: f.prune.batchSize,
 			NoWindow: f.noWindow || f.once, // --once has to move all due rows
 		})
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 
 func (a *app) runCommand() *cobra.Command {
 	var p process
+	var prune pruneFlags
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run relays and a worker for all lanes in one process",
@@ -27,6 +28,7 @@ workers. With --backend local: no task queue is needed.`,
 			if err := p.check(); err != nil {
 				return err
 			}
+			a.warnOfUnusedPrune(cmd, false)
 			all := func(string, waybill.LaneOptions) bool { return true }
 			if err := a.declareSome(all); err != nil {
 				return err
@@ -40,11 +42,13 @@ workers. With --backend local: no task queue is needed.`,
 				}
 				return bridge.Run(ctx, p.store, p.queue, bridge.Options{
 					Slots: p.slots, Drain: p.drain, Logger: p.log, RelayHooks: p.relayHooks, WorkerHooks: p.workerHooks,
+					PruneEvery: prune.every, PruneBatchSize: prune.batchSize,
 				})
 			}))
 		},
 	}
 	a.addKeepFlag(cmd.Flags())
+	prune.add(cmd.Flags())
 	p.addFlags(cmd.Flags())
 	p.ui.add(cmd.Flags())
 	return cmd

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -17,7 +18,7 @@ const (
 	pruneAll    = time.Hour
 )
 
-// maintain writes the figures for the status and deletes old events, each minute until ctx
+// maintain writes the figures for the status each minute and deletes old events, until ctx
 // ends. One relay does that for the others of its process.
 func (r *Relay) maintain(ctx context.Context) {
 	select {
@@ -26,16 +27,23 @@ func (r *Relay) maintain(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	r.sample(ctx)
-	sleep(ctx, maintainEvery) // an operator can still stop a relay with a wrong Keep
+	every := cmp.Or(r.config.PruneEvery, maintainEvery)
+	sampleAt := time.Now()
+	pruneAt := sampleAt.Add(min(every, maintainEvery)) // an operator can still stop a relay with a wrong Keep
 	var pass prunePass
-	for ctx.Err() == nil {
-		r.sample(ctx)
+	for ; ctx.Err() == nil; sleep(ctx, time.Until(earliest(sampleAt, pruneAt))) {
+		if !time.Now().Before(sampleAt) {
+			sampleAt = time.Now().Add(maintainEvery)
+			r.sample(ctx)
+		}
+		if time.Now().Before(pruneAt) {
+			continue
+		}
 		if !pass.more && time.Since(pass.began) >= min(time.Duration(pass.idle/idleBatches)*maintainEvery, pruneAll) {
 			pass = prunePass{began: time.Now()}
 		}
-		if r.prune(ctx, &pass); !pass.more {
-			sleep(ctx, maintainEvery)
+		if r.prune(ctx, &pass, sampleAt); !pass.more {
+			pruneAt = time.Now().Add(every)
 		}
 	}
 }
@@ -53,7 +61,7 @@ func (r *Relay) maintainOnce(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	r.sample(ctx)
-	r.prune(ctx, &prunePass{})
+	r.prune(ctx, &prunePass{}, time.Now().Add(maintainEvery))
 }
 
 func (r *Relay) sample(ctx context.Context) {
@@ -62,17 +70,17 @@ func (r *Relay) sample(ctx context.Context) {
 	}
 }
 
-// prune deletes old events in small batches, for a minute at most.
-func (r *Relay) prune(ctx context.Context, pass *prunePass) {
+// prune deletes old events in small batches, until end at most.
+func (r *Relay) prune(ctx context.Context, pass *prunePass, end time.Time) {
 	if r.keep < 0 {
 		return
 	}
 	var total store.Pruned
-	for end := time.Now().Add(maintainEvery); ctx.Err() == nil && time.Now().Before(end); {
+	for pass.more = true; ctx.Err() == nil && time.Now().Before(end); {
 		began := time.Now()
-		pruned, err := r.store.Prune(ctx, store.PruneRequest{Keep: r.keep, After: pass.after})
+		pruned, err := r.store.Prune(ctx, store.PruneRequest{Keep: r.keep, After: pass.after, Rows: r.config.PruneBatchSize})
 		if err != nil && ctx.Err() == nil {
-			r.log.Warn("old events not deleted, trying again in a minute", "error", err)
+			r.log.Warn("old events not deleted, trying again later", "error", err)
 		}
 		total.Events += pruned.Events
 		total.Attempts += pruned.Attempts

@@ -20,6 +20,7 @@ type pruningStore struct {
 	old      int64
 	own      time.Duration // Info.Keep
 	keep     time.Duration
+	rows     int
 	requests []int64 // PruneRequest.After of each call
 	fails    bool
 	owed     bool // all events stay
@@ -34,7 +35,7 @@ func (s *pruningStore) Info() store.Info {
 func (s *pruningStore) Prune(_ context.Context, request store.PruneRequest) (store.Pruned, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.keep = request.Keep
+	s.keep, s.rows = request.Keep, request.Rows
 	s.requests = append(s.requests, request.After)
 	if s.fails {
 		return store.Pruned{}, errors.New("a session locks the table")
@@ -91,6 +92,21 @@ func TestEventsThatStayAreReadSeldom(t *testing.T) {
 				b.sleep(61*time.Minute + time.Second)
 				if got := len(slices.DeleteFunc(old.made(), func(after int64) bool { return after != 0 })); got != want {
 					b.Errorf("%d owed events were read %d times in 61 minutes, want %d", events, got, want)
+				}
+			})
+		})
+	}
+}
+
+func TestPruneWithItsOwnSettings(t *testing.T) {
+	for every, want := range map[time.Duration]int{10 * time.Second: 66, 5 * time.Minute: 3} {
+		t.Run(every.String(), func(t *testing.T) {
+			test(t, func(b *testBundle) {
+				old := &pruningStore{Store: b.store}
+				b.run(Config{Store: old, PruneEvery: every, PruneBatchSize: 7})
+				b.sleep(11*time.Minute + time.Second)
+				if got := len(old.made()); got != want || old.rows != 7 || b.count("Sample") != 12 {
+					b.Errorf("%d prunes of %d rows and %d samples, want %d of 7 and 12", got, old.rows, b.count("Sample"), want)
 				}
 			})
 		})

@@ -51,6 +51,11 @@ type Config struct {
 	MaxLostRuns int
 	// Passes ends Run after that many looks at the database. Defaults to 0: no end.
 	Passes int
+	// PruneEvery is the time between two prunes. Defaults to a minute. The first one waits a minute at
+	// most. Give all relays of a process the same settings, because one prunes for all.
+	PruneEvery time.Duration
+	// PruneBatchSize is how many rows one transaction of a prune deletes. The default depends on the store.
+	PruneBatchSize int
 	// ID replaces host:pid in the relay's id.
 	ID string
 	// Logger defaults to slog.Default.
@@ -121,7 +126,7 @@ func New(config Config) (*Relay, error) {
 	case !declared:
 		names := strings.Join(slices.Sorted(maps.Keys(info.Registry.Lanes())), ", ")
 		return nil, fmt.Errorf("relay: lane %q is not declared: use one of %s", config.Lane, names)
-	case min(config.BatchSize, config.MaxLostRuns, config.Passes) < 0 || min(config.Poll, config.MaxWait) < 0:
+	case min(config.BatchSize, config.MaxLostRuns, config.Passes, config.PruneBatchSize) < 0 || min(config.Poll, config.MaxWait, config.PruneEvery) < 0:
 		return nil, errors.New("relay: a number or time in the configuration is negative")
 	case config.MaxWait > lane.QueueLease/4:
 		return nil, fmt.Errorf("relay: the longest wait %s is more than a quarter of the queue lease %s of lane %s: lower it, or raise the lease",

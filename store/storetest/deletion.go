@@ -94,7 +94,25 @@ var deletionCases = []testCase{
 		b.oldFanOuts(10)
 		b.pruneStep(10)
 		b.replay("each", store.EventFilter{}, 0)
+		b.replay("each", store.EventFilter{Replay: store.ReplayOptions{Reopen: true}}, 0)
 		equal(b, "pruned by a later prune", b.prune(keep), store.Pruned{Events: 1})
+	}},
+	{"lets no replay at the same time add a target that has settled", func(b *testBundle) {
+		b.oldFanOuts(20, 20, 20)
+		b.raceWith(b.reg,
+			func(other *testBundle) (more bool, err error) {
+				_, err = other.pruneAll(store.PruneRequest{Keep: keep, Rows: 3})
+				return false, err
+			},
+			func(other *testBundle) (more bool, err error) {
+				for i := 0; i < 10 && err == nil; i++ {
+					_, err = other.Store.Replay(b.ctx, "each", store.EventFilter{Replay: store.ReplayOptions{NewTargets: true}})
+				}
+				return false, err
+			},
+		)
+		b.prune(keep)
+		equal(b, "owed deliveries and events", [2]int{len(b.rows()), len(b.events())}, [2]int{})
 	}},
 	{"keeps what is retried between two steps", func(b *testBundle) {
 		b.oldFanOuts(25)

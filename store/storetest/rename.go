@@ -39,8 +39,10 @@ var renameCases = []testCase{
 	}},
 	{"keeps the pause, which both releases see replaced and ended", func(b *testBundle) {
 		b.setup("a")
+		queued := b.claimed(1)
 		b.pause(store.PauseRequest{Lane: "default", Receiver: "a"})
 		next := b.renamed()
+		equal(b, "taken rows", len(next.take(queued...)), 0)
 		lane, err := next.Store.Lane(b.ctx, "slow")
 		equal(b, "pauses of the new lane", pauseNames(valueOf(b, lane, err).Pauses), []string{"slow/a", "slow/new"})
 		request := store.PauseRequest{Lane: "slow", Receiver: "new", For: hour}
