@@ -782,6 +782,19 @@ components:
                       $ref: '#/components/schemas/ops.Run'
               slots:
                   type: integer
+      ops.Success:
+          type: object
+          required: [last_success, receiver]
+          properties:
+              lane:
+                  type: string
+              last_success:
+                  anyOf:
+                      - type: string
+                      - type: "null"
+                  description: Last is null if no success is known. It can be rounded to the minute.
+              receiver:
+                  type: string
       sizing.Prediction:
           type: object
           required: [collapse_from_rows, converges, finish_seconds, stale_messages]
@@ -1241,3 +1254,17 @@ components:
                   type: number
               workers:
                   type: integer
+      web.successes:
+          type: object
+          required: [at, quiet_for_seconds, receivers]
+          properties:
+              at:
+                  type: string
+                  format: date-time
+              quiet_for_seconds:
+                  description: 0 for all receivers
+                  type: number
+              receivers:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Success'
