@@ -23,6 +23,7 @@ type laneState struct {
 	staleUntil  time.Time // readings that began until then have been used, or may lack rows
 	dueAt       time.Time // until then, claims would find no due row
 	lastRead    time.Time
+	survey      *survey  // that was used last
 	receivers   []string // that are not paused
 	pause       *store.Pause
 	lookExpired bool      // expired rows have to be looked for
@@ -48,17 +49,27 @@ func (r *Relay) readLane(ctx context.Context) error {
 		r.lane.expiredFrom = now.Add(afterOutage)
 	}
 	r.lane.readAt, r.lane.staleUntil, r.lane.lastRead = read.ended.Add(r.config.Poll), read.began, read.ended
-	r.lane.lookExpired, r.lane.dueAt = !lane.NoneExpired, time.Time{}
+	r.lane.dueAt = time.Time{}
 	if lane.DueIn > 0 {
 		r.lane.dueAt = read.ended.Add(lane.DueIn)
 	}
 	clear(r.recent)
 	r.readPauses(read.ended, lane.Pauses)
+	r.useSurvey(ctx, read.survey)
+	return nil
+}
+
+// useSurvey uses each survey once, because a search for expired or lost rows reads all claimed rows too.
+func (r *Relay) useSurvey(ctx context.Context, s *survey) {
+	if s == r.lane.survey {
+		return
+	}
+	lane := s.lanes[r.config.Lane]
+	r.lane.survey, r.lane.lookExpired = s, !lane.NoneExpired
 	if r.window != nil {
-		r.window.Lane(now, lane)
+		r.window.Lane(time.Now(), lane)
 		r.countForeign(ctx, lane)
 	}
-	return nil
 }
 
 // nextRead returns when the lane has to be read. A long poll interval must not delay lost messages.

@@ -2,9 +2,11 @@ package relay
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/brief"
 	"github.com/waybill-go/waybill/internal/perstore"
 	"github.com/waybill-go/waybill/store"
 )
@@ -49,11 +51,47 @@ type reading struct {
 	lanes        map[string]store.Lane
 	err          error
 	began, ended time.Time
+	survey       *survey // of this reading or an earlier one
+}
+
+// survey is a reading that includes the claimed rows. The more they are, the longer it is used.
+type survey struct {
+	lanes map[string]store.Lane
+	until time.Time
+}
+
+func (s *survey) covers(names []string) bool {
+	return s != nil && time.Now().Before(s.until) && !slices.ContainsFunc(names, func(name string) bool {
+		_, has := s.lanes[name]
+		return !has
+	})
+}
+
+// ask reads lanes. It leaves out their claimed rows while the last survey covers them.
+func ask(ctx context.Context, from lanesReader, names []string, last *survey) reading {
+	next := reading{began: time.Now()}
+	if last.covers(names) {
+		ctx, next.survey = brief.With(ctx), last
+	}
+	next.lanes, next.err = from.Lanes(ctx, names)
+	next.ended = time.Now()
+	if next.survey == nil {
+		next.survey = &survey{next.lanes, next.began.Add(next.lanes[names[0]].RereadIn)}
+	}
+	return next
 }
 
 // lanesReader is a store that reads several lanes at the cost of one.
 type lanesReader interface {
 	Lanes(ctx context.Context, names []string) (map[string]store.Lane, error)
+}
+
+// oneLane is the lanesReader of a relay that reads alone.
+type oneLane struct{ store.Store }
+
+func (s oneLane) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
+	lane, err := s.Lane(ctx, names[0])
+	return map[string]store.Lane{names[0]: lane}, err
 }
 
 // read returns the state of the relay's lane. It uses the reading of another relay if that began
@@ -62,8 +100,7 @@ func (r *Relay) read(ctx context.Context, since time.Time) reading {
 	asked := time.Now()
 	all, can := r.store.(lanesReader)
 	if !can || r.shared == nil || len(r.shared.names()) == 1 {
-		lane, err := r.store.Lane(ctx, r.config.Lane)
-		return reading{map[string]store.Lane{r.config.Lane: lane}, err, asked, time.Now()}
+		return ask(ctx, oneLane{r.store}, []string{r.config.Lane}, r.lane.survey)
 	}
 	select {
 	case r.shared.reading <- struct{}{}:
@@ -75,9 +112,7 @@ func (r *Relay) read(ctx context.Context, since time.Time) reading {
 	if _, has := last.lanes[r.config.Lane]; has && last.began.After(since) || last.err != nil && last.ended.After(asked) {
 		return last
 	}
-	next := reading{began: time.Now()}
-	next.lanes, next.err = all.Lanes(ctx, r.shared.names())
-	next.ended = time.Now()
+	next := ask(ctx, all, r.shared.names(), last.survey)
 	if ctx.Err() == nil {
 		r.shared.last = next
 	}

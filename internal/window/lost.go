@@ -26,6 +26,7 @@ const (
 // losses is the state of that rule. Fields that end in At are times of the process.
 type losses struct {
 	lane     store.Lane
+	outdated bool // lane is read seldom, and was compared with noticed already
 	lastSent time.Time
 
 	overtaken time.Time // messages that were sent before it have left the queue
@@ -45,11 +46,12 @@ func (w *Window) Lane(now time.Time, lane store.Lane) {
 	if !w.Watching() || lane.TakenAt.After(w.lane.TakenAt) {
 		w.takenAt = now
 	}
-	w.lane = lane
+	w.lane, w.outdated = lane, false
 	w.overtake(lane.EnqueuedAt)
 }
 
-// Watching reports whether messages wait. Then Lane has to be called once per Patience.
+// Watching reports whether messages wait. Then Lane has to be called once per Patience, or per
+// store.Lane.RereadIn.
 func (w *Window) Watching() bool { return len(w.sent) > 0 || w.anyQueued() }
 
 func (w *Window) anyQueued() bool { return w.lane.Queued > 0 || w.lane.Expired }
@@ -69,10 +71,10 @@ func (w *Window) Hold() time.Duration { return w.rules.Lease + longestHold }
 // adds Relay and Receivers, and passes the rows to Resent. depth is called only if it is needed.
 func (w *Window) Lost(now time.Time, limit int, depth func() backend.Depth) (request store.ClaimRequest, due bool) {
 	if now.Sub(w.noticedAt) >= Patience {
-		if w.anyQueued() && w.lane.FirstQueued.Before(w.noticed) {
+		if !w.outdated && w.anyQueued() && w.lane.FirstQueued.Before(w.noticed) {
 			w.lost = latest(w.lost, w.noticed.Add(-w.disorder(depth)))
 		}
-		w.noticed, w.noticedAt = w.overtaken, now
+		w.noticed, w.noticedAt, w.outdated = w.overtaken, now, w.lane.RereadIn > 0
 	}
 	request = store.ClaimRequest{Expired: true, Lost: true, Lease: w.rules.Lease}
 	if !w.lost.IsZero() {
@@ -142,7 +144,7 @@ func (w *Window) checkProbe(row waybill.Row) {
 		return
 	}
 	if !row.TakenAt.IsZero() {
-		w.overtaken, w.backoff = latest(w.overtaken, w.probe.ResentAt), 0
+		w.overtaken, w.backoff, w.outdated = latest(w.overtaken, w.probe.ResentAt), 0, false
 		w.noticed, w.noticedAt = w.overtaken, time.Time{} // the silence was the wait, and lost messages go before new ones
 	}
 	w.probe = store.Claimed{}

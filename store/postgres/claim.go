@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -17,15 +18,17 @@ func (o *operations) Claim(ctx context.Context, request store.ClaimRequest) ([]s
 	if len(receivers) == 0 || request.Limit <= 0 {
 		return nil, nil
 	}
-	if request.Lost {
+	switch {
+	case request.Lost:
 		return o.claimLost(ctx, request)
+	case request.Expired:
+		held := []any{request.MaxWait.Microseconds(), request.Passed}
+		search := o.searchClaimed(ctx, receivers, expiredSQL("$4", "$5"), held...)
+		return o.claimListed(ctx, request, listedClaim{search, claimExpiredSQL, held, scanClaimed(request.Relay)})
+	case len(receivers) > ahead.FewReceivers:
+		return o.claimListed(ctx, request, listedClaim{o.searchDue(ctx, receivers), claimDueSQL, nil, scanClaimed(request.Relay)})
 	}
 	args := []any{request.Relay, request.Limit, receivers, request.Lease.Microseconds()}
-	if request.Expired {
-		args = append(args, request.MaxWait.Microseconds(), request.Passed, o.oldestClaimed(receivers))
-		rows, err := o.claim(ctx, request.Relay, claimExpiredSQL, args...)
-		return claimedOf(rows), err
-	}
 	from := o.claimFrom(receivers)
 	if len(receivers) == 1 && receivers[0] == orderedReceiver {
 		rows, err := o.claimOrdered(ctx, request.Relay, from, args)
@@ -77,10 +80,12 @@ func (o *operations) sendClaim(ctx context.Context, rows *[]claimedRow, statemen
 		return fmt.Errorf("claim rows: %w", err)
 	}
 	o.starts.includeClaimed(*rows)
-	slices.SortFunc(*rows, func(a, b claimedRow) int { // an UPDATE returns them in any order
-		return cmp.Or(a.availableAt.Compare(b.availableAt), cmp.Compare(a.DeliveryID, b.DeliveryID))
-	})
+	slices.SortFunc(*rows, oldestFirst) // an UPDATE returns them in any order
 	return nil
+}
+
+func oldestFirst(a, b claimedRow) int {
+	return cmp.Or(a.availableAt.Compare(b.availableAt), cmp.Compare(a.DeliveryID, b.DeliveryID))
 }
 
 // claimSetSQL makes claimed_at later than any before on the row, so that no old message
@@ -106,7 +111,7 @@ const claimOneSQL = claimSetSQL + `
         LIMIT $2::integer
           FOR UPDATE SKIP LOCKED))` + claimReturningSQL
 
-// claimMergedSQL claims for several receivers. It merges one ordered branch for each.
+// claimMergedSQL claims for a few receivers. It merges one ordered branch for each.
 //
 // The limit of a branch keeps it in the order of the index. The limit around them is a
 // fence: PostgreSQL does not run the branches again for a row that another relay changes.
@@ -116,40 +121,40 @@ const claimOneSQL = claimSetSQL + `
 // There are ten times as many candidates as rows wanted, read only as needed, so that
 // relays of the same lane find rows beside each other's.
 func claimMergedSQL(receivers, limit int) string {
-	candidates := (10*limit + 999) / 1000 * 1000
-	var branches strings.Builder
-	for i := 1; i <= receivers; i++ {
-		if i > 1 {
-			branches.WriteString("\n            UNION ALL ")
-		}
-		fmt.Fprintf(&branches, `(SELECT id, available_at FROM waybill.delivery
-              WHERE status = 'pending' AND receiver = ($3::text[])[%d]
-                AND available_at >= ($5::timestamptz[])[%d] AND available_at <= now()
-              ORDER BY available_at, id LIMIT %d)`, i, i, candidates)
-	}
-	return fmt.Sprintf(claimSetSQL+`
+	return claimSetSQL + `
  WHERE d.id = ANY(ARRAY(
        SELECT locked.id
-         FROM (SELECT id, available_at FROM (
-            %s) AS branch
-                ORDER BY available_at, id LIMIT %d) AS candidate
+         FROM (` + mergedSQL("$3", "$5", receivers, (10*limit+999)/1000*1000) + `) AS candidate
         CROSS JOIN LATERAL (
               SELECT x.id FROM waybill.delivery AS x
                WHERE x.id = candidate.id AND x.status || '' = 'pending' AND x.available_at <= now()
                  FOR UPDATE SKIP LOCKED) AS locked
         ORDER BY candidate.available_at, candidate.id
-        LIMIT $2::integer))`+claimReturningSQL, branches.String(), candidates)
+        LIMIT $2::integer))` + claimReturningSQL
 }
 
-// claimExpiredSQL is a statement of its own, because each claim would otherwise read all
-// rows in flight. $5 and $6 are MaxWait and Passed of store.ClaimRequest.
-const claimExpiredSQL = claimSetSQL + `
- WHERE d.id = ANY(ARRAY(
-       SELECT id FROM waybill.delivery
-        WHERE status = 'claimed' AND id >= $7::bigint
-          AND lease_expires_at <= now() AND array_position($3::text[], receiver) IS NOT NULL
-          AND ($5::bigint = 0 OR taken_at IS NOT NULL
-               OR enqueued_at < GREATEST($6::timestamptz, now() - $5::bigint * interval '1 microsecond'))
-        ORDER BY available_at, id
-        LIMIT $2::integer
-          FOR UPDATE SKIP LOCKED))` + claimReturningSQL
+// mergedSQL selects the oldest due rows. keys and starts name parameters with an element for each receiver.
+func mergedSQL(keys, starts string, receivers, limit int) string {
+	branches := make([]string, receivers)
+	for i := range branches {
+		branches[i] = fmt.Sprintf(`
+            (SELECT id, available_at FROM waybill.delivery
+              WHERE status = 'pending' AND receiver = (%s::text[])[%d]
+                AND available_at >= (%s::timestamptz[])[%d] AND available_at <= now()
+              ORDER BY available_at, id LIMIT %d)`, keys, i+1, starts, i+1, limit)
+	}
+	return fmt.Sprintf(`SELECT id, available_at FROM (%s) AS branch ORDER BY available_at, id LIMIT %d`, strings.Join(branches, " UNION ALL"), limit)
+}
+
+// These claim rows that a search has found: see ahead.go.
+var (
+	claimDueSQL     = claimSetSQL + listedSQL("pending", `available_at <= now()`) + claimReturningSQL
+	claimExpiredSQL = claimSetSQL + listedSQL("claimed", expiredSQL("$6", "$7")) + claimReturningSQL
+)
+
+// expiredSQL takes the names of the parameters with MaxWait and Passed of store.ClaimRequest.
+func expiredSQL(maxWait, passed string) string {
+	return fmt.Sprintf(`lease_expires_at <= now()
+          AND (%[1]s::bigint = 0 OR taken_at IS NOT NULL
+               OR enqueued_at < GREATEST(%[2]s::timestamptz, now() - %[1]s::bigint * interval '1 microsecond'))`, maxWait, passed)
+}

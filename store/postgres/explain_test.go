@@ -135,6 +135,10 @@ type planNode struct {
 // total is the number of rows that the node returned in all its runs.
 func (n planNode) total() int64 { return int64(n.Rows*n.Loops + 0.5) }
 
+func (n planNode) locks() bool {
+	return n.Type == "LockRows" || n.Type == "Subquery Scan" && n.Plans[0].locks()
+}
+
 // bounds are what the plan of a statement may do at most.
 type bounds struct {
 	sorted  int64    // rows in one sort
@@ -180,6 +184,9 @@ func (b bounds) check(t *testing.T, step string, plan explained, c *cost) {
 		}
 		removed += int64(n.Removed*n.Loops + 0.5)
 		for _, child := range n.Plans {
+			if (n.Type == "Nested Loop" || n.Type == "Subquery Scan") && child.Loops > 1 && child.locks() {
+				child.Rows = float64(n.total()) / child.Loops // EXPLAIN rounds the rows of one loop
+			}
 			visit(child)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/brief"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -24,18 +25,22 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 	var claimed []lanes.Claimed
 	var next []lanes.Next
 	var pauses []store.Pause
-	err := o.send(ctx,
-		query(&claimed, lanes.ScanClaimed, laneSQL, receivers, o.oldestClaimed(receivers)),
+	statements, end := o.idleSearch()
+	defer end()
+	if !brief.Is(ctx) {
+		statements = append(statements, query(&claimed, lanes.ScanClaimed, laneSQL, o.oldestClaimed(receivers)))
+	}
+	statements = append(statements,
 		query(&next, lanes.ScanNext, nextDueSQL, receivers, o.claimFrom(receivers)),
-		query(&pauses, scan.Pause, pausesSQL+` AND (lane = ANY($1::text[]) OR receiver <> '') ORDER BY lane, receiver`, names))
-	if err != nil {
+		query(&pauses, scan.Pause, pausesSQL+` AND (lane = ANY($1::text[]) OR receiver <> '')`, names))
+	if err := o.send(ctx, statements...); err != nil {
 		return nil, fmt.Errorf("read the state of %s: %w", what, err)
 	}
 	return lanes.Combine(o.registry, names, pauses, claimed, next), nil
 }
 
-// laneSQL reads the rows in flight. It leaves out times in the future, which exist after
-// the clock was set back.
+// laneSQL reads the rows in flight, of all lanes. It leaves out times in the future, which exist
+// after the clock was set back.
 const laneSQL = `
 SELECT receiver,
        max(enqueued_at) FILTER (WHERE taken_at IS NOT NULL AND enqueued_at <= now()),
@@ -43,9 +48,9 @@ SELECT receiver,
        count(*) FILTER (WHERE taken_at IS NULL),
        min(enqueued_at) FILTER (WHERE taken_at IS NULL),
        COALESCE(bool_or(taken_at IS NULL AND lease_expires_at <= now()), false),
-       COALESCE(bool_or(lease_expires_at <= now()), false)
+       COALESCE(bool_or(lease_expires_at <= now()), false), count(*)
   FROM waybill.delivery
- WHERE status = 'claimed' AND id >= $2::bigint AND array_position($1::text[], receiver) IS NOT NULL
+ WHERE status = 'claimed' AND id >= $1::bigint
  GROUP BY receiver`
 
 // nextDueSQL starts where a claim starts: see start.go.

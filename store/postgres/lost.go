@@ -12,16 +12,20 @@ import (
 
 // claimLost is Claim with store.ClaimRequest.Lost.
 func (o *operations) claimLost(ctx context.Context, request store.ClaimRequest) (rows []store.Claimed, err error) {
-	text, bound := overtakenSQL, any(request.Passed)
-	if request.Silent > 0 {
-		text, bound = lastSentSQL, request.Silent.Microseconds()
-	}
-	read := func(r scan.Row, c *store.Claimed) error {
+	read := func(r scan.Row, c *claimedRow) error {
 		return r.Scan(&c.DeliveryID, &c.ClaimedBy, scan.Time(&c.ClaimedAt), &c.Receiver, &c.LostRuns, scan.Time(&c.ResentAt))
 	}
-	resend := query(&rows, read, text,
-		request.Relay, request.Limit, request.Receivers, request.Lease.Microseconds(), o.oldestClaimed(request.Receivers), bound)
-	if err := o.send(ctx, append(o.endAbandoned(), resend)...); err != nil {
+	lease := request.Lease.Microseconds()
+	if request.Silent > 0 {
+		var last []claimedRow
+		err = o.sendClaim(ctx, &last, query(&last, read, lastSentSQL,
+			request.Relay, request.Limit, request.Receivers, lease, o.oldestClaimed(request.Receivers), request.Silent.Microseconds()))
+		rows = claimedOf(last)
+	} else {
+		search := o.searchClaimed(ctx, request.Receivers, overtakenSQL("$5"), lease, request.Passed)
+		rows, err = o.claimListed(ctx, request, listedClaim{search, resendOvertakenSQL, []any{request.Passed}, read})
+	}
+	if err != nil {
 		return nil, fmt.Errorf("find the rows of lost messages: %w", err)
 	}
 	slices.SortFunc(rows, func(a, b store.Claimed) int {
@@ -46,20 +50,22 @@ UPDATE waybill.delivery
    SET claimed_by = CASE WHEN ` + keepsClaimSQL + ` THEN claimed_by ELSE $1::text END,
        claimed_at = CASE WHEN ` + keepsClaimSQL + ` THEN claimed_at ELSE GREATEST(now(), claimed_at + interval '1 microsecond') END,
        enqueued_at = CASE WHEN ` + keepsClaimSQL + ` THEN enqueued_at ELSE now() END,
-       lease_expires_at = now() + ` + queueLeaseSQL + `
- WHERE id = ANY(ARRAY(
-       SELECT id` + queuedRowsSQL
+       lease_expires_at = now() + ` + queueLeaseSQL
 
 const resentSQL = `
-        LIMIT $2::integer` + lockSQL + `))
 RETURNING id, claimed_by, claimed_at, receiver, starts - attempts, now()`
 
 // overtakenSQL ignores a time in the future, which exists after the clock was set back.
-const overtakenSQL = resendSQL + `
-          AND ` + sentAtSQL + ` < $6::timestamptz AND $6::timestamptz <= now()
-        ORDER BY available_at, id` + resentSQL
+func overtakenSQL(passed string) string {
+	return `taken_at IS NULL AND ` + sentAtSQL + ` < ` + passed + `::timestamptz AND ` + passed + `::timestamptz <= now()`
+}
+
+var resendOvertakenSQL = resendSQL + listedSQL("claimed", overtakenSQL("$6")) + resentSQL
 
 const lastSentSQL = resendSQL + `
+ WHERE id = ANY(ARRAY(
+       SELECT id` + queuedRowsSQL + `
           AND ` + sentAtSQL + ` <= now() - $6::bigint * interval '1 microsecond'
           AND (SELECT max(` + sentAtSQL + `)` + queuedRowsSQL + `) <= now() - $6::bigint * interval '1 microsecond'
-        ORDER BY ` + sentAtSQL + ` DESC, available_at DESC, id DESC` + resentSQL
+        ORDER BY ` + sentAtSQL + ` DESC, available_at DESC, id DESC
+        LIMIT $2::integer` + lockSQL + `))` + resentSQL

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -15,7 +16,8 @@ import (
 // returned.
 //
 // Older rows can appear later, when a long transaction commits or another process releases
-// rows. A search finds them about each second, on a connection of its own.
+// rows. A search finds them about each second, on a connection of its own. While nothing is
+// claimed, a quick search shares the transaction that reads the lanes.
 //
 // Claimed rows are read in the order of their ids, and the search also finds the first one.
 
@@ -36,7 +38,9 @@ type claimStarts struct {
 	byReceiver map[string]time.Time // due rows
 	searching  bool
 	nextSearch time.Time
+	quick      bool // the last search was
 	mark       orderMark
+	lists      ahead.Lists
 
 	claimedFrom  int64 // the smallest id of a claimed row
 	claimedSince int64 // the smallest id that was claimed since the search began
@@ -60,27 +64,26 @@ func (o *operations) claimFrom(receivers []string) []time.Time {
 	for i, receiver := range receivers {
 		from[i] = c.byReceiver[receiver]
 	}
-	if !c.searching && !time.Now().Before(c.nextSearch) {
-		c.searching, c.claimedSince = true, math.MaxInt64
-		var all []string
-		var before []time.Time
-		for receiver, start := range c.byReceiver {
-			all, before = append(all, receiver), append(before, start)
-		}
-		go o.searchOlder(all, before)
+	if s := c.beginSearch(); s != nil {
+		go o.searchOlder(s)
 	}
 	return from
 }
 
 // claimed moves the starts after a claim, because all older rows were claimed or are
 // locked. A start that has changed since the claim began stays: a search found older rows.
-// In a transaction it waits for the commit, because a rollback makes the rows due again.
 func (o *operations) claimed(receivers []string, from []time.Time, newest time.Time) {
+	o.afterCommit(func() { o.starts.move(receivers, from, newest) })
+}
+
+// afterCommit delays f, because a rollback makes claimed rows due again. It drops f in the caller's
+// transaction.
+func (o *operations) afterCommit(f func()) {
 	switch {
 	case o.tx == nil:
-		o.starts.move(receivers, from, newest)
+		f()
 	case !o.tx.callers:
-		o.tx.committed = append(o.tx.committed, func() { o.starts.move(receivers, from, newest) })
+		o.tx.committed = append(o.tx.committed, f)
 	}
 }
 
@@ -155,19 +158,57 @@ func scanOlder(r scan.Row, older *olderRow) error {
 	return r.Scan(&older.receiver, scan.Time(&older.availableAt))
 }
 
-// searchOlder looks for due rows before the starts, and for the oldest claimed row.
-func (o *operations) searchOlder(receivers []string, before []time.Time) {
-	began := time.Now()
+// olderSearch looks for due rows before the starts, and for the oldest claimed row.
+type olderSearch struct {
+	began      time.Time
+	statements []statement
+	found      []olderRow
+	claimed    []int64
+}
+
+// beginSearch returns nil unless it is time for a search. The caller holds the lock.
+func (c *claimStarts) beginSearch() *olderSearch {
+	if c.searching || time.Now().Before(c.nextSearch) {
+		return nil
+	}
+	c.searching, c.claimedSince = true, math.MaxInt64
+	var all []string
+	var before []time.Time
+	for receiver, start := range c.byReceiver {
+		all, before = append(all, receiver), append(before, start)
+	}
+	s := &olderSearch{began: time.Now()}
+	s.statements = []statement{query(&s.found, scanOlder, searchOlderSQL, all, before), query(&s.claimed, scan.One, oldestClaimedSQL, all)}
+	return s
+}
+
+func (o *operations) searchOlder(s *olderSearch) {
 	outside := *o
 	outside.tx = nil
-	var found []olderRow
-	var claimed []int64
-	err := outside.searching().send(context.Background(),
-		query(&found, scanOlder, searchOlderSQL, receivers, before), query(&claimed, scan.One, oldestClaimedSQL, receivers))
-	if err != nil {
+	if err := outside.searching().send(context.Background(), s.statements...); err != nil {
 		o.logger.Warn("the search for older deliveries failed", "error", err)
 	}
-	o.starts.searched(began, found, claimed)
+	o.starts.searched(s.began, s.found, s.claimed)
+}
+
+// idleSearch returns the statements of a search that can share a transaction. Call end after it.
+func (o *operations) idleSearch() (statements []statement, end func()) {
+	c := o.starts
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var s *olderSearch
+	if o.tx == nil && c.quick && c.claimedSince == math.MaxInt64 {
+		s = c.beginSearch()
+	}
+	if s == nil {
+		return nil, func() {}
+	}
+	return s.statements, func() {
+		c.searched(s.began, s.found, s.claimed)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.nextSearch = s.began.Add(searchInterval) // the other statements may have been the slow ones
+	}
 }
 
 // searched ends a search. Claims start at the rows that it found. claimed is the id of the
@@ -180,7 +221,7 @@ func (c *claimStarts) searched(began time.Time, found []olderRow, claimed []int6
 		c.claimedFrom = min(id, c.claimedSince)
 	}
 	interval := min(max(searchInterval, searchShare*time.Since(began)), longestSearchInterval)
-	c.searching, c.nextSearch = false, began.Add(interval)
+	c.searching, c.nextSearch, c.quick = false, began.Add(interval), interval == searchInterval
 }
 
 const searchOlderSQL = `

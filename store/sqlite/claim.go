@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -12,22 +13,13 @@ const claimedColumns = `id, claimed_at, receiver, starts - attempts`
 
 // The index has the due rows of each receiver in the order of the claim. SQLite reads at
 // most receivers × limit entries, however many rows are due.
-const dueSQL = `
-SELECT ` + claimedColumns + `
-  FROM waybill_delivery INDEXED BY waybill_delivery_due
- WHERE status = 'pending' AND available_at <= ?1
-   AND receiver IN (SELECT value FROM json_each(?2))
- ORDER BY available_at, id LIMIT ?3`
+var dueRows = selection{"waybill_delivery_due", `status = 'pending' AND available_at <= ?1`}
 
-// It reads claimed rows only. ?4 is the maximum wait in the queue, or 0, and ?5 is
-// ClaimRequest.Passed.
-const expiredSQL = `
-SELECT ` + claimedColumns + `
-  FROM waybill_delivery INDEXED BY waybill_delivery_claimed
- WHERE status = 'claimed' AND lease_expires_at <= ?1
-   AND receiver IN (SELECT value FROM json_each(?2))
-   AND (?4 = 0 OR taken_at IS NOT NULL OR enqueued_at < ?5 OR enqueued_at < ?1 - ?4)
- ORDER BY available_at, id LIMIT ?3`
+// ?4 is the maximum wait in the queue, or 0, and ?5 is ClaimRequest.Passed.
+var expiredRows = selection{"waybill_delivery_claimed", `status = 'claimed' AND lease_expires_at <= ?1
+   AND (?4 = 0 OR taken_at IS NOT NULL OR enqueued_at < ?5 OR enqueued_at < ?1 - ?4)`}
+
+var dueSQL = dueRows.oldestSQL(claimedColumns)
 
 const claimSQL = `
 UPDATE waybill_delivery
@@ -42,12 +34,16 @@ func (d *database) Claim(ctx context.Context, request store.ClaimRequest) ([]sto
 	if request.Lost {
 		return d.claimLost(ctx, request)
 	}
-	return write(ctx, d, fmt.Sprintf("claim up to %d rows", request.Limit), func(s *step) ([]store.Claimed, error) {
-		query, args := dueSQL, []any{s.now, jsonArray(request.Receivers), request.Limit}
-		if request.Expired {
-			query, args = expiredSQL, append(args, request.MaxWait.Microseconds(), micros(request.Passed))
+	return write(ctx, d, fmt.Sprintf("claim up to %d rows", request.Limit), func(s *step) (claimed []store.Claimed, err error) {
+		receiver := func(row store.Claimed) string { return row.Receiver }
+		switch {
+		case request.Expired:
+			claimed, err = readAhead(s, request, expiredRows, claimedColumns, scanClaimed, receiver, request.MaxWait.Microseconds(), micros(request.Passed))
+		case len(request.Receivers) > ahead.FewReceivers:
+			claimed, err = readAhead(s, request, dueRows, claimedColumns, scanClaimed, receiver)
+		default:
+			claimed, err = collect(s.ctx, s, scanClaimed, d.sql(dueSQL), s.now, jsonArray(request.Receivers), request.Limit)
 		}
-		claimed, err := collect(s.ctx, s, scanClaimed, d.sql(query), args...)
 		for i := range claimed {
 			row := &claimed[i]
 			row.ClaimedBy, row.ClaimedAt = request.Relay, nextClaim(s.now, row.ClaimedAt)

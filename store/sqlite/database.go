@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -40,6 +41,7 @@ type database struct {
 	logger    *slog.Logger
 	clock     *clock // shared with the stores of WithTx
 	notifier  *notifier
+	lists     *ahead.Lists
 	pool      *sql.DB
 	bound     *boundTx // nil unless the store is inside a transaction
 }
@@ -84,7 +86,7 @@ func configure(path string, reg *waybill.Registry, opts []Options) (*database, e
 	}
 	return &database{
 		path: path, namespace: o.Namespace, registry: reg, timeout: o.Timeout, keep: o.Keep, logger: o.Logger,
-		clock: new(clock), notifier: newNotifier(o.NotifyInterval),
+		clock: new(clock), notifier: newNotifier(o.NotifyInterval), lists: new(ahead.Lists),
 	}, nil
 }
 

@@ -4,18 +4,19 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/brief"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
 )
 
-// It reads claimed rows only. Times in the future come from before the clock was set back.
+// It reads claimed rows only, of all lanes. Times in the future come from before the clock was set back.
 const laneSQL = `
 SELECT receiver, max(enqueued_at) FILTER (WHERE taken_at IS NOT NULL AND enqueued_at <= ?1),
        max(taken_at) FILTER (WHERE taken_at <= ?1), count(*) FILTER (WHERE taken_at IS NULL),
        min(enqueued_at) FILTER (WHERE taken_at IS NULL),
-       COALESCE(max(taken_at IS NULL AND lease_expires_at <= ?1), 0), COALESCE(max(lease_expires_at <= ?1), 0)
+       COALESCE(max(taken_at IS NULL AND lease_expires_at <= ?1), 0), COALESCE(max(lease_expires_at <= ?1), 0), count(*)
   FROM waybill_delivery INDEXED BY waybill_delivery_claimed
- WHERE status = 'claimed' AND receiver IN (SELECT value FROM json_each(?2))
+ WHERE status = 'claimed'
  GROUP BY receiver`
 
 const nextDueSQL = `
@@ -35,13 +36,15 @@ func (d *database) Lane(ctx context.Context, lane string) (store.Lane, error) {
 
 func (d *database) lanes(ctx context.Context, what string, names []string) (map[string]store.Lane, error) {
 	now, receivers := d.now(), jsonArray(lanes.Receivers(d.registry, names))
-	claimed, err := find(ctx, d, what, lanes.ScanClaimed, laneSQL, now, receivers)
-	if err != nil {
-		return nil, err
-	}
 	next, err := find(ctx, d, what, lanes.ScanNext, nextDueSQL, now, receivers)
 	if err != nil {
 		return nil, err
+	}
+	var claimed []lanes.Claimed
+	if !brief.Is(ctx) {
+		if claimed, err = find(ctx, d, what, lanes.ScanClaimed, laneSQL, now); err != nil {
+			return nil, err
+		}
 	}
 	pauses, err := d.Pauses(ctx)
 	if err != nil {

@@ -9,20 +9,23 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// sent_at is when a message was sent last, because its lease began again then.
-const queuedRowsSQL = `
-WITH queued AS (
-       SELECT *, max(enqueued_at, lease_expires_at - ?4) AS sent_at FROM waybill_delivery INDEXED BY waybill_delivery_claimed
-        WHERE status = 'claimed' AND taken_at IS NULL AND receiver IN (SELECT value FROM json_each(?2)) AND sent_at <= ?1)
-SELECT id, claimed_by, claimed_at, receiver, starts - attempts, enqueued_at > ?1 - ?4 FROM queued`
-
 const (
-	// A time in the future comes from before the clock was set back.
-	overtakenSQL = queuedRowsSQL + ` WHERE sent_at < ?5 AND ?5 <= ?1 ORDER BY available_at, id LIMIT ?3`
-	lastSentSQL  = queuedRowsSQL + `
+	// sentAtSQL is when a message was sent last, because its lease began again then.
+	sentAtSQL   = `max(enqueued_at, lease_expires_at - ?4)`
+	lostColumns = `id, claimed_by, claimed_at, receiver, starts - attempts, enqueued_at > ?1 - ?4`
+
+	lastSentSQL = `
+WITH queued AS (
+       SELECT *, ` + sentAtSQL + ` AS sent_at FROM waybill_delivery INDEXED BY waybill_delivery_claimed
+        WHERE status = 'claimed' AND taken_at IS NULL AND receiver IN (SELECT value FROM json_each(?2)) AND sent_at <= ?1)
+SELECT ` + lostColumns + ` FROM queued
  WHERE (SELECT max(sent_at) FROM queued) <= ?1 - ?5 ORDER BY sent_at DESC, available_at DESC, id DESC LIMIT ?3`
+
 	renewLeaseSQL = `UPDATE waybill_delivery SET lease_expires_at = ?1 WHERE id = ?2`
 )
+
+// A time in the future comes from before the clock was set back.
+var overtakenRows = selection{"waybill_delivery_claimed", `status = 'claimed' AND taken_at IS NULL AND ` + sentAtSQL + ` < ?5 AND ?5 <= ?1`}
 
 type lostRow struct {
 	store.Claimed
@@ -35,12 +38,15 @@ func scanLost(r scan.Row, l *lostRow) error {
 
 // claimLost is Claim with store.ClaimRequest.Lost.
 func (d *database) claimLost(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
-	query, bound, lease := overtakenSQL, request.Passed.UnixMicro(), request.Lease.Microseconds()
-	if request.Silent > 0 {
-		query, bound = lastSentSQL, request.Silent.Microseconds()
-	}
+	lease := request.Lease.Microseconds()
 	return write(ctx, d, "find the rows of lost messages", func(s *step) (rows []store.Claimed, err error) {
-		lost, err := collect(s.ctx, s, scanLost, d.sql(query), s.now, jsonArray(request.Receivers), request.Limit, lease, bound)
+		var lost []lostRow
+		if request.Silent > 0 {
+			lost, err = collect(s.ctx, s, scanLost, d.sql(lastSentSQL), s.now, jsonArray(request.Receivers), request.Limit, lease, request.Silent.Microseconds())
+		} else {
+			receiver := func(row lostRow) string { return row.Receiver }
+			lost, err = readAhead(s, request, overtakenRows, lostColumns, scanLost, receiver, lease, request.Passed.UnixMicro())
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -28,7 +28,9 @@ func TestStatementsReadNoWholeTable(t *testing.T) {
 		want        []string // lines of the plan
 	}{
 		{"claim due rows", dueSQL, []string{`SEARCH waybill_delivery USING INDEX waybill_delivery_due (receiver=? AND available_at<?)`}},
-		{"claim expired rows", expiredSQL, []string{claimed}},
+		{"claim expired rows", expiredRows.oldestSQL("id"), []string{claimed}},
+		{"claim listed expired rows", expiredRows.listedSQL(claimedColumns), []string{owedByID}},
+		{"claim listed due rows", dueRows.listedSQL(claimedColumns), []string{owedByID}},
 		{"claim", claimSQL, []string{owedByID}},
 		{"release", releaseSQL, []string{owedByID}},
 		{"next due row", nextDueSQL, []string{`waybill_delivery_due (receiver=?)`}},

@@ -13,6 +13,21 @@ import (
 // horizon is the longest store.Lane.DueIn.
 const horizon = 24 * time.Hour
 
+// Relays read that many claimed rows a second, and all of them once in longestReread.
+const (
+	rowsPerSecond = 20_000
+	longestReread = 30 * time.Second
+)
+
+// rereadIn returns store.Lane.RereadIn.
+func rereadIn(claimed []Claimed) time.Duration {
+	n := 0
+	for _, rows := range claimed {
+		n += rows.all
+	}
+	return min(time.Duration(n/rowsPerSecond)*time.Second, longestReread)
+}
+
 // Receivers returns the keys of the receivers of lanes.
 func Receivers(reg *waybill.Registry, names []string) []string {
 	keys := []string{}
@@ -28,14 +43,14 @@ func Receivers(reg *waybill.Registry, names []string) []string {
 type Claimed struct {
 	receiver                  string
 	enqueuedAt, takenAt       time.Time
-	queued                    int
+	all, queued               int
 	firstQueued               time.Time
 	queuedExpired, anyExpired bool
 }
 
 func ScanClaimed(r scan.Row, c *Claimed) error {
 	return r.Scan(&c.receiver, scan.Time(&c.enqueuedAt), scan.Time(&c.takenAt), &c.queued, scan.Time(&c.firstQueued),
-		&c.queuedExpired, &c.anyExpired)
+		&c.queuedExpired, &c.anyExpired, &c.all)
 }
 
 // Next is the first pending row of a receiver.
@@ -48,11 +63,11 @@ func ScanNext(r scan.Row, n *Next) error {
 	return r.Scan(&n.receiver, scan.Time(&n.availableAt), scan.Time(&n.now))
 }
 
-// Combine returns the state of each lane, by name. The rows are those of Receivers.
+// Combine returns the state of each lane, by name. The pending rows are those of Receivers.
 func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claimed []Claimed, next []Next) map[string]store.Lane {
 	lanes := make(map[string]store.Lane, len(names))
 	for _, name := range names {
-		lanes[name] = store.Lane{DueIn: horizon, NoneExpired: true}
+		lanes[name] = store.Lane{DueIn: horizon, NoneExpired: true, RereadIn: rereadIn(claimed)}
 	}
 	for _, pause := range Pauses(reg, pauses) {
 		if lane, asked := lanes[pause.Lane]; asked {
@@ -62,8 +77,12 @@ func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claime
 	}
 	waits := map[string]bool{} // by receiver
 	for _, rows := range claimed {
+		receiver := reg.Receiver(rows.receiver)
+		if receiver == nil || !slices.Contains(names, receiver.Lane) {
+			continue
+		}
 		waits[rows.receiver] = rows.queued > 0
-		name := reg.Receiver(rows.receiver).Lane
+		name := receiver.Lane
 		lane := lanes[name]
 		lane.EnqueuedAt, lane.TakenAt = latest(lane.EnqueuedAt, rows.enqueuedAt), latest(lane.TakenAt, rows.takenAt)
 		if rows.queued > 0 && (lane.Queued == 0 || rows.firstQueued.Before(lane.FirstQueued)) {

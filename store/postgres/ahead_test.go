@@ -1,0 +1,129 @@
+package postgres
+
+import (
+	"fmt"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/brief"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
+)
+
+const expireAllSQL = `
+UPDATE waybill.delivery SET status = 'claimed', claimed_at = available_at, enqueued_at = available_at, lease_expires_at = available_at`
+
+// reads returns how often f has searched an index, and how many entries it has read.
+func (p *planTables) reads(index string, f func()) (searches, entries int) {
+	p.Helper()
+	counter := func(name string) int {
+		return int(count(p, p.pool, "SELECT "+name+" FROM pg_stat_user_indexes WHERE indexrelname = '"+index+"'"))
+	}
+	p.run(flushCountersSQL)
+	searches, entries = counter("idx_scan"), counter("idx_tup_read")
+	f()
+	p.run(flushCountersSQL)
+	return counter("idx_scan") - searches, counter("idx_tup_read") - entries
+}
+
+func TestClaimsShareASearch(t *testing.T) {
+	t.Parallel()
+	const rows, claims, limit = 2_000, 40, 10
+	var receivers []string
+	for i := range 200 {
+		receivers = append(receivers, fmt.Sprint("mail.", i))
+	}
+	for name, request := range map[string]store.ClaimRequest{
+		"due":     {},
+		"expired": {Expired: true},
+		"lost":    {Expired: true, Lost: true, Passed: time.Now().Add(-30 * time.Minute)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := newPlanTables(t, services.Postgres(t))
+			p.fillDue(receivers, rows, 1)
+			index := "delivery_due"
+			if request.Expired {
+				p.run(expireAllSQL)
+				index = "delivery_claimed"
+			}
+			s := newPlanStore(t, p.pool, receivers...)
+			s.operations.starts.searching = true // so that only claims read
+			request.Relay, request.Receivers, request.Limit, request.Lease = "relay", receivers, limit, time.Minute
+			began := time.Now()
+			searches, entries := p.reads(index, func() {
+				for i := range int64(claims) {
+					got, err := s.Claim(t.Context(), request)
+					if err != nil || len(got) != limit || got[0].DeliveryID != i*limit+1 {
+						t.Fatalf("claim %d got %v: %v", i, got, err)
+					}
+				}
+			})
+			lists := 1 + int(time.Since(began).Seconds())
+			if searches > lists*2*len(receivers) || entries > lists*2*rows {
+				t.Errorf("%d claims searched %s %d times, and read %d entries for %d rows", claims, index, searches, entries, rows)
+			}
+		})
+	}
+}
+
+// Claims from a list must not move their start past a row that the list lacks.
+func TestAnOlderRowIsFoundBesideABacklog(t *testing.T) {
+	t.Parallel()
+	p := newPlanTables(t, services.Postgres(t))
+	p.fillDue(planLane, 1, 2)
+	p.fillDue(planLane, 3_000, 1)
+	s := newPlanStore(t, p.pool, planLane...)
+	s.operations.starts.searching = true
+	if _, err := s.Release(t.Context(), claimIn(t, s, 10, planLane...)[:1], 0); err != nil {
+		t.Fatal(err)
+	}
+	for range 22 { // a list has 2,000 rows
+		if claimIn(t, s, 100, planLane...)[0].DeliveryID == 1 {
+			return
+		}
+	}
+	t.Error("the released row was not claimed")
+}
+
+func TestManyClaimedRowsAreReadSeldom(t *testing.T) {
+	t.Parallel()
+	p := newPlanTables(t, services.Postgres(t))
+	p.fillDue([]string{"bulk"}, 20_000, 1)
+	p.run(expireAllSQL)
+	p.fillDue(planLane, 1, -1)
+	s := newPlanStore(t, p.pool, planLane...)
+	s.operations.starts.searching = true
+	if lane, err := s.Lane(t.Context(), waybill.DefaultLane); lane.RereadIn != time.Second || lane.Queued != 0 {
+		t.Errorf("beside the rows of another lane: %+v, %v", lane, err)
+	}
+	_, entries := p.reads("delivery_claimed", func() {
+		if lane, err := s.Lane(brief.With(t.Context()), waybill.DefaultLane); lane.DueIn <= 0 || lane.DueIn > time.Hour {
+			t.Errorf("the next row is due in %s, want an hour: %v", lane.DueIn, err)
+		}
+	})
+	if entries > 0 {
+		t.Errorf("a brief reading read %d claimed rows", entries)
+	}
+}
+
+func TestAnIdleStoreSearchesWhileItReadsItsLanes(t *testing.T) {
+	t.Parallel()
+	p := newPlanTables(t, services.Postgres(t))
+	s := newPlanStore(t, p.pool, "mail")
+	p.fillDue([]string{"mail"}, 1, 0)
+	starts := s.operations.starts
+	starts.searching = true
+	claimIn(t, s, 1, "mail")
+	p.fillDue([]string{"mail"}, 1, 1)
+	starts.searching, starts.quick, starts.claimedSince, starts.nextSearch = false, true, math.MaxInt64, time.Time{}
+	before := p.pool.Stat().AcquireCount()
+	if _, err := s.Lane(t.Context(), waybill.DefaultLane); err != nil {
+		t.Fatal(err)
+	}
+	if n := p.pool.Stat().AcquireCount() - before; n != 1 || len(claimIn(t, s, 1, "mail")) != 1 {
+		t.Errorf("the reading used %d transactions, want one that finds the older row", n)
+	}
+}
