@@ -14,7 +14,7 @@ import (
 // listedClaim is a claim in two steps: see package ahead.
 type listedClaim struct {
 	search func(n int) ([]int64, error)
-	text   string // has listedSQL
+	text   string // has candidatesSQL
 	args   []any  // from $6 on
 	read   func(scan.Row, *claimedRow) error
 }
@@ -24,7 +24,7 @@ func (o *operations) claimListed(ctx context.Context, request store.ClaimRequest
 	keep, err := o.starts.lists.Claim(request, ahead.Rows{Search: c.search, Claim: func(ids []int64, n int) ([]int64, error) {
 		var rows []claimedRow
 		args := append([]any{request.Relay, n, request.Receivers, request.Lease.Microseconds(), ids}, c.args...)
-		if err := o.sendClaim(ctx, &rows, query(&rows, c.read, c.text, args...)); err != nil {
+		if err := o.sendClaim(ctx, &rows, o.unflushed(query(&rows, c.read, c.text, args...))...); err != nil {
 			return nil, err
 		}
 		all = append(all, rows...)
@@ -42,14 +42,14 @@ func (o *operations) claimListed(ctx context.Context, request store.ClaimRequest
 	return claimedOf(all), nil
 }
 
-// listedSQL locks the first rows of $5 that meet a condition, one by one. The empty string beside
+// candidatesSQL locks the first rows of $5 that meet a condition, one by one. The empty string beside
 // the status keeps the planner from another index than the primary key.
-func listedSQL(status, condition string) string {
+func candidatesSQL(status, condition string) string {
 	return `
- WHERE id = ANY(ARRAY(
-       SELECT locked.id FROM unnest($5::bigint[]) AS listed (id)
+ WHERE ctid = ANY(ARRAY(
+       SELECT locked.ctid FROM unnest($5::bigint[]) AS listed (id)
         CROSS JOIN LATERAL (
-              SELECT x.id FROM waybill.delivery AS x
+              SELECT x.ctid FROM waybill.delivery AS x
                WHERE x.id = listed.id AND status || '' = '` + status + `' AND array_position($3::text[], receiver) IS NOT NULL
                  AND ` + condition + lockSQL + `) AS locked
         LIMIT $2::integer))`
@@ -71,10 +71,10 @@ func (o *operations) searchDue(ctx context.Context, receivers []string) func(int
 	read := func(r scan.Row, c *claimedRow) error { return r.Scan(&c.DeliveryID, scan.Time(&c.availableAt)) }
 	return func(n int) ([]int64, error) {
 		var rows []claimedRow
-		from := o.claimFrom(receivers)
-		err := o.send(ctx, exec(planOnceSQL), query(&rows, read, allDueSQL, receivers, slices.MinFunc(from, time.Time.Compare), n/4))
+		from := o.starts.nearer(receivers, o.claimFrom(receivers))
+		err := o.planned().send(ctx, query(&rows, read, allDueSQL, receivers, slices.MinFunc(from, time.Time.Compare), n/4))
 		if err == nil && len(rows) == n/4 {
-			err = o.send(ctx, exec(planOnceSQL), query(&rows, read, mergedSQL("$1", "$2", len(receivers), n), receivers, from))
+			err = o.planned().send(ctx, query(&rows, read, mergedSQL("$1", "$2", len(receivers), n), receivers, from))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("search the due rows: %w", err)
@@ -85,9 +85,6 @@ func (o *operations) searchDue(ctx context.Context, receivers []string) func(int
 		return column(rows, func(row claimedRow) int64 { return row.DeliveryID }), nil
 	}
 }
-
-// planOnceSQL saves a plan for each call, which would cost more with each receiver.
-const planOnceSQL = `SELECT set_config('plan_cache_mode', 'force_generic_plan', true)`
 
 const allDueSQL = `
 SELECT id, available_at FROM waybill.delivery

@@ -34,6 +34,7 @@ func (o *operations) Claim(ctx context.Context, request store.ClaimRequest) ([]s
 		rows, err := o.claimOrdered(ctx, request.Relay, from, args)
 		return claimedOf(rows), err
 	}
+	from = o.starts.nearer(receivers, from)
 	text := claimOneSQL
 	if len(receivers) > 1 {
 		text = claimMergedSQL(len(receivers), request.Limit)
@@ -61,10 +62,19 @@ func claimedOf(rows []claimedRow) (claimed []store.Claimed) {
 // claim returns the rows of a claiming statement, oldest first.
 func (o *operations) claim(ctx context.Context, relay, text string, args ...any) ([]claimedRow, error) {
 	var rows []claimedRow
-	if err := o.sendClaim(ctx, &rows, query(&rows, scanClaimed(relay), text, args...)); err != nil {
+	if err := o.sendClaim(ctx, &rows, o.unflushed(query(&rows, scanClaimed(relay), text, args...))...); err != nil {
 		return nil, err
 	}
 	return rows, nil
+}
+
+// unflushed lets a claim commit without waiting for the disk. The commit of a take also writes the
+// claim. After a crash before that, the row is as it was, and refuses the message.
+func (o *operations) unflushed(claim statement) []statement {
+	if o.tx != nil {
+		return []statement{claim}
+	}
+	return []statement{claim, exec(`SELECT set_config('synchronous_commit', 'off', true)`)}
 }
 
 func scanClaimed(relay string) func(scan.Row, *claimedRow) error {
@@ -76,7 +86,7 @@ func scanClaimed(relay string) func(scan.Row, *claimedRow) error {
 
 // sendClaim sends statements that fill rows, and sorts the rows.
 func (o *operations) sendClaim(ctx context.Context, rows *[]claimedRow, statements ...statement) error {
-	if err := o.send(ctx, append(o.endAbandoned(), statements...)...); err != nil {
+	if err := o.planned().send(ctx, append(o.endAbandoned(), statements...)...); err != nil {
 		return fmt.Errorf("claim rows: %w", err)
 	}
 	o.starts.includeClaimed(*rows)
@@ -100,16 +110,22 @@ UPDATE waybill.delivery AS d
 const claimReturningSQL = `
 RETURNING d.id, d.claimed_at, d.receiver, d.available_at, d.starts - d.attempts`
 
-// claimOneSQL claims for one receiver, in the order of the index. A search in an array of
+// An update by ctid saves a lookup. It leaves a row to the next claim if another session has changed
+// it during the statement. So the ordered claim uses the id.
+var claimOneSQL, claimOrderedSQL = claimBySQL("ctid"), claimBySQL("id")
+
+// claimBySQL claims for one receiver, in the order of the index. A search in an array of
 // receivers would sort all rows of the lane.
-const claimOneSQL = claimSetSQL + `
- WHERE d.id = ANY(ARRAY(
-       SELECT id FROM waybill.delivery
+func claimBySQL(key string) string {
+	return claimSetSQL + `
+ WHERE d.` + key + ` = ANY(ARRAY(
+       SELECT ` + key + ` FROM waybill.delivery
         WHERE status = 'pending' AND receiver = ($3::text[])[1]
           AND available_at >= ($5::timestamptz[])[1] AND available_at <= now()
         ORDER BY available_at, id
         LIMIT $2::integer
           FOR UPDATE SKIP LOCKED))` + claimReturningSQL
+}
 
 // claimMergedSQL claims for a few receivers. It merges one ordered branch for each.
 //
@@ -122,11 +138,11 @@ const claimOneSQL = claimSetSQL + `
 // relays of the same lane find rows beside each other's.
 func claimMergedSQL(receivers, limit int) string {
 	return claimSetSQL + `
- WHERE d.id = ANY(ARRAY(
-       SELECT locked.id
+ WHERE d.ctid = ANY(ARRAY(
+       SELECT locked.ctid
          FROM (` + mergedSQL("$3", "$5", receivers, (10*limit+999)/1000*1000) + `) AS candidate
         CROSS JOIN LATERAL (
-              SELECT x.id FROM waybill.delivery AS x
+              SELECT x.ctid FROM waybill.delivery AS x
                WHERE x.id = candidate.id AND x.status || '' = 'pending' AND x.available_at <= now()
                  FOR UPDATE SKIP LOCKED) AS locked
         ORDER BY candidate.available_at, candidate.id
@@ -148,8 +164,8 @@ func mergedSQL(keys, starts string, receivers, limit int) string {
 
 // These claim rows that a search has found: see ahead.go.
 var (
-	claimDueSQL     = claimSetSQL + listedSQL("pending", `available_at <= now()`) + claimReturningSQL
-	claimExpiredSQL = claimSetSQL + listedSQL("claimed", expiredSQL("$6", "$7")) + claimReturningSQL
+	claimDueSQL     = claimSetSQL + candidatesSQL("pending", `available_at <= now()`) + claimReturningSQL
+	claimExpiredSQL = claimSetSQL + candidatesSQL("claimed", expiredSQL("$6", "$7")) + claimReturningSQL
 )
 
 // expiredSQL takes the names of the parameters with MaxWait and Passed of store.ClaimRequest.

@@ -126,7 +126,7 @@ func (o *operations) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, er
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	return find(ctx, o, fmt.Sprintf("look up %d deliveries", len(ids)), scan.State, lookupSQL, ids)
+	return find(ctx, o.planned(), fmt.Sprintf("look up %d deliveries", len(ids)), scan.State, lookupSQL, ids)
 }
 
 // owedStatusSQL is the status of a row of table delivery.

@@ -32,8 +32,8 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 	}
 	statements = append(statements,
 		query(&next, lanes.ScanNext, nextDueSQL, receivers, o.claimFrom(receivers)),
-		query(&pauses, scan.Pause, pausesSQL+` AND (lane = ANY($1::text[]) OR receiver <> '')`, names))
-	if err := o.send(ctx, statements...); err != nil {
+		query(&pauses, scan.Pause, pausesSQL+` AND (lane = ANY($1::text[]) OR receiver <> '') ORDER BY lane, receiver`, names))
+	if err := o.planned().send(ctx, statements...); err != nil {
 		return nil, fmt.Errorf("read the state of %s: %w", what, err)
 	}
 	return lanes.Combine(o.registry, names, pauses, claimed, next), nil

@@ -60,7 +60,7 @@ func overtakenSQL(passed string) string {
 	return `taken_at IS NULL AND ` + sentAtSQL + ` < ` + passed + `::timestamptz AND ` + passed + `::timestamptz <= now()`
 }
 
-var resendOvertakenSQL = resendSQL + listedSQL("claimed", overtakenSQL("$6")) + resentSQL
+var resendOvertakenSQL = resendSQL + candidatesSQL("claimed", overtakenSQL("$6")) + resentSQL
 
 const lastSentSQL = resendSQL + `
  WHERE id = ANY(ARRAY(

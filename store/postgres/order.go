@@ -25,7 +25,7 @@ func (o *operations) claimOrdered(ctx context.Context, relay string, from []time
 	var oldest, own []int64
 	err := o.sendClaim(ctx, &rows,
 		query(&oldest, scan.One, `SELECT txid_snapshot_xmin(txid_current_snapshot())`),
-		query(&rows, scanClaimed(relay), claimOneSQL, append(args, from)...),
+		query(&rows, scanClaimed(relay), claimOrderedSQL, append(args, from)...),
 		query(&own, scan.One, `SELECT COALESCE(txid_current_if_assigned(), 0)`))
 	if err != nil || len(rows) == 0 {
 		return nil, err

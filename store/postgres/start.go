@@ -39,6 +39,7 @@ type claimStarts struct {
 	searching  bool
 	nextSearch time.Time
 	quick      bool // the last search was
+	near       nearStarts
 	mark       orderMark
 	lists      ahead.Lists
 
@@ -124,6 +125,7 @@ func (o *operations) oldestClaimed(receivers []string) int64 {
 func (c *claimStarts) includeClaimed(rows []claimedRow) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.near.rows += len(rows)
 	for _, row := range rows {
 		c.claimedFrom, c.claimedSince = min(c.claimedFrom, row.DeliveryID), min(c.claimedSince, row.DeliveryID)
 	}
@@ -222,6 +224,7 @@ func (c *claimStarts) searched(began time.Time, found []olderRow, claimed []int6
 	}
 	interval := min(max(searchInterval, searchShare*time.Since(began)), longestSearchInterval)
 	c.searching, c.nextSearch, c.quick = false, began.Add(interval), interval == searchInterval
+	c.near.searched(c.quick)
 }
 
 const searchOlderSQL = `

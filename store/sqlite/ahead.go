@@ -23,7 +23,7 @@ SELECT ` + columns + ` FROM waybill_delivery INDEXED BY ` + s.index + `
 
 // listedSQL reads the row with the id ?3.
 func (s selection) listedSQL(columns string) string {
-	return `SELECT ` + columns + ` FROM waybill_delivery NOT INDEXED WHERE id = ?3 AND ` + s.condition
+	return `SELECT ` + columns + ` FROM waybill_delivery WHERE id = ?3 AND ` + s.condition
 }
 
 // readAhead returns the rows for a claim: see package ahead. args are the parameters from ?4 on.

@@ -1,0 +1,47 @@
+package postgres
+
+import (
+	"context"
+	"testing"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
+)
+
+func TestOnlyAClaimCommitsWithoutWaitingForTheDisk(t *testing.T) {
+	t.Parallel()
+	p := newPlanTables(t, services.Postgres(t)) // with one connection
+	p.fillDue([]string{planLane[0], orderedReceiver}, 10, 1)
+	p.run(`
+SET synchronous_commit = on;
+CREATE TABLE public.commits (setting text);
+CREATE FUNCTION public.note() RETURNS trigger LANGUAGE plpgsql AS
+    $$ BEGIN INSERT INTO public.commits VALUES (current_setting('synchronous_commit')); RETURN NULL; END $$;
+CREATE CONSTRAINT TRIGGER note AFTER UPDATE OR DELETE ON waybill.delivery INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.note()`)
+	committed := func(step, want string, err error) {
+		t.Helper()
+		var got string
+		if err == nil {
+			err = p.pool.QueryRow(t.Context(), `DELETE FROM public.commits RETURNING setting`).Scan(&got)
+		}
+		if got != want {
+			t.Fatalf("%s had synchronous_commit %q, want %s: %v", step, got, want, err)
+		}
+	}
+	s := newPlanStore(t, p.pool, planLane...)
+	for _, receivers := range []int{1, 3, 20} {
+		messages := claimIn(t, s, 1, planLane[:receivers]...)
+		committed("a claim", "off", nil)
+		taken, err := s.Take(t.Context(), "worker", messages)
+		committed("a take", "on", err)
+		_, err = s.Ack(t.Context(), []store.Ack{{Message: taken[0].Claim(), Status: waybill.Succeeded}})
+		committed("an ack", "on", err)
+	}
+	claimIn(t, s, 1, orderedReceiver)
+	committed("an ordered claim", "on", nil)
+	committed("a transaction with a claim", "on", s.Transaction(t.Context(), "", func(_ context.Context, _ any, in store.Store) error {
+		claimIn(t, in, 1, planLane[0])
+		return nil
+	}))
+}
