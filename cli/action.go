@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -164,59 +163,4 @@ func parseIDs(args []string) (ids []int64, err error) {
 		ids = append(ids, id)
 	}
 	return ids, nil
-}
-
-func (a *app) cancelCommand() *cobra.Command {
-	var c action
-	var filter store.Filter
-	all := false
-	cmd := &cobra.Command{
-		Use:   "cancel ID… | cancel --event ID | cancel --all | cancel --status failed",
-		Short: "Cancel pending deliveries, or dismiss failed ones",
-		Long: `Cancel pending deliveries: they are not sent. Queued and running ones go on.
-
-With --status failed, dismiss failed deliveries: "bridge status" reports them no more.
-
-"bridge retry --status cancelled" undoes it.`,
-		Example: `  bridge cancel --event 4711
-  bridge cancel --all --receiver crm.notify --reason 'the CRM was imported by hand'
-  bridge cancel --status failed --receiver search.index`,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if filter.IDs, err = parseIDs(args); err != nil {
-				return err
-			}
-			filter.Status = cmp.Or(filter.Status, waybill.Pending)
-			if filter.Status != waybill.Pending && filter.Status != waybill.Failed {
-				return usagef("--status %s: only pending and failed deliveries can be cancelled", filter.Status)
-			}
-			if !all && filter.Status == waybill.Pending && filter.IDs == nil && filter.Events == nil && filter.Event == "" {
-				return usagef("name deliveries, or use --event or --all; the other flags select some of these")
-			}
-			return a.withStore(cmd, func(st store.Store) error {
-				busy := 0
-				c.done = "cancelled"
-				c.question = func(rows string) string {
-					return fmt.Sprintf("%s %s deliveries%s will not be sent", rows, filter.Status, ofReceiver(filter.Receiver))
-				}
-				c.change = func(ctx context.Context, limit int, action ops.Action) (cancelled int, err error) {
-					filter.Limit = limit
-					cancelled, busy, err = ops.Cancel(ctx, st, filter, action)
-					return cancelled, err
-				}
-				cancelled, err := c.run(cmd)
-				if err != nil {
-					return err
-				}
-				if busy > 0 {
-					fmt.Fprintf(cmd.OutOrStdout(), "queued or running, and not cancelled: %d\n", busy)
-				}
-				return explainDeliveries(cmd, st, filter.IDs, cancelled)
-			})
-		},
-	}
-	flags := cmd.Flags()
-	flags.BoolVar(&all, "all", false, "cancel all deliveries that the other flags select")
-	addFilterFlags(flags, &filter)
-	c.addFlags(cmd, "deliveries")
-	return cmd
 }

@@ -31,12 +31,12 @@ func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter) {
 	flags.Func("receiver", "only deliveries to the receiver with this `key`", once(&filter.Receiver))
 	flags.Func("target", "only deliveries to this `target` of a receiver", once(&filter.Target))
 	event := ""
-	flags.Func("event", "only deliveries of the event with this `id or name`", func(text string) error {
+	flags.Func("event", "only deliveries of the event with this `id or name`, or of several, as in 41,42", func(text string) error {
 		if err := once(&event)(text); err != nil {
 			return err
 		}
-		if id, err := parse.ID(text); err == nil {
-			filter.Events = []int64{id}
+		if ids, err := parseIDs(strings.Split(text, ",")); err == nil {
+			filter.Events = ids
 		} else {
 			filter.Event = text
 		}

@@ -7,10 +7,11 @@ func TestReplayReopens(t *testing.T) {
 	b := setupFailed(t, 2)
 	b.fails(2, []string{"every recorded event"}, "replay", "--all-receivers", "--reopen")
 	b.fails(2, []string{"not both"}, "replay", "--all-receivers", "--receiver", "crm")
+	b.fails(1, []string{"delivery 1 does not match"}, "retry", "--wait", "1", "--receiver", "mail")
 	b.session(`$ bridge replay --all-receivers
 replayed: 0
 add --reopen to send settled deliveries again
-$ bridge cancel --all
+$ bridge cancel --event 1,2
 cancelled: 2
 $ bridge replay 1 --reopen
 replayed: 2

@@ -143,12 +143,9 @@ func (r *retry) retry(ctx context.Context, limit int, action ops.Action) (int, e
 // attempt sends one delivery and prints what the destination said. The exit status is 1 if
 // it did not succeed.
 func (r *retry) attempt(cmd *cobra.Command) (err error) {
-	id := append(r.filter.IDs, 0)[0]
-	if id == 0 {
-		r.filter.Early = r.Early
-		if id, err = ops.Oldest(cmd.Context(), r.store, r.filter); err != nil {
-			return err
-		}
+	id, err := r.attempted(cmd.Context())
+	if err != nil {
+		return err
 	}
 	ended, err := ops.Attempt(cmd.Context(), r.store, id, r.filter.Status, r.timeout, r.Action)
 	if err != nil {
@@ -161,6 +158,21 @@ func (r *retry) attempt(cmd *cobra.Command) (err error) {
 		return nil
 	}
 	return exitStatus(1)
+}
+
+// attempted returns the delivery that --wait sends.
+func (r *retry) attempted(ctx context.Context) (int64, error) {
+	filter := r.filter
+	if filter.IDs == nil {
+		filter.Early = r.Early
+		return ops.Oldest(ctx, r.store, filter)
+	}
+	filter.Status = "" // ops.Attempt checks it
+	found, _, err := ops.List(ctx, r.store, filter)
+	if err == nil && len(found) == 0 {
+		err = fmt.Errorf("delivery %d does not match the other flags: correct the id, or omit them", filter.IDs[0])
+	}
+	return filter.IDs[0], err
 }
 
 func ofReceiver(receiver string) string {
