@@ -41,7 +41,7 @@ func TestLeasePages(t *testing.T) {
 		}
 		printed := console.ReplaceAllStringFunc(string(page), func(block string) string {
 			args := console.FindStringSubmatch(block)[1]
-			return "```console\n$ bridge " + args + "\n" + bridge(t, dir, args) + "```"
+			return "```console\n$ bridge " + args + "\n" + outputOf(t, dir, args) + "```"
 		})
 		check(t, path, string(page), printed)
 	}
@@ -57,8 +57,8 @@ func TestLeasePages(t *testing.T) {
 	check(t, chart, string(kept), string(drawn))
 }
 
-// bridge returns the output of a command. It ignores the exit status, which can be a result.
-func bridge(t *testing.T, dir, args string) string {
+// outputOf returns the output of a command. It ignores the exit status, which can be a result.
+func outputOf(t *testing.T, dir, args string) string {
 	t.Helper()
 	program, err := os.Executable()
 	if err != nil {

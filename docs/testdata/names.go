@@ -29,9 +29,11 @@ import (
 	"github.com/waybill-go/waybill/cli"
 	"github.com/waybill-go/waybill/declare"
 	"github.com/waybill-go/waybill/metrics"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/waybilltest"
 	"github.com/waybill-go/waybill/waybilltest/amqptest"
 	"github.com/waybill-go/waybill/waybilltest/asynqtest"
@@ -57,6 +59,7 @@ var (
 	ctx   context.Context
 	tx    pgx.Tx
 	id    int64
+	path  string
 	db    *sql.DB
 	pool  *pgxpool.Pool
 	reg   *waybill.Registry
@@ -75,6 +78,7 @@ func currentUser(*http.Request) (name string, loggedIn bool)
 func checkOutCart(context.Context) error
 func handleReceipt(context.Context, *hibiken.Task) error
 func sendReceipt(context.Context, OrderPlaced) error
+func sendReminder(context.Context, OrderPlaced) error
 func sendWebhook(ctx context.Context, event OrderPlaced, target string) error
 func subscribers(context.Context, OrderPlaced) ([]waybill.Target, error)
 func newMux() *hibiken.ServeMux
