@@ -29,6 +29,7 @@ func (o *operations) Cancel(ctx context.Context, filter store.Filter) (cancelled
 }
 
 // cancelSQL locks pending rows only. A lock on a claimed row would delay its outcome.
+// The second look at the status matches no partial index, because old statistics can make that seem empty.
 const cancelSQL = `
 WITH cancelled AS (
     DELETE FROM waybill.delivery
@@ -36,7 +37,7 @@ WITH cancelled AS (
            SELECT id FROM waybill.delivery
             WHERE id = ANY(ARRAY(
                   SELECT id FROM waybill.delivery WHERE %s AND status = 'pending' ORDER BY id DESC LIMIT %s))
-              AND status = 'pending'
+              AND status <> 'claimed'
             ORDER BY id FOR UPDATE))
     RETURNING *
 )` + recordSQL + `

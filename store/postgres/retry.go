@@ -86,6 +86,6 @@ UPDATE waybill.delivery SET available_at = now(), due_at = LEAST(due_at, now())
               SELECT id FROM waybill.delivery
                WHERE %s AND status = 'pending' AND available_at > now() AND (due_at <= now() OR %t)
                ORDER BY id LIMIT %s))
-          AND status = 'pending' AND available_at > now()
+          AND status <> 'claimed' AND available_at > now()
         ORDER BY id FOR UPDATE))
 RETURNING event_id, target`
