@@ -210,7 +210,7 @@ func TestWrongLook(t *testing.T) {
 		{2, "list --receiver=", "the value is empty"},
 		{2, "list --event=", "the value is empty"},
 		{1, "list --receiver b", `there is no receiver "b": use one of a`},
-		{2, "errors --since 30", "write it like 90m"},
+		{2, "errors --since 30", "the unit is missing"},
 		{2, "show", "write delivery ID, event ID, the id of an Asynq task, or --payload KEY=VALUE"},
 		{2, "show event", "write delivery ID, event ID, the id of an Asynq task"},
 		{2, "show task 1", "write delivery ID, event ID, the id of an Asynq task"},

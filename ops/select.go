@@ -118,6 +118,9 @@ func (c change) find(ctx context.Context, st store.Store) (found Set, err error)
 	return found, err
 }
 
+// unknownTime and later times come from rows that were changed by hand. Stores do not report them exactly.
+var unknownTime = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+
 // matching returns deliveries by status, the oldest first. One that changes its status between two
 // reads counts once.
 func (c change) matching(ctx context.Context, st store.Store) (found Set, err error) {
@@ -127,6 +130,9 @@ func (c change) matching(ctx context.Context, st store.Store) (found Set, err er
 		filter.Status = status
 		err := eachDelivery(ctx, st, filter, func(d store.Delivery) {
 			if _, twice := slices.BinarySearch(earlier, d.ID); !twice && (c.keep == nil || c.keep(d)) {
+				if d.Status.Settled() && d.SettledAt.IsZero() {
+					d.SettledAt = unknownTime
+				}
 				found.add(member{d.ID, tagOf(status)}, d.SettledAt)
 			}
 		})
@@ -147,7 +153,10 @@ func (c change) apply(ctx context.Context, st store.Store, ids []int64, status w
 		record.IDs = ids
 	}
 	batch := record
-	batch.IDs, batch.Limit, batch.SettledUntil = ids, len(ids), until
+	batch.IDs, batch.Limit = ids, len(ids)
+	if until.Before(unknownTime) {
+		batch.SettledUntil = until
+	}
 	batch.Since = time.Time{} // "the last hour" has moved since the question
 	err = c.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
 		if n, err = c.step(ctx, in, batch); n == 0 {
