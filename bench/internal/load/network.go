@@ -47,6 +47,11 @@ func (n *network) accept(listener net.Listener, address string) {
 // forward returns when one side has closed its connection. The client reports any failure.
 func (n *network) forward(client net.Conn, address string) {
 	defer client.Close()
+	timer, err := newTimer()
+	if err != nil {
+		return
+	}
+	defer timer.close()
 	server, err := net.DialTimeout("tcp", address, 5*time.Second)
 	if err != nil {
 		return
@@ -58,7 +63,7 @@ func (n *network) forward(client net.Conn, address string) {
 	answers := make(chan answer, 1024)
 	go n.read(server, answers)
 	for a := range answers {
-		time.Sleep(time.Until(a.due))
+		timer.sleepUntil(a.due)
 		_, _ = client.Write(a.data)
 	}
 }
