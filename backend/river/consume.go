@@ -34,7 +34,7 @@ func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle b
 	log := b.log.With("queue", queue)
 	c := &consumer{
 		backend: b, queue: queue, handle: handle, log: log, quiet: quiet.Logger(log),
-		running: make(chan struct{}, slots), due: newSignal(), outcomes: make(chan outcome, maxOutcomes),
+		running: make(chan struct{}, slots), due: newSignal(), freed: newSignal(), outcomes: make(chan outcome, maxOutcomes),
 	}
 	if err := b.join(ctx, c); err != nil {
 		return fmt.Errorf("connect to River in %s: %w", b.place(), err)
@@ -66,6 +66,7 @@ type consumer struct {
 
 	running  chan struct{} // has one element for each running job
 	due      signal        // a fetch may find a job
+	freed    signal        // a job has ended
 	outcomes chan outcome  // not recorded yet
 }
 

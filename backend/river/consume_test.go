@@ -114,6 +114,37 @@ func TestConsumeDeletesFinishedJobs(t *testing.T) {
 	poll.Until(t, "the old jobs are deleted", func() bool { return b.jobs(t, "true") == 2 })
 }
 
+// Connections make their plans while the table is almost empty, and keep them in a burst.
+func TestBurstAfterQuietTime(t *testing.T) {
+	t.Parallel()
+	const quiet, burst = 30, 2000
+	b := setup(t)
+	b.exec(t, "ALTER TABLE river_job SET (autovacuum_enabled = false)")
+	var calls atomic.Int64
+	stop := backendtest.Consume(t, b, queue, 20, count(&calls))
+	for i := range quiet {
+		b.enqueue(t, messages(i+1, 1))
+		poll.Until(t, "the job runs", func() bool { return calls.Load() > int64(i) })
+		if i == 0 {
+			b.exec(t, "ANALYZE river_job")
+		}
+	}
+	b.enqueue(t, messages(quiet+1, burst))
+	poll.Until(t, "all jobs run", func() bool { return calls.Load() == quiet+burst })
+	if err := stop(); err != nil {
+		t.Fatal(err)
+	}
+	var read, updated int
+	poll.Until(t, "the statistics have all updates", func() bool {
+		err := b.pool.QueryRow(t.Context(),
+			"SELECT seq_tup_read + idx_tup_fetch, n_tup_upd FROM pg_stat_user_tables WHERE relname = 'river_job'").Scan(&read, &updated)
+		return err == nil && updated == 2*(quiet+burst)
+	})
+	if t.Logf("%d rows read per job", read/burst); read > 15*burst {
+		t.Error("the statements read jobs that they do not need")
+	}
+}
+
 // A pooler in transaction mode drops notifications. Workers then find jobs by polling.
 func TestConsumeThroughPooler(t *testing.T) {
 	t.Parallel()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/waybill-go/waybill/backend"
 )
 
@@ -16,7 +18,10 @@ func (b *Backend) Depth(ctx context.Context, queue string) (backend.Depth, error
 	var ready, running int
 	var seconds float64
 	var foreign, readOnly bool
-	err := b.pool.QueryRow(ctx, fmt.Sprintf(`
+	scan := func(row pgx.CollectableRow) (struct{}, error) {
+		return struct{}{}, row.Scan(&ready, &running, &seconds, &foreign, &readOnly)
+	}
+	_, err := query(ctx, b.pool, byIndex, scan, fmt.Sprintf(`
 SELECT (SELECT count(*) FROM (
            SELECT FROM %[1]s WHERE state = 'available' AND queue = $1 AND kind IS NOT DISTINCT FROM $3 AND scheduled_at <= now() LIMIT $2) AS ready),
        (SELECT count(*) FROM (
@@ -27,7 +32,7 @@ SELECT (SELECT count(*) FROM (
        coalesce((SELECT kind <> $3 FROM %[1]s WHERE state = 'available' AND queue = $1
                  ORDER BY priority, scheduled_at, id LIMIT 1), false),
        %[2]s`, b.table("river_job"), readOnlySQL),
-		queue, maxCount, kind).Scan(&ready, &running, &seconds, &foreign, &readOnly)
+		queue, maxCount, kind)
 	if err != nil {
 		if missing := b.checkTables(ctx, b.pool); missing != nil {
 			err = missing

@@ -10,9 +10,12 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// fetchCooldown is the time between two fetches. Each fetches at most one job per free
-// slot, so it limits the rate to slots / fetchCooldown.
-const fetchCooldown = 10 * time.Millisecond
+const (
+	// fetchCooldown is the time between two fetches that can find only few jobs.
+	fetchCooldown = 10 * time.Millisecond
+	// gatherTime is how long a free slot waits for others, because jobs of one batch often end together.
+	gatherTime = time.Millisecond
+)
 
 const fetchFailed = "fetching jobs from river failed, trying again"
 
@@ -32,32 +35,52 @@ func (c *consumer) fetchAndRun(ctx context.Context) {
 	defer context.AfterFunc(ctx, func() { sleep(fetching, c.backend.closeTimeout); cancel() })()
 	for ctx.Err() == nil {
 		next := time.Now().Add(fetchCooldown)
-		jobs, err := c.fetch(fetching, cap(c.running)-len(c.running))
+		limit := c.freeSlots()
+		jobs, err := c.fetch(fetching, limit)
 		c.shared.warn(ctx, fetchFailed, err, "queue", c.queue)
 		for _, j := range jobs {
 			c.running <- struct{}{}
 			handlers.Go(func() {
-				defer c.due.send()
+				defer c.freed.send()
 				defer func() { <-c.running }()
 				c.report(c.run(ctx, j))
 			})
 		}
+		c.awaitFetch(ctx, next, len(jobs) == limit)
+	}
+}
+
+func (c *consumer) freeSlots() int { return cap(c.running) - len(c.running) }
+
+// awaitFetch waits for a notification or the end of a job, and then until next. It returns earlier
+// if jobs are due and most slots are free, because waiting would hardly make the batch larger.
+func (c *consumer) awaitFetch(ctx context.Context, next time.Time, due bool) {
+	var cooldown <-chan time.Time
+	for !due || 4*c.freeSlots() < 3*cap(c.running) {
 		select {
 		case <-ctx.Done():
+			return
+		case <-cooldown:
+			return
 		case <-c.due:
-			sleep(ctx, time.Until(next))
+			due = true
+		case <-c.freed: // behind a pooler, new jobs have no notifications
+		}
+		if cooldown == nil {
+			cooldown = time.After(max(time.Until(next), gatherTime))
 		}
 	}
 }
 
-// fetch marks the next jobs as running, in River's order. A paused queue has none.
+// fetch marks the next jobs as running, in River's order. A paused queue has none. A crash of the
+// database can undo a fetch. That only repeats messages, because the take decides what runs.
 func (c *consumer) fetch(ctx context.Context, limit int) ([]job, error) {
 	if limit == 0 {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	rows, err := c.shared.pool.Query(ctx, fmt.Sprintf(`
+	return query(ctx, c.shared.pool, byIndexNoFlush, pgx.RowToStructByPos[job], fmt.Sprintf(`
 UPDATE %[1]s SET state = 'running', attempt = attempt + 1, attempted_at = now(), attempted_by = ARRAY[$4::text]
 WHERE id = ANY (ARRAY(
     SELECT id FROM %[1]s
@@ -66,10 +89,6 @@ WHERE id = ANY (ARRAY(
       AND NOT EXISTS (SELECT FROM %[2]s WHERE name = $1 AND paused_at IS NOT NULL)
     ORDER BY priority, scheduled_at, id LIMIT $3 FOR UPDATE SKIP LOCKED))
 RETURNING id, args`, c.backend.table("river_job"), c.backend.table("river_queue")), c.queue, kind, limit, processName())
-	if err != nil {
-		return nil, err
-	}
-	return pgx.CollectRows(rows, pgx.RowToStructByPos[job])
 }
 
 // processName is the worker of a job in River's tools.

@@ -1,8 +1,10 @@
 package river
 
 import (
+	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -28,6 +30,46 @@ func TestSetDue(t *testing.T) {
 		if due := *params.ScheduledAt; due.Before(earliest) || due.After(time.Now()) {
 			t.Errorf("claimed at %s: due at %s", claimedAt, due)
 		}
+	}
+}
+
+func TestTimeOfNextFetch(t *testing.T) {
+	t.Parallel()
+	const never = time.Hour
+	for name, test := range map[string]struct {
+		running                    int // of 8 slots
+		fullBatch, notified, freed bool
+		since, want                time.Duration
+	}{
+		"nothing happens":                {want: never},
+		"a new job for an idle worker":   {notified: true},
+		"a new job after the end of one": {notified: true, freed: true},
+		"a new job for a busy worker":    {running: 3, notified: true, want: fetchCooldown},
+		"the last job ends":              {freed: true, want: fetchCooldown},
+		"a backlog and many free slots":  {running: 2, fullBatch: true},
+		"a backlog and one free slot":    {running: 7, fullBatch: true, freed: true, want: fetchCooldown},
+		"a backlog and a long job ends":  {running: 7, fullBatch: true, freed: true, since: time.Second, want: gatherTime},
+		"a backlog and no free slot":     {running: 8, fullBatch: true, want: never},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &consumer{running: make(chan struct{}, 8), due: newSignal(), freed: newSignal()}
+			for range test.running {
+				c.running <- struct{}{}
+			}
+			if test.notified {
+				c.due.send()
+			}
+			if test.freed {
+				c.freed.send()
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), never)
+			defer cancel()
+			began := time.Now()
+			c.awaitFetch(ctx, began.Add(fetchCooldown-test.since), test.fullBatch)
+			if got := time.Since(began); got != test.want {
+				t.Errorf("%s: the fetch follows after %s, want %s", name, got, test.want)
+			}
+		})
 	}
 }
 

@@ -26,14 +26,10 @@ func (s *shared) fetchSoon(queues ...string) {
 func (s *shared) queuesWithJobs(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	rows, err := s.pool.Query(ctx, fmt.Sprintf(`
+	return query(ctx, s.pool, byIndex, pgx.RowTo[string], fmt.Sprintf(`
 SELECT consumed FROM unnest($1::text[]) AS consumed, LATERAL (
     SELECT FROM %s WHERE state = 'available' AND queue = consumed AND scheduled_at <= now() AND kind IS NOT DISTINCT FROM $2
     ORDER BY priority, scheduled_at, id LIMIT 1) AS next
 WHERE NOT EXISTS (SELECT FROM %s WHERE name = consumed AND paused_at IS NOT NULL)`,
 		s.backend.table("river_job"), s.backend.table("river_queue")), s.queues(), kind)
-	if err != nil {
-		return nil, err
-	}
-	return pgx.CollectRows(rows, pgx.RowTo[string])
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/riverqueue/river/rivertype"
 )
 
@@ -78,7 +79,7 @@ func (c *consumer) write(ctx context.Context, batch []outcome) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.shared.pool.Exec(ctx, fmt.Sprintf(`
+	_, err = query(ctx, c.shared.pool, byIndex, pgx.RowToMap, fmt.Sprintf(`
 UPDATE %s AS job SET (state, attempt, finalized_at, errors) = (
     SELECT next.state,
            job.attempt - (next.state = 'available')::int,
