@@ -32,8 +32,8 @@ type sender struct {
 	turn       *turn
 	down       atomic.Bool // RabbitMQ does not work, so that another process has to try
 
-	background sync.WaitGroup  // slow messages; see sendAlone
-	running    context.Context // of these
+	background sync.WaitGroup  // see sendAlone and finishAside
+	running    context.Context // of slow messages
 	interrupt  context.CancelFunc
 
 	mu      sync.Mutex // for the fields below
@@ -42,6 +42,7 @@ type sender struct {
 
 	// Nothing else is published until these are written, because older messages come first.
 	writes []*record.Write
+	aside  sync.WaitGroup // the statement of finishAside
 
 	failing int64 // a row that cannot be taken
 	tries   int   // in a row
@@ -86,7 +87,30 @@ func (s *sender) Enqueue(ctx context.Context, _ string, claims []waybill.Message
 		return &backend.EnqueueError{Err: err, NotSent: claims}
 	}
 	err = s.takeAndSend(ctx, claims)
+	if err == nil && len(claims) == batchSize && !slices.ContainsFunc(s.writes, unconfirmed) {
+		s.finishAside(ctx)
+		return nil
+	}
 	return errors.Join(err, s.finish(ctx))
+}
+
+func unconfirmed(write *record.Write) bool { return write.Status != waybill.Succeeded }
+
+// finishAside records confirmed messages while the next batch of a backlog is claimed and taken.
+// It tries once, and leaves the rest to finish.
+func (s *sender) finishAside(ctx context.Context) {
+	writes := s.writes
+	s.writes = nil
+	s.aside.Add(1)
+	s.background.Go(func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
+		defer cancel()
+		record.Send(ctx, s.store, writes)
+		s.aside.Done()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.writes = append(s.writes, slices.DeleteFunc(writes, s.written)...)
+	})
 }
 
 // release notes rows to free. The answer of a take can be lost, so this process may hold them.
@@ -134,6 +158,7 @@ func (s *sender) sendTaken(ctx context.Context, taken []waybill.Taken) error {
 		}
 	}
 	all := append(first, again...)
+	s.aside.Wait() // so that a crash repeats only one batch
 	err := s.send(ctx, all)
 	for _, d := range all {
 		if !d.background {
