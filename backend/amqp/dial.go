@@ -16,8 +16,7 @@ import (
 const (
 	dialTimeout  = 10 * time.Second       // includes the login
 	headStart    = 500 * time.Millisecond // of a node, before the next one is tried too
-	writeTimeout = 15 * time.Second
-	heartbeatGap = 10 * time.Second // a server that is silent for twice as long is considered dead
+	heartbeatGap = 10 * time.Second       // a server that is silent for twice as long is considered dead
 )
 
 // dialer connects to the first node that answers. Each dial begins with the next node, which
@@ -89,7 +88,7 @@ func (n node) dial(ctx context.Context, purpose string) (*session, error) {
 			if err != nil {
 				return nil, err
 			}
-			raw = &socket{conn}
+			raw = newSocket(conn)
 			release = context.AfterFunc(ctx, raw.kill)
 			return raw, nil
 		},
@@ -105,17 +104,3 @@ func (n node) dial(ctx context.Context, purpose string) (*session, error) {
 	}
 	return newSession(conn, raw, n.place), nil
 }
-
-// socket is the network connection of the library. If the server stops reading, a write
-// blocks the library, and so does closing the connection. So writes have a deadline, and
-// kill closes the socket directly.
-type socket struct{ net.Conn }
-
-func (s *socket) Write(data []byte) (int, error) {
-	if err := s.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		return 0, err
-	}
-	return s.Conn.Write(data)
-}
-
-func (s *socket) kill() { _ = s.Conn.Close() }

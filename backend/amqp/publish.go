@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -125,16 +126,27 @@ func (p *publisher) publishWithin(batch []*publishing, wait time.Duration) (err 
 	for _, m := range batch {
 		m.outcome, m.confirm = unsent, nil
 	}
-	for _, m := range batch {
-		if err = p.send(m); err != nil {
-			break
-		}
-	}
+	err = p.sendAll(batch)
 	late := p.awaitConfirms(batch, time.After(wait))
 	if failure := p.sort(batch, late); failure != nil {
 		return failure
 	}
 	return err
+}
+
+func (p *publisher) sendAll(batch []*publishing) (err error) {
+	p.socket.combine()
+	for _, m := range batch {
+		if err = p.send(m); err != nil {
+			break
+		}
+	}
+	flushErr := p.socket.flush()
+	if errors.Is(err, amqp.ErrClosed) {
+		<-p.dead // the library reports it with the reason
+		return p.cause
+	}
+	return cmp.Or(err, p.failAfter(flushErr))
 }
 
 func (p *publisher) send(m *publishing) (err error) {
@@ -143,10 +155,14 @@ func (p *publisher) send(m *publishing) (err error) {
 	}
 	m.confirm, err = p.channel.PublishWithDeferredConfirm(m.exchange, m.key, m.mandatory, false, m.Publishing)
 	if errors.Is(err, amqp.ErrClosed) { // nothing was written
-		<-p.dead // the library reports it with the reason
-		return p.cause
+		return err
 	}
 	m.outcome = unknown
+	return p.failAfter(err)
+}
+
+// failAfter ends the session if a write has failed.
+func (p *publisher) failAfter(err error) error {
 	if err != nil {
 		err = fmt.Errorf("publish to RabbitMQ at %s: %w", p.place, err)
 		p.fail(err)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"runtime"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -154,9 +156,19 @@ func (c *consumer) deliver(ctx context.Context, s *subscription, d amqp.Delivery
 	if err != nil {
 		_ = d.Nack(false, true)
 	} else {
-		_ = d.Ack(false)
+		s.ack(d)
 	}
 	return !stopping
+}
+
+// ack lets other slots add their acknowledgements to the packet, because handlers often end together.
+func (s *subscription) ack(d amqp.Delivery) {
+	s.socket.combine()
+	_ = d.Ack(false)
+	runtime.Gosched()
+	if err := s.socket.flush(); err != nil {
+		s.fail(fmt.Errorf("acknowledge a message of RabbitMQ at %s: %w", s.place, err))
+	}
 }
 
 // pause waits after a failed handler, because RabbitMQ repeats the message at once.
