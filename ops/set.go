@@ -124,6 +124,18 @@ var errDamagedSet = errors.New("the set is damaged: repeat the dry run, and pass
 
 // ParseSet reads the text of Set.String, with at most 5 million deliveries.
 func ParseSet(text string) (*Set, error) {
+	n := 0
+	set, err := readSet(text, func(member) { n++ }) // first, so that a refusal needs no memory
+	if err != nil {
+		return nil, err
+	}
+	set.members = make([]member, 0, n)
+	_, err = readSet(text, func(m member) { set.members = append(set.members, m) })
+	return set, err
+}
+
+// readSet calls visit for each member, and returns the set without them.
+func readSet(text string, visit func(member)) (*Set, error) {
 	unpacked, err := zlib.NewReader(base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(text)))
 	if err != nil {
 		return nil, errDamagedSet
@@ -133,17 +145,18 @@ func ParseSet(text string) (*Set, error) {
 	if err != nil || action == 0 {
 		return nil, errDamagedSet
 	}
-	set := &Set{action: action, until: time.UnixMicro(until).UTC()}
-	for id := int64(0); set.Len() <= maxParsedSet; {
+	var last member
+	for range maxParsedSet + 1 {
 		step, tag, err := readTagged(plain)
-		if errors.Is(err, io.EOF) && slices.IsSortedFunc(set.members, member.compare) {
-			return set, nil
+		if errors.Is(err, io.EOF) {
+			return &Set{action: action, until: time.UnixMicro(until).UTC()}, nil
 		}
-		if err != nil {
+		next := member{last.id + step, tag}
+		if err != nil || next.compare(last) < 0 {
 			return nil, errDamagedSet
 		}
-		id += step
-		set.members = append(set.members, member{id, tag})
+		visit(next)
+		last = next
 	}
 	return nil, fmt.Errorf("the set has more than %d deliveries: select fewer, or use the command line", maxParsedSet)
 }
