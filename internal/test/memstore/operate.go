@@ -28,7 +28,7 @@ func (s *Store) Retry(ctx context.Context, filter store.Filter) (int, error) {
 	})
 }
 
-// retry makes a delivery due now, unless a relay or a worker has it.
+// retry makes a delivery due now or at its scheduled time, unless a relay or a worker has it.
 func (t *statement) retry(id int64) (changed bool) {
 	row, owed := t.deliveries.get(id)
 	switch {
@@ -44,25 +44,29 @@ func (t *statement) retry(id int64) (changed bool) {
 			ID: id, EventID: last.EventID, Receiver: last.Receiver, Target: last.Target, Status: pending,
 			MaxAttempts: last.MaxAttempts, DueAt: t.now, ClaimedBy: last.ClaimedBy, ClaimedAt: last.ClaimedAt,
 		}
+		if last.DueAt.After(last.endedAt) && last.DueAt.After(t.now) {
+			row.DueAt = last.DueAt
+		}
 		if !t.guards("Retry brings claimed_at back") {
 			row.ClaimedAt = time.Time{}
 		}
 	}
-	row.AvailableAt = t.now
+	if row.AvailableAt = t.now; row.DueAt.After(t.now) {
+		row.AvailableAt = row.DueAt
+	}
 	t.deliveries.put(id, row)
 	t.notifyAbout(row)
 	return true
 }
 
-// reopen marks the attempt that settled a delivery, which then is settled no more. It returns
-// the delivery's row as it was.
-func (t *statement) reopen(id int64) Row {
+// reopen marks the attempt that settled a delivery, which then is settled no more. It returns that attempt.
+func (t *statement) reopen(id int64) attempt {
 	attempts, _ := t.history.get(id)
 	attempts = slices.Clone(attempts)
 	last := &attempts[len(attempts)-1]
 	last.retried = true
 	t.history.put(id, attempts)
-	return last.Row
+	return *last
 }
 
 func (s *Store) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {

@@ -168,6 +168,9 @@ func cancelled(d *delivery) change {
 func retried(d *delivery) change {
 	return change{delivery: d, apply: func(d *delivery, got row, at span) {
 		if d.Status.Settled() {
+			if d.Due.After(d.Settled) { // it keeps a due time that is still ahead
+				at = at.after(d.Due.Add(-time.Microsecond))
+			}
 			d.Due = at.adopt(got.Due)
 			d.Attempts, d.starts, d.Error, d.relayed = 0, 0, "", nil
 			d.Enqueued, d.Taken, d.Settled = time.Time{}, time.Time{}, time.Time{}
