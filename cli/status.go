@@ -32,7 +32,7 @@ func (a *app) statusCommand() *cobra.Command {
 
 The first line is OK or the number of problems. The table has a row for each receiver.
 IN/MIN and DONE/MIN are the deliveries that arrived and that settled, on average over 5
-minutes. DONE IN is when nothing will wait at these rates, or why that is unknown.
+minutes. DONE IN is when nothing will wait at the present rates, or why that is unknown.
 
 With --check the exit status is 3 if there is a problem.`,
 		Example: `  bridge status

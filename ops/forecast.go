@@ -42,7 +42,7 @@ func (r *Receiver) forecast(now time.Time, database []store.Tally) {
 		in := max(0, settled+backlogGrowth(recent, counted[0].Minute, counted[len(counted)-1].Minute))
 		r.InPerMinute = &in
 	}
-	waiting := float64(r.Waiting + r.Running + r.Retrying)
+	waiting := r.backlog()
 	switch {
 	case waiting == 0 || settled == 0:
 	case waiting <= settled, r.InPerMinute == nil: // a short queue is never empty while deliveries arrive

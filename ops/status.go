@@ -83,6 +83,9 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	r.addTallies(tallies)
 	r.addLanes()
 	r.addPauses()
+	if err := r.forecastBacklogs(ctx, st); err != nil {
+		return nil, err
+	}
 	askQueues(ctx, st.Info(), queue, r.Lanes)
 	if err := r.findProblems(ctx, st); err != nil {
 		return nil, err

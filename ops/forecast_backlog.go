@@ -1,0 +1,143 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/store"
+)
+
+// backlogAfter is how long deliveries wait before they are a backlog.
+const backlogAfter = 5 * time.Second
+
+// flow is how a receiver works at present. Rates are per minute.
+type flow struct {
+	*Receiver
+	left    float64 // deliveries
+	in, out float64
+	slots   float64 // that it holds on average; 0 if that is unknown
+	run     time.Duration
+	newest  time.Time // when the last of its backlog became due; zero if that is before the sample
+	end     float64   // minutes until nothing waits; infinite if the backlog grows
+}
+
+// forecastBacklogs replaces the forecasts of receivers with a backlog. The averages of the last
+// minutes are wrong for them, because they contain the burst and the idle time before it.
+func (r *Report) forecastBacklogs(ctx context.Context, st store.Store) error {
+	if !slices.ContainsFunc(r.Receivers, r.drainsBacklog) {
+		return nil
+	}
+	newest, err := r.readSample(ctx, st)
+	if err != nil {
+		return err
+	}
+	for _, receivers := range r.sharingSlots() {
+		flows := r.measure(receivers, newest)
+		r.drain(flows)
+		keepOrder(flows)
+		for _, f := range flows {
+			switch waiting := f.backlog(); {
+			case !r.drainsBacklog(f.Receiver):
+			case !math.IsInf(f.end, 1):
+				f.DoneIn, f.State = f.end*60, ""
+			case waiting <= f.out: // a short queue is never empty while deliveries arrive
+				f.DoneIn, f.State = waiting/f.out*60, ""
+			default:
+				f.DoneIn, f.State = 0, "grows"
+			}
+		}
+	}
+	return nil
+}
+
+func (r *Receiver) backlog() float64 { return float64(r.Waiting + r.Running + r.Retrying) }
+
+// drainsBacklog reports whether a receiver works on a backlog. The pauses of a slow one are short.
+func (r *Report) drainsBacklog(receiver *Receiver) bool {
+	stopped := r.paused(receiver) && !r.pausedBy(receiver, store.SlotsHeld)
+	return receiver.Waiting > 0 && !receiver.waits.IsZero() && r.At.Sub(receiver.waits) >= backlogAfter &&
+		(receiver.DoneIn > 0 || receiver.State == "grows") && !stopped
+}
+
+// sharingSlots groups the receivers that have the same workers.
+func (r *Report) sharingSlots() map[string][]*Receiver {
+	workers := map[string]string{} // by lane
+	for _, process := range r.Processes {
+		if process.Kind == "worker" {
+			for _, lane := range process.Lanes {
+				workers[lane] += "\n" + process.ID
+			}
+		}
+	}
+	groups := map[string][]*Receiver{}
+	for _, receiver := range r.Receivers {
+		key := cmp.Or(workers[receiver.Lane], receiver.Lane, receiver.Key)
+		groups[key] = append(groups[key], receiver)
+	}
+	return groups
+}
+
+// drain sets the end of each flow. When a backlog ends, the others get the slots that it frees.
+func (r *Report) drain(flows []*flow) {
+	busy := slices.Clone(flows)
+	now, kept := 0.0, 0.0 // kept are the slots for the arrivals of ended flows
+	for len(busy) > 0 {
+		first := slices.MinFunc(busy, func(a, b *flow) int { return cmp.Compare(a.needs(), b.needs()) })
+		step := first.needs()
+		if math.IsInf(step, 1) {
+			return
+		}
+		now += step
+		first.end = now
+		busy = slices.DeleteFunc(busy, func(f *flow) bool { return f == first })
+		held := 0.0
+		for _, f := range busy {
+			if f.left -= (f.out - f.in) * step; f.left > 0 {
+				held += f.slots
+			}
+		}
+		freed := first.slots * max(0, 1-first.in/first.out)
+		kept += first.slots - freed
+		if len(busy) == 1 && busy[0].run > longRun && freed > 0 && kept == 0 { // beside others, it had half of the slots
+			slots, _ := r.slots(busy[0].Lane)
+			freed = max(freed, float64(slots-1)-held)
+		}
+		for _, f := range busy {
+			if f.left > 0 && f.slots > 0 {
+				f.out, f.slots = f.out*(1+freed/held), f.slots*(1+freed/held)
+			}
+		}
+	}
+}
+
+// blockingRun is the length of runs from which a worker lets other receivers overtake, as in package worker.
+const blockingRun = 1500 * time.Millisecond
+
+// keepOrder lets no backlog end before an older one of its lane, because a lane runs the oldest
+// delivery first.
+func keepOrder(flows []*flow) {
+	for _, older := range flows {
+		if older.run == 0 || older.run > blockingRun || older.Retrying > older.Waiting {
+			continue
+		}
+		for _, f := range flows {
+			if f.Lane == older.Lane && !f.newest.IsZero() && (f.in > 0 || !f.newest.Before(older.newest)) {
+				f.end = max(f.end, older.end)
+			}
+		}
+	}
+}
+
+// needs returns the minutes until nothing waits, at the present rates.
+func (f *flow) needs() float64 {
+	switch {
+	case f.left <= 0:
+		return 0
+	case f.in >= f.out:
+		return math.Inf(1)
+	}
+	return f.left / (f.out - f.in)
+}
