@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"unicode/utf8"
 )
@@ -25,8 +26,8 @@ type Error struct {
 func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %v", e.Name, e.Line, e.Err) }
 func (e *Error) Unwrap() error { return e.Err }
 
-// ErrLongLine is the start of the error for a line above the limit.
-var ErrLongLine = errors.New("the line is longer")
+// ErrTooLong is part of the error for a file or line above the limit.
+var ErrTooLong = errors.New("is longer")
 
 // Read returns a file of at most limit bytes, with \n as its line end. A mistake in the text
 // is an *Error.
@@ -44,16 +45,26 @@ func read(path string, limit int, check func(line []byte) error) ([]byte, error)
 		return nil, err
 	}
 	defer file.Close()
-	raw, err := io.ReadAll(io.LimitReader(file, int64(limit)+1))
+	return readAll(file, path, limit, check)
+}
+
+// ReadAll is Read for an input that is open.
+func ReadAll(in io.Reader, name string, limit int) ([]byte, error) {
+	return readAll(in, name, limit, checkUTF8)
+}
+
+func readAll(in io.Reader, name string, limit int, check func(line []byte) error) ([]byte, error) {
+	var parts partsWriter
+	length, err := io.Copy(&parts, io.LimitReader(in, int64(limit)+1))
 	if err != nil {
 		return nil, err
 	}
-	if len(raw) > limit {
-		return nil, fmt.Errorf("%s is longer than %s", path, size(limit))
+	if length > int64(limit) {
+		return nil, fmt.Errorf("%s %w than %s", name, ErrTooLong, size(limit))
 	}
-	raw = trimTerminator(raw)
+	raw := trimTerminator(bytes.Join(parts, nil))
 	text := make([]byte, 0, len(raw))
-	err = split(bytes.NewReader(raw), path, 2*limit, func(number int, line []byte) error { // UTF-8 can be longer than UTF-16
+	err = split(bytes.NewReader(raw), name, math.MaxInt, func(number int, line []byte) error {
 		if number > 1 {
 			text = append(text, '\n')
 		}
@@ -64,6 +75,14 @@ func read(path string, limit int, check func(line []byte) error) ([]byte, error)
 		return nil, err
 	}
 	return text, nil
+}
+
+// partsWriter keeps each write, because a growing buffer needs several times its size.
+type partsWriter [][]byte
+
+func (w *partsWriter) Write(p []byte) (int, error) {
+	*w = append(*w, bytes.Clone(p))
+	return len(p), nil
 }
 
 // Lines calls each for every line that is not blank, without the white space around it. A line
@@ -123,7 +142,7 @@ func readLine(text *bufio.Reader, limit int) ([]byte, error) {
 			part = bytes.TrimPrefix(part, []byte(byteOrderMark))
 		}
 		if n := len(bytes.TrimSuffix(trimEnd(part), []byte("\r"))); n > 0 && length+n > limit {
-			return nil, fmt.Errorf("%w than %s", ErrLongLine, size(limit))
+			return nil, fmt.Errorf("the line %w than %s", ErrTooLong, size(limit))
 		}
 		if errors.Is(err, bufio.ErrBufferFull) {
 			parts, length = append(parts, bytes.Clone(part)), length+len(part)

@@ -112,7 +112,7 @@ func TestLimitsAreExact(t *testing.T) {
 			if got, err := numbered(strings.NewReader(full+end), limit); got != "1="+full+";" || err != nil {
 				t.Errorf("%d bytes and %q: %v", limit, end, err)
 			}
-			if _, err := numbered(strings.NewReader(full+"x"+end), limit); !errors.Is(err, ErrLongLine) {
+			if _, err := numbered(strings.NewReader(full+"x"+end), limit); !errors.Is(err, ErrTooLong) {
 				t.Errorf("%d bytes and %q: %v, want a refusal", limit+1, end, err)
 			}
 		}
