@@ -106,7 +106,7 @@ func TestWrongLineRejectsWholeFile(t *testing.T) {
 	good := strings.Repeat(`{"name":"order.placed","payload":{"id":1}}`+"\n", 600)
 	for i, test := range []struct{ name, line, want string }{
 		{"text", "order.placed", "this is not JSON: invalid character 'o'"},
-		{"wrong time", `{"name":"x","payload":{},"occurred_at":"noon"}`, "occurred_at is not a time such as 2026-12-31T23:59:59Z"},
+		{"wrong time", `{"name":"x","payload":{},"occurred_at":"noon"}`, `occurred_at "noon": write the time like`},
 		{"incomplete line", `{"name":"order.placed","payl`, "an event must be on one line"},
 		{"list", `["order.placed"]`, "an event cannot be a JSON array"},
 		{"no name", `{"payload":{}}`, "name and payload are required"},
