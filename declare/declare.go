@@ -72,7 +72,7 @@ import (
 )
 
 // Load adds the receivers and lanes of a file to the registry. If the file has mistakes,
-// Load adds nothing, and the error lists all of them with line and field.
+// Load adds nothing, and the error lists up to 100 of them with line and field.
 //
 // Load does not require the environment variables and programs of the receivers, because
 // not every process runs them. Without them each run fails. LoadToRun requires them.
@@ -144,6 +144,9 @@ type mistake struct {
 }
 
 func (f *file) fail(line int, format string, args ...any) {
+	if f.hasEnough() {
+		return
+	}
 	f.mistakes = append(f.mistakes, mistake{line, fmt.Sprintf(format, args...)})
 }
 
@@ -153,12 +156,15 @@ func (f *file) err() error {
 	for i, m := range f.mistakes {
 		errs[i] = fmt.Errorf("%s:%d: %s", f.path, m.line, m.text)
 	}
+	if f.hasEnough() {
+		errs[maxMistakes] = fmt.Errorf("%s: there are more than %d mistakes: correct these first", f.path, maxMistakes)
+	}
 	return errors.Join(errs...)
 }
 
 // read returns the lanes and receivers of the file. Mistakes are in f.mistakes.
 func (f *file) read(data []byte) (lanes []string, receivers []waybill.Receiver) {
-	root := f.parse(data)
+	root := f.parseWithinLimits(data)
 	if root == nil {
 		if len(f.mistakes) == 0 {
 			f.fail(1, "the file declares no receivers: begin it with receivers: and a list")
@@ -214,6 +220,9 @@ func (f *file) readLanes(all *section) (names []string) {
 func (f *file) readReceivers(list []*yaml.Node) (receivers []waybill.Receiver) {
 	lines := map[string]int{}
 	for i, item := range list {
+		if f.hasEnough() {
+			break
+		}
 		s := f.section(resolve(item), title(resolve(item), i+1))
 		receiver := s.receiver()
 		line, used := lines[receiver.Key]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/declare"
+	"github.com/waybill-go/waybill/internal/test/mutate"
 )
 
 func TestErrorListsEveryMistake(t *testing.T) {
@@ -186,10 +187,13 @@ func TestSpecialValuesAreRefused(t *testing.T) {
 }
 
 func FuzzLoad(f *testing.F) {
-	f.Add("receivers:\n- {key: a, event: x, http: 'http://sink.example'}\n")
-	f.Add("receivers:\n- &a {key: a, event: x, exec: [sh]}\n- *a\nlanes: {mail: {in_relay: true}}")
-	f.Add("lanes: {a: &b {queue: *b}}")
-	f.Fuzz(func(t *testing.T, text string) {
+	mutate.Fuzz(f, 600, []string{
+		"receivers:\n- {key: a, event: x, http: 'http://sink.example'}\n",
+		"receivers:\n- &a {key: a, event: x, exec: [sh]}\n- *a\nlanes: {mail: {in_relay: true}}",
+		"lanes: {a: &b {queue: *b}}",
+		"receivers:\n- &a {key: a, event: 'x.*', delay: 1d, backoff: {base: 1s}, exec: [sh]}\n- {<<: [*a], key: b}",
+		"receivers:\n- key: a\n  event: x\n  http:\n    url: http://sink.example/${NOT_SET}\n    headers:\n      A: $${B} ${PATH} $$ ${PATH}",
+	}, func(t *testing.T, text string) {
 		path := filepath.Join(t.TempDir(), "r.yaml")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

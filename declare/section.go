@@ -94,8 +94,12 @@ func (s *section) mergeSource(node *yaml.Node) *section {
 	return s.sources[node]
 }
 
+// maxKnown is more than the fields of any section. Only lanes, headers and variables have more
+// names, and none of those is unknown.
+const maxKnown = 100
+
 func (s *section) has(name string) bool {
-	if !slices.Contains(s.known, name) {
+	if len(s.known) < maxKnown && !slices.Contains(s.known, name) {
 		s.known = append(s.known, name)
 	}
 	_, ok := s.fields[name]
@@ -138,7 +142,7 @@ func (s *section) failWith(name string, err error) {
 // finish reports unknown fields.
 func (s *section) finish() {
 	for _, name := range s.names {
-		if slices.Contains(s.known, name) {
+		if slices.Contains(s.known, name) || s.hasEnough() {
 			continue
 		}
 		if similar := nearest(name, s.known); similar != "" {

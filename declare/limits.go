@@ -1,0 +1,80 @@
+package declare
+
+import (
+	"bytes"
+
+	"go.yaml.in/yaml/v4"
+)
+
+const (
+	// maxMarks limits the memory of the YAML parser, which needs about 400 bytes for each mark.
+	maxMarks = 200_000
+	// These limit a file in which each alias is replaced by its value.
+	maxValues   = 1_000_000
+	maxExpanded = 64 << 20
+
+	maxMistakes = 100
+)
+
+// hasEnough reports whether further mistakes are left out.
+func (f *file) hasEnough() bool { return len(f.mistakes) > maxMistakes }
+
+// parseWithinLimits is parse for a file that may be too large. Then it returns nil.
+func (f *file) parseWithinLimits(data []byte) *yaml.Node {
+	marks, number := 0, 0
+	for line := range bytes.Lines(data) {
+		if marks, number = marks+marksIn(line), number+1; marks > maxMarks {
+			f.fail(number, "the file has more than %d fields and items: split it, and repeat --receivers", maxMarks)
+			return nil
+		}
+	}
+	root := f.parse(data)
+	if root == nil || !(&expansion{file: f, open: map[*yaml.Node]bool{}}).add(root, 0) {
+		return nil
+	}
+	return root
+}
+
+// marksIn counts the characters that can begin a field or an item.
+func marksIn(line []byte) (marks int) {
+	for i, c := range line {
+		beforeSpace := i+1 == len(line) || line[i+1] <= ' '
+		if c == ',' || c == '[' || c == '{' || beforeSpace && (c == ':' || c == '-' || c == '?') {
+			marks++
+		}
+	}
+	return marks
+}
+
+// expansion is the size of a file with the values of its aliases.
+type expansion struct {
+	*file
+	values, bytes int
+	open          map[*yaml.Node]bool // anchors around the current node
+}
+
+// add reports whether the file is still within its limits. alias is the line of the outermost alias, or 0.
+func (e *expansion) add(node *yaml.Node, alias int) bool {
+	if node.Kind == yaml.AliasNode && alias == 0 {
+		alias = node.Line
+	}
+	node = resolve(node)
+	e.values, e.bytes = e.values+1, e.bytes+len(node.Value)
+	switch {
+	case e.open[node]:
+		e.fail(alias, "the anchor contains itself: refer to another one")
+		return false
+	case e.values > maxValues || e.bytes > maxExpanded:
+		e.fail(max(alias, node.Line), "aliases expand the file to more than %d values or %d MiB: use fewer, or split the file", maxValues, maxExpanded>>20)
+		return false
+	case node.Anchor != "":
+		e.open[node] = true
+		defer delete(e.open, node)
+	}
+	for _, child := range node.Content {
+		if !e.add(child, alias) {
+			return false
+		}
+	}
+	return true
+}
