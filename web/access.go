@@ -1,18 +1,18 @@
 package web
 
 import (
-	"bufio"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/waybill-go/waybill/internal/textfile"
 )
 
 // Anyone is Config.Who for a dashboard on loopback. Everyone on this machine is an administrator.
@@ -46,25 +46,28 @@ func FromHeader(header string, role Role, payloads bool) func(*http.Request) (Us
 // hash of a password, as in ann:operate:$2y$10$… A role with +payloads may see payloads. The
 // program htpasswd -nB makes hashes.
 func FromFile(path string) (func(*http.Request) (User, bool), error) {
-	file, err := os.Open(path)
+	text, err := textfile.ReadLoose(path, maxUsersFile)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()
 	l := &login{accounts: map[string]account{}, turn: make(chan struct{}, 1)}
-	lines := bufio.NewScanner(file)
-	for n := 1; lines.Scan(); n++ {
-		if line := strings.TrimSpace(lines.Text()); line != "" && line[0] != '#' {
+	n := 0
+	for line := range strings.Lines(string(text)) {
+		n++
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
 			if err := l.add(line); err != nil {
 				return nil, fmt.Errorf("%s, line %d: %w", path, n, err) // without the line, because it has a hash
 			}
 		}
 	}
-	if lines.Err() == nil && len(l.accounts) == 0 {
+	if len(l.accounts) == 0 {
 		return nil, fmt.Errorf("%s has no users: add a line such as ann:operate:$2y$10$…", path)
 	}
-	return l.who, lines.Err()
+	return l.who, nil
 }
+
+// maxUsersFile is enough for 100,000 users.
+const maxUsersFile = 16 << 20
 
 type account struct {
 	User

@@ -36,7 +36,7 @@ func usersFile(t *testing.T, text string) string {
 func TestFromFile(t *testing.T) {
 	t.Parallel()
 	hash := hashOf(t, "open sesame")
-	who, err := FromFile(usersFile(t, "# operators\n\nann:operate:"+hash+"\n bob:read+payloads:"+strings.Replace(hash, "$2a$", "$2y$", 1)+" \n"))
+	who, err := FromFile(usersFile(t, "\uFEFF# op\xe9rateurs\r\n\nann:operate:"+hash+"\n bob:read+payloads:"+strings.Replace(hash, "$2a$", "$2y$", 1)+" \n"))
 	if err != nil {
 		t.Fatal(err)
 	}
