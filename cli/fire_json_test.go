@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill/internal/test/mutate"
+	"github.com/waybill-go/waybill/internal/test/spellings"
 )
 
 func TestFieldsOfALine(t *testing.T) {
@@ -42,6 +43,29 @@ func TestFieldsOfALine(t *testing.T) {
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: %s\nwant %s", field, got, want)
+		}
+	}
+}
+
+func TestSpellingsInALine(t *testing.T) {
+	t.Parallel()
+	checkLineField(t, "occurred_at", spellings.Times, func(e givenEvent) time.Time { return e.OccurredAt })
+	checkLineField(t, "version", spellings.Counts, func(e givenEvent) int { return e.Version })
+}
+
+func checkLineField[T comparable](t *testing.T, name string, kind spellings.Kind[T], field func(givenEvent) T) {
+	read := func(text string) (givenEvent, error) {
+		line, _ := json.Marshal(map[string]string{"name": "a", "payload": "", name: text})
+		return parseEvent(line)
+	}
+	for text, want := range kind.Right {
+		if got, err := read(text); err != nil || field(got) != want {
+			t.Errorf("%s %q = %v, %v; want %v", name, text, field(got), err, want)
+		}
+	}
+	for text, want := range kind.Wrong {
+		if _, err := read(text); text != "" && (err == nil || !strings.Contains(err.Error(), want)) { // empty is absent
+			t.Errorf("%s %q: %v, want %s", name, text, err, want)
 		}
 	}
 }

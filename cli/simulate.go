@@ -177,23 +177,22 @@ const storedRows = 100_000
 
 // arrivals returns the time between the first row and each row.
 func (a *app) arrivals(cmd *cobra.Command, f *simulateFlags) (arrivals []time.Duration, err error) {
-	var times []time.Time
 	if f.arrivalsFrom == "store" {
 		err = a.withStore(cmd, func(st store.Store) error {
 			if err := a.checkLanes([]string{f.lane}); err != nil {
 				return err
 			}
-			times, err = ops.DueTimes(cmd.Context(), st, f.lane, f.newest)
+			times, err := ops.DueTimes(cmd.Context(), st, f.lane, f.newest)
+			for _, at := range times {
+				arrivals = append(arrivals, at.Sub(times[0]))
+			}
 			return err
 		})
 	} else {
-		times, err = readArrivals(cmd.InOrStdin(), f.arrivalsFrom)
+		arrivals, err = readArrivals(cmd.InOrStdin(), f.arrivalsFrom)
 	}
-	if err == nil && len(times) == 0 {
+	if err == nil && len(arrivals) == 0 {
 		err = fmt.Errorf("--arrivals-from %s is empty: use a lane with events, or a file with one time or number of seconds per line", f.arrivalsFrom)
-	}
-	for _, at := range times {
-		arrivals = append(arrivals, at.Sub(times[0]))
 	}
 	return arrivals, err
 }
@@ -202,19 +201,22 @@ func (a *app) arrivals(cmd *cobra.Command, f *simulateFlags) (arrivals []time.Du
 const maxArrivals = 2_000_000
 
 // readArrivals reads one time or number of seconds per line. The lines are sorted.
-func readArrivals(stdin io.Reader, path string) (times []time.Time, err error) {
+func readArrivals(stdin io.Reader, path string) (arrivals []time.Duration, err error) {
+	var first, last time.Time
 	err = readLines(stdin, path, func(line []byte) error {
-		if len(times) == maxArrivals {
+		if len(arrivals) == maxArrivals {
 			return fmt.Errorf("a simulation has at most %s rows: use a part of the file", count(maxArrivals))
 		}
 		at, err := parseMoment(string(line))
-		if err == nil && len(times) > 0 && at.Before(times[len(times)-1]) {
+		if len(arrivals) == 0 {
+			first = at
+		} else if err == nil && at.Before(last) {
 			err = errors.New("the time is earlier than in the line above: sort the file")
 		}
-		times = append(times, at)
+		arrivals, last = append(arrivals, at.Sub(first)), at
 		return err
 	})
-	return times, err
+	return arrivals, err
 }
 
 func parseMoment(text string) (time.Time, error) {

@@ -127,6 +127,7 @@ const (
 const (
 	mostRows      = 2_000_000
 	mostSimulated = 100_000
+	mostRelays    = 1000
 )
 
 // Simulate runs a simulation. Its relays use package window, like real relays.
@@ -163,8 +164,12 @@ func (s *Simulation) check() error {
 	}
 	drain := float64(s.Workers) / s.Run.Seconds()
 	switch rows := float64(max(s.Rows, len(s.DueAt))); {
-	case rows*(1+s.Arrivals/drain) > mostRows, s.Workers > mostSimulated, s.Relays > 1000:
-		return fmt.Errorf("%g rows, %d workers and %d relays: %w", rows, s.Workers, s.Relays, ErrInvalid)
+	case rows*(1+s.Arrivals/drain) > mostRows:
+		return fmt.Errorf("%.0f rows, with those that arrive: %w: the limit is %d", rows*(1+s.Arrivals/drain), ErrInvalid, mostRows)
+	case s.Workers > mostSimulated:
+		return fmt.Errorf("%d workers: %w: the limit is %d", s.Workers, ErrInvalid, mostSimulated)
+	case s.Relays > mostRelays:
+		return fmt.Errorf("%d relays: %w: the limit is %d", s.Relays, ErrInvalid, mostRelays)
 	case s.Steady && s.Arrivals == 0:
 		return fmt.Errorf("no arrivals: %w", ErrInvalid)
 	case s.Arrivals >= drain:
