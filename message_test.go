@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/mutate"
 )
 
 func TestMessageAsJSON(t *testing.T) {
@@ -73,16 +74,14 @@ func TestIncompleteMessagesAreRefused(t *testing.T) {
 // FuzzMessage: whatever a queue delivers is refused, or it is a message that could match a
 // row and that survives another encoding.
 func FuzzMessage(f *testing.F) {
-	for _, seed := range []string{
+	mutate.Fuzz(f, 3000, []string{
 		`{"delivery_id":42,"claimed_by":"host:17:0badcafe","claimed_at":"2026-03-14T12:00:00.123457Z"}`,
 		`{"delivery_id":9223372036854775807,"claimed_by":"\u00fc","claimed_at":"9999-12-31T23:59:59.999999+23:59"}`,
 		`{"delivery_id":1,"claimed_by":"\ud800","claimed_at":"0001-01-01T00:00:00.000000Z"}`,
 		`{"Delivery_ID":1,"delivery_id":2,"claimed_by":"<&>","claimed_at":"0000-01-01T00:00:00.000001Z"}`,
 		`{"delivery_id":1}`, `null`, `[]`, `{`, "\xff",
-	} {
-		f.Add([]byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, data []byte) {
+	}, func(t *testing.T, text string) {
+		data := []byte(text)
 		var message waybill.Message
 		if json.Unmarshal(data, &message) != nil {
 			return

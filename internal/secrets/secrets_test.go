@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill/internal/secrets"
+	"github.com/waybill-go/waybill/internal/test/mutate"
 )
 
 func TestHideFindsEveryEncoding(t *testing.T) {
@@ -89,9 +90,8 @@ func TestLongestIsEnoughForEveryEncoding(t *testing.T) {
 }
 
 func FuzzHide(f *testing.F) {
-	f.Add("%4", "1")
-	f.Add(`\u00`, "&#39;")
-	f.Fuzz(func(t *testing.T, before, after string) {
+	mutate.Fuzz(f, 2000, []string{"%4|1", `\u00|&#39;`, `\ud83d\udce6&#x|26;&amp;%25\n`}, func(t *testing.T, text string) {
+		before, after, _ := strings.Cut(text, "|")
 		const secret = `1&%41\u0026+é`
 		if got := secrets.New(secret).Hide(before + secret + after); strings.Contains(got, secret) {
 			t.Errorf("the text is %q", got)
