@@ -25,8 +25,10 @@ func (r report) print(out io.Writer) {
 			}
 			return []string{rate, short(n.Postgres), short(n.Process), short(n.Redis), whole(n.Firing), whole(n.Connections), size(n.WAL), size(n.Disk)}
 		})
-	const costs = "deliveries a second | CPU: PostgreSQL | program | Redis | buffers | WAL | disk | firing transaction"
-	table(out, r.Rates, costs, result.cells)
+	const costs = "deliveries a second | CPU: PostgreSQL | program | Redis | buffers | WAL"
+	table(out, r.Rates, costs+" | disk | firing transaction", func(r result) []string {
+		return append(r.cells(), size(r.Disk), short(r.Transaction)+" ms")
+	})
 	table(out, r.Databases, "databases | "+costs, func(s sized) []string { return append([]string{fmt.Sprint(s.Size)}, s.cells()...) })
 	table(out, r.Sizes, "growth | CPU in µs: PostgreSQL | program | buffers | WAL in kB | p50 in ms | p99 in ms", func(c comparison) []string {
 		a, b := c.Usual, c.Large
@@ -44,7 +46,7 @@ func (r report) print(out io.Writer) {
 func (r result) cells() []string {
 	return []string{
 		whole(r.Rate), whole(r.Postgres) + " µs", whole(r.Process) + " µs", whole(r.Redis) + " µs",
-		whole(r.Buffers), size(r.WAL), size(r.Disk), short(r.Transaction) + " ms",
+		whole(r.Buffers), size(r.WAL),
 	}
 }
 

@@ -27,7 +27,7 @@ const (
 	smallest = 2      // so that a worker finds the next message when a run has ended
 	largest  = 10_000 // a larger one has no use, because looks are frequent
 
-	largestShare = 100_000 // each poll reads all claimed rows
+	largestShare = 100_000 // relays read all claimed rows
 
 	defaultMaxWait = 10 * time.Second
 )

@@ -14,16 +14,16 @@ const (
 
 // nearStarts is guarded by the lock of claimStarts.
 type nearStarts struct {
-	rows    int // that were claimed since the last search
-	since   time.Time
-	wholeAt map[string]time.Time // by the first receiver of a claim; nil while all use the whole margin
+	slow, busy bool
+	rows       int // that were claimed since then
+	since      time.Time
+	wholeAt    map[string]time.Time // by the first receiver of a claim
 }
 
-func (n *nearStarts) searched(quick bool) {
-	busy := float64(n.rows) >= busyRate*time.Since(n.since).Seconds()
-	*n = nearStarts{since: time.Now()}
-	if busy && !quick {
-		n.wholeAt = map[string]time.Time{}
+func (n *nearStarts) count(claimed int) {
+	n.rows += claimed
+	if seconds := time.Since(n.since).Seconds(); seconds >= 1 {
+		n.busy, n.rows, n.since = float64(n.rows) >= busyRate*seconds, 0, time.Now()
 	}
 }
 
@@ -32,7 +32,7 @@ func (c *claimStarts) nearer(receivers []string, from []time.Time) []time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.near.wholeAt == nil:
+	case !c.near.slow || !c.near.busy:
 		return from
 	case time.Since(c.near.wholeAt[receivers[0]]) >= wholeMarginGap:
 		c.near.wholeAt[receivers[0]] = time.Now()

@@ -15,7 +15,7 @@ func TestOnlyBusyStoresWithSlowSearchesStartNear(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		starts, mail, from := newClaimStarts(), []string{"mail"}, []time.Time{time.Now()}
-		starts.searched(time.Now(), nil, nil)
+		time.Sleep(time.Second)
 		for _, c := range []struct {
 			rows   int
 			search time.Duration
@@ -58,8 +58,8 @@ func TestClaimsBesideASnapshotReadFewOldRows(t *testing.T) {
 	claimIn(t, s, rows, "mail")
 	fire(1) // a long transaction commits
 
-	starts.near.wholeAt = map[string]time.Time{"mail": time.Now().Add(time.Hour)}
-	if _, entries := p.reads("delivery_due", func() { claimIn(t, s, 1, "mail") }); entries > rows/10 {
+	starts.near = nearStarts{slow: true, busy: true, wholeAt: map[string]time.Time{"mail": time.Now().Add(time.Hour)}}
+	if _, entries := p.reads("delivery_due", func() { claimIn(t, s, 10, "mail") }); entries > rows/10 {
 		t.Errorf("a claim read %d of %d old rows", entries, rows)
 	}
 	clear(starts.near.wholeAt)

@@ -48,7 +48,10 @@ type claimStarts struct {
 }
 
 func newClaimStarts() *claimStarts {
-	return &claimStarts{byReceiver: map[string]time.Time{}, nextSearch: time.Now().Add(searchInterval)}
+	return &claimStarts{
+		byReceiver: map[string]time.Time{}, nextSearch: time.Now().Add(searchInterval),
+		near: nearStarts{since: time.Now(), wholeAt: map[string]time.Time{}},
+	}
 }
 
 // claimFrom returns the start of a claim for each receiver. It begins a search if it is
@@ -125,7 +128,7 @@ func (o *operations) oldestClaimed(receivers []string) int64 {
 func (c *claimStarts) includeClaimed(rows []claimedRow) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.near.rows += len(rows)
+	c.near.count(len(rows))
 	for _, row := range rows {
 		c.claimedFrom, c.claimedSince = min(c.claimedFrom, row.DeliveryID), min(c.claimedSince, row.DeliveryID)
 	}
@@ -224,7 +227,7 @@ func (c *claimStarts) searched(began time.Time, found []olderRow, claimed []int6
 	}
 	interval := min(max(searchInterval, searchShare*time.Since(began)), longestSearchInterval)
 	c.searching, c.nextSearch, c.quick = false, began.Add(interval), interval == searchInterval
-	c.near.searched(c.quick)
+	c.near.slow = !c.quick
 }
 
 const searchOlderSQL = `
