@@ -82,8 +82,10 @@ func (c *concealed) hide(ctx context.Context, from origin, texts ...*string) {
 }
 
 func withoutCopies(text string, event *waybill.Event) string {
-	if reason, found := strings.CutPrefix(text, store.NotRun); found { // package ops needs the prefix
-		return store.NotRun + withoutCopies(reason, event)
+	for _, mark := range []string{store.NotRun, "deferred for "} { // package ops finds problems by these
+		if before, after, found := strings.Cut(text, mark); found {
+			return withoutCopies(before, event) + mark + withoutCopies(after, event)
+		}
 	}
 	return secrets.HideCopies(text, append(slices.Collect(maps.Values(event.Headers)), string(event.Payload))...)
 }
@@ -105,7 +107,7 @@ func (c *concealed) eventOf(ctx context.Context, from origin) *waybill.Event {
 	if from.event == 0 {
 		from.delivery.Limit = 1
 		found, err := c.Store.Deliveries(ctx, from.delivery)
-		if err != nil || len(found) == 0 {
+		if err != nil || len(found) == 0 || from.delivery.Error != "" && found[0].LastError != from.delivery.Error {
 			return nil
 		}
 		from.event = found[0].EventID

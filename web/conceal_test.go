@@ -130,3 +130,19 @@ func TestAnEventThatWasDeletedByHand(t *testing.T) {
 		}
 	})
 }
+
+// The search for an error also finds longer ones, which belong to other events.
+func TestAnErrorIsComparedWithItsOwnEvent(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.fire(1, waybill.Event{Name: hostile, Payload: []byte(`"Ann"`)})
+		b.fire(1, waybill.Event{Name: hostile, Payload: []byte(`"Anna"`)})
+		const update = "UPDATE waybill_delivery SET last_error = iif(id = 1, 'no Ann', 'no Anna'), available_at = available_at + 9 - id"
+		if _, err := b.store.DB().ExecContext(b.t.Context(), update); err != nil {
+			b.t.Fatal(err)
+		}
+		b.shows(b.get("ada", "api/"), 200, `"no Ann"`)
+		if got := b.get("rita", "api/"); strings.Contains(got.body, "Ann") {
+			t.Errorf("rita reads the payload: %s", got.body)
+		}
+	})
+}
