@@ -65,7 +65,7 @@ func (o *operations) deliveryConditions(filter store.Filter, id, lastError strin
 		c.addIf(filter.Receiver != "", "receiver = %s::text", filter.Receiver)
 	}
 	c.addIf(filter.Target != "", "target = %s::text", filter.Target)
-	c.addIf(filter.Error != "", "strpos("+lastError+", %s::text) > 0", filter.Error)
+	c.addIf(filter.Error != "", lastError+" <> '' AND strpos("+lastError+", %s::text) > 0", filter.Error) // as in the index delivery_retrying
 	c.addIf(!filter.Since.IsZero(), "due_at >= %s::timestamptz", filter.Since)
 	c.addIf(filter.Before != 0, id+" < %s::bigint", filter.Before)
 	return c
