@@ -7,13 +7,13 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -83,7 +83,7 @@ func (a *app) show(cmd *cobra.Command, args []string, f showFlags) error {
 	id := int64(0)
 	if named {
 		var err error
-		if id, err = strconv.ParseInt(args[1], 10, 64); err != nil {
+		if id, err = parse.ID(args[1]); err != nil {
 			return usagef("the id of %s %q is not a number", args[0], args[1])
 		}
 	}
