@@ -58,7 +58,7 @@ func TestWatchersShareTheirReads(t *testing.T) {
 			all.Wait()
 			return st.reads.Load()
 		}
-		for _, page := range []string{"", "api/", "deliveries", "errors", "delivery/1", "event/1", "sizing"} {
+		for _, page := range []string{"", "api/", "deliveries", "errors", "delivery/1", "event/1", "sizing", "receivers"} {
 			if one, many := watch(page, 1), watch(page, 200); one == 0 || many > 2*one {
 				t.Errorf("/%s: 200 browsers cause %d reads, and one causes %d", page, many, one)
 			}
