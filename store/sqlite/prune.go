@@ -43,7 +43,8 @@ func (d *database) Prune(ctx context.Context, request store.PruneRequest) (store
 }
 
 // dueEventSQL returns a prune.Event at the time ?2, with the request's Keep ?3. Of an event that is
-// being deleted it reads only ?4 rows, so that all steps together read it once.
+// being deleted it reads only ?4 rows, so that all steps together read it once. LIMIT 1 keeps the
+// search by id after an ANALYZE of a small table.
 const dueEventSQL = `
 SELECT id, attempts,
        CASE WHEN deletion = 'settled' OR deletion = 'succeeded' AND NOT failed
@@ -52,10 +53,10 @@ SELECT id, attempts,
        has_payload AND NOT failed AND keep > 0 AND max(recorded_at, ended_at) < ?2 - keep
   FROM (SELECT id, recorded_at, payload IS NOT NULL AS has_payload, 1000000 * COALESCE(keep_seconds, 0) AS keep,
                CASE WHEN keep_seconds > 0 AND json_valid(headers) THEN json_extract(headers, '$."` + mark.Delete + `"') END AS deletion
-          FROM waybill_event WHERE id = ?1 AND NOT EXISTS (` + owedOfEventSQL + `?1))
+          FROM waybill_event WHERE id = ?1 AND NOT EXISTS (` + owedOfEventSQL + `?1) LIMIT 1)
  CROSS JOIN (
        SELECT count(*) AS attempts, COALESCE(max(ended_at), 0) AS ended_at, COALESCE(max(outcome = 'failed' AND retried_at IS NULL), 0) AS failed
-         FROM (SELECT ended_at, outcome, retried_at FROM waybill_history WHERE event_id = ?1 ORDER BY id
+         FROM (SELECT ended_at, outcome, retried_at FROM waybill_history INDEXED BY waybill_history_event WHERE event_id = ?1 ORDER BY id
                 LIMIT COALESCE((SELECT ?4 FROM waybill_event WHERE id = ?1 AND suppressed IS NOT NULL), -1)))`
 
 const owedOfEventSQL = `SELECT * FROM waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1 WHERE event_id = `
@@ -92,22 +93,25 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (p
 }
 
 const (
-	// prunedAttemptsSQL selects at most ?2 attempts of the events ?1.
-	prunedAttemptsSQL = `SELECT id FROM waybill_history WHERE event_id IN (SELECT value FROM json_each(?1)) ORDER BY event_id, id LIMIT ?2`
+	// prunedAttemptsSQL has the attempts of the events ?1. Of the large event ?2 it has only the first ?3.
+	prunedAttemptsSQL = `waybill_history INDEXED BY waybill_history_event
+         WHERE event_id IN (SELECT value FROM json_each(?1))
+           AND id < COALESCE((SELECT id FROM waybill_history INDEXED BY waybill_history_event
+                               WHERE event_id = ?2 ORDER BY id LIMIT 1 OFFSET ?3), 9223372036854775807)`
 
 	// keepSuccessesSQL records the newest deleted success of each receiver, if a killed worker has not.
-	// The next heartbeat counts those of the last 15 seconds before ?3.
+	// The next heartbeat counts those of the last 15 seconds before ?4.
 	keepSuccessesSQL = `
 INSERT INTO waybill_tally (minute, receiver, succeeded)
 SELECT minute, receiver, 1
-  FROM (SELECT max(ended_at) / 60000000 * 60000000 AS minute, receiver FROM waybill_history
-         WHERE id IN (` + prunedAttemptsSQL + `) AND outcome = 'succeeded' AND ended_at < ?3 - 15000000 GROUP BY receiver) AS newest
+  FROM (SELECT max(ended_at) / 60000000 * 60000000 AS minute, receiver FROM ` + prunedAttemptsSQL + `
+           AND outcome = 'succeeded' AND ended_at < ?4 - 15000000 GROUP BY receiver) AS newest
  WHERE NOT EXISTS (SELECT * FROM waybill_tally WHERE succeeded > 0 AND receiver = newest.receiver AND minute >= newest.minute)
     ON CONFLICT (minute, receiver) DO UPDATE SET succeeded = 1`
 
-	deleteAttemptsSQL = `DELETE FROM waybill_history WHERE id IN (` + prunedAttemptsSQL + `)`
-	pruneEventsSQL    = `DELETE FROM waybill_event WHERE id IN (SELECT value FROM json_each(?1))`
-	prunePayloadsSQL  = `UPDATE waybill_event SET payload = NULL WHERE id IN (SELECT value FROM json_each(?1))`
+	deleteAttemptsSQL = `DELETE FROM ` + prunedAttemptsSQL
+	pruneEventsSQL    = `DELETE FROM waybill_event WHERE id = ?1`
+	prunePayloadsSQL  = `UPDATE waybill_event SET payload = NULL WHERE id = ?1`
 	markDeletingSQL   = `UPDATE waybill_event SET suppressed = '` + mark.Deleting + `' WHERE id = ?1 AND suppressed IS NULL`
 	deleteTalliesSQL  = `DELETE FROM waybill_tally WHERE minute < ?1 AND (minute, receiver) NOT IN (` + lastSuccessesSQL + `)`
 )
@@ -124,10 +128,14 @@ func (s *step) prune(batch prune.Batch) (err error) {
 		events = jsonArray([]int64{batch.Large})
 	}
 	change(batch.Large != 0, markDeletingSQL, batch.Large)
-	change(batch.Attempts > 0, keepSuccessesSQL, events, batch.Attempts, s.now)
-	change(batch.Attempts > 0, deleteAttemptsSQL, events, batch.Attempts)
-	change(batch.Events > 0, pruneEventsSQL, events)
-	change(batch.Payloads > 0, prunePayloadsSQL, jsonArray(batch.Emptied))
+	change(batch.Attempts > 0, keepSuccessesSQL, events, batch.Large, batch.Attempts, s.now)
+	change(batch.Attempts > 0, deleteAttemptsSQL, events, batch.Large, batch.Attempts)
+	for _, id := range batch.Whole {
+		change(true, pruneEventsSQL, id)
+	}
+	for _, id := range batch.Emptied {
+		change(true, prunePayloadsSQL, id)
+	}
 	change(true, deleteTalliesSQL, s.now-tallyKept.Microseconds())
 	return err
 }
