@@ -105,6 +105,7 @@ func (r *Relay) readPauses(now time.Time, pauses []store.Pause) {
 			r.lane.receivers = append(r.lane.receivers, receiver.Key)
 		}
 	}
+	slices.Sort(r.lane.receivers) // else each claim has that work
 	if whole != nil && r.lane.pause == nil {
 		until := "it is resumed"
 		if !whole.Until.IsZero() {

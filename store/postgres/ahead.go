@@ -21,9 +21,13 @@ type listedClaim struct {
 
 func (o *operations) claimListed(ctx context.Context, request store.ClaimRequest, c listedClaim) ([]store.Claimed, error) {
 	var all []claimedRow
+	receivers := []string{}
+	if request.Expired || request.Lost { // their lists can outlast a failover, after which ids are used again
+		receivers = request.Receivers
+	}
 	keep, err := o.starts.lists.Claim(request, ahead.Rows{Search: c.search, Claim: func(ids []int64, n int) ([]int64, error) {
 		var rows []claimedRow
-		args := append([]any{request.Relay, n, request.Receivers, request.Lease.Microseconds(), ids}, c.args...)
+		args := append([]any{request.Relay, n, receivers, request.Lease.Microseconds(), ids}, c.args...)
 		if err := o.sendClaim(ctx, &rows, o.unflushed(query(&rows, c.read, c.text, args...))...); err != nil {
 			return nil, err
 		}
@@ -50,7 +54,8 @@ func candidatesSQL(status, condition string) string {
        SELECT locked.ctid FROM unnest($5::bigint[]) AS listed (id)
         CROSS JOIN LATERAL (
               SELECT x.ctid FROM waybill.delivery AS x
-               WHERE x.id = listed.id AND status || '' = '` + status + `' AND array_position($3::text[], receiver) IS NOT NULL
+               WHERE x.id = listed.id AND status || '' = '` + status + `'
+                 AND (cardinality($3::text[]) = 0 OR array_position($3::text[], receiver) IS NOT NULL)
                  AND ` + condition + lockSQL + `) AS locked
         LIMIT $2::integer))`
 }

@@ -14,7 +14,9 @@ import (
 )
 
 func (o *operations) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
-	receivers := slices.Compact(slices.Sorted(slices.Values(request.Receivers)))
+	receivers := slices.Clone(request.Receivers)
+	slices.Sort(receivers)
+	receivers = slices.Compact(receivers)
 	if len(receivers) == 0 || request.Limit <= 0 {
 		return nil, nil
 	}

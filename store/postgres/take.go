@@ -27,8 +27,8 @@ func (o *operations) Take(ctx context.Context, worker string, messages []waybill
 	}
 	args := append(claimArgs(messages), worker,
 		column(declared, func(r *waybill.Receiver) string { return r.Key }),
-		column(declared, func(r *waybill.Receiver) int64 { return r.Lease.Microseconds() }),
-		column(declared, func(r *waybill.Receiver) string { return r.Lane }),
+		shortColumn(declared, func(r *waybill.Receiver) int64 { return r.Lease.Microseconds() }),
+		shortColumn(declared, func(r *waybill.Receiver) string { return r.Lane }),
 		store.MaxLostRuns(ctx), size, !taskrows.HasOwnPayloads(ctx, worker))
 	take := func(eventsRead bool) error {
 		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, takeSQL, append(args, eventsRead)...))
@@ -47,6 +47,15 @@ func (o *operations) Take(ctx context.Context, worker string, messages []waybill
 		d.Lease = o.registry.Receiver(d.Receiver).Lease
 	}
 	return deliveries, nil
+}
+
+// shortColumn is column without the repeats of its last value, because receivers often have equal options.
+func shortColumn[R any, V comparable](rows []R, value func(R) V) []V {
+	n := len(rows)
+	for n > 1 && value(rows[n-2]) == value(rows[n-1]) {
+		n--
+	}
+	return column(rows[:n], value)
 }
 
 // shareEvents gives each delivery its event, which has come with one of them or was read before.
@@ -121,7 +130,7 @@ WITH paused AS MATERIALIZED (
                       AND starts - attempts <= $8::integer
                    OFFSET 0` + lockSQL + `) AS d
              WHERE declared IS NOT NULL AND NOT EXISTS (
-                   SELECT FROM paused AS p WHERE p.receiver = d.receiver OR p.receiver = '' AND p.lane = ($7::text[])[declared])) AS d
+                   SELECT FROM paused AS p WHERE p.receiver = d.receiver OR p.receiver = '' AND p.lane = ($7::text[])[LEAST(declared, cardinality($7::text[]))])) AS d
       LEFT JOIN LATERAL (
            SELECT uid, name, version, CASE WHEN $10::boolean THEN payload END AS payload, headers, recorded_at, occurred_at,
                   COALESCE(correlation_id, id::text) AS correlation_id, causation_id
@@ -130,7 +139,7 @@ WITH paused AS MATERIALIZED (
 UPDATE waybill.delivery AS d
    SET claimed_by = $4::text, claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
        taken_at = now(), starts = starts + 1,
-       lease_expires_at = now() + ($6::bigint[])[declared] * interval '1 microsecond'
+       lease_expires_at = now() + ($6::bigint[])[LEAST(declared, cardinality($6::bigint[]))] * interval '1 microsecond'
   FROM held
  WHERE d.ctid = place AND (SELECT $11::boolean OR NOT bool_or(suspect) AND ` + sentBytesSQL + ` <= $9::bigint FROM held)
 RETURNING id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at, claimed_by, claimed_at,
