@@ -126,14 +126,14 @@ func (s *step) findDuplicate(plans []*waybill.Plan) (earlier []int64, err error)
 	return nil, nil
 }
 
-// Payloads are parameters of their own, because they can be large. 12 parameters for each
-// event stay below SQLite's limit of 32,766.
+// Payloads are parameters of their own, because they can be large. A statement has few events,
+// because the driver's time to bind parameters grows with the square of their number.
 const (
 	insertEventsHead = `
 INSERT INTO waybill_event (uid, name, version, payload, headers, recorded_at, dedupe_key, occurred_at,
        correlation_id, causation_id, suppressed, keep_seconds) VALUES `
 	insertEventsRow = `(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`
-	eventsPerInsert = 500
+	eventsPerInsert = 25
 )
 
 func (s *step) insertEvents(plans []*waybill.Plan) ([]int64, error) {
