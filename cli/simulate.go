@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -91,7 +92,7 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 			return err
 		}
 	}
-	result, err := sizing.Simulate(f.simulation)
+	result, err := simulateUntil(cmd.Context(), f.simulation)
 	if errors.Is(err, sizing.ErrInvalid) {
 		return usagef("%v", err)
 	}
@@ -108,6 +109,23 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 		return exitUnknown
 	}
 	return nil
+}
+
+// simulateUntil returns when ctx ends, because a simulation can take minutes. That one then ends with the process.
+func simulateUntil(ctx context.Context, s sizing.Simulation) (sizing.Result, error) {
+	var result sizing.Result
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = sizing.Simulate(s)
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		return result, err
+	case <-ctx.Done():
+		return sizing.Result{}, ctx.Err()
+	}
 }
 
 // complete adds the values of the scenario.
