@@ -195,6 +195,8 @@ func jsonAdvice(before []byte, letter rune, cause string) string {
 		return "remove the comma before it"
 	case letter == '#' || letter == '/':
 		return "JSON has no comments, and text needs double quotes"
+	case letter == '`':
+		return "remove the backticks of Markdown"
 	case strings.Contains(cause, "after top-level"):
 		return "write only one value"
 	case strings.Contains(cause, "in numeric"):
