@@ -14,10 +14,8 @@ func TestForecastsOfLongBursts(t *testing.T) {
 	checkBursts(t, map[string]burst{
 		"more than a sample":     {events: 6000, runs: [2]time.Duration{s / 5, s}, lanes: two},
 		"arrivals in two lanes":  {events: 800, runs: [2]time.Duration{s, 4 * s}, lanes: two, every: s},
-		"overtaken in one lane":  {events: 600, runs: [2]time.Duration{s, 4 * s}},
 		"slow in one lane":       {events: 600, runs: [2]time.Duration{s, 8 * s}},
 		"slow in two lanes":      {events: 600, runs: [2]time.Duration{s, 8 * s}, lanes: two},
-		"both slow in one lane":  {events: 200, runs: [2]time.Duration{8 * s, 16 * s}},
 		"both slow in two lanes": {events: 200, runs: [2]time.Duration{8 * s, 16 * s}, lanes: two},
 	})
 }

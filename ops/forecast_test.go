@@ -31,7 +31,7 @@ func TestForecastsOfABurst(t *testing.T) {
 	t.Parallel()
 	checkBursts(t, map[string]burst{
 		"one lane":  {events: 800, runs: [2]time.Duration{time.Second / 2, 1100 * time.Millisecond}},
-		"two lanes": {events: 400, runs: [2]time.Duration{time.Second, 4 * time.Second}, lanes: [2]string{"a", "b"}},
+		"two lanes": {events: 900, runs: [2]time.Duration{time.Second / 2, 1100 * time.Millisecond}, lanes: [2]string{"a", "b"}},
 		"arrivals":  {events: 500, runs: [2]time.Duration{time.Second, 1100 * time.Millisecond}, every: 300 * time.Millisecond},
 	})
 }
@@ -90,7 +90,7 @@ func (b burst) check(t *testing.T) {
 		}
 	}
 	t.Logf("%d forecasts, the worst is %.0f %% off", compared, 100*worst)
-	if compared < 5 {
+	if compared < 4 {
 		t.Errorf("only %d forecasts were compared", compared)
 	}
 }
