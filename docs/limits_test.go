@@ -91,6 +91,7 @@ var limitConstants = map[string]string{
 	"size of `demo --file`":                        "cli.maxDemoBytes",
 	"rows of `simulate`":                           "sizing.mostRows",
 	"lines of `--arrivals-from`":                   "cli.maxArrivals",
+	"steps of `simulate`":                          "sizing.MaxEvents",
 	"workers of `simulate`":                        "sizing.mostSimulated",
 	"relays of `simulate`":                         "sizing.mostRelays",
 	"lease that `size` calculates":                 "sizing.longest",
