@@ -86,7 +86,7 @@ func TestQuestion(t *testing.T) {
 		{"cancel --all --receiver crm", "y\n", "cancelled: 101\n", "101 pending deliveries of crm will not be sent. Go on? [y/N] y\r\n"},
 		{"retry --status cancelled --yes", "", "retried: 101\n", ""},
 		{"cancel --all --yes", "", "cancelled: 202\n", ""},
-		{"prune --older-than 1us", "no\n", "", "106 events that settled more than 1us ago will be deleted with their deliveries. Go on? [y/N] no\r\nnothing is changed\r\n"},
+		{"prune --older-than 1us", "no\n", "", "106 events that settled more than 1us ago, or are past their own time, will be deleted with their deliveries. Go on? [y/N] no\r\nnothing is changed\r\n"},
 	} {
 		tty := newTerminal(t)
 		var answer func()
