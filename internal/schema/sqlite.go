@@ -60,8 +60,8 @@ func (s SQLite) Inspect(query Query) (State, error) {
 func (s SQLite) sequenceRepairs(query Query) (repairs []Repair, err error) {
 	for _, sequence := range sequences {
 		var ids []string
-		for _, use := range sequence.uses {
-			ids = append(ids, fmt.Sprintf("SELECT max(%s) AS id FROM waybill_%s", use.name, use.table))
+		for _, use := range sequence.uses { // without the subquery, SQLite reads all rows for the condition around it
+			ids = append(ids, fmt.Sprintf("SELECT (SELECT max(%s) FROM waybill_%s) AS id", use.name, use.table))
 		}
 		highest, err := query(s.named(fmt.Sprintf(sqliteBehindSQL, sequence.table, strings.Join(ids, " UNION ALL "))))
 		if err != nil {
