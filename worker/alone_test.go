@@ -177,7 +177,7 @@ func TestRowWithLostRunsHoldsOthersBackBriefly(t *testing.T) {
 		event := func(name string) waybill.Event { return waybill.Event{Name: name, Payload: []byte(`{}`)} }
 		b.store.FireAll(t.Context(), event("suspect"))
 		suspect := b.loseRuns(b.claimDue(store.ClaimRequest{}), store.AloneAfter)[0]
-		b.store.Release(t.Context(), []waybill.Message{suspect}, 0)
+		b.store.Release(t.Context(), []waybill.Message{suspect}, 100*time.Millisecond) // the long run begins first
 		b.store.FireAll(t.Context(), event("long"))
 		stop := b.runAll(1)
 		began := time.Now()

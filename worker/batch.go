@@ -13,7 +13,7 @@ const (
 )
 
 // batcher combines the requests of several slots into one statement, because commits
-// cost more than rows. One statement runs at a time: two would halve the batches.
+// cost more than rows.
 type batcher[In, Out any] struct {
 	// flush answers all requests, in order. It limits its own time.
 	flush func([]In) ([]Out, error)
@@ -21,12 +21,17 @@ type batcher[In, Out any] struct {
 	divide func() bool
 	// complete reports whether no other request can join, so that waiting is useless.
 	complete func(gathered int) bool
+	// wait returns how long a batch waits for more requests. sent is when the last one began.
+	wait func(sent time.Time) time.Duration
+	// turns has room for the statements that may run at a time.
+	turns chan struct{}
 	// failed is called for requests that get an error.
 	failed func(rows int, err error)
 
 	mu       sync.Mutex
 	waiting  []request[In, Out]
 	flushing bool
+	sent     time.Time
 	added    chan struct{}
 }
 
@@ -44,6 +49,7 @@ func newBatcher[In, Out any](flush func([]In) ([]Out, error), divide func() bool
 	return &batcher[In, Out]{
 		flush: flush, divide: divide, added: make(chan struct{}, 1),
 		complete: func(int) bool { return false }, failed: func(int, error) {},
+		wait: func(time.Time) time.Duration { return batchWait }, turns: make(chan struct{}, 1),
 	}
 }
 
@@ -67,22 +73,33 @@ func (b *batcher[In, Out]) do(in In) (Out, error) {
 
 // run flushes until no request waits.
 func (b *batcher[In, Out]) run() {
-	for batch := b.next(); len(batch) > 0; batch = b.next() {
-		record.Split(batch, b.divide, b.answer, b.fail)
+	for {
+		b.turns <- struct{}{}
+		batch := b.next()
+		if len(batch) == 0 {
+			<-b.turns
+			return
+		}
+		go func() {
+			defer func() { <-b.turns }()
+			record.Split(batch, b.divide, b.answer, b.fail)
+		}()
 	}
 }
 
-// next returns the next batch: full, complete, or with a first request that has waited
-// for batchWait. It returns nil if no request waits.
+// next returns the next batch when it is full or complete, or has waited. It returns nil if no
+// request waits.
 func (b *batcher[In, Out]) next() []request[In, Out] {
-	waited := time.After(batchWait)
+	waited := time.After(b.wait(b.sent))
 	for over := false; ; {
 		b.mu.Lock()
 		n := min(len(b.waiting), batchRows)
 		if n == 0 || n == batchRows || over || b.complete(n) {
 			batch := b.waiting[:n:n]
 			b.waiting = b.waiting[n:]
-			b.flushing = n > 0
+			if b.flushing = n > 0; b.flushing {
+				b.sent = time.Now()
+			}
 			b.mu.Unlock()
 			return batch
 		}

@@ -26,6 +26,7 @@ type takeBatcher = batcher[waybill.Message, waybill.Taken]
 func (w *Worker) take(takes *takeBatcher, message waybill.Message) (taken waybill.Taken, err error) {
 	tries := 0
 	record.Repeat(w.stopping, func() bool {
+		defer w.awaitCopies(message.DeliveryID)()
 		taken, err = takes.do(message)
 		if record.FailedAlone(err) || taken.Refusal == waybill.RefusedUnexplained {
 			tries++

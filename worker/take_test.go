@@ -323,7 +323,8 @@ func TestRowOfALostTakeIsReleasedAtOnce(t *testing.T) {
 			}
 			return nil
 		})
-		b.deliver(t.Context(), lost[0], runs[0])
+		b.deliver(t.Context(), lost[0])
+		b.deliver(t.Context(), runs[0])
 		time.Sleep(time.Second)
 		b.wantReleased(lost[0].DeliveryID, 0)
 		b.wantDelivery(runs[0].DeliveryID, waybill.Running, 0)

@@ -4,7 +4,7 @@
 // receiver, and ack.go records how the run ended. admit.go waits for a slot, which slots.go
 // assigns by the rules in share.go and target.go.
 // alone.go runs deliveries that may end the process. stop.go
-// ends a worker, and batch.go combines the statements of all slots.
+// ends a worker, and batch.go combines the statements of all slots, by the rules in gather.go.
 package worker
 
 import (
@@ -77,14 +77,16 @@ type Worker struct {
 	id       string
 	log      *slog.Logger
 
-	slots   *slots
-	unacked chan struct{} // one element for each outcome that is not recorded yet
-	running atomic.Int64  // receivers that have not returned
-	alone   alone
-	held    sync.Map // claims of runs without a recorded outcome
-	unable  sync.Map // receivers with deliveries that this worker cannot run
-	tally   heartbeat.Tally
-	reports heartbeat.Reports
+	slots      *slots
+	unacked    chan struct{} // one element for each outcome that is not recorded yet
+	running    atomic.Int64  // receivers that have not returned
+	alone      alone
+	instantRun atomic.Pointer[time.Time] // the end of the last run that was shorter than batchWait
+	taking     sync.Map                  // a channel for each delivery id, which is closed after its take
+	held       sync.Map                  // claims of runs without a recorded outcome
+	unable     sync.Map                  // receivers with deliveries that this worker cannot run
+	tally      heartbeat.Tally
+	reports    heartbeat.Reports
 
 	takes, takesAlone *takeBatcher
 	records           *batcher[*record.Write, struct{}]
@@ -116,17 +118,15 @@ func New(config Config) (*Worker, error) {
 	w.alone.turn = make(chan struct{}, 1)
 	w.takes = newBatcher(w.takeBatch, w.databaseWorks)
 	w.takesAlone = newBatcher(w.takeBatchAlone, w.databaseWorks)
-	w.takes.complete = w.allGathered
+	w.takes.complete, w.takes.wait, w.takes.turns = w.allGathered, w.takeWait, make(chan struct{}, takesAtOnce)
 	w.failures = quiet.Logger(w.log) // every slot repeats its requests during an outage
 	w.takes.failed = func(n int, err error) { w.failures.Warn("take failed, trying again", "messages", n, "error", err) }
 	w.records = newBatcher(w.writeBatch, w.databaseWorks)
+	if config.Backend != nil {
+		w.records.wait = func(time.Time) time.Duration { return ackWait }
+	}
 	w.pauses = newBatcher(w.pauseBatch, w.databaseWorks)
 	return w, nil
-}
-
-// allGathered reports whether no further message can join a batch of takes.
-func (w *Worker) allGathered(gathered int) bool {
-	return gathered+w.slots.waiting()+int(w.running.Load()) >= min(w.config.Slots, w.slots.perLane())
 }
 
 // check finds the lanes and refuses what could only fail at each run.
@@ -288,7 +288,9 @@ func (w *Worker) takeAndRun(
 	defer w.slots.leave(slot)
 	taken, err = w.take(takes, message)
 	if err == nil && taken.Refusal == "" && w.admit(slot, taken.Delivery) {
-		recorded = w.ack(w.run(ctx, taken))
+		r := w.run(ctx, taken)
+		w.noteRun(r.took)
+		recorded = w.ack(r)
 		if takes == w.takesAlone {
 			w.awaitOutcome(recorded)
 		}

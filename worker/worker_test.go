@@ -124,35 +124,6 @@ func TestRunBeginsWithItsWholeLease(t *testing.T) {
 	})
 }
 
-// TestTakesAreBatched: messages that arrive together are taken with one statement, and
-// the last slot does not wait for more.
-func TestTakesAreBatched(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var g gauge
-		b := setup(t, receiver("a", g.run(time.Second)))
-		b.config.Slots = 50
-		var takes []time.Time
-		b.fail("Take", func(context.Context) error { takes = append(takes, time.Now()); return nil })
-		b.start()
-		for _, c := range []struct {
-			messages int
-			wait     time.Duration
-		}{{1, 2 * time.Millisecond}, {30, 2 * time.Millisecond}, {19, 0}} {
-			takes = nil
-			began := time.Now()
-			b.enqueue(c.messages)
-			time.Sleep(10 * time.Millisecond)
-			synctest.Wait()
-			if len(takes) != 1 || takes[0].Sub(began) != c.wait {
-				t.Errorf("%d messages were taken at %v, want one statement after %s", c.messages, takes, c.wait)
-			}
-		}
-		time.Sleep(2 * time.Second)
-		b.stop()
-	})
-}
-
 func TestHeartbeatDescribesTheWorker(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -1,0 +1,81 @@
+package worker_test
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+func TestTakesAreBatched(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name           string
+		slots          int
+		run, roundTrip time.Duration
+		arrive, takes  []int64 // in microseconds
+	}{
+		{"only the first of a burst goes alone", 50, time.Second, 0, []int64{0, 100, 200, 300, 5000}, []int64{0, 1000, 5000}},
+		{"the last slot does not wait", 3, time.Second, 0, []int64{0, 100, 200}, []int64{0, 200}},
+		{"two round trips overlap", 50, time.Second, 10 * time.Millisecond, []int64{0, 2000, 4000, 6000}, []int64{0, 2000, 10000}},
+		{"instant runs return together", 50, 0, 0, []int64{0, 1500, 3000, 9000}, []int64{0, 3500, 9000}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var g gauge
+				b := setup(t, receiver("a", g.run(c.run)))
+				b.config.Slots = c.slots
+				var mu sync.Mutex
+				var takes []int64
+				began := time.Now()
+				b.fail("Take", func(context.Context) error {
+					mu.Lock()
+					takes = append(takes, time.Since(began).Microseconds())
+					mu.Unlock()
+					time.Sleep(c.roundTrip)
+					return nil
+				})
+				b.start()
+				for _, at := range c.arrive {
+					time.Sleep(time.Duration(at)*time.Microsecond - time.Since(began))
+					b.enqueue(1)
+				}
+				time.Sleep(2 * time.Second)
+				b.stop()
+				b.wantSucceeded(len(c.arrive))
+				if !slices.Equal(takes, c.takes) {
+					t.Errorf("takes at %v µs, want %v", takes, c.takes)
+				}
+			})
+		})
+	}
+}
+
+func TestCopyDoesNotReleaseARowWithALateAnswer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var g gauge
+		b := setup(t, receiver("a", g.run(5*time.Second)))
+		var late atomic.Bool
+		b.store.After(func(_ context.Context, method string, _ any) error {
+			if method == "Take" && !late.Swap(true) {
+				time.Sleep(time.Second)
+			}
+			return nil
+		})
+		b.start()
+		message := b.claim(1)[0]
+		go b.Deliver(t.Context(), message)
+		time.Sleep(100 * time.Millisecond)
+		b.deliver(t.Context(), message)
+		time.Sleep(2 * time.Second)
+		b.wantDelivery(message.DeliveryID, waybill.Running, 0)
+		b.stop()
+		b.wantSucceeded(1)
+	})
+}
