@@ -120,7 +120,8 @@ func (r *Registry) encode(fired any, plan *Plan) error {
 	if !utf8.Valid(plan.Event.Payload) {
 		return errors.New("the payload is not UTF-8")
 	}
-	if !json.Valid(plan.Event.Payload) {
+	// The result of json.Marshal is invalid only if it is nested too deeply, which needs 20,000 bytes.
+	if _, raw := fired.(Event); (raw || len(plan.Event.Payload) > 20_000) && !json.Valid(plan.Event.Payload) {
 		return errors.New("the payload is not JSON")
 	}
 	return nil

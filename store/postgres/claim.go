@@ -55,6 +55,7 @@ type claimedRow struct {
 }
 
 func claimedOf(rows []claimedRow) (claimed []store.Claimed) {
+	claimed = slices.Grow(claimed, len(rows))
 	for _, row := range rows {
 		claimed = append(claimed, row.Claimed)
 	}

@@ -129,7 +129,7 @@ func (o *operations) fireStatement(batch *firedEvents, rows *[]firedRow) stateme
 			fired.written = true
 			return r.Scan(&fired.id)
 		}
-		return query(rows, read, o.sql(shape.sql()), batch.oneArgs()...)
+		return query(rows, read, o.sql(shape.sql()), shape.args(batch)...)
 	}
 	text := fireSQL
 	if batch.hasUniqueKeys() {

@@ -3,6 +3,8 @@ package postgres
 import (
 	"crypto/rand"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -21,31 +23,40 @@ const maxListed = 8
 type shape struct {
 	deliveries int
 	dedupe     bool
+	details    bool // the event has a value that most lack
+	delayed    bool
 	ordered    bool // see orderedReceiver
 }
 
 // shape returns false if the batch needs the general statement.
 func (f *firedEvents) shape() (s shape, ok bool) {
-	s = shape{deliveries: len(f.deliveries), dedupe: f.plans[0].DedupeKey != ""}
+	plan, e := f.plans[0], f.plans[0].Event
+	s = shape{
+		deliveries: len(f.deliveries), dedupe: plan.DedupeKey != "",
+		details: !e.OccurredAt.IsZero() || e.CorrelationID != "" || e.CausationID != 0 || plan.Keep != 0,
+	}
 	if len(f.plans) > 1 || s.deliveries == 0 || s.deliveries > maxListed || f.hasUniqueKeys() {
 		return s, false
 	}
 	for _, d := range f.deliveries {
 		s.ordered = s.ordered || d.Receiver == orderedReceiver
+		s.delayed = s.delayed || !d.DueAt.IsZero() || d.Delay != 0
 	}
 	return s, !s.ordered || s.deliveries == 1
 }
 
-const eventParams, deliveryParams = 11, 6
-
-// oneArgs are the parameters of fireOneSQL.
-func (f *firedEvents) oneArgs() []any {
+// args returns the parameters of the statement.
+func (s shape) args(f *firedEvents) []any {
 	plan, e := f.plans[0], f.plans[0].Event
-	args := append(make([]any, 0, eventParams+deliveryParams*len(f.deliveries)),
-		newUID(), e.Name, int32(e.Version), string(e.Payload), f.headers[0], orNull(plan.DedupeKey), orNull(e.OccurredAt),
-		orNull(e.CorrelationID), orNull(e.CausationID), orNull(plan.Suppressed), keepSeconds(plan))
+	args := append(make([]any, 0, 16), newUID(), e.Name, int32(e.Version), string(e.Payload), f.headers[0], orNull(plan.DedupeKey))
+	if s.details {
+		args = append(args, orNull(e.OccurredAt), orNull(e.CorrelationID), orNull(e.CausationID), keepSeconds(plan))
+	}
 	for _, d := range f.deliveries {
-		args = append(args, d.Receiver, d.Target, store.TargetDigest(d.Target), d.maxAttempts(), orNull(d.DueAt), d.Delay.Microseconds())
+		args = append(args, d.Receiver, d.Target, store.TargetDigest(d.Target), d.maxAttempts())
+		if s.delayed {
+			args = append(args, orNull(d.DueAt), d.Delay.Microseconds())
+		}
 	}
 	return args
 }
@@ -64,30 +75,34 @@ func (s shape) sql() string {
 	if text, ok := shapeTexts.Load(s); ok {
 		return text.(string)
 	}
-	conflict, available := "", "due_at"
+	details, conflict, due, available := `NULL, $1::text, NULL, NULL`, "", `now()`, `due_at`
+	if s.details {
+		details = `?::timestamptz, COALESCE(?::text, $1::text), ?::bigint, ?::integer`
+	}
 	if s.dedupe {
-		conflict = "ON CONFLICT (dedupe_key) WHERE dedupe_key IS NOT NULL DO NOTHING"
+		conflict = `ON CONFLICT (dedupe_key) WHERE dedupe_key IS NOT NULL DO NOTHING`
+	}
+	if s.delayed {
+		due = `GREATEST(now(), COALESCE(?::timestamptz, now() + ?::bigint * interval '1 microsecond'))`
 	}
 	if s.ordered {
-		available = "GREATEST(due_at, clock_timestamp())"
+		available = `GREATEST(due_at, clock_timestamp())`
 	}
-	rows := make([]string, s.deliveries)
-	for i := range rows {
-		n := eventParams + i*deliveryParams
-		rows[i] = fmt.Sprintf(listedSQL, n+1, n+2, n+3, n+4, n+5, n+6)
+	rows := slices.Repeat([]string{`(?::text, ?::text, ?::bytea, ?::integer, ` + due + `)`}, s.deliveries)
+	text := fmt.Sprintf(fireOneSQL, details, conflict, available, strings.Join(rows, ", "))
+	for n := range strings.Count(text, "?") {
+		text = strings.Replace(text, "?", "$"+strconv.Itoa(n+1), 1)
 	}
-	text := fmt.Sprintf(fireOneSQL, conflict, available, strings.Join(rows, ", "))
 	shapeTexts.Store(s, text)
 	return text
 }
 
-// fireOneSQL returns no row if the dedupe key exists.
+// fireOneSQL returns no row if the dedupe key exists. Each ? is the next parameter.
 const fireOneSQL = `
 WITH written AS (
-    INSERT INTO waybill.event (uid, name, version, payload, headers, recorded_at, dedupe_key, occurred_at,
-                  correlation_id, causation_id, suppressed, keep_seconds)
-    VALUES ($1::text::uuid, $2::text, $3::integer, $4::text::json, $5::text::json, now(), $6::text, $7::timestamptz,
-            COALESCE($8::text, $1::text), $9::bigint, $10::text, $11::integer) %s
+    INSERT INTO waybill.event (uid, name, version, payload, headers, dedupe_key, recorded_at,
+                  occurred_at, correlation_id, causation_id, keep_seconds)
+    VALUES (?::text::uuid, ?::text, ?::integer, ?::text::json, ?::text::json, ?::text, now(), %s) %s
     RETURNING id
 ), deliveries AS (
     INSERT INTO waybill.delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at)
@@ -95,6 +110,3 @@ WITH written AS (
       FROM written, (VALUES %s) AS d (receiver, target, digest, max_attempts, due_at)
 )
 SELECT id FROM written`
-
-const listedSQL = `($%d::text, $%d::text, $%d::bytea, $%d::integer,
-           GREATEST(now(), COALESCE($%d::timestamptz, now() + $%d::bigint * interval '1 microsecond')))`

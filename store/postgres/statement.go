@@ -52,10 +52,20 @@ type session interface {
 type pgxSession struct {
 	conn interface {
 		SendBatch(ctx context.Context, batch *pgx.Batch) pgx.BatchResults
+		Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
 	}
 }
 
 func (s pgxSession) send(ctx context.Context, statements []statement) error {
+	if len(statements) == 1 && statements[0].each != nil { // cheaper than a batch
+		only := statements[0]
+		only.reset()
+		rows, err := s.conn.Query(ctx, only.text, only.args...)
+		if err != nil {
+			return err
+		}
+		return eachRow(rows, only.each)
+	}
 	batch := &pgx.Batch{}
 	for _, statement := range statements {
 		queued := batch.Queue(statement.text, statement.args...)
