@@ -16,7 +16,7 @@ var importRules = map[string]string{
 	"@/backend":               "@ @/internal/heartbeat",
 	"@/store/internal/scan":   "@ @/store @/internal/mark",
 	"@/store/internal/replay": "@ @/store @/store/internal/scan",
-	"@/store/postgres":        "@ @/internal/mark @/store/internal/prune @/internal/ready @/store @/internal/taskrows @/store/internal/replay @/store/internal/scan @/store/internal/lanes @/store/internal/ahead @/internal/brief @/store/internal/fanout @/internal/schema @/internal/tracing @/internal/primary github.com/jackc/pgx/v5",
+	"@/store/postgres":        "@ @/internal/mark @/store/internal/prune @/internal/ready @/store @/internal/taskrows @/store/internal/replay @/store/internal/scan @/store/internal/lanes @/store/internal/ahead @/internal/brief @/store/internal/fanout @/internal/schema @/internal/tracing @/internal/primary @/internal/parse github.com/jackc/pgx/v5",
 	"@/store/sqlite":          "@ @/internal/mark @/store/internal/prune @/internal/ready @/store @/internal/taskrows @/store/internal/replay @/store/internal/scan @/store/internal/lanes @/store/internal/ahead @/internal/brief @/store/internal/fanout @/internal/schema @/internal/tracing modernc.org/sqlite github.com/google/uuid",
 	"@/backend/local":         "@ @/backend",
 	"@/backend/asynq":         "@ @/internal/ready @/internal/record @/internal/testhook @/backend @/internal/quiet @/store @/internal/taskrows @/relay @/worker @/internal/redisconn github.com/hibiken/asynq github.com/redis/go-redis/v9 golang.org/x/sync",

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 // NewFromURL is New for a program without a pgxpool.Pool. Pass the URL or the key=value string of
@@ -69,9 +70,10 @@ var errURL = errors.New("the URL cannot be used: write postgres://user:password@
 var lostPassword = regexp.MustCompile(`^postgres(ql)?://[^/?#]*:[^/?#]*(/[^?]*|[/?#][^=]*)@`)
 
 func newOwnPool(url string, reg *waybill.Registry) (*ownPool, error) {
+	url = parse.Unquote(url)
 	config, err := pgxpool.ParseConfig(url)
 	if err != nil || lostPassword.MatchString(url) {
-		return nil, errURL
+		return nil, cmp.Or(parse.URLMistake(url), errURL)
 	}
 	if !strings.Contains(url, "pool_max_conns") {
 		config.MaxConns = connsFor(reg)
