@@ -8,6 +8,8 @@ import (
 	"runtime/trace"
 	"strconv"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/parse"
 )
 
 const (
@@ -48,8 +50,8 @@ func listProfiles(w http.ResponseWriter, _ *http.Request) {
 func record(w http.ResponseWriter, r *http.Request, start func(io.Writer) error, stop func()) {
 	length := defaultProfile
 	if text := r.FormValue("seconds"); text != "" {
-		seconds, err := strconv.ParseFloat(text, 64)
-		length = time.Duration(seconds * float64(time.Second))
+		var err error
+		length, err = parse.Seconds(text)
 		if err != nil || length <= 0 || length > maxProfile {
 			http.Error(w, fmt.Sprintf("seconds must be more than 0 and at most %.0f", maxProfile.Seconds()), http.StatusBadRequest)
 			return
