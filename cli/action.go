@@ -39,10 +39,10 @@ func (a *action) addFlags(cmd *cobra.Command, rows string) {
 	a.By = operator()
 	flags := cmd.Flags()
 	flags.Func("limit", "change at most `N` "+rows+", the oldest first (default all)", func(text string) (err error) {
-		if a.limit, err = parse.Int(text); err != nil || a.limit < 1 { // 0 would mean all
+		if a.limit, err = parse.Int(text); err == nil && a.limit < 1 { // 0 would mean all
 			return errors.New("use 1 or more, or omit the flag for all")
 		}
-		return nil
+		return err
 	})
 	flags.BoolVar(&a.DryRun, "dry-run", false, "change nothing, and print how many "+rows+" would be changed")
 	flags.BoolVar(&a.yes, "yes", false, fmt.Sprintf("do not ask before more than %d %s are changed", askedAbove, rows))
