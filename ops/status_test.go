@@ -413,6 +413,22 @@ crm is slow and holds 5 of 10 slots: 15 deliveries wait, the oldest since 00:00:
 it gets half of the slots at most, so that others go on; this shows its runs:
 $ bridge running
 `},
+		{"slots_held by runs that have just timed out together", func(b *testBundle) {
+			b.fire(20)
+			b.ends("mail", succeeded)
+			busy := processes()
+			busy[2].Running = 5
+			b.minutes(3, busy, func() {
+				b.tally(store.Tally{Receiver: "crm", Retried: 10})
+			})
+			for range 5 {
+				b.run()
+			}
+		}, `slots_held crm crm-lane 15
+crm is slow and holds 5 of 10 slots: 15 deliveries wait, the oldest since 00:00:00
+it gets half of the slots at most, so that others go on; this shows its runs:
+$ bridge running
+`},
 		{"throttled", func(b *testBundle) {
 			b.minutes(6, processes(), func() { b.fire(2); b.ends("mail", succeeded) })
 			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Minute, By: "host:2:cc", Reason: "429 Too Many Requests", Cause: store.Throttled})

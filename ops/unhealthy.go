@@ -134,7 +134,19 @@ const longRun = 5 * time.Second
 func (r *Report) isSlow(receiver *Receiver) bool {
 	slots, busy := r.slots(receiver.Lane)
 	held := min(receiver.Running, int64(busy)) // runs of a killed worker hold no slot
-	return r.waitsFor(receiver, grace) && !r.willBeDone(receiver) && held*2 >= int64(slots) && r.hasLongRun(receiver)
+	return r.waitsFor(receiver, grace) && !r.willBeDone(receiver) && held*2 >= int64(slots) &&
+		(r.hasLongRun(receiver) || r.timesOut(receiver, held))
+}
+
+// timesOut reports whether the runs in the held slots have been long and have failed. Such runs
+// can start together, so that none of them is long yet.
+func (r *Report) timesOut(receiver *Receiver, held int64) bool {
+	begin := r.At.Add(-time.Minute).Truncate(time.Minute)
+	var failed, succeeded int64
+	for _, tally := range since(receiver.tallies, begin) {
+		failed, succeeded = failed+tally.Failed+tally.Retried, succeeded+tally.Succeeded
+	}
+	return failed > succeeded && time.Duration(failed+succeeded)*longRun <= time.Duration(held)*r.At.Sub(begin)
 }
 
 // willBeDone reports whether nothing will wait soon.
