@@ -55,11 +55,14 @@ func (p *printer) declare(name string) {
 		return
 	}
 	text := p.object(p.pkg.Scope().Lookup(name))
-	p.declared[name] = own.ReplaceAllString(text, "$1")
+	p.declared[name] = unnamedResult.ReplaceAllString(own.ReplaceAllString(text, "$1"), "")
 	for _, used := range own.FindAllStringSubmatch(text, -1) {
 		p.declare(used[1])
 	}
 }
+
+// unnamedResult matches the names that the compiler gives to results in a function that ranges over an iterator.
+var unnamedResult = regexp.MustCompile(`#rv\d+ `)
 
 func (p *printer) text(t types.Type) string { return types.TypeString(t, p.qualifier) }
 
