@@ -28,7 +28,8 @@ func TestSettingsWithoutEffect(t *testing.T) {
 		"simulate --backlog 9 --scenario slow --fault-share 0.5":  "--fault-share",
 		"simulate --backlog 9 --scenario queue-loss --slowdown 2": "--slowdown",
 	} {
-		if got := b.succeeds(strings.Fields(line)...).err; strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) {
+		// miniredis has no command CONFIG, which causes one more warning.
+		if got := b.succeeds(strings.Fields(line)...).err; strings.Count(got, "\n")-strings.Count(got, "cannot read the maxmemory-policy") != min(1, len(want)) || !strings.Contains(got, want) {
 			t.Errorf("%s: log %q, want a warning of %q", line, got, want)
 		}
 	}

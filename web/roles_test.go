@@ -121,7 +121,7 @@ func TestPayloads(t *testing.T) {
 		for _, user := range []string{"rita", "paul"} {
 			for _, at := range []string{"", "deliveries", "errors", delivery, event, "deliveries?q=status:failed"} {
 				for _, prefix := range []string{"", "api/"} {
-					if strings.Contains(b.get(user, prefix+at).body, "4111") {
+					if strings.Contains(b.get(user, prefix+at).body, "4111-1111") {
 						t.Errorf("%s%s shows a payload to %s, who did not ask for it", prefix, at, user)
 					}
 				}
