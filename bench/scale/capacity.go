@@ -45,7 +45,7 @@ type need struct {
 }
 
 // processConnections is from the table in docs/operate/postgres.md, for one lane.
-const processConnections = 7
+const processConnections = 8
 
 // needsOf assumes that one process delivers no more than the highest measured rate.
 func needsOf(at100, at1000, highest result) []need {

@@ -13,10 +13,10 @@ func TestCapacityIsCalculatedFromCosts(t *testing.T) {
 	var out strings.Builder
 	report{Capacity: needsOf(at(100, 2000), at(990, 600), at(4000, 300))}.print(&out)
 	const want = `
-| 100 | 0.20 | 0.10 | 0.02 | 1 | 7 | 200 kB | 4.3 GB |
-| 1,000 | 0.60 | 0.30 | 0.06 | 2 | 7 | 2.0 MB | 43 GB |
-| 10,000 (only calculated) | 3.0 | 1.5 | 0.30 | 15 | 21 | 20 MB | 432 GB |
-| 50,000 (only calculated) | 15 | 7.5 | 1.5 | 75 | 91 | 100 MB | 2.2 TB |
+| 100 | 0.20 | 0.10 | 0.02 | 1 | 8 | 200 kB | 4.3 GB |
+| 1,000 | 0.60 | 0.30 | 0.06 | 2 | 8 | 2.0 MB | 43 GB |
+| 10,000 (only calculated) | 3.0 | 1.5 | 0.30 | 15 | 24 | 20 MB | 432 GB |
+| 50,000 (only calculated) | 15 | 7.5 | 1.5 | 75 | 104 | 100 MB | 2.2 TB |
 `
 	if !strings.Contains(out.String(), want) {
 		t.Errorf("got\n%s\nwant%s", &out, want)
