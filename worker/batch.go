@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	batchRows = 100                  // requests in one statement
-	batchWait = 2 * time.Millisecond // how long the first request waits for others
+	batchRows  = 100                  // requests in one statement
+	batchWait  = 2 * time.Millisecond // how long the first request waits for others
+	maxOverlap = 2                    // statements
 )
 
 // batcher combines the requests of several slots into one statement, because commits
@@ -21,10 +22,9 @@ type batcher[In, Out any] struct {
 	divide func() bool
 	// complete reports whether no other request can join, so that waiting is useless.
 	complete func(gathered int) bool
-	// wait returns how long a batch waits for more requests. sent is when the last one began.
-	wait func(sent time.Time) time.Duration
-	// turns has room for the statements that may run at a time.
-	turns chan struct{}
+	// pace returns how long a batch waits for more requests, and whether the next one may overlap it.
+	// sent is when the last one began.
+	pace func(sent time.Time) (wait time.Duration, overlap bool)
 	// failed is called for requests that get an error.
 	failed func(rows int, err error)
 
@@ -33,6 +33,7 @@ type batcher[In, Out any] struct {
 	flushing bool
 	sent     time.Time
 	added    chan struct{}
+	turns    chan struct{} // one element for each statement that runs
 }
 
 type request[In, Out any] struct {
@@ -49,7 +50,7 @@ func newBatcher[In, Out any](flush func([]In) ([]Out, error), divide func() bool
 	return &batcher[In, Out]{
 		flush: flush, divide: divide, added: make(chan struct{}, 1),
 		complete: func(int) bool { return false }, failed: func(int, error) {},
-		wait: func(time.Time) time.Duration { return batchWait }, turns: make(chan struct{}, 1),
+		pace: func(time.Time) (time.Duration, bool) { return batchWait, false }, turns: make(chan struct{}, maxOverlap),
 	}
 }
 
@@ -75,22 +76,29 @@ func (b *batcher[In, Out]) do(in In) (Out, error) {
 func (b *batcher[In, Out]) run() {
 	for {
 		b.turns <- struct{}{}
-		batch := b.next()
+		wait, overlap := b.pace(b.sent)
+		batch := b.next(wait)
 		if len(batch) == 0 {
 			<-b.turns
 			return
 		}
-		go func() {
-			defer func() { <-b.turns }()
-			record.Split(batch, b.divide, b.answer, b.fail)
-		}()
+		if overlap {
+			go b.send(batch)
+		} else {
+			b.send(batch)
+		}
 	}
+}
+
+func (b *batcher[In, Out]) send(batch []request[In, Out]) {
+	defer func() { <-b.turns }()
+	record.Split(batch, b.divide, b.answer, b.fail)
 }
 
 // next returns the next batch when it is full or complete, or has waited. It returns nil if no
 // request waits.
-func (b *batcher[In, Out]) next() []request[In, Out] {
-	waited := time.After(b.wait(b.sent))
+func (b *batcher[In, Out]) next(wait time.Duration) []request[In, Out] {
+	waited := time.After(wait)
 	for over := false; ; {
 		b.mu.Lock()
 		n := min(len(b.waiting), batchRows)

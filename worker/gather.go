@@ -4,18 +4,18 @@ import "time"
 
 // A slot is idle during its take, so a take waits as little as it can. No slot waits for an ack.
 const (
-	takeGap     = time.Millisecond // between the starts of two takes that are not complete
-	takesAtOnce = 2                // so that a take need not wait for the round trip of another
-	ackWait     = 5 * time.Millisecond
+	takeGap    = time.Millisecond      // between the starts of two takes that are not complete
+	instantFor = 10 * time.Millisecond // how long an instant run makes takes wait
+	ackWait    = 5 * time.Millisecond
 )
 
-// takeWait returns how long a take waits for more messages. After instant runs all slots return
-// together, and one statement for all is faster.
-func (w *Worker) takeWait(sent time.Time) time.Duration {
-	if ended := w.instantRun.Load(); ended != nil && time.Since(*ended) < batchWait {
-		return batchWait
+// takePace lets a take start without waiting for the round trip of another. But after instant runs
+// all slots return together, and one statement for all is faster.
+func (w *Worker) takePace(sent time.Time) (wait time.Duration, overlap bool) {
+	if ended := w.instantRun.Load(); ended != nil && time.Since(*ended) < instantFor {
+		return batchWait, false
 	}
-	return time.Until(sent.Add(takeGap))
+	return time.Until(sent.Add(takeGap)), true
 }
 
 func (w *Worker) noteRun(took time.Duration) {

@@ -23,7 +23,7 @@ func TestTakesAreBatched(t *testing.T) {
 		{"only the first of a burst goes alone", 50, time.Second, 0, []int64{0, 100, 200, 300, 5000}, []int64{0, 1000, 5000}},
 		{"the last slot does not wait", 3, time.Second, 0, []int64{0, 100, 200}, []int64{0, 200}},
 		{"two round trips overlap", 50, time.Second, 10 * time.Millisecond, []int64{0, 2000, 4000, 6000}, []int64{0, 2000, 10000}},
-		{"instant runs return together", 50, 0, 0, []int64{0, 1500, 3000, 9000}, []int64{0, 3500, 9000}},
+		{"instant runs return together", 50, 0, 0, []int64{0, 1500, 3000, 19000}, []int64{0, 3500, 19000}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -118,12 +118,12 @@ func New(config Config) (*Worker, error) {
 	w.alone.turn = make(chan struct{}, 1)
 	w.takes = newBatcher(w.takeBatch, w.databaseWorks)
 	w.takesAlone = newBatcher(w.takeBatchAlone, w.databaseWorks)
-	w.takes.complete, w.takes.wait, w.takes.turns = w.allGathered, w.takeWait, make(chan struct{}, takesAtOnce)
+	w.takes.complete, w.takes.pace = w.allGathered, w.takePace
 	w.failures = quiet.Logger(w.log) // every slot repeats its requests during an outage
 	w.takes.failed = func(n int, err error) { w.failures.Warn("take failed, trying again", "messages", n, "error", err) }
 	w.records = newBatcher(w.writeBatch, w.databaseWorks)
 	if config.Backend != nil {
-		w.records.wait = func(time.Time) time.Duration { return ackWait }
+		w.records.pace = func(time.Time) (time.Duration, bool) { return ackWait, false }
 	}
 	w.pauses = newBatcher(w.pauseBatch, w.databaseWorks)
 	return w, nil
