@@ -37,7 +37,7 @@ func (r *Relay) readLane(ctx context.Context) error {
 	if time.Now().Before(r.nextRead()) {
 		return nil
 	}
-	read := r.read(ctx, latest(r.lane.staleUntil, time.Now().Add(-r.config.Poll)))
+	read := r.read(ctx, latest(r.lane.staleUntil, time.Now().Add(-r.readInterval())))
 	switch {
 	case ctx.Err() != nil:
 		return nil // the relay stops
@@ -48,7 +48,7 @@ func (r *Relay) readLane(ctx context.Context) error {
 	if r.lane.failed {
 		r.lane.expiredFrom = now.Add(afterOutage)
 	}
-	r.lane.readAt, r.lane.staleUntil, r.lane.lastRead = read.ended.Add(r.config.Poll), read.began, read.ended
+	r.lane.readAt, r.lane.staleUntil, r.lane.lastRead = read.ended.Add(r.readInterval()), read.began, read.ended
 	r.lane.dueAt = time.Time{}
 	if lane.DueIn > 0 {
 		r.lane.dueAt = read.ended.Add(lane.DueIn)
@@ -58,6 +58,10 @@ func (r *Relay) readLane(ctx context.Context) error {
 	r.useSurvey(ctx, read.survey)
 	return nil
 }
+
+// readInterval is a little shorter than the poll interval. A pool of pgx checks a connection that
+// was idle for a second, which would double the transactions of an idle relay.
+func (r *Relay) readInterval() time.Duration { return r.config.Poll - r.config.Poll/100 }
 
 // useSurvey uses each survey once, because a search for expired or lost rows reads all claimed rows too.
 func (r *Relay) useSurvey(ctx context.Context, s *survey) {

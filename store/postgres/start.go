@@ -27,7 +27,7 @@ const (
 	claimMargin = 10 * time.Second
 	// A search starts once per searchInterval. A slow one runs for 2 % of the time, up to
 	// the longest interval.
-	searchInterval        = time.Second
+	searchInterval        = 990 * time.Millisecond // as the reads of a relay
 	longestSearchInterval = time.Minute
 	searchShare           = 50
 )
