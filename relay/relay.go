@@ -228,7 +228,9 @@ func (r *Relay) start(ctx context.Context) (stop func()) {
 	r.lane = laneState{}
 	queue, switches := r.config.Backend.(backend.Switcher)
 	if _, limited := r.config.Backend.(backend.Limiter); !limited && !r.config.NoWindow {
-		r.window = window.New(time.Now(), window.Rules{Lease: r.lease, MaxWait: r.config.MaxWait, Unordered: r.config.Unordered || switches})
+		r.window = window.New(time.Now(), window.Rules{
+			Lease: r.lease, MaxWait: r.config.MaxWait, Unordered: r.config.Unordered || switches, Sleeps: r.mixed,
+		})
 	}
 	stopSharing := r.share()
 	stopHeartbeat := heartbeat.Start(r.store, r.log, r.process, &r.tally)

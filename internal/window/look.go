@@ -14,6 +14,8 @@ const (
 	shortestGap = 5 * time.Millisecond // between two looks at a full window
 	longestGap  = 250 * time.Millisecond
 	roomGap     = 500 * time.Millisecond // while there is room
+
+	quickestTake = 75 * time.Microsecond
 )
 
 // LookAt returns when the next look is due.
@@ -21,6 +23,9 @@ func (w *Window) LookAt(now time.Time) time.Time {
 	switch {
 	case !w.full():
 		return w.lookedAt.Add(roomGap)
+	case w.rules.Sleeps && !w.fitted && now.Sub(w.takenAt) < 2*Patience:
+		// The wait includes their sleep, so it does not show how soon the queue is empty again.
+		return w.lookedAt.Add(min(max(time.Duration(w.Size())*quickestTake, shortestGap), longestGap))
 	case now.Sub(w.takenAt) >= Patience:
 		return w.lookedAt.Add(longestGap)
 	}

@@ -37,6 +37,7 @@ type Rules struct {
 	Lease     time.Duration // how long a message may wait before its row may be claimed again
 	MaxWait   time.Duration // how long it should wait at most; defaults to 10s, or a quarter of the lease
 	Unordered bool          // the queue is not first in, first out
+	Sleeps    bool          // workers sleep for about a second when the queue is empty, as servers of Asynq do
 }
 
 // Window is one relay's window for one queue. It is not safe for concurrent use.
@@ -44,12 +45,13 @@ type Rules struct {
 // The parameter now is the time of the process. Times of rows and messages are the
 // database's. The two are never compared.
 type Window struct {
-	rules Rules
-	size  int
-	share int    // the smallest size beside foreign messages
-	sent  []sent // messages that may still wait, oldest first
-	drain float64
-	wait  time.Duration // of the newest message that a worker took
+	rules  Rules
+	size   int
+	share  int    // the smallest size beside foreign messages
+	sent   []sent // messages that may still wait, oldest first
+	drain  float64
+	fitted bool          // the size follows the drain, and is not still doubling
+	wait   time.Duration // of the newest message that a worker took
 
 	lookedAt time.Time
 	losses
@@ -117,6 +119,7 @@ func (w *Window) resize(message sent, wait time.Duration) {
 	}
 	w.drain = float64(message.ahead) / max(wait+message.looked, time.Millisecond).Seconds()
 	want := min(w.drain*w.rules.MaxWait.Seconds(), largest)
+	w.fitted = int(want) < 2*w.size
 	w.size = max(smallest, min(int(want), 2*w.size))
 }
 
