@@ -48,7 +48,8 @@ type Window struct {
 
 // New returns the window of a relay that has sent nothing yet.
 func New(now time.Time, rules Rules) *Window {
-	return &Window{rules: rules, sized: window.New(now, window.Rules(rules)), quiet: quiet{since: now}}
+	sized := window.New(now, window.Rules{Lease: rules.Lease, MaxWait: rules.MaxWait, Unordered: rules.Unordered})
+	return &Window{rules: rules, sized: sized, quiet: quiet{since: now}}
 }
 
 // Room returns how many messages may be sent now. A window that is nearly full has no
