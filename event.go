@@ -83,15 +83,36 @@ func (e *DuplicateError) Error() string { return fmt.Sprintf("%q: %v", e.Key, Er
 func (e *DuplicateError) Unwrap() error { return ErrDuplicate }
 
 // Decode returns the payload of an event as T, upgraded to the declared version. Its
-// error is Permanent, because another attempt would fail in the same way.
+// error is Permanent, because another attempt would fail in the same way. If T is an
+// interface with methods, the value has the declared type of the event.
 func Decode[T any](reg *Registry, event *Event) (T, error) {
 	value, err := decode[T](reg, event)
 	return value, Permanent(err)
 }
 
 func decode[T any](reg *Registry, event *Event) (value T, err error) {
-	payload := event.Payload
-	declared, ok := reg.eventType(reflect.TypeFor[T]())
+	takes := reflect.TypeFor[T]()
+	if takes.Kind() != reflect.Interface || takes.NumMethod() == 0 {
+		err = reg.decodeInto(&value, event)
+		return value, err
+	}
+	t := reg.typeNamed(event.Name)
+	if t == nil || !implements(t, takes) {
+		return value, fmt.Errorf("decode the payload of %s: its declared type does not implement %s", event.Name, takes)
+	}
+	decoded := reflect.New(t)
+	if err := reg.decodeInto(decoded.Interface(), event); err != nil {
+		return value, err
+	}
+	if t.Implements(takes) {
+		decoded = decoded.Elem()
+	}
+	return decoded.Interface().(T), nil
+}
+
+func (r *Registry) decodeInto(pointer any, event *Event) (err error) {
+	payload, t := event.Payload, reflect.TypeOf(pointer).Elem()
+	declared, ok := r.eventType(t)
 	if ok && declared.Upgrade != nil && event.Version < declared.Version {
 		// Upgrade gets a copy, because deliveries share the payload.
 		payload, err = declared.Upgrade(slices.Clone(payload), event.Version)
@@ -99,13 +120,13 @@ func decode[T any](reg *Registry, event *Event) (value T, err error) {
 			err = errors.New("the Upgrade function returned no payload")
 		}
 		if err != nil {
-			return value, fmt.Errorf("upgrade the payload of %s from version %d to %d: %w", event.Name, event.Version, declared.Version, err)
+			return fmt.Errorf("upgrade the payload of %s from version %d to %d: %w", event.Name, event.Version, declared.Version, err)
 		}
 	}
-	if err := json.Unmarshal(payload, &value); err != nil {
-		return value, fmt.Errorf("decode the payload of %s as %T: %w", event.Name, value, err)
+	if err := json.Unmarshal(payload, pointer); err != nil {
+		return fmt.Errorf("decode the payload of %s as %s: %w", event.Name, t, err)
 	}
-	return value, nil
+	return nil
 }
 
 // eventType is a declared event.
@@ -131,6 +152,12 @@ func (r *Registry) declare(t reflect.Type, name string, opts EventOptions) {
 			return
 		case had.name == name:
 			r.fail(fmt.Errorf("declare %s as %q: %s already has that name", t, name, other))
+			return
+		}
+	}
+	for _, receiver := range r.receivers {
+		if implements(t, receiver.takes) {
+			r.fail(fmt.Errorf("declare %s: it implements %s, so declare it before receiver %q", t, receiver.takes, receiver.Key))
 			return
 		}
 	}

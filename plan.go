@@ -166,7 +166,7 @@ func (r *Receiver) plan(ctx context.Context, event *Event) ([]PlannedDelivery, e
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("target %q: %w", target.Name, err)
-		case target.Name == "" || !storable(target.Name):
+		case target.Name == "" && !r.keyed || !storable(target.Name):
 			return nil, fmt.Errorf("the target's name %q is empty or not valid text", target.Name)
 		case target.MaxAttempts < 0 || target.MaxAttempts > maxMaxAttempts:
 			return nil, fmt.Errorf("target %q: max attempts %d is not between 1 and %d", target.Name, target.MaxAttempts, maxMaxAttempts)

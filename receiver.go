@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 )
 
 // On registers a receiver of the event that T is declared as. The key names the
 // receiver in the database. To change it, see Registry.Rename.
+//
+// If T is an interface with methods, the receiver gets all declared events that implement it.
 func On[T any](reg *Registry, key string, run func(ctx context.Context, event T) error, opts ...Options) {
 	reg.addTyped(reflect.TypeFor[T](), Receiver{
 		Key: key, Options: option(opts),
@@ -98,6 +101,8 @@ type Options struct {
 	// GiveUpAfter is how long runs may Defer in a row before deferrals count as attempts.
 	// Defaults to 24 hours.
 	GiveUpAfter time.Duration
+	// Flow sets order and limits. Defaults to none.
+	Flow *Flow
 }
 
 const (
@@ -113,6 +118,8 @@ type Receiver struct {
 	Key   string
 	Event string // the event's name, a pattern such as "order.*", or "*" for every event
 	Options
+	// Events are further names or patterns. Event defaults to the first one.
+	Events []string
 
 	Run func(ctx context.Context, d *Delivery) error
 	// RunTx runs in the transaction that records its success. TxType is the Go type of
@@ -122,8 +129,10 @@ type Receiver struct {
 	// Targets is as in OnEach. Nil is one delivery without a target.
 	Targets func(ctx context.Context, event *Event) ([]Target, error)
 
-	version   int    // newest version of the event that it can decode; 0 is any
-	renamedTo string // the current key, if Key is a former one
+	takes     reflect.Type   // nil unless the receiver decodes its events
+	versions  map[string]int // the newest one that it can decode, by event
+	keyed     bool           // Targets calls Flow.Key
+	renamedTo string         // the current key, if Key is a former one
 }
 
 // Accepts returns an error if the receiver cannot run the event in this program,
@@ -132,14 +141,15 @@ func (r *Receiver) Accepts(event *Event) error {
 	if !r.receives(event.Name) {
 		return fmt.Errorf("receiver %s is not declared for event %s", r.Key, event.Name)
 	}
-	if r.version > 0 && event.Version > r.version {
-		return fmt.Errorf("event %s has version %d, and this program declares version %d: deploy the release that fired it", event.Name, event.Version, r.version)
+	if version := r.versions[event.Name]; version > 0 && event.Version > version {
+		return fmt.Errorf("event %s has version %d, and this program declares version %d: deploy the release that fired it", event.Name, event.Version, version)
 	}
 	return nil
 }
 
 func (r *Receiver) receives(event string) bool {
-	return r.Event == event || r.matches(event)
+	includes := func(name string) bool { return name == event || r.takes == nil && matches(name, event) }
+	return includes(r.Event) || slices.ContainsFunc(r.Events, includes)
 }
 
 func (o Options) withDefaults() Options {
@@ -149,6 +159,7 @@ func (o Options) withDefaults() Options {
 	o.MaxAttempts = cmp.Or(o.MaxAttempts, defaultMaxAttempts)
 	o.GiveUpAfter = cmp.Or(o.GiveUpAfter, defaultGiveUpAfter)
 	o.Backoff = o.Backoff.withDefaults()
+	o.Flow = o.Flow.withDefaults()
 	return o
 }
 
@@ -156,8 +167,10 @@ func (r *Receiver) check() error {
 	if err := checkName("receiver key", r.Key); err != nil {
 		return err
 	}
-	if err := checkName("event name", r.Event); err != nil {
-		return err
+	for _, name := range append([]string{r.Event}, r.Events...) {
+		if err := checkName("event name", name); err != nil {
+			return err
+		}
 	}
 	if err := checkLane(r.Lane); err != nil {
 		return err
@@ -178,5 +191,5 @@ func (r *Receiver) check() error {
 	case r.GiveUpAfter < 0:
 		return fmt.Errorf("give-up time %s is negative", r.GiveUpAfter)
 	}
-	return r.Backoff.check()
+	return cmp.Or(r.Backoff.check(), r.checkFlow())
 }

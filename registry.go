@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"regexp"
 	"slices"
@@ -40,7 +41,13 @@ func (r *Registry) Add(receiver Receiver) {
 }
 
 func (r *Registry) add(receiver Receiver) {
-	receiver.Options = receiver.withDefaults()
+	receiver.Options, receiver.Events = receiver.withDefaults(), slices.Clone(receiver.Events)
+	if receiver.Event == "" && len(receiver.Events) > 0 {
+		receiver.Event, receiver.Events = receiver.Events[0], receiver.Events[1:]
+	}
+	if len(receiver.Events) == 0 {
+		receiver.Events = nil
+	}
 	if err := receiver.check(); err != nil {
 		r.fail(fmt.Errorf("receiver %q: %w", receiver.Key, err))
 		return
@@ -49,24 +56,38 @@ func (r *Registry) add(receiver Receiver) {
 		r.fail(fmt.Errorf("receiver %q: the key is used twice: every receiver needs its own", receiver.Key))
 		return
 	}
+	receiver.bindKey(r)
 	r.insert(&receiver)
 }
 
-// addTyped registers a receiver of a declared Go type.
+// addTyped registers a receiver of a declared Go type, or of an interface of such types.
 func (r *Registry) addTyped(t reflect.Type, receiver Receiver) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	declared, ok := r.types[t]
-	if !ok {
+	receiver.takes, receiver.versions = t, map[string]int{}
+	for other, declared := range r.types {
+		if other == t || implements(other, t) {
+			receiver.versions[declared.name] = declared.Version
+		}
+	}
+	if len(receiver.versions) == 0 {
 		remedy := fmt.Sprintf("call waybill.Declare[%s] first", t.Name())
-		if t.Kind() == reflect.Pointer {
+		switch t.Kind() {
+		case reflect.Pointer:
 			remedy = fmt.Sprintf("receive a %s", t.Elem())
+		case reflect.Interface:
+			remedy = "give it a method, and declare the types that implement it first"
 		}
 		r.fail(fmt.Errorf("receiver %q: %s is not a declared event: %s", receiver.Key, t, remedy))
 		return
 	}
-	receiver.Event, receiver.version = declared.name, declared.Version
+	receiver.Events = slices.Sorted(maps.Keys(receiver.versions))
 	r.add(receiver)
+}
+
+// implements reports whether takes is an interface of an event's type, or of a pointer to it.
+func implements(event, takes reflect.Type) bool {
+	return takes != nil && takes.Kind() == reflect.Interface && takes.NumMethod() > 0 && reflect.PointerTo(event).Implements(takes)
 }
 
 // AddLane sets the properties of a lane. A lane that a receiver names exists without
@@ -184,4 +205,16 @@ func (r *Registry) eventType(t reflect.Type) (eventType, bool) {
 	defer r.mu.RUnlock()
 	declared, ok := r.types[t]
 	return declared, ok
+}
+
+// typeNamed returns the type of a declared event, or nil.
+func (r *Registry) typeNamed(name string) reflect.Type {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for t, declared := range r.types {
+		if declared.name == name {
+			return t
+		}
+	}
+	return nil
 }

@@ -18,6 +18,7 @@ type Ack struct {
 	Wait     time.Duration  // Pending: until the next attempt
 	Deferred bool           // the receiver asked to be deferred, so the run is no attempt
 	Counts   bool           // Deferred: counts as an attempt, because the receiver defers for too long
+	Postpone time.Duration  // Deferred: how long the other deliveries of its key wait
 	Answer   string         // what the destination said, as in "200 OK"
 	Error    string         // cleaned with CleanText
 }

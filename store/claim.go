@@ -42,6 +42,12 @@ type ClaimRequest struct {
 	Limit     int
 	Lease     time.Duration
 
+	// Slots is how many runs the lane's workers have together. If it is set, the targets of all
+	// receivers take turns, and a target without a concurrency leaves slots for the others.
+	Slots int
+	// Again is called if order or limits will let more rows be claimed after that time. It may be nil.
+	Again func(after time.Duration)
+
 	// Expired asks for rows whose lease has expired, instead of due ones.
 	Expired bool
 	// MaxWait leaves out expired rows whose message may still be queued: those that no

@@ -39,6 +39,8 @@ type QueueState struct {
 	Receivers []string `json:"receivers,omitempty"`
 	// Renamed has the current key for each former key among Receivers.
 	Renamed map[string]string `json:"renamed,omitempty"`
+	// Flow reports that the relay applies order and limits. Earlier releases ignore them.
+	Flow bool `json:"flow,omitempty"`
 	// Foreign are the lanes in which a worker found messages of another program. Workers set only this and Fallback.
 	Foreign []string `json:"foreign,omitempty"`
 }

@@ -18,6 +18,12 @@ var files embed.FS
 // Oldest is the oldest format that this release uses without a migration.
 const Oldest = 2
 
+// The first formats with the tables for order, limits and schedules.
+const (
+	PostgresFlow = 4
+	SQLiteFlow   = 3
+)
+
 // Step is one migration. Its SQL leaves the transaction and the session to its caller.
 type Step struct {
 	Format int

@@ -1,0 +1,47 @@
+-- The tables for order, limits and schedules. This step changes no other table.
+--
+-- A delivery that waits for the turn of its key is held. It is pending, and its available_at is a time
+-- after the year 5000 that stands for the key. So index waybill_delivery_due has each key's rows in their order.
+-- Column held_at is that time. 95617584000000000 is the first instant of the year 5000.
+
+-- Declared rules, and the limits that operators have set.
+CREATE TABLE IF NOT EXISTS waybill_flow (
+    receiver   TEXT    NOT NULL,
+    scope      TEXT    NOT NULL, -- declared, receiver, each_key or key
+    held_at    INTEGER NOT NULL, -- of the key; otherwise the first instant of the year 5000
+    rules      TEXT    NOT NULL, -- JSON
+    changed_at INTEGER NOT NULL,
+    PRIMARY KEY (receiver, held_at, scope)
+) STRICT, WITHOUT ROWID;
+
+-- One row for each key with deliveries. Only a claim writes it.
+CREATE TABLE IF NOT EXISTS waybill_flow_key (
+    receiver   TEXT    NOT NULL,
+    held_at    INTEGER NOT NULL, -- the first instant of the year 5000: the receiver's own row
+    written_at INTEGER NOT NULL,
+    turn_at    INTEGER NOT NULL,
+    waits      TEXT    NOT NULL,
+    state      TEXT    NOT NULL, -- JSON
+    PRIMARY KEY (receiver, held_at)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS waybill_flow_key_turn ON waybill_flow_key (receiver, turn_at) WHERE held_at > 95617584000000000;
+
+-- A note makes the next claim look at a key. All programs insert notes, and only a claim deletes them.
+CREATE TABLE IF NOT EXISTS waybill_flow_note (
+    id       INTEGER PRIMARY KEY,
+    receiver TEXT    NOT NULL,
+    held_at  INTEGER NOT NULL,
+    noted_at INTEGER NOT NULL,
+    first_id INTEGER, -- new held rows have at least this id
+    until    INTEGER  -- a run has deferred the key
+) STRICT;
+CREATE INDEX IF NOT EXISTS waybill_flow_note_order ON waybill_flow_note (receiver, noted_at);
+
+-- One row for each schedule. The transaction that fires a time also advances fired_for.
+CREATE TABLE IF NOT EXISTS waybill_schedule (
+    name      TEXT    PRIMARY KEY,
+    spec      TEXT    NOT NULL,
+    fired_for INTEGER NOT NULL
+) STRICT;
+
+INSERT INTO waybill_schema SELECT 5 EXCEPT SELECT version FROM waybill_schema;
