@@ -147,6 +147,16 @@ func TestSpellingsInYAML(t *testing.T) {
 	}
 	spell(t, "max_attempts", spellings.Counts, field("  max_attempts: %q", func(r receiver, _ lane) any { return r.MaxAttempts }))
 	spell(t, "in_relay", spellings.Booleans, field("lanes: {default: {in_relay: %q}}", func(_ receiver, l lane) any { return l.InRelay }))
+	spell(t, "ordered", spellings.Booleans, field("  flow: {by: id, ordered: %q}", func(r receiver, _ lane) any { return r.Flow.Ordered }))
+	spell(t, "skip_failed", spellings.Booleans, field("  flow: {by: id, ordered: true, skip_failed: %q}", func(r receiver, _ lane) any { return r.Flow.SkipFailed }))
+	for name, limit := range map[string]func(receiver) waybill.Limit{
+		"limit": func(r receiver) waybill.Limit { return r.Flow.Limit }, "per_key": func(r receiver) waybill.Limit { return r.Flow.PerKey },
+	} {
+		start := "  flow:\n    by: id\n    " + name
+		spell(t, name, spellings.Counts, field(start+": {concurrency: %q}", func(r receiver, _ lane) any { return limit(r).Concurrency }))
+		spell(t, name, spellings.Rates, field(start+": {rate: %q}", func(r receiver, _ lane) any { return limit(r).Rate / limit(r).Per.Seconds() }))
+		spell(t, name, spellings.Counts, field(start+": {rate: 1, burst: %q}", func(r receiver, _ lane) any { return limit(r).Burst }))
+	}
 }
 
 func TestSpellingsInURLs(t *testing.T) {

@@ -22,6 +22,16 @@
 //	      headers:
 //	        Authorization: Bearer ${MAIL_TOKEN}
 //
+//	  - key: ledger.post
+//	    event: [order.placed, order.cancelled]
+//	    http: https://ledger.example.com/hooks
+//	    flow:
+//	      by: customer.id             # the path of the key in the payload
+//	      ordered: true
+//	      skip_failed: false          # true: a failed delivery does not block its key
+//	      limit: {concurrency: 20, rate: 100/s}
+//	      per_key: {rate: 5/s, burst: 2}         # both have concurrency, rate and burst
+//
 //	  - key: stock.export
 //	    event: stock.counted
 //	    exec: [export-stock, --format, csv]      # a program and its arguments
@@ -46,8 +56,8 @@
 //	    delete: succeeded             # or settled; without it, keep deletes only the payload
 //	    keep: 1h
 //
-// The fields are described in waybill.Options, waybill.LaneOptions, waybill.EventOptions,
-// httpreceiver.Config and execreceiver.Config. docs/values.md has the forms of durations, numbers and booleans.
+// The fields are described in waybill.Options, waybill.Flow, waybill.LaneOptions, waybill.EventOptions,
+// httpreceiver.Config and execreceiver.Config. docs/values.md has the forms of durations, rates, numbers and booleans.
 //
 // Anchors and << share fields. A field at the top with a name such as x-defaults can hold them.
 //

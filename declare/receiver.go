@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -27,21 +29,23 @@ func (s *section) receiver() waybill.Receiver {
 		return waybill.Receiver{}
 	}
 	receiver := waybill.Receiver{
-		Key:   s.required("key", "name the receiver"),
-		Event: s.event(),
+		Key:    s.required("key", "name the receiver"),
+		Events: s.events(),
 		Options: waybill.Options{
 			Lane: s.text("lane"), Delay: s.duration("delay"), Lease: s.duration("lease"), Timeout: s.duration("timeout"),
-			MaxAttempts: s.count("max_attempts"), Backoff: s.backoff(), GiveUpAfter: s.duration("give_up_after"),
+			MaxAttempts: s.count("max_attempts"), Backoff: s.backoff(), GiveUpAfter: s.duration("give_up_after"), Flow: s.flow(),
 		},
 	}
 	// Check each field alone, so that each error has the line of its field.
 	s.check("key", waybill.Receiver{Key: receiver.Key})
-	s.check("event", waybill.Receiver{Event: receiver.Event})
+	for _, event := range receiver.Events {
+		s.check("event", waybill.Receiver{Event: event})
+		s.warnOfEvent(event)
+	}
 	s.check("lane", waybill.Receiver{Options: waybill.Options{Lane: receiver.Lane}})
 	s.check("lease", waybill.Receiver{Options: waybill.Options{Lease: receiver.Lease}})
 	s.check("max_attempts", waybill.Receiver{Options: waybill.Options{MaxAttempts: receiver.MaxAttempts}})
 	s.check("backoff", waybill.Receiver{Options: waybill.Options{Backoff: receiver.Backoff}})
-	s.warnOfEvent(receiver.Event)
 	receiver.Run = s.run(receiver)
 	s.readRenames(receiver.Key)
 	s.readOldFields(receiver)
@@ -57,13 +61,18 @@ func (s *section) required(name, remedy string) string {
 	return s.text(name)
 }
 
-func (s *section) event() string {
-	if f, ok := s.fields["event"]; ok && f.value.Kind == yaml.SequenceNode {
-		s.take("event")
-		s.fail("event", "a receiver has one event: declare one receiver for each, or use a pattern such as order.*")
-		return ""
+// events reads one name or pattern, or a list of them.
+func (s *section) events() []string {
+	if f, ok := s.fields["event"]; !ok || f.value.Kind != yaml.SequenceNode {
+		return []string{s.required("event", "name an event, or use '*' for every event")}
 	}
-	return s.required("event", "name an event, or use '*' for every event")
+	before := len(s.mistakes)
+	events := s.list("event")
+	if len(s.mistakes) == before && slices.Contains(events, "") {
+		s.fail("event", "a name is empty: remove it")
+	}
+	s.warnOfReferences("event", strings.Join(events, " "))
+	return events
 }
 
 func (s *section) backoff() waybill.Backoff {

@@ -67,7 +67,7 @@ var otherPattern = regexp.MustCompile(`[,|?^%]|(^|[./])[#>+]($|[./])|\\\.|\[.+\]
 
 func (s *section) warnOfEvent(event string) {
 	if otherPattern.MatchString(event) {
-		s.warn(takenLiterally, "event", "write one name, or a pattern with * as in order.*")
+		s.warn(takenLiterally, "event", "write one name, a list as in [a, b], or a pattern with * as in order.*")
 	}
 }
 

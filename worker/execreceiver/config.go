@@ -11,7 +11,7 @@
 //	WAYBILL_CORRELATION_ID  the event's correlation id
 //	WAYBILL_ATTEMPT         1 for the first run
 //	WAYBILL_RECEIVER        the receiver's key
-//	WAYBILL_TARGET          the target, if the receiver has targets
+//	WAYBILL_TARGET          the target or the key, if the delivery has one
 //	TRACEPARENT, TRACESTATE the W3C trace context of the run, if it has one
 //
 // The program also gets Config.Env, PATH, HOME, USER, LOGNAME, SHELL, TZ, TMPDIR and the

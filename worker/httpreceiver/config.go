@@ -11,7 +11,7 @@
 //	Waybill-Correlation-Id  the event's correlation id
 //	Waybill-Attempt         1 for the first run
 //	Waybill-Receiver        the receiver's key
-//	Waybill-Target          the target, if the receiver has targets
+//	Waybill-Target          the target or the key, if the delivery has one
 //
 // The headers of the event are sent as well, and with them the traceparent of the run. Those in
 // Config.Headers have precedence. Authorization, Cookie and headers that describe a connection

@@ -48,6 +48,10 @@ func TestCompatibleYAML(t *testing.T) {
 		"receivers[].backoff.": "receivers: [{backoff: {%s}}]",
 		"receivers[].http.":    "receivers: [{http: {%s}}]",
 		"receivers[].exec.":    "receivers: [{exec: {%s}}]",
+
+		"receivers[].flow.":         "receivers: [{flow: {%s}}]",
+		"receivers[].flow.limit.":   "receivers: [{flow: {limit: {%s}}}]",
+		"receivers[].flow.per_key.": "receivers: [{flow: {by: a, per_key: {%s}}}]",
 	} {
 		_, err := load(t, fmt.Sprintf(file, "zzzzzzzz: 1"))
 		_, known, _ := strings.Cut(fmt.Sprint(err), "use one of ")
