@@ -64,7 +64,7 @@ func (r *Receiver) checkFlow() error {
 		return nil
 	}
 	switch {
-	case f.Key != nil && r.Targets != nil && !r.keyed:
+	case f.Key != nil && r.Targets != nil:
 		return errors.New("its targets are its keys: remove Flow.Key")
 	case f.Key == nil && r.Targets == nil && (f.Ordered || f.PerKey != Limit{Per: time.Second}):
 		return errors.New("order and limits per key need a key: set Flow.Key")
@@ -94,7 +94,7 @@ func (l Limit) check() error {
 
 // bindKey makes the key of an event the target of its delivery.
 func (r *Receiver) bindKey(reg *Registry) {
-	if r.Flow == nil || r.Flow.Key == nil || r.keyed {
+	if r.Flow == nil || r.Flow.Key == nil {
 		return
 	}
 	flow := r.Flow

@@ -48,6 +48,9 @@ func (r *Registry) add(receiver Receiver) {
 	if len(receiver.Events) == 0 {
 		receiver.Events = nil
 	}
+	if receiver.keyed { // it is a copy of a declared receiver, and may have another Flow
+		receiver.keyed, receiver.Targets = false, nil
+	}
 	if err := receiver.check(); err != nil {
 		r.fail(fmt.Errorf("receiver %q: %w", receiver.Key, err))
 		return
