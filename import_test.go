@@ -19,7 +19,7 @@ var importRules = map[string]string{
 	"@/store/postgres":        "@ @/internal/mark @/store/internal/prune @/internal/ready @/store @/internal/taskrows @/store/internal/replay @/store/internal/scan @/store/internal/lanes @/store/internal/ahead @/internal/brief @/store/internal/fanout @/internal/schema @/internal/tracing @/internal/primary @/internal/parse github.com/jackc/pgx/v5",
 	"@/store/sqlite":          "@ @/internal/mark @/store/internal/prune @/internal/ready @/store @/internal/taskrows @/store/internal/replay @/store/internal/scan @/store/internal/lanes @/store/internal/ahead @/internal/brief @/store/internal/fanout @/internal/schema @/internal/tracing modernc.org/sqlite github.com/google/uuid",
 	"@/backend/local":         "@ @/backend",
-	"@/backend/asynq":         "@ @/internal/ready @/internal/record @/internal/testhook @/backend @/internal/quiet @/store @/internal/taskrows @/relay @/worker @/internal/redisconn github.com/hibiken/asynq github.com/redis/go-redis/v9 golang.org/x/sync",
+	"@/backend/asynq":         "@ @/internal/flow @/internal/ready @/internal/record @/internal/testhook @/backend @/internal/quiet @/store @/internal/taskrows @/relay @/worker @/internal/redisconn github.com/hibiken/asynq github.com/redis/go-redis/v9 golang.org/x/sync",
 	"@/backend/river":         "@ @/internal/ready @/backend @/internal/quiet @/internal/primary github.com/riverqueue/river github.com/jackc/pgx/v5",
 	"@/backend/amqp":          "@ @/internal/parse @/internal/ready @/internal/record @/internal/testhook @/store @/backend @/internal/quiet @/relay @/internal/heartbeat github.com/rabbitmq/amqp091-go",
 	"@/relay":                 "@ @/internal/record @/store @/backend @/internal/window @/internal/heartbeat @/internal/perstore @/internal/brief",

@@ -66,6 +66,9 @@ type OutboxOptions struct {
 	// Lease is how long the running tasks of a killed server wait until they run again. It is
 	// extended during a run, so a longer outage of the database cancels the run. Defaults to 5m.
 	Lease time.Duration
+	// Flows has the order and the limits of queues, by their names. They apply to recorded tasks, whose
+	// keys come from the option Key. Give all programs the same, also those that only enqueue.
+	Flows map[string]waybill.Flow
 }
 
 // NewOutbox declares a lane for each of the server's queues in the store's registry. Pass it
@@ -76,7 +79,7 @@ func NewOutbox(st store.Store, redis asynq.RedisConnOpt, server asynq.Config, op
 		return nil, errors.New("asynq: NewOutbox needs a store")
 	}
 	options := append(opts, OutboxOptions{})[0]
-	lanes, err := declareQueues(st.Info().Registry, server.Queues, options.Lease)
+	lanes, err := declareQueues(st.Info().Registry, server.Queues, options)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +117,8 @@ const forever = 100 * 365 * 24 * time.Hour
 
 // declareQueues declares the lane and the receiver of each queue, unless another Outbox has done
 // it. It returns the lanes by queue.
-func declareQueues(reg *waybill.Registry, priorities map[string]int, lease time.Duration) (map[string]string, error) {
+func declareQueues(reg *waybill.Registry, priorities map[string]int, options OutboxOptions) (map[string]string, error) {
+	lease := options.Lease
 	if lease != 0 && lease < time.Second {
 		return nil, fmt.Errorf("asynq: a Lease of %s is too short: use at least 1s", lease)
 	}
@@ -122,17 +126,24 @@ func declareQueues(reg *waybill.Registry, priorities map[string]int, lease time.
 	if !slices.ContainsFunc(queues, func(queue string) bool { return priorities[queue] > 0 }) {
 		queues = append(queues, "default") // as in Asynq
 	}
+	if err := checkFlows(reg, queues, options.Flows); err != nil {
+		return nil, err
+	}
 	lanes := map[string]string{}
 	for _, queue := range queues {
 		lane, name := laneOf(queue), nameOf(queue)
 		lanes[queue] = lane
 		switch declared := reg.Receiver(name); {
 		case declared == nil:
+			var flow *waybill.Flow
+			if own, ok := options.Flows[queue]; ok {
+				flow = &own
+			}
 			reg.AddLane(lane, waybill.LaneOptions{Queue: queue, External: true})
 			reg.Add(waybill.Receiver{
 				Key: name, Event: name, Targets: targetOf, Run: runCall,
 				// The default lets handlers survive a switchover of the database.
-				Options: waybill.Options{Lane: lane, Lease: cmp.Or(lease, 5*time.Minute), Timeout: forever, GiveUpAfter: forever},
+				Options: waybill.Options{Lane: lane, Lease: cmp.Or(lease, 5*time.Minute), Timeout: forever, GiveUpAfter: forever, Flow: flow},
 			})
 		case lease != 0 && lease != declared.Lease:
 			return nil, fmt.Errorf("asynq: another Outbox of this store has a Lease of %s for queue %q: give both the same", declared.Lease, queue)

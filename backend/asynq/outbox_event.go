@@ -1,6 +1,7 @@
 package asynq
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -53,14 +54,14 @@ func recordedIn(event *waybill.Event) (*recorded, error) {
 	return r, nil
 }
 
-// targetOf plans the delivery of a task. Its target is the type of the task, so that operators
-// can select by it.
+// targetOf plans the delivery of a task. Its target is its Key. Without one it is the type of the
+// task, so that operators can select by it.
 func targetOf(_ context.Context, event *waybill.Event) ([]waybill.Target, error) {
 	r, err := recordedIn(event)
 	if err != nil {
 		return nil, err
 	}
-	target := waybill.Target{Name: r.Type, DueAt: r.ProcessAt, MaxAttempts: min(r.MaxRetry, maxRetry) + 1}
+	target := waybill.Target{Name: cmp.Or(r.Key, r.Type), DueAt: r.ProcessAt, MaxAttempts: min(r.MaxRetry, maxRetry) + 1}
 	if r.IDKey+r.UniqueKey != "" {
 		target.UniqueKeys = []string{r.IDKey, r.UniqueKey}
 	}

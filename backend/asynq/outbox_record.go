@@ -26,6 +26,7 @@ import (
 //	Unique                        ErrDuplicateTask until such a task has succeeded, or its TTL is over
 //	Retention                     as in Asynq
 //	Group                         is refused, because Asynq makes one new task of a group
+//	Key                           of this package: the key for order and limits
 //
 // Only TaskID and Unique cost a request to Redis. If it does not answer within 500 ms, they are
 // compared with the owed recorded tasks alone.
@@ -92,6 +93,9 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 	r := &recorded{
 		ID: info.ID, Type: info.Type, MaxRetry: info.MaxRetry, Timeout: info.Timeout, Deadline: info.Deadline, Retention: info.Retention,
 	}
+	if r.Key, err = o.keyOf(info.Queue, task, opts); err != nil {
+		return nil, nil, err
+	}
 	if info.State == asynq.TaskStateScheduled {
 		r.ProcessAt = o.processAt(info, task, opts)
 	}
@@ -114,6 +118,7 @@ func digest(parts ...string) string {
 type recorded struct {
 	ID        string        `json:"id"`
 	Type      string        `json:"type"`
+	Key       string        `json:"key,omitempty"`
 	MaxRetry  int           `json:"max_retry"`
 	Timeout   time.Duration `json:"timeout,omitempty"`
 	Deadline  time.Time     `json:"deadline,omitzero"`

@@ -1,0 +1,87 @@
+package asynq
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
+)
+
+// Key is an option that gives a task its key for order and for limits per key. The queue needs an
+// entry in OutboxOptions.Flows. The key of a task without this option is its type.
+//
+// asynq.Client ignores the option, so its tasks have no order and no limits.
+func Key(key string) asynq.Option { return keyOption(key) }
+
+type keyOption string
+
+// keyOptionType is far from the types of Asynq, which count from 0.
+const keyOptionType asynq.OptionType = -1
+
+func (k keyOption) String() string       { return fmt.Sprintf("Key(%q)", string(k)) }
+func (keyOption) Type() asynq.OptionType { return keyOptionType }
+func (k keyOption) Value() any           { return string(k) }
+
+// keyOf returns the Key of a task, or "" if it has none.
+func (o *Outbox) keyOf(queue string, task *asynq.Task, opts []asynq.Option) (string, error) {
+	key, found := lastKey(task, opts)
+	switch {
+	case !found:
+		return "", nil
+	case key == "":
+		return "", fmt.Errorf("asynq: task %s has an empty Key: give it a value, or remove the option", task.Type())
+	case o.store.Info().Registry.Receiver(nameOf(queue)).Flow == nil:
+		return "", fmt.Errorf("asynq: task %s has a Key, and queue %q has no order or limits: add it to OutboxOptions.Flows", task.Type(), queue)
+	}
+	return key, nil
+}
+
+// lastKey also reads the options of NewTask, which Asynq does not export. As in Asynq, those of Enqueue win.
+func lastKey(task *asynq.Task, opts []asynq.Option) (key string, found bool) {
+	for _, opt := range slices.Backward(opts) {
+		if key, ok := opt.(keyOption); ok {
+			return string(key), true
+		}
+	}
+	own := reflect.ValueOf(task).Elem().FieldByName("opts")
+	for i := 0; own.Kind() == reflect.Slice && i < own.Len(); i++ {
+		if opt := own.Index(i).Elem(); opt.IsValid() && opt.Type() == reflect.TypeFor[keyOption]() {
+			key, found = opt.String(), true
+		}
+	}
+	return key, found
+}
+
+// checkFlows runs before a queue is declared, because a registry keeps its errors.
+func checkFlows(reg *waybill.Registry, queues []string, flows map[string]waybill.Flow) error {
+	for _, queue := range slices.Sorted(maps.Keys(flows)) {
+		if err := checkFlow(reg, queues, queue, flows[queue]); err != nil {
+			return fmt.Errorf("asynq: the Flow of queue %q: %w", queue, err)
+		}
+	}
+	return nil
+}
+
+func checkFlow(reg *waybill.Registry, queues []string, queue string, f waybill.Flow) error {
+	const name = "probe"
+	probe := waybill.NewRegistry()
+	probe.Add(waybill.Receiver{Key: name, Event: name, Targets: targetOf, Run: runCall, Options: waybill.Options{Flow: &f}})
+	switch declared := reg.Receiver(nameOf(queue)); {
+	case !slices.Contains(queues, queue):
+		return errors.New("the queue is not served: correct its name, or add it to the Queues of NewOutbox")
+	case f.Key != nil:
+		return errors.New("a task gets its key from the option Key: remove Flow.Key")
+	case probe.Err() != nil:
+		return errors.New(strings.TrimPrefix(probe.Err().Error(), `receiver "`+name+`": `))
+	case declared != nil && flow.Declared(declared) != flow.Declared(probe.Receiver(name)):
+		return errors.New("another Outbox of this store has none, or another one: give both the same")
+	}
+	return nil
+}
