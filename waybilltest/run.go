@@ -10,7 +10,7 @@ import (
 )
 
 // Run runs one receiver with an event and returns its error. It needs no database. Pass a
-// target if the receiver has targets.
+// target if the receiver has targets. With a Flow.Key, the target is the key of the event.
 //
 // The event is encoded and decoded, like in a database. It may be any value that can be
 // fired. Use Deliver for receivers that need a store or a transaction.
@@ -20,17 +20,24 @@ func Run(t testing.TB, reg *waybill.Registry, key string, event any, target ...s
 		t.Fatalf("run %s: %v", key, err)
 	}
 	receiver := reg.Receiver(key)
+	keyed := receiver != nil && receiver.Flow != nil && receiver.Flow.Key != nil
 	switch {
 	case receiver == nil:
 		t.Fatalf("run %s: no receiver has this key", key)
 	case receiver.RunTx != nil:
 		t.Fatalf("run %s: the receiver needs a transaction: fire the event and call Deliver", key)
-	case len(target) > 1 || len(target) == 1 && receiver.Targets == nil || len(target) == 0 && receiver.Targets != nil:
+	case len(target) > 1 || (len(target) == 1) != (receiver.Targets != nil && !keyed):
 		t.Fatalf("run %s: got %d targets: pass one if the receiver is declared with targets, else none", key, len(target))
 	}
 	plan, err := reg.Plan(waybill.Suppress(t.Context(), "a test runs one receiver"), event)
 	if err == nil {
 		err = receiver.Accepts(plan.Event)
+	}
+	if err == nil && keyed {
+		var found []waybill.Target
+		if found, err = receiver.Targets(t.Context(), plan.Event); err == nil {
+			target = []string{found[0].Name}
+		}
 	}
 	if err != nil {
 		t.Fatalf("run %s: %v", key, err)
