@@ -25,6 +25,7 @@ type Registry struct {
 	byKey      map[string]*Receiver
 	lanes      map[string]LaneOptions // as declared by AddLane
 	retentions map[string]retention   // by the name of the event
+	schedules  []Schedule
 	errs       []error
 }
 

@@ -3,6 +3,7 @@
 //	migrate                                       create the tables
 //	run, relay, worker                            deliver
 //	status, running, processes, lanes, receivers  show the state, and what is wrong
+//	schedules                                     show their last and next times
 //	errors, list, show                            explain deliveries
 //	retry, replay, cancel, pause, resume, prune   change them
 //	fire, health, size, simulate, demo, version   for tests and planning
@@ -93,7 +94,7 @@ func newApp(name string, reg *waybill.Registry, own ...Command) *app {
 	a.root.AddCommand(
 		a.migrateCommand(), a.runCommand(), a.relayCommand(), a.workerCommand(),
 		a.statusCommand(), a.processesCommand(), a.receiversCommand(), a.lanesCommand(), a.pauseCommand(), a.resumeCommand(),
-		a.listCommand(), a.showCommand(), a.errorsCommand(), a.runningCommand(),
+		a.listCommand(), a.showCommand(), a.errorsCommand(), a.runningCommand(), a.schedulesCommand(),
 		a.retryCommand(), a.replayCommand(), a.cancelCommand(), a.pruneCommand(),
 		a.fireCommand(), a.sizeCommand(), a.simulateCommand(), a.uiCommand(), a.demoCommand(), healthCommand(), versionCommand(),
 	)

@@ -61,6 +61,8 @@ const filledReceivers = `receivers:
 - {key: works, event: order.placed, exec: {command: ['true']}}
 - {key: fails, event: order.placed, max_attempts: 1, exec: {command: ['false']}}
 - {key: waits, event: order.placed, lane: mail, exec: {command: ['true']}}
+schedules:
+- {name: rare, every: 36500d, event: report.due}
 `
 
 // eventWithAllKeys is a line for fire --file.
@@ -128,6 +130,7 @@ func TestCompatibleJSON(t *testing.T) {
 		{"list", "", []store.Delivery{}},
 		{"errors", "", []ops.Cause{}},
 		{"running", "", ops.Slots{}},
+		{"schedules", "", []ops.Schedule{}},
 		{"show delivery", "1", ops.DeliveryDetails{}},
 		{"show event", "1", ops.EventDetails{}},
 		{"show --payload", "id=1", []ops.EventDetails{}},

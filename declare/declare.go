@@ -56,6 +56,13 @@
 //	    delete: succeeded             # or settled; without it, keep deletes only the payload
 //	    keep: 1h
 //
+//	schedules:                        # optional; see docs/schedules.md
+//	  - name: stock.nightly
+//	    cron: CRON_TZ=Europe/Berlin 30 2 * * *   # or every: 15m
+//	    event: stock.counted
+//	    payload: {full: true}         # defaults to the schedule's name and time
+//	    version: 1                    # of the payload
+//
 // The fields are described in waybill.Options, waybill.Flow, waybill.LaneOptions, waybill.EventOptions,
 // httpreceiver.Config and execreceiver.Config. docs/values.md has the forms of durations, rates, numbers and booleans.
 //
@@ -129,6 +136,9 @@ func LoadWith(reg *waybill.Registry, path string, opts Options) error {
 	for _, r := range f.retentions {
 		reg.SetRetention(r.event, r.keep, r.when)
 	}
+	for _, s := range f.schedules {
+		s.declare(reg)
+	}
 	return reg.Err()
 }
 
@@ -146,6 +156,7 @@ type file struct {
 
 	renames    []rename
 	retentions []retention
+	schedules  []schedule
 }
 
 type mistake struct {
@@ -190,9 +201,10 @@ func (f *file) read(data []byte) (lanes []string, receivers []waybill.Receiver) 
 	if section := top.take("events"); section != nil {
 		f.readEvents(f.section(section, "events: "))
 	}
+	f.readSchedules(top)
 	top.finish()
 	switch {
-	case list == nil && len(f.mistakes) == 0:
+	case list == nil && len(f.mistakes)+len(f.schedules) == 0:
 		f.fail(root.Line, "the file declares no receivers: begin it with receivers: and a list")
 	case list == nil:
 	case list.Kind != yaml.SequenceNode:

@@ -39,6 +39,11 @@ func limitTrials(t *testing.T) map[string]func(n int) error {
 		})
 		return errors.Join(reg.Err(), errorOf(reg.Plan(t.Context(), event)))
 	}
+	every := func(name, spec string) error {
+		reg := waybill.NewRegistry()
+		waybill.Every(reg, name, spec, func(time.Time) waybill.Event { return event })
+		return reg.Err()
+	}
 	load := func(text, refusal string) error {
 		path := filepath.Join(t.TempDir(), "receivers.yaml")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -70,6 +75,8 @@ func limitTrials(t *testing.T) map[string]func(n int) error {
 		"unique keys of a delivery": func(n int) error {
 			return add("a", waybill.Options{}, waybill.Target{Name: "a", UniqueKeys: make([]string, n)})
 		},
+		"schedule name":                         func(n int) error { return every(text(n), "@daily") },
+		"spec of a schedule":                    func(n int) error { return every("a", strings.Repeat("0", n-8)+" * * * *") },
 		"nesting of a receivers file":           func(n int) error { return load(nested(n), "max depth") },
 		"reported mistakes of a receivers file": func(n int) error { return load("receivers:\n"+strings.Repeat("- a\n", n), "correct these first") },
 	}

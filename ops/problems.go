@@ -46,6 +46,7 @@ const (
 //	                     for 10 minutes for any other reason
 //	fallback             the first queue does not work, so relays use the other one
 //	failed               deliveries failed for good in the last day
+//	schedule_failing     relays fail to fire a schedule for 30 seconds, or to start it
 //	missed               recent events have no delivery for a declared receiver
 //	quiet                no delivery came for an hour, unlike in the last 3 days and a week ago
 //	lease_too_short      a tenth of the messages come after their lease has expired
@@ -69,8 +70,8 @@ type Problem struct {
 
 // kinds are in the order of their urgency.
 var kinds = []string{
-	"queue_down", "no_relay", "no_worker", "crashing", "undeclared", "failing", "slots_held", "throttled", "late", "fallback", "failed", "missed",
-	"quiet", "lease_too_short", "paused", "different_receivers", "foreign_messages", "polling", "old_transaction",
+	"queue_down", "no_relay", "no_worker", "crashing", "undeclared", "failing", "slots_held", "throttled", "late", "fallback", "failed",
+	"schedule_failing", "missed", "quiet", "lease_too_short", "paused", "different_receivers", "foreign_messages", "polling", "old_transaction",
 }
 
 // findProblems looks for problems that the state shows. A receiver belongs to the first one
@@ -96,7 +97,7 @@ func (r *Report) findProblems(ctx context.Context, st store.Store) error {
 	r.findForeignMessages()
 	r.findPolling()
 	r.findOldTransaction()
-	return nil
+	return r.findFailingSchedules(ctx, st)
 }
 
 // add adds a problem with the lines of its text. It leaves out empty ones.

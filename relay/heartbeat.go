@@ -32,6 +32,7 @@ func (r *Relay) process() store.Process {
 			state.Renamed[receiver.Key] = key
 		}
 	}
+	state.Schedules, state.ScheduleErrors = r.schedules.State()
 	return store.Process{ID: r.id, Kind: "relay", Lanes: []string{r.config.Lane}, Queue: &state}
 }
 

@@ -5,7 +5,7 @@
 // cannot run. transaction.go combines these steps for a queue in the store's database.
 // window.go decides how many rows may wait in the queue, and wait.go when to look again.
 // resend.go enqueues messages again that a queue has lost. maintain.go deletes old events.
-// shared.go lets the relays of one process poll together.
+// shared.go lets the relays of one process poll together. schedule.go fires the schedules.
 package relay
 
 import (
@@ -24,6 +24,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/heartbeat"
+	"github.com/waybill-go/waybill/internal/schedule"
 	"github.com/waybill-go/waybill/internal/window"
 	"github.com/waybill-go/waybill/store"
 )
@@ -88,6 +89,7 @@ type Relay struct {
 	mixed  bool          // the queue also has the program's own tasks
 	log    *slog.Logger
 
+	schedules *schedule.Runner
 	shared    *shared // nil outside Run
 	lane      laneState
 	window    *window.Window // nil outside Run, and for a queue that limits its room itself
@@ -143,6 +145,7 @@ func New(config Config) (*Relay, error) {
 		r.lease = min(r.lease, limitedLease)
 	}
 	r.log = config.Logger.With("relay", r.id, "lane", config.Lane)
+	r.schedules = schedule.NewRunner(r.store, config.Logger.With("relay", r.id))
 	return r, nil
 }
 
@@ -167,10 +170,11 @@ func (r *Relay) Run(ctx context.Context) error {
 	return nil
 }
 
-// Once moves what is due now, at most limit rows (0 is all), and returns how many. Then it
+// Once fires due schedules, moves at most limit due rows (0 is all), and returns how many. Then it
 // deletes old events. It is for cron jobs and tests. It must not be called during Run.
 func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
 	r.lane = laneState{}
+	r.schedules.Once(ctx)
 	before := r.enqueued
 	for claimed := 0; ctx.Err() == nil; {
 		batch := r.config.BatchSize
@@ -237,6 +241,7 @@ func (r *Relay) start(ctx context.Context) (stop func()) {
 	var background sync.WaitGroup
 	background.Go(func() { r.listen(ctx) })
 	background.Go(func() { r.maintain(ctx) })
+	r.startSchedules(ctx, &background)
 	if switches {
 		background.Go(func() { queue.Watch(ctx, r.queue, r.noteSwitch) })
 		background.Go(func() { r.followWorkers(ctx) })

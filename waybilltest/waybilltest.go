@@ -121,14 +121,19 @@ func Fired[T any](t testing.TB, st store.Store) []T {
 
 // Advance moves the store's clock forward, so that retries and later deliveries become due.
 // Between calls the clock also follows the machine's, but this never makes a retry due.
+//
+// Advance fires the latest time of each schedule that it passes, as after an outage.
 func Advance(t testing.TB, st store.Store, d time.Duration) {
 	t.Helper()
 	if d < 0 {
 		t.Fatalf("advance by %s: the clock only moves forward", d)
 	}
-	if err := clockOf(t, st).move(t.Context(), st, d); err != nil {
+	c := clockOf(t, st)
+	c.fireSchedules(t, st) // starts the new ones
+	if err := c.move(t.Context(), st, d); err != nil {
 		t.Fatal(err)
 	}
+	c.fireSchedules(t, st)
 }
 
 // clocks has the *clock of each store.
@@ -137,6 +142,7 @@ var clocks sync.Map
 // clock is the stopped clock of a store.
 type clock struct {
 	set   func(time.Time)
+	began time.Time
 	now   time.Time
 	ahead *atomic.Int64 // of the machine's clock
 }
@@ -145,6 +151,7 @@ func addClock(t testing.TB, st store.Store, set func(time.Time)) {
 	state, remove := testhook.Add(st, newLogger(t))
 	t.Cleanup(remove)
 	c := &clock{set: set, now: time.Now(), ahead: &state.Ahead}
+	c.began = c.now
 	set(c.now)
 	clocks.Store(st, c)
 	t.Cleanup(func() { clocks.Delete(st) })

@@ -944,6 +944,9 @@ components:
               fallback:
                   description: Fallback is why messages go to the second queue.
                   type: string
+              flow:
+                  description: Flow reports that the relay applies order and limits. Earlier releases ignore them.
+                  type: boolean
               foreign:
                   description: Foreign are the lanes in which a worker found messages of another program. Workers set only this and Fallback.
                   type: array
@@ -962,6 +965,15 @@ components:
                       type: string
               renamed:
                   description: Renamed has the current key for each former key among Receivers.
+                  type: object
+                  additionalProperties:
+                      type: string
+              schedule_errors:
+                  type: object
+                  additionalProperties:
+                      type: string
+              schedules:
+                  description: Schedules has the spec of each schedule that the relay fires, and ScheduleErrors why some fail.
                   type: object
                   additionalProperties:
                       type: string

@@ -196,6 +196,9 @@ func (o *Outbox) run(ctx context.Context) error {
 		}
 		parts = append(parts, r)
 	}
+	if err := o.checkSchedules(ctx); err != nil {
+		return err
+	}
 	if !o.awaitHandler(ctx) {
 		return nil
 	}

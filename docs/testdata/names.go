@@ -79,6 +79,7 @@ func checkOutCart(context.Context) error
 func handleReceipt(context.Context, *hibiken.Task) error
 func sendReceipt(context.Context, OrderPlaced) error
 func sendReminder(context.Context, OrderPlaced) error
+func sendReport(context.Context, time.Time) error
 func sendWebhook(ctx context.Context, event OrderPlaced, target string) error
 func subscribers(context.Context, OrderPlaced) ([]waybill.Target, error)
 func newMux() *hibiken.ServeMux

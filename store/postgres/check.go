@@ -32,6 +32,9 @@ func (o *operations) Check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := o.checkSchedules(format); err != nil {
+		return err
+	}
 	if first := o.format.Swap(int64(format)) == 0; first && format < schema.Serializable && found.isolation == "serializable" {
 		o.logger.WarnContext(ctx, serializableAdvice, "schema", o.namespace, "format", format)
 	}

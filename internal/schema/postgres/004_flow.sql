@@ -48,9 +48,13 @@ CREATE TABLE IF NOT EXISTS waybill.flow_lock (
 
 -- One row for each schedule. The transaction that fires a time also advances fired_for.
 CREATE TABLE IF NOT EXISTS waybill.schedule (
-    name      text        PRIMARY KEY,
-    spec      text        NOT NULL,
-    fired_for timestamptz NOT NULL
+    name           text        PRIMARY KEY,
+    version        bigint      NOT NULL, -- counts the writes; a write must match it
+    fired_for      timestamptz,
+    spec           text        NOT NULL, -- of the process that started last
+    next_at        timestamptz NOT NULL, -- its first time that has not fired
+    former_spec    text        NOT NULL, -- two releases can alternate
+    former_next_at timestamptz
 );
 
 -- Roles get the rights that they have for deliveries, so programs with narrow grants keep working.

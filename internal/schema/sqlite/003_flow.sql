@@ -39,9 +39,13 @@ CREATE INDEX IF NOT EXISTS waybill_flow_note_order ON waybill_flow_note (receive
 
 -- One row for each schedule. The transaction that fires a time also advances fired_for.
 CREATE TABLE IF NOT EXISTS waybill_schedule (
-    name      TEXT    PRIMARY KEY,
-    spec      TEXT    NOT NULL,
-    fired_for INTEGER NOT NULL
+    name           TEXT    PRIMARY KEY,
+    version        INTEGER NOT NULL, -- counts the writes; a write must match it
+    fired_for      INTEGER,
+    spec           TEXT    NOT NULL, -- of the process that started last
+    next_at        INTEGER NOT NULL, -- its first time that has not fired
+    former_spec    TEXT    NOT NULL, -- two releases can alternate
+    former_next_at INTEGER
 ) STRICT;
 
 INSERT INTO waybill_schema SELECT 5 EXCEPT SELECT version FROM waybill_schema;

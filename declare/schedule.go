@@ -1,0 +1,162 @@
+package declare
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/cronspec"
+)
+
+// schedule fires an event at fixed times. Without a payload, the event gets its name and the time.
+type schedule struct {
+	name, spec string
+	event      waybill.Event
+}
+
+func (s schedule) declare(reg *waybill.Registry) {
+	waybill.Every(reg, s.name, s.spec, func(at time.Time) waybill.Event {
+		event := s.event
+		if event.Payload == nil {
+			event.Payload = fmt.Appendf(nil, `{"schedule":%s,"at":%q}`, jsonText(s.name), at.Format(time.RFC3339))
+		}
+		return event
+	})
+}
+
+func (f *file) readSchedules(top *section) {
+	list := top.take("schedules")
+	if list == nil {
+		return
+	}
+	if list.Kind != yaml.SequenceNode {
+		top.fail("schedules", "this is not a list: begin each schedule with a dash")
+		return
+	}
+	lines, declared := map[string]int{}, f.reg.Schedules()
+	for i, item := range list.Content {
+		if f.hasEnough() {
+			break
+		}
+		s := f.section(resolve(item), fmt.Sprintf("schedule %d: ", i+1))
+		if s.node == nil {
+			continue
+		}
+		if name := s.fields["name"].value; name != nil && name.Value != "" {
+			s.path = fmt.Sprintf("schedule %.60q: ", name.Value)
+		}
+		own := s.schedule()
+		line, used := lines[own.name]
+		switch {
+		case own.name == "":
+			continue
+		case used:
+			s.fail("name", "line %d has the same name: every schedule needs its own", line)
+		case slices.ContainsFunc(declared, func(other waybill.Schedule) bool { return other.Name == own.name }):
+			s.fail("name", "the program already declares a schedule with this name: use another name, or load the file only once")
+		}
+		lines[own.name] = s.fields["name"].line
+		f.schedules = append(f.schedules, own)
+	}
+}
+
+func (s *section) schedule() schedule {
+	own := schedule{name: s.required("name", "name the schedule"), spec: s.spec()}
+	own.event = waybill.Event{Name: s.required("event", "name the event that the schedule fires"), Version: s.count("version")}
+	if node := s.take("payload"); node != nil {
+		own.event.Payload = s.appendJSON(nil, node)
+		if strings.HasPrefix(node.Value, "{") {
+			s.warn(takenLiterally, "payload", "the payload is one text: remove its quotes to get an object")
+		}
+	}
+	s.finish()
+
+	// Check each field alone, so that each error has the line of its field.
+	if own.name != "" {
+		probe := waybill.NewRegistry()
+		schedule{name: own.name, spec: "@daily"}.declare(probe)
+		s.failWith("name", probe.Err())
+	}
+	if strings.Contains(own.event.Name, "*") {
+		s.fail("event", "this is a pattern: name one event")
+	}
+	s.checkEvent("event", waybill.Event{Name: own.event.Name})
+	s.checkEvent("version", waybill.Event{Version: own.event.Version})
+	s.checkEvent("payload", waybill.Event{Payload: own.event.Payload})
+	return own
+}
+
+// spec reads cron or every.
+func (s *section) spec() string {
+	name, text := "cron", s.text("cron")
+	if every := s.duration("every"); every > 0 {
+		name, text = "every", "@every "+every.String()
+	}
+	switch {
+	case s.has("cron") && s.has("every"):
+		s.fail("every", "a schedule has cron or every: remove one of them")
+	case !s.has("cron") && !s.has("every"):
+		s.fail("cron", "this field is missing: give a line such as '0 6 * * *', or an interval in every")
+	case text != "":
+		if _, err := cronspec.Parse(text); err != nil {
+			s.fail(name, "%v", err)
+		}
+	}
+	return text
+}
+
+// checkEvent reports why Fire would refuse an event with only this field.
+func (s *section) checkEvent(name string, event waybill.Event) {
+	event.Name = cmp.Or(strings.ReplaceAll(event.Name, "*", ""), "probe")
+	if event.Payload == nil {
+		event.Payload = []byte("{}")
+	}
+	if _, err := waybill.NewRegistry().Plan(context.Background(), event); err != nil {
+		s.fail(name, "%v", errors.Unwrap(err))
+	}
+}
+
+// appendJSON converts a part of a payload. It keeps the order of fields and the digits of numbers.
+func (s *section) appendJSON(out []byte, node *yaml.Node) []byte {
+	switch node = resolve(node); node.Kind {
+	case yaml.MappingNode:
+		fields := s.section(node, s.path+"payload.")
+		out = append(out, '{')
+		for _, name := range fields.names {
+			out = append(append(out, jsonText(name)...), ':')
+			out = append(s.appendJSON(out, fields.fields[name].value), ',')
+		}
+		return append(bytes.TrimSuffix(out, []byte(",")), '}')
+	case yaml.SequenceNode:
+		out = append(out, '[')
+		for _, item := range node.Content {
+			out = append(s.appendJSON(out, item), ',')
+		}
+		return append(bytes.TrimSuffix(out, []byte(",")), ']')
+	}
+	switch node.ShortTag() {
+	case "!!null":
+		return append(out, "null"...)
+	case "!!bool", "!!int", "!!float":
+		if text := strings.ToLower(node.Value); json.Valid([]byte(text)) {
+			return append(out, text...)
+		}
+		s.file.fail(node.Line, "%spayload: %s is not a number of JSON: write it as one, or put it into quotes", s.path, quote(node.Value))
+	}
+	s.warnOfReferences("payload", node.Value)
+	return append(out, jsonText(node.Value)...)
+}
+
+func jsonText(text string) []byte {
+	encoded, _ := json.Marshal(text) // cannot fail on a string
+	return encoded
+}

@@ -1,0 +1,87 @@
+package declare_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/waybill-go/waybill"
+)
+
+func TestSchedules(t *testing.T) {
+	t.Parallel()
+	reg, err := load(t, `x-shop: &shop {shop: berlin}
+schedules:
+  - {name: report.daily, cron: "CRON_TZ=UTC 0 6 * * *", event: report.due}
+  - name: sync
+    every: 1d
+    event: sync.due
+    version: 2
+    payload:
+      z: [1.50, -12345678901234567890, True, ~, '007', 2027-01-01, {}, []]
+      <<: *shop
+`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, s := range reg.Schedules() {
+		event := s.Event(time.Date(2027, 1, 1, 6, 0, 0, 0, time.UTC)).(waybill.Event)
+		got = append(got, fmt.Sprintf("%s, %s, %s %d %s", s.Name, s.Spec, event.Name, event.Version, event.Payload))
+	}
+	want := []string{
+		`report.daily, CRON_TZ=UTC 0 6 * * *, report.due 0 {"schedule":"report.daily","at":"2027-01-01T06:00:00Z"}`,
+		`sync, @every 24h, sync.due 2 {"z":[1.50,-12345678901234567890,true,null,"007","2027-01-01",{},[]],"shop":"berlin"}`,
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("schedules (-want +got):\n%s", diff)
+	}
+}
+
+func TestMistakesOfSchedules(t *testing.T) {
+	t.Parallel()
+	reg, err := load(t, `schedules:
+  - name: a
+    cron: 0 0 30 2 *
+    event: report.*
+  - name: a
+    every: 500ms
+    event: ' x'
+    paylod: 1
+  - event: x
+    cron: '@daily'
+    every: 1h
+    version: 3000000000
+  - name: ' b'
+    payload:
+      size: 0x1F
+      size: 2
+  - daily
+  - {name: c, event: x, cron: CRON_TZ=Local @daily}
+  - {name: good, event: x, every: 1h}
+`)
+	want := `r.yaml:3: schedule "a": cron: this date never occurs: correct the day or the month
+r.yaml:4: schedule "a": event: this is a pattern: name one event
+r.yaml:5: schedule "a": name: line 2 has the same name: every schedule needs its own
+r.yaml:6: schedule "a": every: an interval of 500ms is not possible: use whole seconds, and at least 1s
+r.yaml:7: schedule "a": event: the event name " x" begins or ends with white space
+r.yaml:8: schedule "a": paylod: unknown field: did you mean payload?
+r.yaml:9: schedule 3: name: this field is missing: name the schedule
+r.yaml:11: schedule 3: every: a schedule has cron or every: remove one of them
+r.yaml:12: schedule 3: version: version 3000000000 is not between 1 and 2147483647
+r.yaml:13: schedule " b": cron: this field is missing: give a line such as '0 6 * * *', or an interval in every
+r.yaml:13: schedule " b": event: this field is missing: name the event that the schedule fires
+r.yaml:13: schedule " b": name: the name " b" begins or ends with white space
+r.yaml:15: schedule " b": payload: 0x1F is not a number of JSON: write it as one, or put it into quotes
+r.yaml:16: schedule " b": payload.size: line 15 has the same field: remove one
+r.yaml:17: schedule 5: this has no fields: write each as name: value
+r.yaml:18: schedule "c": cron: name the time zone, as in CRON_TZ=Europe/Berlin, because machines can have different ones`
+	if diff := cmp.Diff(want, fmt.Sprint(err)); diff != "" {
+		t.Errorf("mistakes (-want +got):\n%s", diff)
+	}
+	if len(reg.Schedules()) > 0 {
+		t.Error("a file with mistakes has added a schedule")
+	}
+}

@@ -1,0 +1,49 @@
+package docs_test
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+	"time"
+	_ "time/tzdata"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/waybilltest"
+)
+
+func schedulesExample(sendReport func(context.Context, time.Time) error) *waybill.Registry {
+	type ReportDue struct{ Day time.Time }
+
+	reg := waybill.NewRegistry()
+	waybill.Declare[ReportDue](reg, "report.due")
+	waybill.Every(reg, "report.daily", "CRON_TZ=Europe/Berlin 0 6 * * *", func(at time.Time) ReportDue {
+		return ReportDue{Day: at}
+	})
+	waybill.On(reg, "report.mail", func(ctx context.Context, due ReportDue) error {
+		return sendReport(ctx, due.Day)
+	})
+	return reg
+}
+
+func TestExampleOfSchedules(t *testing.T) {
+	t.Parallel()
+	source, err := os.ReadFile("schedules_test.go")
+	block := goBlock.FindStringSubmatch(pages(t)["schedules.md"])[1]
+	if err != nil || !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), block) {
+		t.Fatalf("the example of schedules.md differs from the one that runs here: %v", err)
+	}
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sent []string
+	st := waybilltest.SQLite(t, schedulesExample(func(_ context.Context, day time.Time) error {
+		sent = append(sent, day.In(berlin).Format(time.TimeOnly))
+		return nil
+	}))
+	waybilltest.Advance(t, st, 48*time.Hour)
+	if waybilltest.Deliver(t, st); len(sent) != 1 || sent[0] != "06:00:00" {
+		t.Errorf("sent reports for %v, want one for 06:00", sent)
+	}
+}

@@ -1,0 +1,99 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/schedule"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Schedule is the state of a schedule.
+type Schedule struct {
+	Name string `json:"name"`
+	Spec string `json:"spec"`
+	// OtherSpec is set while running relays declare two specs. The times of both fire.
+	OtherSpec string    `json:"other_spec,omitempty"`
+	Last      time.Time `json:"last,omitzero"` // the latest time that has fired
+	// Next is the first time that has not fired. It is zero until a relay has started the schedule.
+	Next    time.Time `json:"next,omitzero"`
+	Overdue float64   `json:"overdue_seconds,omitempty"` // since Next, if that is at least 30 seconds ago
+	Relays  int       `json:"relays"`                    // running processes that fire it
+	Error   string    `json:"error,omitempty"`           // why one of them fails to
+}
+
+// Schedules returns the schedules of the store, of running relays and of this program, by name.
+func Schedules(ctx context.Context, st store.Store) ([]Schedule, error) {
+	r, err := readReport(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	return r.schedules(ctx, st)
+}
+
+func (r *Report) schedules(ctx context.Context, st store.Store) ([]Schedule, error) {
+	rows, err := schedule.Rows(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	byName := map[string]Schedule{}
+	for _, declared := range r.registry.Schedules() {
+		byName[declared.Name] = Schedule{Name: declared.Name, Spec: declared.Spec}
+	}
+	running := map[[2]string]bool{} // by name and spec
+	for _, process := range r.Processes {
+		if process.Queue == nil {
+			continue
+		}
+		for name, spec := range process.Queue.Schedules {
+			s := byName[name]
+			byName[name] = Schedule{Name: name, Spec: spec, Relays: s.Relays + 1, Error: cmp.Or(s.Error, process.Queue.ScheduleErrors[name])}
+			running[[2]string{name, spec}] = true
+		}
+	}
+	for _, row := range rows {
+		s := byName[row.Name]
+		s.Name, s.Spec, s.Last, s.Next = row.Name, row.Current.Spec, row.FiredFor, row.Current.Next
+		switch former := row.Former; {
+		case !running[[2]string{row.Name, former.Spec}]:
+		case running[[2]string{row.Name, s.Spec}]:
+			s.OtherSpec, s.Next = former.Spec, earliest(s.Next, former.Next)
+		default: // the newer release has been withdrawn
+			s.Spec, s.Next = former.Spec, former.Next
+		}
+		if overdue := r.At.Sub(s.Next); overdue >= restart {
+			s.Overdue = overdue.Seconds()
+		}
+		byName[row.Name] = s
+	}
+	all := slices.AppendSeq([]Schedule{}, maps.Values(byName))
+	slices.SortFunc(all, func(a, b Schedule) int { return cmp.Compare(a.Name, b.Name) })
+	return all, nil
+}
+
+// findFailingSchedules reads the table only if a relay reports an error.
+func (r *Report) findFailingSchedules(ctx context.Context, st store.Store) error {
+	if !slices.ContainsFunc(r.Processes, func(p Process) bool { return p.Queue != nil && len(p.Queue.ScheduleErrors) > 0 }) {
+		return nil
+	}
+	all, err := r.schedules(ctx, st)
+	failing := slices.DeleteFunc(all, func(s Schedule) bool { return s.Error == "" || s.Overdue == 0 && !s.Next.IsZero() })
+	if len(failing) == 0 {
+		return err
+	}
+	first := failing[0]
+	text := fmt.Sprintf("the schedule %s cannot start", first.Name)
+	if !first.Next.IsZero() {
+		text = fmt.Sprintf("the schedule %s is due since %s, and does not fire", first.Name, r.clock(first.Next))
+	}
+	if len(failing) > 1 {
+		text += "; " + counted(int64(len(failing)-1), "more fails", "more fail")
+	}
+	r.add(Problem{Kind: "schedule_failing", Since: first.Next, Fix: "bridge schedules"},
+		text, Brief(first.Error), "remove the cause, and the latest time fires within about a minute:")
+	return nil
+}

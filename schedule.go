@@ -1,0 +1,76 @@
+package waybill
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/cronspec"
+)
+
+// Every declares a schedule. Relays fire one event for each of its times, however many of them run.
+// After an outage only the latest time fires. The name identifies the schedule in the database.
+//
+//	"0 6 * * 1-5"                      minute, hour, day of the month, month, day of the week; in UTC
+//	"CRON_TZ=Europe/Berlin 0 6 * * *"  in a time zone
+//	"@daily"                           also @hourly, @weekly, @monthly and @yearly
+//	"@every 90s"                       an interval
+//
+// The function event returns what Fire accepts. It gets the scheduled time in UTC, which is also the
+// default of OccurredAt. It must have no side effects, because several processes can call it for one time.
+func Every[T any](reg *Registry, name, spec string, event func(at time.Time) T) {
+	schedule := Schedule{Name: name, Spec: spec}
+	if event != nil {
+		schedule.Event = func(at time.Time) any { return event(at) }
+	}
+	reg.mu.Lock()
+	defer reg.mu.Unlock()
+	if err := reg.addSchedule(schedule, reflect.TypeFor[T]()); err != nil {
+		reg.fail(fmt.Errorf("schedule %.255q: %w", name, err))
+	}
+}
+
+// Schedule is what Every has declared.
+type Schedule struct {
+	Name  string
+	Spec  string
+	Event func(at time.Time) any
+}
+
+// Schedules returns the schedules, in the order of their declaration.
+func (r *Registry) Schedules() []Schedule {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return slices.Clone(r.schedules)
+}
+
+func (r *Registry) addSchedule(schedule Schedule, fires reflect.Type) error {
+	if err := checkName("name", schedule.Name); err != nil {
+		return err
+	}
+	spec, err := cronspec.Parse(schedule.Spec)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%.80q: %w", schedule.Spec, err)
+	case schedule.Event == nil:
+		return errors.New("the function is nil: pass one that returns the event")
+	case !r.canFire(fires):
+		return fmt.Errorf("%s is not a declared event: call waybill.Declare first", fires)
+	case slices.ContainsFunc(r.schedules, func(other Schedule) bool { return other.Name == schedule.Name }):
+		return errors.New("the name is used twice: every schedule needs its own")
+	}
+	schedule.Spec = spec.String()
+	r.schedules = append(r.schedules, schedule)
+	return nil
+}
+
+// canFire reports whether Fire can accept a value of the type.
+func (r *Registry) canFire(t reflect.Type) bool {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	_, declared := r.types[t]
+	return declared || t.Kind() == reflect.Interface || t == reflect.TypeFor[Event]() || t == reflect.TypeFor[Envelope]()
+}
