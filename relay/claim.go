@@ -11,7 +11,8 @@ import (
 // Expired rows are looked for once per poll interval. With an error it also returns the
 // rows that it has claimed.
 func (r *Relay) claim(ctx context.Context, from store.Store, room int) (rows []store.Claimed, err error) {
-	request := store.ClaimRequest{Relay: r.id, Receivers: r.lane.receivers, Limit: room, Lease: r.lease}
+	request := store.ClaimRequest{Relay: r.id, Receivers: r.lane.receivers, Limit: room, Lease: r.lease, Slots: r.slots(), Again: r.lane.again.add}
+	r.lane.again, r.lane.newLimits = nextClaim{}, false
 	claim := func(request store.ClaimRequest) error {
 		claimed, err := from.Claim(ctx, request)
 		if err != nil {
@@ -39,3 +40,18 @@ func (r *Relay) claim(ctx context.Context, from store.Store, room int) (rows []s
 	err = claim(request)
 	return rows, err
 }
+
+// nextClaim is when order and limits let the relay claim more rows.
+type nextClaim struct {
+	now bool
+	at  time.Time // zero if the store has named no time
+}
+
+func (n *nextClaim) add(after time.Duration) {
+	if at := time.Now().Add(after); n.at.IsZero() || at.Before(n.at) {
+		n.at = at
+	}
+	n.now = n.now || after <= 0
+}
+
+func (n nextClaim) due() bool { return !n.at.IsZero() && !time.Now().Before(n.at) }

@@ -22,7 +22,7 @@ func (q *queueState) update(change func(*store.QueueState)) store.QueueState {
 // process describes the relay for its row in the process table.
 func (r *Relay) process() store.Process {
 	state := r.state.update(func(*store.QueueState) {})
-	state.Lease = r.lease.Seconds()
+	state.Lease, state.Flow = r.lease.Seconds(), true
 	for _, receiver := range r.store.Info().Registry.Receivers(r.config.Lane) {
 		state.Receivers = append(state.Receivers, receiver.Key)
 		if key := receiver.RenamedTo(); key != "" {

@@ -23,6 +23,8 @@ type laneState struct {
 	staleUntil  time.Time // readings that began until then have been used, or may lack rows
 	dueAt       time.Time // until then, claims would find no due row
 	lastRead    time.Time
+	again       nextClaim
+	newLimits   bool     // see store.Lane
 	survey      *survey  // that was used last
 	receivers   []string // that are not paused
 	pause       *store.Pause
@@ -49,7 +51,7 @@ func (r *Relay) readLane(ctx context.Context) error {
 		r.lane.expiredFrom = now.Add(afterOutage)
 	}
 	r.lane.readAt, r.lane.staleUntil, r.lane.lastRead = read.ended.Add(r.readInterval()), read.began, read.ended
-	r.lane.dueAt = time.Time{}
+	r.lane.dueAt, r.lane.newLimits = time.Time{}, lane.NewLimits
 	if lane.DueIn > 0 {
 		r.lane.dueAt = read.ended.Add(lane.DueIn)
 	}
@@ -87,7 +89,7 @@ func (r *Relay) nextRead() time.Time {
 // idle reports whether a claim would find nothing. After an error only a claim shows that the
 // database works again, because a read-only one answers reads.
 func (r *Relay) idle() bool {
-	return r.expecting.IsZero() && !r.lane.lookExpired && !r.lane.failed && time.Now().Before(r.lane.dueAt)
+	return r.expecting.IsZero() && !r.lane.lookExpired && !r.lane.failed && !r.lane.again.due() && time.Now().Before(r.lane.dueAt)
 }
 
 // readPauses finds out which receivers are not paused.

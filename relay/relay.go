@@ -6,6 +6,7 @@
 // window.go decides how many rows may wait in the queue, and wait.go when to look again.
 // resend.go enqueues messages again that a queue has lost. maintain.go deletes old events.
 // shared.go lets the relays of one process poll together. schedule.go fires the schedules.
+// slots.go counts the slots that keys share.
 package relay
 
 import (
@@ -92,6 +93,7 @@ type Relay struct {
 	schedules *schedule.Runner
 	shared    *shared // nil outside Run
 	lane      laneState
+	workers   laneSlots
 	window    *window.Window // nil outside Run, and for a queue that limits its room itself
 	state     queueState
 	tally     heartbeat.Tally
@@ -213,7 +215,7 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 	}
 	if r.inTransaction() {
 		if claimed, done, err := r.moveInTx(ctx, room); done {
-			return claimed, claimed == room, err
+			return claimed, claimed == room || r.lane.again.now, err
 		}
 	}
 	if ctx.Err() != nil {
@@ -223,7 +225,7 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 	rows, err := r.claim(context.WithoutCancel(ctx), r.store, room)
 	queued, enqueueErr := r.enqueue(ctx, messagesOf(r.failCrashing(ctx, rows)))
 	r.count(queued)
-	return len(rows), len(rows) == room, errors.Join(err, enqueueErr)
+	return len(rows), len(rows) == room || r.lane.again.now, errors.Join(err, enqueueErr)
 }
 
 // start begins to listen for notifications and to write heartbeats.
@@ -242,6 +244,11 @@ func (r *Relay) start(ctx context.Context) (stop func()) {
 	background.Go(func() { r.listen(ctx) })
 	background.Go(func() { r.maintain(ctx) })
 	r.startSchedules(ctx, &background)
+	if r.watchSlots() {
+		asked := make(chan chan struct{}, 1)
+		r.workers.asked = asked
+		background.Go(func() { r.readSlots(ctx, asked) })
+	}
 	if switches {
 		background.Go(func() { queue.Watch(ctx, r.queue, r.noteSwitch) })
 		background.Go(func() { r.followWorkers(ctx) })
@@ -252,7 +259,7 @@ func (r *Relay) start(ctx context.Context) (stop func()) {
 		background.Wait()
 		stopHeartbeat()
 		stopSharing()
-		r.window = nil
+		r.window, r.workers.asked = nil, nil
 		r.log.Info("relay stopped")
 	}
 }

@@ -59,6 +59,9 @@ func (r *Relay) nextPoll(began time.Time) time.Time {
 	if r.lane.dueAt.After(began) {
 		next = earliest(next, r.lane.dueAt)
 	}
+	if r.full == (fullQueue{}) && !r.lane.again.at.IsZero() && len(r.lane.receivers) > 0 {
+		next = earliest(next, r.lane.again.at)
+	}
 	switch {
 	case !r.full.lookAt.IsZero():
 		return earliest(next, r.full.lookAt)

@@ -36,7 +36,9 @@ func (r *Relay) findRoom(limit int) (room int) {
 		return limit
 	}
 	now := time.Now()
-	room = r.window.Room()
+	if room = r.window.Room(); r.lane.newLimits { // they release the rows that fill the window
+		room = max(room, 1)
+	}
 	if room == 0 {
 		r.full.lookAt = r.window.LookAt(now)
 	}

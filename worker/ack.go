@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// longestPause limits for how long a deferral pauses its receiver, because the other
+	// longestPause limits for how long a deferral pauses its receiver or key, because the other
 	// deliveries may be for destinations without a limit.
 	longestPause = 15 * time.Minute
 	// maxAnswer limits what the history has of a destination's answer, in bytes.
@@ -67,6 +67,9 @@ func (w *Worker) record(r result) {
 	// The end of the run by the database's clock.
 	endedAt := d.ClaimedAt.Add(r.took)
 	write := &record.Write{Ack: outcome(r.receiver, d, r.failure, endedAt, rand.Float64())}
+	if write.Ack.Deferred && !r.failure.excused && !w.registry.Lanes()[r.receiver.Lane].External { // an Outbox defers only single tasks
+		write.Ack.Postpone = min(r.failure.wait, longestPause)
+	}
 	w.write(write, func() bool { return true })
 	switch ack, err := write.Ack, write.Err; {
 	case err != nil:
@@ -176,9 +179,9 @@ func (w *Worker) lost(r result) {
 }
 
 // pauseReceiver pauses the receiver of a deferral, so that its other deliveries do not
-// meet the same limit. A deferral with a target concerns that target only.
+// meet the same limit. With targets, store.Ack.Postpone concerns only one key.
 func (w *Worker) pauseReceiver(r result, ack store.Ack) {
-	if !ack.Deferred || r.failure.excused || r.delivery.Target != "" {
+	if !ack.Deferred || r.failure.excused || r.delivery.Target != "" || r.receiver.Targets != nil {
 		return
 	}
 	w.pause(r.receiver, min(r.failure.wait, longestPause), store.Throttled, fmt.Sprintf("delivery %d: %s", r.delivery.ID, ack.Error))

@@ -48,9 +48,6 @@ func (w *Worker) admit(t *ticket, d *waybill.Delivery) bool {
 	log := w.logOf(d).With("error", full.reason)
 	switch {
 	case w.stopping.Err() != nil:
-		full.delay = 0
-	case full.delay > 0:
-		w.logUnable(log, "receiver did not run, row released", d.Receiver, full.delay)
 	case full.pause > 0 && (full.slow || len(t.lane.receivers) > 1 && w.othersWait(receiver)):
 		w.slots.leave(t)
 		w.logUnable(log, "receiver holds its share of the slots, so it is paused", d.Receiver, full.pause)
@@ -59,7 +56,7 @@ func (w *Worker) admit(t *ticket, d *waybill.Delivery) bool {
 		return true
 	}
 	w.held.Delete(keyOf(d.Claim()))
-	w.releaseLater(w.logOf(d), d.Claim(), full.delay)
+	w.releaseLater(w.logOf(d), d.Claim(), 0)
 	return false
 }
 
@@ -78,20 +75,12 @@ func (w *Worker) othersWait(receiver *waybill.Receiver) bool {
 	})
 }
 
-// blocker returns the share with the runs that a delivery waits for.
-func (t *ticket) blocker() (full *share, isTarget bool) {
-	if t.target != nil && !t.target.idle() {
-		return &t.target.share, true
-	}
-	return &t.receiver.share, false
-}
-
-// blockedFor returns the time since one of these runs began or ended.
+// blockedFor returns the time since a run of the receiver began or ended.
 func (s *slots) blockedFor(t *ticket) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if full, _ := t.blocker(); !full.idle() {
-		return time.Since(full.moved)
+	if !t.receiver.idle() {
+		return time.Since(t.receiver.moved)
 	}
 	return 0
 }
@@ -99,7 +88,6 @@ func (s *slots) blockedFor(t *ticket) time.Duration {
 // refusal describes a full share. It is zero if only the runs of others are in the way.
 type refusal struct {
 	reason string
-	delay  time.Duration // of a target's row
 	pause  time.Duration // of a receiver; it grows with the runs, because each one empties the queue
 	slow   bool          // the receiver gets only half, or ignores its timeout
 }
@@ -107,16 +95,12 @@ type refusal struct {
 func (s *slots) refuse(t *ticket, timeout time.Duration) (r refusal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	full, isTarget := t.blocker()
-	switch {
-	case t.holds || full.idle():
+	full := t.receiver
+	if t.holds || full.idle() {
 		return r
-	case isTarget:
-		r.delay = t.target.nextTurn()
-	default:
-		r.pause = min(max(full.longest()/4, time.Second), longRun)
-		r.slow = s.getsHalf(t.receiver) || full.longest() > timeout
 	}
+	r.pause = min(max(full.longest()/4, time.Second), longRun)
+	r.slow = s.getsHalf(full) || full.longest() > timeout
 	r.reason = fmt.Sprintf("%d runs hold their share of the %d slots, the longest for %s",
 		len(full.runs), s.size, full.longest().Round(time.Millisecond))
 	return r

@@ -1,6 +1,11 @@
 package worker
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
 
 // A slot is idle during its take, so a take waits as little as it can. No slot waits for an ack.
 const (
@@ -16,6 +21,17 @@ func (w *Worker) takePace(sent time.Time) (wait time.Duration, overlap bool) {
 		return batchWait, false
 	}
 	return time.Until(sent.Add(takeGap)), true
+}
+
+// ackPace lets outcomes gather. With order or limits the next run can wait for an ack, so it starts at once.
+func (w *Worker) ackPace() func(sent time.Time) (time.Duration, bool) {
+	urgent := slices.ContainsFunc(w.registry.Receivers(""), func(r *waybill.Receiver) bool {
+		return r.Flow != nil && slices.Contains(w.config.Lanes, r.Lane)
+	})
+	if urgent {
+		return func(sent time.Time) (time.Duration, bool) { return time.Until(sent.Add(ackWait)), false }
+	}
+	return func(time.Time) (time.Duration, bool) { return ackWait, false }
 }
 
 func (w *Worker) noteRun(took time.Duration) {

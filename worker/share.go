@@ -19,7 +19,7 @@ const (
 	recentRun = time.Minute
 )
 
-// shares count which lanes, receivers and targets hold the slots of a worker.
+// shares count which lanes and receivers hold the slots of a worker.
 type shares struct {
 	size       int
 	laneSpares int // the most slots that stay free for idle lanes
@@ -27,7 +27,6 @@ type shares struct {
 	lanes      []*lane
 	direct     *lane // of the program's calls of Deliver; it has no receivers, and so no rules
 	receivers  map[string]*receiverShare
-	targets    targets
 }
 
 // lane has the slots of one queue, and the tickets that wait for one.
@@ -40,22 +39,19 @@ type lane struct {
 
 func (l *lane) held() int { return l.taking + l.running }
 
-// share has the runs of a receiver or a target.
-type share struct {
+// receiverShare has the runs of a receiver.
+type receiverShare struct {
 	runs     []*ticket // that have not returned, oldest first
 	moved    time.Time // when a run began or ended last
 	wasShort bool      // the last run
-}
 
-type receiverShare struct {
-	share
 	lane      *lane
 	started   int  // runs so far
 	hadOthers bool // other receivers started runs during its last one
 }
 
 func newShares(config Config, registry *waybill.Registry) shares {
-	s := shares{size: config.capacity(), direct: &lane{}, receivers: map[string]*receiverShare{}, targets: targets{}}
+	s := shares{size: config.capacity(), direct: &lane{}, receivers: map[string]*receiverShare{}}
 	s.lanes = []*lane{s.direct}
 	if config.Backend == nil {
 		return s // the program chooses what runs side by side
@@ -155,7 +151,7 @@ func (s *shares) mayRun(t *ticket, u usage) bool {
 	if t.lane.running == 0 {
 		room = u.free
 	}
-	return room > 0 && (t.target == nil || t.target.mayRun(len(t.receiver.runs), room))
+	return room > 0
 }
 
 func (s *shares) getsHalf(r *receiverShare) bool {
@@ -172,30 +168,24 @@ func (s *shares) start(t *ticket) {
 	t.receiver.started++
 	t.lane.running++
 	t.receiver.add(t)
-	if t.target != nil {
-		t.target.add(t)
-	}
 }
 
 func (s *shares) end(t *ticket) {
 	t.lane.running--
 	t.receiver.remove(t)
 	t.receiver.hadOthers = s.othersStartedSince(t)
-	if t.target != nil {
-		t.target.remove(t)
-	}
 }
 
-func (s *share) idle() bool    { return len(s.runs) == 0 }
-func (s *share) add(t *ticket) { s.runs, s.moved = append(s.runs, t), t.began }
-func (s *share) short() bool   { return s.wasShort && s.longest() <= longRun }
+func (s *receiverShare) idle() bool    { return len(s.runs) == 0 }
+func (s *receiverShare) add(t *ticket) { s.runs, s.moved = append(s.runs, t), t.began }
+func (s *receiverShare) short() bool   { return s.wasShort && s.longest() <= longRun }
 
-func (s *share) remove(t *ticket) {
+func (s *receiverShare) remove(t *ticket) {
 	s.runs, s.moved, s.wasShort = without(s.runs, t), time.Now(), time.Since(t.began) <= longRun
 }
 
 // longest returns the age of the oldest run.
-func (s *share) longest() time.Duration {
+func (s *receiverShare) longest() time.Duration {
 	if s.idle() {
 		return 0
 	}

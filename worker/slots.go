@@ -28,7 +28,6 @@ type ticket struct {
 
 	// These are set after the take.
 	receiver      *receiverShare
-	target        *targetShare
 	began         time.Time
 	othersStarted int // runs of other receivers before this one
 }
@@ -67,7 +66,7 @@ func (s *slots) exchange(t *ticket, d *waybill.Delivery) bool {
 		s.receivers[d.Receiver] = receiver
 	}
 	t.lane.taking--
-	t.lane, t.receiver, t.target, t.holds = receiver.lane, receiver, s.targets.of(d, s.size), false
+	t.lane, t.receiver, t.holds = receiver.lane, receiver, false
 	t.lane.taken = append(t.lane.taken, t)
 	s.assign()
 	return t.holds

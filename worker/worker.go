@@ -2,7 +2,7 @@
 //
 // The files follow a message: take.go exchanges it for a delivery, run.go runs the
 // receiver, and ack.go records how the run ended. admit.go waits for a slot, which slots.go
-// assigns by the rules in share.go and target.go.
+// assigns by the rules in share.go.
 // alone.go runs deliveries that may end the process. stop.go
 // ends a worker, and batch.go combines the statements of all slots, by the rules in gather.go.
 package worker
@@ -123,7 +123,7 @@ func New(config Config) (*Worker, error) {
 	w.takes.failed = func(n int, err error) { w.failures.Warn("take failed, trying again", "messages", n, "error", err) }
 	w.records = newBatcher(w.writeBatch, w.databaseWorks)
 	if config.Backend != nil {
-		w.records.pace = func(time.Time) (time.Duration, bool) { return ackWait, false }
+		w.records.pace = w.ackPace()
 	}
 	w.pauses = newBatcher(w.pauseBatch, w.databaseWorks)
 	return w, nil

@@ -10,11 +10,13 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/buildinfo"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -90,7 +92,12 @@ func digest(registry *waybill.Registry) string {
 	slices.SortFunc(receivers, func(a, b *waybill.Receiver) int { return cmp.Compare(a.Key, b.Key) })
 	sum := sha256.New()
 	for _, receiver := range receivers {
-		fmt.Fprintf(sum, "%q %q %+v\n", receiver.Key, receiver.Event, receiver.Options)
+		options := receiver.Options
+		options.Flow = nil // earlier releases have the same digest for a receiver without one
+		fmt.Fprintf(sum, "%q %q %s\n", receiver.Key, receiver.Event, strings.Replace(fmt.Sprintf("%+v", options), " Flow:<nil>", "", 1))
+		if receiver.Flow != nil || receiver.Events != nil {
+			fmt.Fprintf(sum, "%q %+v\n", receiver.Events, flow.Declared(receiver))
+		}
 	}
 	return hex.EncodeToString(sum.Sum(nil)[:3])
 }

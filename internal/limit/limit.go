@@ -57,6 +57,9 @@ type Bucket struct {
 
 // Refill returns the bucket at a later time. It also adapts it to a changed limit or clock.
 func (l Limit) Refill(b Bucket, now time.Time) Bucket {
+	if b.At.After(now) && b.At.Sub(now) < time.Second { // a transaction that began later has committed first
+		now = b.At
+	}
 	used := min(b.Used, float64(l.Size())) - max(now.Sub(b.At).Seconds(), 0)*l.Rate
 	if l.Rate == 0 || used <= 0 {
 		return Bucket{}
@@ -69,7 +72,10 @@ func (l Limit) Spend(b Bucket, n int, now time.Time) Bucket {
 	if l.Rate == 0 || n == 0 {
 		return b
 	}
-	return Bucket{b.Used + float64(n), now}
+	if b.At.IsZero() {
+		b.At = now
+	}
+	return Bucket{b.Used + float64(n), b.At}
 }
 
 // Free returns how many runs a refilled bucket allows.

@@ -43,6 +43,8 @@ var postgresRequired = strings.Fields(`event delivery history tally process paus
 	event_pkey delivery_pkey tally_pkey process_pkey pause_pkey
 	event_dedupe_key delivery_event_id_receiver_target_digest_key delivery_unique_key_1 delivery_unique_key_2`)
 
+var postgresFlowTables = strings.Fields(`flow flow_key flow_note flow_lock schedule`)
+
 // Inspect returns an error if no migration can make the tables usable.
 func (p Postgres) Inspect(query Query) (State, error) {
 	state := State{Newest: newest("postgres")}
@@ -63,6 +65,9 @@ func (p Postgres) Inspect(query Query) (State, error) {
 	}
 	if err := requireAll(postgresRequired, found); err != nil {
 		return state, err
+	}
+	if requireAll(postgresFlowTables, found) != nil { // a dump of single tables can lack the later ones
+		state.Format = min(state.Format, PostgresFlow-1)
 	}
 	if !slices.Contains(found, "event_owed") { // a dump of single tables lacks the trigger's function
 		state.Format = Serializable - 1

@@ -27,6 +27,8 @@ const sqliteRequired = `waybill_event waybill_delivery waybill_history waybill_t
 	waybill_event_dedupe_key waybill_event_keep waybill_history_failed sqlite_autoindex_waybill_delivery_1
 	waybill_delivery_due waybill_delivery_retrying waybill_delivery_claimed waybill_delivery_unique_key_1 waybill_delivery_unique_key_2`
 
+const sqliteFlowTables = `waybill_flow waybill_flow_key waybill_flow_note waybill_schedule waybill_flow_key_turn waybill_flow_note_order`
+
 // Inspect returns an error if no migration can make the tables usable.
 func (s SQLite) Inspect(query Query) (State, error) {
 	state := State{Newest: newest("sqlite")}
@@ -51,6 +53,9 @@ func (s SQLite) Inspect(query Query) (State, error) {
 	}
 	if err := requireAll(required, found); err != nil {
 		return state, err
+	}
+	if requireAll(strings.Fields(s.named(sqliteFlowTables)), found) != nil { // a copy of single tables can lack the later ones
+		state.Format = min(state.Format, SQLiteFlow-1)
 	}
 	repairs, err := s.sequenceRepairs(query)
 	state.Repairs = append(state.Repairs, repairs...)

@@ -43,19 +43,32 @@ func StateOf(d store.Delivery, now time.Time) State {
 }
 
 // Conditions is StateOf in SQL. A row has the state if it meets one of them. Each matches one index.
-func (s State) Conditions() []string {
+// The available_at of a row that waits for the turn of its key is between the two times.
+func (s State) Conditions(heldFrom, heldUntil string) []string {
+	held := `available_at > ` + heldFrom + ` AND available_at < ` + heldUntil
 	switch s {
 	case Pending:
-		return []string{`status = 'pending' AND available_at <= now()`, `status = 'claimed' AND taken_at IS NULL`}
+		return []string{
+			`status = 'pending' AND available_at <= now()`, `status = 'claimed' AND taken_at IS NULL`,
+			`status = 'pending' AND ` + held + ` AND due_at <= now()`,
+		}
 	case Active:
 		return []string{`status = 'claimed' AND taken_at IS NOT NULL`}
 	case Scheduled:
 		return []string{`status = 'pending' AND available_at > now() AND due_at > now()`}
 	case Retry:
-		return []string{`status = 'pending' AND available_at > now() AND due_at <= now()`}
+		return []string{`status = 'pending' AND available_at > now() AND due_at <= now() AND NOT (` + held + `)`}
 	}
 	outcome, _ := s.Outcome()
 	return []string{`outcome = '` + outcome + `' AND retried_at IS NULL`}
+}
+
+// AtSQL returns the column by which owed rows are listed. Pending ones keep the order of their index.
+func (s State) AtSQL(nextAttempt string) string {
+	if s == Scheduled {
+		return nextAttempt
+	}
+	return "available_at"
 }
 
 // Settled reports whether such rows are in the history.

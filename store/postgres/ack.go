@@ -7,6 +7,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 func (o *operations) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {
@@ -58,22 +59,24 @@ func (o *operations) ackBatch(ctx context.Context, acks []store.Ack, indexes []i
 		// An answer of busy would undo the run. An extension of its lease locks the row for a moment.
 		lock = awaitLockSQL
 	}
-	var settledIDs, retriedIDs []int64
+	var ended, again []turns.Ended
 	statements := o.endAbandoned()
 	if len(settled) > 0 {
-		statements = append(statements, query(&settledIDs, scan.One, settleSQL(lock), ackArgs(settled)...))
+		statements = append(statements, query(&ended, turns.ScanEnded, settleSQL(lock), ackArgs(settled)...))
 	}
 	if len(retried) > 0 {
 		args := append(ackArgs(retried), column(retried, func(a store.Ack) int64 { return a.Wait.Microseconds() }), column(retried, store.Ack.IsAttempt))
-		statements = append(statements, query(&retriedIDs, scan.One, retryLaterSQL(lock), args...))
+		statements = append(statements, query(&again, turns.ScanEnded, retryLaterSQL(lock), args...))
 	}
 	if err := o.planned().send(ctx, statements...); err != nil {
 		return err
 	}
-	for _, id := range append(settledIDs, retriedIDs...) {
-		results[missing[id]] = store.Recorded
-		delete(missing, id)
+	ended = append(ended, turns.WithPostponements(again, retried)...)
+	for _, row := range ended {
+		results[missing[row.ID]] = store.Recorded
+		delete(missing, row.ID)
 	}
+	o.note(ctx, ended)
 	return o.explainAcks(ctx, acks, missing, results)
 }
 
@@ -143,7 +146,7 @@ SELECT id, event_id, receiver, target, target_digest, ($4::text[])[n],
        due_at, claimed_by, claimed_at, enqueued_at, taken_at, clock_timestamp(), ($6::text[])[n], ($5::text[])[n],
        unique_key_1, unique_key_2
   FROM settled
-RETURNING delivery_id`
+RETURNING delivery_id, receiver, target`
 }
 
 // retryLaterSQL makes rows pending again. A run that does not count is neither an attempt
@@ -165,7 +168,7 @@ WITH retried AS (
 SELECT id, event_id, receiver, target, target_digest, ($4::text[])[n], attempts, starts, max_attempts,
        due_at, claimed_by, claimed_at, enqueued_at, taken_at, clock_timestamp(), ($6::text[])[n], last_error, NULL, NULL
   FROM retried
-RETURNING delivery_id`
+RETURNING delivery_id, receiver, target`
 }
 
 // recordSQL begins a statement that writes ended attempts.

@@ -25,6 +25,7 @@ func (o *operations) Cancel(ctx context.Context, filter store.Filter) (cancelled
 	if err != nil {
 		return 0, 0, fmt.Errorf("cancel deliveries: %w", err)
 	}
+	o.noteChanged(ctx, ids)
 	return len(ids), claimed[0], nil
 }
 

@@ -3,10 +3,13 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/ready"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 const noPermission = "42501"
@@ -38,6 +41,9 @@ func (o *operations) Check(ctx context.Context) error {
 	if first := o.format.Swap(int64(format)) == 0; first && format < schema.Serializable && found.isolation == "serializable" {
 		o.logger.WarnContext(ctx, serializableAdvice, "schema", o.namespace, "format", format)
 	}
+	if !o.hasFlow() && turns.HasFlow(o.registry) {
+		return fmt.Errorf("check schema %q: %w", o.namespace, flow.ErrOldTables)
+	}
 	return o.checkGrants(ctx, ready.RoleOf(ctx))
 }
 
@@ -53,11 +59,28 @@ var grants = []ready.Grant{
 	{Roles: ready.Worker, Privilege: "INSERT", Table: "history"},
 }
 
+// flowGrants are those of a claim in turns. Any receiver can get a limit while relays run.
+var flowGrants = func() (all []ready.Grant) {
+	for _, needed := range [][]string{
+		{"flow", "SELECT", "INSERT", "UPDATE"}, {"flow_key", "SELECT", "INSERT", "UPDATE", "DELETE"},
+		{"flow_note", "SELECT", "DELETE"}, {"flow_lock", "SELECT", "UPDATE", "DELETE"},
+	} {
+		for _, privilege := range needed[1:] {
+			all = append(all, ready.Grant{Roles: ready.Relay, Privilege: privilege, Table: needed[0]})
+		}
+	}
+	return all
+}()
+
 func (o *operations) checkGrants(ctx context.Context, role ready.Role) error {
 	if role == 0 {
 		return nil
 	}
-	missing, err := find(ctx, o, "check the grants", scan.One[string], ready.MissingSQL(grants, role), o.namespace)
+	needed := grants
+	if o.hasFlow() {
+		needed = slices.Concat(grants, flowGrants)
+	}
+	missing, err := find(ctx, o, "check the grants", scan.One[string], ready.MissingSQL(needed, role), o.namespace)
 	if len(missing) > 0 {
 		return ready.Missing(missing)
 	}
@@ -85,6 +108,9 @@ const serializableAdvice = "SERIALIZABLE transactions that fire events conflict 
 
 // withFormatAdvice explains an error of Fire that newer tables would avoid.
 func (o *operations) withFormatAdvice(err error) error {
+	if sqlState(err) == "42P01" && !o.hasFlow() && turns.HasFlow(o.registry) { // an Outbox declares its flows after the check
+		return fmt.Errorf("%w: %w", err, flow.ErrOldTables)
+	}
 	if sqlState(err) == "40001" && o.format.Load() < schema.Serializable {
 		return fmt.Errorf("%w (%s)", err, serializableAdvice)
 	}

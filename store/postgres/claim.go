@@ -27,7 +27,17 @@ func (o *operations) Claim(ctx context.Context, request store.ClaimRequest) ([]s
 		held := []any{request.MaxWait.Microseconds(), request.Passed}
 		search := o.searchClaimed(ctx, receivers, expiredSQL("$4", "$5"), held...)
 		return o.claimListed(ctx, request, listedClaim{search, claimExpiredSQL, held, scanClaimed(request.Relay)})
-	case len(receivers) > ahead.FewReceivers:
+	}
+	if request.Receivers = receivers; o.hasFlow() {
+		return o.claimInTurns(ctx, request)
+	}
+	return o.claimDue(ctx, request)
+}
+
+// claimDue claims the oldest due rows of sorted receivers.
+func (o *operations) claimDue(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
+	receivers := request.Receivers
+	if len(receivers) > ahead.FewReceivers {
 		return o.claimListed(ctx, request, listedClaim{o.searchDue(ctx, receivers), claimDueSQL, nil, scanClaimed(request.Relay)})
 	}
 	args := []any{request.Relay, request.Limit, receivers, request.Lease.Microseconds()}

@@ -95,7 +95,7 @@ const owedDeliveriesSQL = `
 SELECT id, event_id, COALESCE((SELECT name FROM waybill.event WHERE id = event_id), ''), receiver, target,
        ` + owedStatusSQL + `, attempts, max_attempts,
        starts - attempts - CASE WHEN status = 'claimed' AND taken_at IS NOT NULL THEN 1 ELSE 0 END, due_at,
-       CASE WHEN status = 'pending' THEN available_at END, claimed_by, lease_expires_at,
+       CASE WHEN status = 'pending' THEN ` + nextAttemptSQL + ` END, claimed_by, lease_expires_at,
        CASE WHEN status = 'claimed' THEN taken_at END, NULL::timestamptz, '', last_error`
 
 const settledDeliveriesSQL = `
@@ -128,6 +128,9 @@ func (o *operations) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, er
 	}
 	return find(ctx, o.planned(), fmt.Sprintf("look up %d deliveries", len(ids)), scan.State, lookupSQL, ids)
 }
+
+// nextAttemptSQL is when a pending row is due.
+const nextAttemptSQL = `CASE WHEN ` + isHeldSQL + ` THEN due_at ELSE available_at END`
 
 // owedStatusSQL is the status of a row of table delivery.
 const owedStatusSQL = `CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END`

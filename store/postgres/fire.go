@@ -12,9 +12,11 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/tracing"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 func (o *operations) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {
@@ -60,6 +62,17 @@ func (o *operations) fire(ctx context.Context, s session, tx any, events []any) 
 	}
 	keys := store.Keys{}
 	batch := &firedEvents{}
+	flush := func() error {
+		written, err := o.write(ctx, s, batch)
+		for try := 1; errors.Is(err, errSettled) && try < maxTries; try++ {
+			written, err = o.write(ctx, s, batch)
+		}
+		if err != nil {
+			ids = nil
+		}
+		ids, batch = append(ids, written...), &firedEvents{}
+		return err
+	}
 	for i, event := range events {
 		plan, err := span.Plan(ctx, o.registry, event)
 		if err != nil {
@@ -68,21 +81,26 @@ func (o *operations) fire(ctx context.Context, s session, tx any, events []any) 
 		if _, err := keys.Add(plan); err != nil {
 			return nil, err
 		}
-		batch.add(plan)
-		if i+1 < len(events) && batch.size < maxFiredSize {
-			continue
+		alone := len(events) > 1 && o.sortsOrdered(plan)
+		if alone && len(batch.plans) > 0 {
+			if err := flush(); err != nil {
+				return ids, err
+			}
 		}
-		written, err := o.write(ctx, s, batch)
-		for try := 1; errors.Is(err, errSettled) && try < maxTries; try++ {
-			written, err = o.write(ctx, s, batch)
+		if batch.add(o.registry, plan); alone || i+1 == len(events) || batch.size >= maxFiredSize {
+			if err := flush(); err != nil {
+				return ids, err
+			}
 		}
-		if err != nil {
-			return written, err
-		}
-		ids = append(ids, written...)
-		batch = &firedEvents{}
 	}
 	return ids, nil
+}
+
+// sortsOrdered reports whether fireUniqueSQL could move an ordered delivery before those of earlier events.
+func (o *operations) sortsOrdered(plan *waybill.Plan) bool {
+	return slices.ContainsFunc(plan.Deliveries, func(d waybill.PlannedDelivery) bool {
+		return len(d.UniqueKeys) > 0 && flow.Declared(o.registry.Receiver(d.Receiver)).Ordered
+	})
 }
 
 // maxFiredSize limits one statement, in bytes. PostgreSQL refuses parameters of 1 GB, and
@@ -97,6 +115,9 @@ const (
 func (o *operations) write(ctx context.Context, s session, batch *firedEvents) (ids []int64, err error) {
 	var rows []firedRow
 	statements := []statement{o.fireStatement(batch, &rows)}
+	if len(batch.held) > 0 {
+		statements = []statement{o.holdStatement(batch.held), statements[0]}
+	}
 	if lanes := o.lanesToNotify(batch.plans); len(lanes) > 0 {
 		statements = append(statements, o.notify(o.dueChannel(), lanes...))
 	}
@@ -176,11 +197,11 @@ WITH fired AS MATERIALIZED (
     INSERT INTO waybill.delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at,
                   unique_key_1, unique_key_2)
     SELECT fired.id, d.receiver, d.target, d.digest, d.max_attempts,
-           CASE d.receiver WHEN $20::text THEN GREATEST(due.at, (SELECT clock_timestamp())) ELSE due.at END,
+           CASE d.receiver WHEN $20::text THEN GREATEST(due.at, (SELECT clock_timestamp())) ELSE COALESCE(d.held_at, due.at) END,
            due.at, d.key_1, d.key_2
       FROM unnest($11::bigint[], $12::text[], $13::text[], $14::bytea[], $15::integer[], $16::timestamptz[], $17::bigint[],
-                  $18::text[], $19::text[])
-           WITH ORDINALITY AS d (event, receiver, target, digest, max_attempts, due_at, delay, key_1, key_2, n)
+                  $18::text[], $19::text[], $21::timestamptz[])
+           WITH ORDINALITY AS d (event, receiver, target, digest, max_attempts, due_at, delay, key_1, key_2, held_at, n)
       JOIN fired ON fired.n = d.event
       JOIN written ON written.id = fired.id
      CROSS JOIN LATERAL (SELECT GREATEST(now(), COALESCE(d.due_at, now() + d.delay * interval '1 microsecond')) AS at) AS due`
@@ -190,10 +211,11 @@ type firedEvents struct {
 	plans      []*waybill.Plan
 	headers    []*string // of each event, as JSON
 	deliveries []plannedRow
+	held       turns.Fired
 	size       int // in bytes
 }
 
-func (f *firedEvents) add(plan *waybill.Plan) {
+func (f *firedEvents) add(reg *waybill.Registry, plan *waybill.Plan) {
 	headers := ""
 	if len(plan.Event.Headers) > 0 {
 		text, _ := json.Marshal(plan.Event.Headers) // cannot fail on strings
@@ -202,7 +224,7 @@ func (f *firedEvents) add(plan *waybill.Plan) {
 	f.plans, f.headers = append(f.plans, plan), append(f.headers, orNull(headers))
 	f.size += rowSize + len(plan.Event.Payload) + len(headers)
 	for _, d := range plan.Deliveries {
-		f.deliveries = append(f.deliveries, plannedRow{d, int64(len(f.plans))})
+		f.deliveries = append(f.deliveries, plannedRow{d, int64(len(f.plans)), f.held.Hold(reg, d)})
 		f.size += rowSize + len(d.Target)
 	}
 }
@@ -212,6 +234,10 @@ func (f *firedEvents) hasUniqueKeys() bool {
 }
 
 func (f *firedEvents) args() []any {
+	heldAt := []*time.Time{} // unnest adds the missing nulls
+	if len(f.held) > 0 {
+		heldAt = column(f.deliveries, plannedRow.heldAt)
+	}
 	return append([]any{
 		column(f.plans, func(p *waybill.Plan) string { return p.Event.Name }),
 		column(f.plans, func(p *waybill.Plan) int32 { return int32(p.Event.Version) }),
@@ -223,7 +249,7 @@ func (f *firedEvents) args() []any {
 		column(f.plans, func(p *waybill.Plan) *int64 { return orNull(p.Event.CausationID) }),
 		column(f.plans, func(p *waybill.Plan) *string { return orNull(p.Suppressed) }),
 		column(f.plans, keepSeconds),
-	}, append(deliveryArgs(f.deliveries), orderedReceiver)...)
+	}, append(deliveryArgs(f.deliveries), orderedReceiver, heldAt)...)
 }
 
 func keepSeconds(p *waybill.Plan) *int32 {
@@ -234,6 +260,14 @@ func keepSeconds(p *waybill.Plan) *int32 {
 type plannedRow struct {
 	waybill.PlannedDelivery
 	event int64
+	key   turns.Key // 0 unless the row is held
+}
+
+func (d plannedRow) heldAt() *time.Time {
+	if d.key == 0 {
+		return nil
+	}
+	return new(d.key.Time())
 }
 
 func (d plannedRow) maxAttempts() int32 { return int32(min(d.MaxAttempts, math.MaxInt32)) }

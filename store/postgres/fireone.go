@@ -25,6 +25,7 @@ type shape struct {
 	dedupe     bool
 	details    bool // the event has a value that most lack
 	delayed    bool
+	held       bool
 	ordered    bool // see orderedReceiver
 }
 
@@ -32,7 +33,7 @@ type shape struct {
 func (f *firedEvents) shape() (s shape, ok bool) {
 	plan, e := f.plans[0], f.plans[0].Event
 	s = shape{
-		deliveries: len(f.deliveries), dedupe: plan.DedupeKey != "",
+		deliveries: len(f.deliveries), dedupe: plan.DedupeKey != "", held: len(f.held) > 0,
 		details: !e.OccurredAt.IsZero() || e.CorrelationID != "" || e.CausationID != 0 || plan.Keep != 0,
 	}
 	if len(f.plans) > 1 || s.deliveries == 0 || s.deliveries > maxListed || f.hasUniqueKeys() {
@@ -56,6 +57,9 @@ func (s shape) args(f *firedEvents) []any {
 		args = append(args, d.Receiver, d.Target, store.TargetDigest(d.Target), d.maxAttempts())
 		if s.delayed {
 			args = append(args, orNull(d.DueAt), d.Delay.Microseconds())
+		}
+		if s.held {
+			args = append(args, d.heldAt())
 		}
 	}
 	return args
@@ -87,6 +91,9 @@ func (s shape) sql() string {
 	}
 	if s.ordered {
 		available = `GREATEST(due_at, clock_timestamp())`
+	}
+	if s.held { // the parameter follows due_at, and gets the name column6
+		due, available = due+`, ?::timestamptz`, `COALESCE(column6, due_at)`
 	}
 	rows := slices.Repeat([]string{`(?::text, ?::text, ?::bytea, ?::integer, ` + due + `)`}, s.deliveries)
 	text := fmt.Sprintf(fireOneSQL, details, conflict, available, strings.Join(rows, ", "))

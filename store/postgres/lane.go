@@ -8,6 +8,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 // Lanes is Lane for several lanes in one transaction. Relays call it.
@@ -30,11 +31,19 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 	if !brief.Is(ctx) {
 		statements = append(statements, query(&claimed, lanes.ScanClaimed, laneSQL, o.oldestClaimed(receivers)))
 	}
-	statements = append(statements,
-		query(&next, lanes.ScanNext, nextDueSQL, receivers, o.claimFrom(receivers)),
+	var peek turns.Peek
+	from, hasFlow := o.claimFrom(receivers), o.hasFlow()
+	if hasFlow {
+		statements = append(statements, peekStatements(&peek, receivers, from, lanes.Horizon)...)
+	}
+	statements = append(append(statements, o.noticeMigration()...),
+		query(&next, lanes.ScanNext, nextDueSQL, receivers, from),
 		query(&pauses, scan.Pause, pausesSQL+` AND (lane = ANY($1::text[]) OR receiver <> '') ORDER BY lane, receiver`, names))
 	if err := o.planned().send(ctx, statements...); err != nil {
 		return nil, fmt.Errorf("read the state of %s: %w", what, err)
+	}
+	if hasFlow {
+		next = append(next, o.turns.Learn(receivers, peek)...)
 	}
 	return lanes.Combine(o.registry, names, pauses, claimed, next), nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/fanout"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 // operations implements store.Store, which describes its methods.
@@ -34,6 +35,8 @@ type operations struct {
 	notices     *notices
 	listeners   *fanout.Listeners
 	starts      *claimStarts
+	turns       *turns.Receivers
+	noter       *turns.Noter
 	reconnects  *reconnects
 	first       *firstCheck   // nil unless the store is from New
 	own         *ownPool      // nil if the pool is the application's
@@ -48,7 +51,7 @@ func newOperations(pool *pgxpool.Pool, reg *waybill.Registry, options Options) *
 		pool: pool, registry: reg, namespace: options.Namespace, timeout: options.Timeout, pollOnly: options.PollOnly,
 		keep: options.Keep, logger: options.Logger, strict: new(atomic.Bool), format: new(atomic.Int64), clockOffset: new(atomic.Int64),
 		notices: newNotices(options.NotifyInterval), starts: newClaimStarts(), reconnects: new(reconnects), spare: make(chan struct{}, 1),
-		listeners: new(fanout.Listeners),
+		listeners: new(fanout.Listeners), turns: &turns.Receivers{Registry: reg, Log: options.Logger}, noter: new(turns.Noter),
 	}
 }
 
@@ -172,6 +175,7 @@ func (o *operations) sql(text string) string {
 func (o *operations) setClockOffset(offset time.Duration) {
 	o.clockOffset.Store(offset.Microseconds())
 	o.starts.forget()
+	o.turns.Forget()
 }
 
 // isConflict reports whether the database ended a transaction because of another one.

@@ -33,7 +33,7 @@ func (o *operations) heartbeats(ctx context.Context, of string, processes []stor
 		writes = append(writes, exec(heartbeatSQL, string(rows)))
 	}
 	if err == nil {
-		err = o.send(ctx, append(writes, exec(forgetProcessesSQL))...)
+		err = o.send(ctx, append(append(writes, exec(forgetProcessesSQL)), o.noticeMigration()...)...)
 	}
 	if err != nil {
 		return fmt.Errorf("write the heartbeat of %s: %w", of, err)

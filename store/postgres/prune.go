@@ -71,8 +71,12 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 func (o *operations) planPrune(ctx context.Context, request store.PruneRequest, ids []int64, next int64) (_ prune.Batch, err error) {
 	var events []prune.Event
 	if len(ids) > 0 {
+		blocking, err := o.blockingReceivers(ctx)
+		if err != nil {
+			return prune.Batch{}, err
+		}
 		events, err = find(ctx, o.searching(), "read the history of old events", prune.Scan, dueEventsSQL,
-			ids, request.Keep.Microseconds(), request.Rows, request.DryRun, orNull(request.At))
+			ids, request.Keep.Microseconds(), request.Rows, request.DryRun, orNull(request.At), blocking)
 		if err != nil {
 			return prune.Batch{}, err
 		}
@@ -123,6 +127,7 @@ const lockEventsSQL = `SELECT id FROM waybill.event WHERE id = ANY($1::bigint[])
 
 // dueEventsSQL returns a prune.Event for one id after the other, until it has read $3 rows. Of an event
 // that is being deleted it reads only the next batch, so that all steps together read it once.
+// It keeps failed deliveries of the receivers $6, because they block their keys.
 // It searches the headers as text, because PostgreSQL cannot parse all JSON that it stores.
 const dueEventsSQL = `
 WITH RECURSIVE seen (n, rows, attempts, whole, emptied) AS (
@@ -140,7 +145,10 @@ WITH RECURSIVE seen (n, rows, attempts, whole, emptied) AS (
                           CASE WHEN keep_seconds > 0 THEN substring(headers::text, '[{,]"` + mark.Delete + `":"([a-z]+)"') END AS deletion
                      FROM waybill.event
                     WHERE id = ($1::bigint[])[n + 1]
-                      AND NOT EXISTS (SELECT FROM waybill.delivery WHERE event_id = event.id OFFSET 0) OFFSET 0) AS e
+                      AND NOT EXISTS (SELECT FROM waybill.delivery WHERE event_id = event.id OFFSET 0)
+                      AND (cardinality($6::text[]) = 0 OR NOT EXISTS (
+                          SELECT FROM waybill.history WHERE event_id = event.id AND outcome || '' = 'failed' AND retried_at IS NULL
+                             AND receiver = ANY($6::text[]) OFFSET 0)) OFFSET 0) AS e
             CROSS JOIN LATERAL (
                   SELECT count(*), GREATEST(recorded_at, max(ended_at)), COALESCE(bool_or(outcome = 'failed' AND retried_at IS NULL), false)
                     FROM (SELECT ended_at, outcome, retried_at FROM waybill.history WHERE event_id = e.id

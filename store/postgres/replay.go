@@ -59,7 +59,8 @@ var asLike = strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`, "*", "%")
 
 func (t replayTables) Lock(ctx context.Context, filter store.EventFilter, missed bool) (events []*waybill.Event, err error) {
 	where := eventConditions(filter)
-	where.addIf(t.receiver.Event != "*", "name LIKE %s::text", asLike.Replace(t.receiver.Event))
+	names := append([]string{t.receiver.Event}, t.receiver.Events...)
+	where.addIf(t.receiver.Event != "*", "name LIKE ANY(%s::text[])", column(names, asLike.Replace))
 	where.addIf(missed, withoutDeliverySQL, t.registry.Keys(t.receiver.Key))
 	columns := eventColumnsSQL("payload")
 	if t.receiver.Targets == nil { // payloads can be large, and only Targets reads them
@@ -96,7 +97,7 @@ func (t replayTables) Write(ctx context.Context, rows []replay.Row) ([]replay.Ke
 	var due []*time.Time
 	for _, row := range rows {
 		if row.Reopens == 0 {
-			fresh = append(fresh, plannedRow{row.PlannedDelivery, row.Event})
+			fresh = append(fresh, plannedRow{PlannedDelivery: row.PlannedDelivery, event: row.Event})
 		} else {
 			settled, due = append(settled, row.Reopens), append(due, orNull(row.DueAt))
 		}

@@ -17,8 +17,7 @@ func (o *operations) Retry(ctx context.Context, filter store.Filter) (int, error
 	where := o.settledConditions(filter)
 	text := fmt.Sprintf(lockSettledSQL+retrySettledSQL, where.text(), "payload IS NOT NULL", limitSQL(filter.Limit), filter.Early)
 	if !filter.Status.Settled() {
-		where = o.owedConditions(filter)
-		text = fmt.Sprintf(retryPendingSQL, where.text(), filter.Early, limitSQL(filter.Limit))
+		return o.retryPending(ctx, filter)
 	}
 	var retried []replay.Key
 	err := o.searching().send(ctx, append(o.notifyLane(o.laneOf(filter.Receiver)), query(&retried, scanReplayKey, text, where.args...))...)
@@ -28,11 +27,23 @@ func (o *operations) Retry(ctx context.Context, filter store.Filter) (int, error
 	return len(retried), nil
 }
 
+func (o *operations) retryPending(ctx context.Context, filter store.Filter) (int, error) {
+	var ids []int64
+	where := o.owedConditions(filter)
+	text := fmt.Sprintf(retryPendingSQL, where.text(), filter.Early, limitSQL(filter.Limit))
+	if err := o.searching().send(ctx, append(o.notifyLane(o.laneOf(filter.Receiver)), query(&ids, scan.One, text, where.args...))...); err != nil {
+		return 0, fmt.Errorf("retry %s deliveries: %w", filter.Status, err)
+	}
+	if filter.Early {
+		o.noteChanged(ctx, ids)
+	}
+	return len(ids), nil
+}
+
 // RetryTimes returns when each settled attempt of a delivery was replaced, oldest first. Package ops uses it.
 func (o *operations) RetryTimes(ctx context.Context, delivery int64) ([]time.Time, error) {
 	const text = `SELECT retried_at FROM waybill.history WHERE delivery_id = $1::bigint AND retried_at IS NOT NULL ORDER BY id`
-	read := func(r scan.Row, at *time.Time) error { return r.Scan(scan.Time(at)) }
-	return find(ctx, o.searching(), "read the times of retries", read, text, delivery)
+	return find(ctx, o.searching(), "read the times of retries", scanTime, text, delivery)
 }
 
 // lockSettledSQL begins a statement that changes settled deliveries. It locks their events, so
@@ -79,13 +90,16 @@ RETURNING event_id, target`
 
 // retryPendingSQL ends backoffs. Deliveries that were never due keep their time, unless %t is true.
 const retryPendingSQL = `
-UPDATE waybill.delivery SET available_at = now(), due_at = LEAST(due_at, now())
+UPDATE waybill.delivery SET available_at = ` + unlessHeldSQL + `now() END, due_at = LEAST(due_at, now())
  WHERE id = ANY(ARRAY(
        SELECT id FROM waybill.delivery
         WHERE id = ANY(ARRAY(
               SELECT id FROM waybill.delivery
-               WHERE %s AND status = 'pending' AND available_at > now() AND (due_at <= now() OR %t)
+               WHERE %s AND status = 'pending' AND available_at > now() AND ` + nextAttemptSQL + ` > now() AND (due_at <= now() OR %t)
                ORDER BY id LIMIT %s))
           AND status <> 'claimed' AND available_at > now()
         ORDER BY id FOR UPDATE))
-RETURNING event_id, target`
+RETURNING id`
+
+// unlessHeldSQL begins a new available_at. A held row keeps its place among those of its key.
+const unlessHeldSQL = `CASE WHEN ` + isHeldSQL + ` THEN available_at ELSE `

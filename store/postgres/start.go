@@ -68,7 +68,7 @@ func (o *operations) claimFrom(receivers []string) []time.Time {
 	for i, receiver := range receivers {
 		from[i] = c.byReceiver[receiver]
 	}
-	if s := c.beginSearch(); s != nil {
+	if s := c.beginSearch(o.hasFlow()); s != nil {
 		go o.searchOlder(s)
 	}
 	return from
@@ -172,7 +172,7 @@ type olderSearch struct {
 }
 
 // beginSearch returns nil unless it is time for a search. The caller holds the lock.
-func (c *claimStarts) beginSearch() *olderSearch {
+func (c *claimStarts) beginSearch(notes bool) *olderSearch {
 	if c.searching || time.Now().Before(c.nextSearch) {
 		return nil
 	}
@@ -182,8 +182,11 @@ func (c *claimStarts) beginSearch() *olderSearch {
 	for receiver, start := range c.byReceiver {
 		all, before = append(all, receiver), append(before, start)
 	}
-	s := &olderSearch{began: time.Now()}
-	s.statements = []statement{query(&s.found, scanOlder, searchOlderSQL, all, before), query(&s.claimed, scan.One, oldestClaimedSQL, all)}
+	s, text := &olderSearch{began: time.Now()}, searchOlderSQL
+	if notes {
+		text += searchNotesSQL
+	}
+	s.statements = []statement{query(&s.found, scanOlder, text, all, before), query(&s.claimed, scan.One, oldestClaimedSQL, all)}
 	return s
 }
 
@@ -203,7 +206,7 @@ func (o *operations) idleSearch() (statements []statement, end func()) {
 	defer c.mu.Unlock()
 	var s *olderSearch
 	if o.tx == nil && c.quick && c.claimedSince == math.MaxInt64 {
-		s = c.beginSearch()
+		s = c.beginSearch(o.hasFlow())
 	}
 	if s == nil {
 		return nil, func() {}
@@ -237,6 +240,15 @@ SELECT receiver, available_at
        SELECT available_at FROM waybill.delivery AS d
         WHERE d.status = 'pending' AND d.receiver = start.receiver AND d.available_at < start.at
         ORDER BY available_at LIMIT 1) AS older`
+
+// searchNotesSQL treats notes like due rows, because the same claims read them.
+const searchNotesSQL = `
+ UNION ALL
+SELECT receiver, noted_at
+  FROM unnest($1::text[], $2::timestamptz[]) AS start (receiver, at)
+ CROSS JOIN LATERAL (
+       SELECT noted_at FROM waybill.flow_note AS n
+        WHERE n.receiver = start.receiver AND noted_at < start.at ORDER BY noted_at LIMIT 1) AS older`
 
 const oldestClaimedSQL = `
 SELECT COALESCE((

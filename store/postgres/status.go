@@ -17,13 +17,13 @@ func (o *operations) Counts(ctx context.Context) ([]store.Count, error) {
 const countsSQL = `
 SELECT receiver, 'pending', rows,
        (SELECT count(*) FROM waybill.delivery AS d
-         WHERE status = 'pending' AND d.receiver = due.receiver AND available_at > now()),
+         WHERE status = 'pending' AND d.receiver = due.receiver AND available_at > now() AND available_at <= ` + ownKeySQL + `) + held.later,
        (SELECT count(*) FROM waybill.delivery AS d
          WHERE status = 'pending' AND last_error <> '' AND d.receiver = due.receiver),
-       (SELECT min(available_at) FROM waybill.delivery AS d
-         WHERE status = 'pending' AND d.receiver = due.receiver AND available_at <= now()),
+       LEAST(held.oldest, (SELECT min(available_at) FROM waybill.delivery AS d
+         WHERE status = 'pending' AND d.receiver = due.receiver AND available_at <= now())),
        NULL::timestamptz,
-       (SELECT min(due_at) FROM (
+       (SELECT LEAST(held.oldest, min(due_at)) FROM (
            (SELECT due_at FROM waybill.delivery AS d
              WHERE status = 'pending' AND d.receiver = due.receiver ORDER BY available_at, id LIMIT 100)
              UNION ALL
@@ -34,6 +34,10 @@ SELECT receiver, 'pending', rows,
          WHERE status = 'pending' AND last_error <> '' AND d.receiver = due.receiver
          ORDER BY available_at DESC LIMIT 1), '')
   FROM (SELECT receiver, count(*) AS rows FROM waybill.delivery WHERE status = 'pending' GROUP BY receiver) AS due
+ CROSS JOIN LATERAL (
+       SELECT count(*) FILTER (WHERE at > now()), min(at) FILTER (WHERE at <= now())
+         FROM (SELECT ` + nextAttemptSQL + ` FROM waybill.delivery AS d
+                WHERE status = 'pending' AND d.receiver = due.receiver AND available_at > ` + ownKeySQL + `) AS r (at)) AS held (later, oldest)
  UNION ALL
 SELECT receiver, ` + owedStatusSQL + `, count(*), 0, 0, min(COALESCE(taken_at, available_at)), NULL, min(due_at), ''
   FROM waybill.delivery WHERE status = 'claimed' GROUP BY 1, 2

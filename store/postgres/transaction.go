@@ -283,6 +283,7 @@ func (o *operations) endAbandoned() []statement {
 	if o.tx == nil || o.tx.callers || o.tx.nested {
 		return nil
 	}
-	limit := max(1, o.timeout.Milliseconds())
-	return []statement{exec(`SELECT set_config('idle_in_transaction_session_timeout', $1::text, true)`, fmt.Sprint(limit))}
+	return []statement{exec(`SELECT set_config('idle_in_transaction_session_timeout', $1::text, true)`, o.timeoutText())}
 }
+
+func (o *operations) timeoutText() string { return fmt.Sprint(max(1, o.timeout.Milliseconds())) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 // recordSQL writes the end of an attempt that a claim still holds. ?5 is the outcome, ?6 the
@@ -20,7 +21,9 @@ SELECT id, event_id, receiver, target, target_digest, ?5, attempts + (taken_at I
        unique_key_1, unique_key_2
   FROM waybill_delivery WHERE id = ?2 AND status = 'claimed' AND claimed_by = ?3 AND claimed_at = ?4`
 
-const settleSQL = `DELETE FROM waybill_delivery WHERE id = ?1 AND status = 'claimed' AND claimed_by = ?2 AND claimed_at = ?3`
+const settleSQL = `DELETE FROM waybill_delivery WHERE id = ?1 AND status = 'claimed' AND claimed_by = ?2 AND claimed_at = ?3` + endedRowSQL
+
+const endedRowSQL = ` RETURNING id, receiver, target`
 
 // The claim stays on the row, because the next one has to be later. ?5 to ?7 are as above,
 // and ?8 is the wait.
@@ -30,7 +33,7 @@ UPDATE waybill_delivery
        attempts = attempts + (taken_at IS NOT NULL AND ?7),
        starts = starts - (taken_at IS NOT NULL AND NOT ?7),
        deferred_at = CASE WHEN ?5 = 'deferred' THEN COALESCE(deferred_at, ?1) END
- WHERE id = ?2 AND status = 'claimed' AND claimed_by = ?3 AND claimed_at = ?4`
+ WHERE id = ?2 AND status = 'claimed' AND claimed_by = ?3 AND claimed_at = ?4` + endedRowSQL
 
 const endedSQL = `SELECT EXISTS (SELECT * FROM waybill_history WHERE delivery_id = ?1 AND claimed_by = ?2 AND claimed_at = ?3)`
 
@@ -40,8 +43,12 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 	}
 	return write(ctx, d, fmt.Sprintf("acknowledge %d deliveries", len(acks)), func(s *step) ([]store.AckResult, error) {
 		results := make([]store.AckResult, len(acks))
+		var ended []turns.Ended
 		for i, ack := range acks {
-			recorded, err := s.ack(ack)
+			row, recorded, err := s.ack(ack)
+			if recorded {
+				ended = append(ended, row)
+			}
 			// An earlier try may have recorded it. In the transaction of a receiver that is no
 			// success, because what the receiver wrote would be committed twice.
 			if err == nil && !recorded && d.bound == nil {
@@ -55,22 +62,31 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 				results[i] = store.Recorded
 			}
 		}
-		return results, nil
+		return results, s.note(turns.WithPostponements(ended, acks))
 	})
 }
 
 // ack reports whether the claim still held the row.
-func (s *step) ack(ack store.Ack) (held bool, err error) {
+func (s *step) ack(ack store.Ack) (row turns.Ended, held bool, err error) {
 	claimedAt, text := micros(ack.ClaimedAt), store.CleanText(ack.Error)
 	outcome, counts := ack.Outcome(), ack.IsAttempt()
 	rows, err := s.change(recordSQL, s.now, ack.DeliveryID, ack.ClaimedBy, claimedAt, outcome, text, counts, store.CleanText(ack.Answer))
 	switch {
 	case err != nil || rows == 0:
-		return false, err
+		return row, false, err
 	case ack.Status == waybill.Pending:
-		_, err = s.change(retryLaterSQL, s.now, ack.DeliveryID, ack.ClaimedBy, claimedAt, outcome, text, counts, ack.Wait.Microseconds())
+		row, err = s.end(retryLaterSQL, s.now, ack.DeliveryID, ack.ClaimedBy, claimedAt, outcome, text, counts, ack.Wait.Microseconds())
 	default:
-		_, err = s.change(settleSQL, ack.DeliveryID, ack.ClaimedBy, claimedAt)
+		row, err = s.end(settleSQL, ack.DeliveryID, ack.ClaimedBy, claimedAt)
 	}
-	return true, err
+	return row, true, err
+}
+
+// end changes one row, and returns its key.
+func (s *step) end(text string, args ...any) (row turns.Ended, err error) {
+	statement, err := s.prepare(text)
+	if err == nil {
+		err = turns.ScanEnded(statement.QueryRowContext(context.WithoutCancel(s.ctx), args...), &row)
+	}
+	return row, err
 }

@@ -47,7 +47,12 @@ func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, 
 			return 0, nil
 		}
 		found, err := s.deliveries(filter, d.deliveryConditions(filter), newestFirst)
+		if err != nil {
+			return 0, err
+		}
+		var ids []int64
 		for _, delivery := range found {
+			ids = append(ids, delivery.ID)
 			if _, err = s.change(record, s.now, delivery.ID); err == nil {
 				_, err = s.change(end, s.now, delivery.ID)
 			}
@@ -55,7 +60,7 @@ func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, 
 				return 0, fmt.Errorf("delivery %d: %w", delivery.ID, err)
 			}
 		}
-		return len(found), err
+		return len(found), s.noteChanged(ids)
 	})
 	if err != nil {
 		busy = 0

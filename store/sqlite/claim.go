@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
@@ -31,9 +32,18 @@ func (d *database) Claim(ctx context.Context, request store.ClaimRequest) ([]sto
 	if request.Limit <= 0 || len(request.Receivers) == 0 {
 		return nil, nil
 	}
-	if request.Lost {
+	switch {
+	case request.Lost:
 		return d.claimLost(ctx, request)
+	case request.Expired:
+		return d.claimOldest(ctx, request)
 	}
+	request.Receivers = slices.Compact(slices.Sorted(slices.Values(request.Receivers)))
+	return d.claimInTurns(ctx, request)
+}
+
+// claimOldest claims due or expired rows.
+func (d *database) claimOldest(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
 	return write(ctx, d, fmt.Sprintf("claim up to %d rows", request.Limit), func(s *step) (claimed []store.Claimed, err error) {
 		receiver := func(row store.Claimed) string { return row.Receiver }
 		switch {

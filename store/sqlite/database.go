@@ -19,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 const (
@@ -42,6 +43,8 @@ type database struct {
 	clock     *clock // shared with the stores of WithTx
 	notifier  *notifier
 	lists     *ahead.Lists
+	turns     *turns.Receivers
+	noter     *turns.Noter
 	pool      *sql.DB
 	bound     *boundTx // nil unless the store is inside a transaction
 }
@@ -87,6 +90,7 @@ func configure(path string, reg *waybill.Registry, opts []Options) (*database, e
 	return &database{
 		path: path, namespace: o.Namespace, registry: reg, timeout: o.Timeout, keep: o.Keep, logger: o.Logger,
 		clock: new(clock), notifier: newNotifier(o.NotifyInterval), lists: new(ahead.Lists),
+		turns: &turns.Receivers{Registry: reg, Log: o.Logger}, noter: new(turns.Noter),
 	}, nil
 }
 

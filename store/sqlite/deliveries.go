@@ -13,6 +13,9 @@ import (
 // A claimed row is queued until a worker has taken its message.
 const owedStatus = `CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END`
 
+// nextAttemptSQL is when a pending row is due.
+const nextAttemptSQL = `CASE WHEN ` + isHeldSQL + ` THEN due_at ELSE available_at END`
+
 // isSettled selects the attempts that settled a delivery which is not owed again.
 const isSettled = `outcome IN ('succeeded', 'failed', 'cancelled') AND retried_at IS NULL`
 
@@ -20,7 +23,7 @@ const isSettled = `outcome IN ('succeeded', 'failed', 'cancelled') AND retried_a
 const (
 	owedSQL = `
 SELECT id, event_id, receiver, target, ` + owedStatus + ` AS status, attempts, max_attempts,
-       starts - attempts - (status = 'claimed' AND taken_at IS NOT NULL) AS lost_runs, due_at, available_at,
+       starts - attempts - (status = 'claimed' AND taken_at IS NOT NULL) AS lost_runs, due_at, ` + nextAttemptSQL + ` AS available_at,
        claimed_by, lease_expires_at, CASE WHEN status = 'claimed' THEN taken_at END AS taken_at, NULL AS settled_at,
        '' AS answer, last_error
   FROM waybill_delivery`

@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/tracing"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 func (d *database) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {
@@ -166,12 +167,13 @@ func (s *step) insertEvents(plans []*waybill.Plan) ([]int64, error) {
 
 const insertDeliverySQL = `
 INSERT INTO waybill_delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at, unique_key_1, unique_key_2)
-VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?6, ?7, ?8) ON CONFLICT DO NOTHING`
+VALUES (?1, ?2, ?3, ?4, ?5, COALESCE(?9, ?6), ?6, ?7, ?8) ON CONFLICT DO NOTHING`
 
 // insertDeliveries leaves out deliveries with a unique key that is in use, and returns how many
 // it has written.
 func (s *step) insertDeliveries(plans []*waybill.Plan, events []int64) (written int, err error) {
 	due := map[string]bool{} // receivers
+	var held turns.Fired
 	for i, plan := range plans {
 		for _, planned := range plan.Deliveries {
 			dueAt := s.now + planned.Delay.Microseconds()
@@ -183,7 +185,7 @@ func (s *step) insertDeliveries(plans []*waybill.Plan, events []int64) (written 
 			}
 			keys := append(slices.Clip(planned.UniqueKeys), "", "")
 			inserted, err := s.change(insertDeliverySQL, events[i], planned.Receiver, planned.Target, store.TargetDigest(planned.Target), planned.MaxAttempts, dueAt,
-				orNull(keys[0]), orNull(keys[1]))
+				orNull(keys[0]), orNull(keys[1]), orNull(int64(held.Hold(s.db.registry, planned))))
 			if err != nil {
 				return 0, fmt.Errorf("insert a delivery for receiver %s: %w", planned.Receiver, err)
 			}
@@ -191,5 +193,5 @@ func (s *step) insertDeliveries(plans []*waybill.Plan, events []int64) (written 
 		}
 	}
 	s.db.notifyAtCommit(due, false)
-	return written, nil
+	return written, s.noteFired(held, written)
 }

@@ -35,11 +35,16 @@ func (d *database) Lane(ctx context.Context, lane string) (store.Lane, error) {
 }
 
 func (d *database) lanes(ctx context.Context, what string, names []string) (map[string]store.Lane, error) {
-	now, receivers := d.now(), jsonArray(lanes.Receivers(d.registry, names))
-	next, err := find(ctx, d, what, lanes.ScanNext, nextDueSQL, now, receivers)
+	now, receivers := d.now(), lanes.Receivers(d.registry, names)
+	next, err := find(ctx, d, what, lanes.ScanNext, nextDueSQL, now, jsonArray(receivers))
 	if err != nil {
 		return nil, err
 	}
+	peek, err := claimer{d, ctx}.Peek(receivers)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	next = append(next, d.turns.Learn(receivers, peek)...)
 	var claimed []lanes.Claimed
 	if !brief.Is(ctx) {
 		if claimed, err = find(ctx, d, what, lanes.ScanClaimed, laneSQL, now); err != nil {

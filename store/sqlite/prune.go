@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/prune"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 const (
@@ -44,7 +45,7 @@ func (d *database) Prune(ctx context.Context, request store.PruneRequest) (store
 
 // dueEventSQL returns a prune.Event at the time ?2, with the request's Keep ?3. Of an event that is
 // being deleted it reads only ?4 rows, so that all steps together read it once. LIMIT 1 keeps the
-// search by id after an ANALYZE of a small table.
+// search by id after an ANALYZE of a small table. Failed deliveries of the receivers ?5 block their keys, and stay.
 const dueEventSQL = `
 SELECT id, attempts,
        CASE WHEN deletion = 'settled' OR deletion = 'succeeded' AND NOT failed
@@ -53,7 +54,10 @@ SELECT id, attempts,
        has_payload AND NOT failed AND keep > 0 AND max(recorded_at, ended_at) < ?2 - keep
   FROM (SELECT id, recorded_at, payload IS NOT NULL AS has_payload, 1000000 * COALESCE(keep_seconds, 0) AS keep,
                CASE WHEN keep_seconds > 0 AND json_valid(headers) THEN json_extract(headers, '$."` + mark.Delete + `"') END AS deletion
-          FROM waybill_event WHERE id = ?1 AND NOT EXISTS (` + owedOfEventSQL + `?1) LIMIT 1)
+          FROM waybill_event WHERE id = ?1 AND NOT EXISTS (` + owedOfEventSQL + `?1)
+           AND (?5 = '[]' OR NOT EXISTS (
+               SELECT * FROM waybill_history INDEXED BY waybill_history_event WHERE event_id = ?1 AND outcome = 'failed'
+                  AND retried_at IS NULL AND receiver IN (SELECT value FROM json_each(?5)))) LIMIT 1)
  CROSS JOIN (
        SELECT count(*) AS attempts, COALESCE(max(ended_at), 0) AS ended_at, COALESCE(max(outcome = 'failed' AND retried_at IS NULL), 0) AS failed
          FROM (SELECT ended_at, outcome, retried_at FROM waybill_history INDEXED BY waybill_history_event WHERE event_id = ?1 ORDER BY id
@@ -68,7 +72,11 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (p
 	if err != nil {
 		return prune.Batch{}, err
 	}
-	most, at := request.Rows, s.now
+	rules, err := s.allRules()
+	if err != nil {
+		return prune.Batch{}, err
+	}
+	most, at, blocking := request.Rows, s.now, jsonArray(turns.Blocking(rules))
 	if !request.At.IsZero() {
 		at = min(at, request.At.UnixMicro())
 	}
@@ -83,7 +91,7 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (p
 			break
 		}
 		var event prune.Event
-		err := prune.Scan(due.QueryRowContext(s.ctx, id, at, request.Keep.Microseconds(), most), &event)
+		err := prune.Scan(due.QueryRowContext(s.ctx, id, at, request.Keep.Microseconds(), most, blocking), &event)
 		if err != nil && !errors.Is(err, sql.ErrNoRows) {
 			return prune.Batch{}, fmt.Errorf("event %d: %w", id, err)
 		}

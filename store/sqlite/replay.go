@@ -47,7 +47,11 @@ func (t replayTables) Lock(ctx context.Context, filter store.EventFilter, missed
 	where := eventConditions(filter)
 	where.add(`suppressed IS NULL AND payload IS NOT NULL`)
 	if t.receiver.Event != "*" {
-		where.add(`name GLOB ?`, asGlob.Replace(t.receiver.Event))
+		patterns := []string{asGlob.Replace(t.receiver.Event)}
+		for _, name := range t.receiver.Events {
+			patterns = append(patterns, asGlob.Replace(name))
+		}
+		where.add(`EXISTS (SELECT * FROM json_each(?) WHERE name GLOB value)`, jsonArray(patterns))
 	}
 	if missed {
 		where.add(missedSQL, t.keys(), t.keys())

@@ -27,7 +27,10 @@ SELECT delivery_id, event_id, receiver, target, target_digest, max_attempts, ?1,
 
 	markRetriedSQL = `UPDATE waybill_history SET retried_at = ?1 WHERE delivery_id = ?2 AND ` + isSettled
 
-	skipBackoffSQL = `UPDATE waybill_delivery SET available_at = ?1, due_at = min(due_at, ?1) WHERE id = ?2 AND status = 'pending'`
+	// unlessHeldSQL begins a new available_at. A held row keeps its place among those of its key.
+	unlessHeldSQL = `CASE WHEN ` + isHeldSQL + ` THEN available_at ELSE `
+
+	skipBackoffSQL = `UPDATE waybill_delivery SET available_at = ` + unlessHeldSQL + `?1 END, due_at = min(due_at, ?1) WHERE id = ?2 AND status = 'pending'`
 )
 
 func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) {
@@ -40,11 +43,18 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 			where.add(hasPayload)
 		}
 		found, err := s.deliveries(filter, where, oldestFirst)
+		if err != nil {
+			return 0, err
+		}
 		receivers := map[string]bool{}
+		var early []int64
 		for _, delivery := range found {
 			changed, err := s.retryDelivery(delivery, filter.Early)
 			if err != nil {
 				return 0, fmt.Errorf("delivery %d: %w", delivery.ID, err)
+			}
+			if changed && delivery.Status == waybill.Pending && filter.Early {
+				early = append(early, delivery.ID)
 			}
 			if changed {
 				retried++
@@ -52,7 +62,7 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 			}
 		}
 		d.notifyAtCommit(receivers, true)
-		return retried, err
+		return retried, s.noteChanged(early)
 	})
 }
 

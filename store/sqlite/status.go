@@ -12,13 +12,16 @@ import (
 // Each part reads an index of its own. Oldest leaves out pending rows that are not due. The
 // ids of failed attempts are in the order of their times.
 const countsSQL = `
-SELECT receiver, 'pending' AS status, count(*), count(*) FILTER (WHERE available_at > ?1),
+SELECT receiver, 'pending' AS status, count(*), count(*) FILTER (WHERE ` + nextAttemptSQL + ` > ?1),
        (SELECT count(*) FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
          WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver),
-       min(available_at) FILTER (WHERE available_at <= ?1), NULL,
+       min(` + nextAttemptSQL + `) FILTER (WHERE ` + nextAttemptSQL + ` <= ?1), NULL,
        (SELECT min(due_at) FROM (
            SELECT * FROM (SELECT due_at FROM waybill_delivery AS r INDEXED BY waybill_delivery_due
              WHERE status = 'pending' AND r.receiver = d.receiver ORDER BY available_at, id LIMIT 100)
+             UNION ALL
+           SELECT min(due_at) FROM waybill_delivery AS r INDEXED BY waybill_delivery_due
+            WHERE status = 'pending' AND r.receiver = d.receiver AND ` + isHeldSQL + `
              UNION ALL
            SELECT * FROM (SELECT due_at FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
              WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver

@@ -61,19 +61,19 @@ func unlabelledSQL(archived bool, after int64) string {
 
 // entriesSQL selects the rows of receiver ?2 in a state at time ?1. end follows the query of each index.
 func entriesSQL(state taskrows.State, end string) string {
-	columns := `id, available_at FROM waybill_delivery`
+	columns := `id, ` + state.AtSQL(nextAttemptSQL) + ` FROM waybill_delivery`
 	if state.Settled() {
 		columns = `delivery_id, ended_at FROM waybill_history`
 	}
 	var queries []string
-	for _, condition := range state.Conditions() {
+	for _, condition := range state.Conditions(ownKeySQL, endKeySQL) {
 		queries = append(queries, `SELECT * FROM (SELECT `+columns+` WHERE receiver = ?2 AND `+condition+end+`)`)
 	}
 	return atTimeSQL(strings.Join(queries, ` UNION ALL `)) + end
 }
 
 func inStateSQL(state taskrows.State) string {
-	return atTimeSQL(strings.Join(state.Conditions(), ` OR `))
+	return atTimeSQL(strings.Join(state.Conditions(ownKeySQL, endKeySQL), ` OR `))
 }
 
 func atTimeSQL(text string) string { return `(` + strings.ReplaceAll(text, `now()`, `?1`) + `)` }
@@ -107,7 +107,7 @@ func (t taskRows) Move(ctx context.Context, from taskrows.Selection, ids []int64
 		if !to.Settled() {
 			t.notifyAtCommit(map[string]bool{from.Receiver: true}, true)
 		}
-		return moved, nil
+		return moved, s.noteChanged(moved)
 	})
 }
 
@@ -124,7 +124,7 @@ func moveSQL(from, to taskrows.State) []string {
 	case to.Settled():
 		return []string{settleOwedSQL + owed, `DELETE FROM waybill_delivery` + owed}
 	}
-	return []string{`UPDATE waybill_delivery SET available_at = ?1 - ?5, due_at = min(due_at, ?1)` + owed}
+	return []string{`UPDATE waybill_delivery SET available_at = ` + unlessHeldSQL + `?1 - ?5 END, due_at = min(due_at, ?1)` + owed}
 }
 
 const (

@@ -18,6 +18,7 @@ type watch struct {
 	conn    *sql.Conn
 	version int64 // of the file
 	newest  int64 // delivery seen
+	noted   int64 // the newest note seen
 }
 
 func (d *database) watch(ctx context.Context) (*watch, error) {
@@ -51,10 +52,11 @@ func (w *watch) close() {
 const (
 	// This reads a counter in shared memory, so that watching an idle file costs nothing.
 	dataVersionSQL = `PRAGMA data_version`
-	// Claims and acks change the file too. Only new rows count.
-	newestSQL = `SELECT COALESCE(MAX(id), 0) FROM waybill_delivery`
+	// Claims and acks change the file too. Only new rows and notes count.
+	newestSQL = `SELECT COALESCE(MAX(id), 0), (SELECT COALESCE(MAX(id), 0) FROM waybill_flow_note) FROM waybill_delivery`
 	// Ids are in the order of the commits, because one transaction writes at a time.
-	newReceiversSQL = `SELECT DISTINCT receiver FROM waybill_delivery WHERE id > ? AND id <= ?`
+	newReceiversSQL = `
+SELECT receiver FROM waybill_delivery WHERE id > ? AND id <= ? UNION SELECT receiver FROM waybill_flow_note WHERE id > ? AND id <= ?`
 )
 
 // look returns the lanes of the rows that were added since the last look. An empty name is any lane.
@@ -64,23 +66,23 @@ func (w *watch) look(ctx context.Context) (lanes []string, err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.db.timeout)
 	defer cancel()
-	var version, newest int64
+	var version, newest, noted int64
 	if err := w.conn.QueryRowContext(ctx, dataVersionSQL).Scan(&version); err != nil {
 		return nil, err
 	}
 	if version == w.version {
 		return nil, nil
 	}
-	if err := w.conn.QueryRowContext(ctx, w.db.sql(newestSQL)).Scan(&newest); err != nil {
+	if err := w.conn.QueryRowContext(ctx, w.db.sql(newestSQL)).Scan(&newest, &noted); err != nil {
 		return nil, err
 	}
 	first := w.version == 0
-	before := w.newest
-	w.version, w.newest = version, max(newest, before)
-	if first || newest <= before {
+	before, notedBefore := w.newest, w.noted
+	w.version, w.newest, w.noted = version, max(newest, before), max(noted, notedBefore)
+	if first || newest <= before && noted <= notedBefore {
 		return nil, nil
 	}
-	receivers, err := collect(ctx, w.conn, scan.One[string], w.db.sql(newReceiversSQL), before, newest)
+	receivers, err := collect(ctx, w.conn, scan.One[string], w.db.sql(newReceiversSQL), before, newest, notedBefore, noted)
 	for _, key := range receivers {
 		if receiver := w.db.registry.Receiver(key); receiver != nil {
 			lanes = append(lanes, receiver.Lane)

@@ -11,6 +11,7 @@ CREATE TABLE IF NOT EXISTS waybill.flow (
     held_at    timestamptz NOT NULL, -- of the key; otherwise the first instant of the year 5000
     rules      json        NOT NULL,
     changed_at timestamptz NOT NULL,
+    seen_at    timestamptz NOT NULL, -- when a relay last declared the same
     PRIMARY KEY (receiver, held_at, scope)
 );
 
@@ -78,5 +79,11 @@ BEGIN
         END IF; /**/
     END LOOP; /**/
 END $$;
+
+-- A copy of the older tables can have held rows without their keys.
+INSERT INTO waybill.flow_note (receiver, held_at, noted_at, first_id)
+SELECT receiver, available_at, now(), 0 FROM waybill.delivery
+ WHERE status = 'pending' AND available_at > '5000-01-01 00:00:00+00' AND available_at < '8000-01-01 00:00:00+00' AND available_at > due_at
+ GROUP BY 1, 2;
 
 INSERT INTO waybill.version SELECT '4' EXCEPT SELECT version FROM waybill.version;

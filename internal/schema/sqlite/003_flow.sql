@@ -11,6 +11,7 @@ CREATE TABLE IF NOT EXISTS waybill_flow (
     held_at    INTEGER NOT NULL, -- of the key; otherwise the first instant of the year 5000
     rules      TEXT    NOT NULL, -- JSON
     changed_at INTEGER NOT NULL,
+    seen_at    INTEGER NOT NULL, -- when a relay last declared the same
     PRIMARY KEY (receiver, held_at, scope)
 ) STRICT, WITHOUT ROWID;
 
@@ -28,7 +29,7 @@ CREATE INDEX IF NOT EXISTS waybill_flow_key_turn ON waybill_flow_key (receiver, 
 
 -- A note makes the next claim look at a key. All programs insert notes, and only a claim deletes them.
 CREATE TABLE IF NOT EXISTS waybill_flow_note (
-    id       INTEGER PRIMARY KEY,
+    id       INTEGER PRIMARY KEY AUTOINCREMENT, -- relays of other processes watch it
     receiver TEXT    NOT NULL,
     held_at  INTEGER NOT NULL,
     noted_at INTEGER NOT NULL,
@@ -47,5 +48,11 @@ CREATE TABLE IF NOT EXISTS waybill_schedule (
     former_spec    TEXT    NOT NULL, -- two releases can alternate
     former_next_at INTEGER
 ) STRICT;
+
+-- A copy of the older tables can have held rows without their keys.
+INSERT INTO waybill_flow_note (receiver, held_at, noted_at, first_id)
+SELECT receiver, available_at, 1, 0 FROM waybill_delivery
+ WHERE status = 'pending' AND available_at > 95617584000000000 AND available_at < 167675178037927937 AND available_at > due_at
+ GROUP BY 1, 2;
 
 INSERT INTO waybill_schema SELECT 5 EXCEPT SELECT version FROM waybill_schema;

@@ -10,8 +10,8 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// horizon is the longest store.Lane.DueIn.
-const horizon = 24 * time.Hour
+// Horizon is the longest store.Lane.DueIn.
+const Horizon = 24 * time.Hour
 
 // Relays read that many claimed rows a second, and all of them once in longestReread.
 const (
@@ -57,6 +57,12 @@ func ScanClaimed(r scan.Row, c *Claimed) error {
 type Next struct {
 	receiver         string
 	availableAt, now time.Time
+	newLimits        bool
+}
+
+// NextTurn returns the next work of a receiver with order or limits.
+func NextTurn(receiver string, at, now time.Time, newLimits bool) Next {
+	return Next{receiver, at, now, newLimits}
 }
 
 func ScanNext(r scan.Row, n *Next) error {
@@ -67,7 +73,7 @@ func ScanNext(r scan.Row, n *Next) error {
 func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claimed []Claimed, next []Next) map[string]store.Lane {
 	lanes := make(map[string]store.Lane, len(names))
 	for _, name := range names {
-		lanes[name] = store.Lane{DueIn: horizon, NoneExpired: true, RereadIn: rereadIn(claimed)}
+		lanes[name] = store.Lane{DueIn: Horizon, NoneExpired: true, RereadIn: rereadIn(claimed)}
 	}
 	for _, pause := range Pauses(reg, pauses) {
 		if lane, asked := lanes[pause.Lane]; asked {
@@ -98,6 +104,7 @@ func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claime
 		name := reg.Receiver(row.receiver).Lane
 		lane := lanes[name]
 		if !slices.ContainsFunc(lane.Pauses, func(p store.Pause) bool { return p.Receiver == row.receiver }) {
+			lane.NewLimits = lane.NewLimits || row.newLimits
 			lane.DueIn = min(lane.DueIn, max(row.availableAt.Sub(row.now), 0))
 			lanes[name] = lane
 		}

@@ -57,7 +57,7 @@ type Row struct {
 // Run is store.Store.Replay. It adds the events that cannot be planned to skipped.
 func Run(ctx context.Context, tables Tables, receiver *waybill.Receiver, filter store.EventFilter, skipped *store.SkippedError) (int, error) {
 	r := &run{ReplayOptions: filter.Replay, tables: tables, delay: receiver.Delay, skipped: skipped}
-	r.NewTargets = r.Reopen || r.NewTargets && receiver.Targets != nil
+	r.NewTargets = r.Reopen || r.NewTargets && receiver.Targets != nil && (receiver.Flow == nil || receiver.Flow.Key == nil)
 	if r.limit = cmp.Or(filter.Limit, defaultLimit); r.limit < 0 {
 		r.limit = math.MaxInt
 	}

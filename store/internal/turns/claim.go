@@ -1,0 +1,349 @@
+package turns
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/store"
+)
+
+const (
+	// inboxSize is how many ordinary rows, and how many notes, one claim sorts into their keys.
+	inboxSize = 1000
+	// newestSize is how many more it reads from the end of a longer list. So a new key does not wait
+	// until the backlog of another is sorted.
+	newestSize = 100
+	// fewestLooks is how many keys a claim with little room looks at, because some have no rows.
+	fewestLooks = 16
+)
+
+// claim is one transaction for one receiver.
+type claim struct {
+	tables  Tables
+	log     *slog.Logger
+	limit   int
+	slots   int  // see store.ClaimRequest
+	keyed   bool // also without rules
+	recount bool // this process has claimed rows without the rules
+
+	*Inbox
+	rules   rules
+	all     allowance // of the receiver
+	keys    []*key
+	byKey   map[Key]*key
+	changes Changes
+	more    bool // a further claim has work at once
+}
+
+// run returns the claimed rows, and whether to claim again at once.
+func (c *claim) run() (rows []store.Claimed, more bool, err error) {
+	pending := 0
+	if c.keyed {
+		pending = inboxSize
+	}
+	if c.Inbox, err = c.tables.Begin(pending, inboxSize, max(c.limit, fewestLooks)+1); err != nil || c.Inbox == nil {
+		return nil, false, err
+	}
+	c.rules, c.byKey = rulesOf(c.Rules), map[Key]*key{}
+	if c.rules.Keyed && !c.keyed { // they have changed since the peek
+		return nil, false, nil
+	}
+	own := append(c.Own, State{Key: Own})[0]
+	c.all = allowance{State: &own, limit: c.rules.Limit, now: c.Now}
+	if c.recount || !own.ChangedAt.Equal(c.rules.changedAt) {
+		err = c.applyRules()
+	} else {
+		err = c.serve()
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	c.keepOwn()
+	rows, held, err := c.tables.Write(c.changes)
+	locked := len(rows)+held == 0 && len(c.changes.Claim)+len(c.changes.Hold) > 0
+	return rows, c.more && !locked, err
+}
+
+// applyRules makes new rules take effect. It releases the queued rows, and counts the running ones.
+func (c *claim) applyRules() error {
+	c.more, c.changes.Wake = true, []flow.Reason{flow.Concurrency, flow.Rate, flow.Share}
+	if c.all.Blocks != c.rules.blocks() {
+		c.changes.Wake = append(c.changes.Wake, flow.Failed, flow.Order)
+	}
+	c.all.ChangedAt, c.all.Blocks, c.all.Claimed = c.rules.changedAt, c.rules.blocks(), nil
+	if c.rules.none() {
+		return nil
+	}
+	found, err := c.tables.Read(Query{Claimed: true})
+	if err != nil {
+		return err
+	}
+	var keys []Key
+	for _, row := range found.Claimed {
+		keys = append(keys, row.Key)
+	}
+	if _, err := c.load(keys, nil); err != nil {
+		return err
+	}
+	for _, row := range found.Claimed {
+		if row.Status == waybill.Queued {
+			c.changes.Release = append(c.changes.Release, row.ID)
+		}
+		c.all.Claimed = append(c.all.Claimed, row.ID) // a worker can take it before the release
+		if k := c.byKey[row.Key]; c.rules.Keyed && row.Key != unkeyed && !slices.Contains(k.Claimed, row.ID) {
+			k.Claimed = append(k.Claimed, row.ID)
+			if k.wake(); c.rules.Ordered && k.Head == 0 && row.Status == waybill.Running {
+				k.Head = row.ID
+			}
+		}
+	}
+	c.keepNoted(c.keys)
+	return nil
+}
+
+// serve sorts the inbox into the keys, and claims rows of those that have the oldest turns.
+func (c *claim) serve() error {
+	sorted, err := c.readInbox()
+	if err != nil {
+		return err
+	}
+	room := min(c.limit, c.all.room())
+	if c.rules.Ordered && !sorted { // an earlier row of any key may still be among the ordinary ones
+		room = 0
+	}
+	due := slices.DeleteFunc(slices.Clone(c.keys), func(k *key) bool { return k.TurnAt.IsZero() || k.TurnAt.After(c.Now) })
+	slices.SortStableFunc(due, func(a, b *key) int { return a.TurnAt.Compare(b.TurnAt) })
+	looks := 0
+	if room > 0 {
+		looks = min(len(due), max(room, fewestLooks))
+	}
+	if err := c.look(due[:looks], room); err != nil {
+		return err
+	}
+	c.choose(due[:looks], room)
+	if err := c.chooseOldest(room - len(c.changes.Claim)); err != nil {
+		return err
+	}
+	c.more = c.more || len(c.changes.Claim) == c.limit
+	for _, k := range due[:looks] {
+		c.keep(k)
+	}
+	c.keepNoted(due[looks:])
+	c.holdPending()
+	c.more = c.more || c.all.room() > 0 && (looks < len(due) || slices.ContainsFunc(due, func(k *key) bool { return k.Waits == flow.Turn }))
+	return nil
+}
+
+// readInbox loads the keys that have work. It reports whether it has read all ordinary rows.
+func (c *claim) readInbox() (sorted bool, err error) {
+	sorted = len(c.Pending) < inboxSize
+	c.changes.ReadUntil = c.Now
+	if !sorted {
+		c.changes.ReadUntil = c.Pending[0].At
+	}
+	if len(c.Notes) == inboxSize {
+		c.changes.ReadUntil = earliest(c.changes.ReadUntil, c.Notes[0].At)
+	}
+	if c.more = !sorted || len(c.Notes) == inboxSize; c.more && c.keyed {
+		if err := c.readNewest(); err != nil {
+			return false, err
+		}
+	}
+	var keys []Key
+	for _, note := range c.Notes {
+		keys = append(keys, note.Key)
+	}
+	for _, row := range c.Pending {
+		keys = append(keys, row.Key)
+	}
+	rows, err := c.load(keys, c.all.Claimed)
+	if err != nil {
+		return false, err
+	}
+	c.all.count(rows)
+	c.changes.Notes = c.Notes
+	for _, note := range c.Notes {
+		if k := c.byKey[note.Key]; k != nil && (k.stored != nil || note.FirstID != nil) {
+			k.wake()
+			if k.Deferred = latest(k.Deferred, note.Until); note.FirstID != nil {
+				k.From = min(k.From, *note.FirstID)
+			}
+		}
+	}
+	for _, row := range c.Pending {
+		k := c.byKey[row.Key]
+		k.wake()
+		k.From, k.pending = min(k.From, row.ID), append(k.pending, row)
+	}
+	if k := c.byKey[unkeyed]; k != nil && len(k.pending) > 0 && c.rules.Ordered {
+		c.log.Warn("deliveries of an ordered receiver have no key, so they run in any order: declare the key in all programs that fire",
+			"deliveries", len(k.pending), "delivery_id", k.pending[0].ID)
+	}
+	return sorted, nil
+}
+
+func (c *claim) readNewest() error {
+	found, err := c.tables.Read(Query{Newest: newestSize})
+	for _, row := range found.Pending {
+		if !slices.ContainsFunc(c.Pending, func(had Row) bool { return had.ID == row.ID }) {
+			c.Pending = append(c.Pending, row)
+		}
+	}
+	c.Notes = append(c.Notes, found.Notes...) // a note can be applied twice
+	return err
+}
+
+// load adds the keys with a due turn, and further ones. It returns the deliveries with these ids.
+func (c *claim) load(further []Key, ids []int64) (map[int64]Row, error) {
+	query := Query{IDs: ids}
+	add := func(state State) *key {
+		k := &key{allowance: allowance{State: &state, now: c.Now}}
+		c.keys, c.byKey[state.Key] = append(c.keys, k), k
+		return k
+	}
+	for _, state := range c.Turns {
+		add(state).stored = &state
+	}
+	for _, key := range further {
+		if key != Own && c.byKey[key] == nil {
+			add(State{Key: key})
+			query.States = append(query.States, key)
+		}
+	}
+	found, err := c.tables.Read(query)
+	for _, state := range found.States {
+		k := c.byKey[state.Key]
+		*k.State, k.stored = state, &state
+	}
+	return byID(found.Rows), err
+}
+
+func byID(rows []Row) map[int64]Row {
+	all := make(map[int64]Row, len(rows))
+	for _, row := range rows {
+		all[row.ID] = row
+	}
+	return all
+}
+
+// look reads the rows of keys. It reads more than their equal parts, because some keys use less.
+func (c *claim) look(keys []*key, room int) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	query := Query{PerKey: min(room, 2*room/len(keys)+1) + 1, Settings: c.rules.perKeySettings}
+	if c.rules.Ordered && c.byKey[unkeyed] == nil {
+		query.PerKey = 1
+	}
+	for _, k := range keys {
+		query.Held, query.IDs = append(query.Held, k.from()), append(query.IDs, k.Claimed...)
+		if k.Head != 0 && !slices.Contains(k.Claimed, k.Head) {
+			query.IDs = append(query.IDs, k.Head)
+		}
+	}
+	found, err := c.tables.Read(query)
+	if err != nil {
+		return err
+	}
+	rows, held := byID(found.Rows), map[Key][]Row{}
+	for _, row := range found.Held {
+		held[row.Key] = append(held[row.Key], row)
+	}
+	for _, row := range found.Settings {
+		c.byKey[row.Key].setting = row.setting()
+	}
+	for _, k := range keys {
+		k.look(c.rules, c.slots, rows, held[k.Key], len(held[k.Key]) == query.PerKey)
+		c.changes.Release = append(c.changes.Release, k.surplus()...)
+	}
+	return nil
+}
+
+// choose takes one row of each key in turn.
+func (c *claim) choose(keys []*key, room int) {
+	for ready := slices.Clone(keys); len(ready) > 0 && len(c.changes.Claim) < room; ready = ready[1:] {
+		if k := ready[0]; k.ready() {
+			c.add(k.take())
+			ready = append(ready, k)
+		}
+	}
+}
+
+// chooseOldest takes the rows of a receiver without keys, which are never held.
+func (c *claim) chooseOldest(room int) error {
+	if c.keyed {
+		return nil
+	}
+	if room == 0 || c.rules.none() {
+		c.changes.ReadUntil = time.Time{}
+		return nil
+	}
+	found, err := c.tables.Read(Query{Oldest: room})
+	for _, row := range found.Pending {
+		c.add(row.ID)
+		c.changes.ReadUntil = earliest(c.changes.ReadUntil, row.At)
+	}
+	return err
+}
+
+func (c *claim) add(id int64) {
+	c.changes.Claim = append(c.changes.Claim, id)
+	c.all.spend(id)
+}
+
+func (c *claim) holdPending() {
+	claimed := make(map[int64]bool, len(c.changes.Claim))
+	for _, id := range c.changes.Claim {
+		claimed[id] = true
+	}
+	for _, row := range c.Pending {
+		if !claimed[row.ID] {
+			c.changes.Hold = append(c.changes.Hold, From{row.Key, row.ID})
+		}
+	}
+}
+
+// keep writes the state of a key after a look, unless it only goes on waiting for its turn.
+func (c *claim) keep(k *key) {
+	switch {
+	case !k.plan():
+		c.changes.Delete, c.changes.Forget = append(c.changes.Delete, *k.stored), append(c.changes.Forget, k.Key)
+	case k.noted || k.added > 0 || k.Waits != k.stored.Waits || !k.TurnAt.Equal(k.stored.TurnAt):
+		c.replace(k.stored, *k.State)
+	}
+}
+
+// keepNoted writes what notes and ordinary rows have changed about keys without a look.
+func (c *claim) keepNoted(keys []*key) {
+	for _, k := range keys {
+		if k.noted {
+			k.decay()
+			c.replace(k.stored, *k.State)
+		}
+	}
+}
+
+func (c *claim) replace(stored *State, next State) {
+	if stored != nil {
+		c.changes.Delete = append(c.changes.Delete, *stored)
+	}
+	c.changes.Insert = append(c.changes.Insert, next)
+}
+
+// keepOwn writes the state of the receiver. Its TurnAt lets the next read of turns skip deleted ones.
+func (c *claim) keepOwn() {
+	own := c.all.State
+	own.WrittenAt, own.TurnAt, own.Waits, own.NotBefore = c.Now, c.Now, "", time.Time{}
+	if len(c.Turns) > 0 {
+		own.TurnAt = c.Turns[0].TurnAt
+	}
+	if c.changes.Wake == nil && c.all.room() == 0 {
+		if own.Waits, own.NotBefore = c.all.wait(); own.Waits == flow.Concurrency {
+			own.NotBefore = c.Now.Add(Horizon) // a release leaves no note
+		}
+	}
+	c.changes.Delete, c.changes.Insert = append(c.changes.Delete, c.Own...), append(c.changes.Insert, *own)
+}

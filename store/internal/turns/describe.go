@@ -1,0 +1,154 @@
+package turns
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// BlockedShown is the length of flow.State.Blocked.
+const BlockedShown = 5
+
+// Overview has the rows that flow.Store.Flows reads.
+type Overview struct {
+	Now     time.Time
+	Rules   []RuleRow
+	Own     []OwnState
+	Waits   []WaitCount
+	Blocked []BlockedKey
+}
+
+// OwnState is the state of a whole receiver.
+type OwnState struct {
+	receiver string
+	State
+}
+
+// ScanOwnState reads the receiver, waits and state.
+func ScanOwnState(r scan.Row, s *OwnState) error {
+	var waits string
+	var text []byte
+	err := r.Scan(&s.receiver, &waits, &text)
+	s.Waits = flow.Reason(waits)
+	s.decode(text)
+	return err
+}
+
+// WaitCount counts the keys of a receiver with the same reason, and the held rows of blocked ones.
+type WaitCount struct {
+	receiver, waits string
+	keys, rows      int64
+}
+
+// ScanWaitCount reads the fields in their order.
+func ScanWaitCount(r scan.Row, c *WaitCount) error {
+	return r.Scan(&c.receiver, &c.waits, &c.keys, &c.rows)
+}
+
+// BlockedKey is a key with a failed head.
+type BlockedKey struct {
+	receiver string
+	flow.Blocked
+}
+
+// ScanBlockedKey reads the receiver, and the fields of flow.Blocked in their order.
+func ScanBlockedKey(r scan.Row, b *BlockedKey) error {
+	return r.Scan(&b.receiver, &b.Target, &b.Delivery, &b.Behind, scan.Time(&b.Since))
+}
+
+// States is flow.Store.Flows.
+func (o Overview) States() (all []flow.State) {
+	states := map[string]*flow.State{}
+	of := func(receiver string) *flow.State {
+		if states[receiver] == nil {
+			states[receiver] = &flow.State{Receiver: receiver, Keys: map[flow.Reason]int64{}}
+		}
+		return states[receiver]
+	}
+	for receiver, rows := range byReceiver(o.Rules) {
+		r, settings := rulesOf(rows), settingsOf(rows)
+		if !r.none() || len(settings) > 0 {
+			s := of(receiver)
+			s.Declared, s.Rules, s.Settings = r.declared, r.Rules, settings
+		}
+	}
+	for _, count := range o.Waits {
+		if reason := flow.Reason(count.waits); reason != idle {
+			s := of(count.receiver)
+			s.Keys[reason], s.BlockedRows = count.keys, s.BlockedRows+count.rows
+		}
+	}
+	for _, key := range o.Blocked {
+		s := of(key.receiver)
+		s.Blocked = append(s.Blocked, key.Blocked)
+	}
+	for _, own := range o.Own {
+		if s := states[own.receiver]; s != nil && !s.Rules.Limit.None() {
+			s.Wait = own.wholeWait(o.Now)
+		}
+	}
+	for _, receiver := range slices.Sorted(maps.Keys(states)) {
+		slices.SortFunc(states[receiver].Blocked, func(a, b flow.Blocked) int {
+			return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Delivery, b.Delivery))
+		})
+		all = append(all, *states[receiver])
+	}
+	return all
+}
+
+func settingsOf(rows []RuleRow) (settings []flow.Setting) {
+	for _, row := range rows {
+		if s := row.setting(); row.Scope != declared && !isEmpty(s) {
+			settings = append(settings, s)
+		}
+	}
+	slices.SortFunc(settings, func(a, b flow.Setting) int {
+		return cmp.Or(cmp.Compare(a.Scope, b.Scope), cmp.Compare(a.Target, b.Target))
+	})
+	return settings
+}
+
+// wholeWait returns the wait of a receiver. A claim renews it as long as rows wait.
+func (s State) wholeWait(now time.Time) flow.Wait {
+	if s.Waits == "" || now.Sub(s.NotBefore) > 2*Horizon {
+		return flow.Wait{}
+	}
+	wait := flow.Wait{Reason: s.Waits, Whole: true}
+	if s.Waits == flow.Rate {
+		wait.Until = s.NotBefore
+	}
+	return wait
+}
+
+// WaitOf is flow.Store.Wait. states are those of the key and of its receiver, as far as they exist.
+func WaitOf(states []State, held int64, now time.Time) (wait flow.Wait) {
+	var whole flow.Wait
+	for _, s := range states {
+		switch {
+		case s.Key == Own:
+			whole = s.wholeWait(now)
+		case s.Waits == idle:
+		case s.Waits == flow.Rate:
+			wait = flow.Wait{Reason: s.Waits, Until: s.TurnAt}
+		case s.Waits == flow.Deferred:
+			wait = flow.Wait{Reason: s.Waits, Until: s.Deferred}
+		case s.Waits == flow.Running && s.Head != 0 && held > 0:
+			wait = flow.Wait{Reason: flow.Order, Delivery: s.Head}
+		case s.Waits == flow.Order, s.Waits == flow.Failed:
+			wait = flow.Wait{Reason: s.Waits, Delivery: s.Head}
+		default:
+			wait = flow.Wait{Reason: s.Waits}
+		}
+	}
+	if free := wait.Reason == "" || wait.Reason == flow.Turn || wait.Reason == flow.Running; free && whole.Reason != "" {
+		wait = whole
+	} else if free && held > 0 {
+		wait.Reason = flow.Turn
+	}
+	wait.Behind = held
+	return wait
+}

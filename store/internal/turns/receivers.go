@@ -1,0 +1,296 @@
+package turns
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/lanes"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+const (
+	// knownFor is how long a process claims for a receiver without reading its rules again. Relays
+	// read them with their lanes each second.
+	knownFor = 1200 * time.Millisecond
+	// Horizon is how far a claim looks ahead for the next turn.
+	Horizon = time.Second
+	// A relay confirms its declaration, because processes of two releases can differ during a deploy.
+	// Another relay replaces it at its start, or when it is no longer confirmed.
+	confirmEvery = 20 * time.Second
+	confirmedFor = 3 * confirmEvery
+)
+
+// Store is what a claim needs from a store.
+type Store interface {
+	// Peek reads without locks. It may leave out turns beyond the Horizon.
+	Peek(receivers []string) (Peek, error)
+	// Declare writes the declared rules. It changes changed_at only if they differ.
+	Declare(receiver, rules string) error
+	// Turn calls f in a transaction, which Tables.Write commits.
+	Turn(request store.ClaimRequest, receiver string, f func(Tables) error) error
+	// Plain claims the oldest due rows.
+	Plain(store.ClaimRequest) ([]store.Claimed, error)
+}
+
+// Peek has the rules and the next work of receivers.
+type Peek struct {
+	Rules []RuleRow // see rulesOf
+	Next  []Next    // one for each receiver
+}
+
+// Next is the first work of a receiver. Times are zero if there is none.
+type Next struct {
+	receiver                 string
+	now, pending, note, turn time.Time
+	own                      State
+}
+
+// ScanNext reads the receiver, the time, the times of the first pending row, note and turn, and then the
+// written_at and state of the receiver's own row.
+func ScanNext(r scan.Row, n *Next) error {
+	var text []byte
+	err := r.Scan(&n.receiver, scan.Time(&n.now), scan.Time(&n.pending), scan.Time(&n.note), scan.Time(&n.turn), scan.Time(&n.own.WrittenAt), &text)
+	n.own.decode(text)
+	return err
+}
+
+// Receivers remembers which receivers of a store take turns. The others cost no further statement.
+type Receivers struct {
+	Registry *waybill.Registry
+	Log      *slog.Logger
+
+	mu     sync.Mutex
+	known  map[string]*receiver
+	claims int // so far; it rotates the receivers
+}
+
+type receiver struct {
+	readAt   time.Time
+	rules    rules
+	next     Next
+	declared bool // by this process
+	plain    bool // this process has claimed rows without turns
+	recount  bool
+}
+
+// Learn stores a peek at receivers. It returns when those with turns have work.
+func (rs *Receivers) Learn(names []string, peek Peek) (due []lanes.Next) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rows, next, readAt := byReceiver(peek.Rules), map[string]Next{}, time.Now()
+	for _, n := range peek.Next {
+		next[n.receiver] = n
+	}
+	for _, name := range names {
+		r := rs.receiver(name)
+		r.readAt, r.rules, r.next = readAt, rulesOf(rows[name]), next[name]
+		if r.plain && !r.rules.none() {
+			r.plain, r.recount = false, true
+		}
+		if rs.mustDeclare(name, r) {
+			due = append(due, lanes.NextTurn(name, readAt, readAt, flow.Declared(rs.Registry.Receiver(name)) != r.rules.declared))
+		} else if at := r.workAt(r.rules.Keyed); !at.IsZero() {
+			due = append(due, lanes.NextTurn(name, at, r.next.now, r.changed()))
+		}
+	}
+	return due
+}
+
+// Forget makes the next claim read all rules.
+func (rs *Receivers) Forget() {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	for _, r := range rs.known {
+		r.readAt = time.Time{}
+	}
+}
+
+func (rs *Receivers) receiver(name string) *receiver {
+	if rs.known[name] == nil {
+		if rs.known == nil {
+			rs.known = map[string]*receiver{}
+		}
+		rs.known[name] = &receiver{}
+	}
+	return rs.known[name]
+}
+
+// mustDeclare reports whether to write this process's rules for a receiver.
+func (rs *Receivers) mustDeclare(name string, r *receiver) bool {
+	declaration := rs.Registry.Receiver(name)
+	own, age := flow.Declared(declaration), r.next.now.Sub(r.rules.seenAt).Abs()
+	switch {
+	case declaration == nil:
+		return false
+	case own == r.rules.declared:
+		r.declared = true
+		return own != flow.Rules{} && age >= confirmEvery
+	}
+	// An old process that restarts during a deploy must not end the order.
+	weakens := r.rules.Ordered && !own.Ordered || r.rules.blocks() && own.SkipFailed
+	return !r.declared && !weakens || r.rules.declared == flow.Rules{} || age >= confirmedFor
+}
+
+// changed reports whether no claim has applied the rules yet.
+func (r *receiver) changed() bool { return r.recount || !r.next.own.ChangedAt.Equal(r.rules.changedAt) }
+
+// workAt returns when a turn claim has work, by the database's clock. Zero is never.
+func (r *receiver) workAt(keyed bool) time.Time {
+	n := r.next
+	if !n.note.IsZero() || r.changed() {
+		return n.now
+	}
+	at := n.turn
+	if !keyed && !r.rules.none() {
+		at = earliest(at, n.pending)
+	}
+	if !at.IsZero() && !n.own.WrittenAt.After(n.now) { // else the clock was set back
+		at = latest(at, n.own.NotBefore)
+	}
+	if keyed {
+		at = earliest(at, n.pending)
+	}
+	return at
+}
+
+// HasTargets reports whether a receiver's targets take turns without a declaration. The targets
+// of an Outbox are only the types of its tasks.
+func (rs *Receivers) HasTargets(name string) bool {
+	declared := rs.Registry.Receiver(name)
+	return declared != nil && declared.Targets != nil && (declared.Flow != nil || !rs.Registry.Lanes()[declared.Lane].External)
+}
+
+// Claim is store.Store.Claim for due rows. The receivers with turns, and all others together, get
+// equal parts of the limit. With an error it also returns the rows that it has claimed.
+func (rs *Receivers) Claim(s Store, request store.ClaimRequest) (all []store.Claimed, err error) {
+	if err := rs.refresh(s, request); err != nil {
+		return nil, err
+	}
+	again := func(after time.Duration) {
+		if request.Again != nil {
+			request.Again(after)
+		}
+	}
+	parts := rs.divide(s, request, again)
+	for i, part := range parts {
+		left, others := request.Limit-len(all), len(parts)-i
+		if left == 0 {
+			break
+		}
+		rows, failed := part((left + others - 1) / others)
+		all, err = append(all, rows...), errors.Join(err, failed)
+	}
+	return all, err
+}
+
+// refresh peeks at the receivers that take turns or are not known, and declares their rules.
+func (rs *Receivers) refresh(s Store, request store.ClaimRequest) error {
+	rs.mu.Lock()
+	names := slices.DeleteFunc(slices.Clone(request.Receivers), func(name string) bool {
+		r := rs.receiver(name)
+		return time.Since(r.readAt) < knownFor && r.rules.none() && r.workAt(false).IsZero() && !rs.isKeyed(name, request) && !rs.mustDeclare(name, r)
+	})
+	rs.mu.Unlock()
+	for try := 1; len(names) > 0; try++ {
+		peek, err := s.Peek(names)
+		if err != nil {
+			return fmt.Errorf("read the limits of %d receivers: %w", len(names), err)
+		}
+		if rs.Learn(names, peek); try == 2 {
+			break
+		}
+		if names, err = rs.declare(s, names); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// declare returns the receivers for which it has written rules.
+func (rs *Receivers) declare(s Store, names []string) ([]string, error) {
+	rs.mu.Lock()
+	names = slices.DeleteFunc(names, func(name string) bool { return !rs.mustDeclare(name, rs.receiver(name)) })
+	rs.mu.Unlock()
+	for _, name := range names {
+		if err := s.Declare(name, encode(flow.Declared(rs.Registry.Receiver(name)))); err != nil {
+			return nil, fmt.Errorf("write the limits of receiver %s: %w", name, err)
+		}
+	}
+	return names, nil
+}
+
+func (rs *Receivers) isKeyed(name string, request store.ClaimRequest) bool {
+	return rs.receiver(name).rules.Keyed || request.Slots > 0 && rs.HasTargets(name)
+}
+
+// part claims up to limit rows for some receivers.
+type part func(limit int) ([]store.Claimed, error)
+
+// divide returns the parts that have work now.
+func (rs *Receivers) divide(s Store, request store.ClaimRequest, again func(time.Duration)) (parts []part) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	plain := request
+	plain.Receivers = nil
+	for _, name := range request.Receivers {
+		r, keyed := rs.receiver(name), rs.isKeyed(name, request)
+		if r.plain = !keyed && r.rules.none(); r.plain {
+			plain.Receivers = append(plain.Receivers, name)
+		}
+		switch at := r.workAt(keyed); {
+		case at.IsZero():
+		case at.After(r.next.now):
+			again(at.Sub(r.next.now))
+		default:
+			c := claim{log: rs.Log, slots: request.Slots, keyed: keyed, recount: r.recount}
+			parts = append(parts, func(limit int) ([]store.Claimed, error) { return rs.turn(s, request, name, c, limit, again) })
+		}
+	}
+	if len(plain.Receivers) > 0 {
+		parts = append(parts, func(limit int) ([]store.Claimed, error) {
+			plain.Limit = limit
+			rows, err := s.Plain(plain)
+			if len(rows) == limit && limit < request.Limit {
+				again(0)
+			}
+			return rows, err
+		})
+	}
+	if rs.claims++; len(parts) < 2 {
+		return parts
+	}
+	first := rs.claims % len(parts)
+	return slices.Concat(parts[first:], parts[:first])
+}
+
+func (rs *Receivers) turn(
+	s Store, request store.ClaimRequest, name string, c claim, limit int, again func(time.Duration),
+) (rows []store.Claimed, err error) {
+	more := false
+	err = s.Turn(request, name, func(tables Tables) (err error) {
+		c.tables, c.limit, c.log = tables, limit, c.log.With("receiver", name)
+		rows, more, err = c.run()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("claim rows of receiver %s: %w", name, err)
+	}
+	if c.recount && c.changes.Wake != nil {
+		rs.mu.Lock()
+		rs.receiver(name).recount = false
+		rs.mu.Unlock()
+	}
+	if more {
+		again(0)
+	} else {
+		again(shortestWait) // the next peek finds the next turn
+	}
+	return rows, nil
+}

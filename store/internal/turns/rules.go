@@ -1,0 +1,180 @@
+package turns
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/limit"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// declared is the scope of the row that relays write.
+const declared flow.Scope = "declared"
+
+// RuleRow is a row of table flow.
+type RuleRow struct {
+	Receiver  string
+	Scope     flow.Scope
+	Key       Key
+	JSON      string
+	ChangedAt time.Time
+	SeenAt    time.Time // when the same was written last
+}
+
+// ScanRuleRow reads the fields in their order.
+func ScanRuleRow(r scan.Row, row *RuleRow) error {
+	var key time.Time
+	var scope string
+	err := r.Scan(&row.Receiver, &scope, scan.Time(&key), &row.JSON, scan.Time(&row.ChangedAt), scan.Time(&row.SeenAt))
+	row.Scope, row.Key = flow.Scope(scope), Key(key.UnixMicro())
+	return err
+}
+
+// setting ignores values that were damaged by hand.
+func (row RuleRow) setting() (s flow.Setting) {
+	if json.Unmarshal([]byte(row.JSON), &s) != nil || s.Over(limit.Limit{}).Check() != nil {
+		s = flow.Setting{}
+	}
+	s.Receiver, s.Scope, s.Since = row.Receiver, row.Scope, row.SeenAt
+	return s
+}
+
+func isEmpty(s flow.Setting) bool { return s.Concurrency == nil && s.Rate == nil && s.Burst == nil }
+
+// rules are those in force for a receiver.
+type rules struct {
+	flow.Rules
+	declared  flow.Rules
+	seenAt    time.Time // of the declared ones
+	changedAt time.Time
+
+	perKeySettings bool
+}
+
+// rulesOf needs the receiver's own rows, and one row of a key if there is any.
+func rulesOf(rows []RuleRow) (r rules) {
+	for _, row := range rows {
+		if row.Scope == declared {
+			_ = json.Unmarshal([]byte(row.JSON), &r.declared) // relays replace a damaged row
+			r.Rules, r.seenAt = r.declared, row.SeenAt
+		}
+	}
+	for _, row := range rows {
+		switch row.Scope {
+		case flow.OneKey:
+			r.Keyed, r.perKeySettings = true, true
+			continue
+		case flow.EachKey:
+			r.Keyed, r.PerKey = true, row.setting().Over(r.PerKey)
+		case flow.Receiver:
+			r.Limit = row.setting().Over(r.Limit)
+		}
+		r.changedAt = latest(r.changedAt, row.ChangedAt)
+	}
+	return r
+}
+
+func (r rules) none() bool   { return !r.Keyed && r.Limit.None() }
+func (r rules) blocks() bool { return r.Ordered && !r.SkipFailed }
+
+func byReceiver(rows []RuleRow) map[string][]RuleRow {
+	groups := map[string][]RuleRow{}
+	for _, row := range rows {
+		groups[row.Receiver] = append(groups[row.Receiver], row)
+	}
+	return groups
+}
+
+// Blocking returns the receivers for which a failed delivery blocks its key. A prune keeps those deliveries.
+func Blocking(rows []RuleRow) []string {
+	receivers := []string{}
+	for receiver, own := range byReceiver(rows) {
+		if rulesOf(own).blocks() {
+			receivers = append(receivers, receiver)
+		}
+	}
+	return receivers
+}
+
+// HasFlow reports whether a receiver declares order or limits.
+func HasFlow(reg *waybill.Registry) bool {
+	for _, receiver := range reg.Receivers("") {
+		if receiver.Flow != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// SettingKey returns the key of a setting's row.
+func SettingKey(s flow.Setting) (Key, error) {
+	switch {
+	case s.Receiver == "":
+		return 0, errors.New("name a receiver")
+	case s.Scope == flow.OneKey && s.Target != "":
+		return KeyOf(s.Target), nil
+	case s.Scope != flow.Receiver && s.Scope != flow.EachKey || s.Target != "":
+		return 0, fmt.Errorf("scope %q does not fit the target %q", s.Scope, s.Target)
+	}
+	return Own, nil
+}
+
+// Apply returns the next JSON of a setting's row, or "" if the row must be deleted. rows are the
+// receiver's own ones and that of the key. The receiver's row is never deleted, because its
+// changed_at shows claims that any limit has changed.
+func Apply(s flow.Setting, receiver *waybill.Receiver, rows []RuleRow) (string, error) {
+	if s.Reset && s.Scope == flow.Receiver {
+		return "{}", nil
+	} else if s.Reset {
+		return "", nil
+	}
+	for _, row := range rows {
+		if old := row.setting(); row.Scope == s.Scope {
+			if s.Rate == nil {
+				s.Rate, s.Burst = old.Rate, cmp.Or(s.Burst, old.Burst)
+			}
+			s.Concurrency = cmp.Or(s.Concurrency, old.Concurrency)
+		}
+	}
+	if !slices.ContainsFunc(rows, func(row RuleRow) bool { return row.Scope == declared }) { // no relay has started yet
+		rows = append(rows, RuleRow{Scope: declared, JSON: encode(flow.Declared(receiver))})
+	}
+	r := rulesOf(rows)
+	next := s.Over(r.PerKey)
+	if s.Scope == flow.Receiver {
+		next = s.Over(r.Limit)
+	}
+	switch {
+	case isEmpty(s):
+		return "", errors.New("set a concurrency, a rate or a burst")
+	case next.Rate == 0 && next.Burst > 0:
+		return "", errors.New("a burst needs a rate: set one")
+	case r.Ordered && s.Scope != flow.Receiver && next.Concurrency > 1:
+		return "", fmt.Errorf("an ordered key runs one delivery at a time, so it cannot have a concurrency of %d", next.Concurrency)
+	}
+	if err := next.Check(); err != nil {
+		return "", err
+	}
+	return encode(s), nil
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// earliest ignores a zero time.
+func earliest(a, b time.Time) time.Time {
+	if b.IsZero() || !a.IsZero() && a.Before(b) {
+		return a
+	}
+	return b
+}

@@ -1,0 +1,172 @@
+package turns
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/limit"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// Tables are the rows of one receiver, inside a transaction. Each call sees all earlier commits.
+type Tables interface {
+	// Begin locks the receiver, and reads at most that number of rows of each kind. It returns nil if
+	// another claim has the lock.
+	Begin(pending, notes, turns int) (*Inbox, error)
+	Read(Query) (Found, error)
+	// Write ends the claim. It skips locked deliveries, and returns those that it has claimed or held.
+	Write(Changes) (claimed []store.Claimed, held int, err error)
+}
+
+// Inbox is the work of a receiver. The lists have the oldest first.
+type Inbox struct {
+	Now     time.Time
+	Rules   []RuleRow
+	Own     []State // none at the first claim
+	Pending []Row   // due and not held
+	Notes   []Note
+	Turns   []State // that are due
+}
+
+// Query selects rows. Fields that are empty select none.
+type Query struct {
+	States   []Key
+	IDs      []int64 // of deliveries that are owed or have failed
+	Held     []From
+	PerKey   int  // rows of each element of Held
+	Settings bool // of the keys in Held
+	Oldest   int  // due rows that are not held, without locked ones
+	Newest   int  // due rows that are not held, and notes, from the other end
+	Claimed  bool // all claimed rows
+}
+
+// From selects the held rows of a key, in the order of their ids.
+type From struct {
+	Key Key
+	ID  int64
+}
+
+// Found answers a Query.
+type Found struct {
+	States                       []State
+	Settings                     []RuleRow
+	Rows, Held, Pending, Claimed []Row
+	Notes                        []Note
+}
+
+// Changes are the writes of a claim.
+type Changes struct {
+	Claim   []int64
+	Hold    []From  // ordinary pending rows, with their keys
+	Release []int64 // queued rows
+	Notes   []Note  // to delete
+	Delete  []State // as they were read
+	Insert  []State
+	Forget  []Key         // without a state from now on
+	Wake    []flow.Reason // keys that wait for one of these get their turn now
+
+	// ReadUntil is the time before which no due row and no note is left. It is zero if that is unknown.
+	ReadUntil time.Time
+}
+
+// InOrder sorts claimed rows as they were chosen.
+func InOrder(rows []store.Claimed, ids []int64) []store.Claimed {
+	places := make(map[int64]int, len(ids))
+	for i, id := range ids {
+		places[id] = i
+	}
+	slices.SortFunc(rows, func(a, b store.Claimed) int { return places[a.DeliveryID] - places[b.DeliveryID] })
+	return rows
+}
+
+// Row is a delivery.
+type Row struct {
+	ID     int64
+	Key    Key
+	Status waybill.Status
+	At     time.Time // pending: when it is due; queued: since when
+}
+
+// ScanRow reads id, target, status, available_at, due_at and enqueued_at.
+func ScanRow(r scan.Row, row *Row) error {
+	var target, status string
+	var dueAt, enqueuedAt time.Time
+	err := r.Scan(&row.ID, &target, &status, scan.Time(&row.At), scan.Time(&dueAt), scan.Time(&enqueuedAt))
+	switch row.Key, row.Status = KeyOf(target), waybill.Status(status); {
+	case row.Status == waybill.Queued:
+		row.At = enqueuedAt
+	case IsHeld(row.At):
+		row.Key, row.At = Key(row.At.UnixMicro()), dueAt
+	}
+	return err
+}
+
+// Note is a row of table flow_note.
+type Note struct {
+	Place   string // identifies the row
+	Key     Key
+	At      time.Time
+	FirstID *int64    // new held rows have at least this id
+	Until   time.Time // a run has deferred the key
+}
+
+// ScanNote reads the fields in their order.
+func ScanNote(r scan.Row, n *Note) error {
+	var key time.Time
+	err := r.Scan(&n.Place, scan.Time(&key), scan.Time(&n.At), &n.FirstID, scan.Time(&n.Until))
+	n.Key = Key(key.UnixMicro())
+	return err
+}
+
+// idle is the reason of a key without deliveries.
+const idle flow.Reason = "idle"
+
+// State is a row of table flow_key.
+type State struct {
+	Key       Key
+	WrittenAt time.Time
+	TurnAt    time.Time
+	Waits     flow.Reason
+	memory
+}
+
+// memory is column state. Its names are part of the stored format.
+type memory struct {
+	From     int64        `json:"from,omitempty"`    // no held row has a smaller id, unless a note says so
+	Head     int64        `json:"head,omitempty"`    // the ordered delivery that was claimed last
+	Claimed  []int64      `json:"claimed,omitempty"` // all that may count against a limit
+	Bucket   limit.Bucket `json:"bucket,omitzero"`
+	Ended    float64      `json:"ended,omitempty"`   // deliveries per second, at WrittenAt
+	Deferred time.Time    `json:"deferred,omitzero"` // until
+
+	// These are only for the whole receiver.
+	NotBefore time.Time `json:"not_before,omitzero"` // its limit allows no claim, unless a run ends
+	ChangedAt time.Time `json:"changed_at,omitzero"` // of the rules by which Claimed was counted
+	Blocks    bool      `json:"blocks,omitempty"`    // by these rules, a failed delivery blocks its key
+}
+
+// ScanState reads held_at, written_at, turn_at, waits and state.
+func ScanState(r scan.Row, s *State) error {
+	var key time.Time
+	var waits string
+	var text []byte
+	err := r.Scan(scan.Time(&key), scan.Time(&s.WrittenAt), scan.Time(&s.TurnAt), &waits, &text)
+	s.Key, s.Waits = Key(key.UnixMicro()), flow.Reason(waits)
+	s.decode(text)
+	return err
+}
+
+// decode ignores errors, because a row that was changed by hand must not stop the other keys.
+func (s *State) decode(text []byte) { _ = json.Unmarshal(text, &s.memory) }
+
+// JSON returns column state.
+func (s State) JSON() string { return encode(s.memory) }
+
+func encode(value any) string {
+	text, _ := json.Marshal(value) // cannot fail on finite numbers and times before the year 10000
+	return string(text)
+}

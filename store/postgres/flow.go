@@ -1,0 +1,208 @@
+package postgres
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
+)
+
+// hasFlow reports whether the tables for order and limits exist.
+func (o *operations) hasFlow() bool { return o.format.Load() >= schema.PostgresFlow }
+
+// noticeMigration lets a running process use tables that were added after its check.
+func (o *operations) noticeMigration() []statement {
+	if o.hasFlow() {
+		return nil
+	}
+	each := func(scan.Row) error {
+		o.format.Store(schema.PostgresFlow)
+		return nil
+	}
+	return []statement{{text: migratedSQL, reset: func() {}, each: each}}
+}
+
+const migratedSQL = `SELECT true FROM waybill.version WHERE version = '4' AND to_regclass('waybill.flow_key') IS NOT NULL`
+
+// claimInTurns is Claim for due rows, in tables that can have order and limits.
+func (o *operations) claimInTurns(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
+	rows, err := o.turns.Claim(claimer{o, ctx}, request)
+	switch {
+	case err == nil:
+	case len(rows) == 0 || o.tx != nil:
+		return nil, err
+	default: // the other rows are committed, and would wait for their leases
+		o.logger.Warn("a claim ended before its batch was full", "error", err)
+	}
+	return rows, nil
+}
+
+// claimer implements turns.Store.
+type claimer struct {
+	*operations
+	ctx context.Context
+}
+
+func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
+	return c.claimDue(c.ctx, request)
+}
+
+func (c claimer) Peek(receivers []string) (peek turns.Peek, err error) {
+	err = c.planned().send(c.ctx, peekStatements(&peek, receivers, c.claimFrom(receivers), turns.Horizon)...)
+	return peek, err
+}
+
+func peekStatements(peek *turns.Peek, receivers []string, from []time.Time, horizon time.Duration) []statement {
+	return []statement{
+		query(&peek.Rules, turns.ScanRuleRow, ownRulesSQL, receivers),
+		query(&peek.Next, turns.ScanNext, peekSQL, receivers, from, horizon.Microseconds()),
+	}
+}
+
+const peekSQL = `
+SELECT r.receiver, now(),
+       (SELECT available_at FROM waybill.delivery
+         WHERE status = 'pending' AND receiver = r.receiver AND available_at >= r.start AND available_at < ` + ownKeySQL + `
+         ORDER BY available_at LIMIT 1),
+       (SELECT noted_at FROM waybill.flow_note WHERE receiver = r.receiver AND noted_at >= r.start ORDER BY noted_at LIMIT 1),
+       (SELECT turn_at FROM waybill.flow_key
+         WHERE receiver = r.receiver AND held_at > ` + ownKeySQL + `
+           AND turn_at >= COALESCE(own.turn_at, '-infinity') AND turn_at <= now() + $3::bigint * interval '1 microsecond'
+         ORDER BY turn_at LIMIT 1),
+       own.written_at, own.state
+  FROM unnest($1::text[], $2::timestamptz[]) AS r (receiver, start)
+  LEFT JOIN LATERAL (` + stateSQL + ` WHERE receiver = r.receiver AND held_at = ` + ownKeySQL + newestStateSQL + `) AS own ON true`
+
+const (
+	ruleColumnsSQL = ` receiver, scope, held_at, rules::text, changed_at, seen_at FROM waybill.flow`
+
+	// A receiver has up to three rows of its own. One more shows whether a key has a setting.
+	ownRulesSQL = `
+SELECT f.* FROM unnest($1::text[]) AS r (name)
+ CROSS JOIN LATERAL (SELECT` + ruleColumnsSQL + ` WHERE receiver = r.name ORDER BY held_at LIMIT 4) AS f`
+
+	keyRulesSQL = `SELECT` + ruleColumnsSQL + ` WHERE receiver = $1::text AND held_at = ANY($2::timestamptz[])`
+	allRulesSQL = `SELECT DISTINCT ON (receiver, scope)` + ruleColumnsSQL
+)
+
+func (c claimer) Declare(receiver, rules string) error {
+	defer c.noter.Forget()
+	return c.send(c.ctx, exec(declareSQL, receiver, rules))
+}
+
+const declareSQL = `
+INSERT INTO waybill.flow AS f (receiver, scope, held_at, rules, changed_at, seen_at)
+VALUES ($1::text, 'declared', ` + ownKeySQL + `, $2::text::json, now(), now())
+    ON CONFLICT (receiver, held_at, scope) DO UPDATE SET rules = excluded.rules, seen_at = now(),
+       changed_at = CASE WHEN f.rules::text = $2::text THEN f.changed_at ELSE ` + changedSQL + ` END`
+
+const changedSQL = `GREATEST(now(), f.changed_at + interval '1 microsecond')`
+
+// blockingReceivers returns those for which a failed delivery blocks its key.
+func (o *operations) blockingReceivers(ctx context.Context) ([]string, error) {
+	if !o.hasFlow() {
+		return []string{}, nil
+	}
+	rows, err := find(ctx, o, "read which receivers are ordered", turns.ScanRuleRow, allRulesSQL)
+	return turns.Blocking(rows), err
+}
+
+// holdStatement begins a Fire that writes held rows. It locks the ordered keys before their ids are drawn.
+func (o *operations) holdStatement(fired turns.Fired) statement {
+	keys := fired.Sorted()
+	return exec(o.sql(holdFiredSQL), column(keys, receiverOfKey), column(keys, heldAtOfKey),
+		column(keys, func(k turns.ReceiverKey) bool { return fired[k] }))
+}
+
+func receiverOfKey(k turns.ReceiverKey) string  { return k.Receiver }
+func heldAtOfKey(k turns.ReceiverKey) time.Time { return k.Key.Time() }
+
+// holdFiredSQL locks a row without changing it. So it leaves no dead rows, and adds no conflict
+// between SERIALIZABLE transactions. Advisory locks would exhaust the server's shared memory.
+const holdFiredSQL = `
+WITH fired AS (
+    SELECT * FROM unnest($1::text[], $2::timestamptz[], $3::boolean[]) WITH ORDINALITY AS k (receiver, held_at, ordered, n)
+), locked AS (
+    INSERT INTO waybill.flow_lock (receiver, held_at) SELECT receiver, held_at FROM fired WHERE ordered ORDER BY n
+        ON CONFLICT (receiver, held_at) DO UPDATE SET held_at = excluded.held_at WHERE false
+)
+INSERT INTO waybill.flow_note (receiver, held_at, noted_at, first_id)
+SELECT receiver, held_at, clock_timestamp(), (SELECT COALESCE(pg_sequence_last_value('waybill.delivery_id_seq'), 0)) FROM fired`
+
+// noteTimeout is short, because a key gets its turn also without a note.
+const noteTimeout = 2 * time.Second
+
+// note makes relays look at the keys of ended deliveries. It follows their commit, so that no
+// fault here can undo an outcome.
+func (o *operations) note(ctx context.Context, ended []turns.Ended) {
+	if !o.hasFlow() || len(ended) == 0 {
+		return
+	}
+	if o.tx != nil && o.tx.state != nil && !o.tx.nested { // a receiver's transaction can be SERIALIZABLE
+		outside := *o
+		outside.tx = nil
+		o.afterCommit(func() { outside.note(context.WithoutCancel(ctx), ended) })
+		return
+	}
+	if o.tx == nil { // a timeout would end the transaction
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, noteTimeout)
+		defer cancel()
+	}
+	notes, err := o.noter.Notes(o.turns, ended, func() ([]turns.RuleRow, error) {
+		return find(ctx, o, "read the limits", turns.ScanRuleRow, allRulesSQL)
+	})
+	if err == nil && len(notes) > 0 {
+		err = o.planned().send(ctx, o.unflushed(o.noteStatement(notes))...)
+	}
+	if err != nil {
+		o.logger.WarnContext(ctx, notNoted, "deliveries", len(ended), "error", err)
+	}
+}
+
+func (o *operations) noteStatement(notes []turns.NewNote) statement {
+	lanes, seen, now := []string{}, map[string]bool{}, time.Now()
+	for _, note := range notes {
+		if lane := o.laneOf(note.Receiver); !o.pollOnly && !seen[lane] {
+			if seen[lane] = true; o.notices.allow(lane, now) {
+				lanes = append(lanes, lane)
+			}
+		}
+	}
+	keys := column(notes, func(n turns.NewNote) turns.ReceiverKey { return n.ReceiverKey })
+	return exec(noteSQL, column(keys, receiverOfKey), column(keys, heldAtOfKey),
+		column(notes, func(n turns.NewNote) int64 { return n.Postpone.Microseconds() }), o.dueChannel(), lanes)
+}
+
+const noteSQL = `
+WITH noted AS (
+    INSERT INTO waybill.flow_note (receiver, held_at, noted_at, until)
+    SELECT name, at, now(), now() + NULLIF(wait, 0) * interval '1 microsecond'
+      FROM unnest($1::text[], $2::timestamptz[], $3::bigint[]) AS n (name, at, wait)
+     WHERE (SELECT true FROM waybill.flow_key WHERE receiver = name AND held_at = at` + newestStateSQL + `)
+    RETURNING true
+)
+SELECT pg_notify($4::text, lane) FROM unnest($5::text[]) AS lane WHERE EXISTS (SELECT FROM noted)`
+
+// noteChanged is note for deliveries that an operator has changed.
+func (o *operations) noteChanged(ctx context.Context, ids []int64) {
+	if !o.hasFlow() || len(ids) == 0 {
+		return
+	}
+	changed, err := find(ctx, o.searching(), "read the keys of the deliveries", turns.ScanEnded, keysOfDeliveriesSQL, ids)
+	if err != nil {
+		o.logger.WarnContext(ctx, notNoted, "deliveries", len(ids), "error", err)
+	}
+	o.noter.Forget()
+	o.note(ctx, changed)
+}
+
+const notNoted = "relays were not notified of ended deliveries, so their keys go on later"
+
+const keysOfDeliveriesSQL = `
+SELECT 0, receiver, target FROM waybill.delivery WHERE id = ANY($1::bigint[])
+ UNION
+SELECT 0, receiver, target FROM waybill.history WHERE delivery_id = ANY($1::bigint[])`
