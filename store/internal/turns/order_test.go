@@ -1,0 +1,207 @@
+package turns_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/store"
+)
+
+func TestOrderedKeyRunsOneAtATime(t *testing.T) {
+	onBoth(t, ordered(), func(b *testBundle) {
+		b.fire("a1 a2 b1")
+		b.fire("a3")
+		b.claims("a1 b1")
+		b.process(ordered()).claims("")
+		if wait := b.waits("a", flow.Order); wait.Delivery != b.queued["a1"].DeliveryID || wait.Behind != 2 {
+			b.Errorf("got %+v, want 2 behind a1", wait)
+		}
+		b.succeed("a1 b1")
+		b.claims("a2")
+		b.succeed("a2")
+		b.claims("a3")
+	})
+}
+
+func TestHeadKeepsItsPlace(t *testing.T) {
+	onBoth(t, ordered(), func(b *testBundle) {
+		b.fire("a1 a2")
+		b.claims("a1")
+		for _, ack := range []store.Ack{{Wait: time.Hour}, {Wait: time.Hour, Deferred: true}} {
+			ack.Status = waybill.Pending
+			b.end("a1", ack)
+			b.claims("")
+			b.advance(59 * time.Minute)
+			b.claims("")
+			b.advance(time.Minute)
+			b.claims("a1")
+		}
+
+		must(b.store.Release(b.Context(), []waybill.Message{b.queued["a1"]}, 0))(b.T)
+		b.claims("a1")
+
+		b.take("a1") // and the worker is killed
+		b.advance(2 * time.Hour)
+		b.claims("")
+		request := store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 9, Lease: time.Hour, Expired: true}
+		b.queued["a1"] = must(b.store.Claim(b.Context(), request))(b.T)[0].Message
+		b.claims("")
+		b.succeed("a1")
+		b.claims("a2")
+	})
+}
+
+func TestFailedDeliveryBlocksOnlyItsKey(t *testing.T) {
+	onBoth(t, ordered(), func(b *testBundle) {
+		b.fire("a1 a2 a3 b1 b2")
+		b.claims("a1 b1")
+		b.fail("a1")
+		b.succeed("b1")
+		b.claims("b2")
+		b.succeed("b2")
+		b.advance(40 * 24 * time.Hour)
+		if pruned := must(b.store.Prune(b.Context(), store.PruneRequest{Keep: time.Hour}))(b.T); pruned.Events != 2 {
+			b.Errorf("pruned %d events, want only those of key b", pruned.Events)
+		}
+		b.claims("")
+		state := must(flow.Of(b.store).Flows(b.Context()))(b.T)[0]
+		if k := state.Blocked; len(k) != 1 || k[0].Target != "a" || k[0].Delivery != b.runs["a1"].ID || k[0].Behind != 2 ||
+			state.BlockedRows != 2 || state.Keys[flow.Failed] != 1 {
+			b.Errorf("got %+v, want 2 deliveries behind a1", state)
+		}
+
+		b.retry(store.Filter{}, 1)
+		b.claims("a1")
+		b.fail("a1")
+		b.claims("")
+		b.process(declare(waybill.Options{})).cancel("a1", waybill.Failed) // a command without the declarations
+		b.claims("a2")
+
+		b.end("a2", store.Ack{Status: waybill.Pending, Wait: time.Hour})
+		b.claims("")
+		b.cancel("a2", waybill.Pending)
+		b.claims("a3")
+	})
+}
+
+func TestSkippedDeliveryRunsLateButAlone(t *testing.T) {
+	onBoth(t, with(waybill.Flow{Key: byLetters, Ordered: true, SkipFailed: true}), func(b *testBundle) {
+		b.fire("a1 a2 a3")
+		b.claims("a1")
+		b.fail("a1")
+		b.claims("a2")
+		b.retry(store.Filter{}, 1)
+		b.claims("")
+		b.succeed("a2")
+		b.claims("a1")
+		b.succeed("a1")
+		b.claims("a3")
+	})
+}
+
+func TestDelayedDeliveriesKeepTheirOrder(t *testing.T) {
+	onBoth(t, declare(waybill.Options{Delay: time.Hour, Flow: &waybill.Flow{Key: byLetters, Ordered: true}}), func(b *testBundle) {
+		b.fire("a1 a2 b1")
+		b.claims("")
+		if count := must(b.store.Counts(b.Context()))(b.T)[0]; count.Later != 3 || !count.Oldest.IsZero() {
+			b.Errorf("got %+v, want 3 that are not due", count)
+		}
+		b.retry(store.Filter{Status: waybill.Pending, Target: "a", Early: true}, 2)
+		b.claims("a1")
+		b.advance(time.Hour)
+		b.claims("b1")
+	})
+}
+
+func TestHeldDeliveriesLookPending(t *testing.T) {
+	onBoth(t, ordered(), func(b *testBundle) {
+		b.fire("a1 a2")
+		for _, d := range must(b.store.Deliveries(b.Context(), store.Filter{}))(b.T) {
+			if d.Status != waybill.Pending || !d.AvailableAt.Equal(d.DueAt) {
+				b.Errorf("got %+v, want a pending delivery that is due", d)
+			}
+		}
+		if c := must(b.store.Counts(b.Context()))(b.T)[0]; c.Rows != 2 || c.Later != 0 || c.Oldest.IsZero() || !c.OwedSince.Equal(c.Oldest) {
+			b.Errorf("got %+v, want 2 due deliveries", c)
+		}
+		if lane := must(b.store.Lane(b.Context(), waybill.DefaultLane))(b.T); lane.DueIn != 0 || len(lane.Idle) > 0 {
+			b.Errorf("got %+v, want a lane with work", lane)
+		}
+		b.retry(store.Filter{Status: waybill.Pending}, 0)
+	})
+}
+
+func TestReplayAndBacklogAreOrdered(t *testing.T) {
+	onBoth(t, waybill.NewRegistry(), func(b *testBundle) {
+		reg := waybill.NewRegistry()
+		waybill.Declare[job](reg, "job")
+		b.process(reg).fire(series("a", 1, 1500) + " b1")
+		b = b.process(ordered())
+		must(b.store.Replay(b.Context(), receiver, store.EventFilter{Limit: -1}))(b.T)
+		b.fire("b2")
+		b.claims("a1 b1")
+		b.succeed("a1 b1")
+		b.claims("a2 b2")
+	})
+}
+
+func TestUniqueKeysKeepTheOrderOfOneCall(t *testing.T) {
+	reg := waybill.NewRegistry()
+	waybill.Declare[job](reg, "job")
+	waybill.OnEach(reg, receiver, func(_ context.Context, j job) ([]waybill.Target, error) {
+		return []waybill.Target{{Name: "a", UniqueKeys: []string{j.Name}}}, nil
+	}, func(context.Context, job, string) error { return nil }, waybill.Options{Flow: &waybill.Flow{Ordered: true}})
+	onBoth(t, reg, func(b *testBundle) {
+		b.fire("z y x")
+		b.claims("z")
+	})
+}
+
+func TestOrderSurvivesARollingDeploy(t *testing.T) {
+	onBoth(t, ordered(), func(b *testBundle) {
+		b.fire("a1 a2 a3")
+		b.claims("a1")
+		b.take("a1")
+		earlier := b.process(declare(waybill.Options{}))
+		for range 4 { // the new relay confirms its declaration
+			earlier.claims("")
+			b.advance(30 * time.Second)
+			b.claims("")
+		}
+		b.advance(time.Minute) // after a rollback
+		earlier.claims("a2 a3")
+	})
+}
+
+func TestKeyGoesOnWithoutTheNoteOfAnAck(t *testing.T) {
+	t.Parallel()
+	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+	b.fire("a1 a2")
+	b.claims("a1")
+	b.succeed("a1")
+	must(b.pool.Exec(t.Context(), "DELETE FROM shop.flow_note"))(t)
+	b.advance(5 * time.Second)
+	b.claims("a2")
+}
+
+func TestIdleKeysLeaveNoRows(t *testing.T) {
+	onBoth(t, ordered(), func(b *testBundle) {
+		b.fire("a1 b1")
+		b.claims("a1 b1")
+		b.succeed("a1 b1")
+		b.claims("")
+		b.advance(2 * time.Minute)
+		b.claims("")
+		if keys, notes := b.count("flow_key"), b.count("flow_note"); keys != 1 || notes != 0 || b.pool != nil && b.count("flow_lock") != 0 {
+			b.Errorf("%d states and %d notes are left, or locks; want only the receiver's state", keys, notes)
+		}
+		if lane := must(b.store.Lane(b.Context(), waybill.DefaultLane))(b.T); lane.DueIn < time.Hour {
+			b.Errorf("the lane has work in %s, want none", lane.DueIn)
+		}
+	})
+}

@@ -1,0 +1,272 @@
+package turns_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store/sqlite"
+)
+
+// job is an event such as "a1", of the key "a".
+type job struct{ Name string }
+
+var byLetters = waybill.KeyOf(func(j job) string { return strings.TrimRight(j.Name, "0123456789") })
+
+const receiver = "crm"
+
+// declare returns a registry with one receiver.
+func declare(options waybill.Options) *waybill.Registry {
+	reg := waybill.NewRegistry()
+	waybill.Declare[job](reg, "job")
+	waybill.On(reg, receiver, func(context.Context, job) error { return nil }, options)
+	return reg
+}
+
+func with(f waybill.Flow) *waybill.Registry { return declare(waybill.Options{Flow: &f}) }
+
+func ordered() *waybill.Registry { return with(waybill.Flow{Key: byLetters, Ordered: true}) }
+
+// withTargets has a receiver of OnEach without a flow.
+func withTargets() *waybill.Registry {
+	reg := waybill.NewRegistry()
+	waybill.Declare[job](reg, "job")
+	waybill.OnEach(reg, receiver, func(_ context.Context, j job) ([]waybill.Target, error) {
+		return []waybill.Target{{Name: strings.TrimRight(j.Name, "0123456789")}}, nil
+	}, func(context.Context, job, string) error { return nil })
+	return reg
+}
+
+type clockStore interface {
+	store.Store
+	SetClockOffset(time.Duration)
+}
+
+// testBundle is one process. The copies from process share the database and the clock.
+type testBundle struct {
+	*testing.T
+	store clockStore
+	slots int
+	*database
+}
+
+type database struct {
+	open   func(*waybill.Registry) clockStore
+	count  func(table string) int
+	pool   *pgxpool.Pool // nil for SQLite
+	stores []clockStore
+	offset time.Duration
+	names  map[int64]string // by delivery
+	queued map[string]waybill.Message
+	runs   map[string]*waybill.Delivery
+}
+
+func onBoth(t *testing.T, reg *waybill.Registry, test func(*testBundle)) {
+	t.Parallel()
+	t.Run("sqlite", func(t *testing.T) {
+		t.Parallel()
+		test(onSQLite(t, reg))
+	})
+	t.Run("postgres", func(t *testing.T) {
+		t.Parallel()
+		test(onPostgres(t, reg, pgx.QueryExecModeCacheStatement))
+	})
+}
+
+func onSQLite(t *testing.T, reg *waybill.Registry) *testBundle {
+	path := filepath.Join(t.TempDir(), "waybill.db")
+	var last *sqlite.Store
+	return setup(t, reg, &database{
+		open: func(reg *waybill.Registry) clockStore {
+			last = must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Namespace: "shop", Logger: slog.New(slog.DiscardHandler)}))(t)
+			opened := last
+			t.Cleanup(func() { opened.Close() })
+			return opened
+		},
+		count: func(table string) (n int) {
+			must(0, last.DB().QueryRow("SELECT count(*) FROM shop_"+table).Scan(&n))(t)
+			return n
+		},
+	})
+}
+
+func onPostgres(t *testing.T, reg *waybill.Registry, mode pgx.QueryExecMode) *testBundle {
+	config := must(pgxpool.ParseConfig(services.Postgres(t)))(t)
+	config.MaxConns, config.ConnConfig.DefaultQueryExecMode = 10, mode
+	pool := must(pgxpool.NewWithConfig(context.Background(), config))(t)
+	t.Cleanup(pool.Close)
+	options := postgres.Options{Namespace: "shop", Logger: slog.New(slog.DiscardHandler)}
+	must(postgres.Migrate(t.Context(), pool, options))(t)
+	return setup(t, reg, &database{
+		pool: pool,
+		open: func(reg *waybill.Registry) clockStore { return must(postgres.Open(t.Context(), pool, reg, options))(t) },
+		count: func(table string) (n int) {
+			must(0, pool.QueryRow(t.Context(), "SELECT count(*) FROM shop."+table).Scan(&n))(t)
+			return n
+		},
+	})
+}
+
+func setup(t *testing.T, reg *waybill.Registry, db *database) *testBundle {
+	db.names, db.queued, db.runs = map[int64]string{}, map[string]waybill.Message{}, map[string]*waybill.Delivery{}
+	return (&testBundle{T: t, database: db}).process(reg)
+}
+
+func must[T any](value T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return value
+	}
+}
+
+// process opens another store on the same database.
+func (b *testBundle) process(reg *waybill.Registry) *testBundle {
+	other := *b
+	other.store = b.open(reg)
+	other.store.SetClockOffset(b.offset)
+	b.stores = append(b.stores, other.store)
+	return &other
+}
+
+func (b *testBundle) advance(by time.Duration) {
+	b.offset += by
+	for _, s := range b.stores {
+		s.SetClockOffset(b.offset)
+	}
+}
+
+func (b *testBundle) fire(names string) {
+	b.Helper()
+	var events []any
+	for name := range strings.FieldsSeq(names) {
+		events = append(events, job{name})
+	}
+	must(b.store.FireAll(b.Context(), events...))(b.T)
+}
+
+// series returns names such as "a1 a2 a3".
+func series(key string, first, last int) string {
+	var names []string
+	for n := first; n <= last; n++ {
+		names = append(names, fmt.Sprint(key, n))
+	}
+	return strings.Join(names, " ")
+}
+
+// claim claims as a relay does, until the store has nothing more to do at once.
+func (b *testBundle) claim(limit int) (names []string) {
+	b.Helper()
+	for tries, more := 0, true; more && len(names) < limit; tries++ {
+		if more = false; tries == 100 {
+			b.Fatal("claims never end")
+		}
+		rows := must(b.store.Claim(b.Context(), store.ClaimRequest{
+			Relay: "relay", Receivers: []string{receiver}, Limit: limit - len(names), Lease: time.Hour, Slots: b.slots,
+			Again: func(after time.Duration) { more = more || after == 0 },
+		}))(b.T)
+		for _, row := range rows {
+			name := b.nameOf(row.DeliveryID)
+			names, b.queued[name] = append(names, name), row.Message
+		}
+	}
+	return names
+}
+
+func (b *testBundle) nameOf(id int64) string {
+	if b.names[id] == "" {
+		d := must(b.store.Deliveries(b.Context(), store.Filter{IDs: []int64{id}}))(b.T)[0]
+		event := must(b.store.Events(b.Context(), store.EventFilter{IDs: []int64{d.EventID}}))(b.T)[0]
+		b.names[id] = must(waybill.Decode[job](b.store.Info().Registry, event))(b.T).Name
+	}
+	return b.names[id]
+}
+
+// claims fails unless a claim returns exactly these deliveries, in any order.
+func (b *testBundle) claims(want string) {
+	b.Helper()
+	got := b.claim(100)
+	if !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(strings.FieldsSeq(want))) {
+		b.Fatalf("claimed %q, want %q", strings.Join(got, " "), want)
+	}
+}
+
+func (b *testBundle) take(names string) {
+	b.Helper()
+	for name := range strings.FieldsSeq(names) {
+		if message, queued := b.queued[name]; queued {
+			taken := must(b.store.Take(b.Context(), "worker", []waybill.Message{message}))(b.T)
+			if len(taken) != 1 {
+				b.Fatalf("the row of %s refuses its message", name)
+			}
+			b.runs[name] = taken[0]
+			delete(b.queued, name)
+		}
+	}
+}
+
+func (b *testBundle) end(names string, ack store.Ack) {
+	b.Helper()
+	b.take(names)
+	for name := range strings.FieldsSeq(names) {
+		ack.Message = b.runs[name].Claim()
+		if result := must(b.store.Ack(b.Context(), []store.Ack{ack}))(b.T)[0]; result != store.Recorded {
+			b.Fatalf("the ack of %s is %s", name, result)
+		}
+	}
+}
+
+func (b *testBundle) succeed(names string) {
+	b.Helper()
+	b.end(names, store.Ack{Status: waybill.Succeeded})
+}
+
+func (b *testBundle) fail(names string) {
+	b.Helper()
+	b.end(names, store.Ack{Status: waybill.Failed, Error: "refused"})
+}
+
+func (b *testBundle) retry(filter store.Filter, want int) {
+	b.Helper()
+	if n := must(b.store.Retry(b.Context(), filter))(b.T); n != want {
+		b.Fatalf("retried %d deliveries, want %d", n, want)
+	}
+}
+
+func (b *testBundle) cancel(name string, status waybill.Status) {
+	b.Helper()
+	n, _, err := b.store.Cancel(b.Context(), store.Filter{IDs: []int64{b.runs[name].ID}, Status: status})
+	if must(n, err)(b.T) != 1 {
+		b.Fatalf("%s is not cancelled", name)
+	}
+}
+
+func (b *testBundle) limit(s flow.Setting) {
+	b.Helper()
+	s.Receiver = receiver
+	must(0, flow.Of(b.store).SetLimit(b.Context(), s))(b.T)
+}
+
+func (b *testBundle) waits(target string, want flow.Reason) flow.Wait {
+	b.Helper()
+	wait := must(flow.Of(b.store).Wait(b.Context(), receiver, target))(b.T)
+	if wait.Reason != want {
+		b.Fatalf("key %s waits for %+v, want %s", target, wait, want)
+	}
+	return wait
+}
