@@ -1,15 +1,17 @@
 #!/usr/bin/env bash
-# Checks all states of the model in waybill.pml, and then the model with one weakened guard at
-# a time. It prints a table, and fails if a result differs from the expected one.
+# Checks all states of the models in waybill.pml and flow.pml, and then each model with one weakened
+# guard at a time. It prints a table, and fails if a result differs from the expected one.
 #
-#   check.sh         all guards, 1 minute
+#   check.sh         all guards, 3 minutes
 #   check.sh brief   some of the guards, for make test
+#   check.sh flow    all guards of flow.pml
 #   check.sh full    all guards and larger models, several minutes and 1 GB of memory
 #
 # It needs spin and a C compiler. `make model` installs both.
 set -euo pipefail
 
-model=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/waybill.pml
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+model=$here/waybill.pml
 cc=${CC:-gcc}
 die() { printf 'model: %s\n' "$*" >&2; exit 1; }
 for program in spin "$cc"; do
@@ -36,7 +38,7 @@ check() {
 	./pan -n -m100000 "${args[@]}" >out
 
 	if grep -q 'errors: [1-9]' out; then
-		found=$(sed -n 's/^pan:1: assertion violated \(I[0-9]\) .*/\1/p; s/^pan:1: acceptance cycle.*/I5/p' out)
+		found=$(sed -n 's/^pan:1: assertion violated \(I[0-9]*\) .*/\1/p; s/^pan:1: acceptance cycle.*/I5/p' out)
 		[ "$found" = I5 ] || steps=$(($(sed -n 's/^pan:1: .*(at depth \([0-9]*\)).*/\1/p' out) + 1))
 	elif grep -q 'errors: 0' out && ! grep -qE 'not completed|max search depth too small|out of memory' out; then
 		found=holds
@@ -49,11 +51,15 @@ check() {
 	fi
 }
 
+# flow is check for the model of order and concurrency.
+flow() { model=$here/flow.pml check "$1" "flow, $2" "${@:3}"; }
+
 brief() {
 	check holds "all guards" -DCLAIMS=4
 	check holds "all guards, the faults end" -DCALM -DCLAIMS=4
 	check I3 "take: does not compare claimed_at" -DWEAK_TAKE_AT
 	check I8 "replay: looks into one table after the other" -DWEAK_REPLAY_LOOKS
+	flow holds "all guards"
 }
 
 all() {
@@ -84,6 +90,32 @@ all() {
 	check I3 "retry: resets claimed_at" -DWEAK_RETRY_AT
 	check I8 "replay: does not lock the event" -DWEAK_REPLAY_LOCK
 	check I8 "replay: looks into one table after the other" -DWEAK_REPLAY_LOOKS
+	all_flow
+}
+
+all_flow() {
+	local kind
+	for kind in ONE_KEY SKIP_FAILED UNORDERED TWO_KEYS; do
+		flow holds "all guards, $kind" -D$kind
+		flow holds "all guards, $kind, the faults end" -D$kind -DCALM
+	done
+	flow I9 "fire: does not lock the key" -DWEAK_FIRE_LOCK
+	flow I9 "fire: draws the id before it has the lock" -DWEAK_FIRE_ID
+	flow I5 "fire: writes no note" -DWEAK_FIRE_NOTE -DCALM
+	flow I11 "claim: does not lock the receiver" -DWEAK_CLAIM_LOCK -DTWO_KEYS
+	flow I10 "claim: does not wait for the key's run" -DWEAK_CLAIM_RUN
+	flow I11 "claim: does not count queued rows" -DWEAK_CLAIM_QUEUED -DUNORDERED
+	flow I9 "claim: takes the successor of a locked row" -DWEAK_CLAIM_SUCCESSOR
+	flow I5 "claim: deletes notes that it has not read" -DWEAK_CLAIM_NOTES -DCALM
+	flow I5 "claim: ignores the first id of a note" -DWEAK_CLAIM_FIRST -DUNORDERED -DCALM
+	flow I5 "claim: holds a row below the key's first id" -DWEAK_CLAIM_HOLD -DCALM
+	flow I9 "head: a pending one does not block" -DWEAK_HEAD_OWED
+	flow I9 "head: a failed one does not block" -DWEAK_HEAD_FAILED
+	flow I9 "head: looks into one table after the other" -DWEAK_HEAD_TWICE
+	flow I9 "head: a failed one is kept only with held rows" -DWEAK_HEAD_KEPT
+	flow I5 "ack: no timer replaces a lost note" -DWEAK_TIMER -DCALM
+	flow I9 "retry: makes a held row an ordinary one" -DWEAK_RETRY_HELD
+	flow I5 "cancel: writes no note" -DWEAK_CANCEL_NOTE -DCALM
 }
 
 full() {
@@ -95,6 +127,7 @@ full() {
 printf '%-56s %-8s %-7s %9s %6s %4s\n' model expected found states steps s
 case ${1:-all} in
 all | brief | full) "${1:-all}" ;;
-*) die "usage: check.sh [brief|full]" ;;
+flow) all_flow ;;
+*) die "usage: check.sh [brief|flow|full]" ;;
 esac
 [ "$failed" -eq 0 ] || die "a result differs from the expected one"
