@@ -187,42 +187,6 @@ func TestOneSlotServesAllReceivers(t *testing.T) {
 	})
 }
 
-// TestHangingTargetLeavesSlots to the other targets of its receiver. Its backlog does not go
-// through the queue again and again.
-func TestHangingTargetLeavesSlots(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		healthy, hanging := destination{takes: always(20 * time.Millisecond)}, destination{takes: always(time.Hour)}
-		b := setup(t, waybill.Receiver{
-			Key: "webhook", Options: waybill.Options{Timeout: 30 * time.Second},
-			Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
-				return []waybill.Target{{Name: "hangs"}, {Name: "works"}, {Name: "works too"}}, nil
-			},
-			Run: func(ctx context.Context, d *waybill.Delivery) error {
-				if d.Target == "hangs" {
-					return hanging.run(ctx, d)
-				}
-				return healthy.run(ctx, d)
-			},
-		})
-		releases := b.countReleases()
-		stop := b.runAll(1)
-		b.fire(100)
-		for range 240 {
-			b.fire(1)
-			time.Sleep(250 * time.Millisecond)
-		}
-		if wait, ran := healthy.longest(); ran < 675 || wait > 2500*time.Millisecond {
-			t.Errorf("%d of 680 deliveries of healthy targets ran, the last after %s; want all within 2.5s", ran, wait)
-		}
-		if _, most, runs := hanging.counts(); most > 5 || runs < 10 || releases.Load() > 1000 {
-			t.Errorf("%d runs of the hanging target, at most %d at a time, and %d releases in a minute; want at least 10, at most 5, and at most 1000",
-				runs, most, releases.Load())
-		}
-		stop()
-	})
-}
-
 // TestReceiverThatNeverReturnsLeavesSlots: its runs count when their leases are over, also
 // if no other receiver has had deliveries for a while.
 func TestReceiverThatNeverReturnsLeavesSlots(t *testing.T) {

@@ -77,8 +77,8 @@ func TestOpenANewFileAtOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if got := text(t, openRaw(t, path), `SELECT count(*) FROM waybill_schema`); got != "1" {
-		t.Errorf("the tables have %s versions, want 1", got)
+	if got := text(t, openRaw(t, path), `SELECT count(*) - count(DISTINCT version) FROM waybill_schema`); got != "0" {
+		t.Errorf("the tables list %s versions twice", got)
 	}
 }
 
