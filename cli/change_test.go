@@ -153,3 +153,16 @@ func TestMinutesThatCanBeMonths(t *testing.T) {
 		}
 	}
 }
+
+func TestPruneUsesTheKeepOfRelays(t *testing.T) {
+	b := &changing{testBundle: setup(t, oneReceiver)}
+	b.fire()
+	b.succeeds("cancel", "--all")
+	for keep, want := range map[string]string{"1us": "pruned: 2", "90d": "pruned: 0", "forever": "pruned: 0"} {
+		t.Setenv("WAYBILL_KEEP", keep)
+		b.prints(want, "prune", "--dry-run")
+		b.prints("pruned: 0", "prune", "--dry-run", "--older-than", "1h")
+		b.prints("pruned: 2", "prune", "--dry-run", "--older-than", "1us")
+	}
+	b.fails(2, []string{"is for relays"}, "prune", "--keep", "forever")
+}

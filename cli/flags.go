@@ -57,7 +57,7 @@ func (g *globalFlags) setNotifyInterval(text string) error {
 	return err
 }
 
-// addKeepFlag adds the flag of the commands that run relays.
+// addKeepFlag adds the flag of the commands that delete old events.
 func (g *globalFlags) addKeepFlag(flags *pflag.FlagSet) {
 	flags.Func("keep", "`time` that events and their history stay after the last delivery, as in 90d or forever (default 30d)", func(text string) (err error) {
 		g.keepText = text

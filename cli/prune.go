@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +18,8 @@ const filesStay = "files do not shrink, because the space is used again; VACUUM 
 func (a *app) pruneCommand() *cobra.Command {
 	var p action
 	var batchSize int
-	olderThan, keep := "30d", store.DefaultKeep
+	var olderThan string
+	var keep time.Duration
 	cmd := &cobra.Command{
 		Use:   "prune",
 		Short: "Delete old events with their deliveries",
@@ -24,13 +27,22 @@ func (a *app) pruneCommand() *cobra.Command {
 
 Owed deliveries and their events always stay. Relays do the same every minute, unless that is turned off.
 An event that is declared to be deleted at its own time goes then, whatever --older-than says.
+WAYBILL_KEEP=forever stops only the relays: this command then uses 30 days.
 
 The files of the database do not shrink, because the database uses the free space again.`,
 		Example: `  bridge prune --dry-run
   bridge prune --older-than 7d`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if a.keep < 0 && cmd.Flags().Changed("keep") {
+				return usagef("--keep forever is for relays: use a time, as in 90d")
+			}
 			a.warnOfMinutes("--older-than", olderThan, keep)
+			a.unusedIf(keep > 0, cmd, "--older-than replaces it", "keep")
+			if keep == 0 && a.keep > 0 { // "forever" turns off only the prune of relays
+				olderThan, keep = a.keepText, a.keep
+			}
+			olderThan, keep = cmp.Or(olderThan, "30d"), cmp.Or(keep, store.DefaultKeep)
 			return a.withStore(cmd, func(st store.Store) error {
 				var pruned store.Pruned
 				p.done, p.counted = "pruned", 1000
@@ -55,11 +67,12 @@ The files of the database do not shrink, because the database uses the free spac
 			})
 		},
 	}
-	cmd.Flags().Func("older-than", "delete what settled longer ago than this `time` (default 30d)", func(text string) (err error) {
+	cmd.Flags().Func("older-than", "delete what settled longer ago than this `time` (default that of --keep)", func(text string) (err error) {
 		olderThan = text
 		keep, err = parse.PositiveDuration(text)
 		return err
 	})
+	a.addKeepFlag(cmd.Flags())
 	addPruneBatchFlag(cmd.Flags(), "batch-size", &batchSize)
 	p.addFlags(cmd, "events")
 	return cmd

@@ -42,7 +42,7 @@ var actions = map[string]action{
 	"pause":  {Operate, pause, "lane? receiver? for?", nil},
 	"resume": {Operate, resume, "lane? receiver?", nil},
 	"prune": {Administer, prune, "keep older_than limit batch_size set", []option{
-		{"keep", "Keep settled events for this long; empty for 30d", false}, limitOption, {"batch_size", "Rows in each transaction", false},
+		{"keep", "Keep settled events for this long; empty for the configured time, by default 30d", false}, limitOption, {"batch_size", "Rows in each transaction", false},
 	}},
 }
 
@@ -216,7 +216,8 @@ func prune(ctx context.Context, r *request, a ops.Action) (Change, error) {
 		r.Form["keep"] = r.Form["older_than"] // the page has one input for both
 		r.Form.Del("older_than")
 	}
-	pruned, err := ops.PruneInBatches(ctx, r.Config.Store, cmp.Or(r.given.keep, 30*24*time.Hour), r.given.limit, r.given.batchSize, a)
+	keep := cmp.Or(r.given.keep, max(r.Store.Info().Keep, 0), store.DefaultKeep)
+	pruned, err := ops.PruneInBatches(ctx, r.Config.Store, keep, r.given.limit, r.given.batchSize, a)
 	c := Change{Count: int(pruned.Events), Text: counted(int(pruned.Events), "event is", "events are") + " deleted"}
 	if pruned.Payloads > 0 {
 		c.Text += ", and the payload of " + counted(int(pruned.Payloads), "other event", "other events")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"html"
+	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
@@ -13,7 +14,9 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/browser"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 var hiddenInput = regexp.MustCompile(`type="hidden" name="([^"]*)" value="([^"]*)"`)
@@ -129,4 +132,24 @@ func TestScheduledDeliveryInABrowser(t *testing.T) {
 	for _, fault := range page.Faults() {
 		t.Errorf("the browser complains: %s", fault)
 	}
+}
+
+func TestPruneKeepsWhatTheStoreKeeps(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		const day = 24 * time.Hour
+		b.config.Store = sqlitetest.Memory(b.t, waybill.NewRegistry(), sqlite.Options{Keep: 90 * day})
+		dashboard, err := New(b.config)
+		if err == nil {
+			_, err = b.config.Store.FireAll(b.t.Context(), waybill.Event{Name: "unheard", Payload: []byte("{}")})
+		}
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		b.handler = http.StripPrefix("/waybill", dashboard)
+		time.Sleep(89 * day)
+		b.shows(b.post("ada", "api/prune", "reason=x"), 200, "0 events are deleted")
+		b.shows(b.get("ada", "api/prune?keep=30d"), 200, "1 event is deleted")
+		time.Sleep(2 * day)
+		b.shows(b.post("ada", "api/prune", "reason=x"), 200, "1 event is deleted")
+	})
 }

@@ -190,7 +190,7 @@ components:
     receiver: {name: receiver, in: query, schema: {type: string}}
     lane: {name: lane, in: query, schema: {type: string}}
     for: {name: for, in: query, description: "how long, as in 30m; without it, until it is resumed", schema: {type: string}}
-    keep: {name: keep, in: query, description: "the age of what stays, as in 30d", schema: {type: string}}
+    keep: {name: keep, in: query, description: "the age of what stays, as in 90d; defaults to the Keep of the store, or 30d", schema: {type: string}}
     older_than: {name: older_than, in: query, description: another name of keep, schema: {type: string}}
     its_lane: {name: lane, in: query, deprecated: true, description: must be the lane of the receiver, schema: {type: string}}
     cause: {name: cause, in: query, description: only failed deliveries with this error of /api/errors, schema: {type: string}}
