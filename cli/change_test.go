@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -165,4 +166,16 @@ func TestPruneUsesTheKeepOfRelays(t *testing.T) {
 		b.prints("pruned: 2", "prune", "--dry-run", "--older-than", "1us")
 	}
 	b.fails(2, []string{"is for relays"}, "prune", "--keep", "forever")
+}
+
+func TestDeletedPayloadIsNamedAsTheReason(t *testing.T) {
+	withChangingReceiver(t, func(b *changing) {
+		b.release("key: crm", "events:\n  order.placed: {keep: 1s}\n")
+		b.fire()
+		b.deliver(1)
+		poll.Until(b.t, "the payload is deleted", func() bool { return strings.Contains(b.succeeds("prune").out, "payloads") })
+		b.prints("its payload is deleted", "retry", "1", "--status", "succeeded")
+		b.prints("add --receiver", "replay", "1", "--reopen")
+		b.prints("its payload is deleted", "replay", "1", "--reopen", "--receiver", "crm")
+	})
 }

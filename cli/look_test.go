@@ -54,7 +54,7 @@ $ bridge list --event order.plcaed
 bridge: no receiver and no new event has the name "order.plcaed": correct it, or search with since for older events; known names: order.placed
 exit status 1
 $ bridge list --event 99
-bridge: there is no event 99: correct the id; events are deleted 30 days after their last delivery has settled
+bridge: there is no event 99: correct the id; by default, events are deleted 30 days after their last delivery has settled
 exit status 1
 $ bridge list --event order.placed --status running
 no deliveries
@@ -216,8 +216,8 @@ func TestWrongLook(t *testing.T) {
 		{2, "show task 1", "write delivery ID, event ID, the id of an Asynq task"},
 		{1, "show 4711", "no Asynq task with the id \"4711\": correct it, or use `bridge show delivery 4711`, `bridge show event 4711`"},
 		{2, "show delivery one", `the id of delivery "one" is not a number`},
-		{1, "show delivery 1", "there is no delivery 1: correct the id; events are deleted 30 days"},
-		{1, "show event 1", "there is no event 1: correct the id; events are deleted 30 days"},
+		{1, "show delivery 1", "there is no delivery 1: correct the id; by default, events are deleted 30 days"},
+		{1, "show event 1", "there is no event 1: correct the id; by default, events are deleted 30 days"},
 		{2, "show event 1 --since 1h", "--since needs --payload"},
 		{2, "show event 1 --payload id=1", "--payload excludes event: remove one"},
 		{2, "show --payload 4711", `--payload "4711": write KEY=VALUE, as in id=4711`},

@@ -106,8 +106,13 @@ func (r *replay) run(cmd *cobra.Command, st store.Store) error {
 			return err
 		}
 	}
-	if changed == 0 && r.Receivers == nil && !r.Reopen {
+	if changed > 0 || r.Receivers != nil {
+		return nil
+	}
+	if !r.Reopen {
 		fmt.Fprintln(cmd.OutOrStdout(), "add --reopen to send settled deliveries again")
+	} else if r.Events.IDs != nil {
+		fmt.Fprintln(cmd.OutOrStdout(), "add --receiver to see the reason for each event")
 	}
 	return nil
 }

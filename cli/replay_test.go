@@ -1,6 +1,9 @@
 package cli
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestReplayReopens(t *testing.T) {
 	t.Parallel()
@@ -29,6 +32,17 @@ reopened: 2
 		b.succeeds(step.args...)
 		if got := b.succeeds("relay", "--once").out; got != step.want {
 			t.Errorf("after %s the relay printed %q, want %q", step.args, got, step.want)
+		}
+	}
+}
+
+func TestOnlyRetriesThatEarlyChangesSuggestIt(t *testing.T) {
+	t.Parallel()
+	b := setupFailed(t, 1)
+	for args, want := range map[string]bool{"2": true, "2 --now": true, "--receiver mail": true, "1": false, "--status cancelled": false} {
+		got := b.succeeds(strings.Fields("retry --dry-run " + args)...).out
+		if strings.Contains(got, "add --early") != want {
+			t.Errorf("retry %s prints %q, want --early in it: %t", args, got, want)
 		}
 	}
 }

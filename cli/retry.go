@@ -94,7 +94,10 @@ func (r *retry) run(cmd *cobra.Command) error {
 	case err != nil:
 		return err
 	case r.filter.IDs != nil:
-		return explainDeliveries(cmd, r.store, r.filter.IDs, retried)
+		if err := explainDeliveries(cmd, r.store, r.filter.IDs, retried); err != nil || retried >= len(r.filter.IDs) {
+			return err
+		}
+		return r.suggestEarly(cmd)
 	case retried == 0:
 		return r.explainNone(cmd)
 	}
@@ -115,10 +118,21 @@ func (r *retry) explainNone(cmd *cobra.Command) error {
 	if len(owed) > 0 && owed[0].Example.LastError != "" && !r.Waiting && r.filter.Status == "" {
 		fmt.Fprintln(out, "add --now to end the wait for their next attempt")
 	}
-	if len(owed) > 0 && owed[0].Example.DueAt.After(time.Now()) && !r.Early {
-		fmt.Fprintln(out, "add --early to send them before their time")
+	return r.suggestEarly(cmd)
+}
+
+// suggestEarly names --early if the filter has scheduled deliveries that it would send.
+func (r *retry) suggestEarly(cmd *cobra.Command) error {
+	if r.Early || r.filter.Status.Settled() {
+		return nil
 	}
-	return nil
+	filter := r.filter
+	filter.Status, filter.Limit = waybill.Pending, 1
+	found, err := r.store.Deliveries(cmd.Context(), filter)
+	if len(found) > 0 && found[0].DueAt.After(time.Now()) {
+		fmt.Fprintln(cmd.OutOrStdout(), "add --early to send them before their time")
+	}
+	return err
 }
 
 // explainPause says that the retried deliveries wait, if their receiver is paused.

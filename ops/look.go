@@ -99,6 +99,8 @@ func Delivery(ctx context.Context, st store.Store, id int64, payload bool) (*Del
 	}
 	if deleted {
 		details[0].Text, details[0].Fix = details[0].Text+"; its event is deleted, so it cannot run again", ""
+	} else if event.Payload == nil && found[0].Status.Settled() {
+		details[0].Text, details[0].Fix = details[0].Text+"; its payload is deleted, so it cannot run again", ""
 	}
 	if payload {
 		details[0].Payload = payloadOf(event)

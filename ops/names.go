@@ -126,5 +126,5 @@ func notFound(what string, found map[int64]bool, ids ...int64) error {
 	if len(ids) > 1 {
 		which += fmt.Sprintf(", and %d others are missing too", len(ids)-1)
 	}
-	return &NotFoundError{fmt.Sprintf("there is no %s %s: correct the id; events are deleted 30 days after their last delivery has settled", what, which)}
+	return &NotFoundError{fmt.Sprintf("there is no %s %s: correct the id; by default, events are deleted 30 days after their last delivery has settled", what, which)}
 }

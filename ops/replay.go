@@ -119,13 +119,13 @@ func NotReplayed(ctx context.Context, st store.Store, receiver string, id int64)
 	if err != nil {
 		return "", err
 	}
+	if event.PayloadBytes == 0 { // first, because it also keeps a settled delivery from being reopened
+		return "its payload is deleted, because the event's Keep is over", nil
+	}
 	for _, delivery := range event.Deliveries {
 		if slices.Contains(st.Info().Registry.Keys(receiver), delivery.Receiver) {
 			return fmt.Sprintf("delivery %d: %s", delivery.ID, delivery.Text), nil
 		}
-	}
-	if event.PayloadBytes == 0 {
-		return "its payload is deleted, because the event's Keep is over", nil
 	}
 	if declared := st.Info().Registry.Receiver(receiver); declared != nil && declared.Accepts(&waybill.Event{Name: event.Name}) != nil {
 		return fmt.Sprintf("its name is %s, and %s receives %s", event.Name, receiver, declared.Event), nil
