@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,12 +41,10 @@ func (a *app) warnOfUnusedPrune(cmd *cobra.Command, once bool) {
 	a.unusedIf(once && a.keep >= 0, cmd, "--once prunes once", "prune-every")
 }
 
-var onlyM = regexp.MustCompile(`^\+?[\d.]+\s*m$`)
-
 // warnOfMinutes warns of a time such as 6m before events are deleted, because it can be meant as months.
 func (a *app) warnOfMinutes(setting, text string, keep time.Duration) {
-	if text = parse.Trim(text); onlyM.MatchString(text) {
-		a.log.Warn("m means minutes, not months: older events are deleted", "setting", setting, "value", text,
-			"for_months_write", fmt.Sprintf("%.0fd", 30*keep.Minutes()), "for_minutes_write", fmt.Sprintf("%gmin", keep.Minutes()))
+	if months := parse.AsMonths(text); months != "" {
+		a.log.Warn("m means minutes, not months: older events are deleted", "setting", setting, "value", parse.Trim(text),
+			"for_months_write", months, "for_minutes_write", fmt.Sprintf("%gmin", keep.Minutes()))
 	}
 }

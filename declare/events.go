@@ -23,6 +23,7 @@ func (f *file) readEvents(all *section) {
 		}
 		s := f.section(value, fmt.Sprintf("event %.60q: ", name))
 		own := retention{name, s.duration("keep"), waybill.Deletion(s.text("delete"))}
+		s.warnOfMinutes("keep")
 		s.finish()
 		if strings.Contains(name, "*") {
 			all.fail(name, "this is a pattern: name each event")

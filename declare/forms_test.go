@@ -89,6 +89,8 @@ func TestWarnings(t *testing.T) {
 		"event: '${EVENT}', exec: [echo]":                                            "inserted only in",
 		"event: 'a, b', exec: [echo]":                                                "write one name",
 		"event: 'order.#', exec: [echo]":                                             "as in order.*",
+		"event: x, exec: [echo]}\nevents: {x: {keep: 6m}":                            "180d",
+		"event: x, exec: [echo]}\nevents: {x: {keep: 6min}":                          "",
 		"event: order.*, exec: [echo]":                                               "",
 		"event: x, exec: [echo]}\nlanes: {default: {in_relay: on, queue: q}":         "has no queue",
 	} {

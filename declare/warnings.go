@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/worker/httpreceiver"
 )
 
@@ -68,6 +69,15 @@ var otherPattern = regexp.MustCompile(`[,|?^%]|(^|[./])[#>+]($|[./])|\\\.|\[.+\]
 func (s *section) warnOfEvent(event string) {
 	if otherPattern.MatchString(event) {
 		s.warn(takenLiterally, "event", "write one name, a list as in [a, b], or a pattern with * as in order.*")
+	}
+}
+
+// warnOfMinutes is for a time after which data is deleted.
+func (s *section) warnOfMinutes(name string) {
+	if field, ok := s.fields[name]; ok {
+		if months := parse.AsMonths(field.value.Value); months != "" {
+			s.warn("m means minutes, not months: older events are deleted", name, "write "+months+" for months, or min for minutes")
+		}
 	}
 }
 

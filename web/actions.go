@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -221,6 +222,9 @@ func prune(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	c := Change{Count: int(pruned.Events), Text: counted(int(pruned.Events), "event is", "events are") + " deleted"}
 	if pruned.Payloads > 0 {
 		c.Text += ", and the payload of " + counted(int(pruned.Payloads), "other event", "other events")
+	}
+	if keep := r.FormValue("keep"); parse.AsMonths(keep) != "" {
+		c.Text += fmt.Sprintf("; %s means minutes: write %s for months", parse.Trim(keep), parse.AsMonths(keep))
 	}
 	return c, err
 }

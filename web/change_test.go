@@ -101,6 +101,18 @@ func TestPruneDeletesWhatItAnnounced(t *testing.T) {
 	})
 }
 
+func TestPruneNamesMinutesThatCanBeMonths(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.fire(3, waybill.Event{Name: "unheard", Payload: []byte("{}")})
+		time.Sleep(time.Hour)
+		if got := b.get("ada", "prune?keep=6min").body; strings.Contains(got, "180d") {
+			t.Errorf("6min has a warning: %s", got)
+		}
+		b.shows(b.get("ada", "prune?keep=6m"), 200, "3 events are deleted; 6m means minutes: write 180d for months")
+		b.shows(b.post("ada", "api/prune", "older_than=6m&reason=x"), 200, "3 events are deleted; 6m means minutes: write 180d for months")
+	})
+}
+
 func TestScheduledDeliveryInABrowser(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

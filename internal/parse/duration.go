@@ -3,6 +3,7 @@ package parse
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math/big"
 	"regexp"
 	"strings"
@@ -111,6 +112,17 @@ func PositiveDuration(text string) (time.Duration, error) {
 		return 0, errors.New("write a time above 0, like 90m, 12h or 30d")
 	}
 	return d, err
+}
+
+var onlyM = regexp.MustCompile(`^\+?[\d.]+ ?m$`)
+
+// AsMonths returns 180d for a duration such as 6m, which can be meant as months. Otherwise it returns "".
+func AsMonths(text string) string {
+	d, err := PositiveDuration(text)
+	if err != nil || !onlyM.MatchString(words(text)) {
+		return ""
+	}
+	return fmt.Sprintf("%.0fd", 30*d.Minutes())
 }
 
 // Seconds is Duration for a field with a fixed unit: a number alone is seconds.
