@@ -149,6 +149,8 @@ func TestMistakes(t *testing.T) {
 		{"merge of itself", "receivers:\n- &a {<<: *a, key: a, event: x, exec: [sh]}\n", `r.yaml:2: `},
 		{"long name", receiver("  " + strings.Repeat("x", 500) + ": 1\n"), `x": unknown field`},
 		{"lanes without a value", receiver("lanes:\n"), "r.yaml:5: lanes: this field has no value"},
+		{"backoff is a duration", receiver("  backoff: 5s\n"), `r.yaml:5: receiver "a": backoff: this has no fields: write {base: 5s, max: 1h}`},
+		{"headers are a list", "receivers: [{key: a, event: x, http: {url: 'http://a', headers: ['A: b']}}]", `http.headers: this has no fields`},
 		{"list of lanes", receiver("lanes: [mail]\n"), "r.yaml:5: lanes: this has no fields"},
 		{"too short queue lease", receiver("lanes: {mail: {queue_lease: 1ns}}\n"), "r.yaml:5: lanes: mail: queue lease 1ns is too short"},
 	}

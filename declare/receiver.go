@@ -80,6 +80,10 @@ func (s *section) backoff() waybill.Backoff {
 	if node == nil {
 		return waybill.Backoff{}
 	}
+	if node.Kind != yaml.MappingNode {
+		s.fail("backoff", "this has no fields: write {base: 5s, max: 1h}")
+		return waybill.Backoff{}
+	}
 	inner := s.section(node, s.path+"backoff.")
 	backoff := waybill.Backoff{Base: inner.duration("base"), Max: inner.duration(inner.spelling("max"))}
 	inner.finish()

@@ -30,6 +30,9 @@ type field struct {
 func (f *file) section(node *yaml.Node, path string) *section {
 	s := &section{file: f, path: path, fields: map[string]field{}}
 	if node.Kind != yaml.MappingNode {
+		if name, inner := strings.CutSuffix(path, "."); inner {
+			path = name + ": "
+		}
 		f.fail(node.Line, "%sthis has no fields: write each as name: value", path)
 		return s
 	}
