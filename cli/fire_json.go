@@ -183,18 +183,20 @@ func explainJSON(what string, text []byte, wrong *json.SyntaxError) error {
 	if lines := bytes.Count(before, []byte("\n")); lines > 0 {
 		place = fmt.Sprintf("line %d, %s", lines+1, place)
 	}
-	return fmt.Errorf("%s is not JSON: invalid character %q at %s: %s", what, letter, place, jsonAdvice(before, letter, wrong.Error()))
+	return fmt.Errorf("%s is not JSON: invalid character %q at %s: %s", what, letter, place, jsonAdvice(before, text[len(before):], wrong.Error()))
 }
 
 // jsonAdvice says how to correct the usual mistakes. cause is the text of package json.
-func jsonAdvice(before []byte, letter rune, cause string) string {
-	switch {
+func jsonAdvice(before, rest []byte, cause string) string {
+	switch letter, _ := utf8.DecodeRune(rest); {
 	case strings.Contains(cause, "in string"):
 		return `in text, write a line break as \n, a tab as \t and a backslash as \\`
 	case (letter == '}' || letter == ']') && bytes.HasSuffix(bytes.TrimSpace(before), []byte(",")):
 		return "remove the comma before it"
 	case letter == '#' || letter == '/':
 		return "JSON has no comments, and text needs double quotes"
+	case bytes.HasPrefix(rest, []byte("NaN")) || bytes.HasPrefix(rest, []byte("Infinity")): // Python writes them
+		return "JSON has no NaN or Infinity: write null"
 	case letter == '`':
 		return "remove the backticks of Markdown"
 	case strings.Contains(cause, "after top-level"):

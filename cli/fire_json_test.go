@@ -76,6 +76,9 @@ func TestWrongPayloadHasItsPlace(t *testing.T) {
 	for payload, want := range map[string]string{
 		`{id: 1}`:                   "'i' at column 2: put names and text into double quotes",
 		"```json\n{}\n```":          "backticks",
+		`{"a": NaN}`:                "no NaN or Infinity",
+		`{"a": -Infinity}`:          "no NaN or Infinity",
+		`{"a": Nancy}`:              "double quotes",
 		`{“id”: 1}`:                 "'“' at column 2",
 		"{\n \"secret\": 1,\n}":     "'}' at line 3, column 1: remove the comma",
 		`{"path": "C:\Users"}`:      `a backslash as \\`,
