@@ -71,6 +71,7 @@ type app struct {
 	root     *cobra.Command
 	registry *waybill.Registry
 	globalFlags
+	args    []string
 	started bool // a command has begun, so later errors are no usage errors
 	log     *slog.Logger
 	exits   []func()
@@ -132,6 +133,7 @@ func (a *app) finish() {
 		if err == nil {
 			a.started = true
 			a.cleanValues(cmd)
+			a.warnOfRepeats(cmd)
 			a.warnOfVariables(cmd, os.Environ())
 			a.onExit(startTracing(a.root.Name(), a.log))
 		}
@@ -169,6 +171,7 @@ func (a *app) main() int {
 // execute runs one command, reports its error and returns the exit status.
 func (a *app) execute(ctx context.Context, args []string) int {
 	shareReaders(a.root)
+	a.args = args
 	a.root.SetArgs(args)
 	cmd, err := a.root.ExecuteContextC(ctx)
 	for _, end := range slices.Backward(a.exits) {

@@ -61,7 +61,7 @@ func (g *globalFlags) setNotifyInterval(text string) error {
 func (g *globalFlags) addKeepFlag(flags *pflag.FlagSet) {
 	flags.Func("keep", "`time` that events and their history stay after the last delivery, as in 90d or forever (default 30d)", func(text string) (err error) {
 		g.keepText = text
-		if text == "forever" {
+		if strings.EqualFold(parse.Trim(text), "forever") {
 			g.keep = -1
 			return nil
 		}

@@ -33,6 +33,24 @@ func (a *app) unusedIf(unused bool, cmd *cobra.Command, reason string, flags ...
 	}
 }
 
+// warnOfRepeats finds a flag with several values, as in --file a --file b, because only the last one
+// is used. It leaves out the flags of all commands, which scripts set first and then override.
+func (a *app) warnOfRepeats(cmd *cobra.Command) {
+	if cmd.Annotations[ofApplication] != "" {
+		return
+	}
+	again, values := pflag.NewFlagSet("", pflag.ContinueOnError), map[string]string{}
+	again.AddFlagSet(cmd.Flags())
+	_ = again.ParseAll(a.args, func(flag *pflag.Flag, value string) error { // cobra has parsed them without an error
+		earlier, repeated := values[flag.Name]
+		if repeated && earlier != value && a.root.PersistentFlags().Lookup(flag.Name) == nil && !strings.Contains(flag.Usage, "repeat") {
+			a.noEffect("--"+flag.Name, "the flag has several values, and only the last one is used")
+		}
+		values[flag.Name] = value
+		return nil
+	})
+}
+
 func (a *app) warnOfURL(url string) {
 	ignored := wire.Ignored(url)
 	for _, part := range slices.Sorted(maps.Keys(ignored)) {

@@ -16,6 +16,7 @@ func TestSettingsWithoutEffect(t *testing.T) {
 	misspelled := b.file("more.yaml", "receivers: [{key: b, event: x, exec: [sh]}]\nlanes: {mial: {queue_lease: 1m}}")
 	for line, want := range map[string]string{
 		"relay --once --log-level WARNING --log-format JSON":      "",
+		"relay --once --keep Forever":                             "",
 		"relay --once --admin 127.0.0.1:0":                        "--admin",
 		"relay --once --ui-users users.txt":                       "--ui-users",
 		"relay --once --slots 2":                                  "--slots",
@@ -30,6 +31,24 @@ func TestSettingsWithoutEffect(t *testing.T) {
 	} {
 		// miniredis has no command CONFIG, which causes one more warning.
 		if got := b.succeeds(strings.Fields(line)...).err; strings.Count(got, "\n")-strings.Count(got, "cannot read the maxmemory-policy") != min(1, len(want)) || !strings.Contains(got, want) {
+			t.Errorf("%s: log %q, want a warning of %q", line, got, want)
+		}
+	}
+}
+
+func TestRepeatedFlags(t *testing.T) {
+	t.Parallel()
+	b := setup(t, oneReceiver)
+	events := b.file("x.jsonl", `{"name": "x", "payload": 1}`)
+	for line, want := range map[string]string{
+		"fire --file no.jsonl --file " + events:        "--file",
+		"resume --receiver b --receiver a":             "--receiver",
+		"list --limit 1 --limit 9":                     "--limit",
+		"list --limit 9 --limit=9":                     "",
+		"list --log-format json --log-format text":     "",
+		"fire x --payload 1 --header a=1 --header b=2": "",
+	} {
+		if got := b.succeeds(strings.Fields(line)...).err; strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) {
 			t.Errorf("%s: log %q, want a warning of %q", line, got, want)
 		}
 	}
