@@ -103,6 +103,7 @@ var limitConstants = map[string]string{
 	"relays of `simulate`":                         "sizing.mostRelays",
 	"lease that `size` calculates":                 "sizing.longest",
 	"body of a request":                            "web.maxForm",
+	"pages with live updates":                      "web.liveClients",
 	"deliveries in the set of a dry run":           "ops.maxParsedSet",
 	"`claimed_by` of a message":                    ".maxClaimedBy",
 	"body in the outbox for RabbitMQ 3":            "backend/amqp.maxBody3",
