@@ -133,7 +133,7 @@ func TestClaimedRowsOfANewReceiverAreFound(t *testing.T) {
 func TestSlowSearchesAreRare(t *testing.T) {
 	t.Parallel()
 	starts := newClaimStarts()
-	for took, want := range map[time.Duration]time.Duration{0: time.Second, time.Second: 50 * time.Second, time.Hour: time.Minute} {
+	for took, want := range map[time.Duration]time.Duration{0: searchInterval, time.Second: 50 * time.Second, time.Hour: time.Minute} {
 		began := time.Now().Add(-took)
 		starts.searched(began, nil, nil)
 		if interval := starts.nextSearch.Sub(began); interval < want || interval > want+patience {
