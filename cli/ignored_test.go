@@ -23,6 +23,7 @@ func TestSettingsWithoutEffect(t *testing.T) {
 		"relay --once --slots 2 --backend local: --lane mail":     "",
 		"relay --once --receivers " + misspelled:                  "lane mial",
 		"relay --once --backend " + b.backend + "&db=1&db=2":      "?db",
+		"retry --status failed --timeout 5s --yes":                "--timeout",
 		"list --limit 010":                                        "--limit",
 		"size --lease 1m --run 1s --cv 2":                         "--cv",
 		"simulate --backlog 9 --no-window --max-wait 1s":          "--max-wait",

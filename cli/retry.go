@@ -39,6 +39,8 @@ answer. This shows whether a destination works again.`,
 			if err := r.check(); err != nil {
 				return err
 			}
+			a.unusedIf(!r.wait, cmd, "it needs --wait", "timeout")
+			a.unusedIf(r.wait, cmd, "--wait sends one delivery", "rate", "limit")
 			return a.withStore(cmd, func(st store.Store) error {
 				r.store = st
 				if r.wait {
