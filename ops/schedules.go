@@ -45,13 +45,18 @@ func (r *Report) schedules(ctx context.Context, st store.Store) ([]Schedule, err
 		byName[declared.Name] = Schedule{Name: declared.Name, Spec: declared.Spec}
 	}
 	running := map[[2]string]bool{} // by name and spec
+	seen := map[[2]string]bool{}    // by name and process
 	for _, process := range r.Processes {
 		if process.Queue == nil {
 			continue
 		}
 		for name, spec := range process.Queue.Schedules {
 			s := byName[name]
-			byName[name] = Schedule{Name: name, Spec: spec, Relays: s.Relays + 1, Error: cmp.Or(s.Error, process.Queue.ScheduleErrors[name])}
+			if key := [2]string{name, ProcessName(process.ID)}; !seen[key] { // a process has a row for each lane
+				seen[key] = true
+				s.Relays++
+			}
+			byName[name] = Schedule{Name: name, Spec: spec, Relays: s.Relays, Error: cmp.Or(s.Error, process.Queue.ScheduleErrors[name])}
 			running[[2]string{name, spec}] = true
 		}
 	}

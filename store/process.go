@@ -41,7 +41,7 @@ type QueueState struct {
 	Renamed map[string]string `json:"renamed,omitempty"`
 	// Flow reports that the relay applies order and limits. Earlier releases ignore them.
 	Flow bool `json:"flow,omitempty"`
-	// Schedules has the spec of each schedule that the relay fires, and ScheduleErrors why some fail.
+	// Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.
 	Schedules      map[string]string `json:"schedules,omitempty"`
 	ScheduleErrors map[string]string `json:"schedule_errors,omitempty"`
 	// Foreign are the lanes in which a worker found messages of another program. Workers set only this and Fallback.

@@ -973,7 +973,7 @@ components:
                   additionalProperties:
                       type: string
               schedules:
-                  description: Schedules has the spec of each schedule that the relay fires, and ScheduleErrors why some fail.
+                  description: Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.
                   type: object
                   additionalProperties:
                       type: string

@@ -23,16 +23,13 @@ type Runner struct {
 	// each try can wait for a lock.
 	working, failing chan struct{}
 
-	mu            sync.Mutex
-	specs, errors map[string]string // by name
+	mu     sync.Mutex
+	errors map[string]string // by name
 }
 
 // NewRunner does not connect.
 func NewRunner(st store.Store, log *slog.Logger) *Runner {
-	return &Runner{
-		store: st, log: log, working: make(chan struct{}, 2), failing: make(chan struct{}, 1),
-		specs: map[string]string{}, errors: map[string]string{},
-	}
+	return &Runner{store: st, log: log, working: make(chan struct{}, 2), failing: make(chan struct{}, 1), errors: map[string]string{}}
 }
 
 // Run fires until ctx ends. It uses the database once for each schedule, and then only when a time is due.
@@ -65,7 +62,6 @@ func (r *Runner) Once(ctx context.Context) {
 
 // follow fires one schedule until ctx ends.
 func (r *Runner) follow(ctx context.Context, e *entry) {
-	r.report(e, nil)
 	e.slots = r.working
 	for failures := 0; ctx.Err() == nil; {
 		again, err := e.fire(ctx)
@@ -98,21 +94,25 @@ func (e *entry) logFailure(err error, attributes ...any) {
 func (r *Runner) report(e *entry, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.specs[e.Name] = e.Spec
 	delete(r.errors, e.Name)
 	if err != nil {
 		r.errors[e.Name] = store.CleanText(err.Error())
 	}
 }
 
-// State returns the specs of the schedules that Run fires, and the errors of those that fail.
+// State returns the specs of the schedules, and the errors of those that fail in Run.
 func (r *Runner) State() (specs, errors map[string]string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.specs) == 0 {
+	all := r.store.Info().Registry.Schedules()
+	if len(all) == 0 {
 		return nil, nil
 	}
-	return maps.Clone(r.specs), maps.Clone(r.errors)
+	specs = map[string]string{}
+	for _, declared := range all {
+		specs[declared.Name] = declared.Spec
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return specs, maps.Clone(r.errors)
 }
 
 // sleepUntil also looks at the wall clock, because the monotonic one stops while a machine is suspended.

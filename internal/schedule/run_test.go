@@ -130,6 +130,8 @@ func TestFailingSchedulesHarmNoOtherAndAreVisible(t *testing.T) {
 			}
 		}
 		p.run(0)
+		synctest.Wait()
+		check("exits 1 01:00\nhangs 1 01:00\npanics 1 01:00\nrefused 1 01:00\ntargets 1 01:00\nworks 1 01:00\n", "")
 		time.Sleep(125 * time.Second)
 		p.delivered("01:00 02:00")
 		check(`exits 1 01:00 its function ended the goroutine
