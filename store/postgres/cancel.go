@@ -11,21 +11,27 @@ import (
 
 func (o *operations) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
 	var ids []int64
+	var statements []statement
 	claimed := []int{0}
 	if filter.Status == waybill.Failed {
 		where := o.settledConditions(filter)
 		text := fmt.Sprintf(lockSettledSQL+cancelFailedSQL, where.text(), "true", limitSQL(filter.Limit))
-		err = o.searching().send(ctx, query(&ids, scan.One, text, where.args...))
+		statements = []statement{query(&ids, scan.One, text, where.args...)}
 	} else if err = o.AwaitReplays(ctx, filter); err == nil {
 		where := o.owedConditions(filter)
-		err = o.searching().send(ctx,
+		statements = append(statements,
 			query(&ids, scan.One, fmt.Sprintf(cancelSQL, where.text(), limitSQL(filter.Limit)), where.args...),
 			query(&claimed, scan.One, fmt.Sprintf(countClaimedSQL, where.text()), where.args...))
+	}
+	if err == nil {
+		_, err = o.changeWithNotes(ctx, 0, func(o *operations) ([]int64, error) {
+			err := o.searching().send(ctx, statements...)
+			return ids, err
+		})
 	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("cancel deliveries: %w", err)
 	}
-	o.noteChanged(ctx, ids)
 	return len(ids), claimed[0], nil
 }
 

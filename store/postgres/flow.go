@@ -120,8 +120,8 @@ func (o *operations) holdStatement(fired turns.Fired) statement {
 func receiverOfKey(k turns.ReceiverKey) string  { return k.Receiver }
 func heldAtOfKey(k turns.ReceiverKey) time.Time { return k.Key.Time() }
 
-// holdFiredSQL locks a row without changing it. So it leaves no dead rows, and adds no conflict
-// between SERIALIZABLE transactions. Advisory locks would exhaust the server's shared memory.
+// holdFiredSQL locks a row without changing it. So it leaves no dead rows, and transactions of
+// different keys do not conflict at any isolation level. Advisory locks would exhaust the server's shared memory.
 const holdFiredSQL = `
 WITH fired AS (
     SELECT * FROM unnest($1::text[], $2::timestamptz[], $3::boolean[]) WITH ORDINALITY AS k (receiver, held_at, ordered, n)
@@ -152,15 +152,19 @@ func (o *operations) note(ctx context.Context, ended []turns.Ended) {
 		ctx, cancel = context.WithTimeout(ctx, noteTimeout)
 		defer cancel()
 	}
+	if err := o.writeNotes(ctx, ended); err != nil {
+		o.logger.WarnContext(ctx, "relays were not notified of ended deliveries, so their keys go on later", "deliveries", len(ended), "error", err)
+	}
+}
+
+func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended) error {
 	notes, err := o.noter.Notes(o.turns, ended, func() ([]turns.RuleRow, error) {
 		return find(ctx, o, "read the limits", turns.ScanRuleRow, allRulesSQL)
 	})
 	if err == nil && len(notes) > 0 {
 		err = o.planned().send(ctx, o.unflushed(o.noteStatement(notes))...)
 	}
-	if err != nil {
-		o.logger.WarnContext(ctx, notNoted, "deliveries", len(ended), "error", err)
-	}
+	return err
 }
 
 func (o *operations) noteStatement(notes []turns.NewNote) statement {
@@ -187,22 +191,38 @@ WITH noted AS (
 )
 SELECT pg_notify($4::text, lane) FROM unnest($5::text[]) AS lane WHERE EXISTS (SELECT FROM noted)`
 
-// noteChanged is note for deliveries that an operator has changed.
-func (o *operations) noteChanged(ctx context.Context, ids []int64) {
-	if !o.hasFlow() || len(ids) == 0 {
-		return
+// changeWithNotes runs an operator's change, and notes the keys of the deliveries that it returns.
+// Both are one transaction, because a blocked key would otherwise wait for an hour.
+func (o *operations) changeWithNotes(
+	ctx context.Context, postpone time.Duration, change func(*operations) ([]int64, error),
+) (ids []int64, err error) {
+	hasKeys, err := o.findFlow(ctx)
+	if hasKeys {
+		hasKeys, err = findOne(ctx, o, "look for keys", scan.One[bool], `SELECT EXISTS (SELECT FROM waybill.flow_key)`)
 	}
-	changed, err := find(ctx, o.searching(), "read the keys of the deliveries", turns.ScanEnded, keysOfDeliveriesSQL, ids)
-	if err != nil {
-		o.logger.WarnContext(ctx, notNoted, "deliveries", len(ids), "error", err)
+	switch {
+	case err != nil:
+		return nil, err
+	case !hasKeys:
+		return change(o)
 	}
-	o.noter.Forget()
-	o.note(ctx, changed)
+	err = o.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
+		inside := in.(*Store).operations
+		if ids, err = change(inside); err != nil {
+			return err
+		}
+		var changed []turns.Ended
+		err := inside.searching().send(ctx, append(inside.endAbandoned(), query(&changed, turns.ScanChanged(postpone), keysOfDeliveriesSQL, ids))...)
+		if err != nil {
+			return err
+		}
+		o.noter.Forget()
+		return inside.writeNotes(ctx, changed)
+	})
+	return ids, err
 }
 
-const notNoted = "relays were not notified of ended deliveries, so their keys go on later"
-
 const keysOfDeliveriesSQL = `
-SELECT 0, receiver, target FROM waybill.delivery WHERE id = ANY($1::bigint[])
+SELECT receiver, target FROM waybill.delivery WHERE id = ANY($1::bigint[])
  UNION
-SELECT 0, receiver, target FROM waybill.history WHERE delivery_id = ANY($1::bigint[])`
+SELECT receiver, target FROM waybill.history WHERE delivery_id = ANY($1::bigint[])`

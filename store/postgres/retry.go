@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/replay"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 func (o *operations) Retry(ctx context.Context, filter store.Filter) (int, error) {
@@ -28,14 +29,14 @@ func (o *operations) Retry(ctx context.Context, filter store.Filter) (int, error
 }
 
 func (o *operations) retryPending(ctx context.Context, filter store.Filter) (int, error) {
-	var ids []int64
 	where := o.owedConditions(filter)
 	text := fmt.Sprintf(retryPendingSQL, where.text(), filter.Early, limitSQL(filter.Limit))
-	if err := o.searching().send(ctx, append(o.notifyLane(o.laneOf(filter.Receiver)), query(&ids, scan.One, text, where.args...))...); err != nil {
+	ids, err := o.changeWithNotes(ctx, turns.Resume, func(o *operations) (ids []int64, err error) {
+		err = o.searching().send(ctx, append(o.notifyLane(o.laneOf(filter.Receiver)), query(&ids, scan.One, text, where.args...))...)
+		return ids, err
+	})
+	if err != nil {
 		return 0, fmt.Errorf("retry %s deliveries: %w", filter.Status, err)
-	}
-	if filter.Early {
-		o.noteChanged(ctx, ids)
 	}
 	return len(ids), nil
 }

@@ -88,16 +88,17 @@ func (t taskRows) Move(ctx context.Context, from taskrows.Selection, ids []int64
 		lock = fmt.Sprintf(lockSettledSQL, `delivery_id = ANY($1::bigint[]) AND `+inStateSQL(from.State), "true", "ALL")
 		run, settle = runSettledSQL, settleAgainSQL
 	}
-	if to.Settled() {
-		outcome, answer := to.Outcome()
-		err = t.searching().send(ctx, query(&moved, scan.One, lock+settle, ids, outcome, answer))
-	} else {
-		err = t.searching().send(ctx, append(t.notifyLane(t.laneOf(from.Receiver)), query(&moved, scan.One, lock+run, ids))...)
-	}
+	moved, err = t.changeWithNotes(ctx, 0, func(o *operations) (moved []int64, err error) {
+		if outcome, answer := to.Outcome(); to.Settled() {
+			err = o.searching().send(ctx, query(&moved, scan.One, lock+settle, ids, outcome, answer))
+		} else {
+			err = o.searching().send(ctx, append(o.notifyLane(o.laneOf(from.Receiver)), query(&moved, scan.One, lock+run, ids))...)
+		}
+		return moved, err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("make %s tasks %s: %w", from.State, to, err)
 	}
-	t.noteChanged(ctx, moved)
 	return moved, nil
 }
 

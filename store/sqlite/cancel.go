@@ -60,7 +60,7 @@ func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, 
 				return 0, fmt.Errorf("delivery %d: %w", delivery.ID, err)
 			}
 		}
-		return len(found), s.noteChanged(ids)
+		return len(found), s.noteChanged(ids, 0)
 	})
 	if err != nil {
 		busy = 0

@@ -112,11 +112,11 @@ INSERT INTO waybill_flow_note (receiver, held_at, noted_at, until)
 SELECT receiver, held_at, ?3, ?3 + NULLIF(?4, 0) FROM waybill_flow_key WHERE receiver = ?1 AND held_at = ?2`
 
 // noteChanged is note for deliveries that an operator has changed.
-func (s *step) noteChanged(ids []int64) error {
+func (s *step) noteChanged(ids []int64, postpone time.Duration) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	changed, err := collect(s.ctx, s, turns.ScanEnded, s.db.sql(keysOfDeliveriesSQL), jsonArray(ids))
+	changed, err := collect(s.ctx, s, turns.ScanChanged(postpone), s.db.sql(keysOfDeliveriesSQL), jsonArray(ids))
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (s *step) noteChanged(ids []int64) error {
 }
 
 const keysOfDeliveriesSQL = `
-SELECT 0, receiver, target FROM json_each(?1) AS listed CROSS JOIN waybill_delivery AS d ON d.id = listed.value
+SELECT receiver, target FROM json_each(?1) AS listed CROSS JOIN waybill_delivery AS d ON d.id = listed.value
  UNION
-SELECT 0, receiver, target FROM json_each(?1) AS listed
+SELECT receiver, target FROM json_each(?1) AS listed
  CROSS JOIN waybill_history INDEXED BY waybill_history_delivery ON delivery_id = listed.value`

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 const hasPayload = `EXISTS (SELECT * FROM waybill_event AS e WHERE e.id = event_id AND payload IS NOT NULL)`
@@ -47,14 +48,14 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 			return 0, err
 		}
 		receivers := map[string]bool{}
-		var early []int64
+		var pending []int64
 		for _, delivery := range found {
 			changed, err := s.retryDelivery(delivery, filter.Early)
 			if err != nil {
 				return 0, fmt.Errorf("delivery %d: %w", delivery.ID, err)
 			}
-			if changed && delivery.Status == waybill.Pending && filter.Early {
-				early = append(early, delivery.ID)
+			if changed && delivery.Status == waybill.Pending {
+				pending = append(pending, delivery.ID)
 			}
 			if changed {
 				retried++
@@ -62,7 +63,7 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 			}
 		}
 		d.notifyAtCommit(receivers, true)
-		return retried, s.noteChanged(early)
+		return retried, s.noteChanged(pending, turns.Resume)
 	})
 }
 

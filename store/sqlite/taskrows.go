@@ -107,7 +107,7 @@ func (t taskRows) Move(ctx context.Context, from taskrows.Selection, ids []int64
 		if !to.Settled() {
 			t.notifyAtCommit(map[string]bool{from.Receiver: true}, true)
 		}
-		return moved, s.noteChanged(moved)
+		return moved, s.noteChanged(moved, 0)
 	})
 }
 

@@ -88,12 +88,15 @@ func (c *claim) applyRules() error {
 	if _, err := c.load(keys, nil); err != nil {
 		return err
 	}
+	for _, key := range keys {
+		c.byKey[key].Claimed = nil
+	}
 	for _, row := range found.Claimed {
 		if row.Status == waybill.Queued {
 			c.changes.Release = append(c.changes.Release, row.ID)
 		}
 		c.all.Claimed = append(c.all.Claimed, row.ID) // a worker can take it before the release
-		if k := c.byKey[row.Key]; c.rules.Keyed && row.Key != unkeyed && !slices.Contains(k.Claimed, row.ID) {
+		if k := c.byKey[row.Key]; c.rules.Keyed && row.Key != unkeyed {
 			k.Claimed = append(k.Claimed, row.ID)
 			if k.wake(); c.rules.Ordered && k.Head == 0 && row.Status == waybill.Running {
 				k.Head = row.ID
@@ -167,10 +170,7 @@ func (c *claim) readInbox() (sorted bool, err error) {
 	c.changes.Notes = c.Notes
 	for _, note := range c.Notes {
 		if k := c.byKey[note.Key]; k != nil && (k.stored != nil || note.FirstID != nil) {
-			k.wake()
-			if k.Deferred = latest(k.Deferred, note.Until); note.FirstID != nil {
-				k.From = min(k.From, *note.FirstID)
-			}
+			k.apply(note)
 		}
 	}
 	for _, row := range c.Pending {

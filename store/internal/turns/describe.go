@@ -144,9 +144,10 @@ func WaitOf(states []State, held int64, now time.Time) (wait flow.Wait) {
 			wait = flow.Wait{Reason: s.Waits}
 		}
 	}
-	if free := wait.Reason == "" || wait.Reason == flow.Turn || wait.Reason == flow.Running; free && whole.Reason != "" {
+	switch free := wait.Reason == "" || wait.Reason == flow.Turn || wait.Reason == flow.Running; {
+	case whole.Reason != "" && (free || wait.Reason == flow.Share):
 		wait = whole
-	} else if free && held > 0 {
+	case free && held > 0:
 		wait.Reason = flow.Turn
 	}
 	wait.Behind = held

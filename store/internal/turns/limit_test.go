@@ -148,6 +148,11 @@ func TestDeferralPostponesOnlyItsKey(t *testing.T) {
 		b.waits("a", flow.Deferred)
 		b.advance(10 * time.Minute)
 		b.claims("a2")
+
+		b.end("a2", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Postpone: 10 * time.Minute})
+		b.claims("")
+		b.retry(store.Filter{Status: waybill.Pending}, 2)
+		b.claims("a1 a2")
 	})
 }
 

@@ -44,7 +44,19 @@ type key struct {
 
 // wake gives the key a turn, and keeps its place if it has one.
 func (k *key) wake() {
-	k.noted, k.Waits, k.TurnAt = true, flow.Turn, earliest(k.TurnAt, k.now)
+	if k.noted, k.TurnAt = true, earliest(k.TurnAt, k.now); k.Waits != flow.Failed { // it is blocked until a look shows otherwise
+		k.Waits = flow.Turn
+	}
+}
+
+func (k *key) apply(note Note) {
+	k.wake()
+	if note.FirstID != nil {
+		k.From = min(k.From, *note.FirstID)
+	}
+	if k.Deferred = latest(k.Deferred, note.Until); !note.Until.IsZero() && note.Until.Before(note.At) { // see Resume
+		k.Deferred = time.Time{}
+	}
 }
 
 // decay moves Ended to the present.

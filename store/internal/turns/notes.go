@@ -15,8 +15,19 @@ type Ended struct {
 	Postpone         time.Duration // see store.Ack
 }
 
+// Resume is the Postpone that ends the deferral of a key.
+const Resume = -time.Microsecond
+
 // ScanEnded reads the id, the receiver and the target.
 func ScanEnded(r scan.Row, e *Ended) error { return r.Scan(&e.ID, &e.Receiver, &e.Target) }
+
+// ScanChanged returns a reader of the receiver and the target.
+func ScanChanged(postpone time.Duration) func(scan.Row, *Ended) error {
+	return func(r scan.Row, e *Ended) error {
+		e.Postpone = postpone
+		return r.Scan(&e.Receiver, &e.Target)
+	}
+}
 
 // WithPostponements copies them from the acks.
 func WithPostponements(ended []Ended, acks []store.Ack) []Ended {
@@ -51,7 +62,7 @@ func (n *Noter) Notes(rs *Receivers, ended []Ended, read func() ([]RuleRow, erro
 	places, keyed := map[ReceiverKey]int{}, map[string]bool{}
 	add := func(key ReceiverKey, postpone time.Duration) {
 		if _, has := places[key]; !has {
-			places[key], notes = len(notes), append(notes, NewNote{ReceiverKey: key})
+			places[key], notes = len(notes), append(notes, NewNote{key, postpone})
 		}
 		note := &notes[places[key]]
 		note.Postpone = max(note.Postpone, postpone)

@@ -140,3 +140,19 @@ func TestValuesAsText(t *testing.T) {
 	b.store = b.store.(*postgres.Store).WithTx(waybill.FromSQL(tx))
 	scenario(b)
 }
+
+func TestCancelIsUndoneWithoutItsNote(t *testing.T) {
+	t.Parallel()
+	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+	b.fire("a1 a2")
+	b.claims("a1")
+	b.fail("a1")
+	b.claims("")
+	must(b.pool.Exec(t.Context(), "ALTER TABLE shop.flow_note ADD CHECK (false)"))(t)
+	if _, _, err := b.store.Cancel(t.Context(), store.Filter{Status: waybill.Failed}); err == nil {
+		t.Error("the cancel reports success, and its key stays blocked")
+	}
+	if failed := must(b.store.Matching(t.Context(), store.Filter{Status: waybill.Failed}))(t); failed != 1 {
+		t.Errorf("%d failed deliveries show why the key is blocked, want 1", failed)
+	}
+}
