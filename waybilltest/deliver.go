@@ -24,7 +24,8 @@ type Delivered struct{ Succeeded, Failed, Retried int }
 // due after Advance. It runs the tasks of an Asynq Outbox only after asynqtest.Serve.
 //
 // A worker runs one receiver after the other, the oldest delivery first. So receivers can
-// use the transaction of Postgres.
+// use the transaction of Postgres. Receivers with a Flow take turns, and keep their order and
+// limits. A rate allows its burst, and more after Advance.
 func Deliver(t testing.TB, st store.Store) Delivered {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), maxDeliver)
@@ -69,7 +70,21 @@ func (d *deliverer) next(ctx context.Context) (*store.Claimed, error) {
 		if err != nil {
 			return nil, err
 		}
-		rows, err := d.store.Claim(ctx, store.ClaimRequest{Relay: "waybilltest", Receivers: receivers, Limit: 1, Lease: maxDeliver})
+		if row, err := d.claim(ctx, receivers); row != nil || err != nil {
+			return row, err
+		}
+	}
+	return nil, nil
+}
+
+// claim repeats an empty claim that has only applied new rules, or has read only keys that wait.
+func (d *deliverer) claim(ctx context.Context, receivers []string) (*store.Claimed, error) {
+	for again := true; again; {
+		again = false
+		rows, err := d.store.Claim(ctx, store.ClaimRequest{
+			Relay: "waybilltest", Receivers: receivers, Limit: 1, Lease: maxDeliver,
+			Again: func(after time.Duration) { again = again || after <= 0 },
+		})
 		if err != nil {
 			return nil, err
 		}

@@ -21,6 +21,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -121,6 +122,7 @@ func Fired[T any](t testing.TB, st store.Store) []T {
 
 // Advance moves the store's clock forward, so that retries and later deliveries become due.
 // Between calls the clock also follows the machine's, but this never makes a retry due.
+// If a receiver has a Flow, it follows only as far as a delivery that has become due.
 //
 // Advance fires the latest time of each schedule that it passes, as after an outage.
 func Advance(t testing.TB, st store.Store, d time.Duration) {
@@ -181,10 +183,16 @@ func (c *clock) move(ctx context.Context, st store.Store, d time.Duration) error
 	if err != nil {
 		return err
 	}
+	needed := c.now
 	for _, delivery := range pending {
-		if delivery.LastError != "" { // it waits for another attempt
-			stopBefore(delivery.AvailableAt)
+		if at := delivery.AvailableAt; delivery.LastError != "" { // it waits for another attempt
+			stopBefore(at)
+		} else if at.After(needed) && !at.After(now) {
+			needed = at
 		}
+	}
+	if hasFlow(st) && needed.Before(now) { // any passed time refills a rate
+		now = needed
 	}
 	pauses, err := st.Pauses(ctx)
 	if err != nil {
@@ -198,4 +206,8 @@ func (c *clock) move(ctx context.Context, st store.Store, d time.Duration) error
 	}
 	c.set(c.now)
 	return nil
+}
+
+func hasFlow(st store.Store) bool {
+	return slices.ContainsFunc(st.Info().Registry.Receivers(""), func(r *waybill.Receiver) bool { return r.Flow != nil })
 }

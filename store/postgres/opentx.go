@@ -27,7 +27,9 @@ func OpenTx(ctx context.Context, tx pgx.Tx, reg *waybill.Registry, opts ...Optio
 	if err != nil {
 		return nil, fmt.Errorf("open a store in a transaction of PostgreSQL: %w", err)
 	}
-	return newOperations(nil, reg, options).withTx(tx).store(), nil
+	o := newOperations(nil, reg, options)
+	o.format.Store(schema.PostgresFlow) // no check reads it from these new tables
+	return o.withTx(tx).store(), nil
 }
 
 func createInTx(ctx context.Context, tx pgx.Tx, namespace string) error {
