@@ -1,6 +1,7 @@
 package taskrows
 
 import (
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -42,33 +43,39 @@ func StateOf(d store.Delivery, now time.Time) State {
 	return Retry
 }
 
-// Conditions is StateOf in SQL. A row has the state if it meets one of them. Each matches one index.
+// Condition selects rows with one index. At is the column by which they are listed.
+type Condition struct{ SQL, At string }
+
+// Conditions is StateOf in SQL. A row has the state if it meets one of them.
 // The available_at of a row that waits for the turn of its key is between the two times.
-func (s State) Conditions(heldFrom, heldUntil string) []string {
+func (s State) Conditions(heldFrom, heldUntil string) []Condition {
 	held := `available_at > ` + heldFrom + ` AND available_at < ` + heldUntil
+	later := `status = 'pending' AND available_at > now() AND NOT (` + held + `)`
 	switch s {
 	case Pending:
-		return []string{
-			`status = 'pending' AND available_at <= now()`, `status = 'claimed' AND taken_at IS NULL`,
-			`status = 'pending' AND ` + held + ` AND due_at <= now()`,
+		return []Condition{
+			{`status = 'pending' AND available_at <= now()`, "available_at"},
+			{`status = 'claimed' AND taken_at IS NULL`, "available_at"},
+			{`status = 'pending' AND ` + held + ` AND due_at <= now()`, "due_at"},
 		}
 	case Active:
-		return []string{`status = 'claimed' AND taken_at IS NOT NULL`}
+		return []Condition{{`status = 'claimed' AND taken_at IS NOT NULL`, "available_at"}}
 	case Scheduled:
-		return []string{`status = 'pending' AND available_at > now() AND due_at > now()`}
+		return []Condition{{later + ` AND due_at > now()`, "available_at"}, {`status = 'pending' AND ` + held + ` AND due_at > now()`, "due_at"}}
 	case Retry:
-		return []string{`status = 'pending' AND available_at > now() AND due_at <= now() AND NOT (` + held + `)`}
+		return []Condition{{later + ` AND due_at <= now()`, "available_at"}}
 	}
 	outcome, _ := s.Outcome()
-	return []string{`outcome = '` + outcome + `' AND retried_at IS NULL`}
+	return []Condition{{`outcome = '` + outcome + `' AND retried_at IS NULL`, "ended_at"}}
 }
 
-// AtSQL returns the column by which owed rows are listed. Pending ones keep the order of their index.
-func (s State) AtSQL(nextAttempt string) string {
-	if s == Scheduled {
-		return nextAttempt
+// SQL returns one condition for all rows of the state.
+func (s State) SQL(heldFrom, heldUntil string) string {
+	var all []string
+	for _, condition := range s.Conditions(heldFrom, heldUntil) {
+		all = append(all, condition.SQL)
 	}
-	return "available_at"
+	return strings.Join(all, ` OR `)
 }
 
 // Settled reports whether such rows are in the history.

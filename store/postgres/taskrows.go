@@ -36,7 +36,7 @@ SELECT event_id FROM waybill.delivery WHERE unique_key_1 = $5::text`
 func (t taskRows) Unlabelled(ctx context.Context, receiver string, archived bool, after int64) (events []int64, last int64, err error) {
 	table, condition := "waybill.delivery", "true"
 	if archived {
-		table, condition = "waybill.history", taskrows.Archived.Conditions(ownKeySQL, endKeySQL)[0]
+		table, condition = "waybill.history", taskrows.Archived.SQL(ownKeySQL, endKeySQL)
 	}
 	rows := table
 	if after > 0 { // OFFSET leaves the planner only the primary key
@@ -57,12 +57,12 @@ SELECT event_id FROM %s WHERE %s AND receiver = $1::text AND id > $2::bigint
 
 // entriesSQL selects the rows of receiver $1 in a state. end follows the query of each index.
 func entriesSQL(state taskrows.State, end string) string {
-	columns := `id, ` + state.AtSQL(nextAttemptSQL) + ` FROM waybill.delivery`
+	id, table := `id`, `waybill.delivery`
 	if state.Settled() {
-		columns = `delivery_id, ended_at FROM waybill.history`
+		id, table = `delivery_id`, `waybill.history`
 	}
-	queries := column(state.Conditions(ownKeySQL, endKeySQL), func(condition string) string {
-		return `(SELECT ` + columns + ` WHERE receiver = $1::text AND ` + condition + end + `)`
+	queries := column(state.Conditions(ownKeySQL, endKeySQL), func(c taskrows.Condition) string {
+		return `(SELECT ` + id + `, ` + c.At + ` FROM ` + table + ` WHERE receiver = $1::text AND ` + c.SQL + end + `)`
 	})
 	return `(` + strings.Join(queries, ` UNION ALL `) + `) AS entries` + end
 }
@@ -79,7 +79,7 @@ func (t taskRows) Count(ctx context.Context, s taskrows.Selection) (int, error) 
 
 // inStateSQL is a condition that matches no index, so that rows are read by their ids.
 func inStateSQL(state taskrows.State) string {
-	return `COALESCE(` + strings.Join(state.Conditions(ownKeySQL, endKeySQL), ` OR `) + `, false)`
+	return `COALESCE(` + state.SQL(ownKeySQL, endKeySQL) + `, false)`
 }
 
 func (t taskRows) Move(ctx context.Context, from taskrows.Selection, ids []int64, to taskrows.State) (moved []int64, err error) {

@@ -61,19 +61,19 @@ func unlabelledSQL(archived bool, after int64) string {
 
 // entriesSQL selects the rows of receiver ?2 in a state at time ?1. end follows the query of each index.
 func entriesSQL(state taskrows.State, end string) string {
-	columns := `id, ` + state.AtSQL(nextAttemptSQL) + ` FROM waybill_delivery`
+	id, table := `id`, `waybill_delivery`
 	if state.Settled() {
-		columns = `delivery_id, ended_at FROM waybill_history`
+		id, table = `delivery_id`, `waybill_history`
 	}
 	var queries []string
-	for _, condition := range state.Conditions(ownKeySQL, endKeySQL) {
-		queries = append(queries, `SELECT * FROM (SELECT `+columns+` WHERE receiver = ?2 AND `+condition+end+`)`)
+	for _, c := range state.Conditions(ownKeySQL, endKeySQL) {
+		queries = append(queries, `SELECT * FROM (SELECT `+id+`, `+c.At+` FROM `+table+` WHERE receiver = ?2 AND `+c.SQL+end+`)`)
 	}
 	return atTimeSQL(strings.Join(queries, ` UNION ALL `)) + end
 }
 
 func inStateSQL(state taskrows.State) string {
-	return atTimeSQL(strings.Join(state.Conditions(ownKeySQL, endKeySQL), ` OR `))
+	return atTimeSQL(state.SQL(ownKeySQL, endKeySQL))
 }
 
 func atTimeSQL(text string) string { return `(` + strings.ReplaceAll(text, `now()`, `?1`) + `)` }
