@@ -107,6 +107,11 @@ func (i *Inspector) moveRows(ctx context.Context, queue string, from, to taskrow
 		for _, e := range batch {
 			ids = append(ids, e.ID)
 		}
+		if to == taskrows.Archived {
+			if err := i.checkArchive(ctx, queue, from, ids); err != nil {
+				return n, err
+			}
+		}
 		moved, err := i.rows.Move(ctx, selection(queue, from), ids, to)
 		if n += len(moved); err == nil {
 			err = i.moveCopies(ctx, queue, to, moved)

@@ -19,6 +19,27 @@ const archivedBy = "inspector"
 // archiveSize is how many tasks Asynq keeps in the archive of a queue.
 const archiveSize = 9_999
 
+// keepsItsPlace reports whether a task of an ordered queue has not had its turn. In the archive it
+// would not block its key, because only the task that was claimed last does.
+func (t *recordedTask) keepsItsPlace() bool {
+	return t.options.Blocks && t.row.Status == waybill.Pending && t.row.Attempts == 0 && t.row.LastError == ""
+}
+
+func (t *recordedTask) wouldBeOvertaken() wrongState {
+	return wrongState(fmt.Sprintf("cannot archive task %s before its turn in the ordered queue %s: delete it, or pause the queue", t.options.ID, t.queue))
+}
+
+// checkArchive returns an error if one of the rows keeps its place.
+func (i *Inspector) checkArchive(ctx context.Context, queue string, from taskrows.State, ids []int64) error {
+	tasks, err := i.rowsIn(ctx, queue, from, ids)
+	for _, id := range ids {
+		if t := tasks[id]; t != nil && t.keepsItsPlace() {
+			return t.wouldBeOvertaken()
+		}
+	}
+	return err
+}
+
 // archiveCopies puts copies of archived rows into Asynq's archive, while that has room. There they
 // keep their TaskID and Unique, and Asynq's tools can run them.
 func (i *Inspector) archiveCopies(ctx context.Context, queue string, ids []int64) error {

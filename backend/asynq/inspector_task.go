@@ -52,6 +52,7 @@ func (i *Inspector) DeleteTaskTx(ctx context.Context, tx waybill.Tx, queue, id s
 }
 
 // ArchiveTask archives a task that is not active. A recorded task becomes a failed delivery.
+// In an ordered queue it refuses a task that has not had its turn, unless SkipFailed is set.
 func (i *Inspector) ArchiveTask(queue, id string) error {
 	return i.move(queue, id, taskrows.Archived)
 }
@@ -180,6 +181,8 @@ func (i *Inspector) moveIn(ctx context.Context, rows taskrows.Store, queue, id s
 			return nil, i.movePlain(queue, id, to)
 		case t.state == taskrows.Active || t.state == to:
 			return nil, prefixed(t.refusal(to))
+		case to == taskrows.Archived && t.keepsItsPlace():
+			return nil, prefixed(t.wouldBeOvertaken())
 		case t.state == taskrows.Completed && to == taskrows.Deleted:
 			return nil, prefixed(i.removeCopies(ctx, queue, t))
 		}

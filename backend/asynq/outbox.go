@@ -196,7 +196,7 @@ func (o *Outbox) run(ctx context.Context) error {
 		}
 		parts = append(parts, r)
 	}
-	if err := o.checkSchedules(ctx); err != nil {
+	if err := o.checkTables(ctx); err != nil {
 		return err
 	}
 	if !o.awaitHandler(ctx) {

@@ -1,6 +1,7 @@
 package asynq
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -29,18 +30,17 @@ func (k keyOption) String() string       { return fmt.Sprintf("Key(%q)", string(
 func (keyOption) Type() asynq.OptionType { return keyOptionType }
 func (k keyOption) Value() any           { return string(k) }
 
-// keyOf returns the Key of a task, or "" if it has none.
-func (o *Outbox) keyOf(queue string, task *asynq.Task, opts []asynq.Option) (string, error) {
+// setKey reads the option Key. f is the Flow of the task's queue, or nil.
+func (r *recorded) setKey(f *waybill.Flow, queue string, task *asynq.Task, opts []asynq.Option) error {
 	key, found := lastKey(task, opts)
 	switch {
-	case !found:
-		return "", nil
-	case key == "":
-		return "", fmt.Errorf("asynq: task %s has an empty Key: give it a value, or remove the option", task.Type())
-	case o.store.Info().Registry.Receiver(nameOf(queue)).Flow == nil:
-		return "", fmt.Errorf("asynq: task %s has a Key, and queue %q has no order or limits: add it to OutboxOptions.Flows", task.Type(), queue)
+	case found && key == "":
+		return fmt.Errorf("asynq: task %s has an empty Key: give it a value, or remove the option", r.Type)
+	case found && f == nil:
+		return fmt.Errorf("asynq: task %s has a Key, and queue %q has no order or limits: add it to OutboxOptions.Flows", r.Type, queue)
 	}
-	return key, nil
+	r.Key, r.Blocks = key, f != nil && f.Ordered && !f.SkipFailed
+	return nil
 }
 
 // lastKey also reads the options of NewTask, which Asynq does not export. As in Asynq, those of Enqueue win.
@@ -82,6 +82,19 @@ func checkFlow(reg *waybill.Registry, queues []string, queue string, f waybill.F
 		return errors.New(strings.TrimPrefix(probe.Err().Error(), `receiver "`+name+`": `))
 	case declared != nil && flow.Declared(declared) != flow.Declared(probe.Receiver(name)):
 		return errors.New("another Outbox of this store has none, or another one: give both the same")
+	}
+	return nil
+}
+
+// checkTables refuses old tables, because the store was opened before Flows and Every were declared.
+// Other errors must not stop the application.
+func (o *Outbox) checkTables(ctx context.Context) error {
+	reg := o.store.Info().Registry
+	if len(reg.Schedules()) == 0 && !slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool { return r.Flow != nil }) {
+		return nil
+	}
+	if err := o.store.Check(ctx); errors.Is(err, flow.ErrOldTables) {
+		return fmt.Errorf("asynq: %w", err)
 	}
 	return nil
 }

@@ -93,7 +93,7 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 	r := &recorded{
 		ID: info.ID, Type: info.Type, MaxRetry: info.MaxRetry, Timeout: info.Timeout, Deadline: info.Deadline, Retention: info.Retention,
 	}
-	if r.Key, err = o.keyOf(info.Queue, task, opts); err != nil {
+	if err := r.setKey(o.store.Info().Registry.Receiver(nameOf(info.Queue)).Flow, info.Queue, task, opts); err != nil {
 		return nil, nil, err
 	}
 	if info.State == asynq.TaskStateScheduled {
@@ -118,7 +118,6 @@ func digest(parts ...string) string {
 type recorded struct {
 	ID        string        `json:"id"`
 	Type      string        `json:"type"`
-	Key       string        `json:"key,omitempty"`
 	MaxRetry  int           `json:"max_retry"`
 	Timeout   time.Duration `json:"timeout,omitempty"`
 	Deadline  time.Time     `json:"deadline,omitzero"`
@@ -127,6 +126,9 @@ type recorded struct {
 	IDKey     string        `json:"id_key,omitempty"`
 	UniqueKey string        `json:"unique_key,omitempty"`
 	Encoding  string        `json:"encoding"` // of the payload: see store.EncodeBytes
+
+	Key    string `json:"key,omitempty"`
+	Blocks bool   `json:"blocks,omitempty"` // its queue is ordered, without SkipFailed
 
 	Lock        string    `json:"lock,omitempty"` // the key of Unique in Redis
 	UniqueUntil time.Time `json:"unique_until,omitzero"`

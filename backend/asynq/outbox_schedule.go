@@ -2,7 +2,6 @@ package asynq
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/schedule"
 )
 
@@ -52,16 +50,4 @@ func (p periodic) Fire(ctx context.Context, tx waybill.Tx) error {
 		return fmt.Errorf("%w: %w", waybill.ErrDuplicate, err)
 	}
 	return err
-}
-
-// checkSchedules refuses old tables, because the store was opened before Every. Other errors must
-// not stop the application.
-func (o *Outbox) checkSchedules(ctx context.Context) error {
-	if len(o.store.Info().Registry.Schedules()) == 0 {
-		return nil
-	}
-	if err := o.store.Check(ctx); errors.Is(err, flow.ErrOldTables) {
-		return fmt.Errorf("asynq: %w", err)
-	}
-	return nil
 }
