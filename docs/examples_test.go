@@ -23,7 +23,10 @@ import (
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 
-type OrderPlaced struct{ ID int64 }
+type OrderPlaced struct {
+	ID    int64
+	Email string
+}
 
 func sendReceipt(context.Context, OrderPlaced) error  { return nil }
 func sendReminder(context.Context, OrderPlaced) error { return nil }

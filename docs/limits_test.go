@@ -44,6 +44,7 @@ func limitTrials(t *testing.T) map[string]func(n int) error {
 		waybill.Every(reg, name, spec, func(time.Time) waybill.Event { return event })
 		return reg.Err()
 	}
+	limit := func(l waybill.Limit) error { return add("a", waybill.Options{Flow: &waybill.Flow{Limit: l}}) }
 	load := func(text, refusal string) error {
 		path := filepath.Join(t.TempDir(), "receivers.yaml")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -66,6 +67,9 @@ func limitTrials(t *testing.T) map[string]func(n int) error {
 		"`Keep` of an event":      func(n int) error { return fire(waybill.Envelope{Event: event, Keep: time.Duration(n) * year}) },
 		"attempts of a delivery":  func(n int) error { return add("a", waybill.Options{MaxAttempts: n}) },
 		"duration":                func(n int) error { return errorOf(parse.Duration(fmt.Sprint(365*n, "d"))) },
+		"concurrency":             func(n int) error { return limit(waybill.Limit{Concurrency: n}) },
+		"runs in a second":        func(n int) error { return limit(waybill.Limit{Rate: float64(n)}) },
+		"burst":                   func(n int) error { return limit(waybill.Limit{Rate: 1, Burst: n}) },
 		"year of a time": func(n int) error {
 			return fire(waybill.Envelope{Event: event, OccurredAt: time.Date(n, 1, 1, 0, 0, 0, 0, time.UTC)})
 		},
