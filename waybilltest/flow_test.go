@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/waybilltest"
 )
 
@@ -149,4 +152,34 @@ func TestRunFindsTheKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.wantRuns("a1")
+}
+
+func TestHighRateFollowsAdvance(t *testing.T) {
+	t.Parallel()
+	onBothStores(t, func(b *testBundle) {
+		b.onKeys(waybill.Flow{Limit: waybill.Limit{Rate: 200, Burst: 8}}, nil)
+	}, func(b *testBundle, st store.Store, fire firer) {
+		fireEach(fire, "abcabcabcabcabcabc")
+		b.deliver(st, delivered{Succeeded: 8})
+		waybilltest.Advance(b, st, 25*time.Millisecond)
+		b.deliver(st, delivered{Succeeded: 5})
+	})
+}
+
+func TestOrderedReceiverFiresItsOwnKey(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.on("plain", succeed)
+	waybill.OnTx(b.reg, "crm", func(ctx context.Context, tx pgx.Tx, e orderPlaced) (err error) {
+		if b.ran = append(b.ran, fmt.Sprint(e.Email, e.ID)); e.ID == 1 {
+			_, err = postgres.StoreFrom(ctx).Fire(ctx, tx, orderPlaced{ID: 3, Email: "a"})
+		}
+		return err
+	}, waybill.Options{Flow: &waybill.Flow{Key: waybill.KeyOf(func(e orderPlaced) string { return e.Email }), Ordered: true}})
+	st, _ := waybilltest.Postgres(t, newPool(t), b.reg)
+	if _, err := st.FireAll(t.Context(), orderPlaced{ID: 1, Email: "a"}, orderPlaced{ID: 2, Email: "a"}); err != nil {
+		t.Fatal(err)
+	}
+	b.deliver(st, delivered{Succeeded: 6})
+	b.wantRuns("a1 a2 a3 plain plain plain")
 }
