@@ -188,7 +188,7 @@ func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
 		if err != nil {
 			return r.enqueued - before, err
 		}
-		if !more || claimed == limit {
+		if !more || limit > 0 && claimed == limit {
 			r.maintainOnce(ctx)
 			break
 		}

@@ -1,7 +1,9 @@
 package turns_test
 
 import (
+	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -154,5 +156,68 @@ func TestCancelIsUndoneWithoutItsNote(t *testing.T) {
 	}
 	if failed := must(b.store.Matching(t.Context(), store.Filter{Status: waybill.Failed}))(t); failed != 1 {
 		t.Errorf("%d failed deliveries show why the key is blocked, want 1", failed)
+	}
+}
+
+// entriesRead returns how many rows and index entries one claim reads.
+func (b *testBundle) entriesRead(limit int) (entries int) {
+	b.Helper()
+	const text = `SELECT sum(pg_stat_get_xact_tuples_returned(oid))::integer FROM pg_class WHERE relnamespace = 'shop'::regnamespace`
+	var before int
+	var rows []store.Claimed
+	must(0, b.store.Transaction(b.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
+		must(0, tx.(pgx.Tx).QueryRow(ctx, text).Scan(&before))(b.T)
+		rows = must(in.Claim(ctx, store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: limit, Lease: time.Hour}))(b.T)
+		return tx.(pgx.Tx).QueryRow(ctx, text).Scan(&entries)
+	}))(b.T)
+	if len(rows) != limit {
+		b.Fatalf("claimed %d rows, want %d", len(rows), limit)
+	}
+	for _, row := range rows {
+		b.queued[b.nameOf(row.DeliveryID)] = row.Message
+	}
+	return entries - before
+}
+
+func TestClaimReadsOnlyItsKeys(t *testing.T) {
+	t.Parallel()
+	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+	must(b.pool.Exec(t.Context(), "ANALYZE"))(t) // the connections keep their plans for empty tables
+	b.fire("a1")
+	b.claims("a1")
+	var names []string
+	for n := range 3000 {
+		key := string([]rune{'b' + rune(n%20), 'a' + rune(n/20%20), 'a' + rune(n/400)})
+		names = append(names, key+"1", key+"2")
+	}
+	b.fire(strings.Join(names, " "))
+	for b.count("flow_note") > 0 {
+		b.claim(1)
+	}
+	for _, statistics := range []string{"SELECT", "ANALYZE"} {
+		must(b.pool.Exec(t.Context(), statistics))(t)
+		b.advance(time.Minute)
+		b.claim(20) // moves the starts
+		if entries := b.entriesRead(10); entries > 300 {
+			t.Errorf("after %s, a claim of 10 rows among 3,000 keys reads %d entries, want at most 300", statistics, entries)
+		}
+	}
+}
+
+func TestOldSnapshotDoesNotSlowClaims(t *testing.T) {
+	t.Parallel()
+	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+	must(b.begin(pgx.RepeatableRead).Exec(t.Context(), "SELECT FROM shop.delivery"))(t)
+	b.claims("")
+	b.fire(series("a", 1, 150))
+	var entries []int
+	for n := 1; n <= 150; n++ {
+		entries = append(entries, b.entriesRead(1))
+		b.advance(6 * time.Second)
+		b.claims("") // a change of the clock has reset where reads begin
+		b.succeed(fmt.Sprint("a", n))
+	}
+	if early, late := entries[10], entries[149]; late > early+10 {
+		t.Errorf("a claim reads %d entries after 150 deliveries, and %d after 10", late, early)
 	}
 }
