@@ -36,6 +36,7 @@ var programs = map[string]func() int{
 	"bridge": func() int { return cli.Main(waybill.NewRegistry()) },
 	"worker": func() int { return cli.Worker(waybill.NewRegistry()) },
 	"shop":   func() int { return cli.Main(shop()) },
+	"bank":   func() int { return cli.Main(bank(os.Getenv(bankRecord))) },
 }
 
 func TestMain(m *testing.M) {
