@@ -54,7 +54,7 @@ PACKAGES = $(if $(ALL),./internal/test/e2e ./backend/... ./store/... ./web ./cli
 SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --exclude-dir=peers --include='*_test.go' '//go:build soak' .))),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test race sqlmodule lint compat old-program test-newest model bench bench-backends bench-payloads bench-scale incident soak matrix services services-stop
+.PHONY: help demo build dist test race sqlmodule lint compat old-program test-newest model bench bench-backends bench-payloads bench-scale bench-flow incident soak matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker and the tests faster.
 build test: export GOGC ?= 400
@@ -118,6 +118,9 @@ $(BIN)/github-webhooks.jsonl:
 
 bench-scale: ## measure the cost of a delivery beside large tables (ARGS=-h lists the cases)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/scale $(ARGS)
+
+bench-flow: ## measure order, limits and fairness against their goals (ARGS=-h lists the cases)
+	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/flow $(ARGS)
 
 incident: ## run a burst that takes longer than its lease, with and without the window (ARGS=-all: with faults)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/incident $(ARGS)

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// newKey fires for new keys while one key has a backlog. It reports the longest wait, because the
+// goal is a bound.
+func (b bench) newKey(ctx context.Context) (results []result, err error) {
+	for _, kind := range []struct {
+		name string
+		setup
+	}{{"Flow.Key", setup{flow: keyed(waybill.Flow{})}}, {"OnEach", setup{onEach: true}}} {
+		kind.slots, kind.lasts = 16, 100*time.Millisecond
+		var waits []float64
+		err := b.with(ctx, kind.setup, func(p *program) error {
+			if err := p.fillKey(ctx, max(2000, b.scaled(1_000_000))); err != nil {
+				return err
+			}
+			return p.serve(ctx, func(ctx context.Context) (err error) {
+				waits, err = p.probe(ctx, 2*b.runs, b.scaledTime(time.Second))
+				return err
+			})
+		})
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, result{What: kind.name + ": longest wait of a new key, ms", Value: slices.Max(waits), Against: "2 s", Base: 2000, AtMost: 1})
+	}
+	return results, nil
+}
+
+// givenUp is the longest wait that a probe measures.
+const givenUp = 15 * time.Second
+
+// probe fires for n new keys, one after the other. It returns their waits in milliseconds.
+func (p *program) probe(ctx context.Context, n int, gap time.Duration) (waits []float64, err error) {
+	err = p.awaitAcks(ctx, 1)
+	for key := 1; key <= n && err == nil; key++ {
+		if err = sleep(ctx, gap); err != nil {
+			break
+		}
+		fired, wait := time.Now(), givenUp
+		_, err = p.store.FireNow(ctx, jobOf(key))
+		for ; err == nil && wait == givenUp && time.Since(fired) < givenUp; err = sleep(ctx, 20*time.Millisecond) {
+			runs := p.started()
+			if i := slices.IndexFunc(runs, func(r run) bool { return r.key == strconv.Itoa(key) }); i >= 0 {
+				wait = runs[i].start.Sub(fired)
+			}
+		}
+		if waits = append(waits, milliseconds(wait)); wait == givenUp {
+			break
+		}
+	}
+	return waits, err
+}
+
+// oneKey compares the gap between two runs of an ordered key with the latency of a plain receiver.
+func (b bench) oneKey(ctx context.Context) ([]result, error) {
+	n := b.scaled(100)
+	medians, err := b.inTurns(
+		func() (float64, error) { return b.gapOfRuns(ctx, n) },
+		func() (float64, error) { return b.latency(ctx, n) })
+	return []result{{
+		What: "from the end of a run to the next start, ms", Value: medians[0],
+		Against: "from Fire to the start, without Flow", Base: medians[1], AtMost: 1,
+	}}, err
+}
+
+// pace is the time of a run and the time between two events, so that both receivers are equally idle.
+const pace = 20 * time.Millisecond
+
+func (b bench) gapOfRuns(ctx context.Context, n int) (float64, error) {
+	var gaps []float64
+	err := b.with(ctx, setup{flow: ordered(), lasts: pace}, func(p *program) error {
+		if err := p.fillKey(ctx, n); err != nil {
+			return err
+		}
+		err := p.serve(ctx, func(ctx context.Context) error { return p.awaitAcks(ctx, n) })
+		for runs := p.started(); len(runs) > 1; runs = runs[1:] {
+			gaps = append(gaps, milliseconds(runs[1].start.Sub(runs[0].end)))
+		}
+		return err
+	})
+	return median(gaps), err
+}
+
+func (b bench) latency(ctx context.Context, n int) (float64, error) {
+	var waits []float64
+	err := b.with(ctx, setup{}, func(p *program) error {
+		return p.serve(ctx, func(ctx context.Context) error {
+			for i := range n {
+				fired := time.Now()
+				if _, err := p.store.FireNow(ctx, jobOf(i)); err != nil {
+					return err
+				}
+				if err := p.awaitAcks(ctx, i+1); err != nil {
+					return err
+				}
+				start := p.started()[i].start
+				waits = append(waits, milliseconds(start.Sub(fired)))
+				time.Sleep(time.Until(start.Add(pace)))
+			}
+			return nil
+		})
+	})
+	return median(waits), err
+}

@@ -1,0 +1,30 @@
+//go:build soak
+
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func TestAllCases(t *testing.T) {
+	b, err := parse(strings.Fields("--json --scale 0.005 --runs 1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	if err := b.run(t.Context(), &out, t.Output()); err != nil {
+		t.Fatal(err)
+	}
+	var report []result
+	if err := json.Unmarshal(out.Bytes(), &report); err != nil || len(report) != 12 {
+		t.Fatalf("the report is incomplete: %v: %s", err, &out)
+	}
+	for _, r := range report {
+		if r.Value <= 0 || r.Base <= 0 {
+			t.Errorf("a figure is missing: %+v", r)
+		}
+	}
+}
