@@ -188,6 +188,7 @@ func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
 		if err != nil {
 			return r.enqueued - before, err
 		}
+		more = more || n > 0 && !r.lane.again.at.IsZero() // runs that have ended let their keys go on
 		if !more || limit > 0 && claimed == limit {
 			r.maintainOnce(ctx)
 			break
