@@ -26,7 +26,7 @@ var importRules = map[string]string{
 	"@/worker":                "@ @/internal/record @/store @/backend @/internal/heartbeat @/internal/quiet @/internal/tracing golang.org/x/sync",
 	"@/worker/httpreceiver":   "@ @/internal/escape @/internal/parse @/internal/secrets",
 	"@/worker/execreceiver":   "@ @/internal/secrets",
-	"@/ops":                   "@ @/internal/escape @/internal/parse @/store @/internal/taskrows @/backend @/sizing @/internal/heartbeat @/internal/schedule",
+	"@/ops":                   "@ @/internal/escape @/internal/parse @/store @/internal/taskrows @/backend @/sizing @/internal/heartbeat @/internal/schedule @/internal/flow @/internal/limit @/internal/secrets",
 	"@/sizing":                "@ @/store @/backend @/internal/window",
 	"@/sizing/window":         "@ @/store @/internal/window",
 	"@/internal/window":       "@ @/store @/backend",

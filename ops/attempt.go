@@ -36,6 +36,8 @@ func Attempt(ctx context.Context, st store.Store, id int64, status waybill.Statu
 		return ended, fmt.Errorf("delivery %d has %s: to send it again, run `bridge retry %d --status %s --wait`", id, pastTense(before.Status), id, before.Status)
 	case before.DueAt.After(now.At) && !action.Early:
 		return ended, fmt.Errorf("delivery %d is not due: %s: to send it now, add --early", id, before.Text)
+	case before.BlockedBy != 0 && before.BlockedBy != id:
+		return ended, fmt.Errorf("delivery %d is not sent, because %s: run `%s`", id, blockedText(before.Target, before.BlockedBy, before.wait.Behind), before.Fix)
 	case before.Status != waybill.Running && pause != nil && (pause.Until.IsZero() || pause.Until.Sub(now.At) > timeout):
 		why, fix := now.describePause(pause)
 		return ended, fmt.Errorf("delivery %d is not sent, because %s: run `%s`", id, why, fix)

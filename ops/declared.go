@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/store"
 )
 
 // Declaration is how a program declares a receiver. Its times are in seconds. Reported returns
-// only the receiver and its lane.
+// only the receiver, its lane and its flow.
 type Declaration struct {
 	Receiver    string  `json:"receiver"`
 	Event       string  `json:"event,omitempty"`
@@ -22,6 +23,9 @@ type Declaration struct {
 	// AttemptsSpan is the time between the first and the last attempt, if each fails at once.
 	// Up to a fifth is added at random.
 	AttemptsSpan float64 `json:"attempts_span_seconds,omitempty"`
+	// Events has all names if there are several. It is a pointer, so that declarations are comparable.
+	Events *[]string `json:"events,omitempty"`
+	Flow   *Flow     `json:"flow,omitempty"`
 }
 
 // Declarations returns the receivers of a program, in the order of their declaration.
@@ -35,13 +39,21 @@ func Declarations(registry *waybill.Registry) []Declaration {
 		for attempt := 1; attempt < receiver.MaxAttempts; attempt++ {
 			span += receiver.Backoff.Step(attempt).Seconds()
 		}
+		var events *[]string
+		if len(receiver.Events) > 0 {
+			events = new(eventsOf(receiver))
+		}
 		declarations = append(declarations, Declaration{
 			Receiver: receiver.Key, Event: receiver.Event, Lane: receiver.Lane, Delay: receiver.Delay.Seconds(),
 			Lease: receiver.Lease.Seconds(), Timeout: receiver.Timeout.Seconds(),
-			MaxAttempts: receiver.MaxAttempts, AttemptsSpan: span,
+			MaxAttempts: receiver.MaxAttempts, AttemptsSpan: span, Events: events, Flow: flowOf(flow.Declared(receiver)),
 		})
 	}
 	return declarations
+}
+
+func eventsOf(receiver *waybill.Receiver) []string {
+	return append([]string{receiver.Event}, receiver.Events...)
 }
 
 // Reported returns the receivers that running processes declare, by key. The lane is empty if
@@ -59,5 +71,12 @@ func Reported(ctx context.Context, st store.Store) ([]Declaration, error) {
 		}
 	}
 	slices.SortFunc(reported, func(a, b Declaration) int { return cmp.Compare(a.Receiver, b.Receiver) })
-	return slices.Compact(reported), nil
+	reported = slices.Compact(reported)
+	states, err := now.readFlows(ctx, st)
+	for i, d := range reported {
+		if state := states[d.Receiver]; state != nil {
+			reported[i].Flow = flowOf(state.Declared)
+		}
+	}
+	return reported, err
 }

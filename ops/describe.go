@@ -39,7 +39,10 @@ func (r *Report) describe(d *DeliveryDetails) (text, fix string) {
 		if d.Status == waybill.Cancelled {
 			fix = fmt.Sprintf("bridge retry --status cancelled %d", d.ID)
 		}
-		return text + lastError(d), fix
+		if text += lastError(d); d.BlockedBy != 0 {
+			text += "; " + describeBlock(d)
+		}
+		return text, fix
 	case waybill.Running:
 		text, fix = r.runs(d)
 	default:
@@ -82,6 +85,9 @@ func (r *Report) alive(process string) bool {
 
 // waits says why a pending or queued delivery does not run.
 func (r *Report) waits(d *DeliveryDetails) (why, fix string) {
+	if d.BlockedBy != 0 {
+		return describeBlock(d), fmt.Sprintf("bridge retry --wait %d", d.BlockedBy)
+	}
 	if why, fix = r.missing(d.Receiver); why != "" {
 		return why, fix
 	}
@@ -97,7 +103,7 @@ func (r *Report) waits(d *DeliveryDetails) (why, fix string) {
 	case d.Status == waybill.Queued:
 		return "it is in the queue and waits for a free worker", "bridge running"
 	case !d.AvailableAt.After(r.At):
-		return fmt.Sprintf("it is due since %s and waits for its turn", r.utc(d.AvailableAt)), "bridge status"
+		return r.describeWait(d)
 	case len(d.History) > 0 && d.History[len(d.History)-1].Outcome == "deferred":
 		return fmt.Sprintf("the destination asked to wait, so it runs again at %s%s", r.utc(d.AvailableAt), lastError(d)), retry
 	case d.LastError != "":

@@ -17,7 +17,7 @@ type Forecast struct {
 	DonePerMinute float64  `json:"done_per_minute"` // successful deliveries
 	// DoneIn is when nothing will wait at these rates. It is 0 if that is unknown.
 	DoneIn float64 `json:"done_in_seconds"`
-	// State is why there is no DoneIn: grows, down, paused or the kind of a problem. It is
+	// State is why there is no DoneIn: grows, down, paused, blocked or the kind of a problem. It is
 	// empty if the receiver works.
 	State string `json:"state"`
 }
@@ -42,7 +42,14 @@ func (r *Receiver) forecast(now time.Time, database []store.Tally) {
 		in := max(0, settled+backlogGrowth(recent, counted[0].Minute, counted[len(counted)-1].Minute))
 		r.InPerMinute = &in
 	}
-	waiting := r.backlog()
+	r.settled = settled
+	r.forecastEnd()
+}
+
+// forecastEnd sets DoneIn or State from the averages.
+func (r *Receiver) forecastEnd() {
+	waiting, settled := r.backlog(), r.settled
+	r.DoneIn, r.State = 0, ""
 	switch {
 	case waiting == 0 || settled == 0:
 	case waiting <= settled, r.InPerMinute == nil: // a short queue is never empty while deliveries arrive

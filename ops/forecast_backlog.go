@@ -13,8 +13,8 @@ import (
 // backlogAfter is how long deliveries wait before they are a backlog.
 const backlogAfter = 5 * time.Second
 
-// flow is how a receiver works at present. Rates are per minute.
-type flow struct {
+// pace is how a receiver works at present. Rates are per minute.
+type pace struct {
 	*Receiver
 	left    float64 // deliveries
 	in, out float64
@@ -35,10 +35,10 @@ func (r *Report) forecastBacklogs(ctx context.Context, st store.Store) error {
 		return err
 	}
 	for _, receivers := range r.sharingSlots() {
-		flows := r.measure(receivers, newest)
-		r.drain(flows)
-		keepOrder(flows)
-		for _, f := range flows {
+		paces := r.measure(receivers, newest)
+		r.drain(paces)
+		keepOrder(paces)
+		for _, f := range paces {
 			switch waiting := f.backlog(); {
 			case !r.drainsBacklog(f.Receiver):
 			case !math.IsInf(f.end, 1):
@@ -53,7 +53,23 @@ func (r *Report) forecastBacklogs(ctx context.Context, st store.Store) error {
 	return nil
 }
 
-func (r *Receiver) backlog() float64 { return float64(r.Waiting + r.Running + r.Retrying) }
+// forecastLimits lets no backlog end sooner than the receiver's rate allows. That rate is also
+// known if it is new, or too low for a measurement.
+func (r *Report) forecastLimits() {
+	for _, receiver := range r.Receivers {
+		if receiver.flow == nil || receiver.flow.Rules.Limit.Rate == 0 || receiver.State != "" {
+			continue
+		}
+		whole, waiting := receiver.flow.Rules.Limit, float64(receiver.Waiting-receiver.queued-receiver.blocked)
+		if receiver.isLimited() && receiver.flow.Wait.Reason != "" && receiver.DoneIn == 0 {
+			receiver.DoneIn = waiting / whole.Rate
+		} else if receiver.DoneIn > 0 {
+			receiver.DoneIn = max(receiver.DoneIn, (waiting-float64(whole.Size()))/whole.Rate)
+		}
+	}
+}
+
+func (r *Receiver) backlog() float64 { return float64(r.Waiting + r.Running + r.Retrying - r.blocked) }
 
 // drainsBacklog reports whether a receiver works on a backlog. The pauses of a slow one are short.
 func (r *Report) drainsBacklog(receiver *Receiver) bool {
@@ -80,22 +96,22 @@ func (r *Report) sharingSlots() map[string][]*Receiver {
 	return groups
 }
 
-// drain sets the end of each flow. When a backlog ends, the others get the slots that it frees.
-func (r *Report) drain(flows []*flow) {
-	busy := slices.Clone(flows)
-	now, kept := 0.0, 0.0 // kept are the slots for the arrivals of ended flows
+// drain sets the end of each pace. When a backlog ends, the others get the slots that it frees.
+func (r *Report) drain(paces []*pace) {
+	busy := slices.Clone(paces)
+	now, kept := 0.0, 0.0 // kept are the slots for the arrivals of ended paces
 	for len(busy) > 0 {
-		first := slices.MinFunc(busy, func(a, b *flow) int { return cmp.Compare(a.needs(), b.needs()) })
+		first := slices.MinFunc(busy, func(a, b *pace) int { return cmp.Compare(a.needs(), b.needs()) })
 		step := first.needs()
 		if math.IsInf(step, 1) {
 			return
 		}
 		now += step
 		first.end = now
-		busy = slices.DeleteFunc(busy, func(f *flow) bool { return f == first })
+		busy = slices.DeleteFunc(busy, func(f *pace) bool { return f == first })
 		held := 0.0
 		for _, f := range busy {
-			if f.left -= (f.out - f.in) * step; f.left > 0 {
+			if f.left -= (f.out - f.in) * step; f.left > 0 && !f.isLimited() {
 				held += f.slots
 			}
 		}
@@ -106,8 +122,10 @@ func (r *Report) drain(flows []*flow) {
 			freed = max(freed, float64(slots-1)-held)
 		}
 		for _, f := range busy {
-			if f.left > 0 && f.slots > 0 {
-				f.out, f.slots = f.out*(1+freed/held), f.slots*(1+freed/held)
+			if f.left > 0 && f.slots > 0 && !f.isLimited() {
+				runs, rate := f.ceiling()
+				faster := max(1, min(1+freed/held, runs/f.slots, rate*60/f.out))
+				f.out, f.slots = f.out*faster, f.slots*faster
 			}
 		}
 	}
@@ -117,14 +135,14 @@ func (r *Report) drain(flows []*flow) {
 const blockingRun = 1500 * time.Millisecond
 
 // keepOrder lets no backlog end before an older one of its lane, because a lane runs the oldest
-// delivery first.
-func keepOrder(flows []*flow) {
-	for _, older := range flows {
-		if older.run == 0 || older.run > blockingRun || older.Retrying > older.Waiting {
+// delivery first. Receivers with keys or limits take turns instead.
+func keepOrder(paces []*pace) {
+	for _, older := range paces {
+		if older.run == 0 || older.run > blockingRun || older.Retrying > older.Waiting || older.flow != nil {
 			continue
 		}
-		for _, f := range flows {
-			if f.Lane == older.Lane && !f.newest.IsZero() && (f.in > 0 || !f.newest.Before(older.newest)) {
+		for _, f := range paces {
+			if f.Lane == older.Lane && f.flow == nil && !f.newest.IsZero() && (f.in > 0 || !f.newest.Before(older.newest)) {
 				f.end = max(f.end, older.end)
 			}
 		}
@@ -132,7 +150,7 @@ func keepOrder(flows []*flow) {
 }
 
 // needs returns the minutes until nothing waits, at the present rates.
-func (f *flow) needs() float64 {
+func (f *pace) needs() float64 {
 	switch {
 	case f.left <= 0:
 		return 0

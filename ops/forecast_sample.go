@@ -62,11 +62,11 @@ func (r *Report) readSample(ctx context.Context, st store.Store) (*sample, error
 	return s, nil
 }
 
-// measure returns the flows of receivers that share slots. It leaves out those without a rate.
-func (r *Report) measure(receivers []*Receiver, s *sample) (flows []*flow) {
+// measure returns the paces of receivers that share slots. It leaves out those without a rate.
+func (r *Report) measure(receivers []*Receiver, s *sample) (paces []*pace) {
 	from := r.presentSince(receivers, s)
 	for _, receiver := range receivers {
-		f := &flow{Receiver: receiver, end: math.Inf(1)}
+		f := &pace{Receiver: receiver, end: math.Inf(1)}
 		f.measureRuns(s.attempts[receiver.Key], from, r.At)
 		if r.drainsBacklog(receiver) {
 			// At a high rate the sample is short. The averages are better once the burst is not in them.
@@ -80,10 +80,10 @@ func (r *Report) measure(receivers []*Receiver, s *sample) (flows []*flow) {
 			}
 		}
 		if f.out > 0 {
-			flows = append(flows, f)
+			paces = append(paces, f)
 		}
 	}
-	return flows
+	return paces
 }
 
 // presentSince returns since when receivers have shared their slots as they do now.
@@ -113,7 +113,7 @@ func (r *Report) presentSince(receivers []*Receiver, s *sample) time.Time {
 
 // measureRuns sets the rates and the slots from the attempts that ended between two times.
 // The arrivals are right only without a backlog.
-func (f *flow) measureRuns(attempts []store.Attempt, from, now time.Time) {
+func (f *pace) measureRuns(attempts []store.Attempt, from, now time.Time) {
 	attempts = slices.DeleteFunc(slices.Clone(attempts), func(a store.Attempt) bool { return a.EndedAt.Before(from) || a.EndedAt.After(now) })
 	span := now.Sub(from)
 	if f.run = averageRun(attempts); f.run <= 0 || span <= 0 {
@@ -139,7 +139,7 @@ func (f *flow) measureRuns(attempts []store.Attempt, from, now time.Time) {
 
 // arrivals returns how many deliveries become due per minute beside a backlog. It looks only at
 // the newer half of the wait, because the burst itself does not come again.
-func (f *flow) arrivals(s *sample, now time.Time, steady bool) float64 {
+func (f *pace) arrivals(s *sample, now time.Time, steady bool) float64 {
 	whole := time.Duration(min(math.Ceil(enoughRows/f.out), rateSpan.Minutes())) * time.Minute
 	span := min(whole, now.Sub(f.waits)/2)
 	if sampled := now.Sub(s.dueFrom); sampled < span {

@@ -2,9 +2,12 @@ package ops
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -36,6 +39,11 @@ func (r *Report) leasedLanes() (names []string) {
 type Measurement struct {
 	sizing.Running
 	Lease time.Duration // of the queue
+	// Limits has a line for each receiver with deliveries that wait for order or limits. Counts
+	// leaves these out, because they are not enqueued and more workers would not start them.
+	Limits string
+	// AtLimit reports that the lane has no other backlog.
+	AtLimit bool
 }
 
 // Measure measures a running lane. The queue may be nil. If it does not answer, package sizing
@@ -54,10 +62,14 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 	if known := now.leasedLanes(); !slices.Contains(known, name) {
 		return running, UnknownLane(name, known)
 	}
+	if err := now.readWaits(ctx, st); err != nil {
+		return running, err
+	}
 	lane := now.lane(name)
 	running.Lease = time.Duration(lane.QueueLease * float64(time.Second))
 	running.Slots, _ = now.slots(name)
 	running.Counts = slices.DeleteFunc(counts, func(count store.Count) bool { return !slices.Contains(lane.Receivers, count.Receiver) })
+	running.removeLimited(now.Receivers, name)
 	if len(lane.Receivers) > 0 { // without any, History would return the attempts of all lanes
 		if running.Attempts, err = st.History(ctx, store.HistoryFilter{Receivers: lane.Receivers, Limit: measuredAttempts}); err != nil {
 			return running, err
@@ -72,6 +84,30 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 	}
 	running.Now, err = st.Now(ctx)
 	return running, err
+}
+
+func (m *Measurement) removeLimited(receivers []*Receiver, lane string) {
+	var lines []string
+	others := false
+	for _, receiver := range receivers {
+		if receiver.Lane != lane {
+			continue
+		}
+		others = others || receiver.Ready > 0 && !receiver.isLimited()
+		text := receiver.withoutSlots()
+		if text == "" {
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s; more workers do not help", receiver.Key, text))
+		for i := range m.Counts {
+			if count := &m.Counts[i]; count.Receiver == receiver.Key && count.Status == waybill.Pending {
+				if count.Rows -= receiver.blocked + receiver.Waits.Limited; count.Rows == count.Later {
+					count.Oldest = time.Time{}
+				}
+			}
+		}
+	}
+	m.Limits, m.AtLimit = strings.Join(lines, "\n"), len(lines) > 0 && !others
 }
 
 // DueTimes returns the due times of the newest deliveries of a lane, oldest first.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -27,6 +28,10 @@ type DeliveryDetails struct {
 	// Only Delivery returns these two, and the payload only if it was asked for.
 	Done    []Done          `json:"done,omitempty"` // by operators, oldest first
 	Payload json.RawMessage `json:"payload,omitempty"`
+	// BlockedBy is the failed delivery that blocks its ordered key. It can be this one.
+	BlockedBy int64 `json:"blocked_by,omitempty"`
+
+	wait flow.Wait
 }
 
 // EventDetails is an event with its deliveries.
@@ -251,6 +256,11 @@ func explain(
 		for _, attempt := range history {
 			if attempt.DeliveryID == delivery.ID {
 				d.History = append(d.History, attempt)
+			}
+		}
+		if i < explainedWaits {
+			if err := now.readWait(ctx, st, d); err != nil {
+				return nil, err
 			}
 		}
 		d.Text, d.Fix = now.describe(d)

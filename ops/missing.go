@@ -17,7 +17,7 @@ const routesRead = 1000
 
 // findMissed finds receivers without a delivery of a recent event, because the program that
 // fired it did not declare them. Events from before the running processes do not count, and
-// neither do receivers with targets, because they can have none.
+// neither do receivers with targets, because they can have none. A key of a Flow always gives one.
 func (r *Report) findMissed(ctx context.Context, st store.Store) error {
 	since := map[string]time.Time{} // when the first running process that declares the receiver started
 	for _, process := range r.Processes {
@@ -26,7 +26,8 @@ func (r *Report) findMissed(ctx context.Context, st store.Store) error {
 		}
 	}
 	receivers := slices.DeleteFunc(r.registry.Receivers(""), func(receiver *waybill.Receiver) bool {
-		return receiver.Targets != nil || receiver.RenamedTo() != "" || since[receiver.Key].IsZero()
+		keyed := receiver.Flow != nil && receiver.Flow.Key != nil
+		return receiver.Targets != nil && !keyed || receiver.RenamedTo() != "" || since[receiver.Key].IsZero()
 	})
 	if len(receivers) == 0 {
 		return nil

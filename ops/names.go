@@ -37,7 +37,9 @@ const newestEvents = 10_000
 func checkEventName(ctx context.Context, st store.Store, name string) error {
 	known := map[string]bool{}
 	for _, declared := range st.Info().Registry.Receivers("") {
-		known[declared.Event] = true
+		for _, event := range eventsOf(declared) {
+			known[event] = true
+		}
 	}
 	if known[name] {
 		return nil

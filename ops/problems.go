@@ -38,12 +38,15 @@ const (
 //	no_relay, no_worker  deliveries wait for 30 seconds, and no process serves their lane
 //	crashing             workers ended soon after their start, at least three in 5 minutes
 //	undeclared           deliveries wait for 2 minutes, and no process declares their receiver
+//	old_relay            a relay of an older release serves a lane with order, limits or turns
 //	failing              most attempts have failed for 2 minutes, or those of a delivery for 10
 //	slots_held           a receiver holds the slots of others for 2 minutes
 //	throttled            a destination asks to wait, and deliveries wait for 5 minutes
 //	late                 deliveries wait for 5 minutes, and will for half an hour more, or
 //	                     wait for 2 minutes in a queue that has lost them, or make no progress
 //	                     for 10 minutes for any other reason
+//	blocked              deliveries of an ordered key wait behind a failed one
+//	limited              deliveries wait for 5 minutes for a limit, and their backlog grows
 //	fallback             the first queue does not work, so relays use the other one
 //	failed               deliveries failed for good in the last day
 //	schedule_failing     relays fail to fire a schedule for 30 seconds, or to start it
@@ -56,30 +59,37 @@ const (
 //	polling              a relay gets no notifications, and a pooler is not the reason
 //	old_transaction      a transaction that is open for 5 minutes slows down claims
 //
-// A receiver is in one problem only, because one cause must not look like several.
+// A receiver is in one problem only, because one cause must not look like several. Only
+// blocked and failed can come beside another one.
 type Problem struct {
 	Kind       string    `json:"kind"`
 	Receiver   string    `json:"receiver,omitempty"` // empty if it concerns several
 	Lane       string    `json:"lane,omitempty"`     // empty if it concerns several
 	Since      time.Time `json:"since,omitzero"`
-	Text       string    `json:"text"`       // what is wrong, in up to three lines
-	Fix        string    `json:"fix"`        // the command that helps
-	Deliveries int64     `json:"deliveries"` // how many wait or failed because of it
-	RetryNow   bool      `json:"-"`          // Fix ends the wait of pending deliveries
+	Text       string    `json:"text"`                  // what is wrong, in up to three lines
+	Fix        string    `json:"fix"`                   // the command that helps
+	Deliveries int64     `json:"deliveries"`            // how many wait or failed because of it
+	RetryNow   bool      `json:"-"`                     // Fix ends the wait of pending deliveries
+	Delivery   int64     `json:"delivery_id,omitempty"` // the failed one, if only one key is blocked
 }
 
 // kinds are in the order of their urgency.
 var kinds = []string{
-	"queue_down", "no_relay", "no_worker", "crashing", "undeclared", "failing", "slots_held", "throttled", "late", "fallback", "failed",
-	"schedule_failing", "missed", "quiet", "lease_too_short", "paused", "different_receivers", "foreign_messages", "polling", "old_transaction",
+	"queue_down", "no_relay", "no_worker", "crashing", "undeclared", "old_relay", "failing", "slots_held", "throttled", "late",
+	"blocked", "limited", "fallback", "failed", "schedule_failing", "missed", "quiet", "lease_too_short", "paused",
+	"different_receivers", "foreign_messages", "polling", "old_transaction",
 }
 
 // findProblems looks for problems that the state shows. A receiver belongs to the first one
 // that explains its state.
 func (r *Report) findProblems(ctx context.Context, st store.Store) error {
+	if err := r.readRetries(ctx, st); err != nil {
+		return err
+	}
 	r.findQueueDown()
 	r.findUnserved()
 	r.findCrashing()
+	r.findOldRelays()
 	r.findSlotsHeld()
 	r.findFailing()
 	r.findThrottled()
@@ -90,8 +100,14 @@ func (r *Report) findProblems(ctx context.Context, st store.Store) error {
 	r.findLate()
 	r.findFallback()
 	r.findRefusals()
+	r.findLimited()
+	if err := r.findBlocked(ctx, st); err != nil {
+		return err
+	}
 	r.findFailed()
-	r.findShortLeases()
+	if err := r.findShortLeases(ctx, st); err != nil {
+		return err
+	}
 	r.findOldPauses()
 	r.findDifferentReceivers()
 	r.findForeignMessages()
@@ -149,7 +165,7 @@ func (r *Report) pausedBy(receiver *Receiver, cause string) bool {
 // stateOf returns the state for the forecast of a receiver.
 func (r *Report) stateOf(receiver *Receiver) string {
 	switch {
-	case slices.Contains([]string{"queue_down", "no_relay", "no_worker", "undeclared", "slots_held", "throttled"}, receiver.problem):
+	case slices.Contains([]string{"queue_down", "no_relay", "no_worker", "undeclared", "old_relay", "slots_held", "throttled"}, receiver.problem):
 		return receiver.problem
 	case r.pausedBy(receiver, ""):
 		return "paused"
@@ -157,6 +173,8 @@ func (r *Report) stateOf(receiver *Receiver) string {
 		return "down"
 	case receiver.Pause != nil:
 		return receiver.Pause.Cause
+	case receiver.isBlocked():
+		return "blocked"
 	}
 	return receiver.State
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -24,22 +25,30 @@ type Receiver struct {
 	Running   int64 `json:"running"`
 	Retrying  int64 `json:"retrying"` // for another attempt
 	Failed    int64 `json:"failed"`
-	Ready     int64 `json:"ready"` // due for a first or another run; 0 while they are paused
+	Ready     int64 `json:"ready"` // due for a run, and not paused, blocked or beyond a limit
 	// Oldest is when the oldest owed delivery was due for the first time, before its attempts.
 	Oldest time.Time `json:"oldest,omitzero"`
 	Forecast
 	LastError string       `json:"last_error,omitempty"`
-	Pause     *store.Pause `json:"pause"` // null unless the receiver itself is paused
+	Pause     *store.Pause `json:"pause"`           // null unless the receiver itself is paused
+	Flow      *Flow        `json:"flow,omitempty"`  // the order and the limits in force
+	Waits     *Waits       `json:"waits,omitempty"` // only with keys or limits
 
 	tallies    []store.Tally // of the last hour, and the minute of the last success
 	waits      time.Time     // since when the oldest due delivery waits for a run, without its backoffs
+	due        int64         // Ready, with those that wait for order or limits
 	queued     int64         // of those that wait
 	runs       time.Time     // when the longest run began
 	failedAt   time.Time     // when the last delivery failed for good
 	failedWith string
-	problem    string // the kind of the problem that explains its state
+	settled    float64 // per minute, on average
+	problem    string  // the kind of the problem that explains its state
 
 	pendingSince, queuedSince time.Time // Oldest of each status
+
+	flow    *flow.State // nil without rules and turns
+	blocked int64       // due deliveries behind failed ones
+	retries time.Time   // with flow: the first failed attempt of the oldest delivery that retries
 }
 
 // Owed returns the number of deliveries that are not settled.
@@ -91,6 +100,7 @@ func (r *Receiver) add(count store.Count) {
 		r.LastError = cmp.Or(r.LastError, count.LastError)
 		return // it is not owed
 	}
+	r.due = r.Ready
 	r.Oldest = earliest(r.Oldest, count.OwedSince)
 	if count.Status != waybill.Running {
 		r.waits = earliest(r.waits, count.Oldest)

@@ -128,7 +128,7 @@ func NotReplayed(ctx context.Context, st store.Store, receiver string, id int64)
 		}
 	}
 	if declared := st.Info().Registry.Receiver(receiver); declared != nil && declared.Accepts(&waybill.Event{Name: event.Name}) != nil {
-		return fmt.Sprintf("its name is %s, and %s receives %s", event.Name, receiver, declared.Event), nil
+		return fmt.Sprintf("its name is %s, and %s receives %s", event.Name, receiver, names(eventsOf(declared))), nil
 	}
 	return "it was suppressed, or the receiver has no target for it", nil
 }

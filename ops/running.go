@@ -29,6 +29,8 @@ type ReceiverSlots struct {
 	// Pause is why they wait for no slot. Paused receivers are in the list only if they hold
 	// one.
 	Pause *store.Pause `json:"pause,omitempty"`
+	// Limited says why deliveries wait for no slot: for order, a limit or a failed delivery.
+	Limited string `json:"limited,omitempty"`
 }
 
 // Run is a delivery that a worker runs.
@@ -54,6 +56,9 @@ func Running(ctx context.Context, st store.Store) (*Slots, error) {
 		return nil, err
 	}
 	now.addReceivers(counts)
+	if err := now.readWaits(ctx, st); err != nil {
+		return nil, err
+	}
 	slots := &Slots{At: now.At, Receivers: []ReceiverSlots{}, Runs: []Run{}}
 	slots.Slots, _ = now.slots("")
 	for _, delivery := range running {
@@ -61,12 +66,12 @@ func Running(ctx context.Context, st store.Store) (*Slots, error) {
 	}
 	slices.SortStableFunc(slots.Runs, func(a, b Run) int { return a.TakenAt.Compare(b.TakenAt) })
 	for _, receiver := range now.Receivers {
-		if receiver.Running+receiver.Ready == 0 {
+		if receiver.Running+receiver.due == 0 {
 			continue
 		}
-		held := ReceiverSlots{Receiver: receiver.Key, Pause: now.pauseOf(receiver.Key)}
-		if receiver.Ready > 0 {
-			held.Waiting, held.WaitingSince = receiver.Ready, receiver.waits
+		held := ReceiverSlots{Receiver: receiver.Key, Pause: now.pauseOf(receiver.Key), Limited: receiver.withoutSlots()}
+		if receiver.due > 0 {
+			held.Waiting, held.WaitingSince = receiver.due, cmp.Or(receiver.waits, receiver.Oldest)
 		}
 		for _, run := range slots.Runs {
 			if run.Receiver == receiver.Key && !run.Lost {

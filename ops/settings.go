@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"regexp"
@@ -12,26 +13,39 @@ import (
 )
 
 // findShortLeases finds lanes whose messages wait longer in the queue than their lease.
-func (r *Report) findShortLeases() {
-	const few = 20
+func (r *Report) findShortLeases(ctx context.Context, st store.Store) error {
+	begin := r.At.Add(-2 * rateSpan)
 	for _, lane := range r.Lanes {
-		var expired, taken int64
-		for _, receiver := range r.Receivers {
-			if receiver.Lane != lane.Name {
-				continue
-			}
-			for _, tally := range since(receiver.tallies, r.At.Add(-2*rateSpan)) {
-				expired += tally.Expired
-				taken += tally.Expired + tally.Succeeded + tally.Failed + tally.Retried
-			}
+		if _, _, many := r.expiredIn(lane, begin, nil); !many {
+			continue
 		}
-		if expired >= few && expired*10 >= taken {
+		changed, err := r.changedLimits(ctx, st, begin.Add(-time.Duration(lane.QueueLease*float64(time.Second))))
+		if err != nil {
+			return err
+		}
+		if expired, taken, many := r.expiredIn(lane, begin, changed); many {
 			r.add(Problem{Kind: "lease_too_short", Lane: lane.Name, Deliveries: expired, Fix: "bridge size --live --lane " + lane.Name},
 				fmt.Sprintf("%s of %s in the lane %s came after their lease had expired",
 					grouped(expired), counted(taken, "message", "messages"), lane.Name),
 				"they are sent twice, which wastes the time of workers; this measures the lease that the lane needs:")
 		}
 	}
+	return nil
+}
+
+// expiredIn counts the stale messages of a lane since a time, except those of some receivers.
+func (r *Report) expiredIn(lane *Lane, begin time.Time, except map[string]bool) (expired, taken int64, many bool) {
+	const few = 20
+	for _, receiver := range r.Receivers {
+		if receiver.Lane != lane.Name || except[receiver.Key] {
+			continue
+		}
+		for _, tally := range since(receiver.tallies, begin) {
+			expired += tally.Expired
+			taken += tally.Expired + tally.Succeeded + tally.Failed + tally.Retried
+		}
+	}
+	return expired, taken, expired >= few && expired*10 >= taken
 }
 
 // findOldPauses finds pauses that an operator has probably forgotten. Other pauses of

@@ -83,9 +83,17 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	r.addTallies(tallies)
 	r.addLanes()
 	r.addPauses()
+	states, err := r.readFlows(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.addWaits(ctx, st, states); err != nil {
+		return nil, err
+	}
 	if err := r.forecastBacklogs(ctx, st); err != nil {
 		return nil, err
 	}
+	r.forecastLimits()
 	askQueues(ctx, st.Info(), queue, r.Lanes)
 	if err := r.findProblems(ctx, st); err != nil {
 		return nil, err
@@ -204,6 +212,9 @@ func (r *Report) conclude() {
 			receiver.Ready = 0
 		}
 		receiver.State = r.stateOf(receiver)
+		if r.unserved(receiver, "relay") != "" || receiver.problem == "old_relay" || receiver.problem == "queue_down" {
+			receiver.endWait()
+		}
 		if receiver.State != "" || r.unserved(receiver, "worker") != "" || r.lostFromQueue(receiver, restart) {
 			receiver.DoneIn = 0
 		}

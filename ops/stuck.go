@@ -45,6 +45,7 @@ func (r *Report) findStuck(ctx context.Context, st store.Store) error {
 func (r *Report) whyStuck(ctx context.Context, st store.Store, receiver *Receiver) (waybill.Status, string, error) {
 	isOld := func(at time.Time) bool { return !at.IsZero() && r.At.Sub(at) >= persistent }
 	pending, queued := isOld(receiver.pendingSince), isOld(receiver.queuedSince)
+	inQueue := receiver.flow == nil // otherwise an old delivery can be new in the queue
 	if pending && receiver.Retrying > 0 && strings.HasPrefix(receiver.LastError, store.NotRun) {
 		return waybill.Pending, Brief(receiver.LastError), nil
 	}
@@ -59,9 +60,11 @@ func (r *Report) whyStuck(ctx context.Context, st store.Store, receiver *Receive
 				return status, cause, nil
 			}
 			runs = runs || r.holdsSlot(row)
+			inQueue = inQueue || status == waybill.Queued && r.queuedFor(row, receiver.Lane) >= grace
 		}
 	}
 	pending = pending && receiver.Retrying == 0 // findRefusals reports those in a backoff
+	pending, queued = pending && !receiver.isLimited() && (inQueue || receiver.queued == 0), queued && inQueue
 	if slots, busy := r.slots(receiver.Lane); !pending && !queued || slots > 0 && (busy >= slots || !r.hasWorked(receiver.Lane, restart)) {
 		return "", "", nil
 	}
@@ -78,6 +81,15 @@ func (r *Report) whyStuck(ctx context.Context, st store.Store, receiver *Receive
 		return waybill.Pending, "no relay claims them: their rows are locked, or the database or the queue refuses them", nil
 	}
 	return waybill.Pending, "they are released again and again: the queue rejects their messages, or workers cannot run them", nil
+}
+
+// queuedFor returns how long ago a relay has claimed a queued row.
+func (r *Report) queuedFor(row store.Delivery, name string) time.Duration {
+	lane := r.lane(name)
+	if lane == nil {
+		return 0
+	}
+	return r.At.Sub(row.LeaseEndsAt) + time.Duration(lane.QueueLease*float64(time.Second))
 }
 
 // causeOn returns the cause that a claimed row shows, or "".
@@ -106,10 +118,12 @@ func (r *Report) holdsSlot(row store.Delivery) bool {
 
 // backlogMoves reports whether the receiver's lane works, and not on much newer deliveries.
 func (r *Report) backlogMoves(ctx context.Context, st store.Store, receiver *Receiver, runs bool) (bool, error) {
-	ended := func(t store.Tally) bool { return t.Succeeded+t.Failed+t.Retried > 0 }
+	if receiver.flow != nil && (runs || r.endedAttempts(receiver)) { // new keys pass the backlog of others
+		return true, nil
+	}
 	var active []string // the last attempt of others can be far back in the history
 	for _, other := range r.Receivers {
-		if other.Lane == receiver.Lane && (other == receiver || !runs) && slices.ContainsFunc(since(other.tallies, r.At.Add(-grace)), ended) {
+		if other.Lane == receiver.Lane && (other == receiver || !runs) && r.endedAttempts(other) {
 			active = append(active, other.Key)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/heartbeat"
 	"github.com/waybill-go/waybill/store"
 )
@@ -26,8 +27,10 @@ const fewAttempts = 5
 func (s streak) isDown() bool { return s.succeeded == 0 && s.failed >= fewAttempts }
 
 // failsForOne reports whether only one delivery fails. The cause can be its payload, and not the
-// destination.
-func (r *Receiver) failsForOne(s streak) bool { return s.gaveUp == 0 && r.Waiting+r.Retrying == 1 }
+// destination. In the order of a key, others can wait behind it.
+func (r *Receiver) failsForOne(s streak) bool {
+	return s.gaveUp == 0 && (r.Waiting+r.Retrying == 1 || r.Retrying == 1 && r.isLimited() && r.Waits.Reason == string(flow.Order))
+}
 
 // streak reads the minutes after the last one in which most attempts succeeded.
 func (r *Receiver) streak(now time.Time) (s streak) {
@@ -95,14 +98,14 @@ func retryNow(receiver *Receiver) string {
 // findRefusals finds receivers that refuse single deliveries again and again. Others arrive.
 func (r *Report) findRefusals() {
 	for _, receiver := range r.affected("failing", func(receiver *Receiver) bool {
-		return receiver.Retrying > 0 && r.owes(receiver, persistent)
+		return r.retriesFor(receiver, persistent)
 	}) {
 		r.add(Problem{
-			Kind: "failing", Receiver: receiver.Key, Lane: receiver.Lane, Since: receiver.Oldest, Deliveries: receiver.Retrying,
+			Kind: "failing", Receiver: receiver.Key, Lane: receiver.Lane, Since: receiver.retriesSince(), Deliveries: receiver.Retrying,
 			Fix: retryNow(receiver), RetryNow: true,
 		},
 			fmt.Sprintf("%s to %s keep failing, the oldest since %s",
-				counted(receiver.Retrying, "delivery", "deliveries"), receiver.Key, r.clock(receiver.Oldest)),
+				counted(receiver.Retrying, "delivery", "deliveries"), receiver.Key, r.clock(receiver.retriesSince())),
 			Brief(receiver.LastError),
 			fmt.Sprintf("see `bridge list --status pending --receiver %s`; when the cause is removed, send them at once:", argument(receiver.Key)))
 	}
@@ -134,7 +137,7 @@ const longRun = 5 * time.Second
 func (r *Report) isSlow(receiver *Receiver) bool {
 	slots, busy := r.slots(receiver.Lane)
 	held := min(receiver.Running, int64(busy)) // runs of a killed worker hold no slot
-	return r.waitsFor(receiver, grace) && !r.willBeDone(receiver) && held*2 >= int64(slots) &&
+	return r.waitsFor(receiver, grace) && !r.willBeDone(receiver) && !receiver.isLimited() && held*2 >= int64(slots) &&
 		(r.hasLongRun(receiver) || r.timesOut(receiver, held))
 }
 
@@ -158,18 +161,24 @@ func (r *Report) willBeDone(receiver *Receiver) bool {
 // time, but the deferred deliveries can wait longer than the pause.
 func (r *Report) findThrottled() {
 	for _, receiver := range r.affected("throttled", func(receiver *Receiver) bool {
-		deferred := receiver.Retrying > 0 && strings.Contains(receiver.LastError, "deferred for ") // by waybill.Defer
-		return (deferred || r.pausedBy(receiver, store.Throttled)) && r.owes(receiver, late)
+		deferred := r.retriesFor(receiver, late) && strings.Contains(receiver.LastError, "deferred for ") // by waybill.Defer
+		postponed := receiver.isLimited() && receiver.Waits.Reason == string(flow.Deferred) && r.waitsFor(receiver, late)
+		return deferred || postponed || r.pausedBy(receiver, store.Throttled) && r.owes(receiver, late)
 	}) {
 		what, reason, fix := receiver.Key+" is throttled by its destination", receiver.LastError, retryNow(receiver)
+		next, retries := "nothing is lost; to try again now:", true
 		if pause := receiver.Pause; pause != nil {
 			what += ", so it is paused until " + r.clock(pause.Until)
 			reason = pause.Reason
 			fix = "bridge resume --receiver " + argument(receiver.Key) + " && " + fix
+		} else if receiver.flow != nil && receiver.flow.Keys[flow.Deferred] > 0 {
+			what += ", for " + counted(receiver.flow.Keys[flow.Deferred], "key", "keys")
+			next, retries = "nothing is lost: a key tries again within 15 minutes, and other keys go on; this lists the deliveries:", false
+			fix = "bridge list --status pending --receiver " + argument(receiver.Key) // a retry does not end the wait of a key
 		}
 		since, deliveries, wait := r.waitSinceDue(receiver)
-		r.add(Problem{Kind: "throttled", Receiver: receiver.Key, Lane: receiver.Lane, Since: since, Deliveries: deliveries, Fix: fix, RetryNow: true},
-			what+": "+wait, Brief(reason), "nothing is lost; to try again now:")
+		r.add(Problem{Kind: "throttled", Receiver: receiver.Key, Lane: receiver.Lane, Since: since, Deliveries: deliveries, Fix: fix, RetryNow: retries},
+			what+": "+wait, Brief(reason), next)
 	}
 }
 
@@ -178,7 +187,7 @@ func (r *Report) findThrottled() {
 func (r *Report) findLate() {
 	byLane := map[string][]*Receiver{}
 	for _, receiver := range r.affected("late", func(receiver *Receiver) bool {
-		return r.waitsFor(receiver, late) && !r.willBeDone(receiver) && r.hasWorked(receiver.Lane, grace)
+		return r.waitsFor(receiver, late) && !r.willBeDone(receiver) && !receiver.isLimited() && r.hasWorked(receiver.Lane, grace)
 	}) {
 		byLane[receiver.Lane] = append(byLane[receiver.Lane], receiver)
 	}
@@ -211,7 +220,8 @@ func (r *Report) addLate(lane string, receivers []*Receiver) {
 	}
 	slots, busy := r.slots(lane)
 	next, fix := "this shows who holds them:", "bridge running"
-	if busy >= slots && !slices.ContainsFunc(receivers, r.hasLongRun) {
+	hasShare := func(receiver *Receiver) bool { return receiver.flow != nil && receiver.flow.Keys[flow.Share] > 0 } // it leaves slots free
+	if (busy >= slots || slices.ContainsFunc(receivers, hasShare)) && !slices.ContainsFunc(receivers, r.hasLongRun) {
 		next, fix = "all runs are short, so another worker helps, unless the destination is at its limit:", "bridge worker --lane "+lane
 	}
 	since, deliveries, wait := r.wait(receivers)
@@ -263,7 +273,7 @@ func (r *Report) slots(lane string) (slots, busy int) {
 // findFailed finds deliveries that an operator has to retry or cancel.
 func (r *Report) findFailed() {
 	for _, receiver := range r.Receivers {
-		if receiver.Failed == 0 || r.At.Sub(receiver.failedAt) > recently || receiver.problem == "failing" {
+		if receiver.Failed == 0 || r.At.Sub(receiver.failedAt) > recently || receiver.problem == "failing" || receiver.onlyBlocks() {
 			continue
 		}
 		r.add(Problem{

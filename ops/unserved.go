@@ -59,7 +59,8 @@ func (r *Report) findUnserved() {
 	for _, outbox := range []bool{false, true} { // they have different remedies
 		for _, kind := range kinds {
 			r.addNoProcess(kind, r.affected("no_"+kind, func(receiver *Receiver) bool {
-				return heartbeat.OfOutbox(receiver.Key) == outbox && r.waitsFor(receiver, restart) && r.unserved(receiver, kind) == "no_"+kind
+				return heartbeat.OfOutbox(receiver.Key) == outbox && r.waitsFor(receiver, restart) && r.unserved(receiver, kind) == "no_"+kind &&
+					(kind == "relay" || !receiver.isLimited() || receiver.queued+receiver.Running > 0)
 			}))
 		}
 		for _, kind := range kinds {

@@ -1,0 +1,158 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/limit"
+	"github.com/waybill-go/waybill/store"
+)
+
+// LimitRequest changes one limit of a receiver. It keeps the values that are nil, except that a
+// new rate without a burst gets the default one.
+type LimitRequest struct {
+	Receiver string `json:"receiver"`
+	PerKey   bool   `json:"per_key,omitempty"` // limit each key, and not all deliveries together
+	Target   string `json:"target,omitempty"`  // limit only this key
+	LimitValues
+	Reset bool `json:"reset,omitempty"` // delete the operators' values, so that the declared ones apply
+}
+
+// LimitChange is the result of SetLimit.
+type LimitChange struct {
+	Changed  bool     // false for a reset without anything to delete
+	Text     string   // the limit after the change
+	Warnings []string // why it may have no effect
+}
+
+// SetLimit changes a limit for all processes, which apply it within 2 seconds. The values replace
+// the declared ones until they are reset, also after a deployment. The receiver needs no Flow.
+func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action Action) (change LimitChange, err error) {
+	defer func() {
+		if err != nil {
+			change, err = LimitChange{}, fmt.Errorf("limit: %w", err)
+		}
+	}()
+	setting, err := request.setting()
+	if err != nil {
+		return change, err
+	}
+	now, states, err := readLimits(ctx, st, request.Receiver)
+	if err != nil {
+		return change, err
+	}
+	request.Receiver = now.renames.current(request.Receiver)
+	state := states[request.Receiver]
+	after := limitAfter(state, setting)
+	change.Text = fmt.Sprintf("the limit for %s of %s is %s", after.Subject(), after.Receiver, after.InForce)
+	if after.InForce.Concurrency == 0 && after.InForce.Rate == 0 {
+		change.Text = fmt.Sprintf("there is no limit for %s of %s", after.Subject(), after.Receiver)
+	}
+	if request.Reset && after.Set == nil {
+		change.Text = "nothing is reset, because no operator has set a value: " + change.Text
+		return change, nil
+	}
+	if !request.Reset {
+		if err := now.checkLimit(request, after); err != nil {
+			return change, err
+		}
+		if change.Warnings, err = now.limitWarnings(ctx, st, state, after); err != nil {
+			return change, err
+		}
+	}
+	change.Changed, setting.By = true, store.CleanText(action.By)
+	return change, action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
+		flows := flow.Of(in)
+		if flows == nil {
+			return nil, errors.New("this store has no limits: use PostgreSQL or SQLite")
+		}
+		for _, setting.Receiver = range now.renames.keys(request.Receiver) {
+			if err := flows.SetLimit(ctx, setting); err != nil {
+				return nil, err
+			}
+		}
+		return &recorded{Action: "limit", Filter: request}, nil
+	})
+}
+
+func (r LimitRequest) setting() (flow.Setting, error) {
+	setting := flow.Setting{Scope: flow.Receiver, Target: r.Target, Concurrency: r.Concurrency, Rate: r.Rate, Burst: r.Burst, Reset: r.Reset}
+	switch given := r.LimitValues != (LimitValues{}); {
+	case r.Receiver == "":
+		return setting, errors.New("the receiver is missing: name one")
+	case r.PerKey && r.Target != "":
+		return setting, errors.New("a limit is for each key or for one target: remove one")
+	case r.Reset && given:
+		return setting, errors.New("a reset takes no values: remove one")
+	case !r.Reset && !given:
+		return setting, errors.New("there is nothing to change: give a rate, a burst or a concurrency")
+	case r.PerKey:
+		setting.Scope = flow.EachKey
+	case r.Target != "":
+		setting.Scope = flow.OneKey
+	}
+	return setting, nil
+}
+
+// limitAfter changes only the limit in force.
+func limitAfter(state *flow.State, setting flow.Setting) LimitState {
+	s := limitOf(state, setting.Scope, setting.Target)
+	switch {
+	case !setting.Reset:
+		s.InForce = Limit(setting.Over(limit.Limit(s.InForce)))
+	case setting.Scope == flow.OneKey:
+		s.InForce = Limit(state.Rules.PerKey)
+	default:
+		s.InForce = s.Declared
+	}
+	return s
+}
+
+// checkLimit refuses values that can never have an effect.
+func (r *Report) checkLimit(request LimitRequest, after LimitState) error {
+	switch declared := r.registry.Receiver(request.Receiver); {
+	case after.Scope != string(flow.Receiver) && declared != nil && declared.Targets == nil:
+		return fmt.Errorf("the deliveries of %s have no keys: limit all of them together, or declare a key", request.Receiver)
+	case request.Burst != nil && *request.Burst > 0 && after.InForce.Rate == 0:
+		return errors.New("a burst needs a rate: give both")
+	case after.Ordered && request.Concurrency != nil && *request.Concurrency > 1:
+		return fmt.Errorf("%s is ordered, so a key runs one delivery at a time: remove the concurrency of %d", request.Receiver, *request.Concurrency)
+	}
+	return limit.Limit(after.InForce).Check()
+}
+
+func (r *Report) limitWarnings(ctx context.Context, st store.Store, state *flow.State, after LimitState) (warnings []string, err error) {
+	if old := r.oldRelays(r.laneOf(state.Receiver)); len(old) > 0 {
+		warnings = append(warnings, "relays of an older release ignore limits: upgrade "+names(old))
+	}
+	if after.Scope == string(flow.Receiver) {
+		return warnings, nil
+	}
+	own, whole := after.InForce, state.Rules.Limit
+	if whole.Rate > 0 && own.Rate > whole.Rate || whole.Concurrency > 0 && own.Concurrency > whole.Concurrency {
+		warnings = append(warnings, fmt.Sprintf("the limit for all deliveries is lower: %s", Limit(whole)))
+	}
+	switch {
+	case after.Target != "": // only among the owed ones, because a search of the history can take long
+		for _, status := range []waybill.Status{waybill.Running, waybill.Queued, waybill.Pending} {
+			found, err := st.Deliveries(ctx, store.Filter{Receiver: state.Receiver, Target: after.Target, Status: status, Limit: 1})
+			if err != nil || len(found) > 0 {
+				return warnings, err
+			}
+		}
+		warnings = append(warnings, fmt.Sprintf("no delivery of %s waits or runs now: check its spelling", after.Subject()))
+	case !state.Rules.Keyed && r.registry.Receiver(state.Receiver) == nil:
+		newest, err := st.Deliveries(ctx, store.Filter{Receiver: state.Receiver})
+		if err != nil {
+			return nil, err
+		}
+		if len(newest) > 0 && !slices.ContainsFunc(newest, func(d store.Delivery) bool { return d.Target != "" }) {
+			warnings = append(warnings, "the newest deliveries have no keys: limit all of them together, or declare a key")
+		}
+	}
+	return warnings, nil
+}

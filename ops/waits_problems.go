@@ -1,0 +1,175 @@
+package ops
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/secrets"
+	"github.com/waybill-go/waybill/store"
+)
+
+// oldRelays returns the names of the lane's running relays that ignore order and limits.
+func (r *Report) oldRelays(lane string) (old []string) {
+	for _, process := range r.Processes {
+		if process.Queue != nil && !process.Queue.Flow && slices.Contains(process.Lanes, lane) {
+			old = append(old, ProcessName(process.ID))
+		}
+	}
+	return old
+}
+
+// findOldRelays finds lanes with rules or turns, and with a relay of an older release.
+func (r *Report) findOldRelays() {
+	for _, lane := range r.Lanes {
+		old := r.oldRelays(lane.Name)
+		receivers := slices.DeleteFunc(slices.Clone(r.Receivers), func(receiver *Receiver) bool {
+			return receiver.Lane != lane.Name || receiver.flow == nil
+		})
+		if len(old) == 0 || len(receivers) == 0 {
+			continue
+		}
+		keys, effect := keysOf(receivers), "it can exceed their limits, and never claims deliveries that wait for their turn"
+		since, deliveries, wait := r.wait(receivers)
+		if len(old) == lane.Relays {
+			r.affected("old_relay", func(receiver *Receiver) bool { return slices.Contains(receivers, receiver) })
+			effect = "no other relay runs, and " + effect + ": " + wait
+		}
+		r.add(Problem{Kind: "old_relay", Receiver: single(keys), Lane: lane.Name, Since: since, Deliveries: deliveries, Fix: "bridge processes"},
+			fmt.Sprintf("a relay of an older release ignores the order and the limits of %s: %s", names(keys), names(old)),
+			effect, "upgrade it; this lists the versions:")
+	}
+}
+
+// findBlocked finds ordered keys that wait for an operator. Like findFailed, it leaves the
+// receiver to the other rules, because its other keys go on.
+func (r *Report) findBlocked(ctx context.Context, st store.Store) error {
+	for _, receiver := range r.Receivers {
+		if !receiver.isBlocked() {
+			continue
+		}
+		w := receiver.Waits
+		key := w.BlockedKeys[max(0, slices.IndexFunc(w.BlockedKeys, func(key BlockedKey) bool { return key.Behind > 0 }))]
+		failed, err := st.Deliveries(ctx, store.Filter{IDs: []int64{key.Delivery}})
+		if err != nil {
+			return err
+		}
+		p := Problem{Kind: "blocked", Receiver: receiver.Key, Lane: receiver.Lane, Since: key.Since, Deliveries: w.Blocked}
+		what, which := receiver.Key+": "+blockedText(key.Target, key.Delivery, key.Behind), fmt.Sprint(key.Delivery)
+		next := "skip it with `bridge cancel --status failed %s`, or remove the cause and run it again:"
+		if others := receiver.flow.Keys[flow.Failed] - 1; others > 0 {
+			what += fmt.Sprintf("; %s blocked, and %s in all", counted(others, "more key is", "more keys are"), counted(w.Blocked, "waits", "wait"))
+			which = "--receiver " + argument(receiver.Key)
+			next = "skip the failed deliveries with `bridge cancel --status failed %s`, or remove the cause and run them again:"
+		} else {
+			p.Delivery = key.Delivery
+		}
+		p.Fix = "bridge retry " + which
+		r.add(p, what, Brief(append(failed, store.Delivery{})[0].LastError), fmt.Sprintf(next, which))
+	}
+	return nil
+}
+
+func (r *Receiver) isBlocked() bool { return r.Waits != nil && r.Waits.Blocked > 0 }
+
+// onlyBlocks reports whether the problem blocked names all failed deliveries.
+func (r *Receiver) onlyBlocks() bool { return r.isBlocked() && r.Failed <= r.flow.Keys[flow.Failed] }
+
+func blockedText(target string, delivery, behind int64) string {
+	return fmt.Sprintf("%s is blocked by delivery %d, which failed; %s behind it", keyName(target), delivery, counted(behind, "waits", "wait"))
+}
+
+// findLimited finds backlogs that grow because of a limit. One that shrinks is the purpose of the limit.
+func (r *Report) findLimited() {
+	for _, receiver := range r.affected("limited", func(receiver *Receiver) bool {
+		return receiver.isLimited() && r.waitsFor(receiver, late) && receiver.State == "grows" && !receiver.isBlocked()
+	}) {
+		next, fix := "more workers do not help; this shows the limits, and its flags change them:", limitCommand(receiver.Key)
+		if reason := flow.Reason(receiver.Waits.Reason); reason == flow.Order || reason == flow.Deferred {
+			next, fix = "more workers do not help, but shorter runs or more keys do; this shows the runs:", "bridge running"
+		}
+		rates := ""
+		if receiver.InPerMinute != nil {
+			rates = fmt.Sprintf("%.0f come in and %.0f are done each minute", *receiver.InPerMinute, receiver.DonePerMinute)
+		}
+		r.add(Problem{Kind: "limited", Receiver: receiver.Key, Lane: receiver.Lane, Since: receiver.waits, Deliveries: receiver.Waits.Limited, Fix: fix},
+			fmt.Sprintf("the backlog of %s grows: %s", receiver.Key, receiver.Waits.Text), rates, next)
+	}
+}
+
+// readRetries finds since when deliveries fail. With order or limits their due time does not say
+// that, because a delivery can wait for hours before its first attempt.
+func (r *Report) readRetries(ctx context.Context, st store.Store) error {
+	for _, receiver := range r.Receivers {
+		if receiver.flow == nil || receiver.Retrying == 0 || !r.owes(receiver, late) {
+			continue
+		}
+		known, _, _ := strings.Cut(receiver.LastError, secrets.Hidden)
+		rows, err := st.Deliveries(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Pending, Error: strings.TrimSpace(known), Limit: claimedRead})
+		if err != nil {
+			return err
+		}
+		if rows = slices.DeleteFunc(rows, func(row store.Delivery) bool { return row.LastError == "" }); len(rows) == 0 {
+			continue
+		}
+		attempts, err := st.History(ctx, store.HistoryFilter{Delivery: rows[len(rows)-1].ID, Limit: claimedRead})
+		if err != nil {
+			return err
+		}
+		for _, attempt := range attempts { // newest first
+			if waybill.Status(attempt.Outcome).Settled() {
+				break
+			}
+			receiver.retries = attempt.EndedAt
+		}
+	}
+	return nil
+}
+
+// retriesSince returns since when the oldest delivery with a failed attempt counts as failing.
+func (r *Receiver) retriesSince() time.Time {
+	if r.flow != nil {
+		return r.retries
+	}
+	return r.Oldest
+}
+
+// retriesFor is owes for the deliveries that wait for another attempt.
+func (r *Report) retriesFor(receiver *Receiver, length time.Duration) bool {
+	since := receiver.retriesSince()
+	return receiver.Retrying > 0 && !since.IsZero() && r.At.Sub(since) >= length && !r.pausedBy(receiver, "")
+}
+
+// changedLimits returns the receivers whose rules may have changed since a time. A change releases
+// the queued deliveries, so workers then get stale messages although the lease is long enough.
+func (r *Report) changedLimits(ctx context.Context, st store.Store, since time.Time) (map[string]bool, error) {
+	changed := map[string]bool{}
+	for _, receiver := range r.Receivers {
+		changed[receiver.Key] = receiver.Flow != nil && slices.ContainsFunc(r.Processes, func(p Process) bool {
+			return p.Kind == "relay" && slices.Contains(p.Lanes, receiver.Lane) && p.StartedAt.After(since) // it writes the declared rules
+		})
+	}
+	// The records also have the resets, which leave no setting.
+	after, err := idBefore(ctx, st, since)
+	if err != nil {
+		return nil, err
+	}
+	events, err := st.Events(ctx, store.EventFilter{Name: actionEvent, After: after, Limit: -1})
+	for _, event := range events {
+		var record struct {
+			Action string
+			Filter struct{ Receiver string }
+		}
+		if json.Unmarshal(event.Payload, &record) == nil && record.Action == "limit" {
+			for _, key := range r.renames.keys(record.Filter.Receiver) {
+				changed[key] = true
+			}
+		}
+	}
+	return changed, err
+}
