@@ -6,6 +6,7 @@
 //	schedules                                     show their last and next times
 //	errors, list, show                            explain deliveries
 //	retry, replay, cancel, pause, resume, prune   change them
+//	limit                                         show and change rates and concurrencies
 //	fire, health, size, simulate, demo, version   for tests and planning
 //
 // An application gets them with its own receivers:
@@ -95,7 +96,7 @@ func newApp(name string, reg *waybill.Registry, own ...Command) *app {
 	a.root.AddCommand(
 		a.migrateCommand(), a.runCommand(), a.relayCommand(), a.workerCommand(),
 		a.statusCommand(), a.processesCommand(), a.receiversCommand(), a.lanesCommand(), a.pauseCommand(), a.resumeCommand(),
-		a.listCommand(), a.showCommand(), a.errorsCommand(), a.runningCommand(), a.schedulesCommand(),
+		a.listCommand(), a.showCommand(), a.errorsCommand(), a.runningCommand(), a.schedulesCommand(), a.limitCommand(),
 		a.retryCommand(), a.replayCommand(), a.cancelCommand(), a.pruneCommand(),
 		a.fireCommand(), a.sizeCommand(), a.simulateCommand(), a.uiCommand(), a.demoCommand(), healthCommand(), versionCommand(),
 	)

@@ -127,6 +127,7 @@ func TestCompatibleJSON(t *testing.T) {
 		{"lanes", "", []ops.Lane{}},
 		{"processes", "", []ops.Process{}},
 		{"receivers", "", []ops.Declaration{}},
+		{"limit", "waits --rate 20/s", []ops.LimitState{}},
 		{"list", "", []store.Delivery{}},
 		{"errors", "", []ops.Cause{}},
 		{"running", "", ops.Slots{}},

@@ -132,7 +132,7 @@ func (a *app) runningCommand() *cobra.Command {
 		Long: `Show which receivers hold the workers' slots, longest runs first.
 
 WAITING counts the deliveries that are due. Paused receivers are left out unless they hold a
-slot.`,
+slot. The last column says if deliveries wait for order or limits, and not for a slot.`,
 		Example: "  bridge running",
 	}, func(cmd *cobra.Command, st store.Store) error {
 		slots, err := ops.Running(cmd.Context(), st)
@@ -154,7 +154,7 @@ func printSlots(out io.Writer, slots *ops.Slots) {
 		table := newTable(1, "RECEIVER", "RUNNING", "LONGEST", "WAITING", "OLDEST", "")
 		table.lastLeft = true
 		for _, r := range slots.Receivers {
-			note := ""
+			note := r.Limited
 			if r.Pause != nil {
 				note = "paused by " + r.Pause.By + ": " + ops.Brief(r.Pause.Reason)
 				if r.Pause.Cause != "" {

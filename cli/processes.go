@@ -144,6 +144,8 @@ func (a *app) receiversCommand() *cobra.Command {
 ATTEMPTS is how many runs may fail, and the time between the first and the last of them.
 Up to a fifth of that time is added at random.
 
+A second table has the declared order and limits. "bridge limit" shows those in force.
+
 Without a file of receivers, the command lists those of the running relays and workers, with
 their lanes.
 
@@ -188,9 +190,14 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 		if d.AttemptsSpan > 0 {
 			attempts += " in " + daysAndHours(d.AttemptsSpan)
 		}
-		table.add(d.Receiver, d.Event, d.Lane, span(d.Lease), span(d.Timeout), attempts)
+		events := d.Event
+		if d.Events != nil {
+			events = strings.Join(*d.Events, ", ")
+		}
+		table.add(d.Receiver, events, d.Lane, span(d.Lease), span(d.Timeout), attempts)
 	}
 	table.print(out)
+	printFlows(out, declarations)
 }
 
 func printReported(out io.Writer, reported []ops.Declaration) {
@@ -199,6 +206,7 @@ func printReported(out io.Writer, reported []ops.Declaration) {
 		table.add(d.Receiver, cmp.Or(d.Lane, "-"))
 	}
 	table.print(out)
+	printFlows(out, reported)
 }
 
 // daysAndHours formats seconds like 1d15h. Below a day it keeps minutes and seconds.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/declare"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/limit"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -22,20 +24,30 @@ type troubled struct {
 	pauses    []store.Pause
 	routes    []store.Route
 	database  store.Database
+
+	flows   []flow.State
+	others  []store.Count
+	samples []store.Tally
 }
 
-func (s *troubled) Now(context.Context) (time.Time, error)             { return s.now, nil }
-func (s *troubled) Counts(context.Context) ([]store.Count, error)      { return []store.Count{s.count}, nil }
+func (s *troubled) Now(context.Context) (time.Time, error) { return s.now, nil }
+func (s *troubled) Counts(context.Context) ([]store.Count, error) {
+	return append(s.others, s.count), nil
+}
 func (s *troubled) Processes(context.Context) ([]store.Process, error) { return s.processes, nil }
 func (s *troubled) Pauses(context.Context) ([]store.Pause, error)      { return s.pauses, nil }
 func (s *troubled) Database(context.Context) (store.Database, error)   { return s.database, nil }
+
+func (s *troubled) Flows(context.Context) ([]flow.State, error)             { return s.flows, nil }
+func (s *troubled) Wait(context.Context, string, string) (flow.Wait, error) { return flow.Wait{}, nil }
+func (s *troubled) SetLimit(context.Context, flow.Setting) error            { return nil }
 
 func (s *troubled) Routes(context.Context, time.Time, int) ([]store.Route, error) {
 	return s.routes, nil
 }
 
 func (s *troubled) Tallies(context.Context, time.Time) ([]store.Tally, error) {
-	return []store.Tally{s.tally}, nil
+	return append(s.samples, s.tally), nil
 }
 
 func (s *troubled) TallyHour(context.Context, time.Time) ([]store.Tally, error) {
@@ -80,6 +92,16 @@ func TestRecommendedCommands(t *testing.T) {
 		{"late", "running", func(s *troubled) { s.count.OwedSince = now.Add(-6 * time.Minute) }},
 		{"late", "worker", func(s *troubled) { s.processes[1].Running = 4 }},
 		{"late", "status", func(s *troubled) { s.count.Status = waybill.Queued }},
+		{"old_relay", "processes", func(s *troubled) { s.flows = []flow.State{{Receiver: key, Rules: flow.Rules{Keyed: true}}} }},
+		{"blocked", "retry", func(s *troubled) {
+			s.others = []store.Count{{Receiver: key, Status: waybill.Failed, Rows: 2}}
+			s.flows = []flow.State{{Receiver: key, Keys: map[flow.Reason]int64{flow.Failed: 2}, Blocked: make([]flow.Blocked, 2), BlockedRows: 5}}
+		}},
+		{"limited", "limit", func(s *troubled) {
+			s.processes[0].Queue.Flow, s.count.Retrying, s.tally.Succeeded = true, 5, 1
+			s.samples = []store.Tally{{Minute: s.tally.Minute}, {Minute: now}}
+			s.flows = []flow.State{{Receiver: key, Rules: flow.Rules{Limit: limit.Limit{Rate: 1}}, Wait: flow.Wait{Reason: flow.Rate, Until: now}}}
+		}},
 		{"fallback", "status", func(s *troubled) { s.processes[0].Queue.Fallback = "no answer" }},
 		{"failed", "retry", func(s *troubled) { s.count.Status, s.count.Newest = waybill.Failed, now }},
 		{"missed", "replay", func(s *troubled) { s.routes = []store.Route{{Event: "a", RecordedAt: now}} }},

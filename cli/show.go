@@ -48,8 +48,8 @@ customer. It prints the newest 20 events that match. No payload is printed witho
 --show-payload, because payloads can be confidential.
 
 The table about a delivery also says who retried or cancelled it, when and why. All that
-operators did is in events: search for action=retry, or for replay, cancel, prune, pause
-or resume.`,
+operators did is in events: search for action=retry, or for replay, cancel, prune, pause,
+resume or limit.`,
 		Example: `  bridge show delivery 18012
   bridge show event 4711 --show-payload
   bridge show 1f0c2a4e-7e1d-4b0e-9d5a-2f5f8f6f4a01
@@ -141,7 +141,7 @@ func (a *app) showFound(cmd *cobra.Command, f showFlags) error {
 }
 
 func (a *app) printDelivery(out io.Writer, d *ops.DeliveryDetails) {
-	fmt.Fprintln(out, printable(d.Text))
+	fmt.Fprintln(out, printable(a.named(d.Text)))
 	a.printFix(out, d.Fix)
 	event := "(deleted)"
 	if d.Event != "" {
@@ -240,7 +240,7 @@ func (a *app) printEvent(out io.Writer, e *ops.EventDetails) {
 	}
 	fmt.Fprintln(out)
 	for _, d := range e.Deliveries {
-		fmt.Fprintf(out, "delivery %d: %s\n", d.ID, printable(d.Text))
+		fmt.Fprintf(out, "delivery %d: %s\n", d.ID, printable(a.named(d.Text)))
 	}
 }
 

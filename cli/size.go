@@ -98,6 +98,9 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 	}
 	report, err := advice.New(f.load, live)
 	if err != nil {
+		if live != nil && live.Limits != "" { // they can be the reason for too few runs
+			a.report(cmd.ErrOrStderr(), live.Limits)
+		}
 		return f.noAnswer(cmd, err)
 	}
 	if f.table {
@@ -203,7 +206,7 @@ func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) (*advice
 		}
 	}
 	observed.LowerBound = observed.LowerBound && f.load.Samples > 0
-	return &advice.Lane{Lane: f.lane, Observed: observed}, nil
+	return &advice.Lane{Lane: f.lane, Observed: observed, Limits: running.Limits, AtLimit: running.AtLimit}, nil
 }
 
 var count, span, short = advice.Count, advice.Span, advice.Short
@@ -220,7 +223,7 @@ func printAdvice(out io.Writer, r *advice.Report) {
 	if r.Live != nil {
 		fmt.Fprintln(out)
 		for _, line := range r.Live.Lines() {
-			fmt.Fprintln(out, line)
+			fmt.Fprintln(out, printable(line))
 		}
 	}
 	fmt.Fprintf(out, "\nfor %s\n", r.Input())

@@ -134,6 +134,7 @@ func (a *app) printReport(out io.Writer, report *ops.Report) {
 		fmt.Fprintln(out, "     ", printable(a.named(problem.Fix)))
 	}
 	printPauses(out, report)
+	printWaits(out, report)
 	if len(report.Receivers) > 0 {
 		fmt.Fprintln(out)
 		printReceivers(out, report)

@@ -78,7 +78,7 @@ func spellFlag(t *testing.T, name string, flag *pflag.Flag, set func(string) err
 		spell(t, name, spellings.Rates, read)
 	case kind == "duration", is("keep", "older-than", "prune-every", "notify-interval"):
 		spell(t, name, spellings.Durations, read)
-	case strings.Contains(kind, "int"), is("limit", "batch-size", "prune-batch-size"):
+	case strings.Contains(kind, "int"), is("limit", "batch-size", "prune-batch-size", "burst", "concurrency"):
 		spell(t, name, spellings.Counts, read)
 	case is("slowdown"):
 		spell(t, name, spellings.Shares, read, "99%", "99.9 %")

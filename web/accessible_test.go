@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/browser"
 	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -30,7 +32,7 @@ var (
 )
 
 // inDocs are the pages whose screenshots are in docs/operate/dashboard.md. The flag -update writes them.
-var inDocs = []string{"overview", "deliveries", "delivery", "event", "errors", "sizing", "sizing-lane"}
+var inDocs = []string{"overview", "deliveries", "delivery", "event", "errors", "limits", "sizing", "sizing-lane"}
 
 func save(t *testing.T, path string, page *browser.Page) {
 	t.Helper()
@@ -106,11 +108,26 @@ func shop(t *testing.T) *sqlite.Store {
 	return st
 }
 
+// limitedShop returns an outbox with a blocked key, and a backlog that waits for a rate.
+func limitedShop(t *testing.T) *sqlite.Store {
+	t.Helper()
+	b := setup(t)
+	addOrdered(b.store.Info().Registry, "customer 42")
+	b.post("ada", "limit", "receiver=crm.notify&rate=1/h&reason=overload")
+	b.fire(1, payment("false"))
+	b.fire(17, payment("true"))
+	b.fire(5, order)
+	b.work()
+	poll.Until(t, "a blocked key", func() bool { return strings.Contains(b.get("ada", "api/delivery/2").body, "blocked_by") })
+	return b.store
+}
+
 // Every page can be read in the dark, on a phone and without JavaScript, and by a screen reader.
 func TestPagesAreAccessible(t *testing.T) {
 	t.Parallel()
 	busy, empty, broken := shop(t), setup(t).store, setup(t).store
 	sqlitetest.Break(t, broken)
+	limited := limitedShop(t)
 	failed, err := busy.Deliveries(t.Context(), store.Filter{Status: waybill.Failed, Receiver: "search.index"})
 	if err != nil || len(failed) == 0 {
 		t.Fatalf("%d deliveries have failed, %v", len(failed), err)
@@ -144,6 +161,10 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"pause", busy, "pause?receiver=crm.notify"},
 		{"sizing", busy, "sizing"},
 		{"sizing-lane", busy, "sizing/mail"},
+		{"limits", limited, "limits"},
+		{"limit", limited, "limit?receiver=crm.notify&rate=20/s"},
+		{"blocked", limited, ""},
+		{"blocked-delivery", limited, "delivery/2"},
 		{"empty", empty, ""},
 		{"empty-deliveries", empty, "deliveries"},
 		{"empty-errors", empty, "errors"},

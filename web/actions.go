@@ -42,6 +42,12 @@ var actions = map[string]action{
 	}},
 	"pause":  {Operate, pause, "lane? receiver? for?", nil},
 	"resume": {Operate, resume, "lane? receiver?", nil},
+	"limit": {Operate, setLimit, "receiver target per_key rate burst concurrency reset", []option{
+		{"rate", "Rate, as in 20/s or 100/m; none lifts it", false}, {"burst", "Burst: how many runs may start together", false},
+		{"concurrency", "Concurrency: how many may be queued or running; none lifts it", false},
+		{"per_key", "For each key, and not for all deliveries together", true}, {"target", "Only for this key", false},
+		{"reset", "Reset to the declared values", true},
+	}},
 	"prune": {Administer, prune, "keep older_than limit batch_size set", []option{
 		{"keep", "Keep settled events for this long; empty for the configured time, by default 30d", false}, limitOption, {"batch_size", "Rows in each transaction", false},
 	}},

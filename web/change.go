@@ -80,7 +80,7 @@ func (r *request) pageAfter(c Change) redirect {
 	switch back {
 	case "deliveries":
 		next.Set("q", r.search())
-	case "errors":
+	case "errors", "limits":
 	default: // the overview, and never another site
 		back = ""
 	}

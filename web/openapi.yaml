@@ -61,6 +61,11 @@ paths:
       parameters:
         - {name: quiet_for, in: query, description: "only those without a success in this time, as in 26h", schema: {type: string}}
       responses: {"200": {description: The receivers, content: {application/json: {schema: {$ref: "#/components/schemas/web.successes"}}}}}
+  /api/limits:
+    get:
+      summary: The limits in force, the declared ones, and those that operators have set
+      parameters: [{$ref: "#/components/parameters/receiver"}]
+      responses: {"200": {description: The limits, content: {application/json: {schema: {$ref: "#/components/schemas/web.limitList"}}}}}
   /api/sizing:
     get:
       summary: How long messages wait in each lane, compared with its queue lease
@@ -162,6 +167,23 @@ paths:
     post:
       summary: Resume a lane or a receiver
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+  /api/limit:
+    parameters:
+      - {$ref: "#/components/parameters/receiver"}
+      - {name: rate, in: query, description: "as in 20/s or 100/m; none lifts it", schema: {type: string}}
+      - {name: burst, in: query, description: "runs of the rate that may start together; none is the default", schema: {type: string}}
+      - {name: concurrency, in: query, description: "deliveries that may be queued or running; none lifts it", schema: {type: string}}
+      - {name: per_key, in: query, description: "limit each key, and not all deliveries together", schema: {type: boolean}}
+      - {name: target, in: query, description: limit only this key, schema: {type: string}}
+      - {name: reset, in: query, description: "delete what operators have set for the receiver, each key or the target", schema: {type: boolean}}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
+    get:
+      summary: Say what this would change
+      responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+    post:
+      summary: Change a limit of a receiver in all processes
+      responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/prune:
     parameters:
       - {$ref: "#/components/parameters/keep"}
@@ -216,6 +238,9 @@ components:
           type: object
           required: [busy_seconds, drain_is_lower_bound, due, lane, oldest_queue_wait_seconds, queue_wait_p50_seconds, queue_wait_p99_seconds, queued, quiet_seconds, run_p99_seconds, runs]
           properties:
+              at_limit:
+                  description: the lane has no other backlog, so more workers do not help
+                  type: boolean
               busy_seconds:
                   description: in which the queue was never empty
                   type: number
@@ -225,6 +250,9 @@ components:
               due:
                   type: integer
               lane:
+                  type: string
+              limits:
+                  description: a line for each receiver with deliveries that wait for order or limits
                   type: string
               oldest_queue_wait_seconds:
                   description: of the oldest row that still waits
@@ -335,6 +363,20 @@ components:
                       - type: integer
                       - type: "null"
                   description: messages that workers hold
+      ops.BlockedKey:
+          type: object
+          required: [behind, delivery_id, since, target]
+          properties:
+              behind:
+                  description: deliveries
+                  type: integer
+              delivery_id:
+                  type: integer
+              since:
+                  type: string
+                  format: date-time
+              target:
+                  type: string
       ops.Cause:
           type: object
           required: [attempts, delivery_id, error, failed, first, last, receiver]
@@ -389,6 +431,9 @@ components:
                   description: the next attempt of a pending one
                   type: string
                   format: date-time
+              blocked_by:
+                  description: BlockedBy is the failed delivery that blocks its ordered key. It can be this one.
+                  type: integer
               claimed_by:
                   type: string
               done:
@@ -511,6 +556,20 @@ components:
                   type: integer
               name:
                   type: string
+      ops.Flow:
+          type: object
+          properties:
+              keyed:
+                  description: its deliveries have keys
+                  type: boolean
+              limit:
+                  $ref: '#/components/schemas/ops.Limit'
+              ordered:
+                  type: boolean
+              per_key:
+                  $ref: '#/components/schemas/ops.Limit'
+              skip_failed:
+                  type: boolean
       ops.Lane:
           type: object
           required: [lane, owed, pause, queue, queue_lease_seconds, receivers, relays, workers]
@@ -544,6 +603,54 @@ components:
               workers:
                   description: running workers
                   type: integer
+      ops.Limit:
+          type: object
+          properties:
+              burst:
+                  description: defaults to one second of the rate, and at least 1
+                  type: integer
+              concurrency:
+                  type: integer
+              rate_per_second:
+                  type: number
+      ops.LimitState:
+          type: object
+          required: [declared, in_force, receiver, scope, set]
+          properties:
+              by:
+                  type: string
+              declared:
+                  $ref: '#/components/schemas/ops.Limit'
+              in_force:
+                  $ref: '#/components/schemas/ops.Limit'
+              ordered:
+                  description: a key runs one delivery at a time
+                  type: boolean
+              receiver:
+                  type: string
+              scope:
+                  description: receiver, each_key or key
+                  type: string
+              set:
+                  anyOf:
+                      - $ref: '#/components/schemas/ops.LimitValues'
+                      - type: "null"
+                  description: null unless an operator has replaced declared values
+              since:
+                  type: string
+                  format: date-time
+              target:
+                  description: the key
+                  type: string
+      ops.LimitValues:
+          type: object
+          properties:
+              burst:
+                  type: integer
+              concurrency:
+                  type: integer
+              rate_per_second:
+                  type: number
       ops.Minute:
           type: object
           required: [at, done, errors, failed, in, owed]
@@ -571,6 +678,9 @@ components:
           properties:
               deliveries:
                   description: how many wait or failed because of it
+                  type: integer
+              delivery_id:
+                  description: the failed one, if only one key is blocked
                   type: integer
               fix:
                   description: the command that helps
@@ -648,6 +758,9 @@ components:
                   type: number
               failed:
                   type: integer
+              flow:
+                  $ref: '#/components/schemas/ops.Flow'
+                  description: the order and the limits in force
               in_per_minute:
                   anyOf:
                       - type: number
@@ -668,7 +781,7 @@ components:
                       - type: "null"
                   description: null unless the receiver itself is paused
               ready:
-                  description: due for a first or another run; 0 while they are paused
+                  description: due for a run, and not paused, blocked or beyond a limit
                   type: integer
               receiver:
                   type: string
@@ -684,15 +797,21 @@ components:
                   description: for a later time, without a failed attempt
                   type: integer
               state:
-                  description: 'State is why there is no DoneIn: grows, down, paused or the kind of a problem. It is empty if the receiver works.'
+                  description: 'State is why there is no DoneIn: grows, down, paused, blocked or the kind of a problem. It is empty if the receiver works.'
                   type: string
               waiting:
                   description: for their first run, with those in the queue
                   type: integer
+              waits:
+                  $ref: '#/components/schemas/ops.Waits'
+                  description: only with keys or limits
       ops.ReceiverSlots:
           type: object
           required: [receiver, running, waiting]
           properties:
+              limited:
+                  description: 'Limited says why deliveries wait for no slot: for order, a limit or a failed delivery.'
+                  type: string
               pause:
                   $ref: '#/components/schemas/store.Pause'
                   description: Pause is why they wait for no slot. Paused receivers are in the list only if they hold one.
@@ -794,6 +913,32 @@ components:
                       - type: "null"
                   description: Last is null if no success is known. It can be rounded to the minute.
               receiver:
+                  type: string
+      ops.Waits:
+          type: object
+          required: [blocked, keys, limited]
+          properties:
+              blocked:
+                  description: deliveries behind failed ones
+                  type: integer
+              blocked_keys:
+                  description: at most five, the oldest first
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.BlockedKey'
+              keys:
+                  description: by turn, share, running, order, failed, concurrency, rate and deferred
+                  type: object
+                  additionalProperties:
+                      type: integer
+              limited:
+                  description: deliveries that wait for this reason
+                  type: integer
+              reason:
+                  description: Reason is rate, concurrency, order or deferred. It is empty if more workers would help.
+                  type: string
+              text:
+                  description: the reason, as one sentence
                   type: string
       sizing.Prediction:
           type: object
@@ -1057,6 +1202,9 @@ components:
                   description: the next attempt of a pending one
                   type: string
                   format: date-time
+              blocked_by:
+                  description: BlockedBy is the failed delivery that blocks its ordered key. It can be this one.
+                  type: integer
               cause:
                   $ref: '#/components/schemas/ops.EventName'
                   description: of the event
@@ -1149,6 +1297,9 @@ components:
                       - $ref: '#/components/schemas/advice.Report'
                       - type: "null"
                   description: null if Missing says why
+              at_limit:
+                  description: the lane has no other backlog, so more workers do not help
+                  type: boolean
               busy_seconds:
                   description: in which the queue was never empty
                   type: number
@@ -1158,6 +1309,9 @@ components:
               due:
                   type: integer
               lane:
+                  type: string
+              limits:
+                  description: a line for each receiver with deliveries that wait for order or limits
                   type: string
               missing:
                   description: what the advice lacks
@@ -1266,6 +1420,20 @@ components:
                   type: number
               workers:
                   type: integer
+      web.limitList:
+          type: object
+          required: [at, limits]
+          properties:
+              at:
+                  type: string
+                  format: date-time
+              limits:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.LimitState'
+              receiver:
+                  description: if the limits are only those of one
+                  type: string
       web.successes:
           type: object
           required: [at, quiet_for_seconds, receivers]

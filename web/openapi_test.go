@@ -106,7 +106,7 @@ func TestOpenAPI(t *testing.T) {
 			if v.name == "event" {
 				id = failed.EventID
 			}
-			form := url.Values{"receiver": {"mail.receipt"}, "reason": {"test"}, "payload": {"1"}}
+			form := url.Values{"receiver": {"mail.receipt"}, "reason": {"test"}, "payload": {"1"}, "rate": {"20/s"}}
 			accepted := slices.Sorted(maps.Keys(v.rules()))
 			maps.DeleteFunc(form, func(name string, _ []string) bool { return !slices.Contains(accepted, name) })
 			if got := described.names(described.Paths[path].Parameters, operations[route].Parameters); !slices.Equal(got, accepted) {

@@ -22,8 +22,9 @@ type parameters struct {
 	keep, pauseFor   time.Duration
 	first, last      time.Time
 	set              *ops.Set
+	values           ops.LimitValues
 
-	dryRun, payload, now, early, allReceivers, newTargets, reopen bool
+	dryRun, payload, now, early, allReceivers, newTargets, reopen, perKey, reset bool
 }
 
 func (p *parameters) read(name, text string) (err error) {
@@ -64,6 +65,16 @@ func (p *parameters) read(name, text string) (err error) {
 		p.newTargets, err = parse.Bool(text)
 	case "reopen":
 		p.reopen, err = parse.Bool(text)
+	case "rate":
+		p.values.Rate, err = parse.Limit(text, parse.Rate)
+	case "burst":
+		p.values.Burst, err = parse.Limit(text, parse.Int)
+	case "concurrency":
+		p.values.Concurrency, err = parse.Limit(text, parse.Int)
+	case "per_key":
+		p.perKey, err = parse.Bool(text)
+	case "reset":
+		p.reset, err = parse.Bool(text)
 	case "dry_run":
 		p.dryRun, err = parse.Bool(text)
 	case "payload":

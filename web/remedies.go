@@ -49,13 +49,25 @@ func remedies(p ops.Problem, role Role) (all []Button) {
 				add("Retry the failed", "retry", "")
 			}
 		}
+	case "blocked":
+		if id := strconv.FormatInt(p.Delivery, 10); p.Delivery == 0 {
+			add("Retry the failed", "retry", "")
+			add("Skip them", "cancel", "status:failed")
+			add("Show the failed", "deliveries", "status:failed")
+		} else if role < Operate {
+			all = append(all, Button{"Show delivery " + id, "delivery/" + id})
+		} else {
+			all = append(all, Button{"Retry delivery " + id, "retry?id=" + id}, Button{"Skip it", "cancel?q=status:failed&id=" + id}, Button{"Show it", "delivery/" + id})
+		}
+	case "limited":
+		add("Show the limits", "limits", "")
 	case "paused":
 		add("Resume", "resume", "")
 	case "missed":
 		add("Replay "+counted(int(p.Deliveries), "event", "events"), "replay", "")
 	case "lease_too_short":
 		all = append(all, Button{"Size the lease", "sizing/" + url.PathEscape(p.Lane)})
-	case "late", "throttled", "slots_held", "no_relay", "no_worker", "undeclared", "queue_down":
+	case "late", "throttled", "slots_held", "no_relay", "no_worker", "undeclared", "old_relay", "queue_down":
 		add("Show the deliveries", "deliveries", "")
 	}
 	return all

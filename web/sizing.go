@@ -49,7 +49,8 @@ func (r *request) measure(name string) (lane *Lane, slots int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	lane = &Lane{Lane: advice.Lane{Lane: name, Observed: sizing.Observe(running.Running)}, QueueLease: running.Lease.Seconds()}
+	measured := advice.Lane{Lane: name, Observed: sizing.Observe(running.Running), Limits: running.Limits, AtLimit: running.AtLimit}
+	lane = &Lane{Lane: measured, QueueLease: running.Lease.Seconds()}
 	load := lane.Load
 	load.Lease = running.Lease
 	lane.Advice, err = advice.New(load, &lane.Lane)

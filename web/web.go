@@ -44,7 +44,7 @@ type Role int
 
 const (
 	Read       Role = iota // look at everything except payloads
-	Operate                // retry, cancel, replay, pause and resume
+	Operate                // retry, cancel, replay, pause, resume and limit
 	Administer             // delete old events
 )
 
@@ -107,6 +107,7 @@ func views() []view {
 		view{"GET", "/event/{id}", "event", Read, sharingPages(event), "payload?"},
 		view{"GET", "/errors", "errors", Read, sharing(failures), "since? receiver? lane?"},
 		view{"GET", "/receivers", "receivers", Read, sharing(lastSuccesses), "quiet_for?"},
+		view{"GET", "/limits", "limits", Read, sharingPages(limits), "receiver?"},
 		view{"GET", "/sizing", "sizing", Read, sharing(lanes), ""},
 		view{"GET", "/sizing/{lane}", "sizing_lane", Read, sharing(lane), "backlog? workers? run?"},
 	)

@@ -22,6 +22,8 @@ type Report struct {
 type Lane struct {
 	Lane string `json:"lane"`
 	sizing.Observed
+	Limits  string `json:"limits,omitempty"`   // a line for each receiver with deliveries that wait for order or limits
+	AtLimit bool   `json:"at_limit,omitempty"` // the lane has no other backlog, so more workers do not help
 }
 
 // ErrIdle is returned if only a faster rate than the measured one could make a lease long enough.
@@ -34,6 +36,9 @@ func New(load sizing.Load, live *Lane) (*Report, error) {
 		return nil, err
 	}
 	r := &Report{Answer: answer, Live: live}
+	if live != nil && live.AtLimit {
+		r.WorkersNeeded = 0
+	}
 	if load.Lease > 0 {
 		r.Verdict = judge(answer)
 	}

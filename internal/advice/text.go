@@ -90,6 +90,9 @@ func (l *Lane) Lines() []string {
 	if l.Quiet > time.Minute.Seconds() {
 		lines = append(lines, fmt.Sprintf("no run has begun or ended for %s: check the workers", Short(l.Quiet)))
 	}
+	if l.Limits != "" {
+		lines = append(lines, strings.Split(l.Limits, "\n")...)
+	}
 	if l.LowerBound {
 		lines = append(lines, "the queue was always empty: workers may be faster than the measured rate")
 	}

@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func (a *app) limitCommand() *cobra.Command {
+	var request ops.LimitRequest
+	action := ops.Action{By: operator()}
+	cmd := withJSON(&cobra.Command{
+		Use:   "limit [RECEIVER]",
+		Short: "Show or change the rate and the concurrency of a receiver",
+		Long: `Show or change the rate and the concurrency of a receiver, for all processes together.
+
+Without values, the command lists the limits in force, the declared ones, and what operators
+have set. A receiver needs no declared flow to get a limit.
+
+A change takes effect within 2 seconds. It replaces the declared value until --reset, also
+after a deployment. The value none lifts a limit. Values that you omit stay, but a new rate
+gets the default burst.
+
+A limit is for all deliveries together. With --per-key it is for each key, and with --target
+for one key in place of that. --reset deletes only the values of the selected one of these.`,
+		Example: `  bridge limit
+  bridge limit crm.sync --rate 20/s --reason 'the CRM is overloaded'
+  bridge limit crm.sync --per-key --rate 100/m --burst 10
+  bridge limit crm.sync --target acme --concurrency 8
+  bridge limit crm.sync --concurrency none
+  bridge limit crm.sync --reset`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request.Receiver = strings.Join(args, "")
+			given := request.LimitValues != ops.LimitValues{}
+			switch {
+			case request.Receiver == "" && (given || request.Reset || len(args) > 0):
+				return usagef("name a receiver")
+			case request.PerKey && request.Target != "":
+				return usagef("--per-key and --target exclude each other: remove one")
+			case request.Reset && given:
+				return usagef("--reset excludes --rate, --burst and --concurrency: remove one")
+			}
+			changes := given || request.Reset
+			a.unusedIf(!changes, cmd, "it needs a value or --reset", "per-key", "target", "reason")
+			return a.withStore(cmd, func(st store.Store) error {
+				if changes {
+					if err := a.setLimit(cmd, st, request, action); err != nil {
+						return err
+					}
+				}
+				return printLimits(cmd, st, request.Receiver)
+			})
+		},
+	})
+	flags := cmd.Flags()
+	flags.Func("rate", "`runs` that may start, as in 20/s or 100/m, or none", limitValue(&request.Rate, parse.Rate))
+	flags.Func("burst", "`N` runs of the rate may start together (default one second of the rate)", limitValue(&request.Burst, parse.Int))
+	flags.Func("concurrency", "`N` deliveries may be queued or running, or none", limitValue(&request.Concurrency, parse.Int))
+	flags.BoolVar(&request.PerKey, "per-key", false, "limit each key, and not all deliveries together")
+	flags.Func("target", "limit only this `key`", once(&request.Target))
+	flags.BoolVar(&request.Reset, "reset", false, "delete what operators have set, so that the declared values apply")
+	flags.StringVar(&action.Reason, "reason", "", "why you do it, for other operators: \"bridge show\" prints it")
+	return cmd
+}
+
+func limitValue[T int | float64](into **T, read func(string) (T, error)) func(string) error {
+	return func(text string) (err error) {
+		*into, err = parse.Limit(text, read)
+		return err
+	}
+}
+
+func (a *app) setLimit(cmd *cobra.Command, st store.Store, request ops.LimitRequest, action ops.Action) error {
+	change, err := ops.SetLimit(cmd.Context(), st, request, action)
+	if err != nil {
+		return err
+	}
+	for _, warning := range change.Warnings {
+		a.log.Warn("the limit may have no effect", "reason", warning)
+	}
+	if !wantsJSON(cmd) {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s\n\n", printable(change.Text))
+	}
+	return nil
+}
+
+func printLimits(cmd *cobra.Command, st store.Store, receiver string) error {
+	limits, err := ops.Limits(cmd.Context(), st, receiver)
+	if err != nil {
+		return err
+	}
+	return printAs(cmd, limits, func(out io.Writer) {
+		if len(limits) == 0 {
+			fmt.Fprintln(out, "no receiver has order or limits")
+			return
+		}
+		table := newTable(5, "RECEIVER", "FOR", "IN FORCE", "DECLARED", "SET")
+		for _, l := range limits {
+			subject, set := l.Subject(), "-"
+			if l.Ordered {
+				subject += ", in order"
+			}
+			if l.Set != nil {
+				set = fmt.Sprintf("%s, by %s at %s UTC", l.Set, l.By, l.Since.UTC().Format(time.DateTime))
+			}
+			table.add(l.Receiver, subject, l.InForce, l.Declared, set)
+		}
+		table.print(out)
+	})
+}
+
+// printFlows prints the declared order and limits, if there are any.
+func printFlows(out io.Writer, declarations []ops.Declaration) {
+	table := newTable(2, "RECEIVER", "FLOW")
+	for _, d := range declarations {
+		if d.Flow != nil {
+			table.add(d.Receiver, d.Flow)
+		}
+	}
+	if len(table.rows) > 1 {
+		fmt.Fprintln(out)
+		table.print(out)
+	}
+}
+
+// printWaits says why deliveries with keys or limits wait, unless a problem says it.
+func printWaits(out io.Writer, report *ops.Report) {
+	separator := "\n"
+	for _, r := range report.Receivers {
+		explains := func(p ops.Problem) bool { return p.Kind == "limited" && p.Receiver == r.Key }
+		if r.Waits == nil || r.Waits.Text == "" || slices.ContainsFunc(report.Problems, explains) {
+			continue
+		}
+		text := r.Key + ": " + r.Waits.Text
+		if r.Waits.Reason != "" {
+			text += "; more workers do not help"
+		}
+		fmt.Fprint(out, separator, printable(text), "\n")
+		separator = ""
+	}
+}

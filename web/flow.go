@@ -1,0 +1,46 @@
+package web
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/ops"
+)
+
+// limitList is the page with the limits of one receiver, or of all that have some.
+type limitList struct {
+	At       time.Time        `json:"at"`
+	Receiver string           `json:"receiver,omitempty"` // if the limits are only those of one
+	Limits   []ops.LimitState `json:"limits"`
+}
+
+func limits(r *request) (_ any, err error) {
+	list := &limitList{Receiver: r.FormValue("receiver")}
+	if list.Limits, err = ops.Limits(r.Context(), r.Store, list.Receiver); err != nil {
+		return nil, err
+	}
+	list.At, err = r.Store.Now(r.Context())
+	return list, err
+}
+
+func setLimit(ctx context.Context, r *request, a ops.Action) (c Change, err error) {
+	request := ops.LimitRequest{
+		Receiver: r.FormValue("receiver"), PerKey: r.given.perKey, Target: r.FormValue("target"), LimitValues: r.given.values, Reset: r.given.reset,
+	}
+	if a.DryRun && !r.api && request.Receiver != "" && !request.Reset && request.LimitValues == (ops.LimitValues{}) { // the page asks for them
+		all, err := ops.Limits(ctx, r.Store, request.Receiver)
+		var parts []string
+		for _, limit := range all {
+			if limit.Target == "" || limit.Target == request.Target {
+				parts = append(parts, limit.InForce.String()+" for "+limit.Subject())
+			}
+		}
+		return Change{Text: "the limits of " + request.Receiver + " are now: " + strings.Join(parts, "; ")}, err
+	}
+	change, err := ops.SetLimit(ctx, r.Config.Store, request, a)
+	if c.Text = strings.Join(append([]string{change.Text}, change.Warnings...), "; "); change.Changed {
+		c.Count = 1
+	}
+	return c, err
+}

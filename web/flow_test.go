@@ -1,0 +1,108 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+)
+
+func TestChangeALimit(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.shows(b.get("rita", "limits"), 200, "No receiver has order or limits")
+		b.shows(b.get("oscar", "limit?receiver=crm.notify&rate=&target="), 200, "The limits of crm.notify are now: none for all deliveries", "New values")
+		b.shows(b.get("oscar", "limit?receiver=crm.notify&rate=1/m"), 200, "This will happen: the limit for all deliveries of crm.notify is rate 1/m", "Change the limit")
+		for form, want := range map[string]string{
+			"receiver=crm.notify":                     "there is nothing to change",
+			"receiver=crm.notify&rate=0":              "none to lift the limit",
+			"receiver=crm.notify&rate=1&target=":      "target is empty",
+			"receiver=crm.notify&rate=1&per_key=true": "have no keys",
+			"receiver=crn&concurrency=1":              "there is no receiver",
+			"burst=1":                                 "the receiver is missing",
+		} {
+			b.shows(b.post("oscar", "api/limit", "reason=x&"+form), 400, want)
+		}
+		got := b.post("oscar", "limit", "receiver=crm.notify&rate=1/m&reason=overload&back=limits")
+		if next := got.header.Get("Location"); !strings.HasPrefix(next, "./limits?done=") {
+			t.Errorf("the change leads to %q: %s", next, got.text())
+		}
+		if diff := cmp.Diff([]map[string]any{{"action": "limit", "by": "oscar", "reason": "overload"}}, b.records()); diff != "" {
+			t.Errorf("recorded actions (-want +got):\n%s", diff)
+		}
+		b.shows(b.get("oscar", "limits"), 200, "crm.notify all deliveries rate 1/m none rate 1/m, by oscar at 00:00:00 Change · Reset")
+		if page := b.get("rita", "limits"); strings.Contains(page.text(), "Change") {
+			t.Error("a reader sees links that are refused")
+		}
+
+		b.fire(3, order)
+		b.work()
+		time.Sleep(5 * time.Second)
+		b.shows(b.get("rita", ""), 200, "OK", "2 deliveries wait for the rate of 1/m, set by oscar; more workers do not help")
+		b.shows(b.get("rita", "sizing/crm"), 200, "more workers do not help")
+		b.shows(b.post("oscar", "api/limit", "receiver=crm.notify&reset=true&reason=over"), 200, `"count":1`)
+		time.Sleep(2 * time.Second)
+		if left := b.deliveries(store.Filter{Status: waybill.Pending}); len(left) > 0 {
+			t.Errorf("%d deliveries wait 2 seconds after the reset", len(left))
+		}
+	})
+}
+
+// addOrdered adds a receiver with one key. A delivery fails if its payload is false.
+func addOrdered(reg *waybill.Registry, key string) {
+	reg.Add(waybill.Receiver{
+		Key: "ledger.book", Event: "payment.made",
+		Options: waybill.Options{MaxAttempts: 1, Flow: &waybill.Flow{
+			Key: waybill.KeyOf(func(bool) string { return key }), Ordered: true, Limit: waybill.Limit{Concurrency: 20}, PerKey: waybill.Limit{Rate: 5},
+		}},
+		Run: func(_ context.Context, d *waybill.Delivery) error {
+			if string(d.Event.Payload) == "false" {
+				return errors.New("POST https://ledger.example/book: 409 Conflict")
+			}
+			return nil
+		},
+	})
+}
+
+func payment(works string) waybill.Event {
+	return waybill.Event{Name: "payment.made", Payload: []byte(works)}
+}
+
+func TestSkipABlockingDelivery(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		addOrdered(b.store.Info().Registry, hostile)
+		b.fire(1, payment("false"))
+		b.fire(2, payment("true"))
+		b.work()
+		time.Sleep(10 * time.Second)
+		b.post("oscar", "limit", "receiver=ledger.book&rate=1&reason=x&target="+url.QueryEscape(hostile))
+		blocked := "key " + hostile + " is blocked by delivery 1, which failed; 2 wait behind it"
+		for page, parts := range map[string][]string{
+			"":           {"1 problem", blocked, "Retry delivery 1", "Skip it"},
+			"delivery/3": {blocked, "Retry delivery 1", "Skip it"},
+			"delivery/1": {"it blocks its key, and 2 wait behind it", "Skip it"},
+			"limits":     {"key " + hostile + ", in order"},
+		} {
+			got := b.get("oscar", page)
+			b.shows(got, 200, parts...)
+			if strings.Contains(got.body, "<img") || strings.Contains(b.get("rita", page).text(), "Skip it Show") {
+				t.Errorf("page %q has the key as HTML, or buttons for a reader", page)
+			}
+			from, _ := url.Parse("/waybill/" + page)
+			for _, link := range got.links(t, from) {
+				if below := strings.TrimPrefix(link.RequestURI(), "/waybill/"); link.RawQuery != "" {
+					b.shows(b.get("ada", below), 200)
+				}
+			}
+		}
+		b.shows(b.post("oscar", "api/cancel", "id=1&q=status:failed&reason=booked+by+hand"), 200, `"count":1`)
+		time.Sleep(10 * time.Second)
+		b.shows(b.get("rita", ""), 200, "OK")
+	})
+}
