@@ -10,6 +10,9 @@
 # 4 workers. Paused receivers have no ready deliveries. A receiver without a run in the last 30
 # minutes counts with 1 s.
 #
+# Deliveries that wait for a rate, a concurrency, the order of their key or a failed delivery are
+# not ready. So such a backlog adds only the workers that its limits can use.
+#
 # A stop loses no delivery, because workers finish their runs or release them.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject

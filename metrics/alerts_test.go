@@ -159,6 +159,29 @@ func TestAlerts(t *testing.T) {
 			s.pass(scrapeInterval, 60)
 			s.pass(12*time.Minute, 30) // as many as the slots run, so the backlog stays
 		}, []firing{{"WaybillWaitNearLease", "crm", ""}, {"WaybillWaitNearLease", "mail", ""}}},
+		{"backlog behind a rate", func(s *site) {
+			s.declare(waybill.Flow{Limit: waybill.Limit{Rate: 1, Per: time.Minute}})
+			s.relay()
+			s.worker(10)
+			s.pass(scrapeInterval, 80)
+			s.pass(17*time.Minute, 0)
+		}, nil},
+		{"blocked key", func(s *site) {
+			s.declare(waybill.Flow{Ordered: true})
+			s.answer.Store(new(waybill.Permanent(errDown)))
+			s.relay()
+			s.worker(10)
+			s.pass(17*time.Minute, 1)
+		}, []firing{{"WaybillKeyBlocked", "crm", "crm.notify"}}},
+		{"old relay", func(s *site) {
+			s.declare(waybill.Flow{Ordered: true})
+			s.relay()
+			s.worker(10)
+			for range 24 {
+				s.oldRelay()
+				s.pass(scrapeInterval, 1)
+			}
+		}, []firing{{"WaybillOldRelay", "crm", "crm.notify"}}},
 		{"failed for good", func(s *site) {
 			s.relay()
 			s.worker(10)

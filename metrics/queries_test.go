@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -34,6 +35,7 @@ func TestDashboard(t *testing.T) {
 		t.Fatal(err)
 	}
 	down := record(t, "destination down", func(s *site) {
+		s.declare(waybill.Flow{})
 		s.answer.Store(&errDown)
 		s.relay()
 		s.worker(10)
@@ -54,6 +56,28 @@ func TestDashboard(t *testing.T) {
 	})
 	healthy.Queries = []promQuery{{Expr: dashboard.Panels[0].Targets[0].Expr, At: healthy.end}}
 	promtool(t, down.promTest, healthy.promTest)
+}
+
+func TestMetricsOfLimits(t *testing.T) {
+	t.Parallel()
+	r := record(t, "rate", func(s *site) {
+		s.declare(waybill.Flow{PerKey: waybill.Limit{Rate: 1, Per: time.Hour}, Limit: waybill.Limit{Concurrency: 7}})
+		s.relay()
+		s.worker(2)
+		s.pass(time.Minute, 5)
+	})
+	for _, expr := range []string{
+		`waybill_limited{receiver="crm.notify", reason="rate"} == 9`, `waybill_ready{receiver="crm.notify"} == 0`,
+		`waybill_keys{state="rate"} == 1`, `waybill_limit{kind="concurrency"} == 7`, `absent(waybill_limited{receiver="mail.receipt"})`,
+	} {
+		r.Queries = append(r.Queries, r.returns(expr))
+	}
+	for _, series := range r.Series {
+		if strings.Contains(series.Series, "acme") {
+			t.Errorf("%s has a key", series.Series)
+		}
+	}
+	promtool(t, r.promTest)
 }
 
 // The autoscaler wants enough slots, so that the backlog starts within a minute.
@@ -103,6 +127,24 @@ func TestAutoscaling(t *testing.T) {
 			s.relay()
 			s.worker(2)
 			s.pass(5*time.Minute, 16)
+		}},
+		// Without its limit, this backlog would need 20 more slots.
+		"one ordered key": {1, func(s *site) {
+			s.took = 4 * time.Second
+			s.declare(waybill.Flow{Ordered: true})
+			s.pause(store.PauseRequest{Lane: "mail", By: "ops", Reason: "maintenance"})
+			s.relay()
+			s.worker(4)
+			s.pass(5*time.Minute, 40)
+		}},
+		// The rate needs 6 slots for runs of 4 s. The backlog would need 30.
+		"below the rate": {6, func(s *site) {
+			s.took = 4 * time.Second
+			s.declare(waybill.Flow{Limit: waybill.Limit{Rate: 90, Per: time.Minute}})
+			s.pause(store.PauseRequest{Lane: "mail", By: "ops", Reason: "maintenance"})
+			s.relay()
+			s.worker(1)
+			s.pass(5*time.Minute, 50)
 		}},
 		// Nothing has run yet, so each delivery counts with 1 s.
 		"no worker": {2, func(s *site) {

@@ -40,6 +40,7 @@ type site struct {
 	took     time.Duration         // each run
 	answer   atomic.Pointer[error] // of crm.notify
 	noWindow bool
+	flow     *waybill.Flow // of crm.notify
 
 	processes   int
 	targets     map[string]http.Handler
@@ -83,7 +84,7 @@ func (s *site) registry(queueLease time.Duration) *waybill.Registry {
 		}
 	}
 	reg.Add(waybill.Receiver{
-		Key: "crm.notify", Event: "order.placed", Options: waybill.Options{Lane: "crm"},
+		Key: "crm.notify", Event: "order.placed", Options: waybill.Options{Lane: "crm", Flow: s.flow},
 		Run: run(func() error { return *s.answer.Load() }),
 	})
 	reg.Add(waybill.Receiver{
@@ -96,6 +97,13 @@ func (s *site) registry(queueLease time.Duration) *waybill.Registry {
 		s.Fatal(err)
 	}
 	return reg
+}
+
+// declare gives crm.notify a flow, in which all events have the same key.
+func (s *site) declare(flow waybill.Flow) {
+	flow.Key = waybill.KeyOf(func(struct{}) string { return "acme" })
+	s.flow = &flow
+	s.store = sqlitetest.Memory(s.T, s.registry(0))
 }
 
 // process returns the store and the collector of a new process, which is scraped until stop
@@ -163,6 +171,21 @@ func (s *site) worker(slots int) (stop func()) {
 		s.Fatal(err)
 	}
 	return s.run(gone, w)
+}
+
+// oldRelay writes a heartbeat of an older release with the same receivers.
+func (s *site) oldRelay() {
+	s.Helper()
+	synctest.Wait()
+	running, err := s.store.Processes(s.Context())
+	if err == nil {
+		old := running[0]
+		old.ID, old.Kind, old.Lanes, old.Queue = "old", "relay", []string{"crm"}, &store.QueueState{}
+		err = s.store.Heartbeat(s.Context(), old)
+	}
+	if err != nil {
+		s.Fatal(err)
+	}
 }
 
 func (s *site) pause(request store.PauseRequest) {

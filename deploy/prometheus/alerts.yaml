@@ -69,6 +69,26 @@ groups:
           description: "{{ $value }} deliveries have waited for minutes. `bridge status` says why."
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#the-backlog-grows
 
+      - alert: WaybillOldRelay
+        expr: max by (lane, receiver) (waybill_problems{kind="old_relay"})
+        for: 10m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A relay of an older release ignores the order and the limits in {{ $labels.lane }}
+          description: It can exceed limits, and never claims deliveries that wait for their turn. Upgrade it.
+          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-relay-is-too-old
+
+      - alert: WaybillKeyBlocked
+        expr: max by (lane, receiver) (waybill_problems{kind="blocked"})
+        for: 1m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A failed delivery to {{ $labels.receiver }} blocks its key
+          description: "{{ $value }} deliveries wait until it is retried or cancelled. `bridge status` names it."
+          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-key-is-blocked
+
       - alert: WaybillReceiverFailing
         expr: max by (lane, receiver) (waybill_problems{kind="failing"})
         for: 10m
@@ -97,7 +117,7 @@ groups:
       - alert: WaybillProblem
         expr: |
           max by (kind, lane, receiver) (waybill_problems{
-            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short"})
+            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked"})
         for: 10m
         keep_firing_for: 5m
         labels: {severity: warning}
