@@ -27,56 +27,65 @@ func (b bench) snapshot(ctx context.Context) ([]result, error) {
 		{name: "1000 ordered keys, 200 events a second", setup: setup{flow: ordered()}, keys: 1000, gap: 5 * time.Millisecond},
 		{name: "without Flow, 20 events a second", keys: 1, gap: 50 * time.Millisecond},
 	}
-	results := make([]result, len(loads))
+	measured := make([]aging, len(loads))
 	group, ctx := errgroup.WithContext(ctx)
 	for i, load := range loads {
-		r := &results[i]
-		*r = result{What: load.name + ": buffers per delivery at the end", Against: "at the start"}
+		group.Go(func() error {
+			return b.with(ctx, load.setup, func(p *program) error { return b.besideSnapshot(ctx, p, load, &measured[i]) })
+		})
+	}
+	err := group.Wait()
+	var results []result
+	for i, load := range loads {
+		r := result{What: load.name + ": buffers per delivery at the end", Value: measured[i].last}
+		growth := r
+		r.Against, r.Base = "just before the snapshot", measured[i].before
+		growth.Against, growth.Base = "in its first seconds", measured[i].first
 		if load.flow != nil {
 			r.AtMost = 3
 		}
-		group.Go(func() error {
-			return b.with(ctx, load.setup, func(p *program) (err error) {
-				r.Base, r.Value, err = b.besideSnapshot(ctx, p, load)
-				return err
-			})
-		})
+		results = append(results, r, growth)
 	}
-	return results, group.Wait()
+	return results, err
 }
 
-func (b bench) besideSnapshot(ctx context.Context, p *program, load steady) (first, last float64, err error) {
+// aging has the buffers per delivery before a snapshot, and in its first and last seconds.
+type aging struct{ before, first, last float64 }
+
+func (b bench) besideSnapshot(ctx context.Context, p *program, load steady, a *aging) error {
 	length, period := b.scaledTime(5*time.Minute), b.scaledTime(15*time.Second)
 	if load.backlog {
 		if err := p.fillKey(ctx, int((length+3*period+time.Minute)/load.lasts)); err != nil {
-			return 0, 0, err
+			return err
 		}
 	}
-	err = p.serve(ctx, func(ctx context.Context) error {
+	return p.serve(ctx, func(ctx context.Context) error {
 		group, ctx := errgroup.WithContext(ctx)
 		measured := make(chan struct{})
 		if !load.backlog {
 			group.Go(func() error { return p.trickle(ctx, load, measured) })
 		}
-		group.Go(func() error {
+		group.Go(func() (err error) {
 			defer close(measured)
-			if err := errors.Join(p.awaitAcks(ctx, 1), sleep(ctx, period/3)); err != nil {
+			if err := errors.Join(p.awaitAcks(ctx, 1), sleep(ctx, period)); err != nil {
+				return err
+			}
+			if a.before, err = p.buffersPerDelivery(ctx, period); err != nil {
 				return err
 			}
 			return p.holdSnapshot(ctx, func() (err error) {
 				end := time.Now().Add(length)
-				if first, err = p.buffersPerDelivery(ctx, period); err == nil {
+				if a.first, err = p.buffersPerDelivery(ctx, period); err == nil {
 					err = sleep(ctx, time.Until(end.Add(-period)))
 				}
 				if err == nil {
-					last, err = p.buffersPerDelivery(ctx, period)
+					a.last, err = p.buffersPerDelivery(ctx, period)
 				}
 				return err
 			})
 		})
 		return group.Wait()
 	})
-	return first, last, err
 }
 
 func (p *program) trickle(ctx context.Context, load steady, until <-chan struct{}) error {
