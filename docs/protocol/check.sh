@@ -122,6 +122,8 @@ full() {
 	all
 	check holds "all guards, 5 claims" -DCLAIMS=5
 	check holds "all guards, shared ids, 5 claims" -DSHARED -DCLAIMS=5
+	flow holds "all guards, ONE_KEY, 3 rows" -DROWS=3
+	flow holds "all guards, UNORDERED, 3 rows" -DUNORDERED -DROWS=3
 }
 
 printf '%-56s %-8s %-7s %9s %6s %4s\n' model expected found states steps s
