@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
 const orderedReceiver = `receivers:
@@ -33,9 +35,12 @@ func TestLimit(t *testing.T) {
 	for range 3 {
 		b.succeeds("fire", "order.placed", "--payload", `{"customer": "a"}`)
 	}
-	for range 2 {
-		b.succeeds("relay", "--once", "--lane", "mail", "--backend", "local:")
-	}
+	_, stop := b.start("run", "--backend", "local:")
+	poll.Until(t, "the status names the limit", func() bool {
+		status := b.succeeds("status").out
+		return strings.Contains(status, "mail: 2 deliveries wait for the rate of 1/h, set by ") && strings.Contains(status, "more workers do not help")
+	})
+	stop()
 	b.says(b.succeeds("running").out, "2 deliveries wait for the rate of 1/h, set by ")
 	b.says(b.run("size", "--live", "--lane", "mail").err, "mail: 2 deliveries wait for the rate of 1/h", "more workers do not help")
 	b.says(b.succeeds("show", "--payload", "action=limit").out, `"reason": "a test"`, `"receiver": "mail"`)

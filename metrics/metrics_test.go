@@ -202,7 +202,7 @@ waybill_queue_messages{lane="mail",state="ready"} 6
 # HELP waybill_queue_oldest_seconds Time that the next message in the queue has waited.
 # TYPE waybill_queue_oldest_seconds gauge
 waybill_queue_oldest_seconds{lane="mail"} 5
-# HELP waybill_ready Due deliveries that wait for a free slot. 0 while they are paused.
+# HELP waybill_ready Due deliveries that wait for a free slot. Without those that are paused, blocked or beyond a limit.
 # TYPE waybill_ready gauge
 waybill_ready{lane="",receiver="undeclared"} 0
 waybill_ready{lane="default",receiver="audit"} 0
