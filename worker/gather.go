@@ -11,7 +11,7 @@ import (
 const (
 	takeGap    = time.Millisecond      // between the starts of two takes that are not complete
 	instantFor = 10 * time.Millisecond // how long an instant run makes takes wait
-	ackWait    = 5 * time.Millisecond
+	ackWait    = 10 * time.Millisecond
 )
 
 // takePace lets a take start without waiting for the round trip of another. But after instant runs
@@ -23,15 +23,20 @@ func (w *Worker) takePace(sent time.Time) (wait time.Duration, overlap bool) {
 	return time.Until(sent.Add(takeGap)), true
 }
 
-// ackPace lets outcomes gather. With order or limits the next run can wait for an ack, so it starts at once.
+// ackPace lets outcomes gather while no slot waits for them.
 func (w *Worker) ackPace() func(sent time.Time) (time.Duration, bool) {
-	urgent := slices.ContainsFunc(w.registry.Receivers(""), func(r *waybill.Receiver) bool {
+	hasFlow := slices.ContainsFunc(w.registry.Receivers(""), func(r *waybill.Receiver) bool {
 		return r.Flow != nil && slices.Contains(w.config.Lanes, r.Lane)
 	})
-	if urgent {
-		return func(sent time.Time) (time.Duration, bool) { return time.Until(sent.Add(ackWait)), false }
+	return func(sent time.Time) (time.Duration, bool) {
+		switch {
+		case hasFlow: // the next run of a key can wait for the ack
+			return time.Until(sent.Add(batchWait)), false
+		case w.config.Backend != nil, w.handsOver.Load() && w.slots.held() > 1:
+			return ackWait, false
+		}
+		return batchWait, false
 	}
-	return func(time.Time) (time.Duration, bool) { return ackWait, false }
 }
 
 func (w *Worker) noteRun(took time.Duration) {

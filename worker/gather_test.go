@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/record"
 )
 
 func TestTakesAreBatched(t *testing.T) {
@@ -77,5 +78,28 @@ func TestCopyDoesNotReleaseARowWithALateAnswer(t *testing.T) {
 		b.wantDelivery(message.DeliveryID, waybill.Running, 0)
 		b.stop()
 		b.wantSucceeded(1)
+	})
+}
+
+// The Asynq Outbox hands its outcomes over, so its acks need not be one statement for each task.
+func TestHandedOverOutcomesGather(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var g gauge
+		var acks atomic.Int64
+		b := setup(t, receiver("a", g.run(30*time.Millisecond)))
+		b.config.Backend, b.config.Slots = nil, 20
+		b.fail("Ack", func(context.Context) error { acks.Add(1); return nil })
+		b.start()
+		for _, message := range b.claim(40) {
+			go b.Deliver(record.WithHandOver(t.Context(), message, new(<-chan struct{})), message)
+			time.Sleep(3 * time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		b.stop()
+		b.wantSucceeded(40)
+		if acks.Load() > 14 {
+			t.Errorf("%d statements for 40 outcomes, want at most 14", acks.Load())
+		}
 	})
 }

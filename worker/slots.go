@@ -139,6 +139,13 @@ func (t *ticket) before(other *ticket) bool {
 	return t.arrived.Before(other.arrived)
 }
 
+// held returns how many slots are in use.
+func (s *slots) held() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.size - s.usage().free
+}
+
 // waiting returns how many tickets wait after their take.
 func (s *slots) waiting() (taken int) {
 	s.mu.Lock()

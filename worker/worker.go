@@ -80,6 +80,7 @@ type Worker struct {
 	slots      *slots
 	unacked    chan struct{} // one element for each outcome that is not recorded yet
 	running    atomic.Int64  // receivers that have not returned
+	handsOver  atomic.Bool   // the callers of Deliver do not wait for outcomes
 	alone      alone
 	instantRun atomic.Pointer[time.Time] // the end of the last run that was shorter than batchWait
 	taking     sync.Map                  // a channel for each delivery id, which is closed after its take
@@ -122,9 +123,7 @@ func New(config Config) (*Worker, error) {
 	w.failures = quiet.Logger(w.log) // every slot repeats its requests during an outage
 	w.takes.failed = func(n int, err error) { w.failures.Warn("take failed, trying again", "messages", n, "error", err) }
 	w.records = newBatcher(w.writeBatch, w.databaseWorks)
-	if config.Backend != nil {
-		w.records.pace = w.ackPace()
-	}
+	w.records.pace = w.ackPace()
 	w.pauses = newBatcher(w.pauseBatch, w.databaseWorks)
 	return w, nil
 }
@@ -248,7 +247,12 @@ func (w *Worker) consume(ctx context.Context) error {
 // end then.
 func (w *Worker) Deliver(ctx context.Context, message waybill.Message) error {
 	recorded, err := w.deliver(ctx, w.slots.direct, message)
-	if recorded != nil && w.config.Backend == nil && !record.HandOver(ctx, message, recorded) {
+	if recorded == nil || w.config.Backend != nil {
+		return err
+	}
+	if record.HandOver(ctx, message, recorded) {
+		w.handsOver.Store(true)
+	} else {
 		<-recorded
 	}
 	return err
