@@ -166,19 +166,16 @@ func (r *Report) findThrottled() {
 		return deferred || postponed || r.pausedBy(receiver, store.Throttled) && r.owes(receiver, late)
 	}) {
 		what, reason, fix := receiver.Key+" is throttled by its destination", receiver.LastError, retryNow(receiver)
-		next, retries := "nothing is lost; to try again now:", true
 		if pause := receiver.Pause; pause != nil {
 			what += ", so it is paused until " + r.clock(pause.Until)
 			reason = pause.Reason
 			fix = "bridge resume --receiver " + argument(receiver.Key) + " && " + fix
 		} else if receiver.flow != nil && receiver.flow.Keys[flow.Deferred] > 0 {
 			what += ", for " + counted(receiver.flow.Keys[flow.Deferred], "key", "keys")
-			next, retries = "nothing is lost: a key tries again within 15 minutes, and other keys go on; this lists the deliveries:", false
-			fix = "bridge list --status pending --receiver " + argument(receiver.Key) // a retry does not end the wait of a key
 		}
 		since, deliveries, wait := r.waitSinceDue(receiver)
-		r.add(Problem{Kind: "throttled", Receiver: receiver.Key, Lane: receiver.Lane, Since: since, Deliveries: deliveries, Fix: fix, RetryNow: retries},
-			what+": "+wait, Brief(reason), next)
+		r.add(Problem{Kind: "throttled", Receiver: receiver.Key, Lane: receiver.Lane, Since: since, Deliveries: deliveries, Fix: fix, RetryNow: true},
+			what+": "+wait, Brief(reason), "nothing is lost; to try again now:")
 	}
 }
 

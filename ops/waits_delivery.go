@@ -60,7 +60,7 @@ func (r *Report) describeWait(d *DeliveryDetails) (why, fix string) {
 		}
 		return why, limitCommand(d.Receiver)
 	case flow.Deferred:
-		return "the destination asked to wait, so its key is postponed until " + r.utc(wait.Until), ""
+		return "the destination asked to wait, so its key is postponed until " + r.utc(wait.Until), retryNow(&Receiver{Key: d.Receiver}) + " --target " + argument(d.Target)
 	case flow.Share:
 		return due + " and waits for its turn, because its key holds its share of the slots", "bridge running"
 	}

@@ -286,9 +286,16 @@ func TestADeferredKey(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		equal(b, "problems", b.problems(), "")
 		equal(b, "text", b.crm().Waits.Text, "9 deliveries wait for a destination that has deferred 1 key")
-		contains(b.T, b.show(10), "its key is postponed until 00:14:0")
+		contains(b.T, b.show(10), "its key is postponed until 00:14:0", "$ bridge retry --now --receiver crm --target acme")
 		time.Sleep(time.Minute)
-		contains(b.T, b.problems(), "throttled crm", "throttled by its destination, for 1 key", "$ bridge list --status pending --receiver crm")
+		contains(b.T, b.problems(), "throttled crm", "throttled by its destination, for 1 key", "$ bridge retry --now --receiver crm")
+		if _, err := ops.Retry(b.Context(), b.Store, store.Filter{Receiver: "crm"}, ops.Action{Waiting: true}); err != nil {
+			b.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		if attempts, err := b.History(b.Context(), store.HistoryFilter{}); len(attempts) < 2 {
+			b.Errorf("the remedy has started no run: %d attempts, %v", len(attempts), err)
+		}
 	})
 }
 
