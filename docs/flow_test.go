@@ -48,7 +48,7 @@ func declareSync(reg *waybill.Registry, sync func(context.Context, OrderPlaced) 
 
 func newOutbox(st store.Store, redis hibiken.RedisConnOpt) (*waybillasynq.Outbox, error) {
 	config := hibiken.Config{Queues: map[string]int{"users": 1, "calls": 1}}
-	return waybillasynq.NewOutbox(st, redis, config, waybillasynq.OutboxOptions{Flows: map[string]waybill.Flow{
+	return waybillasynq.NewOutbox(st, redis, config, waybillasynq.OutboxOptions{Flows: &waybillasynq.Flows{
 		"users": {Ordered: true},                   // the tasks of each user, one after the other
 		"calls": {PerKey: waybill.Limit{Rate: 10}}, // ten tasks of each type in a second
 	}})

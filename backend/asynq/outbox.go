@@ -66,9 +66,8 @@ type OutboxOptions struct {
 	// Lease is how long the running tasks of a killed server wait until they run again. It is
 	// extended during a run, so a longer outage of the database cancels the run. Defaults to 5m.
 	Lease time.Duration
-	// Flows has the order and the limits of queues, by their names. They apply to recorded tasks, whose
-	// keys come from the option Key. Give all programs the same, also those that only enqueue.
-	Flows map[string]waybill.Flow
+	// Flows must be the same in all programs, also in those that only enqueue. Defaults to none.
+	Flows *Flows
 }
 
 // NewOutbox declares a lane for each of the server's queues in the store's registry. Pass it
@@ -126,7 +125,8 @@ func declareQueues(reg *waybill.Registry, priorities map[string]int, options Out
 	if !slices.ContainsFunc(queues, func(queue string) bool { return priorities[queue] > 0 }) {
 		queues = append(queues, "default") // as in Asynq
 	}
-	if err := checkFlows(reg, queues, options.Flows); err != nil {
+	flows := *cmp.Or(options.Flows, &Flows{})
+	if err := checkFlows(reg, queues, flows); err != nil {
 		return nil, err
 	}
 	lanes := map[string]string{}
@@ -136,7 +136,7 @@ func declareQueues(reg *waybill.Registry, priorities map[string]int, options Out
 		switch declared := reg.Receiver(name); {
 		case declared == nil:
 			var flow *waybill.Flow
-			if own, ok := options.Flows[queue]; ok {
+			if own, ok := flows[queue]; ok {
 				flow = &own
 			}
 			reg.AddLane(lane, waybill.LaneOptions{Queue: queue, External: true})

@@ -15,6 +15,10 @@ import (
 	"github.com/waybill-go/waybill/internal/flow"
 )
 
+// Flows has the order and the limits of queues, by their names. They apply to recorded tasks, whose
+// keys come from the option Key.
+type Flows map[string]waybill.Flow
+
 // Key is an option that gives a task its key for order and for limits per key. The queue needs an
 // entry in OutboxOptions.Flows. The key of a task without this option is its type.
 //
@@ -60,7 +64,7 @@ func lastKey(task *asynq.Task, opts []asynq.Option) (key string, found bool) {
 }
 
 // checkFlows runs before a queue is declared, because a registry keeps its errors.
-func checkFlows(reg *waybill.Registry, queues []string, flows map[string]waybill.Flow) error {
+func checkFlows(reg *waybill.Registry, queues []string, flows Flows) error {
 	for _, queue := range slices.Sorted(maps.Keys(flows)) {
 		if err := checkFlow(reg, queues, queue, flows[queue]); err != nil {
 			return fmt.Errorf("asynq: the Flow of queue %q: %w", queue, err)

@@ -24,7 +24,7 @@ import (
 )
 
 func (b *outboxBundle) openWith(st store.Store, flows map[string]waybill.Flow) (err error) {
-	b.outbox, err = asynq.NewOutbox(st, connection{connect(b, b.redisURL)}, b.config, asynq.OutboxOptions{Logger: slog.New(slog.DiscardHandler), Flows: flows})
+	b.outbox, err = asynq.NewOutbox(st, connection{connect(b, b.redisURL)}, b.config, asynq.OutboxOptions{Logger: slog.New(slog.DiscardHandler), Flows: (*asynq.Flows)(&flows)})
 	return err
 }
 

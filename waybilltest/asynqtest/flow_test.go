@@ -24,7 +24,7 @@ func (b *testBundle) serve(queue string, flow waybill.Flow, first map[string]err
 		Queues:         map[string]int{queue: 1},
 		RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return time.Hour },
 		IsFailure:      func(err error) bool { return !errors.Is(err, errFree) },
-	}, waybillasynq.OutboxOptions{Flows: map[string]waybill.Flow{queue: flow}})
+	}, waybillasynq.OutboxOptions{Flows: &waybillasynq.Flows{queue: flow}})
 	if err != nil {
 		b.Fatal(err)
 	}
