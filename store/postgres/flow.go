@@ -51,14 +51,14 @@ func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
 }
 
 func (c claimer) Peek(receivers []string) (peek turns.Peek, err error) {
-	err = c.planned().send(c.ctx, peekStatements(&peek, receivers, c.claimFrom(receivers), turns.Horizon)...)
+	err = c.planned().send(c.ctx, c.peekStatements(&peek, receivers, c.claimFrom(receivers), turns.Horizon)...)
 	return peek, err
 }
 
-func peekStatements(peek *turns.Peek, receivers []string, from []time.Time, horizon time.Duration) []statement {
+func (o *operations) peekStatements(peek *turns.Peek, receivers []string, from []time.Time, horizon time.Duration) []statement {
 	return []statement{
 		query(&peek.Rules, turns.ScanRuleRow, ownRulesSQL, receivers),
-		query(&peek.Next, turns.ScanNext, peekSQL, receivers, from, horizon.Microseconds()),
+		query(&peek.Next, turns.ScanNext, peekSQL, receivers, from, horizon.Microseconds(), o.notesFrom(receivers, from)),
 	}
 }
 
@@ -67,13 +67,13 @@ SELECT r.receiver, now(),
        (SELECT available_at FROM waybill.delivery
          WHERE status = 'pending' AND receiver = r.receiver AND available_at >= r.start AND available_at < ` + ownKeySQL + `
          ORDER BY available_at LIMIT 1),
-       (SELECT noted_at FROM waybill.flow_note WHERE receiver = r.receiver AND noted_at >= r.start ORDER BY noted_at LIMIT 1),
+       (SELECT noted_at FROM waybill.flow_note WHERE receiver = r.receiver AND noted_at >= r.notes ORDER BY noted_at LIMIT 1),
        (SELECT turn_at FROM waybill.flow_key
          WHERE receiver = r.receiver AND held_at > ` + ownKeySQL + `
            AND turn_at >= COALESCE(own.turn_at, '-infinity') AND turn_at <= now() + $3::bigint * interval '1 microsecond'
          ORDER BY turn_at LIMIT 1),
        own.written_at, own.state
-  FROM unnest($1::text[], $2::timestamptz[]) AS r (receiver, start)
+  FROM unnest($1::text[], $2::timestamptz[], $4::timestamptz[]) AS r (receiver, start, notes)
   LEFT JOIN LATERAL (` + stateSQL + ` WHERE receiver = r.receiver AND held_at = ` + ownKeySQL + newestStateSQL + `) AS own ON true`
 
 const (
@@ -124,13 +124,14 @@ func heldAtOfKey(k turns.ReceiverKey) time.Time { return k.Key.Time() }
 // different keys do not conflict at any isolation level. Advisory locks would exhaust the server's shared memory.
 const holdFiredSQL = `
 WITH fired AS (
-    SELECT * FROM unnest($1::text[], $2::timestamptz[], $3::boolean[]) WITH ORDINALITY AS k (receiver, held_at, ordered, n)
+    SELECT * FROM unnest($1::text[], $2::timestamptz[], $3::boolean[]) AS k (receiver, held_at, ordered)
 ), locked AS (
-    INSERT INTO waybill.flow_lock (receiver, held_at) SELECT receiver, held_at FROM fired WHERE ordered ORDER BY n
-        ON CONFLICT (receiver, held_at) DO UPDATE SET held_at = excluded.held_at WHERE false
+    INSERT INTO waybill.flow_lock (held_at) SELECT DISTINCT held_at FROM fired WHERE ordered ORDER BY held_at
+        ON CONFLICT (held_at) DO UPDATE SET held_at = excluded.held_at WHERE false
 )
 INSERT INTO waybill.flow_note (receiver, held_at, noted_at, first_id)
-SELECT receiver, held_at, clock_timestamp(), (SELECT COALESCE(pg_sequence_last_value('waybill.delivery_id_seq'), 0)) FROM fired`
+SELECT receiver, held_at, ` + notedAtSQL + `,
+       (SELECT COALESCE(pg_sequence_last_value('waybill.delivery_id_seq'), 0)) FROM fired`
 
 // noteTimeout is short, because a key gets its turn also without a note.
 const noteTimeout = 2 * time.Second
@@ -184,7 +185,7 @@ func (o *operations) noteStatement(notes []turns.NewNote) statement {
 const noteSQL = `
 WITH noted AS (
     INSERT INTO waybill.flow_note (receiver, held_at, noted_at, until)
-    SELECT name, at, now(), now() + NULLIF(wait, 0) * interval '1 microsecond'
+    SELECT name, at, ` + notedAtSQL + `, ` + notedAtSQL + ` + NULLIF(wait, 0) * interval '1 microsecond'
       FROM unnest($1::text[], $2::timestamptz[], $3::bigint[]) AS n (name, at, wait)
      WHERE (SELECT true FROM waybill.flow_key WHERE receiver = name AND held_at = at` + newestStateSQL + `)
     RETURNING true

@@ -34,7 +34,7 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 	var peek turns.Peek
 	from, hasFlow := o.claimFrom(receivers), o.hasFlow()
 	if hasFlow {
-		statements = append(statements, peekStatements(&peek, receivers, from, lanes.Horizon)...)
+		statements = append(statements, o.peekStatements(&peek, receivers, from, lanes.Horizon)...)
 	}
 	statements = append(append(statements, o.noticeMigration()...),
 		query(&next, lanes.ScanNext, nextDueSQL, receivers, from),

@@ -42,6 +42,8 @@ type claimStarts struct {
 	near       nearStarts
 	mark       orderMark
 	lists      ahead.Lists
+	notes      map[string]noteStart
+	allNotesAt time.Time
 
 	claimedFrom  int64 // the smallest id of a claimed row
 	claimedSince int64 // the smallest id that was claimed since the search began
@@ -49,7 +51,7 @@ type claimStarts struct {
 
 func newClaimStarts() *claimStarts {
 	return &claimStarts{
-		byReceiver: map[string]time.Time{}, nextSearch: time.Now().Add(searchInterval),
+		byReceiver: map[string]time.Time{}, notes: map[string]noteStart{}, nextSearch: time.Now().Add(searchInterval),
 		near: nearStarts{since: time.Now(), wholeAt: map[string]time.Time{}},
 	}
 }
@@ -139,6 +141,7 @@ func (c *claimStarts) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.byReceiver)
+	clear(c.notes)
 	c.claimedFrom, c.claimedSince = 0, 0 // also after a search that runs now
 }
 
@@ -149,6 +152,9 @@ func (c *claimStarts) include(rows []olderRow) {
 	for _, row := range rows {
 		if row.availableAt.Before(c.byReceiver[row.receiver]) {
 			c.byReceiver[row.receiver] = row.availableAt
+		}
+		if start, has := c.notes[row.receiver]; has {
+			c.notes[row.receiver] = noteStart{earlier(start.from, row.availableAt), start.mark}
 		}
 	}
 }
@@ -165,10 +171,10 @@ func scanOlder(r scan.Row, older *olderRow) error {
 
 // olderSearch looks for due rows before the starts, and for the oldest claimed row.
 type olderSearch struct {
-	began      time.Time
-	statements []statement
-	found      []olderRow
-	claimed    []int64
+	began        time.Time
+	statements   []statement
+	found, notes []olderRow
+	claimed      []int64
 }
 
 // beginSearch returns nil unless it is time for a search. The caller holds the lock.
@@ -182,11 +188,11 @@ func (c *claimStarts) beginSearch(notes bool) *olderSearch {
 	for receiver, start := range c.byReceiver {
 		all, before = append(all, receiver), append(before, start)
 	}
-	s, text := &olderSearch{began: time.Now()}, searchOlderSQL
+	s := &olderSearch{began: time.Now()}
+	s.statements = []statement{query(&s.found, scanOlder, searchOlderSQL, all, before), query(&s.claimed, scan.One, oldestClaimedSQL, all)}
 	if notes {
-		text += searchNotesSQL
+		s.statements = append(s.statements, c.searchNotes(&s.notes, all, before))
 	}
-	s.statements = []statement{query(&s.found, scanOlder, text, all, before), query(&s.claimed, scan.One, oldestClaimedSQL, all)}
 	return s
 }
 
@@ -196,7 +202,7 @@ func (o *operations) searchOlder(s *olderSearch) {
 	if err := outside.searching().send(context.Background(), s.statements...); err != nil {
 		o.logger.Warn("the search for older deliveries failed", "error", err)
 	}
-	o.starts.searched(s.began, s.found, s.claimed)
+	o.starts.searched(s.began, append(s.found, s.notes...), s.claimed)
 }
 
 // idleSearch returns the statements of a search that can share a transaction. Call end after it.
@@ -212,7 +218,7 @@ func (o *operations) idleSearch() (statements []statement, end func()) {
 		return nil, func() {}
 	}
 	return s.statements, func() {
-		c.searched(s.began, s.found, s.claimed)
+		c.searched(s.began, append(s.found, s.notes...), s.claimed)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.nextSearch = s.began.Add(searchInterval) // the other statements may have been the slow ones
@@ -240,15 +246,6 @@ SELECT receiver, available_at
        SELECT available_at FROM waybill.delivery AS d
         WHERE d.status = 'pending' AND d.receiver = start.receiver AND d.available_at < start.at
         ORDER BY available_at LIMIT 1) AS older`
-
-// searchNotesSQL treats notes like due rows, because the same claims read them.
-const searchNotesSQL = `
- UNION ALL
-SELECT receiver, noted_at
-  FROM unnest($1::text[], $2::timestamptz[]) AS start (receiver, at)
- CROSS JOIN LATERAL (
-       SELECT noted_at FROM waybill.flow_note AS n
-        WHERE n.receiver = start.receiver AND noted_at < start.at ORDER BY noted_at LIMIT 1) AS older`
 
 const oldestClaimedSQL = `
 SELECT COALESCE((

@@ -14,6 +14,7 @@ import (
 // cost as much as these statements.
 func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.Tables) error) (err error) {
 	t := &turnTables{request: request, receiver: receiver, from: c.claimFrom([]string{receiver})}
+	t.notesFrom = c.notesFrom([]string{receiver}, t.from)[0]
 	if c.tx != nil {
 		t.send = func(_ bool, statements ...statement) error {
 			return c.planned().send(c.ctx, append(c.endAbandoned(), statements...)...)
@@ -28,6 +29,9 @@ func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.
 	c.starts.includeClaimed(t.claimed)
 	if !t.readUntil.IsZero() {
 		c.claimed([]string{receiver}, t.from, t.readUntil)
+	}
+	if t.readNotes {
+		c.afterCommit(func() { c.starts.passNotes(receiver, t.oldest, t.mark) })
 	}
 	c.starts.include(t.released)
 	return nil
@@ -61,27 +65,32 @@ const turnSettingsSQL = `SELECT set_config('idle_in_transaction_session_timeout'
 
 // turnTables implements turns.Tables.
 type turnTables struct {
-	request  store.ClaimRequest
-	receiver string
-	from     []time.Time // see start.go
-	send     func(last bool, statements ...statement) error
+	request   store.ClaimRequest
+	receiver  string
+	from      []time.Time // see start.go
+	notesFrom time.Time
+	send      func(last bool, statements ...statement) error
 
 	claimed   []claimedRow
 	released  []olderRow
 	readUntil time.Time
+	readNotes bool  // all of them
+	oldest    int64 // open transaction, before the notes were read
+	mark      orderMark
 }
 
 // Begin takes the lock with a statement of its own, because the snapshots of the others must be newer.
 func (t *turnTables) Begin(pending, notes, due int) (*turns.Inbox, error) {
 	var locked []bool
-	var now []time.Time
+	var marks []orderMark
+	readMark := func(r scan.Row, m *orderMark) error { return r.Scan(&m.transaction, scan.Time(&m.newest), &t.oldest) }
 	in := &turns.Inbox{}
 	statements := []statement{
 		query(&locked, scan.One, lockTurnSQL, t.receiver),
-		query(&now, scanTime, `SELECT now()`),
+		query(&marks, readMark, `SELECT txid_current(), now(), txid_snapshot_xmin(txid_current_snapshot())`),
 		query(&in.Rules, turns.ScanRuleRow, ownRulesSQL, []string{t.receiver}),
 		query(&in.Own, turns.ScanState, statesSQL, t.receiver, []time.Time{turns.Own.Time()}),
-		query(&in.Notes, turns.ScanNote, notesSQL("ASC"), t.receiver, t.from[0], notes),
+		query(&in.Notes, turns.ScanNote, notesSQL("ASC"), t.receiver, t.notesFrom, notes),
 		query(&in.Turns, turns.ScanState, dueTurnsSQL, t.receiver, due),
 	}
 	if pending > 0 {
@@ -90,7 +99,7 @@ func (t *turnTables) Begin(pending, notes, due int) (*turns.Inbox, error) {
 	if err := t.send(false, statements...); err != nil || !locked[0] {
 		return nil, err
 	}
-	in.Now = now[0]
+	t.mark, in.Now = marks[0], marks[0].newest
 	return in, nil
 }
 
@@ -108,7 +117,7 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	add(q.Settings, query(&found.Settings, turns.ScanRuleRow, keyRulesSQL, t.receiver, keys))
 	add(q.Oldest > 0, query(&found.Pending, turns.ScanRow, unheldSQL("ASC")+lockSQL, t.receiver, t.from[0], q.Oldest))
 	add(q.Newest > 0, query(&found.Pending, turns.ScanRow, unheldSQL("DESC"), t.receiver, t.from[0], q.Newest))
-	add(q.Newest > 0, query(&found.Notes, turns.ScanNote, notesSQL("DESC"), t.receiver, t.from[0], q.Newest))
+	add(q.Newest > 0, query(&found.Notes, turns.ScanNote, notesSQL("DESC"), t.receiver, t.notesFrom, q.Newest))
 	add(q.Claimed, query(&found.Claimed, turns.ScanRow, turnRowSQL+` WHERE status = 'claimed' AND array_position(ARRAY[$1::text], receiver) = 1`, t.receiver))
 	if len(statements) > 0 {
 		err = t.send(false, statements...)
@@ -139,12 +148,12 @@ func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
 	add(len(c.Insert), exec(insertStatesSQL, t.receiver, column(c.Insert, keyOf), column(c.Insert, writtenAt),
 		column(c.Insert, func(s turns.State) time.Time { return s.TurnAt }),
 		column(c.Insert, func(s turns.State) string { return string(s.Waits) }), column(c.Insert, turns.State.JSON)))
-	add(len(c.Forget), exec(forgetLocksSQL, t.receiver, column(c.Forget, turns.Key.Time)))
+	add(len(c.Forget), exec(forgetLocksSQL, column(c.Forget, turns.Key.Time)))
 	add(len(c.Wake), exec(wakeSQL, t.receiver, column(c.Wake, func(r flow.Reason) string { return string(r) })))
 	if err := t.send(true, statements...); err != nil {
 		return nil, 0, err
 	}
-	t.readUntil = c.ReadUntil
+	t.readUntil, t.readNotes = c.ReadUntil, c.AllNotes
 	return turns.InOrder(claimedOf(t.claimed), c.Claim), len(held), nil
 }
 
@@ -190,7 +199,7 @@ UPDATE waybill.flow_key SET turn_at = now()
 	// The next Fire inserts the row again.
 	forgetLocksSQL = `
 DELETE FROM waybill.flow_lock WHERE ctid = ANY(ARRAY(
-       SELECT ctid FROM waybill.flow_lock WHERE receiver = $1::text AND held_at = ANY($2::timestamptz[])` + lockSQL + `))`
+       SELECT ctid FROM waybill.flow_lock WHERE held_at = ANY($1::timestamptz[])` + lockSQL + `))`
 
 	deleteNotesSQL = `DELETE FROM waybill.flow_note WHERE ctid = ANY($1::text[]::tid[])`
 )

@@ -41,11 +41,8 @@ CREATE INDEX IF NOT EXISTS flow_note_order ON waybill.flow_note (receiver, noted
 ALTER TABLE waybill.flow_note REPLICA IDENTITY FULL;
 
 -- Fire locks the row of an ordered key until it commits, so the key's ids are in the order of the commits.
-CREATE TABLE IF NOT EXISTS waybill.flow_lock (
-    receiver text        NOT NULL,
-    held_at  timestamptz NOT NULL,
-    PRIMARY KEY (receiver, held_at)
-);
+-- Receivers share it, because two events of one key could otherwise deadlock.
+CREATE TABLE IF NOT EXISTS waybill.flow_lock (held_at timestamptz PRIMARY KEY);
 
 -- One row for each schedule. The transaction that fires a time also advances fired_for.
 CREATE TABLE IF NOT EXISTS waybill.schedule (

@@ -167,7 +167,7 @@ func (c *claim) readInbox() (sorted bool, err error) {
 		return false, err
 	}
 	c.all.count(rows)
-	c.changes.Notes = c.Notes
+	c.changes.Notes, c.changes.AllNotes = c.Notes, len(c.Notes) < inboxSize
 	for _, note := range c.Notes {
 		if k := c.byKey[note.Key]; k != nil && (k.stored != nil || note.FirstID != nil) {
 			k.apply(note)

@@ -78,7 +78,7 @@ func (f *Fired) Hold(reg *waybill.Registry, d waybill.PlannedDelivery) Key {
 	return key
 }
 
-// Sorted returns the keys in the order in which all transactions lock them.
+// Sorted returns the keys in a fixed order.
 func (f Fired) Sorted() []ReceiverKey {
 	return slices.SortedFunc(maps.Keys(f), func(a, b ReceiverKey) int {
 		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Key, b.Key))

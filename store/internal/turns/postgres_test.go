@@ -221,3 +221,29 @@ func TestOldSnapshotDoesNotSlowClaims(t *testing.T) {
 		t.Errorf("a claim reads %d entries after 150 deliveries, and %d after 10", late, early)
 	}
 }
+
+func TestNoteOfALongTransactionIsRead(t *testing.T) {
+	t.Parallel()
+	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+	b.claims("")
+	tx := b.begin(pgx.ReadCommitted)
+	b.fireIn(tx, "a1")
+	must(tx.Exec(t.Context(), "SELECT pg_sleep(0.3)"))(t)
+	for _, name := range []string{"b1", "c1", "d1"} {
+		b.fire(name)
+		b.claims(name)
+	}
+	must(0, tx.Commit(t.Context()))(t)
+	b.claims("a1")
+}
+
+func TestReceiversShareTheLockOfAKey(t *testing.T) {
+	t.Parallel()
+	reg := ordered()
+	reg.Add(waybill.Receiver{Key: "feed", Event: "job", Options: reg.Receiver(receiver).Options, Run: reg.Receiver(receiver).Run})
+	b := onPostgres(t, reg, pgx.QueryExecModeCacheStatement)
+	b.fire("a1")
+	if locks := b.count("flow_lock"); locks != 1 {
+		t.Errorf("one key has %d locks, which two transactions can take in opposite order", locks)
+	}
+}

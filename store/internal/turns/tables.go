@@ -71,6 +71,7 @@ type Changes struct {
 
 	// ReadUntil is the time before which no due row and no note is left. It is zero if that is unknown.
 	ReadUntil time.Time
+	AllNotes  bool // Notes has all that the claim could see
 }
 
 // InOrder sorts claimed rows as they were chosen.
