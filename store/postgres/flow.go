@@ -179,15 +179,16 @@ func (o *operations) noteStatement(notes []turns.NewNote) statement {
 	}
 	keys := column(notes, func(n turns.NewNote) turns.ReceiverKey { return n.ReceiverKey })
 	return exec(noteSQL, column(keys, receiverOfKey), column(keys, heldAtOfKey),
-		column(notes, func(n turns.NewNote) int64 { return n.Postpone.Microseconds() }), o.dueChannel(), lanes)
+		column(notes, func(n turns.NewNote) int64 { return n.Postpone.Microseconds() }), o.dueChannel(), lanes,
+		column(notes, func(n turns.NewNote) bool { return n.IfShare }))
 }
 
 const noteSQL = `
 WITH noted AS (
     INSERT INTO waybill.flow_note (receiver, held_at, noted_at, until)
     SELECT name, at, ` + notedAtSQL + `, ` + notedAtSQL + ` + NULLIF(wait, 0) * interval '1 microsecond'
-      FROM unnest($1::text[], $2::timestamptz[], $3::bigint[]) AS n (name, at, wait)
-     WHERE (SELECT true FROM waybill.flow_key WHERE receiver = name AND held_at = at` + newestStateSQL + `)
+      FROM unnest($1::text[], $2::timestamptz[], $3::bigint[], $6::boolean[]) AS n (name, at, wait, if_share)
+     WHERE (SELECT NOT if_share OR waits = 'share' FROM waybill.flow_key WHERE receiver = name AND held_at = at` + newestStateSQL + `)
     RETURNING true
 )
 SELECT pg_notify($4::text, lane) FROM unnest($5::text[]) AS lane WHERE EXISTS (SELECT FROM noted)`

@@ -99,7 +99,7 @@ func (s *step) note(ended []turns.Ended) error {
 	for i := 0; i < len(notes) && err == nil; i++ {
 		var inserted int64
 		note := notes[i]
-		if inserted, err = s.change(noteSQL, note.Receiver, int64(note.Key), s.now, int64(note.Postpone/time.Microsecond)); inserted > 0 {
+		if inserted, err = s.change(noteSQL, note.Receiver, int64(note.Key), s.now, note.Postpone.Microseconds(), note.IfShare); inserted > 0 {
 			receivers[note.Receiver] = true
 		}
 	}
@@ -109,7 +109,8 @@ func (s *step) note(ended []turns.Ended) error {
 
 const noteSQL = `
 INSERT INTO waybill_flow_note (receiver, held_at, noted_at, until)
-SELECT receiver, held_at, ?3, ?3 + NULLIF(?4, 0) FROM waybill_flow_key WHERE receiver = ?1 AND held_at = ?2`
+SELECT receiver, held_at, ?3, ?3 + NULLIF(?4, 0) FROM waybill_flow_key
+ WHERE receiver = ?1 AND held_at = ?2 AND (NOT ?5 OR waits = 'share')`
 
 // noteChanged is note for deliveries that an operator has changed.
 func (s *step) noteChanged(ids []int64, postpone time.Duration) error {

@@ -311,7 +311,7 @@ func (c *claim) keep(k *key) {
 	switch {
 	case !k.plan():
 		c.changes.Delete, c.changes.Forget = append(c.changes.Delete, *k.stored), append(c.changes.Forget, k.Key)
-	case k.noted || k.added > 0 || k.Waits != k.stored.Waits || !k.TurnAt.Equal(k.stored.TurnAt):
+	case k.changed() || k.added > 0:
 		c.replace(k.stored, *k.State)
 	}
 }
@@ -319,7 +319,7 @@ func (c *claim) keep(k *key) {
 // keepNoted writes what notes and ordinary rows have changed about keys without a look.
 func (c *claim) keepNoted(keys []*key) {
 	for _, k := range keys {
-		if k.noted {
+		if k.noted && k.changed() {
 			k.decay()
 			c.replace(k.stored, *k.State)
 		}

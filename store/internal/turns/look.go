@@ -59,6 +59,13 @@ func (k *key) apply(note Note) {
 	}
 }
 
+// changed reports whether the state has to be written.
+func (k *key) changed() bool {
+	old := k.stored
+	return old == nil || k.Waits != old.Waits || !k.TurnAt.Equal(old.TurnAt) || k.From != old.From || k.Head != old.Head ||
+		!k.Deferred.Equal(old.Deferred) || !slices.Equal(k.Claimed, old.Claimed)
+}
+
 // decay moves Ended to the present.
 func (k *key) decay() {
 	k.Ended, k.WrittenAt = k.Ended*math.Exp(-max(k.now.Sub(k.WrittenAt), 0).Seconds()), k.now

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
@@ -47,6 +48,7 @@ func WithPostponements(ended []Ended, acks []store.Ack) []Ended {
 type NewNote struct {
 	ReceiverKey
 	Postpone time.Duration
+	IfShare  bool // the key has no rules, so it needs the note only while it waits for its share
 }
 
 // Noter finds the notes for ended deliveries. It remembers the rules, because most receivers have none.
@@ -59,28 +61,35 @@ type Noter struct {
 // Notes calls read for the rules of all receivers if they may be outdated.
 func (n *Noter) Notes(rs *Receivers, ended []Ended, read func() ([]RuleRow, error)) (notes []NewNote, err error) {
 	all, err := n.current(read)
-	places, keyed := map[ReceiverKey]int{}, map[string]bool{}
-	add := func(key ReceiverKey, postpone time.Duration) {
-		if _, has := places[key]; !has {
-			places[key], notes = len(notes), append(notes, NewNote{key, postpone})
+	type kind struct{ keyed, onlyShare bool }
+	places, kinds := map[ReceiverKey]int{}, map[string]kind{}
+	add := func(note NewNote) {
+		place, has := places[note.ReceiverKey]
+		if !has {
+			places[note.ReceiverKey], notes = len(notes), append(notes, note)
+		} else if note.Postpone > notes[place].Postpone {
+			notes[place] = note
 		}
-		note := &notes[places[key]]
-		note.Postpone = max(note.Postpone, postpone)
 	}
 	for _, e := range ended {
 		r := all[e.Receiver]
-		if _, known := keyed[e.Receiver]; !known {
-			keyed[e.Receiver] = r.Keyed || rs.HasTargets(e.Receiver)
+		k, known := kinds[e.Receiver]
+		if !known {
+			own := flow.Declared(rs.Registry.Receiver(e.Receiver))
+			k = kind{r.Keyed || rs.HasTargets(e.Receiver), !r.perKeySettings && !limitsKeys(r.Rules) && !limitsKeys(own)}
+			kinds[e.Receiver] = k
+			if !r.Limit.None() {
+				add(NewNote{ReceiverKey: ReceiverKey{e.Receiver, Own}})
+			}
 		}
-		if !r.Limit.None() {
-			add(ReceiverKey{e.Receiver, Own}, 0)
-		}
-		if keyed[e.Receiver] {
-			add(ReceiverKey{e.Receiver, KeyOf(e.Target)}, e.Postpone)
+		if k.keyed {
+			add(NewNote{ReceiverKey{e.Receiver, KeyOf(e.Target)}, e.Postpone, k.onlyShare && e.Postpone == 0})
 		}
 	}
 	return notes, err
 }
+
+func limitsKeys(r flow.Rules) bool { return r.Ordered || !r.PerKey.None() }
 
 // current returns the last rules after an error, and while another call reads them.
 func (n *Noter) current(read func() ([]RuleRow, error)) (map[string]rules, error) {
