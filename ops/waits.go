@@ -103,7 +103,9 @@ func (r *Report) addLimited(receiver *Receiver) {
 	}
 	reason, whole := r.limitReached(receiver)
 	turns, headroom := receiver.flow.Keys[flow.Turn]+receiver.flow.Keys[flow.Share], receiver.headroom()
-	needsSlots := r.isCrowded(receiver.Lane) && (receiver.queued > 0 || !whole && turns > 0) && headroom > max(1, receiver.DonePerMinute/10)
+	// A key with its share waits for a slot, also if its last run has used the last of a small burst.
+	wantsSlot := receiver.queued > 0 || !whole && turns > 0 || reason == flow.Rate && receiver.flow.Keys[flow.Share] > 0
+	needsSlots := r.isCrowded(receiver.Lane) && wantsSlot && headroom > max(1, receiver.DonePerMinute/10)
 	if reason == "" || needsSlots {
 		receiver.Ready = receiver.queued + int64(min(float64(pending), headroom))
 		if turns > 0 && receiver.hasKeys() {

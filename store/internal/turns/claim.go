@@ -341,8 +341,11 @@ func (c *claim) keepOwn() {
 		own.TurnAt = c.Turns[0].TurnAt
 	}
 	if c.changes.Wake == nil && c.all.room() == 0 {
-		if own.Waits, own.NotBefore = c.all.wait(); own.Waits == flow.Concurrency {
+		switch own.Waits, own.NotBefore = c.all.wait(); {
+		case own.Waits == flow.Concurrency:
 			own.NotBefore = c.Now.Add(Horizon) // a release leaves no note
+		case c.all.limit.Free(own.Bucket) > 0:
+			own.Waits = "" // a whole burst is queued, so workers are the limit
 		}
 	}
 	c.changes.Delete, c.changes.Insert = append(c.changes.Delete, c.Own...), append(c.changes.Insert, *own)

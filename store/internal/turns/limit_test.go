@@ -55,6 +55,11 @@ func TestRate(t *testing.T) {
 				b.claims("a3")
 				b.advance(50 * time.Minute)
 				b.claims("a4") // queued rows count against the burst
+				b.advance(50 * time.Minute)
+				b.claims("")
+				if wait := must(flow.Of(b.store).Wait(b.Context(), receiver, "a"))(b.T); wait.Whole {
+					b.Errorf("got %+v, although the rate is not used", wait)
+				}
 				b.take("a3 a4")
 				b.advance(50 * time.Minute)
 				b.claims("a5 a6")
