@@ -60,7 +60,7 @@ func (e *explainer) TraceBatchStart(ctx context.Context, conn *pgx.Conn, data pg
 	for _, q := range data.Batch.QueuedQueries {
 		if strings.HasPrefix(q.SQL, "SELECT set_config(") {
 			e.exec(ctx, conn, q.SQL)
-		} else {
+		} else if !strings.Contains(q.SQL, "waybill.flow") { // these follow the clock; package turns tests what they read
 			e.plans = append(e.plans, e.explainOne(ctx, conn, q))
 		}
 	}

@@ -57,7 +57,7 @@ func TestFormat2(t *testing.T) {
 		want := b.load(2).allRows()
 		version := map[string]string{"postgres": "SELECT version FROM new.version", "sqlite": "SELECT version FROM new.schema"}[b.kind]
 		released := b.rows(version)
-		b.equal("changes of two migrations", []bool{b.migrate(), b.migrate()}, []bool{b.kind == "postgres", false})
+		b.equal("changes of two migrations", []bool{b.migrate(), b.migrate()}, []bool{true, false})
 		b.equal("rows", b.allRows(), want)
 		b.equal("the version that programs of format 2 look for", b.rows(version+" LIMIT 1"), released)
 		b.expectNewDefinitions()
@@ -79,7 +79,11 @@ func TestFormat2WithoutMigration(t *testing.T) {
 		pruned, err := st.Prune(b.Context(), store.PruneRequest{Keep: store.DefaultKeep})
 		b.must(err)
 		b.equal("pruned events", pruned.Events, int64(2))
-		b.equal("definitions", b.definitions(), want)
+		if b.kind == "sqlite" { // it migrates when it is opened
+			b.expectNewDefinitions()
+		} else {
+			b.equal("definitions", b.definitions(), want)
+		}
 	})
 }
 
