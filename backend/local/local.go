@@ -2,6 +2,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -10,7 +11,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 )
 
-// Queue is a queue in memory. While runs are short, it holds three waiting messages
+// Queue is a queue in memory. While runs are short, it holds three or more waiting messages
 // for each slot of its workers, so that slots stay busy while the relay claims more rows. No
 // message waits behind long runs, because another process may have a free slot.
 type Queue struct {
@@ -31,8 +32,9 @@ func New() *Queue { return &Queue{lanes: map[string]*lane{}} }
 type lane struct {
 	slots    int // of all workers
 	running  int
-	promised int       // by Room, and not used yet
-	began    time.Time // the newest run that has ended
+	promised int           // by Room, and not used yet
+	began    time.Time     // the newest run that has ended
+	took     time.Duration // a moving average of the runs
 	waiting  []message
 	changed  sync.Cond     // a message has arrived, or a worker stops
 	more     chan struct{} // closed when there is room for a batch
@@ -46,16 +48,22 @@ type message struct {
 const (
 	// perSlot messages may wait for each slot. More than one lets the relay claim large batches, which cost less.
 	perSlot = 3
+	// With quick runs, the work of quickWork may wait instead, up to mostQuick messages.
+	quickWork = 50 * time.Millisecond
+	mostQuick = 200
 	// shortRun is the recent time in which a run must have begun and ended. Otherwise no message may wait.
 	shortRun = time.Second
 )
 
 // ahead returns how many messages may wait.
 func (l *lane) ahead() int {
-	if time.Since(l.began) < shortRun {
+	if time.Since(l.began) >= shortRun {
+		return 0
+	}
+	if l.took <= 0 {
 		return perSlot * l.slots
 	}
-	return 0
+	return max(perSlot*l.slots, int(min(time.Duration(l.slots)*quickWork/l.took, mostQuick)))
 }
 
 func (l *lane) room() int { return max(0, l.slots+l.ahead()-l.running-len(l.waiting)) }
@@ -153,6 +161,9 @@ func (q *Queue) done(l *lane, began time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l.running--
+	took := time.Since(began)
+	l.took = cmp.Or(l.took, took)
+	l.took += (took - l.took) / 8
 	if began.After(l.began) {
 		l.began = began
 	}

@@ -26,7 +26,7 @@ func TestDepthAndRoom(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		queue := local.New()
-		run := time.Millisecond
+		run := 50 * time.Millisecond
 		stop := backendtest.Consume(t, queue, "mail", 3, func(context.Context, waybill.Message) error {
 			time.Sleep(run)
 			return nil
@@ -81,10 +81,10 @@ func TestEnqueueAcceptsWhatRoomPromised(t *testing.T) {
 			return nil
 		})
 		synctest.Wait()
-		if err := queue.Enqueue(t.Context(), "mail", []waybill.Message{{DeliveryID: 1}, {DeliveryID: 2000}}); err != nil {
+		if err := queue.Enqueue(t.Context(), "mail", []waybill.Message{{DeliveryID: 50}, {DeliveryID: 2000}}); err != nil {
 			t.Error(err)
 		}
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(60 * time.Millisecond)
 		promised, _ := queue.Room("mail")
 		time.Sleep(3 * time.Second)
 		if err := queue.Enqueue(t.Context(), "mail", make([]waybill.Message, promised)); err != nil || promised != 11 {
