@@ -27,7 +27,7 @@ func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.
 		return err
 	}
 	c.starts.includeClaimed(t.claimed)
-	if !t.readUntil.IsZero() {
+	if !t.readUntil.IsZero() && receiver != orderedReceiver { // only claimOrdered moves its start
 		c.claimed([]string{receiver}, t.from, t.readUntil)
 	}
 	if t.readNotes {
