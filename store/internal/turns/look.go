@@ -99,6 +99,8 @@ func (k *key) look(r rules, slots int, rows map[int64]Row, held []Row, more bool
 		k.Head = 0
 	case head.Status == waybill.Failed:
 		k.blocked = true
+	case head.Key != k.Key: // the id is used again, as after a TRUNCATE of only the older tables
+		k.Head = 0
 	case head.Status == waybill.Pending:
 		k.next, k.behind = []Row{head}, k.behind || len(k.next) > 0
 	case len(k.Claimed) == 0: // a relay without these rules has claimed it
