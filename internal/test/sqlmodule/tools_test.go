@@ -117,7 +117,7 @@ func TestMigrationTools(t *testing.T) {
 				t.Errorf("River's own migration: changed %t, %v", changed, err)
 			}
 			expectTrue(t, db, "a.wait = '0' AND b.wait = '0' FROM public.after_2 AS a, public.after_3 AS b")
-			expectTrue(t, db, "count(*) = 3 FROM pg_tables WHERE schemaname = 'public'") // with the tool's own
+			expectTrue(t, db, "count(*) = 4 FROM pg_tables WHERE schemaname = 'public'") // with the tool's own
 		})
 	}
 }
