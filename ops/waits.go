@@ -103,9 +103,7 @@ func (r *Report) addLimited(receiver *Receiver) {
 	}
 	reason, whole := r.limitReached(receiver)
 	turns, headroom := receiver.flow.Keys[flow.Turn]+receiver.flow.Keys[flow.Share], receiver.headroom()
-	// A key with its share waits for a slot, also if its last run has used the last of a small burst.
-	wantsSlot := receiver.queued > 0 || !whole && turns > 0 || reason == flow.Rate && receiver.flow.Keys[flow.Share] > 0
-	needsSlots := r.isCrowded(receiver.Lane) && wantsSlot && headroom > max(1, receiver.DonePerMinute/10)
+	needsSlots := r.isCrowded(receiver.Lane) && (receiver.queued > 0 || !whole && turns > 0) && headroom > max(1, receiver.DonePerMinute/10)
 	if reason == "" || needsSlots {
 		receiver.Ready = receiver.queued + int64(min(float64(pending), headroom))
 		if turns > 0 && receiver.hasKeys() {
@@ -125,10 +123,13 @@ func (r *Report) limitReached(receiver *Receiver) (found flow.Reason, whole bool
 	// The state stays while no relay claims. So a wait needs a delivery or a time that can end it.
 	busy := receiver.queued+receiver.Running+receiver.Retrying+receiver.Scheduled > 0 || r.endedAttempts(receiver)
 	switch wait := state.Wait; {
-	case wait.Reason == flow.Rate && (busy || r.At.Sub(wait.Until) < grace), wait.Reason == flow.Concurrency && busy:
+	case wait.Reason == flow.Concurrency && busy:
 		return wait.Reason, true
-	case state.Keys[flow.Share] > 0 && !receiver.usesRate(): // a key also has its share for the moment of a short run
+	// A small burst is used up for a moment after each claim. And a key has its share for the moment of a short run.
+	case state.Keys[flow.Share] > 0 && !receiver.usesRate():
 		return "", false
+	case wait.Reason == flow.Rate && (busy || r.At.Sub(wait.Until) < grace):
+		return wait.Reason, true
 	case state.Keys[flow.Share] > 0:
 		return flow.Rate, state.Rules.PerKey.Rate == 0 && state.Rules.Limit.Rate > 0
 	}
