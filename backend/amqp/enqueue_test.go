@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -134,17 +133,16 @@ func TestSeveralHosts(t *testing.T) {
 	brokerURL := services.RabbitMQ(t)
 	address, dials := droppingServer(t)
 	b := open(t, strings.Replace(brokerURL, "@", "@"+address+",", 1), amqp.Options{})
-	var checks sync.WaitGroup
-	for range 8 {
-		checks.Go(func() {
-			if err := b.Check(t.Context(), queue); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	checks.Wait()
-	if n := dials.Load(); n != 4 {
-		t.Errorf("%d of 8 connections began with the first host, want 4", n)
+	const headStart = 500 * time.Millisecond // a slower login lets the other host be tried too
+	for i := range 8 {
+		before, began := dials.Load(), time.Now()
+		if err := b.Check(t.Context(), queue); err != nil {
+			t.Fatal(err)
+		}
+		tried, want := dials.Load() > before, i%2 == 0
+		if tried != want && (want || time.Since(began) < headStart) {
+			t.Errorf("connection %d tried the first host: %t, want %t", i+1, tried, want)
+		}
 	}
 }
 
