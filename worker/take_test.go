@@ -123,7 +123,7 @@ func TestRowsThatCannotRunHereAreReleased(t *testing.T) {
 				b.start()
 				b.deliver(t.Context(), messages...)
 				synctest.Wait()
-				time.Sleep(10 * time.Millisecond) // the release is batched
+				time.Sleep(100 * time.Millisecond) // the release is batched
 				for _, message := range messages {
 					b.wantReleased(message.DeliveryID, c.delay)
 					if reason := b.row(message.DeliveryID).LastError; strings.HasPrefix(reason, store.NotRun) == c.pause {

@@ -96,9 +96,9 @@ func outage(t *testing.T, b *testBundle) {
 	var begun atomic.Int64
 	finish := make(chan struct{})
 	stop := b.consume(t, 4, func(ctx context.Context, message waybill.Message) error {
-		begun.Add(1)
+		ranBefore := begun.Add(1) <= 4 // a later copy can arrive while the test stops
 		<-finish
-		if err := ctx.Err(); err != nil {
+		if err := ctx.Err(); err != nil && ranBefore {
 			t.Errorf("the outage ended the context of a handler: %v", err)
 		}
 		return b.handle(ctx, message)
