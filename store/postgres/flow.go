@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/schema"
@@ -162,24 +163,38 @@ func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended) error 
 	notes, err := o.noter.Notes(o.turns, ended, func() ([]turns.RuleRow, error) {
 		return find(ctx, o, "read the limits", turns.ScanRuleRow, allRulesSQL)
 	})
-	if err == nil && len(notes) > 0 {
-		err = o.planned().send(ctx, o.unflushed(o.noteStatement(notes))...)
+	if err != nil || len(notes) == 0 {
+		return err
 	}
-	return err
+	var lanes []string
+	for _, note := range notes {
+		if lane := o.laneOf(note.Receiver); !o.pollOnly && !slices.Contains(lanes, lane) {
+			lanes = append(lanes, lane)
+		}
+	}
+	var noted []int64
+	if err := o.planned().send(ctx, o.unflushed(o.noteStatement(&noted, notes, lanes))...); err != nil || len(noted) == 0 {
+		return err
+	}
+	o.afterCommit(func() { // the limit of notifications would make each run of a key wait for a poll
+		for _, lane := range lanes {
+			o.listeners.Notify(lane)
+		}
+	})
+	return nil
 }
 
-func (o *operations) noteStatement(notes []turns.NewNote) statement {
-	lanes, seen, now := []string{}, map[string]bool{}, time.Now()
-	for _, note := range notes {
-		if lane := o.laneOf(note.Receiver); !o.pollOnly && !seen[lane] {
-			if seen[lane] = true; o.notices.allow(lane, now) {
-				lanes = append(lanes, lane)
-			}
+// noteStatement returns a row if it has inserted a note.
+func (o *operations) noteStatement(noted *[]int64, notes []turns.NewNote, lanes []string) statement {
+	allowed, now := []string{}, time.Now()
+	for _, lane := range lanes {
+		if o.notices.allow(lane, now) {
+			allowed = append(allowed, lane)
 		}
 	}
 	keys := column(notes, func(n turns.NewNote) turns.ReceiverKey { return n.ReceiverKey })
-	return exec(noteSQL, column(keys, receiverOfKey), column(keys, heldAtOfKey),
-		column(notes, func(n turns.NewNote) int64 { return n.Postpone.Microseconds() }), o.dueChannel(), lanes,
+	return query(noted, scan.One, noteSQL, column(keys, receiverOfKey), column(keys, heldAtOfKey),
+		column(notes, func(n turns.NewNote) int64 { return n.Postpone.Microseconds() }), o.dueChannel(), allowed,
 		column(notes, func(n turns.NewNote) bool { return n.IfShare }))
 }
 
@@ -191,7 +206,7 @@ WITH noted AS (
      WHERE (SELECT NOT if_share OR waits = 'share' FROM waybill.flow_key WHERE receiver = name AND held_at = at` + newestStateSQL + `)
     RETURNING true
 )
-SELECT pg_notify($4::text, lane) FROM unnest($5::text[]) AS lane WHERE EXISTS (SELECT FROM noted)`
+SELECT (SELECT count(pg_notify($4::text, lane)) FROM unnest($5::text[]) AS lane) WHERE EXISTS (SELECT FROM noted)`
 
 // changeWithNotes runs an operator's change, and notes the keys of the deliveries that it returns.
 // Both are one transaction, because a blocked key would otherwise wait for an hour.

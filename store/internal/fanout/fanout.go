@@ -75,6 +75,19 @@ func (l *Listeners) notify(s *session, lane string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.listening = true
+	s.notify(lane)
+}
+
+// Notify reaches the calls of this process without the source. It does nothing until the source listens.
+func (l *Listeners) Notify(lane string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.current != nil && l.current.listening {
+		l.current.notify(lane)
+	}
+}
+
+func (s *session) notify(lane string) {
 	for notified, wanted := range s.calls {
 		if lane != "" && lane != wanted {
 			continue

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -246,4 +248,20 @@ func TestReceiversShareTheLockOfAKey(t *testing.T) {
 	if locks := b.count("flow_lock"); locks != 1 {
 		t.Errorf("one key has %d locks, which two transactions can take in opposite order", locks)
 	}
+}
+
+// With this interval, the database sends only the notification of the first Fire.
+func TestAckNotifiesTheRelaysOfItsProcess(t *testing.T) {
+	t.Parallel()
+	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+	b.store = must(postgres.Open(t.Context(), b.pool, ordered(), postgres.Options{Namespace: "shop", NotifyInterval: time.Hour}))(t)
+	b.fire("a1 a2")
+	b.claims("a1")
+	var notified atomic.Int64
+	var listening sync.WaitGroup
+	t.Cleanup(listening.Wait)
+	listening.Go(func() { b.store.Listen(t.Context(), waybill.DefaultLane, func() { notified.Add(1) }) })
+	poll.Until(t, "the relay listens", func() bool { return notified.Load() == 1 })
+	b.succeed("a1")
+	poll.Until(t, "the relay is notified", func() bool { return notified.Load() == 2 })
 }
