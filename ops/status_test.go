@@ -429,6 +429,25 @@ crm is slow and holds 5 of 10 slots: 15 deliveries wait, the oldest since 00:00:
 it gets half of the slots at most, so that others go on; this shows its runs:
 $ bridge running
 `},
+		{"slots_held while the oldest deliveries wait for their retries", func(b *testBundle) {
+			b.fire(10)
+			b.ends("crm", store.Ack{Status: waybill.Pending, Error: "no answer within 30s", Wait: time.Hour})
+			b.ends("mail", succeeded)
+			busy := processes()
+			busy[2].Running = 5
+			b.minutes(1, busy, nothing)
+			b.fire(10)
+			b.ends("mail", succeeded)
+			b.minutes(1, busy, func() { b.tally(store.Tally{Receiver: "crm", Retried: 10}) })
+			for range 5 {
+				b.run()
+			}
+		}, `slots_held crm crm-lane 15
+crm is slow and holds 5 of 10 slots: 15 deliveries wait, the oldest since 00:00:00
+no answer within 30s
+it gets half of the slots at most, so that others go on; this shows its runs:
+$ bridge running
+`},
 		{"throttled", func(b *testBundle) {
 			b.minutes(6, processes(), func() { b.fire(2); b.ends("mail", succeeded) })
 			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Minute, By: "host:2:cc", Reason: "429 Too Many Requests", Cause: store.Throttled})

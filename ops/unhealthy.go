@@ -137,8 +137,11 @@ const longRun = 5 * time.Second
 func (r *Report) isSlow(receiver *Receiver) bool {
 	slots, busy := r.slots(receiver.Lane)
 	held := min(receiver.Running, int64(busy)) // runs of a killed worker hold no slot
-	return r.waitsFor(receiver, grace) && !r.willBeDone(receiver) && !receiver.isLimited() && held*2 >= int64(slots) &&
-		(r.hasLongRun(receiver) || r.timesOut(receiver, held))
+	if !r.waitsFor(receiver, 0) || r.willBeDone(receiver) || receiver.isLimited() || held*2 < int64(slots) {
+		return false
+	}
+	// After timeouts the oldest deliveries wait for their retries. They count as during a pause.
+	return r.waitsFor(receiver, grace) && r.hasLongRun(receiver) || r.owes(receiver, grace) && r.timesOut(receiver, held)
 }
 
 // timesOut reports whether the runs in the held slots have been long and have failed. Such runs
