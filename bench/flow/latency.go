@@ -60,16 +60,18 @@ func (p *program) probe(ctx context.Context, n int, gap time.Duration) (waits []
 	return waits, err
 }
 
-// oneKey compares the gap between two runs of an ordered key with the latency of a plain receiver.
+// oneKey compares the gap between two runs of an ordered key with the latency of a new event.
 func (b bench) oneKey(ctx context.Context) ([]result, error) {
 	n := b.scaled(100)
 	medians, err := b.inTurns(
 		func() (float64, error) { return b.gapOfRuns(ctx, n) },
-		func() (float64, error) { return b.latency(ctx, n) })
-	return []result{{
-		What: "from the end of a run to the next start, ms", Value: medians[0],
-		Against: "from Fire to the start, without Flow", Base: medians[1], AtMost: 1,
-	}}, err
+		func() (float64, error) { return b.latency(ctx, setup{flow: ordered()}, n) },
+		func() (float64, error) { return b.latency(ctx, setup{}, n) })
+	const what = "from the end of a run to the next start, ms"
+	return []result{
+		{What: what, Value: medians[0], Against: "from Fire to the start, for an idle key", Base: medians[1], AtMost: 1},
+		{What: what, Value: medians[0], Against: "from Fire to the start, without Flow", Base: medians[2], AtMost: 1},
+	}, err
 }
 
 // pace is the time of a run and the time between two events, so that both receivers are equally idle.
@@ -90,9 +92,9 @@ func (b bench) gapOfRuns(ctx context.Context, n int) (float64, error) {
 	return median(gaps), err
 }
 
-func (b bench) latency(ctx context.Context, n int) (float64, error) {
+func (b bench) latency(ctx context.Context, s setup, n int) (float64, error) {
 	var waits []float64
-	err := b.with(ctx, setup{}, func(p *program) error {
+	err := b.with(ctx, s, func(p *program) error {
 		return p.serve(ctx, func(ctx context.Context) error {
 			for i := range n {
 				fired := time.Now()

@@ -19,7 +19,7 @@ func (b bench) orderedKeys(ctx context.Context) ([]result, error) {
 }
 
 // targets measures what turns cost a receiver that has not asked for them.
-func (b bench) targets(ctx context.Context) ([]result, error) {
+func (b bench) targets(ctx context.Context) (results []result, err error) {
 	const perEvent, all = 10, 1000
 	event := func(i int) (j job) {
 		for k := range perEvent {
@@ -27,12 +27,26 @@ func (b bench) targets(ctx context.Context) ([]result, error) {
 		}
 		return j
 	}
-	n := b.scaled(2000)
-	rates, err := b.inTurns(b.drain(ctx, setup{onEach: true}, n, event), b.drain(ctx, setup{onEach: true, noWindow: true}, n, event))
-	return []result{{
-		What: "OnEach with 1000 targets, deliveries a second", Value: rates[0],
-		Against: "NoWindow, which takes no turns", Base: rates[1], AtLeast: 0.97,
-	}}, err
+	for _, load := range []struct {
+		name   string
+		events int
+		setup
+	}{
+		{"10 slots, runs of 10 ms", 500, setup{onEach: true, slots: 10, lasts: 10 * time.Millisecond}},
+		{"empty runs", 2000, setup{onEach: true}},
+	} {
+		n, plain := b.scaled(load.events), load.setup
+		plain.noWindow = true
+		rates, err := b.inTurns(b.drain(ctx, load.setup, n, event), b.drain(ctx, plain, n, event))
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, result{
+			What: "OnEach with 1000 targets, " + load.name + ", deliveries a second", Value: rates[0],
+			Against: "NoWindow, which takes no turns", Base: rates[1], AtLeast: 0.97,
+		})
+	}
+	return results, nil
 }
 
 // drain returns a turn that fires a backlog. It measures from the first start to the last outcome.

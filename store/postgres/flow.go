@@ -184,11 +184,11 @@ func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended) error 
 	return nil
 }
 
-// noteStatement returns a row if it has inserted a note.
+// noteStatement returns a row if it has inserted a note. It notifies the lanes without a relay in this process.
 func (o *operations) noteStatement(noted *[]int64, notes []turns.NewNote, lanes []string) statement {
 	allowed, now := []string{}, time.Now()
 	for _, lane := range lanes {
-		if o.notices.allow(lane, now) {
+		if !o.listeners.Has(lane) && o.notices.allow(lane, now) {
 			allowed = append(allowed, lane)
 		}
 	}

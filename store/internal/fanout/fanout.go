@@ -3,6 +3,8 @@ package fanout
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 )
 
@@ -76,6 +78,13 @@ func (l *Listeners) notify(s *session, lane string) {
 	defer l.mu.Unlock()
 	s.listening = true
 	s.notify(lane)
+}
+
+// Has reports whether Notify would reach a call for this lane.
+func (l *Listeners) Has(lane string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.current != nil && l.current.listening && slices.Contains(slices.Collect(maps.Values(l.current.calls)), lane)
 }
 
 // Notify reaches the calls of this process without the source. It does nothing until the source listens.

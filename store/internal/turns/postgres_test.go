@@ -250,18 +250,29 @@ func TestReceiversShareTheLockOfAKey(t *testing.T) {
 	}
 }
 
-// With this interval, the database sends only the notification of the first Fire.
-func TestAckNotifiesTheRelaysOfItsProcess(t *testing.T) {
+func TestAckNotifiesARelay(t *testing.T) {
 	t.Parallel()
 	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	b.store = must(postgres.Open(t.Context(), b.pool, ordered(), postgres.Options{Namespace: "shop", NotifyInterval: time.Hour}))(t)
-	b.fire("a1 a2")
+	b.fire("a1 a2 a3")
 	b.claims("a1")
-	var notified atomic.Int64
-	var listening sync.WaitGroup
-	t.Cleanup(listening.Wait)
-	listening.Go(func() { b.store.Listen(t.Context(), waybill.DefaultLane, func() { notified.Add(1) }) })
-	poll.Until(t, "the relay listens", func() bool { return notified.Load() == 1 })
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	listen := func(st store.Store) *atomic.Int64 {
+		calls := new(atomic.Int64)
+		running.Go(func() { st.Listen(t.Context(), waybill.DefaultLane, func() { calls.Add(1) }) })
+		poll.Until(t, "the relay listens", func() bool { return calls.Load() == 1 })
+		return calls
+	}
+	other := listen(b.process(ordered()).store)
 	b.succeed("a1")
-	poll.Until(t, "the relay is notified", func() bool { return notified.Load() == 2 })
+	poll.Until(t, "the relay of another process is notified", func() bool { return other.Load() == 2 })
+
+	// With this interval, the database sends only one notification.
+	b.store = must(postgres.Open(t.Context(), b.pool, ordered(), postgres.Options{Namespace: "shop", NotifyInterval: time.Hour}))(t)
+	own := listen(b.store)
+	b.claims("a2")
+	b.succeed("a2")
+	poll.Until(t, "the relay of this process is notified", func() bool { return own.Load() == 2 })
+	b.fire("b1")
+	poll.Until(t, "the notification was left for Fire", func() bool { return own.Load() == 3 && other.Load() == 3 })
 }
