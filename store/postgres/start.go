@@ -19,7 +19,8 @@ import (
 // rows. A search finds them about each second, on a connection of its own. While nothing is
 // claimed, a quick search shares the transaction that reads the lanes.
 //
-// Claimed rows are read in the order of their ids, and the search also finds the first one.
+// Claimed rows are read in the order of their ids, and the search also finds the first one. It
+// usually begins at the last known one.
 
 const (
 	// claimMargin covers transactions that fire and are still open, because available_at is
@@ -30,6 +31,9 @@ const (
 	searchInterval        = 990 * time.Millisecond // as the reads of a relay
 	longestSearchInterval = time.Minute
 	searchShare           = 50
+	// allClaimedEvery is between two searches of all claimed rows. Only these find an older row that
+	// another process has claimed, so its expiry is noticed late only with a shorter lease.
+	allClaimedEvery = 5 * time.Second
 )
 
 // claimStarts are the places in the indexes from which rows are read.
@@ -47,6 +51,8 @@ type claimStarts struct {
 
 	claimedFrom  int64 // the smallest id of a claimed row
 	claimedSince int64 // the smallest id that was claimed since the search began
+	claimedFloor int64 // the last claimedFrom that was an id
+	allClaimedAt time.Time
 }
 
 func newClaimStarts() *claimStarts {
@@ -189,11 +195,23 @@ func (c *claimStarts) beginSearch(notes bool) *olderSearch {
 		all, before = append(all, receiver), append(before, start)
 	}
 	s := &olderSearch{began: time.Now()}
-	s.statements = []statement{query(&s.found, scanOlder, searchOlderSQL, all, before), query(&s.claimed, scan.One, oldestClaimedSQL, all)}
+	s.statements = []statement{query(&s.found, scanOlder, searchOlderSQL, all, before), query(&s.claimed, scan.One, oldestClaimedSQL, all, c.floorOfClaimed())}
 	if notes {
 		s.statements = append(s.statements, c.searchNotes(&s.notes, all, before))
 	}
 	return s
+}
+
+// floorOfClaimed returns the id at which a search for claimed rows begins. The caller holds the lock.
+func (c *claimStarts) floorOfClaimed() int64 {
+	if c.claimedFrom != math.MaxInt64 {
+		c.claimedFloor = c.claimedFrom
+	}
+	if time.Since(c.allClaimedAt) < allClaimedEvery {
+		return c.claimedFloor
+	}
+	c.allClaimedAt = time.Now()
+	return 0
 }
 
 func (o *operations) searchOlder(s *olderSearch) {
@@ -250,5 +268,5 @@ SELECT receiver, available_at
 const oldestClaimedSQL = `
 SELECT COALESCE((
        SELECT id FROM waybill.delivery
-        WHERE status = 'claimed' AND array_position($1::text[], receiver) IS NOT NULL
+        WHERE status = 'claimed' AND id >= $2::bigint AND array_position($1::text[], receiver) IS NOT NULL
         ORDER BY id LIMIT 1), 9223372036854775807)`

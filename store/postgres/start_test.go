@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -198,5 +199,27 @@ SELECT 1, 'mail', int4send(i), 'claimed', 1, now(), now() FROM generate_series(1
 	run(t, b.pool, flushCountersSQL)
 	if read := count(t, b.pool, "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'delivery_claimed'"); read > reads*settled {
 		t.Errorf("%d index entries were read %d times: %d in all", settled, 2*reads, read)
+	}
+}
+
+func TestFewSearchesReadAllClaimedRows(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 3)
+	b.fire(3)
+	o, starts := b.store.operations, b.store.operations.starts
+	var ids []int64
+	for _, id := range []string{"min(id)", "max(id)"} {
+		ids = append(ids, int64(count(t, b.pool, "SELECT "+id+" FROM waybill.delivery WHERE receiver = 'mail'")))
+	}
+	o.oldestClaimed([]string{"mail"})
+	afterClaimOf := func(id int64, sinceAll time.Duration) int64 { // by another process
+		run(t, b.pool, "UPDATE waybill.delivery SET status = 'claimed' WHERE id = $1", id)
+		starts.nextSearch, starts.allClaimedAt = time.Time{}, time.Now().Add(-sinceAll)
+		o.searchOlder(starts.beginSearch(false))
+		return o.oldestClaimed([]string{"mail"})
+	}
+	got := []int64{afterClaimOf(ids[1], 0), afterClaimOf(ids[0], -time.Hour), afterClaimOf(ids[0], allClaimedEvery)}
+	if want := []int64{ids[1], ids[1], ids[0]}; !slices.Equal(got, want) {
+		t.Errorf("three searches found the ids %v, want %v", got, want)
 	}
 }
