@@ -140,7 +140,7 @@ func (r *Report) isSlow(receiver *Receiver) bool {
 	if !r.waitsFor(receiver, 0) || r.willBeDone(receiver) || receiver.isLimited() || held*2 < int64(slots) {
 		return false
 	}
-	// After timeouts the oldest deliveries wait for their retries. They count as during a pause.
+	// After timeouts the oldest deliveries wait for their retries. So their age counts here too.
 	return r.waitsFor(receiver, grace) && r.hasLongRun(receiver) || r.owes(receiver, grace) && r.timesOut(receiver, held)
 }
 

@@ -163,7 +163,7 @@ type quiet struct{ store.Store }
 func (quiet) Heartbeat(context.Context, store.Process) error     { return nil }
 func (quiet) Processes(context.Context) ([]store.Process, error) { return nil, nil }
 
-// AddTally does not end with its worker, because a cancelled statement closes the test's connection.
+// AddTally ignores the stop of its worker, because a cancelled statement closes the test's connection.
 func (q quiet) AddTally(ctx context.Context, did []store.Tally) error {
 	return q.Store.AddTally(context.WithoutCancel(ctx), did)
 }

@@ -176,7 +176,7 @@ func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended) error 
 	if err := o.planned().send(ctx, o.unflushed(o.noteStatement(&noted, notes, lanes))...); err != nil || len(noted) == 0 {
 		return err
 	}
-	o.afterCommit(func() { // the limit of notifications would make each run of a key wait for a poll
+	o.afterCommit(func() { // a relay of this process needs no notification from the database
 		for _, lane := range lanes {
 			o.listeners.Notify(lane)
 		}

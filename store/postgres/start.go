@@ -31,8 +31,8 @@ const (
 	searchInterval        = 990 * time.Millisecond // as the reads of a relay
 	longestSearchInterval = time.Minute
 	searchShare           = 50
-	// allClaimedEvery is between two searches of all claimed rows. Only these find an older row that
-	// another process has claimed, so its expiry is noticed late only with a shorter lease.
+	// allClaimedEvery is between two searches of all claimed rows. An older row that another process
+	// has claimed can be unknown for this long. That delays its next run only if its lease is shorter.
 	allClaimedEvery = 5 * time.Second
 )
 
@@ -51,7 +51,7 @@ type claimStarts struct {
 
 	claimedFrom  int64 // the smallest id of a claimed row
 	claimedSince int64 // the smallest id that was claimed since the search began
-	claimedFloor int64 // the last claimedFrom that was an id
+	claimedFloor int64 // where most searches begin; it stays while no row is claimed
 	allClaimedAt time.Time
 }
 

@@ -87,7 +87,7 @@ func (l *Listeners) Has(lane string) bool {
 	return l.current != nil && l.current.listening && slices.Contains(slices.Collect(maps.Values(l.current.calls)), lane)
 }
 
-// Notify reaches the calls of this process without the source. It does nothing until the source listens.
+// Notify notifies the calls of Listen in this process directly. It does nothing until the source listens.
 func (l *Listeners) Notify(lane string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
