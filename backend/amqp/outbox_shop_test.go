@@ -42,6 +42,9 @@ type shop struct {
 
 const exchange = "orders"
 
+// storeTimeout is long enough for a large message with the race detector, on a busy machine.
+const storeTimeout = time.Minute
+
 // onBothStores runs a test on PostgreSQL and on SQLite.
 func onBothStores(t *testing.T, test func(s *shop)) {
 	t.Run("postgres", func(t *testing.T) {
@@ -52,7 +55,7 @@ func onBothStores(t *testing.T, test func(s *shop)) {
 		t.Parallel()
 		path := filepath.Join(t.TempDir(), "shop.db")
 		test(newShop(t, services.RabbitMQ(t), func() store.Store {
-			st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry())
+			st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry(), sqlite.Options{Timeout: storeTimeout})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -73,7 +76,7 @@ func openPostgres(t *testing.T, databaseURL string) func() store.Store {
 		t.Fatal(err)
 	}
 	return func() store.Store {
-		st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry())
+		st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry(), postgres.Options{Timeout: storeTimeout})
 		if err != nil {
 			t.Fatal(err)
 		}

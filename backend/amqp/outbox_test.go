@@ -23,8 +23,8 @@ import (
 )
 
 // Consumers get exactly what they got from Channel.PublishWithContext.
+// The test is not parallel, because its large message keeps the processors busy.
 func TestOutboxPublishesTheSameMessage(t *testing.T) {
-	t.Parallel()
 	nested := amqp091.Table{
 		"text": "acme <&> \u2028 ü", "binary": "\xff\x00", "nul": "a\x00b", "empty": "", "yes": true, "nil": nil,
 		"byte": byte(200), "int8": int8(-8), "int16": int16(-16), "int": 7, "int32": int32(math.MinInt32), "int64": int64(math.MinInt64),
