@@ -26,6 +26,7 @@ type operations struct {
 	timeout   time.Duration
 	pollOnly  bool
 	plans     string // the plan_cache_mode of its calls; empty leaves it
+	presorted bool   // its calls take the order of rows from an index wherever one has it
 	keep      time.Duration
 	logger    *slog.Logger
 
@@ -150,7 +151,7 @@ func (o *operations) searching() *operations {
 // each small batch, which takes longer than to run them.
 func (o *operations) planned() *operations {
 	once := *o
-	once.plans = "force_generic_plan"
+	once.plans, once.presorted = "force_generic_plan", true
 	return &once
 }
 

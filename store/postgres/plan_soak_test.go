@@ -8,6 +8,6 @@ import "testing"
 //
 //	go test -tags soak -run AtSize -v ./store/postgres
 
-func TestPlansInFiveStatesAtSize(t *testing.T) { plansInFiveStates(t, 20_000, 200_000) }
+func TestPlansInEachStateAtSize(t *testing.T) { plansInEachState(t, 20_000, 200_000) }
 
 func TestPlansBesideAHistoryAtSize(t *testing.T) { plansBesideAHistory(t, 1_000_000, 500_000) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -89,12 +90,12 @@ SELECT nextval('waybill.delivery_id_seq'), id, ($2::text[])[1 + id % cardinality
 
 const analyzeSQL = "ANALYZE waybill.delivery, waybill.history, waybill.event"
 
-func TestPlansInFiveStates(t *testing.T) {
+func TestPlansInEachState(t *testing.T) {
 	t.Parallel()
-	plansInFiveStates(t, 6_000, 9_000)
+	plansInEachState(t, 6_000, 9_000)
 }
 
-func plansInFiveStates(t *testing.T, due, settled int) {
+func plansInEachState(t *testing.T, due, settled int) {
 	url := services.Postgres(t)
 	p := newPlanTables(t, url)
 	p.fillDue(planRows, due, 1)
@@ -117,6 +118,19 @@ func plansInFiveStates(t *testing.T, due, settled int) {
 			p.fillDue(planRows, due, 1)
 		}},
 		{"analysed now", func() { p.run(analyzeSQL) }},
+		{"planned before a burst", func() { // changes have made the index of due rows deeper than the others
+			p.run("TRUNCATE waybill.delivery")
+			p.fillDue(planRows, 50, 1)
+			p.run(strings.Repeat("UPDATE waybill.delivery SET available_at = available_at + interval '1 second';", 200))
+			p.run("DELETE FROM waybill.delivery")
+			p.run(analyzeSQL)
+			for _, e := range explainers {
+				for _, receivers := range []int{1, 3, 20} {
+					claimIn(t, e.store, planBatch, planLane[:receivers]...)
+				}
+			}
+			p.fillDue(planRows, due, 1)
+		}},
 	} {
 		t.Run(state.name, func(t *testing.T) {
 			state.prepare()
@@ -281,7 +295,7 @@ func (e *explainer) steps(t *testing.T) map[string]cost {
 	step("ack again", byID, planBatch, func() (int, error) { return e.ack(t, claims[1], waybill.Succeeded), nil })
 	step("search older", byID, 0, func() (int, error) {
 		var found []olderRow
-		err := e.store.operations.send(ctx, query(&found, nil, searchOlderSQL, planLane, make([]time.Time, len(planLane))))
+		err := e.store.operations.planned().send(ctx, query(&found, nil, searchOlderSQL, planLane, make([]time.Time, len(planLane))))
 		return len(found), err
 	})
 	step("refuse", byID, 0, func() (int, error) {

@@ -24,7 +24,7 @@ var callSettings = []struct{ name, value string }{
 // These change the settings for one transaction, save those of the caller's transaction, and
 // bring them back.
 var changeSettingsSQL, keepSettingsSQL, resetSettingsSQL = func() (change, keep, reset string) {
-	names := []string{"statement_timeout", "plan_cache_mode"}
+	names := []string{"statement_timeout", "plan_cache_mode", "enable_sort"}
 	for _, s := range callSettings {
 		change += fmt.Sprintf(`, set_config('%s', '%s', true)`, s.name, s.value)
 		names = append(names, s.name)
@@ -43,6 +43,11 @@ func (o *operations) settings() statement {
 	text := fmt.Sprintf(`SELECT set_config('statement_timeout', '%d', true)`, limit) + changeSettingsSQL
 	if o.plans != "" {
 		text += `, set_config('plan_cache_mode', '` + o.plans + `', true)`
+	}
+	if o.presorted {
+		// A plan for an empty table may prefer the unique index, which has the receiver too. In the next
+		// burst it would sort all rows of that receiver.
+		text += `, set_config('enable_sort', 'off', true)`
 	}
 	return exec(text)
 }

@@ -216,7 +216,7 @@ func (c *claimStarts) floorOfClaimed() int64 {
 
 func (o *operations) searchOlder(s *olderSearch) {
 	outside := *o
-	outside.tx = nil
+	outside.tx, outside.presorted = nil, true
 	if err := outside.searching().send(context.Background(), s.statements...); err != nil {
 		o.logger.Warn("the search for older deliveries failed", "error", err)
 	}

@@ -166,7 +166,7 @@ func TestWithTxNeedsATransaction(t *testing.T) {
 }
 
 const settingsSQL = `SELECT string_agg(name || '=' || setting, ',' ORDER BY name) FROM pg_settings
- WHERE name IN ('enable_seqscan', 'enable_bitmapscan', 'jit', 'DateStyle', 'statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout')`
+ WHERE name IN ('enable_seqscan', 'enable_bitmapscan', 'enable_sort', 'jit', 'DateStyle', 'statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout')`
 
 // The caller's statements need their own plans, and a pooler may give the connection to
 // other programs.

@@ -13,7 +13,7 @@ import (
 // TestSuites runs the tests of the adapters, with storetest and backendtest, on each version.
 func TestSuites(t *testing.T) {
 	// conda-forge has no PgBouncer, so only `make test` runs its tests.
-	onPostgres := []string{"-skip", "Pooler|PgBouncer", "./store/postgres", "./backend/river"}
+	onPostgres := []string{"-skip", "Pooler|PgBouncer", "./store/postgres", "./store/internal/turns", "./backend/river"}
 	onRedis := []string{"./backend/asynq", "./internal/redisconn"}
 	for _, suite := range []struct {
 		name     string
