@@ -91,7 +91,7 @@ func onSQLite(t *testing.T, reg *waybill.Registry) *testBundle {
 	var last *sqlite.Store
 	return setup(t, reg, &database{
 		open: func(reg *waybill.Registry) clockStore {
-			last = must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Namespace: "shop", Logger: slog.New(slog.DiscardHandler)}))(t)
+			last = must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Namespace: "shop", Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}))(t)
 			opened := last
 			t.Cleanup(func() { opened.Close() })
 			return opened
