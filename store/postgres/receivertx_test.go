@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
@@ -19,7 +20,8 @@ func TestIdleTransactionWithoutTheServersMessage(t *testing.T) {
 	const open = `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'idle' AND state <> 'idle'`
 	for _, txType := range lossy.Info().TxTypes {
 		err := lossy.Transaction(t.Context(), txType, func(ctx context.Context, _ any, in store.Store) error {
-			b.until("the server ends the session", func() bool { return count(t, b.pool, open) == 0 })
+			began := time.Now() // on a busy machine, the server has counted for longer
+			b.until("the server ends the session", func() bool { return time.Since(began) > time.Second && count(t, b.pool, open) == 0 })
 			_, err := in.Ack(ctx, []store.Ack{{Status: waybill.Succeeded}})
 			return err
 		})
