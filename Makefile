@@ -41,6 +41,7 @@ WITH_DURABLE_SERVICES = export WAYBILL_SERVICES_FSYNC=on; $(WITH_SERVICES)
 # demo, build and test pass no flag to the compiler, so that they share one compilation.
 # -count 1 disables the test cache, because the servers can have changed.
 TEST = $(GO) test -vet=off -count 1 -run '$(RUN)'
+RACE = $(TEST) -race $(RACEFLAGS) -timeout 20m $(ARGS)
 
 # These libraries are in separate modules, so that users of Waybill do not download them.
 SQLMODULE = internal/test/sqlmodule
@@ -50,7 +51,11 @@ BENCH = $(WITH_DURABLE_SERVICES); $(GO) build -C $(PEERS) -o '$(abspath $(BIN))/
 
 ALL = $(filter ./...,$(PKG))
 # Go starts packages in this order. The longest come first, so that others run while they wait.
-PACKAGES = $(if $(ALL),./internal/test/e2e ./backend/... ./store/... ./web ./cli) $(PKG)
+PACKAGES = $(if $(ALL),$(CROWDED) ./store/... ./web ./cli) $(PKG)
+# These run many relays and workers at once. With the race detector, their polls alone can fill
+# two cores, so they run one after the other.
+CROWDED   = ./internal/test/e2e ./backend/...
+UNCROWDED = $(filter-out $(shell $(GO) list $(CROWDED)),$(shell $(GO) list $(PACKAGES)))
 SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --exclude-dir=peers --include='*_test.go' '//go:build soak' .))),$(PKG))
 
 .DEFAULT_GOAL := help
@@ -79,8 +84,7 @@ test: ## run the tests
 # The servers come first, because their installation includes the C compiler for the race detector.
 race: ## run the tests with the race detector
 	@$(WITH_SERVICES); export GORACE=atexit_sleep_ms=0; \
-	$(TEST) -race $(RACEFLAGS) -timeout 20m $(ARGS) $(PACKAGES) \
-	$(if $(ALL),&& cd $(SQLMODULE) && $(TEST) -race $(RACEFLAGS) $(ARGS) ./...)
+	$(RACE) $(if $(ALL),$(UNCROWDED) && $(RACE) -p 1 -parallel 8 $(CROWDED) && cd $(SQLMODULE) && $(RACE) ./...,$(PKG))
 
 sqlmodule: ## test only with other SQL libraries and migration tools
 	@$(WITH_SERVICES); cd $(SQLMODULE) && $(TEST) $(ARGS) ./...
