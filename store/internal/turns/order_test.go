@@ -178,6 +178,19 @@ func TestOrderSurvivesARollingDeploy(t *testing.T) {
 	})
 }
 
+func TestOrderReturnsAfterAPauseDuringADeploy(t *testing.T) {
+	onBoth(t, ordered(), func(b *testBundle) {
+		b.claims("")
+		earlier := b.process(with(waybill.Flow{Key: byLetters}))
+		b.advance(2 * time.Minute) // no relay claims, so none confirms
+		earlier.claims("")
+		b.claims("")
+		b.fire("a1 a2")
+		earlier.claims("a1")
+		b.claims("")
+	})
+}
+
 func TestKeyGoesOnWithoutTheNoteOfAnAck(t *testing.T) {
 	t.Parallel()
 	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)

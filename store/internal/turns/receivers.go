@@ -134,8 +134,13 @@ func (rs *Receivers) mustDeclare(name string, r *receiver) bool {
 		return own != flow.Rules{} && age >= confirmEvery
 	}
 	// An old process that restarts during a deploy must not end the order.
-	weakens := r.rules.Ordered && !own.Ordered || r.rules.blocks() && own.SkipFailed
-	return !r.declared && !weakens || r.rules.declared == flow.Rules{} || age >= confirmedFor
+	stored := r.rules.declared
+	return !r.declared && !stricter(stored, own) || stricter(own, stored) || stored == flow.Rules{} || age >= confirmedFor
+}
+
+// stricter reports whether a promises an order that b does not.
+func stricter(a, b flow.Rules) bool {
+	return a.Ordered && (!b.Ordered || b.SkipFailed && !a.SkipFailed)
 }
 
 // changed reports whether no claim has applied the rules yet.
