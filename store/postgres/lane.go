@@ -62,11 +62,12 @@ SELECT receiver,
  WHERE status = 'claimed' AND id >= $1::bigint
  GROUP BY receiver`
 
-// nextDueSQL starts where a claim starts: see start.go.
+// nextDueSQL starts where a claim starts: see start.go. It ends before the held rows, whose old
+// versions stay beside a snapshot.
 const nextDueSQL = `
 SELECT receiver, available_at, now()
   FROM unnest($1::text[], $2::timestamptz[]) AS start (receiver, at)
  CROSS JOIN LATERAL (
        SELECT available_at FROM waybill.delivery AS d
-        WHERE d.status = 'pending' AND d.receiver = start.receiver AND d.available_at >= start.at
+        WHERE d.status = 'pending' AND d.receiver = start.receiver AND d.available_at >= start.at AND d.available_at < ` + ownKeySQL + `
         ORDER BY available_at LIMIT 1) AS first`

@@ -222,6 +222,19 @@ func TestOldSnapshotDoesNotSlowClaims(t *testing.T) {
 	if early, late := entries[10], entries[149]; late > early+10 {
 		t.Errorf("a claim reads %d entries after 150 deliveries, and %d after 10", late, early)
 	}
+	b.advance(time.Minute)
+	b.fire("b1")
+	b.claims("b1") // moves the starts
+	const text = `SELECT pg_stat_get_xact_tuples_returned('shop.delivery_due'::regclass)`
+	var before, after int
+	must(0, b.store.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
+		must(0, tx.(pgx.Tx).QueryRow(ctx, text).Scan(&before))(t)
+		must(in.Lane(ctx, waybill.DefaultLane))(t)
+		return tx.(pgx.Tx).QueryRow(ctx, text).Scan(&after)
+	}))(t)
+	if after-before > 10 {
+		t.Errorf("a read of the lane passes %d rows that were held, want at most 10", after-before)
+	}
 }
 
 func TestNoteOfALongTransactionIsRead(t *testing.T) {
