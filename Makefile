@@ -52,8 +52,8 @@ BENCH = $(WITH_DURABLE_SERVICES); $(GO) build -C $(PEERS) -o '$(abspath $(BIN))/
 ALL = $(filter ./...,$(PKG))
 # Go starts packages in this order. The longest come first, so that others run while they wait.
 PACKAGES = $(if $(ALL),$(CROWDED) ./store/... ./web ./cli) $(PKG)
-# These run many relays and workers at once. With the race detector, their polls alone can fill
-# two cores, so they run one after the other.
+# These packages run many relays and workers at once. With the race detector, their polls can use
+# both cores. So `make race` tests one package at a time.
 CROWDED   = ./internal/test/e2e ./backend/...
 UNCROWDED = $(filter-out $(shell $(GO) list $(CROWDED)),$(shell $(GO) list $(PACKAGES)))
 SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --exclude-dir=peers --include='*_test.go' '//go:build soak' .))),$(PKG))

@@ -62,8 +62,8 @@ SELECT receiver,
  WHERE status = 'claimed' AND id >= $1::bigint
  GROUP BY receiver`
 
-// nextDueSQL starts where a claim starts: see start.go. It ends before the held rows, whose old
-// versions stay beside a snapshot.
+// nextDueSQL starts where a claim starts: see start.go. It ends before the held rows, because
+// an open snapshot keeps their old versions.
 const nextDueSQL = `
 SELECT receiver, available_at, now()
   FROM unnest($1::text[], $2::timestamptz[]) AS start (receiver, at)

@@ -26,7 +26,7 @@ type operations struct {
 	timeout   time.Duration
 	pollOnly  bool
 	plans     string // the plan_cache_mode of its calls; empty leaves it
-	presorted bool   // its calls take the order of rows from an index wherever one has it
+	presorted bool   // its calls prefer an ordered index to a sort
 	keep      time.Duration
 	logger    *slog.Logger
 

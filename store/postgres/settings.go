@@ -45,8 +45,8 @@ func (o *operations) settings() statement {
 		text += `, set_config('plan_cache_mode', '` + o.plans + `', true)`
 	}
 	if o.presorted {
-		// A plan for an empty table may prefer the unique index, which has the receiver too. In the next
-		// burst it would sort all rows of that receiver.
+		// A plan for an empty table may prefer the unique index, which also has the column receiver.
+		// In the next burst, that plan would sort all rows of a receiver.
 		text += `, set_config('enable_sort', 'off', true)`
 	}
 	return exec(text)
