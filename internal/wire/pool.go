@@ -72,7 +72,7 @@ func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the URL cannot be used: %w", err)
 	}
-	config, err := parseConfig(rawURL)
+	config, err := pgxpool.ParseConfig(rawURL)
 	// Package url refuses several hosts, which pgx accepts.
 	if _, wrong := url.Parse(rawURL); wrong != nil && (err != nil || !strings.Contains(rawURL, ",")) {
 		return nil, cmp.Or(parse.URLMistake(rawURL), errUnreadable)

@@ -18,8 +18,6 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-// With make test-newest, pgx itself passes these tests.
-
 func connect(t *testing.T, url string) error {
 	config, err := poolConfig(url, "test", 1)
 	if err != nil {
