@@ -242,6 +242,25 @@ func (a *app) printEvent(out io.Writer, e *ops.EventDetails) {
 	for _, d := range e.Deliveries {
 		fmt.Fprintf(out, "delivery %d: %s\n", d.ID, printable(a.named(d.Text)))
 	}
+	if len(e.Deliveries) > fewDeliveries {
+		fmt.Fprintf(out, "\n%d deliveries: %s\n", len(e.Deliveries), countByStatus(e.Deliveries))
+	}
+}
+
+// fewDeliveries fit on a screen. Among more, a failed one is easy to miss without the totals.
+const fewDeliveries = 20
+
+// countByStatus returns a text such as "1 failed, 299 succeeded".
+func countByStatus(deliveries []ops.DeliveryDetails) string {
+	counts := map[waybill.Status]int{}
+	for _, d := range deliveries {
+		counts[d.Status]++
+	}
+	var parts []string
+	for _, status := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprint(counts[status], " ", status))
+	}
+	return strings.Join(parts, ", ")
 }
 
 func eventText(event ops.EventName) string {

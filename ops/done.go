@@ -61,11 +61,11 @@ const nearby = 5000
 // readRecord finds who did it, and why. The change and its record are one transaction, so
 // their times are equal or nearly so.
 func (d *Done) readRecord(ctx context.Context, st store.Store, delivery *store.Delivery) error {
-	id, err := idBefore(ctx, st, d.At)
+	id, err := searchID(ctx, st, d.At, delivery.EventID, nearby)
 	if err != nil {
 		return err
 	}
-	events, err := st.Events(ctx, store.EventFilter{Name: actionEvent, After: max(0, id-nearby), Before: id + nearby, Limit: -1})
+	events, err := st.Events(ctx, store.EventFilter{Name: actionEvent, After: max(0, id-nearby), Before: id + 2*nearby, Limit: -1})
 	if err != nil {
 		return err
 	}

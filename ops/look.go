@@ -34,7 +34,7 @@ type DeliveryDetails struct {
 	wait flow.Wait
 }
 
-// EventDetails is an event with its deliveries.
+// EventDetails is an event with all its deliveries, oldest first.
 type EventDetails struct {
 	ID            int64             `json:"id"`
 	UID           string            `json:"uid"`
@@ -219,14 +219,14 @@ func eventDetails(ctx context.Context, st store.Store, event *waybill.Event, pay
 			details.Cause.Name = cause.Name
 		}
 	}
-	effects, err := st.Events(ctx, store.EventFilter{CausationID: event.ID, NoPayload: true})
+	effects, err := st.Events(ctx, store.EventFilter{CausationID: event.ID, NoPayload: true, Limit: -1})
 	if err != nil {
 		return nil, err
 	}
 	for _, effect := range effects {
 		details.Effects = append(details.Effects, EventName{effect.ID, effect.Name})
 	}
-	deliveries, err := st.Deliveries(ctx, store.Filter{Events: []int64{event.ID}})
+	deliveries, err := st.Deliveries(ctx, store.Filter{Events: []int64{event.ID}, Limit: -1})
 	if err != nil {
 		return nil, err
 	}
@@ -239,26 +239,27 @@ func eventDetails(ctx context.Context, st store.Store, event *waybill.Event, pay
 func explain(
 	ctx context.Context, st store.Store, event *waybill.Event, deliveries []store.Delivery, filter store.HistoryFilter,
 ) ([]DeliveryDetails, error) {
-	filter.Limit = 10_000
-	history, err := st.History(ctx, filter)
+	filter.Limit = -1
+	attempts, err := st.History(ctx, filter)
 	if err != nil {
 		return nil, err
 	}
-	slices.Reverse(history)
+	history := map[int64][]store.Attempt{} // by delivery, oldest first
+	for _, attempt := range slices.Backward(attempts) {
+		history[attempt.DeliveryID] = append(history[attempt.DeliveryID], attempt)
+	}
 	now, err := readReport(ctx, st)
 	if err != nil {
 		return nil, err
 	}
 	details := make([]DeliveryDetails, len(deliveries))
+	waitsRead := 0
 	for i, delivery := range deliveries {
 		d := &details[i]
 		d.Delivery, d.RecordedAt, d.History = delivery, event.RecordedAt, []store.Attempt{}
-		for _, attempt := range history {
-			if attempt.DeliveryID == delivery.ID {
-				d.History = append(d.History, attempt)
-			}
-		}
-		if i < explainedWaits {
+		d.History = append(d.History, history[delivery.ID]...)
+		if now.canWaitForKey(delivery) && waitsRead < explainedWaits {
+			waitsRead++
 			if err := now.readWait(ctx, st, d); err != nil {
 				return nil, err
 			}

@@ -1,6 +1,10 @@
 package ops_test
 
 import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -320,5 +324,64 @@ func TestRunning(t *testing.T) {
 		if slots, err = ops.Running(t.Context(), b); err != nil || slots.Busy != 0 || !slots.Runs[0].Lost {
 			t.Errorf("after the worker was killed: %+v, %v", slots, err)
 		}
+	})
+}
+
+func TestLargeEventShowsEverything(t *testing.T) {
+	onBothStores(t, func(b *storeBundle) {
+		ctx := b.Context()
+		var targets []waybill.Target
+		for i := range 300 {
+			targets = append(targets, waybill.Target{Name: fmt.Sprint("shop-", i)})
+		}
+		b.declare("hooks", 0, &targets)
+		id := b.fire(1)[0]
+		b.end("crm", failed) // the oldest delivery and the oldest attempt
+		caused := (&waybill.Delivery{Event: &waybill.Event{ID: id}}).Context(ctx, slog.Default())
+		_, err := b.FireAll(waybill.Suppress(caused, "test"), slices.Repeat([]any{waybill.Event{Name: "hook.sent", Payload: []byte(`{}`)}}, 150)...)
+		b.must(err)
+
+		event, err := ops.Event(ctx, b, id, false)
+		b.must(err)
+		equal(b, "deliveries", len(event.Deliveries), 301)
+		equal(b, "effects", len(event.Effects), 150)
+		equal(b, "status of the oldest", event.Deliveries[0].Status, waybill.Failed)
+		why, err := ops.NotReplayed(ctx, b, "crm", id)
+		b.must(err)
+		contains(b.T, why, "delivery 1:", "connection refused")
+	})
+}
+
+// countedEvents counts the reads of events.
+type countedEvents struct {
+	store.Store
+	reads, payloads int
+}
+
+func (c *countedEvents) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
+	c.reads++
+	if !filter.NoPayload {
+		c.payloads++
+	}
+	return c.Store.Events(ctx, filter)
+}
+
+func TestLookupsReadFewEvents(t *testing.T) {
+	onBothStores(t, func(b *storeBundle) {
+		events := b.fire(50)
+		id := b.end("crm", failed)[0]
+		b.retries(1, store.Filter{IDs: []int64{id}}, ops.Action{By: "ann"})
+
+		st := &countedEvents{Store: b.Store}
+		d, err := ops.Delivery(b.Context(), st, id, false)
+		b.must(err)
+		if len(d.Done) != 1 || d.Done[0].By != "ann" || st.reads > 3 {
+			b.Errorf("a delivery with one action has %+v, after %d reads of events", d.Done, st.reads)
+		}
+
+		st = &countedEvents{Store: b.Store}
+		_, _, err = ops.List(b.Context(), st, store.Filter{Events: events, Status: waybill.Running})
+		b.must(err)
+		equal(b, "reads to check 50 ids, and those with payloads", []int{st.reads, st.payloads}, []int{1, 0})
 	})
 }

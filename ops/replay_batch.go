@@ -155,18 +155,26 @@ type replayFilter struct {
 
 // idBefore returns the id of the last event before a time, or one near it, because the ids of
 // long transactions are not in the order of their times.
-func idBefore(ctx context.Context, st store.Store, since time.Time) (int64, error) {
-	low, high := int64(0), int64(math.MaxInt64)
-	for low < high {
-		middle := low + (high-low)/2
-		next, err := st.Events(ctx, store.EventFilter{After: middle, Limit: 1, NoPayload: true})
+func idBefore(ctx context.Context, st store.Store, at time.Time) (int64, error) {
+	return searchID(ctx, st, at, 0, 0)
+}
+
+// searchID is idBefore for a time after the event low. Its result can be too small by up to slack.
+//
+// No index has the times, so each step reads one event by its id. The steps grow until they pass
+// the time, and then the search halves the rest.
+func searchID(ctx context.Context, st store.Store, at time.Time, low, slack int64) (int64, error) {
+	high, step := int64(math.MaxInt64), max(slack, 1000)
+	for high-low > slack {
+		step = min(step, (high-low)/2)
+		next, err := st.Events(ctx, store.EventFilter{After: low + step, Limit: 1, NoPayload: true})
 		switch {
 		case err != nil:
 			return 0, err
-		case len(next) == 0 || !next[0].RecordedAt.Before(since):
-			high = middle
+		case len(next) == 0 || !next[0].RecordedAt.Before(at):
+			high = low + step
 		default:
-			low = next[0].ID
+			low, step = next[0].ID, 2*step
 		}
 	}
 	return low, nil

@@ -12,11 +12,15 @@ import (
 // explainedWaits is for how many deliveries of an event the wait of their key is read.
 const explainedWaits = 100
 
+// canWaitForKey reports whether a delivery is due, or has failed and can block its key.
+func (r *Report) canWaitForKey(d store.Delivery) bool {
+	return d.Status == waybill.Pending && !d.AvailableAt.After(r.At) || d.Status == waybill.Failed && d.Target != ""
+}
+
 // readWait finds what the key of a due or failed delivery waits for.
 func (r *Report) readWait(ctx context.Context, st store.Store, d *DeliveryDetails) (err error) {
-	flows := flow.Of(st)
-	due := d.Status == waybill.Pending && !d.AvailableAt.After(r.At)
-	if flows == nil || !due && (d.Status != waybill.Failed || d.Target == "") {
+	flows, due := flow.Of(st), d.Status == waybill.Pending
+	if flows == nil {
 		return nil
 	}
 	if d.wait, err = flows.Wait(ctx, d.Receiver, d.Target); err != nil {
