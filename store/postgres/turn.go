@@ -161,8 +161,10 @@ func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
 const (
 	ownKeySQL = `'5000-01-01 00:00:00+00'::timestamptz`
 	endKeySQL = `'7283-05-31 22:20:37.927937+00'::timestamptz`
-	isHeldSQL = `(available_at > ` + ownKeySQL + ` AND available_at < ` + endKeySQL + `)`
 )
+
+// isHeldSQL is turns.IsHeld.
+const isHeldSQL = `(available_at > ` + ownKeySQL + ` AND available_at < ` + endKeySQL + ` AND available_at <> due_at)`
 
 // The table's OID separates the lock from other namespaces and from the application's locks.
 const lockTurnSQL = `SELECT pg_try_advisory_xact_lock('waybill.flow_key'::regclass::oid::integer, hashtext($1::text))`

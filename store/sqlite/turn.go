@@ -120,8 +120,10 @@ func (t *turnTables) Write(c turns.Changes) (claimed []store.Claimed, held int, 
 const (
 	ownKeySQL = `95617584000000000`
 	endKeySQL = `167675178037927937`
-	isHeldSQL = `(available_at > ` + ownKeySQL + ` AND available_at < ` + endKeySQL + `)`
 )
+
+// isHeldSQL is turns.IsHeld.
+const isHeldSQL = `(available_at > ` + ownKeySQL + ` AND available_at < ` + endKeySQL + ` AND available_at <> due_at)`
 
 const (
 	stateSQL      = `SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key`

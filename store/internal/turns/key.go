@@ -43,9 +43,10 @@ func KeyOf(target string) Key {
 // Time returns the available_at of the key's held rows.
 func (k Key) Time() time.Time { return time.UnixMicro(int64(k)).UTC() }
 
-// IsHeld reports whether a pending row with this available_at is held.
-func IsHeld(availableAt time.Time) bool {
-	return availableAt.After(Own.Time()) && availableAt.Before(End.Time())
+// IsHeld reports whether a pending row is held. A program can schedule a delivery for the same
+// years that keys use. Then both times are equal, and the row is not held.
+func IsHeld(availableAt, dueAt time.Time) bool {
+	return availableAt.After(Own.Time()) && availableAt.Before(End.Time()) && !availableAt.Equal(dueAt)
 }
 
 // ReceiverKey is a key of a receiver.
