@@ -27,6 +27,7 @@ import (
 // Backend is a connection to Asynq's queues.
 type Backend struct {
 	redis         redis.UniversalClient
+	opened        bool // the client is not borrowed
 	checkInterval time.Duration
 	log           *slog.Logger
 	consuming     atomic.Int64 // calls of Consume
@@ -66,79 +67,52 @@ func Open(url string, opts ...Options) (*Backend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("asynq: %w", err)
 	}
-	return newBackend(client, opts)
+	return newBackend(client, true, opts)
 }
 
-// New returns a Backend for the connection options of asynq.NewClient. It does
-// not connect.
+// New returns a Backend for the connection options of asynq.NewClient. It does not connect.
+//
+// For Asynq's own types of options, it opens a client. The client of any other type may be
+// shared, so New borrows it like NewFromRedisClient.
 func New(connection asynq.RedisConnOpt, opts ...Options) (*Backend, error) {
-	switch o := connection.(type) {
-	case asynq.RedisFailoverClientOpt:
-		return newBackend(sentinelClient(o), opts)
-	case *asynq.RedisFailoverClientOpt:
-		return newBackend(sentinelClient(*o), opts)
+	client, opened, err := clientOf(connection)
+	if err != nil {
+		return nil, fmt.Errorf("asynq: %w", err)
 	}
-	client, ok := connection.MakeRedisClient().(redis.UniversalClient)
-	if !ok {
-		return nil, fmt.Errorf("asynq: %T does not create a client of go-redis v9", connection)
-	}
-	if cluster, ok := client.(*redis.ClusterClient); ok {
-		redisconn.FollowCluster(cluster)
-	}
-	return newBackend(client, opts)
+	return newBackend(client, opened, opts)
 }
 
-func sentinelClient(o asynq.RedisFailoverClientOpt) redis.UniversalClient {
-	// Without a timeout, go-redis waits forever for the TLS handshake of a silent primary.
-	o.DialTimeout = cmp.Or(o.DialTimeout, requestTimeout)
-	client := o.MakeRedisClient().(redis.UniversalClient)
-	redisconn.FollowSentinels(client, &redis.FailoverOptions{
-		MasterName: o.MasterName, SentinelAddrs: o.SentinelAddrs, SentinelUsername: o.SentinelUsername,
-		SentinelPassword: o.SentinelPassword, DialTimeout: o.DialTimeout, TLSConfig: o.TLSConfig,
-	})
-	return client
+// NewFromRedisClient returns a Backend that borrows the program's client. It never closes or
+// changes that client. Without ContextTimeoutEnabled, a request to a silent Redis ends at the
+// client's ReadTimeout, and not with its context.
+func NewFromRedisClient(client redis.UniversalClient, opts ...Options) (*Backend, error) {
+	return New(borrowed{client}, opts...)
 }
 
-func newBackend(client redis.UniversalClient, opts []Options) (*Backend, error) {
+func newBackend(client redis.UniversalClient, opened bool, opts []Options) (*Backend, error) {
 	options := append(opts, Options{})[0]
 	b := &Backend{
-		redis: client, checkInterval: cmp.Or(max(options.CheckInterval, 0), 100*time.Millisecond),
+		redis: client, opened: opened, checkInterval: cmp.Or(max(options.CheckInterval, 0), 100*time.Millisecond),
 		log: cmp.Or(options.Logger, slog.Default()).With("backend", "asynq"),
 	}
-	if err := errors.Join(limitWaits(client), checkCapture(client)); err != nil {
-		client.Close()
+	if opened {
+		followContexts(client)
+	}
+	if err := errors.Join(checkTimeouts(client), checkCapture(client)); err != nil {
+		b.Close()
 		return nil, fmt.Errorf("asynq: %w", err)
 	}
 	return b, nil
 }
 
-// limitWaits makes requests end with their contexts, which Asynq's connection options do
-// not allow. It also requires timeouts, because polls and heartbeats set no deadline.
-func limitWaits(client redis.UniversalClient) error {
-	var read, write time.Duration
-	switch c := client.(type) {
-	case *redis.Client:
-		o := c.Options()
-		o.ContextTimeoutEnabled = true
-		read, write = o.ReadTimeout, o.WriteTimeout
-	case *redis.ClusterClient:
-		o := c.Options()
-		o.ContextTimeoutEnabled = true
-		read, write = o.ReadTimeout, o.WriteTimeout
-	default:
-		return nil
-	}
-	if read <= 0 || write <= 0 {
-		return errors.New("the Redis client has no timeout: set ReadTimeout and WriteTimeout to positive values")
-	}
-	return nil
-}
-
-// Close closes the connections. It returns an error while Consume runs, because running
-// messages could not be completed.
+// Close closes the connections, unless the client is borrowed. It returns an error while Consume
+// runs, because running messages could not be completed.
 func (b *Backend) Close() error {
 	if n := b.consuming.Load(); n > 0 {
 		return fmt.Errorf("asynq: close while %d calls of Consume run: end their contexts and wait for them first", n)
+	}
+	if !b.opened {
+		return nil
 	}
 	return b.redis.Close()
 }

@@ -29,6 +29,7 @@ type Inspector struct {
 const inspectSize = 500
 
 // NewInspector replaces asynq.NewInspector. It needs no Outbox in the process, and does not connect.
+// It opens or borrows a Redis client like New.
 func NewInspector(st store.Store, redis asynq.RedisConnOpt) (*Inspector, error) {
 	if st == nil || redis == nil {
 		return nil, errors.New("asynq: NewInspector needs a store and the options of a Redis connection")
@@ -44,8 +45,13 @@ func NewInspector(st store.Store, redis asynq.RedisConnOpt) (*Inspector, error) 
 	return &Inspector{st, rows, connection.redis, asynq.NewInspectorFromRedisClient(connection.redis), sender{Backend: connection}, newUnlabelled()}, nil
 }
 
-// Close closes the connections to Redis. The store stays open.
-func (i *Inspector) Close() error { return i.redis.Close() }
+// NewInspectorFromRedisClient is NewInspector with the program's client: see NewFromRedisClient.
+func NewInspectorFromRedisClient(st store.Store, client redis.UniversalClient) (*Inspector, error) {
+	return NewInspector(st, borrowed{client})
+}
+
+// Close closes the connections to Redis, unless the client is borrowed. The store stays open.
+func (i *Inspector) Close() error { return i.sender.Close() }
 
 func prefixed(err error) error {
 	if err == nil {

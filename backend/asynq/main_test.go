@@ -124,6 +124,7 @@ func connect(t testing.TB, redisURL string) *redis.Client {
 	}
 	options.MaxRetries = 1
 	options.DialerRetries = 1
+	options.ContextTimeoutEnabled = true
 	client := redis.NewClient(options)
 	t.Cleanup(func() { client.Close() })
 	return client

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill"
@@ -56,7 +57,10 @@ type Outbox struct {
 	wrap    sync.Once
 	running sync.Map // has each *asynq.Task that Handler runs
 	pending pendingOutcomes
-	ended   atomic.Bool // Run has returned
+
+	mu    sync.Mutex
+	began bool        // Run was called
+	ended atomic.Bool // by Run or Close
 }
 
 // OutboxOptions are optional properties of an Outbox.
@@ -72,7 +76,7 @@ type OutboxOptions struct {
 
 // NewOutbox declares a lane for each of the server's queues in the store's registry. Pass it
 // the Config of the server. Programs that only enqueue need only Config.Queues. It does not
-// connect.
+// connect. It opens or borrows a Redis client like New.
 func NewOutbox(st store.Store, redis asynq.RedisConnOpt, server asynq.Config, opts ...OutboxOptions) (*Outbox, error) {
 	if st == nil {
 		return nil, errors.New("asynq: NewOutbox needs a store")
@@ -106,9 +110,17 @@ func NewOutbox(st store.Store, redis asynq.RedisConnOpt, server asynq.Config, op
 		Drain: server.ShutdownTimeout - min(time.Second, server.ShutdownTimeout/4),
 	})
 	if err != nil {
+		connection.Close()
 		return nil, fmt.Errorf("asynq: %w", err)
 	}
 	return o, nil
+}
+
+// NewOutboxFromRedisClient is NewOutbox with the program's client: see NewFromRedisClient.
+func NewOutboxFromRedisClient(
+	st store.Store, client redis.UniversalClient, server asynq.Config, opts ...OutboxOptions,
+) (*Outbox, error) {
+	return NewOutbox(st, borrowed{client}, server, opts...)
 }
 
 // forever makes the task's own options the only limits.
@@ -180,11 +192,47 @@ func (o *Outbox) Run(ctx context.Context) error {
 	return err
 }
 
+// Close closes the connections to Redis, unless the client is borrowed. The store stays open. Run does
+// the same when it returns, so only an Outbox that does not run needs Close. During Run it is an error.
+func (o *Outbox) Close() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.began && !o.ended.Load() {
+		return errors.New("asynq: close the Outbox during Run: end its context, and Run closes the Outbox")
+	}
+	return o.endLocked()
+}
+
+func (o *Outbox) begin() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.began || o.ended.Load() {
+		return errors.New("asynq: Run or Close was called before: make a new Outbox")
+	}
+	o.began = true
+	return nil
+}
+
+func (o *Outbox) end() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.endLocked()
+}
+
+func (o *Outbox) endLocked() error {
+	if o.ended.Swap(true) {
+		return nil
+	}
+	return o.redis.Close()
+}
+
 func (o *Outbox) run(ctx context.Context) error {
+	if err := o.begin(); err != nil {
+		return err
+	}
 	others := &servers{store: o.store, redis: o.redis, known: map[string]bool{}}
 	defer others.requests.Wait()
-	defer o.redis.Close()
-	defer o.ended.Store(true)
+	defer o.end()
 	queue := sender{o.redis, o.store, others}
 	parts := []interface{ Run(context.Context) error }{o.worker}
 	needs := ready.Process{Store: o.store, Role: ready.Relay | ready.Worker, Queue: o.redis, Lanes: map[string]ready.Role{}}

@@ -106,6 +106,23 @@ func (b *outboxBundle) start() (stop func()) {
 	return stop
 }
 
+// run runs an Outbox until the test ends. stop returns when Run has returned.
+func (b *outboxBundle) run(outbox *asynq.Outbox) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := outbox.Run(ctx); err != nil {
+			b.Error(err)
+		}
+	})
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	b.Cleanup(stop)
+	return stop
+}
+
 // enqueue records a task in a transaction of its own.
 func (b *outboxBundle) enqueue(task *hibiken.Task, opts ...hibiken.Option) *hibiken.TaskInfo {
 	b.Helper()

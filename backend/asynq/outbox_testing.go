@@ -28,7 +28,7 @@ func init() {
 		for queue, lane := range o.lanes {
 			state.Served[lane] = servedQueue{queue, o.server, handler.(asynq.Handler), asynq.RedisClientOpt{Addr: address}, state}.run
 		}
-		return o.redis, nil
+		return o, nil
 	}
 }
 
@@ -77,7 +77,7 @@ func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Me
 	if err != nil {
 		return err
 	}
-	defer o.redis.Close()
+	defer o.Close()
 	if err := o.redis.redis.FlushDB(ctx).Err(); err != nil {
 		return err
 	}

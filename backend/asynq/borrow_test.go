@@ -1,0 +1,152 @@
+package asynq_test
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	hibiken "github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
+	"go.uber.org/goleak"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+)
+
+// The program's RedisConnOpt returns its one client, for the server and for the Outbox. Asynq's server
+// panics if that client is closed before its Shutdown.
+func TestProgramWithOneClientStops(t *testing.T) {
+	t.Parallel()
+	for _, first := range []string{"Run", "the server"} {
+		t.Run(first+" ends first", func(t *testing.T) {
+			t.Parallel()
+			b := setupOutbox(t)
+			shared := connection{connect(t, b.redisURL)}
+			b.config.ShutdownTimeout = time.Minute
+			var err error
+			b.outbox, err = asynq.NewOutbox(b.store, shared, b.config, silent)
+			b.must(err)
+			begun, finish := make(chan struct{}), make(chan struct{})
+			server := hibiken.NewServer(shared, b.config)
+			b.must(server.Start(b.outbox.Handler(hibiken.HandlerFunc(func(ctx context.Context, _ *hibiken.Task) error {
+				close(begun)
+				<-finish
+				return shared.client.Ping(ctx).Err()
+			}))))
+			stopRun := b.run(b.outbox)
+			b.enqueue(hibiken.NewTask("a", nil))
+			<-begun
+			close(finish)
+			if first == "Run" {
+				stopRun()
+				b.must(shared.client.Ping(t.Context()).Err())
+			}
+			server.Shutdown() // closes the client, as without Waybill
+			stopRun()
+			if d := b.await(1)[0]; d.Status != waybill.Succeeded || d.Attempts != 1 {
+				t.Errorf("got %+v", d)
+			}
+		})
+	}
+}
+
+var silent = asynq.OutboxOptions{Logger: slog.New(slog.DiscardHandler)}
+
+// users have a function for each constructor. It makes one request to Redis. Without options, it
+// calls the constructor that takes the client.
+var users = map[string]func(b *outboxBundle, options hibiken.RedisConnOpt, client redis.UniversalClient) io.Closer{
+	"Backend": func(b *outboxBundle, options hibiken.RedisConnOpt, client redis.UniversalClient) io.Closer {
+		backend, err := asynq.NewFromRedisClient(client)
+		if options != nil {
+			backend, err = asynq.New(options)
+		}
+		b.must(err)
+		enqueue(b, backend, b.queue, messages(1, 1))
+		return backend
+	},
+	"Outbox": func(b *outboxBundle, options hibiken.RedisConnOpt, client redis.UniversalClient) io.Closer {
+		outbox, err := asynq.NewOutboxFromRedisClient(b.store, client, b.config, silent)
+		if options != nil {
+			outbox, err = asynq.NewOutbox(b.store, options, b.config, silent)
+		}
+		b.must(err)
+		outbox.AwaitRedis()
+		_, err = outbox.EnqueueNow(b.Context(), hibiken.NewTask("a", nil), hibiken.Queue(b.queue), hibiken.TaskID(rand.Text()))
+		b.must(err)
+		return outbox
+	},
+	"Inspector": func(b *outboxBundle, options hibiken.RedisConnOpt, client redis.UniversalClient) io.Closer {
+		inspector, err := asynq.NewInspectorFromRedisClient(b.store, client)
+		if options != nil {
+			inspector, err = asynq.NewInspector(b.store, options)
+		}
+		b.must(err)
+		_, err = inspector.Servers()
+		b.must(err)
+		return inspector
+	},
+}
+
+// The test is not parallel, because it counts goroutines.
+func TestCloseEndsOnlyOwnConnections(t *testing.T) {
+	b := setupOutboxOn(t, services.OwnRedis(t).URL)
+	b.redis.Options().ContextTimeoutEnabled = false
+	awaitConnections := func(want int) {
+		poll.Until(t, fmt.Sprint(want, " connections"), func() bool {
+			return strings.Count(b.redis.ClientList(t.Context()).Val(), "\n") == want
+		})
+	}
+	awaitConnections(1)
+	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
+	own := hibiken.RedisClientOpt{Addr: b.redis.Options().Addr, Password: b.redis.Options().Password}
+	for name, use := range users {
+		for _, options := range []hibiken.RedisConnOpt{own, &own} {
+			user := use(b, options, nil)
+			awaitConnections(2)
+			b.must(user.Close())
+			awaitConnections(1)
+		}
+		for _, options := range []hibiken.RedisConnOpt{nil, connection{b.redis}} {
+			b.must(use(b, options, b.redis).Close())
+			if err := b.redis.Ping(t.Context()).Err(); err != nil || b.redis.Options().ContextTimeoutEnabled {
+				t.Fatalf("%s has closed or changed the program's client: %v", name, err)
+			}
+			awaitConnections(1)
+		}
+	}
+
+	outbox := users["Outbox"](b, own, nil).(*asynq.Outbox)
+	outbox.Handler(b.mux)
+	waiting := pending(t, b.redis, b.queue)
+	stop := b.run(outbox)
+	poll.Until(t, "Run sends a task", func() bool { return pending(t, b.redis, b.queue) > waiting })
+	if err := outbox.Close(); err == nil || !strings.Contains(err.Error(), "end its context") {
+		t.Errorf("Close during Run: got %v, want the remedy", err)
+	}
+	stop()
+	awaitConnections(1)
+	b.must(outbox.Close())
+}
+
+func TestRefusedClientStaysOpen(t *testing.T) {
+	t.Parallel()
+	client := connect(t, services.Redis(t)+"?read_timeout=-1")
+	if _, err := asynq.NewFromRedisClient(client); err == nil || !strings.Contains(err.Error(), "has no timeout") {
+		t.Errorf("got %v, want an error about the timeout", err)
+	}
+	if err := client.Ping(t.Context()).Err(); err != nil {
+		t.Error(err)
+	}
+	for _, options := range []hibiken.RedisConnOpt{nil, connection{}, connection{(*redis.Client)(nil)}} {
+		if _, err := asynq.New(options); err == nil {
+			t.Errorf("%#v was accepted", options)
+		}
+	}
+}
