@@ -13,6 +13,7 @@ import (
 // call is a recorded task in the team's server.
 type call struct {
 	outbox  *Outbox
+	server  *localServer
 	ctx     context.Context // ends when Asynq gives up the task
 	task    *asynq.Task
 	arrival arrival
@@ -152,7 +153,7 @@ func (c *call) outcome(d *waybill.Delivery, err error) error {
 		return err
 	}
 	retry := &retryError{error: err}
-	if server := c.outbox.server; d.Attempt < d.MaxAttempts {
+	if server := c.server.config; d.Attempt < d.MaxAttempts {
 		c.outbox.markRetry(c.arrival)
 		retry.wait, retry.free = server.RetryDelayFunc(d.Attempt-1, err, c.task), !server.IsFailure(err)
 	}

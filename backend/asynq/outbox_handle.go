@@ -21,18 +21,27 @@ import (
 //
 // Next gets the task as it was enqueued. asynq.GetTaskID, GetRetryCount, GetMaxRetry and
 // GetQueueName describe it, and its ResultWriter works.
-func (o *Outbox) Handler(next asynq.Handler) asynq.Handler {
-	o.wrap.Do(func() {
-		o.countHandler()
-		close(o.wrapped)
-	})
+func (o *Outbox) Handler(next asynq.Handler) asynq.Handler { return o.handler(o.main, next) }
+
+// HandlerFor is Handler for a server with its own Config. Call it once for each server of the process.
+// NewOutbox needs the queues of all of them, and those to which the process only enqueues.
+func (o *Outbox) HandlerFor(config asynq.Config, next asynq.Handler) (asynq.Handler, error) {
+	server, err := o.newLocalServer(config)
+	if err != nil {
+		return nil, err
+	}
+	return o.handler(server, next), nil
+}
+
+func (o *Outbox) handler(server *localServer, next asynq.Handler) asynq.Handler {
+	server.added.Do(func() { o.addServer(server) })
 	return asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
 		if a, ok := arrivalOf(ctx, task); ok && !o.nested(ctx, task) {
 			switch own, err := o.owns(ctx, a); {
 			case err != nil:
 				return err
 			case own:
-				return o.deliver(ctx, task, a, next)
+				return o.deliver(ctx, server, task, a, next)
 			}
 		}
 		return next.ProcessTask(ctx, task)
@@ -47,11 +56,11 @@ func (o *Outbox) nested(ctx context.Context, task *asynq.Task) bool {
 }
 
 // deliver takes the row of a task, runs next and records the outcome.
-func (o *Outbox) deliver(ctx context.Context, task *asynq.Task, a arrival, next asynq.Handler) error {
+func (o *Outbox) deliver(ctx context.Context, server *localServer, task *asynq.Task, a arrival, next asynq.Handler) error {
 	o.running.Store(task, true)
 	defer o.running.Delete(task)
-	c := &call{outbox: o, ctx: ctx, task: task, arrival: a, next: next}
-	err := o.work(ctx, c)
+	c := &call{outbox: o, server: server, ctx: ctx, task: task, arrival: a, next: next}
+	err := server.work(ctx, c)
 	switch panicked, ok := errors.AsType[panicError](c.err); {
 	case !c.ran && o.enqueuedAgain(ctx, a):
 		return next.ProcessTask(ctx, task)
@@ -72,12 +81,12 @@ func (o *Outbox) deliver(ctx context.Context, task *asynq.Task, a arrival, next 
 
 // work gives a task to the worker. Only a success without a key may be recorded later. Otherwise Asynq
 // could repeat the task, or a client could use its key, before the row has changed.
-func (o *Outbox) work(ctx context.Context, c *call) error {
+func (s *localServer) work(ctx context.Context, c *call) error {
 	var recorded <-chan struct{}
-	o.pending.enter()
-	defer func() { o.pending.leave(recorded) }()
+	s.pending.enter()
+	defer func() { s.pending.leave(recorded) }()
 	ctx = record.WithHandOver(context.WithValue(ctx, callKey{}, c), c.arrival.message, &recorded)
-	err := o.worker.Deliver(ctx, c.arrival.message)
+	err := s.worker.Deliver(ctx, c.arrival.message)
 	if recorded != nil && !c.plainSuccess {
 		<-recorded
 	}

@@ -3,6 +3,7 @@ package asynq
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -37,37 +38,49 @@ func arrivalOf(ctx context.Context, task *asynq.Task) (a arrival, ok bool) {
 	return a, a.id != ""
 }
 
-// handlers counts the Outboxes with a Handler in this process, by queue. A Handler cannot see
-// whether it wraps another one. The count saves the only Outbox of a queue two queries per task.
-var handlers = struct {
-	sync.Mutex
-	of map[string]int
-}{of: map[string]int{}}
+// handlers has the open Outboxes with a Handler in this process. A Handler cannot see whether it wraps
+// another one. The list saves the only Outbox of a queue two queries per task.
+var handlers = handlerList{queues: map[*Outbox][]string{}}
 
-func (o *Outbox) countHandler() {
-	handlers.Lock()
-	defer handlers.Unlock()
-	for queue := range o.lanes {
-		handlers.of[queue]++
-	}
+type handlerList struct {
+	mu     sync.Mutex
+	queues map[*Outbox][]string
 }
 
-func handlersOf(queue string) int {
-	handlers.Lock()
-	defer handlers.Unlock()
-	return handlers.of[queue]
+func (h *handlerList) add(o *Outbox, queues []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.queues[o] = append(h.queues[o], queues...)
+}
+
+func (h *handlerList) remove(o *Outbox) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.queues, o)
+}
+
+// hasOther reports whether an Outbox other than o has a Handler for the queue.
+func (h *handlerList) hasOther(o *Outbox, queue string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for other, queues := range h.queues {
+		if other != o && slices.Contains(queues, queue) {
+			return true
+		}
+	}
+	return false
 }
 
 // owns reports whether this Outbox has to take the task's row. It waits for the database if it
 // needs it.
 func (o *Outbox) owns(ctx context.Context, a arrival) (bool, error) {
-	_, serves := o.lanes[a.queue]
-	switch outboxes := handlersOf(a.queue); {
+	serves, otherServes := o.serverOf(a.queue) != nil, handlers.hasOther(o, a.queue)
+	switch {
 	case a.stamped && (a.stamp.id != fingerprint(a.id) || a.queue != "" && a.stamp.queue != fingerprint(a.queue)):
 		return false, nil
-	case !serves && outboxes > 0:
+	case !serves && otherServes:
 		return false, nil
-	case a.stamped && outboxes == 1:
+	case a.stamped && serves && !otherServes:
 		return true, nil
 	}
 	for {

@@ -256,3 +256,57 @@ func TestTwoStoresInOneServer(t *testing.T) {
 		}
 	}
 }
+
+// A program makes a new Outbox when it reloads its settings. The earlier one must not count as that of
+// another store.
+func TestOutboxAfterReloadSkipsCopyWithoutRow(t *testing.T) {
+	t.Parallel()
+	b := setupOutbox(t)
+	b.open()
+	b.enqueue(hibiken.NewTask("pruned", nil))
+	b.outbox.Handler(b.mux)
+	stop := b.run(b.outbox)
+	poll.Until(t, "the task is sent", func() bool { return pending(t, b.redis, b.queue) == 1 })
+	stop()
+	_, err := b.store.DB().ExecContext(t.Context(), "DELETE FROM waybill_delivery")
+	b.must(err)
+
+	var runs diary
+	b.handler = hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error {
+		runs.add("%s", task.Type())
+		return nil
+	})
+	b.open()
+	b.enqueuePlain(hibiken.NewTask("plain", nil))
+	b.start()
+	b.wantRuns(&runs, "plain")
+}
+
+// Both stores have a delivery 1. After the inner Outbox has ended, the outer one gets its tasks.
+func TestTaskOfEndedOutboxChangesNoOtherStore(t *testing.T) {
+	t.Parallel()
+	outer, inner := setupOutbox(t), setupOutbox(t)
+	inner.queue, inner.config = outer.queue, outer.config
+	outer.open()
+	inner.open()
+	var runs diary
+	handler := outer.outbox.Handler(inner.outbox.Handler(hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error {
+		runs.add("%s", task.Type())
+		return hibiken.SkipRetry
+	})))
+	stopInner := inner.run(inner.outbox)
+	outer.serve(handler, outer)
+	archive := func(b *outboxBundle, id string) {
+		b.enqueue(hibiken.NewTask(id, nil), hibiken.TaskID(id))
+		b.await(1)
+		b.awaitInRedis(id, hibiken.TaskStateArchived)
+	}
+	archive(outer, "outer")
+	archive(inner, "inner")
+	stopInner()
+	outer.must(hibiken.NewInspectorFromRedisClient(outer.redis).RunTask(outer.queue, "inner"))
+	outer.wantRuns(&runs, "inner", "outer")
+	if d := outer.await(1)[0]; d.Attempts != 1 || len(runs.read()) != 2 {
+		t.Errorf("the other store's task ran again: %+v", d)
+	}
+}

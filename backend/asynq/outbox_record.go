@@ -6,8 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -83,9 +81,8 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 	if err != nil {
 		return nil, nil, err
 	}
-	if _, ok := o.lanes[info.Queue]; !ok {
-		return nil, nil, fmt.Errorf("asynq: queue %q is not served: use one of %s, or add it to the Queues of NewOutbox",
-			info.Queue, strings.Join(slices.Sorted(maps.Keys(o.lanes)), ", "))
+	if err := o.checkQueue(info.Queue); err != nil {
+		return nil, nil, err
 	}
 	if info.Group != "" || info.State == asynq.TaskStateAggregating {
 		return nil, nil, fmt.Errorf("asynq: task %s has a Group, which an Outbox cannot keep: Asynq makes one new task of a group", info.Type)

@@ -24,10 +24,10 @@ func (o *Outbox) refused(ctx context.Context, task *asynq.Task, a arrival, next 
 	}
 	o.keepResult(a)
 	if !info.LastFailedAt.IsZero() || !info.CompletedAt.IsZero() || a.message.ClaimedBy == archivedBy {
-		switch pruned, err := o.rerun(a.message, info); {
+		switch noRow, err := o.rerun(a, info); {
 		case err != nil: // the archive keeps it, and a relay replaces it there if it is owed
 			return fmt.Errorf("asynq: run task %s again: %w: %w", a.id, err, asynq.SkipRetry)
-		case pruned && !o.isRetry(a):
+		case noRow && !o.isRetry(a):
 			return next.ProcessTask(ctx, task)
 		}
 	}
@@ -71,17 +71,21 @@ func (o *Outbox) redisCopy(a arrival) (*asynq.TaskInfo, error) {
 
 func (a arrival) claimedAt() string { return strconv.FormatInt(a.message.ClaimedAt.UnixMicro(), 10) }
 
-// rerun makes the row due of a task that had ended in Asynq. It returns true if the row was pruned.
-func (o *Outbox) rerun(message waybill.Message, info *asynq.TaskInfo) (pruned bool, err error) {
+// rerun makes the row due of a task that had ended in Asynq. It returns true if this store has no row
+// of the task. The row was pruned, or it is in a store of an Outbox that has ended.
+func (o *Outbox) rerun(a arrival, info *asynq.TaskInfo) (noRow bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
-	filter := store.Filter{IDs: []int64{message.DeliveryID}}
-	rows, err := o.awaitOutcome(ctx, message)
+	filter := store.Filter{IDs: []int64{a.message.DeliveryID}}
+	rows, err := o.awaitOutcome(ctx, a.message)
 	if err != nil || len(rows) == 0 {
 		return err == nil, err
 	}
+	if own, err := o.hasRecord(ctx, a); !own {
+		return err == nil, err
+	}
 	switch filter.Status = rows[0].Status; {
-	case rows[0].EnqueuedAt.After(message.ClaimedAt): // a relay has sent the task again since
+	case rows[0].EnqueuedAt.After(a.message.ClaimedAt): // a relay has sent the task again since
 	case filter.Status == waybill.Pending:
 		_, err = o.store.Retry(ctx, filter)
 	case filter.Status.Settled():

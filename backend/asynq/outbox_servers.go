@@ -16,25 +16,33 @@ const (
 	serversEvery = 5 * time.Second
 	// processesTimeout limits how long a locked table holds one of the program's connections.
 	processesTimeout = time.Second
-	// strangerFor is how long a server may be unknown. Its process may just have started, or have
-	// ended its Run before the server.
+	// strangerFor is how long a server may be unknown. It is longer than the 10 s between two heartbeats.
 	strangerFor = 15 * time.Second
 )
 
 // servers finds servers without Outbox.Handler, as during a rollback. They would run a task without
 // a record, so it would be sent to them again and again.
+//
+// A server has the handler for a queue if a worker of the queue's lane has the server's host and pid.
+// The row of that worker is not enough, because a killed process leaves it, and the next process in a
+// container has the same host and pid. So the worker must write a heartbeat after the server was found.
 type servers struct {
 	store    store.Store
 	redis    *Backend
 	requests sync.WaitGroup
 
-	mu        sync.Mutex
-	asking    bool
-	asked     time.Time // when the last request ended
-	answered  time.Time
-	running   []*asynq.ServerInfo
-	known     map[string]bool      // processes with an Outbox, as host:pid
-	strangers map[string]time.Time // others, since when
+	mu      sync.Mutex
+	asking  bool
+	asked   time.Time                 // when the last request ended
+	running map[string]*runningServer // by Asynq's id, which no later server has
+}
+
+type runningServer struct {
+	info      *asynq.ServerInfo
+	found     time.Time
+	heartbeat time.Time       // the newest of all processes at that time, by the database's clock
+	overdue   bool            // its workers have had the time for a heartbeat
+	lanes     map[string]bool // of its workers; they stay, because a server keeps its handler
 }
 
 // check returns an error if such a server serves the queue. It uses the last answer and asks in the
@@ -50,44 +58,63 @@ func (s *servers) check(queue string) error {
 		s.requests.Go(s.ask)
 	}
 	for _, server := range s.running {
-		name := fmt.Sprintf("%s:%d", server.Host, server.PID)
-		if since, stranger := s.strangers[name]; stranger && server.Queues[queue] > 0 && s.answered.Sub(since) >= strangerFor {
-			return fmt.Errorf("the Asynq server %s has no Outbox.Handler, and would run tasks again and again: deploy it with the handler, or stop it", name)
+		fetches := server.info.Status == "active" && server.info.Queues[queue] > 0
+		if fetches && server.overdue && !server.lanes[laneOf(queue)] {
+			return fmt.Errorf("the Asynq server %s has no Outbox.Handler, and would run tasks again and again: "+
+				"deploy it with the handler and Outbox.Run, or stop it", server.process())
 		}
 	}
 	return nil
 }
 
 func (s *servers) ask() {
+	// Redis is first, so that a predecessor's last heartbeat is not later than the start of a new server.
+	infos, err := asynq.NewInspectorFromRedisClient(s.redis.redis).Servers()
 	ctx, cancel := context.WithTimeout(context.Background(), processesTimeout)
 	defer cancel()
 	processes, errStore := s.store.Processes(ctx)
-	running, err := asynq.NewInspectorFromRedisClient(s.redis.redis).Servers()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asking, s.asked = false, time.Now()
 	if err != nil {
 		return
 	}
-	s.running = running
-	if errStore != nil {
-		return
-	}
-	s.answered = s.asked
-	for _, process := range processes {
-		s.known[process.ID[:max(0, strings.LastIndex(process.ID, ":"))]] = true
-	}
-	before := s.strangers
-	s.strangers = map[string]time.Time{}
-	for _, server := range running {
-		name := fmt.Sprintf("%s:%d", server.Host, server.PID)
-		if s.known[name] {
+	before := s.running
+	s.running = map[string]*runningServer{}
+	for _, info := range infos {
+		server := before[info.ID]
+		if server == nil && errStore != nil {
 			continue
 		}
-		since, again := before[name]
-		if !again {
-			since = time.Now()
+		if server == nil {
+			server = &runningServer{found: s.asked, heartbeat: newestHeartbeat(processes), lanes: map[string]bool{}}
 		}
-		s.strangers[name] = since
+		server.info, s.running[info.ID] = info, server
+		if errStore == nil {
+			server.update(processes)
+		}
 	}
+}
+
+func (s *runningServer) process() string { return fmt.Sprintf("%s:%d", s.info.Host, s.info.PID) }
+
+func (s *runningServer) update(processes []store.Process) {
+	for _, p := range processes {
+		if p.Kind == "worker" && strings.HasPrefix(p.ID, s.process()+":") && p.SeenAt.After(s.heartbeat) {
+			for _, lane := range p.Lanes {
+				s.lanes[lane] = true
+			}
+		}
+	}
+	// Time alone is not enough, because no process writes a heartbeat during an outage of the database.
+	s.overdue = time.Since(s.found) >= strangerFor && newestHeartbeat(processes).Sub(s.heartbeat) >= strangerFor
+}
+
+func newestHeartbeat(processes []store.Process) (newest time.Time) {
+	for _, p := range processes {
+		if p.SeenAt.After(newest) {
+			newest = p.SeenAt
+		}
+	}
+	return newest
 }

@@ -1,8 +1,7 @@
 package asynq
 
 import (
-	"os"
-	"slices"
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -11,17 +10,24 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
 
-// TestServerWithoutHandlerGetsNoTask: it would run each task, and nothing would record that.
+// processTable is a store with the heartbeats that a test gives it.
+type processTable struct {
+	store.Store
+	rows []store.Process
+}
+
+func (p *processTable) Processes(context.Context) ([]store.Process, error) { return p.rows, nil }
+
+// A server without the handler would run each task, and nothing would record that.
 func TestServerWithoutHandlerGetsNoTask(t *testing.T) {
 	t.Parallel()
-	queue, st := "waybill-"+services.Unique(t), memstore.New(waybill.NewRegistry())
-	b, err := Open(services.Redis(t))
+	queue := "waybill-" + services.Unique(t)
+	b, err := Open(services.OwnRedis(t).URL + "?read_timeout=1m")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,33 +38,49 @@ func TestServerWithoutHandlerGetsNoTask(t *testing.T) {
 	}
 	defer server.Shutdown()
 
-	s := &servers{store: st, redis: b, known: map[string]bool{}}
-	check := func() error {
-		s.asked = time.Time{}
-		_ = s.check(queue) // asks
-		s.requests.Wait()
-		return s.check(queue)
+	here, start := store.NewProcessID(""), time.Unix(1e9, 0) // the database has another clock
+	row := func(id, kind, lane string, second time.Duration) store.Process {
+		return store.Process{ID: id, Kind: kind, Lanes: []string{lane}, SeenAt: start.Add(second * time.Second)}
 	}
-	poll.Until(t, "the server is found", func() bool {
-		if err := check(); err != nil {
-			t.Fatalf("a new server is refused: %v", err)
+	lane := laneOf(queue)
+	type rows = []store.Process
+	for name, c := range map[string]struct {
+		after10s, after20s rows // in the server's process
+		refused            bool
+	}{
+		"no Waybill":                     {nil, nil, true},
+		"an Outbox":                      {rows{row(here, "worker", lane, 10)}, rows{row(here, "worker", lane, 20)}, false},
+		"an Outbox without the database": {rows{row(here, "worker", lane, 1)}, rows{row(here, "worker", lane, 1)}, false},
+		"an Outbox that has ended":       {rows{row(here, "worker", lane, 10)}, nil, false},
+		"a killed predecessor":           {rows{row(here, "worker", lane, 0)}, rows{row(here, "worker", lane, 0)}, true},
+		"a worker of another lane":       {rows{row(here, "worker", "mail", 10)}, rows{row(here, "worker", "mail", 20)}, true},
+		"only a relay":                   {rows{row(here, "relay", lane, 10)}, rows{row(here, "relay", lane, 20)}, true},
+	} {
+		table := &processTable{}
+		s := &servers{store: table, redis: b}
+		check := func(second time.Duration, own rows) error {
+			table.rows = append(own, row("other:1:ab", "worker", lane, second))
+			s.ask()
+			defer s.requests.Wait()
+			return s.check(queue)
 		}
-		return slices.ContainsFunc(s.running, func(server *asynq.ServerInfo) bool { return server.Queues[queue] > 0 })
-	})
-	for name := range s.strangers {
-		s.strangers[name] = time.Now().Add(-strangerFor)
-	}
-	if err := check(); err == nil || !strings.Contains(err.Error(), "has no Outbox.Handler") {
-		t.Errorf("after a while: got error %v, want one about the handler", err)
-	}
-	answer := sender{b, st, s}.Enqueue(t.Context(), queue, []waybill.Message{{DeliveryID: 1}})
-	if refused, ok := answer.(*backend.EnqueueError); !ok || len(refused.NotSent) != 1 {
-		t.Errorf("got %v, want a message that is not sent", answer)
-	}
-	if err := st.Heartbeat(t.Context(), store.Process{ID: store.NewProcessID(""), Kind: "worker"}); err != nil {
-		t.Fatal(err)
-	}
-	if err := check(); err != nil {
-		t.Errorf("process %d has an Outbox now: %v", os.Getpid(), err)
+		poll.Until(t, "the server is found", func() bool { return check(0, nil) == nil && len(s.running) == 1 })
+		for _, server := range s.running {
+			server.found = time.Now().Add(-time.Hour)
+		}
+		if err := check(10, c.after10s); err != nil {
+			t.Errorf("%s, before two heartbeats of other processes: %v", name, err)
+		}
+		err := check(20, c.after20s)
+		if refused := err != nil && strings.Contains(err.Error(), "has no Outbox.Handler"); refused != c.refused {
+			t.Errorf("%s: got error %v, want one: %t", name, err, c.refused)
+		}
+		if c.refused {
+			answer := sender{b, table, s}.Enqueue(t.Context(), queue, []waybill.Message{{DeliveryID: 1}})
+			s.requests.Wait()
+			if refused, ok := answer.(*backend.EnqueueError); !ok || len(refused.NotSent) != 1 {
+				t.Errorf("%s: got %v, want a message that is not sent", name, answer)
+			}
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package asynq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,8 @@ func init() {
 			return nil, fmt.Errorf("the Outbox's %T is not from waybilltest.SQLite or waybilltest.Postgres: pass it to waybilltest.Use", o.store)
 		}
 		for queue, lane := range o.lanes {
-			state.Served[lane] = servedQueue{queue, o.server, handler.(asynq.Handler), asynq.RedisClientOpt{Addr: address}, state}.run
+			config := cmp.Or(o.serverOf(queue), o.main).config
+			state.Served[lane] = servedQueue{queue, config, handler.(asynq.Handler), asynq.RedisClientOpt{Addr: address}, state}.run
 		}
 		return o, nil
 	}
@@ -88,7 +90,7 @@ func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Me
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	stopped := make(chan error, 1)
-	go func() { stopped <- o.worker.Run(running) }()
+	go func() { stopped <- o.main.worker.Run(running) }()
 	id, err := q.serveOne(ctx, o.Handler(q.handler))
 	stop()
 	if kept, err := asynq.NewInspectorFromRedisClient(o.redis.redis).GetTaskInfo(q.name, id); err == nil {

@@ -30,8 +30,9 @@ func Redis(t testing.TB) asynq.RedisClientOpt {
 // Serve makes waybilltest.Deliver run the tasks of the Outbox's queues through handler. It replaces
 // Outbox.Run and the server. Retries and scheduled tasks are due after waybilltest.Advance.
 //
-// Each task runs in an Asynq server with the Config of NewOutbox. So Asynq's context functions, the
-// ResultWriter and the functions of the Config work as in production.
+// Each task runs in an Asynq server with the Config of NewOutbox, or with that of an earlier HandlerFor
+// for its queue. So Asynq's context functions, the ResultWriter and the functions of the Config work as
+// in production.
 func Serve(t testing.TB, outbox *waybillasynq.Outbox, handler asynq.Handler) {
 	t.Helper()
 	if outbox == nil || handler == nil {

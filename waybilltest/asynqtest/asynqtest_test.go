@@ -197,6 +197,31 @@ func TestWrappedHandler(t *testing.T) {
 	})
 }
 
+func TestConfigOfHandlerFor(t *testing.T) {
+	t.Parallel()
+	st, runs := waybilltest.SQLite(t, waybill.NewRegistry()), 0
+	outbox, err := waybillasynq.NewOutbox(st, asynqtest.Redis(t), asynq.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := asynq.Config{RetryDelayFunc: func(int, error, *asynq.Task) time.Duration { return 48 * time.Hour }}
+	handler, err := outbox.HandlerFor(config, asynq.HandlerFunc(func(context.Context, *asynq.Task) error {
+		runs++
+		return errors.New("busy")
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	asynqtest.Serve(t, outbox, handler)
+	if _, err := outbox.EnqueueNow(t.Context(), asynq.NewTask("a", nil)); err != nil {
+		t.Fatal(err)
+	}
+	waybilltest.Deliver(t, st)
+	if task := asynqtest.Tasks(t, st)[0]; runs != 1 || time.Until(task.NextProcessAt) < 47*time.Hour {
+		t.Errorf("after %d runs the task is due at %s, want one run and the delay of its server", runs, task.NextProcessAt)
+	}
+}
+
 func TestTxOptional(t *testing.T) {
 	t.Parallel()
 	st := waybilltest.SQLite(t, waybill.NewRegistry())

@@ -1,0 +1,130 @@
+package asynq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/relay"
+)
+
+// Run moves recorded tasks to Redis and records how they ended, for the queues of each server that has
+// a handler of this Outbox. It may run in any number of processes. When ctx ends, it waits for the
+// tasks that have begun, and cancels them shortly before their server's ShutdownTimeout. Then it closes
+// the Outbox. Run also logs the error that it returns, because programs often start it with go.
+func (o *Outbox) Run(ctx context.Context) error {
+	err := o.run(ctx)
+	if err != nil {
+		o.log.Error("outbox failed", "error", err)
+	}
+	return err
+}
+
+func (o *Outbox) run(ctx context.Context) error {
+	if err := o.begin(); err != nil {
+		return err
+	}
+	others := &servers{store: o.store, redis: o.redis}
+	defer others.requests.Wait()
+	defer o.end()
+	if err := o.checkTables(ctx); err != nil {
+		return err
+	}
+	if !o.awaitHandler(ctx) {
+		return nil
+	}
+	ready.Process{Store: o.store, Role: ready.Relay | ready.Worker}.AwaitGrants(ctx, o.log)
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return o.startServers(ctx, group, sender{o.redis, o.store, others}) })
+	return group.Wait()
+}
+
+// handlerWait is how long a program may take between Run and Handler.
+const handlerWait = 10 * time.Second
+
+// awaitHandler returns false if ctx ends first. A server without the handler would run tasks
+// without a record, so none may be sent to it.
+func (o *Outbox) awaitHandler(ctx context.Context) bool {
+	late := time.AfterFunc(handlerWait, func() {
+		o.log.Error("no task is sent, because Outbox.Handler was not called: pass outbox.Handler(mux) to the Asynq server")
+	})
+	defer late.Stop()
+	select {
+	case <-o.serverAdded:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// startServers starts a worker for each server and a relay for each of their lanes. It goes on until
+// ctx ends, because a program may start a server at any time.
+func (o *Outbox) startServers(ctx context.Context, group *errgroup.Group, queue sender) error {
+	started, relayed := 0, map[string]bool{}
+	for {
+		for _, server := range o.addedServers()[started:] {
+			started++
+			group.Go(func() error { return server.worker.Run(taskrows.WithOwnPayloads(ctx, server.worker.ID())) })
+			needs := ready.Process{Store: o.store, Queue: o.redis, Lanes: map[string]ready.Role{}}
+			for _, name := range server.queues {
+				lane := o.lanes[name]
+				if relayed[lane] {
+					continue
+				}
+				relayed[lane] = true
+				needs.Lanes[lane] = ready.Relay // the application's server fetches the tasks
+				r, err := relay.New(relay.Config{Store: o.store, Backend: queue, Lane: lane, Logger: o.log})
+				if err != nil {
+					return fmt.Errorf("asynq: %w", err)
+				}
+				group.Go(func() error { return r.Run(ctx) })
+			}
+			group.Go(func() error {
+				needs.WarnOfQueues(ctx, o.log)
+				return nil
+			})
+		}
+		select {
+		case <-o.serverAdded:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// Close closes the connections to Redis, unless the client is borrowed. The store stays open. Only an
+// Outbox that does not run needs Close. It returns an error during Run, and does nothing after it.
+func (o *Outbox) Close() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.inRun {
+		return errors.New("asynq: close the Outbox during Run: end its context, and Run closes the Outbox")
+	}
+	if o.ended.Swap(true) {
+		return nil
+	}
+	handlers.remove(o)
+	return o.redis.Close()
+}
+
+func (o *Outbox) begin() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.inRun || o.ended.Load() {
+		return errors.New("asynq: Run or Close was called before: make a new Outbox")
+	}
+	o.inRun = true
+	return nil
+}
+
+func (o *Outbox) end() {
+	o.mu.Lock()
+	o.inRun = false
+	o.mu.Unlock()
+	o.Close()
+}
