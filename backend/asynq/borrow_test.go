@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
 )
 
 // The program's RedisConnOpt returns its one client, for the server and for the Outbox. Asynq's server
@@ -54,6 +55,53 @@ func TestProgramWithOneClientStops(t *testing.T) {
 				t.Errorf("got %+v", d)
 			}
 		})
+	}
+}
+
+// The server gives up a task in its Shutdown, and closes the client before the Outbox can ask Redis why.
+func TestShutdownWithOneClientCostsNoAttempt(t *testing.T) {
+	t.Parallel()
+	b := setupOutbox(t)
+	client, slow := connect(t, b.redisURL), &slowPing{closed: make(chan struct{})}
+	client.AddHook(slow)
+	b.config.ShutdownTimeout = 100 * time.Millisecond
+	var err error
+	b.outbox, err = asynq.NewOutbox(b.store, connection{client}, b.config, silent)
+	b.must(err)
+	var runs diary
+	server := hibiken.NewServer(connection{client}, b.config)
+	b.must(server.Start(b.outbox.Handler(hibiken.HandlerFunc(func(ctx context.Context, _ *hibiken.Task) error {
+		runs.add("begun")
+		<-ctx.Done()
+		runs.add("cancelled")
+		return ctx.Err()
+	}))))
+	stop := b.run(b.outbox)
+	b.enqueue(hibiken.NewTask("a", nil), hibiken.MaxRetry(0))
+	poll.Until(t, "the task begins", func() bool { return len(runs.read()) == 1 })
+	server.Shutdown()
+	close(slow.closed)
+	poll.Until(t, "the task is cancelled", func() bool { return len(runs.read()) == 2 })
+	stop()
+	rows, err := b.store.Deliveries(t.Context(), store.Filter{})
+	b.must(err)
+	if d := rows[0]; d.Status.Settled() || d.Attempts != 0 {
+		t.Errorf("got %+v, want an owed task without an attempt", d)
+	}
+}
+
+// slowPing holds each PING until the client is closed.
+type slowPing struct {
+	rejecter
+	closed chan struct{}
+}
+
+func (s *slowPing) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, command redis.Cmder) error {
+		if command.Name() == "ping" {
+			<-s.closed
+		}
+		return next(ctx, command)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
 )
@@ -126,9 +127,20 @@ func (r *recorded) end() time.Time {
 func (c *call) giveUp(cancel context.CancelCauseFunc) {
 	ctx, stop := context.WithTimeout(context.Background(), requestTimeout)
 	defer stop()
-	if errors.Is(c.ctx.Err(), context.Canceled) && c.outbox.redis.redis.Ping(ctx).Err() == nil {
+	if !errors.Is(c.ctx.Err(), context.Canceled) {
+		return
+	}
+	if c.outbox.redis.redis.Ping(ctx).Err() == nil || c.serverHasStopped() {
 		cancel(errGivenUp)
 	}
+}
+
+// serverHasStopped reports whether the client is closed. A server that shares it with the Outbox
+// closes it at the end of its Shutdown.
+func (c *call) serverHasStopped() bool {
+	ctx, stop := context.WithTimeout(context.Background(), requestTimeout)
+	defer stop()
+	return errors.Is(c.outbox.redis.redis.Ping(ctx).Err(), redis.ErrClosed)
 }
 
 // requeued reports whether Asynq gave up the task in a shutdown, which costs no attempt. The context
@@ -137,8 +149,10 @@ func (c *call) requeued() bool {
 	for began := time.Now(); time.Since(began) < requestTimeout; time.Sleep(activeGap) {
 		info, err := c.outbox.redisCopy(c.arrival)
 		switch {
-		case err != nil || info == nil:
-			return err == nil
+		case err != nil:
+			return c.serverHasStopped()
+		case info == nil:
+			return true
 		case info.State != asynq.TaskStateActive || !info.LastFailedAt.IsZero():
 			return info.LastFailedAt.IsZero()
 		}
