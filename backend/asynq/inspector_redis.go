@@ -17,7 +17,7 @@ type redisEntry struct {
 	id       string
 	state    taskrows.State // empty if Redis has no such task
 	at       time.Time      // its place in a list
-	delivery int64          // of a copy
+	delivery int64          // of a copy; no row has that of a stripped one
 	event    string         // the UID, unless release 0.2.0 has sent the copy
 }
 
@@ -144,7 +144,8 @@ var removeCopiesScript = redis.NewScript(originLua + `
 for n, key in ipairs(KEYS) do
 	local id, state = ARGV[3 * n - 1], redis.call("HGET", key, "state")
 	local delivery, event = origin(key)
-	if state ~= "active" and delivery == ARGV[3 * n] and (event == "" or event == ARGV[3 * n + 1]) then
+	local same = delivery == ARGV[3 * n] and (event == "" or event == ARGV[3 * n + 1])
+	if state ~= "active" and (same or delivery == "` + stripped + `") then
 		if state == "pending" then
 			redis.call("LREM", ARGV[1] .. state, -1, id)
 		else

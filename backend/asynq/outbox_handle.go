@@ -36,6 +36,10 @@ func (o *Outbox) HandlerFor(config asynq.Config, next asynq.Handler) (asynq.Hand
 func (o *Outbox) handler(server *localServer, next asynq.Handler) asynq.Handler {
 	server.added.Do(func() { o.addServer(server) })
 	return asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
+		if o.isStrippedRetry(ctx, task) {
+			o.log.Info("skipped a retry from a server before Asynq 0.26, a relay sends the task again", "task_type", task.Type())
+			return nil
+		}
 		if a, ok := arrivalOf(ctx, task); ok && !o.nested(ctx, task) {
 			switch own, err := o.owns(ctx, a); {
 			case err != nil:

@@ -80,6 +80,7 @@ func (k *keyCheck) ask(queue string, r *recorded) keyHolders {
 }
 
 // holdersScript ignores the copy of a recorded task that has not ended, because its row has the keys.
+// A stripped copy has not ended either, because its server records no outcome.
 var holdersScript = redis.NewScript(originLua + `
 local function holder(key)
 	if plain(key) then
@@ -89,7 +90,11 @@ local function holder(key)
 	if state ~= "archived" and state ~= "completed" then
 		return 0
 	end
-	return tonumber((origin(key))) or -1
+	local delivery = origin(key)
+	if delivery == "` + stripped + `" then
+		return 0
+	end
+	return tonumber(delivery) or -1
 end
 local locked = KEYS[2] and redis.call("GET", KEYS[2])
 return {holder(KEYS[1]), locked and holder(ARGV[1] .. locked) or 0}

@@ -1,11 +1,22 @@
 package asynq
 
+import (
+	"context"
+
+	"github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
+)
+
+// stripped is the delivery of a copy that has lost its headers. Asynq before 0.26 knows no headers, and
+// writes a task without them when it retries, archives or retains it. Only sentField remains.
+const stripped = "-1"
+
 // originLua distinguishes the copies of recorded tasks from plain tasks. origin returns the delivery and
 // the event of a copy, and empty texts for any other key. plain reports whether a plain task has the key.
 const originLua = headersLua + `
 local function origin(key)
 	local task, marked = unpack(redis.call("HMGET", key, "msg", "` + sentField + `"))
-	if not task or not string.find(task, "` + idHeader + `", 1, true) then
+	if not task or not marked and not string.find(task, "` + idHeader + `", 1, true) then
 		return "", ""
 	end
 	local header = headers(task)
@@ -14,7 +25,7 @@ local function origin(key)
 	if header["` + atHeader + `"] and at ~= header["` + atHeader + `"] then
 		return delivery, "" -- release 0.2.0 sends no stamp
 	elseif marked then
-		return delivery, event or ""
+		return header["` + idHeader + `"] or "` + stripped + `", event or ""
 	end
 	return "", "" -- the headers were copied
 end
@@ -22,6 +33,23 @@ local function plain(key)
 	return redis.call("HEXISTS", key, "msg") == 1 and origin(key) == ""
 end
 `
+
+var isStrippedScript = redis.NewScript(originLua + `return origin(KEYS[1]) == "` + stripped + `" and 1 or 0`)
+
+// isStrippedRetry reports whether Asynq retries a copy that has lost its headers. It would run as a plain
+// task, and again when a relay sends it. Only the retries of tasks without headers cost a request.
+func (o *Outbox) isStrippedRetry(ctx context.Context, task *asynq.Task) bool {
+	retried, _ := asynq.GetRetryCount(ctx)
+	queue, _ := asynq.GetQueueName(ctx)
+	if retried == 0 || len(task.Headers()) > 0 || o.serverOf(queue) == nil {
+		return false
+	}
+	id, _ := asynq.GetTaskID(ctx)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	found, _ := isStrippedScript.Run(ctx, o.redis.redis, []string{key(queue, "t:"+id)}).Bool()
+	return found
+}
 
 // headersLua decodes the headers of a task, which are field 15 of its protoMessage. A search for their
 // names would also find them in the payload.
