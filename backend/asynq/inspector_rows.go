@@ -3,7 +3,6 @@ package asynq
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -117,9 +116,8 @@ func (t *recordedTask) info(ctx context.Context, st store.Store) (*asynq.TaskInf
 		Timeout: r.Timeout, Deadline: inSeconds(r.Deadline), Retention: r.Retention,
 		IsOrphaned: t.row.Status == waybill.Running && t.row.LeaseEndsAt.Before(t.readAt),
 	}
-	if len(t.event.Headers) > 1 {
-		info.Headers = maps.Clone(t.event.Headers)
-		delete(info.Headers, header)
+	if headers := r.taskHeaders(t.event); len(headers) > 0 {
+		info.Headers = headers
 	}
 	if info.NextProcessAt = inSeconds(t.row.AvailableAt); t.state == taskrows.Pending {
 		info.NextProcessAt = inSeconds(t.readAt)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"strings"
 
 	"github.com/hibiken/asynq"
 
@@ -21,6 +22,8 @@ const header = "waybill-asynq"
 func (r *recorded) event(info *asynq.TaskInfo) (waybill.Envelope, error) {
 	payload, encoding := store.EncodeBytes(info.Payload)
 	r.Encoding = encoding
+	r.Trace = maps.Clone(info.Headers)
+	maps.DeleteFunc(r.Trace, func(name, _ string) bool { return !isTraceHeader(name) })
 	options, err := json.Marshal(r)
 	if err != nil {
 		return waybill.Envelope{}, fmt.Errorf("asynq: encode the options of task %s: %w", info.Type, err)
@@ -35,6 +38,22 @@ func (r *recorded) event(info *asynq.TaskInfo) (waybill.Envelope, error) {
 	headers[header] = string(options)
 	event := waybill.Event{Name: nameOf(info.Queue), Payload: payload, Headers: headers}
 	return waybill.Envelope{Event: event, DedupeKey: taskrows.Label(r.ID)}, nil
+}
+
+func isTraceHeader(name string) bool {
+	return strings.EqualFold(name, "traceparent") || strings.EqualFold(name, "tracestate")
+}
+
+// taskHeaders returns the headers of an event's task. A task without trace headers gets those of the
+// context in which it was enqueued.
+func (r *recorded) taskHeaders(event *waybill.Event) map[string]string {
+	headers := maps.Clone(event.Headers)
+	delete(headers, header)
+	if len(r.Trace) > 0 {
+		maps.DeleteFunc(headers, func(name, _ string) bool { return isTraceHeader(name) })
+		maps.Copy(headers, r.Trace)
+	}
+	return headers
 }
 
 // eventPayload returns the payload of a task as its event has it.

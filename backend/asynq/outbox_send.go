@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -140,8 +139,7 @@ func (s sender) encode(queue string, message waybill.Message, task taskrows.Queu
 	if err != nil {
 		return command{}, err
 	}
-	headers := maps.Clone(task.Event.Headers)
-	delete(headers, header)
+	headers := r.taskHeaders(task.Event)
 	headers[idHeader] = strconv.FormatInt(message.DeliveryID, 10)
 	headers[byHeader] = message.ClaimedBy
 	headers[atHeader] = strconv.FormatInt(message.ClaimedAt.UnixMicro(), 10)
