@@ -23,6 +23,9 @@ func TestInspectorHasAllMethods(t *testing.T) {
 		if got := reflect.ValueOf(&asynq.Inspector{}).MethodByName(method.Name); !got.IsValid() || got.Type() != want.Type() {
 			t.Errorf("there is no method %s of type %s", method.Name, want.Type())
 		}
+		if _, ok := reflect.TypeFor[asynq.TaskInspector]().MethodByName(method.Name); !ok {
+			t.Errorf("TaskInspector has no method %s", method.Name)
+		}
 	}
 }
 
@@ -248,7 +251,7 @@ func TestInspectorChangesRowsWithoutRedis(t *testing.T) {
 	t.Parallel()
 	b := setupInspect(t, "sqlite")
 	id := b.enqueue(hibiken.NewTask("ok", nil)).ID
-	b.ok(b.inspector.Close())
+	b.ok(b.redis.Close())
 	b.ok(b.inspector.ArchiveTask(b.queue, id))
 	b.wantState(id, "archived")
 	b.ok(b.inspector.DeleteTask(b.queue, id))

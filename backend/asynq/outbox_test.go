@@ -195,6 +195,23 @@ func TestTaskRunsAsItWasEnqueued(t *testing.T) {
 	})
 }
 
+func TestEnqueuerReplacesAsynqsClient(t *testing.T) {
+	t.Parallel()
+	b := setupOutbox(t)
+	var runs diary
+	b.handler = hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error {
+		runs.add("%s", task.Type())
+		return nil
+	})
+	b.start()
+	for name, client := range map[string]asynq.Enqueuer{"plain": hibiken.NewClientFromRedisClient(b.redis), "recorded": b.outbox.Enqueuer()} {
+		_, err := client.Enqueue(hibiken.NewTask(name, nil), hibiken.Queue(b.queue))
+		b.must(err)
+	}
+	b.await(1)
+	b.wantRuns(&runs, "plain", "recorded")
+}
+
 func TestTaskExistsIfItsTransactionCommits(t *testing.T) {
 	t.Parallel()
 	b := setupOutbox(t)
