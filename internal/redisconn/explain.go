@@ -33,12 +33,19 @@ func Explain(client redis.UniversalClient, err error) error {
 	return fmt.Errorf("connect to Redis%s: %s: %s", place, reason, remedy)
 }
 
+// ACLRemedy is the advice for a command that the user may not run.
+const ACLRemedy = "give the user the ACL rules of docs/backends/asynq.md"
+
 func diagnose(err error, secure bool) (reason, remedy string) {
 	var dns *net.DNSError
 	var network net.Error
 	switch reason = strings.TrimSuffix(err.Error(), "."); {
 	case redis.HasErrorPrefix(err, "WRONGPASS"), redis.HasErrorPrefix(err, "NOAUTH"):
 		return reason, "correct user and password"
+	case redis.HasErrorPrefix(err, "NOPERM"):
+		return reason, ACLRemedy
+	case errors.As(err, new(fileError)):
+		return reason, "correct the file, which each new connection reads"
 	case errors.Is(err, errNoMaster):
 		return reason, "correct the name of the master"
 	case strings.Contains(reason, "cluster support disabled"):

@@ -35,7 +35,7 @@ func Open(rawURL string) (redis.UniversalClient, error) {
 		if err != nil {
 			return nil, err
 		}
-		secure(o.TLSConfig)
+		o.Dialer = secure(o.TLSConfig, o.DialTimeout)
 		client := redis.NewFailoverClient(o)
 		FollowSentinels(client, o)
 		return client, nil
@@ -44,7 +44,7 @@ func Open(rawURL string) (redis.UniversalClient, error) {
 		if err != nil {
 			return nil, err
 		}
-		secure(o.TLSConfig)
+		o.Dialer = secure(o.TLSConfig, o.DialTimeout)
 		client := redis.NewClusterClient(o)
 		FollowCluster(client)
 		return client, nil
@@ -53,8 +53,8 @@ func Open(rawURL string) (redis.UniversalClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	secure(o.TLSConfig)
 	setTimeouts(&o.DialTimeout, &o.ReadTimeout, &o.WriteTimeout, &o.PoolTimeout)
+	o.Dialer = secure(o.TLSConfig, o.DialTimeout)
 	o.PoolSize, o.MaxRetries = cmp.Or(o.PoolSize, poolSize), cmp.Or(o.MaxRetries, maxRetries)
 	return newNode(o), nil
 }

@@ -38,8 +38,15 @@ func (s sentinels) DialHook(next redis.DialHook) redis.DialHook {
 		if address, err = s.primary(second); err != nil {
 			return nil, err
 		}
-		return redis.NewDialer(&redis.Options{DialTimeout: limit, TLSConfig: s.TLSConfig})(second, network, address)
+		return s.dial(second, network, address)
 	}
+}
+
+func (s sentinels) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if s.Dialer != nil {
+		return s.Dialer(ctx, network, address)
+	}
+	return redis.NewDialer(&redis.Options{DialTimeout: s.DialTimeout, TLSConfig: s.TLSConfig})(ctx, network, address)
 }
 
 // primary returns the first address that a Sentinel answers.
@@ -47,7 +54,7 @@ func (s sentinels) primary(ctx context.Context) (address string, err error) {
 	found, failed := make(chan string, len(s.SentinelAddrs)), make(chan error, len(s.SentinelAddrs))
 	for _, sentinel := range s.SentinelAddrs {
 		client := newNode(&redis.Options{
-			Addr: sentinel, Username: s.SentinelUsername, Password: s.SentinelPassword, TLSConfig: s.TLSConfig,
+			Addr: sentinel, Username: s.SentinelUsername, Password: s.SentinelPassword, Dialer: s.dial,
 			DialTimeout: s.DialTimeout, MaxRetries: -1, ContextTimeoutEnabled: true,
 		})
 		defer client.Close()

@@ -2,7 +2,9 @@ package redisconn
 
 import (
 	"context"
+	"errors"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -64,20 +66,82 @@ func TestRemedies(t *testing.T) {
 	}
 }
 
-func TestRenewedCertificate(t *testing.T) {
+// The files begin with another authority. They are replaced one by one, as by a slow renewal.
+func TestEachConnectionReadsTheFiles(t *testing.T) {
 	t.Parallel()
-	g, files := services.OwnSentinel(t), services.NewCertificates(t)
-	files.Authority = g.TLS.Authority
-	client := open(t, strings.Replace(g.Nodes[0].URL, g.TLS.Query(), files.Query(), 1))
-	if client.Ping(t.Context()).Err() == nil {
-		t.Fatal("Redis accepts the certificate of another authority")
-	}
-	for from, to := range map[string]string{g.TLS.Certificate: files.Certificate, g.TLS.Key: files.Key} {
-		if err := os.Rename(from, to); err != nil {
+	sentinel, cluster := services.OwnSentinel(t), services.OwnRedisCluster(t)
+	for url, right := range map[string]*services.Certificates{
+		sentinel.Nodes[0].URL: sentinel.TLS, sentinel.URL: sentinel.TLS, cluster.URL: cluster.TLS,
+	} {
+		files := services.NewCertificates(t)
+		client := open(t, strings.Replace(url, right.Query(), files.Query(), 1)+"&dial_timeout=1m&read_timeout=1m&max_retries=-1")
+		refused := func(want string) {
+			t.Helper()
+			if err := client.Ping(t.Context()).Err(); err == nil || !strings.Contains(Explain(client, err).Error(), want) {
+				t.Fatalf("got %v, want an error with %q", err, want)
+			}
+		}
+		replace := func(path, with string) {
+			t.Helper()
+			text, err := os.ReadFile(with)
+			if err := errors.Join(err, os.WriteFile(path, text, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		refused("?cacertfile=")
+		if err := os.Remove(files.Authority); err != nil {
 			t.Fatal(err)
 		}
+		refused("no such file or directory: correct the file")
+		replace(files.Authority, right.Authority)
+		replace(files.Certificate, right.Certificate)
+		refused("private key does not match public key: correct the file")
+		replace(files.Key, right.Key)
+		writes(t, client)
 	}
-	writes(t, client)
+}
+
+func setUser(servers []*services.RedisNode, rules string) {
+	args := []any{"ACL", "SETUSER", "app"}
+	for rule := range strings.FieldsSeq(rules) {
+		args = append(args, rule)
+	}
+	for _, server := range servers {
+		server.Do(args...)
+	}
+}
+
+// The rules are those of docs/backends/asynq.md.
+func TestUserWithFewPermissions(t *testing.T) {
+	t.Parallel()
+	sentinel, cluster := services.OwnSentinel(t), services.OwnRedisCluster(t)
+	const sentinelRules = "+sentinel|get-master-addr-by-name +sentinel|sentinels &+switch-master &+replica-reconf-done"
+	for g, needs := range map[*services.RedisGroup]struct {
+		servers        []*services.RedisNode
+		command, rules string
+	}{
+		sentinel: {sentinel.Sentinels, "sentinel", sentinelRules},
+		cluster:  {cluster.Nodes, "cluster", "+cluster|slots"},
+	} {
+		allow := func(rules string) redis.UniversalClient {
+			common := "reset resetchannels on >" + g.Password + " ~asynq:* &asynq:* +@all -@dangerous +info "
+			setUser(g.Nodes, common)
+			setUser(needs.servers, common+rules)
+			return open(t, strings.Replace(g.URL, "://:", "://app:", 1)+"&dial_timeout=1m&read_timeout=1m")
+		}
+		client := allow("-" + needs.command)
+		if err := client.Ping(t.Context()).Err(); err == nil || !strings.Contains(Explain(client, err).Error(), "ACL rules") {
+			t.Errorf("without %s: got %v, want an error about the ACL rules", needs.command, err)
+		}
+		if err := allow(needs.rules).Incr(t.Context(), "asynq:key").Err(); err != nil {
+			t.Errorf("with %s: %v", needs.rules, err)
+		}
+	}
+	poll.Until(t, "the client listens for a failover", func() bool {
+		return slices.ContainsFunc(sentinel.Sentinels, func(s *services.RedisNode) bool {
+			return strings.Contains(s.Client.ClientList(t.Context()).Val(), " sub=2 ")
+		})
+	})
 }
 
 func TestSentinelInUseFallsSilent(t *testing.T) {
