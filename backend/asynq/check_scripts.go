@@ -12,18 +12,20 @@ import (
 	"github.com/waybill-go/waybill/internal/redisconn"
 )
 
-// tryScript runs each command on a key and deletes the key again. It returns the first refusal.
+// tryScript runs each command on a key and deletes the key again. It returns the first refusal. The key
+// is not in KEYS, because Asynq's scripts also use such keys, and some servers refuse them.
 var tryScript = redis.NewScript(`
-for _, line in ipairs(ARGV) do
+local key = ARGV[1]
+for _, line in ipairs({unpack(ARGV, 2)}) do
 	local words = {}
 	for word in string.gmatch(line, "%S+") do
 		words[#words + 1] = word
 	end
-	local answer = redis.pcall(words[1], KEYS[1], unpack(words, 2))
+	local answer = redis.pcall(words[1], key, unpack(words, 2))
 	if type(answer) == "table" and answer.err then
 		return words[1] .. ": " .. answer.err
 	end
-	redis.call("DEL", KEYS[1])
+	redis.call("DEL", key)
 end
 return ""`)
 
@@ -40,10 +42,10 @@ var neededCommands = map[ready.Role][]any{
 // checkScripts tries DEL first, because the other commands would leave the key without it. The two
 // requests also try EVAL and EVALSHA.
 func (b *Backend) checkScripts(ctx context.Context, queue string, role ready.Role) error {
-	keys := []string{key(queue, "t:waybill-check"), key(queue, "pending")}
-	refusal, err := tryScript.Eval(ctx, b.redis, keys, "DEL").Text()
+	keys, tried := []string{key(queue, "pending")}, key(queue, "t:waybill-check")
+	refusal, err := tryScript.Eval(ctx, b.redis, keys, tried, "DEL").Text()
 	if refusal == "" && err == nil {
-		refusal, err = tryScript.Run(ctx, b.redis, keys, neededCommands[role]...).Text()
+		refusal, err = tryScript.Run(ctx, b.redis, keys, append([]any{tried}, neededCommands[role]...)...).Text()
 	}
 	if answer, ok := errors.AsType[redis.Error](err); ok {
 		refusal = answer.Error()
@@ -70,6 +72,8 @@ func scriptError(refusal string) error {
 		return with("connect to the primary, or use redis-sentinel://")
 	case has("MOVED "):
 		return with("this is a node of a cluster, so use redis-cluster://")
+	case has("undeclared key"):
+		return with("start Dragonfly with --default_lua_flags=allow-undeclared-keys, or use Redis")
 	}
-	return with("give the user the ACL rules of docs/backends/asynq.md")
+	return with(redisconn.ACLRemedy)
 }

@@ -158,3 +158,31 @@ func TestCheckOnCluster(t *testing.T) {
 		t.Errorf("a node without the queue: %v", err)
 	}
 }
+
+// strict is a server like Dragonfly, which lets scripts use only the keys that they declare.
+type strict struct{ redis.UniversalClient }
+
+func (s strict) Eval(ctx context.Context, script string, keys []string, args ...any) *redis.Cmd {
+	const guard = `
+local server = redis
+local function guarded(command, key, ...)
+	for _, declared in ipairs(KEYS) do
+		if key == declared then
+			return server.pcall(command, key, ...)
+		end
+	end
+	return {err = "ERR script tried accessing undeclared key"}
+end
+local redis = {call = guarded, pcall = guarded}
+`
+	return s.UniversalClient.Eval(ctx, guard+script, keys, args...)
+}
+
+// Asynq's scripts compute the key of a task from its id.
+func TestCheckTriesAnUndeclaredKey(t *testing.T) {
+	t.Parallel()
+	b := open(t, strict{connect(t, services.Redis(t))}, quiet())
+	if err := b.Check(t.Context(), uniqueQueue(t)); err == nil || !strings.Contains(err.Error(), "allow-undeclared-keys") {
+		t.Errorf("got %v, want the flag of Dragonfly", err)
+	}
+}
