@@ -15,7 +15,7 @@ import (
 
 // Check returns an error if the file or its tables cannot be used.
 func (d *database) Check(ctx context.Context) error {
-	if err := d.checkFile(); err != nil {
+	if err := d.files.check(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)

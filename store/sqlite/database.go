@@ -34,7 +34,9 @@ const (
 // database implements store.Store, which describes its methods.
 type database struct {
 	path      string
-	file      os.FileInfo // of path, when it was opened
+	files     *heldFiles // empty for a database in memory
+	library   library    // nil for a database in memory, which no other library can open
+	tempStore string     // where SQLite keeps temporary data
 	namespace string
 	registry  *waybill.Registry
 	timeout   time.Duration
@@ -89,7 +91,7 @@ func configure(path string, reg *waybill.Registry, opts []Options) (*database, e
 	}
 	return &database{
 		path: path, namespace: o.Namespace, registry: reg, timeout: o.Timeout, keep: o.Keep, logger: o.Logger,
-		clock: new(clock), notifier: newNotifier(o.NotifyInterval), lists: new(ahead.Lists),
+		files: new(heldFiles), clock: new(clock), notifier: newNotifier(o.NotifyInterval), lists: new(ahead.Lists),
 		turns: &turns.Receivers{Registry: reg, Log: o.Logger}, noter: new(turns.Noter),
 	}, nil
 }
@@ -107,11 +109,20 @@ func (d *database) connect(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if d.pool, err = d.openPool(); err != nil {
+	d.tempStore = "DEFAULT"
+	if !tempFilesWork(ctx) {
+		d.tempStore = "MEMORY"
+	}
+	connector, err := d.newConnector()
+	if err != nil {
 		return err
 	}
-	if d.path != memory {
-		err = d.prepareFile(ctx)
+	d.pool = sql.OpenDB(holder{connector})
+	d.pool.SetMaxIdleConns(maxIdle)
+	if d.path == memory {
+		d.pool.SetMaxOpenConns(1) // the database is its connection
+	} else {
+		err = d.prepareFile(ctx, connector)
 	}
 	if err == nil {
 		err = d.migrate(ctx)
@@ -122,15 +133,15 @@ func (d *database) connect(ctx context.Context) (err error) {
 	return nil
 }
 
-// openPool returns a pool of connections. They do not create the file, so a file that was
-// deleted is reported and not replaced by an empty one.
-func (d *database) openPool() (*sql.DB, error) {
+// newConnector returns the source of a pool's connections. They do not create the file, so a file
+// that was deleted is reported and not replaced by an empty one.
+func (d *database) newConnector() (*connector, error) {
 	options := url.Values{
 		"_error_rc": {"1"},         // the text of an error is not that of an earlier one
 		"_txlock":   {"immediate"}, // a transaction that writes after it has read could fail
 		"_pragma": {
 			fmt.Sprintf("busy_timeout(%d)", d.timeout.Milliseconds()), "foreign_keys(ON)", "synchronous(FULL)",
-			fmt.Sprintf("journal_size_limit(%d)", journalLimit),
+			fmt.Sprintf("journal_size_limit(%d)", journalLimit), fmt.Sprintf("temp_store(%s)", d.tempStore),
 		},
 	}
 	name := filepath.ToSlash(d.path)
@@ -145,12 +156,9 @@ func (d *database) openPool() (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	pool := sql.OpenDB(&connector{Connector: inner, path: d.path, timeout: d.timeout, turn: make(chan struct{}, 1), notifier: d.notifier})
-	pool.SetMaxIdleConns(maxIdle)
-	if d.path == memory { // the database is its connection
-		pool.SetMaxOpenConns(1)
-	}
-	return pool, nil
+	return &connector{
+		Connector: inner, path: d.path, files: d.files, timeout: d.timeout, turn: make(chan struct{}, 1), notifier: d.notifier,
+	}, nil
 }
 
 func (d *database) close() error {

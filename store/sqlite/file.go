@@ -4,14 +4,13 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"sync"
 )
 
 // prepareFile creates the file unless it exists. Several processes may call it at once.
-func (d *database) prepareFile(ctx context.Context) (err error) {
+func (d *database) prepareFile(ctx context.Context, connector *connector) (err error) {
 	if err := createFile(d.path); err != nil {
 		return err
 	}
@@ -20,22 +19,11 @@ func (d *database) prepareFile(ctx context.Context) (err error) {
 	if err := useWriteAheadLog(ctx, d.pool); err != nil {
 		return err
 	}
-	d.file, err = os.Stat(d.path)
-	return err
-}
-
-// checkFile returns an error if the path no longer names the file that the connections use.
-func (d *database) checkFile() error {
-	if d.path == memory {
-		return nil
+	if d.library, err = libraryOf(ctx, d.pool); err != nil {
+		return err
 	}
-	switch file, err := os.Stat(d.path); {
-	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("the SQLite store %s is gone: stop the program and put the file back", d.path)
-	case err == nil && !os.SameFile(file, d.file):
-		return fmt.Errorf("the SQLite store %s was replaced while it was open: stop all programs that use it, and restore it again", d.path)
-	}
-	return nil
+	d.warnOfOtherLibraries(ctx)
+	return d.files.hold(ctx, connector)
 }
 
 // creating is locked until a new file is closed, because that ends all locks that this

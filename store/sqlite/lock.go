@@ -25,6 +25,7 @@ const (
 type connector struct {
 	driver.Connector
 	path     string
+	files    *heldFiles
 	timeout  time.Duration
 	turn     chan struct{} // full while a transaction writes or waits for the file's lock
 	notifier *notifier
@@ -48,6 +49,9 @@ type conn struct {
 }
 
 func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
+	if err := c.files.check(); err != nil {
+		return nil, err // the connection would write to other files than the open ones
+	}
 	opened, err := c.Connector.Connect(ctx)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,9 @@
 // receiver of waybill.OnTx: no event is fired, taken or acknowledged until they end. For the
 // same reason, call only Fire and the store of WithTx inside them.
 //
+// No other SQLite library in the process, such as mattn/go-sqlite3, may open the file, because
+// commits would be lost. Use Store.DB, also for GORM and for migrations.
+//
 // A commit is on the disk when it returns, so an event survives a power cut.
 package sqlite
 
@@ -73,7 +76,7 @@ func (s *Store) SetClockOffset(offset time.Duration) {
 func (s *Store) StopClock(at time.Time) { s.db.clock.stoppedAt.Store(at.UnixMicro()) }
 
 // Fire records an event and a delivery for each of its receivers in the caller's
-// transaction. It returns the event's id.
+// transaction. It returns the event's id. It refuses a transaction of another SQLite library.
 //
 //	store.Fire(ctx, waybill.FromSQL(tx), event)
 func (s *Store) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {

@@ -131,13 +131,14 @@ func (d *database) inTx(wait, life context.Context, f func(tx *sql.Tx) error) er
 
 // boundTx is the transaction that a store of WithTx works in.
 type boundTx struct {
-	tx   *sql.Tx
-	turn chan struct{} // full during a call, because savepoints are nested
+	tx      *sql.Tx
+	library library       // that tx must be of
+	turn    chan struct{} // full during a call, because savepoints are nested
 }
 
 func (d *database) withTx(tx *sql.Tx) *database {
 	in := *d
-	in.bound = &boundTx{tx: tx, turn: make(chan struct{}, 1)}
+	in.bound = &boundTx{tx: tx, library: d.library, turn: make(chan struct{}, 1)}
 	return &in
 }
 
@@ -150,6 +151,9 @@ func (b *boundTx) savepoint(ctx context.Context, f func(tx *sql.Tx) error) (err 
 		return ctx.Err()
 	}
 	if err := b.check(); err != nil {
+		return err
+	}
+	if err := b.library.check(b.tx); err != nil {
 		return err
 	}
 	if err := b.exec("SAVEPOINT waybill_step"); err != nil {

@@ -26,10 +26,11 @@ func (d *database) watch(ctx context.Context) (*watch, error) {
 	if d.path == memory {
 		return w, nil
 	}
-	var err error
-	if w.pool, err = d.openPool(); err != nil {
+	connector, err := d.newConnector()
+	if err != nil {
 		return nil, err
 	}
+	w.pool = sql.OpenDB(connector)
 	if w.conn, err = w.pool.Conn(ctx); err == nil {
 		_, err = w.look(ctx)
 	}

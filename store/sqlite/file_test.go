@@ -1,0 +1,119 @@
+package sqlite_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/waybill-go/waybill"
+)
+
+// replace puts another file with the same name in the place of a file.
+func replace(path string) error {
+	if err := os.WriteFile(path+".new", nil, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
+func TestLostFileStopsFiring(t *testing.T) {
+	t.Parallel()
+	removeFolder := func(path string) error { return os.RemoveAll(filepath.Dir(path)) }
+	for name, c := range map[string]struct {
+		suffix string
+		change func(path string) error
+		want   string
+	}{
+		"database deleted":  {"", os.Remove, "waybill.db is gone"},
+		"database replaced": {"", replace, "waybill.db was replaced"},
+		"folder deleted":    {"", removeFolder, "waybill.db is gone"},
+		"log deleted":       {"-wal", os.Remove, "waybill.db-wal was deleted or replaced"},
+		"log replaced":      {"-wal", replace, "waybill.db-wal was deleted or replaced"},
+		"index deleted":     {"-shm", os.Remove, "waybill.db-shm was deleted or replaced"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			st, path := newFile(t)
+			tx, err := openRaw(t, path).BeginTx(t.Context(), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := c.change(path + c.suffix); err != nil {
+				t.Fatal(err)
+			}
+			expect := func(call string, err error) {
+				if err == nil || !strings.Contains(err.Error(), c.want) {
+					t.Errorf("%s returned %v, want %q", call, err, c.want)
+				}
+			}
+			_, err = st.Fire(t.Context(), waybill.FromSQL(tx), waybill.Event{Name: "fired", Payload: []byte("{}")})
+			expect("Fire", err)
+			if err := tx.Rollback(); err != nil {
+				t.Fatal(err)
+			}
+			expect("FireAll", fire(t.Context(), st, 1))
+			expect("Check", st.Check(t.Context()))
+		})
+	}
+}
+
+// The error advises a normal stop. Until then, owed deliveries go on.
+func TestCloseSavesTheCommitsOfADeletedLog(t *testing.T) {
+	t.Parallel()
+	st, path := newFile(t)
+	if err := fire(t.Context(), st, 20); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(path + "-wal"); err != nil {
+		t.Fatal(err)
+	}
+	messages, err := claim(t.Context(), st, 5)
+	if err == nil {
+		err = takeAndAck(t.Context(), st, messages)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	st.DB().SetMaxIdleConns(0)
+	if _, err := st.DB().Exec(`CREATE TABLE orders (id)`); err == nil || !strings.Contains(err.Error(), "was deleted") {
+		t.Errorf("a new connection must not begin a second log: %v", err)
+	}
+	if err := st.Close(); err != nil {
+		t.Fatal(err)
+	}
+	const counts = `SELECT count(*) || ' ' || (SELECT count(*) FROM waybill_delivery) FROM waybill_event`
+	if got := text(t, openRaw(t, path), counts); got != "20 15" {
+		t.Errorf("events and owed deliveries: %s, want 20 15", got)
+	}
+}
+
+// SQLite itself deletes the log with the last connection, and keeps it beside the target of a link.
+func TestLogIsNotLostInNormalUse(t *testing.T) {
+	t.Parallel()
+	first, path := newFile(t)
+	link := filepath.Join(t.TempDir(), "link.db")
+	if err := os.Symlink(path, link); err != nil {
+		t.Fatal(err)
+	}
+	st := openFile(t, link, newRegistry())
+	st.DB().SetMaxIdleConns(0)
+	if err := first.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := fire(t.Context(), st, 1); err != nil {
+		t.Error(err)
+	}
+	if err := st.Check(t.Context()); err != nil {
+		t.Error(err)
+	}
+	if err := st.DB().Close(); err != nil { // as programs with GORM do
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(path + "-wal"); !os.IsNotExist(err) {
+		t.Errorf("a connection is still open: %v", err)
+	}
+	if err := st.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "database is closed") {
+		t.Errorf("after Close: %v", err)
+	}
+}
