@@ -14,7 +14,6 @@ import (
 	"github.com/waybill-go/waybill/backend/river"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // River's row has the outcome of the handler. River never runs the job again.
@@ -142,23 +141,6 @@ func TestBurstAfterQuietTime(t *testing.T) {
 	})
 	if t.Logf("%d rows read per job", read/burst); read > 15*burst {
 		t.Error("the statements read jobs that they do not need")
-	}
-}
-
-// A pooler in transaction mode drops notifications. Workers then find jobs by polling.
-func TestConsumeThroughPooler(t *testing.T) {
-	t.Parallel()
-	databaseURL := services.Postgres(t)
-	migrate(t, connect(t, databaseURL))
-	b := open(t, connect(t, services.OwnPgBouncer(t, databaseURL)+"&default_query_exec_mode=cache_describe"))
-	var calls atomic.Int64
-	stop := backendtest.Consume(t, b, queue, 2, count(&calls))
-	if err := b.Enqueue(t.Context(), queue, messages(1, 50)); err != nil {
-		t.Fatal(err)
-	}
-	poll.Until(t, "the messages arrive", func() bool { return calls.Load() == 50 })
-	if err := stop(); err != nil {
-		t.Error(err)
 	}
 }
 

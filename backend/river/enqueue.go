@@ -70,7 +70,7 @@ func (b *Backend) enqueue(ctx context.Context, queue string, messages []waybill.
 // commit inserts the jobs in one transaction. After an error, unknown means that they may
 // have been committed.
 func (b *Backend) commit(ctx context.Context, queue string, messages []waybill.Message) (unknown bool, err error) {
-	tx, err := b.pool.Begin(ctx)
+	tx, err := b.pool.BeginTx(ctx, readCommitted)
 	if err != nil {
 		return false, fmt.Errorf("connect to River in %s: %w", b.place(), err)
 	}

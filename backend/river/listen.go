@@ -30,8 +30,15 @@ func (s *shared) listenOnce(ctx context.Context) error {
 	}
 	defer conn.Release()
 	defer conn.Conn().Close(ctx) // in the pool it would collect notifications
+	notified, err := s.getsNotifications(ctx, conn.Conn())
+	if err != nil {
+		return err
+	}
+	if !notified {
+		s.backend.log.InfoContext(ctx, "polling for river's jobs, because a pooler drops notifications", "interval", pollInterval)
+	}
 	for {
-		if err := s.subscribe(ctx, conn.Conn()); err != nil {
+		if err := s.subscribe(ctx, conn.Conn(), notified); err != nil {
 			return err
 		}
 		s.pollDue.send() // for jobs that were inserted before LISTEN
@@ -41,10 +48,15 @@ func (s *shared) listenOnce(ctx context.Context) error {
 	}
 }
 
-func (s *shared) subscribe(ctx context.Context, conn *pgx.Conn) error {
+// subscribe also checks that the server accepts writes. Without notifications it does only that.
+func (s *shared) subscribe(ctx context.Context, conn *pgx.Conn, notified bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	readOnly, err := conn.Exec(ctx, "LISTEN "+pgx.Identifier{s.backend.schema + ".river_insert"}.Sanitize()+"; SELECT WHERE "+readOnlySQL)
+	statement := "SELECT WHERE " + readOnlySQL
+	if notified {
+		statement = "LISTEN " + pgx.Identifier{s.backend.schema + ".river_insert"}.Sanitize() + "; " + statement
+	}
+	readOnly, err := conn.Exec(ctx, statement)
 	if readOnly.RowsAffected() > 0 {
 		return errReadOnly
 	}

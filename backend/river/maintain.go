@@ -42,7 +42,7 @@ func (s *shared) maintain(ctx context.Context) {
 
 // register lets River's tools list and pause the queues. A leader deletes rows that are a day old.
 func (s *shared) register(ctx context.Context) error {
-	_, err := s.pool.Exec(ctx, fmt.Sprintf(`
+	_, err := query(ctx, s.pool, anyPlan, pgx.RowToMap, fmt.Sprintf(`
 INSERT INTO %s (name, updated_at) SELECT unnest($1::text[]), now() ON CONFLICT (name) DO UPDATE SET updated_at = now()`,
 		s.backend.table("river_queue")), s.queues())
 	return err
@@ -50,34 +50,32 @@ INSERT INTO %s (name, updated_at) SELECT unnest($1::text[]), now() ON CONFLICT (
 
 // deleteFormat1 deletes the messages that format 1 left in the queues. The migration has ended their claims.
 func (s *shared) deleteFormat1(ctx context.Context) error {
-	_, err := s.pool.Exec(ctx, fmt.Sprintf(`DELETE FROM %s WHERE kind = 'waybill.deliver.v1' AND queue = ANY ($1::text[])`, s.backend.table("river_job")), s.queues())
+	_, err := query(ctx, s.pool, anyPlan, pgx.RowToMap, fmt.Sprintf(`
+DELETE FROM %s WHERE kind = 'waybill.deliver.v1' AND queue = ANY ($1::text[])`, s.backend.table("river_job")), s.queues())
 	return err
 }
 
 // reportForeign warns of other kinds in the queues, because their workers would discard Waybill's jobs.
 func (s *shared) reportForeign(ctx context.Context) error {
-	rows, err := s.pool.Query(ctx, fmt.Sprintf(`
+	type foreign struct{ Queue, Kind string }
+	found, err := query(ctx, s.pool, anyPlan, pgx.RowToStructByPos[foreign], fmt.Sprintf(`
 SELECT consumed, kind FROM unnest($1::text[]) AS consumed, LATERAL (
     SELECT kind FROM %s WHERE state IN ('available', 'running', 'retryable', 'scheduled') AND queue = consumed AND kind <> $2
     ORDER BY state LIMIT 1) AS other`, s.backend.table("river_job")), s.queues(), kind)
-	if err != nil {
-		return err
-	}
-	var queue, other string
-	_, err = pgx.ForEachRow(rows, []any{&queue, &other}, func() error {
-		for _, lane := range s.consumersOf(queue) {
-			lane.quiet.WarnContext(ctx, "foreign messages stay in the lane's queue: give the lane its own queue", "kind", other)
+	for _, other := range found {
+		for _, lane := range s.consumersOf(other.Queue) {
+			lane.quiet.WarnContext(ctx, "foreign messages stay in the lane's queue: give the lane its own queue", "kind", other.Kind)
 		}
-		return nil
-	})
+	}
 	return err
 }
 
 // clean repeats a statement until no job is left. It covers all queues, because a removed lane has no worker.
 func (s *shared) clean(ctx context.Context, statement string) error {
+	statement = fmt.Sprintf(statement, s.backend.table("river_job")) + " RETURNING id"
 	for {
-		changed, err := s.pool.Exec(ctx, fmt.Sprintf(statement, s.backend.table("river_job")), kind, cleanSize)
-		if err != nil || changed.RowsAffected() < cleanSize {
+		changed, err := query(ctx, s.pool, anyPlan, pgx.RowTo[int64], statement, kind, cleanSize)
+		if err != nil || len(changed) < cleanSize {
 			return err
 		}
 	}

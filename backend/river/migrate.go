@@ -80,7 +80,7 @@ SET LOCAL lock_timeout = '200ms'`
 
 // migrateStep applies the next migration, if there is one.
 func (b *Backend) migrateStep(ctx context.Context, migrator *rivermigrate.Migrator[pgx.Tx]) (applied bool, err error) {
-	err = pgx.BeginFunc(ctx, b.pool, func(tx pgx.Tx) error {
+	err = pgx.BeginTxFunc(ctx, b.pool, readCommitted, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, fmt.Sprintf(limitLocksSQL, b.table("river_job"))); err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 type settings string
 
 const (
+	anyPlan settings = ""
 	// byIndex turns off plans that read or sort all jobs. The statistics of a queue are often
 	// outdated, and a connection keeps the plan that it made while the table was small.
 	byIndex settings = `SELECT set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
@@ -19,16 +20,32 @@ const (
 	byIndexNoFlush = byIndex + `, set_config('synchronous_commit', 'off', true)`
 )
 
+// readCommitted is the level of all transactions. With a stricter default, workers would fail each other.
+var readCommitted = pgx.TxOptions{IsoLevel: pgx.ReadCommitted}
+
 // query sends the settings and a statement in one round trip and one transaction.
 func query[T any](ctx context.Context, pool *pgxpool.Pool, with settings, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
 	var batch pgx.Batch
 	var found []T
-	batch.Queue(string(with))
+	batch.Queue("BEGIN ISOLATION LEVEL " + string(readCommitted.IsoLevel))
+	if with != anyPlan {
+		batch.Queue(string(with))
+	}
 	batch.Queue(sql, args...).Query(func(rows pgx.Rows) (err error) {
 		found, err = pgx.CollectRows(rows, scan)
 		return err
 	})
-	if err := pool.SendBatch(ctx, &batch).Close(); err != nil {
+	batch.Queue("COMMIT")
+	conn, err := pool.Acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Release()
+	if err := conn.SendBatch(ctx, &batch).Close(); err != nil {
+		const idle = 'I'
+		if conn.Conn().PgConn().TxStatus() != idle { // the pool would close the connection
+			_, _ = conn.Exec(ctx, "ROLLBACK")
+		}
 		return nil, err
 	}
 	return found, nil

@@ -54,7 +54,8 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Open returns a Backend on River's tables in the pool's database.
+// Open returns a Backend on River's tables in the pool's database. It borrows the pool and
+// never closes it. Only if the server accepts no writes, it replaces the pool's connections.
 func Open(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (*Backend, error) {
 	options := append(opts, Options{})[0]
 	b := &Backend{

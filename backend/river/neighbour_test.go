@@ -1,0 +1,170 @@
+package river_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill/backend/backendtest"
+	"github.com/waybill-go/waybill/backend/river"
+	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+)
+
+// deliver returns when a consumer has completed 20 jobs and registered its queue.
+func (b *testBundle) deliver(t *testing.T) (stop func() error) {
+	t.Helper()
+	var calls atomic.Int64
+	stop = backendtest.Consume(t, b, queue, 2, count(&calls))
+	b.enqueue(t, messages(1, 20))
+	poll.Until(t, "the jobs are completed", func() bool {
+		return b.jobs(t, "state = 'completed' AND queue IN (SELECT name FROM river_queue)") == 20
+	})
+	if calls.Load() != 20 {
+		t.Errorf("%d calls, want 20", calls.Load())
+	}
+	return stop
+}
+
+func texts(t *testing.T, conn interface {
+	Query(context.Context, string, ...any) (pgx.Rows, error)
+}, sql string) []string {
+	t.Helper()
+	rows, _ := conn.Query(t.Context(), sql) // rows also have its error
+	found, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return found
+}
+
+const listenersSQL = `SELECT query FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%river_insert%'`
+
+// In transaction mode, a connection that listens would pass its notifications to other programs.
+func TestPollsBehindPooler(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	pooled := connect(t, services.OwnPgBouncer(t, b.url)+"&default_query_exec_mode=cache_describe")
+	logger, log := logtest.New()
+	b.Backend = open(t, pooled, river.Options{Logger: logger})
+	b.deliver(t)
+	expectNoListener := func() {
+		for range 3 { // each transaction keeps one of the pooler's connections
+			tx, err := pooled.Begin(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer tx.Rollback(t.Context())
+			if channels := texts(t, tx, "SELECT pg_listening_channels()"); slices.Contains(channels, "public.river_insert") {
+				t.Fatalf("a shared connection listens to %v", channels)
+			}
+		}
+	}
+	expectNoListener()
+	poll.Until(t, "the worker has found the pooler", func() bool { return len(log.Lines("level=INFO", "pooler")) > 0 })
+	b.enqueue(t, messages(21, 1))
+	poll.Until(t, "a poll finds the job", func() bool { return b.jobs(t, "state = 'completed'") == 21 })
+	expectNoListener()
+}
+
+func TestListensBehindSessionPooler(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.Backend = open(t, connect(t, services.OwnSessionPgBouncer(t, b.url)))
+	b.deliver(t)
+	poll.Until(t, "a connection listens", func() bool { return len(texts(t, b.pool, listenersSQL)) == 1 })
+}
+
+// With a stricter level, workers fail each other and the application's transactions with 40001.
+func TestWritesAreReadCommitted(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.exec(t, `
+CREATE TABLE seen (write text);
+CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    INSERT INTO seen VALUES (concat_ws(' ', TG_TABLE_NAME, TG_OP, current_setting('transaction_isolation')));
+    RETURN NULL;
+END $$;
+CREATE TRIGGER note AFTER INSERT OR UPDATE OR DELETE ON river_job EXECUTE FUNCTION note();
+CREATE TRIGGER note AFTER INSERT ON river_queue EXECUTE FUNCTION note()`)
+	b.Backend = open(t, connect(t, b.url+"&default_transaction_isolation=serializable"))
+	b.deliver(t)
+	poll.Until(t, "both deletes of a cleanup have run", func() bool {
+		return len(texts(t, b.pool, "SELECT write FROM seen WHERE write LIKE '%DELETE%'")) >= 2
+	})
+	want := []string{
+		"river_job DELETE read committed", "river_job INSERT read committed", "river_job UPDATE read committed",
+		"river_queue INSERT read committed",
+	}
+	if got := texts(t, b.pool, "SELECT DISTINCT write FROM seen ORDER BY 1"); !slices.Equal(got, want) {
+		t.Errorf("the writes were %q", got)
+	}
+}
+
+func TestSchemaThatNeedsQuotes(t *testing.T) {
+	t.Parallel()
+	for _, schema := range []string{"Jobs", "user"} {
+		t.Run(schema, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t, river.Options{Schema: schema})
+			b.pool = connect(t, b.url+"&search_path=%22"+schema+"%22")
+			listener, err := b.pool.Acquire(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer listener.Release()
+			if _, err := listener.Exec(t.Context(), `LISTEN "`+schema+`.river_insert"`); err != nil {
+				t.Fatal(err)
+			}
+			b.deliver(t)
+			wait, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if _, err := listener.Conn().WaitForNotification(wait); err != nil {
+				t.Errorf("River does not notify the channel that workers listen to: %v", err)
+			}
+			if _, err := b.Depth(t.Context(), queue); err != nil {
+				t.Error(err)
+			}
+			if err := b.Check(ready.As(t.Context(), ready.Relay|ready.Worker), queue); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// The pool has one connection, so the test sees each change of it.
+func TestBorrowedPoolStaysAsItWas(t *testing.T) {
+	t.Parallel()
+	b := &testBundle{url: services.Postgres(t)}
+	b.pool = connect(t, b.url+"&pool_max_conns=1")
+	session := func() []string {
+		return texts(t, b.pool, `
+SELECT pg_backend_pid()::text UNION ALL SELECT pg_listening_channels()
+UNION ALL SELECT name FROM pg_settings WHERE source = 'session'`)
+	}
+	before := session()
+	b.Backend = open(t, b.pool)
+	if _, err := b.Depth(t.Context(), queue); err == nil {
+		t.Error("a depth without tables")
+	}
+	migrate(t, b.pool)
+	stop := b.deliver(t)
+	_, err := b.Depth(t.Context(), queue)
+	if err := errors.Join(err, b.Check(t.Context(), queue), stop(), b.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if after := session(); !slices.Equal(before, after) {
+		t.Errorf("the session was %q, and is %q", before, after)
+	}
+	poll.Until(t, "the consumer's own connections are closed", func() bool {
+		return len(texts(t, b.pool, `
+SELECT query FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'`)) == 1
+	})
+}
