@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -19,11 +20,7 @@ func (b *Backend) Check(ctx context.Context, queue string) error {
 		return fmt.Errorf("%w: %s", err, connectHint(err))
 	}
 	defer s.close()
-	err = b.declare(ctx, s, queue)
-	if code(err) == amqp.AccessRefused {
-		return fmt.Errorf("%w: create the queue, or let the user configure it (rabbitmqctl set_permissions)", err)
-	}
-	if err != nil {
+	if err := b.declare(ctx, s, queue); err != nil {
 		return err
 	}
 	return ready.TryQueue(ctx, func(role ready.Role) error {
@@ -95,7 +92,10 @@ func connectHint(err error) string {
 	_, noTLS := errors.AsType[tls.RecordHeaderError](err)
 	_, badCertificate := errors.AsType[*tls.CertificateVerificationError](err)
 	_, unknownAuthority := errors.AsType[x509.UnknownAuthorityError](err)
+	_, noFile := errors.AsType[*fs.PathError](err)
 	switch {
+	case noFile:
+		return "correct the path in the URL, or let the process read the file"
 	case code(err) == amqp.AccessRefused:
 		return "correct user and password in the URL"
 	case code(err) == amqp.NotAllowed:

@@ -2,6 +2,7 @@ package amqp
 
 import (
 	"context"
+	"fmt"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 )
@@ -24,7 +25,12 @@ func (b *Backend) declare(ctx context.Context, s *session, queue string) error {
 	if err == nil || !s.alive() {
 		return err
 	}
-	if _, lookErr := s.inspect(ctx, queue); lookErr != nil {
+	switch _, lookErr := s.inspect(ctx, queue); {
+	case code(lookErr) == amqp.AccessRefused: // the queue may exist
+		return lookErr
+	case lookErr != nil && code(err) == amqp.AccessRefused:
+		return fmt.Errorf("%w: create the queue, or let the user configure it (rabbitmqctl set_permissions)", err)
+	case lookErr != nil:
 		return err
 	}
 	if code(err) == amqp.PreconditionFailed {
@@ -35,12 +41,16 @@ func (b *Backend) declare(ctx context.Context, s *session, queue string) error {
 	return nil
 }
 
-// inspect returns the state of the queue, or an error if it does not exist. It needs no
-// permission.
+// inspect returns the state of the queue, or an error if it does not exist. From RabbitMQ 4.2.6
+// on, it needs a permission on the queue.
 func (s *session) inspect(ctx context.Context, queue string) (state amqp.Queue, err error) {
 	err = s.callAside(ctx, "inspect queue "+queue, func(channel *amqp.Channel) (err error) {
 		state, err = channel.QueueDeclarePassive(queue, true, false, false, false, nil)
 		return err
 	})
+	if code(err) == amqp.AccessRefused {
+		err = fmt.Errorf("%w: let the user configure or read the queue (rabbitmqctl set_permissions); "+
+			"RabbitMQ 4.2.6 and 4.3.0 accept only configure", err)
+	}
 	return state, err
 }

@@ -55,6 +55,7 @@ const (
 
 // NewOutbox declares the lane "rabbitmq" in the store's registry. Call it once for each store,
 // also in programs that only publish. It does not connect. The URL is as for Open.
+// An Outbox needs no Close, because Run closes its connections. It never closes the store.
 func NewOutbox(st store.Store, url string, opts ...OutboxOptions) (*Outbox, error) {
 	o := &Outbox{store: st, url: url, options: append(opts, OutboxOptions{})[0]}
 	o.options.Logger = cmp.Or(o.options.Logger, slog.Default())

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -31,7 +33,21 @@ func newDelivery(d *waybill.Delivery) *delivery {
 	if m.MessageId == "" {
 		m.MessageId = d.IdempotencyKey()
 	}
+	if m.isAlwaysReturned() {
+		m.mandatory = false
+	}
 	return &delivery{Delivery: d, publishing: m, err: err}
+}
+
+// isAlwaysReturned reports whether RabbitMQ returns a mandatory m although it delivers it, so that each
+// retry would be a copy. That applies to direct replies before version 4.2, and to the plugin for
+// delayed messages. AMQP does not reveal the type of an exchange, so the plugin's header decides.
+func (m *publishing) isAlwaysReturned() bool {
+	if m.exchange == "" {
+		return strings.HasPrefix(m.key, "amq.rabbitmq.reply-to.")
+	}
+	delay, err := strconv.ParseFloat(fmt.Sprint(m.Headers["x-delay"]), 64) // a number or a text
+	return err == nil && delay > 0 && !strings.HasPrefix(m.exchange, "amq.")
 }
 
 const (
@@ -161,7 +177,8 @@ func (p *publisher) checkExchange(ctx context.Context, name string) error {
 	err := p.callAside(ctx, "look for exchange "+name, func(channel *amqp.Channel) error {
 		return channel.ExchangeDeclarePassive(name, amqp.ExchangeDirect, true, false, false, false, nil)
 	})
-	p.declared[known] = err == nil
+	// RabbitMQ 4.2.6 can refuse the question to a user that may publish, and logs each refusal.
+	p.declared[known] = err == nil || code(err) == amqp.AccessRefused
 	if code(err) == amqp.NotFound {
 		return err
 	}

@@ -53,16 +53,20 @@ func onBothStores(t *testing.T, test func(s *shop)) {
 	})
 	t.Run("sqlite", func(t *testing.T) {
 		t.Parallel()
-		path := filepath.Join(t.TempDir(), "shop.db")
-		test(newShop(t, services.RabbitMQ(t), func() store.Store {
-			st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry(), sqlite.Options{Timeout: storeTimeout})
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { st.Close() })
-			return st
-		}))
+		test(newShop(t, services.RabbitMQ(t), openSQLite(t)))
 	})
+}
+
+func openSQLite(t *testing.T) func() store.Store {
+	path := filepath.Join(t.TempDir(), "shop.db")
+	return func() store.Store {
+		st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry(), sqlite.Options{Timeout: storeTimeout})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { st.Close() })
+		return st
+	}
 }
 
 func openPostgres(t *testing.T, databaseURL string) func() store.Store {

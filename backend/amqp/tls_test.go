@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,6 +59,35 @@ func TestTLS(t *testing.T) {
 	}
 }
 
+// The server changes to a new authority, and the platform replaces the files of the running program.
+func TestNewConnectionReadsCertificateFiles(t *testing.T) {
+	t.Parallel()
+	u, err := url.Parse(services.RabbitMQ(t))
+	wantNoError(t, err)
+	old, renewed := services.NewCertificates(t), services.NewCertificates(t)
+	var current atomic.Pointer[tls.Config]
+	current.Store(old.Client)
+	u.Scheme, u.RawQuery = "amqps", old.Query()
+	u.Host = forward(t, u.Host, func(client net.Conn) (net.Conn, error) {
+		own := current.Load()
+		conn := tls.Server(client, &tls.Config{
+			Certificates: own.Certificates, ClientCAs: own.RootCAs, ClientAuth: tls.RequireAndVerifyClientCert,
+		})
+		return conn, conn.Handshake()
+	})
+	b := open(t, u.String(), amqp.Options{Classic: true})
+	wantNoError(t, b.Check(t.Context(), queue))
+
+	current.Store(renewed.Client)
+	wantError(t, b.Check(t.Context(), queue), "unknown authority")
+	wantNoError(t, os.Remove(old.Key))
+	wantError(t, b.Check(t.Context(), queue), old.Key, "correct the path")
+	wantNoError(t, os.Rename(renewed.Authority, old.Authority))
+	wantNoError(t, os.Rename(renewed.Certificate, old.Certificate))
+	wantNoError(t, os.Rename(renewed.Key, old.Key))
+	wantNoError(t, b.Check(t.Context(), queue))
+}
+
 // newCertificate returns a self-signed certificate for localhost.
 func newCertificate(t *testing.T) tls.Certificate {
 	t.Helper()
@@ -80,7 +110,18 @@ func newCertificate(t *testing.T) tls.Certificate {
 // terminateTLS forwards TLS connections to target without TLS, and returns its port.
 func terminateTLS(t *testing.T, certificate tls.Certificate, target string) string {
 	t.Helper()
-	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12})
+	config := &tls.Config{Certificates: []tls.Certificate{certificate}}
+	_, port, _ := net.SplitHostPort(forward(t, target, func(client net.Conn) (net.Conn, error) {
+		conn := tls.Server(client, config)
+		return conn, conn.Handshake()
+	}))
+	return port
+}
+
+// forward returns the address of a proxy for target. It calls wrap for each client.
+func forward(t *testing.T, target string, wrap func(client net.Conn) (net.Conn, error)) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,9 +138,11 @@ func terminateTLS(t *testing.T, certificate tls.Certificate, target string) stri
 			}
 			running.Go(func() {
 				defer client.Close()
-				if client.(*tls.Conn).Handshake() != nil {
+				client, err := wrap(client)
+				if err != nil {
 					return
 				}
+				defer client.Close() // the wrapped one
 				server, err := net.Dial("tcp", target)
 				if err != nil {
 					return
@@ -113,6 +156,5 @@ func terminateTLS(t *testing.T, certificate tls.Certificate, target string) stri
 			})
 		}
 	})
-	_, port, _ := net.SplitHostPort(listener.Addr().String())
-	return port
+	return listener.Addr().String()
 }
