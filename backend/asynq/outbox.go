@@ -33,8 +33,9 @@ import (
 //
 //	outbox.Enqueue(ctx, tx, task, opts...) // instead of client.Enqueue(task, opts...)
 //
-// Programs that only enqueue need neither Run nor Handler. Deploy the servers with Handler
-// first, because a server without it would run the tasks twice. For several servers, see HandlerFor.
+// Programs that only enqueue need neither Run nor Handler, and call Close at their end. Deploy the
+// servers with Handler first, because a server without it would run the tasks twice. For several
+// servers in one process, see HandlerFor.
 //
 // The files follow a task: outbox_record.go writes it in the transaction, outbox_send.go sends it
 // to Redis, outbox_owner.go recognizes it, outbox_handle.go takes its row, and outbox_call.go runs it.

@@ -37,7 +37,8 @@ func (o *Outbox) handler(server *localServer, next asynq.Handler) asynq.Handler 
 	server.added.Do(func() { o.addServer(server) })
 	return asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
 		if o.isStrippedRetry(ctx, task) {
-			o.log.Info("skipped a retry from a server before Asynq 0.26, a relay sends the task again", "task_type", task.Type())
+			o.log.Info("skipped a retry from a server before Asynq 0.26, a relay sends the task again",
+				"task_type", task.Type())
 			return nil
 		}
 		if a, ok := arrivalOf(ctx, task); ok && !o.nested(ctx, task) {
@@ -60,7 +61,9 @@ func (o *Outbox) nested(ctx context.Context, task *asynq.Task) bool {
 }
 
 // deliver takes the row of a task, runs next and records the outcome.
-func (o *Outbox) deliver(ctx context.Context, server *localServer, task *asynq.Task, a arrival, next asynq.Handler) error {
+func (o *Outbox) deliver(
+	ctx context.Context, server *localServer, task *asynq.Task, a arrival, next asynq.Handler,
+) error {
 	o.running.Store(task, true)
 	defer o.running.Delete(task)
 	c := &call{outbox: o, server: server, ctx: ctx, task: task, arrival: a, next: next}

@@ -20,12 +20,12 @@ local function origin(key)
 		return "", ""
 	end
 	local header = headers(task)
-	local delivery = header["` + idHeader + `"] or ""
+	local delivery = header["` + idHeader + `"]
 	local at, event = string.match(header["` + stampHeader + `"] or "", "^(%d+) %S+ %S+ (%S+)")
 	if header["` + atHeader + `"] and at ~= header["` + atHeader + `"] then
-		return delivery, "" -- release 0.2.0 sends no stamp
+		return delivery or "", "" -- release 0.2.0 sends no stamp
 	elseif marked then
-		return header["` + idHeader + `"] or "` + stripped + `", event or ""
+		return delivery or "` + stripped + `", event or ""
 	end
 	return "", "" -- the headers were copied
 end

@@ -127,7 +127,8 @@ type recorded struct {
 	Key    string `json:"key,omitempty"`
 	Blocks bool   `json:"blocks,omitempty"` // its queue is ordered, without SkipFailed
 
-	Trace map[string]string `json:"trace,omitempty"` // the task's own trace headers, because a store changes those of an event
+	// Trace has the task's own trace headers, because a store changes those of an event.
+	Trace map[string]string `json:"trace,omitempty"`
 
 	Lock        string    `json:"lock,omitempty"` // the key of Unique in Redis
 	UniqueUntil time.Time `json:"unique_until,omitzero"`
