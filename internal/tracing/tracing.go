@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"strconv"
 	"strings"
 	"time"
 
@@ -98,8 +99,7 @@ func (f Firing) End(err error) {
 // headers of the delivery's event, the run is the parent of what follows.
 func Run(ctx context.Context, lane string, taken waybill.Taken) (context.Context, func(error)) {
 	d := taken.Delivery
-	headers := propagation.MapCarrier(d.Event.Headers)
-	fired := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), headers))
+	fired := traceOf(d.Event)
 	parent := trace.ContextWithRemoteSpanContext(ctx, fired) // also an empty one, because ctx can have a span of the program's start
 	ctx, span := start(parent, "run "+d.Receiver, trace.WithSpanKind(trace.SpanKindConsumer))
 	if !span.SpanContext().Equal(fired) {
@@ -129,6 +129,27 @@ func Run(ctx context.Context, lane string, taken waybill.Taken) (context.Context
 		)
 	}
 	return ctx, func(err error) { end(span, err) }
+}
+
+// traceOf returns the trace in the headers of an event. Before version 1.42, OpenTelemetry discards a
+// traceparent with flags such as 03. So the propagator gets the header without them.
+func traceOf(event *waybill.Event) trace.SpanContext {
+	const sampledAndRandom = 0b11                             // the flags that W3C Trace Context defines
+	parts := strings.Split(event.Headers["traceparent"], "-") // version, trace, parent, flags
+	if len(parts) < 4 || len(parts[3]) != 2 {
+		return trace.SpanContext{}
+	}
+	flags, err := strconv.ParseUint(parts[3], 16, 8)
+	if err != nil {
+		return trace.SpanContext{}
+	}
+	parts[3] = "00"
+	headers := propagation.MapCarrier{"traceparent": strings.Join(parts, "-"), "tracestate": event.Headers["tracestate"]}
+	found := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), headers))
+	if !found.IsValid() {
+		return found
+	}
+	return found.WithTraceFlags(trace.TraceFlags(flags & sampledAndRandom))
 }
 
 // enqueued adds the span of the message: from the claim by a relay until now. The worker makes

@@ -209,6 +209,21 @@ func TestTraceparentOfTheApplicationIsKept(t *testing.T) {
 	}
 }
 
+// The lowest bit of the flags means "sampled". Newer programs also set 02, which means "random".
+func TestTraceContinuesWithAllFlags(t *testing.T) {
+	for flags, sampled := range map[string]bool{"00": false, "01": true, "02": false, "03": true, "09": true, "fe": false} {
+		b := setup(t, true)
+		own := strings.TrimSuffix(parent, "01") + flags
+		headers := b.deliver(sqlitetest.Memory(t, b.reg), waybill.Envelope{
+			Event: event("stock.changed"), Headers: map[string]string{"traceparent": own, "tracestate": "shop=7"},
+		})
+		got, runs := headers.Get("Traceparent"), b.named("run shop")
+		if !strings.Contains(got, traceID) || headers.Get("Tracestate") != "shop=7" || (len(runs) == 1) != sampled {
+			t.Errorf("flags %s: %d runs are recorded, and the request has traceparent %q", flags, len(runs), got)
+		}
+	}
+}
+
 // An event from a program without tracing begins a trace when it runs. The trace never
 // belongs to the start of the worker.
 func TestRunOfAnEventWithoutATrace(t *testing.T) {
