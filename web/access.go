@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"regexp"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/internal/textfile"
 )
 
@@ -54,9 +57,9 @@ func FromFile(path string) (func(*http.Request) (User, bool), error) {
 	n := 0
 	for line := range strings.Lines(string(text)) {
 		n++
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+		if line = parse.Trim(line); line != "" && line[0] != '#' {
 			if err := l.add(line); err != nil {
-				return nil, fmt.Errorf("%s, line %d: %w", path, n, err) // without the line, because it has a hash
+				return nil, fmt.Errorf("%s, line %d: %w", path, n, err)
 			}
 		}
 	}
@@ -82,26 +85,42 @@ type login struct {
 	known    sync.Map      // digests of names and passwords that were right
 }
 
+// bcryptHash matches a whole hash, which package bcrypt does not check. A comment can follow it.
+var bcryptHash = regexp.MustCompile(`(\$2[a-z]?\$\d\d\$[./A-Za-z0-9]{53})(?:[^./A-Za-z0-9]|$)`)
+
+// add reads one line. Its errors quote no field, because a hash or a password can be in any of them.
 func (l *login) add(line string) error {
-	fields := strings.SplitN(line, ":", 3)
+	fields := strings.SplitN(parse.Unquote(line), ":", 3)
+	for i := range fields {
+		fields[i] = parse.Unquote(fields[i])
+	}
 	if len(fields) != 3 || fields[0] == "" {
 		return errors.New("write name:role:hash")
 	}
-	role, payloads := strings.CutSuffix(fields[1], "+payloads")
-	user := account{User{Name: fields[0], Payloads: payloads, Role: -1}, []byte(fields[2]), make(chan struct{}, 1)}
+	role, payloads := strings.CutSuffix(strings.ToLower(strings.ReplaceAll(fields[1], " ", "")), "+payloads")
+	user := account{User: User{Name: fields[0], Payloads: payloads, Role: -1}, turn: make(chan struct{}, 1)}
 	for _, known := range []Role{Read, Operate, Administer} {
 		if known.String() == role {
 			user.Role = known
 		}
 	}
-	if user.Role < 0 {
-		return fmt.Errorf("the role of %s is %q: use read, operate or administer", user.Name, role)
+	hashes := bcryptHash.FindAllStringSubmatch(fields[2], -1)
+	if len(hashes) > 0 {
+		user.hash = []byte(hashes[0][1])
 	}
-	if _, err := bcrypt.Cost(user.hash); err != nil {
-		return fmt.Errorf("the hash of %s is not one of bcrypt: make it with htpasswd -nB", user.Name)
-	}
-	if _, exists := l.accounts[user.Name]; exists {
-		return fmt.Errorf("%s is in the file twice: remove one line", user.Name)
+	_, wrongHash := bcrypt.Cost(user.hash)
+	_, exists := l.accounts[user.Name]
+	switch {
+	case !utf8.ValidString(user.Name):
+		return errors.New("the name is not UTF-8 text: save the file as UTF-8")
+	case user.Role < 0:
+		return errors.New("the second field is not a role: write name:role:hash with read, operate or administer")
+	case wrongHash != nil || !strings.HasPrefix(fields[2], string(user.hash)):
+		return errors.New("the third field is not a bcrypt hash of 60 characters: make it with htpasswd -nB")
+	case len(hashes) > 1:
+		return errors.New("the line has two hashes: write each user on a separate line")
+	case exists:
+		return errors.New("an earlier line has the same name: remove one")
 	}
 	l.accounts[user.Name] = user
 	return nil

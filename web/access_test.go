@@ -66,6 +66,26 @@ func TestFromFile(t *testing.T) {
 	}
 }
 
+func TestFromFileReadsLinesAsPeopleWriteThem(t *testing.T) {
+	t.Parallel()
+	hash := hashOf(t, "open sesame")
+	for _, line := range []string{
+		"ann :read+payloads:HASH", "ann : read + payloads : HASH", "ann\u00a0:Read+Payloads:\tHASH", "\u200Bann:read+payloads:HASH",
+		"'ann:read+payloads:HASH' ", `"ann":"read+payloads":"HASH"`, "ann:read+payloads:HASH # until May", "ann:read+payloads:HASH:Ann",
+	} {
+		who, err := FromFile(usersFile(t, strings.Replace(line, "HASH", hash, 1)))
+		if err != nil {
+			t.Errorf("%q: %v", line, err)
+			continue
+		}
+		r := httptest.NewRequest("GET", "/", nil)
+		r.SetBasicAuth("ann", "open sesame")
+		if got, known := who(r); !known || got != (User{"ann", Read, true}) {
+			t.Errorf("%q: ann is %v, %t", line, got, known)
+		}
+	}
+}
+
 func TestGuessesDoNotDelayOtherUsers(t *testing.T) {
 	t.Parallel()
 	slow, err := bcrypt.GenerateFromPassword([]byte("secret"), 7)
@@ -112,14 +132,23 @@ func TestFromFileNamesTheWrongLine(t *testing.T) {
 		"ann:operate":                        "line 1: write name:role:hash",
 		":read:" + hash:                      "line 1: write name:role:hash",
 		"ann:read:" + hash + "\nbob:" + hash: "line 2: write name:role:hash",
-		"ann:root:" + hash:                   `line 1: the role of ann is "root": use read, operate or administer`,
-		"ann:read:secret-password":           "line 1: the hash of ann is not one of bcrypt",
-		"ann:read:" + hash + "\nann:administer:" + hash: "line 2: ann is in the file twice",
+		"ann:root:" + hash:                   "line 1: the second field is not a role",
+		"ann:" + hash + ":read":              "line 1: the second field is not a role",
+		"ann:secret-password:read":           "line 1: the second field is not a role",
+		hash + ":read:ann":                   "line 1: the third field is not",
+		"ann:read:secret-password":           "line 1: the third field is not",
+		"ann:read:" + hash[:59]:              "line 1: the third field is not",
+		"ann:read:" + hash[:30] + " " + hash[30:]:        "line 1: the third field is not",
+		"ann:read:" + hash[:30] + "x" + hash[30:]:        "line 1: the third field is not",
+		"ann:read:" + hash + " bob:read:" + hash:         "line 1: the line has two hashes",
+		"j\xf6rg:read:" + hash:                           "line 1: the name is not UTF-8",
+		" :read:" + hash:                                 "line 1: write name:role:hash",
+		"ann:read:" + hash + "\nann :administer:" + hash: "line 2: an earlier line has the same name",
 	} {
 		_, err := FromFile(usersFile(t, text))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: error %v, want %q", text, err, want)
-		} else if strings.Contains(err.Error(), hash) || strings.Contains(err.Error(), "secret-password") {
+		} else if strings.Contains(err.Error(), hash[7:20]) || strings.Contains(err.Error(), "secret-password") {
 			t.Errorf("the error has a hash: %v", err)
 		}
 	}
