@@ -29,6 +29,9 @@
 // Redirects are not followed, because a client could send the headers to another host,
 // or change the POST into a GET.
 //
+// If a connection of earlier requests ends without an answer, the request is repeated once on a new
+// connection, in the same attempt.
+//
 // A request can arrive twice, so the destination should remember the Idempotency-Key.
 //
 // Errors name only the scheme and the host of the URL, because the path can be a secret, as
@@ -46,6 +49,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -111,7 +115,7 @@ func New(config Config) (run func(ctx context.Context, d *waybill.Delivery) erro
 // parseURL never quotes the text, because a password can be anywhere in a wrong URL.
 func parseURL(text string) (*url.URL, error) {
 	const use = "use http://host/path or https://host/path"
-	u, err := url.Parse(text)
+	u, err := url.Parse(encodeURL(text))
 	switch {
 	case text == "":
 		return nil, errors.New("url is empty: " + use)
@@ -125,6 +129,30 @@ func parseURL(text string) (*url.URL, error) {
 		return nil, errors.New("url has no host: " + use)
 	}
 	return u, nil
+}
+
+var (
+	urlParts     = regexp.MustCompile(`^([^/]*//)([^/?#]*@)?([^/?#]*)([^?#]*)(.*)$`) // scheme, user, host, path, query
+	unsafeInUser = regexp.MustCompile(`%[[:xdigit:]]{2}|[^-\w.~!$&'()*+,;=:@]`)
+	unsafeInPath = regexp.MustCompile(`%[[:xdigit:]]{2}|[^-\w.~!$&'()*+,;=:@/\[\]]`)
+)
+
+// encodeURL percent-encodes characters such as ^ and |, and keeps what is already encoded. Package url
+// would refuse them in a password. After one in a path, it would send %2F as a slash.
+func encodeURL(text string) string {
+	parts := urlParts.FindStringSubmatch(text)
+	if parts == nil {
+		return text
+	}
+	encode := func(found string) string {
+		if len(found) == 3 && found[0] == '%' {
+			return found
+		}
+		return url.PathEscape(found)
+	}
+	scheme, user, host, path, query := parts[1], parts[2], parts[3], parts[4], parts[5]
+	return scheme + unsafeInUser.ReplaceAllStringFunc(user, encode) + host +
+		unsafeInPath.ReplaceAllStringFunc(path, encode) + strings.ReplaceAll(query, " ", "%20")
 }
 
 // place returns a URL for errors, without its secrets.

@@ -29,7 +29,7 @@ func TestNewRefusesWrongConfigurations(t *testing.T) {
 		{"secret as the scheme", httpreceiver.Config{URL: "topsecret:token"}, "url does not begin with http:// or https://"},
 		{"line break", httpreceiver.Config{URL: at + "/topsecret\n"}, "url has a line break or another control character, perhaps at its end: remove it"},
 		{"no host", httpreceiver.Config{URL: "http:///hook"}, "url has no host"},
-		{"wrong password encoding", httpreceiver.Config{URL: "http://ann:top%secret@sink.example"}, "url is not valid"},
+		{"slash in the password", httpreceiver.Config{URL: "http://ann:top/secret@sink.example"}, "url is not valid"},
 		{"wrong port", httpreceiver.Config{URL: "http://ann:topsecret@sink.example:http"}, "url is not valid"},
 		{"method without a body", httpreceiver.Config{URL: at, Method: "GET"}, `method "GET" cannot be used: use POST, PUT, PATCH`},
 		{"negative timeout", httpreceiver.Config{URL: at, Timeout: -time.Second}, "timeout -1s is negative"},

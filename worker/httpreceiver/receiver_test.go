@@ -147,8 +147,8 @@ func TestDefaults(t *testing.T) {
 	if err := run(t, httpreceiver.Config{URL: at}, delivery()); err != nil {
 		t.Fatalf("the run returned %v", err)
 	}
-	if got.Method != "POST" || got.Header.Get("Content-Type") != "application/json" {
-		t.Errorf("request = %s with Content-Type %q", got.Method, got.Header.Get("Content-Type"))
+	if got.Method != "POST" || got.Header.Get("Content-Type") != "application/json" || got.Header.Get("Accept") != "*/*" {
+		t.Errorf("request = %s with the headers %v", got.Method, got.Header)
 	}
 	if _, ok := got.Header["Waybill-Target"]; ok {
 		t.Error("a delivery without a target has a Waybill-Target")

@@ -3,13 +3,13 @@ package httpreceiver
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
-	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -38,28 +38,39 @@ func (s *sender) run(ctx context.Context, d *waybill.Delivery) error {
 	request.Host = request.Header.Get("Host") // empty is the URL's
 	passOn(request.Header, d.Event)
 	describe(request.Header, d)
+	if request.Header["Accept"] == nil { // some firewalls refuse requests without it
+		request.Header.Set("Accept", "*/*")
+	}
 
-	response, err := s.transport.RoundTrip(repeatedOnce(request))
+	response, err := roundTrip(s.transport, request)
 	switch {
 	case err == nil:
 		return s.outcome(d, response, stop)
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", s.name, context.Cause(ctx))
+	case errors.Is(err, io.EOF):
+		return fmt.Errorf("%s: the destination closed the connection without an answer", s.name)
 	}
 	// The error can quote an answer that is no HTTP.
 	return fmt.Errorf("%s: %s", s.name, s.excerpt(err.Error(), false))
 }
 
-// repeatedOnce limits how often a transport sends a request. One with an Idempotency-Key would go to
-// each idle connection that closes without an answer.
-func repeatedOnce(request *http.Request) *http.Request {
-	var sent atomic.Int32
-	limited := request.WithContext(httptrace.WithClientTrace(request.Context(), &httptrace.ClientTrace{WroteHeaders: func() { sent.Add(1) }}))
-	limited.GetBody = func() (io.ReadCloser, error) {
-		if sent.Load() > 1 {
-			return nil, errors.New("the destination closed two connections without an answer")
-		}
-		return request.GetBody()
+// sentWhole delays the answer until the payload is sent. A destination can answer 202 first and read
+// the payload later, but net/http closes the connection after the answer. The wait ends after half
+// of the remaining time, because a destination need not read the payload at all.
+func sentWhole(request *http.Request) *http.Request {
+	if request.Header.Get("Expect") != "" { // the payload waits for an answer
+		return request
 	}
-	return limited
+	deadline, _ := request.Context().Deadline()
+	sending, sent := context.WithTimeout(request.Context(), time.Until(deadline)/2)
+	return request.WithContext(httptrace.WithClientTrace(request.Context(), &httptrace.ClientTrace{
+		GotConn: func(info httptrace.GotConnInfo) {
+			if conn, ok := info.Conn.(*tls.Conn); ok && conn.ConnectionState().NegotiatedProtocol == "h2" {
+				sent() // HTTP/2 has to read in order to send
+			}
+		},
+		WroteRequest:         func(httptrace.WroteRequestInfo) { sent() },
+		GotFirstResponseByte: func() { <-sending.Done() },
+	}))
 }

@@ -2,6 +2,7 @@ package httpreceiver
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
@@ -12,8 +13,11 @@ import (
 // go to the first address of a host for ever, although its name has another one now.
 const maxAge = time.Minute
 
+// dialTimeout is above 5 seconds, because a resolver asks its second name server only after that time.
+const dialTimeout = 10 * time.Second
+
 // shared is the default transport of all receivers.
-var shared = &transport{dial: (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 30 * time.Second}).DialContext}
+var shared = &transport{dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}).DialContext}
 
 // transport uses a new http.Transport after maxAge, because that has no age limit.
 type transport struct {
@@ -40,7 +44,8 @@ func (t *transport) latest() *http.Transport {
 			Proxy:                  http.ProxyFromEnvironment,
 			DialContext:            t.dial,
 			ForceAttemptHTTP2:      true,
-			TLSHandshakeTimeout:    5 * time.Second,
+			TLSClientConfig:        &tls.Config{Renegotiation: tls.RenegotiateFreelyAsClient}, // as IIS asks for
+			TLSHandshakeTimeout:    dialTimeout,
 			ExpectContinueTimeout:  time.Second,
 			MaxIdleConns:           512,
 			MaxIdleConnsPerHost:    64,
