@@ -24,6 +24,9 @@
 //	one of PermanentExit      it has failed, as with waybill.Permanent
 //	anything else, a signal   another attempt follows after the backoff
 //
+// A supervisor can send its SIGTERM to the program too. So while bridge.Run or a command of package
+// cli stops, a failure does not count as an attempt.
+//
 // The error contains the end of what the program wrote to standard error. Standard output
 // is logged at level DEBUG.
 //
@@ -32,7 +35,7 @@
 // The program runs in a process group of its own. When the run's context ends, the group
 // gets SIGTERM, and SIGKILL a second later. When the program exits, the rest of the group
 // is killed. A process that must go on has to leave the group, as with setsid. On Windows
-// only the program itself is killed.
+// only the program itself is killed. On Linux the group is also killed when the worker is killed.
 //
 // On Linux the program cannot read the environment of the worker in /proc. For this, the worker
 // gives up core dumps, and debuggers of the same user. The program can read the worker's

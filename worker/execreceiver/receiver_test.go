@@ -268,3 +268,29 @@ func TestProgramThatIsDeletedLater(t *testing.T) {
 		t.Errorf("the run returned %v, want an error that is not permanent", err)
 	}
 }
+
+// A deploy points a link to the new release, and deletes the old one.
+func TestFolderThatADeployReplaces(t *testing.T) {
+	t.Parallel()
+	current := t.TempDir() + "/current"
+	deploy := func(exitCode string) (release string) {
+		release = t.TempDir()
+		_ = os.Remove(current)
+		if err := errors.Join(os.WriteFile(release+"/hook", []byte("exit "+exitCode), 0o600), os.Symlink(release, current)); err != nil {
+			t.Fatal(err)
+		}
+		return release
+	}
+	old := deploy("1")
+	receive, err := execreceiver.New(execreceiver.Config{Command: []string{"sh", "hook"}, Dir: current})
+	if err := errors.Join(err, os.RemoveAll(old)); err != nil {
+		t.Fatal(err)
+	}
+	if err := receive(t.Context(), delivery()); err == nil || !strings.Contains(err.Error(), current) {
+		t.Errorf("without its folder the run returned %v, want the name of the folder", err)
+	}
+	deploy("0")
+	if err := receive(t.Context(), delivery()); err != nil {
+		t.Errorf("in the new release the run returned %v", err)
+	}
+}

@@ -1,7 +1,6 @@
 package execreceiver
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -34,7 +33,7 @@ func (c *command) run(ctx context.Context, d *waybill.Delivery) error {
 	var terminated atomic.Bool // because ctx ended
 	cmd := exec.CommandContext(ctx, c.path, c.Command[1:]...)
 	cmd.Args[0], cmd.Dir, cmd.Env = c.Command[0], c.Dir, append(slices.Clone(c.env), describe(d)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(d.Event.Payload), &stdout, &stderr
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.Cancel = func() error {
 		err := terminate(cmd.Process)
 		terminated.Store(err == nil)
@@ -45,14 +44,13 @@ func (c *command) run(ctx context.Context, d *waybill.Delivery) error {
 	cmd.WaitDelay = killDelay(d.Lease)
 	ownGroup(cmd)
 	hideMemory()
-	if err := cmd.Start(); err != nil {
-		if ctx.Err() != nil {
-			err = context.Cause(ctx)
-		}
+	untie, err := c.start(ctx, cmd, d.Event.Payload)
+	if err != nil {
 		return fmt.Errorf("%s did not start: %w", c.Command[0], err)
 	}
-	// The exit code decides, and not an error about unread input or open output.
-	err := cmd.Wait()
+	defer untie()
+	// The exit code decides, and not an error about open output.
+	err = cmd.Wait()
 	_ = kill(cmd.Process) // the rest of its group
 	reap(cmd.Process)
 	reapStrays()
@@ -66,21 +64,45 @@ func (c *command) run(ctx context.Context, d *waybill.Delivery) error {
 	case cmd.ProcessState == nil:
 		return fmt.Errorf("%s: %w", c.Command[0], err)
 	}
-	return c.outcome(cmd.ProcessState, &stderr)
+	return c.outcome(ctx, cmd.ProcessState, &stderr)
 }
 
-func (c *command) outcome(state *os.ProcessState, stderr *tail) error {
+// start starts the program. The program gets its payload only after its end is tied to the end of
+// this process, so that it cannot work beside the next run.
+func (c *command) start(ctx context.Context, cmd *exec.Cmd, payload []byte) (untie func(), err error) {
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		_, noDir := findDir(c.Dir) // err would say that the program is missing
+		return nil, cmp.Or(context.Cause(ctx), noDir, err)
+	}
+	untie, err = tieToThisProcess(cmd.Process)
+	if err != nil {
+		c.logger(ctx).WarnContext(ctx, "the command would go on if the worker is killed", "command", c.Command[0], "error", err)
+	}
+	go func() {
+		defer stdin.Close()
+		_, _ = stdin.Write(payload) // the program need not read it, and cmd.Wait ends the write
+	}()
+	return untie, nil
+}
+
+func (c *command) outcome(ctx context.Context, state *os.ProcessState, stderr *tail) error {
 	code := state.ExitCode()
 	if code == 0 {
 		return nil
 	}
-	if code < 0 {
-		return c.failure(stderr, "was ended by a %s", state)
-	}
 	err := c.failure(stderr, "exited with code %d", code)
+	if code < 0 {
+		err = c.failure(stderr, "was ended by a %s", state)
+	}
 	switch {
 	case code == tempFail:
 		return fmt.Errorf("%w: %w", err, waybill.Defer(c.DeferFor))
+	case failedInStop(ctx, state): // the deferral is short, because it only has to save the attempt
+		return fmt.Errorf("%w (%w): %w", err, waybill.ErrStopping, waybill.Defer(time.Millisecond))
 	case slices.Contains(c.PermanentExit, code):
 		return waybill.Permanent(err)
 	}
@@ -96,8 +118,12 @@ func (c *command) failure(stderr *tail, format string, value any) error {
 	return err
 }
 
+func (c *command) logger(ctx context.Context) *slog.Logger {
+	return cmp.Or(c.Logger, waybill.LoggerFrom(ctx))
+}
+
 func (c *command) logOutput(ctx context.Context, stdout, stderr *tail) {
-	log := cmp.Or(c.Logger, waybill.LoggerFrom(ctx))
+	log := c.logger(ctx)
 	if log.Enabled(ctx, slog.LevelDebug) && len(stdout.kept)+len(stderr.kept) > 0 {
 		log.DebugContext(ctx, "output of the command", "command", c.Command[0],
 			"stdout", stdout.text(), "stderr", stderr.text())

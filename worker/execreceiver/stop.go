@@ -1,0 +1,40 @@
+package execreceiver
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// A supervisor can send its signal to the worker and to the program, in any order. So after a
+// failure, the worker's stop gets this time to begin.
+const (
+	stopWaitAfterSignal = time.Second
+	stopWaitAfterExit   = 20 * time.Millisecond // short, because each usual failure keeps its slot for this time
+)
+
+// failedInStop reports whether the worker stops. The run's context does not show that, because it
+// lasts until the end of the drain. bridge.Run and package cli add a channel that closes at the stop.
+func failedInStop(ctx context.Context, state *os.ProcessState) bool {
+	stopping, ok := ctx.Value(waybill.ErrStopping).(<-chan struct{})
+	if !ok {
+		return false
+	}
+	wait := stopWaitAfterExit
+	if code := state.ExitCode(); code < 0 || code == 128+2 || code == 128+15 { // a shell reports SIGINT and SIGTERM so
+		wait = stopWaitAfterSignal
+	}
+	select {
+	case <-stopping:
+	case <-ctx.Done():
+	case <-time.After(wait):
+	}
+	select { // several cases above can be ready
+	case <-stopping:
+		return true
+	default:
+		return false
+	}
+}
