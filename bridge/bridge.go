@@ -25,6 +25,7 @@ import (
 type Options struct {
 	Slots       int           // receivers that run at a time; defaults to 10
 	Drain       time.Duration // how long they may go on after a stop; defaults to 25s
+	Poll        time.Duration // longest time between two polls of the database; defaults to 1s
 	Middleware  []worker.Middleware
 	Logger      *slog.Logger
 	RelayHooks  relay.Hooks
@@ -46,7 +47,8 @@ func Run(ctx context.Context, st store.Store, queue backend.TaskBackend, opts ..
 	parts, err := open(st, queue, options)
 	if err == nil {
 		needs(st, queue).AwaitGrants(ctx, options.Logger)
-		running, ctx := errgroup.WithContext(ctx) // one failure ends all
+		running, ctx := errgroup.WithContext(ctx)                     // one failure ends all
+		ctx = context.WithValue(ctx, waybill.ErrStopping, ctx.Done()) // for package execreceiver
 		for _, run := range parts {
 			running.Go(func() error { return run(ctx) })
 		}
@@ -87,7 +89,7 @@ func open(st store.Store, queue backend.TaskBackend, options Options) (parts []f
 	for _, lane := range names {
 		r, err := relay.New(relay.Config{
 			Store: st, Backend: queues.of(info.Queue(lane)), Lane: lane, Logger: options.Logger, Hooks: options.RelayHooks,
-			PruneEvery: options.PruneEvery, PruneBatchSize: options.PruneBatchSize,
+			Poll: options.Poll, PruneEvery: options.PruneEvery, PruneBatchSize: options.PruneBatchSize,
 		})
 		if err != nil {
 			return nil, err

@@ -94,6 +94,21 @@ func TestRunServesAllLanes(t *testing.T) {
 	})
 }
 
+func TestPollOfTheRelays(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := setup(t)
+		var polls atomic.Int64
+		b.opts.Poll = 200 * time.Millisecond
+		b.opts.RelayHooks.Polled = func(string, int, time.Duration, error) { polls.Add(1) }
+		ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
+		defer stop()
+		if err := bridge.Run(ctx, b.store, b.queue, b.opts); err != nil || polls.Load() < 3*50 {
+			t.Errorf("3 relays polled %d times in 10 seconds, %v; want 50 times each", polls.Load(), err)
+		}
+	})
+}
+
 // A message in the local queue can wait for longer than its row's lease. The row is then
 // claimed again, and no worker may get the old message.
 func TestRunsLongerThanTheQueueLease(t *testing.T) {
