@@ -12,12 +12,10 @@ import (
 	"math"
 	"net/url"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,9 +77,6 @@ func (a *app) addAliases(name string, cmd *cobra.Command) {
 				err = cmp.Or(err, a.applyOldFlag(cmd, flag))
 			}
 		})
-		if in("relay", "worker") && !isTerminal(cmd.ErrOrStderr()) {
-			a.onExit(a.surviveHangups())
-		}
 		return err
 	}
 }
@@ -123,22 +118,6 @@ func (a *app) applyOldFlag(cmd *cobra.Command, flag *pflag.Flag) error {
 
 func (a *app) warnIgnored(setting, reason string) {
 	a.log.Warn("a setting of an earlier release is ignored", "setting", setting, "reason", reason)
-}
-
-// surviveHangups keeps the process running at SIGHUP. Old systemd units send it for a reload,
-// and do not restart a process that it has ended.
-func (a *app) surviveHangups() (stop func()) {
-	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
-	go func() {
-		for range hangups {
-			a.log.Warn("SIGHUP is ignored: restart the process to read the receivers again")
-		}
-	}()
-	return func() {
-		signal.Stop(hangups)
-		close(hangups)
-	}
 }
 
 func addOldMigrations(migrate *cobra.Command) {

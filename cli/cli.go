@@ -20,7 +20,8 @@
 // status --check finds a problem. The commands size --check and simulate also use 4 to 6.
 //
 // The first SIGTERM or SIGINT stops a command gracefully, which is a success for run, relay
-// and worker. The second one ends the process at once.
+// and worker. The second one ends the process at once. These commands and ui also handle SIGHUP
+// and SIGPIPE, and go on if the reader of their log ends or blocks.
 package cli
 
 import (
@@ -76,6 +77,7 @@ type app struct {
 	started bool // a command has begun, so later errors are no usage errors
 	log     *slog.Logger
 	exits   []func()
+	last    func() // after the exits and the report of an error; can be nil
 	warned  sync.Map
 }
 
@@ -127,22 +129,31 @@ func (a *app) finish() {
 	a.addGlobalFlags(a.root)
 	a.root.Version = buildinfo.Read().Version
 	a.root.SilenceErrors, a.root.SilenceUsage = true, true
-	a.root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if err = readEnvironment(cmd); err == nil {
-			a.log, err = a.logger(cmd)
-		}
-		if err == nil {
-			a.started = true
-			a.cleanValues(cmd)
-			a.warnOfRepeats(cmd)
-			a.warnOfVariables(cmd, os.Environ())
-			a.onExit(startTracing(a.root.Name(), a.log))
-		}
-		return err
-	}
+	a.root.PersistentPreRunE = a.begin
 	for _, cmd := range append(a.root.Commands(), a.root) {
 		cmd.Example = strings.ReplaceAll(cmd.Example, "bridge", a.root.Name())
 	}
+}
+
+// begin runs before each command.
+func (a *app) begin(cmd *cobra.Command, _ []string) error {
+	if err := readEnvironment(cmd); err != nil {
+		return err
+	}
+	handler, err := a.logHandler(cmd)
+	if err != nil {
+		return err
+	}
+	a.started, a.log = true, slog.New(handler(cmd.ErrOrStderr()))
+	if cmd.Annotations[service] != "" {
+		a.becomeService(cmd, handler)
+	}
+	a.cleanValues(cmd)
+	a.warnOfRepeats(cmd)
+	a.warnOfEmptyValues(cmd)
+	a.warnOfVariables(cmd, os.Environ())
+	a.onExit(startTracing(a.root.Name(), a.log))
+	return nil
 }
 
 func (a *app) ownCommand(command Command) *cobra.Command {
@@ -175,6 +186,9 @@ func (a *app) execute(ctx context.Context, args []string) int {
 	a.args = args
 	a.root.SetArgs(args)
 	cmd, err := a.root.ExecuteContextC(ctx)
+	if a.last != nil {
+		defer a.last()
+	}
 	for _, end := range slices.Backward(a.exits) {
 		end()
 	}

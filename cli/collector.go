@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"time"
 
+	"go.opentelemetry.io/otel"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
@@ -24,15 +25,24 @@ type collector struct {
 	url       string
 	headers   http.Header
 	secrets   *secrets.Secrets
-	transport *http.Transport // a client would follow redirects, with the headers
-	timeout   time.Duration   // of a batch, with its retries
+	transport *reloaded[*http.Transport] // a client would follow redirects, with the headers
+	timeout   time.Duration              // of a batch, with its retries
 }
 
 func (*collector) Start(context.Context) error { return nil }
 
 func (c *collector) Stop(context.Context) error {
-	c.transport.CloseIdleConnections()
+	c.currentTransport().CloseIdleConnections()
 	return nil
+}
+
+// currentTransport has the certificates that the files have now.
+func (c *collector) currentTransport() *http.Transport {
+	transport, err := c.transport.current()
+	if err != nil {
+		otel.Handle(fmt.Errorf("the previous certificates stay in use: %w", err))
+	}
+	return transport
 }
 
 var uploadWait = waybill.Backoff{Base: 200 * time.Millisecond, Max: 2 * time.Second}
@@ -80,7 +90,7 @@ func (c *collector) post(ctx context.Context, body []byte) (retryAt time.Time, e
 		return time.Time{}, errors.New("the URL of the collector makes no valid request")
 	}
 	request.Header = c.headers.Clone()
-	response, err := c.transport.RoundTrip(request)
+	response, err := c.currentTransport().RoundTrip(request)
 	if err != nil {
 		return time.Now(), errors.New(c.secrets.Hide(cmp.Or(context.Cause(ctx), err).Error()))
 	}

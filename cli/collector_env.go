@@ -35,8 +35,20 @@ func collectorFromEnv() (*collector, error) {
 		return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT is not a URL such as http://localhost:4318")
 	}
 	c := &collector{url: endpoint, headers: http.Header{"Content-Type": {"application/x-protobuf"}}}
-	c.transport = &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{}}
-	return c, errors.Join(checkDisabled(), c.readHeaders(), c.readTimeout(), c.readCompression(), c.readAuthority(), c.readClientCertificate())
+	var err error
+	c.transport, err = newReloaded(collectorTransport,
+		otlpVariable("CERTIFICATE"), otlpVariable("CLIENT_CERTIFICATE"), otlpVariable("CLIENT_KEY"))
+	return c, errors.Join(checkDisabled(), c.readHeaders(), c.readTimeout(), c.readCompression(), err)
+}
+
+// collectorTransport returns a transport also beside an error.
+func collectorTransport() (*http.Transport, error) {
+	config := &tls.Config{}
+	err := errors.Join(readAuthority(config), readClientCertificate(config))
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSClientConfig: config,
+		IdleConnTimeout: time.Minute, // ends the connections of a transport that was replaced
+	}, err
 }
 
 // otlpVariable returns a variable for traces, or else the one for all signals.
@@ -95,7 +107,7 @@ func (c *collector) readCompression() error {
 	return nil
 }
 
-func (c *collector) readAuthority() error {
+func readAuthority(config *tls.Config) error {
 	path := otlpVariable("CERTIFICATE")
 	if path == "" {
 		return nil
@@ -104,12 +116,12 @@ func (c *collector) readAuthority() error {
 	if text, err := textfile.PEM(path); err != nil || !roots.AppendCertsFromPEM(text) {
 		return errors.New("OTEL_EXPORTER_OTLP_CERTIFICATE is not the path of a readable PEM file with certificates")
 	}
-	c.transport.TLSClientConfig.RootCAs = roots
+	config.RootCAs = roots
 	return nil
 }
 
 // readClientCertificate leaves the values out of its error, because a variable can hold the key itself.
-func (c *collector) readClientCertificate() error {
+func readClientCertificate(config *tls.Config) error {
 	certificate, key := otlpVariable("CLIENT_CERTIFICATE"), otlpVariable("CLIENT_KEY")
 	if certificate+key == "" {
 		return nil
@@ -118,6 +130,6 @@ func (c *collector) readClientCertificate() error {
 	if err != nil {
 		return errors.New("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _CLIENT_KEY are not the paths of readable PEM files that match")
 	}
-	c.transport.TLSClientConfig.Certificates = []tls.Certificate{pair}
+	config.Certificates = []tls.Certificate{pair}
 	return nil
 }

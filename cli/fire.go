@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/escape"
 	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/internal/textfile"
 )
@@ -22,6 +22,7 @@ const maxEventMiB = 1024
 type fireFlags struct {
 	payload, file string
 	maxMiB        int
+	headers       headerFlag
 	event         givenEvent // with --file, the defaults of its lines
 }
 
@@ -56,6 +57,7 @@ in a temporary file.`,
   zcat events.jsonl.gz | bridge fire --file -`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			f.event.Headers = a.mergeHeaders(f.headers)
 			switch hasPayload := cmd.Flags().Changed("payload"); {
 			case f.maxMiB < 1 || f.maxMiB > maxEventMiB:
 				return usagef("--max-mib %d: use 1 to %d", f.maxMiB, maxEventMiB)
@@ -76,7 +78,7 @@ in a temporary file.`,
 	flags := cmd.Flags()
 	flags.StringVar(&f.payload, "payload", "", "the payload, as `JSON`; @FILE reads a file, and @- standard input")
 	flags.IntVar(&f.event.Version, "event-version", 1, "`version` of the payload")
-	flags.Var((*headerFlag)(&f.event.Headers), "header", "a header of the event, as `NAME=VALUE`; can be repeated")
+	flags.Var(&f.headers, "header", "a header of the event, as `NAME=VALUE`; can be repeated")
 	flags.StringVar(&f.event.dedupeKey, "dedupe-key", "", "write nothing if another event has this `key`")
 	flags.Func("occurred-at", "when it happened, as a `time` like 2026-12-01T09:30:00Z (default now)", func(text string) (err error) {
 		f.event.OccurredAt, err = parse.Time(text)
@@ -113,19 +115,37 @@ func withSizeAdvice(err error) error {
 	return err
 }
 
-// headerFlag collects the values of --header.
-type headerFlag map[string]string
+// headerFlag has the headers of each --header.
+type headerFlag [][]parse.Pair
 
 func (h *headerFlag) Type() string   { return "stringToString" }
 func (h *headerFlag) String() string { return "" }
 
 func (h *headerFlag) Set(text string) error {
-	headers, err := parse.Headers(text)
-	if *h == nil {
-		*h = headerFlag{}
-	}
-	maps.Copy(*h, headers)
+	pairs, err := parse.Headers(text)
+	*h = append(*h, pairs)
 	return err
+}
+
+// mergeHeaders warns where a value does not arrive as typed. It logs no values, because they can be secrets.
+func (a *app) mergeHeaders(flags headerFlag) map[string]string {
+	if len(flags) == 0 {
+		return nil
+	}
+	headers := map[string]string{}
+	for _, pairs := range flags {
+		if len(pairs) > 1 {
+			a.log.Warn("the commas in --header separate several headers", "headers", len(pairs),
+				"for_one_write", "--header "+escape.Shell(pairs[0].Name+": VALUE"), "for_several_write", "one --header for each")
+		}
+		for _, pair := range pairs {
+			if earlier, repeated := headers[pair.Name]; repeated && earlier != pair.Value {
+				a.noEffect("--header "+pair.Name, "the header has several values, and only the last one is used")
+			}
+			headers[pair.Name] = pair.Value
+		}
+	}
+	return headers
 }
 
 func plural(n int, one, many string) string {

@@ -38,6 +38,7 @@ func (g *globalFlags) addGlobalFlags(cmd *cobra.Command) {
 	flags.StringVar(&g.backend, "backend", "", "queue `URL`: redis://…, amqp://…, river:, river+postgres://… or local:")
 	flags.StringVar(&g.fallback, "fallback-backend", "", "queue `URL` to use while --backend is down or slow, on another server")
 	flags.StringSliceVar(&g.receivers, "receivers", nil, "YAML `file` with receivers; can be repeated")
+	flags.Lookup("receivers").Value = newPathList(flags.Lookup("receivers").Value)
 	flags.StringVar(&g.namespace, "namespace", "waybill", "name of the schema, and prefix of the queue names")
 	flags.BoolVar(&g.pollOnly, "poll-only", false, "send no notification when events are fired: relays find them by polling")
 	flags.Func("notify-interval", "shortest `time` between two notifications of a lane; 0 sends all (default 10 at once, then 50ms)", g.setNotifyInterval)
@@ -148,18 +149,20 @@ func source(cmd *cobra.Command, name string) string {
 	return "--" + name
 }
 
-func (g *globalFlags) logger(cmd *cobra.Command) (*slog.Logger, error) {
+// handlerFor returns the log handler that writes to out.
+type handlerFor func(out io.Writer) slog.Handler
+
+func (g *globalFlags) logHandler(cmd *cobra.Command) (handlerFor, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(strings.Replace(strings.ToLower(g.logLevel), "warning", "warn", 1))); err != nil {
 		return nil, usagef("--log-level %s: use debug, info, warn or error", g.logLevel)
 	}
 	options := &slog.HandlerOptions{Level: level}
-	out := cmd.ErrOrStderr()
 	switch format := strings.ToLower(g.logFormat); {
-	case format == "text", format == "auto" && isTerminal(out):
-		return slog.New(slog.NewTextHandler(escape.Log(out), options)), nil
+	case format == "text", format == "auto" && isTerminal(cmd.ErrOrStderr()):
+		return func(out io.Writer) slog.Handler { return slog.NewTextHandler(escape.Log(out), options) }, nil
 	case format == "json", format == "auto":
-		return slog.New(slog.NewJSONHandler(escape.Log(out), options)), nil
+		return func(out io.Writer) slog.Handler { return slog.NewJSONHandler(escape.Log(out), options) }, nil
 	}
 	return nil, usagef("--log-format %s: use text, json or auto", g.logFormat)
 }

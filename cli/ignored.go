@@ -51,6 +51,19 @@ func (a *app) warnOfRepeats(cmd *cobra.Command) {
 	})
 }
 
+// warnOfEmptyValues finds a flag such as --dedupe-key "$ID" with an unset variable of the shell. It leaves
+// out flags with a default or an environment variable, because an empty value overrides those.
+func (a *app) warnOfEmptyValues(cmd *cobra.Command) {
+	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+		overrides := flag.DefValue != "" || flag.Annotations[variables] != nil
+		empty := flag.Changed && flag.Value.Type() == "string" && flag.Value.String() == ""
+		refused := flag.Name == "payload"
+		if empty && !overrides && !refused && cmd.Annotations[ofApplication] == "" {
+			a.noEffect("--"+flag.Name, "the value is empty: give a value, or remove the flag")
+		}
+	})
+}
+
 func (a *app) warnOfURL(url string) {
 	ignored := wire.Ignored(url)
 	for _, part := range slices.Sorted(maps.Keys(ignored)) {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/admin"
 	"github.com/waybill-go/waybill/internal/ready"
@@ -48,6 +49,12 @@ func (p *process) addFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&p.addr, "admin", "", "serve /livez, /readyz and /metrics at `host:port`, for operators only")
 	flags.BoolVar(&p.pprof, "pprof", false, "also serve /debug/pprof")
 	fromEnv(flags, "slots", "drain", "admin", "pprof")
+}
+
+// addPollFlag is for the commands with relays.
+func (p *process) addPollFlag(flags *pflag.FlagSet) {
+	flags.DurationVar(&p.poll, "poll", time.Second, "longest time between two polls of the database")
+	fromEnv(flags, "poll")
 }
 
 func (p *process) check() error {
@@ -123,7 +130,7 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 			p.log.Info("stopping: waiting for running receivers, a second signal ends them at once", "drain", p.drain.String())
 		})()
 	}
-	return run(cmd.Context())
+	return run(context.WithValue(cmd.Context(), waybill.ErrStopping, cmd.Context().Done())) // for package execreceiver
 }
 
 // needs returns the roles of the process in the store and in each queue.

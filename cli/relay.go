@@ -58,7 +58,8 @@ ago than --keep. It never deletes what is owed.`,
   bridge relay --lane mail --lane crm --admin 127.0.0.1:9090
   bridge relay --once --limit 10
   bridge relay --once --all-lanes --backend local:`,
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{service: "true"},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			a.warnOfUnusedPrune(cmd, f.once)
 			if err := f.check(cmd); err != nil {
@@ -80,10 +81,10 @@ ago than --keep. It never deletes what is owed.`,
 	flags.IntVar(&f.passes, "passes", 0, "exit after `N` polls of the database")
 	flags.IntVar(&f.batchSize, "batch-size", 100, "largest number of deliveries in one claim")
 	flags.StringVar(&f.id, "worker-id", "", "name in the relay's id, instead of host:pid")
-	flags.DurationVar(&f.poll, "poll", time.Second, "longest time between two polls of the database")
 	flags.DurationVar(&f.maxWait, "max-wait", 0, "longest time that a message should wait in the queue (default 10s, or a quarter of the lane's queue lease)")
 	flags.BoolVar(&f.noWindow, "no-window", false, "enqueue all due deliveries at once")
-	fromEnv(flags, "lane", "batch-size", "worker-id", "poll", "max-wait")
+	fromEnv(flags, "lane", "batch-size", "worker-id", "max-wait")
+	f.addPollFlag(flags)
 	a.addKeepFlag(flags)
 	f.prune.add(flags)
 	f.ui.add(flags)

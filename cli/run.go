@@ -23,10 +23,14 @@ Several of these processes can run at the same time, also with separate relays a
 workers. With --backend local: no task queue is needed.`,
 		Example: `  bridge run
   bridge run --store sqlite:waybill.db --backend local: --receivers receivers.yaml`,
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{service: "true"},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := p.check(); err != nil {
 				return err
+			}
+			if p.poll <= 0 {
+				return usagef("--poll %s: use a time above 0", p.poll)
 			}
 			a.warnOfUnusedPrune(cmd, false)
 			all := func(string, waybill.LaneOptions) bool { return true }
@@ -42,7 +46,7 @@ workers. With --backend local: no task queue is needed.`,
 				}
 				return bridge.Run(ctx, p.store, p.queue, bridge.Options{
 					Slots: p.slots, Drain: p.drain, Logger: p.log, RelayHooks: p.relayHooks, WorkerHooks: p.workerHooks,
-					PruneEvery: prune.every, PruneBatchSize: prune.batchSize,
+					Poll: p.poll, PruneEvery: prune.every, PruneBatchSize: prune.batchSize,
 				})
 			}))
 		},
@@ -50,6 +54,7 @@ workers. With --backend local: no task queue is needed.`,
 	a.addKeepFlag(cmd.Flags())
 	prune.add(cmd.Flags())
 	p.addFlags(cmd.Flags())
+	p.addPollFlag(cmd.Flags())
 	p.ui.add(cmd.Flags())
 	return cmd
 }

@@ -43,7 +43,8 @@ htpasswd -nB makes the hashes.`,
 		Example: `  bridge ui
   bridge ui --listen :8080 --users users.txt
   bridge ui --user-header X-Forwarded-User     # behind a proxy on this machine`,
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{service: "true"},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := a.declare(nil); err != nil {
 				return err
@@ -64,8 +65,11 @@ htpasswd -nB makes the hashes.`,
 	return cmd
 }
 
+// login is web.Config.Who.
+type login = func(*http.Request) (web.User, bool)
+
 // who refuses an address that other machines reach without a login.
-func (f uiFlags) who() (func(*http.Request) (web.User, bool), error) {
+func (f uiFlags) who(log *slog.Logger) (login, error) {
 	host, _, err := net.SplitHostPort(f.listen)
 	ip := net.ParseIP(host)
 	switch {
@@ -74,11 +78,7 @@ func (f uiFlags) who() (func(*http.Request) (web.User, bool), error) {
 	case f.users != "" && f.header != "":
 		return nil, usagef("--users and --user-header exclude each other: remove one")
 	case f.users != "":
-		who, err := web.FromFile(f.users)
-		if err != nil {
-			return nil, usagef("the users of the dashboard: %v", err)
-		}
-		return who, nil
+		return currentUsers(f.users, log)
 	case host != "localhost" && (ip == nil || !ip.IsLoopback()):
 		return nil, usagef("other machines reach the dashboard at %s: add a file with users, or use 127.0.0.1", f.listen)
 	case f.header != "":
@@ -87,12 +87,27 @@ func (f uiFlags) who() (func(*http.Request) (web.User, bool), error) {
 	return web.Anyone, nil
 }
 
+// currentUsers follows the changes of the file, so that a removed user loses access at once.
+func currentUsers(path string, log *slog.Logger) (login, error) {
+	users, err := newReloaded(func() (login, error) { return web.FromFile(path) }, path)
+	if err != nil {
+		return nil, usagef("the users of the dashboard: %v", err)
+	}
+	return func(r *http.Request) (web.User, bool) {
+		who, err := users.current()
+		if err != nil {
+			log.Warn("the dashboard keeps its previous users", "error", err)
+		}
+		return who(r)
+	}, nil
+}
+
 // uiConns is small, so that the dashboard cannot slow down deliveries.
 const uiConns = 4
 
 // serveUI serves the dashboard, with its own connections, until the command ends.
 func (a *app) serveUI(cmd *cobra.Command, f uiFlags) error {
-	who, err := f.who()
+	who, err := f.who(a.log)
 	if err != nil {
 		return err
 	}

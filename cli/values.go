@@ -72,6 +72,22 @@ func (v *sharedValue) Set(text string) error {
 	return err
 }
 
+// pathList is a list of files with commas between them. The name of an existing file stays whole,
+// also if it has a comma or a quote.
+type pathList struct {
+	pflag.Value
+	pflag.SliceValue
+}
+
+func newPathList(list pflag.Value) pathList { return pathList{list, list.(pflag.SliceValue)} }
+
+func (l pathList) Set(text string) error {
+	if _, err := os.Stat(text); err == nil {
+		text = `"` + strings.ReplaceAll(text, `"`, `""`) + `"` // one field of CSV
+	}
+	return l.Value.Set(text)
+}
+
 var octal = regexp.MustCompile(`^0+[1-7][0-7]+$`)
 
 // cleanValues removes spaces and quotes from URLs and lists, and warns of surprising values.

@@ -49,7 +49,7 @@ func (d *demo) openStore(ctx context.Context) error {
 	if !onServer {
 		folder, err := os.MkdirTemp("", "waybill-demo-")
 		if err != nil {
-			return err
+			return fmt.Errorf("create a temporary folder: %w: set TMPDIR to a writable folder", err)
 		}
 		d.onExit(func(context.Context) error { return os.RemoveAll(folder) })
 		d.table, d.Store = "reservation", "sqlite:"+filepath.Join(folder, "demo.db")

@@ -56,7 +56,7 @@ func checkReaders(t *testing.T, text string) {
 	if wait, _ := RetryAfter(text, "", spellings.Moment); wait < 0 {
 		t.Errorf("Retry-After %q is %s", text, wait)
 	}
-	if headers, err := Headers(text); err == nil && (len(headers) == 0 || headers[""] != "") {
+	if headers, err := Headers(text); err == nil && (len(headers) == 0 || slices.ContainsFunc(headers, func(p Pair) bool { return p.Name == "" })) {
 		t.Errorf("the headers of %q are %q", text, headers)
 	}
 	if url, err := URLOptions(text, nil); err != nil || url != text {

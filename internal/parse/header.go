@@ -27,30 +27,41 @@ func Header(text string) (name, value string, err error) {
 	return name, value, nil
 }
 
-// Headers reads one Header, or several as a=1,b=2. In such a list, a pair with a comma needs
-// double quotes around it.
-func Headers(text string) (map[string]string, error) {
-	pairs := []string{text}
+// Pair is one header.
+type Pair struct{ Name, Value string }
+
+// Headers reads a list such as a=1,b=2, in which a pair with a comma needs double quotes around it.
+// Any other text is one Header, as Link=</2>; rel="next" is.
+func Headers(text string) ([]Pair, error) {
 	switch {
 	case httpHeader.MatchString(Trim(text)):
 	case strings.Count(text, "=") > 1:
-		lines, err := csv.NewReader(strings.NewReader(text)).ReadAll()
-		if err != nil || len(lines) != 1 {
-			return nil, errHeader
+		if pairs, err := headerList(text); err == nil || strings.HasPrefix(text, `"`) {
+			return pairs, err
 		}
-		pairs = lines[0]
 	case strings.HasPrefix(text, `"`):
-		pairs[0] = strings.Trim(text, `"`)
+		text = strings.Trim(text, `"`)
 	}
-	headers := map[string]string{}
-	for _, pair := range pairs {
-		name, value, err := Header(pair)
-		if err != nil || len(pairs) > 1 && !strings.Contains(pair, "=") {
+	name, value, err := Header(text)
+	if err != nil {
+		return nil, err
+	}
+	return []Pair{{name, value}}, nil
+}
+
+func headerList(text string) (pairs []Pair, err error) {
+	lines, err := csv.NewReader(strings.NewReader(text)).ReadAll()
+	if err != nil || len(lines) != 1 {
+		return nil, errHeader
+	}
+	for _, field := range lines[0] {
+		name, value, err := Header(field)
+		if err != nil || !strings.Contains(field, "=") {
 			return nil, errHeader
 		}
-		headers[name] = value
+		pairs = append(pairs, Pair{name, value})
 	}
-	return headers, nil
+	return pairs, nil
 }
 
 // RetryAfter returns the wait that the header Retry-After asks for. Besides the standard forms it
