@@ -1,8 +1,10 @@
 package httpreceiver
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"sync/atomic"
@@ -18,7 +20,9 @@ var errRepeat = errors.New("the request must be repeated")
 func roundTrip(transport http.RoundTripper, request *http.Request) (*http.Response, error) {
 	var reused, answered, refused atomic.Bool
 	first := request.WithContext(httptrace.WithClientTrace(request.Context(), &httptrace.ClientTrace{
-		GotConn:              func(conn httptrace.GotConnInfo) { reused.Store(conn.Reused) },
+		GotConn: func(info httptrace.GotConnInfo) {
+			reused.Store(info.Reused || isHTTP2(info.Conn)) // HTTP/2 calls an old connection new until its first request
+		},
 		GotFirstResponseByte: func() { answered.Store(true) },
 	}))
 	first.GetBody = func() (io.ReadCloser, error) { // the transport calls it to repeat the request
@@ -35,6 +39,11 @@ func roundTrip(transport http.RoundTripper, request *http.Request) (*http.Respon
 		return nil, err
 	}
 	return withNewConnections(transport).RoundTrip(sentWhole(second))
+}
+
+func isHTTP2(conn net.Conn) bool {
+	secure, ok := conn.(*tls.Conn)
+	return ok && secure.ConnectionState().NegotiatedProtocol == "h2"
 }
 
 // withNewConnections returns a transport that opens a connection for each request. A transport of

@@ -3,7 +3,6 @@ package httpreceiver
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -66,7 +65,7 @@ func sentWhole(request *http.Request) *http.Request {
 	sending, sent := context.WithTimeout(request.Context(), time.Until(deadline)/2)
 	return request.WithContext(httptrace.WithClientTrace(request.Context(), &httptrace.ClientTrace{
 		GotConn: func(info httptrace.GotConnInfo) {
-			if conn, ok := info.Conn.(*tls.Conn); ok && conn.ConnectionState().NegotiatedProtocol == "h2" {
+			if isHTTP2(info.Conn) {
 				sent() // HTTP/2 has to read in order to send
 			}
 		},
