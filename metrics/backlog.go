@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -10,16 +11,21 @@ import (
 )
 
 const (
-	readTimeout = 5 * time.Second // below the default timeout of a scrape, 10s
+	scrapeWait  = 5 * time.Second // below the default timeout of a scrape, 10s
+	readTimeout = 2 * time.Minute
 	minInterval = 10 * time.Second
 	// The pause after a read is 20 times as long as the read, so that scrapes use the
 	// database for at most 5 % of the time.
 	restFactor = 20
 )
 
-// backlog has the gauges of the status. They are read when Prometheus scrapes.
+// backlog has the gauges of the status. A scrape starts their read. With millions of deliveries the
+// read takes longer than a scrape may. Then it goes on, and scrapes get the values of the last read.
 type backlog struct {
-	config   Config
+	config Config
+
+	mu       sync.Mutex      // a scrape must not see half of an update
+	reading  <-chan struct{} // nil unless a read runs; closed when scrapes stop waiting for it
 	nextRead time.Time
 	vectors  []*prometheus.GaugeVec // the following ones
 
@@ -28,8 +34,8 @@ type backlog struct {
 	processes, slots, lease, messages, wait                           *prometheus.GaugeVec
 }
 
-func newBacklog(c *Collector, config Config) backlog {
-	b := backlog{config: config}
+func newBacklog(c *Collector, config Config) *backlog {
+	b := &backlog{config: config}
 	gauge := func(name, help string, labels ...string) *prometheus.GaugeVec {
 		vector := c.gauge(name, help, labels...)
 		b.vectors = append(b.vectors, vector)
@@ -54,37 +60,74 @@ func newBacklog(c *Collector, config Config) backlog {
 	return b
 }
 
-// update reads the gauges again, unless the last read was recent.
-func (b *backlog) update() {
-	started := time.Now()
-	if started.Before(b.nextRead) {
-		return
+// refresh starts a read, unless one runs or the last one was recent. It waits until that read ends,
+// or has run for scrapeWait.
+func (b *backlog) refresh() {
+	b.mu.Lock()
+	if b.reading == nil && !time.Now().Before(b.nextRead) {
+		waited, end := context.WithTimeout(context.Background(), scrapeWait)
+		b.reading = waited.Done()
+		go func() {
+			defer end()
+			b.update()
+		}()
 	}
+	reading := b.reading
+	b.mu.Unlock()
+	if reading != nil {
+		<-reading
+	}
+}
+
+// update reads the status, and replaces the gauges if that works. After a failure they keep their
+// values, because an autoscaler would take a missing backlog for an empty one.
+func (b *backlog) update() {
 	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 	defer cancel()
+	var report *ops.Report
+	rest := minInterval
+	err := b.ping(ctx)
+	if err == nil {
+		started := time.Now()
+		report, err = b.read(ctx)
+		rest = max(rest, restFactor*time.Since(started))
+	}
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.reading, b.nextRead = nil, time.Now().Add(rest)
+	if err != nil {
+		b.config.Logger.Warn("reading metrics failed, so the gauges keep their values", "error", err)
+	} else {
+		b.set(report)
+	}
+	b.databaseUp.WithLabelValues().Set(number(err == nil))
+}
+
+// ping ends before the scrape stops waiting, so that this scrape reports a silent database.
+func (b *backlog) ping(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, scrapeWait-time.Second)
+	defer cancel()
+	_, err := b.config.Store.Now(ctx)
+	return err
+}
+
+// read returns nil if relays report the status instead of this process.
+func (b *backlog) read(ctx context.Context) (*ops.Report, error) {
+	if !b.config.Backlog {
+		if runs, err := ops.RelayRuns(ctx, b.config.Store); runs || err != nil {
+			return nil, err
+		}
+	}
+	return ops.Status(ctx, b.config.Store, b.config.Queue)
+}
+
+func (b *backlog) set(report *ops.Report) {
 	for _, vector := range b.vectors {
 		vector.Reset()
 	}
-	if err := b.read(ctx); err != nil {
-		b.config.Logger.Warn("reading metrics failed", "error", err)
-	}
-	b.nextRead = time.Now().Add(max(minInterval, restFactor*time.Since(started)))
-}
-
-func (b *backlog) read(ctx context.Context) error {
-	_, err := b.config.Store.Now(ctx)
-	b.databaseUp.WithLabelValues().Set(number(err == nil))
-	if err != nil {
-		return err
-	}
-	if !b.config.Backlog { // relays report it
-		if runs, err := ops.RelayRuns(ctx, b.config.Store); runs || err != nil {
-			return err
-		}
-	}
-	report, err := ops.Status(ctx, b.config.Store, b.config.Queue)
-	if err != nil {
-		return err
+	if report == nil {
+		return
 	}
 	for _, p := range report.Problems {
 		b.problems.WithLabelValues(p.Kind, p.Lane, p.Receiver).Add(float64(p.Deliveries))
@@ -92,7 +135,6 @@ func (b *backlog) read(ctx context.Context) error {
 	b.setReceivers(report)
 	b.setProcesses(report.Processes)
 	b.setLanes(report.Lanes)
-	return nil
 }
 
 // setReceivers combines all undeclared receivers in one series. Declared receivers always

@@ -24,9 +24,7 @@ func TestCompatibleMetrics(t *testing.T) {
 	defer st.Close()
 	c := New(Config{Store: st, Backlog: true})
 	c.WorkerHooks()
-	if err := c.backlog.read(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	c.backlog.update()
 	registry := prometheus.NewRegistry()
 	for _, vector := range c.vectors {
 		addEmptySeries(t, vector)

@@ -5,7 +5,8 @@
 //	bridge.Run(ctx, store, queue, bridge.Options{RelayHooks: m.RelayHooks(), WorkerHooks: m.WorkerHooks()})
 //
 // Counters and histograms come from the hooks of relays and workers. Gauges come from
-// ops.Status, which a scrape calls at most every 10 seconds. Unknown values have no sample.
+// ops.Status, which a scrape calls at most every 10 seconds. While that call runs or fails, the
+// gauges keep their last values. Unknown values have no sample.
 //
 // Labels are lanes, receivers and states, never ids. So only the declarations determine
 // the number of series.
@@ -14,7 +15,6 @@ package metrics
 import (
 	"cmp"
 	"log/slog"
-	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -50,8 +50,7 @@ type Collector struct {
 	workerHooks    worker.Hooks
 	attempts, lost *prometheus.CounterVec
 
-	mu      sync.Mutex // a scrape must not see half of an update
-	backlog backlog
+	backlog *backlog
 }
 
 // New returns a Collector.
@@ -73,9 +72,9 @@ func (c *Collector) Describe(descriptions chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector. It takes at most 5 seconds.
 func (c *Collector) Collect(samples chan<- prometheus.Metric) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.backlog.update()
+	c.backlog.refresh()
+	c.backlog.mu.Lock()
+	defer c.backlog.mu.Unlock()
 	for _, vector := range c.vectors {
 		vector.Collect(samples)
 	}

@@ -3,9 +3,11 @@ package metrics_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -31,13 +33,19 @@ type testStore struct {
 	pauses []store.Pause
 	err    error
 	reads  int
+	takes  time.Duration // for the counts
 }
 
 func (s *testStore) Now(context.Context) (time.Time, error)        { return now, nil }
 func (s *testStore) Pauses(context.Context) ([]store.Pause, error) { return s.pauses, nil }
-func (s *testStore) Counts(context.Context) ([]store.Count, error) {
+func (s *testStore) Counts(ctx context.Context) ([]store.Count, error) {
 	s.reads++
-	return s.counts, s.err
+	select {
+	case <-time.After(s.takes):
+		return s.counts, s.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 type testQueue struct {
@@ -231,7 +239,49 @@ func TestWorkersReplaceTheRelay(t *testing.T) {
 	}
 }
 
-func TestFailedReadHasNoSamples(t *testing.T) {
+func TestGaugesStayWhileAReadIsSlowOrFails(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		st := setup(t)
+		c := metrics.New(metrics.Config{Store: st, Backlog: true, Logger: slog.New(slog.DiscardHandler)})
+		scrape := func(ready, up int) {
+			t.Helper()
+			began := time.Now()
+			check(t, c, fmt.Sprintf(`
+# HELP waybill_database_up 1 if this process can read the database, otherwise 0.
+# TYPE waybill_database_up gauge
+waybill_database_up %d
+# HELP waybill_ready Due deliveries that wait for a free slot. Without those that are paused, blocked or beyond a limit.
+# TYPE waybill_ready gauge
+waybill_ready{lane="default",receiver="audit"} %d
+waybill_ready{lane="mail",receiver="mail.receipt"} 0
+`, up, ready), "waybill_database_up", "waybill_ready")
+			if took := time.Since(began); took > 5*time.Second {
+				t.Errorf("a scrape took %s", took)
+			}
+		}
+		owe := func(rows int64) { st.counts = []store.Count{{Receiver: "audit", Status: waybill.Pending, Rows: rows}} }
+		owe(7)
+		scrape(7, 1)
+
+		time.Sleep(time.Minute)
+		owe(2_000_000)
+		st.takes = 30 * time.Second
+		scrape(7, 1)
+		scrape(7, 1)
+		time.Sleep(time.Minute)
+		scrape(2_000_000, 1)
+
+		time.Sleep(time.Hour)
+		st.takes, st.err = 0, errors.New("no answer")
+		scrape(2_000_000, 0)
+		if st.reads != 3 {
+			t.Errorf("%d reads, want 3", st.reads)
+		}
+	})
+}
+
+func TestFailedFirstReadHasNoSamples(t *testing.T) {
 	t.Parallel()
 	st := setup(t)
 	st.err = errors.New("no answer")
