@@ -96,6 +96,7 @@ func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
 			config.ConnConfig.RuntimeParams[setting] = value
 		}
 	}
+	config.BeforeConnect = primary.CurrentCredentials(rawURL)
 	chosen := config.ConnConfig.ValidateConnect
 	primary.Follow(config)
 	if strings.Contains(rawURL, "target_session_attrs=") {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/internal/primary"
 )
 
 // NewFromURL is New for a program without a pgxpool.Pool. Pass the URL or the key=value string of
@@ -84,11 +85,12 @@ func newOwnPool(url string, reg *waybill.Registry) (*ownPool, error) {
 	}
 	parameters["client_encoding"] = cmp.Or(parameters["client_encoding"], "UTF8")
 	own := new(ownPool)
-	config.BeforeConnect = func(_ context.Context, conn *pgx.ConnConfig) error {
+	renewCredentials := primary.CurrentCredentials(url)
+	config.BeforeConnect = func(ctx context.Context, conn *pgx.ConnConfig) error {
 		if own.pooled.Load() {
 			conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 		}
-		return nil
+		return renewCredentials(ctx, conn)
 	}
 	FollowPrimary(config)
 	own.pool, err = pgxpool.NewWithConfig(context.Background(), config)

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -31,4 +32,13 @@ func (s *Server) Crash() {
 	s.run.Signal(syscall.SIGQUIT)
 	s.run.Wait(timeout)
 	s.Kill()
+}
+
+// WriteFile writes a file that only the server's user can read, as PostgreSQL requires for its key.
+func (s *Server) WriteFile(path string, content []byte) {
+	s.t.Helper()
+	must(s.t, os.WriteFile(path, content, 0o600))
+	if s.user != nil {
+		must(s.t, os.Chown(path, int(s.user.Uid), int(s.user.Gid)))
+	}
 }
