@@ -73,6 +73,10 @@ func TestRecommendedCommands(t *testing.T) {
 		kind, command string
 		cause         func(s *troubled)
 	}{
+		{"no_standby", "psql", func(s *troubled) { s.database.MissingStandby = "db2" }},
+		{"row_security", `DROP POLICY "ann's" ON t;`, func(s *troubled) {
+			s.database.RowSecurity, s.database.RowSecurityFix = "row-level security", `DROP POLICY "ann's" ON t;`
+		}},
 		{"queue_down", "status", func(s *troubled) { s.processes[0].Queue.Down = "no answer" }},
 		{"no_relay", "run", func(s *troubled) { s.processes = nil }},
 		{"no_relay", "relay", func(s *troubled) { s.processes = s.processes[1:] }},

@@ -34,6 +34,8 @@ const (
 // Problem is something that an operator should look at. Kind is one of these, the most urgent
 // first:
 //
+//	no_standby           commits wait for a synchronous standby of PostgreSQL that does not answer
+//	row_security         row-level security can hide rows from a role that delivers or reads
 //	queue_down           relays cannot use the queue
 //	no_relay, no_worker  deliveries wait for 30 seconds, and no process serves their lane
 //	crashing             workers ended soon after their start, at least three in 5 minutes
@@ -75,9 +77,9 @@ type Problem struct {
 
 // kinds are in the order of their urgency.
 var kinds = []string{
-	"queue_down", "no_relay", "no_worker", "crashing", "undeclared", "old_relay", "failing", "slots_held", "throttled", "late",
-	"blocked", "limited", "fallback", "failed", "schedule_failing", "missed", "quiet", "lease_too_short", "paused",
-	"different_receivers", "foreign_messages", "polling", "old_transaction",
+	"no_standby", "row_security", "queue_down", "no_relay", "no_worker", "crashing", "undeclared", "old_relay", "failing",
+	"slots_held", "throttled", "late", "blocked", "limited", "fallback", "failed", "schedule_failing", "missed", "quiet",
+	"lease_too_short", "paused", "different_receivers", "foreign_messages", "polling", "old_transaction",
 }
 
 // findProblems looks for problems that the state shows. A receiver belongs to the first one
@@ -86,6 +88,8 @@ func (r *Report) findProblems(ctx context.Context, st store.Store) error {
 	if err := r.readRetries(ctx, st); err != nil {
 		return err
 	}
+	r.findNoStandby()
+	r.findRowSecurity()
 	r.findQueueDown()
 	r.findUnserved()
 	r.findCrashing()
@@ -165,7 +169,7 @@ func (r *Report) pausedBy(receiver *Receiver, cause string) bool {
 // stateOf returns the state for the forecast of a receiver.
 func (r *Report) stateOf(receiver *Receiver) string {
 	switch {
-	case slices.Contains([]string{"queue_down", "no_relay", "no_worker", "undeclared", "old_relay", "slots_held", "throttled"}, receiver.problem):
+	case slices.Contains([]string{"no_standby", "queue_down", "no_relay", "no_worker", "undeclared", "old_relay", "slots_held", "throttled"}, receiver.problem):
 		return receiver.problem
 	case r.pausedBy(receiver, ""):
 		return "paused"

@@ -139,3 +139,28 @@ func (r *Report) findOldTransaction() {
 		fmt.Sprintf("a transaction is open since %s, which slows down all claims", r.clock(since)),
 		Brief(r.Database.Transaction), next)
 }
+
+// findNoStandby explains the wait of every receiver, because no take or outcome can commit.
+func (r *Report) findNoStandby() {
+	setting := r.Database.MissingStandby
+	if setting == "" {
+		return
+	}
+	since, deliveries, wait := r.wait(r.affected("no_standby", func(*Receiver) bool { return true }))
+	fix := `psql "$WAYBILL_STORE" -c 'SELECT application_name, state, sync_state FROM pg_stat_replication'`
+	r.add(Problem{Kind: "no_standby", Since: since, Deliveries: deliveries, Fix: fix},
+		"commits wait for a synchronous standby that does not answer: "+wait,
+		Brief(fmt.Sprintf("synchronous_standby_names = '%s'", setting)),
+		"nothing is lost: start the standby, or change the setting; this lists the connected ones:")
+}
+
+// findRowSecurity leaves the receivers to other problems, because a policy may pass all rows.
+func (r *Report) findRowSecurity() {
+	if r.Database.RowSecurity == "" {
+		return
+	}
+	r.add(Problem{Kind: "row_security", Fix: `psql "$WAYBILL_STORE" -c ` + argument(r.Database.RowSecurityFix)},
+		Brief(r.Database.RowSecurity),
+		"hidden deliveries do not run, and can be missing from this status",
+		"nothing is lost: as the owner of the tables, let these roles see all rows:")
+}

@@ -212,7 +212,7 @@ func (r *Report) conclude() {
 			receiver.Ready = 0
 		}
 		receiver.State = r.stateOf(receiver)
-		if r.unserved(receiver, "relay") != "" || receiver.problem == "old_relay" || receiver.problem == "queue_down" {
+		if r.unserved(receiver, "relay") != "" || slices.Contains([]string{"no_standby", "queue_down", "old_relay"}, receiver.problem) {
 			receiver.endWait()
 		}
 		if receiver.State != "" || r.unserved(receiver, "worker") != "" || r.lostFromQueue(receiver, restart) {

@@ -33,6 +33,13 @@ type Database struct {
 	// and Transaction is who has it. Zero if there is none.
 	OldestTransaction time.Time `json:"oldest_transaction,omitzero"`
 	Transaction       string    `json:"transaction,omitempty"`
+	// MissingStandby is PostgreSQL's setting synchronous_standby_names, if commits wait for a
+	// standby that does not answer.
+	MissingStandby string `json:"missing_standby,omitempty"`
+	// RowSecurity names the tables and roles for which row-level security can hide rows.
+	// RowSecurityFix has the statements that let these roles see all rows.
+	RowSecurity    string `json:"row_security,omitempty"`
+	RowSecurityFix string `json:"-"`
 }
 
 // ErrorCount is how often attempts of a receiver failed with the same error.

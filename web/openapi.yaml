@@ -412,6 +412,12 @@ components:
               bytes_per_day:
                   description: as in the last hour
                   type: integer
+              missing_standby:
+                  description: the setting synchronous_standby_names, if commits wait for a standby that does not answer
+                  type: string
+              row_security:
+                  description: the tables and roles for which row-level security can hide rows
+                  type: string
               oldest_transaction:
                   description: OldestTransaction is when the oldest open transaction began, if it slows down claims, and Transaction is who has it. Zero if there is none.
                   type: string

@@ -67,7 +67,7 @@ func remedies(p ops.Problem, role Role) (all []Button) {
 		add("Replay "+counted(int(p.Deliveries), "event", "events"), "replay", "")
 	case "lease_too_short":
 		all = append(all, Button{"Size the lease", "sizing/" + url.PathEscape(p.Lane)})
-	case "late", "throttled", "slots_held", "no_relay", "no_worker", "undeclared", "old_relay", "queue_down":
+	case "late", "throttled", "slots_held", "no_relay", "no_worker", "undeclared", "old_relay", "queue_down", "no_standby":
 		add("Show the deliveries", "deliveries", "")
 	}
 	return all

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/record"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -508,5 +509,61 @@ func TestForgedMessageDoesNotFillTheLog(t *testing.T) {
 			}
 		}
 		b.log.Want(t, 1, "message refused")
+	})
+}
+
+// loseAnswers lets the take of a delivery and the read of its event time out while lost returns true.
+func (b *testBundle) loseAnswers(id int64, lost func(method string) bool) {
+	event := b.row(id).EventID
+	b.store.Before(func(ctx context.Context, method string, argument any) error {
+		messages, _ := argument.([]waybill.Message)
+		filter, _ := argument.(store.EventFilter)
+		takes := method == "Take" && slices.ContainsFunc(messages, func(m waybill.Message) bool {
+			return m.DeliveryID == id && b.row(id).Status == "claimed" && b.row(id).ClaimedAt.Equal(m.ClaimedAt)
+		})
+		if (takes || slices.Contains(filter.IDs, event)) && lost(method) {
+			ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+			defer cancel()
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		return nil
+	})
+}
+
+func TestDelayEndsWithItsCause(t *testing.T) {
+	t.Parallel()
+	// The outage ends during the last take, soon after it, and in the second delay.
+	for _, outage := range []time.Duration{45 * time.Second, 62 * time.Second, 5 * time.Minute, 7 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			var ran atomic.Int64
+			b := setup(t, receiver("a", func(context.Context, *waybill.Delivery) error { ran.Add(1); return nil }))
+			b.config.Slots = 1
+			b.fire(1)
+			end := time.Now().Add(outage)
+			b.loseAnswers(2, func(string) bool { return time.Now().Before(end) })
+			defer b.runAll(1)()
+			time.Sleep(outage + 15*time.Second)
+			if ran.Load() != 1 {
+				t.Errorf("15 s after an outage of %s, the receiver has run %d times", outage, ran.Load())
+			}
+		})
+	}
+}
+
+// Each failing take holds up the others for 10 s, so the row must not come back at once again and again.
+func TestDelayStaysIfTheEventIsNotTheCause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var takes atomic.Int64
+		b := setup(t, receiver("a", succeed))
+		b.config.Slots = 1 // other slots would get copies of the message
+		b.fire(1)
+		b.loseAnswers(2, func(method string) bool { return method == "Take" && takes.Add(1) > 0 })
+		defer b.runAll(1)()
+		time.Sleep(6 * time.Minute)
+		if rounds := takes.Load() / record.Tries; rounds != 2 {
+			t.Errorf("%d rounds of takes in 6 minutes, want 2", rounds)
+		}
 	})
 }

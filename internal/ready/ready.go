@@ -49,8 +49,8 @@ func TryQueue(ctx context.Context, try func(Role) error) error {
 	return nil
 }
 
-// Busy is the error of a server that is full or locked. The process is not ready. It still starts,
-// because its workers can empty the server.
+// Busy is the error of a server that cannot do all of its work now, as when it is full or locked.
+// The process is not ready. It still starts, because its workers can empty a full server.
 type Busy struct{ Err error }
 
 func (b Busy) Error() string { return b.Err.Error() }

@@ -32,10 +32,14 @@ func Repeat(ctx context.Context, try func() (done bool)) {
 	}
 }
 
-// Works reports whether the database accepts outcomes. It sends one that matches no row.
+// Works reports whether the database accepts outcomes. It sends one that matches no row. Such a
+// write does not wait for a synchronous standby, so Works also asks for that.
 func Works(ctx context.Context, st store.Store) bool {
-	_, err := st.Ack(ctx, []store.Ack{{Status: waybill.Succeeded}})
-	return err == nil
+	if _, err := st.Ack(ctx, []store.Ack{{Status: waybill.Succeeded}}); err != nil {
+		return false
+	}
+	state, err := st.Database(ctx)
+	return err != nil || state.MissingStandby == "" // a role that only delivers may lack the grants for Database
 }
 
 // Split sends a batch. If that fails while the database works, it sends the halves in order. It

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -44,7 +45,10 @@ func (o *operations) Check(ctx context.Context) error {
 	if !o.hasFlow() && turns.HasFlow(o.registry) {
 		return fmt.Errorf("check schema %q: %w", o.namespace, flow.ErrOldTables)
 	}
-	return o.checkGrants(ctx, ready.RoleOf(ctx))
+	if role := ready.RoleOf(ctx); role != 0 {
+		return o.checkRole(ctx, role)
+	}
+	return nil
 }
 
 // grants are those of the claim, the take and the ack. Heartbeats, tallies and prunes log their own
@@ -72,17 +76,29 @@ var flowGrants = func() (all []ready.Grant) {
 	return all
 }()
 
-func (o *operations) checkGrants(ctx context.Context, role ready.Role) error {
-	if role == 0 {
-		return nil
-	}
+// checkRole returns why a relay or a worker cannot deliver.
+func (o *operations) checkRole(ctx context.Context, role ready.Role) error {
 	needed := grants
 	if o.hasFlow() {
 		needed = slices.Concat(grants, flowGrants)
 	}
 	missing, err := find(ctx, o, "check the grants", scan.One[string], ready.MissingSQL(needed, role), o.namespace)
+	if err != nil {
+		return err
+	}
 	if len(missing) > 0 {
 		return ready.Missing(missing)
+	}
+	hidden, err := o.hiddenRows(ctx, false)
+	if err != nil {
+		return err
+	}
+	if err := ready.CheckHidden(hidden, needed, role); err != nil {
+		return err
+	}
+	standby, err := o.missingStandby(ctx)
+	if standby != "" {
+		return ready.NoStandby(standby)
 	}
 	return err
 }
@@ -95,8 +111,8 @@ func (o *operations) checkTables(ctx context.Context) (format int, err error) {
 		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)
 	case err == nil && state.Format == 0:
 		return 0, fmt.Errorf("schema %q has no tables: run `bridge migrate` or postgres.Migrate to create them, or correct the namespace", o.namespace)
-	case err == nil:
-		err = state.Err()
+	case err == nil && state.Err() != nil:
+		err = cmp.Or(o.checkVisible(ctx, "version"), state.Err())
 	}
 	if err != nil {
 		return 0, fmt.Errorf("check schema %q: %w", o.namespace, err)

@@ -145,6 +145,7 @@ type bounds struct {
 	removed int64    // rows that are read and filtered out
 	locked  int64    // rows
 	read    []string // indexes that may be read without a condition
+	bitmaps bool     // it locks nothing, and reads most rows of the table
 }
 
 // cost is what a step did.
@@ -165,7 +166,9 @@ func (b bounds) check(t *testing.T, step string, plan explained, c *cost) {
 	visit = func(n planNode) {
 		switch n.Type {
 		case "Seq Scan", "Bitmap Heap Scan", "Bitmap Index Scan":
-			wrong = append(wrong, n.Type+" of "+n.Relation+n.Index)
+			if n.Type == "Seq Scan" || !b.bitmaps {
+				wrong = append(wrong, n.Type+" of "+n.Relation+n.Index)
+			}
 		case "Index Scan", "Index Only Scan":
 			if n.Cond == "" && !slices.Contains(b.read, n.Index) {
 				wrong = append(wrong, "it reads all of index "+n.Index)

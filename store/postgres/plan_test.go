@@ -319,6 +319,7 @@ func (e *explainer) steps(t *testing.T) map[string]cost {
 		rows, err := e.store.Deliveries(ctx, store.Filter{})
 		return len(rows), err
 	})
+	many.bitmaps = true
 	step("counts", many, -1, func() (int, error) {
 		counts, err := e.store.Counts(ctx)
 		return len(counts), err
@@ -428,5 +429,33 @@ func TestReplayBesideAHistory(t *testing.T) {
 	p.run(flushCountersSQL)
 	if read := count(t, p.pool, "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'history_event'"); read > settled/10 {
 		t.Errorf("%d entries of the history were read for %d events", read, planBatch)
+	}
+}
+
+// Each page has rows of many receivers, and no vacuum has marked it as visible, as in a burst.
+func TestCountsReadEachPageOnce(t *testing.T) {
+	t.Parallel()
+	url := services.Postgres(t)
+	pool := newPool(t, url, 1)
+	migrate(t, pool)
+	run(t, pool, `ALTER TABLE waybill.delivery SET (autovacuum_enabled = false)`)
+	run(t, pool, `
+INSERT INTO waybill.delivery (event_id, receiver, target_digest, max_attempts, available_at, due_at, last_error)
+SELECT i, 'r' || i % 20, '', 20, CASE WHEN i % 3 = 0 THEN '6000-01-01' ELSE now() END + i % 997 * interval '1 second', now(), left('no', i % 7)
+  FROM generate_series(1, 30000) AS i`)
+	pages := int64(count(t, pool, `SELECT pg_relation_size('waybill.delivery') / 8192`))
+	e := newExplainer(t, url, "auto")
+	counts := func() {
+		if counts, err := e.store.Counts(t.Context()); err != nil || len(counts) != 20 {
+			t.Fatalf("%d counts, %v", len(counts), err)
+		}
+	}
+	counts() // prepares the statements
+	var read int64
+	for _, plan := range e.explain(counts) {
+		read += plan.Plan.SharedHit + plan.Plan.SharedRead
+	}
+	if read > 2*pages {
+		t.Errorf("the counts read %d pages, and the table has %d", read, pages)
 	}
 }

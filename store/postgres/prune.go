@@ -46,6 +46,11 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 		return pruned, err
 	}
 	ids, next := request.Choose(old)
+	if len(ids) > 0 { // an event with hidden deliveries would seem to be settled
+		if err := o.checkVisible(ctx, "delivery", "history"); err != nil {
+			return pruned, err
+		}
+	}
 	batch, err := o.planPrune(ctx, request, ids, next)
 	if err != nil || request.DryRun {
 		return batch.Pruned, err

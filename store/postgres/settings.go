@@ -24,7 +24,7 @@ var callSettings = []struct{ name, value string }{
 // These change the settings for one transaction, save those of the caller's transaction, and
 // bring them back.
 var changeSettingsSQL, keepSettingsSQL, resetSettingsSQL = func() (change, keep, reset string) {
-	names := []string{"statement_timeout", "plan_cache_mode", "enable_sort"}
+	names := []string{"statement_timeout", "plan_cache_mode", "enable_sort", "enable_indexscan"}
 	for _, s := range callSettings {
 		change += fmt.Sprintf(`, set_config('%s', '%s', true)`, s.name, s.value)
 		names = append(names, s.name)

@@ -1,53 +1,63 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/ready"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 func (o *operations) Counts(ctx context.Context) ([]store.Count, error) {
-	return find(ctx, o.searching(), "count deliveries", scan.Count, countsSQL)
+	var owed, failed []store.Count
+	err := o.searching().send(ctx,
+		exec(readInOrderSQL), query(&owed, scan.Count, countOwedSQL),
+		exec(readByIndexSQL), query(&failed, scan.Count, countFailedSQL)) // last, so that a delivery that fails now is not missed
+	if err != nil {
+		return nil, fmt.Errorf("count deliveries: %w", err)
+	}
+	counts := slices.Concat(owed, failed)
+	slices.SortFunc(counts, func(a, b store.Count) int {
+		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Status, b.Status))
+	})
+	return counts, nil
 }
 
-// countsSQL reads each kind of rows by the partial index that has them. The ids of failed
-// attempts are in the order of their times.
-const countsSQL = `
-SELECT receiver, 'pending', rows,
-       (SELECT count(*) FROM waybill.delivery AS d
-         WHERE status = 'pending' AND d.receiver = due.receiver AND available_at > now() AND available_at <= ` + ownKeySQL + `) + held.later,
-       (SELECT count(*) FROM waybill.delivery AS d
-         WHERE status = 'pending' AND last_error <> '' AND d.receiver = due.receiver),
-       LEAST(held.oldest, (SELECT min(available_at) FROM waybill.delivery AS d
-         WHERE status = 'pending' AND d.receiver = due.receiver AND available_at <= now())),
-       NULL::timestamptz,
-       (SELECT LEAST(held.oldest, min(due_at)) FROM (
-           (SELECT due_at FROM waybill.delivery AS d
-             WHERE status = 'pending' AND d.receiver = due.receiver ORDER BY available_at, id LIMIT 100)
-             UNION ALL
-           (SELECT due_at FROM waybill.delivery AS d
-             WHERE status = 'pending' AND last_error <> '' AND d.receiver = due.receiver
-             ORDER BY available_at DESC LIMIT 100)) AS looked_at WHERE due_at <= now()),
-       COALESCE((SELECT last_error FROM waybill.delivery AS d
-         WHERE status = 'pending' AND last_error <> '' AND d.receiver = due.receiver
-         ORDER BY available_at DESC LIMIT 1), '')
-  FROM (SELECT receiver, count(*) AS rows FROM waybill.delivery WHERE status = 'pending' GROUP BY receiver) AS due
- CROSS JOIN LATERAL (
-       SELECT count(*) FILTER (WHERE at > now()), min(at) FILTER (WHERE at <= now())
-         FROM (SELECT ` + nextAttemptSQL + ` FROM waybill.delivery AS d
-                WHERE status = 'pending' AND d.receiver = due.receiver AND available_at > ` + ownKeySQL + `) AS r (at)) AS held (later, oldest)
+// An index has the rows in the order of receivers and keys, so an index scan reads each page of the
+// table many times. That is slow once the table is larger than the server's cache. A bitmap scan
+// reads each page once. The first statement asks for it, and the second restores the usual plans.
+const (
+	readInOrderSQL = `SELECT set_config('enable_indexscan', 'off', true), set_config('enable_bitmapscan', 'on', true)`
+	readByIndexSQL = `SELECT set_config('enable_indexscan', 'on', true), set_config('enable_bitmapscan', 'off', true)`
+)
+
+// countOwedSQL returns the fields of store.Count.
+const countOwedSQL = `
+SELECT receiver, 'pending', rows, later, retrying,
+       CASE WHEN next_attempt <= now() THEN next_attempt END, NULL::timestamptz, CASE WHEN first_due <= now() THEN first_due END,
+       CASE WHEN retrying = 0 THEN '' ELSE (
+            SELECT last_error FROM waybill.delivery AS d
+             WHERE status = 'pending' AND last_error <> '' AND d.receiver = pending.receiver AND available_at = last_retry LIMIT 1) END
+  FROM (SELECT receiver, count(*) AS rows, min(due_at) AS first_due, min(` + nextAttemptSQL + `) AS next_attempt,
+               count(*) FILTER (WHERE ` + nextAttemptSQL + ` > now()) AS later,
+               count(*) FILTER (WHERE last_error <> '') AS retrying,
+               max(available_at) FILTER (WHERE last_error <> '') AS last_retry
+          FROM waybill.delivery WHERE status = 'pending' GROUP BY receiver) AS pending
  UNION ALL
 SELECT receiver, ` + owedStatusSQL + `, count(*), 0, 0, min(COALESCE(taken_at, available_at)), NULL, min(due_at), ''
-  FROM waybill.delivery WHERE status = 'claimed' GROUP BY 1, 2
- UNION ALL
+  FROM waybill.delivery WHERE status = 'claimed' GROUP BY 1, 2`
+
+// countFailedSQL uses that the ids of failed attempts are in the order of their times.
+const countFailedSQL = `
 SELECT receiver, 'failed', rows, 0, 0,
-       (SELECT ended_at FROM waybill.history WHERE id = first), (SELECT ended_at FROM waybill.history WHERE id = last), NULL,
+       (SELECT ended_at FROM waybill.history WHERE id = first), (SELECT ended_at FROM waybill.history WHERE id = last), NULL::timestamptz,
        (SELECT error FROM waybill.history WHERE id = last)
   FROM (SELECT receiver, count(*) AS rows, min(id) AS first, max(id) AS last
-          FROM waybill.history WHERE outcome = 'failed' AND retried_at IS NULL GROUP BY receiver) AS failed
- ORDER BY 1, 2`
+          FROM waybill.history WHERE outcome = 'failed' AND retried_at IS NULL GROUP BY receiver) AS failed`
 
 func (o *operations) Errors(ctx context.Context, since time.Time) ([]store.ErrorCount, error) {
 	return find(ctx, o.searching(), "read the errors since "+since.UTC().Format(time.DateTime), scan.ErrorCount, errorsSQL, since)
@@ -102,7 +112,18 @@ func (o *operations) Database(ctx context.Context) (store.Database, error) {
 	read := func(r scan.Row, d *store.Database) error {
 		return r.Scan(&d.Bytes, scan.Time(&d.OldestTransaction), &d.Transaction)
 	}
-	return findOne(ctx, o, "read the state of the database", read, databaseSQL)
+	state, err := findOne(ctx, o, "read the state of the database", read, databaseSQL)
+	if err != nil {
+		return store.Database{}, err
+	}
+	if state.MissingStandby, err = o.missingStandby(ctx); err != nil {
+		return store.Database{}, err
+	}
+	hidden, err := o.hiddenRows(ctx, true)
+	if len(hidden) > 0 {
+		state.RowSecurity, state.RowSecurityFix = ready.DescribeHidden(hidden)
+	}
+	return state, err
 }
 
 const sizeSQL = `

@@ -81,15 +81,19 @@ const maxTakenSize int64 = 4 << 20
 // eventsFirst finds out why a take got no rows. It returns the events if they have to be read
 // before the take, and otherwise nil.
 func (o *operations) eventsFirst(ctx context.Context, messages []waybill.Message, limit int64) ([]*waybill.Event, error) {
-	var size, suspects []int64
+	var size, suspects, eventless []int64
 	args := claimArgs(messages)
-	err := o.send(ctx, query(&size, scan.One, takenSizeSQL, args...), query(&suspects, scan.One, suspectsSQL, args...))
+	err := o.send(ctx, query(&size, scan.One, takenSizeSQL, args...), query(&suspects, scan.One, suspectsSQL, args...),
+		query(&eventless, scan.One, eventlessSQL, args...))
+	if err == nil && len(eventless) > 0 {
+		err = o.checkVisible(ctx, "event")
+	}
 	switch {
 	case err != nil:
 		return nil, err
 	case size[0] > limit:
 		return nil, fmt.Errorf("payloads of %d MB: %w", size[0]>>20, store.ErrTooLarge)
-	case len(suspects) == 0:
+	case len(suspects) == 0 && len(eventless) == 0:
 		return nil, nil
 	}
 	events, err := find(ctx, o, "read their events", scan.Event, `SELECT `+eventColumnsSQL("payload")+heldEventsSQL, args...)
@@ -112,6 +116,10 @@ const (
 	suspectSQL  = `(starts > attempts OR starts_with(last_error, '` + store.NotRun + `'))`
 )
 
+// eventlessSQL selects rows without an event. A worker fails these for good, so they are taken only
+// if row-level security cannot be the reason.
+const eventlessSQL = heldSQL + ` AND NOT EXISTS (SELECT FROM waybill.event AS e WHERE e.id = event_id OFFSET 0)`
+
 // takeSQL compares the claim and not the lease: an expired row that no relay has claimed
 // again can still run. It changes no column that has an index.
 //
@@ -121,7 +129,7 @@ const takeSQL = `
 WITH paused AS MATERIALIZED (
     SELECT lane, receiver FROM waybill.pause WHERE lane >= '' AND (until IS NULL OR until > now())
 ), held AS MATERIALIZED (
-    SELECT place, declared, suspect, e.*
+    SELECT place, declared, suspect OR nth = 1 AND e.uid IS NULL AS suspect, e.*
       FROM (SELECT d.*, row_number() OVER (PARTITION BY event_id) AS nth
               FROM unnest($1::bigint[], $2::text[], $3::timestamptz[]) AS m (id, claimed_by, claimed_at), LATERAL (
                    SELECT ctid AS place, event_id, receiver, array_position($5::text[], receiver) AS declared, ` + suspectSQL + ` AS suspect

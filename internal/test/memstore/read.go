@@ -104,3 +104,6 @@ func (t *statement) findEvents(filter store.EventFilter) (found []waybill.Event)
 	slices.SortFunc(found, func(a, b waybill.Event) int { return cmp.Compare(a.ID, b.ID) })
 	return first(filter.Limit, found)
 }
+
+// Database reports no size and no obstacle.
+func (s *Store) Database(context.Context) (store.Database, error) { return store.Database{}, nil }

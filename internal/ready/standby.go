@@ -1,0 +1,61 @@
+package ready
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// PostgreSQL answers a commit only after its synchronous standbys have it. Without them every write
+// waits, while reads and writes that change no row still work. A test write would hold a connection
+// until its timeout, and needs rights that a reader lacks. So the check compares the setting with the
+// connected standbys, which every role can see.
+
+// StandbysWantedSQL returns the setting synchronous_standby_names, or "" if commits do not wait for it.
+const StandbysWantedSQL = `
+SELECT CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') THEN ''
+            ELSE current_setting('synchronous_standby_names') END`
+
+// StandbysSQL returns the names of the connected standbys, and whether a commit has waited for them
+// for 5 seconds. The second finds a standby that is connected but silent or far behind. Without
+// pg_read_all_stats, a role sees only its own commits.
+const StandbysSQL = `
+SELECT (SELECT COALESCE(json_agg(application_name), '[]')::text FROM pg_stat_replication),
+       EXISTS (SELECT FROM pg_stat_activity
+                WHERE wait_event = 'SyncRep' AND state_change < statement_timestamp() - interval '5 seconds')`
+
+var (
+	// standbyList matches "2 (a, b, c)", also after FIRST or ANY. A plain list needs one standby.
+	standbyList = regexp.MustCompile(`(?is)^\s*(?:(?:first|any)\s+)?(\d+)\s*\((.*)\)\s*$`)
+	standbyName = regexp.MustCompile(`"(?:[^"]|"")*"|[^\s,]+`)
+)
+
+// HasStandbys reports whether enough of the connected standbys are in the setting.
+func HasStandbys(setting string, connected []string) bool {
+	needed, list := 1, setting
+	if parts := standbyList.FindStringSubmatch(setting); parts != nil {
+		needed, _ = strconv.Atoi(parts[1]) // the server has checked the number
+		list = parts[2]
+	}
+	var names []string
+	for _, name := range standbyName.FindAllString(list, -1) {
+		if strings.HasPrefix(name, `"`) {
+			name = strings.ReplaceAll(name[1:len(name)-1], `""`, `"`)
+		}
+		names = append(names, name)
+	}
+	for _, standby := range connected {
+		if slices.ContainsFunc(names, func(name string) bool { return name == "*" || strings.EqualFold(name, standby) }) {
+			needed--
+		}
+	}
+	return needed <= 0
+}
+
+// NoStandby returns the error for a setting whose standbys are missing.
+func NoStandby(setting string) error {
+	return Busy{fmt.Errorf("commits wait for a synchronous standby that does not answer (synchronous_standby_names = '%s'): "+
+		"start the standby, or change the setting", setting)}
+}

@@ -1,0 +1,68 @@
+package postgres
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// A missing synchronous standby and row-level security stop deliveries without an error from the
+// server. Check and Database both look for them here.
+
+// missingStandby returns the setting synchronous_standby_names if commits wait for a standby, or "".
+func (o *operations) missingStandby(ctx context.Context) (string, error) {
+	const what = "look for the synchronous standby"
+	setting, err := findOne(ctx, o, what, scan.One[string], ready.StandbysWantedSQL)
+	if err != nil || setting == "" {
+		return "", err
+	}
+	missing, err := findOne(ctx, o, what, func(r scan.Row, missing *bool) error {
+		var names []byte
+		var waited bool
+		var connected []string
+		if err := r.Scan(&names, &waited); err != nil {
+			return err
+		}
+		err := json.Unmarshal(names, &connected)
+		*missing = waited || !ready.HasStandbys(setting, connected)
+		return err
+	}, ready.StandbysSQL)
+	switch {
+	case sqlState(err) == noPermission: // some administrators revoke the statistics views
+		return "", nil
+	case err != nil || !missing:
+		return "", err
+	}
+	return setting, nil
+}
+
+// hiddenRows returns where row-level security concerns the current role. With others it adds the
+// roles that can deliver, because an operator often runs status as the owner.
+func (o *operations) hiddenRows(ctx context.Context, others bool) ([]ready.Hidden, error) {
+	tables := append(ready.Tables(slices.Concat(grants, flowGrants)), "process", "tally", "schedule", "version")
+	updated := ""
+	if others {
+		updated = "delivery"
+	}
+	read := func(r scan.Row, h *ready.Hidden) error {
+		return r.Scan(&h.Role, &h.Table, &h.Privilege, &h.Policy, &h.Remedy)
+	}
+	return find(ctx, o, "look for row-level security", read, ready.HiddenSQL, o.namespace, tables, updated)
+}
+
+// checkVisible returns an error if row-level security can hide rows of these tables from the current
+// role. It guards the steps that would do harm if they took a hidden row for a missing one.
+func (o *operations) checkVisible(ctx context.Context, tables ...string) error {
+	hidden, err := o.hiddenRows(ctx, false)
+	if err != nil {
+		return err
+	}
+	var reads []ready.Grant
+	for _, table := range tables {
+		reads = append(reads, ready.Grant{Roles: ready.Worker, Privilege: "SELECT", Table: table})
+	}
+	return ready.CheckHidden(hidden, reads, ready.Worker)
+}
