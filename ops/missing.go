@@ -87,11 +87,7 @@ func (r *Report) findQuiet(ctx context.Context, st store.Store) error {
 		if len(quiet) == 0 {
 			return nil
 		}
-		begin := r.At.Add(-time.Hour).AddDate(0, 0, -days)
-		if days == 7 { // the tally is kept for 7 days
-			begin = begin.Add(time.Hour + time.Minute)
-		}
-		usual, err := st.TallyHour(ctx, begin)
+		usual, err := st.TallyHour(ctx, r.At.Add(-time.Hour).AddDate(0, 0, -days))
 		if err != nil {
 			return err
 		}

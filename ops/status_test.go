@@ -606,6 +606,22 @@ no delivery came for crm since 2000-01-08 23:00:00, unlike in this hour of other
 check that the program still fires its events; these are the last ones:
 $ bridge list --limit 5 --receiver crm
 `},
+		{"quiet in the last hour of each day", func(b *testBundle) {
+			for range 8 {
+				time.Sleep(24*time.Hour - 30*time.Minute)
+				b.tally(store.Tally{Receiver: "crm", Succeeded: 20})
+				time.Sleep(30 * time.Minute)
+			}
+			time.Sleep(24*time.Hour - 10*time.Minute)
+			b.minutes(10, processes(), nothing)
+			if _, err := b.Prune(b.Context(), store.PruneRequest{Keep: store.DefaultKeep}); err != nil {
+				b.Fatal(err)
+			}
+		}, `quiet crm 0
+no delivery came for crm since 2000-01-08 23:30:00, unlike in this hour of other days
+check that the program still fires its events; these are the last ones:
+$ bridge list --limit 5 --receiver crm
+`},
 		{"a quiet weekend", func(b *testBundle) { // the bubble begins on a Saturday
 			b.days(14, func(day time.Weekday) bool { return day != time.Saturday && day != time.Sunday })
 			b.minutes(61, processes(), nothing)

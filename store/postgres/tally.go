@@ -102,7 +102,8 @@ SELECT t.minute, t.receiver, succeeded, failed, retried, expired,
   JOIN waybill.tally AS t USING (minute, receiver)
  ORDER BY t.minute, t.receiver`
 
-// pruneTalliesSQL deletes old minutes, except each receiver's newest success.
+// pruneTalliesSQL deletes old minutes, except each receiver's newest success. Status compares the
+// last hour with the same hour a week ago.
 const pruneTalliesSQL = lastSuccessesSQL + `
 DELETE FROM waybill.tally
- WHERE minute < now() - interval '7 days' AND (minute, receiver) NOT IN (SELECT minute, receiver FROM success)`
+ WHERE minute < now() - interval '7 days 2 hours' AND (minute, receiver) NOT IN (SELECT minute, receiver FROM success)`

@@ -20,8 +20,9 @@ const (
 	pruneBatch = 100
 	// pruneRows is the default of PruneRequest.Rows.
 	pruneRows = 1000
-	// tallyKept is how long the figures of a minute stay.
-	tallyKept = 7 * 24 * time.Hour
+	// tallyKept is how long the figures of a minute stay. Status compares the last hour with the
+	// same hour a week ago.
+	tallyKept = 7*24*time.Hour + 2*time.Hour
 )
 
 // Prune deletes old events with their history, or only their payloads.
