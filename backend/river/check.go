@@ -18,7 +18,8 @@ import (
 const oldestTables = 6
 
 // Check returns an error if River's tables are missing or old, or if River does not
-// allow the queue's name. It also checks the role's grants, and that the server accepts writes.
+// allow the queue's name. It also checks the role's grants and policies, and that the server
+// accepts writes and can commit them.
 func (b *Backend) Check(ctx context.Context, queue string) error {
 	if err := b.validate(queue, 1); err != nil {
 		return err
@@ -31,6 +32,9 @@ func (b *Backend) Check(ctx context.Context, queue string) error {
 	err := b.checkWrites(ctx)
 	if err == nil {
 		err = ready.TryQueue(ctx, func(role ready.Role) error { return b.checkGrants(ctx, role) })
+	}
+	if err == nil {
+		err = b.checkStandby(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("check River in %s: %w", b.place(), err)
@@ -60,6 +64,23 @@ func (b *Backend) checkGrants(ctx context.Context, role ready.Role) error {
 	missing, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if len(missing) > 0 {
 		return ready.Missing(missing)
+	}
+	if err != nil {
+		return err
+	}
+	rows, _ = b.pool.Query(ctx, ready.HiddenSQL, b.schema, ready.Tables(grants), "")
+	hidden, err := pgx.CollectRows(rows, pgx.RowToStructByPos[ready.Hidden])
+	if err != nil {
+		return err
+	}
+	return ready.CheckHidden(hidden, grants, role)
+}
+
+// checkStandby is needed beside the store's check, because River's tables can be on another server.
+func (b *Backend) checkStandby(ctx context.Context) error {
+	setting, err := ready.MissingStandby(func(text string, into ...any) error { return b.pool.QueryRow(ctx, text).Scan(into...) })
+	if setting != "" {
+		return ready.NoStandby(setting)
 	}
 	return err
 }

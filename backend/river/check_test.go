@@ -54,3 +54,36 @@ func TestInsertsPassAWaitingMigration(t *testing.T) {
 	must(nil, <-migrated)
 	must(nil, open(t, pool).Check(ctx, queue))
 }
+
+func TestCheckNamesRowSecurity(t *testing.T) {
+	t.Parallel()
+	url := setup(t).url
+	name, roleURL := services.PostgresRole(t, url)
+	services.PostgresExec(t, url, `GRANT ALL ON ALL TABLES IN SCHEMA public TO `+name+`; GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO `+name+`;
+		ALTER TABLE river_job ENABLE ROW LEVEL SECURITY`)
+	b := open(t, connect(t, roleURL))
+	err := b.Check(t.Context(), queue)
+	if err == nil || !strings.Contains(err.Error(), "table river_job has no policy for role "+name) {
+		t.Fatalf("check: %v", err)
+	}
+	_, remedy, _ := strings.Cut(err.Error(), "run as the owner: ")
+	services.PostgresExec(t, url, remedy)
+	if err := b.Check(t.Context(), queue); err != nil {
+		t.Errorf("after %s: %v", remedy, err)
+	}
+}
+
+func TestCheckNamesAMissingStandby(t *testing.T) {
+	t.Parallel()
+	server := services.OwnPostgres(t)
+	pool := connect(t, server.URL+"&synchronous_commit=on")
+	if _, err := river.Migrate(t.Context(), pool); err != nil {
+		t.Fatal(err)
+	}
+	b := open(t, pool)
+	server.Exec(`ALTER SYSTEM SET synchronous_standby_names = 'db2'`, `SELECT pg_reload_conf()`)
+	poll.Until(t, "the check to name the standby", func() bool {
+		err := b.Check(t.Context(), queue)
+		return err != nil && strings.Contains(err.Error(), "db2")
+	})
+}

@@ -1,6 +1,8 @@
 package ready
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -13,15 +15,37 @@ import (
 // until its timeout, and needs rights that a reader lacks. So the check compares the setting with the
 // connected standbys, which every role can see.
 
-// StandbysWantedSQL returns the setting synchronous_standby_names, or "" if commits do not wait for it.
-const StandbysWantedSQL = `
+// MissingStandby returns the setting synchronous_standby_names if commits wait for a standby, or "".
+// queryRow runs a statement and scans its only row.
+func MissingStandby(queryRow func(text string, into ...any) error) (string, error) {
+	var setting, names string
+	if err := queryRow(standbysWantedSQL, &setting); err != nil || setting == "" {
+		return "", err
+	}
+	var waited bool
+	var refusal interface{ SQLState() string }
+	switch err := queryRow(standbysSQL, &names, &waited); {
+	case errors.As(err, &refusal) && refusal.SQLState() == "42501": // some administrators revoke the statistics views
+		return "", nil
+	case err != nil:
+		return "", err
+	}
+	var connected []string
+	if err := json.Unmarshal([]byte(names), &connected); err != nil || !waited && hasStandbys(setting, connected) {
+		return "", err
+	}
+	return setting, nil
+}
+
+// standbysWantedSQL returns the setting synchronous_standby_names, or "" if commits do not wait for it.
+const standbysWantedSQL = `
 SELECT CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') THEN ''
             ELSE current_setting('synchronous_standby_names') END`
 
-// StandbysSQL returns the names of the connected standbys, and whether a commit has waited for them
+// standbysSQL returns the names of the connected standbys, and whether a commit has waited for them
 // for 5 seconds. The second finds a standby that is connected but silent or far behind. Without
 // pg_read_all_stats, a role sees only its own commits.
-const StandbysSQL = `
+const standbysSQL = `
 SELECT (SELECT COALESCE(json_agg(application_name), '[]')::text FROM pg_stat_replication),
        EXISTS (SELECT FROM pg_stat_activity
                 WHERE wait_event = 'SyncRep' AND state_change < statement_timestamp() - interval '5 seconds')`
@@ -32,8 +56,8 @@ var (
 	standbyName = regexp.MustCompile(`"(?:[^"]|"")*"|[^\s,]+`)
 )
 
-// HasStandbys reports whether enough of the connected standbys are in the setting.
-func HasStandbys(setting string, connected []string) bool {
+// hasStandbys reports whether enough of the connected standbys are in the setting.
+func hasStandbys(setting string, connected []string) bool {
 	needed, list := 1, setting
 	if parts := standbyList.FindStringSubmatch(setting); parts != nil {
 		needed, _ = strconv.Atoi(parts[1]) // the server has checked the number

@@ -25,7 +25,7 @@ func TestHasStandbys(t *testing.T) {
 		{`"2 (a)"`, "a a", false},
 		{"1, 2", "2", true},
 	} {
-		if got := HasStandbys(c.setting, strings.Fields(c.connected)); got != c.want {
+		if got := hasStandbys(c.setting, strings.Fields(c.connected)); got != c.want {
 			t.Errorf("%s with the standbys %q: got %t", c.setting, c.connected, got)
 		}
 	}

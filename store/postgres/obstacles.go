@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/waybill-go/waybill/internal/ready"
@@ -14,29 +13,11 @@ import (
 
 // missingStandby returns the setting synchronous_standby_names if commits wait for a standby, or "".
 func (o *operations) missingStandby(ctx context.Context) (string, error) {
-	const what = "look for the synchronous standby"
-	setting, err := findOne(ctx, o, what, scan.One[string], ready.StandbysWantedSQL)
-	if err != nil || setting == "" {
-		return "", err
-	}
-	missing, err := findOne(ctx, o, what, func(r scan.Row, missing *bool) error {
-		var names []byte
-		var waited bool
-		var connected []string
-		if err := r.Scan(&names, &waited); err != nil {
-			return err
-		}
-		err := json.Unmarshal(names, &connected)
-		*missing = waited || !ready.HasStandbys(setting, connected)
+	return ready.MissingStandby(func(text string, into ...any) error {
+		read := func(r scan.Row, _ *struct{}) error { return r.Scan(into...) }
+		_, err := findOne(ctx, o, "look for the synchronous standby", read, text)
 		return err
-	}, ready.StandbysSQL)
-	switch {
-	case sqlState(err) == noPermission: // some administrators revoke the statistics views
-		return "", nil
-	case err != nil || !missing:
-		return "", err
-	}
-	return setting, nil
+	})
 }
 
 // hiddenRows returns where row-level security concerns the current role. With others it adds the
