@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/heartbeat"
 	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/record"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 )
@@ -162,6 +163,7 @@ func (o *Outbox) run(ctx context.Context) error {
 	s := &sender{
 		store: o.store, id: id, publishers: connection.publishers, receiver: o.store.Info().Registry.Receiver(outboxName),
 		log: o.options.Logger.With("worker", id, "lane", outboxLane), turn: newTurn(o.store, id),
+		delays: record.NewDelays(o.store),
 	}
 	r, err := relay.New(relay.Config{
 		Store: o.store, Backend: s, Lane: outboxLane, BatchSize: batchSize, Logger: o.options.Logger,

@@ -30,10 +30,11 @@ type sender struct {
 	log        *slog.Logger
 	tally      heartbeat.Tally
 	turn       *turn
+	delays     *record.Delays
 	down       atomic.Bool // RabbitMQ does not work, so that another process has to try
 
 	background sync.WaitGroup  // see sendAlone and finishAside
-	running    context.Context // of slow messages
+	running    context.Context // of slow messages and of delays
 	interrupt  context.CancelFunc
 
 	mu      sync.Mutex // for the fields below
@@ -181,7 +182,7 @@ func (s *sender) takeFailed(claims []waybill.Message, err error) {
 	s.tries = 0
 	s.log.Error("the database does not return a message, it is tried again later",
 		"delivery_id", s.failing, "again_in", record.RefusedDelay.String(), "error", err)
-	write := record.Release(claims[0], record.RefusedDelay, err)
+	write := record.Refuse(claims[0], err)
 	write.Taker = s.id
 	s.writes = append(s.writes, write)
 }
@@ -227,7 +228,9 @@ func (s *sender) finish(ctx context.Context) error {
 // written reports whether a write is done, and then counts it.
 func (s *sender) written(write *record.Write) bool {
 	switch {
-	case !write.Done, write.IsRelease() && write.Err == nil:
+	case !write.Done:
+	case write.IsRelease() && write.Err == nil:
+		s.delays.Watch(s.running, write)
 	case write.Lost, write.Err != nil:
 		s.log.Warn("outcome not recorded, so the message is published again",
 			"delivery_id", write.DeliveryID, "error", cmp.Or(write.Err, errors.New("the lease has expired")))
@@ -243,6 +246,7 @@ func (s *sender) written(write *record.Write) bool {
 
 // stop writes what is left when the relay has ended.
 func (s *sender) stop() {
+	defer s.delays.Wait()
 	defer s.interrupt()
 	defer time.AfterFunc(patience, s.interrupt).Stop()
 	s.background.Wait()
