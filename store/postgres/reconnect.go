@@ -40,16 +40,18 @@ func (r *reconnects) allow(now time.Time) bool {
 }
 
 // reconnectAfter replaces the pool's connections if an error says that the server cannot be
-// used. Connections in use are closed when they are returned.
+// used. Connections in use are closed when they are returned. This also concerns a pool of the
+// application, which could not write through these connections either.
 func (o *operations) reconnectAfter(err error) {
 	if o.pool != nil && isUnusable(err) && o.reconnects.allow(time.Now()) {
 		o.pool.Reset()
 	}
 }
 
-// isUnusable reports whether the server accepts no writes, or no connections.
+// isUnusable reports whether the server accepts no writes, or no connections. The end of one
+// session (57P01) says nothing about the others.
 func isUnusable(err error) bool {
-	// 25006 is a read-only transaction. The others are a shutdown, a crash and a start.
+	// 25006 is a read-only transaction. The others are a crash, and a start or shutdown.
 	return errors.Is(err, errStandby) || errors.Is(err, errReadOnly) ||
-		slices.Contains([]string{"25006", "57P01", "57P02", "57P03"}, sqlState(err))
+		slices.Contains([]string{"25006", "57P02", "57P03"}, sqlState(err))
 }

@@ -100,9 +100,32 @@ func TestReconnectsAreLimited(t *testing.T) {
 	if allowed != 10 {
 		t.Errorf("the connections are replaced %d times in ten intervals", allowed)
 	}
-	for code, want := range map[string]bool{"25006": true, "57P01": true, "57P02": true, "57P03": true, "23505": false, "": false} {
+	for code, want := range map[string]bool{"25006": true, "57P01": false, "57P02": true, "57P03": true, "23505": false, "": false} {
 		if got := isUnusable(fmt.Errorf("fire: %w", &pgconn.PgError{Code: code})); got != want {
 			t.Errorf("%q: unusable %t, want %t", code, got, want)
 		}
+	}
+}
+
+func TestEndOfOneSessionLeavesTheOthersOpen(t *testing.T) {
+	t.Parallel()
+	b, ctx := setup(t, 3), t.Context()
+	other, err := b.pool.Acquire(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	neighbour := other.Conn().PgConn().PID()
+	err = b.store.operations.send(ctx, exec(`SELECT pg_terminate_backend(pg_backend_pid())`))
+	other.Release()
+	if sqlState(err) != "57P01" {
+		t.Fatalf("the session has ended with %v", err)
+	}
+	open := false
+	for _, idle := range b.pool.AcquireAllIdle(ctx) {
+		open = open || idle.Conn().PgConn().PID() == neighbour
+		idle.Release()
+	}
+	if !open {
+		t.Error("the store has closed another connection of the application's pool")
 	}
 }
