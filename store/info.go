@@ -15,6 +15,9 @@ type Info struct {
 	// Keep is how long relays keep events and their history after the last delivery has settled.
 	// 0 is DefaultKeep, and below 0 is forever.
 	Keep time.Duration
+	// Origin is the store that has made this Info, or nil. If a program wraps a store in its own type,
+	// Waybill finds the store's further methods here, such as those for limits. Programs do not use it.
+	Origin Store
 }
 
 // DefaultKeep is the default of Info.Keep.

@@ -271,3 +271,10 @@ func TestTimeoutsSayWhy(t *testing.T) {
 		t.Errorf("after a cancel: got %v", err)
 	}
 }
+
+func TestInfoDoesNotCopyThePoolsConfiguration(t *testing.T) {
+	b := setup(t, 1)
+	if n := testing.AllocsPerRun(100, func() { b.store.Info() }); n > 3 {
+		t.Errorf("Info makes %.0f allocations, and each Enqueue of an Outbox calls it", n)
+	}
+}

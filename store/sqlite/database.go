@@ -169,7 +169,7 @@ func (d *database) close() error {
 }
 
 func (d *database) Info() store.Info {
-	return store.Info{Registry: d.registry, Namespace: d.namespace, TxTypes: []string{txType}, Keep: d.keep}
+	return store.Info{Registry: d.registry, Namespace: d.namespace, TxTypes: []string{txType}, Keep: d.keep, Origin: d}
 }
 
 // Now returns the store's clock, which is the machine's. It reads a table, because callers use it
