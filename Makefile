@@ -59,7 +59,7 @@ UNCROWDED = $(filter-out $(shell $(GO) list $(CROWDED)),$(shell $(GO) list $(PAC
 SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --exclude-dir=peers --include='*_test.go' '//go:build soak' .))),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test race sqlmodule lint compat old-program test-newest model bench bench-backends bench-payloads bench-scale bench-flow incident soak matrix services services-stop
+.PHONY: help demo build dist test race sqlmodule lint compat old-program newest test-newest model bench bench-backends bench-payloads bench-scale bench-flow incident soak matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker and the tests faster.
 build test: export GOGC ?= 400
@@ -102,8 +102,13 @@ compat: ## compare the exported Go API with its baseline
 old-program: ## add Waybill to a program with old dependencies, and build it
 	@internal/test/versions/old-program.sh
 
-test-newest: ## run the tests with the newest versions of the dependencies
-	@$(WITH_SERVICES); internal/test/versions/newest.sh -vet=off -count 1 -p $(JOBS) -run '$(RUN)' $(ARGS) $(PACKAGES)
+newest: ## write the newest versions of the dependencies to cmd/newest.mod, for releases
+	@cmd/newest.sh
+
+# GOFLAGS also reaches the programs that tests build.
+test-newest: ## run the tests with the versions in cmd/newest.mod
+	@$(WITH_SERVICES); export GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(abspath cmd/newest.mod)"; \
+	$(TEST) -p $(JOBS) $(ARGS) $(PACKAGES)
 
 model: ## check all states of the protocol's model (ARGS=full: also larger models)
 	@$(SERVICES) spin && docs/protocol/check.sh $(ARGS)

@@ -27,7 +27,7 @@ require (
 	go.uber.org/goleak v1.3.0
 	go.yaml.in/yaml/v4 v4.0.0 // the first stable release
 	golang.org/x/crypto v0.45.0
-	golang.org/x/sync v0.22.0 // required by sqlite
+	golang.org/x/sync v0.22.0 // required by pgx, through x/text
 	golang.org/x/term v0.37.0
 	google.golang.org/protobuf v1.36.10
 	modernc.org/sqlite v1.51.0 // older ones lose a database in memory when a query is cancelled

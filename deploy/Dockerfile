@@ -5,7 +5,10 @@
 
 FROM golang:1.26 AS build
 WORKDIR /src
-COPY go.mod go.sum ./
+# go.mod has the oldest versions that work. This list has current ones, with their security fixes.
+ENV GOFLAGS=-modfile=cmd/newest.mod
+COPY go.mod ./
+COPY cmd/newest.mod cmd/newest.sum cmd/
 RUN go mod download
 COPY . .
 # The final image has no C library.

@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/buildinfo"
@@ -22,7 +24,6 @@ func version(t *testing.T, program string) buildinfo.Info {
 	return info
 }
 
-// TestInstall runs before TestDist and has the same flags, so that both share one compilation.
 func TestInstall(t *testing.T) {
 	bin := t.TempDir()
 	output(t, t.TempDir(), append(withRelease(t), "GOBIN="+bin, "CGO_ENABLED=0"), "go", "install", module+"/cmd/bridge@latest", module+"/cmd/worker@latest")
@@ -43,11 +44,7 @@ func TestDist(t *testing.T) {
 		clone := t.TempDir()
 		output(t, "", nil, "git", "clone", "--quiet", "file://"+root, clone)
 		archive := output(t, clone, nil, "make", "--silent", "dist", "PLATFORMS=linux/"+runtime.GOARCH)
-		sum, err := os.ReadFile(filepath.Join(clone, "dist", "SHA256SUMS"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		sums = append(sums, string(sum))
+		sums = append(sums, read(t, clone, "dist/SHA256SUMS"))
 		folder := t.TempDir()
 		output(t, folder, nil, "tar", "-xzf", filepath.Join(clone, archive), "--strip-components=1")
 		for _, name := range []string{"bridge", "worker"} {
@@ -62,9 +59,55 @@ func TestDist(t *testing.T) {
 			if got := version(t, filepath.Join(folder, name)); got.Commit != head || got.Version == "(devel)" {
 				t.Errorf("%s prints %+v, want commit %s", name, got, head)
 			}
+			checkModules(t, clone, folder, name)
 		}
+		checkLinks(t, folder, head)
 	}
 	if sums[0] != sums[1] {
 		t.Errorf("two clones have different checksums:\n%s%s", sums[0], sums[1])
+	}
+}
+
+func read(t *testing.T, folder, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(folder, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// checkModules checks that each module in a program has its current version, and its licence in the archive.
+func checkModules(t *testing.T, clone, folder, program string) {
+	t.Helper()
+	newest, licences := read(t, clone, "cmd/newest.mod"), read(t, folder, "LICENSES")
+	modules := regexp.MustCompile(`\tdep\t(\S+)\t(\S+)`).
+		FindAllStringSubmatch(output(t, folder, nil, "go", "version", "-m", program), -1)
+	if len(modules) == 0 {
+		t.Fatalf("%s lists no modules", program)
+	}
+	for _, found := range modules {
+		path, version := found[1], found[2]
+		if !strings.Contains(newest, path+" "+version) {
+			t.Errorf("%s has %s %s, which is not in cmd/newest.mod", program, path, version)
+		}
+		_, rest, _ := strings.Cut(licences, "=== "+path+"@"+version+"\n")
+		if text, _, _ := strings.Cut(rest, "\n=== "); strings.TrimSpace(text) == "" {
+			t.Errorf("LICENSES has no text for %s %s", path, version)
+		}
+	}
+}
+
+// checkLinks checks that the README has no links to files beside it, and links to the pages of its commit.
+func checkLinks(t *testing.T, folder, commit string) {
+	t.Helper()
+	readme := read(t, folder, "README.md")
+	for _, link := range regexp.MustCompile(`\]\(([^#)][^)]*)\)`).FindAllStringSubmatch(readme, -1) {
+		if !strings.HasPrefix(link[1], "https://") {
+			t.Errorf("the README links to %s, which is not in the archive", link[1])
+		}
+	}
+	if want := "(https://" + module + "/blob/" + commit + "/docs/"; !strings.Contains(readme, want) {
+		t.Errorf("the README has no link that begins with %s", want)
 	}
 }
