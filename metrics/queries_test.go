@@ -19,9 +19,9 @@ func (r recording) returns(expr string) promQuery {
 	return promQuery{Expr: "count(" + expr + ") > bool 0", At: r.end, Samples: []promSample{{"{}", 1}}}
 }
 
-// Every panel of the dashboard has data. Without a problem, the list of problems is empty.
-func TestDashboard(t *testing.T) {
-	t.Parallel()
+// dashboardQueries returns the queries of all panels, for the job waybill.
+func dashboardQueries(t *testing.T) (queries []string) {
+	t.Helper()
 	var dashboard struct {
 		Panels []struct {
 			Targets []struct{ Expr string }
@@ -34,6 +34,19 @@ func TestDashboard(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	variables := strings.NewReplacer("$__rate_interval", "2m", "$job", "waybill")
+	for _, panel := range dashboard.Panels {
+		for _, target := range panel.Targets {
+			queries = append(queries, variables.Replace(target.Expr))
+		}
+	}
+	return queries
+}
+
+// Every panel of the dashboard has data. Without a problem, the list of problems is empty.
+func TestDashboard(t *testing.T) {
+	t.Parallel()
+	queries := dashboardQueries(t)
 	down := record(t, "destination down", func(s *site) {
 		s.declare(waybill.Flow{})
 		s.answer.Store(&errDown)
@@ -41,10 +54,8 @@ func TestDashboard(t *testing.T) {
 		s.worker(10)
 		s.pass(5*time.Minute, 2)
 	})
-	for _, panel := range dashboard.Panels {
-		for _, target := range panel.Targets {
-			down.Queries = append(down.Queries, down.returns(strings.ReplaceAll(target.Expr, "$__rate_interval", "2m")))
-		}
+	for _, query := range queries {
+		down.Queries = append(down.Queries, down.returns(query))
 	}
 	if len(down.Queries) < 10 {
 		t.Errorf("the dashboard has %d queries", len(down.Queries))
@@ -54,8 +65,8 @@ func TestDashboard(t *testing.T) {
 		s.worker(10)
 		s.pass(5*time.Minute, 2)
 	})
-	healthy.Queries = []promQuery{{Expr: dashboard.Panels[0].Targets[0].Expr, At: healthy.end}}
-	promtool(t, down.promTest, healthy.promTest)
+	healthy.Queries = []promQuery{{Expr: queries[0], At: healthy.end}}
+	promtool(t, down.as("waybill").promTest, healthy.as("waybill").promTest)
 }
 
 func TestMetricsOfLimits(t *testing.T) {
@@ -80,14 +91,13 @@ func TestMetricsOfLimits(t *testing.T) {
 	promtool(t, r.promTest)
 }
 
-// The autoscaler wants enough slots, so that the backlog starts within a minute.
-func TestAutoscaling(t *testing.T) {
-	t.Parallel()
+type kedaTrigger struct{ Query, Threshold string }
+
+func readTrigger(t *testing.T) kedaTrigger {
+	t.Helper()
 	var object struct {
 		Spec struct {
-			Triggers []struct {
-				Metadata struct{ Query, Threshold string }
-			}
+			Triggers []struct{ Metadata kedaTrigger }
 		}
 	}
 	data, err := os.ReadFile("../deploy/keda.yaml")
@@ -97,7 +107,13 @@ func TestAutoscaling(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	trigger := object.Spec.Triggers[0].Metadata
+	return object.Spec.Triggers[0].Metadata
+}
+
+// The autoscaler wants enough slots, so that the backlog starts within a minute.
+func TestAutoscaling(t *testing.T) {
+	t.Parallel()
+	trigger := readTrigger(t)
 	workers, err := os.ReadFile("../deploy/kubernetes.yaml")
 	if slots := fmt.Sprintf("--slots, %q", trigger.Threshold); err != nil || !strings.Contains(string(workers), slots) {
 		t.Errorf("kubernetes.yaml has no worker with %s, %v", slots, err)
@@ -152,7 +168,7 @@ func TestAutoscaling(t *testing.T) {
 			s.pass(time.Minute, 30)
 		}},
 	} {
-		r := record(t, name, c.run)
+		r := record(t, name, c.run).as("waybill")
 		// A slot can be free for a moment between two runs.
 		r.Queries = []promQuery{{
 			Expr: fmt.Sprintf("abs((%s) - %v) < bool 2", trigger.Query, c.slots), At: r.end, Samples: []promSample{{"{}", 1}},

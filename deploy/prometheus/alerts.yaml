@@ -1,5 +1,8 @@
 # Alerts for Prometheus 2.42 or later. List this file under rule_files in prometheus.yml.
 #
+# Each alert is about one installation, which its label job names. So scrape all relays and workers
+# of an installation in one job, and give each installation its own.
+#
 # waybill_problems has the problems of `bridge status`. They already leave out deployments,
 # short outages, paused receivers and quiet nights. The value is the number of deliveries,
 # which can be 0, so these alerts compare it with nothing.
@@ -10,7 +13,7 @@ groups:
   - name: waybill
     rules:
       - alert: WaybillDatabaseDown
-        expr: count(waybill_database_up == 0)
+        expr: count by (job) (waybill_database_up == 0)
         for: 2m
         keep_firing_for: 5m
         labels: {severity: critical}
@@ -19,9 +22,13 @@ groups:
           description: Their deliveries wait until the database answers.
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#the-database-is-down
 
-      # Without these metrics, no other alert works.
+      # Without these metrics, no other alert works. A job that has vanished is remembered for a day.
       - alert: WaybillNoMetrics
-        expr: absent(waybill_processes) unless on () waybill_database_up == 0
+        expr: |
+          group by (job) (last_over_time(waybill_database_up[1d]))
+            unless on (job) waybill_processes
+            unless on (job) waybill_database_up == 0
+          or absent_over_time(waybill_database_up[1d])
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -30,7 +37,7 @@ groups:
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#no-relay-or-no-worker-runs
 
       - alert: WaybillNoRelay
-        expr: max by (lane, receiver) (waybill_problems{kind="no_relay"})
+        expr: max by (job, lane, receiver) (waybill_problems{kind="no_relay"})
         for: 1m
         keep_firing_for: 5m
         labels: {severity: critical}
@@ -40,7 +47,7 @@ groups:
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#no-relay-or-no-worker-runs
 
       - alert: WaybillNoWorker
-        expr: max by (lane, receiver) (waybill_problems{kind=~"no_worker|crashing"})
+        expr: max by (job, lane, receiver) (waybill_problems{kind=~"no_worker|crashing"})
         for: 1m
         keep_firing_for: 5m
         labels: {severity: critical}
@@ -50,7 +57,7 @@ groups:
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#no-relay-or-no-worker-runs
 
       - alert: WaybillQueueDown
-        expr: max by (lane) (waybill_problems{kind="queue_down"})
+        expr: max by (job, lane) (waybill_problems{kind="queue_down"})
         for: 2m
         keep_firing_for: 5m
         labels: {severity: critical}
@@ -60,7 +67,7 @@ groups:
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#redis-is-gone
 
       - alert: WaybillDeliveriesLate
-        expr: max by (lane, receiver) (waybill_problems{kind=~"late|slots_held|throttled|undeclared"})
+        expr: max by (job, lane, receiver) (waybill_problems{kind=~"late|slots_held|throttled|undeclared"})
         for: 5m
         keep_firing_for: 5m
         labels: {severity: critical}
@@ -70,7 +77,7 @@ groups:
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#the-backlog-grows
 
       - alert: WaybillOldRelay
-        expr: max by (lane, receiver) (waybill_problems{kind="old_relay"})
+        expr: max by (job, lane, receiver) (waybill_problems{kind="old_relay"})
         for: 10m
         keep_firing_for: 5m
         labels: {severity: critical}
@@ -80,7 +87,7 @@ groups:
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-relay-is-too-old
 
       - alert: WaybillKeyBlocked
-        expr: max by (lane, receiver) (waybill_problems{kind="blocked"})
+        expr: max by (job, lane, receiver) (waybill_problems{kind="blocked"})
         for: 1m
         keep_firing_for: 5m
         labels: {severity: warning}
@@ -90,7 +97,7 @@ groups:
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-key-is-blocked
 
       - alert: WaybillReceiverFailing
-        expr: max by (lane, receiver) (waybill_problems{kind="failing"})
+        expr: max by (job, lane, receiver) (waybill_problems{kind="failing"})
         for: 10m
         keep_firing_for: 5m
         labels: {severity: warning}
@@ -103,9 +110,10 @@ groups:
       # let messages wait for a quarter of the lease at most, unless they run with --no-window.
       - alert: WaybillWaitNearLease
         expr: |
-          sum by (lane) (rate(waybill_queue_wait_seconds_sum[5m])) / sum by (lane) (rate(waybill_queue_wait_seconds_count[5m]))
-            > 0.5 * max by (lane) (waybill_queue_lease_seconds)
-          or max by (lane) (waybill_problems{kind="lease_too_short"})
+          sum by (job, lane) (rate(waybill_queue_wait_seconds_sum[5m]))
+            / sum by (job, lane) (rate(waybill_queue_wait_seconds_count[5m]))
+            > 0.5 * max by (job, lane) (waybill_queue_lease_seconds)
+          or max by (job, lane) (waybill_problems{kind="lease_too_short"})
         for: 5m
         keep_firing_for: 5m
         labels: {severity: warning}
@@ -116,7 +124,7 @@ groups:
 
       - alert: WaybillProblem
         expr: |
-          max by (kind, lane, receiver) (waybill_problems{
+          max by (job, kind, lane, receiver) (waybill_problems{
             kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked"})
         for: 10m
         keep_firing_for: 5m
