@@ -31,7 +31,8 @@ services:
       POSTGRES_DB: app
     volumes: [postgres:/var/lib/postgresql/data]
     healthcheck:
-      test: [CMD, pg_isready, --username, app]
+      # The image first runs a temporary server with only a socket. Without a host, that one would count.
+      test: [CMD, pg_isready, --host, 127.0.0.1, --username, app]
       interval: 2s
       retries: 30
 
