@@ -2,12 +2,16 @@ package declare_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/declare"
+	"github.com/waybill-go/waybill/internal/test/logtest"
 )
 
 func TestSchedules(t *testing.T) {
@@ -38,6 +42,25 @@ schedules:
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("schedules (-want +got):\n%s", diff)
 	}
+}
+
+func TestCronLineWithTwoMeaningsWarns(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "r.yaml")
+	err := os.WriteFile(path, []byte(`schedules:
+  - {name: odd, event: x, cron: 0 0 */2 * 1}
+  - {name: both, event: x, cron: 0 0 */2 * 1&}
+  - {name: weekly, event: x, cron: 47 6 * * 7}
+`), 0o600)
+	logger, log := logtest.New()
+	if err == nil {
+		err = declare.LoadWith(waybill.NewRegistry(), path, declare.Options{Logger: logger})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	log.Want(t, 1, "level=WARN")
+	log.Want(t, 1, "line=2", "'0 0 1-31/2 * 1'", "'0 0 */2 * 1&'")
 }
 
 func TestMistakesOfSchedules(t *testing.T) {

@@ -21,6 +21,9 @@ type Spec struct {
 	every int64              // seconds; 0 for a cron line
 	line  *cron.SpecSchedule // it is applied to the readings of a wall clock, given in UTC
 	zone  *time.Location
+
+	// Warnings say where the line may mean something else than intended, and what to write instead.
+	Warnings []string
 }
 
 // String returns the spec without needless spaces. Parse reads it.
@@ -48,22 +51,35 @@ func Parse(text string) (*Spec, error) {
 		}
 		fields = fields[1:]
 	}
-	if s.line, err = parseLine(fields); err != nil {
+	if err := s.readLine(fields); err != nil {
 		return nil, err
+	}
+	if s.match(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).Unix()).IsZero() {
+		return nil, errors.New("this date never occurs: correct the day or the month")
 	}
 	return s, nil
 }
 
 func parseInterval(text string) (*Spec, error) {
-	every, err := time.ParseDuration(text)
+	every, err := time.ParseDuration(daysAsHours(text))
 	switch {
 	case err != nil:
-		return nil, errors.New("write the interval with s, m or h, as in @every 1h30m")
+		return nil, errors.New("write the interval with s, m, h or d, as in @every 1h30m or @every 7d")
 	case every < time.Second || every%time.Second != 0:
 		return nil, fmt.Errorf("an interval of %s is not possible: use whole seconds, and at least 1s", every)
 	}
 	text = strings.Replace(strings.Replace(every.String(), "m0s", "m", 1), "h0m", "h", 1)
 	return &Spec{text: "@every " + text, every: int64(every / time.Second)}, nil
+}
+
+// daysAsHours turns 2d12h into 48h12h, because Go's durations have no days.
+func daysAsHours(text string) string {
+	number, rest, found := strings.Cut(text, "d")
+	days, err := strconv.ParseUint(number, 10, 32)
+	if !found || err != nil {
+		return text
+	}
+	return fmt.Sprintf("%dh%s", 24*days, rest)
 }
 
 func loadZone(name string) (*time.Location, error) {
@@ -76,54 +92,4 @@ func loadZone(name string) (*time.Location, error) {
 			`on a machine without zone files, install tzdata or import _ "time/tzdata"`, name)
 	}
 	return zone, nil
-}
-
-// units has the name of each field, and the number of its values.
-var units = []struct {
-	name   string
-	values int
-}{{"minute", 60}, {"hour", 24}, {"day of the month", 31}, {"month", 12}, {"day of the week", 7}}
-
-func parseLine(fields []string) (*cron.SpecSchedule, error) {
-	named := len(fields) == 1 && strings.HasPrefix(fields[0], "@")
-	switch {
-	case len(fields) > 0 && fields[0] == "@every":
-		return nil, errors.New("an interval has no time zone: remove it, or write a cron line")
-	case !named && len(fields) != len(units):
-		return nil, fmt.Errorf("write 5 fields instead of %d: minute, hour, day of the month, month and day of the week", len(fields))
-	case !named:
-		for i, field := range fields {
-			if err := checkField(i, field); err != nil {
-				return nil, fmt.Errorf("%s: %w", units[i].name, err)
-			}
-		}
-	}
-	parsed, err := cron.ParseStandard(strings.Join(fields, " "))
-	line, ok := parsed.(*cron.SpecSchedule)
-	if err != nil || !ok {
-		return nil, errors.New("the name is unknown: use @hourly, @daily, @weekly, @monthly, @yearly, or @every with an interval")
-	}
-	line.Location = time.UTC
-	if line.Next(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)).IsZero() { // a leap year
-		return nil, errors.New("this date never occurs: correct the day or the month")
-	}
-	return line, nil
-}
-
-// checkField reads one field alone, because the library's errors do not name it.
-func checkField(place int, field string) error {
-	for item := range strings.SplitSeq(field, ",") {
-		_, step, _ := strings.Cut(item, "/")
-		n, _ := strconv.Atoi(step) // the library refuses other text
-		switch {
-		case item == "":
-			return errors.New("a value of the list is empty: remove a comma")
-		case n > units[place].values: // */90 would mean each hour
-			return fmt.Errorf("a step of %d is longer than the field's %d values: use an interval", n, units[place].values)
-		}
-	}
-	alone := []string{"0", "*", "*", "*", "*"}
-	alone[place] = field
-	_, err := cron.NewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow).Parse(" " + strings.Join(alone, " "))
-	return err
 }

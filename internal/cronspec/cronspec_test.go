@@ -94,6 +94,7 @@ func TestText(t *testing.T) {
 	for text, want := range map[string]string{
 		" 0  6\t* * *\n": "0 6 * * *", "@every 60m": "@every 1h", "@every 1h 30m": "@every 1h30m", "@every 600s": "@every 10m",
 		"@every 3610s": "@every 1h10s", "@every 10h": "@every 10h",
+		"@every 1d": "@every 24h", "@every 2d 12h": "@every 60h", "0 0 * * Sat-7": "0 0 * * Sat-7",
 	} {
 		if got := parse(t, text).String(); got != want || parse(t, got).String() != want {
 			t.Errorf("%q is %q, want %q", text, got, want)
@@ -109,18 +110,28 @@ func TestMistakes(t *testing.T) {
 		"CRON_TZ=UTC":               "write 5 fields instead of 0", // the library panics
 		"TZ=UTC TZ=UTC":             "write 5 fields instead of 1",
 		"TZ=UTC TZ=UTC * * * *":     "minute: ",
-		"60 * * * *":                "minute: end of range (60) above maximum (59)",
-		"0 0 * * 7":                 "day of the week: end of range (7) above maximum (6)",
-		"0 0 L * *":                 "day of the month: failed to parse",
+		"47 6 * * 7 root backup":    "without seconds, a year or a command",
+		"60 * * * *":                `minute: "60" is not possible: write a number from 0 to 59`,
+		"0 0 * * 8":                 "day of the week: \"8\" is not possible: write a number from 0 to 7, or a name such as sun",
+		"0 0 * ju *":                "a name such as jan",
+		"0 1- * * *":                "hour: \"\" is not possible",
+		"H * * * *":                 "write a number from 0 to 59",
+		"0 0 L * *":                 "day of the month: the letter L is not supported: fire on day 1",
+		"0 0 L-2 * *":               "the letter L",
+		"0 0 * * 5L":                "the letter L",
+		"0 0 15W * *":               "'0 6 14-16 * mon-fri&'",
+		"0 0 * * 1#1":               "'0 6 1-7 * mon&'",
+		"0 0 * * &":                 "a value of the list is empty",
 		", * * * *":                 "minute: a value of the list is empty",
-		"*/90 * * * *":              "minute: a step of 90",
-		"*/0 * * * *":               "minute: step of range should be a positive number",
+		"*/0 * * * *":               `minute: "0" is not a step`,
+		"*/5m * * * *":              `minute: "5m" is not a step`,
 		"0 0 30 2 *":                "never occurs",
 		"0 0 31 4,6 *":              "never occurs",
 		"0 0 * * \x1b":              "control characters",
-		"@reboot":                   "the name is unknown",
-		"@every":                    "write the interval with s, m or h",
-		"@every 1d":                 "write the interval with s, m or h",
+		"@reboot":                   "fire the event when your program starts",
+		"@nightly":                  "the name is unknown",
+		"@every":                    "write the interval with s, m, h or d",
+		"@every 1mo":                "write the interval with s, m, h or d",
 		"@every 0s":                 "at least 1s",
 		"@every -1h":                "at least 1s",
 		"@every 1.5s":               "whole seconds",
@@ -137,7 +148,7 @@ func TestMistakes(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	for _, text := range []string{"CRON_TZ=Europe/Berlin 30 2 * * *", "*/5 1-3,7 29 feb ?", "@every 1h", "@weekly"} {
+	for _, text := range []string{"CRON_TZ=Europe/Berlin 30 2 * * *", "*/5 1-3,7 29 feb ?", "@every 1h", "~ 22-2 29 2 7&"} {
 		f.Add(text, uint32(1_806_195_600))
 	}
 	f.Fuzz(func(t *testing.T, text string, seconds uint32) {

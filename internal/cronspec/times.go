@@ -46,7 +46,7 @@ func (s *Spec) nextInZone(from int64) int64 {
 				wall = reached
 			}
 		}
-		at := max(s.match(wall)-offset, from) // a skipped time fires at the change
+		at := max(s.match(wall).Unix()-offset, from) // a skipped time fires at the change
 		if end.IsZero() || at < end.Unix() {
 			return at
 		}
@@ -67,12 +67,14 @@ func offsetOf(t time.Time) int64 {
 	return int64(offset)
 }
 
-// match returns the first reading of the wall clock that matches the line, beginning with wall.
-func (s *Spec) match(wall int64) int64 {
+// match returns the first reading of the wall clock that matches the line, beginning with wall. It is
+// zero if there is none. The library searches five years, and a Monday on 29 February can be 40 away.
+func (s *Spec) match(wall int64) time.Time {
 	after := time.Unix(wall-1, 0).UTC()
-	next := s.line.Next(after)
-	if next.IsZero() { // the library searches five years, and two leap days can be eight apart
-		next = s.line.Next(after.AddDate(4, 0, 0))
+	for years := 0; years < 40; years += 4 {
+		if next := s.line.Next(after.AddDate(years, 0, 0)); !next.IsZero() {
+			return next
+		}
 	}
-	return next.Unix()
+	return time.Time{}
 }

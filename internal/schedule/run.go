@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/cronspec"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -62,6 +63,7 @@ func (r *Runner) Once(ctx context.Context) {
 
 // follow fires one schedule until ctx ends.
 func (r *Runner) follow(ctx context.Context, e *entry) {
+	e.logWarnings()
 	e.slots = r.working
 	for failures := 0; ctx.Err() == nil; {
 		again, err := e.fire(ctx)
@@ -81,6 +83,17 @@ func (r *Runner) follow(ctx context.Context, e *entry) {
 		}
 		failures, e.slots = 0, r.working
 		sleepUntil(ctx, again)
+	}
+}
+
+// logWarnings is for schedules in Go code, because a registry has no log.
+func (e *entry) logWarnings() {
+	spec, err := cronspec.Parse(e.Spec)
+	if err != nil {
+		return // fire reports it
+	}
+	for _, reason := range spec.Warnings {
+		e.log.Warn(cronspec.OtherTimes, "spec", e.Spec, "reason", reason)
 	}
 }
 
