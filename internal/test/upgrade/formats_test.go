@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/schema"
@@ -65,6 +66,25 @@ func TestFormat2(t *testing.T) {
 		b.equal("attempts and their idempotency keys",
 			b.rows("SELECT count(*), count(DISTINCT answer) FROM new.history WHERE receiver = 'retrying'"), []string{"2|1"})
 	})
+}
+
+// Commit 45e7bb2 has format 3, and commit 6de434f format 4. In SQLite, these are the formats 2 and 3.
+func TestFormats3And4(t *testing.T) {
+	t.Parallel()
+	for _, format := range []int{3, 4} {
+		t.Run(fmt.Sprint("format ", format), func(t *testing.T) {
+			onBothStores(t, func(b *testBundle) {
+				want := b.load(format).allRows()
+				b.migrate()
+				b.equal("rows", b.allRows(), want)
+				b.expectNewDefinitions()
+				b.works()
+			})
+		})
+		t.Run(fmt.Sprint("format ", format, " without migration"), func(t *testing.T) {
+			onBothStores(t, func(b *testBundle) { b.load(format).works() })
+		})
+	}
 }
 
 func TestFormat2WithoutMigration(t *testing.T) {

@@ -232,11 +232,18 @@ func (b *testBundle) count(st store.Store, status waybill.Status) int {
 
 var newEvent = waybill.Event{Name: "new", Payload: []byte(`{"ID":1}`)}
 
+func setClock(st store.Store, now time.Time) {
+	st.(interface{ SetClockOffset(time.Duration) }).SetClockOffset(time.Until(now))
+}
+
+// afterTheRecording sets a time at which all recorded leases have expired, and delays of a century have not.
+func afterTheRecording(st store.Store) { setClock(st, time.Date(2050, 1, 1, 0, 0, 0, 0, time.UTC)) }
+
 // works delivers the due rows of a recording, and a new event.
 func (b *testBundle) works() store.Store {
 	b.Helper()
 	st := b.open()
-	st.(interface{ SetClockOffset(time.Duration) }).SetClockOffset(20 * 365 * 24 * time.Hour) // after the recording, on any machine
+	afterTheRecording(st)
 	if ids, err := st.FireAll(b.Context(), waybill.Envelope{Event: newEvent, DedupeKey: "order-1"}); !errors.Is(err, waybill.ErrDuplicate) {
 		b.Errorf("with a recorded dedupe key: %v, %v", ids, err)
 	}

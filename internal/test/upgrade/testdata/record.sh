@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # Fills both stores with the code of an old commit, and dumps them into the folder of its format.
-# It needs the servers of `make services`, pg_dump and sqlite3.
+# The files after the commit are the program. It needs the servers of `make services`, pg_dump and sqlite3.
 #
-#   record.sh format1 e0858d5
-#   record.sh format2 95ea729
+#   ./record.sh format1 e0858d5 format1/main.go
+#   ./record.sh format2 95ea729 format2/main.go
+#   ./record.sh format3 45e7bb2 format2/main.go format3/outboxes.go
+#   ./record.sh format4 6de434f format2/main.go format3/outboxes.go format4/flows.go
 set -euo pipefail
 folder=$(cd "$(dirname "${BASH_SOURCE[0]}")/$1" && pwd)
 tree=$(mktemp -d)
@@ -12,7 +14,8 @@ url=$(sed -E "s#/[^/?]*(\?|$)#/$name\1#" <<<"$WAYBILL_TEST_POSTGRES")
 trap 'rm -rf "$tree"; psql -q "$WAYBILL_TEST_POSTGRES" -c "DROP DATABASE IF EXISTS $name"' EXIT
 
 git -C "$(git -C "$folder" rev-parse --show-toplevel)" archive "$2" | tar -x -C "$tree"
-cp -r "$folder" "$tree/fill"
+mkdir "$tree/fill"
+cp "${@:3}" "$tree/fill"
 psql -q "$WAYBILL_TEST_POSTGRES" -c "CREATE DATABASE $name"
 go -C "$tree" run ./fill "$url" "$tree/waybill.db"
 pg_dump --inserts --no-owner "$url" | grep -vE '^(--|$|\\|SET |SELECT pg_catalog.set_config)' >"$folder/postgres.sql"

@@ -1,4 +1,4 @@
-// This program fills both stores with the code of commit 95ea729. record.sh runs it.
+// This program fills both stores with the code of commit 95ea729, or of a later one. record.sh runs it.
 package main
 
 import (
@@ -25,14 +25,24 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+// opener opens the same store as another program.
+type opener func(*waybill.Registry) store.Store
+
+// additions fill in what later formats have. Their files add them.
+var additions []func(opener)
+
 func main() {
 	pool := must(pgxpool.New(ctx, os.Args[1]))
 	must(postgres.Migrate(ctx, pool))
-	fill(must(postgres.Open(ctx, pool, registry())))
-
-	file := must(sqlite.Open(ctx, os.Args[2], registry()))
-	defer file.Close()
-	fill(file)
+	for _, open := range []opener{
+		func(reg *waybill.Registry) store.Store { return must(postgres.Open(ctx, pool, reg)) },
+		func(reg *waybill.Registry) store.Store { return must(sqlite.Open(ctx, os.Args[2], reg)) },
+	} {
+		fill(open(registry()))
+		for _, add := range additions {
+			add(open)
+		}
+	}
 }
 
 // registry has one receiver for each state of a delivery.
