@@ -44,13 +44,17 @@ func compare(path string, facts []string, record bool) error {
 	if err != nil {
 		return err
 	}
-	released := strings.FieldsFunc(string(text), func(c rune) bool { return c == '\n' })
+	released := lines(text)
 	facts = slices.Compact(slices.Sorted(slices.Values(facts)))
 	removed := describe(path, "removed or changed, which breaks users: restore it", released, facts)
 	if record && removed == nil {
 		return os.WriteFile(path, []byte(strings.Join(facts, "\n")+"\n"), 0o644)
 	}
 	return errors.Join(removed, describe(path, "new: record it with internal/test/compat/update.sh", facts, released))
+}
+
+func lines(text []byte) []string {
+	return strings.FieldsFunc(string(text), func(c rune) bool { return c == '\n' })
 }
 
 // describe returns an error with the facts that are not among the others, or nil.

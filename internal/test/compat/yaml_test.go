@@ -44,6 +44,7 @@ func TestCompatibleYAML(t *testing.T) {
 	for section, file := range map[string]string{
 		"":                     "{%s}",
 		"lanes.*.":             "lanes: {a: {%s}}",
+		"events.*.":            "events: {a: {%s}}",
 		"schedules[].":         "schedules: [{%s}]",
 		"receivers[].":         "receivers: [{%s}]",
 		"receivers[].backoff.": "receivers: [{backoff: {%s}}]",

@@ -1,0 +1,45 @@
+package compat
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"testing"
+)
+
+// A search and replace can change the program and its list together, and no other test would fail.
+// So an archive has the lists of commit 6de434f, and never changes. api.sh checks its folder api.
+func TestListsKeepTheArchivedFacts(t *testing.T) {
+	t.Parallel()
+	const checksum = "582e1afaa4c0592b4b1b9c5e78b239f6dae8bb2245ea57e022fc9ed85b713e4f"
+	packed, err := os.ReadFile("testdata/6de434f.tar.gz")
+	check(t, err)
+	if fmt.Sprintf("%x", sha256.Sum256(packed)) != checksum {
+		t.Fatal("testdata/6de434f.tar.gz has changed: restore it")
+	}
+	unpacked, err := gzip.NewReader(bytes.NewReader(packed))
+	check(t, err)
+	for archive := tar.NewReader(unpacked); ; {
+		file, err := archive.Next()
+		if errors.Is(err, io.EOF) {
+			return
+		}
+		check(t, err)
+		if path.Dir(file.Name) == "api" {
+			continue
+		}
+		archived, err := io.ReadAll(archive)
+		check(t, err)
+		current, err := os.ReadFile("testdata/" + file.Name)
+		check(t, err)
+		if err := describe(file.Name, "commit 6de434f has it: restore it", lines(archived), lines(current)); err != nil {
+			t.Error(err)
+		}
+	}
+}
