@@ -3,7 +3,6 @@ package backendtest
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,9 +15,14 @@ import (
 
 // Every queue must pass the cases in this file.
 
-// unchanged also requires that the queue logs no warning. A busy machine is an exception,
-// because requests can time out there.
+// unchanged also requires that the queue logs no warning.
 func unchanged(t *testing.T, b *testBundle) {
+	if warnings := b.warningsOf(t, func() { sendUnusualMessages(t, b) }); len(warnings) > 0 {
+		t.Errorf("the queue works, and has logged warnings:\n%s", strings.Join(warnings, ""))
+	}
+}
+
+func sendUnusualMessages(t *testing.T, b *testBundle) {
 	relays := []string{
 		"relay:1:ab", "a", "{braces}", "a:b:c:", ":", `quote " and backslash \`, "per%20cent %s %d", "<b>&amp;</b>",
 		"hôte:日本:🚚", "two\nlines\tand a tab", "line\u2028separator", " spaces around ", "\x01\x7f", strings.Repeat("long ", 200),
@@ -32,17 +36,10 @@ func unchanged(t *testing.T, b *testBundle) {
 		}
 	}
 	messages[0].DeliveryID = 1<<63 - 1
-	begun := time.Now()
 	stop := b.consume(t, 4, b.handle)
 	b.enqueue(t, messages)
 	b.awaitAll(t, messages)
 	stop()
-	if time.Since(begun) > 2*time.Second {
-		return
-	}
-	for _, level := range []slog.Level{slog.LevelWarn, slog.LevelError} {
-		b.log.Want(t, 0, "level="+level.String())
-	}
 }
 
 // largeBatch also requires that the queue does not repeat each message.
