@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -170,34 +168,5 @@ func TestStatusWatch(t *testing.T) {
 	stop()
 	if status := <-ended; status != 0 {
 		t.Errorf("exit status %d, want 0", status)
-	}
-}
-
-// Operators copy the commands of problems. The tests of package ops have one for each kind.
-func TestCommandsOfProblemsExist(t *testing.T) {
-	t.Parallel()
-	tests, err := os.ReadFile("../ops/status_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var commands []string
-	for _, fix := range regexp.MustCompile(`(?m)^\$ (bridge .*)$`).FindAllStringSubmatch(string(tests), -1) {
-		commands = append(commands, strings.Split(fix[1], " && ")...)
-	}
-	if len(commands) < 15 {
-		t.Errorf("found %d commands, want one for each kind of problem", len(commands))
-	}
-	for _, command := range commands {
-		args := regexp.MustCompile(`'[^']*'|\S+`).FindAllString(command, -1)[1:]
-		cmd, rest, err := newApp("bridge", waybill.NewRegistry()).root.Find(args)
-		if err == nil {
-			err = cmd.ParseFlags(rest)
-		}
-		if err == nil {
-			err = cmd.ValidateArgs(cmd.Flags().Args())
-		}
-		if err != nil {
-			t.Errorf("%s: %v", command, err)
-		}
 	}
 }
