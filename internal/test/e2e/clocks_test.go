@@ -17,21 +17,28 @@ func TestWrongClocks(t *testing.T) {
 			t.Parallel()
 			const orders, lease = 10, 2 * short
 			b := setup(t, lease, lease)
+			b.env = append(b.env, shopLease+"="+long.String()) // still less than the difference of the clocks
 			b.moveDatabaseClock(ahead)
 			var requests atomic.Int64
+			var firstSettled atomic.Bool
 			b.to.respond = func(w http.ResponseWriter, _ *http.Request) {
-				switch requests.Add(1) {
-				case 1: // pauses the receiver
+				switch {
+				case requests.Add(1) == 1: // pauses the receiver
 					w.Header().Set("Retry-After", "1")
 					w.WriteHeader(http.StatusServiceUnavailable)
-				case 2: // has to extend its lease
+				case !firstSettled.Load(): // no run of this delivery succeeds without an extension
 					time.Sleep(lease + time.Second)
 				}
 			}
 			b.up(b.start("shop", "relay"))
 			b.up(b.start("shop", "worker"))
-			b.fire(orders)
-			if lost, _ := b.settles(orders); lost > 2*orders { // a busy machine can lose some
+			// A machine that stalls loses every short lease. With one order at a time, that is one run.
+			for range orders {
+				b.fire(1)
+				b.await("the order to settle", `SELECT WHERE NOT EXISTS (SELECT FROM waybill.delivery)`)
+				firstSettled.Store(true)
+			}
+			if lost, _ := b.settles(orders); lost > 2 {
 				t.Errorf("%d runs lost their leases", lost)
 			}
 			if n := b.count(`SELECT count(*) FROM waybill.history WHERE abs(extract(epoch FROM ended_at - pg_catalog.now())) < 500`); n > 0 {
