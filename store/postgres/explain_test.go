@@ -145,7 +145,7 @@ type bounds struct {
 	removed int64    // rows that are read and filtered out
 	locked  int64    // rows
 	read    []string // indexes that may be read without a condition
-	bitmaps bool     // it locks nothing, and reads most rows of the table
+	scanned string   // a table that may be read in the order of its pages
 }
 
 // cost is what a step did.
@@ -165,9 +165,9 @@ func (b bounds) check(t *testing.T, step string, plan explained, c *cost) {
 	var visit func(n planNode)
 	visit = func(n planNode) {
 		switch n.Type {
-		case "Seq Scan", "Bitmap Heap Scan", "Bitmap Index Scan":
-			if n.Type == "Seq Scan" || !b.bitmaps {
-				wrong = append(wrong, n.Type+" of "+n.Relation+n.Index)
+		case "Seq Scan", "Bitmap Heap Scan":
+			if n.Relation != b.scanned {
+				wrong = append(wrong, n.Type+" of "+n.Relation)
 			}
 		case "Index Scan", "Index Only Scan":
 			if n.Cond == "" && !slices.Contains(b.read, n.Index) {

@@ -319,7 +319,7 @@ func (e *explainer) steps(t *testing.T) map[string]cost {
 		rows, err := e.store.Deliveries(ctx, store.Filter{})
 		return len(rows), err
 	})
-	many.bitmaps = true
+	many.scanned = "delivery"
 	step("counts", many, -1, func() (int, error) {
 		counts, err := e.store.Counts(ctx)
 		return len(counts), err
@@ -450,12 +450,15 @@ SELECT i, 'r' || i % 20, '', 20, CASE WHEN i % 3 = 0 THEN '6000-01-01' ELSE now(
 			t.Fatalf("%d counts, %v", len(counts), err)
 		}
 	}
-	counts() // prepares the statements
-	var read int64
-	for _, plan := range e.explain(counts) {
-		read += plan.Plan.SharedHit + plan.Plan.SharedRead
-	}
-	if read > 2*pages {
-		t.Errorf("the counts read %d pages, and the table has %d", read, pages)
+	for _, statistics := range []string{`SELECT 'none'`, `ANALYZE waybill.delivery`} {
+		run(t, pool, statistics)
+		counts() // prepares the statements
+		var read int64
+		for _, plan := range e.explain(counts) {
+			read += plan.Plan.SharedHit + plan.Plan.SharedRead
+		}
+		if read > 2*pages {
+			t.Errorf("after %s the counts read %d pages, and the table has %d", statistics, read, pages)
+		}
 	}
 }

@@ -28,11 +28,13 @@ func (o *operations) Counts(ctx context.Context) ([]store.Count, error) {
 }
 
 // An index has the rows in the order of receivers and keys, so an index scan reads each page of the
-// table many times. That is slow once the table is larger than the server's cache. A bitmap scan
-// reads each page once. The first statement asks for it, and the second restores the usual plans.
+// table many times. That is slow once the table is larger than the server's cache. The first
+// statement allows only plans that read each page once, and the second restores the usual ones.
 const (
-	readInOrderSQL = `SELECT set_config('enable_indexscan', 'off', true), set_config('enable_bitmapscan', 'on', true)`
-	readByIndexSQL = `SELECT set_config('enable_indexscan', 'on', true), set_config('enable_bitmapscan', 'off', true)`
+	readInOrderSQL = `SELECT set_config('enable_indexscan', 'off', true),
+       set_config('enable_seqscan', 'on', true), set_config('enable_bitmapscan', 'on', true)`
+	readByIndexSQL = `SELECT set_config('enable_indexscan', 'on', true),
+       set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true)`
 )
 
 // countOwedSQL returns the fields of store.Count.
