@@ -21,16 +21,11 @@ func From(ctx context.Context) Store {
 // As returns the store of the running receiver as a T, also if other types embed it. It
 // returns the zero value outside a receiver.
 func As[T any](ctx context.Context) (found T) {
-	outer := From(ctx)
-	if outer == nil {
-		return found
-	}
-	for st := any(outer); st != nil; st = Embedded[Store](st) {
+	for st := any(From(ctx)); st != nil; st = Embedded[Store](st) {
 		if found, ok := st.(T); ok {
 			return found
 		}
 	}
-	found, _ = outer.Info().Origin.(T)
 	return found
 }
 
