@@ -90,9 +90,10 @@ func errorOf[T any](_ T, err error) error { return err }
 
 // limitConstants has the limits that need a server or much time for a trial.
 var limitConstants = map[string]string{
-	"line of a file":                               "cli.maxLine",
-	"`fire --max-mib`":                             "cli.maxEventMiB",
-	"receivers file":                               "declare.maxFile",
+	"line of a file":   "cli.maxLine",
+	"`fire --max-mib`": "cli.maxEventMiB",
+	"receivers file":   "declare.maxFile",
+	"log lines that wait for a blocked reader":     "cli.maxLogQueue",
 	"fields and items of a receivers file":         "declare.maxMarks",
 	"values of a receivers file, with its aliases": "declare.maxValues",
 	"text of a receivers file, with its aliases":   "declare.maxExpanded",
