@@ -131,6 +131,7 @@ func TestFlowsOfFormat4(t *testing.T) {
 		p.expect(arrivals{
 			"ledger blocked": "2 3 4 5", "mail acme": "3", "export all": "3", "time hourly": "8", "time interval": "8",
 		})
-		b.equal("owed deliveries", b.rows("SELECT count(*) FROM new.delivery WHERE receiver IN ('ledger', 'mail', 'export')"), []string{"0"})
+		owed := b.rows("SELECT count(*) FROM new.delivery WHERE receiver IN ('ledger', 'mail', 'export')")
+		b.equal("owed deliveries", owed, []string{"0"})
 	})
 }

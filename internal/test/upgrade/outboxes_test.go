@@ -50,9 +50,11 @@ func (b *testBundle) expectTasks(st store.Store, ordered []string) {
 	redis, err := hibiken.ParseRedisURI(services.OwnRedis(b).URL)
 	b.must(err)
 	config := hibiken.Config{
-		Queues: map[string]int{"default": 1, "users": 1}, LogLevel: hibiken.FatalLevel, TaskCheckInterval: 20 * time.Millisecond,
+		Queues:   map[string]int{"default": 1, "users": 1},
+		LogLevel: hibiken.FatalLevel, TaskCheckInterval: 20 * time.Millisecond,
 	}
-	outbox, err := asynq.NewOutbox(st, redis, config, asynq.OutboxOptions{Logger: quiet, Flows: &asynq.Flows{"users": {Ordered: true}}})
+	options := asynq.OutboxOptions{Logger: quiet, Flows: &asynq.Flows{"users": {Ordered: true}}}
+	outbox, err := asynq.NewOutbox(st, redis, config, options)
 	b.must(err)
 
 	mails, users := make(chan string, 10), make(chan string, 10)

@@ -40,7 +40,9 @@ func flows() *waybill.Registry {
 	for name, spec := range map[string]string{
 		"hourly": "@hourly", "interval": "@every 120m", "berlin": "CRON_TZ=Europe/Berlin 0 7,8 */2 * 1",
 	} {
-		waybill.Every(reg, name, spec, func(time.Time) waybill.Event { return waybill.Event{Name: "tick", Payload: []byte("{}")} })
+		waybill.Every(reg, name, spec, func(time.Time) waybill.Event {
+			return waybill.Event{Name: "tick", Payload: []byte("{}")}
+		})
 	}
 	return reg
 }
@@ -85,16 +87,19 @@ func fillFlows(open opener) {
 	fire("ledger", "unseen", 3) // by any claim
 
 	// A key has spent its declared rate, and a receiver the rate of an operator. The key vip has a higher one.
-	ann := ops.Action{By: "ann"}
+	setRate := func(receiver, target string, rate float64) {
+		request := ops.LimitRequest{Receiver: receiver, Target: target, LimitValues: ops.LimitValues{Rate: &rate}}
+		must(ops.SetLimit(ctx, st, request, ops.Action{By: "ann"}))
+	}
 	fire("mail", "acme", 3)
 	runOne("mail", succeeded)
 	claim("mail", 0)
-	must(ops.SetLimit(ctx, st, ops.LimitRequest{Receiver: "mail", Target: "vip", LimitValues: ops.LimitValues{Rate: new(100.0)}}, ann))
+	setRate("mail", "vip", 100)
 	for range 3 { // with one number, because they have no order
 		fire("mail", "vip", 1)
 	}
 	fire("export", "all", 3)
-	must(ops.SetLimit(ctx, st, ops.LimitRequest{Receiver: "export", LimitValues: ops.LimitValues{Rate: new(1.0 / 3600)}}, ann))
+	setRate("export", "", 1.0/3600)
 	runOne("export", succeeded)
 	claim("export", 0)
 
