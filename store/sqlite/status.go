@@ -11,17 +11,29 @@ import (
 
 // Each part reads an index of its own. Oldest leaves out pending rows that are not due. The
 // ids of failed attempts are in the order of their times.
+//
+// The index lacks the time of a held row, so these are read from the table, in one pass if there are
+// any. In the order of the index, each page would be read once for each key.
 const countsSQL = `
-SELECT receiver, 'pending' AS status, count(*), count(*) FILTER (WHERE ` + nextAttemptSQL + ` > ?1),
+WITH pending AS MATERIALIZED (
+    SELECT receiver, count(*) AS rows, min(available_at) AS next_attempt, max(available_at) AS last,
+           count(*) FILTER (WHERE available_at > ?1 AND available_at <= ` + ownKeySQL + `) AS later
+      FROM waybill_delivery INDEXED BY waybill_delivery_due WHERE status = 'pending' GROUP BY receiver
+), held AS MATERIALIZED (
+    SELECT receiver, count(*) FILTER (WHERE due_at > ?1) AS later, min(due_at) AS due_at
+      FROM waybill_delivery NOT INDEXED
+     WHERE (SELECT max(last) FROM pending) > ` + ownKeySQL + ` AND status = 'pending' AND available_at > ` + ownKeySQL + `
+     GROUP BY receiver
+)
+SELECT d.receiver, 'pending' AS status, rows, d.later + COALESCE(held.later, 0),
        (SELECT count(*) FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
          WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver),
-       min(` + nextAttemptSQL + `) FILTER (WHERE ` + nextAttemptSQL + ` <= ?1), NULL,
+       (SELECT min(at) FROM (SELECT next_attempt AS at UNION ALL SELECT held.due_at) WHERE at <= ?1), NULL,
        (SELECT min(due_at) FROM (
            SELECT * FROM (SELECT due_at FROM waybill_delivery AS r INDEXED BY waybill_delivery_due
              WHERE status = 'pending' AND r.receiver = d.receiver ORDER BY available_at, id LIMIT 100)
              UNION ALL
-           SELECT min(due_at) FROM waybill_delivery AS r INDEXED BY waybill_delivery_due
-            WHERE status = 'pending' AND r.receiver = d.receiver AND ` + isHeldSQL + `
+           SELECT held.due_at
              UNION ALL
            SELECT * FROM (SELECT due_at FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
              WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver
@@ -29,7 +41,7 @@ SELECT receiver, 'pending' AS status, count(*), count(*) FILTER (WHERE ` + nextA
        COALESCE((SELECT last_error FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
          WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver
          ORDER BY available_at DESC LIMIT 1), '')
-  FROM waybill_delivery AS d INDEXED BY waybill_delivery_due WHERE status = 'pending' GROUP BY receiver
+  FROM pending AS d LEFT JOIN held USING (receiver)
 UNION ALL
 SELECT receiver, 'queued', count(*), 0, 0, min(available_at), NULL, min(due_at), ''
   FROM waybill_delivery INDEXED BY waybill_delivery_claimed WHERE status = 'claimed' AND taken_at IS NULL GROUP BY receiver
@@ -43,7 +55,7 @@ SELECT failed.receiver, 'failed', rows, 0, 0, first.ended_at, last.ended_at, NUL
          WHERE outcome = 'failed' AND retried_at IS NULL GROUP BY receiver) AS failed
   JOIN waybill_history AS first ON first.id = failed.first
   JOIN waybill_history AS last ON last.id = failed.last
- ORDER BY receiver, status`
+ ORDER BY 1, 2`
 
 func (d *database) Counts(ctx context.Context) ([]store.Count, error) {
 	return find(ctx, d.searching(), "count deliveries", scan.Count, countsSQL, d.now())
