@@ -37,8 +37,8 @@ type Database struct {
 	// standby that does not answer.
 	MissingStandby string `json:"missing_standby,omitempty"`
 	// RowSecurity names the tables and roles for which row-level security can hide rows.
+	RowSecurity string `json:"row_security,omitempty"`
 	// RowSecurityFix has the statements that let these roles see all rows.
-	RowSecurity    string `json:"row_security,omitempty"`
 	RowSecurityFix string `json:"-"`
 }
 

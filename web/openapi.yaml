@@ -413,15 +413,15 @@ components:
                   description: as in the last hour
                   type: integer
               missing_standby:
-                  description: the setting synchronous_standby_names, if commits wait for a standby that does not answer
-                  type: string
-              row_security:
-                  description: the tables and roles for which row-level security can hide rows
+                  description: MissingStandby is PostgreSQL's setting synchronous_standby_names, if commits wait for a standby that does not answer.
                   type: string
               oldest_transaction:
                   description: OldestTransaction is when the oldest open transaction began, if it slows down claims, and Transaction is who has it. Zero if there is none.
                   type: string
                   format: date-time
+              row_security:
+                  description: RowSecurity names the tables and roles for which row-level security can hide rows.
+                  type: string
               transaction:
                   type: string
       ops.DeliveryDetails:
