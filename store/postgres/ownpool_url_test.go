@@ -18,3 +18,19 @@ func TestOwnPoolNamesMistakesOfCopying(t *testing.T) {
 		}
 	}
 }
+
+// Before 5.12, pgx ignored the first parameter and sent the second one to the server.
+func TestOwnPoolAppliesRequirementsOfTheLogin(t *testing.T) {
+	t.Parallel()
+	url := setup(t, 1).pool.Config().ConnString() // its server has no TLS, and asks for a password
+	for parameter, connects := range map[string]bool{"channel_binding=require": false, "require_auth=none": false, "require_auth=!none": true} {
+		s, err := NewFromURL(url+"&"+parameter, orders())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Check(t.Context()); (err == nil) != connects {
+			t.Errorf("%s: %v", parameter, err)
+		}
+		s.Close()
+	}
+}
