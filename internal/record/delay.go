@@ -66,8 +66,10 @@ func (d *Delays) watch(ctx context.Context, id int64) {
 	<-ctx.Done()
 }
 
-// rereadAfter is the pause of all reads after one has failed.
-const rereadAfter = time.Second
+const (
+	readTimeout = 10 * time.Second // as for a take; stores would wait a minute for a search
+	rereadAfter = time.Second      // the pause of all reads after one has failed
+)
 
 // arrives reports whether the event of a delivery can be read.
 func (d *Delays) arrives(ctx context.Context, id int64) bool {
@@ -77,8 +79,10 @@ func (d *Delays) arrives(ctx context.Context, id int64) bool {
 	case <-ctx.Done():
 		return false
 	}
-	if rows, _ := d.store.Deliveries(ctx, store.Filter{IDs: []int64{id}}); len(rows) > 0 {
-		if events, _ := d.store.Events(ctx, store.EventFilter{IDs: []int64{rows[0].EventID}}); len(events) > 0 {
+	reading, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	if rows, _ := d.store.Deliveries(reading, store.Filter{IDs: []int64{id}}); len(rows) > 0 {
+		if events, _ := d.store.Events(reading, store.EventFilter{IDs: []int64{rows[0].EventID}}); len(events) > 0 {
 			return true
 		}
 	}
