@@ -522,8 +522,7 @@ func (b *testBundle) loseAnswers(id int64, lost func(method string) bool) {
 			return m.DeliveryID == id && b.row(id).Status == "claimed" && b.row(id).ClaimedAt.Equal(m.ClaimedAt)
 		})
 		if (takes || slices.Contains(filter.IDs, event)) && lost(method) {
-			timeouts := map[string]time.Duration{"Take": 10 * time.Second, "Events": time.Minute} // as in the stores
-			ctx, cancel := context.WithTimeout(ctx, timeouts[method])
+			ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 			defer cancel()
 			<-ctx.Done()
 			return ctx.Err()
