@@ -15,8 +15,8 @@ import (
 	"github.com/waybill-go/waybill/internal/textfile"
 )
 
-// fireFile reads its input twice, and keeps only one batch in memory. The transaction begins
-// after the first time, so that a slow pipe or a wrong line locks nothing.
+// fireFile reads its input several times, and keeps only one batch of events in memory. The transaction
+// begins after the first time, so that a slow pipe or a wrong line locks nothing.
 func (a *app) fireFile(cmd *cobra.Command, f *fireFlags) error {
 	in, err := openInput(cmd.InOrStdin(), f.file)
 	if err != nil {
@@ -25,12 +25,13 @@ func (a *app) fireFile(cmd *cobra.Command, f *fireFlags) error {
 	defer in.close()
 	twice := readTwice(cmd.Context(), in.Reader, a.log)
 	defer twice.close()
-	checked, written := crc32.NewIEEE(), crc32.NewIEEE()
+	checked := crc32.NewIEEE()
 	total, err := f.check(cmd, io.TeeReader(twice.first, checked), in.name)
 	if err != nil {
 		return err
 	}
 	return a.fire(cmd, in.name, total, func(write func(givenEvent) error) error {
+		written := crc32.NewIEEE()
 		var failed error // is not the fault of the line
 		err := f.eachEvent(io.TeeReader(twice.second(), written), in.name, func(event givenEvent) error {
 			failed = write(event)

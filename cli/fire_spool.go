@@ -9,7 +9,7 @@ import (
 	"os"
 )
 
-// twoReads gives the same bytes twice. Call second after first has ended.
+// twoReads gives the same bytes twice. Call second after first has ended. Each call starts from the beginning.
 type twoReads struct {
 	first  io.Reader
 	second func() io.Reader
@@ -79,10 +79,11 @@ func (s *spool) create() {
 }
 
 func (s *spool) reader() io.Reader {
+	head := bytes.NewReader(s.head.Bytes())
 	if s.file == nil {
-		return &s.head
+		return head
 	}
-	return io.MultiReader(&s.head, io.NewSectionReader(s.file, 0, s.size))
+	return io.MultiReader(head, io.NewSectionReader(s.file, 0, s.size))
 }
 
 func (s *spool) remove() {

@@ -112,27 +112,20 @@ func (o *operations) blockingReceivers(ctx context.Context) ([]string, error) {
 }
 
 // holdStatement begins a Fire that writes held rows. It locks the ordered keys before their ids are drawn.
-func (o *operations) holdStatement(fired turns.Fired) statement {
+func (o *operations) holdStatement(fired turns.Fired, ordered []string) statement {
 	keys := fired.Sorted()
-	return exec(o.sql(holdFiredSQL), column(keys, receiverOfKey), column(keys, heldAtOfKey),
-		column(keys, func(k turns.ReceiverKey) bool { return fired[k] }))
+	return exec(o.sql(holdFiredSQL), lockedRows(ordered), column(keys, receiverOfKey), column(keys, heldAtOfKey))
 }
 
 func receiverOfKey(k turns.ReceiverKey) string  { return k.Receiver }
 func heldAtOfKey(k turns.ReceiverKey) time.Time { return k.Key.Time() }
 
-// holdFiredSQL locks a row without changing it. So it leaves no dead rows, and transactions of
-// different keys do not conflict at any isolation level. Advisory locks would exhaust the server's shared memory.
 const holdFiredSQL = `
-WITH fired AS (
-    SELECT * FROM unnest($1::text[], $2::timestamptz[], $3::boolean[]) AS k (receiver, held_at, ordered)
-), locked AS (
-    INSERT INTO waybill.flow_lock (held_at) SELECT DISTINCT held_at FROM fired WHERE ordered ORDER BY held_at
-        ON CONFLICT (held_at) DO UPDATE SET held_at = excluded.held_at WHERE false
+WITH locked AS (` + lockKeysSQL + `
 )
 INSERT INTO waybill.flow_note (receiver, held_at, noted_at, first_id)
-SELECT receiver, held_at, ` + notedAtSQL + `,
-       (SELECT COALESCE(pg_sequence_last_value('waybill.delivery_id_seq'), 0)) FROM fired`
+SELECT receiver, held_at, ` + notedAtSQL + `, (SELECT COALESCE(pg_sequence_last_value('waybill.delivery_id_seq'), 0))
+  FROM unnest($2::text[], $3::timestamptz[]) AS k (receiver, held_at)`
 
 // noteTimeout is short, because a key gets its turn also without a note.
 const noteTimeout = 2 * time.Second
