@@ -91,8 +91,30 @@ SELECT f.* FROM unnest($1::text[]) AS r (name)
 
 func (c claimer) Declare(receiver, rules string) error {
 	defer c.noter.Forget()
-	return c.send(c.ctx, exec(declareSQL, receiver, rules))
+	if err := c.send(c.ctx, exec(declareSQL, receiver, rules)); err != nil {
+		return err
+	}
+	if err := c.planned().send(c.ctx, exec(noteFreedSQL, receiver, turns.FreedSearched)); err != nil {
+		c.logger.WarnContext(c.ctx, "the search for freed keys failed, so they go on later", "receiver", receiver, "error", err)
+	}
+	return nil
 }
+
+// noteFreedSQL is described at turns.FreedSearched.
+const noteFreedSQL = `
+INSERT INTO waybill.flow_note (receiver, held_at, noted_at)
+SELECT $1::text, held_at, ` + notedAtSQL + `
+  FROM (SELECT held_at, waits, state FROM waybill.flow_key
+         WHERE receiver = $1::text AND held_at > ` + ownKeySQL + ` AND turn_at > now() + interval '1 minute'
+         ORDER BY turn_at DESC LIMIT $2::integer) AS k
+ WHERE CASE waits
+       WHEN 'failed' THEN NOT EXISTS (
+            SELECT FROM waybill.history
+             WHERE delivery_id = (state->>'head')::bigint AND outcome = 'failed' AND retried_at IS NULL OFFSET 0)
+       WHEN 'order' THEN NOT EXISTS (
+            SELECT FROM waybill.delivery
+             WHERE id = COALESCE(state->>'head', state->>'from')::bigint AND ` + nextAttemptSQL + ` > now() OFFSET 0)
+       END`
 
 const declareSQL = `
 INSERT INTO waybill.flow AS f (receiver, scope, held_at, rules, changed_at, seen_at)
@@ -147,12 +169,13 @@ func (o *operations) note(ctx context.Context, ended []turns.Ended) {
 		ctx, cancel = context.WithTimeout(ctx, noteTimeout)
 		defer cancel()
 	}
-	if err := o.writeNotes(ctx, ended); err != nil {
+	if err := o.writeNotes(ctx, ended, false); err != nil {
 		o.logger.WarnContext(ctx, "relays were not notified of ended deliveries, so their keys go on later", "deliveries", len(ended), "error", err)
 	}
 }
 
-func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended) error {
+// writeNotes leaves out keys without a state, unless newKeys is set.
+func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended, newKeys bool) error {
 	notes, err := o.noter.Notes(o.turns, ended, func() ([]turns.RuleRow, error) {
 		return find(ctx, o, "read the limits", turns.ScanRuleRow, allRulesSQL)
 	})
@@ -166,7 +189,7 @@ func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended) error 
 		}
 	}
 	var noted []int64
-	if err := o.planned().send(ctx, o.unflushed(o.noteStatement(&noted, notes, lanes))...); err != nil || len(noted) == 0 {
+	if err := o.planned().send(ctx, o.unflushed(o.noteStatement(&noted, notes, lanes, newKeys))...); err != nil || len(noted) == 0 {
 		return err
 	}
 	o.afterCommit(func() { // a relay of this process needs no notification from the database
@@ -178,7 +201,7 @@ func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended) error 
 }
 
 // noteStatement returns a row if it has inserted a note. It notifies the lanes without a relay in this process.
-func (o *operations) noteStatement(noted *[]int64, notes []turns.NewNote, lanes []string) statement {
+func (o *operations) noteStatement(noted *[]int64, notes []turns.NewNote, lanes []string, newKeys bool) statement {
 	allowed, now := []string{}, time.Now()
 	for _, lane := range lanes {
 		if !o.listeners.Has(lane) && o.notices.allow(lane, now) {
@@ -188,7 +211,7 @@ func (o *operations) noteStatement(noted *[]int64, notes []turns.NewNote, lanes 
 	keys := column(notes, func(n turns.NewNote) turns.ReceiverKey { return n.ReceiverKey })
 	return query(noted, scan.One, noteSQL, column(keys, receiverOfKey), column(keys, heldAtOfKey),
 		column(notes, func(n turns.NewNote) int64 { return n.Postpone.Microseconds() }), o.dueChannel(), allowed,
-		column(notes, func(n turns.NewNote) bool { return n.IfShare }))
+		column(notes, func(n turns.NewNote) bool { return n.IfShare }), newKeys)
 }
 
 const noteSQL = `
@@ -196,19 +219,21 @@ WITH noted AS (
     INSERT INTO waybill.flow_note (receiver, held_at, noted_at, until)
     SELECT name, at, ` + notedAtSQL + `, ` + notedAtSQL + ` + NULLIF(wait, 0) * interval '1 microsecond'
       FROM unnest($1::text[], $2::timestamptz[], $3::bigint[], $6::boolean[]) AS n (name, at, wait, if_share)
-     WHERE (SELECT NOT if_share OR waits = 'share' FROM waybill.flow_key WHERE receiver = name AND held_at = at` + newestStateSQL + `)
+     WHERE $7::boolean AND NOT if_share
+        OR (SELECT NOT if_share OR waits = 'share' FROM waybill.flow_key WHERE receiver = name AND held_at = at` + newestStateSQL + `)
     RETURNING true
 )
 SELECT (SELECT count(pg_notify($4::text, lane)) FROM unnest($5::text[]) AS lane) WHERE EXISTS (SELECT FROM noted)`
 
 // changeWithNotes runs an operator's change, and notes the keys of the deliveries that it returns.
-// Both are one transaction, because a blocked key would otherwise wait for an hour.
+// Both are one transaction, so that no key waits without a cause. A key without a state also gets its
+// note, because a claim can write the state before this commit.
 func (o *operations) changeWithNotes(
 	ctx context.Context, postpone time.Duration, change func(*operations) ([]int64, error),
 ) (ids []int64, err error) {
 	hasKeys, err := o.findFlow(ctx)
 	if hasKeys {
-		hasKeys, err = findOne(ctx, o, "look for keys", scan.One[bool], `SELECT EXISTS (SELECT FROM waybill.flow_key)`)
+		hasKeys, err = findOne(ctx, o, "look for keys", scan.One[bool], hasKeysSQL)
 	}
 	switch {
 	case err != nil:
@@ -227,10 +252,12 @@ func (o *operations) changeWithNotes(
 			return err
 		}
 		o.noter.Forget()
-		return inside.writeNotes(ctx, changed)
+		return inside.writeNotes(ctx, changed, true)
 	})
 	return ids, err
 }
+
+const hasKeysSQL = `SELECT EXISTS (SELECT FROM waybill.flow_key) OR EXISTS (SELECT FROM waybill.flow_note)`
 
 const keysOfDeliveriesSQL = `
 SELECT receiver, target FROM waybill.delivery WHERE id = ANY($1::bigint[])

@@ -59,6 +59,7 @@ SELECT k.receiver, target, head, ` + countHeldSQL + `, ended_at
 
 func (o *operations) Wait(ctx context.Context, receiver, target string) (flow.Wait, error) {
 	var states []turns.State
+	var rules []turns.RuleRow
 	var held []int64
 	var now []time.Time
 	key := turns.KeyOf(target).Time()
@@ -66,6 +67,7 @@ func (o *operations) Wait(ctx context.Context, receiver, target string) (flow.Wa
 	if found {
 		err = o.searching().send(ctx, query(&now, scanTime, `SELECT now()`),
 			query(&states, turns.ScanState, statesSQL, receiver, []time.Time{key, turns.Own.Time()}),
+			query(&rules, turns.ScanRuleRow, keyRulesSQL, receiver, []time.Time{key, turns.Own.Time()}),
 			query(&held, scan.One, `SELECT `+countHeldSQL+` FROM (SELECT $1::text, $2::timestamptz) AS k (receiver, held_at)`, receiver, key))
 	}
 	switch {
@@ -74,7 +76,7 @@ func (o *operations) Wait(ctx context.Context, receiver, target string) (flow.Wa
 	case !found:
 		return flow.Wait{}, nil
 	}
-	return turns.WaitOf(states, held[0], now[0]), nil
+	return turns.WaitOf(states, rules, held[0], now[0]), nil
 }
 
 func (o *operations) SetLimit(ctx context.Context, setting flow.Setting) error {

@@ -64,10 +64,28 @@ SELECT value, 'key', NULL, '{}', NULL, NULL FROM json_each(?1)
 func (c claimer) Declare(receiver, rules string) error {
 	defer c.noter.Forget()
 	return c.step(c.ctx, func(s *step) error {
-		_, err := s.change(declareSQL, receiver, rules, s.now)
+		if _, err := s.change(declareSQL, receiver, rules, s.now); err != nil {
+			return err
+		}
+		_, err := s.change(noteFreedSQL, receiver, turns.FreedSearched, s.now, s.now+time.Minute.Microseconds())
 		return err
 	})
 }
+
+// noteFreedSQL is described at turns.FreedSearched.
+const noteFreedSQL = `
+INSERT INTO waybill_flow_note (receiver, held_at, noted_at)
+SELECT ?1, held_at, ?3
+  FROM (SELECT held_at, waits, state FROM waybill_flow_key INDEXED BY waybill_flow_key_turn
+         WHERE receiver = ?1 AND held_at > ` + ownKeySQL + ` AND turn_at > ?4 AND json_valid(state)
+         ORDER BY turn_at DESC LIMIT ?2) AS k
+ WHERE CASE waits
+       WHEN 'failed' THEN NOT EXISTS (
+            SELECT * FROM waybill_history INDEXED BY waybill_history_failed
+             WHERE delivery_id = state ->> 'head' AND outcome = 'failed' AND retried_at IS NULL)
+       WHEN 'order' THEN NOT EXISTS (
+            SELECT * FROM waybill_delivery WHERE id = COALESCE(state ->> 'head', state ->> 'from') AND ` + nextAttemptSQL + ` > ?3)
+       END`
 
 const declareSQL = insertRulesSQL + `(?1, 'declared', ` + ownKeySQL + `, ?2, ?3, ?3)
     ON CONFLICT DO UPDATE SET rules = ?2, seen_at = ?3, changed_at = CASE rules WHEN ?2 THEN changed_at ELSE max(?3, changed_at + 1) END`

@@ -48,12 +48,17 @@ SELECT k.receiver, target, head, ` + countHeldSQL + `, ended_at
 
 func (d *database) Wait(ctx context.Context, receiver, target string) (flow.Wait, error) {
 	what, key := "read why deliveries of receiver "+receiver+" wait", int64(turns.KeyOf(target))
-	states, err := find(ctx, d, what, turns.ScanState, stateSQL+` WHERE receiver = ? AND held_at IN (?, `+ownKeySQL+`)`, receiver, key)
+	const ofKeyAndReceiver = ` WHERE receiver = ? AND held_at IN (?, ` + ownKeySQL + `)`
+	states, err := find(ctx, d, what, turns.ScanState, stateSQL+ofKeyAndReceiver, receiver, key)
+	if err != nil {
+		return flow.Wait{}, err
+	}
+	rules, err := find(ctx, d, what, turns.ScanRuleRow, `SELECT`+ruleColumnsSQL+ofKeyAndReceiver, receiver, key)
 	if err != nil {
 		return flow.Wait{}, err
 	}
 	held, err := findOne(ctx, d.searching(), what, scan.One[int64], `SELECT `+countHeldSQL+` FROM (SELECT ? AS receiver, ? AS held_at) AS k`, receiver, key)
-	return turns.WaitOf(states, held, time.UnixMicro(d.now())), err
+	return turns.WaitOf(states, rules, held, time.UnixMicro(d.now())), err
 }
 
 func (d *database) SetLimit(ctx context.Context, setting flow.Setting) error {

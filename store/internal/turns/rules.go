@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -16,6 +17,12 @@ import (
 
 // declared is the scope of the row that relays write.
 const declared flow.Scope = "declared"
+
+// FreedSearched is how many waiting keys Store.Declare checks. An ordered key can wait long for one
+// delivery, which has failed or is not due. Earlier releases and SQL by hand remove that delivery
+// without a note. So each Declare writes a note for the keys where it no longer has failed, or no
+// longer waits. It checks the keys with the latest turns, if those are over a minute away.
+const FreedSearched = 10_000
 
 // RuleRow is a row of table flow.
 type RuleRow struct {
@@ -100,6 +107,15 @@ func Blocking(rows []RuleRow) []string {
 		}
 	}
 	return receivers
+}
+
+// warnOfUndeclaredFlow reports the notes of Fire for a receiver without keys in its rules. Fire writes
+// a note only if its program declares a Flow.
+func warnOfUndeclaredFlow(log *slog.Logger, r rules, notes []Note) {
+	if !r.declared.Keyed && slices.ContainsFunc(notes, func(n Note) bool { return n.FirstID != nil }) {
+		log.Warn("deliveries were fired with a flow that no relay declares, so they run without its order and limits: " +
+			"declare the flow in the programs with relays")
+	}
 }
 
 // HasFlow reports whether a receiver declares order or limits.

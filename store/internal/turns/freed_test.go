@@ -1,0 +1,93 @@
+package turns_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store/sqlite"
+)
+
+// withReminder has an ordered receiver for which a1 is due tomorrow.
+func withReminder() *waybill.Registry {
+	reg := waybill.NewRegistry()
+	waybill.Declare[job](reg, "job")
+	waybill.OnEach(reg, receiver, func(_ context.Context, j job) ([]waybill.Target, error) {
+		target := waybill.Target{Name: j.Name[:1]}
+		if j.Name == "a1" {
+			target.DueAt = time.Now().Add(24 * time.Hour)
+		}
+		return []waybill.Target{target}, nil
+	}, func(context.Context, job, string) error { return nil }, waybill.Options{Flow: &waybill.Flow{Ordered: true}})
+	return reg
+}
+
+// byHand runs a statement on a table of the store.
+func (b *testBundle) byHand(before, table, after string) {
+	b.Helper()
+	if b.pool != nil {
+		must(b.pool.Exec(b.Context(), before+" shop."+table+" "+after))(b.T)
+		return
+	}
+	must(b.store.(*sqlite.Store).DB().Exec(before + " shop_" + table + " " + after))(b.T)
+}
+
+func TestCancelBeforeTheFirstClaimFreesTheKey(t *testing.T) {
+	t.Parallel()
+	b := onPostgres(t, withReminder(), pgx.QueryExecModeCacheStatement)
+	b.fire("a1 a2")
+	tx := b.begin(pgx.ReadCommitted)
+	n, _, err := b.store.(*postgres.Store).WithTx(tx).Cancel(t.Context(), store.Filter{IDs: []int64{1}})
+	if must(n, err)(t) != 1 {
+		t.Fatal("a1 is not cancelled")
+	}
+	b.claims("")
+	must(0, tx.Commit(t.Context()))(t)
+	b.claims("a2")
+}
+
+// The commands of a release without order leave no note, like these statements.
+func TestChangeWithoutANoteFreesTheKey(t *testing.T) {
+	onBoth(t, withReminder(), func(b *testBundle) {
+		b.fire("a1 a2 b1 b2 c1 c2")
+		b.claims("b1 c1")
+		b.fail("b1")
+		b.end("c1", store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "refused"})
+		b.claims("")
+		b.advance(21 * time.Second)
+		b.claims("")
+		if notes := b.count("flow_note"); notes != 0 {
+			b.Errorf("keys that still wait have %d notes", notes)
+		}
+
+		b.byHand("UPDATE", "history", "SET retried_at = ended_at WHERE outcome = 'failed'")
+		b.byHand("DELETE FROM", "delivery", "WHERE id IN (1, 5)")
+		b.advance(21 * time.Second)
+		b.claims("a2 b2 c2")
+	})
+}
+
+func TestWaitHasTheNextTimeOfARate(t *testing.T) {
+	onBoth(t, with(waybill.Flow{Key: byLetters, PerKey: waybill.Limit{Rate: 1, Per: 24 * time.Hour}}), func(b *testBundle) {
+		b.limit(flow.Setting{Scope: flow.OneKey, Target: "b", Rate: new(1.0 / (48 * 60 * 60))})
+		b.fire("a1 a2 b1 b2")
+		b.claims("a1 b1")
+		b.succeed("a1 b1")
+		ran := time.Now()
+		for range 2 {
+			b.claims("")
+			for key, want := range map[string]time.Duration{"a": 24 * time.Hour, "b": 48 * time.Hour} {
+				if got := b.waits(key, flow.Rate).Until.Sub(ran); (got - want).Abs() > 5*time.Minute {
+					b.Errorf("the next run of %s is %s after the last one, want %s", key, got, want)
+				}
+			}
+			b.advance(3 * time.Hour)
+		}
+	})
+}
