@@ -151,7 +151,8 @@ func TestIdleOnesCostOnlyTheSpareSlots(t *testing.T) {
 		slots int
 	}{
 		"none":                  {nil, 10},
-		"receivers":             {keysOf("busy.r%d", 12), 9},
+		"a receiver":            {[]string{"busy.b"}, 9},
+		"receivers":             {keysOf("busy.r%d", 12), 8},
 		"a lane":                {[]string{"mail.a"}, 9},
 		"more lanes than slots": {keysOf("idle%d.a", 12), 8},
 		"lanes and receivers":   {append(keysOf("idle%d.a", 12), "busy.b"), 8},

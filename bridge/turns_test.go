@@ -106,7 +106,7 @@ func TestHangingTargetLeavesSlots(t *testing.T) {
 	})
 }
 
-func TestLoneTargetWithShortRunsUsesAllSlots(t *testing.T) {
+func TestLoneTargetWithShortRunsLeavesTwoSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r, st := runTargets(t, waybill.Options{}, func(ctx context.Context, _ string) error { return lasts(ctx, 100*time.Millisecond) })
@@ -117,8 +117,8 @@ func TestLoneTargetWithShortRunsUsesAllSlots(t *testing.T) {
 		if started, _, wait := r.of("new"); started != 1 || wait > time.Second {
 			t.Errorf("the new target had %d runs after %s, want one within 1s", started, wait)
 		}
-		if started, most, _ := r.of("large"); most != 10 || started < 430 {
-			t.Errorf("the large target had %d runs in 5s, at most %d at a time; want nearly 500, and 10", started, most)
+		if started, most, _ := r.of("large"); most != 8 || started < 380 {
+			t.Errorf("the large target had %d runs in 5s, at most %d at a time; want nearly 400, and 8", started, most)
 		}
 	})
 }

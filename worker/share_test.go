@@ -77,9 +77,9 @@ func TestHangingDestinationLeavesSlots(t *testing.T) {
 		healthy               time.Duration // until they hang
 		most                  int           // runs that hang at a time
 	}{
-		{name: "steady flow", slots: 10, workers: 1, hanging: 1, most: 5},
-		{name: "burst", slots: 10, workers: 1, hanging: 1, burst: 100, most: 5},
-		{name: "two workers", slots: 10, workers: 2, hanging: 1, burst: 100, most: 10},
+		{name: "steady flow", slots: 10, workers: 1, hanging: 1, most: 9},
+		{name: "burst", slots: 10, workers: 1, hanging: 1, burst: 100, most: 9},
+		{name: "two workers", slots: 10, workers: 2, hanging: 1, burst: 100, most: 18},
 		{name: "begins to hang", slots: 10, workers: 1, hanging: 1, healthy: 20 * time.Second, most: 9},
 		{name: "begins to hang, two slots", slots: 2, workers: 1, hanging: 1, healthy: 20 * time.Second, most: 1},
 		{name: "two receivers", slots: 10, workers: 1, hanging: 2, most: 9},
@@ -172,7 +172,7 @@ func TestReceiverWithoutOthersUsesAllSlots(t *testing.T) {
 	}
 }
 
-// TestOneSlotServesAllReceivers: half of one slot is still one.
+// TestOneSlotServesAllReceivers: no slot is spare.
 func TestOneSlotServesAllReceivers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -72,6 +72,8 @@ func TestClaimNamesTheTimeOfTheNextRun(t *testing.T) {
 	onBoth(t, with(waybill.Flow{Limit: waybill.Limit{Rate: 1, Per: time.Hour}}), func(b *testBundle) {
 		b.fire("a1 a2")
 		b.claims("a1")
+		b.succeed("a1")
+		b.claims("")
 		var again time.Duration
 		must(b.store.Claim(b.Context(), store.ClaimRequest{
 			Relay: "relay", Receivers: []string{receiver}, Limit: 1, Again: func(after time.Duration) { again = after },
