@@ -115,6 +115,11 @@ func printLimits(cmd *cobra.Command, st store.Store, receiver string) error {
 			table.add(l.Receiver, subject, l.InForce, l.Declared, set)
 		}
 		table.print(out)
+		for _, l := range limits {
+			if l.Warning != "" {
+				fmt.Fprintln(out, "warning:", printable(l.Warning))
+			}
+		}
 	})
 }
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -49,13 +49,12 @@ func rateText(perSecond float64) string {
 		name   string
 		length time.Duration
 	}{{"s", time.Second}, {"m", time.Minute}, {"h", time.Hour}, {"d", 24 * time.Hour}} {
-		runs, _ := strconv.ParseFloat(strconv.FormatFloat(perSecond*unit.length.Seconds(), 'g', 7, 64), 64)
-		written := strconv.FormatFloat(runs, 'f', -1, 64)
-		if !strings.Contains(written, ".") && (text == "" || unit.name == "m") {
-			return written + "/" + unit.name
+		runs := perSecond * unit.length.Seconds()
+		if whole := math.Round(runs); math.Abs(runs-whole) <= runs*1e-12 {
+			return fmt.Sprintf("%.0f/%s", whole, unit.name)
 		}
 		if text == "" && (runs >= 1 || unit.name == "d") {
-			text = written + "/" + unit.name
+			text = fmt.Sprintf("%.7g/%s", runs, unit.name)
 		}
 	}
 	return text

@@ -53,6 +53,8 @@ type LimitState struct {
 	Set      *LimitValues `json:"set"` // null unless an operator has replaced declared values
 	By       string       `json:"by,omitempty"`
 	Since    time.Time    `json:"since,omitzero"`
+	// Warning is set for the scope receiver if relays do not apply what this program declares.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Subject says which deliveries are limited: "all deliveries", "each key" or "key acme".
@@ -74,12 +76,15 @@ func Limits(ctx context.Context, st store.Store, receiver string) ([]LimitState,
 		return nil, err
 	}
 	if receiver != "" {
-		return limitsOf(states[now.renames.current(receiver)]), nil
+		return now.limitsOf(states[now.renames.current(receiver)]), nil
+	}
+	for _, declared := range now.registry.Receivers("") {
+		states[declared.Key] = cmp.Or(states[declared.Key], &flow.State{Receiver: declared.Key})
 	}
 	all := []LimitState{}
 	for _, key := range slices.Sorted(maps.Keys(states)) {
-		if state := states[key]; hasRules(state) && now.renames[key] == "" {
-			all = append(all, limitsOf(state)...)
+		if state := states[key]; (hasRules(state) || now.ignoredFlow(key, state) != "") && now.renames[key] == "" {
+			all = append(all, now.limitsOf(state)...)
 		}
 	}
 	return all, nil
@@ -112,8 +117,9 @@ func limitCommand(receiver string) string {
 // hasRules reports whether a receiver has more than the turns of its targets.
 func hasRules(state *flow.State) bool { return state.Rules != flow.Rules{} || len(state.Settings) > 0 }
 
-func limitsOf(state *flow.State) []LimitState {
+func (r *Report) limitsOf(state *flow.State) []LimitState {
 	all := []LimitState{limitOf(state, flow.Receiver, "")}
+	all[0].Warning = r.ignoredFlow(state.Receiver, state)
 	if each := limitOf(state, flow.EachKey, ""); state.Rules.Keyed || each.Set != nil {
 		all = append(all, each)
 	}

@@ -130,6 +130,7 @@ func TestRatesAsText(t *testing.T) {
 	t.Parallel()
 	for want, perSecond := range map[string]float64{
 		"20/s": 20, "1000000/s": 1e6, "100/m": 100.0 / 60, "7/h": 7.0 / 3600, "1/d": 1.0 / 86400, "1.234/s": 1.234, "0.5/d": 0.5 / 86400,
+		"1000/d": 1000.0 / 86400, "100000/d": 1e5 / 86400, "100/h": 100.0 / 3600, "5000/h": 5000.0 / 3600, "150/m": 2.5,
 	} {
 		equal(t, "text", ops.Limit{Rate: perSecond}.String(), "rate "+want)
 	}

@@ -41,17 +41,20 @@ const (
 //	crashing             workers ended soon after their start, at least three in 5 minutes
 //	undeclared           deliveries wait for 2 minutes, and no process declares their receiver
 //	old_relay            a relay of an older release serves a lane with order, limits or turns
+//	flow_ignored         this program declares order or limits, and the running relays do not
 //	failing              most attempts have failed for 2 minutes, or those of a delivery for 10
 //	slots_held           a receiver holds the slots of others for 2 minutes
 //	throttled            a destination asks to wait, and deliveries wait for 5 minutes
 //	late                 deliveries wait for 5 minutes, and will for half an hour more, or
 //	                     wait for 2 minutes in a queue that has lost them, or make no progress
 //	                     for 10 minutes for any other reason
+//	clock                deliveries or schedules wait, because the database's clock was set back
 //	blocked              deliveries of an ordered key wait behind a failed one
 //	limited              deliveries wait for 5 minutes for a limit, and their backlog grows
 //	fallback             the first queue does not work, so relays use the other one
 //	failed               deliveries failed for good in the last day
-//	schedule_failing     relays fail to fire a schedule for 30 seconds, or to start it
+//	schedule_failing     relays fail to fire a schedule for 30 seconds or to start it, or none
+//	                     fires it for 2 minutes
 //	missed               recent events have no delivery for a declared receiver
 //	quiet                no delivery came for an hour, unlike in the last 3 days and a week ago
 //	lease_too_short      a tenth of the messages come after their lease has expired
@@ -62,7 +65,7 @@ const (
 //	old_transaction      a transaction that is open for 5 minutes slows down claims
 //
 // A receiver is in one problem only, because one cause must not look like several. Only
-// blocked and failed can come beside another one.
+// flow_ignored, clock, blocked and failed can come beside another one.
 type Problem struct {
 	Kind       string    `json:"kind"`
 	Receiver   string    `json:"receiver,omitempty"` // empty if it concerns several
@@ -77,9 +80,10 @@ type Problem struct {
 
 // kinds are in the order of their urgency.
 var kinds = []string{
-	"no_standby", "row_security", "queue_down", "no_relay", "no_worker", "crashing", "undeclared", "old_relay", "failing",
-	"slots_held", "throttled", "late", "blocked", "limited", "fallback", "failed", "schedule_failing", "missed", "quiet",
-	"lease_too_short", "paused", "different_receivers", "foreign_messages", "polling", "old_transaction",
+	"no_standby", "row_security", "queue_down", "no_relay", "no_worker", "crashing", "undeclared", "old_relay",
+	"flow_ignored", "failing", "slots_held", "throttled", "late", "clock", "blocked", "limited", "fallback", "failed",
+	"schedule_failing", "missed", "quiet", "lease_too_short", "paused", "different_receivers", "foreign_messages",
+	"polling", "old_transaction",
 }
 
 // findProblems looks for problems that the state shows. A receiver belongs to the first one
@@ -94,6 +98,7 @@ func (r *Report) findProblems(ctx context.Context, st store.Store) error {
 	r.findUnserved()
 	r.findCrashing()
 	r.findOldRelays()
+	r.findIgnoredFlows()
 	r.findSlotsHeld()
 	r.findFailing()
 	r.findThrottled()
@@ -117,7 +122,7 @@ func (r *Report) findProblems(ctx context.Context, st store.Store) error {
 	r.findForeignMessages()
 	r.findPolling()
 	r.findOldTransaction()
-	return r.findFailingSchedules(ctx, st)
+	return r.findStoppedSchedules(ctx, st)
 }
 
 // add adds a problem with the lines of its text. It leaves out empty ones.

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/cronspec"
 	"github.com/waybill-go/waybill/internal/schedule"
 	"github.com/waybill-go/waybill/store"
 )
@@ -80,15 +83,16 @@ func (r *Report) schedules(ctx context.Context, st store.Store) ([]Schedule, err
 	return all, nil
 }
 
-// findFailingSchedules reads the table only if a relay reports an error.
-func (r *Report) findFailingSchedules(ctx context.Context, st store.Store) error {
-	if !slices.ContainsFunc(r.Processes, func(p Process) bool { return p.Queue != nil && len(p.Queue.ScheduleErrors) > 0 }) {
-		return nil
-	}
+// findStoppedSchedules finds the schedules that fire nothing.
+func (r *Report) findStoppedSchedules(ctx context.Context, st store.Store) error {
 	all, err := r.schedules(ctx, st)
-	failing := slices.DeleteFunc(all, func(s Schedule) bool { return s.Error == "" || s.Overdue == 0 && !s.Next.IsZero() })
-	if len(failing) == 0 {
+	if err != nil {
 		return err
+	}
+	r.findSchedulesAhead(st, all)
+	failing := slices.DeleteFunc(all, func(s Schedule) bool { return r.whyFailing(s) == "" })
+	if len(failing) == 0 {
+		return nil
 	}
 	first := failing[0]
 	text := fmt.Sprintf("the schedule %s cannot start", first.Name)
@@ -99,6 +103,46 @@ func (r *Report) findFailingSchedules(ctx context.Context, st store.Store) error
 		text += "; " + counted(int64(len(failing)-1), "more fails", "more fail")
 	}
 	r.add(Problem{Kind: "schedule_failing", Since: first.Next, Fix: "bridge schedules"},
-		text, Brief(first.Error), "remove the cause, and the latest time fires within about a minute:")
+		text, r.whyFailing(first), "remove the cause, and the latest time fires within about a minute:")
 	return nil
+}
+
+// whyFailing returns why a schedule has not fired or started, or "". The row of a removed schedule
+// stays. So a schedule counts as removed if relays run, and neither they nor this program declare it.
+func (r *Report) whyFailing(s Schedule) string {
+	const undeclared = "no running relay declares it"
+	var relays time.Time // since when one runs
+	for _, process := range r.Processes {
+		if process.Kind == "relay" {
+			relays = earliest(relays, process.StartedAt)
+		}
+	}
+	declared := slices.ContainsFunc(r.registry.Schedules(), func(own waybill.Schedule) bool { return own.Name == s.Name })
+	switch overdue := s.Overdue >= grace.Seconds(); {
+	case s.Error != "" && (s.Overdue > 0 || s.Next.IsZero()):
+		return Brief(s.Error)
+	case overdue && s.Relays > 0:
+		return "its relays report no error: restart them"
+	case overdue && (declared || relays.IsZero()):
+		return undeclared
+	case s.Next.IsZero() && s.Relays == 0 && !relays.IsZero() && r.At.Sub(relays) >= deployment:
+		return undeclared
+	}
+	return ""
+}
+
+// findSchedulesAhead finds schedules that leave out times, because the clock was set back.
+func (r *Report) findSchedulesAhead(st store.Store, all []Schedule) {
+	table, ok := schedule.TableOf(st).(interface{ ScheduleTableName() string })
+	for _, s := range all {
+		spec, err := cronspec.Parse(s.Spec)
+		if !ok || err != nil || !s.Next.After(spec.Next(r.At.Add(grace))) {
+			continue
+		}
+		name := strings.ReplaceAll(s.Name, "'", "''")
+		r.add(Problem{Kind: "clock", Fix: fmt.Sprintf("DELETE FROM %s WHERE name = '%s'", table.ScheduleTableName(), name)},
+			fmt.Sprintf("the schedule %s fires nothing until %s", s.Name, r.clock(s.Next)),
+			"the database's clock was set back, and no time may fire twice",
+			"if the clock is right now, delete the schedule's row, and then restart the relays:")
+	}
 }

@@ -52,7 +52,7 @@ func (r *Report) expiredIn(lane *Lane, begin time.Time, except map[string]bool) 
 // operators are no problem.
 func (r *Report) findOldPauses() {
 	for _, pause := range r.Pauses {
-		if pause.Cause != "" || r.At.Sub(pause.Since) < recently {
+		if pause.Cause != "" || r.At.Sub(pause.Since) < recently && !r.isAhead(pause.Since) {
 			continue
 		}
 		_, deliveries, wait := r.wait(slices.DeleteFunc(slices.Clone(r.Receivers), func(receiver *Receiver) bool {

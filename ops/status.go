@@ -77,10 +77,11 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	if r.Database.Database, err = st.Database(ctx); err != nil {
 		return nil, err
 	}
-	r.Database.Growth = growth(tallies)
+	past := slices.DeleteFunc(slices.Clone(tallies), func(t store.Tally) bool { return r.isAhead(t.Minute) })
+	r.Database.Growth = growth(past)
 	r.addReceivers(counts)
 	r.hideFormerKeys()
-	r.addTallies(tallies)
+	r.addTallies(past)
 	r.addLanes()
 	r.addPauses()
 	states, err := r.readFlows(ctx, st)
@@ -96,6 +97,9 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	r.forecastLimits()
 	askQueues(ctx, st.Info(), queue, r.Lanes)
 	if err := r.findProblems(ctx, st); err != nil {
+		return nil, err
+	}
+	if err := r.findFiredAhead(ctx, st, tallies); err != nil {
 		return nil, err
 	}
 	if err := r.findMissed(ctx, st); err != nil {

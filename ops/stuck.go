@@ -94,7 +94,7 @@ func (r *Report) queuedFor(row store.Delivery, name string) time.Duration {
 
 // causeOn returns the cause that a claimed row shows, or "".
 func (r *Report) causeOn(row store.Delivery) string {
-	running, age := row.Status == waybill.Running, r.At.Sub(row.TakenAt)
+	running, age := row.Status == waybill.Running, r.At.Sub(row.TakenAt).Abs() // the clock can be set back
 	switch {
 	case r.holdsSlot(row) && age >= restart && row.LostRuns <= 1: // a long run keeps an earlier reason
 		return ""

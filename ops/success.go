@@ -77,7 +77,7 @@ func (r *Report) readSuccesses(ctx context.Context, st store.Store) (map[string]
 	}
 	last := map[string]lastSuccess{}
 	add := func(receiver string, found lastSuccess) {
-		if key := r.renames.current(receiver); found.at.After(last[key].at) {
+		if key := r.renames.current(receiver); found.at.After(last[key].at) && !r.isAhead(found.at) {
 			last[key] = found
 		}
 	}

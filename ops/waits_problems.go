@@ -125,7 +125,9 @@ func (r *Report) readRetries(ctx context.Context, st store.Store) error {
 			if waybill.Status(attempt.Outcome).Settled() {
 				break
 			}
-			receiver.retries = attempt.EndedAt
+			if receiver.retries = attempt.EndedAt; r.isAhead(attempt.EndedAt) { // its backoff ends too late
+				receiver.retries = receiver.Oldest
+			}
 		}
 	}
 	return nil

@@ -21,6 +21,9 @@ func (o *operations) checkSchedules(format int) error {
 	return nil
 }
 
+// ScheduleTableName is for the advice of package ops.
+func (o *operations) ScheduleTableName() string { return o.sql("waybill.schedule") }
+
 func (o *operations) ScheduleRows(ctx context.Context, name string) (time.Time, []schedule.Row, error) {
 	text, args := schedulesSQL+`name = $1::text`, []any{name}
 	if name == "" {

@@ -46,14 +46,15 @@ func (o *operations) Sample(ctx context.Context) error {
 
 // sampleSQL counts only if it is the first in this minute to write the size. Others wait
 // until that one has counted. Beside more than 5 million deliveries it leaves out minutes, so
-// that it takes 2 % of the time at most.
+// that it takes 2 % of the time at most. It ignores samples from before the clock was set back.
 const sampleSQL = `
 WITH turn AS (
     INSERT INTO waybill.tally AS t (minute, receiver, bytes)
     SELECT ` + minuteSQL + `, '', (` + sizeSQL + `)
      WHERE now() >= COALESCE((
            SELECT max(minute) + sum(owed)::bigint * interval '12 microseconds' FROM waybill.tally
-            WHERE minute = (SELECT minute FROM waybill.tally WHERE receiver = '' AND bytes > 0 ORDER BY minute DESC LIMIT 1)), now())
+            WHERE minute = (
+                  SELECT minute FROM waybill.tally WHERE receiver = '' AND bytes > 0 AND minute <= now() ORDER BY minute DESC LIMIT 1)), now())
         ON CONFLICT (minute, receiver) DO UPDATE SET bytes = excluded.bytes WHERE t.bytes IS NULL
     RETURNING minute
 )

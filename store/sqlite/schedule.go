@@ -10,6 +10,9 @@ import (
 
 var _ schedule.Table = (*database)(nil)
 
+// ScheduleTableName is for the advice of package ops.
+func (d *database) ScheduleTableName() string { return d.sql("waybill_schedule") }
+
 func (d *database) ScheduleRows(ctx context.Context, name string) (time.Time, []schedule.Row, error) {
 	text, args := schedulesSQL+`name = ?2`, []any{d.now(), name}
 	if name == "" {
