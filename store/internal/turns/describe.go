@@ -125,14 +125,14 @@ func (s State) wholeWait(now time.Time) flow.Wait {
 }
 
 // nextRun returns when the rate of a key allows a run. The key's turn can be earlier, because it is only a look.
-func (s State) nextRun(rows []RuleRow) time.Time {
+func (s State) nextRun(rows []RuleRow, now time.Time) time.Time {
 	l := rulesOf(rows).PerKey
 	for _, row := range rows {
 		if row.Key == s.Key {
 			l = row.setting().Over(l)
 		}
 	}
-	return s.Bucket.At.Add(l.Until(s.Bucket, 1))
+	return now.Add(l.Until(l.Refill(s.Bucket, now), 1))
 }
 
 // WaitOf is flow.Store.Wait. states are those of the key and of its receiver, as far as they exist.
@@ -145,7 +145,7 @@ func WaitOf(states []State, rows []RuleRow, held int64, now time.Time) (wait flo
 			whole = s.wholeWait(now)
 		case s.Waits == idle:
 		case s.Waits == flow.Rate:
-			wait = flow.Wait{Reason: s.Waits, Until: latest(s.TurnAt, s.nextRun(rows))}
+			wait = flow.Wait{Reason: s.Waits, Until: latest(s.TurnAt, s.nextRun(rows, now))}
 		case s.Waits == flow.Deferred:
 			wait = flow.Wait{Reason: s.Waits, Until: s.Deferred}
 		case s.Waits == flow.Running && s.Head != 0 && held > 0:
