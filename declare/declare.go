@@ -215,6 +215,11 @@ func (f *file) read(data []byte) (lanes []string, receivers []waybill.Receiver) 
 		lanes = f.applySites(list.Content, lanes)
 		receivers = f.readReceivers(list.Content)
 	}
+	if len(receivers) > 0 && len(f.mistakes) == 0 {
+		for _, s := range f.schedules {
+			s.checkReceivers(f.reg, receivers)
+		}
+	}
 	return lanes, receivers
 }
 

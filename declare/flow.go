@@ -22,7 +22,7 @@ func (s *section) flow() *waybill.Flow {
 	const needsKey = "this needs a key: add its path in the payload, as in by: customer.id"
 	switch {
 	case inner.has("by"):
-		flow.Key = keyAt(by, flow.Ordered)
+		flow.Key = keyAt(by, flow.Ordered, s.carrier())
 	case flow.Ordered:
 		inner.fail("ordered", needsKey)
 	case inner.has("per_key"):

@@ -1,6 +1,7 @@
 package declare_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -156,6 +157,35 @@ func TestCommandGetsItsKey(t *testing.T) {
 	for key, same := range map[string]bool{"a; $b": true, "other": false} {
 		if err := waybilltest.Run(t, reg, "a", eventWith("x", fmt.Sprintf(`{"id": %q}`, key))); (err == nil) != same {
 			t.Errorf("%q: %v", key, err)
+		}
+	}
+}
+
+func TestKeyMustFitItsReceiver(t *testing.T) {
+	t.Parallel()
+	reg, err := load(t, `receivers:
+  - {key: hook, event: hook, http: 'http://crm.example', flow: {by: id}}
+  - {key: command, event: command, exec: [sh], flow: {by: id, ordered: true}}
+`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	type note struct{ ID string }
+	waybill.Declare[note](reg, "go")
+	waybill.On(reg, "go", func(context.Context, note) error { return nil },
+		waybill.Options{Flow: &waybill.Flow{Key: waybill.KeyOf(func(n note) string { return n.ID }), Ordered: true}})
+	for _, test := range []struct{ event, key, says string }{
+		{"hook", strings.Repeat("k", 8000), ""},
+		{"hook", strings.Repeat("k", 8001), `the key at id needs 8001 bytes in the header Waybill-Target, and the limit is 8000`},
+		{"hook", strings.Repeat("ü", 2000), "needs 12000 bytes"},
+		{"command", strings.Repeat("ü", 16_000), ""},
+		{"command", strings.Repeat("k", 32_001), "needs 32001 bytes in the variable WAYBILL_TARGET, and the limit is 32000"},
+		{"go", strings.Repeat("k", 200_000), ""},
+		{"hook", `a\u0000`, `the key "a\x00" is not valid text: remove its NUL bytes`},
+	} {
+		_, err := reg.Plan(t.Context(), eventWith(test.event, `{"id":"`+test.key+`"}`))
+		if (err == nil) != (test.says == "") || err != nil && !strings.Contains(err.Error(), test.says) {
+			t.Errorf("%s with a key of %d bytes: %.200v, want %q", test.event, len(test.key), err, test.says)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/escape"
 )
 
 // otherPath matches empty names, and the paths of JSONPath, JSON Pointer, jq and templates.
@@ -22,8 +23,23 @@ func (s *section) keyPath() string {
 	return path
 }
 
+// carrier is how a receiver gets its key. A longer key than the limit could never be delivered.
+type carrier struct {
+	name   string
+	limit  int // in bytes
+	encode func(key string) string
+}
+
+// carrier has the limits of common web servers for a header, and of Windows for a variable.
+func (s *section) carrier() carrier {
+	if s.has("http") {
+		return carrier{"the header Waybill-Target", 8000, escape.Header}
+	}
+	return carrier{"the variable WAYBILL_TARGET", 32_000, func(key string) string { return key }}
+}
+
 // keyAt returns a Flow.Key for the value at a path. Errors never contain the payload.
-func keyAt(path string, required bool) func(*waybill.Registry, *waybill.Event) (string, error) {
+func keyAt(path string, required bool, in carrier) func(*waybill.Registry, *waybill.Event) (string, error) {
 	names := strings.Split(path, ".")
 	return func(_ *waybill.Registry, event *waybill.Event) (key string, err error) {
 		switch value := valueAt(event.Payload, names); {
@@ -37,6 +53,10 @@ func keyAt(path string, required bool) func(*waybill.Registry, *waybill.Event) (
 		}
 		if key == "" && required {
 			return "", fmt.Errorf("the payload has no value at %s, and the receiver is ordered: give the event its key", quote(path))
+		}
+		if size := len(in.encode(key)); size > in.limit {
+			return "", fmt.Errorf("the key at %s needs %d bytes in %s, and the limit is %d: use a shorter value, such as an id",
+				quote(path), size, in.name, in.limit)
 		}
 		return key, err
 	}

@@ -21,16 +21,42 @@ import (
 type schedule struct {
 	name, spec string
 	event      waybill.Event
+	section    *section
 }
 
 func (s schedule) declare(reg *waybill.Registry) {
-	waybill.Every(reg, s.name, s.spec, func(at time.Time) waybill.Event {
-		event := s.event
-		if event.Payload == nil {
-			event.Payload = fmt.Appendf(nil, `{"schedule":%s,"at":%q}`, jsonText(s.name), at.Format(time.RFC3339))
+	s.section = nil // the registry would keep the parsed file
+	waybill.Every(reg, s.name, s.spec, s.eventAt)
+}
+
+func (s schedule) eventAt(at time.Time) waybill.Event {
+	event := s.event
+	if event.Payload == nil {
+		event.Payload = fmt.Appendf(nil, `{"schedule":%s,"at":%q}`, jsonText(s.name), at.Format(time.RFC3339))
+	}
+	return event
+}
+
+// checkReceivers refuses an event without a usable key for one of the file's receivers. It only warns
+// of an event without a receiver, because the program can declare further ones.
+func (s schedule) checkReceivers(reg *waybill.Registry, ofFile []waybill.Receiver) {
+	event, named := s.eventAt(time.Now()), &waybill.Event{Name: s.event.Name}
+	received := slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool { return r.Accepts(named) == nil })
+	for _, receiver := range ofFile {
+		if receiver.Accepts(named) != nil {
+			continue
 		}
-		return event
-	})
+		received = true
+		if receiver.Flow == nil || receiver.Flow.Key == nil {
+			continue
+		}
+		if _, err := receiver.Flow.Key(reg, &event); err != nil {
+			s.section.fail("event", "receiver %s refuses it: %v", receiver.Key, err)
+		}
+	}
+	if !received {
+		s.section.warn(noEffect, "event", "no receiver is declared for "+named.Name+": correct the name, or declare a receiver")
+	}
 }
 
 func (f *file) readSchedules(top *section) {
@@ -70,7 +96,7 @@ func (f *file) readSchedules(top *section) {
 }
 
 func (s *section) schedule() schedule {
-	own := schedule{name: s.required("name", "name the schedule"), spec: s.spec()}
+	own := schedule{name: s.required("name", "name the schedule"), spec: s.spec(), section: s}
 	own.event = waybill.Event{Name: s.required("event", "name the event that the schedule fires"), Version: s.count("version")}
 	if node := s.take("payload"); node != nil {
 		own.event.Payload = s.appendJSON(nil, node)

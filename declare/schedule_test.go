@@ -1,6 +1,7 @@
 package declare_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -107,4 +108,43 @@ r.yaml:18: schedule "c": cron: name the time zone, as in CRON_TZ=Europe/Berlin, 
 	if len(reg.Schedules()) > 0 {
 		t.Error("a file with mistakes has added a schedule")
 	}
+}
+
+func TestScheduleWithoutTheKeyOfAReceiverIsRefused(t *testing.T) {
+	t.Parallel()
+	_, err := load(t, `receivers:
+  - {key: crm, event: sync.*, http: 'http://crm.example', flow: {by: shop, ordered: true}}
+schedules:
+  - {name: good, every: 1h, event: sync.due, payload: {shop: berlin}}
+  - {name: plain, every: 1h, event: sync.due}
+  - {name: list, every: 1h, event: sync.due, payload: {shop: [a]}}
+`)
+	want := `r.yaml:5: schedule "plain": event: receiver crm refuses it: the payload has no value at shop, and the receiver is ordered: give the event its key
+r.yaml:6: schedule "list": event: receiver crm refuses it: the payload has an object or a list at shop: a key is text, a number or a boolean`
+	if diff := cmp.Diff(want, fmt.Sprint(err)); diff != "" {
+		t.Errorf("error (-want +got):\n%s", diff)
+	}
+}
+
+func TestScheduleWithoutAReceiverWarns(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "r.yaml")
+	err := os.WriteFile(path, []byte(`receivers:
+  - {key: crm, event: [order.*, sync.due], http: 'http://crm.example'}
+schedules:
+  - {name: good, every: 1h, event: sync.due}
+  - {name: misspelled, every: 1h, event: snyc.due}
+  - {name: of-the-program, every: 1h, event: report.due}
+`), 0o600)
+	logger, log := logtest.New()
+	reg := waybill.NewRegistry()
+	reg.Add(waybill.Receiver{Key: "report", Event: "report.due", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+	if err == nil {
+		err = declare.LoadWith(reg, path, declare.Options{Logger: logger})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	log.Want(t, 1, "level=WARN")
+	log.Want(t, 1, "line=5", "no receiver is declared for snyc.due")
 }

@@ -53,8 +53,8 @@ const (
 //	limited              deliveries wait for 5 minutes for a limit, and their backlog grows
 //	fallback             the first queue does not work, so relays use the other one
 //	failed               deliveries failed for good in the last day
-//	schedule_failing     relays fail to fire a schedule for 30 seconds or to start it, or none
-//	                     fires it for 2 minutes
+//	schedule_failing     relays fail to fire a schedule for 30 seconds or to start it, none fires
+//	                     it for 2 minutes, or its event has no receiver
 //	missed               recent events have no delivery for a declared receiver
 //	quiet                no delivery came for an hour, unlike in the last 3 days and a week ago
 //	lease_too_short      a tenth of the messages come after their lease has expired

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/cronspec"
 	"github.com/waybill-go/waybill/internal/schedule"
 	"github.com/waybill-go/waybill/store"
 )
@@ -89,7 +88,8 @@ func (r *Report) findStoppedSchedules(ctx context.Context, st store.Store) error
 	if err != nil {
 		return err
 	}
-	r.findSchedulesAhead(st, all)
+	r.findSchedulesAhead(ctx, st, all)
+	r.findSchedulesWithoutEffect(all)
 	failing := slices.DeleteFunc(all, func(s Schedule) bool { return r.whyFailing(s) == "" })
 	if len(failing) == 0 {
 		return nil
@@ -132,17 +132,27 @@ func (r *Report) whyFailing(s Schedule) string {
 }
 
 // findSchedulesAhead finds schedules that leave out times, because the clock was set back.
-func (r *Report) findSchedulesAhead(st store.Store, all []Schedule) {
-	table, ok := schedule.TableOf(st).(interface{ ScheduleTableName() string })
+func (r *Report) findSchedulesAhead(ctx context.Context, st store.Store, all []Schedule) {
+	table := store.As[interface{ ScheduleTableName() string }](store.WithStore(ctx, st))
 	for _, s := range all {
-		spec, err := cronspec.Parse(s.Spec)
-		if !ok || err != nil || !s.Next.After(spec.Next(r.At.Add(grace))) {
+		if line := (schedule.Line{Spec: s.Spec, Next: s.Next}); table == nil || !line.LeavesOutTimes(r.At) {
 			continue
 		}
 		name := strings.ReplaceAll(s.Name, "'", "''")
 		r.add(Problem{Kind: "clock", Fix: fmt.Sprintf("DELETE FROM %s WHERE name = '%s'", table.ScheduleTableName(), name)},
 			fmt.Sprintf("the schedule %s fires nothing until %s", s.Name, r.clock(s.Next)),
 			"the database's clock was set back, and no time may fire twice",
-			"if the clock is right now, delete the schedule's row, and then restart the relays:")
+			"if the clock is right now, delete the schedule's row, so that it starts again:")
+	}
+}
+
+// findSchedulesWithoutEffect finds schedules that have fired an event without a receiver.
+func (r *Report) findSchedulesWithoutEffect(all []Schedule) {
+	for _, s := range all {
+		if strings.HasPrefix(s.Error, schedule.NoReceiver) && r.whyFailing(s) == "" {
+			r.add(Problem{Kind: "schedule_failing", Fix: "bridge receivers"},
+				fmt.Sprintf("the schedule %s has no effect", s.Name), Brief(s.Error),
+				"correct the event's name, or declare a receiver in the programs with relays; this lists them:")
+		}
 	}
 }

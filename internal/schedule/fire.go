@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -37,6 +38,9 @@ type entry struct {
 
 	next  time.Time     // zero until the row has been read or written
 	calls chan struct{} // full while the schedule's function runs
+
+	stopped bool   // it leaves out times
+	ignored string // the name of its last event, if that has no receiver
 }
 
 func newEntry(st store.Store, log *slog.Logger, declared waybill.Schedule) *entry {
@@ -63,12 +67,43 @@ func (e *entry) fire(ctx context.Context) (again time.Time, err error) {
 				return again, err
 			}
 		}
-		if done {
-			e.next = s.next
-			return again, nil
+		if !done {
+			continue
 		}
+		e.next = s.next
+		if e.checkClock(spec, now); e.stopped {
+			again = time.Now().Add(time.Minute) // an operator can delete the row
+		}
+		return again, nil
 	}
 	return again, errors.New("other processes keep changing its row")
+}
+
+// checkClock warns once when the schedule begins to leave out times.
+func (e *entry) checkClock(spec *cronspec.Spec, now time.Time) {
+	stopped := leavesOutTimes(spec, e.next, now)
+	if stopped && !e.stopped {
+		e.log.Warn("schedule leaves out times, because the database's clock was set back: see `bridge status`", "next", e.next)
+	}
+	e.stopped = stopped
+}
+
+// NoReceiver begins the state of a schedule that fires without an effect.
+const NoReceiver = "no receiver is declared for its event"
+
+// checkReceivers warns once of an event without a receiver, because its name may be misspelled.
+func (e *entry) checkReceivers(ctx context.Context, event any) {
+	registry, ignored := e.store.Info().Registry, ""
+	if plan, err := registry.Plan(waybill.Suppress(ctx, "only the name is needed"), event); err == nil { // not for a Firer
+		named := &waybill.Event{Name: plan.Event.Name}
+		if !slices.ContainsFunc(registry.Receivers(""), func(r *waybill.Receiver) bool { return r.Accepts(named) == nil }) {
+			ignored = named.Name
+		}
+	}
+	if ignored != "" && e.ignored == "" {
+		e.log.Warn("schedule fires an event without a receiver: correct its name, or declare a receiver", "event", ignored)
+	}
+	e.ignored = ignored
 }
 
 func (e *entry) read(ctx context.Context) (now time.Time, row Row, err error) {
@@ -102,6 +137,7 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 			if err != nil || !written || s.at.IsZero() {
 				return err
 			}
+			e.checkReceivers(ctx, event)
 			if err = fireIn(ctx, tx, in, event, s.at); errors.Is(err, waybill.ErrDuplicate) {
 				duplicate, err = err, nil // another try would not help
 			}

@@ -322,3 +322,15 @@ func TestLockedRowHarmsNoOtherSchedule(t *testing.T) {
 	runner.Once(t.Context())
 	b.fired("01-01T01:00 01-01T01:15")
 }
+
+func TestScheduleThatStartedWithAWrongClockGoesOn(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.at("01-05T00:30")
+	wake := b.start("@hourly")
+	b.at("01-01T00:30")
+	wake()
+	b.at("01-01T01:30")
+	wake()
+	b.fired("01-01T01:00")
+}

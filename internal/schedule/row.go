@@ -63,6 +63,17 @@ type Line struct {
 // formerFor is how long a former spec may be overdue, and still continue when it returns.
 const formerFor = 24 * time.Hour
 
+// LeavesOutTimes reports whether the spec has times between now and Next. That happens after the clock
+// was set back, because no time before FiredFor fires. Two minutes of that are harmless.
+func (l Line) LeavesOutTimes(now time.Time) bool {
+	spec, err := cronspec.Parse(l.Spec)
+	return err == nil && leavesOutTimes(spec, l.Next, now)
+}
+
+func leavesOutTimes(spec *cronspec.Spec, next, now time.Time) bool {
+	return next.After(spec.Next(now.Add(2 * time.Minute)))
+}
+
 // step is what a process does with a row.
 type step struct {
 	row     Row       // to be written, if it differs
@@ -84,7 +95,7 @@ func (row Row) plan(spec *cronspec.Spec, own, now time.Time) step {
 	case row.Former.Spec == text && now.Sub(row.Former.Next) <= formerFor:
 		pending = row.Former.Next
 	}
-	if pending.IsZero() { // the row was changed by hand
+	if pending.IsZero() || leavesOutTimes(spec, pending, now) { // the row was changed by hand, or the clock was set back
 		pending = spec.Next(now)
 	}
 	after := later(pending.Add(-time.Second), row.FiredFor)

@@ -110,6 +110,8 @@ func (r *Runner) report(e *entry, err error) {
 	delete(r.errors, e.Name)
 	if err != nil {
 		r.errors[e.Name] = store.CleanText(err.Error())
+	} else if e.ignored != "" {
+		r.errors[e.Name] = NoReceiver + " " + e.ignored
 	}
 }
 

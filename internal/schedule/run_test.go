@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 // counted counts how often the table of schedules is read.
@@ -123,6 +124,7 @@ func TestFailingSchedulesHarmNoOtherAndAreVisible(t *testing.T) {
 			Key: "fatal", Event: "fatal", Run: func(context.Context, *waybill.Delivery) error { return nil },
 			Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) { panic("in targets") },
 		})
+		p.reg.Add(waybill.Receiver{Key: "other", Event: "other", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		waybill.Every(p.reg, "works", "* * * * *", tick)
 		check := func(want, problems string) {
 			t.Helper()
@@ -164,5 +166,51 @@ remove the cause, and the latest time fires within about a minute:`)
 		time.Sleep(100 * time.Second)
 		check("exits 1 04:00\nhangs 1 04:00\npanics 1 04:00\nrefused 1 04:00\ntargets 1 04:00\nworks 1 04:00\n", "")
 		p.log.Want(t, 5, "schedule works again")
+	})
+}
+
+func (p *program) problems() (texts string) {
+	report, err := ops.Status(p.Context(), p.st, nil)
+	p.must(err)
+	for _, problem := range report.Problems {
+		texts += problem.Kind + ": " + problem.Text + "\n$ " + problem.Fix
+	}
+	return texts
+}
+
+func TestEventWithoutAReceiverIsReported(t *testing.T) {
+	inBubble(t, func(p *program) {
+		waybill.Every(p.reg, "good", "* * * * *", tick)
+		waybill.Every(p.reg, "typo", "* * * * *", func(time.Time) waybill.Event { return waybill.Event{Name: "tikc", Payload: []byte("1")} })
+		p.run(0)
+		time.Sleep(3*time.Minute + 30*time.Second)
+		p.log.Want(t, 1, "level=WARN", "schedule=typo", "event=tikc")
+		p.log.Want(t, 1, "level=WARN")
+		if got := p.problems(); !strings.Contains(got, "the schedule typo has no effect\nno receiver is declared for its event tikc") {
+			t.Errorf("the problems are %q", got)
+		}
+	})
+}
+
+func TestScheduleGoesOnAfterTheAdviceForAWrongClock(t *testing.T) {
+	inBubble(t, func(p *program) {
+		waybill.Every(p.reg, "report", "* * * * *", tick)
+		p.run(0)
+		st := p.st.Store.(*sqlite.Store)
+		time.Sleep(30 * time.Second)
+		st.SetClockOffset(24 * time.Hour)
+		time.Sleep(time.Minute)
+		st.SetClockOffset(0)
+		time.Sleep(5 * time.Minute)
+		p.delivered("01:00")
+		p.log.Want(t, 1, "level=WARN", "clock was set back")
+		_, advice, found := strings.Cut(p.problems(), "\n$ ")
+		if !found {
+			t.Fatal("the status has no problem")
+		}
+		_, err := st.DB().Exec(advice)
+		p.must(err)
+		time.Sleep(3 * time.Minute)
+		p.delivered("01:00 08:00 09:00")
 	})
 }
