@@ -1,0 +1,221 @@
+package bridge_test
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/test/soak"
+)
+
+// promises are those of docs/order.md and docs/flow-limits.md. Each returns the first violation in a record.
+var promises = map[string]func(*record) error{
+	"order":       orderedKeysRunInOrder,
+	"concurrency": concurrencyHolds,
+	"rate":        rateBoundHolds,
+	"allowance":   noAllowanceIsLost,
+	"deferral":    deferralStopsItsKey,
+	"hanging":     healthyKeysRunBesideHangingOnes,
+	"backlog":     newKeyPassesABacklog,
+	"delivery":    everythingIsDelivered,
+}
+
+// TestPromises plays random scenarios in simulated time, and checks each promise by what the receivers saw.
+// To repeat seed 7, run `make test PKG=./bridge RUN='Promises/seed=7$$'`. A seed fixes the scenario, but not the
+// order of goroutines, so a failure can need several tries. WAYBILL_TEST_LONGER multiplies the number of seeds.
+func TestPromises(t *testing.T) {
+	t.Parallel()
+	for seed := range soak.Longer(len(incidents)) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
+			s := newScenario(seed)
+			defer func() {
+				if t.Failed() {
+					t.Log(s)
+				}
+			}()
+			synctest.Test(t, func(t *testing.T) {
+				r := play(t, s)
+				for name, check := range promises {
+					if err := check(r); err != nil {
+						t.Errorf("%s: %v", name, err)
+					}
+				}
+			})
+		})
+	}
+}
+
+// A run of an ordered key starts after the previous one has ended, and after each earlier delivery has
+// succeeded or was cancelled.
+func orderedKeysRunInOrder(r *record) error {
+	for p, calls := range r.callsByParty() {
+		if p.key == "" || !r.receiver(p.receiver).ordered {
+			continue
+		}
+		done := map[*delivery]bool{}
+		for i, c := range calls {
+			if i > 0 && c.start < calls[i-1].end {
+				return fmt.Errorf("two runs of %s overlap at %s", p, c.start)
+			}
+			for _, earlier := range r.deliveries[:c.number] {
+				if earlier.party == p && !done[earlier] && !earlier.cancelled {
+					return fmt.Errorf("delivery %d of %s overtook delivery %d at %s", c.number, p, earlier.number, c.start)
+				}
+			}
+			done[c.delivery] = c.err == nil
+		}
+	}
+	return nil
+}
+
+// No run starts while its key or its receiver has as many runs as its concurrency.
+func concurrencyHolds(r *record) error {
+	for p, calls := range r.callsByParty() {
+		var running []*seenCall
+		for _, c := range calls {
+			running = slices.DeleteFunc(running, func(other *seenCall) bool { return other.end <= c.start })
+			running = append(running, c)
+			most := loosest(r.limitsDuring(p, period{c.start, c.start})).concurrency
+			if most > 0 && len(running) > most {
+				return fmt.Errorf("%s has %d runs at %s, want at most %d", p, len(running), c.start, most)
+			}
+		}
+	}
+	return nil
+}
+
+// At most rate × T + 2 × burst runs start in any time T.
+func rateBoundHolds(r *record) error {
+	for p, calls := range r.callsByParty() {
+		for i, first := range calls {
+			for n, last := range calls[i:] {
+				l := loosest(r.limitsDuring(p, period{first.start, last.start}))
+				if l.rate == 0 {
+					break
+				}
+				const rounding = 1e-6
+				if bound := l.rate*(last.start-first.start).Seconds() + 2*float64(l.burst); float64(n+1) > bound+rounding {
+					return fmt.Errorf("%s has %d starts from %s to %s, want at most %.1f", p, n+1, first.start, last.start, bound)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// Only a run spends a rate. So a party can use its whole burst, even if its rate is one a day.
+func noAllowanceIsLost(r *record) error {
+	owed, starts := map[party]int{}, map[party]int{}
+	for _, d := range r.deliveries {
+		if !d.cancelled {
+			owed[d.party]++
+		}
+	}
+	for _, c := range r.calls {
+		if c.start < r.lifted {
+			starts[c.party]++
+		}
+	}
+	for p, want := range owed {
+		var hasRate bool
+		for _, l := range r.limitsDuring(p, period{0, r.lifted}) {
+			if l.rate > 0 {
+				want, hasRate = min(want, l.burst), true
+			}
+		}
+		if hasRate && starts[p] < want {
+			return fmt.Errorf("%s has %d starts until %s, want at least %d", p, starts[p], r.lifted, want)
+		}
+	}
+	return nil
+}
+
+// While a key is deferred, its destination gets at most one more call for each slot.
+func deferralStopsItsKey(r *record) error {
+	for p, calls := range r.callsByParty() {
+		first := slices.IndexFunc(calls, func(c *seenCall) bool { return isDeferral(c.err) })
+		if p.key == "" || first < 0 {
+			continue
+		}
+		from, more := calls[first].end, 0
+		for _, c := range calls[first+1:] {
+			if c.start >= from && c.start < from+deferTime {
+				more++
+			}
+		}
+		if most := r.processes * r.slots; more > most {
+			return fmt.Errorf("%s got %d calls after its Defer at %s, want at most %d", p, more, from, most)
+		}
+	}
+	return nil
+}
+
+func isDeferral(err error) bool {
+	var asked interface{ Retry() (time.Duration, bool) }
+	if !errors.As(err, &asked) {
+		return false
+	}
+	_, deferred := asked.Retry()
+	return deferred
+}
+
+const healthyWait = 5 * time.Second
+
+// A healthy key starts within 5 s beside two keys that hang. More may hang if their concurrencies leave a slot.
+func healthyKeysRunBesideHangingOnes(r *record) error {
+	return probesStart(r, healthyWait, func(probe party, slow []party, during period) bool {
+		if len(slow) <= 2 {
+			return true
+		}
+		const spare = 2 // for idle lanes and receivers
+		room := r.slots - spare
+		for _, l := range r.limitsDuring(party{receiver: probe.receiver}, during) {
+			room = min(room, cmp.Or(l.concurrency, room))
+		}
+		for _, p := range slow {
+			if p.key != "" && r.receiver(p.receiver).ordered {
+				room--
+			} else {
+				room -= cmp.Or(loosest(r.limitsDuring(p, period{0, during.to})).concurrency, r.slots)
+			}
+		}
+		return room > 0
+	})
+}
+
+// A new key starts within 2 s behind the backlog of another key or receiver, whatever the length of its runs.
+func newKeyPassesABacklog(r *record) error {
+	return probesStart(r, 2*time.Second, func(_ party, slow []party, _ period) bool { return len(slow) <= 1 })
+}
+
+// probesStart checks the wait of each probe to which a promise applies. None applies around a pause, a restart or
+// an outage.
+func probesStart(r *record, within time.Duration, applies func(probe party, slow []party, during period) bool) error {
+	const resumeTime = 2 * time.Second
+	for _, d := range r.probes {
+		during := period{d.fired, d.fired + within}
+		slow := r.slowParties(during)
+		if !applies(d.party, slow, during) || slices.ContainsFunc(r.stopped, period{during.from - resumeTime, during.to}.overlaps) {
+			continue
+		}
+		if wait := r.firstStart(d) - d.fired; wait > within {
+			return fmt.Errorf("%s was fired at %s and waited %s beside %v, want at most %s", d.party, d.fired, wait, slow, within)
+		}
+	}
+	return nil
+}
+
+// In the end, each delivery has succeeded, unless an operator has cancelled it.
+func everythingIsDelivered(r *record) error {
+	for _, d := range r.deliveries {
+		if d.succeeded == d.cancelled {
+			return fmt.Errorf("delivery %d of %s: succeeded is %t, and cancelled is %t", d.number, d.party, d.succeeded, d.cancelled)
+		}
+	}
+	return nil
+}
