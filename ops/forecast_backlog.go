@@ -117,7 +117,7 @@ func (r *Report) drain(paces []*pace) {
 		}
 		freed := first.slots * max(0, 1-first.in/first.out)
 		kept += first.slots - freed
-		if len(busy) == 1 && busy[0].run > longRun && freed > 0 && kept == 0 { // beside others, it had half of the slots
+		if len(busy) == 1 && busy[0].run > longRun && freed > 0 && kept == 0 { // alone, it gets all slots but a spare one
 			slots, _ := r.slots(busy[0].Lane)
 			freed = max(freed, float64(slots-1)-held)
 		}
@@ -132,7 +132,7 @@ func (r *Report) drain(paces []*pace) {
 }
 
 // blockingRun is the length of runs from which a worker lets other receivers overtake, as in package worker.
-const blockingRun = 1500 * time.Millisecond
+const blockingRun = time.Second
 
 // keepOrder lets no backlog end before an older one of its lane, because a lane runs the oldest
 // delivery first. Receivers with keys or limits take turns instead.

@@ -387,7 +387,7 @@ $ bridge list --status failed --receiver waybill.rabbitmq
 		}, `slots_held crm crm-lane 6
 crm is slow and holds 0 of 10 slots: 6 deliveries wait, the oldest since 00:00:00
 it holds 10 of 10 slots
-it gets half of the slots at most, so that others go on; this shows its runs:
+workers keep a slot free for other receivers; this shows its runs:
 $ bridge running
 `},
 		{"slots_held by attempts that fail", func(b *testBundle) {
@@ -396,7 +396,7 @@ $ bridge running
 		}, `slots_held crm crm-lane 10
 crm is slow and holds 0 of 10 slots: 10 deliveries wait, the oldest since 00:00:00
 POST http://crm.test/hook: connection refused
-it gets half of the slots at most, so that others go on; this shows its runs:
+workers keep a slot free for other receivers; this shows its runs:
 $ bridge running
 `},
 		{"slots_held between two pauses", func(b *testBundle) {
@@ -410,7 +410,7 @@ $ bridge running
 			b.minutes(3, busy, nothing)
 		}, `slots_held crm crm-lane 15
 crm is slow and holds 5 of 10 slots: 15 deliveries wait, the oldest since 00:00:00
-it gets half of the slots at most, so that others go on; this shows its runs:
+workers keep a slot free for other receivers; this shows its runs:
 $ bridge running
 `},
 		{"slots_held by runs that have just timed out together", func(b *testBundle) {
@@ -426,7 +426,7 @@ $ bridge running
 			}
 		}, `slots_held crm crm-lane 15
 crm is slow and holds 5 of 10 slots: 15 deliveries wait, the oldest since 00:00:00
-it gets half of the slots at most, so that others go on; this shows its runs:
+workers keep a slot free for other receivers; this shows its runs:
 $ bridge running
 `},
 		{"slots_held while the oldest deliveries wait for their retries", func(b *testBundle) {
@@ -445,7 +445,7 @@ $ bridge running
 		}, `slots_held crm crm-lane 15
 crm is slow and holds 5 of 10 slots: 15 deliveries wait, the oldest since 00:00:00
 no answer within 30s
-it gets half of the slots at most, so that others go on; this shows its runs:
+workers keep a slot free for other receivers; this shows its runs:
 $ bridge running
 `},
 		{"throttled", func(b *testBundle) {

@@ -111,11 +111,11 @@ func (r *Report) findRefusals() {
 	}
 }
 
-// findSlotsHeld finds receivers with long runs that hold half of the slots. Workers pause them
+// findSlotsHeld finds receivers with long runs that hold the slots of others. Workers pause them
 // for a few seconds again and again, so the status can also come between two pauses.
 func (r *Report) findSlotsHeld() {
 	for _, receiver := range r.affected("slots_held", func(receiver *Receiver) bool {
-		return r.pausedBy(receiver, store.SlotsHeld) && r.owes(receiver, grace) || r.isSlow(receiver)
+		return r.pausedBy(receiver, store.SlotsHeld) && r.owes(receiver, grace) || r.isSlow(receiver) || r.keysHang(receiver)
 	}) {
 		reason := receiver.LastError
 		if reason == "" && receiver.Pause != nil {
@@ -123,13 +123,44 @@ func (r *Report) findSlotsHeld() {
 		}
 		slots, _ := r.slots(receiver.Lane)
 		since, deliveries, wait := r.waitSinceDue(receiver)
-		r.add(Problem{Kind: "slots_held", Receiver: receiver.Key, Lane: receiver.Lane, Since: since, Deliveries: deliveries, Fix: "bridge running"},
+		keys, next, fix := receiver.slowKeysAdvice(slots)
+		r.add(Problem{Kind: "slots_held", Receiver: receiver.Key, Lane: receiver.Lane, Since: since, Deliveries: deliveries, Fix: fix},
 			fmt.Sprintf("%s is slow and holds %d of %d slots: %s", receiver.Key, receiver.Running, slots, wait),
-			Brief(reason), "it gets half of the slots at most, so that others go on; this shows its runs:")
+			Brief(reason), keys, next)
 	}
 }
 
-// longRun is how long a run of a slow receiver takes at least, as in package worker.
+// keysHang reports whether other keys wait, because the long runs of a few fill the receiver's concurrency.
+func (r *Report) keysHang(receiver *Receiver) bool {
+	if !receiver.isLimited() || len(receiver.Waits.slowKeys) == 0 || receiver.Waits.slowKeys[0].runs == 1 {
+		return false
+	}
+	full := receiver.flow.Wait.Reason == flow.Concurrency && receiver.flow.Keys[flow.Turn] > 0
+	return full && !r.endedAttempts(receiver) && r.At.Sub(receiver.runs) >= grace
+}
+
+// slowKeysAdvice names the keys with long runs. It advises a concurrency per key if one of them has more
+// than a tenth of the slots.
+func (r *Receiver) slowKeysAdvice(slots int) (keys, next, fix string) {
+	next, fix = "workers keep a slot free for other receivers; this shows its runs:", "bridge running"
+	if r.Waits == nil || len(r.Waits.slowKeys) == 0 {
+		return "", next, fix
+	}
+	var shown []string
+	for _, key := range r.Waits.slowKeys {
+		shown = append(shown, fmt.Sprintf("%s (%d)", Brief(key.target), key.runs))
+	}
+	if whole := r.flow.Rules.Limit.Concurrency; whole > 0 {
+		slots = min(slots, whole)
+	}
+	if perKey := max(slots/10, 1); r.Waits.slowKeys[0].runs > perKey {
+		next = "a concurrency per key leaves slots to the other keys, once these runs have ended:"
+		fix = strings.Replace(limitCommand(r.Key), "bridge limit", fmt.Sprint("bridge limit --per-key --concurrency ", perKey), 1)
+	}
+	return "keys with long runs: " + names(shown), next, fix
+}
+
+// longRun is how long a run of a slow receiver takes at least.
 const longRun = 5 * time.Second
 
 // isSlow reports whether long runs hold half of the slots while deliveries wait, and will for

@@ -24,6 +24,14 @@ type Waits struct {
 	Blocked     int64            `json:"blocked"`                // deliveries behind failed ones
 	BlockedKeys []BlockedKey     `json:"blocked_keys,omitempty"` // at most five, the oldest first
 	Keys        map[string]int64 `json:"keys"`                   // by turn, share, running, order, failed, concurrency, rate and deferred
+
+	slowKeys []slowKey // most runs first
+}
+
+// slowKey is a key with long runs.
+type slowKey struct {
+	target string
+	runs   int
 }
 
 // BlockedKey is an ordered key that waits until its failed delivery is retried or cancelled.
@@ -65,8 +73,33 @@ func (r *Report) addWaits(ctx context.Context, st store.Store, states map[string
 			return err
 		}
 		r.addLimited(receiver)
+		if err := r.addSlowKeys(ctx, st, receiver); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// addSlowKeys finds the keys whose runs hold slots while deliveries wait.
+func (r *Report) addSlowKeys(ctx context.Context, st store.Store, receiver *Receiver) error {
+	if !r.hasLongRun(receiver) || !r.owes(receiver, grace) {
+		return nil
+	}
+	running, err := st.Deliveries(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Running, Limit: -1})
+	runs := map[string]int{}
+	for _, d := range running {
+		if d.Target != "" && r.alive(d.ClaimedBy) && r.At.Sub(d.TakenAt) >= longRun {
+			runs[d.Target]++
+		}
+	}
+	w := receiver.Waits
+	for target, n := range runs {
+		w.slowKeys = append(w.slowKeys, slowKey{target, n})
+	}
+	slices.SortFunc(w.slowKeys, func(a, b slowKey) int {
+		return cmp.Or(cmp.Compare(b.runs, a.runs), cmp.Compare(a.target, b.target))
+	})
+	return err
 }
 
 // addBlocked takes the deliveries behind failed ones out of the backlog.

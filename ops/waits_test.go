@@ -215,6 +215,33 @@ func TestNewKeysPassABacklog(t *testing.T) {
 	})
 }
 
+func TestStatusNamesKeysThatHang(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		flow waybill.Flow
+		keys string
+	}{
+		"slots":       {waybill.Flow{}, "a (7), b (2) and c (1)"},
+		"concurrency": {waybill.Flow{Limit: waybill.Limit{Concurrency: 5}}, "a (3), b (1) and c (1)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			flowTest(t, c.flow, takes(4*time.Minute), func(b *testBundle) {
+				stop := b.serve(10)
+				time.Sleep(time.Second)
+				for _, key := range []string{"a", "b", "c", "healthy"} {
+					b.fireKey(key, 10)
+					time.Sleep(2 * time.Second)
+				}
+				time.Sleep(3 * time.Minute)
+				contains(b.T, b.problems(), "slots_held crm", "keys with long runs: "+c.keys, "$ bridge limit --per-key --concurrency 1 crm")
+				b.pause(store.PauseRequest{Lane: "crm-lane", By: "test"})
+				time.Sleep(2 * time.Minute) // the runs ignore a stop
+				stop()
+			})
+		})
+	}
+}
+
 func TestBlockedKeys(t *testing.T) {
 	flowTest(t, waybill.Flow{Ordered: true}, func(d *waybill.Delivery) error {
 		if d.ID == 1 || d.Target == "second" {
