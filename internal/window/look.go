@@ -69,6 +69,7 @@ func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
 	asked := w.asked()
 	border := 0 // messages before the border do not wait
 	var waiting []sent
+	released, size := 0, w.size
 	for _, i := range asked {
 		message, row := w.sent[i], current[w.sent[i].id]
 		if row.Status == waybill.Queued && row.ClaimedAt.Equal(message.claimedAt) {
@@ -76,6 +77,9 @@ func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
 			continue
 		}
 		border = max(border, i+1)
+		if row.Status == waybill.Pending && row.EnqueuedAt.IsZero() {
+			released++
+		}
 		if taken.IsZero() && !row.TakenAt.IsZero() && !row.EnqueuedAt.After(message.claimedAt) {
 			taken, w.takenAt = message.claimedAt, now
 			w.overtake(taken)
@@ -83,6 +87,9 @@ func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
 				w.resize(message, row.TakenAt.Sub(row.EnqueuedAt))
 			}
 		}
+	}
+	if 2*released > len(asked)-len(waiting) { // workers release faster than they run, which must not count as speed
+		w.size = min(size, max(size/2, lookupRows))
 	}
 	if w.rules.Unordered {
 		w.sent = append(w.sent[len(asked):], waiting...) // the next look is about the others
