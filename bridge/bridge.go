@@ -47,8 +47,7 @@ func Run(ctx context.Context, st store.Store, queue backend.TaskBackend, opts ..
 	parts, err := open(st, queue, options)
 	if err == nil {
 		needs(st, queue).AwaitGrants(ctx, options.Logger)
-		running, ctx := errgroup.WithContext(ctx)                     // one failure ends all
-		ctx = context.WithValue(ctx, waybill.ErrStopping, ctx.Done()) // for package execreceiver
+		running, ctx := errgroup.WithContext(ctx) // one failure ends all
 		for _, run := range parts {
 			running.Go(func() error { return run(ctx) })
 		}

@@ -28,6 +28,27 @@ func (u *untilEnd) run(ctx context.Context, _ *waybill.Delivery) error {
 	return ctx.Err()
 }
 
+// Package execreceiver needs the channel, because the context of a run lasts until the end of the drain.
+func TestRunSeesTheStop(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := setup(t, receiver("waits", func(ctx context.Context, _ *waybill.Delivery) error {
+			stopping, _ := ctx.Value(waybill.ErrStopping).(<-chan struct{})
+			select {
+			case <-stopping:
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}))
+		b.enqueue(1)
+		b.start()
+		time.Sleep(time.Second)
+		b.stop()
+		b.wantSucceeded(1)
+	})
+}
+
 func TestStopWaitsForReceivers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

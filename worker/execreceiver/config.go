@@ -24,8 +24,8 @@
 //	one of PermanentExit      it has failed, as with waybill.Permanent
 //	anything else, a signal   another attempt follows after the backoff
 //
-// A supervisor can send its SIGTERM to the program too. So while bridge.Run or a command of package
-// cli stops, a failure does not count as an attempt.
+// A supervisor can send its SIGTERM to the program too. So while the worker stops, a failure does
+// not count as an attempt.
 //
 // The error contains the end of what the program wrote to standard error. Standard output
 // is logged at level DEBUG.

@@ -16,7 +16,7 @@ const (
 )
 
 // failedInStop reports whether the worker stops. The run's context does not show that, because it
-// lasts until the end of the drain. bridge.Run and package cli add a channel that closes at the stop.
+// lasts until the end of the drain. The worker adds a channel that closes at the stop.
 func failedInStop(ctx context.Context, state *os.ProcessState) bool {
 	stopping, ok := ctx.Value(waybill.ErrStopping).(<-chan struct{})
 	if !ok {
