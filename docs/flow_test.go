@@ -40,7 +40,7 @@ func declareLedger(reg *waybill.Registry, post func(context.Context, AccountEven
 
 func declareSync(reg *waybill.Registry, sync func(context.Context, OrderPlaced) error) {
 	waybill.On(reg, "crm.sync", sync, waybill.Options{Flow: &waybill.Flow{
-		Key:    waybill.KeyOf(func(order OrderPlaced) string { return order.Email }),
+		Key:    waybill.KeyOf(func(order OrderPlaced) string { return fmt.Sprint(order.ID) }),
 		Limit:  waybill.Limit{Concurrency: 20, Rate: 100},
 		PerKey: waybill.Limit{Rate: 5, Per: time.Minute, Burst: 2},
 	}})
@@ -110,7 +110,7 @@ func TestExampleOfLimits(t *testing.T) {
 	reg := waybill.NewRegistry()
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	declareSync(reg, func(_ context.Context, order OrderPlaced) error { return ran.add(order.Email) })
-	st, order := waybilltest.SQLite(t, reg), OrderPlaced{Email: "ada"}
+	st, order := waybilltest.SQLite(t, reg), OrderPlaced{ID: 7, Email: "ada"}
 	if _, err := st.FireAll(t.Context(), order, order, order, order, order); err != nil {
 		t.Fatal(err)
 	}
