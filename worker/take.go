@@ -81,7 +81,7 @@ func (w *Worker) refused(taken waybill.Taken, took time.Duration) {
 	if w.config.Hooks.Refused != nil {
 		w.hook("Refused", func() { w.config.Hooks.Refused(taken, took) })
 	}
-	if taken.Refusal == waybill.RefusedReclaimed {
+	if w.hasExpired(taken) {
 		w.tally.Add(store.Tally{Receiver: taken.Row.Receiver, Expired: 1})
 	}
 	log := w.log.With("delivery_id", taken.Message.DeliveryID, "receiver", taken.Row.Receiver)
@@ -100,6 +100,16 @@ func (w *Worker) refused(taken waybill.Taken, took time.Duration) {
 		log.Info("message refused", "reason", taken.Refusal,
 			"claimed_by", store.CleanText(taken.Message.ClaimedBy), "claimed_at", taken.Message.ClaimedAt)
 	}
+}
+
+// hasExpired reports whether a message came after its queue lease. A row that was released also refuses its
+// message, but a longer lease would not help then.
+func (w *Worker) hasExpired(taken waybill.Taken) bool {
+	receiver := w.registry.Receiver(taken.Row.Receiver)
+	if taken.Refusal != waybill.RefusedReclaimed || receiver == nil {
+		return false
+	}
+	return taken.Row.EnqueuedAt.Sub(taken.Message.ClaimedAt) >= w.registry.Lanes()[receiver.Lane].QueueLease
 }
 
 // logUnable logs that this worker does not run a delivery now. It warns once in a while for

@@ -1,0 +1,270 @@
+package bridge_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/relay"
+	"github.com/waybill-go/waybill/store/sqlite"
+	"github.com/waybill-go/waybill/worker"
+)
+
+// serverQueue has no limit, as Redis or RabbitMQ. So relays use their window.
+type serverQueue chan waybill.Message
+
+func (q serverQueue) Enqueue(_ context.Context, _ string, messages []waybill.Message) error {
+	for _, message := range messages {
+		q <- message
+	}
+	return nil
+}
+
+func (q serverQueue) Consume(ctx context.Context, _ string, slots int, handle backend.Handler) error {
+	var running sync.WaitGroup
+	for range slots {
+		running.Go(func() {
+			for ctx.Err() == nil {
+				select {
+				case message := <-q:
+					_ = handle(ctx, message)
+				case <-ctx.Done():
+				}
+			}
+		})
+	}
+	running.Wait()
+	return nil
+}
+
+// call is the event of the receiver "keyed", and plainCall that of "plain".
+type call struct {
+	Key   string
+	Takes time.Duration
+}
+
+type plainCall call
+
+// tenants has a relay for the receiver "keyed", and records the runs of each key.
+type tenants struct {
+	*testing.T
+	store    *sqlite.Store
+	queue    backend.TaskBackend
+	messages atomic.Int64
+	running  sync.WaitGroup
+
+	mu    sync.Mutex
+	waits map[string][]time.Duration
+}
+
+var quietLog = slog.New(slog.DiscardHandler)
+
+// onQueues runs a test in simulated time. With beside, the lane also has the receiver "plain".
+func onQueues(t *testing.T, f waybill.Flow, beside bool, test func(*tenants)) {
+	t.Parallel()
+	for _, name := range []string{"local", "server"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				b := &tenants{T: t, queue: local.New(), waits: map[string][]time.Duration{}}
+				if name == "server" {
+					b.queue = make(serverQueue, 20_000)
+				}
+				b.start(f, beside)
+				test(b)
+			})
+		})
+	}
+}
+
+func (b *tenants) start(f waybill.Flow, beside bool) {
+	reg := waybill.NewRegistry()
+	waybill.Declare[call](reg, "call")
+	waybill.Declare[plainCall](reg, "plain")
+	f.Key = waybill.KeyOf(func(c call) string { return c.Key })
+	waybill.On(reg, "keyed", b.run, waybill.Options{Flow: &f})
+	if beside {
+		waybill.On(reg, "plain", func(ctx context.Context, c plainCall) error { return b.run(ctx, call(c)) })
+	}
+	var err error
+	if b.store, err = sqlite.Open(b.Context(), ":memory:", reg, sqlite.Options{Logger: quietLog}); err != nil {
+		b.Fatal(err)
+	}
+	hooks := relay.Hooks{Enqueued: func(_ string, n int, _ error) { b.messages.Add(int64(n)) }}
+	r, err := relay.New(relay.Config{Store: b.store, Backend: b.queue, Logger: quietLog, Hooks: hooks})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.running.Go(func() { _ = r.Run(b.Context()) })
+	b.Cleanup(func() {
+		b.running.Wait()
+		b.store.Close()
+	})
+}
+
+func (b *tenants) addWorker(middleware ...worker.Middleware) {
+	w, err := worker.New(worker.Config{
+		Store: b.store, Backend: b.queue, Drain: time.Millisecond, Logger: quietLog, Middleware: middleware,
+	})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.running.Go(func() { _ = w.Run(b.Context()) })
+}
+
+// run defers its key if the call takes a negative time.
+func (b *tenants) run(ctx context.Context, c call) error {
+	b.mu.Lock()
+	b.waits[c.Key] = append(b.waits[c.Key], time.Since(waybill.DeliveryFrom(ctx).DueAt))
+	b.mu.Unlock()
+	if c.Takes < 0 {
+		return waybill.Defer(10 * time.Minute)
+	}
+	return lasts(ctx, c.Takes)
+}
+
+func (b *tenants) fire(n int, event any) {
+	if _, err := b.store.FireAll(b.Context(), slices.Repeat([]any{event}, n)...); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// waitsOf returns how long each run of a key has waited, sorted.
+func (b *tenants) waitsOf(key string) []time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Sorted(slices.Values(b.waits[key]))
+}
+
+const ms = time.Millisecond
+
+func TestTwoHangingKeysStopNoOther(t *testing.T) {
+	t.Parallel()
+	for name, f := range map[string]waybill.Flow{
+		"no limit":    {},
+		"concurrency": {Limit: waybill.Limit{Concurrency: 5}},
+		"per key":     {PerKey: waybill.Limit{Concurrency: 20}},
+	} {
+		for _, beside := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", beside another receiver: ", beside), func(t *testing.T) {
+				onQueues(t, f, beside, func(b *tenants) {
+					b.addWorker()
+					for _, key := range []string{"first", "second"} {
+						b.fire(60, call{key, 10 * ms})
+						b.fire(60, call{key, time.Hour})
+						time.Sleep(4 * time.Second)
+					}
+					for i := range 20 {
+						b.fire(1, call{fmt.Sprint(i), 10 * ms})
+					}
+					time.Sleep(2 * time.Second)
+					for i := range 20 {
+						if len(b.waitsOf(fmt.Sprint(i))) != 1 {
+							b.Fatalf("healthy key %d has not run within 2s", i)
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestNewKeyPassesAKeyThatHasSlowedDown(t *testing.T) {
+	t.Parallel()
+	for _, takes := range []time.Duration{60 * ms, 500 * ms} {
+		t.Run(takes.String(), func(t *testing.T) {
+			onQueues(t, waybill.Flow{}, false, func(b *tenants) {
+				b.addWorker()
+				b.fire(800, call{"large", 2 * ms})
+				b.fire(700, call{"large", takes})
+				for range 8 {
+					time.Sleep(250 * ms)
+					b.fire(1, call{"new", 0})
+				}
+				time.Sleep(2 * time.Second)
+				waits := b.waitsOf("new")
+				if len(waits) != 8 || waits[7] > 2*time.Second {
+					b.Errorf("the new key waited %v, want 8 runs within 2s each", waits)
+				}
+			})
+		})
+	}
+}
+
+func TestQuickReceiverBesideLongRuns(t *testing.T) {
+	onQueues(t, waybill.Flow{}, true, func(b *tenants) {
+		b.addWorker()
+		b.fire(300, plainCall{"slow", 8 * time.Second})
+		for range 10 {
+			time.Sleep(1300 * ms)
+			b.fire(1, call{"quick", 10 * ms})
+		}
+		time.Sleep(5 * time.Second)
+		waits, slow := b.waitsOf("quick"), len(b.waitsOf("slow"))
+		if len(waits) != 10 || waits[5] >= 2*time.Second || slow < 18 {
+			b.Errorf("the quick receiver waited %v beside %d long runs; want a median below 2s, and at least 18", waits, slow)
+		}
+	})
+}
+
+func TestSlowKeysCostFewMessages(t *testing.T) {
+	t.Parallel()
+	for keys, takes := range map[int]time.Duration{1: 30 * time.Second, 2: 4 * time.Second} {
+		t.Run(fmt.Sprint(keys, " with runs of ", takes), func(t *testing.T) {
+			onQueues(t, waybill.Flow{}, true, func(b *tenants) {
+				b.addWorker()
+				for i := range keys {
+					b.fire(150, call{fmt.Sprint(i), takes})
+				}
+				time.Sleep(time.Minute - ms)
+				runs := len(b.waitsOf("0")) + len(b.waitsOf("1"))
+				if messages := int(b.messages.Load()); messages > 3*runs {
+					b.Errorf("%d messages for %d runs, want at most 3 for each", messages, runs)
+				}
+			})
+		})
+	}
+}
+
+func TestStuckWorkerDoesNotStopAKey(t *testing.T) {
+	t.Parallel()
+	for _, takes := range []time.Duration{200 * ms, time.Second} {
+		t.Run(takes.String(), func(t *testing.T) {
+			onQueues(t, waybill.Flow{}, false, func(b *tenants) {
+				b.addWorker()
+				b.addWorker(func(func(context.Context, *waybill.Delivery) error) func(context.Context, *waybill.Delivery) error {
+					return func(ctx context.Context, _ *waybill.Delivery) error { return lasts(ctx, time.Hour) }
+				})
+				b.fire(400, call{"a", takes})
+				time.Sleep(40 * takes)
+				runs, alone := len(b.waitsOf("a")), 8*40
+				if runs < alone/2 {
+					b.Errorf("%d runs, want at least half of the %d that 8 slots allow", runs, alone)
+				}
+			})
+		})
+	}
+}
+
+func TestDeferralStopsQueuedDeliveriesInAllWorkers(t *testing.T) {
+	onQueues(t, waybill.Flow{}, false, func(b *tenants) {
+		b.addWorker()
+		b.addWorker()
+		b.fire(300, call{"a", 20 * ms})
+		b.fire(1, call{"a", -1})
+		b.fire(400, call{"a", 20 * ms})
+		time.Sleep(10 * time.Second)
+		if after := len(b.waitsOf("a")) - 301; after > 20 {
+			b.Errorf("%d runs followed the deferral, want at most one for each of the 20 slots", after)
+		}
+	})
+}
