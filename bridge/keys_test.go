@@ -216,18 +216,15 @@ func TestQuickReceiverBesideLongRuns(t *testing.T) {
 	})
 }
 
-func TestSlowKeysCostFewMessages(t *testing.T) {
+func TestSlowKeyCostsFewMessages(t *testing.T) {
 	t.Parallel()
-	for keys, takes := range map[int]time.Duration{1: 30 * time.Second, 2: 4 * time.Second} {
-		t.Run(fmt.Sprint(keys, " with runs of ", takes), func(t *testing.T) {
+	for _, takes := range []time.Duration{2 * time.Second, 30 * time.Second} {
+		t.Run(takes.String(), func(t *testing.T) {
 			onQueues(t, waybill.Flow{}, true, func(b *tenants) {
 				b.addWorker()
-				for i := range keys {
-					b.fire(150, call{fmt.Sprint(i), takes})
-				}
+				b.fire(300, call{"a", takes})
 				time.Sleep(time.Minute - ms)
-				runs := len(b.waitsOf("0")) + len(b.waitsOf("1"))
-				if messages := int(b.messages.Load()); messages > 3*runs {
+				if messages, runs := int(b.messages.Load()), len(b.waitsOf("a")); messages > 3*runs {
 					b.Errorf("%d messages for %d runs, want at most 3 for each", messages, runs)
 				}
 			})
