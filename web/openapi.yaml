@@ -648,6 +648,9 @@ components:
               target:
                   description: the key
                   type: string
+              warning:
+                  description: Warning is set for the scope receiver if relays do not apply what this program declares.
+                  type: string
       ops.LimitValues:
           type: object
           properties:
