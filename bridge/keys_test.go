@@ -79,32 +79,40 @@ func onQueues(t *testing.T, f waybill.Flow, beside bool, test func(*tenants)) {
 				if name == "server" {
 					b.queue = make(serverQueue, 20_000)
 				}
-				b.start(f, beside)
+				if beside {
+					b.start(f, waybill.DefaultLane)
+				} else {
+					b.start(f, "")
+				}
 				test(b)
 			})
 		})
 	}
 }
 
-func (b *tenants) start(f waybill.Flow, beside bool) {
+// start declares the receiver "plain" in plainLane, unless that is empty.
+func (b *tenants) start(f waybill.Flow, plainLane string) {
 	reg := waybill.NewRegistry()
 	waybill.Declare[call](reg, "call")
 	waybill.Declare[plainCall](reg, "plain")
 	f.Key = waybill.KeyOf(func(c call) string { return c.Key })
 	waybill.On(reg, "keyed", b.run, waybill.Options{Flow: &f})
-	if beside {
-		waybill.On(reg, "plain", func(ctx context.Context, c plainCall) error { return b.run(ctx, call(c)) })
+	if plainLane != "" {
+		run := func(ctx context.Context, c plainCall) error { return b.run(ctx, call(c)) }
+		waybill.On(reg, "plain", run, waybill.Options{Lane: plainLane})
 	}
 	var err error
 	if b.store, err = sqlite.Open(b.Context(), ":memory:", reg, sqlite.Options{Logger: quietLog}); err != nil {
 		b.Fatal(err)
 	}
 	hooks := relay.Hooks{Enqueued: func(_ string, n int, _ error) { b.messages.Add(int64(n)) }}
-	r, err := relay.New(relay.Config{Store: b.store, Backend: b.queue, Logger: quietLog, Hooks: hooks})
-	if err != nil {
-		b.Fatal(err)
+	for lane := range reg.Lanes() {
+		r, err := relay.New(relay.Config{Store: b.store, Backend: b.queue, Lane: lane, Logger: quietLog, Hooks: hooks})
+		if err != nil {
+			b.Fatal(err)
+		}
+		b.running.Go(func() { _ = r.Run(b.Context()) })
 	}
-	b.running.Go(func() { _ = r.Run(b.Context()) })
 	b.Cleanup(func() {
 		b.running.Wait()
 		b.store.Close()
@@ -176,6 +184,24 @@ func TestTwoHangingKeysStopNoOther(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestBusyLaneLeavesASlotBesideAHangingKey(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := &tenants{T: t, queue: local.New(), waits: map[string][]time.Duration{}}
+		b.start(waybill.Flow{}, "other")
+		b.addWorker()
+		b.fire(20, call{"hangs", time.Hour})
+		time.Sleep(2 * time.Second)
+		b.fire(20, plainCall{"other", time.Minute})
+		time.Sleep(2 * time.Second)
+		b.fire(1, call{"new", 0})
+		time.Sleep(time.Second)
+		if len(b.waitsOf("other")) == 0 || len(b.waitsOf("new")) != 1 {
+			t.Errorf("the runs have waited %v and %v, want some of the other lane and one of the new key", b.waitsOf("other"), b.waitsOf("new"))
+		}
+	})
 }
 
 func TestNewKeyPassesAKeyThatHasSlowedDown(t *testing.T) {
