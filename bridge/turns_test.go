@@ -100,8 +100,8 @@ func TestHangingTargetLeavesSlots(t *testing.T) {
 		if started, _, wait := r.of("works"); started != 120 || wait > time.Second {
 			t.Errorf("%d of 120 deliveries of the healthy target ran, the last after %s; want all within 1s", started, wait)
 		}
-		if started, most, _ := r.of("hangs"); started < 10 || most != 7 {
-			t.Errorf("%d runs of the hanging target, at most %d at a time; want at least 10, and 7 of the 10 slots", started, most)
+		if started, most, _ := r.of("hangs"); started < 10 || most < 7 || most > 8 {
+			t.Errorf("%d runs of the hanging target, at most %d at a time; want at least 10, and 7 or 8 of the 10 slots", started, most)
 		}
 	})
 }

@@ -46,9 +46,10 @@ type Receiver struct {
 
 	pendingSince, queuedSince time.Time // Oldest of each status
 
-	flow    *flow.State // nil without rules and turns
-	blocked int64       // due deliveries behind failed ones
-	retries time.Time   // with flow: the first failed attempt of the oldest delivery that retries
+	flow     *flow.State // nil without rules and turns
+	slowKeys []slowKey   // most runs first
+	blocked  int64       // due deliveries behind failed ones
+	retries  time.Time   // with flow: the first failed attempt of the oldest delivery that retries
 }
 
 // Owed returns the number of deliveries that are not settled.

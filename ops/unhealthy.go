@@ -132,7 +132,7 @@ func (r *Report) findSlotsHeld() {
 
 // keysHang reports whether other keys wait, because the long runs of a few fill the receiver's concurrency.
 func (r *Report) keysHang(receiver *Receiver) bool {
-	if !receiver.isLimited() || len(receiver.Waits.slowKeys) == 0 || receiver.Waits.slowKeys[0].runs == 1 {
+	if !receiver.isLimited() || len(receiver.slowKeys) == 0 || receiver.slowKeys[0].runs == 1 {
 		return false
 	}
 	full := receiver.flow.Wait.Reason == flow.Concurrency && receiver.flow.Keys[flow.Turn] > 0
@@ -143,17 +143,17 @@ func (r *Report) keysHang(receiver *Receiver) bool {
 // than a tenth of the slots.
 func (r *Receiver) slowKeysAdvice(slots int) (keys, next, fix string) {
 	next, fix = "workers keep a slot free for other receivers; this shows its runs:", "bridge running"
-	if r.Waits == nil || len(r.Waits.slowKeys) == 0 {
+	if len(r.slowKeys) == 0 {
 		return "", next, fix
 	}
 	var shown []string
-	for _, key := range r.Waits.slowKeys {
+	for _, key := range r.slowKeys {
 		shown = append(shown, fmt.Sprintf("%s (%d)", Brief(key.target), key.runs))
 	}
 	if whole := r.flow.Rules.Limit.Concurrency; whole > 0 {
 		slots = min(slots, whole)
 	}
-	if perKey := max(slots/10, 1); r.Waits.slowKeys[0].runs > perKey {
+	if perKey := max(slots/10, 1); r.slowKeys[0].runs > perKey {
 		next = "a concurrency per key leaves slots to the other keys, once these runs have ended:"
 		fix = strings.Replace(limitCommand(r.Key), "bridge limit", fmt.Sprint("bridge limit --per-key --concurrency ", perKey), 1)
 	}

@@ -24,8 +24,6 @@ type Waits struct {
 	Blocked     int64            `json:"blocked"`                // deliveries behind failed ones
 	BlockedKeys []BlockedKey     `json:"blocked_keys,omitempty"` // at most five, the oldest first
 	Keys        map[string]int64 `json:"keys"`                   // by turn, share, running, order, failed, concurrency, rate and deferred
-
-	slowKeys []slowKey // most runs first
 }
 
 // slowKey is a key with long runs.
@@ -92,11 +90,10 @@ func (r *Report) addSlowKeys(ctx context.Context, st store.Store, receiver *Rece
 			runs[d.Target]++
 		}
 	}
-	w := receiver.Waits
 	for target, n := range runs {
-		w.slowKeys = append(w.slowKeys, slowKey{target, n})
+		receiver.slowKeys = append(receiver.slowKeys, slowKey{target, n})
 	}
-	slices.SortFunc(w.slowKeys, func(a, b slowKey) int {
+	slices.SortFunc(receiver.slowKeys, func(a, b slowKey) int {
 		return cmp.Or(cmp.Compare(b.runs, a.runs), cmp.Compare(a.target, b.target))
 	})
 	return err
