@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -90,4 +91,26 @@ func TestWaitHasTheNextTimeOfARate(t *testing.T) {
 			b.advance(3 * time.Hour)
 		}
 	})
+}
+
+func TestRelayWithoutTheFlowWarns(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		fires, relay *waybill.Registry
+		warns        bool
+	}{
+		"plain relay":         {ordered(), declare(waybill.Options{}), true},
+		"relay with targets":  {ordered(), withTargets(), true},
+		"same flow":           {ordered(), ordered(), false},
+		"targets and no flow": {withTargets(), withTargets(), false},
+	} {
+		logger, log := logtest.New()
+		b := onPostgres(t, test.fires, pgx.QueryExecModeCacheStatement)
+		b.fire("a1")
+		b.store = must(postgres.Open(t.Context(), b.pool, test.relay, postgres.Options{Namespace: "shop", Logger: logger}))(t)
+		b.claims("a1")
+		if lines := log.Lines("level=WARN", "no relay declares", "receiver=crm"); (len(lines) > 0) != test.warns {
+			t.Errorf("%s: the warnings are %q", name, lines)
+		}
+	}
 }
