@@ -200,7 +200,8 @@ func probesStart(r *record, within time.Duration, applies func(probe party, slow
 	for _, d := range r.probes {
 		during := period{d.fired, d.fired + within}
 		slow := r.slowParties(during)
-		if !applies(d.party, slow, during) || slices.ContainsFunc(r.stopped, period{during.from - resumeTime, during.to}.overlaps) {
+		stopped := slices.ContainsFunc(r.stopped, period{during.from - resumeTime, during.to}.overlaps)
+		if stopped || !applies(d.party, slow, during) {
 			continue
 		}
 		if wait := r.firstStart(d) - d.fired; wait > within {

@@ -23,7 +23,9 @@ func (b bench) newKey(ctx context.Context) (results []result, err error) {
 				return err
 			}
 			return p.serve(ctx, func(ctx context.Context) (err error) {
-				waits, err = p.probe(ctx, 2*b.runs, b.scaledTime(time.Second))
+				if err = p.awaitAcks(ctx, 1); err == nil {
+					waits, err = p.probe(ctx, 2*b.runs, b.scaledTime(time.Second))
+				}
 				return err
 			})
 		})
@@ -40,24 +42,32 @@ const givenUp = 15 * time.Second
 
 // probe fires for n new keys, one after the other. It returns their waits in milliseconds.
 func (p *program) probe(ctx context.Context, n int, gap time.Duration) (waits []float64, err error) {
-	err = p.awaitAcks(ctx, 1)
-	for key := 1; key <= n && err == nil; key++ {
-		if err = sleep(ctx, gap); err != nil {
-			break
+	for key := 1; key <= n && !slices.Contains(waits, milliseconds(givenUp)); key++ {
+		if err := sleep(ctx, gap); err != nil {
+			return nil, err
 		}
-		fired, wait := time.Now(), givenUp
-		_, err = p.store.FireNow(ctx, jobOf(key))
-		for ; err == nil && wait == givenUp && time.Since(fired) < givenUp; err = sleep(ctx, 20*time.Millisecond) {
-			runs := p.started()
-			if i := slices.IndexFunc(runs, func(r run) bool { return r.key == strconv.Itoa(key) }); i >= 0 {
-				wait = runs[i].start.Sub(fired)
-			}
+		fired := map[string]time.Time{strconv.Itoa(key): time.Now()}
+		if _, err := p.store.FireNow(ctx, jobOf(key)); err != nil {
+			return nil, err
 		}
-		if waits = append(waits, milliseconds(wait)); wait == givenUp {
-			break
-		}
+		waits = append(waits, p.waitsOf(ctx, fired, givenUp)...)
 	}
-	return waits, err
+	return waits, ctx.Err()
+}
+
+// waitsOf returns the milliseconds from Fire to the first start of each key. A wait ends at the limit.
+func (p *program) waitsOf(ctx context.Context, fired map[string]time.Time, limit time.Duration) (waits []float64) {
+	for key, at := range fired {
+		waiting, cancel := context.WithDeadline(ctx, at.Add(limit))
+		wait := limit
+		if p.awaitStarts(waiting, key, 1) == nil {
+			runs := p.started()
+			wait = min(limit, runs[slices.IndexFunc(runs, func(r run) bool { return r.key == key })].start.Sub(at))
+		}
+		cancel()
+		waits = append(waits, milliseconds(wait))
+	}
+	return waits
 }
 
 // oneKey compares the gap between two runs of an ordered key with the latency of a new event.

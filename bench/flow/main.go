@@ -1,7 +1,7 @@
 // Command flow measures order, limits and fairness, and prints each figure with its goal.
 //
-// It uses the servers in WAYBILL_TEST_POSTGRES and WAYBILL_TEST_REDIS, and removes everything that it
-// created there. It needs PostgreSQL 15 or later. bench/README.md describes the cases.
+// It uses the servers in WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP, and removes everything
+// that it created there. It needs PostgreSQL 15 or later. bench/README.md describes the cases.
 package main
 
 import (
@@ -21,12 +21,14 @@ import (
 
 // bench has the servers and the flags.
 type bench struct {
-	postgres, redis string
+	postgres, redis, amqp string
 
-	cases []string
-	scale float64
-	runs  int
-	json  bool
+	cases   []string
+	scale   float64
+	runs    int
+	json    bool
+	against string // a commit
+	turn    string // see loneTurn
 }
 
 func (b bench) scaled(size int) int { return max(2, int(float64(size)*b.scale)) }
@@ -39,6 +41,8 @@ var cases = []struct {
 	name    string
 	measure func(bench, context.Context) ([]result, error)
 }{
+	{"hang", bench.hang}, {"backlog", bench.backlog}, {"slow-runs", bench.slowRuns}, {"stuck", bench.stuck},
+	{"lone", bench.lone},
 	{"rate", bench.rate}, {"new-key", bench.newKey}, {"ordered", bench.orderedKeys}, {"targets", bench.targets},
 	{"one-key", bench.oneKey}, {"blocked", bench.blocked}, {"snapshot", bench.snapshot},
 }
@@ -61,7 +65,11 @@ func main() {
 }
 
 func parse(args []string) (bench, error) {
-	b := bench{postgres: os.Getenv("WAYBILL_TEST_POSTGRES"), redis: os.Getenv("WAYBILL_TEST_REDIS")}
+	b := bench{
+		postgres: os.Getenv("WAYBILL_TEST_POSTGRES"),
+		redis:    os.Getenv("WAYBILL_TEST_REDIS"),
+		amqp:     os.Getenv("WAYBILL_TEST_AMQP"),
+	}
 	var names []string
 	for _, known := range cases {
 		names = append(names, known.name)
@@ -71,6 +79,8 @@ func parse(args []string) (bench, error) {
 	flags.Float64Var(&b.scale, "scale", 1, "factor for the numbers of rows and for the measured times")
 	flags.IntVar(&b.runs, "runs", 3, "turns of each measurement; the report has their medians")
 	flags.BoolVar(&b.json, "json", false, "print the report as JSON")
+	flags.StringVar(&b.against, "against", "6de434f", "the commit that the case lone compares with")
+	flags.StringVar(&b.turn, "turn", "", "print only the rate of one load of the case lone, which uses this flag")
 	if err := flags.Parse(args); err != nil {
 		return b, err
 	}
@@ -87,14 +97,17 @@ func parse(args []string) (bench, error) {
 		return b, fmt.Errorf("-scale %v: use a number above 0, and at most 100", b.scale)
 	case b.runs < 1:
 		return b, fmt.Errorf("-runs %d: use 1 or more", b.runs)
-	case b.postgres == "" || b.redis == "":
-		return b, errors.New("WAYBILL_TEST_POSTGRES and WAYBILL_TEST_REDIS must be set: run `make bench-flow`")
+	case b.postgres == "" || b.redis == "" || b.amqp == "":
+		return b, errors.New("WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP must be set: run `make bench-flow`")
 	}
 	return b, nil
 }
 
 // run measures the cases. One that fails does not end the others.
 func (b bench) run(ctx context.Context, out, progress io.Writer) (err error) {
+	if b.turn != "" {
+		return b.loneTurn(ctx, out)
+	}
 	report := []result{}
 	for _, next := range cases {
 		if !slices.Contains(b.cases, next.name) || ctx.Err() != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,15 +13,11 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bench/scratch"
-	"github.com/waybill-go/waybill/relay"
-	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/internal/wire"
 	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/worker"
 )
 
 const (
@@ -30,8 +27,11 @@ const (
 
 var log = slog.New(slog.DiscardHandler)
 
-// job is the only event. A receiver without keys ignores them, and Flow.Key uses the first.
+// job is the event of the work. A receiver without keys ignores them, and Flow.Key uses the first.
 type job struct{ Keys []string }
+
+// note is the event of the neighbour. Key names its run in the record.
+type note struct{ Key string }
 
 func jobOf(key int) job { return job{[]string{strconv.Itoa(key)}} }
 
@@ -42,29 +42,38 @@ func keyed(flow waybill.Flow) *waybill.Flow {
 
 func ordered() *waybill.Flow { return keyed(waybill.Flow{Ordered: true}) }
 
-// setup describes a program with one receiver.
+// setup describes a program. Its work has one receiver.
 type setup struct {
-	flow     *waybill.Flow
-	onEach   bool
-	noWindow bool
-	relays   int           // defaults to 1
-	slots    int           // defaults to 64
-	lasts    time.Duration // each run
+	queue     string // defaults to Asynq
+	flow      *waybill.Flow
+	onEach    bool
+	neighbour bool // declares a second receiver in the lane, with empty runs
+	noWindow  bool
+	relays    int           // defaults to 1
+	slots     int           // defaults to 64
+	lasts     time.Duration // each run
+	// lastsFor replaces lasts. n counts the runs of the key, from 0.
+	lastsFor func(key string, n int) time.Duration
 	fails    error
 }
 
-// program has a database of its own, and delivers through Asynq.
+// hangs is the length of a run that ends only with the measurement.
+const hangs = time.Hour
+
+// program has a database of its own.
 type program struct {
 	setup
-	redis    string
-	pool     *pgxpool.Pool
-	options  postgres.Options
-	registry *waybill.Registry
-	store    *postgres.Store
-	acked    atomic.Int64
+	queueOptions wire.QueueOptions
+	pool         *pgxpool.Pool
+	options      postgres.Options
+	store        *postgres.Store
+	outbox       *outbox // only with the queue asynqOutbox
+	acked, sent  atomic.Int64
+	measured     chan struct{} // ends all runs
 
-	mu   sync.Mutex
-	runs []run // in the order of their starts
+	mu     sync.Mutex
+	runs   []run // in the order of their starts
+	perKey map[string]int
 }
 
 type run struct {
@@ -84,7 +93,13 @@ func (b bench) with(ctx context.Context, s setup, f func(*program) error) (err e
 	if err != nil {
 		return errors.New("the URL of PostgreSQL is not valid")
 	}
-	p := &program{setup: s, redis: b.redis, options: postgres.Options{Namespace: "flow_" + scratch.Random(), Keep: -1, Logger: log}}
+	s.queue, s.slots = cmp.Or(s.queue, asynqQueue), cmp.Or(s.slots, 64)
+	p := &program{
+		setup:        s,
+		queueOptions: wire.QueueOptions{URL: b.urlOf(s.queue), StoreURL: url, Logger: log},
+		options:      postgres.Options{Namespace: "flow_" + scratch.Random(), Keep: -1, Logger: log},
+		perKey:       map[string]int{},
+	}
 	config.MaxConns = 12
 	config.ConnConfig.RuntimeParams["search_path"] = p.options.Namespace
 	if p.pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
@@ -92,41 +107,70 @@ func (b bench) with(ctx context.Context, s setup, f func(*program) error) (err e
 	}
 	cleanup.OnEnd(func(ctx context.Context) error {
 		p.pool.Close()
-		return scratch.DeleteQueue(ctx, b.redis, p.options.Namespace+"-default")
+		return scratch.DeleteQueue(ctx, p.queueOptions.URL, p.queueName())
 	})
 	if err := p.createTables(ctx); err != nil {
 		return err
 	}
-	p.declare()
-	if p.store, err = postgres.Open(ctx, p.pool, p.registry, p.options); err != nil {
+	if s.queue == asynqOutbox {
+		err = p.openOutbox(ctx)
+	} else {
+		p.store, err = p.open(ctx, p.receive)
+	}
+	if err != nil {
 		return err
 	}
 	return f(p)
 }
 
-func (p *program) declare() {
-	p.registry = waybill.NewRegistry()
-	waybill.Declare[job](p.registry, "job")
+func (p *program) queueName() string { return p.options.Namespace + "-default" }
+
+// open returns a store whose receivers call receive.
+func (p *program) open(ctx context.Context, receive func(key string) error) (*postgres.Store, error) {
+	reg := waybill.NewRegistry()
+	waybill.Declare[job](reg, "job")
 	options := waybill.Options{Flow: p.flow}
-	if !p.onEach {
-		waybill.On(p.registry, receiver, func(_ context.Context, j job) error { return p.receive(j.Keys[0]) }, options)
-		return
+	if p.onEach {
+		waybill.OnEach(reg, receiver, targetsOf, func(_ context.Context, _ job, key string) error { return receive(key) }, options)
+	} else {
+		waybill.On(reg, receiver, func(_ context.Context, j job) error { return receive(j.Keys[0]) }, options)
 	}
-	targets := func(_ context.Context, j job) (targets []waybill.Target, _ error) {
-		for _, key := range j.Keys {
-			targets = append(targets, waybill.Target{Name: key})
-		}
-		return targets, nil
+	if p.neighbour {
+		waybill.Declare[note](reg, "note")
+		waybill.On(reg, "neighbour", func(_ context.Context, n note) error { p.begin(n.Key); return nil })
 	}
-	waybill.OnEach(p.registry, receiver, targets, func(_ context.Context, _ job, key string) error { return p.receive(key) }, options)
+	return postgres.Open(ctx, p.pool, reg, p.options)
+}
+
+func targetsOf(_ context.Context, j job) (targets []waybill.Target, _ error) {
+	for _, key := range j.Keys {
+		targets = append(targets, waybill.Target{Name: key})
+	}
+	return targets, nil
+}
+
+// begin records a start. It returns the run's index among all runs, and among those of its key.
+func (p *program) begin(key string) (i, n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i, n = len(p.runs), p.perKey[key]
+	p.runs = append(p.runs, run{key: key, start: time.Now()})
+	p.perKey[key]++
+	return i, n
 }
 
 func (p *program) receive(key string) error {
-	p.mu.Lock()
-	i := len(p.runs)
-	p.runs = append(p.runs, run{key: key, start: time.Now()})
-	p.mu.Unlock()
-	time.Sleep(p.lasts)
+	i, n := p.begin(key)
+	lasts := p.lasts
+	if p.lastsFor != nil {
+		lasts = p.lastsFor(key, n)
+	}
+	if lasts > 0 {
+		select {
+		case <-time.After(lasts):
+		case <-p.measured:
+		}
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.runs[i].end = time.Now()
@@ -140,46 +184,11 @@ func (p *program) started() []run {
 	return slices.Clone(p.runs)
 }
 
-// serve runs a worker and the relays while f runs.
-func (p *program) serve(ctx context.Context, f func(context.Context) error) (err error) {
-	queue, err := asynq.Open(p.redis, asynq.Options{Logger: log})
-	if err != nil {
-		return err
-	}
-	ctx, stop := context.WithCancel(ctx)
-	running, ctx := errgroup.WithContext(ctx)
-	defer func() {
-		stop()
-		err = errors.Join(err, running.Wait(), queue.Close())
-	}()
-	config := worker.Config{Store: p.store, Backend: queue, Slots: 64, Logger: log}
-	config.Hooks.Acked = func(*waybill.Delivery, store.Ack) { p.acked.Add(1) }
-	if p.slots > 0 {
-		config.Slots = p.slots
-	}
-	w, err := worker.New(config)
-	if err != nil {
-		return err
-	}
-	running.Go(func() error { return w.Run(ctx) })
-	for i := range max(1, p.relays) {
-		st := p.store
-		if i > 0 { // relays of one store would poll together
-			if st, err = postgres.Open(ctx, p.pool, p.registry, p.options); err != nil {
-				return err
-			}
-		}
-		r, err := relay.New(relay.Config{Store: st, Backend: queue, NoWindow: p.noWindow, ID: fmt.Sprint("relay-", i), Logger: log})
-		if err != nil {
-			return err
-		}
-		running.Go(func() error { return r.Run(ctx) })
-	}
-	return f(ctx)
-}
-
 // fire fires n events in batches.
 func (p *program) fire(ctx context.Context, n int, event func(i int) job) error {
+	if p.outbox != nil {
+		return p.enqueue(ctx, n, event)
+	}
 	const batch = 500
 	for first := 0; first < n; first += batch {
 		events := make([]any, min(batch, n-first))
@@ -196,6 +205,15 @@ func (p *program) fire(ctx context.Context, n int, event func(i int) job) error 
 // awaitAcks waits until n outcomes are recorded.
 func (p *program) awaitAcks(ctx context.Context, n int) error {
 	return await(ctx, "outcomes", 2*time.Millisecond, func() (int64, error) { return int64(n) - p.acked.Load(), nil })
+}
+
+// awaitStarts waits until n runs of a key have started.
+func (p *program) awaitStarts(ctx context.Context, key string, n int) error {
+	return await(ctx, "starts", 10*time.Millisecond, func() (int64, error) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return int64(n - p.perKey[key]), nil
+	})
 }
 
 // await waits until nothing is missing.

@@ -19,16 +19,14 @@ func (b bench) rate(ctx context.Context) ([]result, error) {
 			if err := p.fire(ctx, 2*perSecond*int((warmUp+length).Seconds()+2), jobOf); err != nil {
 				return err
 			}
-			err := p.serve(ctx, func(ctx context.Context) error {
+			err := p.serve(ctx, func(ctx context.Context) (err error) {
 				if err := p.awaitAcks(ctx, burst); err != nil {
 					return err
 				}
 				if err := sleep(ctx, warmUp); err != nil {
 					return err
 				}
-				before, began := len(p.started()), time.Now()
-				err := sleep(ctx, length)
-				rate = float64(len(p.started())-before) / time.Since(began).Seconds()
+				rate, err = p.startsPerSecond(ctx, length)
 				return err
 			})
 			excesses = append(excesses, mostAbove(perSecond, p.started()))
