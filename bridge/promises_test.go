@@ -24,12 +24,14 @@ var promises = map[string]func(*record) error{
 	"delivery":    everythingIsDelivered,
 }
 
+var seeds = len(incidents)
+
 // TestPromises plays random scenarios in simulated time, and checks each promise by what the receivers saw.
 // To repeat seed 7, run `make test PKG=./bridge RUN='Promises/seed=7$$'`. A seed fixes the scenario, but not the
 // order of goroutines, so a failure can need several tries. WAYBILL_TEST_LONGER multiplies the number of seeds.
 func TestPromises(t *testing.T) {
 	t.Parallel()
-	for seed := range soak.Longer(len(incidents)) {
+	for seed := range soak.Longer(seeds) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			s := newScenario(seed)
