@@ -103,7 +103,7 @@ func contains(t *testing.T, got string, parts ...string) {
 	}
 }
 
-// Each backlog allows six runs a minute.
+// Each backlog allows six runs a minute. A key gets two of a concurrency of three.
 func TestABacklogAtItsLimitIsNoProblem(t *testing.T) {
 	t.Parallel()
 	rate, two := waybill.Limit{Rate: 6, Per: time.Minute}, waybill.Limit{Concurrency: 2}
@@ -115,7 +115,7 @@ func TestABacklogAtItsLimitIsNoProblem(t *testing.T) {
 	}{
 		{"rate", waybill.Flow{Limit: rate}, 0, "the rate of 6/m", "the rate of the receiver"},
 		{"rate per key", waybill.Flow{PerKey: rate}, time.Millisecond, "the rate of 1 key", "the rate of its key"},
-		{"concurrency", waybill.Flow{Limit: two}, 20 * time.Second, "the concurrency of 2", "the concurrency of the receiver"},
+		{"concurrency", waybill.Flow{Limit: waybill.Limit{Concurrency: 3}}, 20 * time.Second, "the concurrency of 3", "the concurrency of the receiver"},
 		{"concurrency per key", waybill.Flow{PerKey: two}, 20 * time.Second, "the concurrency of 1 key", "the concurrency of its key"},
 		{"order", waybill.Flow{Ordered: true}, 10 * time.Second, "earlier ones, in the order of 1 key", "which is before it in the order of its key"},
 	} {
