@@ -132,7 +132,7 @@ func (r *Report) drain(paces []*pace) {
 }
 
 // blockingRun is the length of runs from which a worker lets other receivers overtake, as in package worker.
-const blockingRun = 1500 * time.Millisecond
+const blockingRun = time.Second
 
 // keepOrder lets no backlog end before an older one of its lane, because a lane runs the oldest
 // delivery first. Receivers with keys or limits take turns instead.

@@ -92,7 +92,7 @@ func TestTwoKeysLeaveSomeOfTheConcurrency(t *testing.T) {
 	onBoth(t, with(waybill.Flow{Key: byLetters, Limit: waybill.Limit{Concurrency: 5}}), func(b *testBundle) {
 		b.fire(series("a", 1, 9))
 		b.claims("a1 a2 a3")
-		b.waits("a", flow.Share)
+		b.waits("a", flow.Concurrency)
 		b.fire(series("b", 1, 9))
 		b.claims("b1")
 		b.fire("c1")
