@@ -68,14 +68,12 @@ func TestFiguresOfAWrongClockHideNothing(t *testing.T) {
 	onBothStores(t, func(b *storeBundle) {
 		b.fire(1)
 		b.setClock(24 * time.Hour)
-		b.must(b.Heartbeat(b.Context(), store.Process{ID: "killed", Kind: "worker", Lanes: []string{"default"}}))
 		b.must(b.Sample(b.Context()))
 		b.must(b.AddTally(b.Context(), []store.Tally{{Receiver: "crm", Succeeded: 1}}))
 		_, err := b.Pause(b.Context(), store.PauseRequest{Lane: "crm-lane", For: time.Minute, By: "ann", Reason: "a test"})
 		b.must(err)
 		b.setClock(0)
 
-		equal(b, "running processes", len(b.report().Processes), 0)
 		contains(b.T, b.problems("paused"), "$ bridge resume crm-lane")
 		quiet, err := ops.LastSuccesses(b.Context(), b, time.Hour)
 		b.must(err)

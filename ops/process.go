@@ -32,7 +32,6 @@ func (r *Report) addProcesses(all []store.Process) {
 			foreign, process.Queue = process.Queue.Foreign, nil
 		}
 		switch age := r.At.Sub(process.SeenAt); {
-		case r.isAhead(process.SeenAt): // a running process replaces this time with its next heartbeat
 		case age <= heartbeat.Alive:
 			r.foreign = append(r.foreign, foreign...)
 			r.Processes = append(r.Processes, Process{Process: process})
