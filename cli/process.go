@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/admin"
 	"github.com/waybill-go/waybill/internal/ready"
@@ -130,7 +129,7 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 			p.log.Info("stopping: waiting for running receivers, a second signal ends them at once", "drain", p.drain.String())
 		})()
 	}
-	return run(context.WithValue(cmd.Context(), waybill.ErrStopping, cmd.Context().Done())) // for package execreceiver
+	return run(cmd.Context())
 }
 
 // needs returns the roles of the process in the store and in each queue.
