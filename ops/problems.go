@@ -173,8 +173,9 @@ func (r *Report) pausedBy(receiver *Receiver, cause string) bool {
 
 // stateOf returns the state for the forecast of a receiver.
 func (r *Report) stateOf(receiver *Receiver) string {
+	states := []string{"no_standby", "queue_down", "no_relay", "no_worker", "undeclared", "old_relay", "slots_held", "throttled"}
 	switch {
-	case slices.Contains([]string{"no_standby", "queue_down", "no_relay", "no_worker", "undeclared", "old_relay", "slots_held", "throttled"}, receiver.problem):
+	case slices.Contains(states, receiver.problem):
 		return receiver.problem
 	case r.pausedBy(receiver, ""):
 		return "paused"
