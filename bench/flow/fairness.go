@@ -59,6 +59,9 @@ func (b bench) hang(ctx context.Context) (results []result, err error) {
 		{"beside a receiver", queues, 0, setup{flow: keyed(waybill.Flow{}), neighbour: true}},
 		{"as targets beside a receiver", queues, 0, setup{onEach: true, neighbour: true}},
 		{"with a concurrency of 5", withOutbox, 0, setup{flow: keyed(waybill.Flow{Limit: waybill.Limit{Concurrency: 5}})}},
+		{"with a concurrency of 5 and checks after 100 ms", []string{asynqOutbox}, 0, setup{
+			flow: keyed(waybill.Flow{Limit: waybill.Limit{Concurrency: 5}}), taskCheck: 100 * time.Millisecond,
+		}},
 	} {
 		load.lastsFor = func(key string, n int) time.Duration {
 			if strings.HasPrefix(key, "hanging") && n >= load.quick {

@@ -22,6 +22,7 @@ type outbox struct {
 func (p *program) openOutbox(ctx context.Context) (err error) {
 	o := &outbox{config: asynq.Config{
 		Concurrency: p.slots, Queues: map[string]int{p.queueName(): 1}, LogLevel: asynq.FatalLevel,
+		TaskCheckInterval: p.taskCheck,
 	}}
 	if o.redis, err = asynq.ParseRedisURI(p.queueOptions.URL); err != nil {
 		return errors.New("the URL of Redis is not valid")

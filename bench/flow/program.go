@@ -55,6 +55,8 @@ type setup struct {
 	// lastsFor replaces lasts. n counts the runs of the key, from 0.
 	lastsFor func(key string, n int) time.Duration
 	fails    error
+
+	taskCheck time.Duration // the TaskCheckInterval of the Outbox's server; 0 is Asynq's second
 }
 
 // hangs is the length of a run that ends only with the measurement.
