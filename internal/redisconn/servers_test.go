@@ -115,7 +115,8 @@ func setUser(servers []*services.RedisNode, rules string) {
 func TestUserWithFewPermissions(t *testing.T) {
 	t.Parallel()
 	sentinel, cluster := services.OwnSentinel(t), services.OwnRedisCluster(t)
-	const sentinelRules = "+sentinel|get-master-addr-by-name +sentinel|sentinels &+switch-master &+replica-reconf-done"
+	const sentinelRules = "+sentinel|get-master-addr-by-name +sentinel|sentinels " +
+		"&+switch-master &+replica-reconf-done &+slave-reconf-done" // the channel depends on the version of go-redis
 	for g, needs := range map[*services.RedisGroup]struct {
 		servers        []*services.RedisNode
 		command, rules string
