@@ -146,27 +146,29 @@ var users = map[string]func(b *outboxBundle, options hibiken.RedisConnOpt, clien
 func TestCloseEndsOnlyOwnConnections(t *testing.T) {
 	b := setupOutboxOn(t, services.OwnRedis(t).URL)
 	b.redis.Options().ContextTimeoutEnabled = false
-	awaitConnections := func(want int) {
-		poll.Until(t, fmt.Sprint(want, " connections"), func() bool {
-			return strings.Count(b.redis.ClientList(t.Context()).Val(), "\n") == want
+	awaitOwnConnections := func(want bool) {
+		t.Helper()
+		poll.Until(t, fmt.Sprint("connections beside those of the program: ", want), func() bool {
+			all := strings.Count(b.redis.ClientList(t.Context()).Val(), "\n")
+			return (all > int(b.redis.PoolStats().TotalConns)) == want
 		})
 	}
-	awaitConnections(1)
+	awaitOwnConnections(false)
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	own := hibiken.RedisClientOpt{Addr: b.redis.Options().Addr, Password: b.redis.Options().Password}
 	for name, use := range users {
 		for _, options := range []hibiken.RedisConnOpt{own, &own} {
 			user := use(b, options, nil)
-			awaitConnections(2)
+			awaitOwnConnections(true)
 			b.must(user.Close())
-			awaitConnections(1)
+			awaitOwnConnections(false)
 		}
 		for _, options := range []hibiken.RedisConnOpt{nil, connection{b.redis}} {
 			b.must(use(b, options, b.redis).Close())
 			if err := b.redis.Ping(t.Context()).Err(); err != nil || b.redis.Options().ContextTimeoutEnabled {
 				t.Fatalf("%s has closed or changed the program's client: %v", name, err)
 			}
-			awaitConnections(1)
+			awaitOwnConnections(false)
 		}
 	}
 
@@ -179,7 +181,7 @@ func TestCloseEndsOnlyOwnConnections(t *testing.T) {
 		t.Errorf("Close during Run: got %v, want the remedy", err)
 	}
 	stop()
-	awaitConnections(1)
+	awaitOwnConnections(false)
 	b.must(outbox.Close())
 }
 
