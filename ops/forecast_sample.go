@@ -98,6 +98,10 @@ func (r *Report) presentSince(receivers []*Receiver, s *sample) time.Time {
 					began = earliest(began, attempt.TakenAt)
 				}
 			}
+			// The first receiver of a burst takes nearly all slots. They are divided when its runs end.
+			if run := averageRun(attempts); r.At.Sub(began) >= 3*run {
+				began = began.Add(run)
+			}
 			if r.At.Sub(began) >= backlogAfter {
 				from = lastOf(from, began)
 			}
