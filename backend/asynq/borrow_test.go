@@ -149,13 +149,15 @@ func TestCloseEndsOnlyOwnConnections(t *testing.T) {
 	awaitOwnConnections := func(want bool) {
 		t.Helper()
 		poll.Until(t, fmt.Sprint("connections beside those of the program: ", want), func() bool {
-			all := strings.Count(b.redis.ClientList(t.Context()).Val(), "\n")
-			return (all > int(b.redis.PoolStats().TotalConns)) == want
+			clients, err := b.redis.ClientList(t.Context()).Result()
+			b.must(err)
+			return strings.Contains(clients, " user=own") == want
 		})
 	}
 	awaitOwnConnections(false)
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
-	own := hibiken.RedisClientOpt{Addr: b.redis.Options().Addr, Password: b.redis.Options().Password}
+	b.must(b.redis.Do(t.Context(), "ACL", "SETUSER", "own", "on", ">own", "~*", "&*", "+@all").Err())
+	own := hibiken.RedisClientOpt{Addr: b.redis.Options().Addr, Username: "own", Password: "own"}
 	for name, use := range users {
 		for _, options := range []hibiken.RedisConnOpt{own, &own} {
 			user := use(b, options, nil)
