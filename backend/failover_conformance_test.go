@@ -11,9 +11,9 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/backendtest"
+	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/test/fault"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/wire"
 )
 
 // soak selects the long variants of tests. The build tag soak sets it.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 )
 
 // Workers can lose the first queue while relays reach it. Workers report that in their heartbeats,

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/store"
 )
 

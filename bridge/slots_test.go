@@ -15,11 +15,11 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/wire"
 )
 
 // load has receivers with the keys "lane.name", and counts their runs.

@@ -11,7 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )

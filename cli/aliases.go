@@ -24,7 +24,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli/demo"
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/wire"
+	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"

@@ -44,8 +44,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/buildinfo"
-	"github.com/waybill-go/waybill/internal/escape"
+	"github.com/waybill-go/waybill/internal/engine/buildinfo"
+	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
 

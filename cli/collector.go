@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/parse"
-	"github.com/waybill-go/waybill/internal/secrets"
+	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
 // collector receives spans by HTTP. OpenTelemetry's own client would add gRPC and 20 MB to each program.

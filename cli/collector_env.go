@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/parse"
-	"github.com/waybill-go/waybill/internal/secrets"
-	"github.com/waybill-go/waybill/internal/textfile"
+	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/secrets"
+	"github.com/waybill-go/waybill/internal/text/textfile"
 )
 
 // collectorFromEnv returns nil if no spans have to be sent. An error beside a collector names the

@@ -13,8 +13,8 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/cli/demo"
-	"github.com/waybill-go/waybill/internal/parse"
-	"github.com/waybill-go/waybill/internal/wire"
+	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/web"
 )

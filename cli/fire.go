@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/escape"
-	"github.com/waybill-go/waybill/internal/parse"
-	"github.com/waybill-go/waybill/internal/textfile"
+	"github.com/waybill-go/waybill/internal/text/escape"
+	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/textfile"
 )
 
 // maxEventMiB is the largest value of --max-mib, because both stores refuse values of 1 GiB.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/textfile"
+	"github.com/waybill-go/waybill/internal/text/textfile"
 )
 
 // fireFile reads its input several times, and keeps only one batch of events in memory. The transaction

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"github.com/waybill-go/waybill/internal/escape"
-	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/internal/text/escape"
+	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
 // globalFlags are the flags of every command.

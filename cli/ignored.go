@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/parse"
-	"github.com/waybill-go/waybill/internal/wire"
+	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
 // This file warns of settings without an effect. A refusal would break scripts that have them.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/waybill-go/waybill/internal/textfile"
+	"github.com/waybill-go/waybill/internal/text/textfile"
 )
 
 // maxLine is the size of the longest line in a file, unless fire --max-mib sets another.

@@ -10,7 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/declare"
-	"github.com/waybill-go/waybill/internal/wire"
+	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/waybill-go/waybill/internal/escape"
+	"github.com/waybill-go/waybill/internal/text/escape"
 )
 
 // table aligns text to the left and numbers to the right.

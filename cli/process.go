@@ -14,8 +14,8 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/admin"
-	"github.com/waybill-go/waybill/internal/ready"
-	"github.com/waybill-go/waybill/internal/wire"
+	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/metrics"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"

@@ -8,7 +8,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/wire"
+	"github.com/waybill-go/waybill/internal/connect/wire"
 )
 
 func (a *app) runCommand() *cobra.Command {

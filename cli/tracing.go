@@ -13,7 +13,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
-	"github.com/waybill-go/waybill/internal/buildinfo"
+	"github.com/waybill-go/waybill/internal/engine/buildinfo"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/waybill-go/waybill/internal/parse"
-	"github.com/waybill-go/waybill/internal/wire"
+	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
 // ofApplication is the annotation of a command that has the application's own flags.

@@ -85,7 +85,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/textfile"
+	"github.com/waybill-go/waybill/internal/text/textfile"
 )
 
 // Load adds the receivers and lanes of a file to the registry. If the file has mistakes,

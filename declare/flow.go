@@ -4,8 +4,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/limit"
-	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/internal/engine/limit"
+	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
 // flow reads order and limits. It repeats the checks of the registry, because those name Go's fields.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/escape"
+	"github.com/waybill-go/waybill/internal/text/escape"
 )
 
 // otherPath matches empty names, and the paths of JSONPath, JSON Pointer, jq and templates.

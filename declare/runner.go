@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/worker/execreceiver"
 	"github.com/waybill-go/waybill/worker/httpreceiver"
 )

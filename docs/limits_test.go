@@ -19,8 +19,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/declare"
-	"github.com/waybill-go/waybill/internal/parse"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
 const year = 365 * 24 * time.Hour
@@ -98,7 +98,7 @@ var limitConstants = map[string]string{
 	"values of a receivers file, with its aliases": "declare.maxValues",
 	"text of a receivers file, with its aliases":   "declare.maxExpanded",
 	"users file of the dashboard":                  "web.maxUsersFile",
-	"certificate or key file":                      "internal/textfile.maxPEM",
+	"certificate or key file":                      "internal/text/textfile.maxPEM",
 	"events of `demo --file`":                      "cli.maxDemoEvents",
 	"size of `demo --file`":                        "cli.maxDemoBytes",
 	"rows of `simulate`":                           "sizing.mostRows",

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/flow"
-	"github.com/waybill-go/waybill/internal/limit"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/limit"
 	"github.com/waybill-go/waybill/store"
 )
 

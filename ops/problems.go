@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/escape"
+	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
 

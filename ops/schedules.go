@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/schedule"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/store"
 )
 

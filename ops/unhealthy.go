@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/flow"
-	"github.com/waybill-go/waybill/internal/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/store"
 )
 

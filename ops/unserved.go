@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 )
 
 // lanesWith returns the lanes of relays for which reasonOf finds a reason, and the last reason.

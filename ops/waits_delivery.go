@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/store"
 )
 

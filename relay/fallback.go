@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/window"
+	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -24,9 +24,9 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/heartbeat"
-	"github.com/waybill-go/waybill/internal/schedule"
-	"github.com/waybill-go/waybill/internal/window"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 )
 
-// resend enqueues lost messages again, also those of other relays. internal/window has the rule.
+// resend enqueues lost messages again, also those of other relays. internal/engine/window has the rule.
 func (r *Relay) resend(ctx context.Context) error {
 	sent := 0
 	defer func() {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/waybill-go/waybill/internal/perstore"
+	"github.com/waybill-go/waybill/internal/engine/perstore"
 )
 
 // scheduling has a channel for each store. It is full while a relay fires the schedules.

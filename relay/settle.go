@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/record"
+	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/store"
 )
 

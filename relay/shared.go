@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/brief"
-	"github.com/waybill-go/waybill/internal/perstore"
+	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/store"
 )
 

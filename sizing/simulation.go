@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/window"
+	"github.com/waybill-go/waybill/internal/engine/window"
 )
 
 // Simulation describes a lane and its failures. Scenario returns one with all values set.

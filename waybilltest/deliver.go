@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/testhook"
+	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/schedule"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/waybill-go/waybill/internal/parse"
-	"github.com/waybill-go/waybill/internal/textfile"
+	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/textfile"
 )
 
 // Anyone is Config.Who for a dashboard on loopback. Everyone on this machine is an administrator.

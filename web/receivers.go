@@ -3,7 +3,7 @@ package web
 import (
 	"time"
 
-	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/plot"
+	"github.com/waybill-go/waybill/internal/advice/plot"
 	"github.com/waybill-go/waybill/sizing"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/parse"
-	"github.com/waybill-go/waybill/internal/plot"
+	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/sizing"
 )
 

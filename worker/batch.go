@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/record"
+	"github.com/waybill-go/waybill/internal/engine/record"
 )
 
 const (

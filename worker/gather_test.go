@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/record"
+	"github.com/waybill-go/waybill/internal/engine/record"
 )
 
 func TestTakesAreBatched(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/record"
+	"github.com/waybill-go/waybill/internal/engine/record"
 )
 
 // release frees the row of a message without a slot. It waits out only a short lock, as that of

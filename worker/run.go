@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/tracing"
+	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill/backend/amqp"
-	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 

@@ -12,7 +12,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/quiet"
+	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
 const (

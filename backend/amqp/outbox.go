@@ -12,9 +12,9 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/heartbeat"
-	"github.com/waybill-go/waybill/internal/ready"
-	"github.com/waybill-go/waybill/internal/record"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 )

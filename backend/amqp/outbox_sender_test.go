@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/record"
+	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
 )

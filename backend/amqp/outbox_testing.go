@@ -2,7 +2,7 @@ package amqp
 
 import (
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/testhook"
+	"github.com/waybill-go/waybill/internal/engine/testhook"
 )
 
 // Package amqptest reads recorded messages with this function.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
 )

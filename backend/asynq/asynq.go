@@ -21,7 +21,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/redisconn"
+	"github.com/waybill-go/waybill/internal/connect/redisconn"
 )
 
 // Backend is a connection to Asynq's queues.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/ready"
-	"github.com/waybill-go/waybill/internal/redisconn"
+	"github.com/waybill-go/waybill/internal/connect/redisconn"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 )
 
 // Check returns an error if Redis does not answer or cannot be used for the queue. It tries a script

@@ -8,8 +8,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/waybill-go/waybill/internal/ready"
-	"github.com/waybill-go/waybill/internal/redisconn"
+	"github.com/waybill-go/waybill/internal/connect/redisconn"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 )
 
 // tryScript runs each command on a key and deletes the key again. It returns the first refusal. The key

@@ -10,7 +10,7 @@ import (
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/waybill-go/waybill/internal/redisconn"
+	"github.com/waybill-go/waybill/internal/connect/redisconn"
 )
 
 // borrowed is the RedisConnOpt of a client that the program has opened.

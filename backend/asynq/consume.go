@@ -11,7 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/quiet"
+	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
 // Consume handles messages until ctx ends. Every message counts as a success in Asynq, even

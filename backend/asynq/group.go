@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/waybill-go/waybill/internal/quiet"
+	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
 // group does the work that the consumers of a Backend share. It runs while there is one.

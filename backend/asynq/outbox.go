@@ -19,7 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/testhook"
+	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/schedule"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 )
 
 // Every declares a periodic task. It replaces asynq.Scheduler.Register, and takes the same spec, task and

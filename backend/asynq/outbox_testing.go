@@ -12,8 +12,8 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/internal/taskrows"
-	"github.com/waybill-go/waybill/internal/testhook"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/backend/river"
-	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/waybill-go/waybill/internal/primary"
+	"github.com/waybill-go/waybill/internal/connect/primary"
 )
 
 // newPool returns the connections of the consumers, so that they cannot use up those of the store.

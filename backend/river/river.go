@@ -22,7 +22,7 @@ import (
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/quiet"
+	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
 // Backend is a connection to River's queues.

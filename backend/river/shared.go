@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/waybill-go/waybill/internal/quiet"
+	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
 // shared has the connections, the listener, the poll and the cleanup of all consumers of a Backend.

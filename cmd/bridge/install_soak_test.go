@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/buildinfo"
+	"github.com/waybill-go/waybill/internal/engine/buildinfo"
 )
 
 func version(t *testing.T, program string) buildinfo.Info {

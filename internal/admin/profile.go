@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/parse"
+	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
 const (

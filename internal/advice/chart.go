@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/plot"
+	"github.com/waybill-go/waybill/internal/advice/plot"
 	"github.com/waybill-go/waybill/sizing"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/plot"
+	"github.com/waybill-go/waybill/internal/advice/plot"
 	"github.com/waybill-go/waybill/sizing"
 )
 

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/window"
+	"github.com/waybill-go/waybill/internal/engine/window"
 )
 
 // Rules are the properties of a lane and its queue. Only Lease is required.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/waybill-go/waybill/internal/flow"
-	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"

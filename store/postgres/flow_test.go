@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/flow"
-	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )

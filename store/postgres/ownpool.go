@@ -15,8 +15,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/parse"
-	"github.com/waybill-go/waybill/internal/primary"
+	"github.com/waybill-go/waybill/internal/connect/primary"
+	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
 // NewFromURL is New for a program without a pgxpool.Pool. Pass the URL or the key=value string of

@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/waybill-go/waybill/internal/primary"
+	"github.com/waybill-go/waybill/internal/connect/primary"
 )
 
 // FollowPrimary prepares a new pool for failovers. Call it last before pgxpool.NewWithConfig.

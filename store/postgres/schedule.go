@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/flow"
-	"github.com/waybill-go/waybill/internal/schedule"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/ready"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )

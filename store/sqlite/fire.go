@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/tracing"
+	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/schedule"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 

@@ -10,7 +10,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	_ "github.com/waybill-go/waybill/backend/amqp" // sets testhook.Message
-	"github.com/waybill-go/waybill/internal/testhook"
+	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
-	"github.com/waybill-go/waybill/internal/testhook"
+	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/store"
 )
 

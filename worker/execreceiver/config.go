@@ -59,7 +59,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/secrets"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
 // Config configures the program of a receiver. Command is required.

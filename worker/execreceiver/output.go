@@ -4,7 +4,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/waybill-go/waybill/internal/secrets"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
 const (

@@ -56,7 +56,7 @@ import (
 	"unicode"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/secrets"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
 // Config configures the requests of a receiver. URL is required.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/escape"
+	"github.com/waybill-go/waybill/internal/text/escape"
 )
 
 // reserved headers are set by this package or by the transport.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/secrets"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
 // sender sends the deliveries of one receiver.

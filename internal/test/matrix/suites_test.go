@@ -14,7 +14,7 @@ import (
 func TestSuites(t *testing.T) {
 	// conda-forge has no PgBouncer, so only `make test` runs its tests.
 	onPostgres := []string{"-skip", "Pooler|PgBouncer", "./store/postgres", "./store/internal/turns", "./backend/river"}
-	onRedis := []string{"./backend/asynq", "./internal/redisconn"}
+	onRedis := []string{"./backend/asynq", "./internal/connect/redisconn"}
 	for _, suite := range []struct {
 		name     string
 		packages []string

@@ -17,9 +17,9 @@ import (
 	"github.com/pressly/goose/v3"
 	sqlmigrate "github.com/rubenv/sql-migrate"
 
+	"github.com/waybill-go/waybill/internal/connect/wire"
 	steps "github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/wire"
 )
 
 // A tool runs scripts as numbered migrations. They have only the heading that it requires.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/schema"
-	"github.com/waybill-go/waybill/internal/wire"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )

@@ -3,7 +3,7 @@ package scan
 import (
 	"time"
 
-	"github.com/waybill-go/waybill/internal/schedule"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 )
 
 // ScheduleRow is a row of table schedule after the database's time. Without such a row its version is 0.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 

@@ -1,0 +1,99 @@
+// Package redisconn creates clients of Redis, Sentinel and Cluster from URLs, and lets them follow
+// a failover. Its errors never contain a password.
+package redisconn
+
+import (
+	"cmp"
+	"errors"
+	"net"
+	"net/url"
+	"regexp"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/text/parse"
+)
+
+type topology string
+
+const (
+	single   topology = ""
+	sentinel topology = "-sentinel"
+	cluster  topology = "-cluster"
+)
+
+// Package url cannot split a list of hosts. The groups are scheme, topology, login, hosts and the rest.
+var urlParts = regexp.MustCompile(`(?is)^(rediss?)(-sentinel|-cluster)?:(?://([^/?#]*@)?([^/?#]*))?(.*)$`)
+
+var errURL = errors.New("the Redis URL is not valid: write redis://user:password@host:port/database, " +
+	"redis-sentinel://host1,host2?master=NAME or redis-cluster://host1,host2, with rediss for TLS, " +
+	"and percent-encode special characters of the password")
+
+// IsURL reports whether a URL has one of the schemes of Open.
+func IsURL(rawURL string) bool { return urlParts.MatchString(asRedis(rawURL)) }
+
+var valkey = regexp.MustCompile(`(?i)^valkey`)
+
+func asRedis(rawURL string) string { return valkey.ReplaceAllString(parse.Unquote(rawURL), "redis") }
+
+// address is a URL in the form of go-redis, which has further hosts in the parameter addr.
+type address struct {
+	topology topology
+	base     url.URL
+	query    url.Values
+}
+
+func parseAddress(rawURL string) (*address, error) {
+	rawURL = asRedis(rawURL)
+	parts := urlParts.FindStringSubmatch(rawURL)
+	if parts == nil {
+		return nil, errURL
+	}
+	scheme, kind, login, hosts, rest := parts[1], topology(strings.ToLower(parts[2])), parts[3], strings.Split(parts[4], ","), parts[5]
+	if kind == single && len(hosts) > 1 {
+		return nil, errURL
+	}
+	if kind != single {
+		for i, host := range hosts {
+			u, err := url.Parse("//" + strings.TrimSpace(host))
+			if err != nil || u.Hostname() == "" {
+				return nil, errURL
+			}
+			hosts[i] = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), kind.port()))
+		}
+		rawURL = scheme + "://" + login + hosts[0] + rest
+	}
+	u, err := url.Parse(rawURL)
+	if err != nil || u.Fragment != "" || strings.Contains(u.Path, "@") {
+		return nil, errURL
+	}
+	a := &address{topology: kind, base: *u, query: u.Query()}
+	for _, host := range hosts[1:] {
+		a.query.Add("addr", host)
+	}
+	switch {
+	case kind == single && a.query.Has("master_name"):
+		a.topology = sentinel
+	case kind == single && a.query.Has("addr"):
+		a.topology = cluster
+	}
+	return a, nil
+}
+
+func (t topology) port() string {
+	if t == sentinel {
+		return "26379"
+	}
+	return "6379"
+}
+
+// take removes a parameter and returns its value.
+func (a *address) take(name string) string {
+	defer a.query.Del(name)
+	return a.query.Get(name)
+}
+
+func (a *address) url() string {
+	u := a.base
+	u.RawQuery = a.query.Encode()
+	return u.String()
+}

@@ -1,0 +1,103 @@
+// Package wire opens stores and queues from URLs. Only the commands use it.
+//
+// Each error is one line with a remedy, and never contains a password.
+package wire
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/text/parse"
+)
+
+// Examples for errors and help texts.
+const (
+	StoreExamples = "postgres://user:password@host:5432/database or sqlite:waybill.db"
+	QueueExamples = "redis://user:password@host:6379/0, redis-sentinel://host1,host2?master=NAME, " +
+		"redis-cluster://host1,host2, amqp://user:password@host:5672/vhost, " +
+		"river: (River in the store's database), river+postgres://… (River in another one) or local: (no queue, one process)"
+)
+
+// splitScheme returns a URL's scheme in lower case, and the URL with that scheme.
+func splitScheme(rawURL string) (scheme, normalized string) {
+	if converted, ok := keywordURL(rawURL); ok {
+		return "postgres", converted
+	}
+	rawURL = withDriver.ReplaceAllString(rawURL, "postgres://")
+	written, _, _ := strings.Cut(rawURL, ":")
+	scheme = strings.ToLower(written)
+	return scheme, scheme + rawURL[len(written):]
+}
+
+// withDriver matches the schemes of JDBC and SQLAlchemy.
+var withDriver = regexp.MustCompile(`(?i)^(jdbc:postgresql|postgres(ql)?\+\w+)://`)
+
+// IsPostgres reports whether a store is in PostgreSQL.
+func IsPostgres(rawURL string) bool {
+	scheme, _ := splitScheme(rawURL)
+	return scheme == "postgres" || scheme == "postgresql"
+}
+
+// CutOption removes a parameter from a URL and returns its first value. It keeps all other bytes,
+// because pgx does not read + as a space.
+func CutOption(rawURL, name string) (rest, value string) {
+	address, query, _ := strings.Cut(rawURL, "?")
+	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
+		parsed, _ := url.ParseQuery(parameter)
+		value = cmp.Or(value, parsed.Get(name))
+		return parsed.Has(name)
+	})
+	if query = strings.Join(kept, "&"); query != "" {
+		address += "?" + query
+	}
+	return address, value
+}
+
+// unknownScheme quotes only a valid scheme, because the text before the colon could be a
+// password.
+func unknownScheme(rawURL, examples string) error {
+	if err := parse.URLMistake(rawURL); err != nil {
+		return fmt.Errorf("this is not a URL: %w", err)
+	}
+	scheme, _ := splitScheme(rawURL)
+	if !strings.Contains(rawURL, "://") || strings.Trim(scheme, "abcdefghijklmnopqrstuvwxyz0123456789+-.") != "" {
+		return fmt.Errorf("this is not a URL: use %s", examples)
+	}
+	return fmt.Errorf("unknown scheme %s: use %s", scheme, examples)
+}
+
+// errUnreadable does not quote the URL, because it may contain a password.
+var errUnreadable = errors.New("the URL cannot be parsed: use " + StoreExamples +
+	", and percent-encode special characters of the password (@ is %40, / is %2F)")
+
+// hasLostPassword reports whether there is an @ after the host. Then the password has a
+// special character that is not encoded, and a client would use part of it as the host.
+func hasLostPassword(rawURL string) bool {
+	u, err := url.Parse(rawURL)
+	return err == nil && (strings.Contains(u.Path, "@") || u.Fragment != "" || u.User == nil && strings.Contains(u.RawQuery, "@"))
+}
+
+// hide returns the text as one line without the URL's password.
+func hide(rawURL, text string) string {
+	text = strings.Join(strings.Fields(text), " ")
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return text
+	}
+	secrets := []string{u.Query().Get("password"), u.Query().Get("sslpassword")}
+	if password, ok := u.User.Password(); ok {
+		_, encoded, _ := strings.Cut(u.User.String(), ":")
+		secrets = append(secrets, password, encoded, url.QueryEscape(password))
+	}
+	for _, secret := range secrets {
+		if secret != "" {
+			text = strings.ReplaceAll(text, secret, "[hidden]")
+		}
+	}
+	return text
+}

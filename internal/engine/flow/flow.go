@@ -1,0 +1,155 @@
+// Package flow describes the order and the limits of receivers as a store keeps them. Package
+// store/internal/turns applies them.
+package flow
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/limit"
+	"github.com/waybill-go/waybill/store"
+)
+
+// ErrOldTables means that the store needs a migration first.
+var ErrOldTables = errors.New("the tables are too old for order, limits and schedules: run `bridge migrate`")
+
+// Store is what both stores offer to operators.
+type Store interface {
+	// Flows returns the receivers that have rules or keys with a turn, sorted. Old tables have none.
+	// It reads all keys that have work.
+	Flows(ctx context.Context) ([]State, error)
+	// Wait says why the due deliveries of a key wait, as the last claim has found it.
+	Wait(ctx context.Context, receiver, target string) (Wait, error)
+	// SetLimit stores an operator's values for all keys of a renamed receiver. Relays apply them
+	// within 2 s. It refuses an impossible limit.
+	SetLimit(ctx context.Context, setting Setting) error
+}
+
+// Of returns nil if a store has no flow control.
+func Of(st store.Store) Store {
+	for inner := any(st); inner != nil; inner = store.Embedded[store.Store](inner) {
+		if found, ok := inner.(Store); ok {
+			return found
+		}
+	}
+	found, _ := st.Info().Origin.(Store) // a wrapper that does not embed its store
+	return found
+}
+
+type afterRunKey struct{}
+
+// AfterRun returns the context for the release of rows whose runs have started. Their rate stays spent.
+func AfterRun(ctx context.Context) context.Context {
+	return context.WithValue(ctx, afterRunKey{}, true)
+}
+
+// IsAfterRun reports whether ctx comes from AfterRun.
+func IsAfterRun(ctx context.Context) bool { return ctx.Value(afterRunKey{}) != nil }
+
+// Rules are the order and the limits of a receiver.
+type Rules struct {
+	Keyed      bool        `json:"keyed,omitempty"` // its deliveries have keys
+	Ordered    bool        `json:"ordered,omitempty"`
+	SkipFailed bool        `json:"skip_failed,omitempty"`
+	Limit      limit.Limit `json:"limit,omitzero"`
+	PerKey     limit.Limit `json:"per_key,omitzero"`
+}
+
+// Declared returns the rules that a receiver declares.
+func Declared(r *waybill.Receiver) Rules {
+	if r == nil || r.Flow == nil {
+		return Rules{}
+	}
+	perSecond := func(l waybill.Limit) limit.Limit {
+		return limit.Limit{Concurrency: l.Concurrency, Rate: l.Rate / l.Per.Seconds(), Burst: l.Burst}
+	}
+	f := r.Flow
+	return Rules{r.Targets != nil, f.Ordered, f.SkipFailed, perSecond(f.Limit), perSecond(f.PerKey)}
+}
+
+// Scope says which deliveries a Setting limits.
+type Scope string
+
+const (
+	Receiver Scope = "receiver" // all together
+	EachKey  Scope = "each_key"
+	OneKey   Scope = "key" // those of Setting.Target; its values replace those of EachKey
+)
+
+// Setting has an operator's values. They replace the declared ones until they are reset.
+type Setting struct {
+	Receiver string `json:"-"`
+	Scope    Scope  `json:"scope"`
+	Target   string `json:"target,omitempty"`
+
+	// Nil keeps the earlier value. Zero removes the limit, or selects the default burst.
+	// A new rate without a burst gets the default one.
+	Concurrency *int     `json:"concurrency,omitempty"`
+	Rate        *float64 `json:"rate,omitempty"` // per second
+	Burst       *int     `json:"burst,omitempty"`
+
+	Reset bool      `json:"-"` // delete the values of this scope
+	By    string    `json:"by,omitempty"`
+	Since time.Time `json:"-"` // set by the store
+}
+
+// Over returns a limit with the setting's values.
+func (s Setting) Over(l limit.Limit) limit.Limit {
+	if s.Concurrency != nil {
+		l.Concurrency = *s.Concurrency
+	}
+	if s.Rate != nil {
+		l.Rate, l.Burst = *s.Rate, 0
+	}
+	if s.Burst != nil {
+		l.Burst = *s.Burst
+	}
+	return l
+}
+
+// State describes a receiver.
+type State struct {
+	Receiver string
+	Declared Rules     // by the relay that started last
+	Rules    Rules     // in force: Declared with the settings for Receiver and EachKey
+	Settings []Setting // sorted by scope and target
+
+	Wait Wait             // of the whole receiver: Concurrency, Rate or none
+	Keys map[Reason]int64 // how many keys with deliveries wait for each reason
+
+	Blocked     []Blocked // at most five keys with the reason Failed, the oldest first
+	BlockedRows int64     // deliveries behind all such keys
+}
+
+// Blocked is an ordered key whose delivery has failed for good.
+type Blocked struct {
+	Target   string
+	Delivery int64
+	Behind   int64 // deliveries
+	Since    time.Time
+}
+
+// Reason is why no further delivery is claimed.
+type Reason string
+
+const (
+	Turn        Reason = "turn"        // other keys come first, or the queue is full
+	Running     Reason = "running"     // all of the key's deliveries are queued or running
+	Order       Reason = "order"       // the delivery before is queued or running, or is not due
+	Failed      Reason = "failed"      // the delivery before has failed for good
+	Concurrency Reason = "concurrency" // the limit is reached
+	Rate        Reason = "rate"        // the limit is reached
+	Deferred    Reason = "deferred"    // a run has deferred the key
+	Share       Reason = "share"       // the key holds its part of the slots, or of its receiver's concurrency
+)
+
+// Wait is why deliveries wait. The zero value has no reason.
+type Wait struct {
+	Reason   Reason
+	Whole    bool      // the limit is that of the receiver, not of the key
+	Delivery int64     // Order and Failed: the delivery before
+	Until    time.Time // Rate and Deferred
+	Behind   int64     // held deliveries of the key; only from Store.Wait
+}

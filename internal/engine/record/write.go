@@ -1,0 +1,140 @@
+package record
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/store"
+)
+
+// ErrLocked is the error of a write that found its row locked.
+var ErrLocked = errors.New("another session locks the row")
+
+// Write is an outcome or a release that ends a claim.
+type Write struct {
+	store.Ack        // a release has no Status
+	Taker     string // a release also frees the row if this worker has taken it since
+	Ran       bool   // a release follows a run that was cancelled
+
+	Done bool  // another Send is useless
+	Lost bool  // another claim holds the row of the outcome
+	Err  error // of the last Send
+
+	refusals int
+	unread   bool // see Delays
+}
+
+// Release returns the write that frees a row. A reason becomes the row's last error.
+func Release(claim waybill.Message, delay time.Duration, reason error) *Write {
+	w := &Write{Ack: store.Ack{Message: claim, Wait: delay}}
+	if reason != nil {
+		w.Error = store.CleanText(store.NotRun + reason.Error())
+	}
+	return w
+}
+
+// IsRelease reports whether the write has no outcome.
+func (w *Write) IsRelease() bool { return w.Status == "" }
+
+// Send tries each write once. The caller repeats those that are not done.
+func Send(ctx context.Context, st store.Store, writes []*Write) {
+	var outcomes []*Write
+	type kind struct { // of the releases in one statement
+		delay  time.Duration
+		reason string
+		ran    bool
+	}
+	releases := map[kind][]*Write{}
+	for _, w := range writes {
+		if k := (kind{w.Wait, w.Error, w.Ran}); w.IsRelease() {
+			releases[k] = append(releases[k], w)
+		} else {
+			outcomes = append(outcomes, w)
+		}
+	}
+	works := func() bool { return Works(ctx, st) }
+	Split(outcomes, works, func(part []*Write) error { return ack(ctx, st, part) }, fail)
+	for _, alike := range releases {
+		Split(alike, works, func(part []*Write) error { return release(ctx, st, part) }, fail)
+	}
+}
+
+func ack(ctx context.Context, st store.Store, writes []*Write) error {
+	acks := make([]store.Ack, len(writes))
+	for i, w := range writes {
+		acks[i] = w.Ack
+	}
+	results, err := st.Ack(ctx, acks)
+	if err != nil {
+		return err
+	}
+	for i, w := range writes {
+		w.answered(results[i] == store.Busy)
+		w.Lost = results[i] == store.Lost
+	}
+	return nil
+}
+
+func release(ctx context.Context, st store.Store, writes []*Write) error {
+	claims, ids := make([]waybill.Message, len(writes)), make([]int64, len(writes))
+	for i, w := range writes {
+		claims[i], ids[i] = w.Message, w.DeliveryID
+	}
+	if writes[0].Ran {
+		ctx = flow.AfterRun(ctx)
+	}
+	var rows []waybill.Row
+	released, err := st.Release(store.WithReason(ctx, writes[0].Error), claims, writes[0].Wait)
+	if err == nil && released < len(claims) {
+		rows, err = st.Lookup(ctx, ids)
+	}
+	if err != nil {
+		return err
+	}
+	for _, w := range writes {
+		i := slices.IndexFunc(rows, w.holds)
+		if w.answered(i >= 0); i >= 0 {
+			w.Message = rows[i].Message
+		}
+	}
+	return nil
+}
+
+func (w *Write) holds(row waybill.Row) bool {
+	claimed := row.Status == waybill.Queued || row.Status == waybill.Running
+	return claimed && row.DeliveryID == w.DeliveryID && (row.Message.Equal(w.Message) || row.ClaimedBy == w.Taker)
+}
+
+func (w *Write) answered(locked bool) {
+	if w.Done, w.Err = !locked, nil; locked {
+		w.Err = ErrLocked
+	}
+}
+
+func fail(writes []*Write, err error) {
+	for _, w := range writes {
+		// A timeout is no refusal, because a slow disk must not turn a success into a failure.
+		if w.Err = err; FailedAlone(err) && FaultOf(err) == Request {
+			w.refused()
+		}
+	}
+}
+
+// refused simplifies an outcome. First the reason replaces its texts, and then the delivery fails.
+// If nothing simpler is left, the row waits for its lease.
+func (w *Write) refused() {
+	reason := store.CleanText("the database refuses the outcome: " + w.Err.Error())
+	switch w.refusals++; {
+	case w.refusals%Tries != 0:
+	case w.IsRelease(), w.refusals > Tries && w.Status == waybill.Failed:
+		w.Done = true
+	case w.refusals == Tries:
+		w.Answer, w.Error = "", reason
+	default:
+		w.Ack = store.Ack{Message: w.Message, Status: waybill.Failed, Error: reason}
+	}
+}

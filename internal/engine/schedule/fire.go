@@ -1,0 +1,262 @@
+package schedule
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/cronspec"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Firer is an event that fires itself, as the task of an outbox does. If a key is in use, its error
+// wraps waybill.ErrDuplicate.
+type Firer interface {
+	Fire(ctx context.Context, tx waybill.Tx) error
+}
+
+const (
+	// timeout limits a schedule's function, and each use of the database.
+	timeout = 10 * time.Second
+	// maxRaces limits how often a row is read again because another process has changed it.
+	maxRaces = 10
+)
+
+// entry is one schedule in one process.
+type entry struct {
+	waybill.Schedule
+	store store.Store
+	log   *slog.Logger
+	slots chan struct{}    // limits the connections in use; nil is no limit
+	clock func() time.Time // replaces that of the database; nil outside of tests
+
+	next  time.Time     // zero until the row has been read or written
+	calls chan struct{} // full while the schedule's function runs
+
+	stopped bool   // it leaves out times
+	ignored string // the name of its last event, if that has no receiver
+}
+
+func newEntry(st store.Store, log *slog.Logger, declared waybill.Schedule) *entry {
+	return &entry{Schedule: declared, store: st, log: log.With("schedule", declared.Name), calls: make(chan struct{}, 1)}
+}
+
+// fire fires the latest due time, unless another process has done it. It returns when to call it
+// again, by this machine's clock.
+func (e *entry) fire(ctx context.Context) (again time.Time, err error) {
+	spec, err := cronspec.Parse(e.Spec)
+	if err != nil {
+		return again, err
+	}
+	for range maxRaces {
+		now, row, err := e.read(ctx)
+		if err != nil {
+			return again, err
+		}
+		s := row.plan(spec, e.next, now)
+		again = time.Now().Add(s.next.Sub(now))
+		done := s.row.equal(row)
+		if !done {
+			if done, err = e.apply(ctx, s); err != nil {
+				return again, err
+			}
+		}
+		if !done {
+			continue
+		}
+		e.next = s.next
+		if e.checkClock(spec, now); e.stopped {
+			again = time.Now().Add(time.Minute) // an operator can delete the row
+		}
+		return again, nil
+	}
+	return again, errors.New("other processes keep changing its row")
+}
+
+// checkClock warns once when the schedule begins to leave out times.
+func (e *entry) checkClock(spec *cronspec.Spec, now time.Time) {
+	stopped := leavesOutTimes(spec, e.next, now)
+	if stopped && !e.stopped {
+		e.log.Warn("schedule leaves out times, because the database's clock was set back: see `bridge status`", "next", e.next)
+	}
+	e.stopped = stopped
+}
+
+// NoReceiver begins the state of a schedule that fires without an effect.
+const NoReceiver = "no receiver is declared for its event"
+
+// checkReceivers warns once of an event without a receiver, because its name may be misspelled.
+func (e *entry) checkReceivers(ctx context.Context, event any) {
+	registry, ignored := e.store.Info().Registry, ""
+	if plan, err := registry.Plan(waybill.Suppress(ctx, "only the name is needed"), event); err == nil { // not for a Firer
+		named := &waybill.Event{Name: plan.Event.Name}
+		if !slices.ContainsFunc(registry.Receivers(""), func(r *waybill.Receiver) bool { return r.Accepts(named) == nil }) {
+			ignored = named.Name
+		}
+	}
+	if ignored != "" && e.ignored == "" {
+		e.log.Warn("schedule fires an event without a receiver: correct its name, or declare a receiver", "event", ignored)
+	}
+	e.ignored = ignored
+}
+
+func (e *entry) read(ctx context.Context) (now time.Time, row Row, err error) {
+	table := TableOf(e.store)
+	if table == nil {
+		return now, row, fmt.Errorf("the store %T has no schedules: use one of package postgres or sqlite, or a type that embeds one", e.store)
+	}
+	var rows []Row
+	err = e.inSlot(ctx, func(ctx context.Context) (err error) {
+		now, rows, err = table.ScheduleRows(ctx, e.Name)
+		return err
+	})
+	if e.clock != nil {
+		now = e.clock()
+	}
+	return now, append(rows, Row{Name: e.Name})[0], err
+}
+
+// apply writes the row and fires the event, both or none. It reports false if another process was faster.
+func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
+	var event any
+	if !s.at.IsZero() {
+		if event, err = e.event(ctx, s.at); err != nil {
+			return false, err
+		}
+	}
+	var duplicate error
+	err = e.inSlot(ctx, func(ctx context.Context) error {
+		return e.store.Transaction(ctx, "", func(ctx context.Context, tx any, in store.Store) (err error) {
+			written, err = TableOf(in).WriteSchedule(ctx, s.row)
+			if err != nil || !written || s.at.IsZero() {
+				return err
+			}
+			e.checkReceivers(ctx, event)
+			if err = fireIn(ctx, tx, in, event, s.at); errors.Is(err, waybill.ErrDuplicate) {
+				duplicate, err = err, nil // another try would not help
+			}
+			return err
+		})
+	})
+	switch {
+	case err != nil || !written || s.at.IsZero():
+	case duplicate != nil:
+		e.log.Info("schedule fired nothing, because a key of its event is in use", "at", s.at, "reason", duplicate)
+	case !s.skipped.IsZero():
+		e.log.Warn("schedule fired its latest time, and skipped earlier ones", "at", s.at, "first_skipped", s.skipped)
+	default:
+		e.log.Debug("schedule fired", "at", s.at)
+	}
+	return written, err
+}
+
+func fireIn(ctx context.Context, tx any, in store.Store, event any, at time.Time) error {
+	if firer, ok := event.(Firer); ok {
+		if handle, ok := tx.(*sql.Tx); ok {
+			tx = waybill.FromSQL(handle)
+		}
+		return firer.Fire(ctx, tx.(waybill.Tx))
+	}
+	_, err := in.FireAll(ctx, occurred(event, at))
+	return err
+}
+
+// occurred returns the event with its time, unless it has its own.
+func occurred(event any, at time.Time) waybill.Envelope {
+	envelope, ok := valueOf[waybill.Envelope](event)
+	if !ok {
+		envelope.Event = event
+	}
+	if raw, _ := valueOf[waybill.Event](envelope.Event); envelope.OccurredAt.IsZero() && raw.OccurredAt.IsZero() {
+		envelope.OccurredAt = at
+	}
+	return envelope
+}
+
+// valueOf also follows a pointer, as Fire does.
+func valueOf[T any](event any) (T, bool) {
+	if pointer, _ := event.(*T); pointer != nil {
+		return *pointer, true
+	}
+	value, ok := event.(T)
+	return value, ok
+}
+
+// event calls the schedule's function. That has no context, so a call that hangs is left behind. No
+// further call begins until it returns.
+func (e *entry) event(ctx context.Context, at time.Time) (any, error) {
+	select {
+	case e.calls <- struct{}{}:
+	default:
+		return nil, errHangs
+	}
+	var event any
+	done := make(chan error, 1)
+	go func() {
+		err := errors.New("its function ended the goroutine")
+		defer func() {
+			<-e.calls
+			done <- err
+		}()
+		defer catch(&err)
+		event, err = e.Event(at), nil
+	}()
+	select {
+	case err := <-done:
+		return event, err
+	case <-time.After(timeout):
+		return nil, errHangs
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+var errHangs = fmt.Errorf("its function has not returned within %s: move slow work to a receiver", timeout)
+
+// inSlot calls f with the right to use a connection. f can call the key and targets functions of receivers.
+func (e *entry) inSlot(ctx context.Context, f func(context.Context) error) (err error) {
+	if e.slots != nil {
+		select {
+		case e.slots <- struct{}{}:
+			defer func() { <-e.slots }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	defer catch(&err)
+	return f(ctx)
+}
+
+// catch turns a panic into an error. It must be deferred.
+func catch(err *error) {
+	if value := recover(); value != nil {
+		*err = &panicError{fmt.Sprint(value), debug.Stack()}
+	}
+}
+
+type panicError struct {
+	value string
+	stack []byte
+}
+
+func (p *panicError) Error() string { return "panic: " + p.value }
+
+// FireAt fires what is due at a time, for one schedule after the other. It is for the clock of a test.
+func FireAt(ctx context.Context, st store.Store, log *slog.Logger, now time.Time) error {
+	for _, declared := range st.Info().Registry.Schedules() {
+		e := newEntry(st, log, declared)
+		e.clock = func() time.Time { return now }
+		if _, err := e.fire(ctx); err != nil {
+			return fmt.Errorf("schedule %q: %w", declared.Name, err)
+		}
+	}
+	return nil
+}

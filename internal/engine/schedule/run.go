@@ -1,0 +1,150 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/cronspec"
+	"github.com/waybill-go/waybill/store"
+)
+
+var retryWait = waybill.Backoff{Base: time.Second, Max: time.Minute}
+
+// Runner fires the schedules of a store's registry.
+type Runner struct {
+	store store.Store
+	log   *slog.Logger
+	// Schedules leave most connections to deliveries. Those that fail have their own slot, because
+	// each try can wait for a lock.
+	working, failing chan struct{}
+
+	mu     sync.Mutex
+	errors map[string]string // by name
+}
+
+// NewRunner does not connect.
+func NewRunner(st store.Store, log *slog.Logger) *Runner {
+	return &Runner{store: st, log: log, working: make(chan struct{}, 2), failing: make(chan struct{}, 1), errors: map[string]string{}}
+}
+
+// Run fires until ctx ends. It uses the database once for each schedule, and then only when a time is due.
+func (r *Runner) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	// An outbox declares its schedules after the store is open, and other relays can already run then.
+	for started := 0; ctx.Err() == nil; sleep(ctx, time.Second) {
+		for _, declared := range r.store.Info().Registry.Schedules()[started:] {
+			running.Go(func() { r.follow(ctx, newEntry(r.store, r.log, declared)) })
+			started++
+		}
+	}
+}
+
+// Once fires what is due now. It only logs failures, because deliveries must go on.
+func (r *Runner) Once(ctx context.Context) {
+	var running sync.WaitGroup
+	for _, declared := range r.store.Info().Registry.Schedules() {
+		running.Go(func() {
+			e := newEntry(r.store, r.log, declared)
+			e.slots = r.working
+			if _, err := e.fire(ctx); err != nil && ctx.Err() == nil {
+				e.logFailure(err)
+			}
+		})
+	}
+	running.Wait()
+}
+
+// follow fires one schedule until ctx ends.
+func (r *Runner) follow(ctx context.Context, e *entry) {
+	e.logWarnings()
+	e.slots = r.working
+	for failures := 0; ctx.Err() == nil; {
+		again, err := e.fire(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		r.report(e, err)
+		if err != nil {
+			failures, e.slots = failures+1, r.failing
+			wait := retryWait.Wait(failures, rand.Float64())
+			e.logFailure(err, "again_in", wait.Round(time.Millisecond).String())
+			sleep(ctx, wait)
+			continue
+		}
+		if failures > 0 {
+			e.log.Info("schedule works again")
+		}
+		failures, e.slots = 0, r.working
+		sleepUntil(ctx, again)
+	}
+}
+
+// logWarnings is for schedules in Go code, because a registry has no log.
+func (e *entry) logWarnings() {
+	spec, err := cronspec.Parse(e.Spec)
+	if err != nil {
+		return // fire reports it
+	}
+	for _, reason := range spec.Warnings {
+		e.log.Warn(cronspec.OtherTimes, "spec", e.Spec, "reason", reason)
+	}
+}
+
+func (e *entry) logFailure(err error, attributes ...any) {
+	if p, ok := errors.AsType[*panicError](err); ok {
+		attributes = append(attributes, "stack", string(p.stack))
+	}
+	e.log.Error("schedule failed", append([]any{"error", err}, attributes...)...)
+}
+
+func (r *Runner) report(e *entry, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.errors, e.Name)
+	if err != nil {
+		r.errors[e.Name] = store.CleanText(err.Error())
+	} else if e.ignored != "" {
+		r.errors[e.Name] = NoReceiver + " " + e.ignored
+	}
+}
+
+// State returns the specs of the schedules, and the errors of those that fail in Run.
+func (r *Runner) State() (specs, errors map[string]string) {
+	all := r.store.Info().Registry.Schedules()
+	if len(all) == 0 {
+		return nil, nil
+	}
+	specs = map[string]string{}
+	for _, declared := range all {
+		specs[declared.Name] = declared.Spec
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return specs, maps.Clone(r.errors)
+}
+
+// sleepUntil also looks at the wall clock, because the monotonic one stops while a machine is suspended.
+// An early end is harmless, because the database's clock decides.
+func sleepUntil(ctx context.Context, end time.Time) {
+	for ctx.Err() == nil {
+		left := min(time.Until(end), time.Until(end.Round(0)))
+		if left <= 0 {
+			return
+		}
+		sleep(ctx, min(max(left, time.Millisecond), time.Minute))
+	}
+}
+
+func sleep(ctx context.Context, wait time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(wait):
+	}
+}
