@@ -17,6 +17,9 @@ type Tally struct {
 
 // Add adds the counts of did to those of did.Receiver.
 func (t *Tally) Add(did store.Tally) {
+	if did == (store.Tally{Receiver: did.Receiver}) {
+		return // it would cost a write
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.did == nil {

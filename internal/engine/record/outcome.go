@@ -1,0 +1,74 @@
+package record
+
+import (
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Failure is why an attempt did not succeed.
+type Failure struct {
+	Text      string
+	Permanent bool          // another attempt would not help
+	Asked     bool          // Wait replaces the backoff
+	Deferred  bool          // as Asked, and the run uses up no attempt
+	Wait      time.Duration // until the next run
+}
+
+// Outcome returns what the row records after a failure: another attempt with its wait, or the end.
+// endedAt is the end of the run by the database's clock, and only a deferral needs it. random is in [0, 1).
+func (f Failure) Outcome(receiver *waybill.Receiver, d *waybill.Delivery, endedAt time.Time, random float64) store.Ack {
+	ack := store.Ack{Message: d.Claim(), Status: waybill.Pending, Error: store.CleanText(f.Text)}
+	switch {
+	case f.Permanent:
+		ack.Status = waybill.Failed
+		return ack
+	case f.Deferred:
+		ack.Deferred = true
+		ack.Wait = f.Wait + time.Duration(random*float64(f.Wait)/5) // so that deliveries do not return together
+		ack.Counts = !d.DeferredAt.IsZero() && endedAt.Sub(d.DeferredAt) >= receiver.GiveUpAfter
+	case f.Asked:
+		ack.Wait = f.Wait
+	default:
+		ack.Wait = receiver.Backoff.Wait(d.Attempt, random)
+	}
+	if usesAttempt(ack) && d.Attempt >= d.MaxAttempts {
+		ack.Status = waybill.Failed
+		ack.Wait = 0
+	}
+	return ack
+}
+
+// usesAttempt is false for a deferral, until the receiver's GiveUpAfter has passed.
+func usesAttempt(ack store.Ack) bool { return !ack.Deferred || ack.Counts }
+
+// Tally returns what a recorded outcome adds to the counts of its receiver. A deferral adds nothing.
+func Tally(receiver string, ack store.Ack) store.Tally {
+	did := store.Tally{Receiver: receiver}
+	switch {
+	case ack.Status == waybill.Succeeded:
+		did.Succeeded = 1
+	case ack.Status == waybill.Failed:
+		did.Failed = 1
+	case usesAttempt(ack):
+		did.Retried = 1
+	}
+	return did
+}
+
+// FailedTakes counts how often the take of one row has failed. The zero value is ready to use.
+type FailedTakes struct {
+	id    int64
+	count int
+}
+
+// Add counts a failure, and reports whether the row has used up its Tries. The caller then writes
+// Refuse, because other rows must not wait for it. The count begins again after that, and for another row.
+func (f *FailedTakes) Add(id int64) (giveUp bool) {
+	if id != f.id || f.count == Tries {
+		*f = FailedTakes{id: id}
+	}
+	f.count++
+	return f.count == Tries
+}
