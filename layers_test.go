@@ -1,0 +1,117 @@
+package waybill_test
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const module = "github.com/waybill-go/waybill"
+
+// A layerRule forbids that packages depend on others, directly or through further packages. Tests may
+// import anything. In a path, @ is this module, and a final /... includes the packages below.
+type layerRule struct {
+	reason    string
+	packages  string
+	forbidden string
+	except    string // of forbidden
+}
+
+const (
+	storeClients = "github.com/jackc/... modernc.org/..."
+	queueClients = "github.com/hibiken/... github.com/redis/... github.com/riverqueue/... github.com/rabbitmq/..."
+	adapters     = "@/store/postgres/... @/store/sqlite/... @/backend/asynq/... @/backend/river/... @/backend/amqp/..."
+	testSupport  = "@/internal/test/... @/bench/... @/backend/backendtest"
+)
+
+var layerRules = []layerRule{
+	{
+		reason:    "the root package is the lowest layer",
+		packages:  "@ @/internal/stored @/internal/text/...",
+		forbidden: "@/store/... @/backend/... @/internal/port/...",
+	},
+	{
+		reason:    "the engine and the tools work with any store and queue",
+		packages:  "@ @/store @/backend @/backend/local @/relay @/worker/... @/bridge @/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/port/...",
+		forbidden: adapters + " " + storeClients + " " + queueClients,
+	},
+	{
+		reason:    "stores, relays and workers meet only in the database",
+		packages:  "@/store/...",
+		forbidden: "@/relay @/worker/... @/ops",
+	},
+	{reason: "a relay needs no worker", packages: "@/relay", forbidden: "@/worker/... @/ops"},
+	{reason: "a worker needs no relay", packages: "@/worker/...", forbidden: "@/relay @/ops"},
+
+	// A program links only the clients that it uses.
+	{reason: "another client", packages: "@/store/postgres", forbidden: "modernc.org/... " + queueClients},
+	{reason: "another client", packages: "@/store/sqlite", forbidden: "github.com/jackc/... " + queueClients},
+	{reason: "another client", packages: "@/waybilltest", forbidden: queueClients},
+	{
+		reason: "another client", packages: "@/backend/asynq",
+		forbidden: storeClients + " " + queueClients, except: "github.com/hibiken/... github.com/redis/...",
+	},
+	{
+		reason: "another client", packages: "@/backend/amqp",
+		forbidden: storeClients + " " + queueClients, except: "github.com/rabbitmq/...",
+	},
+	{
+		reason: "another client", packages: "@/backend/river",
+		forbidden: "modernc.org/... " + queueClients, except: "github.com/riverqueue/...",
+	},
+	{
+		reason: "only packages metrics and cli may need Prometheus", packages: "@ @/store/... @/backend/... @/relay @/worker/... @/bridge @/ops @/web",
+		forbidden: "github.com/prometheus/...",
+	},
+}
+
+func TestLayers(t *testing.T) {
+	t.Parallel()
+	dependencies := listDependencies(t)
+	for _, rule := range layerRules {
+		for _, pattern := range strings.Fields(rule.packages) {
+			found := false
+			for name, all := range dependencies {
+				if !matches(name, pattern) || matches(name, testSupport) {
+					continue
+				}
+				found = true
+				breaks := func(path string) bool { return matches(path, rule.forbidden) && !matches(path, rule.except) }
+				if i := slices.IndexFunc(all, breaks); i >= 0 {
+					t.Errorf("%s depends on %s: %s", name, all[i], rule.reason)
+				}
+			}
+			if !found {
+				t.Errorf("a rule is for %s, and there is no such package", pattern)
+			}
+		}
+	}
+	for name, all := range dependencies {
+		i := slices.IndexFunc(all, func(path string) bool { return matches(path, testSupport) })
+		if i >= 0 && !matches(name, testSupport) {
+			t.Errorf("%s depends on %s, which is for tests", name, all[i])
+		}
+	}
+}
+
+// listDependencies returns all that each package of the module needs.
+func listDependencies(t *testing.T) map[string][]string {
+	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./...").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dependencies := map[string][]string{}
+	for line := range strings.Lines(strings.ReplaceAll(string(out), module, "@")) {
+		paths := strings.Fields(line)
+		dependencies[paths[0]] = paths[1:]
+	}
+	return dependencies
+}
+
+func matches(path, patterns string) bool {
+	return slices.ContainsFunc(strings.Fields(patterns), func(pattern string) bool {
+		parent, below := strings.CutSuffix(pattern, "/...")
+		return path == parent || below && strings.HasPrefix(path, parent+"/")
+	})
+}
