@@ -7,7 +7,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/mark"
+	"github.com/waybill-go/waybill/internal/stored"
 )
 
 // Deletion says when an event is deleted whole, with its headers and its history. The event's Keep
@@ -66,12 +66,12 @@ func (r *Registry) addRetention(plan *Plan, envelope Envelope) error {
 	r.mu.RUnlock()
 	own := retention{cmp.Or(envelope.Keep, named.keep, plan.Keep), cmp.Or(envelope.Delete, named.when)}
 	plan.Keep = own.keep
-	delete(plan.Event.Headers, mark.Delete) // headers can be copied from elsewhere
+	delete(plan.Event.Headers, stored.DeleteHeader) // headers can be copied from elsewhere
 	if own.when != "" {
 		if plan.Event.Headers == nil {
 			plan.Event.Headers = map[string]string{}
 		}
-		plan.Event.Headers[mark.Delete], plan.Keep = string(own.when), max(own.keep, mark.AtOnce)
+		plan.Event.Headers[stored.DeleteHeader], plan.Keep = string(own.when), max(own.keep, stored.KeepAtOnce)
 	}
 	return own.check()
 }

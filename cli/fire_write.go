@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -34,7 +34,7 @@ func (a *app) fire(cmd *cobra.Command, file string, total int, events func(write
 	batch, ignored := eventBatch{file: file}, ignoredNames{receivers: a.registry.Receivers("")}
 	progress := newLineProgress(cmd.ErrOrStderr(), "written", total)
 	err = st.Transaction(cmd.Context(), "", func(ctx context.Context, _ any, in store.Store) error {
-		err := flow.LockKeys(ctx, in, func(each func(any) error) error {
+		err := port.Of(in).LockKeys(ctx, func(each func(any) error) error {
 			return events(func(event givenEvent) error { return each(event.envelope()) })
 		})
 		if err != nil {

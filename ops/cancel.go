@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -26,8 +27,8 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 		return 0, 0, fmt.Errorf("cancel: %s deliveries cannot be cancelled: only pending and failed ones can", filter.Status)
 	}
 	onlyCounts := action.DryRun && action.Set == nil
-	if waiter := storeAs[replayAwaiter](ctx, st); waiter != nil && filter.Status == waybill.Pending && !onlyCounts {
-		if err := waiter.AwaitReplays(ctx, filter); err != nil {
+	if filter.Status == waybill.Pending && !onlyCounts {
+		if err := port.Of(st).AwaitReplays(ctx, filter); err != nil {
 			return 0, 0, fmt.Errorf("cancel: %w", err)
 		}
 	}

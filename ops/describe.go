@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -127,7 +128,7 @@ func (r *Report) missing(receiver string) (why, fix string) {
 	wanted := &Receiver{Key: receiver, Lane: lane, Declared: r.declares(receiver)}
 	for _, kind := range []string{"relay", "worker"} {
 		problem := r.unserved(wanted, kind)
-		if problem != "" && heartbeat.OfOutbox(receiver) {
+		if problem != "" && stored.OfOutbox(receiver) {
 			return noOutbox + receiver, "bridge processes"
 		}
 		switch problem {

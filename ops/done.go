@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -21,11 +22,9 @@ type Done struct {
 // doneTo returns what operators did to a delivery, oldest first. It leaves out retries that
 // only ended a backoff, because the history does not have them.
 func doneTo(ctx context.Context, st store.Store, d *DeliveryDetails) (all []Done, err error) {
-	var replaced []time.Time // for each settled attempt but the current one
-	if history := storeAs[retryHistory](ctx, st); history != nil {
-		if replaced, err = history.RetryTimes(ctx, d.ID); err != nil {
-			return nil, err
-		}
+	replaced, err := port.Of(st).RetryTimes(ctx, d.ID) // for each settled attempt but the current one
+	if err != nil {
+		return nil, err
 	}
 	for i, attempt := range d.History {
 		if attempt.Outcome == string(waybill.Cancelled) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -101,14 +102,12 @@ func (f Flow) String() string {
 // written the declared rules, it adds those of this program.
 func (r *Report) readFlows(ctx context.Context, st store.Store) (map[string]*flow.State, error) {
 	states := map[string]*flow.State{}
-	if flows := flow.Of(st); flows != nil {
-		all, err := flows.Flows(ctx)
-		if err != nil {
-			return nil, err
-		}
-		for i := range all {
-			states[all[i].Receiver] = &all[i]
-		}
+	all, err := port.Of(st).Flows(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i := range all {
+		states[all[i].Receiver] = &all[i]
 	}
 	for _, receiver := range r.registry.Receivers("") {
 		state, rules := cmp.Or(states[receiver.Key], &flow.State{Receiver: receiver.Key}), flow.Declared(receiver)

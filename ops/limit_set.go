@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -66,10 +67,7 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 	}
 	change.Changed, setting.By = true, store.CleanText(action.By)
 	return change, action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
-		flows := flow.Of(in)
-		if flows == nil {
-			return nil, errors.New("this store has no limits: use PostgreSQL or SQLite")
-		}
+		flows := port.Of(in)
 		for _, setting.Receiver = range now.renames.keys(request.Receiver) {
 			if err := flows.SetLimit(ctx, setting); err != nil {
 				return nil, err

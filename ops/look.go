@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -164,7 +165,7 @@ func FindTask(ctx context.Context, st store.Store, id string) (delivery int64, e
 
 // eventsOfTask looks into the index first. Tasks of earlier releases are not in it.
 func eventsOfTask(ctx context.Context, st store.Store, id string) ([]int64, error) {
-	if rows, err := taskrows.In(st, nil); err == nil {
+	if rows, err := port.Of(st).TaskRows(nil); err == nil {
 		if events, err := rows.Find(ctx, taskrows.Search{ID: id}); err != nil || len(events) > 0 {
 			return events, err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -38,7 +39,7 @@ func Schedules(ctx context.Context, st store.Store) ([]Schedule, error) {
 }
 
 func (r *Report) schedules(ctx context.Context, st store.Store) ([]Schedule, error) {
-	rows, err := schedule.Rows(ctx, st)
+	rows, err := schedule.Rows(ctx, port.Of(st))
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +89,7 @@ func (r *Report) findStoppedSchedules(ctx context.Context, st store.Store) error
 	if err != nil {
 		return err
 	}
-	r.findSchedulesAhead(ctx, st, all)
+	r.findSchedulesAhead(st, all)
 	r.findSchedulesWithoutEffect(all)
 	failing := slices.DeleteFunc(all, func(s Schedule) bool { return r.whyFailing(s) == "" })
 	if len(failing) == 0 {
@@ -132,10 +133,10 @@ func (r *Report) whyFailing(s Schedule) string {
 }
 
 // findSchedulesAhead finds schedules that leave out times, because the clock was set back.
-func (r *Report) findSchedulesAhead(ctx context.Context, st store.Store, all []Schedule) {
-	table := store.As[interface{ ScheduleTableName() string }](store.WithStore(ctx, st))
+func (r *Report) findSchedulesAhead(st store.Store, all []Schedule) {
+	table := port.Of(st)
 	for _, s := range all {
-		if line := (schedule.Line{Spec: s.Spec, Next: s.Next}); table == nil || !line.LeavesOutTimes(r.At) {
+		if !schedule.LeavesOutTimes(port.ScheduleLine{Spec: s.Spec, Next: s.Next}, r.At) {
 			continue
 		}
 		name := strings.ReplaceAll(s.Name, "'", "''")

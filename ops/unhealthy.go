@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -78,7 +78,7 @@ func (r *Report) findFailing() {
 		}
 		if s.gaveUp > 0 {
 			next = counted(s.gaveUp, "delivery", "deliveries") + " failed for good"
-			if heartbeat.OfOutbox(receiver.Key) { // a pause would stop all kinds of tasks
+			if stored.OfOutbox(receiver.Key) { // a pause would stop all kinds of tasks
 				next, fix = next+"; this shows which ones:", "bridge list --status failed --receiver "+argument(receiver.Key)
 			} else {
 				next, fix = next+", and more will; pause it until it works again:", "bridge pause --reason 'it is down' --receiver "+argument(receiver.Key)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/stored"
 )
 
 // lanesWith returns the lanes of relays for which reasonOf finds a reason, and the last reason.
@@ -59,13 +59,13 @@ func (r *Report) findUnserved() {
 	for _, outbox := range []bool{false, true} { // they have different remedies
 		for _, kind := range kinds {
 			r.addNoProcess(kind, r.affected("no_"+kind, func(receiver *Receiver) bool {
-				return heartbeat.OfOutbox(receiver.Key) == outbox && r.waitsFor(receiver, restart) && r.unserved(receiver, kind) == "no_"+kind &&
+				return stored.OfOutbox(receiver.Key) == outbox && r.waitsFor(receiver, restart) && r.unserved(receiver, kind) == "no_"+kind &&
 					(kind == "relay" || !receiver.isLimited() || receiver.queued+receiver.Running > 0)
 			}))
 		}
 		for _, kind := range kinds {
 			r.addUndeclared(kind, r.affected("undeclared", func(receiver *Receiver) bool {
-				return heartbeat.OfOutbox(receiver.Key) == outbox && r.owes(receiver, grace) &&
+				return stored.OfOutbox(receiver.Key) == outbox && r.owes(receiver, grace) &&
 					r.unserved(receiver, kind) == "undeclared" // workers release these for a few seconds
 			}))
 		}
@@ -120,7 +120,7 @@ func (r *Report) addNoProcess(kind string, waiting []*Receiver) {
 	keys := keysOf(waiting)
 	what, remedy, fix := "no "+kind+" runs", "start one:", "bridge worker"
 	switch {
-	case heartbeat.OfOutbox(keys[0]):
+	case stored.OfOutbox(keys[0]):
 		what, remedy, fix = noOutbox+names(keys), startOutbox, "bridge processes"
 	case len(r.Processes) == 0:
 		what, fix = "no relay and no worker runs", "bridge run"
@@ -172,7 +172,7 @@ func (r *Report) addUndeclared(kind string, waiting []*Receiver) {
 	}
 	what := fmt.Sprintf("no running %s declares %s", kind, names(keys))
 	remedy := "deploy the release or the receivers file that declares it; this lists them:"
-	if heartbeat.OfOutbox(keys[0]) {
+	if stored.OfOutbox(keys[0]) {
 		what, remedy = noOutbox+names(keys), startOutbox
 	}
 	since, deliveries, wait := r.waitSinceDue(waiting...)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -19,11 +20,8 @@ func (r *Report) canWaitForKey(d store.Delivery) bool {
 
 // readWait finds what the key of a due or failed delivery waits for.
 func (r *Report) readWait(ctx context.Context, st store.Store, d *DeliveryDetails) (err error) {
-	flows, due := flow.Of(st), d.Status == waybill.Pending
-	if flows == nil {
-		return nil
-	}
-	if d.wait, err = flows.Wait(ctx, d.Receiver, d.Target); err != nil {
+	due := d.Status == waybill.Pending
+	if d.wait, err = port.Of(st).Wait(ctx, d.Receiver, d.Target); err != nil {
 		return err
 	}
 	switch own := d.wait.Delivery == d.ID; {

@@ -27,6 +27,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/engine/window"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -83,6 +84,7 @@ type Hooks struct {
 type Relay struct {
 	config Config
 	store  store.Store
+	port   port.Port
 	id     string
 	queue  string
 	lease  time.Duration // of a message in the queue
@@ -137,7 +139,7 @@ func New(config Config) (*Relay, error) {
 			config.MaxWait, lane.QueueLease, config.Lane)
 	}
 	r := &Relay{
-		config: config, store: config.Store, id: store.NewProcessID(config.ID),
+		config: config, store: config.Store, port: port.Of(config.Store), id: store.NewProcessID(config.ID),
 		queue: info.Queue(config.Lane), lease: lane.QueueLease, keep: cmp.Or(info.Keep, store.DefaultKeep), mixed: lane.External,
 		rejected: map[int64]int{}, recent: map[int64]bool{},
 		notified: make(chan struct{}, 1), listening: make(chan time.Time, 1),

@@ -6,8 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/brief"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -68,10 +69,11 @@ func (s *survey) covers(names []string) bool {
 }
 
 // ask reads lanes. It leaves out their claimed rows while the last survey covers them.
-func ask(ctx context.Context, from lanesReader, names []string, last *survey) reading {
+func ask(ctx context.Context, from port.Port, names []string, last *survey) reading {
 	next := reading{began: time.Now()}
 	if last.covers(names) {
-		ctx, next.survey = brief.With(ctx), last
+		next.survey = last
+		ctx = hint.With(ctx, func(h *hint.Hints) { h.Brief = true })
 	}
 	next.lanes, next.err = from.Lanes(ctx, names)
 	next.ended = time.Now()
@@ -81,26 +83,12 @@ func ask(ctx context.Context, from lanesReader, names []string, last *survey) re
 	return next
 }
 
-// lanesReader is a store that reads several lanes at the cost of one.
-type lanesReader interface {
-	Lanes(ctx context.Context, names []string) (map[string]store.Lane, error)
-}
-
-// oneLane is the lanesReader of a relay that reads alone.
-type oneLane struct{ store.Store }
-
-func (s oneLane) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
-	lane, err := s.Lane(ctx, names[0])
-	return map[string]store.Lane{names[0]: lane}, err
-}
-
 // read returns the state of the relay's lane. It uses the reading of another relay if that began
 // after since. Relays count their poll interval from the reading, so they all poll at the same time.
 func (r *Relay) read(ctx context.Context, since time.Time) reading {
 	asked := time.Now()
-	all, can := r.store.(lanesReader)
-	if !can || r.shared == nil || len(r.shared.names()) == 1 {
-		return ask(ctx, oneLane{r.store}, []string{r.config.Lane}, r.lane.survey)
+	if !r.port.Batches() || r.shared == nil || len(r.shared.names()) == 1 {
+		return ask(ctx, r.port, []string{r.config.Lane}, r.lane.survey)
 	}
 	select {
 	case r.shared.reading <- struct{}{}:
@@ -112,7 +100,7 @@ func (r *Relay) read(ctx context.Context, since time.Time) reading {
 	if _, has := last.lanes[r.config.Lane]; has && last.began.After(since) || last.err != nil && last.ended.After(asked) {
 		return last
 	}
-	next := ask(ctx, all, r.shared.names(), last.survey)
+	next := ask(ctx, r.port, r.shared.names(), last.survey)
 	if ctx.Err() == nil {
 		r.shared.last = next
 	}

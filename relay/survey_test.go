@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/brief"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -19,12 +19,12 @@ type crowdedStore struct {
 }
 
 func (s *crowdedStore) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
-	if !brief.Is(ctx) {
+	if !hint.From(ctx).Brief {
 		s.scans.Add(1)
 	}
 	lanes, err := s.batchingStore.Lanes(ctx, names)
 	for name, lane := range lanes {
-		if lane.RereadIn = 10 * time.Second; brief.Is(ctx) {
+		if lane.RereadIn = 10 * time.Second; hint.From(ctx).Brief {
 			lane = store.Lane{Pauses: lane.Pauses, DueIn: lane.DueIn}
 		}
 		lanes[name] = lane

@@ -1,11 +1,11 @@
 package store
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 )
 
 // ErrNoTx is what Fire returns for a nil transaction.
@@ -32,7 +32,4 @@ func FirstID(ids []int64, err error) (int64, error) {
 
 // TargetDigest stands for a target in the unique key of a delivery, because a target
 // can be longer than an index entry.
-func TargetDigest(target string) []byte {
-	digest := sha256.Sum256([]byte(target))
-	return digest[:]
-}
+func TargetDigest(target string) []byte { return stored.TargetDigest(target) }

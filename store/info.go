@@ -16,7 +16,7 @@ type Info struct {
 	// 0 is DefaultKeep, and below 0 is forever.
 	Keep time.Duration
 	// Origin is the store that has made this Info, or nil. If a program wraps a store in its own type,
-	// Waybill finds the store's limits and keys here. Programs do not use it.
+	// Waybill finds the store's limits, schedules and tasks here. Programs do not use it.
 	Origin Store
 }
 

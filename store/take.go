@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"math"
+
+	"github.com/waybill-go/waybill/internal/port/hint"
 )
 
 // ErrTooLarge means that the payloads of a batch are too large for one answer. The same
@@ -15,15 +17,15 @@ var ErrTooLarge = errors.New("too large for one batch: take fewer deliveries at 
 // is lost as well, a relay fails the row.
 const AloneAfter = 3
 
-type besideKey struct{}
-
 // Beside returns the context for the takes of a worker that runs several receivers at a
 // time. These takes leave out rows that have to run alone.
-func Beside(ctx context.Context) context.Context { return context.WithValue(ctx, besideKey{}, true) }
+func Beside(ctx context.Context) context.Context {
+	return hint.With(ctx, func(h *hint.Hints) { h.Beside = true })
+}
 
 // MaxLostRuns returns how many lost runs a row may have to be taken.
 func MaxLostRuns(ctx context.Context) int {
-	if ctx.Value(besideKey{}) != nil {
+	if hint.From(ctx).Beside {
 		return AloneAfter - 1
 	}
 	return math.MaxInt32

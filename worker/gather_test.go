@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/record"
+	"github.com/waybill-go/waybill/internal/port/hint"
 )
 
 func TestTakesAreBatched(t *testing.T) {
@@ -92,7 +92,7 @@ func TestHandedOverOutcomesGather(t *testing.T) {
 		b.fail("Ack", func(context.Context) error { acks.Add(1); return nil })
 		b.start()
 		for _, message := range b.claim(40) {
-			go b.Deliver(record.WithHandOver(t.Context(), message, new(<-chan struct{})), message)
+			go b.Deliver(hint.With(t.Context(), func(h *hint.Hints) { h.Recorded = new(<-chan struct{}) }), message)
 			time.Sleep(3 * time.Millisecond)
 		}
 		time.Sleep(time.Second)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/tracing"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -61,7 +62,8 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 	if w.config.Hooks.Taken != nil {
 		w.hook("Taken", func() { w.config.Hooks.Taken(d, d.ClaimedAt.Sub(d.EnqueuedAt)) })
 	}
-	ctx, endSpan := tracing.Run(withValues{w.runs, context.WithoutCancel(ctx)}, r.receiver.Lane, taken)
+	ctx = hint.ForReceiver(withValues{w.runs, context.WithoutCancel(ctx)}, w.stopping.Done())
+	ctx, endSpan := tracing.Run(ctx, r.receiver.Lane, taken)
 	ctx, stop := taken.Lease.Context(ctx)
 	defer stop()
 	if timeout := r.receiver.Timeout; timeout != d.Lease { // a run ends before its lease anyway

@@ -40,8 +40,7 @@ func (l *lifetime) begin(ctx context.Context) error {
 		return errors.New("worker: Run was called before: make a new Worker")
 	}
 	l.stopping = ctx
-	runs := context.WithValue(context.WithoutCancel(ctx), waybill.ErrStopping, ctx.Done()) // for package execreceiver
-	l.runs, l.cancelRuns = context.WithCancelCause(runs)
+	l.runs, l.cancelRuns = context.WithCancelCause(context.WithoutCancel(ctx))
 	l.writes, l.cancelWrite = context.WithCancel(context.WithoutCancel(ctx))
 	close(l.started)
 	return nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
 )
@@ -33,7 +34,7 @@ func TestRunSeesTheStop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := setup(t, receiver("waits", func(ctx context.Context, _ *waybill.Delivery) error {
-			stopping, _ := ctx.Value(waybill.ErrStopping).(<-chan struct{})
+			stopping := hint.From(ctx).Stopping
 			select {
 			case <-stopping:
 				return nil

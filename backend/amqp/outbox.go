@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/engine/record"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 )
@@ -47,7 +48,7 @@ type OutboxOptions struct {
 const (
 	// outboxName is the name of the event and of its receiver. Receivers of "*" do not get events
 	// whose names begin with "waybill.". Package postgres keeps the order for this name.
-	outboxName = "waybill.rabbitmq"
+	outboxName = stored.RabbitMQOutbox
 	outboxLane = "rabbitmq"
 	// outboxLease is longer than a batch can take. If a process is killed, its messages are
 	// claimed again when it is over.

@@ -7,6 +7,7 @@ import (
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -18,6 +19,7 @@ import (
 // keeps completed tasks for their Retention. See docs/asynq-inspector.md.
 type Inspector struct {
 	store   store.Store
+	port    port.Port
 	rows    taskrows.Store
 	redis   redis.UniversalClient
 	plain   *asynq.Inspector // not embedded, because a method that Asynq adds would ignore recorded tasks
@@ -34,7 +36,8 @@ func NewInspector(st store.Store, redis asynq.RedisConnOpt) (*Inspector, error) 
 	if st == nil || redis == nil {
 		return nil, errors.New("asynq: NewInspector needs a store and the options of a Redis connection")
 	}
-	rows, err := taskrows.In(st, nil)
+	storePort := port.Of(st)
+	rows, err := storePort.TaskRows(nil)
 	if err != nil {
 		return nil, prefixed(err)
 	}
@@ -42,7 +45,7 @@ func NewInspector(st store.Store, redis asynq.RedisConnOpt) (*Inspector, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &Inspector{st, rows, connection.redis, asynq.NewInspectorFromRedisClient(connection.redis), sender{Backend: connection}, newUnlabelled()}, nil
+	return &Inspector{st, storePort, rows, connection.redis, asynq.NewInspectorFromRedisClient(connection.redis), sender{Backend: connection}, newUnlabelled()}, nil
 }
 
 // NewInspectorFromRedisClient is NewInspector with the program's client: see NewFromRedisClient.

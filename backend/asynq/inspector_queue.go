@@ -9,6 +9,7 @@ import (
 
 	"github.com/hibiken/asynq"
 
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 )
 
@@ -26,7 +27,7 @@ func (i *Inspector) Queues() ([]string, error) {
 		return nil, prefixed(err)
 	}
 	for _, count := range counts {
-		if queue, ok := strings.CutPrefix(count.Receiver, nameOf("")); ok {
+		if queue, ok := strings.CutPrefix(count.Receiver, stored.AsynqOutbox("")); ok {
 			queues = append(queues, queue)
 		}
 	}

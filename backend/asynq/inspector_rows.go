@@ -9,6 +9,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -29,7 +30,7 @@ func (t *recordedTask) owed() bool { return !t.state.Settled() }
 func (t *recordedTask) live() bool { return t != nil && (t.owed() || t.state == taskrows.Archived) }
 
 func selection(queue string, state taskrows.State) taskrows.Selection {
-	return taskrows.Selection{Receiver: nameOf(queue), State: state}
+	return taskrows.Selection{Receiver: stored.AsynqOutbox(queue), State: state}
 }
 
 // findRecorded returns the task with an id, or nil. It looks at the indexes and at further events.
@@ -37,7 +38,7 @@ func selection(queue string, state taskrows.State) taskrows.Selection {
 func findRecorded(ctx context.Context, rows taskrows.Store, queue, id string, further ...int64) (t *recordedTask, err error) {
 	var read []int64
 	for range changeTries {
-		events, err := rows.Find(ctx, taskrows.Search{ID: id, Event: nameOf(queue), UniqueKey: digest("id", queue, id)})
+		events, err := rows.Find(ctx, taskrows.Search{ID: id, Event: stored.AsynqOutbox(queue), UniqueKey: digest("id", queue, id)})
 		if events = append(events, further...); err != nil || slices.Equal(events, read) {
 			return t, err
 		}
@@ -94,7 +95,7 @@ func readRecorded(ctx context.Context, st store.Store, queue string, filter stor
 		byID[event.ID] = event
 	}
 	for _, row := range rows {
-		if event := byID[row.EventID]; event != nil && row.Receiver == nameOf(queue) {
+		if event := byID[row.EventID]; event != nil && row.Receiver == stored.AsynqOutbox(queue) {
 			if options, err := recordedIn(event); err == nil {
 				tasks = append(tasks, &recordedTask{queue, row, event, options, taskrows.StateOf(row, now), now})
 			}
@@ -149,7 +150,7 @@ func (t *recordedTask) addRuns(ctx context.Context, st store.Store, info *asynq.
 		switch {
 		case attempt.Outcome == string(waybill.Succeeded):
 			info.CompletedAt = inSeconds(attempt.EndedAt)
-		case attempt.Outcome != string(waybill.Cancelled) && attempt.Answer != taskrows.ArchivedAnswer:
+		case attempt.Outcome != string(waybill.Cancelled) && attempt.Answer != stored.ArchivedAnswer:
 			info.LastErr, info.LastFailedAt = attempt.Error, inSeconds(attempt.EndedAt)
 		}
 	}

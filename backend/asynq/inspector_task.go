@@ -43,7 +43,7 @@ func (i *Inspector) DeleteTaskTx(ctx context.Context, tx waybill.Tx, queue, id s
 	if tx == nil {
 		return errors.New("asynq: delete a task without a transaction: pass one, or call DeleteTask")
 	}
-	rows, err := taskrows.In(i.store, tx)
+	rows, err := i.port.TaskRows(tx)
 	if err != nil {
 		return prefixed(err)
 	}

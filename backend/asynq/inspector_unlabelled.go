@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -64,7 +65,7 @@ func (u *unlabelled) update(ctx context.Context, rows taskrows.Store, part unlab
 	if time.Since(progress.begun) > unlabelledRestart {
 		progress = unlabelledProgress{begun: time.Now()}
 	}
-	ids, last, err := rows.Unlabelled(ctx, nameOf(part.queue), part.archived, progress.after)
+	ids, last, err := rows.Unlabelled(ctx, stored.AsynqOutbox(part.queue), part.archived, progress.after)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -42,6 +44,7 @@ import (
 // outbox_run.go starts the relays and workers.
 type Outbox struct {
 	store   store.Store
+	port    port.Port
 	redis   *Backend
 	keys    *keyCheck
 	main    *localServer      // has the Config of NewOutbox
@@ -83,7 +86,7 @@ func NewOutbox(st store.Store, redis asynq.RedisConnOpt, server asynq.Config, op
 	if err != nil {
 		return nil, err
 	}
-	o := &Outbox{store: st, redis: connection, lanes: lanes, log: connection.log, serverAdded: newSignal()}
+	o := &Outbox{store: st, port: port.Of(st), redis: connection, lanes: lanes, log: connection.log, serverAdded: newSignal()}
 	if testhook.Of(st) == nil { // package waybilltest needs no Redis
 		o.keys = &keyCheck{redis: connection, patience: keyPatience}
 	}
@@ -137,7 +140,7 @@ func declareQueues(reg *waybill.Registry, queues []string, options OutboxOptions
 	}
 	lanes := map[string]string{}
 	for _, queue := range queues {
-		lane, name := laneOf(queue), nameOf(queue)
+		lane, name := laneOf(queue), stored.AsynqOutbox(queue)
 		lanes[queue] = lane
 		switch declared := reg.Receiver(name); {
 		case declared == nil:
@@ -157,10 +160,6 @@ func declareQueues(reg *waybill.Registry, queues []string, options OutboxOptions
 	}
 	return lanes, nil
 }
-
-// nameOf returns the name of the event and of the receiver for the tasks of a queue. Receivers of
-// "*" do not get events whose names begin with "waybill.".
-func nameOf(queue string) string { return "waybill.asynq." + queue }
 
 var notInLane = regexp.MustCompile(`[^a-z0-9]+`)
 

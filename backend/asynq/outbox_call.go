@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port/hint"
 )
 
 // call is a recorded task in the team's server.
@@ -26,8 +27,6 @@ type call struct {
 	err          error // for Asynq
 }
 
-type callKey struct{}
-
 var (
 	errGivenUp  = errors.New("the task was cancelled in Asynq, or its server stops")
 	errRequeued = errors.New("the Asynq server stopped during the run")
@@ -35,10 +34,15 @@ var (
 
 // runCall is the receiver of recorded tasks.
 func runCall(ctx context.Context, d *waybill.Delivery) error {
-	c, ok := ctx.Value(callKey{}).(*call)
-	if !ok {
+	task := hint.From(ctx).Task
+	if task == nil {
 		return errors.New("asynq: only Outbox.Handler can run this task")
 	}
+	return task(ctx, d)
+}
+
+// receive runs the task as the receiver of its delivery.
+func (c *call) receive(ctx context.Context, d *waybill.Delivery) error {
 	r, err := recordedIn(d.Event)
 	if err != nil {
 		return waybill.Permanent(err)

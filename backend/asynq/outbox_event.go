@@ -11,7 +11,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -36,8 +36,8 @@ func (r *recorded) event(info *asynq.TaskInfo) (waybill.Envelope, error) {
 		delete(headers, copied)
 	}
 	headers[header] = string(options)
-	event := waybill.Event{Name: nameOf(info.Queue), Payload: payload, Headers: headers}
-	return waybill.Envelope{Event: event, DedupeKey: taskrows.Label(r.ID)}, nil
+	event := waybill.Event{Name: stored.AsynqOutbox(info.Queue), Payload: payload, Headers: headers}
+	return waybill.Envelope{Event: event, DedupeKey: stored.TaskLabel(r.ID)}, nil
 }
 
 func isTraceHeader(name string) bool {

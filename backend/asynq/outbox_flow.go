@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
 )
 
 // Flows has the order and the limits of queues, by their names. They apply to recorded tasks, whose
@@ -77,7 +78,7 @@ func checkFlow(reg *waybill.Registry, queues []string, queue string, f waybill.F
 	const name = "probe"
 	probe := waybill.NewRegistry()
 	probe.Add(waybill.Receiver{Key: name, Event: name, Targets: targetOf, Run: runCall, Options: waybill.Options{Flow: &f}})
-	switch declared := reg.Receiver(nameOf(queue)); {
+	switch declared := reg.Receiver(stored.AsynqOutbox(queue)); {
 	case !slices.Contains(queues, queue):
 		return errors.New("the queue is not served: correct its name, or add it to the Queues of NewOutbox")
 	case f.Key != nil:

@@ -9,7 +9,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/record"
+	"github.com/waybill-go/waybill/internal/port/hint"
 )
 
 // Handler returns the handler for the team's server. It runs recorded tasks through next, and
@@ -57,7 +57,7 @@ func (o *Outbox) handler(server *localServer, next asynq.Handler) asynq.Handler 
 // replace the context or the task.
 func (o *Outbox) nested(ctx context.Context, task *asynq.Task) bool {
 	_, running := o.running.Load(task)
-	return running || ctx.Value(callKey{}) != nil
+	return running || hint.From(ctx).Task != nil
 }
 
 // deliver takes the row of a task, runs next and records the outcome.
@@ -92,7 +92,10 @@ func (s *localServer) work(ctx context.Context, c *call) error {
 	var recorded <-chan struct{}
 	s.pending.enter()
 	defer func() { s.pending.leave(recorded) }()
-	ctx = record.WithHandOver(context.WithValue(ctx, callKey{}, c), c.arrival.message, &recorded)
+	ctx = hint.With(ctx, func(h *hint.Hints) {
+		h.Task = c.receive
+		h.Recorded = &recorded
+	})
 	err := s.worker.Deliver(ctx, c.arrival.message)
 	if recorded != nil && !c.plainSuccess {
 		<-recorded

@@ -11,6 +11,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -111,7 +112,7 @@ func (o *Outbox) hasRecord(ctx context.Context, a arrival) (bool, error) {
 		return events[0].UID == a.stamp.event, nil
 	}
 	r, err := recordedIn(events[0])
-	return err == nil && r.ID == a.id && (a.queue == "" || events[0].Name == nameOf(a.queue)), nil
+	return err == nil && r.ID == a.id && (a.queue == "" || events[0].Name == stored.AsynqOutbox(a.queue)), nil
 }
 
 // enqueuedAgain reports whether a client has enqueued the task with the headers, id and queue of

@@ -12,6 +12,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 )
 
 // Enqueue records a task in the caller's transaction. It takes the options of
@@ -90,7 +91,7 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 	r := &recorded{
 		ID: info.ID, Type: info.Type, MaxRetry: info.MaxRetry, Timeout: info.Timeout, Deadline: info.Deadline, Retention: info.Retention,
 	}
-	if err := r.setKey(o.store.Info().Registry.Receiver(nameOf(info.Queue)).Flow, info.Queue, task, opts); err != nil {
+	if err := r.setKey(o.store.Info().Registry.Receiver(stored.AsynqOutbox(info.Queue)).Flow, info.Queue, task, opts); err != nil {
 		return nil, nil, err
 	}
 	if info.State == asynq.TaskStateScheduled {

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -112,7 +113,7 @@ func (o *Outbox) rerunSettled(ctx context.Context, filter store.Filter, info *as
 	if err != nil || len(found) == 0 || !endedLike(found[0], info) {
 		return err
 	}
-	rows, err := taskrows.In(o.store, nil)
+	rows, err := o.port.TaskRows(nil)
 	if err != nil {
 		return err
 	}
@@ -128,7 +129,7 @@ func (o *Outbox) rerunSettled(ctx context.Context, filter store.Filter, info *as
 // a task although its row has failed. Unlike the archive, that retry counts the last attempt.
 func endedLike(d store.Delivery, info *asynq.TaskInfo) bool {
 	if d.Status == waybill.Failed {
-		return (d.Answer != taskrows.ArchivedAnswer || info.Headers[byHeader] == archivedBy) && info.Retried <= taskrows.Retried(d)
+		return (d.Answer != stored.ArchivedAnswer || info.Headers[byHeader] == archivedBy) && info.Retried <= taskrows.Retried(d)
 	}
 	return d.Status == waybill.Succeeded && !info.CompletedAt.IsZero()
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill/internal/engine/ready"
-	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/relay"
 )
 
@@ -40,7 +40,7 @@ func (o *Outbox) run(ctx context.Context) error {
 	}
 	ready.Process{Store: o.store, Role: ready.Relay | ready.Worker}.AwaitGrants(ctx, o.log)
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return o.startServers(ctx, group, sender{o.redis, o.store, others}) })
+	group.Go(func() error { return o.startServers(ctx, group, newSender(o.redis, o.store, others)) })
 	return group.Wait()
 }
 
@@ -69,7 +69,9 @@ func (o *Outbox) startServers(ctx context.Context, group *errgroup.Group, queue 
 	for {
 		for _, server := range o.addedServers()[started:] {
 			started++
-			group.Go(func() error { return server.worker.Run(taskrows.WithOwnPayloads(ctx, server.worker.ID())) })
+			group.Go(func() error {
+				return server.worker.Run(hint.With(ctx, func(h *hint.Hints) { h.OwnPayloads = true }))
+			})
 			needs := ready.Process{Store: o.store, Queue: o.redis, Lanes: map[string]ready.Role{}}
 			for _, name := range server.queues {
 				lane := o.lanes[name]

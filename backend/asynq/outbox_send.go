@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -21,7 +22,12 @@ import (
 type sender struct {
 	*Backend
 	store   store.Store
+	port    port.Port
 	servers *servers
+}
+
+func newSender(redis *Backend, st store.Store, servers *servers) sender {
+	return sender{Backend: redis, store: st, port: port.Of(st), servers: servers}
 }
 
 // sendSize is the number of tasks in one request if their payloads can be large. These are in memory.
@@ -45,11 +51,9 @@ func (s sender) Enqueue(ctx context.Context, queue string, messages []waybill.Me
 
 // send sends the tasks of the rows that are still queued. If patient, it replaces no active copy.
 func (s sender) send(ctx context.Context, queue string, batch []waybill.Message, patient bool, result *backend.EnqueueError) {
-	if reader := taskrows.QueuedReaderOf(s.store); reader != nil {
-		if tasks, err := reader.ReadQueued(ctx, deliveryIDs(batch)); err == nil && len(tasks) == len(batch) {
-			s.sendTasks(ctx, queue, batch, tasks, patient, result)
-			return
-		}
+	if tasks, err := s.port.ReadQueued(ctx, deliveryIDs(batch)); err == nil && len(tasks) == len(batch) {
+		s.sendTasks(ctx, queue, batch, tasks, patient, result)
+		return
 	}
 	for part := range slices.Chunk(batch, sendSize) {
 		var tasks map[int64]taskrows.Queued

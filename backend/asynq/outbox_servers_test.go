@@ -76,7 +76,7 @@ func TestServerWithoutHandlerGetsNoTask(t *testing.T) {
 			t.Errorf("%s: got error %v, want one: %t", name, err, c.refused)
 		}
 		if c.refused {
-			answer := sender{b, table, s}.Enqueue(t.Context(), queue, []waybill.Message{{DeliveryID: 1}})
+			answer := newSender(b, table, s).Enqueue(t.Context(), queue, []waybill.Message{{DeliveryID: 1}})
 			s.requests.Wait()
 			if refused, ok := answer.(*backend.EnqueueError); !ok || len(refused.NotSent) != 1 {
 				t.Errorf("%s: got %v, want a message that is not sent", name, answer)

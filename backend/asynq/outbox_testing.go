@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -35,7 +36,7 @@ func init() {
 }
 
 func taskInTest(ctx context.Context, st store.Store, event *waybill.Event) (any, error) {
-	queue, ok := strings.CutPrefix(event.Name, nameOf(""))
+	queue, ok := strings.CutPrefix(event.Name, stored.AsynqOutbox(""))
 	if !ok {
 		return nil, nil
 	}
@@ -83,7 +84,7 @@ func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Me
 	if err := o.redis.redis.FlushDB(ctx).Err(); err != nil {
 		return err
 	}
-	send := sender{o.redis, st, nil}
+	send := newSender(o.redis, st, nil)
 	if err := send.Enqueue(ctx, q.name, []waybill.Message{message}); err != nil {
 		return err
 	}

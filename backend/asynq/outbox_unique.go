@@ -20,7 +20,7 @@ func (o *Outbox) fireUnique(ctx context.Context, tx waybill.Tx, queue string, r 
 	if r.IDKey+r.UniqueKey == "" {
 		return fire()
 	}
-	rows, err := taskrows.In(o.store, tx)
+	rows, err := o.port.TaskRows(tx)
 	if err != nil {
 		rows = nil // other stores only compare keys, and fire reports a wrong transaction
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -46,12 +46,17 @@ func (p *program) settle(ctx context.Context, keys, blocked int) error {
 			return err
 		}
 		return await(ctx, "blocked keys", 200*time.Millisecond, func() (int64, error) {
-			states, err := flow.Of(p.store).Flows(ctx)
-			left := int64(blocked)
-			for _, state := range states {
-				left -= state.Keys[flow.Failed]
+			report, err := ops.Status(ctx, p.store, nil)
+			if err != nil {
+				return 0, err
 			}
-			return left, err
+			left := int64(blocked)
+			for _, r := range report.Receivers {
+				if r.Waits != nil {
+					left -= r.Waits.Keys["failed"]
+				}
+			}
+			return left, nil
 		})
 	})
 	return errors.Join(err, p.exec(ctx, `VACUUM ANALYZE`))

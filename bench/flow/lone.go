@@ -86,6 +86,10 @@ mkdir "$1/tree"
 git archive "$2" | tar -x -C "$1/tree"
 rm -r "$1/tree/bench"
 cp -r bench go.mod go.sum "$1/tree"
+if [ -d "$1/tree/internal/wire" ]; then # its earlier place
+	mkdir "$1/tree/internal/connect"
+	cp -r "$1/tree/internal/wire" "$1/tree/internal/connect"
+fi
 go build -o "$1/now" ./bench/flow
 go build -C "$1/tree" -o "$1/earlier" ./bench/flow`
 

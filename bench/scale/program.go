@@ -17,7 +17,7 @@ import (
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bench/scratch"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/worker"
@@ -100,7 +100,7 @@ func (p *program) nextEvent() waybill.Envelope {
 	name := p.names[int(p.owed.Add(1))%len(p.names)]
 	event := waybill.Envelope{Event: waybill.Event{Name: name, Payload: payload}, OccurredAt: time.Now()}
 	if p.labelled {
-		event.DedupeKey = taskrows.Label(scratch.Random())
+		event.DedupeKey = stored.TaskLabel(scratch.Random())
 	}
 	return event
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -20,9 +21,6 @@ const (
 	Completed State = "completed" // no index lists these rows
 	Deleted   State = "deleted"
 )
-
-// ArchivedAnswer is the answer of a delivery that Move has archived.
-const ArchivedAnswer = "archived"
 
 // StateOf returns the state of a delivery at a time of the database.
 func StateOf(d store.Delivery, now time.Time) State {
@@ -85,7 +83,7 @@ func (s State) Settled() bool { return s == Archived || s == Completed || s == D
 func (s State) Outcome() (outcome, answer string) {
 	switch s {
 	case Archived:
-		return string(waybill.Failed), ArchivedAnswer
+		return string(waybill.Failed), stored.ArchivedAnswer
 	case Completed:
 		return string(waybill.Succeeded), ""
 	}

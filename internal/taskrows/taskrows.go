@@ -1,13 +1,13 @@
-// Package taskrows is the port through which package backend/asynq reads and changes the
-// rows of recorded tasks. Both stores implement it.
+// Package taskrows has the operations with which package backend/asynq reads and changes the rows of
+// recorded tasks. It is a part of package port, and has its own path because the exported API names it.
 package taskrows
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -35,18 +35,6 @@ type Store interface {
 	Cancelled(ctx context.Context, id int64) (bool, error)
 }
 
-// In returns the Store of st, or of a store that st embeds. It works inside tx unless that is nil.
-func In(st store.Store, tx waybill.Tx) (Store, error) {
-	for inner := any(st); inner != nil; inner = store.Embedded[store.Store](inner) {
-		if found, ok := inner.(interface {
-			TaskRows(waybill.Tx) (Store, error)
-		}); ok {
-			return found.TaskRows(tx)
-		}
-	}
-	return nil, fmt.Errorf("the store %T cannot look up tasks: pass a store of package postgres or sqlite, or a type that embeds one", st)
-}
-
 // Selection is the rows of a receiver in one state.
 type Selection struct {
 	Receiver string
@@ -57,4 +45,23 @@ type Selection struct {
 type Entry struct {
 	ID int64
 	At time.Time // when it is due, or when it settled
+}
+
+// Search selects the Newest events with a label of the id, and the event that is owed with the key.
+type Search struct {
+	ID        string
+	Event     string // the name, or empty for any
+	UniqueKey string // the first one
+}
+
+// Newest limits a search for an id that was used many times.
+const Newest = 20
+
+// Labels returns the first and the last label that the id can have.
+func (s Search) Labels() (first, last string) { return stored.TaskLabels(s.ID) }
+
+// Queued is a task that a relay has claimed. Its event has at least ID, UID, Payload and Headers.
+type Queued struct {
+	Attempts int
+	Event    *waybill.Event
 }

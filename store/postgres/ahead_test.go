@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/brief"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
@@ -100,7 +100,7 @@ func TestManyClaimedRowsAreReadSeldom(t *testing.T) {
 		t.Errorf("beside the rows of another lane: %+v, %v", lane, err)
 	}
 	_, entries := p.reads("delivery_claimed", func() {
-		if lane, err := s.Lane(brief.With(t.Context()), waybill.DefaultLane); lane.DueIn <= 0 || lane.DueIn > time.Hour {
+		if lane, err := s.Lane(hint.With(t.Context(), func(h *hint.Hints) { h.Brief = true }), waybill.DefaultLane); lane.DueIn <= 0 || lane.DueIn > time.Hour {
 			t.Errorf("the next row is due in %s, want an hour: %v", lane.DueIn, err)
 		}
 	})

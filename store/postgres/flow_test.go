@@ -8,8 +8,9 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 func orderedOrders() *waybill.Registry {
@@ -26,7 +27,7 @@ func TestTimesOfKeys(t *testing.T) {
 	b := setupFormat2(t)
 	var same bool
 	text := `SELECT ` + ownKeySQL + ` = $1 AND ` + endKeySQL + ` = $2`
-	if err := b.pool.QueryRow(t.Context(), text, turns.Own.Time(), turns.End.Time()).Scan(&same); err != nil || !same {
+	if err := b.pool.QueryRow(t.Context(), text, stored.OwnKey.Time(), stored.EndKey.Time()).Scan(&same); err != nil || !same {
 		t.Errorf("the statements have other times than package turns: %v", err)
 	}
 }
@@ -42,12 +43,12 @@ func TestFlowsNeedTheirMigration(t *testing.T) {
 		t.Fatal(err)
 	}
 	limit := flow.Setting{Receiver: "mail", Scope: flow.Receiver, Concurrency: new(1)}
-	if err := flow.Of(b.store).SetLimit(t.Context(), limit); !errors.Is(err, flow.ErrOldTables) {
+	if err := port.Of(b.store).SetLimit(t.Context(), limit); !errors.Is(err, flow.ErrOldTables) {
 		t.Errorf("a limit on old tables: %v", err)
 	}
 
 	migrate(t, b.pool)
-	if err := flow.Of(b.store).SetLimit(t.Context(), limit); err != nil {
+	if err := port.Of(b.store).SetLimit(t.Context(), limit); err != nil {
 		t.Fatal(err)
 	}
 	b.fire(3)

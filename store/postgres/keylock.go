@@ -13,15 +13,13 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/store/internal/turns"
+	"github.com/waybill-go/waybill/internal/stored"
 )
 
 // A transaction that fires an ordered key locks it until its end, so the key's ids are in the order of
 // the commits. Each call locks its keys sorted as text, because a program can sort its calls in the
 // same way. The lock is the row of the key's hash, without the receiver. Earlier releases lock that
 // row, so any other lock would lose the order beside them.
-
-var _ flow.Locker = (*operations)(nil)
 
 const (
 	// keysPerLock limits a statement, because each has the time of one call.
@@ -79,7 +77,7 @@ func (o *operations) lockKeys(ctx context.Context, s session, keys orderedKeys) 
 }
 
 func lockedRows(keys []string) []time.Time {
-	return column(keys, func(key string) time.Time { return turns.KeyOf(key).Time() })
+	return column(keys, func(key string) time.Time { return stored.KeyOf(key).Time() })
 }
 
 // lockKeysSQL locks rows without changing them. So it leaves no dead rows, and transactions of

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/waybill-go/waybill/internal/brief"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -28,7 +28,7 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 	var pauses []store.Pause
 	statements, end := o.idleSearch()
 	defer end()
-	if !brief.Is(ctx) {
+	if !hint.From(ctx).Brief {
 		statements = append(statements, query(&claimed, lanes.ScanClaimed, laneSQL, o.oldestClaimed(receivers)))
 	}
 	var peek turns.Peek

@@ -6,12 +6,11 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
-
-var _ flow.Store = (*operations)(nil)
 
 // findFlow reports whether the tables for order and limits exist now.
 func (o *operations) findFlow(ctx context.Context) (found bool, err error) {
@@ -62,12 +61,12 @@ func (o *operations) Wait(ctx context.Context, receiver, target string) (flow.Wa
 	var rules []turns.RuleRow
 	var held []int64
 	var now []time.Time
-	key := turns.KeyOf(target).Time()
+	key := stored.KeyOf(target).Time()
 	found, err := o.findFlow(ctx)
 	if found {
 		err = o.searching().send(ctx, query(&now, scanTime, `SELECT now()`),
-			query(&states, turns.ScanState, statesSQL, receiver, []time.Time{key, turns.Own.Time()}),
-			query(&rules, turns.ScanRuleRow, keyRulesSQL, receiver, []time.Time{key, turns.Own.Time()}),
+			query(&states, turns.ScanState, statesSQL, receiver, []time.Time{key, stored.OwnKey.Time()}),
+			query(&rules, turns.ScanRuleRow, keyRulesSQL, receiver, []time.Time{key, stored.OwnKey.Time()}),
 			query(&held, scan.One, `SELECT `+countHeldSQL+` FROM (SELECT $1::text, $2::timestamptz) AS k (receiver, held_at)`, receiver, key))
 	}
 	switch {
@@ -110,7 +109,7 @@ func (o *operations) SetLimit(ctx context.Context, setting flow.Setting) error {
 func (o *operations) setLimit(ctx context.Context, receiver string, key time.Time, setting flow.Setting) error {
 	var rows []turns.RuleRow
 	err := o.send(ctx, append(o.endAbandoned(), exec(touchRulesSQL, receiver),
-		query(&rows, turns.ScanRuleRow, keyRulesSQL, receiver, []time.Time{turns.Own.Time(), key}))...)
+		query(&rows, turns.ScanRuleRow, keyRulesSQL, receiver, []time.Time{stored.OwnKey.Time(), key}))...)
 	if err != nil {
 		return err
 	}

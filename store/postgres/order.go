@@ -4,13 +4,14 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // orderedReceiver is that of the RabbitMQ Outbox. A row that was committed before another one
 // was fired is claimed first. So its available_at is the time of the statement that fires, and
 // claims never start after a row that an open transaction may still commit.
-const orderedReceiver = "waybill.rabbitmq"
+const orderedReceiver = stored.RabbitMQOutbox
 
 // orderMark is a past claim. Rows before its newest one are from transactions with smaller ids.
 type orderMark struct {

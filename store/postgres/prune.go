@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/waybill-go/waybill/internal/mark"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/prune"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -107,7 +107,7 @@ func pruneStatements(batch prune.Batch) (statements []statement) {
 
 // oldEventsSQL finds each own Keep by one step in the index. There are few different ones, and
 // the events of each are old in the order of their ids. A time in the future, from a wrong clock,
-// ends nothing. A Keep of one second can be mark.AtOnce.
+// ends nothing. A Keep of one second can be stored.KeepAtOnce.
 const oldEventsSQL = `
 WITH RECURSIVE keep (seconds) AS (
     SELECT min(keep_seconds) FROM waybill.event WHERE keep_seconds IS NOT NULL AND payload IS NOT NULL
@@ -147,7 +147,7 @@ WITH RECURSIVE seen (n, rows, attempts, whole, emptied) AS (
                   has_payload AND NOT failed AND at < asked - keep
              FROM (SELECT id, recorded_at, suppressed, payload IS NOT NULL AS has_payload, LEAST($5::timestamptz, now()) AS asked,
                           keep_seconds, keep_seconds * interval '1 second' AS keep,
-                          CASE WHEN keep_seconds > 0 THEN substring(headers::text, '[{,]"` + mark.Delete + `":"([a-z]+)"') END AS deletion
+                          CASE WHEN keep_seconds > 0 THEN substring(headers::text, '[{,]"` + stored.DeleteHeader + `":"([a-z]+)"') END AS deletion
                      FROM waybill.event
                     WHERE id = ($1::bigint[])[n + 1]
                       AND NOT EXISTS (SELECT FROM waybill.delivery WHERE event_id = event.id OFFSET 0)
@@ -175,7 +175,7 @@ const prunePayloadsSQL = `UPDATE waybill.event SET payload = NULL WHERE id = ANY
 // pruneLargeSQL deletes the rows that dueEventsSQL has read: both use the order of the index.
 const pruneLargeSQL = `
 WITH marked AS (
-    UPDATE waybill.event SET suppressed = '` + mark.Deleting + `' WHERE id = $1::bigint AND suppressed IS NULL
+    UPDATE waybill.event SET suppressed = '` + stored.Deleting + `' WHERE id = $1::bigint AND suppressed IS NULL
 ), deleted AS (
     DELETE FROM waybill.history WHERE id = ANY(ARRAY(SELECT id FROM waybill.history WHERE event_id = $1::bigint LIMIT $2::bigint))
     RETURNING receiver, outcome, ended_at

@@ -8,7 +8,6 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// ReadQueued implements taskrows.QueuedReader.
 func (o *operations) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error) {
 	type queuedRow struct {
 		id int64

@@ -6,12 +6,10 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
-
-var _ schedule.Table = (*operations)(nil)
 
 // checkSchedules refuses tables in which the declared schedules could not fire.
 func (o *operations) checkSchedules(format int) error {
@@ -21,10 +19,9 @@ func (o *operations) checkSchedules(format int) error {
 	return nil
 }
 
-// ScheduleTableName is for the advice of package ops.
 func (o *operations) ScheduleTableName() string { return o.sql("waybill.schedule") }
 
-func (o *operations) ScheduleRows(ctx context.Context, name string) (time.Time, []schedule.Row, error) {
+func (o *operations) ScheduleRows(ctx context.Context, name string) (time.Time, []port.ScheduleRow, error) {
 	text, args := schedulesSQL+`name = $1::text`, []any{name}
 	if name == "" {
 		text, args = schedulesSQL+`true ORDER BY name COLLATE "C"`, nil
@@ -39,7 +36,7 @@ func (o *operations) ScheduleRows(ctx context.Context, name string) (time.Time, 
 
 const schedulesSQL = `SELECT now(), ` + scan.ScheduleColumns + ` FROM (SELECT) AS one LEFT JOIN waybill.schedule ON `
 
-func (o *operations) WriteSchedule(ctx context.Context, row schedule.Row) (bool, error) {
+func (o *operations) WriteSchedule(ctx context.Context, row port.ScheduleRow) (bool, error) {
 	var written []bool
 	err := o.send(ctx, append(o.endAbandoned(), exec(scheduleLockSQL), query(&written, scan.One, writeScheduleSQL,
 		row.Name, row.Version, orNull(row.FiredFor), row.Current.Spec, row.Current.Next, row.Former.Spec, orNull(row.Former.Next)))...)

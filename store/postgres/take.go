@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
@@ -29,7 +29,7 @@ func (o *operations) Take(ctx context.Context, worker string, messages []waybill
 		column(declared, func(r *waybill.Receiver) string { return r.Key }),
 		shortColumn(declared, func(r *waybill.Receiver) int64 { return r.Lease.Microseconds() }),
 		shortColumn(declared, func(r *waybill.Receiver) string { return r.Lane }),
-		store.MaxLostRuns(ctx), size, !taskrows.HasOwnPayloads(ctx, worker))
+		store.MaxLostRuns(ctx), size, !hint.From(ctx).OwnPayloads)
 	take := func(eventsRead bool) error {
 		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, takeSQL, append(args, eventsRead)...))
 	}

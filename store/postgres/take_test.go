@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -141,8 +141,8 @@ func TestOnlyAWorkerWithOwnPayloadsGetsNone(t *testing.T) {
 	t.Parallel()
 	b := setup(t, 2)
 	b.fire(2)
-	ctx := taskrows.WithOwnPayloads(t.Context(), "outbox")
 	for worker, want := range map[string]bool{"outbox": false, "other": true} {
+		ctx := hint.With(t.Context(), func(h *hint.Hints) { h.OwnPayloads = worker == "outbox" })
 		taken, err := b.store.Take(ctx, worker, b.claim(1, "mail"))
 		if err != nil {
 			t.Fatal(err)

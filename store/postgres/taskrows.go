@@ -11,11 +11,13 @@ import (
 )
 
 // TaskRows is for the Outbox and the Inspector of backend/asynq. Applications do not call it.
-func (s *Store) TaskRows(tx waybill.Tx) (taskrows.Store, error) {
+func (s *Store) TaskRows(tx waybill.Tx) (taskrows.Store, error) { return s.operations.TaskRows(tx) }
+
+func (o *operations) TaskRows(tx waybill.Tx) (taskrows.Store, error) {
 	if tx == nil {
-		return taskRows{s.operations}, nil
+		return taskRows{o}, nil
 	}
-	in := s.operations.withTx(tx)
+	in := o.withTx(tx)
 	return taskRows{in}, in.tx.err
 }
 

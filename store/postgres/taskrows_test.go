@@ -3,6 +3,7 @@ package postgres
 import (
 	"testing"
 
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
@@ -16,7 +17,7 @@ func TestTaskRowsReadFewRows(t *testing.T) {
 	p.fillSettled([]string{"mail"}, each)
 	p.fillDue([]string{"mail"}, each, 1)
 	p.run("UPDATE waybill.history SET outcome = 'failed' WHERE id % 2 = 0")
-	p.run("UPDATE waybill.event SET dedupe_key = CASE id WHEN 7 THEN $1 ELSE 'asynq:' || id END", taskrows.Label("task"))
+	p.run("UPDATE waybill.event SET dedupe_key = CASE id WHEN 7 THEN $1 ELSE 'asynq:' || id END", stored.TaskLabel("task"))
 	p.run("VACUUM waybill.event, waybill.history")
 	move := func(from, to taskrows.State) func() ([]int64, error) {
 		return func() ([]int64, error) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
@@ -89,7 +90,7 @@ func (t *turnTables) Begin(pending, notes, due int) (*turns.Inbox, error) {
 		query(&locked, scan.One, lockTurnSQL, t.receiver),
 		query(&marks, readMark, `SELECT txid_current(), now(), txid_snapshot_xmin(txid_current_snapshot())`),
 		query(&in.Rules, turns.ScanRuleRow, ownRulesSQL, []string{t.receiver}),
-		query(&in.Own, turns.ScanState, statesSQL, t.receiver, []time.Time{turns.Own.Time()}),
+		query(&in.Own, turns.ScanState, statesSQL, t.receiver, []time.Time{stored.OwnKey.Time()}),
 		query(&in.Notes, turns.ScanNote, notesSQL("ASC"), t.receiver, t.notesFrom, notes),
 		query(&in.Turns, turns.ScanState, dueTurnsSQL, t.receiver, due),
 	}
@@ -111,7 +112,7 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 		}
 	}
 	keys, ids := heldArgs(q.Held)
-	add(len(q.States) > 0, query(&found.States, turns.ScanState, statesSQL, t.receiver, column(q.States, turns.Key.Time)))
+	add(len(q.States) > 0, query(&found.States, turns.ScanState, statesSQL, t.receiver, column(q.States, stored.Key.Time)))
 	add(len(q.IDs) > 0, query(&found.Rows, turns.ScanRow, turnRowsSQL, q.IDs))
 	add(len(keys) > 0, query(&found.Held, turns.ScanRow, heldOfKeysSQL, t.receiver, keys, ids, q.PerKey))
 	add(q.Settings, query(&found.Settings, turns.ScanRuleRow, keyRulesSQL, t.receiver, keys))
@@ -148,7 +149,7 @@ func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
 	add(len(c.Insert), exec(insertStatesSQL, t.receiver, column(c.Insert, keyOf), column(c.Insert, writtenAt),
 		column(c.Insert, func(s turns.State) time.Time { return s.TurnAt }),
 		column(c.Insert, func(s turns.State) string { return string(s.Waits) }), column(c.Insert, turns.State.JSON)))
-	add(len(c.Forget), exec(forgetLocksSQL, column(c.Forget, turns.Key.Time)))
+	add(len(c.Forget), exec(forgetLocksSQL, column(c.Forget, stored.Key.Time)))
 	add(len(c.Wake), exec(wakeSQL, t.receiver, column(c.Wake, func(r flow.Reason) string { return string(r) })))
 	if err := t.send(true, statements...); err != nil {
 		return nil, 0, err
@@ -157,14 +158,11 @@ func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
 	return turns.InOrder(claimedOf(t.claimed), c.Claim), len(held), nil
 }
 
-// These are turns.Own and turns.End.
 const (
-	ownKeySQL = `'5000-01-01 00:00:00+00'::timestamptz`
-	endKeySQL = `'7283-05-31 22:20:37.927937+00'::timestamptz`
+	ownKeySQL = stored.PostgresOwnKey
+	endKeySQL = stored.PostgresEndKey
+	isHeldSQL = stored.PostgresIsHeld
 )
-
-// isHeldSQL is turns.IsHeld.
-const isHeldSQL = `(available_at > ` + ownKeySQL + ` AND available_at < ` + endKeySQL + ` AND available_at <> due_at)`
 
 // The table's OID separates the lock from other namespaces and from the application's locks.
 const lockTurnSQL = `SELECT pg_try_advisory_xact_lock('waybill.flow_key'::regclass::oid::integer, hashtext($1::text))`

@@ -12,7 +12,7 @@ import (
 	"modernc.org/sqlite"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/brief"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -80,7 +80,7 @@ func TestCostsDoNotGrow(t *testing.T) {
 	}
 
 	db, _ := openCounted(t, 20_000, 1, "claimed")
-	if _, err := db.Lane(brief.With(t.Context()), waybill.DefaultLane); err != nil || comparisons.Load() > 0 {
+	if _, err := db.Lane(hint.With(t.Context(), func(h *hint.Hints) { h.Brief = true }), waybill.DefaultLane); err != nil || comparisons.Load() > 0 {
 		t.Errorf("a brief reading made %d comparisons: %v", comparisons.Load(), err)
 	}
 	if lane, err := db.Lane(t.Context(), waybill.DefaultLane); lane.RereadIn != time.Second || lane.Queued != 0 {

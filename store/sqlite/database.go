@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
@@ -167,6 +168,12 @@ func (d *database) close() error {
 	}
 	return d.pool.Close()
 }
+
+var (
+	_ store.Store  = (*database)(nil)
+	_ port.Driver  = (*database)(nil)
+	_ port.Batcher = (*Store)(nil)
+)
 
 func (d *database) Info() store.Info {
 	return store.Info{Registry: d.registry, Namespace: d.namespace, TxTypes: []string{txType}, Keep: d.keep, Origin: d}

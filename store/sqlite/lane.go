@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/waybill-go/waybill/internal/brief"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
 )
@@ -46,7 +46,7 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 	}
 	next = append(next, d.turns.Learn(receivers, peek)...)
 	var claimed []lanes.Claimed
-	if !brief.Is(ctx) {
+	if !hint.From(ctx).Brief {
 		if claimed, err = find(ctx, d, what, lanes.ScanClaimed, laneSQL, now); err != nil {
 			return nil, err
 		}

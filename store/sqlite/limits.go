@@ -6,11 +6,10 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
-
-var _ flow.Store = (*database)(nil)
 
 func (d *database) Flows(ctx context.Context) (_ []flow.State, err error) {
 	const what = "read the limits and the keys"
@@ -47,7 +46,7 @@ SELECT k.receiver, target, head, ` + countHeldSQL + `, ended_at
 )
 
 func (d *database) Wait(ctx context.Context, receiver, target string) (flow.Wait, error) {
-	what, key := "read why deliveries of receiver "+receiver+" wait", int64(turns.KeyOf(target))
+	what, key := "read why deliveries of receiver "+receiver+" wait", int64(stored.KeyOf(target))
 	const ofKeyAndReceiver = ` WHERE receiver = ? AND held_at IN (?, ` + ownKeySQL + `)`
 	states, err := find(ctx, d, what, turns.ScanState, stateSQL+ofKeyAndReceiver, receiver, key)
 	if err != nil {
@@ -109,3 +108,6 @@ const (
 	touchRulesSQL = insertRulesSQL + `(?1, 'receiver', ` + ownKeySQL + `, '{}', ?2, ?2)` + onRulesSQL
 	setRulesSQL   = insertRulesSQL + `(?1, ?3, ?4, ?5, ?2, ?2)` + onRulesSQL + `, rules = ?5, seen_at = ?2`
 )
+
+// LockKeys does nothing, because SQLite has only one writer at a time.
+func (d *database) LockKeys(context.Context, func(func(any) error) error) error { return nil }

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/mark"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/prune"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -54,7 +54,7 @@ SELECT id, attempts,
             ELSE max(recorded_at, ended_at) < ?2 - max(?3, keep) END,
        has_payload AND NOT failed AND keep > 0 AND max(recorded_at, ended_at) < ?2 - keep
   FROM (SELECT id, recorded_at, payload IS NOT NULL AS has_payload, 1000000 * COALESCE(keep_seconds, 0) AS keep,
-               CASE WHEN keep_seconds > 0 AND json_valid(headers) THEN json_extract(headers, '$."` + mark.Delete + `"') END AS deletion
+               CASE WHEN keep_seconds > 0 AND json_valid(headers) THEN json_extract(headers, '$."` + stored.DeleteHeader + `"') END AS deletion
           FROM waybill_event WHERE id = ?1 AND NOT EXISTS (` + owedOfEventSQL + `?1)
            AND (?5 = '[]' OR NOT EXISTS (
                SELECT * FROM waybill_history INDEXED BY waybill_history_event WHERE event_id = ?1 AND outcome = 'failed'
@@ -121,7 +121,7 @@ SELECT minute, receiver, 1
 	deleteAttemptsSQL = `DELETE FROM ` + prunedAttemptsSQL
 	pruneEventsSQL    = `DELETE FROM waybill_event WHERE id = ?1`
 	prunePayloadsSQL  = `UPDATE waybill_event SET payload = NULL WHERE id = ?1`
-	markDeletingSQL   = `UPDATE waybill_event SET suppressed = '` + mark.Deleting + `' WHERE id = ?1 AND suppressed IS NULL`
+	markDeletingSQL   = `UPDATE waybill_event SET suppressed = '` + stored.Deleting + `' WHERE id = ?1 AND suppressed IS NULL`
 	deleteTalliesSQL  = `DELETE FROM waybill_tally WHERE minute < ?1 AND (minute, receiver) NOT IN (` + lastSuccessesSQL + `)`
 )
 
@@ -175,7 +175,7 @@ func (d *database) oldEvents(ctx context.Context, request store.PruneRequest) (i
 	look := func(keep int64, length time.Duration, query string, args ...any) error {
 		now := d.now()
 		before := now - length.Microseconds()
-		if keep > 0 && length == mark.AtOnce {
+		if keep > 0 && length == stored.KeepAtOnce {
 			before = now + 1
 		}
 		events, err := find(ctx, d, "look for old events", func(r scan.Row, e *store.OldEvent) error {

@@ -4,16 +4,13 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-var _ schedule.Table = (*database)(nil)
-
-// ScheduleTableName is for the advice of package ops.
 func (d *database) ScheduleTableName() string { return d.sql("waybill_schedule") }
 
-func (d *database) ScheduleRows(ctx context.Context, name string) (time.Time, []schedule.Row, error) {
+func (d *database) ScheduleRows(ctx context.Context, name string) (time.Time, []port.ScheduleRow, error) {
 	text, args := schedulesSQL+`name = ?2`, []any{d.now(), name}
 	if name == "" {
 		text, args = schedulesSQL+`true ORDER BY name`, args[:1]
@@ -25,7 +22,7 @@ func (d *database) ScheduleRows(ctx context.Context, name string) (time.Time, []
 
 const schedulesSQL = `SELECT ?1, ` + scan.ScheduleColumns + ` FROM (SELECT 1) LEFT JOIN waybill_schedule ON `
 
-func (d *database) WriteSchedule(ctx context.Context, row schedule.Row) (bool, error) {
+func (d *database) WriteSchedule(ctx context.Context, row port.ScheduleRow) (bool, error) {
 	return write(ctx, d, "write the schedule", func(s *step) (bool, error) {
 		written, err := s.change(writeScheduleSQL,
 			row.Name, row.Version, micros(row.FiredFor), row.Current.Spec, micros(row.Current.Next), row.Former.Spec, micros(row.Former.Next))

@@ -11,12 +11,19 @@ import (
 )
 
 // TaskRows is for the Outbox and the Inspector of backend/asynq. Applications do not call it.
-func (s *Store) TaskRows(tx waybill.Tx) (taskrows.Store, error) {
+func (s *Store) TaskRows(tx waybill.Tx) (taskrows.Store, error) { return s.db.TaskRows(tx) }
+
+func (d *database) TaskRows(tx waybill.Tx) (taskrows.Store, error) {
 	if tx == nil {
-		return taskRows{s.db}, nil
+		return taskRows{d}, nil
 	}
 	callers, err := callersTx(tx)
-	return taskRows{s.db.withTx(callers)}, err
+	return taskRows{d.withTx(callers)}, err
+}
+
+// ReadQueued returns no tasks, because it saves only round trips, and SQLite has none.
+func (d *database) ReadQueued(context.Context, []int64) (map[int64]taskrows.Queued, error) {
+	return nil, nil
 }
 
 // taskRows implements taskrows.Store, which describes its methods.

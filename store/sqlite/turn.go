@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
@@ -55,7 +56,7 @@ func (t *turnTables) do(text string, args ...any) (changed int64) {
 func (t *turnTables) Begin(pending, notes, due int) (*turns.Inbox, error) {
 	in := &turns.Inbox{Now: time.UnixMicro(t.now).UTC()}
 	readInto(t, &in.Rules, turns.ScanRuleRow, `SELECT`+ruleColumnsSQL+` WHERE receiver = ? ORDER BY held_at LIMIT 4`, t.receiver)
-	readInto(t, &in.Own, turns.ScanState, stateOfKeySQL, t.receiver, int64(turns.Own))
+	readInto(t, &in.Own, turns.ScanState, stateOfKeySQL, t.receiver, int64(stored.OwnKey))
 	readInto(t, &in.Notes, turns.ScanNote, notesSQL(oldestFirst), t.receiver, notes)
 	readInto(t, &in.Turns, turns.ScanState, dueTurnsSQL, t.receiver, t.now, due)
 	readInto(t, &in.Pending, turns.ScanRow, unheldSQL(oldestFirst), t.receiver, t.now, pending)
@@ -116,14 +117,11 @@ func (t *turnTables) Write(c turns.Changes) (claimed []store.Claimed, held int, 
 	return claimed, held, t.err
 }
 
-// These are turns.Own and turns.End.
 const (
-	ownKeySQL = `95617584000000000`
-	endKeySQL = `167675178037927937`
+	ownKeySQL = stored.SQLiteOwnKey
+	endKeySQL = stored.SQLiteEndKey
+	isHeldSQL = stored.SQLiteIsHeld
 )
-
-// isHeldSQL is turns.IsHeld.
-const isHeldSQL = `(available_at > ` + ownKeySQL + ` AND available_at < ` + endKeySQL + ` AND available_at <> due_at)`
 
 const (
 	stateSQL      = `SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key`

@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port/hint"
 )
 
 // A supervisor can send its signal to the worker and to the program, in any order. So after a
@@ -15,11 +15,10 @@ const (
 	stopWaitAfterExit   = 20 * time.Millisecond // short, because each usual failure keeps its slot for this time
 )
 
-// failedInStop reports whether the worker stops. The run's context does not show that, because it
-// lasts until the end of the drain. The worker adds a channel that closes at the stop.
+// failedInStop reports whether the worker stops.
 func failedInStop(ctx context.Context, state *os.ProcessState) bool {
-	stopping, ok := ctx.Value(waybill.ErrStopping).(<-chan struct{})
-	if !ok {
+	stopping := hint.From(ctx).Stopping
+	if stopping == nil {
 		return false
 	}
 	wait := stopWaitAfterExit

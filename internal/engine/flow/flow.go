@@ -3,50 +3,15 @@
 package flow
 
 import (
-	"context"
 	"errors"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/limit"
-	"github.com/waybill-go/waybill/store"
 )
 
 // ErrOldTables means that the store needs a migration first.
 var ErrOldTables = errors.New("the tables are too old for order, limits and schedules: run `bridge migrate`")
-
-// Store is what both stores offer to operators.
-type Store interface {
-	// Flows returns the receivers that have rules or keys with a turn, sorted. Old tables have none.
-	// It reads all keys that have work.
-	Flows(ctx context.Context) ([]State, error)
-	// Wait says why the due deliveries of a key wait, as the last claim has found it.
-	Wait(ctx context.Context, receiver, target string) (Wait, error)
-	// SetLimit stores an operator's values for all keys of a renamed receiver. Relays apply them
-	// within 2 s. It refuses an impossible limit.
-	SetLimit(ctx context.Context, setting Setting) error
-}
-
-// Of returns nil if a store has no flow control.
-func Of(st store.Store) Store {
-	for inner := any(st); inner != nil; inner = store.Embedded[store.Store](inner) {
-		if found, ok := inner.(Store); ok {
-			return found
-		}
-	}
-	found, _ := st.Info().Origin.(Store) // a wrapper that does not embed its store
-	return found
-}
-
-type afterRunKey struct{}
-
-// AfterRun returns the context for the release of rows whose runs have started. Their rate stays spent.
-func AfterRun(ctx context.Context) context.Context {
-	return context.WithValue(ctx, afterRunKey{}, true)
-}
-
-// IsAfterRun reports whether ctx comes from AfterRun.
-func IsAfterRun(ctx context.Context) bool { return ctx.Value(afterRunKey{}) != nil }
 
 // Rules are the order and the limits of a receiver.
 type Rules struct {

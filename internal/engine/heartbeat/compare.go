@@ -4,9 +4,9 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -61,18 +61,14 @@ func (c *comparison) log(log *slog.Logger, id string, all []store.Process) {
 // Difference returns the names that are in only one of the lists, except those of outboxes.
 func Difference(a, b []string) (onlyA, onlyB []string) {
 	for _, name := range a {
-		if !slices.Contains(b, name) && !OfOutbox(name) {
+		if !slices.Contains(b, name) && !stored.OfOutbox(name) {
 			onlyA = append(onlyA, name)
 		}
 	}
 	for _, name := range b {
-		if !slices.Contains(a, name) && !OfOutbox(name) {
+		if !slices.Contains(a, name) && !stored.OfOutbox(name) {
 			onlyB = append(onlyB, name)
 		}
 	}
 	return onlyA, onlyB
 }
-
-// OfOutbox reports whether a receiver belongs to an outbox, such as amqp.Outbox. Only the
-// programs that use the outbox declare it.
-func OfOutbox(receiver string) bool { return strings.HasPrefix(receiver, "waybill.") }

@@ -10,13 +10,13 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/buildinfo"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -88,13 +88,13 @@ func (h *heartbeat) process() store.Process {
 // digest identifies the declared receivers with their options, so that operators see which
 // processes have another receivers file.
 func digest(registry *waybill.Registry) string {
-	receivers := slices.DeleteFunc(registry.Receivers(""), func(r *waybill.Receiver) bool { return OfOutbox(r.Key) })
+	receivers := slices.DeleteFunc(registry.Receivers(""), func(r *waybill.Receiver) bool { return stored.OfOutbox(r.Key) })
 	slices.SortFunc(receivers, func(a, b *waybill.Receiver) int { return cmp.Compare(a.Key, b.Key) })
 	sum := sha256.New()
 	for _, receiver := range receivers {
 		options := receiver.Options
-		options.Flow = nil // earlier releases have the same digest for a receiver without one
-		fmt.Fprintf(sum, "%q %q %s\n", receiver.Key, receiver.Event, strings.Replace(fmt.Sprintf("%+v", options), " Flow:<nil>", "", 1))
+		options.Flow = nil // the next line has it, without its pointers
+		fmt.Fprintf(sum, "%q %q %s\n", receiver.Key, receiver.Event, stored.OptionsText(options))
 		if receiver.Flow != nil || receiver.Events != nil {
 			fmt.Fprintf(sum, "%q %+v\n", receiver.Events, flow.Declared(receiver))
 		}

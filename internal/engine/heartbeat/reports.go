@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -17,44 +18,47 @@ type Reports struct {
 	fallback string
 }
 
-type watchKey struct{}
-
-type watched struct {
-	*Reports
-	lane string
-}
-
-// Watch returns the context for the Consume of a lane. A context also passes wrapped backends.
+// Watch returns the context for the Consume of a lane.
 func (r *Reports) Watch(ctx context.Context, lane string) context.Context {
-	return context.WithValue(ctx, watchKey{}, watched{r, lane})
-}
-
-func report(ctx context.Context, change func(watched)) {
-	if w, ok := ctx.Value(watchKey{}).(watched); ok {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		change(w)
-	}
+	return hint.With(ctx, func(h *hint.Hints) { h.Reporter = laneReporter{r, lane} })
 }
 
 // ReportForeign notes that a Consume holds a foreign message for a time. The report lasts a minute longer.
 // It is for queues like RabbitMQ, in which status cannot read a message without a delivery.
 func ReportForeign(ctx context.Context, held time.Duration) {
-	report(ctx, func(w watched) {
-		if w.until == nil {
-			w.until = map[string]time.Time{}
-		}
-		w.until[w.lane] = time.Now().Add(held + time.Minute)
-	})
+	if reporter := hint.From(ctx).Reporter; reporter != nil {
+		reporter.Foreign(held)
+	}
 }
 
 // ReportFallback notes why a Consume cannot reach the first of its two queues. Nil ends the report.
 func ReportFallback(ctx context.Context, reason error) {
-	report(ctx, func(w watched) {
-		if w.fallback = ""; reason != nil {
-			w.fallback = store.CleanText(reason.Error())
-		}
-	})
+	if reporter := hint.From(ctx).Reporter; reporter != nil {
+		reporter.Fallback(reason)
+	}
+}
+
+type laneReporter struct {
+	*Reports
+	lane string
+}
+
+func (r laneReporter) Foreign(held time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.until == nil {
+		r.until = map[string]time.Time{}
+	}
+	r.until[r.lane] = time.Now().Add(held + time.Minute)
+}
+
+func (r laneReporter) Fallback(reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.fallback = ""
+	if reason != nil {
+		r.fallback = store.CleanText(reason.Error())
+	}
 }
 
 // State returns Process.Queue of the worker. It is nil without a current report.

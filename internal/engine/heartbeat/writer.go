@@ -1,19 +1,20 @@
 package heartbeat
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/perstore"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
 // writer writes the rows of all relays and workers of one store in this process.
 type writer struct {
 	store   store.Store
+	port    port.Port
 	stop    func()
 	added   chan struct{} // signals a heartbeat without a row
 	writing chan struct{} // full while rows are written
@@ -27,14 +28,9 @@ type writer struct {
 
 var writers perstore.Values[*writer]
 
-// batchWriter is a store that writes several rows in one transaction.
-type batchWriter interface {
-	Heartbeats(ctx context.Context, processes []store.Process) error
-}
-
 func startWriter(st store.Store) *writer {
 	w := &writer{
-		store: st, added: make(chan struct{}, 1), writing: make(chan struct{}, 1),
+		store: st, port: port.Of(st), added: make(chan struct{}, 1), writing: make(chan struct{}, 1),
 		compare: comparison{logged: map[string]time.Time{}},
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -109,7 +105,7 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 	for i, h := range heartbeats {
 		own[i] = h.process()
 	}
-	if err := w.writeRows(ctx, own); err != nil {
+	if err := w.port.Heartbeats(ctx, own); err != nil {
 		return err
 	}
 	for _, h := range heartbeats {
@@ -123,16 +119,6 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 	all, err := w.store.Processes(ctx)
 	if err == nil {
 		w.compare.log(heartbeats[0].log, own[0].ID, all)
-	}
-	return err
-}
-
-func (w *writer) writeRows(ctx context.Context, rows []store.Process) (err error) {
-	if st, can := w.store.(batchWriter); can && len(rows) > 1 {
-		return st.Heartbeats(ctx, rows)
-	}
-	for _, row := range rows {
-		err = cmp.Or(err, w.store.Heartbeat(ctx, row))
 	}
 	return err
 }

@@ -4,7 +4,11 @@
 // through types that wrap a store or a queue.
 package ready
 
-import "context"
+import (
+	"context"
+
+	"github.com/waybill-go/waybill/internal/port/hint"
+)
 
 // Role is a set of Relay and Worker. The empty set needs no rights.
 type Role uint8
@@ -18,29 +22,33 @@ const (
 // Has reports whether the sets have a role in common.
 func (r Role) Has(other Role) bool { return r&other != 0 }
 
-type roleKey struct{}
-
 // As returns the context for a Check that tries what a role needs.
 func As(ctx context.Context, role Role) context.Context {
-	return context.WithValue(ctx, roleKey{}, role)
+	roles := &hint.Roles{Relay: role.Has(Relay), Worker: role.Has(Worker)}
+	return hint.With(ctx, func(h *hint.Hints) { h.Roles = roles })
 }
 
 // RoleOf returns the role for the check of a store. It is empty in programs that only fire or read.
-func RoleOf(ctx context.Context) Role {
-	role, _ := ctx.Value(roleKey{}).(Role)
+func RoleOf(ctx context.Context) (role Role) {
+	roles := hint.From(ctx).Roles
+	if roles != nil && roles.Relay {
+		role |= Relay
+	}
+	if roles != nil && roles.Worker {
+		role |= Worker
+	}
 	return role
 }
 
 // TryQueue calls try with each role of the context. Without As, one working role is enough.
 func TryQueue(ctx context.Context, try func(Role) error) error {
-	roles, known := ctx.Value(roleKey{}).(Role)
-	if !known {
+	if hint.From(ctx).Roles == nil {
 		if err := try(Relay); err != nil && try(Worker) != nil {
 			return err
 		}
 	}
 	for _, role := range []Role{Worker, Relay} { // a relay's Busy must not hide another error
-		if roles.Has(role) {
+		if RoleOf(ctx).Has(role) {
 			if err := try(role); err != nil {
 				return err
 			}

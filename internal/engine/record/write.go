@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -85,7 +85,7 @@ func release(ctx context.Context, st store.Store, writes []*Write) error {
 		claims[i], ids[i] = w.Message, w.DeliveryID
 	}
 	if writes[0].Ran {
-		ctx = flow.AfterRun(ctx)
+		ctx = hint.With(ctx, func(h *hint.Hints) { h.AfterRun = true })
 	}
 	var rows []waybill.Row
 	released, err := st.Release(store.WithReason(ctx, writes[0].Error), claims, writes[0].Wait)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/cronspec"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -32,6 +33,7 @@ const (
 type entry struct {
 	waybill.Schedule
 	store store.Store
+	table port.Port
 	log   *slog.Logger
 	slots chan struct{}    // limits the connections in use; nil is no limit
 	clock func() time.Time // replaces that of the database; nil outside of tests
@@ -44,7 +46,10 @@ type entry struct {
 }
 
 func newEntry(st store.Store, log *slog.Logger, declared waybill.Schedule) *entry {
-	return &entry{Schedule: declared, store: st, log: log.With("schedule", declared.Name), calls: make(chan struct{}, 1)}
+	return &entry{
+		Schedule: declared, store: st, table: port.Of(st), log: log.With("schedule", declared.Name),
+		calls: make(chan struct{}, 1),
+	}
 }
 
 // fire fires the latest due time, unless another process has done it. It returns when to call it
@@ -59,9 +64,9 @@ func (e *entry) fire(ctx context.Context) (again time.Time, err error) {
 		if err != nil {
 			return again, err
 		}
-		s := row.plan(spec, e.next, now)
+		s := plan(row, spec, e.next, now)
 		again = time.Now().Add(s.next.Sub(now))
-		done := s.row.equal(row)
+		done := sameRow(s.row, row)
 		if !done {
 			if done, err = e.apply(ctx, s); err != nil {
 				return again, err
@@ -94,8 +99,8 @@ const NoReceiver = "no receiver is declared for its event"
 // checkReceivers warns once of an event without a receiver, because its name may be misspelled.
 func (e *entry) checkReceivers(ctx context.Context, event any) {
 	registry, ignored := e.store.Info().Registry, ""
-	if plan, err := registry.Plan(waybill.Suppress(ctx, "only the name is needed"), event); err == nil { // not for a Firer
-		named := &waybill.Event{Name: plan.Event.Name}
+	if planned, err := registry.Plan(waybill.Suppress(ctx, "only the name is needed"), event); err == nil { // not for a Firer
+		named := &waybill.Event{Name: planned.Event.Name}
 		if !slices.ContainsFunc(registry.Receivers(""), func(r *waybill.Receiver) bool { return r.Accepts(named) == nil }) {
 			ignored = named.Name
 		}
@@ -106,20 +111,19 @@ func (e *entry) checkReceivers(ctx context.Context, event any) {
 	e.ignored = ignored
 }
 
-func (e *entry) read(ctx context.Context) (now time.Time, row Row, err error) {
-	table := TableOf(e.store)
-	if table == nil {
-		return now, row, fmt.Errorf("the store %T has no schedules: use one of package postgres or sqlite, or a type that embeds one", e.store)
-	}
-	var rows []Row
+func (e *entry) read(ctx context.Context) (now time.Time, row port.ScheduleRow, err error) {
+	var rows []port.ScheduleRow
 	err = e.inSlot(ctx, func(ctx context.Context) (err error) {
-		now, rows, err = table.ScheduleRows(ctx, e.Name)
+		now, rows, err = e.table.ScheduleRows(ctx, e.Name)
 		return err
 	})
 	if e.clock != nil {
 		now = e.clock()
 	}
-	return now, append(rows, Row{Name: e.Name})[0], err
+	if len(rows) == 0 {
+		return now, port.ScheduleRow{Name: e.Name}, err
+	}
+	return now, rows[0], err
 }
 
 // apply writes the row and fires the event, both or none. It reports false if another process was faster.
@@ -133,7 +137,7 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 	var duplicate error
 	err = e.inSlot(ctx, func(ctx context.Context) error {
 		return e.store.Transaction(ctx, "", func(ctx context.Context, tx any, in store.Store) (err error) {
-			written, err = TableOf(in).WriteSchedule(ctx, s.row)
+			written, err = port.Of(in).WriteSchedule(ctx, s.row)
 			if err != nil || !written || s.at.IsZero() {
 				return err
 			}

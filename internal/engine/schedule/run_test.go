@@ -14,7 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -24,13 +24,13 @@ import (
 // counted counts how often the table of schedules is read.
 type counted struct {
 	store.Store
-	schedule.Table
+	port.Driver
 	reads atomic.Int64
 }
 
-func (c *counted) ScheduleRows(ctx context.Context, name string) (time.Time, []schedule.Row, error) {
+func (c *counted) ScheduleRows(ctx context.Context, name string) (time.Time, []port.ScheduleRow, error) {
 	c.reads.Add(1)
-	return c.Table.ScheduleRows(ctx, name)
+	return c.Driver.ScheduleRows(ctx, name)
 }
 
 // program runs relays for two lanes and a worker, in a bubble that begins at midnight.
@@ -59,7 +59,7 @@ func inBubble(t *testing.T, test func(*program)) {
 func (p *program) run(offset time.Duration) {
 	st := sqlitetest.Memory(p, p.reg)
 	st.SetClockOffset(offset)
-	p.st = &counted{Store: st, Table: schedule.TableOf(st)}
+	p.st = &counted{Store: st, Driver: port.Of(st)}
 	var running sync.WaitGroup
 	running.Go(func() { _ = bridge.Run(p.Context(), p.st, local.New(), bridge.Options{Logger: p.logger}) }) // it logs its error
 	p.Cleanup(running.Wait)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -39,7 +40,7 @@ func (b *bankBundle) operate(ctx, faulty context.Context) error {
 		case owed != last:
 			last, moved = owed, time.Now()
 		case time.Since(moved) > strandedAfter:
-			flows, err := flow.Of(b.st).Flows(ctx)
+			flows, err := port.Of(b.st).Flows(ctx)
 			return errors.Join(fmt.Errorf("%d deliveries have not moved for %s: %+v", owed, strandedAfter, flows), err)
 		}
 		time.Sleep(operatorGap)
@@ -113,5 +114,5 @@ func (b *bankBundle) lowerLimit(ctx context.Context) error {
 		setting = flow.Setting{Receiver: setting.Receiver, Scope: setting.Scope, Target: setting.Target, Reset: true}
 	}
 	b.note("changes of limits", 1)
-	return flow.Of(b.st).SetLimit(ctx, setting)
+	return port.Of(b.st).SetLimit(ctx, setting)
 }

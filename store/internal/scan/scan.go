@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/mark"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -75,10 +75,10 @@ func Headers(text []byte) (headers map[string]string) {
 		return nil
 	}
 	_ = json.Unmarshal(text, &headers) // an event that was changed by hand must still run
-	if _, marked := headers[mark.Delete]; marked && len(headers) == 1 {
+	if _, marked := headers[stored.DeleteHeader]; marked && len(headers) == 1 {
 		return nil
 	}
-	delete(headers, mark.Delete)
+	delete(headers, stored.DeleteHeader)
 	return headers
 }
 

@@ -3,13 +3,13 @@ package scan
 import (
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/port"
 )
 
 // ScheduleRow is a row of table schedule after the database's time. Without such a row its version is 0.
 type ScheduleRow struct {
 	now time.Time
-	row schedule.Row
+	row port.ScheduleRow
 }
 
 // ScheduleColumns follow the time. The statement has an outer join, so that it returns at least one row.
@@ -23,7 +23,7 @@ func Schedule(r Row, s *ScheduleRow) error {
 }
 
 // Schedules returns the time and the rows that exist.
-func Schedules(found []ScheduleRow) (now time.Time, rows []schedule.Row) {
+func Schedules(found []ScheduleRow) (now time.Time, rows []port.ScheduleRow) {
 	for _, s := range found {
 		if now = s.now; s.row.Version != 0 {
 			rows = append(rows, s.row)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -53,7 +54,7 @@ func TestOnlyARunSpendsARate(t *testing.T) {
 		b.claims("a1")
 
 		b.take("a1")
-		b.release(flow.AfterRun(b.Context()), b.runs["a1"].Claim(), 0)
+		b.release(hint.With(b.Context(), func(h *hint.Hints) { h.AfterRun = true }), b.runs["a1"].Claim(), 0)
 		b.advance(time.Minute)
 		b.claims("")
 	})

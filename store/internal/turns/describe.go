@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // BlockedShown is the length of flow.State.Blocked.
 const BlockedShown = 5
 
-// Overview has the rows that flow.Store.Flows reads.
+// Overview has the rows that port.Driver.Flows reads.
 type Overview struct {
 	Now     time.Time
 	Rules   []RuleRow
@@ -60,7 +61,7 @@ func ScanBlockedKey(r scan.Row, b *BlockedKey) error {
 	return r.Scan(&b.receiver, &b.Target, &b.Delivery, &b.Behind, scan.Time(&b.Since))
 }
 
-// States is flow.Store.Flows.
+// States is port.Driver.Flows.
 func (o Overview) States() (all []flow.State) {
 	states := map[string]*flow.State{}
 	of := func(receiver string) *flow.State {
@@ -135,13 +136,13 @@ func (s State) nextRun(rows []RuleRow, now time.Time) time.Time {
 	return now.Add(l.Until(l.Refill(s.Bucket, now), 1))
 }
 
-// WaitOf is flow.Store.Wait. states are those of the key and of its receiver, as far as they exist.
+// WaitOf is port.Driver.Wait. states are those of the key and of its receiver, as far as they exist.
 // rows are the receiver's own rules, and those of the key.
 func WaitOf(states []State, rows []RuleRow, held int64, now time.Time) (wait flow.Wait) {
 	var whole flow.Wait
 	for _, s := range states {
 		switch {
-		case s.Key == Own:
+		case s.Key == stored.OwnKey:
 			whole = s.wholeWait(now)
 		case s.Waits == idle:
 		case s.Waits == flow.Rate:

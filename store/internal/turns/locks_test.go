@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/store/internal/turns"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -56,7 +56,7 @@ func TestFireWaitsForTheRowOfTheKeysHash(t *testing.T) {
 	t.Parallel()
 	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
 	tx := b.begin(pgx.ReadCommitted)
-	must(tx.Exec(t.Context(), "INSERT INTO shop.flow_lock VALUES ($1)", turns.KeyOf("a").Time()))(t)
+	must(tx.Exec(t.Context(), "INSERT INTO shop.flow_lock VALUES ($1)", stored.KeyOf("a").Time()))(t)
 	fired := make(chan error, 1)
 	go func() {
 		_, err := b.store.FireAll(t.Context(), job{"a1"})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
@@ -79,11 +80,11 @@ func (n *Noter) Notes(rs *Receivers, ended []Ended, read func() ([]RuleRow, erro
 			k = kind{r.Keyed || rs.HasTargets(e.Receiver), !r.perKeySettings && !limitsKeys(r.Rules) && !limitsKeys(own)}
 			kinds[e.Receiver] = k
 			if !r.Limit.None() {
-				add(NewNote{ReceiverKey: ReceiverKey{e.Receiver, Own}})
+				add(NewNote{ReceiverKey: ReceiverKey{e.Receiver, stored.OwnKey}})
 			}
 		}
 		if k.keyed {
-			add(NewNote{ReceiverKey{e.Receiver, KeyOf(e.Target)}, e.Postpone, k.onlyShare && e.Postpone == 0})
+			add(NewNote{ReceiverKey{e.Receiver, stored.KeyOf(e.Target)}, e.Postpone, k.onlyShare && e.Postpone == 0})
 		}
 	}
 	return notes, err

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -28,7 +29,7 @@ const FreedSearched = 10_000
 type RuleRow struct {
 	Receiver  string
 	Scope     flow.Scope
-	Key       Key
+	Key       stored.Key
 	JSON      string
 	ChangedAt time.Time
 	SeenAt    time.Time // when the same was written last
@@ -39,7 +40,7 @@ func ScanRuleRow(r scan.Row, row *RuleRow) error {
 	var key time.Time
 	var scope string
 	err := r.Scan(&row.Receiver, &scope, scan.Time(&key), &row.JSON, scan.Time(&row.ChangedAt), scan.Time(&row.SeenAt))
-	row.Scope, row.Key = flow.Scope(scope), Key(key.UnixMicro())
+	row.Scope, row.Key = flow.Scope(scope), stored.Key(key.UnixMicro())
 	return err
 }
 
@@ -129,16 +130,16 @@ func HasFlow(reg *waybill.Registry) bool {
 }
 
 // SettingKey returns the key of a setting's row.
-func SettingKey(s flow.Setting) (Key, error) {
+func SettingKey(s flow.Setting) (stored.Key, error) {
 	switch {
 	case s.Receiver == "":
 		return 0, errors.New("name a receiver")
 	case s.Scope == flow.OneKey && s.Target != "":
-		return KeyOf(s.Target), nil
+		return stored.KeyOf(s.Target), nil
 	case s.Scope != flow.Receiver && s.Scope != flow.EachKey || s.Target != "":
 		return 0, fmt.Errorf("scope %q does not fit the target %q", s.Scope, s.Target)
 	}
-	return Own, nil
+	return stored.OwnKey, nil
 }
 
 // Apply returns the next JSON of a setting's row, or "" if the row must be deleted. rows are the

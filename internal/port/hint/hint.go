@@ -1,0 +1,78 @@
+// Package hint has all the control values that Waybill passes in a context.
+//
+// An argument would be clearer. But the methods that need these values are exported, so their signatures
+// cannot change. Programs also wrap stores and queues in their own types, and a call of a new internal
+// method would bypass such a wrapper. A context passes through it.
+package hint
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// Hints are further arguments of exported methods. The zero value of each field asks for the plain behaviour.
+type Hints struct {
+	// Brief lets store.Store.Lane leave out the claimed rows, and answer with Pauses and DueIn only.
+	Brief bool
+
+	// Beside makes store.Store.Take leave out rows that have to run alone. See store.Beside.
+	Beside bool
+	// OwnPayloads lets Take leave out the payloads, because the worker gets them from its queue.
+	OwnPayloads bool
+
+	// Reason is the last error that store.Store.Release sets. See store.WithReason.
+	Reason string
+	// AfterRun makes Release leave the rate spent, because the runs of its rows have started.
+	AfterRun bool
+
+	// Roles says which rights the Check of a store or queue tries. It is nil if the caller does not say.
+	// See package ready.
+	Roles *Roles
+
+	// Reporter gets what only the Consume of a queue can see.
+	Reporter Reporter
+
+	// Recorded makes worker.Worker.Deliver return before the outcome is recorded. Deliver then stores
+	// a channel here, which is closed afterwards.
+	Recorded *<-chan struct{}
+	// Task runs the Asynq task that has caused this call of Deliver. The Outbox's receiver calls it.
+	Task func(ctx context.Context, d *waybill.Delivery) error
+
+	// Stopping is closed when the worker of a receiver begins to stop. The receiver's context does not
+	// show that, because it lasts until the end of the drain.
+	Stopping <-chan struct{}
+}
+
+// Roles are the jobs of a process that need rights.
+type Roles struct{ Relay, Worker bool }
+
+// Reporter is described in package heartbeat, at ReportForeign and ReportFallback.
+type Reporter interface {
+	Foreign(held time.Duration)
+	Fallback(reason error)
+}
+
+type key struct{}
+
+// From returns the hints of a context.
+func From(ctx context.Context) Hints {
+	if hints, ok := ctx.Value(key{}).(*Hints); ok {
+		return *hints
+	}
+	return Hints{}
+}
+
+// With returns a context that has the hints of ctx, as changed by set.
+func With(ctx context.Context, set func(*Hints)) context.Context {
+	hints := From(ctx)
+	set(&hints)
+	return context.WithValue(ctx, key{}, &hints)
+}
+
+// ForReceiver returns the context of a run. It drops the hints for the worker's own calls, because a
+// receiver can pass its context to a store, a queue or another worker.
+func ForReceiver(ctx context.Context, stopping <-chan struct{}) context.Context {
+	return context.WithValue(ctx, key{}, &Hints{Task: From(ctx).Task, Stopping: stopping})
+}

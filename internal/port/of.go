@@ -1,0 +1,136 @@
+package port
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Port is the Driver of a store that a program has passed to Waybill.
+//
+// A program can wrap its store, for example to trace calls or to decrypt payloads. Most methods of
+// Driver have no counterpart in store.Store, so they go to the inner store. Lanes, Heartbeats and
+// ReadQueued only replace calls of store.Store, and so they never bypass a wrapper.
+type Port struct {
+	Driver // never nil
+
+	given   store.Store
+	batcher Batcher // nil if the given store is none
+	wrapped bool
+}
+
+// Of returns the Port of any store.
+func Of(st store.Store) Port {
+	p := Port{given: st}
+	p.batcher, _ = st.(Batcher)
+	p.Driver = driverOf(st)
+	_, direct := store.Embedded[store.Store](st).(Driver)
+	p.wrapped = !direct || p.batcher == nil
+	return p
+}
+
+// driverOf follows embedded stores first, because a wrapper can build its own Info without an Origin.
+func driverOf(st store.Store) Driver {
+	for inner := any(st); inner != nil; inner = store.Embedded[store.Store](inner) {
+		if driver, ok := inner.(Driver); ok {
+			return driver
+		}
+	}
+	if driver, ok := st.Info().Origin.(Driver); ok {
+		return driver
+	}
+	return foreign{st}
+}
+
+// Batches reports whether Lanes and Heartbeats need only one call of the store.
+func (p Port) Batches() bool { return p.batcher != nil }
+
+// Lanes is store.Store.Lane for several lanes.
+func (p Port) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
+	if p.Batches() && len(names) > 1 {
+		return p.batcher.Lanes(ctx, names)
+	}
+	lanes := map[string]store.Lane{}
+	for _, name := range names {
+		lane, err := p.given.Lane(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		lanes[name] = lane
+	}
+	return lanes, nil
+}
+
+// Heartbeats is store.Store.Heartbeat for several processes. It returns the first error.
+func (p Port) Heartbeats(ctx context.Context, processes []store.Process) (err error) {
+	if p.Batches() && len(processes) > 1 {
+		return p.batcher.Heartbeats(ctx, processes)
+	}
+	for _, process := range processes {
+		err = cmp.Or(err, p.given.Heartbeat(ctx, process))
+	}
+	return err
+}
+
+// ReadQueued returns no tasks of a wrapped store, because the wrapper can change events.
+func (p Port) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error) {
+	if p.wrapped {
+		return nil, nil
+	}
+	return p.Driver.ReadQueued(ctx, ids)
+}
+
+// foreign is the Driver of a store that is neither of package postgres nor of package sqlite. It finds
+// nothing. Where that would be a wrong answer, its error matches errors.ErrUnsupported.
+type foreign struct{ store store.Store }
+
+func (foreign) Flows(context.Context) ([]flow.State, error) { return nil, nil }
+
+func (foreign) Wait(context.Context, string, string) (flow.Wait, error) { return flow.Wait{}, nil }
+
+func (foreign) SetLimit(context.Context, flow.Setting) error {
+	return unsupported("this store has no limits: use PostgreSQL or SQLite")
+}
+
+func (foreign) LockKeys(context.Context, func(func(any) error) error) error { return nil }
+
+func (f foreign) ScheduleRows(context.Context, string) (time.Time, []ScheduleRow, error) {
+	return time.Time{}, nil, f.noSchedules()
+}
+
+func (f foreign) WriteSchedule(context.Context, ScheduleRow) (bool, error) {
+	return false, f.noSchedules()
+}
+
+func (f foreign) noSchedules() error {
+	const text = "the store %T has no schedules: use one of package postgres or sqlite, or a type that embeds one"
+	return unsupported(fmt.Sprintf(text, f.store))
+}
+
+func (foreign) ScheduleTableName() string { return "" }
+
+func (foreign) AwaitReplays(context.Context, store.Filter) error { return nil }
+
+func (foreign) RetryTimes(context.Context, int64) ([]time.Time, error) { return nil, nil }
+
+func (f foreign) TaskRows(waybill.Tx) (taskrows.Store, error) {
+	const text = "the store %T cannot look up tasks: pass a store of package postgres or sqlite, or a type that embeds one"
+	return nil, unsupported(fmt.Sprintf(text, f.store))
+}
+
+func (foreign) ReadQueued(context.Context, []int64) (map[int64]taskrows.Queued, error) {
+	return nil, nil
+}
+
+// unsupported is errors.ErrUnsupported with a text that says what to do.
+type unsupported string
+
+func (u unsupported) Error() string { return string(u) }
+func (unsupported) Unwrap() error   { return errors.ErrUnsupported }

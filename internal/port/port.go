@@ -1,0 +1,75 @@
+// Package port has everything that Waybill needs from a store beyond store.Store.
+//
+// Programs implement and wrap store.Store, so that interface cannot get another method. New methods
+// go into Driver instead. Packages postgres and sqlite implement Driver, and callers get it from Of,
+// once, when they are constructed. A new argument for a method of store.Store goes into package hint.
+package port
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Driver is what a store offers beyond store.Store. The Driver of a store inside a transaction works
+// in that transaction. Type foreign has the answers for a store without a Driver.
+type Driver interface {
+	// Flows returns the receivers that have rules or keys with a turn, sorted. Old tables have none.
+	// It reads all keys that have work.
+	Flows(ctx context.Context) ([]flow.State, error)
+	// Wait says why the due deliveries of a key wait, as the last claim has found it.
+	Wait(ctx context.Context, receiver, target string) (flow.Wait, error)
+	// SetLimit stores an operator's values for all keys of a renamed receiver. Relays apply them
+	// within 2 s. It refuses an impossible limit.
+	SetLimit(ctx context.Context, setting flow.Setting) error
+	// LockKeys locks the ordered keys of events until the store's transaction ends. It is for events that
+	// need several calls of FireAll, because each of those sorts only its own keys. It calls events only
+	// if a receiver is ordered.
+	LockKeys(ctx context.Context, events func(each func(event any) error) error) error
+
+	// ScheduleRows returns the database's time and the row with a name. The empty name selects all,
+	// sorted. For tables without schedules the error is flow.ErrOldTables.
+	ScheduleRows(ctx context.Context, name string) (now time.Time, rows []ScheduleRow, err error)
+	// WriteSchedule stores a row with the next version, unless its version has changed. A store
+	// inside a transaction keeps the row locked until its end.
+	WriteSchedule(ctx context.Context, row ScheduleRow) (written bool, err error)
+	// ScheduleTableName returns the table of schedules, as an operator writes it in SQL.
+	ScheduleTableName() string
+
+	// AwaitReplays waits for open replays and retries that can add deliveries to a filter.
+	AwaitReplays(ctx context.Context, filter store.Filter) error
+	// RetryTimes returns when each settled attempt of a delivery was replaced, oldest first.
+	RetryTimes(ctx context.Context, delivery int64) ([]time.Time, error)
+
+	// TaskRows returns the operations on recorded Asynq tasks. They work inside tx unless that is nil.
+	TaskRows(tx waybill.Tx) (taskrows.Store, error)
+	// ReadQueued reads the tasks of claimed rows with one statement, by delivery id. It may return none,
+	// as when their payloads are too large for one answer. The caller then uses Deliveries and Events.
+	ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error)
+}
+
+// Batcher does the work of Lane and Heartbeat for all relays and workers of a process, at the cost of one.
+// The exported Store types implement it, so a wrapper that embeds one of them is a Batcher too.
+type Batcher interface {
+	Lanes(ctx context.Context, names []string) (map[string]store.Lane, error)
+	Heartbeats(ctx context.Context, processes []store.Process) error
+}
+
+// ScheduleRow is the state of one schedule.
+type ScheduleRow struct {
+	Name     string
+	Version  int64        // 0 if the row does not exist
+	FiredFor time.Time    // the latest time that has fired, by any spec
+	Current  ScheduleLine // of the process that started last
+	Former   ScheduleLine // the one before, because two releases can alternate
+}
+
+// ScheduleLine is a spec with its first time that has not fired.
+type ScheduleLine struct {
+	Spec string
+	Next time.Time
+}

@@ -1,0 +1,82 @@
+// Package stored has the values that mean more than their columns say.
+//
+// A release must work beside earlier ones on the same tables. So several features have no column of their
+// own, and use special values in columns that earlier releases know. Databases hold these values, so
+// none of them may ever change. The test has each as a literal.
+//
+//	column                  value                                  meaning
+//	delivery.available_at   between the years 5000 and 7283        the row is held, and this is its Key
+//	delivery.receiver       begins with "waybill."                 the receiver of an outbox
+//	event.dedupe_key        "asynq:" and 44 digits                 a TaskLabel, which finds a task by its id
+//	event.headers           DeleteHeader                           when a prune deletes the whole event
+//	event.keep_seconds      1, beside DeleteHeader                 KeepAtOnce
+//	event.suppressed        Deleting                               a prune has deleted a part of the history
+//	history.answer          ArchivedAnswer                         an operator has archived the task
+//	process.digest          a hash of OptionsText                  the declarations of a process
+//
+// The package imports no other package of Waybill, because the root package needs it.
+package stored
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+)
+
+// These values mark an event for a prune. An earlier release that reads them deletes less, never more.
+const (
+	// DeleteHeader has the event's waybill.Deletion. Stores do not return it.
+	DeleteHeader = "waybill:delete"
+	// KeepAtOnce is the Keep of an event that is deleted without a delay. It is not 0, because only
+	// events with a Keep are in the index of the prune.
+	KeepAtOnce = time.Second
+	// Deleting makes replays skip an event, because they cannot see any more what ran.
+	Deleting = "a prune is deleting the event"
+)
+
+// An outbox has one name for its events and for their receiver. Receivers of "*" do not get events
+// whose names begin with outboxPrefix.
+const (
+	outboxPrefix = "waybill."
+	// RabbitMQOutbox is the name of recorded RabbitMQ messages.
+	RabbitMQOutbox = outboxPrefix + "rabbitmq"
+)
+
+// AsynqOutbox returns the name of the recorded tasks of an Asynq queue.
+func AsynqOutbox(queue string) string { return outboxPrefix + "asynq." + queue }
+
+// OfOutbox reports whether a receiver belongs to an outbox. Only the programs that use the outbox declare it.
+func OfOutbox(receiver string) bool { return strings.HasPrefix(receiver, outboxPrefix) }
+
+// ArchivedAnswer is the answer of a delivery that the Asynq Inspector has archived.
+const ArchivedAnswer = "archived"
+
+// TaskLabel returns a new dedupe key for the event of an Asynq task, so that the index of those keys finds it.
+// It has a hash of the id, the time and a random number, because an id can be used again. Each part has
+// a fixed number of digits, which every collation sorts in the same way.
+func TaskLabel(id string) string {
+	return fmt.Sprintf("%s%014d%010d", labelPrefix(id), time.Now().UnixMilli(), rand.Int64N(1e10))
+}
+
+// TaskLabels returns the first and the last label that an id can have.
+func TaskLabels(id string) (first, last string) {
+	const digits = 14 + 10
+	return labelPrefix(id) + strings.Repeat("0", digits), labelPrefix(id) + strings.Repeat("9", digits)
+}
+
+func labelPrefix(id string) string {
+	sum := sha256.Sum256([]byte(id))
+	return fmt.Sprintf("asynq:%020d", binary.BigEndian.Uint64(sum[:]))
+}
+
+// OptionsText returns a waybill.Options as the digest of a process has it. The options must have no Flow.
+//
+// Processes compare their digests to find different declarations. The text is Go's own for the struct, so
+// a new field would change each digest, and status would report a difference during every upgrade.
+// Therefore the fields that came after commit 95ea729 are removed while they are empty.
+func OptionsText(options any) string {
+	return strings.Replace(fmt.Sprintf("%+v", options), " Flow:<nil>", "", 1)
+}
