@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -20,20 +21,28 @@ import (
 // lockWait is how long a change waits for a lock, and the time until it tries again.
 const lockWait = time.Second
 
-// runner runs a query, or a script without parameters.
-type runner func(statement) error
+// changeTx is the transaction of a change.
+type changeTx struct {
+	operations *operations
+	tx         pgx.Tx
+}
 
-// texts is a schema.Query.
-func (run runner) texts(text string) (found []string, err error) {
-	err = run(query(&found, scan.One, text))
-	return found, err
+// run runs a query, or a script without parameters.
+func (c changeTx) run(ctx context.Context, s statement) error {
+	return c.operations.within(ctx, func(ctx context.Context) error { return runUnprepared(ctx, c.tx, s) })
+}
+
+// runLong is run for a statement that may take longer than the store's timeout.
+func (c changeTx) runLong(ctx context.Context, timeout time.Duration, s statement) error {
+	c.operations = c.operations.withTimeout(max(c.operations.timeout, timeout))
+	return c.run(ctx, s)
 }
 
 // change calls f in a transaction that no other migration runs beside. If another session
 // keeps a lock for too long, the error names that session.
-func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(runner) error) error {
+func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(changeTx) error) error {
 	wait := min(lockWait, options.Timeout/2)
-	options.Timeout *= 6
+	options.Timeout = rows.LongTimeout(options.Timeout)
 	o := newOperations(pool, nil, options)
 	giveUp := time.Now().Add(options.Timeout)
 	for try := 1; ; try++ {
@@ -60,7 +69,7 @@ func sleep(ctx context.Context, length time.Duration) bool {
 	}
 }
 
-func (o *operations) changeOnce(ctx context.Context, wait time.Duration, f func(runner) error) error {
+func (o *operations) changeOnce(ctx context.Context, wait time.Duration, f func(changeTx) error) error {
 	var tx pgx.Tx
 	err := o.within(ctx, func(ctx context.Context) (err error) {
 		// With a stricter isolation it would not see what committed while it waited.
@@ -71,18 +80,14 @@ func (o *operations) changeOnce(ctx context.Context, wait time.Duration, f func(
 		return err
 	}
 	defer o.within(ctx, tx.Rollback) // does nothing after a commit
-	run := func(s statement) error {
-		limited := *o
-		limited.timeout = max(o.timeout, s.timeout)
-		return limited.within(ctx, func(ctx context.Context) error { return runnerIn(ctx, tx)(s) })
-	}
-	if err := run(exec(fmt.Sprintf(changeLimitsSQL, max(1, wait.Milliseconds())))); err != nil {
+	c := changeTx{operations: o, tx: tx}
+	if err := c.run(ctx, exec(fmt.Sprintf(changeLimitsSQL, max(1, wait.Milliseconds())))); err != nil {
 		return err
 	}
-	if err := run(exec(fmt.Sprintf(`SELECT pg_advisory_xact_lock(%d)`, o.changeKey()))); err != nil {
+	if err := c.run(ctx, exec(fmt.Sprintf(`SELECT pg_advisory_xact_lock(%d)`, o.changeKey()))); err != nil {
 		return fmt.Errorf("wait for other migrations: %w", err)
 	}
-	if err := f(run); err != nil {
+	if err := f(c); err != nil {
 		return err
 	}
 	return o.within(ctx, tx.Commit)
@@ -93,20 +98,21 @@ const changeLimitsSQL = `
 SELECT set_config(name, CASE name WHEN 'lock_timeout' THEN '%d' ELSE '0' END, true) FROM pg_settings
  WHERE name IN ('lock_timeout', 'statement_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout')`
 
-// runnerIn leaves no prepared statement on the connection, because a pooler may give that
-// to others.
-func runnerIn(ctx context.Context, conn interface {
+// pgxConn is a pool or a transaction.
+type pgxConn interface {
 	Exec(ctx context.Context, text string, args ...any) (pgconn.CommandTag, error)
 	Query(ctx context.Context, text string, args ...any) (pgx.Rows, error)
-}) runner {
-	return func(s statement) error {
-		if s.each == nil {
-			_, err := conn.Exec(ctx, s.text, pgx.QueryExecModeSimpleProtocol)
-			return err
-		}
-		rows, _ := conn.Query(ctx, s.text, append([]any{pgx.QueryExecModeExec}, s.args...)...) // rows also have its error
-		return eachRow(rows, s.each)
+}
+
+// runUnprepared leaves no prepared statement on the connection, because a pooler may give that
+// to others.
+func runUnprepared(ctx context.Context, conn pgxConn, s statement) error {
+	if s.Each == nil {
+		_, err := conn.Exec(ctx, s.Text, pgx.QueryExecModeSimpleProtocol)
+		return err
 	}
+	result, _ := conn.Query(ctx, s.Text, append([]any{pgx.QueryExecModeExec}, s.Args...)...) // it also has the error
+	return eachRow(result, s.Each)
 }
 
 // changeKey is the lock that the changes of one schema share.
@@ -120,7 +126,7 @@ func (o *operations) changeKey() int64 {
 func (o *operations) blocker(ctx context.Context) string {
 	var sessions []string
 	err := o.within(ctx, func(ctx context.Context) error {
-		return runnerIn(ctx, o.pool)(query(&sessions, scan.One, blockerSQL, o.namespace, o.changeKey()))
+		return runUnprepared(ctx, o.pool, query(&sessions, scan.One, blockerSQL, o.namespace, o.changeKey()))
 	})
 	if err != nil || len(sessions) == 0 {
 		return "other sessions lock its tables: try again when fewer programs use them"

@@ -104,8 +104,10 @@ func (o *operations) checkRole(ctx context.Context, role ready.Role) error {
 }
 
 func (o *operations) checkTables(ctx context.Context) (format int, err error) {
-	run := runner(func(s statement) error { return o.send(ctx, s) })
-	state, err := schema.Postgres(o.namespace).Inspect(run.texts)
+	state, err := schema.Postgres(o.namespace).Inspect(func(text string) (found []string, err error) {
+		err = o.send(ctx, query(&found, scan.One, text))
+		return found, err
+	})
 	switch {
 	case sqlState(err) == noPermission:
 		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)

@@ -272,10 +272,10 @@ func TestFireLargeEvents(t *testing.T) {
 type sizes []int
 
 func (s *sizes) send(_ context.Context, statements []statement) error {
-	names := statements[0].args[0].([]string)
+	names := statements[0].Args[0].([]string)
 	*s = append(*s, len(names))
 	for range names {
-		if err := statements[0].each(writtenRow{}); err != nil {
+		if err := statements[0].Each(writtenRow{}); err != nil {
 			return err
 		}
 	}

@@ -56,8 +56,8 @@ func (o *operations) checkOutside(ctx context.Context) error {
 		return err
 	}
 	defer closePool(pool)
-	outside := *o
-	outside.pool, outside.tx, outside.first, outside.reconnects = pool, nil, nil, new(reconnects)
+	outside := o.outsideTx()
+	outside.connections = &connections{pool: pool, own: o.own, spare: o.spare}
 	if err := outside.adaptToPooler(ctx); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func (o *operations) noticeMigration() []statement {
 		o.format.Store(schema.PostgresFlow)
 		return nil
 	}
-	return []statement{{text: migratedSQL, reset: func() {}, each: each}}
+	return []statement{{Text: migratedSQL, Reset: func() {}, Each: each}}
 }
 
 const migratedSQL = `SELECT true FROM waybill.version WHERE version = '4' AND to_regclass('waybill.flow_key') IS NOT NULL`

@@ -26,8 +26,8 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 	}
 	for range maxChanges {
 		var before schema.State
-		err := change(ctx, pool, options, func(run runner) (err error) {
-			before, err = migrateOnce(run, schema.Postgres(options.Namespace))
+		err := change(ctx, pool, options, func(tx changeTx) (err error) {
+			before, err = migrateOnce(ctx, tx, schema.Postgres(options.Namespace))
 			return err
 		})
 		switch {
@@ -65,43 +65,45 @@ const (
 )
 
 // migrateOnce makes the repairs, or else the next step. It returns the state that it found.
-func migrateOnce(run runner, namespace schema.Postgres) (schema.State, error) {
-	if err := checkEnvironment(run); err != nil {
+func migrateOnce(ctx context.Context, tx changeTx, namespace schema.Postgres) (schema.State, error) {
+	if err := checkEnvironment(ctx, tx); err != nil {
 		return schema.State{}, err
 	}
-	state, err := namespace.Inspect(run.texts)
+	state, err := namespace.Inspect(func(text string) (found []string, err error) {
+		err = tx.run(ctx, query(&found, scan.One, text))
+		return found, err
+	})
 	if err != nil {
 		return schema.State{}, err
 	}
 	for _, repair := range state.Repairs {
-		if err := run(exec(repair.SQL)); err != nil {
+		if err := tx.run(ctx, exec(repair.SQL)); err != nil {
 			return state, err
 		}
 	}
 	if len(state.Repairs) > 0 || state.Current() {
 		return state, nil
 	}
-	steps, err := nextSteps(run, namespace, state.Format)
+	steps, err := nextSteps(ctx, tx, namespace, state.Format)
 	if err != nil {
 		return state, err
 	}
-	// The commit is in the same request, so that a client that hangs holds no lock.
-	script := exec(schema.Script(steps) + "COMMIT AND CHAIN")
-	script.timeout = stepTimeout
+	timeout := stepTimeout
 	if state.Format == 1 {
-		script.timeout = copyTimeout
+		timeout = copyTimeout
 	}
-	return state, run(script)
+	// The commit is in the same request, so that a client that hangs holds no lock.
+	return state, tx.runLong(ctx, timeout, exec(schema.Script(steps)+"COMMIT AND CHAIN"))
 }
 
 // nextSteps returns the steps of one transaction. That is a single one while programs can use the
 // tables, because its locks last until the commit.
-func nextSteps(run runner, namespace schema.Postgres, format int) ([]schema.Step, error) {
+func nextSteps(ctx context.Context, tx changeTx, namespace schema.Postgres, format int) ([]schema.Step, error) {
 	if format >= schema.Oldest {
 		return namespace.Steps(format)[:1], nil
 	}
 	var exists []bool
-	if err := run(query(&exists, scan.One, schemaExistsSQL, string(namespace))); err != nil {
+	if err := tx.run(ctx, query(&exists, scan.One, schemaExistsSQL, string(namespace))); err != nil {
 		return nil, err
 	}
 	if exists[0] { // even CREATE SCHEMA IF NOT EXISTS needs the right to create schemas
@@ -122,9 +124,9 @@ func withDependents(err error) error {
 
 // checkEnvironment refuses a database that no store could use. The migration itself works
 // with any encoding of the connection.
-func checkEnvironment(run runner) error {
+func checkEnvironment(ctx context.Context, tx changeTx) error {
 	var found []environment
-	if err := run(query(&found, scanEnvironment, environmentSQL)); err != nil {
+	if err := tx.run(ctx, query(&found, scanEnvironment, environmentSQL)); err != nil {
 		return err
 	}
 	found[0].client = "UTF8"
@@ -147,8 +149,8 @@ func Drop(ctx context.Context, pool *pgxpool.Pool, opts ...Options) error {
 	if err != nil {
 		return fmt.Errorf("drop: %w", err)
 	}
-	if err := change(ctx, pool, options, func(run runner) error {
-		return run(exec(fmt.Sprintf(`DROP SCHEMA IF EXISTS "%s" CASCADE`, options.Namespace)))
+	if err := change(ctx, pool, options, func(tx changeTx) error {
+		return tx.run(ctx, exec(fmt.Sprintf(`DROP SCHEMA IF EXISTS "%s" CASCADE`, options.Namespace)))
 	}); err != nil {
 		return fmt.Errorf("drop schema %q: %w", options.Namespace, err)
 	}

@@ -2,24 +2,21 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // OpenTx creates a new schema inside the caller's transaction and returns a store on it.
 // A rollback leaves nothing of it. It is for tests; see waybilltest.Postgres.
 func OpenTx(ctx context.Context, tx pgx.Tx, reg *waybill.Registry, opts ...Options) (*Store, error) {
 	options, err := optionsOf(opts)
-	if err == nil && reg == nil {
-		err = errors.New("the registry is nil")
-	}
 	if err == nil {
-		err = reg.Err()
+		err = rows.CheckRegistry(reg)
 	}
 	if err == nil {
 		err = createInTx(ctx, tx, options.Namespace)

@@ -3,7 +3,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // Store is an outbox in PostgreSQL. It is safe for use by many goroutines. It never closes
@@ -43,27 +43,25 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-const (
-	defaultNamespace = "waybill"
-	defaultTimeout   = 10 * time.Second
-)
-
 // optionsOf returns the options with their defaults.
 func optionsOf(given []Options) (Options, error) {
-	if len(given) > 1 {
-		return Options{}, errors.New("pass at most one Options")
+	options, err := rows.Optional(given)
+	if err != nil {
+		return Options{}, err
 	}
-	options := append(given, Options{})[0]
-	options.Namespace = cmp.Or(options.Namespace, defaultNamespace)
-	options.Timeout = cmp.Or(options.Timeout, defaultTimeout)
-	options.Logger = cmp.Or(options.Logger, slog.Default())
-	if _, err := schema.InPostgres(options.Namespace); err != nil {
-		return options, err
+	common, err := rows.Options{
+		Namespace: options.Namespace,
+		Timeout:   options.Timeout,
+		Logger:    options.Logger,
+	}.WithDefaults()
+	if err != nil {
+		return Options{}, err
 	}
-	if options.Timeout < 0 {
-		return options, fmt.Errorf("timeout %s is negative", options.Timeout)
-	}
-	return options, nil
+	options.Namespace = common.Namespace
+	options.Timeout = common.Timeout
+	options.Logger = common.Logger
+	_, err = schema.InPostgres(options.Namespace)
+	return options, err
 }
 
 // Open returns the store, after a look at the schema.
@@ -93,15 +91,14 @@ func New(pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Store, er
 // newStore returns a store without asking the database.
 func newStore(pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Store, error) {
 	options, err := optionsOf(opts)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case pool == nil:
+	}
+	if pool == nil {
 		return nil, errors.New("the pool is nil")
-	case reg == nil:
-		return nil, errors.New("the registry is nil")
-	case reg.Err() != nil:
-		return nil, reg.Err()
+	}
+	if err := rows.CheckRegistry(reg); err != nil {
+		return nil, err
 	}
 	return newOperations(pool, reg, options).store(), nil
 }

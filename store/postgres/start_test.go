@@ -91,7 +91,7 @@ func TestClaimsAfterARollbackFindTheSameRows(t *testing.T) {
 // A search finishes while a claim is on its way. The claim must not undo its result.
 func TestAClaimKeepsWhatASearchFound(t *testing.T) {
 	t.Parallel()
-	o, mail := &operations{starts: newClaimStarts()}, []string{"mail"}
+	o, mail := &operations{shared: &shared{starts: newClaimStarts()}}, []string{"mail"}
 	now := time.Now()
 	start := func() time.Time { return o.starts.byReceiver["mail"] }
 	o.claimed(mail, make([]time.Time, 1), now)
@@ -114,7 +114,7 @@ func TestAClaimKeepsWhatASearchFound(t *testing.T) {
 // A search looks for the claimed rows of some receivers. Those of another one can be older.
 func TestClaimedRowsOfANewReceiverAreFound(t *testing.T) {
 	t.Parallel()
-	o, mail := &operations{starts: newClaimStarts()}, []string{"mail"}
+	o, mail := &operations{shared: &shared{starts: newClaimStarts()}}, []string{"mail"}
 	o.oldestClaimed(mail)
 	o.starts.claimedSince = math.MaxInt64 // a search begins
 	o.starts.searched(time.Now(), nil, []int64{100})

@@ -12,35 +12,50 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// statement is one SQL statement and what becomes of its rows.
-type statement struct {
-	text  string
-	args  []any
-	reset func()               // called before each try
-	each  func(scan.Row) error // called for each row; nil if there are none
+type statement = rows.Statement
 
-	timeout time.Duration // of a long step in a change of the schema
+// exec returns a statement without rows. Its arguments are named.Args, or the values of $1, $2 and so on.
+func exec(text string, args ...any) statement { return bind(rows.Exec(text, args...)) }
+
+// query is exec for a statement that puts its rows into a slice.
+func query[T any](into *[]T, read func(scan.Row, *T) error, text string, args ...any) statement {
+	return bind(rows.Query(into, read, text, args...))
 }
 
-func exec(text string, args ...any) statement { return statement{text: text, args: args} }
-
-// query puts the rows of a statement into a slice.
-func query[T any](into *[]T, read func(scan.Row, *T) error, text string, args ...any) statement {
-	return statement{
-		text: text, args: args,
-		reset: func() { *into = nil },
-		each: func(r scan.Row) error {
-			var value T
-			if err := read(r, &value); err != nil {
-				return err
-			}
-			*into = append(*into, value)
-			return nil
-		},
+// bind replaces the names of parameters by numbers.
+func bind(s statement) statement {
+	if s.Err == nil {
+		s.Text, s.Args, s.Err = named.Postgres.Bind(s.Text, s.Args)
 	}
+	return s
+}
+
+// find and findOne are those of package rows. Many functions have a variable with that name.
+func find[T any](
+	ctx context.Context, o *operations, what string, read func(scan.Row, *T) error, text string, args ...any,
+) ([]T, error) {
+	return rows.Find(ctx, o, what, read, text, args...)
+}
+
+func findOne[T any](
+	ctx context.Context, o *operations, what string, read func(scan.Row, *T) error, text string, args ...any,
+) (T, error) {
+	return rows.FindOne(ctx, o, what, read, text, args...)
+}
+
+// firstErr returns why one of the statements could not be built.
+func firstErr(statements []statement) error {
+	for _, s := range statements {
+		if s.Err != nil {
+			return s.Err
+		}
+	}
+	return nil
 }
 
 // session runs statements in order, in one transaction.
@@ -57,23 +72,26 @@ type pgxSession struct {
 }
 
 func (s pgxSession) send(ctx context.Context, statements []statement) error {
-	if len(statements) == 1 && statements[0].each != nil { // cheaper than a batch
+	if err := firstErr(statements); err != nil {
+		return err
+	}
+	if len(statements) == 1 && statements[0].Each != nil { // cheaper than a batch
 		only := statements[0]
-		only.reset()
-		rows, err := s.conn.Query(ctx, only.text, only.args...)
+		only.Reset()
+		rows, err := s.conn.Query(ctx, only.Text, only.Args...)
 		if err != nil {
 			return err
 		}
-		return eachRow(rows, only.each)
+		return eachRow(rows, only.Each)
 	}
 	batch := &pgx.Batch{}
 	for _, statement := range statements {
-		queued := batch.Queue(statement.text, statement.args...)
-		if statement.each == nil {
+		queued := batch.Queue(statement.Text, statement.Args...)
+		if statement.Each == nil {
 			continue
 		}
-		statement.reset()
-		queued.Query(func(rows pgx.Rows) error { return eachRow(rows, statement.each) })
+		statement.Reset()
+		queued.Query(func(rows pgx.Rows) error { return eachRow(rows, statement.Each) })
 	}
 	return s.conn.SendBatch(ctx, batch).Close()
 }
@@ -120,6 +138,9 @@ type sqlConn interface {
 }
 
 func (s sqlSession) send(ctx context.Context, statements []statement) error {
+	if err := firstErr(statements); err != nil {
+		return err
+	}
 	for _, statement := range statements {
 		if err := s.run(ctx, statement); err != nil {
 			return err
@@ -129,22 +150,22 @@ func (s sqlSession) send(ctx context.Context, statements []statement) error {
 }
 
 func (s sqlSession) run(ctx context.Context, statement statement) error {
-	args, err := textArgs(statement.args)
+	args, err := textArgs(statement.Args)
 	if err != nil {
 		return err
 	}
-	if statement.each == nil {
-		_, err := s.conn.ExecContext(ctx, statement.text, args...)
+	if statement.Each == nil {
+		_, err := s.conn.ExecContext(ctx, statement.Text, args...)
 		return err
 	}
-	statement.reset()
-	rows, err := s.conn.QueryContext(ctx, statement.text, args...)
+	statement.Reset()
+	rows, err := s.conn.QueryContext(ctx, statement.Text, args...)
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
 	for rows.Next() {
-		if err := statement.each(rows); err != nil {
+		if err := statement.Each(rows); err != nil {
 			return err
 		}
 	}

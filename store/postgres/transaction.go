@@ -63,6 +63,13 @@ func (o *operations) Transaction(ctx context.Context, txType string, f func(ctx 
 	return nil
 }
 
+// inTransaction is Transaction for the store's own calls.
+func (o *operations) inTransaction(ctx context.Context, f func(ctx context.Context, in *operations) error) error {
+	return o.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
+		return f(ctx, in.(*Store).operations)
+	})
+}
+
 // openTx is a transaction that the store has begun.
 type openTx struct {
 	handle           any
@@ -158,14 +165,6 @@ type boundTx struct {
 	explain func(context.Context, error) error
 
 	committed []func() // called after the commit
-}
-
-// in returns the store inside a transaction.
-func (o *operations) in(tx boundTx) *operations {
-	in := *o
-	tx.turn = make(chan struct{}, 1)
-	in.tx = &tx
-	return &in
 }
 
 func (o *operations) withTx(tx waybill.Tx) *operations {

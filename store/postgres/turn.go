@@ -47,7 +47,7 @@ func (o *operations) inOwnTurn(ctx context.Context, t *turnTables, f func(turns.
 	before := []statement{exec(`BEGIN ISOLATION LEVEL READ COMMITTED`), o.planned().settings(), exec(turnSettingsSQL, o.timeoutText())}
 	t.send = func(last bool, statements ...statement) error {
 		for i := range statements {
-			statements[i].text = o.sql(statements[i].text)
+			statements[i].Text = o.sql(statements[i].Text)
 		}
 		if statements, before = append(before, statements...), nil; last {
 			statements = append(statements, exec(`COMMIT`))

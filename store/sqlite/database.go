@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -19,37 +18,60 @@ import (
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 const (
-	memory           = ":memory:"
-	defaultNamespace = "waybill"
-	defaultTimeout   = 10 * time.Second
-	maxIdle          = 8        // connections that stay open
-	journalLimit     = 16 << 20 // bytes of the write-ahead log that stay on the disk
-	txType           = "*sql.Tx"
+	memory       = ":memory:"
+	maxIdle      = 8        // connections that stay open
+	journalLimit = 16 << 20 // bytes of the write-ahead log that stay on the disk
+	txType       = "*sql.Tx"
 )
 
-// database implements store.Store, which describes its methods.
+// database implements store.Store and port.Driver, which describe its methods. It is a small value that
+// says how a call runs. Methods searching and withTx return a changed copy, and all copies point to the
+// same shared state.
 type database struct {
+	*shared
+
+	timeout time.Duration
+	bound   *boundTx // nil unless the store is inside a transaction
+}
+
+// shared is what all calls of a store have in common.
+type shared struct {
+	registry  *waybill.Registry
+	namespace string
+	keep      time.Duration
+	logger    *slog.Logger
+
 	path      string
+	pool      *sql.DB
 	files     *heldFiles // empty for a database in memory
 	library   library    // nil for a database in memory, which no other library can open
 	tempStore string     // where SQLite keeps temporary data
-	namespace string
-	registry  *waybill.Registry
-	timeout   time.Duration
-	keep      time.Duration
-	logger    *slog.Logger
-	clock     *clock // shared with the stores of WithTx
-	notifier  *notifier
-	lists     *ahead.Lists
-	turns     *turns.Receivers
-	noter     *turns.Noter
-	pool      *sql.DB
-	bound     *boundTx // nil unless the store is inside a transaction
+
+	clock    testClock
+	notifier *notifier
+	lists    *ahead.Lists
+	turns    *turns.Receivers
+	noter    *turns.Noter
+}
+
+// searching returns the store for statements that can read many rows. They get more time.
+func (d *database) searching() *database {
+	changed := *d
+	changed.timeout = rows.LongTimeout(d.timeout)
+	return &changed
+}
+
+// withTx returns the store inside a transaction.
+func (d *database) withTx(tx *sql.Tx) *database {
+	changed := *d
+	changed.bound = &boundTx{tx: tx, library: d.library, turn: make(chan struct{}, 1)}
+	return &changed
 }
 
 func open(ctx context.Context, path string, reg *waybill.Registry, opts []Options) (*database, error) {
@@ -65,35 +87,43 @@ func open(ctx context.Context, path string, reg *waybill.Registry, opts []Option
 
 // configure checks the arguments of Open. It does not touch the file.
 func configure(path string, reg *waybill.Registry, opts []Options) (*database, error) {
-	o := append(opts, Options{})[0]
-	o.Namespace = cmp.Or(o.Namespace, defaultNamespace)
-	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
-	o.Logger = cmp.Or(o.Logger, slog.Default())
-	switch {
-	case len(opts) > 1:
-		return nil, errors.New("pass at most one Options")
-	case path == "":
-		return nil, errors.New("the path is empty")
-	case reg == nil:
-		return nil, errors.New("the registry is nil")
-	case o.Timeout < 0:
-		return nil, fmt.Errorf("timeout %s is negative", o.Timeout)
-	}
-	if _, err := schema.InSQLite(o.Namespace); err != nil {
+	given, err := rows.Optional(opts)
+	if err != nil {
 		return nil, err
 	}
-	if err := reg.Err(); err != nil {
+	if path == "" {
+		return nil, errors.New("the path is empty")
+	}
+	options, err := rows.Options{Namespace: given.Namespace, Timeout: given.Timeout, Logger: given.Logger}.WithDefaults()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := schema.InSQLite(options.Namespace); err != nil {
+		return nil, err
+	}
+	if err := rows.CheckRegistry(reg); err != nil {
 		return nil, err
 	}
 	for _, r := range reg.Receivers("") {
 		if r.RunTx != nil && r.Timeout > r.Lease {
-			return nil, fmt.Errorf("receiver %q runs in a transaction, so its lease cannot be extended: make its lease as long as its timeout of %s", r.Key, r.Timeout)
+			return nil, fmt.Errorf("receiver %q runs in a transaction, so its lease cannot be extended: "+
+				"make its lease as long as its timeout of %s", r.Key, r.Timeout)
 		}
 	}
 	return &database{
-		path: path, namespace: o.Namespace, registry: reg, timeout: o.Timeout, keep: o.Keep, logger: o.Logger,
-		files: new(heldFiles), clock: new(clock), notifier: newNotifier(o.NotifyInterval), lists: new(ahead.Lists),
-		turns: &turns.Receivers{Registry: reg, Log: o.Logger}, noter: new(turns.Noter),
+		shared: &shared{
+			registry:  reg,
+			namespace: options.Namespace,
+			keep:      given.Keep,
+			logger:    options.Logger,
+			path:      path,
+			files:     new(heldFiles),
+			notifier:  newNotifier(given.NotifyInterval),
+			lists:     new(ahead.Lists),
+			turns:     &turns.Receivers{Registry: reg, Log: options.Logger},
+			noter:     new(turns.Noter),
+		},
+		timeout: options.Timeout,
 	}, nil
 }
 
@@ -195,16 +225,16 @@ func (d *database) now() int64 {
 	return time.Now().Add(time.Duration(d.clock.offset.Load())).UnixMicro()
 }
 
-// clock is what tests change about the store's time.
-type clock struct {
+// testClock is what tests change about the store's time.
+type testClock struct {
 	offset    atomic.Int64 // a time.Duration
 	stoppedAt atomic.Int64 // in microseconds; 0 while the clock runs
 }
 
 // sql returns a statement with the names of this store's tables.
 func (d *database) sql(query string) string {
-	if d.namespace == defaultNamespace {
+	if d.namespace == rows.DefaultNamespace {
 		return query
 	}
-	return strings.ReplaceAll(query, defaultNamespace+"_", d.namespace+"_")
+	return strings.ReplaceAll(query, rows.DefaultNamespace+"_", d.namespace+"_")
 }

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"sync"
+
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // prepareFile creates the file unless it exists. Several processes may call it at once.
@@ -14,7 +16,7 @@ func (d *database) prepareFile(ctx context.Context, connector *connector) (err e
 	if err := createFile(d.path); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(d.timeout, defaultTimeout))
+	ctx, cancel := context.WithTimeout(ctx, max(d.timeout, rows.DefaultTimeout))
 	defer cancel()
 	if err := useWriteAheadLog(ctx, d.pool); err != nil {
 		return err

@@ -102,7 +102,7 @@ func TestFiltersUseIndexes(t *testing.T) {
 		{store.Filter{Status: waybill.Failed}, `SCAN waybill_history USING INDEX waybill_history_failed`},
 		{store.Filter{Status: waybill.Failed, Receiver: "a"}, `SCAN waybill_history USING INDEX waybill_history_failed`},
 	} {
-		query, args := deliveriesQuery(c.filter, (&database{registry: waybill.NewRegistry()}).deliveryConditions(c.filter), newestFirst)
+		query, args := deliveriesQuery(c.filter, (&database{shared: &shared{registry: waybill.NewRegistry()}}).deliveryConditions(c.filter), newestFirst)
 		for _, analyzed := range []bool{false, true} {
 			if plan := explain(t, db.pool, query, args...); !strings.Contains(plan, c.want) {
 				t.Errorf("%+v, analyzed %t: the plan has no %q:\n%s", c.filter, analyzed, c.want, plan)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -80,6 +81,10 @@ func (s *step) prepare(text string) (*sql.Stmt, error) {
 
 // change runs a statement and returns how many rows it has changed.
 func (s *step) change(text string, args ...any) (int64, error) {
+	text, args, err := named.SQLite.Bind(text, args)
+	if err != nil {
+		return 0, err
+	}
 	statement, err := s.prepare(text)
 	if err != nil {
 		return 0, err
@@ -134,12 +139,6 @@ type boundTx struct {
 	tx      *sql.Tx
 	library library       // that tx must be of
 	turn    chan struct{} // full during a call, because savepoints are nested
-}
-
-func (d *database) withTx(tx *sql.Tx) *database {
-	in := *d
-	in.bound = &boundTx{tx: tx, library: d.library, turn: make(chan struct{}, 1)}
-	return &in
 }
 
 // savepoint calls f and undoes what it did if it returns an error or panics.

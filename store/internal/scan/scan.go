@@ -58,6 +58,9 @@ func (s shown) Scan(value any) error {
 // One reads rows of one column.
 func One[T any](r Row, value *T) error { return r.Scan(value) }
 
+// OneTime is One for a time.
+func OneTime(r Row, at *time.Time) error { return r.Scan(Time(at)) }
+
 func Event(r Row, event **waybill.Event) error {
 	var headers []byte
 	e := &waybill.Event{}
