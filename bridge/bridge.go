@@ -11,11 +11,9 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/internal/connect/launch"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
@@ -42,80 +40,89 @@ type Options struct {
 //
 // Run logs the errors of Check once. While the store's role lacks a grant, Run waits for it.
 func Run(ctx context.Context, st store.Store, queue backend.TaskBackend, opts ...Options) error {
-	options := append(opts, Options{})[0]
-	options.Logger = cmp.Or(options.Logger, slog.Default())
-	parts, err := open(st, queue, options)
-	if err == nil {
-		needs(st, queue).AwaitGrants(ctx, options.Logger)
-		running, ctx := errgroup.WithContext(ctx) // one failure ends all
-		for _, run := range parts {
-			running.Go(func() error { return run(ctx) })
-		}
-		err = running.Wait()
+	var options Options
+	if len(opts) > 0 {
+		options = opts[0]
 	}
+	options.Logger = cmp.Or(options.Logger, slog.Default())
+	err := run(ctx, st, queue, options)
 	if err != nil {
 		options.Logger.Error("bridge failed", "error", err)
 	}
 	return err
 }
 
-var errIncomplete = errors.New("bridge: Run needs a store and a queue: use local.New to work without a task queue")
-
-// open returns what runs: the worker, the relays and a check of the queue.
-func open(st store.Store, queue backend.TaskBackend, options Options) (parts []func(context.Context) error, err error) {
-	if st == nil || queue == nil {
-		return nil, errIncomplete
+func run(ctx context.Context, st store.Store, queue backend.TaskBackend, options Options) error {
+	process, err := processOf(st, queue)
+	if err != nil {
+		return err
 	}
-	info := st.Info()
-	lanes := info.Registry.Lanes()
-	maps.DeleteFunc(lanes, func(_ string, options waybill.LaneOptions) bool { return options.External })
-	names := slices.Sorted(maps.Keys(lanes))
-	here := local.New()
-	queues := byName{TaskBackend: queue, others: map[string]backend.TaskBackend{}}
-	for _, lane := range names {
-		if lanes[lane].InRelay {
-			queues.others[info.Queue(lane)] = here
-		}
-	}
+	process.Logger = options.Logger
 	w, err := worker.New(worker.Config{
-		Store: st, Backend: queues, Lanes: names, Slots: options.Slots, Drain: options.Drain,
+		Store: st, Backend: newByName(process), Lanes: process.Worked, Slots: options.Slots, Drain: options.Drain,
 		Middleware: options.Middleware, Logger: options.Logger, Hooks: options.WorkerHooks,
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	parts = append(parts, w.Run)
-	for _, lane := range names {
-		r, err := relay.New(relay.Config{
-			Store: st, Backend: queues.of(info.Queue(lane)), Lane: lane, Logger: options.Logger, Hooks: options.RelayHooks,
-			Poll: options.Poll, PruneEvery: options.PruneEvery, PruneBatchSize: options.PruneBatchSize,
-		})
-		if err != nil {
-			return nil, err
-		}
-		parts = append(parts, r.Run)
-	}
-	parts = append(parts, func(ctx context.Context) error {
-		needs(st, queue).WarnOfQueues(ctx, options.Logger)
-		return nil
+	relays, err := process.NewRelays(relay.Config{
+		Poll: options.Poll, Hooks: options.RelayHooks,
+		PruneEvery: options.PruneEvery, PruneBatchSize: options.PruneBatchSize,
 	})
-	return parts, nil
+	if err != nil {
+		return err
+	}
+	process.AwaitGrants(ctx)
+	return relays.Run(ctx, w.Run)
 }
 
-// byName is the task queue, except for the queues of lanes that run in this process.
+// Check returns why Run cannot deliver now, as /readyz does for the commands. It checks the
+// permissions in the store and the queue, and that both accept writes.
+func Check(ctx context.Context, st store.Store, queue backend.TaskBackend) error {
+	process, err := processOf(st, queue)
+	if err != nil {
+		return err
+	}
+	return process.Check(ctx)
+}
+
+var errIncomplete = errors.New("bridge: Run needs a store and a queue: use local.New to work without a task queue")
+
+// processOf has a relay and the worker for each lane. Lanes with InRelay use a queue in memory.
+func processOf(st store.Store, queue backend.TaskBackend) (launch.Process, error) {
+	if st == nil || queue == nil {
+		return launch.Process{}, errIncomplete
+	}
+	process := launch.Process{Store: st, Queue: queue, Inside: local.New()}
+	lanes := st.Info().Registry.Lanes()
+	for _, name := range slices.Sorted(maps.Keys(lanes)) {
+		if lanes[name].External {
+			continue
+		}
+		process.Relayed = append(process.Relayed, name)
+		process.Worked = append(process.Worked, name)
+		if !lanes[name].InRelay {
+			process.Queued = append(process.Queued, name)
+		}
+	}
+	return process, nil
+}
+
+// byName is the queue of the worker. It consumes each lane where its relay enqueues.
 type byName struct {
 	backend.TaskBackend
-	others map[string]backend.TaskBackend
+	queues map[string]backend.TaskBackend
 }
 
-func (b byName) of(queue string) backend.TaskBackend {
-	if other, ok := b.others[queue]; ok {
-		return other
+func newByName(process launch.Process) byName {
+	b := byName{TaskBackend: process.Queue, queues: map[string]backend.TaskBackend{}}
+	for _, lane := range process.Worked {
+		b.queues[process.Store.Info().Queue(lane)] = process.QueueOf(lane)
 	}
-	return b.TaskBackend
+	return b
 }
 
 // Consume is all that the worker calls.
 func (b byName) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
-	return b.of(queue).Consume(ctx, queue, slots, handle)
+	return b.queues[queue].Consume(ctx, queue, slots, handle)
 }

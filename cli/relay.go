@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/internal/connect/launch"
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
@@ -81,7 +82,8 @@ ago than --keep. It never deletes what is owed.`,
 	flags.IntVar(&f.passes, "passes", 0, "exit after `N` polls of the database")
 	flags.IntVar(&f.batchSize, "batch-size", 100, "largest number of deliveries in one claim")
 	flags.StringVar(&f.id, "worker-id", "", "name in the relay's id, instead of host:pid")
-	flags.DurationVar(&f.maxWait, "max-wait", 0, "longest time that a message should wait in the queue (default 10s, or a quarter of the lane's queue lease)")
+	flags.DurationVar(&f.maxWait, "max-wait", 0,
+		"longest time that a message should wait in the queue (default 10s, or a quarter of the lane's queue lease)")
 	flags.BoolVar(&f.noWindow, "no-window", false, "enqueue all due deliveries at once")
 	fromEnv(flags, "lane", "batch-size", "worker-id", "max-wait")
 	f.addPollFlag(flags)
@@ -130,7 +132,9 @@ func (a *app) relay(cmd *cobra.Command, f *relayFlags) error {
 	}
 	a.warnOfExternalLanes(f.lanes)
 	f.here = a.lanes(runsHere)
-	f.queued = a.lanes(func(lane string, _ waybill.LaneOptions) bool { return f.serves(lane) && !slices.Contains(f.here, lane) })
+	f.queued = a.lanes(func(lane string, _ waybill.LaneOptions) bool {
+		return f.serves(lane) && !slices.Contains(f.here, lane)
+	})
 	if a.backend == "" && len(f.here) > 0 { // the default lane exists also without receivers, and then needs no queue
 		f.queued = slices.DeleteFunc(f.queued, func(lane string) bool { return len(a.registry.Receivers(lane)) == 0 })
 	}
@@ -139,41 +143,30 @@ func (a *app) relay(cmd *cobra.Command, f *relayFlags) error {
 	if !f.once {
 		return a.deliver(cmd, &f.process, f.run)
 	}
-	f.addr, f.ui = "", uiFlags{} // it ends soon
+	// It ends soon, so it serves nothing.
+	f.addr = ""
+	f.ui = uiFlags{}
 	return a.deliver(cmd, &f.process, func(ctx context.Context) error { return f.moveOnce(ctx, cmd.OutOrStdout()) })
 }
 
 // run moves deliveries until ctx ends or --passes is reached.
 func (f *relayFlags) run(ctx context.Context) error {
-	return f.start(ctx, func(ctx context.Context, relays []*relay.Relay) error {
-		group, ctx := errgroup.WithContext(ctx)
-		for _, r := range relays {
-			group.Go(func() error { return r.Run(ctx) })
-		}
-		return group.Wait()
-	})
+	return f.start(ctx, func(ctx context.Context, relays *launch.Relays) error { return relays.Run(ctx) })
 }
 
 // moveOnce moves all due deliveries and prints their number.
 func (f *relayFlags) moveOnce(ctx context.Context, out io.Writer) error {
 	var mu sync.Mutex
-	enqueued, outcomes := 0, map[waybill.Status]int{}
+	outcomes := map[waybill.Status]int{}
 	f.workerHooks.Acked = func(_ *waybill.Delivery, ack store.Ack) {
 		mu.Lock()
 		defer mu.Unlock()
 		outcomes[ack.Status]++
 	}
-	err := f.start(ctx, func(ctx context.Context, relays []*relay.Relay) error {
-		for i, r := range relays {
-			moved, err := r.Once(ctx, f.limit)
-			if i < len(f.queued) {
-				enqueued += moved
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
+	var enqueued int
+	err := f.start(ctx, func(ctx context.Context, relays *launch.Relays) (err error) {
+		enqueued, err = relays.Once(ctx, f.limit)
+		return err
 	})
 	if err != nil {
 		return err
@@ -189,47 +182,25 @@ func (f *relayFlags) moveOnce(ctx context.Context, out io.Writer) error {
 	return ctx.Err()
 }
 
-// start calls move with one relay per lane. The lanes with a queue come first. For the others it
-// runs a worker, which finishes its receivers after move.
-func (f *relayFlags) start(ctx context.Context, move func(context.Context, []*relay.Relay) error) error {
+// start calls move with one relay per lane. For the lanes without a queue it runs a worker, which
+// finishes its receivers after move.
+func (f *relayFlags) start(ctx context.Context, move func(context.Context, *launch.Relays) error) error {
 	group, ctx := errgroup.WithContext(ctx)
+	w, inside, err := f.insideWorker(ctx)
+	if err != nil {
+		return err
+	}
+	plan := f.plan()
+	plan.Inside = inside
+	relays, err := plan.NewRelays(relay.Config{
+		BatchSize: f.batchSize, Poll: f.poll, MaxWait: f.maxWait, Passes: f.passes, ID: f.id, Hooks: f.relayHooks,
+		PruneEvery: f.prune.every, PruneBatchSize: f.prune.batchSize,
+		NoWindow: f.noWindow || f.once, // --once has to move all due rows
+	})
+	if err != nil {
+		return err
+	}
 	working, stopWorker := context.WithCancel(ctx)
-	defer stopWorker()
-	var inside backend.TaskBackend // passes messages to the worker
-	var w *worker.Worker
-	if len(f.here) > 0 {
-		waits, err := f.once || f.passes > 0, error(nil)
-		switch {
-		case waits:
-		case len(f.queued) == 0 && f.queue != nil: // with --backend local:, so that the metrics show its messages
-			inside = f.queue
-		default:
-			inside = local.New()
-		}
-		if w, err = f.worker(inside, f.id); err != nil {
-			return err
-		}
-		if waits {
-			inside = &direct{ctx: ctx, worker: w, slots: f.slots}
-		}
-	}
-	var relays []*relay.Relay
-	for _, lane := range f.relays {
-		queue := f.queue
-		if slices.Contains(f.here, lane) {
-			queue = inside
-		}
-		r, err := relay.New(relay.Config{
-			Store: f.store, Backend: queue, Lane: lane, BatchSize: f.batchSize, Poll: f.poll, MaxWait: f.maxWait,
-			Passes: f.passes, ID: f.id, Logger: f.log, Hooks: f.relayHooks,
-			PruneEvery: f.prune.every, PruneBatchSize: f.prune.batchSize,
-			NoWindow: f.noWindow || f.once, // --once has to move all due rows
-		})
-		if err != nil {
-			return err
-		}
-		relays = append(relays, r)
-	}
 	if w != nil {
 		group.Go(func() error { return w.Run(working) })
 	}
@@ -238,6 +209,32 @@ func (f *relayFlags) start(ctx context.Context, move func(context.Context, []*re
 		return move(ctx, relays)
 	})
 	return group.Wait()
+}
+
+// insideWorker returns the worker of the lanes without a queue, and what passes messages to it. Both
+// are nil if there is no such lane.
+func (f *relayFlags) insideWorker(ctx context.Context) (w *worker.Worker, inside backend.TaskBackend, err error) {
+	switch {
+	case len(f.here) == 0:
+		return nil, nil, nil
+	case f.once || f.passes > 0:
+		w, err = f.worker(nil, f.id)
+		return w, &direct{ctx: ctx, worker: w, slots: f.slots}, err
+	case len(f.queued) == 0 && f.queue != nil: // with --backend local:, so that the metrics show its messages
+		inside = f.queue
+	default:
+		inside = local.New()
+	}
+	w, err = f.worker(inside, f.id)
+	return w, inside, err
+}
+
+// plan returns what the process does for each lane. deliver checks it before anything runs.
+func (p *process) plan() launch.Process {
+	return launch.Process{
+		Store: p.store, Logger: p.log, Queue: p.queue, Checked: true,
+		Relayed: p.relays, Worked: p.here, Queued: p.queued,
+	}
 }
 
 // direct passes messages to the worker without a queue, for --once and --passes. Enqueue

@@ -39,14 +39,17 @@ workers. With --backend local: no task queue is needed.`,
 			}
 			p.relays = a.lanes(all)
 			p.here = p.relays
-			p.queued = a.lanes(func(_ string, options waybill.LaneOptions) bool { return !options.InRelay && !wire.IsLocal(a.backend) })
+			p.queued = a.lanes(func(_ string, options waybill.LaneOptions) bool {
+				return !options.InRelay && !wire.IsLocal(a.backend)
+			})
 			return stoppedIsSuccess(cmd.Context(), a.deliver(cmd, &p, func(ctx context.Context) error {
 				if p.queue == nil { // all lanes have in_relay: true
 					p.queue = local.New()
 				}
 				return bridge.Run(ctx, p.store, p.queue, bridge.Options{
-					Slots: p.slots, Drain: p.drain, Logger: p.log, RelayHooks: p.relayHooks, WorkerHooks: p.workerHooks,
-					Poll: p.poll, PruneEvery: prune.every, PruneBatchSize: prune.batchSize,
+					Slots: p.slots, Drain: p.drain, Poll: p.poll, Logger: p.log,
+					RelayHooks: p.relayHooks, WorkerHooks: p.workerHooks,
+					PruneEvery: prune.every, PruneBatchSize: prune.batchSize,
 				})
 			}))
 		},

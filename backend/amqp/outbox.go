@@ -12,9 +12,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/connect/launch"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
-	"github.com/waybill-go/waybill/internal/engine/ready"
-	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
@@ -158,26 +157,23 @@ func (o *Outbox) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// RabbitMQ's permissions depend on each message's exchange, so only the store is checked.
-	ready.Process{Store: o.store, Role: ready.Relay | ready.Worker}.AwaitGrants(ctx, o.options.Logger)
-	id := store.NewProcessID("")
-	s := &sender{
-		store: o.store, id: id, publishers: connection.publishers, receiver: o.store.Info().Registry.Receiver(outboxName),
-		log: o.options.Logger.With("worker", id, "lane", outboxLane), turn: newTurn(o.store, id),
-		delays: record.NewDelays(o.store),
-	}
-	r, err := relay.New(relay.Config{
-		Store: o.store, Backend: s, Lane: outboxLane, BatchSize: batchSize, Logger: o.options.Logger,
+	s := newSender(o.store, connection.publishers, o.options.Logger)
+	// RabbitMQ's permissions depend on each message's exchange, so there is no queue to check.
+	process := launch.Process{Store: o.store, Logger: o.options.Logger, Relayed: []string{outboxLane}, Inside: s}
+	process.AwaitGrants(ctx)
+	relays, err := process.NewRelays(relay.Config{
+		BatchSize:   batchSize,
 		MaxLostRuns: math.MaxInt32, // publishing runs no code of the application, so a crash has other reasons
 	})
 	if err != nil {
 		return err
 	}
-	s.relay, s.routes = r.ID(), newRoutes(s.receiver.Backoff)
 	s.running, s.interrupt = context.WithCancel(context.WithoutCancel(ctx))
-	defer heartbeat.Start(o.store, s.log, s.process, &s.tally)() // at the end, because then another process publishes
+	stopHeartbeat := heartbeat.Start(o.store, s.log, s.process, &s.tally)
+	defer stopHeartbeat() // at the very end, because then another process publishes
 	defer connection.Close()
 	defer s.stop()
-	defer s.turn.start()()
-	return r.Run(ctx)
+	leaveTurn := s.turn.start()
+	defer leaveTurn()
+	return relays.Run(ctx)
 }

@@ -21,10 +21,12 @@ import (
 
 // sender is the queue of an Outbox's relay. It publishes the recorded messages themselves, in
 // the order of the relay's claims, and records the outcomes. Only the relay calls it.
+//
+// It does the work of a worker, with the same rules from package record. A worker cannot replace it,
+// because slots run side by side, and the order needs one batch after the other on one channel.
 type sender struct {
 	store      store.Store
 	id         string // of this process, as rows show it in claimed_by
-	relay      string // the id of its relay
 	receiver   *waybill.Receiver
 	publishers *shared
 	log        *slog.Logger
@@ -45,8 +47,22 @@ type sender struct {
 	writes []*record.Write
 	aside  sync.WaitGroup // the statement of finishAside
 
-	failing int64 // a row that cannot be taken
-	tries   int   // in a row
+	failedTakes record.FailedTakes
+}
+
+func newSender(st store.Store, publishers *shared, log *slog.Logger) *sender {
+	id := store.NewProcessID("")
+	receiver := st.Info().Registry.Receiver(outboxName)
+	return &sender{
+		store:      st,
+		id:         id,
+		receiver:   receiver,
+		publishers: publishers,
+		log:        log.With("worker", id, "lane", outboxLane),
+		turn:       newTurn(st, id),
+		delays:     record.NewDelays(st),
+		routes:     newRoutes(receiver.Backoff),
+	}
 }
 
 var _ backend.Limiter = (*sender)(nil)
@@ -172,16 +188,16 @@ func (s *sender) sendTaken(ctx context.Context, taken []waybill.Taken) error {
 // takeFailed releases rows. One that keeps failing alone is delayed, because the others must not
 // wait for it.
 func (s *sender) takeFailed(claims []waybill.Message, err error) {
-	if id := claims[0].DeliveryID; !record.FailedAlone(err) || id != s.failing {
-		s.failing, s.tries = id, 0
+	if !record.FailedAlone(err) {
+		s.failedTakes = record.FailedTakes{} // an outage says nothing about the row
 	}
-	if s.tries++; s.tries < record.Tries {
+	id := claims[0].DeliveryID
+	if giveUp := s.failedTakes.Add(id); !giveUp {
 		s.release(claims...)
 		return
 	}
-	s.tries = 0
 	s.log.Error("the database does not return a message, it is tried again later",
-		"delivery_id", s.failing, "again_in", record.RefusedDelay.String(), "error", err)
+		"delivery_id", id, "again_in", record.RefusedDelay.String(), "error", err)
 	write := record.Refuse(claims[0], err)
 	write.Taker = s.id
 	s.writes = append(s.writes, write)
@@ -189,22 +205,28 @@ func (s *sender) takeFailed(claims []waybill.Message, err error) {
 
 // end notes how the publishing of a delivery ended.
 func (s *sender) end(d *delivery) {
-	ack := store.Ack{Message: d.Claim(), Status: waybill.Succeeded}
 	switch {
 	case d.err != nil:
-		ack.Status, ack.Error = waybill.Failed, store.CleanText(d.err.Error())
-		log := s.log.With("delivery_id", d.ID, "event_id", d.Event.ID, "attempt", d.Attempt, "max_attempts", d.MaxAttempts, "error", ack.Error)
-		if d.Attempt >= d.MaxAttempts || waybill.IsPermanent(d.err) {
-			log.Error("message failed for good")
-			break
-		}
-		ack.Status, ack.Wait = waybill.Pending, s.receiver.Backoff.Wait(d.Attempt, rand.Float64())
-		log.Warn("message not published", "again_in", ack.Wait.Round(time.Millisecond).String())
-	case d.outcome != confirmed:
+		s.writes = append(s.writes, &record.Write{Ack: s.failure(d)})
+	case d.outcome == confirmed:
+		s.writes = append(s.writes, &record.Write{Ack: store.Ack{Message: d.Claim(), Status: waybill.Succeeded}})
+	default:
 		s.release(d.Claim())
-		return
 	}
-	s.writes = append(s.writes, &record.Write{Ack: ack})
+}
+
+// failure returns and logs the outcome of a message that RabbitMQ does not accept.
+func (s *sender) failure(d *delivery) store.Ack {
+	failure := record.Failure{Text: d.err.Error(), Permanent: waybill.IsPermanent(d.err)}
+	ack := failure.Outcome(s.receiver, d.Delivery, time.Time{}, rand.Float64())
+	log := s.log.With("delivery_id", d.ID, "event_id", d.Event.ID,
+		"attempt", d.Attempt, "max_attempts", d.MaxAttempts, "error", ack.Error)
+	if ack.Status == waybill.Failed {
+		log.Error("message failed for good")
+	} else {
+		log.Warn("message not published", "again_in", ack.Wait.Round(time.Millisecond).String())
+	}
+	return ack
 }
 
 const finishTimeout = 8 * time.Second // a busy SQLite file can lock writers out for seconds
@@ -234,12 +256,8 @@ func (s *sender) written(write *record.Write) bool {
 	case write.Lost, write.Err != nil:
 		s.log.Warn("outcome not recorded, so the message is published again",
 			"delivery_id", write.DeliveryID, "error", cmp.Or(write.Err, errors.New("the lease has expired")))
-	case write.Status == waybill.Succeeded:
-		s.tally.Add(store.Tally{Receiver: outboxName, Succeeded: 1})
-	case write.Status == waybill.Failed:
-		s.tally.Add(store.Tally{Receiver: outboxName, Failed: 1})
 	default:
-		s.tally.Add(store.Tally{Receiver: outboxName, Retried: 1})
+		s.tally.Add(record.Tally(outboxName, write.Ack))
 	}
 	return write.Done
 }

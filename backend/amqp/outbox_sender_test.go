@@ -35,7 +35,7 @@ func TestMessageThatCannotBeTaken(t *testing.T) {
 			}
 			return nil
 		})
-		s := &sender{store: database, id: "outbox", relay: "relay", log: slog.Default(), delays: record.NewDelays(database)}
+		s := &sender{store: database, id: "outbox", log: slog.Default(), delays: record.NewDelays(database)}
 		s.running, s.interrupt = context.WithCancel(t.Context())
 		defer s.stop()
 		for try := 1; try <= record.Tries; try++ {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/connect/launch"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/relay"
 )
@@ -38,7 +38,7 @@ func (o *Outbox) run(ctx context.Context) error {
 	if !o.awaitHandler(ctx) {
 		return nil
 	}
-	ready.Process{Store: o.store, Role: ready.Relay | ready.Worker}.AwaitGrants(ctx, o.log)
+	launch.Process{Store: o.store, Logger: o.log}.AwaitGrants(ctx)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return o.startServers(ctx, group, newSender(o.redis, o.store, others)) })
 	return group.Wait()
@@ -65,31 +65,28 @@ func (o *Outbox) awaitHandler(ctx context.Context) bool {
 // startServers starts a worker for each server and a relay for each of their lanes. It goes on until
 // ctx ends, because a program may start a server at any time.
 func (o *Outbox) startServers(ctx context.Context, group *errgroup.Group, queue sender) error {
-	started, relayed := 0, map[string]bool{}
+	started := 0
+	relayed := map[string]bool{}
 	for {
 		for _, server := range o.addedServers()[started:] {
 			started++
-			group.Go(func() error {
-				return server.worker.Run(hint.With(ctx, func(h *hint.Hints) { h.OwnPayloads = true }))
-			})
-			needs := ready.Process{Store: o.store, Queue: o.redis, Lanes: map[string]ready.Role{}}
+			var lanes []string // that no earlier server has
 			for _, name := range server.queues {
-				lane := o.lanes[name]
-				if relayed[lane] {
-					continue
+				if lane := o.lanes[name]; !relayed[lane] {
+					relayed[lane] = true
+					lanes = append(lanes, lane)
 				}
-				relayed[lane] = true
-				needs.Lanes[lane] = ready.Relay // the application's server fetches the tasks
-				r, err := relay.New(relay.Config{Store: o.store, Backend: queue, Lane: lane, Logger: o.log})
-				if err != nil {
-					return fmt.Errorf("asynq: %w", err)
-				}
-				group.Go(func() error { return r.Run(ctx) })
 			}
-			group.Go(func() error {
-				needs.WarnOfQueues(ctx, o.log)
-				return nil
-			})
+			// No lane is Worked, because the application's server fetches the tasks from Redis.
+			process := launch.Process{Store: o.store, Logger: o.log, Relayed: lanes, Queued: lanes, Queue: queue}
+			relays, err := process.NewRelays(relay.Config{})
+			if err != nil {
+				return fmt.Errorf("asynq: %w", err)
+			}
+			work := func(ctx context.Context) error {
+				return server.worker.Run(hint.With(ctx, func(h *hint.Hints) { h.OwnPayloads = true }))
+			}
+			group.Go(func() error { return relays.Run(ctx, work) })
 		}
 		select {
 		case <-o.serverAdded:

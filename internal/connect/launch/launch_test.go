@@ -1,4 +1,4 @@
-package ready_test
+package launch_test
 
 import (
 	"context"
