@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -11,8 +12,12 @@ import (
 // Expired rows are looked for once per poll interval. With an error it also returns the
 // rows that it has claimed.
 func (r *Relay) claim(ctx context.Context, from store.Store, room int) (rows []store.Claimed, err error) {
-	request := store.ClaimRequest{Relay: r.id, Receivers: r.lane.receivers, Limit: room, Lease: r.lease, Slots: r.slots(), Again: r.lane.again.add}
-	r.lane.again, r.lane.newLimits = nextClaim{}, false
+	request := store.ClaimRequest{
+		Relay: r.id, Receivers: r.lane.receivers, Limit: room, Lease: r.lease, Slots: r.slots(),
+		Again: r.lane.again.add,
+	}
+	r.lane.again = nextClaim{}
+	r.lane.newLimits = false
 	claim := func(request store.ClaimRequest) error {
 		claimed, err := from.Claim(ctx, request)
 		if err != nil {
@@ -25,9 +30,9 @@ func (r *Relay) claim(ctx context.Context, from store.Store, room int) (rows []s
 		rows = append(rows, claimed...)
 		return nil
 	}
-	expired := request
-	expired.Expired = true
 	if r.lane.lookExpired && !time.Now().Before(r.lane.expiredFrom) {
+		expired := request
+		expired.Expired = true
 		if r.window != nil && !r.config.Unordered {
 			expired.MaxWait = r.window.Hold()
 		}
@@ -48,9 +53,7 @@ type nextClaim struct {
 }
 
 func (n *nextClaim) add(after time.Duration) {
-	if at := time.Now().Add(after); n.at.IsZero() || at.Before(n.at) {
-		n.at = at
-	}
+	n.at = clock.EarliestSet(n.at, time.Now().Add(after))
 	n.now = n.now || after <= 0
 }
 

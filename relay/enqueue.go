@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -29,7 +30,7 @@ func (r *Relay) enqueue(ctx context.Context, messages []waybill.Message) (queued
 	}
 	sending, cancel := context.WithTimeout(ctx, enqueueTimeout)
 	defer cancel()
-	return r.sent(ctx, messages, r.config.Backend.Enqueue(sending, r.queue, messages))
+	return r.sent(ctx, messages, r.queue.Enqueue(sending, r.queue.name, messages))
 }
 
 func messagesOf(rows []store.Claimed) []waybill.Message {
@@ -46,9 +47,10 @@ func (r *Relay) sent(ctx context.Context, messages []waybill.Message, err error)
 	if err != nil && !errors.As(err, &answer) {
 		answer = &backend.EnqueueError{Err: err} // all of them may be in the queue
 	}
-	queued, releasing := messages, error(nil)
+	queued := messages
+	var releaseErr error
 	if answer != nil {
-		queued, releasing = r.releaseUnsent(ctx, messages, answer)
+		queued, releaseErr = r.releaseUnsent(ctx, messages, answer)
 	}
 	r.noteReturns(queued)
 	if r.config.Hooks.Enqueued != nil {
@@ -57,25 +59,27 @@ func (r *Relay) sent(ctx context.Context, messages []waybill.Message, err error)
 	// A single message may be at fault itself. If several are rejected and none is accepted,
 	// the next batch would be rejected too.
 	rejectsAll := len(queued) == 0 && (len(messages) > 1 || r.queueDown)
-	if rejectsAll || answer != nil && (answer.Err != nil || len(answer.NotSent) > 0) {
+	failed := answer != nil && (answer.Err != nil || len(answer.NotSent) > 0)
+	if rejectsAll || failed {
 		r.setQueueDown(err)
-		return queued, errors.Join(fmt.Errorf("enqueue %d messages in %s: %w", len(messages), r.queue, err), releasing)
+		err = fmt.Errorf("enqueue %d messages in %s: %w", len(messages), r.queue.name, err)
+		return queued, errors.Join(err, releaseErr)
 	}
 	if r.queueDown {
-		r.log.Info("the queue works again", "queue", r.queue)
+		r.log.Info("the queue works again", "queue", r.queue.name)
 		r.setQueueDown(nil)
 	}
 	r.enqueued += len(queued)
 	for _, message := range queued {
 		delete(r.rejected, message.DeliveryID)
 	}
-	return queued, releasing
+	return queued, releaseErr
 }
 
 // setQueueDown notes why the queue does not work, or that it works again.
 func (r *Relay) setQueueDown(err error) {
 	r.queueDown = err != nil
-	if answer := (*backend.EnqueueError)(nil); errors.As(err, &answer) && answer.Err != nil {
+	if answer, ok := errors.AsType[*backend.EnqueueError](err); ok && answer.Err != nil {
 		err = answer.Err // without the number of messages
 	}
 	r.state.update(func(state *store.QueueState) { state.Down = textOf(err) })
@@ -83,7 +87,9 @@ func (r *Relay) setQueueDown(err error) {
 
 // releaseUnsent releases the rows that are surely not in the queue, and returns the
 // messages of the others. Rejected rows are released with a delay that grows each time.
-func (r *Relay) releaseUnsent(ctx context.Context, messages []waybill.Message, answer *backend.EnqueueError) (queued []waybill.Message, err error) {
+func (r *Relay) releaseUnsent(
+	ctx context.Context, messages []waybill.Message, answer *backend.EnqueueError,
+) (queued []waybill.Message, err error) {
 	unsent := map[int64]bool{}
 	delayed := map[time.Duration][]waybill.Message{0: answer.NotSent}
 	for _, rejection := range answer.Rejected {
@@ -117,7 +123,8 @@ func (r *Relay) logRejected(rejected []backend.Rejection) {
 		reasons[reason] = append(reasons[reason], rejection.DeliveryID)
 	}
 	for reason, ids := range reasons {
-		r.log.Warn("the queue rejected messages, their deliveries stay pending", "messages", len(ids), "delivery_id", ids[0], "error", reason)
+		r.log.Warn("the queue rejected messages, their deliveries stay pending",
+			"messages", len(ids), "delivery_id", ids[0], "error", reason)
 	}
 }
 
@@ -129,7 +136,7 @@ func (r *Relay) release(ctx context.Context, messages []waybill.Message, delay t
 	released := 0
 	for try := 1; released < len(messages) && try <= releaseTries; try++ {
 		if try > 1 {
-			sleep(ctx, lookGap<<try)
+			clock.Sleep(ctx, lookGap<<try)
 		}
 		n, err := r.store.Release(ctx, messages, delay)
 		if err != nil {

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -19,36 +20,37 @@ type diverter interface {
 	Divert(reason error)
 }
 
-// followWorkers uses the fallback while a worker cannot reach the first queue, until ctx ends. One
-// relay does that for the others of its process.
+// following lets one relay read the rows of the workers for the others of its process.
+var following perstore.Turns
+
+// followWorkers uses the fallback while a worker cannot reach the first queue, until ctx ends.
 func (r *Relay) followWorkers(ctx context.Context) {
-	select {
-	case r.shared.following <- struct{}{}:
-		defer func() { <-r.shared.following }()
-	case <-ctx.Done():
+	following.Run(ctx, r.store, func() {
+		for ctx.Err() == nil {
+			processes, _ := r.store.Processes(ctx) // polls report a database that fails
+			for other := range r.shared.relays.Range {
+				other.(*Relay).divert(processes)
+			}
+			clock.Sleep(ctx, reportsEvery)
+		}
+	})
+}
+
+func (r *Relay) divert(processes []store.Process) {
+	own := slices.IndexFunc(processes, func(p store.Process) bool { return p.ID == r.id })
+	if r.queue.diverter == nil || own < 0 {
 		return
 	}
-	for ; ctx.Err() == nil; sleep(ctx, reportsEvery) {
-		processes, _ := r.store.Processes(ctx) // polls report a database that fails
-		for other := range r.shared.relays.Range {
-			other.(*Relay).divert(processes)
+	for _, p := range processes {
+		if worksFor(p, r.config.Lane, processes[own].SeenAt) && p.Queue != nil && p.Queue.Fallback != "" {
+			r.queue.diverter.Divert(fmt.Errorf("worker %s: %s", p.ID, p.Queue.Fallback))
+			return
 		}
 	}
 }
 
-func (r *Relay) divert(processes []store.Process) {
-	queue, can := r.config.Backend.(diverter)
-	own := slices.IndexFunc(processes, func(p store.Process) bool { return p.ID == r.id })
-	if !can || own < 0 {
-		return
-	}
-	for _, p := range processes {
-		if p.Kind == "worker" && p.Queue != nil && p.Queue.Fallback != "" && slices.Contains(p.Lanes, r.config.Lane) &&
-			processes[own].SeenAt.Sub(p.SeenAt) <= heartbeat.Alive {
-			queue.Divert(fmt.Errorf("worker %s: %s", p.ID, p.Queue.Fallback))
-			return
-		}
-	}
+func (r *Relay) watchSwitches(ctx context.Context) {
+	r.queue.switcher.Watch(ctx, r.queue.name, r.noteSwitch)
 }
 
 // noteSwitch is called when the messages go to another server. Without a reason they go to
@@ -57,7 +59,7 @@ func (r *Relay) noteSwitch(reason error) {
 	r.state.update(func(state *store.QueueState) { state.Fallback = textOf(reason) })
 	if reason != nil {
 		r.switched.Store(true)
-		signal(r.notified, struct{}{})
+		r.notified.Send()
 	}
 }
 

@@ -12,17 +12,23 @@ type queueState struct {
 	state store.QueueState
 }
 
-func (q *queueState) update(change func(*store.QueueState)) store.QueueState {
+func (q *queueState) update(change func(*store.QueueState)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	change(&q.state)
+}
+
+func (q *queueState) get() store.QueueState {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	return q.state
 }
 
 // process describes the relay for its row in the process table.
 func (r *Relay) process() store.Process {
-	state := r.state.update(func(*store.QueueState) {})
-	state.Lease, state.Flow = r.lease.Seconds(), true
+	state := r.state.get()
+	state.Lease = r.lease.Seconds()
+	state.Flow = true
 	for _, receiver := range r.store.Info().Registry.Receivers(r.config.Lane) {
 		state.Receivers = append(state.Receivers, receiver.Key)
 		if key := receiver.RenamedTo(); key != "" {
@@ -32,7 +38,6 @@ func (r *Relay) process() store.Process {
 			state.Renamed[receiver.Key] = key
 		}
 	}
-	state.Schedules, state.ScheduleErrors = r.schedules.State()
 	return store.Process{ID: r.id, Kind: "relay", Lanes: []string{r.config.Lane}, Queue: &state}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/store"
 )
@@ -39,19 +40,22 @@ func (r *Relay) readLane(ctx context.Context) error {
 	if time.Now().Before(r.nextRead()) {
 		return nil
 	}
-	read := r.read(ctx, latest(r.lane.staleUntil, time.Now().Add(-r.readInterval())))
+	read := r.read(ctx, clock.Latest(r.lane.staleUntil, time.Now().Add(-r.readInterval())))
 	switch {
 	case ctx.Err() != nil:
 		return nil // the relay stops
 	case read.err != nil:
 		return r.databaseError(read.err)
 	}
-	lane, now := read.lanes[r.config.Lane], time.Now()
 	if r.lane.failed {
-		r.lane.expiredFrom = now.Add(afterOutage)
+		r.lane.expiredFrom = time.Now().Add(afterOutage)
 	}
-	r.lane.readAt, r.lane.staleUntil, r.lane.lastRead = read.ended.Add(r.readInterval()), read.began, read.ended
-	r.lane.dueAt, r.lane.newLimits = time.Time{}, lane.NewLimits
+	lane := read.lanes[r.config.Lane]
+	r.lane.readAt = read.ended.Add(r.readInterval())
+	r.lane.staleUntil = read.began
+	r.lane.lastRead = read.ended
+	r.lane.newLimits = lane.NewLimits
+	r.lane.dueAt = time.Time{}
 	if lane.DueIn > 0 {
 		r.lane.dueAt = read.ended.Add(lane.DueIn)
 	}
@@ -71,7 +75,8 @@ func (r *Relay) useSurvey(ctx context.Context, s *survey) {
 		return
 	}
 	lane := s.lanes[r.config.Lane]
-	r.lane.survey, r.lane.lookExpired = s, !lane.NoneExpired
+	r.lane.survey = s
+	r.lane.lookExpired = !lane.NoneExpired
 	if r.window != nil {
 		r.window.Lane(time.Now(), lane)
 		r.countForeign(ctx, lane)
@@ -81,7 +86,7 @@ func (r *Relay) useSurvey(ctx context.Context, s *survey) {
 // nextRead returns when the lane has to be read. A long poll interval must not delay lost messages.
 func (r *Relay) nextRead() time.Time {
 	if r.window != nil && r.window.Watching() && len(r.lane.receivers) > 0 {
-		return earliest(r.lane.readAt, r.lane.lastRead.Add(window.Patience))
+		return clock.Earliest(r.lane.readAt, r.lane.lastRead.Add(window.Patience))
 	}
 	return r.lane.readAt
 }
@@ -89,7 +94,10 @@ func (r *Relay) nextRead() time.Time {
 // idle reports whether a claim would find nothing. After an error only a claim shows that the
 // database works again, because a read-only one answers reads.
 func (r *Relay) idle() bool {
-	return r.expecting.IsZero() && !r.lane.lookExpired && !r.lane.failed && !r.lane.again.due() && time.Now().Before(r.lane.dueAt)
+	if !r.expecting.IsZero() || r.lane.lookExpired || r.lane.failed || r.lane.again.due() {
+		return false
+	}
+	return time.Now().Before(r.lane.dueAt)
 }
 
 // readPauses finds out which receivers are not paused.
@@ -102,7 +110,7 @@ func (r *Relay) readPauses(now time.Time, pauses []store.Pause) {
 			whole = &pause
 		}
 		if !pause.Until.IsZero() {
-			r.lane.readAt = earliest(r.lane.readAt, now.Add(pause.Left))
+			r.lane.readAt = clock.Earliest(r.lane.readAt, now.Add(pause.Left))
 		}
 	}
 	r.lane.receivers = nil
@@ -112,6 +120,11 @@ func (r *Relay) readPauses(now time.Time, pauses []store.Pause) {
 		}
 	}
 	slices.Sort(r.lane.receivers) // else each claim has that work
+	r.noteLanePause(whole)
+}
+
+// noteLanePause logs when the pause of the whole lane begins and ends. whole is nil without one.
+func (r *Relay) noteLanePause(whole *store.Pause) {
 	if whole != nil && r.lane.pause == nil {
 		until := "it is resumed"
 		if !whole.Until.IsZero() {
@@ -132,7 +145,7 @@ func (r *Relay) noteReturns(queued []waybill.Message) {
 	}
 	for _, message := range queued {
 		if r.recent[message.DeliveryID] {
-			r.lane.readAt = earliest(r.lane.readAt, r.lane.lastRead.Add(readGap))
+			r.lane.readAt = clock.Earliest(r.lane.readAt, r.lane.lastRead.Add(readGap))
 		}
 		r.recent[message.DeliveryID] = true
 	}
@@ -140,10 +153,7 @@ func (r *Relay) noteReturns(queued []waybill.Message) {
 
 // databaseError notes that the database failed.
 func (r *Relay) databaseError(err error) error {
-	r.lane.failed, r.lane.readAt = true, time.Time{}
+	r.lane.failed = true
+	r.lane.readAt = time.Time{}
 	return err
 }
-
-func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
-
-func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

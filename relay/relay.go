@@ -1,12 +1,12 @@
 // Package relay moves due deliveries from the database to the queue.
 //
-// One relay serves one lane, and one lane has one queue. Several relays may serve the
-// same lane. The files follow a row: lane.go, claim.go, enqueue.go, and settle.go for rows that
-// cannot run. transaction.go combines these steps for a queue in the store's database.
-// window.go decides how many rows may wait in the queue, and wait.go when to look again.
-// resend.go enqueues messages again that a queue has lost. maintain.go deletes old events.
-// shared.go lets the relays of one process poll together. schedule.go fires the schedules.
-// slots.go counts the slots that keys share.
+// One relay serves one lane, and one lane has one queue. Several relays may serve the same lane.
+//
+// The files follow a row. lane.go reads the pauses and what is due, window.go decides how many rows may
+// wait in the queue, and claim.go and enqueue.go move them. transaction.go combines these two steps for a
+// queue in the store's database. wait.go decides when to look again. processes.go describes the relay in
+// the process table, and reads the rows of the workers. services.go starts what runs beside a relay:
+// schedules, the figures for the status, and the deletion of old events.
 package relay
 
 import (
@@ -24,8 +24,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
-	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
@@ -85,33 +85,56 @@ type Relay struct {
 	config Config
 	store  store.Store
 	port   port.Port
+	queue  queue
 	id     string
-	queue  string
 	lease  time.Duration // of a message in the queue
-	keep   time.Duration // see store.Info
-	mixed  bool          // the queue also has the program's own tasks
 	log    *slog.Logger
 
-	schedules *schedule.Runner
-	shared    *shared // nil outside Run
+	// Only the loop uses these.
 	lane      laneState
-	workers   laneSlots
 	window    *window.Window // nil outside Run, and for a queue that limits its room itself
-	state     queueState
-	tally     heartbeat.Tally
-	depthAt   time.Time // when to ask the queue for its depth again after an error
-	queueDown bool
+	full      fullQueue
 	joint     jointState
-	switched  atomic.Bool    // the messages in the queue have to be enqueued again
+	queueDown bool
+	depthAt   time.Time      // when to ask the queue for its depth again after an error
 	rejected  map[int64]int  // how often in a row the queue rejected a delivery
 	recent    map[int64]bool // deliveries that were enqueued since the lane was read
 	enqueued  int            // messages so far
-
-	failures  int // polls in a row
-	notified  chan struct{}
-	listening chan time.Time // signals since when notifications arrive
+	failures  int            // polls in a row
 	expecting time.Time      // the last notification or claimed row; zero when that is long ago
-	full      fullQueue
+
+	// These connect the loop with other goroutines.
+	shared    *shared // nil outside Run
+	workers   laneSlots
+	state     queueState
+	tally     heartbeat.Tally
+	switched  atomic.Bool // the messages in the queue have to be enqueued again
+	notified  clock.Signal
+	listening chan time.Time // since when notifications arrive
+}
+
+// queue is the queue of the lane.
+type queue struct {
+	backend.TaskBackend
+	name  string
+	mixed bool // it also has the program's own tasks
+
+	// Each is nil if the queue lacks the interface.
+	txEnqueuer backend.TxEnqueuer
+	limiter    backend.Limiter
+	depther    backend.Depther
+	switcher   backend.Switcher
+	diverter   diverter
+}
+
+func newQueue(given backend.TaskBackend, name string, lane waybill.LaneOptions) queue {
+	q := queue{TaskBackend: given, name: name, mixed: lane.External}
+	q.txEnqueuer, _ = given.(backend.TxEnqueuer)
+	q.limiter, _ = given.(backend.Limiter)
+	q.depther, _ = given.(backend.Depther)
+	q.switcher, _ = given.(backend.Switcher)
+	q.diverter, _ = given.(diverter)
+	return q
 }
 
 // New checks the configuration. It does not connect.
@@ -119,38 +142,51 @@ func New(config Config) (*Relay, error) {
 	if config.Store == nil || config.Backend == nil {
 		return nil, errors.New("relay: Config.Store and Config.Backend are required")
 	}
-	info := config.Store.Info()
 	config.Lane = cmp.Or(config.Lane, waybill.DefaultLane)
-	lane, declared := info.Registry.Lanes()[config.Lane]
 	config.BatchSize = cmp.Or(config.BatchSize, 100)
 	config.Poll = cmp.Or(config.Poll, time.Second)
 	config.MaxLostRuns = cmp.Or(config.MaxLostRuns, 4)
 	config.Logger = cmp.Or(config.Logger, slog.Default())
-	switch {
-	case info.Registry.Err() != nil:
-		return nil, fmt.Errorf("relay: %w", info.Registry.Err())
-	case !declared:
-		names := strings.Join(slices.Sorted(maps.Keys(info.Registry.Lanes())), ", ")
-		return nil, fmt.Errorf("relay: lane %q is not declared: use one of %s", config.Lane, names)
-	case min(config.BatchSize, config.MaxLostRuns, config.Passes, config.PruneBatchSize) < 0 || min(config.Poll, config.MaxWait, config.PruneEvery) < 0:
-		return nil, errors.New("relay: a number or time in the configuration is negative")
-	case config.MaxWait > lane.QueueLease/4:
-		return nil, fmt.Errorf("relay: the longest wait %s is more than a quarter of the queue lease %s of lane %s: lower it, or raise the lease",
-			config.MaxWait, lane.QueueLease, config.Lane)
+	info := config.Store.Info()
+	if err := config.check(info.Registry); err != nil {
+		return nil, fmt.Errorf("relay: %w", err)
 	}
+	lane := info.Registry.Lanes()[config.Lane]
+	id := store.NewProcessID(config.ID)
 	r := &Relay{
-		config: config, store: config.Store, port: port.Of(config.Store), id: store.NewProcessID(config.ID),
-		queue: info.Queue(config.Lane), lease: lane.QueueLease, keep: cmp.Or(info.Keep, store.DefaultKeep), mixed: lane.External,
-		rejected: map[int64]int{}, recent: map[int64]bool{},
-		notified: make(chan struct{}, 1), listening: make(chan time.Time, 1),
+		config:    config,
+		store:     config.Store,
+		port:      port.Of(config.Store),
+		queue:     newQueue(config.Backend, info.Queue(config.Lane), lane),
+		id:        id,
+		lease:     lane.QueueLease,
+		log:       config.Logger.With("relay", id, "lane", config.Lane),
+		rejected:  map[int64]int{},
+		recent:    map[int64]bool{},
+		notified:  clock.NewSignal(),
+		listening: make(chan time.Time, 1),
 	}
-	r.joint.queue, _ = config.Backend.(backend.TxEnqueuer)
-	if _, limited := config.Backend.(backend.Limiter); limited {
+	if r.queue.limiter != nil {
 		r.lease = min(r.lease, limitedLease)
 	}
-	r.log = config.Logger.With("relay", r.id, "lane", config.Lane)
-	r.schedules = schedule.NewRunner(r.store, config.Logger.With("relay", r.id))
 	return r, nil
+}
+
+func (c Config) check(registry *waybill.Registry) error {
+	lane, declared := registry.Lanes()[c.Lane]
+	switch {
+	case registry.Err() != nil:
+		return registry.Err()
+	case !declared:
+		names := strings.Join(slices.Sorted(maps.Keys(registry.Lanes())), ", ")
+		return fmt.Errorf("lane %q is not declared: use one of %s", c.Lane, names)
+	case min(c.BatchSize, c.MaxLostRuns, c.Passes, c.PruneBatchSize) < 0, min(c.Poll, c.MaxWait, c.PruneEvery) < 0:
+		return errors.New("a number or time in the configuration is negative")
+	case c.MaxWait > lane.QueueLease/4:
+		return fmt.Errorf("the longest wait %s is more than a quarter of the queue lease %s of lane %s: "+
+			"lower it, or raise the lease", c.MaxWait, lane.QueueLease, c.Lane)
+	}
+	return nil
 }
 
 // ID returns the relay's id, as rows show it in claimed_by.
@@ -158,45 +194,74 @@ func (r *Relay) ID() string { return r.id }
 
 // Run moves deliveries until ctx ends and then returns nil. It waits out failures of
 // the database and the queue. Rows that are claimed and not yet enqueued when ctx ends
-// are released.
+// are released. Beside that, Run fires the schedules and deletes old events.
 func (r *Relay) Run(ctx context.Context) error {
-	stop := r.start(ctx)
-	defer stop()
-	for n := 1; ctx.Err() == nil; n++ {
-		began := time.Now()
-		claimed, more, err := r.poll(ctx, r.config.BatchSize)
-		r.polled(claimed, time.Since(began), err)
-		if n == r.config.Passes {
-			break
-		}
-		r.wait(ctx, began, claimed, more, err)
+	defer r.log.Info("relay stopped")
+	services := newServices(r.config, r.id)
+
+	describe := func() store.Process { return services.describe(r.process()) }
+	stopHeartbeat := heartbeat.Start(r.store, r.log, describe, &r.tally)
+	defer stopHeartbeat()
+
+	stopWatching := r.watch(ctx)
+	defer stopWatching()
+
+	if r.config.Passes > 0 {
+		services.createDue(ctx)
 	}
+	stopServices := services.start(ctx)
+	defer stopServices()
+
+	r.log.Info("relay started", "queue", r.queue.name)
+	r.pollAndWait(ctx)
 	return nil
 }
 
 // Once fires due schedules, moves at most limit due rows (0 is all), and returns how many. Then it
 // deletes old events. It is for cron jobs and tests. It must not be called during Run.
 func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
-	r.lane = laneState{}
-	r.schedules.Once(ctx)
+	services := newServices(r.config, r.id)
+	services.createDue(ctx)
 	before := r.enqueued
-	for claimed := 0; ctx.Err() == nil; {
+	finished, err := r.pollAll(ctx, limit)
+	if finished {
+		services.cleanUp(ctx)
+	}
+	return r.enqueued - before, err
+}
+
+// pollAndWait is the loop of Run.
+func (r *Relay) pollAndWait(ctx context.Context) {
+	for pass := 1; ctx.Err() == nil; pass++ {
+		began := time.Now()
+		claimed, more, err := r.poll(ctx, r.config.BatchSize)
+		r.polled(claimed, time.Since(began), err)
+		if pass == r.config.Passes {
+			return
+		}
+		r.wait(ctx, began, claimed, more, err)
+	}
+}
+
+// pollAll is the loop of Once. It has finished when no row is due or limit rows are claimed.
+func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err error) {
+	r.lane = laneState{}
+	for total := 0; ctx.Err() == nil; {
 		batch := r.config.BatchSize
 		if limit > 0 {
-			batch = min(batch, limit-claimed)
+			batch = min(batch, limit-total)
 		}
-		n, more, err := r.poll(ctx, batch)
-		claimed += n
+		claimed, more, err := r.poll(ctx, batch)
 		if err != nil {
-			return r.enqueued - before, err
+			return false, err
 		}
-		more = more || n > 0 && !r.lane.again.at.IsZero() // runs that have ended let their keys go on
-		if !more || limit > 0 && claimed == limit {
-			r.maintainOnce(ctx)
-			break
+		total += claimed
+		keysWait := claimed > 0 && !r.lane.again.at.IsZero() // they go on if their runs have ended
+		if !more && !keysWait || limit > 0 && total == limit {
+			return true, nil
 		}
 	}
-	return r.enqueued - before, nil
+	return false, nil
 }
 
 // poll moves one batch from the database to the queue. more reports whether there may be
@@ -231,39 +296,39 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 	return len(rows), len(rows) == room || r.lane.again.now, errors.Join(err, enqueueErr)
 }
 
-// start begins to listen for notifications and to write heartbeats.
-func (r *Relay) start(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
+// watch prepares the state that only Run has, and starts what tells the loop about notifications,
+// slots and fallbacks.
+func (r *Relay) watch(ctx context.Context) (stop func()) {
 	r.lane = laneState{}
-	queue, switches := r.config.Backend.(backend.Switcher)
-	if _, limited := r.config.Backend.(backend.Limiter); !limited && !r.config.NoWindow {
-		r.window = window.New(time.Now(), window.Rules{
-			Lease: r.lease, MaxWait: r.config.MaxWait, Unordered: r.config.Unordered || switches, Sleeps: r.mixed,
-		})
-	}
+	r.window = r.newWindow()
 	stopSharing := r.share()
-	stopHeartbeat := heartbeat.Start(r.store, r.log, r.process, &r.tally)
-	var background sync.WaitGroup
-	background.Go(func() { r.listen(ctx) })
-	background.Go(func() { r.maintain(ctx) })
-	r.startSchedules(ctx, &background)
-	if r.watchSlots() {
-		asked := make(chan chan struct{}, 1)
-		r.workers.asked = asked
-		background.Go(func() { r.readSlots(ctx, asked) })
+	watchers := []func(context.Context){r.listen}
+	if r.needsSlots() {
+		r.workers.asked = make(chan clock.Signal, 1)
+		watchers = append(watchers, r.readSlots)
 	}
-	if switches {
-		background.Go(func() { queue.Watch(ctx, r.queue, r.noteSwitch) })
-		background.Go(func() { r.followWorkers(ctx) })
+	if r.queue.switcher != nil {
+		watchers = append(watchers, r.watchSwitches, r.followWorkers)
 	}
-	r.log.Info("relay started", "queue", r.queue)
+	stopWatchers := startAll(ctx, watchers...)
+	return func() {
+		stopWatchers()
+		stopSharing()
+		r.window = nil
+		r.workers.asked = nil
+	}
+}
+
+// startAll runs each function in its own goroutine. stop ends their context and waits for them.
+func startAll(ctx context.Context, all ...func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	for _, run := range all {
+		running.Go(func() { run(ctx) })
+	}
 	return func() {
 		cancel()
-		background.Wait()
-		stopHeartbeat()
-		stopSharing()
-		r.window, r.workers.asked = nil, nil
-		r.log.Info("relay stopped")
+		running.Wait()
 	}
 }
 

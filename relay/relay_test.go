@@ -160,3 +160,28 @@ func TestRowThatLostTooManyRunsFails(t *testing.T) {
 		}
 	})
 }
+
+func TestStateOfTheQueueIsInTheProcessTable(t *testing.T) {
+	test(t, func(b *testBundle) {
+		b.queue.answers(func(context.Context, []waybill.Message) error { return errDown })
+		b.before("Listen", func(context.Context, any) error { return store.ErrNoNotifications })
+		b.run(Config{})
+		b.fire("a", 1)
+		b.sleep(11 * time.Second)
+		state := func() store.QueueState {
+			processes, err := b.store.Processes(b.Context())
+			if err != nil || len(processes) != 1 {
+				b.Fatalf("%d processes (%v), want one", len(processes), err)
+			}
+			return *processes[0].Queue
+		}
+		if s := state(); s.Down != errDown.Error() || s.Polling == "" {
+			b.Errorf("the state of the queue is %+v, want it down and without notifications", s)
+		}
+		b.queue.answers(nil)
+		b.sleep(time.Minute)
+		if s := state(); s.Down != "" {
+			b.Errorf("the queue works again, and its state is %+v", s)
+		}
+	})
+}

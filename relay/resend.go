@@ -15,20 +15,23 @@ func (r *Relay) resend(ctx context.Context) error {
 			r.log.Info("messages enqueued again, because their queue does not deliver them", "messages", sent)
 		}
 	}()
+	depth := func() backend.Depth { return r.depth(ctx) }
 	for r.window != nil && ctx.Err() == nil {
 		r.checkSwitch()
-		request, due := r.window.Lost(time.Now(), r.config.BatchSize, func() backend.Depth { return r.depth(ctx) })
+		request, due := r.window.Lost(time.Now(), r.config.BatchSize, depth)
 		if !due {
 			break
 		}
-		request.Relay, request.Receivers = r.id, r.lane.receivers
+		request.Relay = r.id
+		request.Receivers = r.lane.receivers
 		rows, err := r.store.Claim(context.WithoutCancel(ctx), request)
 		if err != nil {
 			return r.databaseError(err)
 		}
 		r.window.Resent(time.Now(), request, rows)
 		queued, err := r.enqueue(ctx, messagesOf(r.failCrashing(ctx, rows)))
-		if sent += len(queued); err != nil || len(rows) < r.config.BatchSize {
+		sent += len(queued)
+		if err != nil || len(rows) < r.config.BatchSize {
 			return err
 		}
 	}

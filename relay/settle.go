@@ -33,16 +33,19 @@ func (r *Relay) failCrashing(ctx context.Context, rows []store.Claimed) []store.
 	}
 	record.Send(context.WithoutCancel(ctx), r.store, acks)
 	for i, ack := range acks {
+		row := crashing[i]
 		if ack.Err != nil {
-			r.log.Error("failing deliveries that crash workers did not succeed", "delivery_id", ack.DeliveryID, "error", ack.Err)
+			r.log.Error("failing deliveries that crash workers did not succeed",
+				"delivery_id", row.DeliveryID, "error", ack.Err)
 		}
 		if ack.Err != nil || ack.Lost {
 			continue
 		}
-		r.log.Error("delivery failed for good", "delivery_id", crashing[i].DeliveryID, "receiver", crashing[i].Receiver, "error", acks[i].Error)
-		r.tally.Add(store.Tally{Receiver: crashing[i].Receiver, Failed: 1})
+		r.log.Error("delivery failed for good",
+			"delivery_id", row.DeliveryID, "receiver", row.Receiver, "error", ack.Error)
+		r.tally.Add(record.Tally(row.Receiver, ack.Ack))
 		if r.config.Hooks.Failed != nil {
-			r.config.Hooks.Failed(r.config.Lane, crashing[i])
+			r.config.Hooks.Failed(r.config.Lane, row)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(rows), r.crashes)

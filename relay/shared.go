@@ -12,20 +12,18 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// shared is the work that the relays of one store do only once in a process.
+// shared lets the relays of one store read their lanes with one call, so that fifty idle lanes cost as
+// much as one. No goroutine reads for them, because each relay has its own reasons to read early. Instead
+// the first relay that needs a reading makes it for all, and the others use it if it is new enough.
 type shared struct {
-	maintaining chan struct{} // full while a relay deletes old events
-	following   chan struct{} // full while a relay reads the reports of workers
-	reading     chan struct{} // full while a relay uses last
-	last        reading
-	relays      sync.Map // has each *Relay that runs
+	reading chan struct{} // full while a relay uses last
+	last    reading
+	relays  sync.Map // has each *Relay that runs
 }
 
 var sharedByStore perstore.Values[*shared]
 
-func newShared() *shared {
-	return &shared{maintaining: make(chan struct{}, 1), following: make(chan struct{}, 1), reading: make(chan struct{}, 1)}
-}
+func newShared() *shared { return &shared{reading: make(chan struct{}, 1)} }
 
 // share makes the relay one of those that share the work.
 func (r *Relay) share() (stop func()) {
@@ -78,7 +76,7 @@ func ask(ctx context.Context, from port.Port, names []string, last *survey) read
 	next.lanes, next.err = from.Lanes(ctx, names)
 	next.ended = time.Now()
 	if next.survey == nil {
-		next.survey = &survey{next.lanes, next.began.Add(next.lanes[names[0]].RereadIn)}
+		next.survey = &survey{lanes: next.lanes, until: next.began.Add(next.lanes[names[0]].RereadIn)}
 	}
 	return next
 }
@@ -97,7 +95,9 @@ func (r *Relay) read(ctx context.Context, since time.Time) reading {
 		return reading{err: ctx.Err()}
 	}
 	last := r.shared.last
-	if _, has := last.lanes[r.config.Lane]; has && last.began.After(since) || last.err != nil && last.ended.After(asked) {
+	_, hasLane := last.lanes[r.config.Lane]
+	justFailed := last.err != nil && last.ended.After(asked) // else each relay would wait for its own timeout
+	if hasLane && last.began.After(since) || justFailed {
 		return last
 	}
 	next := ask(ctx, r.port, r.shared.names(), last.survey)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/store"
 )
@@ -20,18 +21,21 @@ const (
 	slotsWait = 100 * time.Millisecond
 )
 
-// laneSlots counts the slots of the lane's workers, because a key may use only a part of them.
+// laneSlots counts the slots of the lane's workers, because a key may use only a part of them. Claims
+// ask for the number, so that an idle lane reads nothing. Another goroutine reads it, so that a slow read
+// delays no claim.
 type laneSlots struct {
 	count  atomic.Int64
 	readAt time.Time
-	asked  chan chan struct{} // nil while keys have no shares; an element is closed after the read
+	asked  chan clock.Signal // nil while keys have no shares; each element gets its signal after the read
 }
 
-// watchSlots reports whether the lane can have keys. The targets of an Outbox are none.
-func (r *Relay) watchSlots() bool {
-	return !r.config.NoWindow && slices.ContainsFunc(r.store.Info().Registry.Receivers(r.config.Lane), func(receiver *waybill.Receiver) bool {
-		return receiver.Targets != nil && (!r.mixed || receiver.Flow != nil)
-	})
+// needsSlots reports whether the lane can have keys. The targets of an Outbox are none.
+func (r *Relay) needsSlots() bool {
+	hasKeys := func(receiver *waybill.Receiver) bool {
+		return receiver.Targets != nil && (!r.queue.mixed || receiver.Flow != nil)
+	}
+	return !r.config.NoWindow && slices.ContainsFunc(r.store.Info().Registry.Receivers(r.config.Lane), hasKeys)
 }
 
 // slots returns store.ClaimRequest.Slots.
@@ -40,45 +44,58 @@ func (r *Relay) slots() int {
 	if s.asked == nil {
 		return 0
 	}
-	if age, none := time.Since(s.readAt), s.count.Load() == 0; age >= slotsKnownFor || none && age >= noSlotsFor {
-		read := make(chan struct{})
-		s.readAt = time.Now()
-		if signal(s.asked, read); none {
-			select {
-			case <-read:
-			case <-time.After(slotsWait):
-				s.count.CompareAndSwap(0, usualSlots)
-			}
+	age := time.Since(s.readAt)
+	switch {
+	case s.count.Load() == 0 && age >= noSlotsFor:
+		select {
+		case <-s.ask():
+		case <-time.After(slotsWait):
+			s.count.CompareAndSwap(0, usualSlots)
 		}
+	case age >= slotsKnownFor:
+		s.ask()
 	}
 	return max(1, int(s.count.Load()))
 }
 
-func (r *Relay) readSlots(ctx context.Context, asked <-chan chan struct{}) {
+// ask requests a read, unless one is waiting already.
+func (s *laneSlots) ask() (done clock.Signal) {
+	done = clock.NewSignal()
+	s.readAt = time.Now()
+	offer(s.asked, done)
+	return done
+}
+
+func (r *Relay) readSlots(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case read := <-asked:
+		case done := <-r.workers.asked:
 			if processes, err := r.store.Processes(ctx); err == nil {
 				r.workers.count.Store(slotsOf(processes, r.config.Lane))
 			} else { // polls report a database that fails
 				r.workers.count.CompareAndSwap(0, usualSlots)
 			}
-			close(read)
+			done.Send()
 		}
 	}
 }
 
 func slotsOf(processes []store.Process, lane string) (slots int64) {
-	var now time.Time
+	var now time.Time // by the database's clock
 	for _, p := range processes {
-		now = latest(now, p.SeenAt)
+		now = clock.Latest(now, p.SeenAt)
 	}
 	for _, p := range processes {
-		if p.Kind == "worker" && slices.Contains(p.Lanes, lane) && now.Sub(p.SeenAt) <= heartbeat.Alive {
+		if worksFor(p, lane, now) {
 			slots += int64(p.Slots)
 		}
 	}
 	return slots
+}
+
+// worksFor reports whether a process is a running worker of a lane. now is a time of the database.
+func worksFor(p store.Process, lane string, now time.Time) bool {
+	return p.Kind == "worker" && slices.Contains(p.Lanes, lane) && now.Sub(p.SeenAt) <= heartbeat.Alive
 }

@@ -15,14 +15,15 @@ import (
 
 // jointState says whether claim and enqueue can share a transaction.
 type jointState struct {
-	queue    backend.TxEnqueuer // nil if they cannot
-	failures int                // in a row
-	retryAt  time.Time
+	otherDatabase bool // they never can
+	failures      int  // in a row
+	retryAt       time.Time
 }
 
 // inTransaction reports whether to claim and enqueue in one transaction.
 func (r *Relay) inTransaction() bool {
-	return r.joint.queue != nil && !r.queueDown && !time.Now().Before(r.joint.retryAt)
+	possible := r.queue.txEnqueuer != nil && !r.joint.otherDatabase
+	return possible && !r.queueDown && !time.Now().Before(r.joint.retryAt)
 }
 
 // moveInTx claims and enqueues in one transaction, for a queue in the same database. If
@@ -34,14 +35,16 @@ func (r *Relay) moveInTx(ctx context.Context, room int) (claimed int, done bool,
 	var rows []store.Claimed
 	var refused error
 	err = r.store.Transaction(ctx, "", func(ctx context.Context, tx any, in store.Store) (err error) {
-		r.lane, refused = lane, nil // the store may try again
+		// The store may call this function again.
+		r.lane = lane
+		refused = nil
 		if rows, err = r.claim(ctx, in, room); err != nil {
 			return err
 		}
 		if healthy := slices.DeleteFunc(slices.Clone(rows), r.crashes); len(healthy) > 0 {
 			ctx, cancel := context.WithTimeout(ctx, enqueueTimeout)
 			defer cancel()
-			refused = r.joint.queue.EnqueueTx(ctx, tx, r.queue, messagesOf(healthy))
+			refused = r.queue.txEnqueuer.EnqueueTx(ctx, tx, r.queue.name, messagesOf(healthy))
 		}
 		return refused
 	})
@@ -67,7 +70,7 @@ func (r *Relay) moveInTx(ctx context.Context, room int) (claimed int, done bool,
 // because a single message may be at fault.
 func (r *Relay) jointFailed(err error) {
 	if errors.Is(err, backend.ErrOtherDatabase) {
-		r.joint.queue = nil
+		r.joint.otherDatabase = true
 		r.log.Info("the queue is in another database, so claim and enqueue are two steps")
 		return
 	}
@@ -77,5 +80,6 @@ func (r *Relay) jointFailed(err error) {
 	}
 	r.joint.failures++
 	r.joint.retryAt = time.Now().Add(wait)
-	r.log.Warn("claim and enqueue in one transaction failed, so they are two steps now", "error", err, "again_in", wait.Round(time.Millisecond).String())
+	r.log.Warn("claim and enqueue in one transaction failed, so they are two steps now",
+		"error", err, "again_in", wait.Round(time.Millisecond).String())
 }

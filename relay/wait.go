@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -32,7 +33,7 @@ func outageWait(failures int) time.Duration {
 func (r *Relay) wait(ctx context.Context, began time.Time, claimed int, more bool, err error) {
 	if err != nil {
 		r.failures++
-		sleep(ctx, outageWait(r.failures))
+		clock.Sleep(ctx, outageWait(r.failures))
 		return
 	}
 	r.failures = 0
@@ -47,24 +48,30 @@ func (r *Relay) wait(ctx context.Context, began time.Time, claimed int, more boo
 	case <-r.notified:
 		r.expectMore()
 	case since := <-r.listening:
-		r.lane.readAt, r.lane.staleUntil = time.Time{}, since
+		// Rows that were fired before that time had no notification, so only a new reading finds them.
+		r.lane.readAt = time.Time{}
+		r.lane.staleUntil = since
 	case <-r.full.more:
 	case <-time.After(time.Until(r.nextPoll(began))):
 	}
 }
 
 // nextPoll returns when to poll without a notification. began is the start of the last poll.
+//
+// A notification for each commit would be expensive, so stores leave out those that follow another one
+// within store.NotifiedFor. A relay that only waited for the next one would find these rows a whole poll
+// interval late. So after a notification or a claimed row it keeps polling for that time, with growing gaps.
 func (r *Relay) nextPoll(began time.Time) time.Time {
 	next := r.nextRead()
 	if r.lane.dueAt.After(began) {
-		next = earliest(next, r.lane.dueAt)
+		next = clock.Earliest(next, r.lane.dueAt)
 	}
 	if r.full == (fullQueue{}) && !r.lane.again.at.IsZero() && len(r.lane.receivers) > 0 {
-		next = earliest(next, r.lane.again.at)
+		next = clock.Earliest(next, r.lane.again.at)
 	}
 	switch {
 	case !r.full.lookAt.IsZero():
-		return earliest(next, r.full.lookAt)
+		return clock.Earliest(next, r.full.lookAt)
 	case r.full.more != nil:
 		return next
 	case began.Sub(r.expecting) >= store.NotifiedFor:
@@ -72,19 +79,11 @@ func (r *Relay) nextPoll(began time.Time) time.Time {
 		return next
 	}
 	gap := max(lookGap, time.Since(r.expecting)) // doubles with each empty claim
-	return earliest(next, time.Now().Add(gap), r.expecting.Add(store.NotifiedFor))
+	return clock.Earliest(next, time.Now().Add(gap), r.expecting.Add(store.NotifiedFor))
 }
 
-// expectMore makes the relay claim several times, because stores leave out notifications that soon
-// follow another one.
+// expectMore makes the relay claim several times; see nextPoll.
 func (r *Relay) expectMore() { r.expecting = time.Now() }
-
-func sleep(ctx context.Context, wait time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(wait):
-	}
-}
 
 // listen waits for notifications until ctx ends. While none can arrive, the relay finds
 // rows by polling.
@@ -100,12 +99,12 @@ func (r *Relay) listen(ctx context.Context) {
 		listening := false
 		err := r.store.Listen(ctx, r.config.Lane, func() {
 			if listening {
-				signal(r.notified, struct{}{})
+				r.notified.Send()
 				return
 			}
 			listening = true
 			report(nil)
-			signal(r.listening, time.Now())
+			offer(r.listening, time.Now())
 		})
 		if ctx.Err() != nil {
 			return
@@ -118,13 +117,14 @@ func (r *Relay) listen(ctx context.Context) {
 			wait = noNotifications
 		}
 		report(err)
-		r.log.Warn("no notifications, so rows are found by polling", "error", err, "again_in", wait.Round(time.Millisecond).String())
-		sleep(ctx, wait)
+		r.log.Warn("no notifications, so rows are found by polling",
+			"error", err, "again_in", wait.Round(time.Millisecond).String())
+		clock.Sleep(ctx, wait)
 	}
 }
 
-// signal does nothing if the relay has not seen the last value yet.
-func signal[T any](to chan<- T, value T) {
+// offer sends a value, unless the last one has not been received yet.
+func offer[T any](to chan<- T, value T) {
 	select {
 	case to <- value:
 	default:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -17,12 +18,24 @@ type fullQueue struct {
 	more   <-chan struct{} // signals room in a queue that limits it itself
 }
 
+// newWindow returns nil if the relay needs none.
+func (r *Relay) newWindow() *window.Window {
+	if r.queue.limiter != nil || r.config.NoWindow {
+		return nil
+	}
+	return window.New(time.Now(), window.Rules{
+		Lease:     r.lease,
+		MaxWait:   r.config.MaxWait,
+		Unordered: r.config.Unordered || r.queue.switcher != nil,
+		Sleeps:    r.queue.mixed,
+	})
+}
+
 // findRoom returns how many rows can be enqueued now, at most limit. One row tries a
 // queue that was down.
 func (r *Relay) findRoom(limit int) (room int) {
-	queue, limited := r.config.Backend.(backend.Limiter)
-	if limited {
-		room, more := queue.Room(r.queue)
+	if r.queue.limiter != nil {
+		room, more := r.queue.limiter.Room(r.queue.name)
 		if room == 0 {
 			r.full.more = more
 			r.setQueueDown(nil) // this relay does not use it now
@@ -32,15 +45,15 @@ func (r *Relay) findRoom(limit int) (room int) {
 	if r.queueDown {
 		return min(limit, 1)
 	}
-	if limited || r.window == nil {
+	if r.window == nil {
 		return limit
 	}
-	now := time.Now()
-	if room = r.window.Room(); r.lane.newLimits { // they release the rows that fill the window
+	room = r.window.Room()
+	if r.lane.newLimits { // they release the rows that fill the window
 		room = max(room, 1)
 	}
 	if room == 0 {
-		r.full.lookAt = r.window.LookAt(now)
+		r.full.lookAt = r.window.LookAt(time.Now())
 	}
 	return min(limit, room)
 }
@@ -63,29 +76,31 @@ func (r *Relay) look(ctx context.Context) error {
 	}
 	now := time.Now()
 	r.window.Look(now, rows)
-	figures := r.state.update(func(state *store.QueueState) {
-		state.Size, state.Waiting, state.Drain, state.Stalled = r.window.Size(), r.window.Waiting(), r.window.Drain(), r.window.Stalled(now)
+	r.state.update(func(state *store.QueueState) {
+		state.Size = r.window.Size()
+		state.Waiting = r.window.Waiting()
+		state.Drain = r.window.Drain()
+		state.Stalled = r.window.Stalled(now)
 	})
 	if r.config.Hooks.Windowed != nil {
-		r.config.Hooks.Windowed(r.config.Lane, figures)
+		r.config.Hooks.Windowed(r.config.Lane, r.state.get())
 	}
 	return nil
 }
 
 // depth returns what the queue says about its messages. It can be unknown.
 func (r *Relay) depth(ctx context.Context) backend.Depth {
-	queue, ok := r.config.Backend.(backend.Depther)
-	if !ok || time.Now().Before(r.depthAt) {
+	if r.queue.depther == nil || time.Now().Before(r.depthAt) {
 		return backend.Depth{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, depthTimeout)
 	defer cancel()
-	depth, err := queue.Depth(ctx, r.queue)
+	depth, err := r.queue.depther.Depth(ctx, r.queue.name)
 	if err != nil {
 		r.depthAt = time.Now().Add(retryWait.Max)
 		return backend.Depth{}
 	}
-	if depth.Foreign && !r.mixed && depth.Ready != nil && *depth.Ready > 0 {
+	if depth.Foreign && !r.queue.mixed && depth.Ready != nil && *depth.Ready > 0 {
 		return backend.Depth{} // it counts messages that no worker takes
 	}
 	return depth
@@ -93,7 +108,7 @@ func (r *Relay) depth(ctx context.Context) backend.Depth {
 
 // countForeign counts the program's own tasks in the queue, while messages wait behind them.
 func (r *Relay) countForeign(ctx context.Context, lane store.Lane) {
-	if !r.mixed || lane.Queued == 0 {
+	if !r.queue.mixed || lane.Queued == 0 {
 		return
 	}
 	if ready := r.depth(ctx).Ready; ready != nil {

@@ -3,6 +3,7 @@
 package perstore
 
 import (
+	"context"
 	"reflect"
 	"sync"
 
@@ -44,5 +45,21 @@ func (v *Values[T]) Join(st store.Store, create func() T) (value T, leave func()
 			delete(v.byStore, st)
 		}
 		return e.users == 0
+	}
+}
+
+// Turns is for work that a process does only once for each store. The zero value is ready to use.
+type Turns struct{ taken Values[chan struct{}] }
+
+// Run waits until no other caller works for the store, and then calls work. It returns without a call if
+// ctx ends first. So when one relay stops, another one continues its work.
+func (t *Turns) Run(ctx context.Context, st store.Store, work func()) {
+	taken, leave := t.taken.Join(st, func() chan struct{} { return make(chan struct{}, 1) })
+	defer leave()
+	select {
+	case taken <- struct{}{}:
+		defer func() { <-taken }()
+		work()
+	case <-ctx.Done():
 	}
 }

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/cronspec"
+	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -30,19 +32,35 @@ type Runner struct {
 
 // NewRunner does not connect.
 func NewRunner(st store.Store, log *slog.Logger) *Runner {
-	return &Runner{store: st, log: log, working: make(chan struct{}, 2), failing: make(chan struct{}, 1), errors: map[string]string{}}
+	return &Runner{
+		store:   st,
+		log:     log,
+		working: make(chan struct{}, 2),
+		failing: make(chan struct{}, 1),
+		errors:  map[string]string{},
+	}
 }
 
+var turns perstore.Turns
+
 // Run fires until ctx ends. It uses the database once for each schedule, and then only when a time is due.
+// Only one Runner of a store works at a time in a process.
 func (r *Runner) Run(ctx context.Context) {
+	turns.Run(ctx, r.store, func() { r.followAll(ctx) })
+}
+
+// followAll keeps looking for new schedules, because an outbox declares its own after the store is open.
+// Other relays can already run then.
+func (r *Runner) followAll(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	// An outbox declares its schedules after the store is open, and other relays can already run then.
-	for started := 0; ctx.Err() == nil; sleep(ctx, time.Second) {
+	started := 0
+	for ctx.Err() == nil {
 		for _, declared := range r.store.Info().Registry.Schedules()[started:] {
 			running.Go(func() { r.follow(ctx, newEntry(r.store, r.log, declared)) })
 			started++
 		}
+		clock.Sleep(ctx, time.Second)
 	}
 }
 
@@ -72,16 +90,18 @@ func (r *Runner) follow(ctx context.Context, e *entry) {
 		}
 		r.report(e, err)
 		if err != nil {
-			failures, e.slots = failures+1, r.failing
+			failures++
+			e.slots = r.failing
 			wait := retryWait.Wait(failures, rand.Float64())
 			e.logFailure(err, "again_in", wait.Round(time.Millisecond).String())
-			sleep(ctx, wait)
+			clock.Sleep(ctx, wait)
 			continue
 		}
 		if failures > 0 {
 			e.log.Info("schedule works again")
 		}
-		failures, e.slots = 0, r.working
+		failures = 0
+		e.slots = r.working
 		sleepUntil(ctx, again)
 	}
 }
@@ -138,13 +158,6 @@ func sleepUntil(ctx context.Context, end time.Time) {
 		if left <= 0 {
 			return
 		}
-		sleep(ctx, min(max(left, time.Millisecond), time.Minute))
-	}
-}
-
-func sleep(ctx context.Context, wait time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(wait):
+		clock.Sleep(ctx, min(max(left, time.Millisecond), time.Minute))
 	}
 }

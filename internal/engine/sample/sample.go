@@ -1,0 +1,44 @@
+// Package sample writes each minute how much is owed and how large the tables are, beside the relays of
+// a store. Status and the dashboard read these figures, because the rows show only the present.
+package sample
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/perstore"
+	"github.com/waybill-go/waybill/store"
+)
+
+const interval = time.Minute
+
+// Sampler writes the figures of a store.
+type Sampler struct {
+	store store.Store
+	log   *slog.Logger
+}
+
+// New does not connect.
+func New(st store.Store, log *slog.Logger) *Sampler { return &Sampler{store: st, log: log} }
+
+var turns perstore.Turns
+
+// Run samples now and then each minute, until ctx ends. Only one Sampler of a store works at a time in a process.
+func (s *Sampler) Run(ctx context.Context) {
+	turns.Run(ctx, s.store, func() {
+		for ctx.Err() == nil {
+			next := time.Now().Add(interval)
+			s.Once(ctx)
+			clock.Sleep(ctx, time.Until(next))
+		}
+	})
+}
+
+// Once writes the figures of this minute. It only logs a failure, because deliveries must go on.
+func (s *Sampler) Once(ctx context.Context) {
+	if err := s.store.Sample(ctx); err != nil && ctx.Err() == nil {
+		s.log.Warn("the figures of this minute are missing in the status", "error", err)
+	}
+}

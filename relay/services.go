@@ -1,0 +1,57 @@
+package relay
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/engine/prune"
+	"github.com/waybill-go/waybill/internal/engine/sample"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/store"
+)
+
+// services work for the whole store, and not for a lane. Each relay starts them, so that a program needs
+// only Relay.Run. Each service makes sure that it works only once for a store in a process.
+type services struct {
+	schedules *schedule.Runner
+	sampler   *sample.Sampler
+	pruner    *prune.Pruner
+}
+
+func newServices(config Config, relayID string) services {
+	log := config.Logger.With("relay", relayID)
+	laneLog := log.With("lane", config.Lane)
+	pruning := prune.Settings{Every: config.PruneEvery, BatchSize: config.PruneBatchSize}
+	return services{
+		schedules: schedule.NewRunner(config.Store, log),
+		sampler:   sample.New(config.Store, laneLog),
+		pruner:    prune.New(config.Store, laneLog, pruning),
+	}
+}
+
+// start runs all services until stop is called.
+func (s services) start(ctx context.Context) (stop func()) {
+	return startAll(ctx, s.schedules.Run, s.sampler.Run, s.pruner.Run)
+}
+
+// createDue runs the services once that create deliveries. It is for a relay that ends by itself, because
+// that could end before them.
+func (s services) createDue(ctx context.Context) {
+	s.schedules.Once(ctx)
+}
+
+const cleanUpTimeout = 10 * time.Second
+
+// cleanUp runs the other services once, at the end of Relay.Once.
+func (s services) cleanUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, cleanUpTimeout)
+	defer cancel()
+	s.sampler.Once(ctx)
+	s.pruner.Once(ctx)
+}
+
+// describe adds the state of the services to the relay's row in the process table.
+func (s services) describe(relay store.Process) store.Process {
+	relay.Queue.Schedules, relay.Queue.ScheduleErrors = s.schedules.State()
+	return relay
+}
