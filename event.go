@@ -120,7 +120,8 @@ func (r *Registry) decodeInto(pointer any, event *Event) (err error) {
 			err = errors.New("the Upgrade function returned no payload")
 		}
 		if err != nil {
-			return fmt.Errorf("upgrade the payload of %s from version %d to %d: %w", event.Name, event.Version, declared.Version, err)
+			return fmt.Errorf("upgrade the payload of %s from version %d to %d: %w",
+				event.Name, event.Version, declared.Version, err)
 		}
 	}
 	if err := json.Unmarshal(payload, pointer); err != nil {

@@ -32,8 +32,9 @@ var layerRules = []layerRule{
 		forbidden: "@/store/... @/backend/... @/internal/port/...",
 	},
 	{
-		reason:    "the engine and the tools work with any store and queue",
-		packages:  "@ @/store @/backend @/backend/local @/relay @/worker/... @/bridge @/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/port/...",
+		reason: "the engine and the tools work with any store and queue",
+		packages: "@ @/store @/backend @/backend/local @/relay @/worker/... @/bridge " +
+			"@/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/port/...",
 		forbidden: adapters + " " + storeClients + " " + queueClients,
 	},
 	{
@@ -61,7 +62,8 @@ var layerRules = []layerRule{
 		forbidden: "modernc.org/... " + queueClients, except: "github.com/riverqueue/...",
 	},
 	{
-		reason: "only packages metrics and cli may need Prometheus", packages: "@ @/store/... @/backend/... @/relay @/worker/... @/bridge @/ops @/web",
+		reason:    "only packages metrics and cli may need Prometheus",
+		packages:  "@ @/store/... @/backend/... @/relay @/worker/... @/bridge @/ops @/web",
 		forbidden: "github.com/prometheus/...",
 	},
 }

@@ -43,7 +43,8 @@ const maxClaimedBy = 2100
 // check refuses values that match no row. One of them could fail a whole batch.
 func (m Message) check() error {
 	if m.DeliveryID <= 0 || m.ClaimedBy == "" || m.ClaimedAt.IsZero() {
-		return fmt.Errorf("delivery_id %d, claimed_by %.40q and claimed_at %s: all three are required", m.DeliveryID, m.ClaimedBy, m.ClaimedAt)
+		return fmt.Errorf("delivery_id %d, claimed_by %.40q and claimed_at %s: all three are required",
+			m.DeliveryID, m.ClaimedBy, m.ClaimedAt)
 	}
 	if len(m.ClaimedBy) > maxClaimedBy || !storable(m.ClaimedBy) {
 		return fmt.Errorf("delivery %d: claimed_by is not valid text, or has more than %d bytes", m.DeliveryID, maxClaimedBy)

@@ -1,17 +1,21 @@
 package waybill
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/stored"
+)
 
 // matches reports whether a name is a pattern that includes an event. Each * stands
 // for any text. Of Waybill's own events, a pattern can include only waybill.action, and must begin
 // with "waybill." for that.
 func matches(name, event string) bool {
-	const own = "waybill."
 	first, pattern, isPattern := strings.Cut(name, "*")
 	if !isPattern {
 		return false
 	}
-	if strings.HasPrefix(event, own) && (event != own+"action" || !strings.HasPrefix(first, own)) {
+	asksForActions := event == stored.ActionEvent && strings.HasPrefix(first, stored.OwnPrefix)
+	if strings.HasPrefix(event, stored.OwnPrefix) && !asksForActions {
 		return false
 	}
 	rest, found := strings.CutPrefix(event, first)

@@ -142,7 +142,8 @@ func (r *Receiver) Accepts(event *Event) error {
 		return fmt.Errorf("receiver %s is not declared for event %s", r.Key, event.Name)
 	}
 	if version := r.versions[event.Name]; version > 0 && event.Version > version {
-		return fmt.Errorf("event %s has version %d, and this program declares version %d: deploy the release that fired it", event.Name, event.Version, version)
+		return fmt.Errorf("event %s has version %d, and this program declares version %d: deploy the release that fired it",
+			event.Name, event.Version, version)
 	}
 	return nil
 }

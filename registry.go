@@ -42,7 +42,8 @@ func (r *Registry) Add(receiver Receiver) {
 }
 
 func (r *Registry) add(receiver Receiver) {
-	receiver.Options, receiver.Events = receiver.withDefaults(), slices.Clone(receiver.Events)
+	receiver.Options = receiver.withDefaults()
+	receiver.Events = slices.Clone(receiver.Events)
 	if receiver.Event == "" && len(receiver.Events) > 0 {
 		receiver.Event, receiver.Events = receiver.Events[0], receiver.Events[1:]
 	}
@@ -91,7 +92,8 @@ func (r *Registry) addTyped(t reflect.Type, receiver Receiver) {
 
 // implements reports whether takes is an interface of an event's type, or of a pointer to it.
 func implements(event, takes reflect.Type) bool {
-	return takes != nil && takes.Kind() == reflect.Interface && takes.NumMethod() > 0 && reflect.PointerTo(event).Implements(takes)
+	hasMethods := takes != nil && takes.Kind() == reflect.Interface && takes.NumMethod() > 0
+	return hasMethods && reflect.PointerTo(event).Implements(takes)
 }
 
 // AddLane sets the properties of a lane. A lane that a receiver names exists without
@@ -166,7 +168,8 @@ func (r *Registry) insert(receiver *Receiver) {
 	if r.byKey == nil {
 		r.byKey = map[string]*Receiver{}
 	}
-	r.receivers, r.byKey[receiver.Key] = append(r.receivers, receiver), receiver
+	r.receivers = append(r.receivers, receiver)
+	r.byKey[receiver.Key] = receiver
 }
 
 // all returns the receivers without a copy, because the list only grows.

@@ -21,7 +21,8 @@ func (r *Registry) Rename(former, key string) {
 	case receiver == nil || receiver.renamedTo != "":
 		err = errors.New("no receiver has the new key: declare it first, and name its newest key")
 	case receiver.Flow != nil && receiver.Flow.Ordered:
-		err = errors.New("order does not hold between two keys: let the deliveries of the former key end, and change the key without Rename")
+		err = errors.New("order does not hold between two keys: " +
+			"let the deliveries of the former key end, and change the key without Rename")
 	case r.find(former) != nil:
 		err = errors.New("the former key is in use: a key belongs to one receiver")
 	}

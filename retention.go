@@ -71,7 +71,8 @@ func (r *Registry) addRetention(plan *Plan, envelope Envelope) error {
 		if plan.Event.Headers == nil {
 			plan.Event.Headers = map[string]string{}
 		}
-		plan.Event.Headers[stored.DeleteHeader], plan.Keep = string(own.when), max(own.keep, stored.KeepAtOnce)
+		plan.Event.Headers[stored.DeleteHeader] = string(own.when)
+		plan.Keep = max(own.keep, stored.KeepAtOnce)
 	}
 	return own.check()
 }

@@ -33,7 +33,8 @@ func Take(ctx context.Context, rows Rows, worker string, messages []Message) ([]
 			if id := answer.Message.DeliveryID; seen[id] {
 				copies = append(copies, answer)
 			} else {
-				seen[id], round = true, append(round, answer)
+				seen[id] = true
+				round = append(round, answer)
 			}
 		}
 		if err := takeRound(ctx, rows, worker, round); err != nil && first {
@@ -95,7 +96,8 @@ func takeRound(ctx context.Context, rows Rows, worker string, round []*Taken) er
 	refused := make(map[int64]*Taken, len(round)) // by delivery id
 	messages := make([]Message, len(round))
 	for i, answer := range round {
-		messages[i], refused[answer.Message.DeliveryID] = answer.Message, answer
+		messages[i] = answer.Message
+		refused[answer.Message.DeliveryID] = answer
 	}
 	asked := time.Now() // before the request, so that the lease ends here before it ends in the database
 	deliveries, err := rows.Take(ctx, worker, messages)
@@ -104,7 +106,7 @@ func takeRound(ctx context.Context, rows Rows, worker string, round []*Taken) er
 	}
 	for _, d := range deliveries {
 		answer := refused[d.ID]
-		answer.Delivery, answer.Lease, answer.Refusal = d, newLease(asked, d.Claim(), d.Lease), ""
+		*answer = Taken{Message: answer.Message, Delivery: d, Lease: newLease(asked, d.Claim(), d.Lease)}
 		delete(refused, d.ID)
 	}
 	if len(refused) == 0 {

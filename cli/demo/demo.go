@@ -102,10 +102,9 @@ func Run(ctx context.Context, config Config) (summary Summary, err error) {
 	defer stop()
 	hooks := relay.Hooks{Enqueued: func(_ string, messages int, _ error) { d.sent.Add(int64(messages)) }}
 	workerHooks := worker.Hooks{Refused: func(waybill.Taken, time.Duration) { d.refused.Add(1) }}
+	options := bridge.Options{Slots: slots, Logger: d.Logger, RelayHooks: hooks, WorkerHooks: workerHooks}
 	for range processes {
-		group.Go(func() error {
-			return bridge.Run(ctx, d.store, d.queue, bridge.Options{Slots: slots, Logger: d.Logger, RelayHooks: hooks, WorkerHooks: workerHooks})
-		})
+		group.Go(func() error { return bridge.Run(ctx, d.store, d.queue, options) })
 	}
 	group.Go(func() (err error) {
 		defer stop()
@@ -166,7 +165,8 @@ func (d *demo) awaitSettled(ctx context.Context, started time.Time) error {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("%d deliveries are not settled after %s: %w", owed, time.Since(started).Round(time.Second), ctx.Err())
+			return fmt.Errorf("%d deliveries are not settled after %s: %w",
+				owed, time.Since(started).Round(time.Second), ctx.Err())
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
+	"github.com/hibiken/asynq"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"github.com/redis/go-redis/v9"
 
@@ -43,7 +44,8 @@ func (d *demo) removeAll(ctx context.Context) error {
 func (d *demo) openStore(ctx context.Context) error {
 	d.table = d.namespace + ".reservation"
 	options := wire.StoreOptions{
-		URL: d.Store, Registry: d.registry(), Namespace: d.namespace, Name: "waybill demo", Conns: processes*slots + 10, Logger: d.Logger,
+		URL: d.Store, Registry: d.registry(), Namespace: d.namespace, Name: "waybill demo",
+		Conns: processes*slots + 10, Logger: d.Logger,
 	}
 	onServer := d.Store != ""
 	if !onServer {
@@ -74,7 +76,9 @@ func (d *demo) openStore(ctx context.Context) error {
 }
 
 func (d *demo) inTx(ctx context.Context, f func(ctx context.Context, tx *sql.Tx) error) error {
-	return d.store.Transaction(ctx, "*sql.Tx", func(ctx context.Context, tx any, _ store.Store) error { return f(ctx, tx.(*sql.Tx)) })
+	return d.store.Transaction(ctx, "*sql.Tx", func(ctx context.Context, tx any, _ store.Store) error {
+		return f(ctx, tx.(*sql.Tx))
+	})
 }
 
 // openQueue opens the queue, or starts a Redis inside this process.
@@ -146,7 +150,7 @@ func (d *demo) deleteFromRedis(ctx context.Context, rawURL string) error {
 		return err
 	}
 	defer client.Close()
-	node, pattern := client, "asynq:{"+d.queueName()+"}:*"
+	node, pattern := client, "*{"+d.queueName()+"}*"
 	if cluster, ok := client.(*redis.ClusterClient); ok {
 		if node, err = cluster.MasterForKey(ctx, pattern); err != nil {
 			return err
@@ -158,7 +162,12 @@ func (d *demo) deleteFromRedis(ctx context.Context, rawURL string) error {
 			return err
 		}
 	}
-	return errors.Join(keys.Err(), client.SRem(ctx, "asynq:queues", d.queueName()).Err())
+	// Asynq's DeleteQueue refuses a queue with active tasks and leaves its counters, so the keys go first.
+	err = asynq.NewInspectorFromRedisClient(client).DeleteQueue(d.queueName(), true)
+	if errors.Is(err, asynq.ErrQueueNotFound) {
+		err = nil
+	}
+	return errors.Join(keys.Err(), err)
 }
 
 func (d *demo) deleteFromRabbitMQ(rawURLs string) (err error) {

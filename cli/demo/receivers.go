@@ -57,11 +57,12 @@ func (d *demo) registry() *waybill.Registry {
 	}
 
 	// The row and the outcome are committed together, so each delivery writes exactly one row.
-	add(waybill.Receiver{Key: transactional, TxType: "*sql.Tx", RunTx: func(ctx context.Context, tx any, delivery *waybill.Delivery) error {
+	insert := func(ctx context.Context, tx any, delivery *waybill.Delivery) error {
 		defer d.enter(ctx, delivery)()
 		_, err := tx.(*sql.Tx).ExecContext(ctx, fmt.Sprintf("INSERT INTO %s VALUES (%d)", d.table, delivery.ID))
 		return err
-	}}, nil)
+	}
+	add(waybill.Receiver{Key: transactional, TxType: "*sql.Tx", RunTx: insert}, nil)
 
 	warehouses := func(context.Context, *waybill.Event) ([]waybill.Target, error) {
 		return []waybill.Target{{Name: "north"}, {Name: "south"}}, nil
@@ -75,7 +76,8 @@ func (d *demo) registry() *waybill.Registry {
 		return nil
 	})
 
-	add(waybill.Receiver{Key: alwaysFails, Targets: everyNth(12), Options: waybill.Options{MaxAttempts: 3}}, func(*waybill.Delivery) error {
+	failing := waybill.Receiver{Key: alwaysFails, Targets: everyNth(12), Options: waybill.Options{MaxAttempts: 3}}
+	add(failing, func(*waybill.Delivery) error {
 		return errors.New("the legacy system does not answer")
 	})
 

@@ -40,7 +40,8 @@ func (s Summary) Check() error {
 		}
 	}
 	check(s.Deliveries > 0, "there are no deliveries")
-	check(s.Succeeded+s.Failed == s.Deliveries, "%d succeeded and %d failed, want %d in total", s.Succeeded, s.Failed, s.Deliveries)
+	check(s.Succeeded+s.Failed == s.Deliveries,
+		"%d succeeded and %d failed, want %d in total", s.Succeeded, s.Failed, s.Deliveries)
 	check(s.Failed == s.MustFail, "%d failed, want %d", s.Failed, s.MustFail)
 	check(s.DoubleRuns == 0, "%d runs began while another run had a valid lease", s.DoubleRuns)
 	check(s.Rows == s.Reserved, "the transactional receiver wrote %d rows for %d deliveries", s.Rows, s.Reserved)
@@ -80,7 +81,10 @@ func (d *demo) enter(ctx context.Context, delivery *waybill.Delivery) (leave fun
 
 // summary counts the outcomes in the database.
 func (d *demo) summary(ctx context.Context, elapsed time.Duration) (Summary, error) {
-	s := Summary{Events: len(d.Events), LostMessages: d.outage.lost, DoubleRuns: int(d.doubleRuns.Load()), Seconds: elapsed.Seconds()}
+	s := Summary{
+		Events: len(d.Events), LostMessages: d.outage.lost, DoubleRuns: int(d.doubleRuns.Load()),
+		Seconds: elapsed.Seconds(),
+	}
 	deliveries, err := d.store.Deliveries(ctx, store.Filter{Limit: -1})
 	if err != nil {
 		return s, err

@@ -92,7 +92,8 @@ func (p Postgres) sequenceRepairs(query Query) (repairs []Repair, err error) {
 		var above []string
 		for _, use := range s.uses {
 			if slices.Contains(allowed, use.table) {
-				above = append(above, fmt.Sprintf("(SELECT max(%[1]s) FROM waybill.%[2]s WHERE %[1]s > COALESCE(last, 0))", use.name, use.table))
+				const highest = "(SELECT max(%[1]s) FROM waybill.%[2]s WHERE %[1]s > COALESCE(last, 0))"
+				above = append(above, fmt.Sprintf(highest, use.name, use.table))
 			}
 		}
 		sequence := s.table + "_id_seq"

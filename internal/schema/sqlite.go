@@ -25,9 +25,11 @@ func sqliteVersion(format int) string { return strconv.Itoa(format + 2) }
 // sqliteRequired are the tables, and the indexes that are unique or that statements name.
 const sqliteRequired = `waybill_event waybill_delivery waybill_history waybill_tally waybill_process waybill_pause waybill_schema
 	waybill_event_dedupe_key waybill_event_keep waybill_history_failed sqlite_autoindex_waybill_delivery_1
-	waybill_delivery_due waybill_delivery_retrying waybill_delivery_claimed waybill_delivery_unique_key_1 waybill_delivery_unique_key_2`
+	waybill_delivery_due waybill_delivery_retrying waybill_delivery_claimed
+	waybill_delivery_unique_key_1 waybill_delivery_unique_key_2`
 
-const sqliteFlowTables = `waybill_flow waybill_flow_key waybill_flow_note waybill_schedule waybill_flow_key_turn waybill_flow_note_order`
+const sqliteFlowTables = `waybill_flow waybill_flow_key waybill_flow_note waybill_schedule
+	waybill_flow_key_turn waybill_flow_note_order`
 
 // Inspect returns an error if no migration can make the tables usable.
 func (s SQLite) Inspect(query Query) (State, error) {
@@ -73,7 +75,8 @@ func (s SQLite) sequenceRepairs(query Query) (repairs []Repair, err error) {
 			return nil, err
 		}
 		for _, id := range highest {
-			repairs = append(repairs, Repair{sequenceBehind(sequence.table), s.named(fmt.Sprintf(sqliteAdvanceSQL, sequence.table, id))})
+			advance := s.named(fmt.Sprintf(sqliteAdvanceSQL, sequence.table, id))
+			repairs = append(repairs, Repair{sequenceBehind(sequence.table), advance})
 		}
 	}
 	return repairs, nil

@@ -30,7 +30,8 @@ func (s State) Err() error {
 	case s.Format == 0:
 		return errors.New("there are no tables: run `bridge migrate` to create them, or correct the namespace")
 	case s.Format < Oldest:
-		return fmt.Errorf("the tables have format %d: stop the programs that use them and run `bridge migrate`, which keeps their rows", s.Format)
+		return fmt.Errorf("the tables have format %d: "+
+			"stop the programs that use them and run `bridge migrate`, which keeps their rows", s.Format)
 	case len(s.Repairs) > 0:
 		return fmt.Errorf("%s, as after a copy of the database: run `bridge migrate` to repair it", s.Repairs[0].Problem)
 	}
@@ -57,7 +58,8 @@ func (s *State) readVersions(query Query, table string, versionOf func(format in
 	}
 	if len(versions) == 0 {
 		versions = []string{versionOf(Oldest)}
-		s.Repairs = append(s.Repairs, Repair{"table " + table + " is empty", fmt.Sprintf("INSERT INTO %s VALUES ('%s');", table, versions[0])})
+		insert := fmt.Sprintf("INSERT INTO %s VALUES ('%s');", table, versions[0])
+		s.Repairs = append(s.Repairs, Repair{"table " + table + " is empty", insert})
 	}
 	for s.Format = s.Newest; s.Format >= Oldest; s.Format-- {
 		if slices.Contains(versions, versionOf(s.Format)) {
@@ -74,7 +76,8 @@ func requireAll(required, found []string) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the tables are incomplete, because they lack %s: finish the restore, or copy them again with all their definitions",
+	return fmt.Errorf("the tables are incomplete, because they lack %s: "+
+		"finish the restore, or copy them again with all their definitions",
 		strings.Join(missing, ", "))
 }
 

@@ -47,7 +47,8 @@ func IsHeld(availableAt, dueAt time.Time) bool {
 const (
 	PostgresOwnKey = `'5000-01-01 00:00:00+00'::timestamptz`
 	PostgresEndKey = `'7283-05-31 22:20:37.927937+00'::timestamptz`
-	PostgresIsHeld = `(available_at > ` + PostgresOwnKey + ` AND available_at < ` + PostgresEndKey + ` AND available_at <> due_at)`
+	PostgresIsHeld = `(available_at > ` + PostgresOwnKey + ` AND available_at < ` + PostgresEndKey +
+		` AND available_at <> due_at)`
 
 	SQLiteOwnKey = `95617584000000000`
 	SQLiteEndKey = `167675178037927937`

@@ -10,6 +10,7 @@
 //	event.dedupe_key        "asynq:" and 44 digits                 a TaskLabel, which finds a task by its id
 //	event.headers           DeleteHeader                           when a prune deletes the whole event
 //	event.keep_seconds      1, beside DeleteHeader                 KeepAtOnce
+//	event.name              begins with "waybill."                 an event of Waybill itself
 //	event.suppressed        Deleting                               a prune has deleted a part of the history
 //	history.answer          ArchivedAnswer                         an operator has archived the task
 //	process.digest          a hash of OptionsText                  the declarations of a process
@@ -37,19 +38,21 @@ const (
 	Deleting = "a prune is deleting the event"
 )
 
-// An outbox has one name for its events and for their receiver. Receivers of "*" do not get events
-// whose names begin with outboxPrefix.
+// These are the names of Waybill's own events. An outbox has the same name for their receiver.
 const (
-	outboxPrefix = "waybill."
+	// OwnPrefix begins all of them. Receivers of "*" do not get such events.
+	OwnPrefix = "waybill."
+	// ActionEvent records what an operator has done.
+	ActionEvent = OwnPrefix + "action"
 	// RabbitMQOutbox is the name of recorded RabbitMQ messages.
-	RabbitMQOutbox = outboxPrefix + "rabbitmq"
+	RabbitMQOutbox = OwnPrefix + "rabbitmq"
 )
 
 // AsynqOutbox returns the name of the recorded tasks of an Asynq queue.
-func AsynqOutbox(queue string) string { return outboxPrefix + "asynq." + queue }
+func AsynqOutbox(queue string) string { return OwnPrefix + "asynq." + queue }
 
 // OfOutbox reports whether a receiver belongs to an outbox. Only the programs that use the outbox declare it.
-func OfOutbox(receiver string) bool { return strings.HasPrefix(receiver, outboxPrefix) }
+func OfOutbox(receiver string) bool { return strings.HasPrefix(receiver, OwnPrefix) }
 
 // ArchivedAnswer is the answer of a delivery that the Asynq Inspector has archived.
 const ArchivedAnswer = "archived"

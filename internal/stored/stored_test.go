@@ -33,6 +33,7 @@ func TestGoldenValues(t *testing.T) {
 		{stored.DeleteHeader, "waybill:delete"},
 		{stored.KeepAtOnce, "1s"},
 		{stored.Deleting, "a prune is deleting the event"},
+		{stored.ActionEvent, "waybill.action"},
 		{stored.RabbitMQOutbox, "waybill.rabbitmq"},
 		{stored.AsynqOutbox("mail"), "waybill.asynq.mail"},
 		{stored.ArchivedAnswer, "archived"},

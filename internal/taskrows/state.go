@@ -59,7 +59,10 @@ func (s State) Conditions(heldFrom, heldUntil string) []Condition {
 	case Active:
 		return []Condition{{`status = 'claimed' AND taken_at IS NOT NULL`, "available_at"}}
 	case Scheduled:
-		return []Condition{{later + ` AND due_at > now()`, "available_at"}, {`status = 'pending' AND ` + held + ` AND due_at > now()`, "due_at"}}
+		return []Condition{
+			{later + ` AND due_at > now()`, "available_at"},
+			{`status = 'pending' AND ` + held + ` AND due_at > now()`, "due_at"},
+		}
 	case Retry:
 		return []Condition{{later + ` AND due_at <= now()`, "available_at"}}
 	}

@@ -84,7 +84,8 @@ var deletionCases = []testCase{
 			b.must(err)
 			equal(b, "reported rows", pruned.Events+pruned.Attempts, before-left())
 			batches = append(batches, pruned.Events+pruned.Attempts)
-			if request.After = pruned.Next; pruned.Next == 0 {
+			request.After = pruned.Next
+			if pruned.Next == 0 {
 				break
 			}
 		}

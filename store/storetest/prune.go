@@ -297,7 +297,8 @@ func (b *testBundle) pruneAll(request store.PruneRequest) (sum store.Pruned, err
 		sum.Events += pruned.Events
 		sum.Attempts += pruned.Attempts
 		sum.Payloads += pruned.Payloads
-		if request.After = pruned.Next; err != nil || pruned.Next == 0 {
+		request.After = pruned.Next
+		if err != nil || pruned.Next == 0 {
 			return sum, err
 		}
 	}

@@ -40,7 +40,8 @@ var raceCases = []testCase{
 					var did store.Pruned
 					did, err = other.Store.Prune(b.ctx, request)
 					n += int(did.Events)
-					if request.After = did.Next; did.Next == 0 {
+					request.After = did.Next
+					if did.Next == 0 {
 						break
 					}
 				}

@@ -91,7 +91,8 @@ func (c *config) readPayloads(path string) error {
 		return err
 	}
 	for i, line := range bytes.Split(text, []byte("\n")) {
-		if line = bytes.TrimSpace(line); json.Valid(line) {
+		line = bytes.TrimSpace(line)
+		if json.Valid(line) {
 			c.base.Payloads = append(c.base.Payloads, line)
 		} else if len(line) > 0 {
 			return fmt.Errorf("line %d of %s is not JSON: write one value on each line", i+1, path)

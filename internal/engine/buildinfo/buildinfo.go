@@ -35,7 +35,11 @@ func Read() Info {
 var pseudoVersion = regexp.MustCompile(`(\d{14})-([0-9a-f]{12})(\+dirty)?$`)
 
 func infoOf(build *debug.BuildInfo) Info {
-	info := Info{Version: cmp.Or(build.Main.Version, "(devel)"), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	info := Info{
+		Version:  cmp.Or(build.Main.Version, "(devel)"),
+		Go:       runtime.Version(),
+		Platform: runtime.GOOS + "/" + runtime.GOARCH,
+	}
 	if parts := pseudoVersion.FindStringSubmatch(info.Version); parts != nil {
 		info.Commit = parts[2]
 		if at, err := time.Parse("20060102150405", parts[1]); err == nil {

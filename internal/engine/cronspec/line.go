@@ -111,9 +111,14 @@ func (s *Spec) needsBothDays(texts []string, fields []field) bool {
 		texts[minute], texts[hour], strings.NewReplacer("*", "1-31", "?", "1-31").Replace(texts[monthDay]),
 		texts[month], strings.NewReplacer("*", "0-6", "?", "0-6").Replace(texts[weekday]),
 	}, " ")
-	reader := map[bool]string{inCron: "cron", inLibrary: "Asynq"}
+	reader := func(needsBoth bool) string {
+		if needsBoth == inCron {
+			return "cron"
+		}
+		return "Asynq"
+	}
 	s.Warnings = append(s.Warnings, fmt.Sprintf("cron and Asynq read its days differently, and it fires as in %s: "+
 		"write '%s' if either field of days is enough (%s), or '%s' if both must match (%s)",
-		reader[used], zone+either, reader[false], s.text+"&", reader[true]))
+		reader(used), zone+either, reader(false), s.text+"&", reader(true)))
 	return used
 }

@@ -100,7 +100,8 @@ func (f Firing) End(err error) {
 func Run(ctx context.Context, lane string, taken waybill.Taken) (context.Context, func(error)) {
 	d := taken.Delivery
 	fired := traceOf(d.Event)
-	parent := trace.ContextWithRemoteSpanContext(ctx, fired) // also an empty one, because ctx can have a span of the program's start
+	// An empty span is set too, because ctx can have a span of the program's start.
+	parent := trace.ContextWithRemoteSpanContext(ctx, fired)
 	ctx, span := start(parent, "run "+d.Receiver, trace.WithSpanKind(trace.SpanKindConsumer))
 	if !span.SpanContext().Equal(fired) {
 		event := *d.Event // other deliveries share it

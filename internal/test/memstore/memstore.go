@@ -66,7 +66,10 @@ type connection struct {
 
 // New returns a store without events.
 func New(reg *waybill.Registry, opts ...Options) *Store {
-	options := append(opts, Options{})[0]
+	var options Options
+	if len(opts) > 0 {
+		options = opts[0]
+	}
 	db := &database{locks: map[any]*transaction{}, listeners: map[*listener]bool{}, weak: options.Weak}
 	info := store.Info{
 		Registry: reg, Namespace: cmp.Or(options.Namespace, "waybill"), TxTypes: []string{TxType}, MaxConns: options.MaxConns,

@@ -51,7 +51,8 @@ func (t *statement) retry(id int64) (changed bool) {
 			row.ClaimedAt = time.Time{}
 		}
 	}
-	if row.AvailableAt = t.now; row.DueAt.After(t.now) {
+	row.AvailableAt = t.now
+	if row.DueAt.After(t.now) {
 		row.AvailableAt = row.DueAt
 	}
 	t.deliveries.put(id, row)

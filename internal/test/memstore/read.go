@@ -60,7 +60,8 @@ func anyOf[T comparable](list []T, value T) bool { return list == nil || slices.
 func limitOf(limit int) int { return cmp.Or(limit, 100) }
 
 func first[T any](limit int, found []T) []T {
-	if limit = limitOf(limit); limit >= 0 && len(found) > limit {
+	limit = limitOf(limit)
+	if limit >= 0 && len(found) > limit {
 		return found[:limit]
 	}
 	return found

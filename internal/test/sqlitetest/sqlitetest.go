@@ -25,7 +25,10 @@ func Memory(t testing.TB, reg *waybill.Registry, opts ...sqlite.Options) *sqlite
 // File opens a store in a file, which several programs can share. Commits do not wait for the disk.
 func File(t testing.TB, path string, reg *waybill.Registry, opts ...sqlite.Options) *sqlite.Store {
 	t.Helper()
-	options := append(opts, sqlite.Options{})[0]
+	var options sqlite.Options
+	if len(opts) > 0 {
+		options = opts[0]
+	}
 	options.Logger = slog.New(slog.DiscardHandler)
 	options.Timeout = time.Minute // for large batches with the race detector
 	st, err := sqlite.Open(t.Context(), path, reg, options)

@@ -67,7 +67,8 @@ func Duration(text string) (time.Duration, error) {
 		text = strings.ReplaceAll(iso[1], "m", "month") + iso[2]
 	}
 	if clock := clockDuration.FindStringSubmatch(text); clock != nil {
-		text = strings.TrimSuffix(text, clock[0]) + clock[1] + cmp.Or(clock[2], "0") + "d" + clock[3] + "h" + clock[4] + "m" + clock[5] + "s"
+		parts := cmp.Or(clock[2], "0") + "d" + clock[3] + "h" + clock[4] + "m" + clock[5] + "s"
+		text = strings.TrimSuffix(text, clock[0]) + clock[1] + parts
 	}
 	return sumOfParts(text)
 }

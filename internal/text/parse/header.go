@@ -21,7 +21,8 @@ func Header(text string) (name, value string, err error) {
 		return header[1], Trim(header[2]), nil
 	}
 	name, value, ok := strings.Cut(text, "=")
-	if name = Trim(name); !ok || name == "" {
+	name = Trim(name)
+	if !ok || name == "" {
 		return "", "", errHeader
 	}
 	return name, value, nil

@@ -21,7 +21,8 @@ var (
 
 // digits returns a decimal number without the separators of its thousands.
 func digits(text string) (string, bool) {
-	if text = words(text); grouped.MatchString(text) {
+	text = words(text)
+	if grouped.MatchString(text) {
 		return ungroup.Replace(text), true
 	}
 	return text, decimal.MatchString(text)

@@ -21,7 +21,8 @@ func Trim(text string) string {
 
 // words returns the text with one plain space between its words, or "" if it is too long.
 func words(text string) string {
-	if text = Trim(text); len(text) > maxLength {
+	text = Trim(text)
+	if len(text) > maxLength {
 		return ""
 	}
 	return strings.Join(strings.Fields(text), " ")

@@ -12,12 +12,17 @@ import (
 // These patterns are for text in upper case.
 var (
 	timeOfDay = regexp.MustCompile(`(?:^|T| AT | )(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)? ?([AP]M\b)?`)
-	zone      = regexp.MustCompile(`^ ?\(?(?:(?:UTC|GMT)? ?([-+])(\d\d?)(?::?([0-5]\d))?\b\)?(?: [A-Z]{3,5}$| [-+]\d+$| \([A-Z ]+\)$|\[[-\w/]+\]$)?|(?:UTC?|GMT|Z)\b\)?)`)
-	zoneName  = regexp.MustCompile(`^ ?\(?[A-Z]{2}`)
-	weekday   = regexp.MustCompile(`^(MON|TUE|WED|THU|FRI|SAT|SUN)[A-Z]* `)
-	yearLast  = regexp.MustCompile(`^\d\d?[-./]\d\d?[-./]\d+$`)
+	zone      = regexp.MustCompile(`^ ?\(?(?:` +
+		`(?:UTC|GMT)? ?([-+])(\d\d?)(?::?([0-5]\d))?\b\)?` + // an offset, as in +02:00
+		`(?: [A-Z]{3,5}$| [-+]\d+$| \([A-Z ]+\)$|\[[-\w/]+\]$)?` + // its name, as in CEST or [Europe/Berlin]
+		`|(?:UTC?|GMT|Z)\b\)?)`)
+	zoneName = regexp.MustCompile(`^ ?\(?[A-Z]{2}`)
+	weekday  = regexp.MustCompile(`^(MON|TUE|WED|THU|FRI|SAT|SUN)[A-Z]* `)
+	yearLast = regexp.MustCompile(`^\d\d?[-./]\d\d?[-./]\d+$`)
 
-	dateLayouts = []string{"2006-1-2", "2006/1/2", "2 Jan 2006", "2 January 2006", "Jan 2 2006", "January 2 2006", "2-Jan-2006", "02-Jan-06"}
+	dateLayouts = []string{
+		"2006-1-2", "2006/1/2", "2 Jan 2006", "2 January 2006", "Jan 2 2006", "January 2 2006", "2-Jan-2006", "02-Jan-06",
+	}
 
 	errTime = errors.New("write the time like 2026-12-01T09:30:00Z or 2026-12-01 09:30 (UTC)")
 )

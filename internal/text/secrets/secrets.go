@@ -24,7 +24,8 @@ func New(values ...string) *Secrets {
 	s := &Secrets{}
 	for _, value := range values {
 		for line := range strings.Lines(value) {
-			if line = strings.TrimSpace(line); len(line) >= shortest {
+			line = strings.TrimSpace(line)
+			if len(line) >= shortest {
 				s.add(line)
 			}
 		}

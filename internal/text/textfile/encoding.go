@@ -83,7 +83,8 @@ type utf16Reader struct {
 func (r *utf16Reader) Read(p []byte) (int, error) {
 	for r.err == nil && r.decoded.Len() < len(p) {
 		var letter rune
-		if letter, r.err = r.readRune(); r.err == nil {
+		letter, r.err = r.readRune()
+		if r.err == nil {
 			r.decoded.WriteRune(letter)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -92,7 +93,8 @@ func Lines(in io.Reader, name string, limit int, each func(number int, line []by
 		if err := checkUTF8(line); err != nil {
 			return err
 		}
-		if line = bytes.TrimSpace(line); len(line) == 0 {
+		line = bytes.TrimSpace(line)
+		if len(line) == 0 {
 			return nil
 		}
 		return each(number, line)
@@ -109,21 +111,20 @@ func split(in io.Reader, name string, limit int, each func(number int, line []by
 	}
 	for number, last := 0, false; !last; {
 		line, err := readLine(text, limit)
-		if last = errors.Is(err, io.EOF); err != nil && !last {
+		last = errors.Is(err, io.EOF)
+		if err != nil && !last {
 			return &Error{name, number + 1, err}
 		}
 		// A single \r ends a line only in a file without \n, because it is white space in JSON.
-		oldMac := last && number == 0
-		for more := true; more; {
-			var rest []byte
-			if more = oldMac; more {
-				line, rest, more = bytes.Cut(line, []byte("\r"))
-			}
+		lines := slices.Values([][]byte{line})
+		if last && number == 0 {
+			lines = bytes.SplitSeq(line, []byte("\r"))
+		}
+		for line := range lines {
 			number++
 			if err := each(number, line); err != nil {
 				return &Error{name, number, err}
 			}
-			line = rest
 		}
 	}
 	return nil
