@@ -22,9 +22,10 @@ LONGER ?= 1
 # The queue of `make demo`: asynq or local. With ARGS='--store postgres://…' also river:
 BACKEND ?= asynq
 
-# SQLite is C code translated to Go. Without this flag, checks of its pointers make the tests
-# three times slower.
-RACEFLAGS = -gcflags=modernc.org/...=-d=checkptr=0
+# SQLite is C code translated to Go, with its own memory, which the race detector does not watch. Checks of
+# its pointers make the tests three times slower, and checks of its accesses do so again.
+RACEFLAGS = -gcflags=modernc.org/...=-d=checkptr=0 \
+	-gcflags=modernc.org/sqlite/lib=-race=false -gcflags=modernc.org/libc/...=-race=false
 
 # The JSON Lines file of `make bench-payloads`
 PAYLOADS ?= $(BIN)/github-webhooks.jsonl
@@ -41,7 +42,8 @@ WITH_DURABLE_SERVICES = export WAYBILL_SERVICES_FSYNC=on; $(WITH_SERVICES)
 # demo, build and test pass no flag to the compiler, so that they share one compilation.
 # -count 1 disables the test cache, because the servers can have changed.
 TEST = $(GO) test -vet=off -count 1 -run '$(RUN)'
-RACE = $(TEST) -race $(RACEFLAGS) -timeout 20m $(ARGS)
+RACE = GORACE=atexit_sleep_ms=0 $(TEST) -race $(RACEFLAGS) -timeout 20m $(ARGS)
+TOTALS = internal/test/totals.sh
 
 # These libraries are in separate modules, so that users of Waybill do not download them.
 SQLMODULE = internal/test/sqlmodule
@@ -53,16 +55,27 @@ ALL = $(filter ./...,$(PKG))
 # Go starts packages in this order. The longest come first, so that others run while they wait.
 PACKAGES = $(if $(ALL),$(CROWDED) ./store/... ./web ./cli) $(PKG)
 # These packages run many relays and workers at once. With the race detector, their polls can use
-# both cores. So `make race` tests one package at a time.
-CROWDED   = ./internal/test/e2e ./backend/...
-UNCROWDED = $(filter-out $(shell $(GO) list $(CROWDED)),$(shell $(GO) list $(PACKAGES)))
+# both cores. So they are then tested one at a time.
+CROWDED    = ./internal/test/e2e ./backend/...
+ONE_BY_ONE = -p 1 -parallel 8
+UNCROWDED  = $(filter-out $(shell $(GO) list $(CROWDED)),$(shell $(GO) list $(PACKAGES)))
+
+# `make race` looks where goroutines meet: at all tests of ./backend/... and of CONCURRENT, and at
+# the tests that match SOME_TESTS in SOME_PACKAGES. `make race-all` looks everywhere.
+CONCURRENT    = ./bridge ./relay ./worker/... . ./internal/engine/... ./internal/port/... ./store/internal/...
+SOME_PACKAGES = ./internal/test/e2e ./store/postgres ./store/sqlite ./web ./metrics
+SOME_TESTS    = ^Test(Store$$|StoreOnAFile|Listen|WithTx|RollingRestart|OrderAndLimits|Watchers|AClientThatLeaves|Live|Backlog)
+
 SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --exclude-dir=peers --include='*_test.go' '//go:build soak' .))),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test race sqlmodule lint compat old-program newest test-newest model bench bench-backends bench-payloads bench-scale bench-flow incident soak matrix services services-stop
+.PHONY: help demo build dist test race race-all race-build asynq-newest sqlmodule lint compat old-program newest test-newest model bench bench-backends bench-payloads bench-scale bench-flow incident soak matrix services services-stop
 
-# Fewer garbage collections make the compiler, the linker and the tests faster.
-build test: export GOGC ?= 400
+# Fewer garbage collections make the compiler, the linker, the linters and the tests faster.
+build test race race-all race-build lint compat old-program asynq-newest: export GOGC ?= 400
+
+# A failed test must fail its pipe.
+test race race-all test-newest: SHELL = bash -o pipefail
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -79,12 +92,21 @@ dist: ## build release archives for Linux and macOS in dist/
 # `go list -export` compiles while the servers are installed. `go test` reports its errors.
 test: ## run the tests
 	@$(GO) list -export $(PKG) >/dev/null 2>&1 & $(WITH_SERVICES); wait; \
-	$(TEST) -p $(JOBS) $(ARGS) $(PACKAGES) $(if $(ALL),&& cd $(SQLMODULE) && $(TEST) $(ARGS) ./...)
+	{ $(TEST) -p $(JOBS) $(ARGS) $(PACKAGES) $(if $(ALL),&& cd $(SQLMODULE) && $(TEST) $(ARGS) ./...); } | $(TOTALS)
 
 # The servers come first, because their installation includes the C compiler for the race detector.
-race: ## run the tests with the race detector
-	@$(WITH_SERVICES); export GORACE=atexit_sleep_ms=0; \
-	$(RACE) $(if $(ALL),$(UNCROWDED) && $(RACE) -p 1 -parallel 8 $(CROWDED) && cd $(SQLMODULE) && $(RACE) ./...,$(PKG))
+race: ## run the tests of concurrent code with the race detector (or all tests of PKG)
+	@$(WITH_SERVICES); { $(if $(ALL),\
+	$(RACE) -p 3 $(CONCURRENT) && $(RACE) $(ONE_BY_ONE) ./backend/... && $(RACE) -p 2 -run '$(SOME_TESTS)' $(SOME_PACKAGES),\
+	$(RACE) $(PKG)); } | $(TOTALS)
+
+race-all: ## run all tests with the race detector
+	@$(WITH_SERVICES); \
+	{ $(RACE) $(UNCROWDED) && $(RACE) $(ONE_BY_ONE) $(CROWDED) && cd $(SQLMODULE) && $(RACE) ./...; } | $(TOTALS)
+
+# This lets .ci/run compile for `make race` while other tests run. `make race` reports the errors.
+race-build:
+	@$(GO) list -export -test -race $(RACEFLAGS) $(CONCURRENT) ./backend/... $(SOME_PACKAGES) >/dev/null 2>&1 || true
 
 sqlmodule: ## test only with other SQL libraries and migration tools
 	@$(WITH_SERVICES); cd $(SQLMODULE) && $(TEST) $(ARGS) ./...
@@ -108,7 +130,7 @@ newest: ## write the newest versions of the dependencies to cmd/newest.mod, for 
 # GOFLAGS also reaches the programs that tests build.
 test-newest: ## run the tests with the versions in cmd/newest.mod
 	@$(WITH_SERVICES); export GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(abspath cmd/newest.mod)"; \
-	$(TEST) -p $(JOBS) $(ARGS) $(PACKAGES)
+	$(TEST) -p $(JOBS) $(ARGS) $(PACKAGES) | $(TOTALS)
 
 model: ## check all states of the protocol's model (ARGS=full: also larger models)
 	@$(SERVICES) spin && docs/protocol/check.sh $(ARGS)
@@ -134,7 +156,7 @@ bench-flow: ## measure order, limits and fairness against their goals (ARGS=-h l
 incident: ## run a burst that takes longer than its lease, with and without the window (ARGS=-all: with faults)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/incident $(ARGS)
 
-soak: ## run the long tests, with faults
+soak: $(if $(ALL),race-all) ## run all tests with the race detector, and then the long tests with faults
 	@$(WITH_SERVICES); WAYBILL_TEST_LONGER=$(LONGER) $(TEST) -tags soak -p 1 -timeout $(LONGER)h $(ARGS) $(SOAK_PACKAGES) \
 	$(if $(ALL),&& cd $(PEERS) && $(TEST) -tags soak $(ARGS) .)
 
