@@ -35,7 +35,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -44,8 +43,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/engine/buildinfo"
-	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -105,8 +104,8 @@ func newApp(name string, reg *waybill.Registry, own ...Command) *app {
 	for _, cmd := range a.root.Commands() {
 		a.addAliases(cmd.Name(), cmd)
 	}
-	for _, command := range own {
-		a.root.AddCommand(a.ownCommand(command))
+	for _, c := range own {
+		a.root.AddCommand(a.ownCommand(c))
 	}
 	a.finish()
 	return a
@@ -156,13 +155,13 @@ func (a *app) begin(cmd *cobra.Command, _ []string) error {
 	return nil
 }
 
-func (a *app) ownCommand(command Command) *cobra.Command {
-	cmd := &cobra.Command{Use: command.Name, Short: command.Help, RunE: func(cmd *cobra.Command, args []string) error {
-		return a.withStore(cmd, func(st store.Store) error { return command.Run(cmd.Context(), st, args) })
+func (a *app) ownCommand(own Command) *cobra.Command {
+	cmd := &cobra.Command{Use: own.Name, Short: own.Help, RunE: func(cmd *cobra.Command, args []string) error {
+		return a.withStore(cmd, func(st store.Store) error { return own.Run(cmd.Context(), st, args) })
 	}}
 	cmd.Annotations = map[string]string{ofApplication: "true"}
-	if command.Flags != nil {
-		cmd.Flags().AddGoFlagSet(command.Flags)
+	if own.Flags != nil {
+		cmd.Flags().AddGoFlagSet(own.Flags)
 	}
 	return cmd
 }
@@ -224,12 +223,8 @@ func (a *app) report(out io.Writer, text string) {
 	}
 }
 
-var command = regexp.MustCompile("(^|`|&& )bridge ")
-
 // named replaces "bridge" in commands by the name of the program.
-func (a *app) named(text string) string {
-	return command.ReplaceAllString(text, "${1}"+strings.ReplaceAll(escape.Shell(a.root.Name()), "$", "$$")+" ")
-}
+func (a *app) named(text string) string { return command.Rename(text, a.root.Name()) }
 
 // exitStatus ends a command with this status and without an error message.
 type exitStatus int

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -141,7 +142,7 @@ func printFlows(out io.Writer, declarations []ops.Declaration) {
 func printWaits(out io.Writer, report *ops.Report) {
 	separator := "\n"
 	for _, r := range report.Receivers {
-		explains := func(p ops.Problem) bool { return p.Kind == "limited" && p.Receiver == r.Key }
+		explains := func(p ops.Problem) bool { return isKind(p, problem.Limited) && p.Receiver == r.Key }
 		if r.Waits == nil || r.Waits.Text == "" || slices.ContainsFunc(report.Problems, explains) {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -129,8 +130,8 @@ func printPauses(out io.Writer, report *ops.Report) {
 	}
 }
 
-func explains(problem ops.Problem, pause store.Pause) bool {
-	return problem.Lane == pause.Lane && problem.Receiver == pause.Receiver && (pause.Cause != "" || problem.Kind == "paused")
+func explains(p ops.Problem, pause store.Pause) bool {
+	return p.Lane == pause.Lane && p.Receiver == pause.Receiver && (pause.Cause != "" || isKind(p, problem.Paused))
 }
 
 func (a *app) receiversCommand() *cobra.Command {

@@ -8,8 +8,10 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/declare"
+	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -17,6 +19,8 @@ import (
 // troubled is a store that reports a given state.
 type troubled struct {
 	store.Store
+	port.Driver
+	registry  *waybill.Registry
 	now       time.Time
 	count     store.Count
 	tally     store.Tally
@@ -28,6 +32,27 @@ type troubled struct {
 	flows   []flow.State
 	others  []store.Count
 	samples []store.Tally
+	firedAt time.Time // of one pending delivery; zero for the real rows
+}
+
+func (s *troubled) Info() store.Info {
+	info := s.Store.Info()
+	info.Registry = s.registry
+	return info
+}
+
+func (s *troubled) Deliveries(ctx context.Context, filter store.Filter) ([]store.Delivery, error) {
+	if s.firedAt.IsZero() {
+		return s.Store.Deliveries(ctx, filter)
+	}
+	return []store.Delivery{{DueAt: s.firedAt}}, nil
+}
+
+func (s *troubled) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
+	if s.firedAt.IsZero() {
+		return s.Store.Events(ctx, filter)
+	}
+	return []*waybill.Event{{RecordedAt: s.firedAt}}, nil
 }
 
 func (s *troubled) Now(context.Context) (time.Time, error) { return s.now, nil }
@@ -38,9 +63,7 @@ func (s *troubled) Processes(context.Context) ([]store.Process, error) { return 
 func (s *troubled) Pauses(context.Context) ([]store.Pause, error)      { return s.pauses, nil }
 func (s *troubled) Database(context.Context) (store.Database, error)   { return s.database, nil }
 
-func (s *troubled) Flows(context.Context) ([]flow.State, error)             { return s.flows, nil }
-func (s *troubled) Wait(context.Context, string, string) (flow.Wait, error) { return flow.Wait{}, nil }
-func (s *troubled) SetLimit(context.Context, flow.Setting) error            { return nil }
+func (s *troubled) Flows(context.Context) ([]flow.State, error) { return s.flows, nil }
 
 func (s *troubled) Routes(context.Context, time.Time, int) ([]store.Route, error) {
 	return s.routes, nil
@@ -69,9 +92,11 @@ func TestRecommendedCommands(t *testing.T) {
 			s.pauses = []store.Pause{{Lane: "mail", Receiver: receiver, Cause: cause, Since: old}}
 		}
 	}
+	untested := problem.Kinds()
 	for _, test := range []struct {
-		kind, command string
-		cause         func(s *troubled)
+		kind    problem.Kind
+		command string
+		cause   func(s *troubled)
 	}{
 		{"no_standby", "psql", func(s *troubled) { s.database.MissingStandby = "db2" }},
 		{"row_security", `DROP POLICY "ann's" ON t;`, func(s *troubled) {
@@ -106,6 +131,23 @@ func TestRecommendedCommands(t *testing.T) {
 			s.samples = []store.Tally{{Minute: s.tally.Minute}, {Minute: now}}
 			s.flows = []flow.State{{Receiver: key, Rules: flow.Rules{Limit: limit.Limit{Rate: 1}}, Wait: flow.Wait{Reason: flow.Rate, Until: now}}}
 		}},
+		{"flow_ignored", "processes", func(s *troubled) {
+			declared := *reg.Receiver(key)
+			declared.Flow = &waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}
+			s.registry = waybill.NewRegistry()
+			s.registry.Add(declared)
+			s.processes[0].Queue = &store.QueueState{Flow: true, Receivers: []string{key}}
+		}},
+		{"clock", "--early", func(s *troubled) {
+			s.firedAt = now.Add(time.Hour)
+			s.tally.Minute = s.firedAt
+			s.count = store.Count{Receiver: key, Status: waybill.Pending, Rows: 1, Later: 1}
+		}},
+		{"schedule_failing", "schedules", func(s *troubled) {
+			s.processes[0].Queue.Schedules = map[string]string{"nightly": "@daily"}
+			s.processes[0].Queue.ScheduleErrors = map[string]string{"nightly": "permission denied"}
+		}},
+		{"foreign_messages", "status", func(s *troubled) { s.processes[1].Queue = &store.QueueState{Foreign: []string{"mail"}} }},
 		{"fallback", "status", func(s *troubled) { s.processes[0].Queue.Fallback = "no answer" }},
 		{"failed", "retry", func(s *troubled) { s.count.Status, s.count.Newest = waybill.Failed, now }},
 		{"missed", "replay", func(s *troubled) { s.routes = []store.Route{{Event: "a", RecordedAt: now}} }},
@@ -122,7 +164,8 @@ func TestRecommendedCommands(t *testing.T) {
 	} {
 		lanes, receivers := []string{"mail"}, []string{key}
 		s := &troubled{
-			Store: st, now: now, tally: store.Tally{Receiver: key, Minute: now.Add(-3 * time.Minute)},
+			Store: st, Driver: port.Of(st), registry: reg,
+			now: now, tally: store.Tally{Receiver: key, Minute: now.Add(-3 * time.Minute)},
 			count: store.Count{Receiver: key, Status: waybill.Pending, Rows: 5, Oldest: old, OwedSince: old},
 			processes: []store.Process{
 				{Kind: "relay", StartedAt: old, SeenAt: now, Lanes: lanes, Receivers: receivers, Queue: &store.QueueState{}},
@@ -130,18 +173,20 @@ func TestRecommendedCommands(t *testing.T) {
 			},
 		}
 		test.cause(s)
+		untested = slices.DeleteFunc(untested, func(kind problem.Kind) bool { return kind == test.kind })
 		report, err := ops.Status(t.Context(), s, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		i := slices.IndexFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == test.kind })
+		i := slices.IndexFunc(report.Problems, func(p ops.Problem) bool { return isKind(p, test.kind) })
 		if i < 0 {
 			t.Fatalf("%s is not among %+v", test.kind, report.Problems)
 		}
-		problem, retriesNow := report.Problems[i], false
-		commands := shellCommands(t, problem.Fix)
+		found := report.Problems[i]
+		retriesNow := false
+		commands := shellCommands(t, found.Fix)
 		if !slices.Contains(commands[0], test.command) {
-			t.Errorf("%s recommends %s, want %s", test.kind, problem.Fix, test.command)
+			t.Errorf("%s recommends %s, want %s", test.kind, found.Fix, test.command)
 		}
 		for _, args := range commands {
 			if args[0] == "bridge" {
@@ -149,9 +194,12 @@ func TestRecommendedCommands(t *testing.T) {
 			}
 			retriesNow = retriesNow || slices.Contains(args, "--now")
 		}
-		if problem.RetryNow != retriesNow {
-			t.Errorf("%s recommends %s, and RetryNow is %t", test.kind, problem.Fix, problem.RetryNow)
+		if found.RetryNow != retriesNow {
+			t.Errorf("%s recommends %s, and RetryNow is %t", test.kind, found.Fix, found.RetryNow)
 		}
+	}
+	if len(untested) > 0 {
+		t.Errorf("no case causes %v: add one for each row of the table", untested)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -126,7 +127,7 @@ func (a *app) showFound(cmd *cobra.Command, f showFlags) error {
 		}
 		found := plural(len(events), "event", "events")
 		if len(events) == 0 {
-			found = "none; this shows the keys of a payload: " + a.named("bridge show event ID --show-payload")
+			found = "none; this shows the keys of a payload: " + a.named(command.ShowPayload)
 		} else if len(events) > shownEvents {
 			events, found = events[:shownEvents], fmt.Sprintf("more than %d events, the newest follow", shownEvents)
 		}
@@ -236,7 +237,7 @@ func (a *app) printEvent(out io.Writer, e *ops.EventDetails) {
 	fields.print(out)
 	printPayload(out, e.Payload)
 	if len(e.Deliveries) == 0 && !strings.HasPrefix(e.Name, "waybill.") {
-		fmt.Fprintf(out, "no deliveries: create them with %s\n", a.named(fmt.Sprintf("bridge replay --receiver KEY %d", e.ID)))
+		fmt.Fprintf(out, "no deliveries: create them with %s\n", a.named(command.ReplayEvent(e.ID)))
 	}
 	fmt.Fprintln(out)
 	for _, d := range e.Deliveries {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -122,16 +123,16 @@ func (a *app) printReport(out io.Writer, report *ops.Report) {
 		heading = strings.ToUpper(plural(n, "problem", "problems"))
 	}
 	fmt.Fprintf(out, "%s  %s UTC\n", heading, report.At.Format(time.DateTime))
-	for i, problem := range report.Problems {
+	for i, p := range report.Problems {
 		fmt.Fprintln(out)
-		for j, line := range strings.Split(problem.Text, "\n") {
+		for j, line := range strings.Split(p.Text, "\n") {
 			number := "  "
 			if j == 0 {
 				number = fmt.Sprintf("%d.", i+1)
 			}
 			fmt.Fprintln(out, number, printable(a.named(line)))
 		}
-		fmt.Fprintln(out, "     ", printable(a.named(problem.Fix)))
+		fmt.Fprintln(out, "     ", printable(a.named(p.Fix)))
 	}
 	printPauses(out, report)
 	printWaits(out, report)
@@ -230,7 +231,8 @@ func queuesText(report *ops.Report) string {
 	for _, lane := range report.Lanes {
 		if lane.QueueError != "" {
 			text := "no answer from the queue of " + printable(lane.Name)
-			if !slices.ContainsFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == "queue_down" || p.Kind == "fallback" }) {
+			saysWhy := func(p ops.Problem) bool { return isKind(p, problem.QueueDown) || isKind(p, problem.Fallback) }
+			if !slices.ContainsFunc(report.Problems, saysWhy) {
 				text += ": " + printable(ops.Brief(lane.QueueError))
 			}
 			return text
@@ -245,3 +247,5 @@ func queuesText(report *ops.Report) string {
 	}
 	return fmt.Sprintf("%s, %s waiting", plural(asked, "queue", "queues"), plural(waiting, "message", "messages"))
 }
+
+func isKind(p ops.Problem, kind problem.Kind) bool { return p.Kind == string(kind) }

@@ -1,13 +1,13 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -30,15 +30,17 @@ func Attempt(ctx context.Context, st store.Store, id int64, status waybill.Statu
 		return ended, err
 	}
 	pause := now.pauseOf(before.Receiver)
-	again := before.Status == cmp.Or(status, waybill.Failed) || before.Status == waybill.Failed
+	again := before.Status == status || before.Status == waybill.Failed
+	staysPaused := pause != nil && (pause.Until.IsZero() || pause.Until.Sub(now.At) > timeout)
 	switch {
 	case before.Status.Settled() && !again:
-		return ended, fmt.Errorf("delivery %d has %s: to send it again, run `bridge retry %d --status %s --wait`", id, pastTense(before.Status), id, before.Status)
+		return ended, fmt.Errorf("delivery %d has %s: to send it again, run `%s`",
+			id, pastTense(before.Status), command.RetrySettled(id, before.Status))
 	case before.DueAt.After(now.At) && !action.Early:
 		return ended, fmt.Errorf("delivery %d is not due: %s: to send it now, add --early", id, before.Text)
 	case before.BlockedBy != 0 && before.BlockedBy != id:
 		return ended, fmt.Errorf("delivery %d is not sent, because %s: run `%s`", id, blockedText(before.Target, before.BlockedBy, before.wait.Behind), before.Fix)
-	case before.Status != waybill.Running && pause != nil && (pause.Until.IsZero() || pause.Until.Sub(now.At) > timeout):
+	case before.Status != waybill.Running && staysPaused:
 		why, fix := now.describePause(pause)
 		return ended, fmt.Errorf("delivery %d is not sent, because %s: run `%s`", id, why, fix)
 	case before.Status.Settled(), before.Status == waybill.Pending:

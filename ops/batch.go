@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -39,10 +40,7 @@ func (b *batches) run(ctx context.Context, ids []int64) error {
 			break
 		}
 		if b.rate > 0 {
-			select {
-			case <-time.After(b.wait):
-			case <-ctx.Done():
-			}
+			clock.Sleep(ctx, b.wait) // try notices the end of ctx
 			b.wait = time.Duration(float64(len(batch)) / b.rate * float64(time.Second))
 		}
 		b.try(ctx, batch)
@@ -53,7 +51,8 @@ func (b *batches) run(ctx context.Context, ids []int64) error {
 func (b *batches) err() error { return errors.Join(append(b.faults, b.ended)...) }
 
 func (b *batches) try(ctx context.Context, ids []int64) {
-	if b.ended = ctx.Err(); b.ended != nil {
+	b.ended = ctx.Err()
+	if b.ended != nil {
 		return
 	}
 	limited, cancel := context.WithTimeout(ctx, batchTimeout)
@@ -76,7 +75,8 @@ func (b *batches) try(ctx context.Context, ids []int64) {
 		return
 	}
 	for part := range slices.Chunk(ids, (len(ids)+9)/10) {
-		if b.try(ctx, part); b.ended != nil {
+		b.try(ctx, part)
+		if b.ended != nil {
 			return
 		}
 	}

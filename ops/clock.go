@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -20,17 +22,17 @@ const idsShown = 20
 
 // isAhead reports whether a time that should be past is in the future. It allows for the time that a
 // status takes.
-func (r *Report) isAhead(at time.Time) bool { return at.Sub(r.At) > grace }
+func (r *Report) isAhead(at time.Time) bool { return at.Sub(r.At) > graceTime }
 
 // findFiredAhead finds deliveries that were due at once, at a time that is now in the future. It reads
-// deliveries only after a sign of that, because many can be scheduled. tallies include the future ones.
-func (r *Report) findFiredAhead(ctx context.Context, st store.Store, tallies []store.Tally) error {
+// deliveries only after a sign of that, because many can be scheduled.
+func (r *Report) findFiredAhead(ctx context.Context, st store.Store) error {
 	later := slices.DeleteFunc(slices.Clone(r.Receivers), func(receiver *Receiver) bool { return receiver.Scheduled+receiver.Retrying == 0 })
 	if len(later) == 0 {
 		return nil
 	}
-	if !slices.ContainsFunc(tallies, func(t store.Tally) bool { return r.isAhead(t.Minute) }) {
-		newest, err := st.Routes(ctx, r.At.Add(grace), routesRead)
+	if !r.hasTalliesAhead {
+		newest, err := st.Routes(ctx, r.At.Add(graceTime), routesRead)
 		if !slices.ContainsFunc(newest, func(route store.Route) bool { return r.isAhead(route.RecordedAt) }) {
 			return err
 		}
@@ -44,7 +46,7 @@ func (r *Report) findFiredAhead(ctx context.Context, st store.Store, tallies []s
 }
 
 func (r *Report) findFiredAheadOf(ctx context.Context, st store.Store, receiver *Receiver) error {
-	rows, err := st.Deliveries(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Pending, Since: r.At.Add(grace), Limit: claimedRead})
+	rows, err := st.Deliveries(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Pending, Since: r.At.Add(graceTime), Limit: claimedRead})
 	if len(rows) == 0 {
 		return err
 	}
@@ -61,23 +63,29 @@ func (r *Report) findFiredAheadOf(ctx context.Context, st store.Store, receiver 
 		firedAt[event.ID] = event.RecordedAt
 	}
 	var first time.Time
-	var ids []string
+	var ids []int64
 	for _, row := range rows {
 		if row.DueAt.Sub(firedAt[row.EventID]) < time.Second {
-			first, ids = earliest(first, row.DueAt), append(ids, fmt.Sprint(row.ID))
+			first = clock.EarliestSet(first, row.DueAt)
+			ids = append(ids, row.ID)
 		}
 	}
 	if len(ids) == 0 {
 		return nil
 	}
-	p := Problem{Kind: "clock", Receiver: receiver.Key, Lane: receiver.Lane, Deliveries: int64(len(ids))}
-	p.Fix = fmt.Sprintf("bridge retry --early --receiver %s --since %s", argument(receiver.Key), first.UTC().Format(time.RFC3339))
-	next := "if the clock is right now, run all deliveries that are due from then on:"
-	if len(ids) < len(rows) { // the others are scheduled
-		p.Fix = "bridge retry --early " + strings.Join(ids[:min(len(ids), idsShown)], " ")
-		next = "if the clock is right now, run these, and check the status again:"
+	remedy := problem.Remedy{
+		Advice:  "if the clock is right now, run all deliveries that are due from then on:",
+		Command: command.RetryEarlySince(receiver.Key, first),
 	}
-	r.add(p, fmt.Sprintf("deliveries to %s were fired at %s, and wait until then", receiver.Key, r.clock(first)),
-		"that is in the future, because the database's clock was set back", next)
+	if len(ids) < len(rows) { // the others are scheduled
+		remedy.Advice = "if the clock is right now, run these, and check the status again:"
+		remedy.Command = command.RetryEarly(ids[:min(len(ids), idsShown)])
+	}
+	r.addFor(receiver, problem.Finding{
+		Kind: problem.Clock, Deliveries: int64(len(ids)),
+		What:    fmt.Sprintf("deliveries to %s were fired at %s, and wait until then", receiver.Key, r.clock(first)),
+		Details: []string{"that is in the future, because the database's clock was set back"},
+		Remedy:  remedy,
+	})
 	return nil
 }

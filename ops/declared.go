@@ -72,7 +72,7 @@ func Reported(ctx context.Context, st store.Store) ([]Declaration, error) {
 	}
 	slices.SortFunc(reported, func(a, b Declaration) int { return cmp.Compare(a.Receiver, b.Receiver) })
 	reported = slices.Compact(reported)
-	states, err := now.readFlows(ctx, st)
+	states, err := now.readFlows(ctx)
 	for i, d := range reported {
 		if state := states[d.Receiver]; state != nil {
 			reported[i].Flow = flowOf(state.Declared)

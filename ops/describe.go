@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
@@ -36,18 +38,19 @@ func (r *Report) describe(d *DeliveryDetails) (text, fix string) {
 		return text, ""
 	case waybill.Failed, waybill.Cancelled:
 		text = fmt.Sprintf("Not delivered to %s: %s at %s after %d of %d attempts", to, d.Status, r.utc(d.SettledAt), d.Attempts, d.MaxAttempts)
-		fix = fmt.Sprintf("bridge retry --wait %d", d.ID)
+		fix = command.RetryAndWait(d.ID)
 		if d.Status == waybill.Cancelled {
-			fix = fmt.Sprintf("bridge retry --status cancelled %d", d.ID)
+			fix = command.RetryCancelled(d.ID)
 		}
-		if text += lastError(d); d.BlockedBy != 0 {
+		text += lastError(d)
+		if d.BlockedBy != 0 {
 			text += "; " + describeBlock(d)
 		}
 		return text, fix
 	case waybill.Running:
-		text, fix = r.runs(d)
+		text, fix = r.describeRun(d)
 	default:
-		text, fix = r.waits(d)
+		text, fix = r.describeOwed(d)
 	}
 	return fmt.Sprintf("Not delivered to %s yet: %s", to, text), fix
 }
@@ -72,10 +75,12 @@ func lastError(d *DeliveryDetails) string {
 
 func (r *Report) utc(at time.Time) string { return r.clock(at) + " UTC" }
 
-func (r *Report) runs(d *DeliveryDetails) (text, fix string) {
+func (r *Report) describeRun(d *DeliveryDetails) (text, fix string) {
 	worker := ProcessName(d.ClaimedBy)
 	if !r.alive(d.ClaimedBy) {
-		return fmt.Sprintf("%s took it at %s and then stopped its heartbeats; it runs again after %s", worker, r.utc(d.TakenAt), r.utc(d.LeaseEndsAt)), "bridge status"
+		text = fmt.Sprintf("%s took it at %s and then stopped its heartbeats; it runs again after %s",
+			worker, r.utc(d.TakenAt), r.utc(d.LeaseEndsAt))
+		return text, command.Status
 	}
 	return fmt.Sprintf("running on %s for %s, %s", worker, Span(r.At.Sub(d.TakenAt)), nth(d.Attempts+1)), ""
 }
@@ -84,25 +89,27 @@ func (r *Report) alive(process string) bool {
 	return slices.ContainsFunc(r.Processes, func(p Process) bool { return p.ID == process })
 }
 
-// waits says why a pending or queued delivery does not run.
-func (r *Report) waits(d *DeliveryDetails) (why, fix string) {
+// describeOwed says why a pending or queued delivery does not run.
+func (r *Report) describeOwed(d *DeliveryDetails) (why, fix string) {
 	if d.BlockedBy != 0 {
-		return describeBlock(d), fmt.Sprintf("bridge retry --wait %d", d.BlockedBy)
+		return describeBlock(d), command.RetryAndWait(d.BlockedBy)
 	}
-	if why, fix = r.missing(d.Receiver); why != "" {
+	if why, fix := r.missing(d.Receiver); why != "" {
 		return why, fix
 	}
 	if pause := r.pauseOf(d.Receiver); pause != nil && (pause.Until.IsZero() || pause.Until.After(d.AvailableAt)) {
 		return r.describePause(pause)
 	}
-	retry := fmt.Sprintf("bridge retry --wait %d", d.ID)
+	retry := command.RetryAndWait(d.ID)
 	switch {
 	case strings.HasPrefix(d.LastError, store.NotRun):
-		return "workers cannot run it, and try again: " + Brief(strings.TrimPrefix(d.LastError, store.NotRun)), "bridge processes"
+		reason := Brief(strings.TrimPrefix(d.LastError, store.NotRun))
+		return "workers cannot run it, and try again: " + reason, command.Processes
 	case d.Status == waybill.Queued && r.isLost(d):
-		return fmt.Sprintf("it is in the queue while workers are free, so its message is probably lost: it is sent again at %s", r.utc(d.LeaseEndsAt)), "bridge status"
+		const lost = "it is in the queue while workers are free, so its message is probably lost"
+		return lost + ": it is sent again at " + r.utc(d.LeaseEndsAt), command.Status
 	case d.Status == waybill.Queued:
-		return "it is in the queue and waits for a free worker", "bridge running"
+		return "it is in the queue and waits for a free worker", command.Running
 	case !d.AvailableAt.After(r.At):
 		return r.describeWait(d)
 	case len(d.History) > 0 && d.History[len(d.History)-1].Outcome == "deferred":
@@ -116,7 +123,8 @@ func (r *Report) waits(d *DeliveryDetails) (why, fix string) {
 // isLost reports whether a queued delivery waits although a worker has had free slots for two
 // heartbeats. Its queue lease says since when.
 func (r *Report) isLost(d *DeliveryDetails) bool {
-	lane, lanes := r.laneOf(d.Receiver), r.registry.Lanes()
+	lane := r.laneOf(d.Receiver)
+	lanes := r.registry.Lanes()
 	lease := cmp.Or(lanes[lane], lanes[waybill.DefaultLane]).QueueLease
 	slots, busy := r.slots(lane)
 	return busy < slots && r.At.Sub(d.LeaseEndsAt.Add(-lease)) >= heartbeat.Alive
@@ -126,19 +134,17 @@ func (r *Report) isLost(d *DeliveryDetails) bool {
 func (r *Report) missing(receiver string) (why, fix string) {
 	lane := r.laneOf(receiver)
 	wanted := &Receiver{Key: receiver, Lane: lane, Declared: r.declares(receiver)}
-	for _, kind := range []string{"relay", "worker"} {
-		problem := r.unserved(wanted, kind)
-		if problem != "" && stored.OfOutbox(receiver) {
-			return noOutbox + receiver, "bridge processes"
-		}
-		switch problem {
-		case "undeclared":
-			return fmt.Sprintf("no running %s declares %s", kind, receiver), "bridge processes"
-		case "no_" + kind:
-			if lane == "" {
-				return fmt.Sprintf("no %s runs for it", kind), "bridge processes"
-			}
-			return fmt.Sprintf("no %s runs for the lane %s", kind, lane), fmt.Sprintf("bridge %s --lane %s", kind, argument(lane))
+	for _, role := range roles {
+		switch kind := r.unserved(wanted, role); {
+		case kind == "": // it is served
+		case stored.OfOutbox(receiver):
+			return noOutbox + receiver, command.Processes
+		case kind == problem.Undeclared:
+			return fmt.Sprintf("no running %s declares %s", role.name, receiver), command.Processes
+		case lane == "":
+			return fmt.Sprintf("no %s runs for it", role.name), command.Processes
+		default:
+			return fmt.Sprintf("no %s runs for the lane %s", role.name, lane), command.Start(role.name, lane)
 		}
 	}
 	return "", ""
@@ -162,15 +168,17 @@ func (r *Report) describePause(pause *store.Pause) (why, fix string) {
 	if !pause.Until.IsZero() {
 		until = " until " + r.utc(pause.Until)
 	}
-	target, fix := "the lane "+pause.Lane, "bridge resume "+argument(pause.Lane)
+	target := "the lane " + pause.Lane
 	if pause.Receiver != "" {
-		target, fix = "the receiver", "bridge resume --receiver "+argument(pause.Receiver)
+		target = "the receiver"
 	}
+	fix = command.Resume(pause.Lane, pause.Receiver)
 	switch pause.Cause {
 	case store.Throttled:
 		return fmt.Sprintf("the destination asked to wait%s: %s", until, Brief(pause.Reason)), fix
 	case store.SlotsHeld:
-		return fmt.Sprintf("%s is paused%s, because it held the slots of others: %s", target, until, Brief(pause.Reason)), "bridge running"
+		why = fmt.Sprintf("%s is paused%s, because it held the slots of others: %s", target, until, Brief(pause.Reason))
+		return why, command.Running
 	}
 	return fmt.Sprintf("%s is paused by %s%s: %s", target, pause.By, until, Brief(pause.Reason)), fix
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -21,8 +20,8 @@ type Done struct {
 
 // doneTo returns what operators did to a delivery, oldest first. It leaves out retries that
 // only ended a backoff, because the history does not have them.
-func doneTo(ctx context.Context, st store.Store, d *DeliveryDetails) (all []Done, err error) {
-	replaced, err := port.Of(st).RetryTimes(ctx, d.ID) // for each settled attempt but the current one
+func (r *Report) doneTo(ctx context.Context, st store.Store, d *DeliveryDetails) (all []Done, err error) {
+	replaced, err := r.driver.RetryTimes(ctx, d.ID) // for each settled attempt but the current one
 	if err != nil {
 		return nil, err
 	}
@@ -37,8 +36,9 @@ func doneTo(ctx context.Context, st store.Store, d *DeliveryDetails) (all []Done
 		if i+1 < len(d.History) {
 			next = d.History[i+1]
 		}
-		at, retried := next.DueAt, !next.DueAt.Equal(attempt.DueAt) // a cancel of a failed delivery keeps the time
-		if len(replaced) > 0 {                                      // so does a retry of a scheduled one
+		at := next.DueAt
+		retried := !at.Equal(attempt.DueAt) // a cancel of a failed delivery keeps the time
+		if len(replaced) > 0 {              // so does a retry of a scheduled one
 			at, replaced = replaced[0], replaced[1:]
 			retried = retried || attempt.Outcome != string(waybill.Failed)
 		}

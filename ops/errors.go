@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -30,7 +31,8 @@ func Errors(ctx context.Context, st store.Store, since time.Time) ([]Cause, erro
 	if err != nil {
 		return nil, err
 	}
-	causes, index := []Cause{}, map[causeKey]int{}
+	causes := []Cause{}
+	index := map[causeKey]int{}
 	for _, count := range counts {
 		key := causeKey{count.Receiver, causeOf(count.Error)}
 		i, known := index[key]
@@ -44,7 +46,7 @@ func Errors(ctx context.Context, st store.Store, since time.Time) ([]Cause, erro
 	if len(counts) < errorsRead { // then the store's limit on attempts also limits the next step
 		since = time.Time{}
 		for _, count := range counts {
-			since = earliest(since, count.First)
+			since = clock.EarliestSet(since, count.First)
 		}
 	}
 	if err := countFailed(ctx, st, causes, index, since); err != nil {
@@ -101,7 +103,7 @@ func sum(a, b store.ErrorCount) store.ErrorCount {
 	}
 	newer.Attempts += older.Attempts
 	newer.Failed += older.Failed
-	newer.First = earliest(newer.First, older.First)
+	newer.First = clock.EarliestSet(newer.First, older.First)
 	return newer
 }
 

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/store"
 )
 
 // Limit restricts the runs of a receiver or a key. A field that is zero sets no limit.
@@ -75,7 +73,10 @@ func flowOf(rules flow.Rules) *Flow {
 	if rules == (flow.Rules{}) {
 		return nil
 	}
-	return &Flow{rules.Keyed, rules.Ordered, rules.SkipFailed, Limit(rules.Limit), Limit(rules.PerKey)}
+	return &Flow{
+		Keyed: rules.Keyed, Ordered: rules.Ordered, SkipFailed: rules.SkipFailed,
+		Limit: Limit(rules.Limit), PerKey: Limit(rules.PerKey),
+	}
 }
 
 // String returns a text such as "ordered; rate 20/s; per key: rate 5/s".
@@ -100,9 +101,9 @@ func (f Flow) String() string {
 
 // readFlows returns the states of the receivers with rules or turns, by key. Until a relay has
 // written the declared rules, it adds those of this program.
-func (r *Report) readFlows(ctx context.Context, st store.Store) (map[string]*flow.State, error) {
+func (r *Report) readFlows(ctx context.Context) (map[string]*flow.State, error) {
 	states := map[string]*flow.State{}
-	all, err := port.Of(st).Flows(ctx)
+	all, err := r.driver.Flows(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -110,14 +111,16 @@ func (r *Report) readFlows(ctx context.Context, st store.Store) (map[string]*flo
 		states[all[i].Receiver] = &all[i]
 	}
 	for _, receiver := range r.registry.Receivers("") {
-		state, rules := cmp.Or(states[receiver.Key], &flow.State{Receiver: receiver.Key}), flow.Declared(receiver)
+		state := cmp.Or(states[receiver.Key], &flow.State{Receiver: receiver.Key})
+		rules := flow.Declared(receiver)
 		written := slices.ContainsFunc(r.Processes, func(p Process) bool {
 			return p.Queue != nil && p.Queue.Flow && slices.Contains(p.Queue.Receivers, receiver.Key)
 		})
 		if written || state.Declared != (flow.Rules{}) || rules == (flow.Rules{}) {
 			continue
 		}
-		states[receiver.Key], state.Declared, state.Rules = state, rules, rules
+		states[receiver.Key] = state
+		state.Declared, state.Rules = rules, rules
 		for _, setting := range state.Settings {
 			switch setting.Scope {
 			case flow.Receiver:

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/store"
 )
 
 // declaredWithin is the time in which a new relay writes its rules.
@@ -15,7 +15,8 @@ const declaredWithin = 2 * time.Second
 // ignoredFlow says what this program declares for a receiver, and its relays do not. It returns "" if
 // nothing is missing, or if no relay could write its rules yet. state can be nil.
 func (r *Report) ignoredFlow(receiver string, state *flow.State) string {
-	own, stored := flow.Declared(r.registry.Receiver(receiver)), flow.Rules{}
+	own := flow.Declared(r.registry.Receiver(receiver))
+	var stored flow.Rules
 	if state != nil {
 		stored = state.Declared
 	}
@@ -32,10 +33,7 @@ func (r *Report) ignoredFlow(receiver string, state *flow.State) string {
 		return p.Queue != nil && p.Queue.Flow && p.Queue.Down == "" && slices.Contains(p.Queue.Receivers, receiver) &&
 			r.At.Sub(p.StartedAt).Abs() >= declaredWithin
 	})
-	paused := slices.ContainsFunc(r.Pauses, func(p store.Pause) bool {
-		return p.Receiver == receiver || p.Receiver == "" && p.Lane == r.laneOf(receiver)
-	})
-	if !claims || paused {
+	if !claims || r.pauseOf(receiver) != nil {
 		return ""
 	}
 	return fmt.Sprintf("this program declares %s for %s, and no running relay applies that", missing, receiver)
@@ -45,8 +43,7 @@ func (r *Report) ignoredFlow(receiver string, state *flow.State) string {
 func (r *Report) findIgnoredFlows() {
 	for _, receiver := range r.Receivers {
 		if text := r.ignoredFlow(receiver.Key, receiver.flow); text != "" {
-			r.add(Problem{Kind: "flow_ignored", Receiver: receiver.Key, Lane: receiver.Lane, Fix: "bridge processes"},
-				text, "deploy the same declaration in the programs with relays; this lists them:")
+			r.addFor(receiver, problem.Finding{Kind: problem.FlowIgnored, What: text})
 		}
 	}
 }

@@ -66,7 +66,7 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 		return running, err
 	}
 	lane := now.lane(name)
-	running.Lease = time.Duration(lane.QueueLease * float64(time.Second))
+	running.Lease = lane.lease()
 	running.Slots, _ = now.slots(name)
 	running.Counts = slices.DeleteFunc(counts, func(count store.Count) bool { return !slices.Contains(lane.Receivers, count.Receiver) })
 	running.removeLimited(now.Receivers, name)
@@ -101,13 +101,15 @@ func (m *Measurement) removeLimited(receivers []*Receiver, lane string) {
 		lines = append(lines, fmt.Sprintf("%s: %s; more workers do not help", receiver.Key, text))
 		for i := range m.Counts {
 			if count := &m.Counts[i]; count.Receiver == receiver.Key && count.Status == waybill.Pending {
-				if count.Rows -= receiver.blocked + receiver.Waits.Limited; count.Rows == count.Later {
+				count.Rows -= receiver.blocked + receiver.Waits.Limited
+				if count.Rows == count.Later {
 					count.Oldest = time.Time{}
 				}
 			}
 		}
 	}
-	m.Limits, m.AtLimit = strings.Join(lines, "\n"), len(lines) > 0 && !others
+	m.Limits = strings.Join(lines, "\n")
+	m.AtLimit = len(lines) > 0 && !others
 }
 
 // DueTimes returns the due times of the newest deliveries of a lane, oldest first.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
@@ -96,22 +95,17 @@ func readLimits(ctx context.Context, st store.Store, receiver string) (*Report, 
 	if err != nil {
 		return nil, nil, err
 	}
-	states, err := now.readFlows(ctx, st)
-	if key := now.renames.current(receiver); err == nil && receiver != "" && states[key] == nil {
+	states, err := now.readFlows(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if key := now.renames.current(receiver); receiver != "" && states[key] == nil {
 		states[key] = &flow.State{Receiver: key}
 		if now.laneOf(key) == "" {
-			err = checkReceiver(ctx, st, key)
+			err = now.checkReceiver(ctx, st, key)
 		}
 	}
 	return now, states, err
-}
-
-// limitCommand lists the limits of a receiver, also if its key looks like a flag.
-func limitCommand(receiver string) string {
-	if strings.HasPrefix(receiver, "-") {
-		return "bridge limit -- " + argument(receiver)
-	}
-	return "bridge limit " + argument(receiver)
 }
 
 // hasRules reports whether a receiver has more than the turns of its targets.
@@ -136,12 +130,14 @@ func limitOf(state *flow.State, scope flow.Scope, target string) LimitState {
 	s := LimitState{Receiver: state.Receiver, Scope: string(scope), Target: target}
 	s.InForce, s.Declared = Limit(state.Rules.Limit), Limit(state.Declared.Limit)
 	if scope != flow.Receiver {
-		s.InForce, s.Declared, s.Ordered = Limit(state.Rules.PerKey), Limit(state.Declared.PerKey), state.Rules.Ordered
+		s.InForce, s.Declared = Limit(state.Rules.PerKey), Limit(state.Declared.PerKey)
+		s.Ordered = state.Rules.Ordered
 	}
 	for _, setting := range state.Settings {
 		if setting.Scope == scope && setting.Target == target {
 			s.InForce = Limit(setting.Over(limit.Limit(s.InForce)))
-			s.Set, s.By, s.Since = &LimitValues{setting.Concurrency, setting.Rate, setting.Burst}, setting.By, setting.Since
+			s.Set = &LimitValues{Concurrency: setting.Concurrency, Rate: setting.Rate, Burst: setting.Burst}
+			s.By, s.Since = setting.By, setting.Since
 		}
 	}
 	return s

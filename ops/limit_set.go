@@ -47,6 +47,7 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 		return change, err
 	}
 	request.Receiver = now.renames.current(request.Receiver)
+	setting.Receiver = request.Receiver
 	state := states[request.Receiver]
 	after := limitAfter(state, setting)
 	change.Text = fmt.Sprintf("the limit for %s of %s is %s", after.Subject(), after.Receiver, after.InForce)
@@ -58,18 +59,20 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 		return change, nil
 	}
 	if !request.Reset {
-		if err := now.checkLimit(request, after); err != nil {
+		if err := now.checkSetting(setting, after); err != nil {
 			return change, err
 		}
 		if change.Warnings, err = now.limitWarnings(ctx, st, state, after); err != nil {
 			return change, err
 		}
 	}
-	change.Changed, setting.By = true, store.CleanText(action.By)
+	change.Changed = true
+	setting.By = store.CleanText(action.By)
 	return change, action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
-		flows := port.Of(in)
-		for _, setting.Receiver = range now.renames.keys(request.Receiver) {
-			if err := flows.SetLimit(ctx, setting); err != nil {
+		driver := port.Of(in)
+		for _, key := range now.renames.keys(request.Receiver) {
+			setting.Receiver = key
+			if err := driver.SetLimit(ctx, setting); err != nil {
 				return nil, err
 			}
 		}
@@ -110,17 +113,13 @@ func limitAfter(state *flow.State, setting flow.Setting) LimitState {
 	return s
 }
 
-// checkLimit refuses values that can never have an effect.
-func (r *Report) checkLimit(request LimitRequest, after LimitState) error {
-	switch declared := r.registry.Receiver(request.Receiver); {
-	case after.Scope != string(flow.Receiver) && declared != nil && declared.Targets == nil:
-		return fmt.Errorf("the deliveries of %s have no keys: limit all of them together, or declare a key", request.Receiver)
-	case request.Burst != nil && *request.Burst > 0 && after.InForce.Rate == 0:
-		return errors.New("a burst needs a rate: give both")
-	case after.Ordered && request.Concurrency != nil && *request.Concurrency > 1:
-		return fmt.Errorf("%s is ordered, so a key runs one delivery at a time: remove the concurrency of %d", request.Receiver, *request.Concurrency)
+// checkSetting refuses values that can never have an effect. The store checks the setting again, under its lock.
+func (r *Report) checkSetting(setting flow.Setting, after LimitState) error {
+	declared := r.registry.Receiver(setting.Receiver)
+	if setting.Scope != flow.Receiver && declared != nil && declared.Targets == nil {
+		return fmt.Errorf("the deliveries of %s have no keys: limit all of them together, or declare a key", setting.Receiver)
 	}
-	return limit.Limit(after.InForce).Check()
+	return setting.Check(after.Ordered, limit.Limit(after.InForce))
 }
 
 func (r *Report) limitWarnings(ctx context.Context, st store.Store, state *flow.State, after LimitState) (warnings []string, err error) {

@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -99,20 +101,27 @@ func Delivery(ctx context.Context, st store.Store, id int64, payload bool) (*Del
 	} else if err != nil {
 		return nil, err
 	}
-	details, err := explain(ctx, st, event, found, store.HistoryFilter{Delivery: id})
+	now, err := readReport(ctx, st)
 	if err != nil {
 		return nil, err
 	}
+	explained, err := now.explain(ctx, st, event, found, store.HistoryFilter{Delivery: id})
+	if err != nil {
+		return nil, err
+	}
+	details := &explained[0]
 	if deleted {
-		details[0].Text, details[0].Fix = details[0].Text+"; its event is deleted, so it cannot run again", ""
-	} else if event.Payload == nil && found[0].Status.Settled() {
-		details[0].Text, details[0].Fix = details[0].Text+"; its payload is deleted, so it cannot run again", ""
+		details.Text += "; its event is deleted, so it cannot run again"
+		details.Fix = ""
+	} else if event.Payload == nil && details.Status.Settled() {
+		details.Text += "; its payload is deleted, so it cannot run again"
+		details.Fix = ""
 	}
 	if payload {
-		details[0].Payload = payloadOf(event)
+		details.Payload = payloadOf(event)
 	}
-	details[0].Done, err = doneTo(ctx, st, &details[0])
-	return &details[0], err
+	details.Done, err = now.doneTo(ctx, st, details)
+	return details, err
 }
 
 // Event returns an event with its deliveries. It has the payload only if that is asked for.
@@ -151,16 +160,19 @@ func FindTask(ctx context.Context, st store.Store, id string) (delivery int64, e
 	}
 	if len(events) > 0 {
 		deliveries, err := st.Deliveries(ctx, store.Filter{Events: events})
-		if err != nil || len(deliveries) > 0 {
-			return append(deliveries, store.Delivery{})[0].ID, err
+		if err != nil {
+			return 0, err
+		}
+		if len(deliveries) > 0 {
+			return deliveries[0].ID, nil
 		}
 	}
 	number := "ID"
 	if _, err := strconv.ParseInt(id, 10, 64); err == nil {
 		number = id
 	}
-	return 0, fmt.Errorf("the newest 100,000 events have no Asynq task with the id %q: correct it, or use `bridge show delivery %s`, `bridge show event %s` or `bridge show --payload KEY=VALUE`",
-		id, number, number)
+	return 0, fmt.Errorf("the newest 100,000 events have no Asynq task with the id %q: correct it, or use `%s`, `%s` or `%s`",
+		id, command.ShowDelivery(number), command.ShowEvent(number), command.ShowByValue)
 }
 
 // eventsOfTask looks into the index first. Tasks of earlier releases are not in it.
@@ -232,12 +244,16 @@ func eventDetails(ctx context.Context, st store.Store, event *waybill.Event, pay
 		return nil, err
 	}
 	slices.Reverse(deliveries)
-	details.Deliveries, err = explain(ctx, st, event, deliveries, store.HistoryFilter{Event: event.ID})
+	now, err := readReport(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	details.Deliveries, err = now.explain(ctx, st, event, deliveries, store.HistoryFilter{Event: event.ID})
 	return details, err
 }
 
 // explain adds to the deliveries of an event what happened to them.
-func explain(
+func (r *Report) explain(
 	ctx context.Context, st store.Store, event *waybill.Event, deliveries []store.Delivery, filter store.HistoryFilter,
 ) ([]DeliveryDetails, error) {
 	filter.Limit = -1
@@ -249,26 +265,23 @@ func explain(
 	for _, attempt := range slices.Backward(attempts) {
 		history[attempt.DeliveryID] = append(history[attempt.DeliveryID], attempt)
 	}
-	now, err := readReport(ctx, st)
-	if err != nil {
-		return nil, err
-	}
 	details := make([]DeliveryDetails, len(deliveries))
 	waitsRead := 0
 	for i, delivery := range deliveries {
 		d := &details[i]
-		d.Delivery, d.RecordedAt, d.History = delivery, event.RecordedAt, []store.Attempt{}
-		d.History = append(d.History, history[delivery.ID]...)
-		if now.canWaitForKey(delivery) && waitsRead < explainedWaits {
+		d.Delivery = delivery
+		d.RecordedAt = event.RecordedAt
+		d.History = append([]store.Attempt{}, history[delivery.ID]...) // not null in JSON
+		if r.canWaitForKey(delivery) && waitsRead < explainedWaits {
 			waitsRead++
-			if err := now.readWait(ctx, st, d); err != nil {
+			if err := r.readWait(ctx, d); err != nil {
 				return nil, err
 			}
 		}
-		d.Text, d.Fix = now.describe(d)
-		d.Pause = now.pauseOf(d.Receiver)
+		d.Text, d.Fix = r.describe(d)
+		d.Pause = r.pauseOf(d.Receiver)
 		if d.LostRuns > 0 { // the history does not have them
-			d.Text += fmt.Sprintf("; %s ended without an outcome, because a worker was killed or lost the database", counted(int64(d.LostRuns), "earlier run", "earlier runs"))
+			d.Text += fmt.Sprintf("; %s ended without an outcome, because a worker was killed or lost the database", words.Count(d.LostRuns, "earlier run", "earlier runs"))
 		}
 	}
 	return details, nil

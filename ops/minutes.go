@@ -19,7 +19,8 @@ func (r *Report) LastHour(receiver *Receiver) []Minute {
 	for i := range hour {
 		hour[i].At = begin.Add(time.Duration(i) * time.Minute)
 	}
-	owed, known := int64(0), false
+	var owed int64
+	known := false // whether an earlier minute has counted them
 	for _, tally := range receiver.tallies {
 		i := int(tally.Minute.Sub(begin) / time.Minute)
 		grown := int64(0)

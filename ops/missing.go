@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -22,7 +24,7 @@ func (r *Report) findMissed(ctx context.Context, st store.Store) error {
 	since := map[string]time.Time{} // when the first running process that declares the receiver started
 	for _, process := range r.Processes {
 		for _, key := range process.Receivers {
-			since[key] = earliest(since[key], process.StartedAt)
+			since[key] = clock.EarliestSet(since[key], process.StartedAt)
 		}
 	}
 	receivers := slices.DeleteFunc(r.registry.Receivers(""), func(receiver *waybill.Receiver) bool {
@@ -32,7 +34,7 @@ func (r *Report) findMissed(ctx context.Context, st store.Store) error {
 	if len(receivers) == 0 {
 		return nil
 	}
-	routes, err := st.Routes(ctx, r.At.Add(-recently), routesRead)
+	routes, err := st.Routes(ctx, r.At.Add(-recentTime), routesRead)
 	if err != nil {
 		return err
 	}
@@ -46,7 +48,8 @@ func (r *Report) findMissed(ctx context.Context, st store.Store) error {
 		for _, receiver := range receivers {
 			if !route.RecordedAt.Before(since[receiver.Key]) && !slices.Contains(route.Receivers, receiver.Key) &&
 				receiver.Accepts(&waybill.Event{Name: route.Event}) == nil {
-				found, lacking[receiver.Key] = true, true
+				found = true
+				lacking[receiver.Key] = true
 			}
 		}
 		if found {
@@ -62,16 +65,11 @@ func (r *Report) findMissed(ctx context.Context, st store.Store) error {
 // addMissed adds one problem, because the cause is probably one program.
 func (r *Report) addMissed(keys []string, events []store.Route) {
 	newest, oldest := events[0], events[len(events)-1]
-	var fixes []string
-	for _, key := range keys {
-		since := oldest.RecordedAt.UTC().Truncate(time.Second).Format(time.RFC3339)
-		fixes = append(fixes, fmt.Sprintf("bridge replay --receiver %s --since %s", argument(key), since))
-	}
-	count := int64(len(events))
-	r.add(Problem{Kind: "missed", Receiver: single(keys), Since: oldest.RecordedAt, Deliveries: count, Fix: strings.Join(fixes, " && ")},
-		fmt.Sprintf("%s got no delivery for %s since %s, the last one is %s %d",
-			names(keys), counted(count, "event", "events"), r.clock(oldest.RecordedAt), newest.Event, newest.EventID),
-		"the program that fired them does not declare every receiver: deploy it with all, and then create the deliveries:")
+	r.add(problem.Finding{
+		Kind: problem.Missed, Receivers: keys, Since: oldest.RecordedAt, Deliveries: int64(len(events)),
+		What: fmt.Sprintf("%s got no delivery for %s since %s, the last one is %s %d",
+			names(keys), words.Count(len(events), "event", "events"), r.clock(oldest.RecordedAt), newest.Event, newest.EventID),
+	})
 }
 
 // usualDeliveries is how many deliveries in an hour make an hour without any unusual.
@@ -103,19 +101,19 @@ func (r *Report) findQuiet(ctx context.Context, st store.Store) error {
 	keys := keysOf(quiet)
 	var last time.Time
 	for _, receiver := range quiet {
-		if at := receiver.tallies[len(receiver.tallies)-1].Minute; at.After(last) {
-			last = at
-		}
+		last = clock.Latest(last, receiver.tallies[len(receiver.tallies)-1].Minute)
 	}
-	r.add(Problem{Kind: "quiet", Receiver: single(keys), Since: last, Fix: "bridge list --limit 5 --receiver " + argument(keys[0])},
-		fmt.Sprintf("no delivery came for %s since %s, unlike in this hour of other days", names(keys), r.clock(last)),
-		"check that the program still fires its events; these are the last ones:") // it is one problem, because one program fires them
+	r.add(problem.Finding{ // it is one problem, because one program fires their events
+		Kind: problem.Quiet, Receivers: keys, Since: last,
+		What: fmt.Sprintf("no delivery came for %s since %s, unlike in this hour of other days", names(keys), r.clock(last)),
+	})
 	return nil
 }
 
 // isQuiet reports whether the receiver worked before the last hour and not since.
 func (r *Report) isQuiet(receiver *Receiver) bool {
-	return len(receiver.tallies) > 0 && !slices.ContainsFunc(since(receiver.tallies, r.At.Add(-tallySpan)), func(tally store.Tally) bool {
+	lastHour := since(receiver.tallies, r.At.Add(-tallySpan))
+	return len(receiver.tallies) > 0 && !slices.ContainsFunc(lastHour, func(tally store.Tally) bool {
 		return tally.Succeeded+tally.Failed+tally.Retried+max(0, tally.Owed) > 0
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -20,19 +19,19 @@ func Pause(ctx context.Context, st store.Store, request store.PauseRequest) (pau
 	if strings.TrimSpace(request.Reason) == "" {
 		return pause, errors.New("pause: the reason is missing: give one for other operators")
 	}
-	request.Lane, err = laneOf(ctx, st, request.Lane, request.Receiver)
+	known, err := readDirectory(ctx, st)
 	if err != nil {
 		return pause, fmt.Errorf("pause: %w", err)
 	}
-	keys, err := pausedKeys(ctx, st, request.Receiver)
-	if err != nil {
+	if request.Lane, err = known.resolve(request.Lane, request.Receiver); err != nil {
 		return pause, fmt.Errorf("pause: %w", err)
 	}
 	request.Replace = true
 	action := Action{By: request.By, Reason: request.Reason}
 	err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		each := request
-		for _, each.Receiver = range keys {
+		for _, key := range known.keys(request.Receiver) {
+			each := request
+			each.Receiver = key
 			if pause, err = in.Pause(ctx, each); err != nil {
 				return nil, err
 			}
@@ -46,16 +45,15 @@ func Pause(ctx context.Context, st store.Store, request store.PauseRequest) (pau
 // Resume ends the pause of a lane, or of one of its receivers. It reports whether there
 // was one.
 func Resume(ctx context.Context, st store.Store, lane, receiver string, action Action) (ended bool, err error) {
-	lane, err = laneOf(ctx, st, lane, receiver)
+	known, err := readDirectory(ctx, st)
 	if err != nil {
 		return false, fmt.Errorf("resume: %w", err)
 	}
-	keys, err := pausedKeys(ctx, st, receiver)
-	if err != nil {
+	if lane, err = known.resolve(lane, receiver); err != nil {
 		return false, fmt.Errorf("resume: %w", err)
 	}
 	err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		for _, key := range keys {
+		for _, key := range known.keys(receiver) {
 			was, err := in.Resume(ctx, lane, key)
 			if err != nil {
 				return nil, err
@@ -70,68 +68,11 @@ func Resume(ctx context.Context, st store.Store, lane, receiver string, action A
 	return ended, err
 }
 
-// pausedKeys returns the keys that the pause of a receiver covers. That of a lane has the empty key.
-func pausedKeys(ctx context.Context, st store.Store, receiver string) ([]string, error) {
-	processes, err := st.Processes(ctx)
-	return renamesOf(st.Info().Registry, processes).keys(receiver), err
-}
-
 // paused is the filter that is recorded with a pause.
 type paused struct {
 	Lane     string    `json:"lane"`
 	Receiver string    `json:"receiver,omitempty"`
 	Until    time.Time `json:"until,omitzero"`
-}
-
-// laneOf returns the lane of a pause. It refuses names that neither this program nor a
-// process nor a pause has, because they are probably misspelled.
-func laneOf(ctx context.Context, st store.Store, lane, receiver string) (string, error) {
-	pauses, err := st.Pauses(ctx)
-	if err != nil {
-		return "", err
-	}
-	processes, err := st.Processes(ctx) // also those that ended today
-	if err != nil {
-		return "", err
-	}
-	known, lanes := map[string]bool{}, map[string]string{} // all lanes, and those of receivers
-	add := func(lane string, receivers ...string) {
-		known[lane] = true
-		for _, key := range receivers {
-			lanes[key] = lane
-		}
-	}
-	for _, pause := range pauses {
-		add(pause.Lane, pause.Receiver)
-	}
-	slices.SortFunc(processes, func(a, b store.Process) int { return a.SeenAt.Compare(b.SeenAt) }) // receivers can move
-	for _, process := range processes {
-		for _, name := range process.Lanes {
-			add(name)
-		}
-		if process.Queue != nil && len(process.Lanes) == 1 {
-			add(process.Lanes[0], process.Queue.Receivers...)
-		}
-	}
-	for name := range st.Info().Registry.Lanes() {
-		add(name)
-	}
-	for _, declared := range st.Info().Registry.Receivers("") {
-		add(declared.Lane, declared.Key)
-	}
-	delete(lanes, "") // of pauses of whole lanes
-	found := lanes[receiver]
-	switch {
-	case receiver == "" && !known[lane]:
-		return "", UnknownLane(lane, slices.Sorted(maps.Keys(known)))
-	case receiver == "":
-		return lane, nil
-	case found == "":
-		return "", unknownReceiver(receiver, slices.Sorted(maps.Keys(lanes)))
-	case lane != "" && lane != found:
-		return "", fmt.Errorf("receiver %q is in lane %s, not in %s: correct or omit the lane", receiver, found, lane)
-	}
-	return found, nil
 }
 
 func unknownReceiver(receiver string, known []string) error {
@@ -149,5 +90,8 @@ func UnknownLane(lane string, known []string) error {
 // RelayRuns reports whether a relay runs, for any lane.
 func RelayRuns(ctx context.Context, st store.Store) (bool, error) {
 	now, err := readReport(ctx, st)
-	return err == nil && slices.ContainsFunc(now.Processes, func(process Process) bool { return process.Kind == "relay" }), err
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(now.Processes, func(process Process) bool { return process.Kind == "relay" }), nil
 }

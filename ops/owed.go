@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -62,7 +63,7 @@ func Backoffs(ctx context.Context, st store.Store, lane, receiver string) (waiti
 	for _, count := range counts {
 		selected := count.Receiver == receiver || receiver == "" && now.laneOf(count.Receiver) == lane
 		if rows := min(count.Later, count.Retrying); selected && rows > 0 {
-			waiting = append(waiting, Backoff{count.Receiver, rows, "bridge retry --now --receiver " + argument(count.Receiver)})
+			waiting = append(waiting, Backoff{count.Receiver, rows, command.RetryNow(count.Receiver)})
 		}
 	}
 	return waiting, nil
@@ -91,10 +92,15 @@ func Oldest(ctx context.Context, st store.Store, filter store.Filter) (id int64,
 	if filter.Status == "" {
 		statuses = []waybill.Status{waybill.Pending, waybill.Failed}
 	}
-	for _, filter.Status = range statuses {
-		ids, err := selected(ctx, st, filter, func(d store.Delivery) bool { return filter.Early || !d.DueAt.After(now) })
-		if err != nil || len(ids) > 0 {
-			return append(ids, 0)[0], err
+	sendable := func(d store.Delivery) bool { return filter.Early || !d.DueAt.After(now) }
+	for _, status := range statuses {
+		filter.Status = status
+		ids, err := selected(ctx, st, filter, sendable)
+		if err != nil {
+			return 0, err
+		}
+		if len(ids) > 0 {
+			return ids[0], nil
 		}
 	}
 	return 0, errors.New("no matching delivery waits or has failed")

@@ -29,7 +29,8 @@ func (r *Report) addProcesses(all []store.Process) {
 	for _, process := range all {
 		var foreign []string
 		if process.Kind == "worker" && process.Queue != nil { // in a report, only relays have a queue
-			foreign, process.Queue = process.Queue.Foreign, nil
+			foreign = process.Queue.Foreign
+			process.Queue = nil
 		}
 		switch age := r.At.Sub(process.SeenAt); {
 		case age <= heartbeat.Alive:
@@ -88,20 +89,6 @@ func names(all []string) string {
 		return strings.Join(shown[:last], ", ") + " and " + shown[last]
 	}
 	return strings.Join(shown, "")
-}
-
-// laneOf returns the lane of a receiver, or "" if it is unknown. Relays report the receivers of
-// their lane, also after they were killed.
-func (r *Report) laneOf(receiver string) string {
-	if declared := r.registry.Receiver(receiver); declared != nil {
-		return declared.Lane
-	}
-	for _, process := range slices.Concat(r.Processes, r.Lost) {
-		if process.Queue != nil && slices.Contains(process.Queue.Receivers, receiver) && len(process.Lanes) == 1 {
-			return process.Lanes[0]
-		}
-	}
-	return ""
 }
 
 // declares reports whether a running process declares the receiver.

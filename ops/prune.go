@@ -48,7 +48,8 @@ func PruneInBatches(ctx context.Context, st store.Store, keep time.Duration, lim
 		total.Events += pruned.Events
 		total.Attempts += pruned.Attempts
 		total.Payloads += pruned.Payloads
-		if total.Next = pruned.Next; total.Next == 0 || limit > 0 && int(total.Events) >= limit {
+		total.Next = pruned.Next
+		if total.Next == 0 || limit > 0 && int(total.Events) >= limit {
 			return total, nil
 		}
 		request.After = total.Next

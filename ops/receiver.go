@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/store"
 )
@@ -34,22 +36,22 @@ type Receiver struct {
 	Flow      *Flow        `json:"flow,omitempty"`  // the order and the limits in force
 	Waits     *Waits       `json:"waits,omitempty"` // only with keys or limits
 
-	tallies    []store.Tally // of the last hour, and the minute of the last success
-	waits      time.Time     // since when the oldest due delivery waits for a run, without its backoffs
-	due        int64         // Ready, with those that wait for order or limits
-	queued     int64         // of those that wait
-	runs       time.Time     // when the longest run began
-	failedAt   time.Time     // when the last delivery failed for good
-	failedWith string
-	settled    float64 // per minute, on average
-	problem    string  // the kind of the problem that explains its state
+	tallies      []store.Tally // of the last hour, and the minute of the last success
+	waits        time.Time     // since when the oldest due delivery waits for a run, without its backoffs
+	due          int64         // Ready, with those that wait for order or limits
+	queued       int64         // of those that wait
+	runningSince time.Time     // when the longest run began
+	failedAt     time.Time     // when the last delivery failed for good
+	failedWith   string
+	settled      float64      // per minute, on average
+	problem      problem.Kind // the kind of the problem that explains its state
 
 	pendingSince, queuedSince time.Time // Oldest of each status
 
-	flow     *flow.State // nil without rules and turns
-	slowKeys []slowKey   // most runs first
-	blocked  int64       // due deliveries behind failed ones
-	retries  time.Time   // with flow: the first failed attempt of the oldest delivery that retries
+	flow          *flow.State // nil without rules and turns
+	slowKeys      []slowKey   // most runs first
+	blocked       int64       // due deliveries behind failed ones
+	retryingSince time.Time   // with flow: the first failed attempt of the oldest delivery that retries
 }
 
 // Owed returns the number of deliveries that are not settled.
@@ -63,13 +65,8 @@ func (r *Report) addReceivers(counts []store.Count) {
 		}
 		return byKey[key]
 	}
-	for _, process := range r.Processes {
-		for _, key := range process.Receivers {
-			receiver(key).Declared = true
-		}
-	}
-	for _, declared := range r.registry.Receivers("") {
-		receiver(declared.Key).Declared = true
+	for _, key := range r.declaredKeys() {
+		receiver(key).Declared = true
 	}
 	for _, count := range counts {
 		receiver(count.Receiver).add(count)
@@ -90,10 +87,11 @@ func (r *Receiver) add(count store.Count) {
 	case waybill.Queued:
 		r.Waiting += count.Rows
 		r.Ready += count.Rows
-		r.queued, r.queuedSince = count.Rows, count.OwedSince
+		r.queued = count.Rows
+		r.queuedSince = count.OwedSince
 	case waybill.Running:
 		r.Running += count.Rows
-		r.runs = count.Oldest
+		r.runningSince = count.Oldest
 	case waybill.Failed:
 		r.Failed += count.Rows
 		r.failedAt = count.Newest
@@ -102,9 +100,9 @@ func (r *Receiver) add(count store.Count) {
 		return // it is not owed
 	}
 	r.due = r.Ready
-	r.Oldest = earliest(r.Oldest, count.OwedSince)
+	r.Oldest = clock.EarliestSet(r.Oldest, count.OwedSince)
 	if count.Status != waybill.Running {
-		r.waits = earliest(r.waits, count.Oldest)
+		r.waits = clock.EarliestSet(r.waits, count.Oldest)
 	}
 }
 

@@ -16,7 +16,8 @@ type renames map[string]string
 func renamesOf(registry *waybill.Registry, processes []store.Process) renames {
 	found := renames{}
 	add := func(former, key string) {
-		if key = found.current(key); key != "" && key != former && found[former] == "" {
+		key = found.current(key)
+		if key != "" && key != former && found[former] == "" {
 			found[former] = key
 		}
 	}
@@ -56,8 +57,9 @@ func (r *Report) followPauses() {
 		}
 		pause.Lane = cmp.Or(r.laneOf(pause.Receiver), pause.Lane)
 		r.Pauses[i] = pause
-		for _, pause.Receiver = range r.renames.keys(pause.Receiver) {
-			if !slices.ContainsFunc(r.Pauses, func(other store.Pause) bool { return other.Receiver == pause.Receiver }) {
+		for _, key := range r.renames.keys(pause.Receiver) {
+			if !slices.ContainsFunc(r.Pauses, func(other store.Pause) bool { return other.Receiver == key }) {
+				pause.Receiver = key
 				r.Pauses = append(r.Pauses, pause)
 			}
 		}

@@ -67,7 +67,8 @@ func ReplayAll(ctx context.Context, st store.Store, request ReplayRequest, actio
 
 // currentKeys returns each of the named receivers once, or all if none is named.
 func currentKeys(reg *waybill.Registry, named []string) (keys []string) {
-	if keys = slices.Clone(named); len(keys) == 0 {
+	keys = slices.Clone(named)
+	if len(keys) == 0 {
 		for _, receiver := range reg.Receivers("") {
 			keys = append(keys, receiver.Key)
 		}
@@ -75,13 +76,14 @@ func currentKeys(reg *waybill.Registry, named []string) (keys []string) {
 	for i, key := range keys {
 		keys[i] = reg.Keys(key)[0]
 	}
-	slices.Sort(keys)
-	return slices.Compact(keys)
+	return sortedSet(keys)
 }
 
 func (r ReplayRequest) check(ctx context.Context, st store.Store) error {
 	events := r.Events
-	events.Limit, events.NoPayload, events.Replay = 0, false, store.ReplayOptions{}
+	events.Limit = 0 // these three select no events
+	events.NoPayload = false
+	events.Replay = store.ReplayOptions{}
 	switch {
 	case len(r.Receivers) == 0:
 		return errors.New("this program declares no receiver: add their file with --receivers, or use the program that declares them in Go")

@@ -93,7 +93,9 @@ func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error 
 	}
 	record := &recorded{Action: "replay", Filter: r.recordedFilter(receiver, ids), Early: r.action.Early}
 	filter := r.Events
-	filter.IDs, filter.Limit, filter.Replay = ids, r.left, r.options(receiver)
+	filter.IDs = ids
+	filter.Limit = r.left
+	filter.Replay = r.options(receiver)
 	found := r.found // counts only if the batch succeeds
 	filter.Replay.Changed = func(d store.ReplayedDelivery) {
 		if !d.SettledAt.IsZero() {
@@ -105,7 +107,8 @@ func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error 
 	}
 	skipped := &store.SkippedError{}
 	err := r.action.batch(ctx, r.store, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		if record.Deliveries, err = in.Replay(ctx, receiver, filter); errors.As(err, &skipped) {
+		record.Deliveries, err = in.Replay(ctx, receiver, filter)
+		if errors.As(err, &skipped) {
 			err = nil
 		}
 		if record.Deliveries == 0 {
@@ -116,7 +119,8 @@ func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error 
 	if err != nil {
 		return err
 	}
-	r.found, r.left = found, r.left-record.Deliveries
+	r.found = found
+	r.left -= record.Deliveries
 	r.did.Added += record.Deliveries - record.Reopened
 	r.did.Reopened += record.Reopened
 	for _, event := range skipped.Events {
@@ -164,7 +168,8 @@ func idBefore(ctx context.Context, st store.Store, at time.Time) (int64, error) 
 // No index has the times, so each step reads one event by its id. The steps grow until they pass
 // the time, and then the search halves the rest.
 func searchID(ctx context.Context, st store.Store, at time.Time, low, slack int64) (int64, error) {
-	high, step := int64(math.MaxInt64), max(slack, 1000)
+	high := int64(math.MaxInt64)
+	step := max(slack, 1000)
 	for high-low > slack {
 		step = min(step, (high-low)/2)
 		next, err := st.Events(ctx, store.EventFilter{After: low + step, Limit: 1, NoPayload: true})
@@ -174,7 +179,8 @@ func searchID(ctx context.Context, st store.Store, at time.Time, low, slack int6
 		case len(next) == 0 || !next[0].RecordedAt.Before(at):
 			high = low + step
 		default:
-			low, step = next[0].ID, 2*step
+			low = next[0].ID
+			step *= 2
 		}
 	}
 	return low, nil

@@ -21,7 +21,8 @@ func Retry(ctx context.Context, st store.Store, filter store.Filter, action Acti
 	if err := checkFilter(filter); err != nil {
 		return 0, fmt.Errorf("retry: %w", err)
 	}
-	filter.Retriable, filter.Early = true, filter.Early || action.Early
+	filter.Retriable = true
+	filter.Early = filter.Early || action.Early
 	retry := change{Action: action, name: "retry", filter: filter, statuses: []waybill.Status{cmp.Or(filter.Status, waybill.Failed)}}
 	switch {
 	case filter.Status == waybill.Queued:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -76,7 +77,7 @@ func Running(ctx context.Context, st store.Store) (*Slots, error) {
 		for _, run := range slots.Runs {
 			if run.Receiver == receiver.Key && !run.Lost {
 				held.Running++
-				held.RunningSince = earliest(held.RunningSince, run.TakenAt)
+				held.RunningSince = clock.EarliestSet(held.RunningSince, run.TakenAt)
 			}
 		}
 		if held.Running > 0 || held.Waiting > 0 && held.Pause == nil {

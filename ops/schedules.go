@@ -10,8 +10,12 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -35,11 +39,11 @@ func Schedules(ctx context.Context, st store.Store) ([]Schedule, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.schedules(ctx, st)
+	return r.schedules(ctx)
 }
 
-func (r *Report) schedules(ctx context.Context, st store.Store) ([]Schedule, error) {
-	rows, err := schedule.Rows(ctx, port.Of(st))
+func (r *Report) schedules(ctx context.Context) ([]Schedule, error) {
+	rows, err := schedule.Rows(ctx, r.driver)
 	if err != nil {
 		return nil, err
 	}
@@ -59,21 +63,25 @@ func (r *Report) schedules(ctx context.Context, st store.Store) ([]Schedule, err
 				seen[key] = true
 				s.Relays++
 			}
-			byName[name] = Schedule{Name: name, Spec: spec, Relays: s.Relays, Error: cmp.Or(s.Error, process.Queue.ScheduleErrors[name])}
+			s.Name, s.Spec = name, spec
+			s.Error = cmp.Or(s.Error, process.Queue.ScheduleErrors[name])
+			byName[name] = s
 			running[[2]string{name, spec}] = true
 		}
 	}
 	for _, row := range rows {
 		s := byName[row.Name]
-		s.Name, s.Spec, s.Last, s.Next = row.Name, row.Current.Spec, row.FiredFor, row.Current.Next
+		s.Name, s.Spec = row.Name, row.Current.Spec
+		s.Last, s.Next = row.FiredFor, row.Current.Next
 		switch former := row.Former; {
 		case !running[[2]string{row.Name, former.Spec}]:
 		case running[[2]string{row.Name, s.Spec}]:
-			s.OtherSpec, s.Next = former.Spec, earliest(s.Next, former.Next)
+			s.OtherSpec = former.Spec
+			s.Next = clock.EarliestSet(s.Next, former.Next)
 		default: // the newer release has been withdrawn
 			s.Spec, s.Next = former.Spec, former.Next
 		}
-		if overdue := r.At.Sub(s.Next); overdue >= restart {
+		if overdue := r.At.Sub(s.Next); overdue >= restartTime {
 			s.Overdue = overdue.Seconds()
 		}
 		byName[row.Name] = s
@@ -84,12 +92,12 @@ func (r *Report) schedules(ctx context.Context, st store.Store) ([]Schedule, err
 }
 
 // findStoppedSchedules finds the schedules that fire nothing.
-func (r *Report) findStoppedSchedules(ctx context.Context, st store.Store) error {
-	all, err := r.schedules(ctx, st)
+func (r *Report) findStoppedSchedules(ctx context.Context, _ store.Store) error {
+	all, err := r.schedules(ctx)
 	if err != nil {
 		return err
 	}
-	r.findSchedulesAhead(st, all)
+	r.findSchedulesAhead(all)
 	r.findSchedulesWithoutEffect(all)
 	failing := slices.DeleteFunc(all, func(s Schedule) bool { return r.whyFailing(s) == "" })
 	if len(failing) == 0 {
@@ -101,10 +109,11 @@ func (r *Report) findStoppedSchedules(ctx context.Context, st store.Store) error
 		text = fmt.Sprintf("the schedule %s is due since %s, and does not fire", first.Name, r.clock(first.Next))
 	}
 	if len(failing) > 1 {
-		text += "; " + counted(int64(len(failing)-1), "more fails", "more fail")
+		text += "; " + words.Count(len(failing)-1, "more fails", "more fail")
 	}
-	r.add(Problem{Kind: "schedule_failing", Since: first.Next, Fix: "bridge schedules"},
-		text, r.whyFailing(first), "remove the cause, and the latest time fires within about a minute:")
+	r.add(problem.Finding{
+		Kind: problem.ScheduleFailing, Since: first.Next, What: text, Details: []string{r.whyFailing(first)},
+	})
 	return nil
 }
 
@@ -115,35 +124,38 @@ func (r *Report) whyFailing(s Schedule) string {
 	var relays time.Time // since when one runs
 	for _, process := range r.Processes {
 		if process.Kind == "relay" {
-			relays = earliest(relays, process.StartedAt)
+			relays = clock.EarliestSet(relays, process.StartedAt)
 		}
 	}
 	declared := slices.ContainsFunc(r.registry.Schedules(), func(own waybill.Schedule) bool { return own.Name == s.Name })
-	switch overdue := s.Overdue >= grace.Seconds(); {
+	switch overdue := s.Overdue >= graceTime.Seconds(); {
 	case s.Error != "" && (s.Overdue > 0 || s.Next.IsZero()):
 		return Brief(s.Error)
 	case overdue && s.Relays > 0:
 		return "its relays report no error: restart them"
 	case overdue && (declared || relays.IsZero()):
 		return undeclared
-	case s.Next.IsZero() && s.Relays == 0 && !relays.IsZero() && r.At.Sub(relays) >= deployment:
+	case s.Next.IsZero() && s.Relays == 0 && !relays.IsZero() && r.At.Sub(relays) >= deploymentTime:
 		return undeclared
 	}
 	return ""
 }
 
 // findSchedulesAhead finds schedules that leave out times, because the clock was set back.
-func (r *Report) findSchedulesAhead(st store.Store, all []Schedule) {
-	table := port.Of(st)
+func (r *Report) findSchedulesAhead(all []Schedule) {
 	for _, s := range all {
 		if !schedule.LeavesOutTimes(port.ScheduleLine{Spec: s.Spec, Next: s.Next}, r.At) {
 			continue
 		}
-		name := strings.ReplaceAll(s.Name, "'", "''")
-		r.add(Problem{Kind: "clock", Fix: fmt.Sprintf("DELETE FROM %s WHERE name = '%s'", table.ScheduleTableName(), name)},
-			fmt.Sprintf("the schedule %s fires nothing until %s", s.Name, r.clock(s.Next)),
-			"the database's clock was set back, and no time may fire twice",
-			"if the clock is right now, delete the schedule's row, so that it starts again:")
+		r.add(problem.Finding{
+			Kind:    problem.Clock,
+			What:    fmt.Sprintf("the schedule %s fires nothing until %s", s.Name, r.clock(s.Next)),
+			Details: []string{"the database's clock was set back, and no time may fire twice"},
+			Remedy: problem.Remedy{
+				Advice:  "if the clock is right now, delete the schedule's row, so that it starts again:",
+				Command: command.DeleteSchedule(r.driver.ScheduleTableName(), s.Name),
+			},
+		})
 	}
 }
 
@@ -151,9 +163,15 @@ func (r *Report) findSchedulesAhead(st store.Store, all []Schedule) {
 func (r *Report) findSchedulesWithoutEffect(all []Schedule) {
 	for _, s := range all {
 		if strings.HasPrefix(s.Error, schedule.NoReceiver) && r.whyFailing(s) == "" {
-			r.add(Problem{Kind: "schedule_failing", Fix: "bridge receivers"},
-				fmt.Sprintf("the schedule %s has no effect", s.Name), Brief(s.Error),
-				"correct the event's name, or declare a receiver in the programs with relays; this lists them:")
+			r.add(problem.Finding{
+				Kind:    problem.ScheduleFailing,
+				What:    fmt.Sprintf("the schedule %s has no effect", s.Name),
+				Details: []string{Brief(s.Error)},
+				Remedy: problem.Remedy{
+					Advice:  "correct the event's name, or declare a receiver in the programs with relays; this lists them:",
+					Command: command.Receivers,
+				},
+			})
 		}
 	}
 }

@@ -15,7 +15,9 @@ import (
 // checkFilter refuses a filter that selects everything by mistake. A status is a choice too.
 func checkFilter(filter store.Filter) error {
 	limit := filter.Limit
-	if filter.Limit, filter.Early = 0, false; reflect.ValueOf(filter).IsZero() {
+	filter.Limit = 0 // these two select no deliveries
+	filter.Early = false
+	if reflect.ValueOf(filter).IsZero() {
 		return errors.New("the filter is empty: name deliveries, an event, a receiver or a status")
 	}
 	return checkLimit(limit)
@@ -108,9 +110,13 @@ func (c change) run(ctx context.Context, st store.Store) (changed int, err error
 // find returns the announced deliveries, or else those that match now.
 func (c change) find(ctx context.Context, st store.Store) (found Set, err error) {
 	if c.Set.filled() {
-		found, err = Set{until: c.Set.until, members: c.Set.among(c.filter.IDs)}, c.Set.check(c.name)
-	} else if found, err = c.matching(ctx, st); err == nil && found.Len() == 0 {
-		err = checkNames(ctx, st, c.filter)
+		found = Set{until: c.Set.until, members: c.Set.among(c.filter.IDs)}
+		err = c.Set.check(c.name)
+	} else {
+		found, err = c.matching(ctx, st)
+		if err == nil && found.Len() == 0 {
+			err = checkNames(ctx, st, c.filter)
+		}
 	}
 	if c.filter.Limit > 0 {
 		found.members = found.members[:min(found.Len(), c.filter.Limit)]
@@ -126,7 +132,8 @@ var unknownTime = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 func (c change) matching(ctx context.Context, st store.Store) (found Set, err error) {
 	var earlier []int64
 	for _, status := range c.statuses {
-		filter, first := c.filter, found.Len()
+		first := found.Len()
+		filter := c.filter
 		filter.Status = status
 		err := eachDelivery(ctx, st, filter, func(d store.Delivery) {
 			if _, twice := slices.BinarySearch(earlier, d.ID); !twice && (c.keep == nil || c.keep(d)) {
@@ -149,7 +156,8 @@ func (c change) matching(ctx context.Context, st store.Store) (found Set, err er
 // apply changes one batch, without the deliveries that have settled again after until.
 func (c change) apply(ctx context.Context, st store.Store, ids []int64, status waybill.Status, until time.Time) (n int, err error) {
 	record := c.filter
-	if record.Status = status; record.IDs != nil {
+	record.Status = status
+	if record.IDs != nil {
 		record.IDs = ids
 	}
 	batch := record
@@ -159,7 +167,8 @@ func (c change) apply(ctx context.Context, st store.Store, ids []int64, status w
 	}
 	batch.Since = time.Time{} // "the last hour" has moved since the question
 	err = c.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		if n, err = c.step(ctx, in, batch); n == 0 {
+		n, err = c.step(ctx, in, batch)
+		if n == 0 {
 			return nil, err
 		}
 		return &recorded{Action: c.name, Filter: record, Deliveries: n, Early: batch.Early}, err

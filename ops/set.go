@@ -68,7 +68,8 @@ func (s *Set) add(m member, settledAt time.Time) {
 // fill keeps what an action has found, unless s is nil or filled.
 func (s *Set) fill(action string, found Set) {
 	if s != nil && !s.filled() {
-		*s = Set{tagOf(action), found.until, slices.SortedFunc(slices.Values(found.members), member.compare)}
+		sorted := slices.SortedFunc(slices.Values(found.members), member.compare)
+		*s = Set{action: tagOf(action), until: found.until, members: sorted}
 	}
 }
 
@@ -101,12 +102,15 @@ func (a Action) asOf(ctx context.Context, st store.Store, action string) (time.T
 // String returns a text for forms and URLs, which ParseSet reads in any process. It is empty until the
 // set is filled.
 func (s *Set) String() string {
+	// The confirmation of a dry run can reach another process, and a dry run may write nothing. So the text has
+	// the whole set. A plain list of a million ids would not fit into a form. The text has pairs of varints: the
+	// time with the action, and then each id's difference from the one before with its tag. These compress well.
 	if !s.filled() {
 		return ""
 	}
 	plain := binary.AppendVarint(binary.AppendVarint(nil, s.until.UnixMicro()), int64(s.action))
 	var last int64
-	for _, m := range s.members { // differences compress well
+	for _, m := range s.members {
 		plain = binary.AppendVarint(binary.AppendVarint(plain, m.id-last), int64(m.tag))
 		last = m.id
 	}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -9,6 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -19,15 +24,16 @@ func (r *Report) findShortLeases(ctx context.Context, st store.Store) error {
 		if _, _, many := r.expiredIn(lane, begin, nil); !many {
 			continue
 		}
-		changed, err := r.changedLimits(ctx, st, begin.Add(-time.Duration(lane.QueueLease*float64(time.Second))))
+		changed, err := r.changedLimits(ctx, st, begin.Add(-lane.lease()))
 		if err != nil {
 			return err
 		}
 		if expired, taken, many := r.expiredIn(lane, begin, changed); many {
-			r.add(Problem{Kind: "lease_too_short", Lane: lane.Name, Deliveries: expired, Fix: "bridge size --live --lane " + lane.Name},
-				fmt.Sprintf("%s of %s in the lane %s came after their lease had expired",
-					grouped(expired), counted(taken, "message", "messages"), lane.Name),
-				"they are sent twice, which wastes the time of workers; this measures the lease that the lane needs:")
+			r.add(problem.Finding{
+				Kind: problem.LeaseTooShort, Lane: lane.Name, Deliveries: expired,
+				What: fmt.Sprintf("%s of %s in the lane %s came after their lease had expired",
+					words.Grouped(expired), words.Count(taken, "message", "messages"), lane.Name),
+			})
 		}
 	}
 	return nil
@@ -52,7 +58,7 @@ func (r *Report) expiredIn(lane *Lane, begin time.Time, except map[string]bool) 
 // operators are no problem.
 func (r *Report) findOldPauses() {
 	for _, pause := range r.Pauses {
-		if pause.Cause != "" || r.At.Sub(pause.Since) < recently && !r.isAhead(pause.Since) {
+		if pause.Cause != "" || r.At.Sub(pause.Since) < recentTime && !r.isAhead(pause.Since) {
 			continue
 		}
 		_, deliveries, wait := r.wait(slices.DeleteFunc(slices.Clone(r.Receivers), func(receiver *Receiver) bool {
@@ -61,13 +67,16 @@ func (r *Report) findOldPauses() {
 		if deliveries == 0 {
 			continue
 		}
-		what, fix := "the lane "+pause.Lane, "bridge resume "+argument(pause.Lane)
-		if pause.Receiver != "" {
-			what, fix = pause.Receiver, "bridge resume --receiver "+argument(pause.Receiver)
-		}
-		r.add(Problem{Kind: "paused", Receiver: pause.Receiver, Lane: pause.Lane, Since: pause.Since, Deliveries: deliveries, Fix: fix},
-			fmt.Sprintf("%s is paused since %s by %s: %s", what, r.clock(pause.Since), Brief(pause.By), Brief(pause.Reason)),
-			wait+"; if the reason is gone:")
+		what := cmp.Or(pause.Receiver, "the lane "+pause.Lane)
+		r.add(problem.Finding{
+			Kind: problem.Paused, Receivers: []string{pause.Receiver}, Lane: pause.Lane,
+			Since: pause.Since, Deliveries: deliveries,
+			What: fmt.Sprintf("%s is paused since %s by %s: %s", what, r.clock(pause.Since), Brief(pause.By), Brief(pause.Reason)),
+			Remedy: problem.Remedy{
+				Advice:  wait + "; if the reason is gone:",
+				Command: command.Resume(pause.Lane, pause.Receiver),
+			},
+		})
 	}
 }
 
@@ -77,19 +86,21 @@ func (r *Report) findDifferentReceivers() {
 	began := map[string]time.Time{} // when the first process with a digest started
 	var different []string
 	for _, process := range r.Processes {
-		began[process.Digest] = earliest(began[process.Digest], process.StartedAt)
+		began[process.Digest] = clock.EarliestSet(began[process.Digest], process.StartedAt)
 		if process.Differs != "" {
 			different = append(different, ProcessName(process.ID)+" "+process.Differs)
 		}
 	}
-	undeclared := func(problem Problem) bool { return problem.Kind == "undeclared" } // the same cause
+	undeclared := func(p Problem) bool { return problem.Kind(p.Kind) == problem.Undeclared } // the same cause
 	if len(different) == 0 || slices.ContainsFunc(r.Problems, undeclared) {
 		return
 	}
-	if since := slices.MaxFunc(slices.Collect(maps.Values(began)), time.Time.Compare); r.At.Sub(since) >= deployment {
-		r.add(Problem{Kind: "different_receivers", Since: since, Fix: "bridge processes"},
-			fmt.Sprintf("processes declare different receivers since %s: %s", r.clock(since), names(different)),
-			"deploy the same release and receivers file everywhere; this lists them:")
+	since := clock.Latest(slices.Collect(maps.Values(began))...)
+	if r.At.Sub(since) >= deploymentTime {
+		r.add(problem.Finding{
+			Kind: problem.DifferentReceivers, Since: since,
+			What: fmt.Sprintf("processes declare different receivers since %s: %s", r.clock(since), names(different)),
+		})
 	}
 }
 
@@ -98,9 +109,10 @@ func (r *Report) findDifferentReceivers() {
 func (r *Report) findForeignMessages() {
 	for _, lane := range r.Lanes {
 		if lane.Queue != nil && lane.Queue.Foreign || slices.Contains(r.foreign, lane.Name) {
-			r.add(Problem{Kind: "foreign_messages", Lane: lane.Name, Fix: "bridge status --watch"},
-				fmt.Sprintf("the queue of lane %s has messages of another program, which workers leave there", lane.Name),
-				"declare the lane with its own queue, and then check:")
+			r.add(problem.Finding{
+				Kind: problem.ForeignMessages, Lane: lane.Name,
+				What: fmt.Sprintf("the queue of lane %s has messages of another program, which workers leave there", lane.Name),
+			})
 		}
 	}
 }
@@ -109,15 +121,17 @@ func (r *Report) findForeignMessages() {
 // transaction mode none arrive, which is the choice of an operator.
 func (r *Report) findPolling() {
 	lanes, reason := r.lanesWith(func(relay Process) string {
-		if r.At.Sub(relay.StartedAt) < grace || strings.Contains(relay.Queue.Polling, store.ErrNoNotifications.Error()) {
+		if r.At.Sub(relay.StartedAt) < graceTime || strings.Contains(relay.Queue.Polling, store.ErrNoNotifications.Error()) {
 			return ""
 		}
 		return relay.Queue.Polling
 	})
 	if len(lanes) > 0 {
-		r.add(Problem{Kind: "polling", Lane: single(lanes), Fix: "bridge processes"},
-			fmt.Sprintf("relays of %s get no notifications, so deliveries begin up to a second later", laneNames(lanes)),
-			Brief(reason))
+		r.add(problem.Finding{
+			Kind: problem.Polling, Lane: single(lanes),
+			What:    fmt.Sprintf("relays of %s get no notifications, so deliveries begin up to a second later", laneNames(lanes)),
+			Details: []string{Brief(reason)},
+		})
 	}
 }
 
@@ -128,16 +142,18 @@ var serverProcess = regexp.MustCompile(`, pid (\d+)$`)
 // keep every row that was deleted since it began.
 func (r *Report) findOldTransaction() {
 	since := r.Database.OldestTransaction
-	if since.IsZero() || r.At.Sub(since) < late {
+	if since.IsZero() || r.At.Sub(since) < lateAfter {
 		return
 	}
-	next, fix := "end it in the program that has it, and watch the claims:", "bridge status --watch"
-	if pid := serverProcess.FindStringSubmatch(r.Database.Transaction); pid != nil {
-		next, fix = "if it is not needed, end it:", fmt.Sprintf(`psql "$WAYBILL_STORE" -c 'SELECT pg_terminate_backend(%s)'`, pid[1])
+	found := problem.Finding{
+		Kind: problem.OldTransaction, Since: since,
+		What:    fmt.Sprintf("a transaction is open since %s, which slows down all claims", r.clock(since)),
+		Details: []string{Brief(r.Database.Transaction)},
 	}
-	r.add(Problem{Kind: "old_transaction", Since: since, Fix: fix},
-		fmt.Sprintf("a transaction is open since %s, which slows down all claims", r.clock(since)),
-		Brief(r.Database.Transaction), next)
+	if pid := serverProcess.FindStringSubmatch(r.Database.Transaction); pid != nil {
+		found.Remedy = problem.Remedy{Advice: "if it is not needed, end it:", Command: command.EndConnection(pid[1])}
+	}
+	r.add(found)
 }
 
 // findNoStandby explains the wait of every receiver, because no take or outcome can commit.
@@ -146,12 +162,12 @@ func (r *Report) findNoStandby() {
 	if setting == "" {
 		return
 	}
-	since, deliveries, wait := r.wait(r.affected("no_standby", func(*Receiver) bool { return true }))
-	fix := `psql "$WAYBILL_STORE" -c 'SELECT application_name, state, sync_state FROM pg_stat_replication'`
-	r.add(Problem{Kind: "no_standby", Since: since, Deliveries: deliveries, Fix: fix},
-		"commits wait for a synchronous standby that does not answer: "+wait,
-		Brief(fmt.Sprintf("synchronous_standby_names = '%s'", setting)),
-		"nothing is lost: start the standby, or change the setting; this lists the connected ones:")
+	since, deliveries, wait := r.wait(r.affected(problem.NoStandby, func(*Receiver) bool { return true }))
+	r.add(problem.Finding{
+		Kind: problem.NoStandby, Since: since, Deliveries: deliveries,
+		What:    "commits wait for a synchronous standby that does not answer: " + wait,
+		Details: []string{Brief(fmt.Sprintf("synchronous_standby_names = '%s'", setting))},
+	})
 }
 
 // findRowSecurity leaves the receivers to other problems, because a policy may pass all rows.
@@ -159,8 +175,13 @@ func (r *Report) findRowSecurity() {
 	if r.Database.RowSecurity == "" {
 		return
 	}
-	r.add(Problem{Kind: "row_security", Fix: `psql "$WAYBILL_STORE" -c ` + argument(r.Database.RowSecurityFix)},
-		Brief(r.Database.RowSecurity),
-		"hidden deliveries do not run, and can be missing from this status",
-		"nothing is lost: as the owner of the tables, let these roles see all rows:")
+	r.add(problem.Finding{
+		Kind:    problem.RowSecurity,
+		What:    Brief(r.Database.RowSecurity),
+		Details: []string{"hidden deliveries do not run, and can be missing from this status"},
+		Remedy: problem.Remedy{
+			Advice:  "nothing is lost: as the owner of the tables, let these roles see all rows:",
+			Command: command.PSQL(r.Database.RowSecurityFix),
+		},
+	})
 }

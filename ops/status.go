@@ -10,6 +10,9 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -35,9 +38,13 @@ type Report struct {
 	Database   Database      `json:"database"`
 	Pauses     []store.Pause `json:"pauses"` // of lanes and receivers
 
-	registry *waybill.Registry
-	renames  renames
-	foreign  []string // lanes in which running workers found foreign messages
+	registry  *waybill.Registry
+	driver    port.Port
+	directory directory
+	renames   renames
+	foreign   []string // lanes in which running workers found foreign messages
+
+	hasTalliesAhead bool // some are in the future
 }
 
 // Lane is the state of one lane.
@@ -52,6 +59,8 @@ type Lane struct {
 	Queue      *backend.Depth `json:"queue"`   // null if the queue was not asked
 	QueueError string         `json:"queue_error,omitempty"`
 }
+
+func (l *Lane) lease() time.Duration { return time.Duration(l.QueueLease * float64(time.Second)) }
 
 // Database is the state of the database.
 type Database struct {
@@ -78,13 +87,14 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 		return nil, err
 	}
 	past := slices.DeleteFunc(slices.Clone(tallies), func(t store.Tally) bool { return r.isAhead(t.Minute) })
+	r.hasTalliesAhead = len(past) < len(tallies)
 	r.Database.Growth = growth(past)
 	r.addReceivers(counts)
 	r.hideFormerKeys()
 	r.addTallies(past)
 	r.addLanes()
 	r.addPauses()
-	states, err := r.readFlows(ctx, st)
+	states, err := r.readFlows(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -99,15 +109,6 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	if err := r.findProblems(ctx, st); err != nil {
 		return nil, err
 	}
-	if err := r.findFiredAhead(ctx, st, tallies); err != nil {
-		return nil, err
-	}
-	if err := r.findMissed(ctx, st); err != nil {
-		return nil, err
-	}
-	if err := r.findQuiet(ctx, st); err != nil {
-		return nil, err
-	}
 	r.conclude()
 	return r, nil
 }
@@ -115,7 +116,10 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 // readReport returns a report with what decides when deliveries run: the time, the pauses and
 // the processes. It makes one call after the other, because st can be inside a transaction.
 func readReport(ctx context.Context, st store.Store) (*Report, error) {
-	r := &Report{Problems: []Problem{}, Receivers: []*Receiver{}, Pauses: []store.Pause{}, registry: st.Info().Registry}
+	r := &Report{
+		Problems: []Problem{}, Receivers: []*Receiver{}, Pauses: []store.Pause{}, // not null in JSON
+		registry: st.Info().Registry, driver: port.Of(st),
+	}
 	var err error
 	if r.At, err = st.Now(ctx); err != nil {
 		return nil, err
@@ -130,6 +134,10 @@ func readReport(ctx context.Context, st store.Store) (*Report, error) {
 		return nil, err
 	}
 	r.addProcesses(processes)
+	r.directory = directory{registry: r.registry}
+	for _, process := range slices.Concat(r.Processes, r.Lost) { // a killed relay has reported the lanes too
+		r.directory.processes = append(r.directory.processes, process.Process)
+	}
 	r.renames = renamesOf(r.registry, processes)
 	r.followPauses()
 	return r, nil
@@ -205,21 +213,20 @@ func (r *Report) addTallies(tallies []store.Tally) {
 
 // conclude adds the totals, and what the problems mean for the forecasts.
 func (r *Report) conclude() {
-	slices.SortStableFunc(r.Problems, byUrgency)
 	r.OK = len(r.Problems) == 0
 	var oldest time.Time
 	for _, receiver := range r.Receivers {
 		r.Owed += receiver.Owed()
 		r.Failed += receiver.Failed
-		oldest = earliest(oldest, receiver.Oldest)
+		oldest = clock.EarliestSet(oldest, receiver.Oldest)
 		if r.paused(receiver) {
 			receiver.Ready = 0
 		}
 		receiver.State = r.stateOf(receiver)
-		if r.unserved(receiver, "relay") != "" || slices.Contains([]string{"no_standby", "queue_down", "old_relay"}, receiver.problem) {
+		if r.unserved(receiver, relayRole) != "" || receiver.problem.Effect() == problem.StopsClaims {
 			receiver.endWait()
 		}
-		if receiver.State != "" || r.unserved(receiver, "worker") != "" || r.lostFromQueue(receiver, restart) {
+		if receiver.State != "" || r.unserved(receiver, workerRole) != "" || r.lostFromQueue(receiver, restartTime) {
 			receiver.DoneIn = 0
 		}
 	}

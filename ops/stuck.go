@@ -9,17 +9,21 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
 // claimedRead limits the queued and the running rows that findStuck reads for one receiver.
 const claimedRead = 1000
 
-// findStuck is the general rule behind the problems with a known cause. A delivery that has been
-// due for ten minutes must run, wait for a slot, or wait in a backlog that moves in order.
+// findStuck is the general rule behind the problems with a known cause. A list of causes can never be complete,
+// so this rule says what is normal: a delivery that has been due for ten minutes must run, wait for a slot, or
+// wait in a backlog that moves in order. The age alone would not do, because a large backlog is old and healthy.
 func (r *Report) findStuck(ctx context.Context, st store.Store) error {
 	for _, receiver := range r.Receivers {
-		if receiver.problem != "" || r.paused(receiver) || !r.owes(receiver, persistent) {
+		if receiver.problem != "" || r.paused(receiver) || !r.owes(receiver, persistentAfter) {
 			continue
 		}
 		status, cause, err := r.whyStuck(ctx, st, receiver)
@@ -29,13 +33,17 @@ func (r *Report) findStuck(ctx context.Context, st store.Store) error {
 		if cause == "" {
 			continue
 		}
-		receiver.problem, receiver.DoneIn = "late", 0
-		r.add(Problem{
-			Kind: "late", Receiver: receiver.Key, Lane: receiver.Lane, Since: receiver.Oldest, Deliveries: max(1, receiver.Waiting+receiver.Retrying),
-			Fix: fmt.Sprintf("bridge list --status %s --receiver %s", status, argument(receiver.Key)),
-		},
-			fmt.Sprintf("deliveries to %s make no progress, the oldest is due since %s", receiver.Key, r.clock(receiver.Oldest)),
-			cause, "nothing is lost, and the logs have details; this lists them:")
+		receiver.problem = problem.Late
+		receiver.DoneIn = 0
+		r.addFor(receiver, problem.Finding{
+			Kind: problem.Late, Since: receiver.Oldest, Deliveries: max(1, receiver.Waiting+receiver.Retrying),
+			What:    fmt.Sprintf("deliveries to %s make no progress, the oldest is due since %s", receiver.Key, r.clock(receiver.Oldest)),
+			Details: []string{cause},
+			Remedy: problem.Remedy{
+				Advice:  "nothing is lost, and the logs have details; this lists them:",
+				Command: command.List(status, receiver.Key),
+			},
+		})
 	}
 	return nil
 }
@@ -43,7 +51,7 @@ func (r *Report) findStuck(ctx context.Context, st store.Store) error {
 // whyStuck returns the status of the stuck deliveries and the cause. The cause is the reason on a
 // row, or else the step that does not happen. It is empty if no delivery is stuck.
 func (r *Report) whyStuck(ctx context.Context, st store.Store, receiver *Receiver) (waybill.Status, string, error) {
-	isOld := func(at time.Time) bool { return !at.IsZero() && r.At.Sub(at) >= persistent }
+	isOld := func(at time.Time) bool { return !at.IsZero() && r.At.Sub(at) >= persistentAfter }
 	pending, queued := isOld(receiver.pendingSince), isOld(receiver.queuedSince)
 	inQueue := receiver.flow == nil // otherwise an old delivery can be new in the queue
 	if pending && receiver.Retrying > 0 && strings.HasPrefix(receiver.LastError, store.NotRun) {
@@ -60,24 +68,27 @@ func (r *Report) whyStuck(ctx context.Context, st store.Store, receiver *Receive
 				return status, cause, nil
 			}
 			runs = runs || r.holdsSlot(row)
-			inQueue = inQueue || status == waybill.Queued && r.queuedFor(row, receiver.Lane) >= grace
+			inQueue = inQueue || status == waybill.Queued && r.queuedFor(row, receiver.Lane) >= graceTime
 		}
 	}
 	pending = pending && receiver.Retrying == 0 // findRefusals reports those in a backoff
-	pending, queued = pending && !receiver.isLimited() && (inQueue || receiver.queued == 0), queued && inQueue
-	if slots, busy := r.slots(receiver.Lane); !pending && !queued || slots > 0 && (busy >= slots || !r.hasWorked(receiver.Lane, restart)) {
+	pending = pending && !receiver.isLimited() && (inQueue || receiver.queued == 0)
+	queued = queued && inQueue
+	slots, busy := r.slots(receiver.Lane)
+	waitsForSlot := slots > 0 && (busy >= slots || !r.hasWorked(receiver.Lane, restartTime))
+	if !pending && !queued || waitsForSlot {
 		return "", "", nil
 	}
 	if moves, err := r.backlogMoves(ctx, st, receiver, runs); moves || err != nil {
 		return "", "", err
 	}
 	switch {
-	case r.lostFromQueue(receiver, grace):
+	case r.lostFromQueue(receiver, graceTime):
 		return "", "", nil // findLostMessages reports them
 	case queued:
 		return waybill.Queued, cmp.Or(r.queueError([]string{receiver.Lane}),
 			"no worker takes their messages: the queue is paused or loses them, or workers cannot use it or the rows"), nil
-	case r.waitsFor(receiver, restart):
+	case r.waitsFor(receiver, restartTime):
 		return waybill.Pending, "no relay claims them: their rows are locked, or the database or the queue refuses them", nil
 	}
 	return waybill.Pending, "they are released again and again: the queue rejects their messages, or workers cannot run them", nil
@@ -89,20 +100,20 @@ func (r *Report) queuedFor(row store.Delivery, name string) time.Duration {
 	if lane == nil {
 		return 0
 	}
-	return r.At.Sub(row.LeaseEndsAt) + time.Duration(lane.QueueLease*float64(time.Second))
+	return r.At.Sub(row.LeaseEndsAt) + lane.lease()
 }
 
 // causeOn returns the cause that a claimed row shows, or "".
 func (r *Report) causeOn(row store.Delivery) string {
-	running, age := row.Status == waybill.Running, r.At.Sub(row.TakenAt).Abs() // the clock can be set back
+	age := r.At.Sub(row.TakenAt).Abs() // the clock can be set back
 	switch {
-	case r.holdsSlot(row) && age >= restart && row.LostRuns <= 1: // a long run keeps an earlier reason
+	case r.holdsSlot(row) && age >= restartTime && row.LostRuns <= 1: // a long run keeps an earlier reason
 		return ""
 	case strings.HasPrefix(row.LastError, store.NotRun):
 		return Brief(row.LastError)
 	case row.LostRuns > 1: // one killed worker is no problem
 		return fmt.Sprintf("%d runs of delivery %d ended without an outcome: workers crash, or cannot record it", row.LostRuns, row.ID)
-	case running && age >= persistent:
+	case row.Status == waybill.Running && age >= persistentAfter:
 		return fmt.Sprintf("%s left delivery %d without an outcome, with a lease until %s",
 			ProcessName(row.ClaimedBy), row.ID, r.clock(row.LeaseEndsAt))
 	}
@@ -111,8 +122,9 @@ func (r *Report) causeOn(row store.Delivery) string {
 
 // holdsSlot reports whether a worker still runs the row, as far as its last heartbeat shows.
 func (r *Report) holdsSlot(row store.Delivery) bool {
-	return row.Status == waybill.Running && row.LeaseEndsAt.After(r.At) && slices.ContainsFunc(r.Processes, func(p Process) bool {
-		return p.ID == row.ClaimedBy && (p.Running > 0 || p.SeenAt.Sub(row.TakenAt) < restart)
+	leased := row.Status == waybill.Running && row.LeaseEndsAt.After(r.At)
+	return leased && slices.ContainsFunc(r.Processes, func(p Process) bool {
+		return p.ID == row.ClaimedBy && (p.Running > 0 || p.SeenAt.Sub(row.TakenAt) < restartTime)
 	})
 }
 
@@ -137,9 +149,9 @@ func (r *Report) backlogMoves(ctx context.Context, st store.Store, receiver *Rec
 	if len(last) == 0 {
 		return true, err
 	}
-	front := earliest(receiver.pendingSince, receiver.queuedSince)
-	if r.waitsFor(receiver, restart) { // a release or a retry moves a delivery to the end of a backlog
+	front := clock.EarliestSet(receiver.pendingSince, receiver.queuedSince)
+	if r.waitsFor(receiver, restartTime) { // a release or a retry moves a delivery to the end of a backlog
 		front = receiver.waits
 	}
-	return last[0].DueAt.Sub(front) < late, nil
+	return last[0].DueAt.Sub(front) < lateAfter, nil
 }

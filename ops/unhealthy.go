@@ -6,8 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -29,7 +33,8 @@ func (s streak) isDown() bool { return s.succeeded == 0 && s.failed >= fewAttemp
 // failsForOne reports whether only one delivery fails. The cause can be its payload, and not the
 // destination. In the order of a key, others can wait behind it.
 func (r *Receiver) failsForOne(s streak) bool {
-	return s.gaveUp == 0 && (r.Waiting+r.Retrying == 1 || r.Retrying == 1 && r.isLimited() && r.Waits.Reason == string(flow.Order))
+	holdsUpKey := r.Retrying == 1 && r.isLimited() && r.Waits.Reason == string(flow.Order)
+	return s.gaveUp == 0 && (r.Waiting+r.Retrying == 1 || holdsUpKey)
 }
 
 // streak reads the minutes after the last one in which most attempts succeeded.
@@ -60,73 +65,90 @@ func (r *Receiver) streak(now time.Time) (s streak) {
 // findFailing finds receivers whose attempts fail. It leaves out those that an operator has
 // paused, because that stops the attempts.
 func (r *Report) findFailing() {
-	for _, receiver := range r.affected("failing", func(receiver *Receiver) bool {
+	fails := func(receiver *Receiver) bool {
 		s := receiver.streak(r.At)
-		return s.failed >= fewAttempts && r.At.Sub(s.since) >= grace && !r.pausedBy(receiver, "") &&
-			(receiver.Retrying > 0 || s.gaveUp > 0 && r.At.Sub(s.last) < late)
-	}) {
+		goesOn := receiver.Retrying > 0 || s.gaveUp > 0 && r.At.Sub(s.last) < lateAfter
+		return s.failed >= fewAttempts && r.At.Sub(s.since) >= graceTime && goesOn && !r.pausedBy(receiver, "")
+	}
+	for _, receiver := range r.affected(problem.Failing, fails) {
 		s := receiver.streak(r.At)
-		state, succeeded := "is down", "none"
+		subject, succeeded := receiver.Key+" is down", "none"
 		if s.succeeded > 0 {
-			state, succeeded = "fails", grouped(s.succeeded)
+			subject, succeeded = receiver.Key+" fails", words.Grouped(s.succeeded)
 		}
-		waiting := receiver.Waiting + receiver.Retrying
-		subject := receiver.Key + " " + state
-		next, fix := counted(waiting, "delivery waits", "deliveries wait")+"; when it works again, send them at once:", retryNow(receiver)
 		if receiver.failsForOne(s) {
-			subject, next = "1 delivery to "+receiver.Key+" keeps failing", "when the cause is removed, send it at once:"
+			subject = "1 delivery to " + receiver.Key + " keeps failing"
 		}
-		if s.gaveUp > 0 {
-			next = counted(s.gaveUp, "delivery", "deliveries") + " failed for good"
-			if stored.OfOutbox(receiver.Key) { // a pause would stop all kinds of tasks
-				next, fix = next+"; this shows which ones:", "bridge list --status failed --receiver "+argument(receiver.Key)
-			} else {
-				next, fix = next+", and more will; pause it until it works again:", "bridge pause --reason 'it is down' --receiver "+argument(receiver.Key)
-			}
-		}
-		r.add(Problem{Kind: "failing", Receiver: receiver.Key, Lane: receiver.Lane, Since: s.since, Deliveries: waiting + s.gaveUp, Fix: fix, RetryNow: s.gaveUp == 0},
-			fmt.Sprintf("%s since %s: %s failed, %s succeeded",
-				subject, strings.TrimSuffix(r.clock(s.since), ":00"), counted(s.failed, "attempt", "attempts"), succeeded),
-			Brief(receiver.LastError), next)
+		r.addFor(receiver, problem.Finding{
+			Kind: problem.Failing, Since: s.since, Deliveries: receiver.Waiting + receiver.Retrying + s.gaveUp,
+			What: fmt.Sprintf("%s since %s: %s failed, %s succeeded",
+				subject, strings.TrimSuffix(r.clock(s.since), ":00"), words.Count(s.failed, "attempt", "attempts"), succeeded),
+			Details:  []string{Brief(receiver.LastError)},
+			Remedy:   receiver.remedyForStreak(s),
+			RetryNow: s.gaveUp == 0,
+		})
 	}
 }
 
-func retryNow(receiver *Receiver) string {
-	return "bridge retry --now --receiver " + argument(receiver.Key)
+func (r *Receiver) remedyForStreak(s streak) problem.Remedy {
+	gaveUp := words.Count(s.gaveUp, "delivery", "deliveries") + " failed for good"
+	switch {
+	case s.gaveUp > 0 && stored.OfOutbox(r.Key): // a pause would stop all kinds of tasks
+		return problem.Remedy{Advice: gaveUp + "; this shows which ones:", Command: command.List(waybill.Failed, r.Key)}
+	case s.gaveUp > 0:
+		return problem.Remedy{
+			Advice:  gaveUp + ", and more will; pause it until it works again:",
+			Command: command.PauseWhileDown(r.Key),
+		}
+	case r.failsForOne(s):
+		return problem.Remedy{Advice: "when the cause is removed, send it at once:", Command: command.RetryNow(r.Key)}
+	}
+	waiting := words.Count(r.Waiting+r.Retrying, "delivery waits", "deliveries wait")
+	return problem.Remedy{Advice: waiting + "; when it works again, send them at once:", Command: command.RetryNow(r.Key)}
 }
 
 // findRefusals finds receivers that refuse single deliveries again and again. Others arrive.
 func (r *Report) findRefusals() {
-	for _, receiver := range r.affected("failing", func(receiver *Receiver) bool {
-		return r.retriesFor(receiver, persistent)
-	}) {
-		r.add(Problem{
-			Kind: "failing", Receiver: receiver.Key, Lane: receiver.Lane, Since: receiver.retriesSince(), Deliveries: receiver.Retrying,
-			Fix: retryNow(receiver), RetryNow: true,
-		},
-			fmt.Sprintf("%s to %s keep failing, the oldest since %s",
-				counted(receiver.Retrying, "delivery", "deliveries"), receiver.Key, r.clock(receiver.retriesSince())),
-			Brief(receiver.LastError),
-			fmt.Sprintf("see `bridge list --status pending --receiver %s`; when the cause is removed, send them at once:", argument(receiver.Key)))
+	refuses := func(receiver *Receiver) bool { return r.retriesFor(receiver, persistentAfter) }
+	for _, receiver := range r.affected(problem.Failing, refuses) {
+		list := command.List(waybill.Pending, receiver.Key)
+		r.addFor(receiver, problem.Finding{
+			Kind: problem.Failing, Since: receiver.retriesSince(), Deliveries: receiver.Retrying,
+			What: fmt.Sprintf("%s to %s keep failing, the oldest since %s",
+				words.Count(receiver.Retrying, "delivery", "deliveries"), receiver.Key, r.clock(receiver.retriesSince())),
+			Details: []string{Brief(receiver.LastError)},
+			Remedy: problem.Remedy{
+				Advice:  "see `" + list + "`; when the cause is removed, send them at once:",
+				Command: command.RetryNow(receiver.Key),
+			},
+			RetryNow: true,
+		})
 	}
 }
 
 // findSlotsHeld finds receivers with long runs that hold the slots of others. Workers pause them
 // for a few seconds again and again, so the status can also come between two pauses.
 func (r *Report) findSlotsHeld() {
-	for _, receiver := range r.affected("slots_held", func(receiver *Receiver) bool {
-		return r.pausedBy(receiver, store.SlotsHeld) && r.owes(receiver, grace) || r.isSlow(receiver) || r.keysHang(receiver)
-	}) {
+	holdsSlots := func(receiver *Receiver) bool {
+		paused := r.pausedBy(receiver, store.SlotsHeld) && r.owes(receiver, graceTime)
+		return paused || r.isSlow(receiver) || r.keysHang(receiver)
+	}
+	for _, receiver := range r.affected(problem.SlotsHeld, holdsSlots) {
 		reason := receiver.LastError
 		if reason == "" && receiver.Pause != nil {
 			reason = receiver.Pause.Reason
 		}
 		slots, _ := r.slots(receiver.Lane)
 		since, deliveries, wait := r.waitSinceDue(receiver)
-		keys, next, fix := receiver.slowKeysAdvice(slots)
-		r.add(Problem{Kind: "slots_held", Receiver: receiver.Key, Lane: receiver.Lane, Since: since, Deliveries: deliveries, Fix: fix},
-			fmt.Sprintf("%s is slow and holds %d of %d slots: %s", receiver.Key, receiver.Running, slots, wait),
-			Brief(reason), keys, next)
+		found := problem.Finding{
+			Kind: problem.SlotsHeld, Since: since, Deliveries: deliveries,
+			What:    fmt.Sprintf("%s is slow and holds %d of %d slots: %s", receiver.Key, receiver.Running, slots, wait),
+			Details: []string{Brief(reason)},
+		}
+		if len(receiver.slowKeys) > 0 {
+			receiver.nameSlowKeys(&found, slots)
+		}
+		r.addFor(receiver, found)
 	}
 }
 
@@ -136,28 +158,26 @@ func (r *Report) keysHang(receiver *Receiver) bool {
 		return false
 	}
 	full := receiver.flow.Wait.Reason == flow.Concurrency && receiver.flow.Keys[flow.Turn] > 0
-	return full && !r.endedAttempts(receiver) && r.At.Sub(receiver.runs) >= grace
+	return full && !r.endedAttempts(receiver) && r.At.Sub(receiver.runningSince) >= graceTime
 }
 
-// slowKeysAdvice names the keys with long runs. It advises a concurrency per key if one of them has more
-// than a tenth of the slots.
-func (r *Receiver) slowKeysAdvice(slots int) (keys, next, fix string) {
-	next, fix = "workers keep a slot free for other receivers; this shows its runs:", "bridge running"
-	if len(r.slowKeys) == 0 {
-		return "", next, fix
-	}
+// nameSlowKeys adds the keys with long runs to a finding. It advises a concurrency per key if one of them has
+// more than a tenth of the slots.
+func (r *Receiver) nameSlowKeys(found *problem.Finding, slots int) {
 	var shown []string
 	for _, key := range r.slowKeys {
 		shown = append(shown, fmt.Sprintf("%s (%d)", Brief(key.target), key.runs))
 	}
+	found.Details = append(found.Details, "keys with long runs: "+names(shown))
 	if whole := r.flow.Rules.Limit.Concurrency; whole > 0 {
 		slots = min(slots, whole)
 	}
 	if perKey := max(slots/10, 1); r.slowKeys[0].runs > perKey {
-		next = "a concurrency per key leaves slots to the other keys, once these runs have ended:"
-		fix = strings.Replace(limitCommand(r.Key), "bridge limit", fmt.Sprint("bridge limit --per-key --concurrency ", perKey), 1)
+		found.Remedy = problem.Remedy{
+			Advice:  "a concurrency per key leaves slots to the other keys, once these runs have ended:",
+			Command: command.LimitEachKey(r.Key, perKey),
+		}
 	}
-	return "keys with long runs: " + names(shown), next, fix
 }
 
 // longRun is how long a run of a slow receiver takes at least.
@@ -172,7 +192,7 @@ func (r *Report) isSlow(receiver *Receiver) bool {
 		return false
 	}
 	// After timeouts the oldest deliveries wait for their retries. So their age counts here too.
-	return r.waitsFor(receiver, grace) && r.hasLongRun(receiver) || r.owes(receiver, grace) && r.timesOut(receiver, held)
+	return r.waitsFor(receiver, graceTime) && r.hasLongRun(receiver) || r.owes(receiver, graceTime) && r.timesOut(receiver, held)
 }
 
 // timesOut reports whether the runs in the held slots have been long and have failed. Such runs
@@ -181,35 +201,44 @@ func (r *Report) timesOut(receiver *Receiver, held int64) bool {
 	begin := r.At.Add(-time.Minute).Truncate(time.Minute)
 	var failed, succeeded int64
 	for _, tally := range since(receiver.tallies, begin) {
-		failed, succeeded = failed+tally.Failed+tally.Retried, succeeded+tally.Succeeded
+		failed += tally.Failed + tally.Retried
+		succeeded += tally.Succeeded
 	}
 	return failed > succeeded && time.Duration(failed+succeeded)*longRun <= time.Duration(held)*r.At.Sub(begin)
 }
 
 // willBeDone reports whether nothing will wait soon.
 func (r *Report) willBeDone(receiver *Receiver) bool {
-	return receiver.DoneIn > 0 && time.Duration(receiver.DoneIn*float64(time.Second)) <= soon
+	return receiver.DoneIn > 0 && time.Duration(receiver.DoneIn*float64(time.Second)) <= doneSoon
 }
 
 // findThrottled finds receivers whose destination asks to wait. Workers pause them for that
 // time, but the deferred deliveries can wait longer than the pause.
 func (r *Report) findThrottled() {
-	for _, receiver := range r.affected("throttled", func(receiver *Receiver) bool {
-		deferred := r.retriesFor(receiver, late) && strings.Contains(receiver.LastError, "deferred for ") // by waybill.Defer
-		postponed := receiver.isLimited() && receiver.Waits.Reason == string(flow.Deferred) && r.waitsFor(receiver, late)
-		return deferred || postponed || r.pausedBy(receiver, store.Throttled) && r.owes(receiver, late)
-	}) {
-		what, reason, fix := receiver.Key+" is throttled by its destination", receiver.LastError, retryNow(receiver)
+	throttled := func(receiver *Receiver) bool {
+		deferred := r.retriesFor(receiver, lateAfter) && strings.Contains(receiver.LastError, "deferred for ") // by waybill.Defer
+		postponed := receiver.isLimited() && receiver.Waits.Reason == string(flow.Deferred) && r.waitsFor(receiver, lateAfter)
+		return deferred || postponed || r.pausedBy(receiver, store.Throttled) && r.owes(receiver, lateAfter)
+	}
+	for _, receiver := range r.affected(problem.Throttled, throttled) {
+		what := receiver.Key + " is throttled by its destination"
+		reason := receiver.LastError
+		fix := command.RetryNow(receiver.Key)
 		if pause := receiver.Pause; pause != nil {
 			what += ", so it is paused until " + r.clock(pause.Until)
 			reason = pause.Reason
-			fix = "bridge resume --receiver " + argument(receiver.Key) + " && " + fix
+			fix = command.All(command.Resume(receiver.Lane, receiver.Key), fix)
 		} else if receiver.flow != nil && receiver.flow.Keys[flow.Deferred] > 0 {
-			what += ", for " + counted(receiver.flow.Keys[flow.Deferred], "key", "keys")
+			what += ", for " + words.Count(receiver.flow.Keys[flow.Deferred], "key", "keys")
 		}
 		since, deliveries, wait := r.waitSinceDue(receiver)
-		r.add(Problem{Kind: "throttled", Receiver: receiver.Key, Lane: receiver.Lane, Since: since, Deliveries: deliveries, Fix: fix, RetryNow: true},
-			what+": "+wait, Brief(reason), "nothing is lost; to try again now:")
+		r.addFor(receiver, problem.Finding{
+			Kind: problem.Throttled, Since: since, Deliveries: deliveries,
+			What:     what + ": " + wait,
+			Details:  []string{Brief(reason)},
+			Remedy:   problem.Remedy{Advice: "nothing is lost; to try again now:", Command: fix},
+			RetryNow: true,
+		})
 	}
 }
 
@@ -217,9 +246,11 @@ func (r *Report) findThrottled() {
 // lane share its slots, so they are one problem.
 func (r *Report) findLate() {
 	byLane := map[string][]*Receiver{}
-	for _, receiver := range r.affected("late", func(receiver *Receiver) bool {
-		return r.waitsFor(receiver, late) && !r.willBeDone(receiver) && !receiver.isLimited() && r.hasWorked(receiver.Lane, grace)
-	}) {
+	isLate := func(receiver *Receiver) bool {
+		return r.waitsFor(receiver, lateAfter) && !r.willBeDone(receiver) && !receiver.isLimited() &&
+			r.hasWorked(receiver.Lane, graceTime)
+	}
+	for _, receiver := range r.affected(problem.Late, isLate) {
 		byLane[receiver.Lane] = append(byLane[receiver.Lane], receiver)
 	}
 	for _, lane := range r.Lanes {
@@ -250,29 +281,40 @@ func (r *Report) addLate(lane string, receivers []*Receiver) {
 		}
 	}
 	slots, busy := r.slots(lane)
-	next, fix := "this shows who holds them:", "bridge running"
-	hasShare := func(receiver *Receiver) bool { return receiver.flow != nil && receiver.flow.Keys[flow.Share] > 0 } // it leaves slots free
+	remedy := problem.Remedy{Advice: "this shows who holds them:", Command: command.Running}
+	// A key that has its share of the slots waits although some are free.
+	hasShare := func(receiver *Receiver) bool { return receiver.flow != nil && receiver.flow.Keys[flow.Share] > 0 }
 	if (busy >= slots || slices.ContainsFunc(receivers, hasShare)) && !slices.ContainsFunc(receivers, r.hasLongRun) {
-		next, fix = "all runs are short, so another worker helps, unless the destination is at its limit:", "bridge worker --lane "+lane
+		remedy.Advice = "all runs are short, so another worker helps, unless the destination is at its limit:"
+		remedy.Command = command.Start("worker", lane)
 	}
 	since, deliveries, wait := r.wait(receivers)
-	r.add(Problem{Kind: "late", Receiver: single(keys), Lane: lane, Since: since, Deliveries: deliveries, Fix: fix},
-		fmt.Sprintf("%s %s late: %s", names(keys), verb, wait),
-		fmt.Sprintf("%.0f come in and %.0f are done each minute; %d of %d slots of the lane are busy", in, done, busy, slots), next)
+	rates := fmt.Sprintf("%.0f come in and %.0f are done each minute", in, done)
+	r.add(problem.Finding{
+		Kind: problem.Late, Receivers: keys, Lane: lane, Since: since, Deliveries: deliveries,
+		What:    fmt.Sprintf("%s %s late: %s", names(keys), verb, wait),
+		Details: []string{fmt.Sprintf("%s; %d of %d slots of the lane are busy", rates, busy, slots)},
+		Remedy:  remedy,
+	})
 }
 
 // findLostMessages finds deliveries that wait for the end of their queue lease. The cause is
 // one queue, so they are one problem.
 func (r *Report) findLostMessages() {
-	waiting := r.affected("late", func(receiver *Receiver) bool { return r.lostFromQueue(receiver, grace) })
+	waiting := r.affected(problem.Late, func(receiver *Receiver) bool { return r.lostFromQueue(receiver, graceTime) })
 	if len(waiting) == 0 {
 		return
 	}
 	keys := keysOf(waiting)
 	since, deliveries, wait := r.wait(waiting)
-	r.add(Problem{Kind: "late", Receiver: single(keys), Since: since, Deliveries: deliveries, Fix: "bridge status --watch"},
-		fmt.Sprintf("the queue has probably lost messages for %s: %s", names(keys), wait),
-		"no delivery is lost: each is sent again when its queue lease ends; watch them go out:")
+	r.add(problem.Finding{
+		Kind: problem.Late, Receivers: keys, Since: since, Deliveries: deliveries,
+		What: fmt.Sprintf("the queue has probably lost messages for %s: %s", names(keys), wait),
+		Remedy: problem.Remedy{
+			Advice:  "no delivery is lost: each is sent again when its queue lease ends; watch them go out:",
+			Command: command.WatchStatus,
+		},
+	})
 }
 
 // lostFromQueue reports whether deliveries have waited in the queue for a time although it is
@@ -287,7 +329,7 @@ func (r *Report) lostFromQueue(receiver *Receiver, length time.Duration) bool {
 }
 
 func (r *Report) hasLongRun(receiver *Receiver) bool {
-	return !receiver.runs.IsZero() && r.At.Sub(receiver.runs) >= longRun
+	return !receiver.runningSince.IsZero() && r.At.Sub(receiver.runningSince) >= longRun
 }
 
 // slots returns the slots of all workers of a lane, or of all workers if lane is empty.
@@ -304,15 +346,15 @@ func (r *Report) slots(lane string) (slots, busy int) {
 // findFailed finds deliveries that an operator has to retry or cancel.
 func (r *Report) findFailed() {
 	for _, receiver := range r.Receivers {
-		if receiver.Failed == 0 || r.At.Sub(receiver.failedAt) > recently || receiver.problem == "failing" || receiver.onlyBlocks() {
+		explained := receiver.problem == problem.Failing || receiver.onlyBlocks()
+		if receiver.Failed == 0 || r.At.Sub(receiver.failedAt) > recentTime || explained {
 			continue
 		}
-		r.add(Problem{
-			Kind: "failed", Receiver: receiver.Key, Lane: receiver.Lane, Since: receiver.failedAt, Deliveries: receiver.Failed,
-			Fix: "bridge retry --receiver " + argument(receiver.Key),
-		},
-			fmt.Sprintf("%s to %s failed for good, the last one at %s",
-				counted(receiver.Failed, "delivery", "deliveries"), receiver.Key, r.clock(receiver.failedAt)),
-			Brief(receiver.failedWith), "when the cause is removed, run them again:")
+		r.addFor(receiver, problem.Finding{
+			Kind: problem.Failed, Since: receiver.failedAt, Deliveries: receiver.Failed,
+			What: fmt.Sprintf("%s to %s failed for good, the last one at %s",
+				words.Count(receiver.Failed, "delivery", "deliveries"), receiver.Key, r.clock(receiver.failedAt)),
+			Details: []string{Brief(receiver.failedWith)},
+		})
 	}
 }

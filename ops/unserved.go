@@ -3,8 +3,9 @@ package ops
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
@@ -19,8 +20,7 @@ func (r *Report) lanesWith(reasonOf func(relay Process) string) (lanes []string,
 			reason = found
 		}
 	}
-	slices.Sort(lanes)
-	return slices.Compact(lanes), reason
+	return sortedSet(lanes), reason
 }
 
 // findQueueDown finds lanes whose relays report that the queue does not work.
@@ -29,11 +29,13 @@ func (r *Report) findQueueDown() {
 	if len(lanes) == 0 {
 		return
 	}
-	since, deliveries, wait := r.wait(r.affected("queue_down", func(receiver *Receiver) bool { return slices.Contains(lanes, receiver.Lane) }))
-	r.add(Problem{Kind: "queue_down", Lane: single(lanes), Since: since, Deliveries: deliveries, Fix: "bridge status --watch"},
-		fmt.Sprintf("relays cannot use the queue of %s: %s", laneNames(lanes), wait),
-		Brief(reason),
-		"nothing is lost: repair the queue, and watch them go out:")
+	usesQueue := func(receiver *Receiver) bool { return slices.Contains(lanes, receiver.Lane) }
+	since, deliveries, wait := r.wait(r.affected(problem.QueueDown, usesQueue))
+	r.add(problem.Finding{
+		Kind: problem.QueueDown, Lane: single(lanes), Since: since, Deliveries: deliveries,
+		What:    fmt.Sprintf("relays cannot use the queue of %s: %s", laneNames(lanes), wait),
+		Details: []string{Brief(reason)},
+	})
 }
 
 // findFallback finds lanes with messages that go to the fallback queue, if that works.
@@ -45,38 +47,51 @@ func (r *Report) findFallback() {
 		return relay.Queue.Fallback
 	})
 	if len(lanes) > 0 {
-		r.add(Problem{Kind: "fallback", Lane: single(lanes), Fix: "bridge status --watch"},
-			fmt.Sprintf("the first queue is down or slow, so messages of %s go to the fallback", laneNames(lanes)),
-			Brief(reason),
-			"deliveries go on: repair the queue's server, and relays return to it by themselves:")
+		r.add(problem.Finding{
+			Kind: problem.Fallback, Lane: single(lanes),
+			What:    fmt.Sprintf("the first queue is down or slow, so messages of %s go to the fallback", laneNames(lanes)),
+			Details: []string{Brief(reason)},
+		})
 	}
 }
+
+// role is a kind of process that each receiver needs.
+type role struct {
+	name    string       // as in Process.Kind
+	missing problem.Kind // if none runs
+}
+
+var (
+	relayRole  = role{"relay", problem.NoRelay}
+	workerRole = role{"worker", problem.NoWorker}
+	roles      = []role{relayRole, workerRole}
+)
 
 // findUnserved finds deliveries that wait because a process is missing, or has no declaration
 // of their receiver. All receivers with the same reason are one problem.
 func (r *Report) findUnserved() {
-	kinds := []string{"relay", "worker"}
-	for _, outbox := range []bool{false, true} { // they have different remedies
-		for _, kind := range kinds {
-			r.addNoProcess(kind, r.affected("no_"+kind, func(receiver *Receiver) bool {
-				return stored.OfOutbox(receiver.Key) == outbox && r.waitsFor(receiver, restart) && r.unserved(receiver, kind) == "no_"+kind &&
-					(kind == "relay" || !receiver.isLimited() || receiver.queued+receiver.Running > 0)
+	for _, ofOutbox := range []bool{false, true} { // they have different remedies
+		for _, role := range roles {
+			r.addNoProcess(role, r.affected(role.missing, func(receiver *Receiver) bool {
+				needed := role == relayRole || !receiver.isLimited() || receiver.queued+receiver.Running > 0
+				return stored.OfOutbox(receiver.Key) == ofOutbox && r.waitsFor(receiver, restartTime) && needed &&
+					r.unserved(receiver, role) == role.missing
 			}))
 		}
-		for _, kind := range kinds {
-			r.addUndeclared(kind, r.affected("undeclared", func(receiver *Receiver) bool {
-				return stored.OfOutbox(receiver.Key) == outbox && r.owes(receiver, grace) &&
-					r.unserved(receiver, kind) == "undeclared" // workers release these for a few seconds
+		for _, role := range roles {
+			r.addUndeclared(role, r.affected(problem.Undeclared, func(receiver *Receiver) bool {
+				return stored.OfOutbox(receiver.Key) == ofOutbox && r.owes(receiver, graceTime) &&
+					r.unserved(receiver, role) == problem.Undeclared // workers release these for a few seconds
 			}))
 		}
 	}
 }
 
-// unserved returns the kind of problem if no running process of a kind serves the receiver.
-func (r *Report) unserved(receiver *Receiver, kind string) string {
+// unserved returns the kind of problem if no running process with a role serves the receiver.
+func (r *Report) unserved(receiver *Receiver, role role) problem.Kind {
 	running, serving, declaring := 0, 0, 0
 	for _, process := range r.Processes {
-		if process.Kind != kind {
+		if process.Kind != role.name {
 			continue
 		}
 		running++
@@ -90,22 +105,26 @@ func (r *Report) unserved(receiver *Receiver, kind string) string {
 	}
 	switch {
 	case serving == 0 && running > 0 && !r.declares(receiver.Key):
-		return "undeclared" // the lane can be missing with its only receiver
-	case serving == 0, kind == "relay" && receiver.Lane == "" && receiver.Declared: // relays report the receivers of their lane
-		return "no_" + kind
+		return problem.Undeclared // the lane can be missing with its only receiver
+	case serving == 0:
+		return role.missing
+	case role == relayRole && receiver.Lane == "" && receiver.Declared: // relays report the receivers of their lane
+		return role.missing
 	case declaring == 0:
-		return "undeclared"
+		return problem.Undeclared
 	}
 	return ""
 }
 
-// Only the program that calls Outbox.Run can deliver what an outbox has recorded.
-const (
-	noOutbox    = "no program runs the outbox of "
-	startOutbox = "start the program that calls Outbox.Run; this lists what runs:"
-)
+const noOutbox = "no program runs the outbox of "
 
-func (r *Report) addNoProcess(kind string, waiting []*Receiver) {
+// startOutbox names no relay, because only the program that calls Outbox.Run can deliver what it has recorded.
+var startOutbox = problem.Remedy{
+	Advice:  "start the program that calls Outbox.Run; this lists what runs:",
+	Command: command.Processes,
+}
+
+func (r *Report) addNoProcess(role role, waiting []*Receiver) {
 	if len(waiting) == 0 {
 		return
 	}
@@ -115,33 +134,40 @@ func (r *Report) addNoProcess(kind string, waiting []*Receiver) {
 			lanes = append(lanes, receiver.Lane)
 		}
 	}
-	slices.Sort(lanes)
-	lanes = slices.Compact(lanes)
+	lanes = sortedSet(lanes)
 	keys := keysOf(waiting)
-	what, remedy, fix := "no "+kind+" runs", "start one:", "bridge worker"
+	what := "no " + role.name + " runs"
+	remedy := problem.Remedy{Advice: "start one:", Command: command.Worker}
 	switch {
 	case stored.OfOutbox(keys[0]):
-		what, remedy, fix = noOutbox+names(keys), startOutbox, "bridge processes"
+		what = noOutbox + names(keys)
+		remedy = startOutbox
 	case len(r.Processes) == 0:
-		what, fix = "no relay and no worker runs", "bridge run"
+		what = "no relay and no worker runs"
+		remedy.Command = command.Run
 	case len(lanes) > 0:
 		what += " for " + laneNames(lanes)
-		fix = "bridge " + kind + " --lane " + strings.Join(lanes, ",")
-	case kind == "relay":
+		remedy.Command = command.Start(role.name, lanes...)
+	case role == relayRole:
 		what += " for " + names(keys)
-		fix = "bridge relay --all-lanes"
+		remedy.Command = command.RelayAll
 	}
 	since, deliveries, wait := r.wait(waiting)
-	r.add(Problem{Kind: "no_" + kind, Lane: single(lanes), Receiver: single(keys), Since: since, Deliveries: deliveries, Fix: fix},
-		what+": "+wait, r.lastOf(kind, lanes), r.queueError(lanes), remedy)
+	r.add(problem.Finding{
+		Kind: role.missing, Receivers: keys, Lane: single(lanes), Since: since, Deliveries: deliveries,
+		What:    what + ": " + wait,
+		Details: []string{r.lastOf(role, lanes), r.queueError(lanes)},
+		Remedy:  remedy,
+	})
 }
 
 // lastOf names the process that served the lanes until it was killed, if there is one.
-func (r *Report) lastOf(kind string, lanes []string) string {
+func (r *Report) lastOf(role role, lanes []string) string {
+	isWanted := func(lane string) bool { return slices.Contains(lanes, lane) }
 	var last Process
 	for _, process := range r.Lost {
-		serves := len(lanes) == 0 || slices.ContainsFunc(process.Lanes, func(lane string) bool { return slices.Contains(lanes, lane) })
-		if process.Kind == kind && serves && process.SeenAt.After(last.SeenAt) {
+		serves := len(lanes) == 0 || slices.ContainsFunc(process.Lanes, isWanted)
+		if process.Kind == role.name && serves && process.SeenAt.After(last.SeenAt) {
 			last = process
 		}
 	}
@@ -162,22 +188,25 @@ func (r *Report) queueError(lanes []string) string {
 	return ""
 }
 
-func (r *Report) addUndeclared(kind string, waiting []*Receiver) {
+func (r *Report) addUndeclared(role role, waiting []*Receiver) {
 	if len(waiting) == 0 {
 		return
 	}
 	keys := keysOf(waiting)
+	process := role.name
 	if !slices.ContainsFunc(keys, r.declares) {
-		kind = "process"
-	}
-	what := fmt.Sprintf("no running %s declares %s", kind, names(keys))
-	remedy := "deploy the release or the receivers file that declares it; this lists them:"
-	if stored.OfOutbox(keys[0]) {
-		what, remedy = noOutbox+names(keys), startOutbox
+		process = "process"
 	}
 	since, deliveries, wait := r.waitSinceDue(waiting...)
-	r.add(Problem{Kind: "undeclared", Receiver: single(keys), Since: since, Deliveries: deliveries, Fix: "bridge processes"},
-		what+": "+wait, remedy)
+	found := problem.Finding{
+		Kind: problem.Undeclared, Receivers: keys, Since: since, Deliveries: deliveries,
+		What: fmt.Sprintf("no running %s declares %s: %s", process, names(keys), wait),
+	}
+	if stored.OfOutbox(keys[0]) {
+		found.What = noOutbox + names(keys) + ": " + wait
+		found.Remedy = startOutbox
+	}
+	r.add(found)
 }
 
 // findCrashing finds workers that end again and again soon after their start. Each of them
@@ -187,7 +216,7 @@ func (r *Report) findCrashing() {
 	var ended []Process
 	var lanes []string
 	for _, process := range r.Lost {
-		if process.Kind == "worker" && process.SeenAt.Sub(process.StartedAt) < late && r.At.Sub(process.SeenAt) < late {
+		if process.Kind == "worker" && process.SeenAt.Sub(process.StartedAt) < lateAfter && r.At.Sub(process.SeenAt) < lateAfter {
 			ended = append(ended, process)
 			lanes = append(lanes, process.Lanes...)
 		}
@@ -195,14 +224,15 @@ func (r *Report) findCrashing() {
 	if len(ended) < few {
 		return
 	}
-	_, deliveries, _ := r.wait(r.affected("crashing", func(receiver *Receiver) bool {
-		return slices.Contains(lanes, receiver.Lane) && r.waitsFor(receiver, grace)
+	_, deliveries, _ := r.wait(r.affected(problem.Crashing, func(receiver *Receiver) bool {
+		return slices.Contains(lanes, receiver.Lane) && r.waitsFor(receiver, graceTime)
 	}))
 	slices.SortFunc(ended, func(a, b Process) int { return a.SeenAt.Compare(b.SeenAt) })
 	first, last := ended[0], ended[len(ended)-1]
-	r.add(Problem{Kind: "crashing", Since: first.SeenAt, Deliveries: deliveries, Fix: "bridge processes"},
-		fmt.Sprintf("workers crash: %d ended soon after their start since %s, the last one (%s) at %s",
+	r.add(problem.Finding{
+		Kind: problem.Crashing, Since: first.SeenAt, Deliveries: deliveries,
+		What: fmt.Sprintf("workers crash: %d ended soon after their start since %s, the last one (%s) at %s",
 			len(ended), r.clock(first.SeenAt), ProcessName(last.ID), r.clock(last.SeenAt)),
-		"their logs say why; what they ran is sent again when its lease has expired",
-		"go back to the release before, or give them more memory; this lists them:")
+		Details: []string{"their logs say why; what they ran is sent again when its lease has expired"},
+	})
 }

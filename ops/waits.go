@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -42,7 +43,7 @@ type BlockedKey struct {
 
 // readWaits is addWaits for a report with only the receivers. It reads the tallies only if it needs them.
 func (r *Report) readWaits(ctx context.Context, st store.Store) error {
-	states, err := r.readFlows(ctx, st)
+	states, err := r.readFlows(ctx)
 	if err != nil || len(states) == 0 {
 		return err
 	}
@@ -63,7 +64,9 @@ func (r *Report) addWaits(ctx context.Context, st store.Store, states map[string
 		if state == nil || !hasRules(state) && len(state.Keys) == 0 {
 			continue
 		}
-		receiver.flow, receiver.Flow, receiver.Waits = state, flowOf(state.Rules), &Waits{Keys: map[string]int64{}}
+		receiver.flow = state
+		receiver.Flow = flowOf(state.Rules)
+		receiver.Waits = &Waits{Keys: map[string]int64{}}
 		for reason, keys := range state.Keys {
 			receiver.Waits.Keys[string(reason)] = keys
 		}
@@ -80,7 +83,7 @@ func (r *Report) addWaits(ctx context.Context, st store.Store, states map[string
 
 // addSlowKeys finds the keys whose runs hold slots while deliveries wait.
 func (r *Report) addSlowKeys(ctx context.Context, st store.Store, receiver *Receiver) error {
-	if !r.hasLongRun(receiver) || !r.owes(receiver, grace) {
+	if !r.hasLongRun(receiver) || !r.owes(receiver, graceTime) {
 		return nil
 	}
 	running, err := st.Deliveries(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Running, Limit: -1})
@@ -104,7 +107,8 @@ func (r *Report) addBlocked(ctx context.Context, st store.Store, receiver *Recei
 	if receiver.Failed == 0 || len(receiver.flow.Blocked) == 0 { // the next claim removes the block of a retried or cancelled one
 		return nil
 	}
-	w, due := receiver.Waits, receiver.Ready-receiver.queued
+	w := receiver.Waits
+	due := receiver.Ready - receiver.queued
 	for _, key := range receiver.flow.Blocked {
 		w.BlockedKeys = append(w.BlockedKeys, BlockedKey(key))
 	}
@@ -116,34 +120,44 @@ func (r *Report) addBlocked(ctx context.Context, st store.Store, receiver *Recei
 	}
 	receiver.forecastEnd()
 	if due > receiver.blocked {
-		recent, err := st.Matching(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Pending, Since: r.At.Add(-restart)})
+		recent, err := st.Matching(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Pending, Since: r.At.Add(-restartTime)})
 		if err != nil || due-max(0, int64(recent)-receiver.Scheduled) > receiver.blocked {
 			return err
 		}
 	}
-	receiver.waits, receiver.pendingSince = receiver.queuedSince, time.Time{} // all other pending ones are new
+	receiver.waits = receiver.queuedSince // all other pending ones are new
+	receiver.pendingSince = time.Time{}
 	return nil
 }
 
 // addLimited leaves in Ready only the deliveries that more workers could start within a minute.
+//
+// Autoscalers add workers for Ready, so deliveries behind a limit must not count. The limit that the last claim
+// has found is not enough to decide that: a receiver also reaches its limit for a moment while it really waits
+// for slots. So the limit is the reason only if the lane has free slots, or if the limits would allow less than
+// a tenth more deliveries than are done now.
 func (r *Report) addLimited(receiver *Receiver) {
-	w, pending := receiver.Waits, receiver.Ready-receiver.queued
+	w := receiver.Waits
+	pending := receiver.Ready - receiver.queued
 	if pending == 0 || r.paused(receiver) {
 		return
 	}
 	reason, whole := r.limitReached(receiver)
-	turns, headroom := receiver.flow.Keys[flow.Turn]+receiver.flow.Keys[flow.Share], receiver.headroom()
-	needsSlots := r.isCrowded(receiver.Lane) && (receiver.queued > 0 || !whole && turns > 0) && headroom > max(1, receiver.DonePerMinute/10)
+	turns := receiver.flow.Keys[flow.Turn] + receiver.flow.Keys[flow.Share]
+	headroom := receiver.headroom()
+	couldStart := receiver.queued > 0 || !whole && turns > 0
+	needsSlots := r.isCrowded(receiver.Lane) && couldStart && headroom > max(1, receiver.DonePerMinute/10)
 	if reason == "" || needsSlots {
 		receiver.Ready = receiver.queued + int64(min(float64(pending), headroom))
 		if turns > 0 && receiver.hasKeys() {
-			w.Text = counted(turns, "key waits for its turn", "keys wait for their turns")
+			w.Text = words.Count(turns, "key waits for its turn", "keys wait for their turns")
 		}
 		return
 	}
 	receiver.Ready = receiver.queued
-	w.Reason, w.Limited = string(reason), pending
-	w.Text = counted(pending, "delivery waits", "deliveries wait") + " for " + receiver.limitText(reason, whole)
+	w.Reason = string(reason)
+	w.Limited = pending
+	w.Text = words.Count(pending, "delivery waits", "deliveries wait") + " for " + receiver.limitText(reason, whole)
 }
 
 // limitReached returns the limit that the last claim has found, and whether it is that of the whole
@@ -158,7 +172,7 @@ func (r *Report) limitReached(receiver *Receiver) (found flow.Reason, whole bool
 	// A small burst is used up for a moment after each claim. And a key has its share for the moment of a short run.
 	case state.Keys[flow.Share] > 0 && !receiver.usesRate():
 		return "", false
-	case wait.Reason == flow.Rate && (busy || r.At.Sub(wait.Until) < grace):
+	case wait.Reason == flow.Rate && (busy || r.At.Sub(wait.Until) < graceTime):
 		return wait.Reason, true
 	case state.Keys[flow.Share] > 0:
 		return flow.Rate, state.Rules.PerKey.Rate == 0 && state.Rules.Limit.Rate > 0
@@ -173,7 +187,7 @@ func (r *Report) limitReached(receiver *Receiver) (found flow.Reason, whole bool
 
 // endedAttempts reports whether attempts have ended in the last minutes.
 func (r *Report) endedAttempts(receiver *Receiver) bool {
-	return slices.ContainsFunc(since(receiver.tallies, r.At.Add(-grace)), func(t store.Tally) bool { return t.Succeeded+t.Failed+t.Retried > 0 })
+	return slices.ContainsFunc(since(receiver.tallies, r.At.Add(-graceTime)), func(t store.Tally) bool { return t.Succeeded+t.Failed+t.Retried > 0 })
 }
 
 // isCrowded reports whether a new message of the lane has to wait for a slot.
@@ -205,7 +219,8 @@ func (r *Receiver) ceiling() (runs, rate float64) {
 	if r.flow == nil {
 		return math.Inf(1), math.Inf(1)
 	}
-	rules, keys := r.flow.Rules, 0.0
+	rules := r.flow.Rules
+	keys := 0.0
 	for reason, n := range r.flow.Keys {
 		if reason != flow.Failed && reason != flow.Deferred {
 			keys += float64(n)
@@ -252,7 +267,7 @@ func (r *Receiver) usesRate() bool {
 
 // limitText ends the sentence "deliveries wait for".
 func (r *Receiver) limitText(reason flow.Reason, whole bool) string {
-	keys := counted(cmp.Or(r.flow.Keys[reason], r.flow.Keys[flow.Share]), "key", "keys")
+	keys := words.Count(cmp.Or(r.flow.Keys[reason], r.flow.Keys[flow.Share]), "key", "keys")
 	switch {
 	case whole:
 		return describeLimit(limitOf(r.flow, flow.Receiver, ""), reason)
@@ -266,9 +281,11 @@ func (r *Receiver) limitText(reason flow.Reason, whole bool) string {
 
 // describeLimit returns a text such as "the rate of 20/s, set by ann@host".
 func describeLimit(s LimitState, reason flow.Reason) string {
-	text, set := "the rate of "+rateText(s.InForce.Rate), s.Set != nil && s.Set.Rate != nil
+	text := "the rate of " + rateText(s.InForce.Rate)
+	set := s.Set != nil && s.Set.Rate != nil
 	if reason == flow.Concurrency {
-		text, set = fmt.Sprint("the concurrency of ", s.InForce.Concurrency), s.Set != nil && s.Set.Concurrency != nil
+		text = fmt.Sprint("the concurrency of ", s.InForce.Concurrency)
+		set = s.Set != nil && s.Set.Concurrency != nil
 	}
 	if set && s.By != "" {
 		text += ", set by " + Brief(s.By)
@@ -283,7 +300,7 @@ func (r *Receiver) withoutSlots() string {
 		parts = append(parts, r.Waits.Text)
 	}
 	if r.blocked > 0 {
-		parts = append(parts, counted(r.blocked, "delivery waits behind a failed one", "deliveries wait behind failed ones"))
+		parts = append(parts, words.Count(r.blocked, "delivery waits behind a failed one", "deliveries wait behind failed ones"))
 	}
 	return strings.Join(parts, "; ")
 }

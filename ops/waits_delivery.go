@@ -5,8 +5,9 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -19,9 +20,9 @@ func (r *Report) canWaitForKey(d store.Delivery) bool {
 }
 
 // readWait finds what the key of a due or failed delivery waits for.
-func (r *Report) readWait(ctx context.Context, st store.Store, d *DeliveryDetails) (err error) {
+func (r *Report) readWait(ctx context.Context, d *DeliveryDetails) (err error) {
 	due := d.Status == waybill.Pending
-	if d.wait, err = port.Of(st).Wait(ctx, d.Receiver, d.Target); err != nil {
+	if d.wait, err = r.driver.Wait(ctx, d.Receiver, d.Target); err != nil {
 		return err
 	}
 	switch own := d.wait.Delivery == d.ID; {
@@ -35,16 +36,17 @@ func (r *Report) readWait(ctx context.Context, st store.Store, d *DeliveryDetail
 
 // describeBlock is for a delivery that blocks its key, or waits behind such a one.
 func describeBlock(d *DeliveryDetails) string {
-	skip := fmt.Sprintf("`bridge cancel --status failed %d` skips", d.BlockedBy)
+	skip := "`" + command.Dismiss(d.BlockedBy) + "` skips"
 	if d.BlockedBy == d.ID {
-		return fmt.Sprintf("it blocks its key, and %s behind it; %s it", counted(d.wait.Behind, "waits", "wait"), skip)
+		return fmt.Sprintf("it blocks its key, and %s behind it; %s it", words.Count(d.wait.Behind, "waits", "wait"), skip)
 	}
 	return fmt.Sprintf("%s; %s that one", blockedText(d.Target, d.BlockedBy, d.wait.Behind), skip)
 }
 
 // describeWait says why a due delivery is not claimed.
 func (r *Report) describeWait(d *DeliveryDetails) (why, fix string) {
-	wait, due := d.wait, "it is due since "+r.utc(d.AvailableAt)
+	wait := d.wait
+	due := "it is due since " + r.utc(d.AvailableAt)
 	owner := "its key"
 	if wait.Whole {
 		owner = "the receiver"
@@ -52,19 +54,21 @@ func (r *Report) describeWait(d *DeliveryDetails) (why, fix string) {
 	switch wait.Reason {
 	case flow.Order:
 		if wait.Delivery == 0 {
-			return due + " and waits for an earlier delivery of its key", fmt.Sprintf("bridge list --receiver %s --target %s", argument(d.Receiver), argument(d.Target))
+			return due + " and waits for an earlier delivery of its key", command.ListKey(d.Receiver, d.Target)
 		}
-		return fmt.Sprintf("%s and waits for delivery %d, which is before it in the order of its key", due, wait.Delivery), fmt.Sprint("bridge show delivery ", wait.Delivery)
+		why = fmt.Sprintf("%s and waits for delivery %d, which is before it in the order of its key", due, wait.Delivery)
+		return why, command.ShowDelivery(wait.Delivery)
 	case flow.Rate, flow.Concurrency:
 		why = fmt.Sprintf("%s and waits for the %s of %s", due, wait.Reason, owner)
 		if wait.Until.After(r.At) {
 			why += ", which allows the next run at " + r.utc(wait.Until)
 		}
-		return why, limitCommand(d.Receiver)
+		return why, command.Limits(d.Receiver)
 	case flow.Deferred:
-		return "the destination asked to wait, so its key is postponed until " + r.utc(wait.Until), retryNow(&Receiver{Key: d.Receiver}) + " --target " + argument(d.Target)
+		why = "the destination asked to wait, so its key is postponed until " + r.utc(wait.Until)
+		return why, command.RetryKeyNow(d.Receiver, d.Target)
 	case flow.Share:
-		return due + " and waits for its turn, because its key holds its share of the slots", "bridge running"
+		return due + " and waits for its turn, because its key holds its share of the slots", command.Running
 	}
-	return due + " and waits for its turn", "bridge status"
+	return due + " and waits for its turn", command.Status
 }

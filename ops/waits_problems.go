@@ -9,8 +9,11 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/text/secrets"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -34,15 +37,18 @@ func (r *Report) findOldRelays() {
 		if len(old) == 0 || len(receivers) == 0 {
 			continue
 		}
-		keys, effect := keysOf(receivers), "it can exceed their limits, and never claims deliveries that wait for their turn"
+		keys := keysOf(receivers)
+		effect := "it can exceed their limits, and never claims deliveries that wait for their turn"
 		since, deliveries, wait := r.wait(receivers)
 		if len(old) == lane.Relays {
-			r.affected("old_relay", func(receiver *Receiver) bool { return slices.Contains(receivers, receiver) })
+			r.affected(problem.OldRelay, func(receiver *Receiver) bool { return slices.Contains(receivers, receiver) })
 			effect = "no other relay runs, and " + effect + ": " + wait
 		}
-		r.add(Problem{Kind: "old_relay", Receiver: single(keys), Lane: lane.Name, Since: since, Deliveries: deliveries, Fix: "bridge processes"},
-			fmt.Sprintf("a relay of an older release ignores the order and the limits of %s: %s", names(keys), names(old)),
-			effect, "upgrade it; this lists the versions:")
+		r.add(problem.Finding{
+			Kind: problem.OldRelay, Receivers: keys, Lane: lane.Name, Since: since, Deliveries: deliveries,
+			What:    fmt.Sprintf("a relay of an older release ignores the order and the limits of %s: %s", names(keys), names(old)),
+			Details: []string{effect},
+		})
 	}
 }
 
@@ -54,23 +60,28 @@ func (r *Report) findBlocked(ctx context.Context, st store.Store) error {
 			continue
 		}
 		w := receiver.Waits
-		key := w.BlockedKeys[max(0, slices.IndexFunc(w.BlockedKeys, func(key BlockedKey) bool { return key.Behind > 0 }))]
+		key := w.BlockedKeys[0]
+		if i := slices.IndexFunc(w.BlockedKeys, func(key BlockedKey) bool { return key.Behind > 0 }); i >= 0 {
+			key = w.BlockedKeys[i]
+		}
 		failed, err := st.Deliveries(ctx, store.Filter{IDs: []int64{key.Delivery}})
 		if err != nil {
 			return err
 		}
-		p := Problem{Kind: "blocked", Receiver: receiver.Key, Lane: receiver.Lane, Since: key.Since, Deliveries: w.Blocked}
-		what, which := receiver.Key+": "+blockedText(key.Target, key.Delivery, key.Behind), fmt.Sprint(key.Delivery)
-		next := "skip it with `bridge cancel --status failed %s`, or remove the cause and run it again:"
-		if others := receiver.flow.Keys[flow.Failed] - 1; others > 0 {
-			what += fmt.Sprintf("; %s blocked, and %s in all", counted(others, "more key is", "more keys are"), counted(w.Blocked, "waits", "wait"))
-			which = "--receiver " + argument(receiver.Key)
-			next = "skip the failed deliveries with `bridge cancel --status failed %s`, or remove the cause and run them again:"
-		} else {
-			p.Delivery = key.Delivery
+		found := problem.Finding{
+			Kind: problem.Blocked, Since: key.Since, Deliveries: w.Blocked,
+			What: receiver.Key + ": " + blockedText(key.Target, key.Delivery, key.Behind),
 		}
-		p.Fix = "bridge retry " + which
-		r.add(p, what, Brief(append(failed, store.Delivery{})[0].LastError), fmt.Sprintf(next, which))
+		if len(failed) > 0 {
+			found.Details = []string{Brief(failed[0].LastError)}
+		}
+		if others := receiver.flow.Keys[flow.Failed] - 1; others > 0 {
+			found.What += fmt.Sprintf("; %s blocked, and %s in all",
+				words.Count(others, "more key is", "more keys are"), words.Count(w.Blocked, "waits", "wait"))
+		} else {
+			found.Delivery = key.Delivery
+		}
+		r.addFor(receiver, found)
 	}
 	return nil
 }
@@ -81,24 +92,29 @@ func (r *Receiver) isBlocked() bool { return r.Waits != nil && r.Waits.Blocked >
 func (r *Receiver) onlyBlocks() bool { return r.isBlocked() && r.Failed <= r.flow.Keys[flow.Failed] }
 
 func blockedText(target string, delivery, behind int64) string {
-	return fmt.Sprintf("%s is blocked by delivery %d, which failed; %s behind it", keyName(target), delivery, counted(behind, "waits", "wait"))
+	return fmt.Sprintf("%s is blocked by delivery %d, which failed; %s behind it", keyName(target), delivery, words.Count(behind, "waits", "wait"))
 }
 
 // findLimited finds backlogs that grow because of a limit. One that shrinks is the purpose of the limit.
 func (r *Report) findLimited() {
-	for _, receiver := range r.affected("limited", func(receiver *Receiver) bool {
-		return receiver.isLimited() && r.waitsFor(receiver, late) && receiver.State == "grows" && !receiver.isBlocked()
-	}) {
-		next, fix := "more workers do not help; this shows the limits, and its flags change them:", limitCommand(receiver.Key)
+	grows := func(receiver *Receiver) bool {
+		return receiver.isLimited() && r.waitsFor(receiver, lateAfter) && receiver.State == "grows" && !receiver.isBlocked()
+	}
+	for _, receiver := range r.affected(problem.Limited, grows) {
+		found := problem.Finding{
+			Kind: problem.Limited, Since: receiver.waits, Deliveries: receiver.Waits.Limited,
+			What: fmt.Sprintf("the backlog of %s grows: %s", receiver.Key, receiver.Waits.Text),
+		}
+		if in := receiver.InPerMinute; in != nil {
+			found.Details = []string{fmt.Sprintf("%.0f come in and %.0f are done each minute", *in, receiver.DonePerMinute)}
+		}
 		if reason := flow.Reason(receiver.Waits.Reason); reason == flow.Order || reason == flow.Deferred {
-			next, fix = "more workers do not help, but shorter runs or more keys do; this shows the runs:", "bridge running"
+			found.Remedy = problem.Remedy{
+				Advice:  "more workers do not help, but shorter runs or more keys do; this shows the runs:",
+				Command: command.Running,
+			}
 		}
-		rates := ""
-		if receiver.InPerMinute != nil {
-			rates = fmt.Sprintf("%.0f come in and %.0f are done each minute", *receiver.InPerMinute, receiver.DonePerMinute)
-		}
-		r.add(Problem{Kind: "limited", Receiver: receiver.Key, Lane: receiver.Lane, Since: receiver.waits, Deliveries: receiver.Waits.Limited, Fix: fix},
-			fmt.Sprintf("the backlog of %s grows: %s", receiver.Key, receiver.Waits.Text), rates, next)
+		r.addFor(receiver, found)
 	}
 }
 
@@ -106,7 +122,7 @@ func (r *Report) findLimited() {
 // that, because a delivery can wait for hours before its first attempt.
 func (r *Report) readRetries(ctx context.Context, st store.Store) error {
 	for _, receiver := range r.Receivers {
-		if receiver.flow == nil || receiver.Retrying == 0 || !r.owes(receiver, late) {
+		if receiver.flow == nil || receiver.Retrying == 0 || !r.owes(receiver, lateAfter) {
 			continue
 		}
 		known, _, _ := strings.Cut(receiver.LastError, secrets.Hidden)
@@ -114,7 +130,8 @@ func (r *Report) readRetries(ctx context.Context, st store.Store) error {
 		if err != nil {
 			return err
 		}
-		if rows = slices.DeleteFunc(rows, func(row store.Delivery) bool { return row.LastError == "" }); len(rows) == 0 {
+		rows = slices.DeleteFunc(rows, func(row store.Delivery) bool { return row.LastError == "" })
+		if len(rows) == 0 {
 			continue
 		}
 		attempts, err := st.History(ctx, store.HistoryFilter{Delivery: rows[len(rows)-1].ID, Limit: claimedRead})
@@ -125,8 +142,9 @@ func (r *Report) readRetries(ctx context.Context, st store.Store) error {
 			if waybill.Status(attempt.Outcome).Settled() {
 				break
 			}
-			if receiver.retries = attempt.EndedAt; r.isAhead(attempt.EndedAt) { // its backoff ends too late
-				receiver.retries = receiver.Oldest
+			receiver.retryingSince = attempt.EndedAt
+			if r.isAhead(attempt.EndedAt) { // its backoff ends too late
+				receiver.retryingSince = receiver.Oldest
 			}
 		}
 	}
@@ -136,7 +154,7 @@ func (r *Report) readRetries(ctx context.Context, st store.Store) error {
 // retriesSince returns since when the oldest delivery with a failed attempt counts as failing.
 func (r *Receiver) retriesSince() time.Time {
 	if r.flow != nil {
-		return r.retries
+		return r.retryingSince
 	}
 	return r.Oldest
 }

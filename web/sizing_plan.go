@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"fmt"
 	"html/template"
 	"math"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/plot"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/sizing"
@@ -56,7 +56,7 @@ func (r *request) plan(lane *Lane, slots int) (*Plan, error) {
 	p.Backlog, p.Workers, p.Run = int(p.Sliders[0].Value), int(p.Sliders[1].Value), p.Sliders[2].Value
 	load := sizing.NewLoad(p.Backlog)
 	load.Workers, load.Run, load.Lease = p.Workers, time.Duration(p.Run*float64(time.Second)), time.Duration(lane.QueueLease*float64(time.Second))
-	p.Command = fmt.Sprintf("bridge size --backlog %d --workers %d --run %s --lease %s", p.Backlog, p.Workers, load.Run, advice.Span(lane.QueueLease))
+	p.Command = command.Size(p.Backlog, p.Workers, load.Run, advice.Span(lane.QueueLease))
 	var err error
 	if p.Advice, err = advice.New(load, nil); err != nil {
 		return nil, fail(http.StatusBadRequest, "%w", err)

@@ -1,0 +1,176 @@
+// Package command builds the command lines that problems, deliveries and pages advise.
+//
+// A line can be pasted into a shell, because each name in it is quoted. It begins with "bridge". An
+// application can give its program another name, so package cli prints each line through Rename.
+package command
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/text/escape"
+)
+
+// Commands without a value.
+const (
+	Status       = "bridge status"
+	WatchStatus  = "bridge status --watch"
+	Processes    = "bridge processes"
+	Running      = "bridge running"
+	Receivers    = "bridge receivers"
+	Schedules    = "bridge schedules"
+	Run          = "bridge run"
+	Worker       = "bridge worker"
+	RelayAll     = "bridge relay --all-lanes"
+	ShowByValue  = "bridge show --payload KEY=VALUE"
+	ShowPayload  = "bridge show event ID --show-payload"
+	ListStandbys = psql + "'SELECT application_name, state, sync_state FROM pg_stat_replication'"
+)
+
+// programName matches the program at the start of a text, of a quoted command or of a second command.
+// escape.Shell keeps the names in a command from matching.
+var programName = regexp.MustCompile("(^|`|&& )bridge ")
+
+// Rename replaces "bridge" in the commands of a text by the name of a program.
+func Rename(text, program string) string {
+	return programName.ReplaceAllString(text, "${1}"+strings.ReplaceAll(escape.Shell(program), "$", "$$")+" ")
+}
+
+// All runs each command if the one before it has succeeded.
+func All(commands ...string) string { return strings.Join(commands, " && ") }
+
+func receiverFlag(key string) string { return " --receiver " + escape.Shell(key) }
+
+func sinceFlag(since time.Time) string { return " --since " + since.UTC().Format(time.RFC3339) }
+
+// Start starts a process of a kind, which is relay or worker, for some lanes.
+func Start(kind string, lanes ...string) string {
+	return "bridge " + kind + " --lane " + escape.Shell(strings.Join(lanes, ","))
+}
+
+// List lists the deliveries of a receiver that have a status.
+func List(status waybill.Status, receiver string) string {
+	return "bridge list --status " + string(status) + receiverFlag(receiver)
+}
+
+// ListNewest lists the last few deliveries of a receiver.
+func ListNewest(receiver string) string { return "bridge list --limit 5" + receiverFlag(receiver) }
+
+// ListKey lists the deliveries of one key.
+func ListKey(receiver, target string) string {
+	return "bridge list" + receiverFlag(receiver) + " --target " + escape.Shell(target)
+}
+
+// ShowDelivery shows a delivery. The id can be a placeholder.
+func ShowDelivery[T int64 | string](id T) string { return fmt.Sprint("bridge show delivery ", id) }
+
+// ShowEvent shows an event. The id can be a placeholder.
+func ShowEvent(id string) string { return "bridge show event " + id }
+
+// Retry sends one failed delivery again.
+func Retry(id int64) string { return fmt.Sprint("bridge retry ", id) }
+
+// RetryAndWait sends one delivery again, and prints the answer.
+func RetryAndWait(id int64) string { return fmt.Sprint("bridge retry --wait ", id) }
+
+// RetrySettled is RetryAndWait for a delivery that has succeeded or was cancelled.
+func RetrySettled(id int64, status waybill.Status) string {
+	return fmt.Sprintf("bridge retry %d --status %s --wait", id, status)
+}
+
+// RetryCancelled undoes the cancel of a delivery.
+func RetryCancelled(id int64) string { return fmt.Sprint("bridge retry --status cancelled ", id) }
+
+// RetryFailed sends the failed deliveries of a receiver again.
+func RetryFailed(receiver string) string { return "bridge retry" + receiverFlag(receiver) }
+
+// RetryNow ends the backoffs of a receiver.
+func RetryNow(receiver string) string { return "bridge retry --now" + receiverFlag(receiver) }
+
+// RetryKeyNow ends the backoffs of one key.
+func RetryKeyNow(receiver, target string) string {
+	return RetryNow(receiver) + " --target " + escape.Shell(target)
+}
+
+// RetryEarly runs deliveries before they are due.
+func RetryEarly(ids []int64) string {
+	line := "bridge retry --early"
+	for _, id := range ids {
+		line += fmt.Sprint(" ", id)
+	}
+	return line
+}
+
+// RetryEarlySince runs the deliveries of a receiver now that are due at a time or later.
+func RetryEarlySince(receiver string, since time.Time) string {
+	return "bridge retry --early" + receiverFlag(receiver) + sinceFlag(since)
+}
+
+// Dismiss cancels one failed delivery.
+func Dismiss(id int64) string { return fmt.Sprint("bridge cancel --status failed ", id) }
+
+// DismissAll cancels the failed deliveries of a receiver.
+func DismissAll(receiver string) string {
+	return "bridge cancel --status failed" + receiverFlag(receiver)
+}
+
+// Replay creates the deliveries that a receiver has missed since a time.
+func Replay(receiver string, since time.Time) string {
+	return "bridge replay" + receiverFlag(receiver) + sinceFlag(since)
+}
+
+// ReplayEvent creates the delivery of an event for a receiver that the user fills in.
+func ReplayEvent(id int64) string { return fmt.Sprint("bridge replay --receiver KEY ", id) }
+
+// PauseWhileDown pauses a receiver whose destination is down.
+func PauseWhileDown(receiver string) string {
+	return "bridge pause --reason 'it is down'" + receiverFlag(receiver)
+}
+
+// Resume ends the pause of a receiver, or of the lane if receiver is empty.
+func Resume(lane, receiver string) string {
+	if receiver != "" {
+		return "bridge resume" + receiverFlag(receiver)
+	}
+	return "bridge resume " + escape.Shell(lane)
+}
+
+// Limits lists the limits of a receiver.
+func Limits(receiver string) string { return "bridge limit" + lastArgument(receiver) }
+
+// LimitEachKey sets the concurrency of each key of a receiver.
+func LimitEachKey(receiver string, concurrency int) string {
+	return fmt.Sprint("bridge limit --per-key --concurrency ", concurrency) + lastArgument(receiver)
+}
+
+// lastArgument also works for a name that looks like a flag.
+func lastArgument(name string) string {
+	if strings.HasPrefix(name, "-") {
+		return " -- " + escape.Shell(name)
+	}
+	return " " + escape.Shell(name)
+}
+
+// SizeLane measures the queue lease that a running lane needs.
+func SizeLane(lane string) string { return "bridge size --live --lane " + escape.Shell(lane) }
+
+// Size judges a queue lease for a backlog.
+func Size(backlog, workers int, run time.Duration, lease string) string {
+	return fmt.Sprintf("bridge size --backlog %d --workers %d --run %s --lease %s", backlog, workers, run, lease)
+}
+
+const psql = `psql "$WAYBILL_STORE" -c `
+
+// PSQL runs a statement in the store's PostgreSQL.
+func PSQL(statement string) string { return psql + escape.Shell(statement) }
+
+// EndConnection ends the server process of PostgreSQL with a pid.
+func EndConnection(pid string) string { return PSQL("SELECT pg_terminate_backend(" + pid + ")") }
+
+// DeleteSchedule is the SQL that deletes the row of a schedule. It works in both stores.
+func DeleteSchedule(table, name string) string {
+	return fmt.Sprintf("DELETE FROM %s WHERE name = '%s'", table, strings.ReplaceAll(name, "'", "''"))
+}

@@ -1,0 +1,108 @@
+package problem
+
+import (
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+// Button leads to a page of the dashboard. A page that changes something first says what it would change.
+type Button struct {
+	Text string
+	Path string // relative to the overview
+	For  Audience
+}
+
+// Audience says which users see a button.
+type Audience int
+
+const (
+	Everyone  Audience = iota
+	Operators          // users who may change deliveries
+	Readers            // all others
+)
+
+func noButtons(Finding) []Button { return nil }
+
+func showDeliveries(f Finding) []Button {
+	return []Button{{"Show the deliveries", f.page("deliveries", ""), Everyone}}
+}
+
+func showLimits(f Finding) []Button {
+	return []Button{{"Show the limits", f.page("limits", ""), Everyone}}
+}
+
+func sizingButton(f Finding) []Button {
+	return []Button{{"Size the lease", "sizing/" + url.PathEscape(f.Lane), Everyone}}
+}
+
+func failedButtons(f Finding) []Button {
+	return []Button{
+		{"Retry " + words.Grouped(f.Deliveries) + " failed", f.page("retry", ""), Operators},
+		{"Show the errors", f.page("errors", ""), Everyone},
+		{"Dismiss", f.page("cancel", "status:failed"), Operators},
+	}
+}
+
+func failingButtons(f Finding) []Button {
+	errors := Button{"Show the errors", f.page("errors", ""), Everyone}
+	if f.Receiver() == "" {
+		return []Button{errors}
+	}
+	retry := Button{"Retry the failed", f.page("retry", ""), Operators}
+	if f.RetryNow {
+		retry = Button{"Send the waiting now", f.page("retry", "status:pending"), Operators}
+	}
+	return []Button{errors, {"Pause " + f.Receiver(), f.page("pause", ""), Operators}, retry}
+}
+
+func blockedButtons(f Finding) []Button {
+	if f.Delivery == 0 {
+		return []Button{
+			{"Retry the failed", f.page("retry", ""), Operators},
+			{"Skip them", f.page("cancel", "status:failed"), Operators},
+			{"Show the failed", f.page("deliveries", "status:failed"), Everyone},
+		}
+	}
+	id := strconv.FormatInt(f.Delivery, 10)
+	return []Button{
+		{"Retry delivery " + id, "retry?id=" + id, Operators},
+		{"Skip it", "cancel?q=status:failed&id=" + id, Operators},
+		{"Show it", "delivery/" + id, Operators},
+		{"Show delivery " + id, "delivery/" + id, Readers},
+	}
+}
+
+func resumeButton(f Finding) []Button {
+	form := f.form()
+	if f.Receiver() == "" {
+		form.Set("lane", f.Lane)
+	}
+	return []Button{{"Resume", "resume?" + form.Encode(), Operators}}
+}
+
+func replayButton(f Finding) []Button {
+	form := f.form()
+	form.Set("since", f.Since.UTC().Format(time.RFC3339)) // not the events from before the problem
+	form.Set("all_receivers", strconv.FormatBool(f.Receiver() == ""))
+	return []Button{{"Replay " + words.Count(f.Deliveries, "event", "events"), "replay?" + form.Encode(), Operators}}
+}
+
+// page returns the path of a page for the finding's receiver. search can be empty.
+func (f Finding) page(name, search string) string {
+	form := f.form()
+	if search != "" {
+		form.Set("q", search)
+	}
+	return name + "?" + form.Encode()
+}
+
+func (f Finding) form() url.Values {
+	form := url.Values{}
+	if receiver := f.Receiver(); receiver != "" {
+		form.Set("receiver", receiver)
+	}
+	return form
+}

@@ -1,0 +1,109 @@
+// Package problem has the table of the problems that a status can report. Package ops finds them, and the
+// commands and the dashboard show them.
+//
+// To add a kind of problem:
+//
+//  1. Add its constant and its row to table.go.
+//  2. Write the function that finds it in package ops, and add that to ops.finders.
+//  3. Run go test ./internal/advice/problem -update, which writes docs/operate/problems.md.
+//
+// TestRecommendedCommands in package cli then asks for a case that causes the problem.
+package problem
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Kind names a problem. Kinds are in JSON and in the labels of metrics, so they never change.
+type Kind string
+
+// Row describes one kind.
+type Row struct {
+	Kind    Kind
+	Meaning string // when a status reports it; for the docs
+	Effect  Effect
+	Remedy  func(Finding) Remedy   // for the commands, unless the finding has its own
+	Buttons func(Finding) []Button // for the dashboard, the most useful first
+}
+
+// Effect is what a problem means for the state of the receivers that it explains.
+type Effect int
+
+const (
+	// KeepsState leaves the state to the receiver's forecast and pauses.
+	KeepsState Effect = iota + 1
+	// NamesState shows the kind as the state, in place of a forecast.
+	NamesState
+	// StopsClaims is NamesState for a problem during which no relay applies limits. The status then omits the
+	// limit that the last claim has found, because deliveries no longer wait for it.
+	StopsClaims
+)
+
+// Remedy is the command that helps.
+type Remedy struct {
+	Advice  string // the sentence that leads to the command; can be empty
+	Command string
+}
+
+// Finding is one problem that package ops has found.
+type Finding struct {
+	Kind       Kind
+	Receivers  []string // can be empty
+	Lane       string   // empty if it concerns several
+	Since      time.Time
+	Deliveries int64 // how many wait or failed because of it
+	Delivery   int64 // the failed one, if only one key is blocked
+	RetryNow   bool  // the command ends the wait of pending deliveries
+
+	What    string   // the first line of its text
+	Details []string // further lines; empty ones are left out
+	Remedy  Remedy   // only if the cause needs another remedy than that of the table
+}
+
+// Receiver returns the receiver, or "" unless the problem concerns exactly one.
+func (f Finding) Receiver() string {
+	if len(f.Receivers) == 1 {
+		return f.Receivers[0]
+	}
+	return ""
+}
+
+// Describe returns what is wrong, and the command that helps.
+func (f Finding) Describe() (text, command string) {
+	remedy := f.Remedy
+	if remedy.Command == "" {
+		remedy = f.Kind.row().Remedy(f)
+	}
+	lines := slices.Concat([]string{f.What}, f.Details, []string{remedy.Advice})
+	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
+	return strings.Join(lines, "\n"), remedy.Command
+}
+
+// Buttons returns the buttons of the dashboard.
+func (f Finding) Buttons() []Button { return f.Kind.row().Buttons(f) }
+
+// Kinds returns all kinds, the most urgent first.
+func Kinds() []Kind {
+	kinds := make([]Kind, len(table))
+	for i, row := range table {
+		kinds[i] = row.Kind
+	}
+	return kinds
+}
+
+// Rank is lower for a more urgent kind.
+func (k Kind) Rank() int {
+	return slices.IndexFunc(table, func(row Row) bool { return row.Kind == k })
+}
+
+// Effect returns KeepsState for the empty kind, which a receiver without a problem has.
+func (k Kind) Effect() Effect {
+	if k == "" {
+		return KeepsState
+	}
+	return k.row().Effect
+}
+
+func (k Kind) row() Row { return table[k.Rank()] }
