@@ -21,12 +21,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
 )
 
 // Backend is a connection to Asynq's queues.
 type Backend struct {
-	redis         redis.UniversalClient
+	client        redis.UniversalClient
 	opened        bool // the client is not borrowed
 	checkInterval time.Duration
 	log           *slog.Logger
@@ -92,18 +93,20 @@ func NewFromRedisClient(client redis.UniversalClient, opts ...Options) (*Backend
 func newBackend(client redis.UniversalClient, opened bool, opts []Options) (*Backend, error) {
 	options := append(opts, Options{})[0]
 	b := &Backend{
-		redis: client, opened: opened, checkInterval: cmp.Or(max(options.CheckInterval, 0), 100*time.Millisecond),
+		client: client, opened: opened, checkInterval: cmp.Or(max(options.CheckInterval, 0), 100*time.Millisecond),
 		log: cmp.Or(options.Logger, slog.Default()).With("backend", "asynq"),
 	}
 	if opened {
 		followContexts(client)
 	}
-	if err := errors.Join(checkTimeouts(client), checkCapture(client)); err != nil {
+	if err := errors.Join(checkTimeouts(client), layout.Verify()); err != nil {
 		b.Close()
 		return nil, fmt.Errorf("asynq: %w", err)
 	}
 	return b, nil
 }
+
+func (b *Backend) queue(name string) layout.Queue { return layout.NewQueue(b.client, name) }
 
 // Close closes the connections, unless the client is borrowed. It returns an error while Consume
 // runs, because running messages could not be completed.
@@ -114,5 +117,5 @@ func (b *Backend) Close() error {
 	if !b.opened {
 		return nil
 	}
-	return b.redis.Close()
+	return b.client.Close()
 }

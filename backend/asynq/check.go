@@ -17,15 +17,14 @@ func (b *Backend) Check(ctx context.Context, queue string) error {
 	if strings.ContainsAny(queue, "{}") {
 		return fmt.Errorf("asynq: queue name %q: remove the braces, because Redis Cluster reserves them", queue)
 	}
-	if err := b.redis.Ping(ctx).Err(); err != nil {
-		return redisconn.Explain(b.redis, err)
+	if err := b.client.Ping(ctx).Err(); err != nil {
+		return redisconn.Explain(b.client, err)
 	}
 	if err := b.checkSettings(ctx); err != nil {
 		return err
 	}
-	list := key(queue, "pending")
-	if kind, err := b.redis.Type(ctx, list).Result(); err == nil && kind != "none" && kind != "list" {
-		return fmt.Errorf("asynq: the Redis key %s is a %s, not a list of Asynq: delete it or use another queue", list, kind)
+	if err := b.queue(queue).CheckKey(ctx); err != nil {
+		return prefixed(err)
 	}
 	return ready.TryQueue(ctx, func(role ready.Role) error { return b.checkScripts(ctx, queue, role) })
 }
@@ -50,7 +49,7 @@ func (b *Backend) checkSettings(ctx context.Context) error {
 
 // info returns a field of a section of INFO, or "" if it cannot be read.
 func (b *Backend) info(ctx context.Context, section, field string) string {
-	for line := range strings.Lines(b.redis.Info(ctx, section).Val()) {
+	for line := range strings.Lines(b.client.Info(ctx, section).Val()) {
 		if value, ok := strings.CutPrefix(line, field+":"); ok {
 			return strings.TrimSpace(value)
 		}
@@ -62,7 +61,7 @@ func (b *Backend) evictionPolicy(ctx context.Context) string {
 	if policy := b.info(ctx, "memory", "maxmemory_policy"); policy != "" {
 		return policy
 	}
-	return b.redis.ConfigGet(ctx, "maxmemory-policy").Val()["maxmemory-policy"]
+	return b.client.ConfigGet(ctx, "maxmemory-policy").Val()["maxmemory-policy"]
 }
 
 // tooOld reports whether the version lacks a command that Asynq's scripts use. It returns

@@ -11,6 +11,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
@@ -20,10 +22,10 @@ import (
 func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
 	b.consuming.Add(1)
 	defer b.consuming.Add(-1)
-	c := &consumer{queue: queue, slots: slots, handle: handle, log: b.log.With("queue", queue), ready: newSignal()}
+	c := &consumer{queue: queue, slots: slots, handle: handle, log: b.log.With("queue", queue), ready: clock.NewSignal()}
 	c.empty.Store(true) // the first poll follows at once
 	defer b.join(c)()
-	c.run(ctx, newFetcher(b.redis, queue, quiet.Logger(c.log)), b.checkInterval)
+	c.run(ctx, &fetcher{queue: b.queue(queue).NewFetcher(), log: quiet.Logger(c.log)}, b.checkInterval)
 	return nil
 }
 
@@ -34,10 +36,10 @@ type consumer struct {
 	handle backend.Handler
 	log    *slog.Logger
 
-	ready     signal      // the queue may have new messages
-	empty     atomic.Bool // the last fetch left no task, so the shared poll covers the queue
-	active    sync.Map    // its keys are the *fetched that run
-	cleanedAt time.Time   // only for group.clean
+	ready     clock.Signal // the queue may have new messages
+	empty     atomic.Bool  // the last fetch left no task, so the shared poll covers the queue
+	active    sync.Map     // its keys are the *layout.Task that run
+	cleanedAt time.Time    // only for group.clean
 }
 
 // errorPause is the wait after an error of Redis.
@@ -78,43 +80,36 @@ func (c *consumer) run(ctx context.Context, f *fetcher, interval time.Duration) 
 		free -= len(tasks)
 		for _, task := range tasks {
 			go func() {
-				defer func() { finished <- task.id }()
+				defer func() { finished <- task.ID }()
 				c.process(ctx, task)
 			}()
 		}
 		switch again = nil; {
 		case err != nil:
-			pause(ctx, errorPause)
-			c.ready.send()
+			clock.Sleep(ctx, errorPause)
+			c.ready.Send()
 		case !left:
 			c.empty.Store(true)
 		case len(tasks) > 0:
-			c.ready.send()
+			c.ready.Send()
 		default: // the queue is paused, or its tasks are foreign
 			again = time.After(interval)
 		}
 	}
 }
 
-func (c *consumer) process(ctx context.Context, task *fetched) {
+func (c *consumer) process(ctx context.Context, task *layout.Task) {
 	c.active.Store(task, nil)
 	defer c.active.Delete(task)
 	defer func() {
 		if value := recover(); value != nil {
-			c.log.Error("the handler of a message panicked", "task_id", task.id, "panic", value, "stack", string(debug.Stack()))
+			c.log.Error("the handler of a message panicked", "task_id", task.ID, "panic", value, "stack", string(debug.Stack()))
 		}
 	}()
 	var message waybill.Message
-	if err := json.Unmarshal(task.payload, &message); err != nil {
-		c.log.Warn("dropped a task that is not a message", "task_id", task.id, "task_type", task.kind, "bytes", len(task.payload), "error", err)
+	if err := json.Unmarshal(task.Payload, &message); err != nil {
+		c.log.Warn("dropped a task that is not a message", "task_id", task.ID, "task_type", task.Type, "bytes", len(task.Payload), "error", err)
 		return
 	}
 	_ = c.handle(ctx, message)
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -8,15 +8,16 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
 // group does the work that the consumers of a Backend share. It runs while there is one.
 type group struct {
-	redis   redis.UniversalClient
+	client  redis.UniversalClient
 	log     *slog.Logger
-	pollNow signal
-	beatNow signal
+	pollNow clock.Signal
+	beatNow clock.Signal
 	stop    context.CancelFunc
 	loops   sync.WaitGroup
 
@@ -30,7 +31,7 @@ func (b *Backend) join(c *consumer) (leave func()) {
 	defer b.joining.Unlock()
 	if b.group == nil {
 		ctx, stop := context.WithCancel(context.Background())
-		g := &group{redis: b.redis, log: quiet.Logger(b.log), pollNow: newSignal(), beatNow: newSignal(), stop: stop}
+		g := &group{client: b.client, log: quiet.Logger(b.log), pollNow: clock.NewSignal(), beatNow: clock.NewSignal(), stop: stop}
 		g.loops.Go(func() { g.listen(ctx) })
 		g.loops.Go(func() { g.poll(ctx, b.checkInterval) })
 		g.loops.Go(func() { g.heartbeat(ctx) })
@@ -38,8 +39,8 @@ func (b *Backend) join(c *consumer) (leave func()) {
 	}
 	g := b.group
 	g.set(append(slices.Clone(g.consumers()), c))
-	g.pollNow.send()
-	g.beatNow.send()
+	g.pollNow.Send()
+	g.beatNow.Send()
 	return func() {
 		b.joining.Lock()
 		defer b.joining.Unlock()
@@ -68,17 +69,5 @@ func (g *group) set(members []*consumer) {
 func (g *group) warn(ctx context.Context, message string, err error) {
 	if err != nil && ctx.Err() == nil {
 		g.log.Warn(message, "error", err)
-	}
-}
-
-// signal notifies one goroutine without blocking. Notifications that wait count as one.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
 	}
 }

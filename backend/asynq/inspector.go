@@ -18,12 +18,10 @@ import (
 // The row of a recorded task decides its state, not the copy in Redis. Only Redis has results, and
 // keeps completed tasks for their Retention. See docs/asynq-inspector.md.
 type Inspector struct {
-	store   store.Store
 	port    port.Port
 	rows    taskrows.Store
-	redis   redis.UniversalClient
+	redis   *Backend
 	plain   *asynq.Inspector // not embedded, because a method that Asynq adds would ignore recorded tasks
-	sender  sender
 	earlier *unlabelled
 }
 
@@ -45,7 +43,10 @@ func NewInspector(st store.Store, redis asynq.RedisConnOpt) (*Inspector, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &Inspector{st, storePort, rows, connection.redis, asynq.NewInspectorFromRedisClient(connection.redis), sender{Backend: connection}, newUnlabelled()}, nil
+	return &Inspector{
+		port: storePort, rows: rows, redis: connection,
+		plain: asynq.NewInspectorFromRedisClient(connection.client), earlier: newUnlabelled(),
+	}, nil
 }
 
 // NewInspectorFromRedisClient is NewInspector with the program's client: see NewFromRedisClient.
@@ -54,7 +55,7 @@ func NewInspectorFromRedisClient(st store.Store, client redis.UniversalClient) (
 }
 
 // Close closes the connections to Redis, unless the client is borrowed. The store stays open.
-func (i *Inspector) Close() error { return i.sender.Close() }
+func (i *Inspector) Close() error { return i.redis.Close() }
 
 func prefixed(err error) error {
 	if err == nil {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/taskrows"
 )
 
@@ -87,9 +88,14 @@ func (i *Inspector) moveAll(queue string, from, to taskrows.State, inRedis func(
 		return moved + n, err
 	}
 	for _, e := range listed { // Asynq's own call would also move the copies
-		if err := i.movePlain(queue, e.id, to); err == nil {
+		err := i.movePlain(queue, e.ID, to)
+		if err == nil {
 			moved++
-		} else if now, errNow := i.entries(ctx, queue, e.id); errNow != nil || now[0].state == from {
+			continue
+		}
+		// The error does not matter if the task has left the state since it was listed.
+		now, errNow := i.redis.queue(queue).Entries(ctx, e.ID)
+		if errNow != nil || now[0].State == layout.State(from) {
 			return moved, err
 		}
 	}

@@ -3,11 +3,9 @@ package asynq
 import (
 	"context"
 	"fmt"
-	"strings"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -15,9 +13,6 @@ import (
 // archivedBy is the claim of a copy that an Inspector has put into Asynq's archive. It takes no
 // row, and reaches a server only if an operator runs it.
 const archivedBy = "inspector"
-
-// archiveSize is how many tasks Asynq keeps in the archive of a queue.
-const archiveSize = 9_999
 
 // keepsItsPlace reports whether a task of an ordered queue has not had its turn. In the archive it
 // would not block its key, because only the task that was claimed last does.
@@ -43,11 +38,11 @@ func (i *Inspector) checkArchive(ctx context.Context, queue string, from taskrow
 // archiveCopies puts copies of archived rows into Asynq's archive, while that has room. There they
 // keep their TaskID and Unique, and Asynq's tools can run them.
 func (i *Inspector) archiveCopies(ctx context.Context, queue string, ids []int64) error {
-	size, err := i.redis.ZCard(ctx, key(queue, "archived")).Result()
+	size, err := i.redis.queue(queue).Count(ctx, layout.Archived)
 	if err != nil {
 		return err
 	}
-	room := min(len(ids), max(0, archiveSize-int(size)))
+	room := min(len(ids), max(0, layout.ArchiveSize-size))
 	tasks, err := i.rowsIn(ctx, queue, taskrows.Archived, ids[:room])
 	if err != nil {
 		return err
@@ -66,31 +61,9 @@ func (i *Inspector) archiveCopy(ctx context.Context, t *recordedTask) error {
 		return err
 	}
 	message := waybill.Message{DeliveryID: t.row.ID, ClaimedBy: archivedBy, ClaimedAt: t.row.SettledAt}
-	c, err := i.sender.encode(t.queue, message, taskrows.Queued{Attempts: t.row.Attempts, Event: events[0]}, true)
+	c, err := i.redis.encodeCopy(t.queue, message, taskrows.Queued{Attempts: t.row.Attempts, Event: events[0]}, keepActive)
 	if err != nil {
 		return err
 	}
-	script := redis.NewScript(archiveHead + luaFunction("send", c.script()) + archiveTail)
-	err = script.Run(ctx, i.redis, append(c.keys, key(t.queue, "archived")), append(c.args, t.row.SettledAt.Unix())...).Err()
-	if err != nil && (strings.Contains(err.Error(), stillActive) || strings.Contains(err.Error(), "CONFLICT")) {
-		return nil // a server has just fetched the copy, or a plain task has the id
-	}
-	return err
+	return i.redis.queue(t.queue).Archive(ctx, c, t.row.SettledAt)
 }
-
-// These wrap the script that sends a task. It must not see the last key and the last argument.
-const (
-	archiveHead = `
-local KEYS, ARGV = {unpack(KEYS)}, {unpack(ARGV)}
-local archive, at = table.remove(KEYS), table.remove(ARGV)
-`
-	archiveTail = `
-local answer = send()
-if answer == 1 then
-	redis.call("LREM", KEYS[2], 1, ARGV[2])
-	redis.call("ZADD", archive, at, ARGV[2])
-	redis.call("HSET", KEYS[1], "state", "archived")
-end
-return answer
-`
-)

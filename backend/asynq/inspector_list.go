@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"math"
-	"reflect"
 	"strings"
 	"time"
 
 	"github.com/hibiken/asynq"
 
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/taskrows"
 )
 
@@ -59,18 +59,9 @@ func (i *Inspector) list(queue string, state taskrows.State, opts []asynq.ListOp
 	return tasks, prefixed(err)
 }
 
-// page applies Asynq's options, whose types are not exported. As in Asynq, size 0 selects all tasks,
-// and page 0 selects the last ones.
-func (i *Inspector) page(ctx context.Context, queue string, state taskrows.State, opts []asynq.ListOption) ([]redisEntry, error) {
-	size, number := int64(30), int64(1)
-	for _, opt := range opts {
-		switch reflect.TypeOf(opt) {
-		case reflect.TypeOf(asynq.PageSize(0)):
-			size = min(reflect.ValueOf(opt).Int(), math.MaxInt32)
-		case reflect.TypeOf(asynq.Page(0)):
-			number = min(reflect.ValueOf(opt).Int(), math.MaxInt32)
-		}
-	}
+// page applies Asynq's options. As in Asynq, size 0 selects all tasks, and page 0 selects the last ones.
+func (i *Inspector) page(ctx context.Context, queue string, state taskrows.State, opts []asynq.ListOption) ([]layout.Entry, error) {
+	size, number := layout.Page(opts)
 	if size == 0 || number == 0 {
 		all, err := i.first(ctx, queue, state, -1)
 		if size > 0 {
@@ -83,7 +74,7 @@ func (i *Inspector) page(ctx context.Context, queue string, state taskrows.State
 }
 
 // first merges the first n tasks of Redis and the store by their times. A negative n selects all.
-func (i *Inspector) first(ctx context.Context, queue string, state taskrows.State, n int) (merged []redisEntry, err error) {
+func (i *Inspector) first(ctx context.Context, queue string, state taskrows.State, n int) (merged []layout.Entry, err error) {
 	listed, _, err := i.listedInRedis(ctx, queue, state, n)
 	var rows []taskrows.Entry
 	if err == nil && state != taskrows.Completed {
@@ -93,21 +84,23 @@ func (i *Inspector) first(ctx context.Context, queue string, state taskrows.Stat
 		return nil, err
 	}
 	for len(merged) != n && len(listed)+len(rows) > 0 {
-		if len(listed) == 0 || len(rows) > 0 && rows[0].At.Before(listed[0].at) {
-			merged, rows = append(merged, redisEntry{delivery: rows[0].ID, at: rows[0].At}), rows[1:]
+		if len(listed) == 0 || len(rows) > 0 && rows[0].At.Before(listed[0].At) {
+			merged = append(merged, layout.Entry{Delivery: rows[0].ID, At: rows[0].At})
+			rows = rows[1:]
 		} else {
-			merged, listed = append(merged, listed[0]), listed[1:]
+			merged = append(merged, listed[0])
+			listed = listed[1:]
 		}
 	}
 	return merged, nil
 }
 
 // describeAll leaves out the tasks that have left the state since they were listed.
-func (i *Inspector) describeAll(ctx context.Context, queue string, state taskrows.State, entries []redisEntry) (tasks []*asynq.TaskInfo, err error) {
+func (i *Inspector) describeAll(ctx context.Context, queue string, state taskrows.State, entries []layout.Entry) (tasks []*asynq.TaskInfo, err error) {
 	var ids []int64
 	for _, e := range entries {
-		if !e.plain() {
-			ids = append(ids, e.delivery)
+		if !e.Plain() {
+			ids = append(ids, e.Delivery)
 		}
 	}
 	rows, err := i.rowsIn(ctx, queue, state, ids)
@@ -117,10 +110,10 @@ func (i *Inspector) describeAll(ctx context.Context, queue string, state taskrow
 	for _, e := range entries {
 		var info *asynq.TaskInfo
 		switch {
-		case e.plain():
-			info, err = i.describePlain(ctx, queue, e.id)
-		case rows[e.delivery] != nil:
-			info, err = i.describe(ctx, rows[e.delivery])
+		case e.Plain():
+			info, err = i.describePlain(ctx, queue, e.ID)
+		case rows[e.Delivery] != nil:
+			info, err = i.describe(ctx, rows[e.Delivery])
 		default:
 			continue
 		}
@@ -138,8 +131,8 @@ func (i *Inspector) describeAll(ctx context.Context, queue string, state taskrow
 func (i *Inspector) describePlain(ctx context.Context, queue, id string) (*asynq.TaskInfo, error) {
 	info, err := i.plain.GetTaskInfo(queue, id)
 	if err == nil && info.State == asynq.TaskStateActive {
-		end, err := i.redis.ZScore(ctx, key(queue, "lease"), id).Result()
-		info.IsOrphaned = err == nil && int64(end) <= time.Now().Unix()
+		end, err := i.redis.queue(queue).LeaseEnd(ctx, id)
+		info.IsOrphaned = err == nil && !end.After(time.Now())
 	}
 	return info, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hibiken/asynq"
 
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 )
@@ -63,8 +64,8 @@ func (i *Inspector) GetQueueInfo(queue string) (*asynq.QueueInfo, error) {
 	if err != nil {
 		return nil, prefixed(err)
 	}
-	if len(oldest) > 0 && oldest[0].at.Unix() > 0 { // Asynq's RunTask sets no time
-		info.Latency = max(0, info.Timestamp.Sub(oldest[0].at))
+	if len(oldest) > 0 && oldest[0].At.Unix() > 0 { // Asynq's RunTask sets no time
+		info.Latency = max(0, info.Timestamp.Sub(oldest[0].At))
 	}
 	return info, nil
 }
@@ -106,13 +107,13 @@ func (i *Inspector) DeleteQueue(queue string, force bool) error {
 
 // removeDeleted removes the copies that DeleteTaskTx has left in a state.
 func (i *Inspector) removeDeleted(ctx context.Context, queue string, state taskrows.State) error {
-	entries, err := i.firstEntries(ctx, queue, state, -1)
+	entries, err := i.redis.queue(queue).FirstEntries(ctx, layout.State(state), -1)
 	if err != nil {
 		return err
 	}
 	var ids []int64
-	for _, e := range slices.DeleteFunc(entries, redisEntry.plain) {
-		ids = append(ids, e.delivery)
+	for _, e := range slices.DeleteFunc(entries, layout.Entry.Plain) {
+		ids = append(ids, e.Delivery)
 	}
 	return i.removeCopiesIn(ctx, queue, taskrows.Deleted, ids)
 }
@@ -120,7 +121,7 @@ func (i *Inspector) removeDeleted(ctx context.Context, queue string, state taskr
 // requireQueue returns asynq.ErrQueueNotFound for an unknown queue. It adds a queue with recorded
 // tasks to Redis, as Asynq's client would have done.
 func (i *Inspector) requireQueue(ctx context.Context, rows taskrows.Store, queue string) error {
-	if known, err := i.redis.SIsMember(ctx, queuesKey, queue).Result(); err != nil || known {
+	if known, err := i.redis.queue(queue).Known(ctx); err != nil || known {
 		return err
 	}
 	for _, state := range liveStates {
@@ -129,7 +130,7 @@ func (i *Inspector) requireQueue(ctx context.Context, rows taskrows.Store, queue
 			return err
 		}
 		if len(found) > 0 {
-			return i.redis.SAdd(ctx, queuesKey, queue).Err()
+			return i.redis.queue(queue).Announce(ctx)
 		}
 	}
 	return asynq.ErrQueueNotFound

@@ -11,6 +11,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -92,9 +93,9 @@ func (i *Inspector) locate(ctx context.Context, rows taskrows.Store, queue, id s
 	if err != nil || t.live() {
 		return t, err
 	}
-	entries, errRedis := i.entries(ctx, queue, id)
+	entries, errRedis := i.redis.queue(queue).Entries(ctx, id)
 	if errRedis == nil {
-		if entries[0].plain() {
+		if entries[0].Plain() {
 			return nil, nil
 		}
 		if t, err := originalOf(ctx, rows, queue, entries[0]); err != nil || t != nil {
@@ -120,19 +121,19 @@ func (i *Inspector) locate(ctx context.Context, rows taskrows.Store, queue, id s
 }
 
 // originalOf returns the task of a copy, or nil if that has ended or is in another store.
-func originalOf(ctx context.Context, st store.Store, queue string, e redisEntry) (*recordedTask, error) {
-	if e.delivery == 0 {
+func originalOf(ctx context.Context, st store.Store, queue string, e layout.Entry) (*recordedTask, error) {
+	if e.Delivery == 0 {
 		return nil, nil
 	}
-	tasks, err := readRecorded(ctx, st, queue, store.Filter{IDs: []int64{e.delivery}})
-	if err != nil || len(tasks) == 0 || !e.copyOf(tasks[0]) {
+	tasks, err := readRecorded(ctx, st, queue, store.Filter{IDs: []int64{e.Delivery}})
+	if err != nil || len(tasks) == 0 || !isCopyOf(e, tasks[0]) {
 		return nil, err
 	}
 	switch t := tasks[0]; {
 	case t.live():
 		return t, nil
-	case t.state == taskrows.Completed && (e.state == taskrows.Completed || e.state == taskrows.Active):
-		t.state = e.state // the row succeeds a moment before Asynq completes the copy
+	case t.state == taskrows.Completed && (e.State == layout.Completed || e.State == layout.Active):
+		t.state = taskrows.State(e.State) // the row succeeds a moment before Asynq completes the copy
 		return t, nil
 	}
 	return nil, nil
@@ -147,12 +148,9 @@ func (i *Inspector) describe(ctx context.Context, t *recordedTask) (*asynq.TaskI
 	if t.row.TakenAt.IsZero() && info.LastFailedAt.IsZero() {
 		return info, nil
 	}
-	fields, err := i.redis.HMGet(ctx, key(t.queue, "t:"+info.ID), "result").Result()
+	info.Result, err = i.redis.queue(t.queue).Result(ctx, info.ID)
 	if err != nil {
 		return nil, err
-	}
-	if result, _ := fields[0].(string); result != "" {
-		info.Result = []byte(result)
 	}
 	return info, nil
 }
@@ -192,7 +190,7 @@ func (i *Inspector) moveIn(ctx context.Context, rows taskrows.Store, queue, id s
 		}
 		if len(moved) > 0 {
 			ctx, cancel := context.WithTimeout(ctx, announceTimeout)
-			i.redis.SAdd(ctx, queuesKey, queue) // a queue stays after its last task
+			_ = i.redis.queue(queue).Announce(ctx) // a queue stays after its last task
 			cancel()
 			return t, nil
 		}

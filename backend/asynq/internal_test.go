@@ -45,7 +45,7 @@ func optionsOf(url string) (*redis.Options, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.redis.(*redis.Client).Options(), b.Close()
+	return b.client.(*redis.Client).Options(), b.Close()
 }
 
 func TestParseURL(t *testing.T) {
@@ -98,7 +98,7 @@ func TestNewLimitsWaits(t *testing.T) {
 			continue
 		}
 		var limited bool
-		switch client := b.redis.(type) {
+		switch client := b.client.(type) {
 		case *redis.Client:
 			limited = client.Options().ContextTimeoutEnabled
 		case *redis.ClusterClient:
@@ -115,19 +115,5 @@ func TestURLWithOptionsOfNewerGoRedis(t *testing.T) {
 	o, err := optionsOf("redis://127.0.0.1/0?pool_size=7&conn_max_lifetime_jitter=1s&pipeline_pool_size=2&pipeline_read_buffer_size=4096&pipeline_write_buffer_size=4096")
 	if err != nil || o.PoolSize != 7 {
 		t.Errorf("got %+v, %v", o, err)
-	}
-}
-
-func TestFieldOfTruncatedTask(t *testing.T) {
-	t.Parallel()
-	payload := strings.Repeat("x", 200)
-	task := protoMessage{}.text(1, taskType).text(2, payload)
-	for n := range len(task) {
-		if got := task[:n].field(2); got != nil {
-			t.Errorf("the first %d bytes have the payload %q", n, got)
-		}
-	}
-	if got := string(task.field(2)); got != payload {
-		t.Errorf("payload %q", got)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -54,7 +55,7 @@ type Outbox struct {
 
 	mu          sync.Mutex
 	servers     []*localServer // those with a handler; it only grows
-	serverAdded signal
+	serverAdded clock.Signal
 	inRun       bool
 	ended       atomic.Bool // by Close
 }
@@ -86,7 +87,7 @@ func NewOutbox(st store.Store, redis asynq.RedisConnOpt, server asynq.Config, op
 	if err != nil {
 		return nil, err
 	}
-	o := &Outbox{store: st, port: port.Of(st), redis: connection, lanes: lanes, log: connection.log, serverAdded: newSignal()}
+	o := &Outbox{store: st, port: port.Of(st), redis: connection, lanes: lanes, log: connection.log, serverAdded: clock.NewSignal()}
 	if testhook.Of(st) == nil { // package waybilltest needs no Redis
 		o.keys = &keyCheck{redis: connection, patience: keyPatience}
 	}

@@ -134,7 +134,7 @@ func (c *call) giveUp(cancel context.CancelCauseFunc) {
 	if !errors.Is(c.ctx.Err(), context.Canceled) {
 		return
 	}
-	if c.outbox.redis.redis.Ping(ctx).Err() == nil || c.serverHasStopped() {
+	if c.outbox.redis.client.Ping(ctx).Err() == nil || c.serverHasStopped() {
 		cancel(errGivenUp)
 	}
 }
@@ -144,7 +144,7 @@ func (c *call) giveUp(cancel context.CancelCauseFunc) {
 func (c *call) serverHasStopped() bool {
 	ctx, stop := context.WithTimeout(context.Background(), requestTimeout)
 	defer stop()
-	return errors.Is(c.outbox.redis.redis.Ping(ctx).Err(), redis.ErrClosed)
+	return errors.Is(c.outbox.redis.client.Ping(ctx).Err(), redis.ErrClosed)
 }
 
 // requeued reports whether Asynq gave up the task in a shutdown, which costs no attempt. The context

@@ -11,6 +11,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
@@ -32,7 +33,7 @@ func (r *recorded) event(info *asynq.TaskInfo) (waybill.Envelope, error) {
 	if headers == nil {
 		headers = map[string]string{}
 	}
-	for _, copied := range []string{idHeader, byHeader, atHeader, stampHeader} {
+	for _, copied := range []string{layout.DeliveryHeader, layout.ClaimedByHeader, layout.ClaimedAtHeader, layout.StampHeader} {
 		delete(headers, copied)
 	}
 	headers[header] = string(options)

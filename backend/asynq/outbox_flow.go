@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
 )
@@ -48,20 +48,15 @@ func (r *recorded) setKey(f *waybill.Flow, queue string, task *asynq.Task, opts 
 	return nil
 }
 
-// lastKey also reads the options of NewTask, which Asynq does not export. As in Asynq, those of Enqueue win.
+// lastKey also reads the options of NewTask. As in Asynq, those of Enqueue win.
 func lastKey(task *asynq.Task, opts []asynq.Option) (key string, found bool) {
 	for _, opt := range slices.Backward(opts) {
 		if key, ok := opt.(keyOption); ok {
 			return string(key), true
 		}
 	}
-	own := reflect.ValueOf(task).Elem().FieldByName("opts")
-	for i := 0; own.Kind() == reflect.Slice && i < own.Len(); i++ {
-		if opt := own.Index(i).Elem(); opt.IsValid() && opt.Type() == reflect.TypeFor[keyOption]() {
-			key, found = opt.String(), true
-		}
-	}
-	return key, found
+	own, found := layout.LastOption[keyOption](task)
+	return string(own), found
 }
 
 // checkFlows runs before a queue is declared, because a registry keeps its errors.

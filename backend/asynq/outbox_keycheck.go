@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 )
 
 const (
@@ -23,26 +23,15 @@ type keyCheck struct {
 	failedAt atomic.Int64 // in Unix nanoseconds
 }
 
-// keyHolder is the task that has a key in Redis: the delivery id of a recorded task that has
-// ended, or one of the constants.
-type keyHolder int64
-
-const (
-	noHolder    keyHolder = 0
-	otherHolder keyHolder = -1
-)
-
-type keyHolders struct{ id, unique keyHolder }
-
 // holders returns the tasks with the keys of r. A nil keyCheck finds none.
-func (k *keyCheck) holders(ctx context.Context, queue string, r *recorded) (found keyHolders) {
+func (k *keyCheck) holders(ctx context.Context, queue string, r *recorded) (found layout.Holders) {
 	if k == nil || k.overdue.Load() > 0 || time.Since(time.Unix(0, k.failedAt.Load())).Abs() < keyRest {
 		return found
 	}
-	answer := make(chan keyHolders, 2)
+	answer := make(chan layout.Holders, 2)
 	late := time.AfterFunc(k.patience, func() {
 		k.overdue.Add(1)
-		answer <- keyHolders{}
+		answer <- layout.Holders{}
 	})
 	go func() {
 		answer <- k.ask(queue, r)
@@ -62,40 +51,15 @@ func (k *keyCheck) holders(ctx context.Context, queue string, r *recorded) (foun
 	return found
 }
 
-func (k *keyCheck) ask(queue string, r *recorded) keyHolders {
+func (k *keyCheck) ask(queue string, r *recorded) layout.Holders {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	keys := []string{key(queue, "t:"+r.ID)}
-	if r.Lock != "" {
-		keys = append(keys, r.Lock)
-	}
-	found, err := holdersScript.Run(ctx, k.redis.redis, keys, key(queue, "t:")).Int64Slice()
+	found, err := k.redis.queue(queue).Holders(ctx, r.ID, r.Lock)
 	if err != nil {
 		if before := k.failedAt.Swap(time.Now().UnixNano()); time.Since(time.Unix(0, before)) > time.Minute {
 			k.redis.log.Warn("TaskID and Unique are checked only in the database, because Redis does not answer", "error", err)
 		}
-		return keyHolders{}
+		return layout.Holders{}
 	}
-	return keyHolders{keyHolder(found[0]), keyHolder(found[1])}
+	return found
 }
-
-// holdersScript ignores the copy of a recorded task that has not ended, because its row has the keys.
-// A stripped copy has not ended either, because its server records no outcome.
-var holdersScript = redis.NewScript(originLua + `
-local function holder(key)
-	if plain(key) then
-		return -1
-	end
-	local state = redis.call("HGET", key, "state")
-	if state ~= "archived" and state ~= "completed" then
-		return 0
-	end
-	local delivery = origin(key)
-	if delivery == "` + stripped + `" then
-		return 0
-	end
-	return tonumber(delivery) or -1
-end
-local locked = KEYS[2] and redis.call("GET", KEYS[2])
-return {holder(KEYS[1]), locked and holder(ARGV[1] .. locked) or 0}
-`)

@@ -62,7 +62,7 @@ func (o *Outbox) addServer(server *localServer) {
 	if !o.ended.Load() {
 		handlers.add(o, server.queues)
 	}
-	o.serverAdded.send()
+	o.serverAdded.Send()
 }
 
 func (o *Outbox) addedServers() []*localServer {

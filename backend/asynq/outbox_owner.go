@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
@@ -21,7 +21,7 @@ type arrival struct {
 	message waybill.Message
 	id      string
 	queue   string // empty if a middleware has replaced the context
-	stamp   stamp
+	stamp   layout.Stamp
 	stamped bool
 }
 
@@ -30,7 +30,7 @@ func arrivalOf(ctx context.Context, task *asynq.Task) (a arrival, ok bool) {
 	if a.message, ok = messageIn(task); !ok {
 		return a, false
 	}
-	a.stamp, a.stamped = stampIn(task)
+	a.stamp, a.stamped = layout.StampIn(task.Headers())
 	a.queue, _ = asynq.GetQueueName(ctx)
 	a.id, _ = asynq.GetTaskID(ctx)
 	if writer := task.ResultWriter(); writer != nil {
@@ -77,7 +77,7 @@ func (h *handlerList) hasOther(o *Outbox, queue string) bool {
 func (o *Outbox) owns(ctx context.Context, a arrival) (bool, error) {
 	serves, otherServes := o.serverOf(a.queue) != nil, handlers.hasOther(o, a.queue)
 	switch {
-	case a.stamped && (a.stamp.id != fingerprint(a.id) || a.queue != "" && a.stamp.queue != fingerprint(a.queue)):
+	case a.stamped && (a.stamp.ID != fingerprint(a.id) || a.queue != "" && a.stamp.Queue != fingerprint(a.queue)):
 		return false, nil
 	case !serves && otherServes:
 		return false, nil
@@ -109,7 +109,7 @@ func (o *Outbox) hasRecord(ctx context.Context, a arrival) (bool, error) {
 		return false, err
 	}
 	if a.stamped {
-		return events[0].UID == a.stamp.event, nil
+		return events[0].UID == a.stamp.Event, nil
 	}
 	r, err := recordedIn(events[0])
 	return err == nil && r.ID == a.id && (a.queue == "" || events[0].Name == stored.AsynqOutbox(a.queue)), nil
@@ -123,6 +123,5 @@ func (o *Outbox) enqueuedAgain(ctx context.Context, a arrival) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	fields := o.redis.redis.HGetAll(ctx, key(a.queue, "t:"+a.id)).Val()
-	return fields[sentField] == "" && strings.Contains(fields["msg"], a.stamp.String())
+	return o.redis.queue(a.queue).IsPlainWithStamp(ctx, a.id, a.stamp)
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"reflect"
 	"runtime"
 	"runtime/debug"
 	"strings"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 )
 
 // panicError is the panic of a handler, with its place.
@@ -24,13 +24,8 @@ func recovered(ctx context.Context, value any) error {
 
 func (e panicError) Error() string { return "panic: " + string(e) }
 
-// As lets asynq.IsPanicError report the error in IsFailure and RetryDelayFunc. Asynq does not export
-// the type that it looks for.
-func (panicError) As(target any) bool {
-	pointer := reflect.TypeOf(target).Elem()
-	return pointer.Kind() == reflect.Pointer && pointer.Elem().Name() == "PanicError" &&
-		strings.HasPrefix(pointer.Elem().PkgPath(), "github.com/hibiken/asynq/")
-}
+// As lets asynq.IsPanicError report the error in IsFailure and RetryDelayFunc.
+func (panicError) As(target any) bool { return layout.IsPanicTarget(target) }
 
 // panicPlace returns the line of the panic that is being recovered.
 func panicPlace() string {

@@ -12,6 +12,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
@@ -78,7 +79,7 @@ func (o *Outbox) enqueue(ctx context.Context, tx waybill.Tx, task *asynq.Task, o
 // compose returns a task with its options. Asynq's own client checks them, because they can
 // also be in the task, where only it can read them.
 func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo, *recorded, error) {
-	info, c, err := encode(o.redis.redis, task, opts...)
+	info, c, err := layout.Encode(o.redis.client, task, opts...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -101,7 +102,7 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 		return nil, nil, err
 	}
 	// A random id cannot be in use. A second client makes another one.
-	if again, _, err := encode(o.redis.redis, task, opts...); err == nil && again.ID == info.ID {
+	if again, _, err := layout.Encode(o.redis.client, task, opts...); err == nil && again.ID == info.ID {
 		r.IDKey = digest("id", info.Queue, info.ID)
 	}
 	return info, r, nil

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/hibiken/asynq"
-	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
@@ -38,33 +38,24 @@ func (o *Outbox) refused(ctx context.Context, task *asynq.Task, a arrival, next 
 	return nil
 }
 
-// retryMark is the value of sentField in a copy that Asynq retries. Without its row, such a task was
-// deleted. Any other one was run by an operator.
-const retryMark = "retry"
-
+// markRetry marks a copy that Asynq retries. If a marked copy has no row, its task was deleted. A copy
+// without the mark and without a row was run by an operator.
 func (o *Outbox) markRetry(a arrival) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	markRetryScript.Run(ctx, o.redis.redis, []string{key(a.queue, "t:"+a.id)}, a.claimedAt())
+	_ = o.redis.queue(a.queue).MarkRetry(ctx, a.id, a.claimedAt())
 }
-
-var markRetryScript = redis.NewScript(`
-if string.find(redis.call("HGET", KEYS[1], "msg") or "", ARGV[1], 1, true) then
-	redis.call("HSET", KEYS[1], "` + sentField + `", "` + retryMark + `")
-end
-return 0
-`)
 
 func (o *Outbox) isRetry(a arrival) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	return o.redis.redis.HGet(ctx, key(a.queue, "t:"+a.id), sentField).Val() == retryMark
+	return o.redis.queue(a.queue).HasRetryMark(ctx, a.id)
 }
 
 // redisCopy returns the task as Redis has it now, or nil if it is gone or was replaced.
 func (o *Outbox) redisCopy(a arrival) (*asynq.TaskInfo, error) {
-	info, err := asynq.NewInspectorFromRedisClient(o.redis.redis).GetTaskInfo(a.queue, a.id)
-	if errors.Is(err, asynq.ErrTaskNotFound) || err == nil && info.Headers[atHeader] != a.claimedAt() {
+	info, err := asynq.NewInspectorFromRedisClient(o.redis.client).GetTaskInfo(a.queue, a.id)
+	if errors.Is(err, asynq.ErrTaskNotFound) || err == nil && info.Headers[layout.ClaimedAtHeader] != a.claimedAt() {
 		return nil, nil
 	}
 	return info, err
@@ -129,21 +120,19 @@ func (o *Outbox) rerunSettled(ctx context.Context, filter store.Filter, info *as
 // a task although its row has failed. Unlike the archive, that retry counts the last attempt.
 func endedLike(d store.Delivery, info *asynq.TaskInfo) bool {
 	if d.Status == waybill.Failed {
-		return (d.Answer != stored.ArchivedAnswer || info.Headers[byHeader] == archivedBy) && info.Retried <= taskrows.Retried(d)
+		return (d.Answer != stored.ArchivedAnswer || info.Headers[layout.ClaimedByHeader] == archivedBy) && info.Retried <= taskrows.Retried(d)
 	}
 	return d.Status == waybill.Succeeded && !info.CompletedAt.IsZero()
 }
 
-// keptResult begins the name of a key with the result of a task between two copies.
-const keptResult = "waybill:result:"
-
-// keepResult saves what the ResultWriter wrote for a day, because Asynq is about to delete the copy.
+// keepResult saves what the ResultWriter wrote, because Asynq is about to delete the copy.
 func (o *Outbox) keepResult(a arrival) {
+	if !a.stamped {
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	if result, err := o.redis.redis.HGet(ctx, key(a.queue, "t:"+a.id), "result").Bytes(); err == nil && a.stamped {
-		o.redis.redis.Set(ctx, key(a.queue, keptResult+a.stamp.event), result, 24*time.Hour)
-	}
+	_ = o.redis.queue(a.queue).KeepResult(ctx, a.id, a.stamp.Event)
 }
 
 // dropCompleted deletes the copy of a task with a Retention after Asynq has handled it, unless its
@@ -152,16 +141,9 @@ func (o *Outbox) dropCompleted(handled context.Context, a arrival) {
 	context.AfterFunc(handled, func() {
 		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 		defer cancel()
-		if rows, err := o.store.Lookup(ctx, []int64{a.message.DeliveryID}); err == nil && len(rows) == 1 && rows[0].Status != waybill.Succeeded {
-			dropCompletedScript.Run(ctx, o.redis.redis, []string{key(a.queue, "t:"+a.id), key(a.queue, "completed")}, a.id, a.claimedAt())
+		rows, err := o.store.Lookup(ctx, []int64{a.message.DeliveryID})
+		if err == nil && len(rows) == 1 && rows[0].Status != waybill.Succeeded {
+			_ = o.redis.queue(a.queue).DropCompleted(ctx, a.id, a.claimedAt())
 		}
 	})
 }
-
-var dropCompletedScript = redis.NewScript(`
-local task = redis.call("HGET", KEYS[1], "msg")
-if task and string.find(task, ARGV[2], 1, true) and redis.call("ZREM", KEYS[2], ARGV[1]) == 1 then
-	redis.call("DEL", KEYS[1])
-end
-return 0
-`)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
@@ -23,11 +24,11 @@ func TestRepeatedMessageKeepsItsPlace(t *testing.T) {
 	queue, result := "waybill-"+services.Unique(t), &backend.EnqueueError{}
 	for _, id := range []string{"first", "second", "first"} {
 		event := &waybill.Event{UID: id, Payload: []byte("{}"), Headers: map[string]string{header: `{"id":"` + id + `","type":"a","encoding":"json"}`}}
-		b.enqueue(t.Context(), queue, []waybill.Message{{DeliveryID: 1}}, result, func(m waybill.Message) (command, error) {
-			return sender{Backend: b}.encode(queue, m, taskrows.Queued{Event: event}, true)
+		b.enqueue(t.Context(), queue, []waybill.Message{{DeliveryID: 1}}, result, func(m waybill.Message) (layout.Command, error) {
+			return b.encodeCopy(queue, m, taskrows.Queued{Event: event}, keepActive)
 		})
 	}
-	tasks, err := asynq.NewInspectorFromRedisClient(b.redis).ListPendingTasks(queue)
+	tasks, err := asynq.NewInspectorFromRedisClient(b.client).ListPendingTasks(queue)
 	if err != nil || result.Err != nil || len(result.Rejected) > 0 {
 		t.Fatal(err, result)
 	}

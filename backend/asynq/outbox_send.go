@@ -12,6 +12,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
@@ -40,8 +42,13 @@ func (s sender) Enqueue(ctx context.Context, queue string, messages []waybill.Me
 	began := time.Now()
 	return inBatches(messages, pipelineSize, func(batch []waybill.Message, result *backend.EnqueueError) {
 		for gap := activeGap; ; gap *= 2 {
-			s.send(ctx, queue, batch, time.Since(began) < activePatience, result)
-			if batch = removeActive(result); len(batch) == 0 {
+			rule := keepActive
+			if time.Since(began) >= activePatience {
+				rule = replaceActive
+			}
+			s.send(ctx, queue, batch, rule, result)
+			batch = removeActive(result)
+			if len(batch) == 0 {
 				return
 			}
 			time.Sleep(gap)
@@ -49,10 +56,10 @@ func (s sender) Enqueue(ctx context.Context, queue string, messages []waybill.Me
 	})
 }
 
-// send sends the tasks of the rows that are still queued. If patient, it replaces no active copy.
-func (s sender) send(ctx context.Context, queue string, batch []waybill.Message, patient bool, result *backend.EnqueueError) {
+// send sends the tasks of the rows that are still queued.
+func (s sender) send(ctx context.Context, queue string, batch []waybill.Message, rule activeRule, result *backend.EnqueueError) {
 	if tasks, err := s.port.ReadQueued(ctx, deliveryIDs(batch)); err == nil && len(tasks) == len(batch) {
-		s.sendTasks(ctx, queue, batch, tasks, patient, result)
+		s.sendTasks(ctx, queue, batch, tasks, rule, result)
 		return
 	}
 	for part := range slices.Chunk(batch, sendSize) {
@@ -64,19 +71,19 @@ func (s sender) send(ctx context.Context, queue string, batch []waybill.Message,
 			result.NotSent = append(result.NotSent, part...)
 			continue
 		}
-		s.sendTasks(ctx, queue, part, tasks, patient, result)
+		s.sendTasks(ctx, queue, part, tasks, rule, result)
 	}
 }
 
 func (s sender) sendTasks(
-	ctx context.Context, queue string, batch []waybill.Message, tasks map[int64]taskrows.Queued, patient bool, result *backend.EnqueueError,
+	ctx context.Context, queue string, batch []waybill.Message, tasks map[int64]taskrows.Queued, rule activeRule, result *backend.EnqueueError,
 ) {
 	queued := slices.DeleteFunc(slices.Clone(batch), func(message waybill.Message) bool {
 		_, ok := tasks[message.DeliveryID]
 		return !ok
 	})
-	s.enqueue(ctx, queue, queued, result, func(message waybill.Message) (command, error) {
-		return s.encode(queue, message, tasks[message.DeliveryID], patient)
+	s.enqueue(ctx, queue, queued, result, func(message waybill.Message) (layout.Command, error) {
+		return s.encodeCopy(queue, message, tasks[message.DeliveryID], rule)
 	})
 }
 
@@ -96,10 +103,8 @@ func (s sender) load(ctx context.Context, ids []int64) (map[int64]taskrows.Queue
 		if err == nil {
 			return tasks, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, loadWait) {
 			return nil, fmt.Errorf("asynq: read %d tasks: %w", len(ids), err)
-		case <-time.After(loadWait):
 		}
 	}
 }
@@ -130,33 +135,36 @@ func (s sender) read(ctx context.Context, ids []int64) (map[int64]taskrows.Queue
 	return tasks, nil
 }
 
-// encode returns the command that enqueues a task in place of any earlier copy.
-func (s sender) encode(queue string, message waybill.Message, task taskrows.Queued, patient bool) (command, error) {
+// encodeCopy returns the command that enqueues a task in place of any earlier copy.
+func (b *Backend) encodeCopy(queue string, message waybill.Message, task taskrows.Queued, rule activeRule) (layout.Command, error) {
 	if task.Event == nil {
-		return command{}, errors.New("the delivery has no event: it may have been changed by hand")
+		return layout.Command{}, errors.New("the delivery has no event: it may have been changed by hand")
 	}
 	r, err := recordedIn(task.Event)
 	if err != nil {
-		return command{}, err
+		return layout.Command{}, err
 	}
 	payload, err := store.DecodeBytes(task.Event.Payload, r.Encoding)
 	if err != nil {
-		return command{}, err
+		return layout.Command{}, err
 	}
 	headers := r.taskHeaders(task.Event)
-	headers[idHeader] = strconv.FormatInt(message.DeliveryID, 10)
-	headers[byHeader] = message.ClaimedBy
-	headers[atHeader] = strconv.FormatInt(message.ClaimedAt.UnixMicro(), 10)
-	stamped := stamp{headers[atHeader], fingerprint(queue), fingerprint(r.ID), task.Event.UID}
-	headers[stampHeader] = stamped.String()
-	_, c, err := encode(s.redis, asynq.NewTaskWithHeaders(r.Type, payload, headers),
+	headers[layout.DeliveryHeader] = strconv.FormatInt(message.DeliveryID, 10)
+	headers[layout.ClaimedByHeader] = message.ClaimedBy
+	headers[layout.ClaimedAtHeader] = strconv.FormatInt(message.ClaimedAt.UnixMicro(), 10)
+	stamp := layout.Stamp{
+		ClaimedAt: headers[layout.ClaimedAtHeader], Queue: fingerprint(queue), ID: fingerprint(r.ID), Event: task.Event.UID,
+	}
+	headers[layout.StampHeader] = stamp.String()
+	_, c, err := layout.Encode(b.client, asynq.NewTaskWithHeaders(r.Type, payload, headers),
 		asynq.Queue(queue), asynq.TaskID(r.ID), asynq.MaxRetry(r.MaxRetry), asynq.Retention(r.Retention),
 		asynq.Timeout(r.outerTimeout()))
 	if err != nil {
-		return command{}, err
+		return layout.Command{}, err
 	}
-	c.args[0] = withRetried(c.args[0].([]byte), task.Attempts)
-	return c.replacing(queue, stamped, r, patient), nil
+	return b.queue(queue).AsCopy(c, layout.CopyOptions{
+		Stamp: stamp, Retried: task.Attempts, Lock: r.Lock, LockUntil: r.UniqueUntil, KeepActive: rule == keepActive,
+	}), nil
 }
 
 // outerTimeout returns the Timeout for Asynq: whole days, well after the task's own limits. runCall
@@ -164,11 +172,4 @@ func (s sender) encode(queue string, message waybill.Message, task taskrows.Queu
 func (r *recorded) outerTimeout() time.Duration {
 	own := min(max(time.Until(r.end()), 0), forever)
 	return own.Round(longTimeout) + longTimeout
-}
-
-// withRetried sets how often a task was retried, which Asynq's client cannot do. Of a field that
-// occurs twice, protocol buffers use the last one.
-func withRetried(message []byte, retried int) []byte {
-	const field = 6 // TaskMessage.retried
-	return protoMessage(message).integer(field, int64(retried))
 }

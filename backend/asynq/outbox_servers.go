@@ -69,7 +69,7 @@ func (s *servers) check(queue string) error {
 
 func (s *servers) ask() {
 	// Redis is first, so that a predecessor's last heartbeat is not later than the start of a new server.
-	infos, err := asynq.NewInspectorFromRedisClient(s.redis.redis).Servers()
+	infos, err := asynq.NewInspectorFromRedisClient(s.redis.client).Servers()
 	ctx, cancel := context.WithTimeout(context.Background(), processesTimeout)
 	defer cancel()
 	processes, errStore := s.store.Processes(ctx)

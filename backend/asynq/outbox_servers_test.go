@@ -21,6 +21,8 @@ type processTable struct {
 	rows []store.Process
 }
 
+func (p *processTable) Info() store.Info { return store.Info{} }
+
 func (p *processTable) Processes(context.Context) ([]store.Process, error) { return p.rows, nil }
 
 // A server without the handler would run each task, and nothing would record that.
@@ -32,7 +34,7 @@ func TestServerWithoutHandlerGetsNoTask(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	server := asynq.NewServerFromRedisClient(b.redis, asynq.Config{Queues: map[string]int{queue: 1}, LogLevel: asynq.FatalLevel})
+	server := asynq.NewServerFromRedisClient(b.client, asynq.Config{Queues: map[string]int{queue: 1}, LogLevel: asynq.FatalLevel})
 	if err := server.Start(asynq.NewServeMux()); err != nil {
 		t.Fatal(err)
 	}

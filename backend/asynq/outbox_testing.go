@@ -12,6 +12,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
@@ -56,7 +57,7 @@ func taskInTest(ctx context.Context, st store.Store, event *waybill.Event) (any,
 func (o *Outbox) processAt(info *asynq.TaskInfo, task *asynq.Task, opts []asynq.Option) time.Time {
 	if state := testhook.Of(o.store); state != nil {
 		// Only ProcessIn gives another time at each call.
-		if again, _, err := encode(o.redis.redis, task, opts...); err == nil && !again.NextProcessAt.Equal(info.NextProcessAt) {
+		if again, _, err := layout.Encode(o.redis.client, task, opts...); err == nil && !again.NextProcessAt.Equal(info.NextProcessAt) {
 			return info.NextProcessAt.Add(time.Duration(state.Ahead.Load()))
 		}
 	}
@@ -81,7 +82,7 @@ func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Me
 		return err
 	}
 	defer o.Close()
-	if err := o.redis.redis.FlushDB(ctx).Err(); err != nil {
+	if err := o.redis.client.FlushDB(ctx).Err(); err != nil {
 		return err
 	}
 	send := newSender(o.redis, st, nil)
@@ -94,7 +95,7 @@ func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Me
 	go func() { stopped <- o.main.worker.Run(running) }()
 	id, err := q.serveOne(ctx, o.Handler(q.handler))
 	stop()
-	if kept, err := asynq.NewInspectorFromRedisClient(o.redis.redis).GetTaskInfo(q.name, id); err == nil {
+	if kept, err := asynq.NewInspectorFromRedisClient(o.redis.client).GetTaskInfo(q.name, id); err == nil {
 		q.state.Results[message.DeliveryID] = kept.Result
 	}
 	return errors.Join(err, <-stopped)

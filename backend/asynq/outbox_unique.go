@@ -3,12 +3,12 @@ package asynq
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/taskrows"
 )
 
@@ -25,11 +25,11 @@ func (o *Outbox) fireUnique(ctx context.Context, tx waybill.Tx, queue string, r 
 		rows = nil // other stores only compare keys, and fire reports a wrong transaction
 	}
 	inRedis := o.keys.holders(ctx, queue, r)
-	if err := inRedis.unique.refuse(ctx, rows, asynq.ErrDuplicateTask); err != nil {
+	if err := refuseHeld(ctx, rows, inRedis.Lock, asynq.ErrDuplicateTask); err != nil {
 		return err
 	}
 	try := func() error {
-		if err := inRedis.id.refuse(ctx, rows, asynq.ErrTaskIDConflict); err != nil {
+		if err := refuseHeld(ctx, rows, inRedis.ID, asynq.ErrTaskIDConflict); err != nil {
 			return err
 		}
 		return r.translate(fire())
@@ -47,14 +47,14 @@ func (o *Outbox) fireUnique(ctx context.Context, tx waybill.Tx, queue string, r 
 	return try()
 }
 
-// refuse returns conflict if the holder still has its key. The copy of a deleted task stays in the
+// refuseHeld returns conflict if the holder still has its key. The copy of a deleted task stays in the
 // archive when a transaction or a command has deleted it.
-func (h keyHolder) refuse(ctx context.Context, rows taskrows.Store, conflict error) error {
-	if h == noHolder {
+func refuseHeld(ctx context.Context, rows taskrows.Store, holder layout.Holder, conflict error) error {
+	if holder == layout.NoHolder {
 		return nil
 	}
-	if h != otherHolder && rows != nil {
-		if deleted, err := rows.Cancelled(ctx, int64(h)); deleted || err != nil {
+	if holder != layout.PlainHolder && rows != nil {
+		if deleted, err := rows.Cancelled(ctx, int64(holder)); deleted || err != nil {
 			return err
 		}
 	}
@@ -77,16 +77,14 @@ func (r *recorded) translate(err error) error {
 }
 
 // setUnique reads the option Unique from the command that enqueues the task.
-func (r *recorded) setUnique(c command) error {
-	if _, plain := c.args[0].([]byte); plain {
-		return nil
+func (r *recorded) setUnique(c layout.Command) error {
+	lock, ttl, err := c.Unique()
+	if err != nil || lock == "" {
+		return prefixed(err)
 	}
-	seconds, ok := c.args[1].(int) // includes the time until a scheduled task is due
-	if !ok {
-		return fmt.Errorf("asynq: %w", errCapture)
-	}
-	r.UniqueKey, r.Lock = digest("unique", c.keys[0]), c.keys[0]
-	r.UniqueUntil = time.Now().Add(time.Duration(seconds) * time.Second)
+	r.Lock = lock
+	r.UniqueKey = digest("unique", lock)
+	r.UniqueUntil = time.Now().Add(ttl)
 	return nil
 }
 

@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 )
 
 // fullPolls is how many polls examine all queues of a cluster after one has found a task.
@@ -15,7 +18,7 @@ const fullPolls = 100
 // tools. One command examines all empty queues. A cluster refuses that, so its queues take turns.
 func (g *group) poll(ctx context.Context, interval time.Duration) {
 	var sharded bool
-	switch g.redis.(type) {
+	switch g.client.(type) {
 	case *redis.ClusterClient, *redis.Ring:
 		sharded = true
 	}
@@ -33,8 +36,8 @@ func (g *group) poll(ctx context.Context, interval time.Duration) {
 		case len(idle) == 0:
 			continue
 		case !sharded:
-			n, err := g.redis.Exists(ctx, pendingKeys(idle)...).Result()
-			if n == 0 && err == nil {
+			found, err := layout.AnyPending(ctx, g.client, queueNames(idle))
+			if !found && err == nil {
 				continue
 			}
 			sharded = redis.HasErrorPrefix(err, "CROSSSLOT") // a cluster behind one address
@@ -49,29 +52,24 @@ func (g *group) poll(ctx context.Context, interval time.Duration) {
 
 // pollEach notifies the consumers of queues with tasks, and reports whether there were any.
 func (g *group) pollEach(ctx context.Context, consumers []*consumer) (found bool) {
-	pipe := g.redis.Pipeline()
-	var answers []*redis.IntCmd
-	for _, list := range pendingKeys(consumers) {
-		answers = append(answers, pipe.Exists(ctx, list))
-	}
-	_, err := pipe.Exec(ctx)
+	pending, err := layout.EachPending(ctx, g.client, queueNames(consumers))
 	for i, c := range consumers {
-		if answers[i].Val() > 0 {
-			c.ready.send()
+		if pending[i] {
+			c.ready.Send()
 			found = true
 		}
 	}
 	if err != nil {
 		g.warn(ctx, "polling for messages failed", err)
-		pause(ctx, errorPause)
+		clock.Sleep(ctx, errorPause)
 	}
 	return found
 }
 
-func pendingKeys(consumers []*consumer) []string {
-	keys := make([]string, len(consumers))
+func queueNames(consumers []*consumer) []string {
+	names := make([]string, len(consumers))
 	for i, c := range consumers {
-		keys[i] = key(c.queue, "pending")
+		names[i] = c.queue
 	}
-	return keys
+	return names
 }

@@ -1,0 +1,47 @@
+package layout
+
+import (
+	"math"
+	"reflect"
+	"strings"
+
+	"github.com/hibiken/asynq"
+)
+
+// LastOption returns the last option of type T that asynq.NewTask has got. They are in the private field
+// Task.opts. T must be a string, because reflection can read only plain values from a private field.
+func LastOption[T ~string](task *asynq.Task) (last T, found bool) {
+	opts := reflect.ValueOf(task).Elem().FieldByName("opts")
+	if opts.Kind() != reflect.Slice {
+		return "", false
+	}
+	for i := range opts.Len() {
+		if opt := opts.Index(i).Elem(); opt.IsValid() && opt.Type() == reflect.TypeFor[T]() {
+			last, found = T(opt.String()), true
+		}
+	}
+	return last, found
+}
+
+// IsPanicTarget reports whether asynq.IsPanicError has passed this target to the method As of an error.
+// The type that it looks for is in an internal package of Asynq.
+func IsPanicTarget(target any) bool {
+	pointer := reflect.TypeOf(target).Elem()
+	return pointer.Kind() == reflect.Pointer && pointer.Elem().Name() == "PanicError" &&
+		strings.HasPrefix(pointer.Elem().PkgPath(), module+"/")
+}
+
+// Page returns the values of asynq.PageSize and asynq.Page, or Asynq's defaults. Their types are private
+// integers.
+func Page(opts []asynq.ListOption) (size, number int64) {
+	size, number = 30, 1
+	for _, opt := range opts {
+		switch reflect.TypeOf(opt) {
+		case reflect.TypeOf(asynq.PageSize(0)):
+			size = min(reflect.ValueOf(opt).Int(), math.MaxInt32)
+		case reflect.TypeOf(asynq.Page(0)):
+			number = min(reflect.ValueOf(opt).Int(), math.MaxInt32)
+		}
+	}
+	return size, number
+}
