@@ -1,11 +1,19 @@
-// Package asynq uses Asynq on Redis as the queue.
+// Package asynq connects Waybill with Asynq on Redis. It has three products.
 //
-// A message is an ordinary task, which Asynq's tools show. Asynq does not retry or archive
-// it, because the row in the database has the outcome. If Redis loses its data, relays
-// enqueue the rows again when their leases have expired.
+// A [Backend] uses Asynq as the queue of Waybill's lanes. A message is an ordinary task, which Asynq's tools
+// show. Asynq does not retry or archive it, because the row in the database has the outcome. If Redis loses
+// messages, relays send them again.
 //
-// The files follow a message: enqueue.go sends it through capture.go, and consume.go
-// receives it through fetch.go. An idle consumer waits for notify.go or poll.go.
+// An [Outbox] is for a program that has its own Asynq tasks, handlers and servers. It makes enqueueing a task
+// part of a database transaction.
+//
+// An [Inspector] replaces asynq.Inspector in such a program. It also sees the tasks in the database.
+//
+// The files begin with the name of their product. The files legacy_*.go handle what earlier releases have
+// left. Only package internal/layout has Asynq's Redis keys, scripts and encodings.
+//
+// The constructors return an error if the program is built with a release of Asynq that keeps its tasks in
+// another way. The error names the tested versions.
 package asynq
 
 import (
@@ -26,9 +34,11 @@ import (
 )
 
 // Backend is a connection to Asynq's queues.
+//
+// The files follow a message: backend_enqueue.go sends it, and backend_consume.go receives it.
+// An idle consumer waits for backend_group.go.
 type Backend struct {
-	client        redis.UniversalClient
-	opened        bool // the client is not borrowed
+	redisClient
 	checkInterval time.Duration
 	log           *slog.Logger
 	consuming     atomic.Int64 // calls of Consume
@@ -68,7 +78,7 @@ func Open(url string, opts ...Options) (*Backend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("asynq: %w", err)
 	}
-	return newBackend(client, true, opts)
+	return newBackend(redisClient{client: client, opened: true}, opts)
 }
 
 // New returns a Backend for the connection options of asynq.NewClient. It does not connect.
@@ -76,11 +86,11 @@ func Open(url string, opts ...Options) (*Backend, error) {
 // For Asynq's own types of options, it opens a client. The client of any other type may be
 // shared, so New borrows it like NewFromRedisClient.
 func New(connection asynq.RedisConnOpt, opts ...Options) (*Backend, error) {
-	client, opened, err := clientOf(connection)
+	client, err := clientOf(connection)
 	if err != nil {
 		return nil, fmt.Errorf("asynq: %w", err)
 	}
-	return newBackend(client, opened, opts)
+	return newBackend(client, opts)
 }
 
 // NewFromRedisClient returns a Backend that borrows the program's client. It never closes or
@@ -90,16 +100,20 @@ func NewFromRedisClient(client redis.UniversalClient, opts ...Options) (*Backend
 	return New(borrowed{client}, opts...)
 }
 
-func newBackend(client redis.UniversalClient, opened bool, opts []Options) (*Backend, error) {
-	options := append(opts, Options{})[0]
+func newBackend(c redisClient, opts []Options) (*Backend, error) {
+	options := optional(opts)
+	if options.CheckInterval <= 0 {
+		options.CheckInterval = 100 * time.Millisecond
+	}
 	b := &Backend{
-		client: client, opened: opened, checkInterval: cmp.Or(max(options.CheckInterval, 0), 100*time.Millisecond),
-		log: cmp.Or(options.Logger, slog.Default()).With("backend", "asynq"),
+		redisClient:   c,
+		checkInterval: options.CheckInterval,
+		log:           cmp.Or(options.Logger, slog.Default()).With("backend", "asynq"),
 	}
-	if opened {
-		followContexts(client)
+	if b.opened {
+		followContexts(b.client)
 	}
-	if err := errors.Join(checkTimeouts(client), layout.Verify()); err != nil {
+	if err := errors.Join(checkTimeouts(b.client), layout.Verify()); err != nil {
 		b.Close()
 		return nil, fmt.Errorf("asynq: %w", err)
 	}
@@ -118,4 +132,20 @@ func (b *Backend) Close() error {
 		return nil
 	}
 	return b.client.Close()
+}
+
+// optional returns the options that a caller has passed, or the zero value.
+func optional[T any](opts []T) (options T) {
+	if len(opts) > 0 {
+		return opts[0]
+	}
+	return options
+}
+
+// prefixed adds the name of the package to an error that is not nil.
+func prefixed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("asynq: %w", err)
 }

@@ -38,5 +38,8 @@ func taskOptions(queue string, message waybill.Message) []asynq.Option {
 }
 
 func taskID(m waybill.Message) string {
-	return strconv.FormatInt(m.DeliveryID, 10) + ":" + m.ClaimedBy + ":" + strconv.FormatInt(m.ClaimedAt.UnixMicro(), 10)
+	return strconv.FormatInt(m.DeliveryID, 10) + ":" + m.ClaimedBy + ":" + claimedAt(m)
 }
+
+// claimedAt returns the time of a claim, as ids and headers have it.
+func claimedAt(m waybill.Message) string { return strconv.FormatInt(m.ClaimedAt.UnixMicro(), 10) }

@@ -37,12 +37,18 @@ func (b *Backend) checkSettings(ctx context.Context) error {
 	if version := b.info(ctx, "server", "redis_version"); tooOld(version) {
 		return fmt.Errorf("asynq: Redis %s is too old: use 6.2 or later", version)
 	}
-	switch policy := b.evictionPolicy(ctx); {
-	case ctx.Err() != nil || b.settingsRead.Swap(true) || policy == "noeviction":
-	case policy == "":
-		b.log.Warn("cannot read the maxmemory-policy of Redis: prefer noeviction, because other policies can delay deliveries")
+	policy := b.evictionPolicy(ctx)
+	if ctx.Err() != nil || b.settingsRead.Swap(true) {
+		return nil
+	}
+	switch policy {
+	case "noeviction":
+	case "":
+		b.log.Warn("cannot read the maxmemory-policy of Redis: " +
+			"prefer noeviction, because other policies can delay deliveries")
 	default:
-		b.log.Warn("a full Redis evicts keys, which can delay deliveries: prefer the maxmemory-policy noeviction", "policy", policy)
+		b.log.Warn("a full Redis evicts keys, which can delay deliveries: prefer the maxmemory-policy noeviction",
+			"policy", policy)
 	}
 	return nil
 }

@@ -13,38 +13,44 @@ import (
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
 )
 
+// redisClient is a client with its owner.
+type redisClient struct {
+	client redis.UniversalClient
+	opened bool // by this package; otherwise it is borrowed
+}
+
 // borrowed is the RedisConnOpt of a client that the program has opened.
 type borrowed struct{ client redis.UniversalClient }
 
 func (b borrowed) MakeRedisClient() any { return b.client }
 
-// clientOf returns the client of connection options, and whether it was opened here. Only Asynq's own
-// types surely create a new client. Many programs have a type that returns their one shared client.
-func clientOf(connection asynq.RedisConnOpt) (client redis.UniversalClient, opened bool, err error) {
+// clientOf returns the client of connection options. Only Asynq's own types surely create a new
+// client. Many programs have a type that returns their one shared client.
+func clientOf(connection asynq.RedisConnOpt) (redisClient, error) {
 	if isNil(connection) {
-		return nil, false, errors.New("the options of the Redis connection are nil: pass an asynq.RedisClientOpt")
+		return redisClient{}, errors.New("the options of the Redis connection are nil: pass an asynq.RedisClientOpt")
 	}
 	switch o := connection.(type) {
 	case asynq.RedisClientOpt, *asynq.RedisClientOpt:
-		return o.MakeRedisClient().(*redis.Client), true, nil
+		return redisClient{client: o.MakeRedisClient().(*redis.Client), opened: true}, nil
 	case asynq.RedisClusterClientOpt, *asynq.RedisClusterClientOpt:
 		cluster := o.MakeRedisClient().(*redis.ClusterClient)
 		redisconn.FollowCluster(cluster)
-		return cluster, true, nil
+		return redisClient{client: cluster, opened: true}, nil
 	case asynq.RedisFailoverClientOpt:
-		return sentinelClient(o), true, nil
+		return redisClient{client: sentinelClient(o), opened: true}, nil
 	case *asynq.RedisFailoverClientOpt:
-		return sentinelClient(*o), true, nil
+		return redisClient{client: sentinelClient(*o), opened: true}, nil
 	}
 	made := connection.MakeRedisClient()
 	if isNil(made) {
-		return nil, false, errors.New("the Redis client is nil: create it first")
+		return redisClient{}, errors.New("the Redis client is nil: create it first")
 	}
 	client, ok := made.(redis.UniversalClient)
 	if !ok {
-		return nil, false, fmt.Errorf("%T does not create a client of go-redis v9", connection)
+		return redisClient{}, fmt.Errorf("%T does not create a client of go-redis v9", connection)
 	}
-	return client, false, nil
+	return redisClient{client: client}, nil
 }
 
 func isNil(value any) bool {

@@ -24,7 +24,8 @@ func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle b
 	defer b.consuming.Add(-1)
 	c := &consumer{queue: queue, slots: slots, handle: handle, log: b.log.With("queue", queue), ready: clock.NewSignal()}
 	c.empty.Store(true) // the first poll follows at once
-	defer b.join(c)()
+	leave := b.join(c)
+	defer leave()
 	c.run(ctx, &fetcher{queue: b.queue(queue).NewFetcher(), log: quiet.Logger(c.log)}, b.checkInterval)
 	return nil
 }
@@ -46,21 +47,28 @@ type consumer struct {
 const errorPause = 250 * time.Millisecond
 
 // run fetches messages for the free slots. After ctx has ended, it only completes the running ones.
+//
+// A request for each message would limit the rate. So one request completes all messages that have finished
+// since the last one, and fetches new ones for their slots. An idle consumer sends nothing: it waits until its
+// group has seen a task in the queue.
 func (c *consumer) run(ctx context.Context, f *fetcher, interval time.Duration) {
 	defer f.flush()
-	finished, stop := make(chan string, c.slots), ctx.Done()
+	finished := make(chan string, c.slots)
+	stop := ctx.Done()
 	var again <-chan time.Time
 	for free := c.slots; ctx.Err() == nil || free < c.slots; {
 		select {
 		case id := <-finished:
-			f.completed, free = append(f.completed, id), free+1
+			f.completed = append(f.completed, id)
+			free++
 		case <-c.ready:
 		case <-again:
 		case <-stop:
 			stop = nil
 		}
 		for range len(finished) {
-			f.completed, free = append(f.completed, <-finished), free+1
+			f.completed = append(f.completed, <-finished)
+			free++
 		}
 		if ctx.Err() != nil {
 			if free < c.slots {
@@ -84,7 +92,8 @@ func (c *consumer) run(ctx context.Context, f *fetcher, interval time.Duration) 
 				c.process(ctx, task)
 			}()
 		}
-		switch again = nil; {
+		again = nil
+		switch {
 		case err != nil:
 			clock.Sleep(ctx, errorPause)
 			c.ready.Send()
@@ -103,12 +112,14 @@ func (c *consumer) process(ctx context.Context, task *layout.Task) {
 	defer c.active.Delete(task)
 	defer func() {
 		if value := recover(); value != nil {
-			c.log.Error("the handler of a message panicked", "task_id", task.ID, "panic", value, "stack", string(debug.Stack()))
+			c.log.Error("the handler of a message panicked",
+				"task_id", task.ID, "panic", value, "stack", string(debug.Stack()))
 		}
 	}()
 	var message waybill.Message
 	if err := json.Unmarshal(task.Payload, &message); err != nil {
-		c.log.Warn("dropped a task that is not a message", "task_id", task.ID, "task_type", task.Type, "bytes", len(task.Payload), "error", err)
+		c.log.Warn("dropped a task that is not a message",
+			"task_id", task.ID, "task_type", task.Type, "bytes", len(task.Payload), "error", err)
 		return
 	}
 	_ = c.handle(ctx, message)

@@ -13,6 +13,9 @@ import (
 )
 
 // group does the work that the consumers of a Backend share. It runs while there is one.
+//
+// With a subscription, a poll and a heartbeat for each consumer, an idle process with 50 lanes would send
+// 50 times as many requests. So the group has one of each for all queues, and signals the consumer that has work.
 type group struct {
 	client  redis.UniversalClient
 	log     *slog.Logger
@@ -31,7 +34,10 @@ func (b *Backend) join(c *consumer) (leave func()) {
 	defer b.joining.Unlock()
 	if b.group == nil {
 		ctx, stop := context.WithCancel(context.Background())
-		g := &group{client: b.client, log: quiet.Logger(b.log), pollNow: clock.NewSignal(), beatNow: clock.NewSignal(), stop: stop}
+		g := &group{
+			client: b.client, log: quiet.Logger(b.log), stop: stop,
+			pollNow: clock.NewSignal(), beatNow: clock.NewSignal(),
+		}
 		g.loops.Go(func() { g.listen(ctx) })
 		g.loops.Go(func() { g.poll(ctx, b.checkInterval) })
 		g.loops.Go(func() { g.heartbeat(ctx) })

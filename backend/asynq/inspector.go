@@ -2,7 +2,6 @@ package asynq
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
@@ -25,8 +24,10 @@ type Inspector struct {
 	earlier *unlabelled
 }
 
-// inspectSize is the number of tasks in one statement or script.
-const inspectSize = 500
+const (
+	inspectSize = 500 // the number of tasks in one statement or script
+	noLimit     = -1  // selects all tasks of a list
+)
 
 // NewInspector replaces asynq.NewInspector. It needs no Outbox in the process, and does not connect.
 // It opens or borrows a Redis client like New.
@@ -56,10 +57,3 @@ func NewInspectorFromRedisClient(st store.Store, client redis.UniversalClient) (
 
 // Close closes the connections to Redis, unless the client is borrowed. The store stays open.
 func (i *Inspector) Close() error { return i.redis.Close() }
-
-func prefixed(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("asynq: %w", err)
-}

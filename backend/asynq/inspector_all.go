@@ -66,20 +66,23 @@ func (i *Inspector) RunAllArchivedTasks(queue string) (int, error) {
 
 // moveAll moves the rows, and then the tasks that only Redis lists. With an error it returns how
 // many it has moved.
-func (i *Inspector) moveAll(queue string, from, to taskrows.State, inRedis func(queue string) (int, error)) (moved int, err error) {
+func (i *Inspector) moveAll(
+	queue string, from, to taskrows.State, inRedis func(queue string) (int, error),
+) (moved int, err error) {
 	ctx := context.Background()
 	if err := i.announce(queue); err != nil {
 		return 0, err
 	}
 	if from != taskrows.Completed {
-		if moved, err = i.moveRows(ctx, queue, from, to); err != nil {
+		moved, err = i.moveRows(ctx, queue, from, to)
+		if err != nil {
 			return moved, prefixed(err)
 		}
 	}
 	if err := i.removeDeleted(ctx, queue, from); err != nil {
 		return moved, prefixed(err)
 	}
-	listed, copies, err := i.listedInRedis(ctx, queue, from, -1)
+	listed, copies, err := i.listedInRedis(ctx, queue, from, noLimit)
 	if err != nil {
 		return moved, prefixed(err)
 	}
@@ -104,7 +107,7 @@ func (i *Inspector) moveAll(queue string, from, to taskrows.State, inRedis func(
 
 // moveRows moves the rows that are in a state now, in batches.
 func (i *Inspector) moveRows(ctx context.Context, queue string, from, to taskrows.State) (n int, err error) {
-	entries, err := i.rows.List(ctx, selection(queue, from), -1)
+	entries, err := i.rows.List(ctx, selection(queue, from), noLimit)
 	if err != nil {
 		return 0, err
 	}
@@ -119,7 +122,8 @@ func (i *Inspector) moveRows(ctx context.Context, queue string, from, to taskrow
 			}
 		}
 		moved, err := i.rows.Move(ctx, selection(queue, from), ids, to)
-		if n += len(moved); err == nil {
+		n += len(moved)
+		if err == nil {
 			err = i.moveCopies(ctx, queue, to, moved)
 		}
 		if err != nil {

@@ -21,7 +21,8 @@ func (t *recordedTask) keepsItsPlace() bool {
 }
 
 func (t *recordedTask) wouldBeOvertaken() wrongState {
-	return wrongState(fmt.Sprintf("cannot archive task %s before its turn in the ordered queue %s: delete it, or pause the queue", t.options.ID, t.queue))
+	return wrongState(fmt.Sprintf("cannot archive task %s before its turn in the ordered queue %s: "+
+		"delete it, or pause the queue", t.options.ID, t.queue))
 }
 
 // checkArchive returns an error if one of the rows keeps its place.
@@ -61,7 +62,8 @@ func (i *Inspector) archiveCopy(ctx context.Context, t *recordedTask) error {
 		return err
 	}
 	message := waybill.Message{DeliveryID: t.row.ID, ClaimedBy: archivedBy, ClaimedAt: t.row.SettledAt}
-	c, err := i.redis.encodeCopy(t.queue, message, taskrows.Queued{Attempts: t.row.Attempts, Event: events[0]}, keepActive)
+	task := taskrows.Queued{Attempts: t.row.Attempts, Event: events[0]}
+	c, err := i.redis.encodeCopy(t.queue, message, task, keepActive)
 	if err != nil {
 		return err
 	}

@@ -60,10 +60,12 @@ func (i *Inspector) list(queue string, state taskrows.State, opts []asynq.ListOp
 }
 
 // page applies Asynq's options. As in Asynq, size 0 selects all tasks, and page 0 selects the last ones.
-func (i *Inspector) page(ctx context.Context, queue string, state taskrows.State, opts []asynq.ListOption) ([]layout.Entry, error) {
+func (i *Inspector) page(
+	ctx context.Context, queue string, state taskrows.State, opts []asynq.ListOption,
+) ([]layout.Entry, error) {
 	size, number := layout.Page(opts)
 	if size == 0 || number == 0 {
-		all, err := i.first(ctx, queue, state, -1)
+		all, err := i.first(ctx, queue, state, noLimit)
 		if size > 0 {
 			all = all[max(0, len(all)-int(size)):]
 		}
@@ -73,15 +75,20 @@ func (i *Inspector) page(ctx context.Context, queue string, state taskrows.State
 	return entries[min(size*(number-1), int64(len(entries))):], err
 }
 
-// first merges the first n tasks of Redis and the store by their times. A negative n selects all.
-func (i *Inspector) first(ctx context.Context, queue string, state taskrows.State, n int) (merged []layout.Entry, err error) {
+// first merges the first n tasks of Redis and the store by their times. n can be noLimit.
+func (i *Inspector) first(
+	ctx context.Context, queue string, state taskrows.State, n int,
+) (merged []layout.Entry, err error) {
 	listed, _, err := i.listedInRedis(ctx, queue, state, n)
-	var rows []taskrows.Entry
-	if err == nil && state != taskrows.Completed {
-		rows, err = i.rows.List(ctx, selection(queue, state), n)
-	}
 	if err != nil {
 		return nil, err
+	}
+	var rows []taskrows.Entry
+	if state != taskrows.Completed {
+		rows, err = i.rows.List(ctx, selection(queue, state), n)
+		if err != nil {
+			return nil, err
+		}
 	}
 	for len(merged) != n && len(listed)+len(rows) > 0 {
 		if len(listed) == 0 || len(rows) > 0 && rows[0].At.Before(listed[0].At) {
@@ -96,7 +103,9 @@ func (i *Inspector) first(ctx context.Context, queue string, state taskrows.Stat
 }
 
 // describeAll leaves out the tasks that have left the state since they were listed.
-func (i *Inspector) describeAll(ctx context.Context, queue string, state taskrows.State, entries []layout.Entry) (tasks []*asynq.TaskInfo, err error) {
+func (i *Inspector) describeAll(
+	ctx context.Context, queue string, state taskrows.State, entries []layout.Entry,
+) (tasks []*asynq.TaskInfo, err error) {
 	var ids []int64
 	for _, e := range entries {
 		if !e.Plain() {

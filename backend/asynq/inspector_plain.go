@@ -85,6 +85,8 @@ func (i *Inspector) SchedulerEntries() ([]*asynq.SchedulerEntry, error) {
 }
 
 // ListSchedulerEnqueueEvents returns a page of the tasks that a scheduler's entry has enqueued.
-func (i *Inspector) ListSchedulerEnqueueEvents(entryID string, opts ...asynq.ListOption) ([]*asynq.SchedulerEnqueueEvent, error) {
+func (i *Inspector) ListSchedulerEnqueueEvents(
+	entryID string, opts ...asynq.ListOption,
+) ([]*asynq.SchedulerEnqueueEvent, error) {
 	return i.plain.ListSchedulerEnqueueEvents(entryID, opts...)
 }

@@ -15,7 +15,9 @@ import (
 )
 
 // liveStates are the states in which the store lists recorded tasks.
-var liveStates = []taskrows.State{taskrows.Active, taskrows.Scheduled, taskrows.Retry, taskrows.Pending, taskrows.Archived}
+var liveStates = []taskrows.State{
+	taskrows.Active, taskrows.Scheduled, taskrows.Retry, taskrows.Pending, taskrows.Archived,
+}
 
 // Queues returns the queues in Redis and those with recorded tasks.
 func (i *Inspector) Queues() ([]string, error) {
@@ -47,7 +49,7 @@ func (i *Inspector) GetQueueInfo(queue string) (*asynq.QueueInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	info.Size, info.Latency = info.Aggregating, 0
+	info.Size = info.Aggregating
 	for _, part := range []struct { // in the order that tasks take, so that a task that moves is not missed
 		state taskrows.State
 		count *int
@@ -55,7 +57,8 @@ func (i *Inspector) GetQueueInfo(queue string) (*asynq.QueueInfo, error) {
 		{taskrows.Scheduled, &info.Scheduled}, {taskrows.Pending, &info.Pending}, {taskrows.Active, &info.Active},
 		{taskrows.Retry, &info.Retry}, {taskrows.Archived, &info.Archived}, {taskrows.Completed, &info.Completed},
 	} {
-		if *part.count, err = i.count(ctx, queue, part.state); err != nil {
+		*part.count, err = i.count(ctx, queue, part.state)
+		if err != nil {
 			return nil, prefixed(err)
 		}
 		info.Size += *part.count
@@ -64,6 +67,7 @@ func (i *Inspector) GetQueueInfo(queue string) (*asynq.QueueInfo, error) {
 	if err != nil {
 		return nil, prefixed(err)
 	}
+	info.Latency = 0
 	if len(oldest) > 0 && oldest[0].At.Unix() > 0 { // Asynq's RunTask sets no time
 		info.Latency = max(0, info.Timestamp.Sub(oldest[0].At))
 	}
@@ -71,7 +75,7 @@ func (i *Inspector) GetQueueInfo(queue string) (*asynq.QueueInfo, error) {
 }
 
 func (i *Inspector) count(ctx context.Context, queue string, state taskrows.State) (int, error) {
-	listed, _, err := i.listedInRedis(ctx, queue, state, -1)
+	listed, _, err := i.listedInRedis(ctx, queue, state, noLimit)
 	if err != nil || state == taskrows.Completed {
 		return len(listed), err
 	}
@@ -107,7 +111,7 @@ func (i *Inspector) DeleteQueue(queue string, force bool) error {
 
 // removeDeleted removes the copies that DeleteTaskTx has left in a state.
 func (i *Inspector) removeDeleted(ctx context.Context, queue string, state taskrows.State) error {
-	entries, err := i.redis.queue(queue).FirstEntries(ctx, layout.State(state), -1)
+	entries, err := i.redis.queue(queue).FirstEntries(ctx, layout.State(state), noLimit)
 	if err != nil {
 		return err
 	}

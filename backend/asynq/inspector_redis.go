@@ -15,8 +15,13 @@ func isCopyOf(e layout.Entry, t *recordedTask) bool {
 }
 
 // listedInRedis returns at least the first n tasks of a state that the store does not list, or all
-// for a negative n. These are the plain tasks and the completed ones. It also counts the other copies.
-func (i *Inspector) listedInRedis(ctx context.Context, queue string, state taskrows.State, n int) (listed []layout.Entry, copies int, err error) {
+// for noLimit. These are the plain tasks and the completed ones. It also counts the other copies.
+//
+// Copies and plain tasks share one list in Redis, so its first n entries may be too few. Then it reads
+// again from the start, more than twice as far. It cannot continue at an offset, because the list moves.
+func (i *Inspector) listedInRedis(
+	ctx context.Context, queue string, state taskrows.State, n int,
+) (listed []layout.Entry, copies int, err error) {
 	for read := n; ; read = 2*read + inspectSize {
 		entries, err := i.redis.queue(queue).FirstEntries(ctx, layout.State(state), read)
 		if err != nil {
@@ -26,7 +31,8 @@ func (i *Inspector) listedInRedis(ctx context.Context, queue string, state taskr
 		if err != nil {
 			return nil, 0, err
 		}
-		listed, copies = nil, 0
+		listed = nil
+		copies = 0
 		for _, e := range entries {
 			switch t := completed[e.Delivery]; {
 			case e.State != layout.State(state): // it has just moved
@@ -44,7 +50,9 @@ func (i *Inspector) listedInRedis(ctx context.Context, queue string, state taskr
 
 // completedRows returns the succeeded rows of completed copies. Asynq also completes a copy that
 // the Handler has skipped.
-func (i *Inspector) completedRows(ctx context.Context, queue string, entries []layout.Entry) (map[int64]*recordedTask, error) {
+func (i *Inspector) completedRows(
+	ctx context.Context, queue string, entries []layout.Entry,
+) (map[int64]*recordedTask, error) {
 	var ids []int64
 	for _, e := range entries {
 		if e.State == layout.Completed && !e.Plain() {
@@ -55,7 +63,9 @@ func (i *Inspector) completedRows(ctx context.Context, queue string, entries []l
 }
 
 // rowsIn returns those of the deliveries that are in a state, by id.
-func (i *Inspector) rowsIn(ctx context.Context, queue string, state taskrows.State, ids []int64) (map[int64]*recordedTask, error) {
+func (i *Inspector) rowsIn(
+	ctx context.Context, queue string, state taskrows.State, ids []int64,
+) (map[int64]*recordedTask, error) {
 	found := map[int64]*recordedTask{}
 	for batch := range slices.Chunk(ids, inspectSize) {
 		tasks, err := readRecorded(ctx, i.rows, queue, store.Filter{IDs: batch})

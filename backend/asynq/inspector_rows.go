@@ -35,14 +35,19 @@ func selection(queue string, state taskrows.State) taskrows.Selection {
 
 // findRecorded returns the task with an id, or nil. It looks at the indexes and at further events.
 // It looks again after an ended task, because a transaction can replace the task between two reads.
-func findRecorded(ctx context.Context, rows taskrows.Store, queue, id string, further ...int64) (t *recordedTask, err error) {
+func findRecorded(
+	ctx context.Context, rows taskrows.Store, queue, id string, further ...int64,
+) (t *recordedTask, err error) {
 	var read []int64
+	search := taskrows.Search{ID: id, Event: stored.AsynqOutbox(queue), UniqueKey: digest("id", queue, id)}
 	for range changeTries {
-		events, err := rows.Find(ctx, taskrows.Search{ID: id, Event: stored.AsynqOutbox(queue), UniqueKey: digest("id", queue, id)})
-		if events = append(events, further...); err != nil || slices.Equal(events, read) {
+		events, err := rows.Find(ctx, search)
+		events = append(events, further...)
+		if err != nil || slices.Equal(events, read) {
 			return t, err
 		}
-		if t, err = chooseRecorded(ctx, rows, queue, id, events); err != nil || t.live() {
+		t, err = chooseRecorded(ctx, rows, queue, id, events)
+		if err != nil || t.live() {
 			return t, err
 		}
 		read = events
@@ -67,16 +72,21 @@ func chooseRecorded(ctx context.Context, rows taskrows.Store, queue, id string, 
 	if owed := slices.IndexFunc(tasks, (*recordedTask).owed); owed >= 0 {
 		return tasks[owed], nil
 	}
-	return tasks[max(0, slices.IndexFunc(tasks, (*recordedTask).live))], nil
+	if archived := slices.IndexFunc(tasks, (*recordedTask).live); archived >= 0 {
+		return tasks[archived], nil
+	}
+	return tasks[0], nil
 }
 
 // readRecorded returns the tasks of a queue with the filter's ids or events, newest first. It leaves
 // out events that are no tasks.
-func readRecorded(ctx context.Context, st store.Store, queue string, filter store.Filter) (tasks []*recordedTask, err error) {
+func readRecorded(
+	ctx context.Context, st store.Store, queue string, filter store.Filter,
+) (tasks []*recordedTask, err error) {
 	if len(filter.IDs)+len(filter.Events) == 0 {
 		return nil, nil
 	}
-	filter.Limit = -1
+	filter.Limit = noLimit
 	rows, err := st.Deliveries(ctx, filter)
 	if err != nil || len(rows) == 0 {
 		return nil, err
@@ -90,37 +100,47 @@ func readRecorded(ctx context.Context, st store.Store, queue string, filter stor
 		ids = append(ids, row.EventID)
 	}
 	events, err := st.Events(ctx, store.EventFilter{IDs: ids, Limit: len(ids), NoPayload: true})
-	byID := map[int64]*waybill.Event{}
-	for _, event := range events {
-		byID[event.ID] = event
+	if err != nil {
+		return nil, err
 	}
+	byID := eventsByID(events)
 	for _, row := range rows {
-		if event := byID[row.EventID]; event != nil && row.Receiver == stored.AsynqOutbox(queue) {
-			if options, err := recordedIn(event); err == nil {
-				tasks = append(tasks, &recordedTask{queue, row, event, options, taskrows.StateOf(row, now), now})
-			}
+		event := byID[row.EventID]
+		if event == nil || row.Receiver != stored.AsynqOutbox(queue) {
+			continue
+		}
+		if options, err := recordedIn(event); err == nil {
+			tasks = append(tasks, &recordedTask{
+				queue: queue, row: row, event: event, options: options, state: taskrows.StateOf(row, now), readAt: now,
+			})
 		}
 	}
-	return tasks, err
+	return tasks, nil
 }
 
 var taskStates = map[taskrows.State]asynq.TaskState{
-	taskrows.Pending: asynq.TaskStatePending, taskrows.Active: asynq.TaskStateActive, taskrows.Scheduled: asynq.TaskStateScheduled,
-	taskrows.Retry: asynq.TaskStateRetry, taskrows.Archived: asynq.TaskStateArchived, taskrows.Completed: asynq.TaskStateCompleted,
+	taskrows.Pending:   asynq.TaskStatePending,
+	taskrows.Active:    asynq.TaskStateActive,
+	taskrows.Scheduled: asynq.TaskStateScheduled,
+	taskrows.Retry:     asynq.TaskStateRetry,
+	taskrows.Archived:  asynq.TaskStateArchived,
+	taskrows.Completed: asynq.TaskStateCompleted,
 }
 
 // info describes the task as Asynq does, without its result.
 func (t *recordedTask) info(ctx context.Context, st store.Store) (*asynq.TaskInfo, error) {
 	r := t.options
 	info := &asynq.TaskInfo{
-		ID: r.ID, Queue: t.queue, Type: r.Type, State: taskStates[t.state], MaxRetry: r.MaxRetry, Retried: taskrows.Retried(t.row),
+		ID: r.ID, Queue: t.queue, Type: r.Type, State: taskStates[t.state],
+		MaxRetry: r.MaxRetry, Retried: taskrows.Retried(t.row),
 		Timeout: r.Timeout, Deadline: inSeconds(r.Deadline), Retention: r.Retention,
 		IsOrphaned: t.row.Status == waybill.Running && t.row.LeaseEndsAt.Before(t.readAt),
 	}
 	if headers := r.taskHeaders(t.event); len(headers) > 0 {
 		info.Headers = headers
 	}
-	if info.NextProcessAt = inSeconds(t.row.AvailableAt); t.state == taskrows.Pending {
+	info.NextProcessAt = inSeconds(t.row.AvailableAt)
+	if t.state == taskrows.Pending {
 		info.NextProcessAt = inSeconds(t.readAt)
 	}
 	events, err := st.Events(ctx, store.EventFilter{IDs: []int64{t.event.ID}})
@@ -130,7 +150,8 @@ func (t *recordedTask) info(ctx context.Context, st store.Store) (*asynq.TaskInf
 	if len(events) == 0 {
 		return nil, asynq.ErrTaskNotFound
 	}
-	if r, err = recordedIn(events[0]); err != nil { // the encoding changes with the payload
+	r, err = recordedIn(events[0]) // the encoding changes with the payload
+	if err != nil {
 		return nil, err
 	}
 	payload, err := store.DecodeBytes(events[0].Payload, r.Encoding)
@@ -151,7 +172,8 @@ func (t *recordedTask) addRuns(ctx context.Context, st store.Store, info *asynq.
 		case attempt.Outcome == string(waybill.Succeeded):
 			info.CompletedAt = inSeconds(attempt.EndedAt)
 		case attempt.Outcome != string(waybill.Cancelled) && attempt.Answer != stored.ArchivedAnswer:
-			info.LastErr, info.LastFailedAt = attempt.Error, inSeconds(attempt.EndedAt)
+			info.LastErr = attempt.Error
+			info.LastFailedAt = inSeconds(attempt.EndedAt)
 		}
 	}
 	return err

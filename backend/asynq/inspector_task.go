@@ -75,7 +75,7 @@ func (i *Inspector) UpdateTaskPayload(queue, id string, payload []byte) error {
 	}
 	payload, t.options.Encoding = store.EncodeBytes(payload)
 	options, _ := json.Marshal(t.options) // both were read from JSON
-	t.event.Headers[header] = string(options)
+	t.event.Headers[optionsHeader] = string(options)
 	headers, _ := json.Marshal(t.event.Headers)
 	scheduled, err := i.rows.Rewrite(ctx, t.row.ID, string(payload), string(headers))
 	if err == nil && !scheduled {
@@ -85,6 +85,10 @@ func (i *Inspector) UpdateTaskPayload(queue, id string, payload []byte) error {
 }
 
 // locate returns a recorded task, or nil if Asynq's Inspector has the answer.
+//
+// An id can be used again, so the store and Redis can each have another task with it. The first of these
+// counts: an owed or archived row, a plain task in Redis, the row of a copy in Redis, a row of an earlier
+// release. An error of Redis is returned last, so that rows can be changed during its outage.
 func (i *Inspector) locate(ctx context.Context, rows taskrows.Store, queue, id string) (*recordedTask, error) {
 	if strings.TrimSpace(queue) == "" {
 		return nil, nil
@@ -169,7 +173,9 @@ func (i *Inspector) move(queue, id string, to taskrows.State) error {
 }
 
 // moveIn changes the state of a task. It returns the task if it has changed a row.
-func (i *Inspector) moveIn(ctx context.Context, rows taskrows.Store, queue, id string, to taskrows.State) (*recordedTask, error) {
+func (i *Inspector) moveIn(
+	ctx context.Context, rows taskrows.Store, queue, id string, to taskrows.State,
+) (*recordedTask, error) {
 	for range changeTries {
 		t, err := i.locate(ctx, rows, queue, id)
 		switch {

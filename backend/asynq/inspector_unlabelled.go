@@ -12,8 +12,8 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// unlabelled is an index in memory of the tasks that earlier releases have recorded. Their events
-// have no label. The database finds only those that have a TaskID and are owed.
+// unlabelled is an index in memory of the tasks that releases up to commit 95ea729 have recorded. Their
+// events have no stored.TaskLabel. The database finds only those that have a TaskID and are owed.
 type unlabelled struct {
 	mu       sync.Mutex // is not held during a query, because other callers can hold all connections
 	events   map[unlabelledTask][]int64
@@ -48,11 +48,11 @@ var generatedID = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[0-9
 // find returns the events of the tasks with an id.
 func (u *unlabelled) find(ctx context.Context, rows taskrows.Store, queue, id string) ([]int64, error) {
 	if generatedID.MatchString(id) {
-		if err := u.update(ctx, rows, unlabelledRows{queue, false}); err != nil {
+		if err := u.update(ctx, rows, unlabelledRows{queue: queue}); err != nil {
 			return nil, err
 		}
 	}
-	err := u.update(ctx, rows, unlabelledRows{queue, true})
+	err := u.update(ctx, rows, unlabelledRows{queue: queue, archived: true})
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return slices.Clone(u.events[unlabelledTask{queue, id}]), err
@@ -82,7 +82,7 @@ func (u *unlabelled) update(ctx context.Context, rows taskrows.Store, part unlab
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.progress[part] = unlabelledProgress{max(0, last-unlabelledOverlap), progress.begun}
+	u.progress[part] = unlabelledProgress{after: max(0, last-unlabelledOverlap), begun: progress.begun}
 	return nil
 }
 

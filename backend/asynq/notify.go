@@ -28,7 +28,8 @@ func (g *group) subscribe(ctx context.Context) error {
 	defer cancel()
 	subscription := g.client.Subscribe(limited, layout.EnqueuedChannel)
 	defer subscription.Close()
-	defer context.AfterFunc(ctx, func() { subscription.Close() })()
+	stopWatching := context.AfterFunc(ctx, func() { subscription.Close() })
+	defer stopWatching()
 	if _, err := subscription.ReceiveTimeout(limited, subscribeTimeout); err != nil {
 		return err
 	}

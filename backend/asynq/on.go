@@ -12,9 +12,11 @@ import (
 // On registers an existing Asynq handler as the receiver of an event. The handler gets a task
 // of type key with the payload and the headers of the event. SkipRetry and RevokeTask keep
 // their meaning. Asynq's functions for a context know nothing of it: use waybill.DeliveryFrom.
-func On(reg *waybill.Registry, event, key string, handler func(context.Context, *asynq.Task) error, opts ...waybill.Options) {
+func On(
+	reg *waybill.Registry, event, key string, handler func(context.Context, *asynq.Task) error, opts ...waybill.Options,
+) {
 	reg.Add(waybill.Receiver{
-		Key: key, Event: event, Options: append(opts, waybill.Options{})[0],
+		Key: key, Event: event, Options: optional(opts),
 		Run: func(ctx context.Context, d *waybill.Delivery) error {
 			return settling(d, handler(ctx, asynq.NewTaskWithHeaders(key, d.Event.Payload, d.Event.Headers)))
 		},

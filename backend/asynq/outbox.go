@@ -42,7 +42,7 @@ import (
 //
 // The files follow a task: outbox_record.go writes it in the transaction, outbox_send.go sends it
 // to Redis, outbox_owner.go recognizes it, outbox_handle.go takes its row, and outbox_call.go runs it.
-// outbox_run.go starts the relays and workers.
+// outbox_refused.go handles a task that cannot take its row. outbox_run.go starts the relays and workers.
 type Outbox struct {
 	store   store.Store
 	port    port.Port
@@ -78,7 +78,7 @@ func NewOutbox(st store.Store, redis asynq.RedisConnOpt, server asynq.Config, op
 	if st == nil {
 		return nil, errors.New("asynq: NewOutbox needs a store")
 	}
-	options := append(opts, OutboxOptions{})[0]
+	options := optional(opts)
 	lanes, err := declareQueues(st.Info().Registry, queuesOf(server), options)
 	if err != nil {
 		return nil, err
@@ -87,11 +87,15 @@ func NewOutbox(st store.Store, redis asynq.RedisConnOpt, server asynq.Config, op
 	if err != nil {
 		return nil, err
 	}
-	o := &Outbox{store: st, port: port.Of(st), redis: connection, lanes: lanes, log: connection.log, serverAdded: clock.NewSignal()}
+	o := &Outbox{
+		store: st, port: port.Of(st), redis: connection,
+		lanes: lanes, log: connection.log, serverAdded: clock.NewSignal(),
+	}
 	if testhook.Of(st) == nil { // package waybilltest needs no Redis
 		o.keys = &keyCheck{redis: connection, patience: keyPatience}
 	}
-	if o.main, err = o.newLocalServer(server); err != nil {
+	o.main, err = o.newLocalServer(server)
+	if err != nil {
 		connection.Close()
 		return nil, err
 	}
@@ -125,6 +129,9 @@ func (o *Outbox) checkQueue(queue string) error {
 		queue, strings.Join(slices.Sorted(maps.Keys(o.lanes)), ", "))
 }
 
+// defaultLease lets handlers survive a switchover of the database.
+const defaultLease = 5 * time.Minute
+
 // forever makes the task's own options the only limits.
 const forever = 100 * 365 * 24 * time.Hour
 
@@ -135,13 +142,17 @@ func declareQueues(reg *waybill.Registry, queues []string, options OutboxOptions
 	if lease != 0 && lease < time.Second {
 		return nil, fmt.Errorf("asynq: a Lease of %s is too short: use at least 1s", lease)
 	}
-	flows := *cmp.Or(options.Flows, &Flows{})
+	var flows Flows
+	if options.Flows != nil {
+		flows = *options.Flows
+	}
 	if err := checkFlows(reg, queues, flows); err != nil {
 		return nil, err
 	}
 	lanes := map[string]string{}
 	for _, queue := range queues {
-		lane, name := laneOf(queue), stored.AsynqOutbox(queue)
+		lane := laneOf(queue)
+		name := stored.AsynqOutbox(queue)
 		lanes[queue] = lane
 		switch declared := reg.Receiver(name); {
 		case declared == nil:
@@ -152,11 +163,13 @@ func declareQueues(reg *waybill.Registry, queues []string, options OutboxOptions
 			reg.AddLane(lane, waybill.LaneOptions{Queue: queue, External: true})
 			reg.Add(waybill.Receiver{
 				Key: name, Event: name, Targets: targetOf, Run: runCall,
-				// The default lets handlers survive a switchover of the database.
-				Options: waybill.Options{Lane: lane, Lease: cmp.Or(lease, 5*time.Minute), Timeout: forever, GiveUpAfter: forever, Flow: flow},
+				Options: waybill.Options{
+					Lane: lane, Lease: cmp.Or(lease, defaultLease), Timeout: forever, GiveUpAfter: forever, Flow: flow,
+				},
 			})
 		case lease != 0 && lease != declared.Lease:
-			return nil, fmt.Errorf("asynq: another Outbox of this store has a Lease of %s for queue %q: give both the same", declared.Lease, queue)
+			return nil, fmt.Errorf("asynq: another Outbox of this store has a Lease of %s for queue %q: give both the same",
+				declared.Lease, queue)
 		}
 	}
 	return lanes, nil

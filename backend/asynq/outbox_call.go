@@ -51,14 +51,16 @@ func (c *call) receive(ctx context.Context, d *waybill.Delivery) error {
 	if d.Event.Payload == nil {
 		d.Event.Payload = r.eventPayload(c.task.Payload())
 	}
-	switch cause, err := c.run(ctx, r.end()); {
+	cause, err := c.run(ctx, r.end())
+	switch {
 	case errors.Is(cause, waybill.ErrStopping):
 		c.stopped = true
 		return err // the row is released, and Asynq has nothing to report
 	case errors.Is(cause, errGivenUp) && c.requeued():
 		return &retryError{error: errRequeued, free: true}
 	default:
-		c.err, c.plainSuccess = err, err == nil && r.IDKey+r.UniqueKey == "" && r.Retention == 0
+		c.err = err
+		c.plainSuccess = err == nil && !r.hasKeys() && r.Retention == 0
 		return c.outcome(d, err)
 	}
 }
@@ -66,6 +68,9 @@ func (c *call) receive(ctx context.Context, d *waybill.Delivery) error {
 // run calls the handler. As in Asynq, a timeout, a cancellation or a stop ends the run at once,
 // and the handler's result is ignored. Then run also returns that cause. A lost lease ends only
 // the handler's context, because the row may still accept the result.
+//
+// So there are two contexts. The end of limit ends the run. The handler gets its child ctx, which also
+// ends with the lease. Asynq's own context is not their parent, because it also ends in an outage of Redis.
 func (c *call) run(lease context.Context, end time.Time) (cause, err error) {
 	if base, ok := c.ctx.Deadline(); ok && base.Before(end) {
 		end = base
@@ -76,7 +81,8 @@ func (c *call) run(lease context.Context, end time.Time) (cause, err error) {
 	defer abandon(nil)
 	ctx, cancel := context.WithCancelCause(limit)
 	defer cancel(nil)
-	defer context.AfterFunc(c.ctx, func() { c.giveUp(abandon) })()
+	stopWatchingAsynq := context.AfterFunc(c.ctx, func() { c.giveUp(abandon) })
+	defer stopWatchingAsynq()
 	leaseEnded := func() {
 		if cause := context.Cause(lease); errors.Is(cause, waybill.ErrStopping) {
 			abandon(cause)
@@ -84,10 +90,12 @@ func (c *call) run(lease context.Context, end time.Time) (cause, err error) {
 			cancel(cause)
 		}
 	}
-	defer context.AfterFunc(lease, leaseEnded)()
+	stopWatchingLease := context.AfterFunc(lease, leaseEnded)
+	defer stopWatchingLease()
 
 	leaseEnded()
-	if err = ctx.Err(); err == nil { // as in Asynq, a task does not run after its Deadline
+	err = ctx.Err()
+	if err == nil { // as in Asynq, a task does not run after its Deadline
 		select {
 		case err = <-c.start(ctx):
 		case <-limit.Done():
@@ -129,11 +137,11 @@ func (r *recorded) end() time.Time {
 // giveUp cancels the run when an operator has cancelled the task or the server stops. Asynq also
 // gives up a task after 30 s without Redis. Then the run goes on, because only the row counts.
 func (c *call) giveUp(cancel context.CancelCauseFunc) {
-	ctx, stop := context.WithTimeout(context.Background(), requestTimeout)
-	defer stop()
 	if !errors.Is(c.ctx.Err(), context.Canceled) {
 		return
 	}
+	ctx, stop := context.WithTimeout(context.Background(), requestTimeout)
+	defer stop()
 	if c.outbox.redis.client.Ping(ctx).Err() == nil || c.serverHasStopped() {
 		cancel(errGivenUp)
 	}
@@ -167,13 +175,15 @@ func (c *call) requeued() bool {
 // outcome turns the error of a handler into what the row records. As in Asynq, IsFailure is not
 // asked about the last attempt.
 func (c *call) outcome(d *waybill.Delivery, err error) error {
-	if err = settling(d, err); err == nil || waybill.IsPermanent(err) {
+	err = settling(d, err)
+	if err == nil || waybill.IsPermanent(err) {
 		return err
 	}
 	retry := &retryError{error: err}
-	if server := c.server.config; d.Attempt < d.MaxAttempts {
+	if d.Attempt < d.MaxAttempts {
 		c.outbox.markRetry(c.arrival)
-		retry.wait, retry.free = server.RetryDelayFunc(d.Attempt-1, err, c.task), !server.IsFailure(err)
+		retry.wait = c.server.config.RetryDelayFunc(d.Attempt-1, err, c.task)
+		retry.free = !c.server.config.IsFailure(err)
 	}
 	return retry
 }

@@ -42,7 +42,9 @@ func (c txOptional) Enqueue(task *asynq.Task, opts ...asynq.Option) (*asynq.Task
 	return c.outbox.EnqueueNow(context.Background(), task, opts...)
 }
 
-func (c txOptional) EnqueueContext(ctx context.Context, task *asynq.Task, opts ...asynq.Option) (*asynq.TaskInfo, error) {
+func (c txOptional) EnqueueContext(
+	ctx context.Context, task *asynq.Task, opts ...asynq.Option,
+) (*asynq.TaskInfo, error) {
 	if waybill.TxFrom(ctx) == nil {
 		return c.outbox.EnqueueNow(ctx, task, opts...)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"time"
 
 	"github.com/hibiken/asynq"
 
@@ -16,8 +17,37 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// header is the header of an event that has the options of its task.
-const header = "waybill-asynq"
+// optionsHeader is the header of an event that has the options of its task.
+const optionsHeader = "waybill-asynq"
+
+// recorded are the options of a task, as its event keeps them.
+type recorded struct {
+	ID        string        `json:"id"`
+	Type      string        `json:"type"`
+	MaxRetry  int           `json:"max_retry"`
+	Timeout   time.Duration `json:"timeout,omitempty"`
+	Deadline  time.Time     `json:"deadline,omitzero"`
+	Retention time.Duration `json:"retention,omitempty"`
+	ProcessAt time.Time     `json:"process_at,omitzero"`
+	IDKey     string        `json:"id_key,omitempty"`
+	UniqueKey string        `json:"unique_key,omitempty"`
+	Encoding  string        `json:"encoding"` // of the payload: see store.EncodeBytes
+
+	Key    string `json:"key,omitempty"`
+	Blocks bool   `json:"blocks,omitempty"` // its queue is ordered, without SkipFailed
+
+	// Trace has the task's own trace headers, because a store changes those of an event.
+	Trace map[string]string `json:"trace,omitempty"`
+
+	Lock        string    `json:"lock,omitempty"` // the key of Unique in Redis
+	UniqueUntil time.Time `json:"unique_until,omitzero"`
+}
+
+// hasKeys reports whether the task has a TaskID or is Unique.
+func (r *recorded) hasKeys() bool { return r.IDKey != "" || r.UniqueKey != "" }
+
+// messageHeaders are added when a task is sent. A new task can have them from the task that enqueues it.
+var messageHeaders = []string{layout.DeliveryHeader, layout.ClaimedByHeader, layout.ClaimedAtHeader, layout.StampHeader}
 
 // event returns what is fired for a task.
 func (r *recorded) event(info *asynq.TaskInfo) (waybill.Envelope, error) {
@@ -33,10 +63,10 @@ func (r *recorded) event(info *asynq.TaskInfo) (waybill.Envelope, error) {
 	if headers == nil {
 		headers = map[string]string{}
 	}
-	for _, copied := range []string{layout.DeliveryHeader, layout.ClaimedByHeader, layout.ClaimedAtHeader, layout.StampHeader} {
+	for _, copied := range messageHeaders {
 		delete(headers, copied)
 	}
-	headers[header] = string(options)
+	headers[optionsHeader] = string(options)
 	event := waybill.Event{Name: stored.AsynqOutbox(info.Queue), Payload: payload, Headers: headers}
 	return waybill.Envelope{Event: event, DedupeKey: stored.TaskLabel(r.ID)}, nil
 }
@@ -49,7 +79,7 @@ func isTraceHeader(name string) bool {
 // context in which it was enqueued.
 func (r *recorded) taskHeaders(event *waybill.Event) map[string]string {
 	headers := maps.Clone(event.Headers)
-	delete(headers, header)
+	delete(headers, optionsHeader)
 	if len(r.Trace) > 0 {
 		maps.DeleteFunc(headers, func(name, _ string) bool { return isTraceHeader(name) })
 		maps.Copy(headers, r.Trace)
@@ -68,10 +98,18 @@ func (r *recorded) eventPayload(payload []byte) json.RawMessage {
 // recordedIn returns the options of the task of an event.
 func recordedIn(event *waybill.Event) (*recorded, error) {
 	r := &recorded{}
-	if err := json.Unmarshal([]byte(event.Headers[header]), r); err != nil {
+	if err := json.Unmarshal([]byte(event.Headers[optionsHeader]), r); err != nil {
 		return nil, fmt.Errorf("asynq: read the options of the task of event %d: %w", event.ID, err)
 	}
 	return r, nil
+}
+
+func eventsByID(events []*waybill.Event) map[int64]*waybill.Event {
+	byID := make(map[int64]*waybill.Event, len(events))
+	for _, event := range events {
+		byID[event.ID] = event
+	}
+	return byID
 }
 
 // targetOf plans the delivery of a task. Its target is its Key. Without one it is the type of the
@@ -82,7 +120,7 @@ func targetOf(_ context.Context, event *waybill.Event) ([]waybill.Target, error)
 		return nil, err
 	}
 	target := waybill.Target{Name: cmp.Or(r.Key, r.Type), DueAt: r.ProcessAt, MaxAttempts: min(r.MaxRetry, maxRetry) + 1}
-	if r.IDKey+r.UniqueKey != "" {
+	if r.hasKeys() {
 		target.UniqueKeys = []string{r.IDKey, r.UniqueKey}
 	}
 	return []waybill.Target{target}, nil

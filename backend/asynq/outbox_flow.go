@@ -42,9 +42,11 @@ func (r *recorded) setKey(f *waybill.Flow, queue string, task *asynq.Task, opts 
 	case found && key == "":
 		return fmt.Errorf("asynq: task %s has an empty Key: give it a value, or remove the option", r.Type)
 	case found && f == nil:
-		return fmt.Errorf("asynq: task %s has a Key, and queue %q has no order or limits: add it to OutboxOptions.Flows", r.Type, queue)
+		return fmt.Errorf("asynq: task %s has a Key, and queue %q has no order or limits: add it to OutboxOptions.Flows",
+			r.Type, queue)
 	}
-	r.Key, r.Blocks = key, f != nil && f.Ordered && !f.SkipFailed
+	r.Key = key
+	r.Blocks = f != nil && f.Ordered && !f.SkipFailed
 	return nil
 }
 
@@ -72,7 +74,9 @@ func checkFlows(reg *waybill.Registry, queues []string, flows Flows) error {
 func checkFlow(reg *waybill.Registry, queues []string, queue string, f waybill.Flow) error {
 	const name = "probe"
 	probe := waybill.NewRegistry()
-	probe.Add(waybill.Receiver{Key: name, Event: name, Targets: targetOf, Run: runCall, Options: waybill.Options{Flow: &f}})
+	probe.Add(waybill.Receiver{
+		Key: name, Event: name, Targets: targetOf, Run: runCall, Options: waybill.Options{Flow: &f},
+	})
 	switch declared := reg.Receiver(stored.AsynqOutbox(queue)); {
 	case !slices.Contains(queues, queue):
 		return errors.New("the queue is not served: correct its name, or add it to the Queues of NewOutbox")
@@ -90,7 +94,8 @@ func checkFlow(reg *waybill.Registry, queues []string, queue string, f waybill.F
 // Other errors must not stop the application.
 func (o *Outbox) checkTables(ctx context.Context) error {
 	reg := o.store.Info().Registry
-	if len(reg.Schedules()) == 0 && !slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool { return r.Flow != nil }) {
+	hasFlow := slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool { return r.Flow != nil })
+	if !hasFlow && len(reg.Schedules()) == 0 {
 		return nil
 	}
 	if err := o.store.Check(ctx); errors.Is(err, flow.ErrOldTables) {

@@ -68,7 +68,8 @@ func (o *Outbox) deliver(
 	defer o.running.Delete(task)
 	c := &call{outbox: o, server: server, ctx: ctx, task: task, arrival: a, next: next}
 	err := server.work(ctx, c)
-	switch panicked, ok := errors.AsType[panicError](c.err); {
+	panicErr, panicked := errors.AsType[panicError](c.err)
+	switch {
 	case !c.ran && o.enqueuedAgain(ctx, a):
 		return next.ProcessTask(ctx, task)
 	case err != nil && !o.released(a.message):
@@ -78,8 +79,8 @@ func (o *Outbox) deliver(
 	case c.stopped:
 		o.keepResult(a)
 		o.dropCompleted(ctx, a)
-	case ok:
-		panic(string(panicked)) // for Asynq and for middleware around the Handler
+	case panicked:
+		panic(string(panicErr)) // for Asynq and for middleware around the Handler
 	}
 	// Asynq counts an error, shows it and calls the ErrorHandler. Its own retry brings a
 	// message with an old claim.

@@ -15,6 +15,10 @@ const (
 
 // keyCheck looks for keys in Redis. Without an answer they count as free, because an outage of
 // Redis must not stop transactions.
+//
+// A deadline on the request is not enough, because a borrowed client can ignore it. So the request runs in its
+// own goroutine, and the transaction goes on after patience. No further request starts while one is overdue.
+// So a silent Redis delays only the first transactions.
 type keyCheck struct {
 	redis    *Backend
 	patience time.Duration
@@ -56,8 +60,10 @@ func (k *keyCheck) ask(queue string, r *recorded) layout.Holders {
 	defer cancel()
 	found, err := k.redis.queue(queue).Holders(ctx, r.ID, r.Lock)
 	if err != nil {
-		if before := k.failedAt.Swap(time.Now().UnixNano()); time.Since(time.Unix(0, before)) > time.Minute {
-			k.redis.log.Warn("TaskID and Unique are checked only in the database, because Redis does not answer", "error", err)
+		failedBefore := time.Unix(0, k.failedAt.Swap(time.Now().UnixNano()))
+		if time.Since(failedBefore) > time.Minute {
+			k.redis.log.Warn("TaskID and Unique are checked only in the database, because Redis does not answer",
+				"error", err)
 		}
 		return layout.Holders{}
 	}

@@ -27,7 +27,8 @@ type arrival struct {
 
 // arrivalOf returns false for a task that has no message, or does not come from a server.
 func arrivalOf(ctx context.Context, task *asynq.Task) (a arrival, ok bool) {
-	if a.message, ok = messageIn(task); !ok {
+	a.message, ok = messageIn(task)
+	if !ok {
 		return a, false
 	}
 	a.stamp, a.stamped = layout.StampIn(task.Headers())
@@ -75,7 +76,8 @@ func (h *handlerList) hasOther(o *Outbox, queue string) bool {
 // owns reports whether this Outbox has to take the task's row. It waits for the database if it
 // needs it.
 func (o *Outbox) owns(ctx context.Context, a arrival) (bool, error) {
-	serves, otherServes := o.serverOf(a.queue) != nil, handlers.hasOther(o, a.queue)
+	serves := o.serverOf(a.queue) != nil
+	otherServes := handlers.hasOther(o, a.queue)
 	switch {
 	case a.stamped && (a.stamp.ID != fingerprint(a.id) || a.queue != "" && a.stamp.Queue != fingerprint(a.queue)):
 		return false, nil

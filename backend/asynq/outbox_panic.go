@@ -30,7 +30,9 @@ func (panicError) As(target any) bool { return layout.IsPanicTarget(target) }
 // panicPlace returns the line of the panic that is being recovered.
 func panicPlace() string {
 	var callers [64]uintptr
-	frames, panicking := runtime.CallersFrames(callers[:runtime.Callers(1, callers[:])]), false
+	depth := runtime.Callers(1, callers[:])
+	frames := runtime.CallersFrames(callers[:depth])
+	panicking := false
 	for {
 		frame, more := frames.Next()
 		inRuntime := strings.HasPrefix(frame.Function, "runtime.")

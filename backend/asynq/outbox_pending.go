@@ -44,7 +44,8 @@ func (p *pendingOutcomes) handOver(recorded <-chan struct{}) (open []<-chan stru
 	if recorded != nil {
 		p.open = append(slices.DeleteFunc(p.open, isClosed), recorded)
 	}
-	if p.handlers--; p.handlers > 0 {
+	p.handlers--
+	if p.handlers > 0 {
 		return nil, nil
 	}
 	p.relieved = make(chan struct{})

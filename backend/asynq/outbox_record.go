@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/hibiken/asynq"
 
@@ -33,9 +32,12 @@ import (
 //
 // Enqueue several tasks with TaskID or Unique always in the same order, because PostgreSQL ends one
 // of two transactions that wait for each other.
-func (o *Outbox) Enqueue(ctx context.Context, tx waybill.Tx, task *asynq.Task, opts ...asynq.Option) (*asynq.TaskInfo, error) {
+func (o *Outbox) Enqueue(
+	ctx context.Context, tx waybill.Tx, task *asynq.Task, opts ...asynq.Option,
+) (*asynq.TaskInfo, error) {
 	if tx == nil {
-		return nil, errors.New("asynq: enqueue without a transaction: pass one, add it to the context with waybill.WithTx, or call EnqueueNow")
+		return nil, errors.New("asynq: enqueue without a transaction: " +
+			"pass one, add it to the context with waybill.WithTx, or call EnqueueNow")
 	}
 	return o.enqueue(ctx, tx, task, opts, func(event any) error {
 		_, err := o.store.Fire(ctx, tx, event)
@@ -58,7 +60,9 @@ func (o *Outbox) EnqueueNow(ctx context.Context, task *asynq.Task, opts ...asynq
 	})
 }
 
-func (o *Outbox) enqueue(ctx context.Context, tx waybill.Tx, task *asynq.Task, opts []asynq.Option, fire func(event any) error) (*asynq.TaskInfo, error) {
+func (o *Outbox) enqueue(
+	ctx context.Context, tx waybill.Tx, task *asynq.Task, opts []asynq.Option, fire func(event any) error,
+) (*asynq.TaskInfo, error) {
 	info, r, err := o.compose(task, opts)
 	if err != nil {
 		return nil, err
@@ -87,12 +91,15 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 		return nil, nil, err
 	}
 	if info.Group != "" || info.State == asynq.TaskStateAggregating {
-		return nil, nil, fmt.Errorf("asynq: task %s has a Group, which an Outbox cannot keep: Asynq makes one new task of a group", info.Type)
+		return nil, nil, fmt.Errorf("asynq: task %s has a Group, which an Outbox cannot keep: "+
+			"Asynq makes one new task of a group", info.Type)
 	}
 	r := &recorded{
-		ID: info.ID, Type: info.Type, MaxRetry: info.MaxRetry, Timeout: info.Timeout, Deadline: info.Deadline, Retention: info.Retention,
+		ID: info.ID, Type: info.Type, MaxRetry: info.MaxRetry,
+		Timeout: info.Timeout, Deadline: info.Deadline, Retention: info.Retention,
 	}
-	if err := r.setKey(o.store.Info().Registry.Receiver(stored.AsynqOutbox(info.Queue)).Flow, info.Queue, task, opts); err != nil {
+	receiver := o.store.Info().Registry.Receiver(stored.AsynqOutbox(info.Queue))
+	if err := r.setKey(receiver.Flow, info.Queue, task, opts); err != nil {
 		return nil, nil, err
 	}
 	if info.State == asynq.TaskStateScheduled {
@@ -111,27 +118,4 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 func digest(parts ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(parts, "\x00")))
 	return "asynq:" + hex.EncodeToString(sum[:])
-}
-
-// recorded are the options of a task, as its event keeps them.
-type recorded struct {
-	ID        string        `json:"id"`
-	Type      string        `json:"type"`
-	MaxRetry  int           `json:"max_retry"`
-	Timeout   time.Duration `json:"timeout,omitempty"`
-	Deadline  time.Time     `json:"deadline,omitzero"`
-	Retention time.Duration `json:"retention,omitempty"`
-	ProcessAt time.Time     `json:"process_at,omitzero"`
-	IDKey     string        `json:"id_key,omitempty"`
-	UniqueKey string        `json:"unique_key,omitempty"`
-	Encoding  string        `json:"encoding"` // of the payload: see store.EncodeBytes
-
-	Key    string `json:"key,omitempty"`
-	Blocks bool   `json:"blocks,omitempty"` // its queue is ordered, without SkipFailed
-
-	// Trace has the task's own trace headers, because a store changes those of an event.
-	Trace map[string]string `json:"trace,omitempty"`
-
-	Lock        string    `json:"lock,omitempty"` // the key of Unique in Redis
-	UniqueUntil time.Time `json:"unique_until,omitzero"`
 }

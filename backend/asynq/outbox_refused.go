@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/hibiken/asynq"
@@ -43,7 +42,7 @@ func (o *Outbox) refused(ctx context.Context, task *asynq.Task, a arrival, next 
 func (o *Outbox) markRetry(a arrival) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	_ = o.redis.queue(a.queue).MarkRetry(ctx, a.id, a.claimedAt())
+	_ = o.redis.queue(a.queue).MarkRetry(ctx, a.id, claimedAt(a.message))
 }
 
 func (o *Outbox) isRetry(a arrival) bool {
@@ -55,13 +54,11 @@ func (o *Outbox) isRetry(a arrival) bool {
 // redisCopy returns the task as Redis has it now, or nil if it is gone or was replaced.
 func (o *Outbox) redisCopy(a arrival) (*asynq.TaskInfo, error) {
 	info, err := asynq.NewInspectorFromRedisClient(o.redis.client).GetTaskInfo(a.queue, a.id)
-	if errors.Is(err, asynq.ErrTaskNotFound) || err == nil && info.Headers[layout.ClaimedAtHeader] != a.claimedAt() {
+	if errors.Is(err, asynq.ErrTaskNotFound) || err == nil && info.Headers[layout.ClaimedAtHeader] != claimedAt(a.message) {
 		return nil, nil
 	}
 	return info, err
 }
-
-func (a arrival) claimedAt() string { return strconv.FormatInt(a.message.ClaimedAt.UnixMicro(), 10) }
 
 // rerun makes the row due of a task that had ended in Asynq. It returns true if this store has no row
 // of the task. The row was pruned, or it is in a store of an Outbox that has ended.
@@ -76,7 +73,8 @@ func (o *Outbox) rerun(a arrival, info *asynq.TaskInfo) (noRow bool, err error) 
 	if own, err := o.hasRecord(ctx, a); !own {
 		return err == nil, err
 	}
-	switch filter.Status = rows[0].Status; {
+	filter.Status = rows[0].Status
+	switch {
 	case rows[0].EnqueuedAt.After(a.message.ClaimedAt): // a relay has sent the task again since
 	case filter.Status == waybill.Pending:
 		_, err = o.store.Retry(ctx, filter)
@@ -91,7 +89,8 @@ func (o *Outbox) rerun(a arrival, info *asynq.TaskInfo) (noRow bool, err error) 
 func (o *Outbox) awaitOutcome(ctx context.Context, message waybill.Message) ([]waybill.Row, error) {
 	for gap := activeGap; ; gap *= 2 {
 		rows, err := o.store.Lookup(ctx, []int64{message.DeliveryID})
-		if len(rows) == 0 || rows[0].Status != waybill.Running || rows[0].EnqueuedAt.After(message.ClaimedAt) || gap > activePatience {
+		running := len(rows) > 0 && rows[0].Status == waybill.Running && !rows[0].EnqueuedAt.After(message.ClaimedAt)
+		if !running || gap > activePatience {
 			return rows, err
 		}
 		time.Sleep(gap)
@@ -120,7 +119,8 @@ func (o *Outbox) rerunSettled(ctx context.Context, filter store.Filter, info *as
 // a task although its row has failed. Unlike the archive, that retry counts the last attempt.
 func endedLike(d store.Delivery, info *asynq.TaskInfo) bool {
 	if d.Status == waybill.Failed {
-		return (d.Answer != stored.ArchivedAnswer || info.Headers[layout.ClaimedByHeader] == archivedBy) && info.Retried <= taskrows.Retried(d)
+		olderThanArchive := d.Answer == stored.ArchivedAnswer && info.Headers[layout.ClaimedByHeader] != archivedBy
+		return !olderThanArchive && info.Retried <= taskrows.Retried(d)
 	}
 	return d.Status == waybill.Succeeded && !info.CompletedAt.IsZero()
 }
@@ -143,7 +143,7 @@ func (o *Outbox) dropCompleted(handled context.Context, a arrival) {
 		defer cancel()
 		rows, err := o.store.Lookup(ctx, []int64{a.message.DeliveryID})
 		if err == nil && len(rows) == 1 && rows[0].Status != waybill.Succeeded {
-			_ = o.redis.queue(a.queue).DropCompleted(ctx, a.id, a.claimedAt())
+			_ = o.redis.queue(a.queue).DropCompleted(ctx, a.id, claimedAt(a.message))
 		}
 	})
 }

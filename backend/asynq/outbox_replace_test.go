@@ -23,7 +23,7 @@ func TestRepeatedMessageKeepsItsPlace(t *testing.T) {
 	defer b.Close()
 	queue, result := "waybill-"+services.Unique(t), &backend.EnqueueError{}
 	for _, id := range []string{"first", "second", "first"} {
-		event := &waybill.Event{UID: id, Payload: []byte("{}"), Headers: map[string]string{header: `{"id":"` + id + `","type":"a","encoding":"json"}`}}
+		event := &waybill.Event{UID: id, Payload: []byte("{}"), Headers: map[string]string{optionsHeader: `{"id":"` + id + `","type":"a","encoding":"json"}`}}
 		b.enqueue(t.Context(), queue, []waybill.Message{{DeliveryID: 1}}, result, func(m waybill.Message) (layout.Command, error) {
 			return b.encodeCopy(queue, m, taskrows.Queued{Event: event}, keepActive)
 		})

@@ -162,7 +162,9 @@ func TestOutboxIsLikeAsynq(t *testing.T) {
 }
 
 // keep makes the program write down its runs, its middleware and its errors.
-func (d *diary) keep(b *outboxBundle, configure func(*hibiken.Config), handle func(ctx context.Context, retried int) error) {
+func (d *diary) keep(
+	b *outboxBundle, configure func(*hibiken.Config), handle func(ctx context.Context, retried int) error,
+) {
 	counts := func(ctx context.Context) (int, int) {
 		retried, _ := hibiken.GetRetryCount(ctx)
 		most, _ := hibiken.GetMaxRetry(ctx)

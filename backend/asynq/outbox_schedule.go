@@ -22,10 +22,11 @@ func (o *Outbox) Every(name, spec string, task *asynq.Task, opts ...asynq.Option
 	if _, _, err := o.compose(task, opts); err != nil {
 		return fmt.Errorf("asynq: schedule %q: %w", name, err)
 	}
-	own := periodic{o, task, slices.Clone(opts)}
+	own := periodic{outbox: o, task: task, opts: slices.Clone(opts)}
 	event := func(time.Time) schedule.Firer { return own }
 	// A mistake must not stay in the store's registry, because the caller can handle the error.
-	reg, probe := o.store.Info().Registry, waybill.NewRegistry()
+	reg := o.store.Info().Registry
+	probe := waybill.NewRegistry()
 	waybill.Every(probe, name, spec, event)
 	if err := probe.Err(); err != nil {
 		return fmt.Errorf("asynq: %w", err)

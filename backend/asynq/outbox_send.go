@@ -57,7 +57,9 @@ func (s sender) Enqueue(ctx context.Context, queue string, messages []waybill.Me
 }
 
 // send sends the tasks of the rows that are still queued.
-func (s sender) send(ctx context.Context, queue string, batch []waybill.Message, rule activeRule, result *backend.EnqueueError) {
+func (s sender) send(
+	ctx context.Context, queue string, batch []waybill.Message, rule activeRule, result *backend.EnqueueError,
+) {
 	if tasks, err := s.port.ReadQueued(ctx, deliveryIDs(batch)); err == nil && len(tasks) == len(batch) {
 		s.sendTasks(ctx, queue, batch, tasks, rule, result)
 		return
@@ -76,7 +78,8 @@ func (s sender) send(ctx context.Context, queue string, batch []waybill.Message,
 }
 
 func (s sender) sendTasks(
-	ctx context.Context, queue string, batch []waybill.Message, tasks map[int64]taskrows.Queued, rule activeRule, result *backend.EnqueueError,
+	ctx context.Context, queue string, batch []waybill.Message, tasks map[int64]taskrows.Queued, rule activeRule,
+	result *backend.EnqueueError,
 ) {
 	queued := slices.DeleteFunc(slices.Clone(batch), func(message waybill.Message) bool {
 		_, ok := tasks[message.DeliveryID]
@@ -124,10 +127,7 @@ func (s sender) read(ctx context.Context, ids []int64) (map[int64]taskrows.Queue
 	if err != nil {
 		return nil, err
 	}
-	byID := make(map[int64]*waybill.Event, len(found))
-	for _, event := range found {
-		byID[event.ID] = event
-	}
+	byID := eventsByID(found)
 	tasks := make(map[int64]taskrows.Queued, len(deliveries))
 	for _, d := range deliveries {
 		tasks[d.ID] = taskrows.Queued{Attempts: d.Attempts, Event: byID[d.EventID]}
@@ -136,7 +136,9 @@ func (s sender) read(ctx context.Context, ids []int64) (map[int64]taskrows.Queue
 }
 
 // encodeCopy returns the command that enqueues a task in place of any earlier copy.
-func (b *Backend) encodeCopy(queue string, message waybill.Message, task taskrows.Queued, rule activeRule) (layout.Command, error) {
+func (b *Backend) encodeCopy(
+	queue string, message waybill.Message, task taskrows.Queued, rule activeRule,
+) (layout.Command, error) {
 	if task.Event == nil {
 		return layout.Command{}, errors.New("the delivery has no event: it may have been changed by hand")
 	}
@@ -148,13 +150,13 @@ func (b *Backend) encodeCopy(queue string, message waybill.Message, task taskrow
 	if err != nil {
 		return layout.Command{}, err
 	}
+	stamp := layout.Stamp{
+		ClaimedAt: claimedAt(message), Queue: fingerprint(queue), ID: fingerprint(r.ID), Event: task.Event.UID,
+	}
 	headers := r.taskHeaders(task.Event)
 	headers[layout.DeliveryHeader] = strconv.FormatInt(message.DeliveryID, 10)
 	headers[layout.ClaimedByHeader] = message.ClaimedBy
-	headers[layout.ClaimedAtHeader] = strconv.FormatInt(message.ClaimedAt.UnixMicro(), 10)
-	stamp := layout.Stamp{
-		ClaimedAt: headers[layout.ClaimedAtHeader], Queue: fingerprint(queue), ID: fingerprint(r.ID), Event: task.Event.UID,
-	}
+	headers[layout.ClaimedAtHeader] = stamp.ClaimedAt
 	headers[layout.StampHeader] = stamp.String()
 	_, c, err := layout.Encode(b.client, asynq.NewTaskWithHeaders(r.Type, payload, headers),
 		asynq.Queue(queue), asynq.TaskID(r.ID), asynq.MaxRetry(r.MaxRetry), asynq.Retention(r.Retention),

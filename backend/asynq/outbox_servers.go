@@ -75,7 +75,8 @@ func (s *servers) ask() {
 	processes, errStore := s.store.Processes(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asking, s.asked = false, time.Now()
+	s.asking = false
+	s.asked = time.Now()
 	if err != nil {
 		return
 	}
@@ -89,7 +90,8 @@ func (s *servers) ask() {
 		if server == nil {
 			server = &runningServer{found: s.asked, heartbeat: newestHeartbeat(processes), lanes: map[string]bool{}}
 		}
-		server.info, s.running[info.ID] = info, server
+		server.info = info
+		s.running[info.ID] = server
 		if errStore == nil {
 			server.update(processes)
 		}

@@ -15,9 +15,13 @@ import (
 // messageIn returns the message in the headers of a task, if they have one.
 func messageIn(task *asynq.Task) (message waybill.Message, ok bool) {
 	headers := task.Headers()
-	id, err := strconv.ParseInt(headers[layout.DeliveryHeader], 10, 64)
+	id, errID := strconv.ParseInt(headers[layout.DeliveryHeader], 10, 64)
 	at, errAt := strconv.ParseInt(headers[layout.ClaimedAtHeader], 10, 64)
-	return waybill.Message{DeliveryID: id, ClaimedBy: headers[layout.ClaimedByHeader], ClaimedAt: time.UnixMicro(at).UTC()}, err == nil && errAt == nil
+	if errID != nil || errAt != nil {
+		return waybill.Message{}, false
+	}
+	claimedBy := headers[layout.ClaimedByHeader]
+	return waybill.Message{DeliveryID: id, ClaimedBy: claimedBy, ClaimedAt: time.UnixMicro(at).UTC()}, true
 }
 
 // fingerprint stands for a queue or an id in a stamp.

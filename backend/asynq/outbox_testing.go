@@ -1,7 +1,6 @@
 package asynq
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,11 +25,18 @@ func init() {
 		o := outbox.(*Outbox)
 		state := testhook.Of(o.store)
 		if state == nil {
-			return nil, fmt.Errorf("the Outbox's %T is not from waybilltest.SQLite or waybilltest.Postgres: pass it to waybilltest.Use", o.store)
+			return nil, fmt.Errorf("the Outbox's %T is not from waybilltest.SQLite or waybilltest.Postgres: "+
+				"pass it to waybilltest.Use", o.store)
 		}
 		for queue, lane := range o.lanes {
-			config := cmp.Or(o.serverOf(queue), o.main).config
-			state.Served[lane] = servedQueue{queue, config, handler.(asynq.Handler), asynq.RedisClientOpt{Addr: address}, state}.run
+			server := o.serverOf(queue)
+			if server == nil {
+				server = o.main
+			}
+			state.Served[lane] = servedQueue{
+				name: queue, config: server.config, handler: handler.(asynq.Handler),
+				redis: asynq.RedisClientOpt{Addr: address}, state: state,
+			}.run
 		}
 		return o, nil
 	}
@@ -57,7 +63,8 @@ func taskInTest(ctx context.Context, st store.Store, event *waybill.Event) (any,
 func (o *Outbox) processAt(info *asynq.TaskInfo, task *asynq.Task, opts []asynq.Option) time.Time {
 	if state := testhook.Of(o.store); state != nil {
 		// Only ProcessIn gives another time at each call.
-		if again, _, err := layout.Encode(o.redis.client, task, opts...); err == nil && !again.NextProcessAt.Equal(info.NextProcessAt) {
+		again, _, err := layout.Encode(o.redis.client, task, opts...)
+		if err == nil && !again.NextProcessAt.Equal(info.NextProcessAt) {
 			return info.NextProcessAt.Add(time.Duration(state.Ahead.Load()))
 		}
 	}
@@ -76,7 +83,8 @@ type servedQueue struct {
 // run sends one task and runs it in a new Outbox. It starts no relay, because a test's transaction
 // allows one call at a time.
 func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Message) error {
-	q.config.Queues, q.config.Concurrency = map[string]int{q.name: 1}, 1
+	q.config.Queues = map[string]int{q.name: 1}
+	q.config.Concurrency = 1
 	o, err := NewOutbox(st, q.redis, q.config, OutboxOptions{Logger: q.state.Logger})
 	if err != nil {
 		return err
@@ -104,9 +112,12 @@ func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Me
 // serveOne runs a server until it has handled a task, and returns the task's id. Only a server can
 // create the context and the ResultWriter of a task.
 func (q servedQueue) serveOne(ctx context.Context, handler asynq.Handler) (id string, err error) {
-	q.config.TaskCheckInterval, q.config.DelayedTaskCheckInterval = time.Millisecond, forever
-	q.config.LogLevel, q.config.HealthCheckFunc = asynq.FatalLevel, nil
-	server, handled := asynq.NewServer(q.redis, q.config), make(chan string, 1)
+	q.config.TaskCheckInterval = time.Millisecond
+	q.config.DelayedTaskCheckInterval = forever
+	q.config.LogLevel = asynq.FatalLevel
+	q.config.HealthCheckFunc = nil
+	server := asynq.NewServer(q.redis, q.config)
+	handled := make(chan string, 1)
 	if err := server.Start(asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
 		defer func() { handled <- task.ResultWriter().TaskID() }()
 		return handler.ProcessTask(ctx, task)

@@ -17,7 +17,7 @@ import (
 
 // fireUnique calls fire unless a key of the task is in use. As in Asynq, Unique is checked first.
 func (o *Outbox) fireUnique(ctx context.Context, tx waybill.Tx, queue string, r *recorded, fire func() error) error {
-	if r.IDKey+r.UniqueKey == "" {
+	if !r.hasKeys() {
 		return fire()
 	}
 	rows, err := o.port.TaskRows(tx)

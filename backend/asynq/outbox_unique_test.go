@@ -61,7 +61,9 @@ func TestUniqueEndsWithItsTTL(t *testing.T) {
 	}
 }
 
-func enqueueIn(o *asynq.Outbox, tx waybill.Tx) func(context.Context, *hibiken.Task, ...hibiken.Option) (*hibiken.TaskInfo, error) {
+func enqueueIn(
+	o *asynq.Outbox, tx waybill.Tx,
+) func(context.Context, *hibiken.Task, ...hibiken.Option) (*hibiken.TaskInfo, error) {
 	return func(ctx context.Context, task *hibiken.Task, opts ...hibiken.Option) (*hibiken.TaskInfo, error) {
 		return o.Enqueue(ctx, tx, task, opts...)
 	}

@@ -22,7 +22,8 @@ func (g *group) poll(ctx context.Context, interval time.Duration) {
 	case *redis.ClusterClient, *redis.Ring:
 		sharded = true
 	}
-	for turn, fullUntil := 0, 0; ; turn++ {
+	fullUntil := 0 // the last turn that examines all queues of a cluster
+	for turn := 0; ; turn++ {
 		select {
 		case <-ctx.Done():
 			return

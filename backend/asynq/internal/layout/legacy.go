@@ -10,7 +10,7 @@ import (
 // format1Type is the type of the messages that the release with format 1 can have left in a queue.
 const format1Type = "waybill.deliver.v1"
 
-// DeleteArchivedMessages returns how many it has deleted. The workers of release 0.2.0 are servers of Asynq,
+// DeleteArchivedMessages returns how many it has deleted. The workers of commit 95ea729 are servers of Asynq,
 // which archive the messages of crashed workers.
 func (q Queue) DeleteArchivedMessages(ctx context.Context, now time.Time) (int, error) {
 	return q.deleteMessages(ctx, q.stateKey(Archived), now.Add(clockMargin))
