@@ -54,7 +54,10 @@ func Open(url string, opts ...Options) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	options := append(opts, Options{})[0]
+	var options Options
+	if len(opts) > 0 {
+		options = opts[0]
+	}
 	b := &Backend{
 		dialer: &dialer{nodes: nodes}, log: cmp.Or(options.Logger, slog.Default()).With("backend", "amqp"),
 		queueType: "quorum", ackAfter: ackAfter, declaring: make(chan struct{}, 1),
@@ -62,7 +65,8 @@ func Open(url string, opts ...Options) (*Backend, error) {
 	if options.Classic {
 		b.queueType = "classic"
 	}
-	b.publishers, b.inspectors = b.shared("publish"), b.shared("inspect")
+	b.publishers = b.shared("publish")
+	b.inspectors = b.shared("inspect")
 	return b, nil
 }
 

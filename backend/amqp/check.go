@@ -44,7 +44,9 @@ func (s *session) checkPublish(ctx context.Context) error {
 		closed := channel.NotifyClose(make(chan *amqp.Error, 1))
 		err := channel.Tx()
 		if err == nil {
-			err = channel.PublishWithContext(ctx, "", "amq.waybill-check", false, false, amqp.Publishing{Body: []byte("{}")})
+			const mandatory, immediate = false, false
+			message := amqp.Publishing{Body: []byte("{}")}
+			err = channel.PublishWithContext(ctx, "", "amq.waybill-check", mandatory, immediate, message)
 		}
 		if err == nil {
 			err = channel.TxRollback()
@@ -72,9 +74,9 @@ func (b *Backend) checkConsume(ctx context.Context, s *session, queue string) er
 		return nil
 	}
 	err := s.callAside(ctx, "try to consume queue "+queue, func(channel *amqp.Channel) error {
-		err := channel.Qos(1, 0, false)
+		err := prefetchOne(channel)
 		if err == nil {
-			_, err = channel.Consume(queue, "", false, false, false, false, nil)
+			_, err = subscribeOn(channel, queue, "")
 		}
 		return err
 	})
@@ -99,7 +101,8 @@ func connectHint(err error) string {
 	case code(err) == amqp.AccessRefused:
 		return "correct user and password in the URL"
 	case code(err) == amqp.NotAllowed:
-		return "correct the vhost in the URL, or create it (rabbitmqctl add_vhost) and give the user access (rabbitmqctl set_permissions)"
+		return "correct the vhost in the URL, or create it (rabbitmqctl add_vhost) " +
+			"and give the user access (rabbitmqctl set_permissions)"
 	case noTLS:
 		return "the server does not use TLS: use amqp://"
 	case unknownAuthority:

@@ -12,6 +12,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
@@ -77,10 +78,7 @@ func (c *consumer) run(ctx context.Context) {
 		c.backend.readable.Delete(c.queue)
 		c.quiet.WarnContext(ctx, "consuming from rabbitmq failed, trying again", "error", err)
 		wait := min(firstWait<<min(failures-1, 6), longWait)
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait/2 + rand.N(wait)):
-		}
+		clock.Sleep(ctx, wait/2+rand.N(wait))
 	}
 }
 
@@ -121,10 +119,11 @@ func (c *consumer) connect(ctx context.Context) (*subscriber, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &subscriber{session: dialed, consumers: &c.backend.consumers, foreign: make(chan amqp.Delivery), ready: func(ctx context.Context) (int, error) {
+	s := &subscriber{session: dialed, consumers: &c.backend.consumers, foreign: make(chan amqp.Delivery)}
+	s.ready = func(ctx context.Context) (int, error) {
 		state, err := dialed.inspect(ctx, c.queue)
 		return state.Messages, err
-	}}
+	}
 	err = c.backend.declare(ctx, dialed, c.queue)
 	for n := 0; n < c.slots && err == nil; n += slotsPerChannel {
 		err = s.call(ctx, "open a channel", s.addChannel)
@@ -143,5 +142,11 @@ func (s *subscriber) addChannel() error {
 	}
 	s.watch("channel", opened.NotifyClose(make(chan *amqp.Error, 1)))
 	s.channels = append(s.channels, &channel{Channel: opened})
-	return opened.Qos(1, 0, false) // one message per subscription
+	return prefetchOne(opened)
+}
+
+// prefetchOne lets each subscription of a channel have one message without an acknowledgement.
+func prefetchOne(channel *amqp.Channel) error {
+	const count, size, global = 1, 0, false
+	return channel.Qos(count, size, global)
 }

@@ -7,6 +7,14 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
+// The flags of the client library that all requests of this package have in common.
+const (
+	durable    = true
+	autoDelete = false
+	exclusive  = false
+	noWait     = false
+)
+
 // declare creates the queue if it does not exist. It accepts an existing queue with other
 // arguments, also if this user may not declare queues.
 func (b *Backend) declare(ctx context.Context, s *session, queue string) error {
@@ -19,7 +27,8 @@ func (b *Backend) declare(ctx context.Context, s *session, queue string) error {
 		return context.Cause(ctx)
 	}
 	err := s.callAside(ctx, "declare queue "+queue, func(channel *amqp.Channel) error {
-		_, err := channel.QueueDeclare(queue, true, false, false, false, amqp.Table{amqp.QueueTypeArg: b.queueType})
+		arguments := amqp.Table{amqp.QueueTypeArg: b.queueType}
+		_, err := channel.QueueDeclare(queue, durable, autoDelete, exclusive, noWait, arguments)
 		return err
 	})
 	if err == nil || !s.alive() {
@@ -35,7 +44,8 @@ func (b *Backend) declare(ctx context.Context, s *session, queue string) error {
 	}
 	if code(err) == amqp.PreconditionFailed {
 		if _, warned := b.warned.LoadOrStore(queue, true); !warned {
-			b.log.WarnContext(ctx, "the queue exists with other arguments, which remain unchanged", "queue", queue, "error", err)
+			b.log.WarnContext(ctx, "the queue exists with other arguments, which remain unchanged",
+				"queue", queue, "error", err)
 		}
 	}
 	return nil
@@ -45,7 +55,7 @@ func (b *Backend) declare(ctx context.Context, s *session, queue string) error {
 // on, it needs a permission on the queue.
 func (s *session) inspect(ctx context.Context, queue string) (state amqp.Queue, err error) {
 	err = s.callAside(ctx, "inspect queue "+queue, func(channel *amqp.Channel) (err error) {
-		state, err = channel.QueueDeclarePassive(queue, true, false, false, false, nil)
+		state, err = channel.QueueDeclarePassive(queue, durable, autoDelete, exclusive, noWait, nil)
 		return err
 	})
 	if code(err) == amqp.AccessRefused {

@@ -27,16 +27,22 @@ type dialer struct {
 }
 
 // dial opens a connection. Its name contains the purpose, which RabbitMQ's tools show.
+//
+// A lost node is silent, so trying one node after the other would cost a whole timeout for each. Instead
+// each node has a short head start before the next one is tried too, and the first login ends the others.
 func (d *dialer) dial(ctx context.Context, purpose string) (*session, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	sessions, errs := make([]*session, len(d.nodes)), make([]error, len(d.nodes))
+	sessions := make([]*session, len(d.nodes))
+	errs := make([]error, len(d.nodes))
 	first := int(d.dials.Add(1)-1) % len(d.nodes)
 	var attempts sync.WaitGroup
 	for i := range d.nodes {
 		failed := make(chan struct{})
 		attempts.Go(func() {
-			if sessions[i], errs[i] = d.nodes[(first+i)%len(d.nodes)].dial(ctx, purpose); errs[i] != nil {
+			next := d.nodes[(first+i)%len(d.nodes)]
+			sessions[i], errs[i] = next.dial(ctx, purpose)
+			if errs[i] != nil {
 				close(failed)
 			} else {
 				cancel()
@@ -52,7 +58,8 @@ func (d *dialer) dial(ctx context.Context, purpose string) (*session, error) {
 		}
 	}
 	attempts.Wait()
-	if sessions = slices.DeleteFunc(sessions, func(s *session) bool { return s == nil }); len(sessions) == 0 {
+	sessions = slices.DeleteFunc(sessions, func(s *session) bool { return s == nil })
+	if len(sessions) == 0 {
 		return nil, inOneLine(errs)
 	}
 	for _, spare := range sessions[1:] {

@@ -43,7 +43,9 @@ func (b *Backend) Enqueue(ctx context.Context, queue string, messages []waybill.
 }
 
 // enqueue adds failed messages to result.
-func (p *publisher) enqueue(ctx context.Context, queue string, messages []waybill.Message, result *backend.EnqueueError) {
+func (p *publisher) enqueue(
+	ctx context.Context, queue string, messages []waybill.Message, result *backend.EnqueueError,
+) {
 	defer p.abandonWith(ctx)()
 	result.Err = p.prepare(ctx, queue)
 	for batch := range slices.Chunk(messages, batchSize) {
@@ -60,7 +62,9 @@ var (
 	errNoQueue = errors.New("RabbitMQ returned the message: the queue does not exist")
 )
 
-func (p *publisher) enqueueBatch(ctx context.Context, queue string, batch []waybill.Message, result *backend.EnqueueError) {
+func (p *publisher) enqueueBatch(
+	ctx context.Context, queue string, batch []waybill.Message, result *backend.EnqueueError,
+) {
 	publishings := make([]*publishing, len(batch))
 	for i, message := range batch {
 		publishings[i] = messagePublishing(queue, message)

@@ -27,7 +27,8 @@ var ownID = regexp.MustCompile(`^\d+/\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$`)
 
 // hold ends the subscription, because it gets no other message before an acknowledgement.
 func (c *consumer) hold(ctx context.Context, s *subscription, d amqp.Delivery) {
-	c.quiet.WarnContext(ctx, "foreign messages stay in the lane's queue: give the lane its own queue", "message_id", d.MessageId)
+	c.quiet.WarnContext(ctx, "foreign messages stay in the lane's queue: give the lane its own queue",
+		"message_id", d.MessageId)
 	s.cancel()
 	select {
 	case s.foreign <- d:
@@ -40,7 +41,8 @@ func (c *consumer) hold(ctx context.Context, s *subscription, d amqp.Delivery) {
 func (c *consumer) keepForeign(ctx context.Context, s *subscriber) {
 	var held []amqp.Delivery
 	for ctx.Err() == nil && s.alive() {
-		if held = s.collect(ctx, held); s.alive() {
+		held = s.collect(ctx, held)
+		if s.alive() {
 			held = c.putBack(ctx, held)
 		}
 	}
@@ -48,7 +50,8 @@ func (c *consumer) keepForeign(ctx context.Context, s *subscriber) {
 
 // collect adds messages to held for one round.
 func (s *subscriber) collect(ctx context.Context, held []amqp.Delivery) []amqp.Delivery {
-	begun, size := time.Now(), 0
+	begun := time.Now()
+	size := 0
 	for _, d := range held {
 		size += len(d.Body)
 	}
@@ -63,7 +66,8 @@ func (s *subscriber) collect(ctx context.Context, held []amqp.Delivery) []amqp.D
 		}
 		select {
 		case d := <-more:
-			held, size = append(held, d), size+len(d.Body)
+			held = append(held, d)
+			size += len(d.Body)
 			continue
 		case <-time.After(left):
 		case <-s.dead:
@@ -83,7 +87,7 @@ func (c *consumer) putBack(ctx context.Context, held []amqp.Delivery) (left []am
 		if d.Redelivered && d.Headers[countHeader] != nil {
 			counted = append(counted, d)
 		} else {
-			_ = d.Nack(false, true)
+			requeue(d)
 		}
 	}
 	ctx, cancel := withTimeout(context.WithoutCancel(ctx), callTimeout)
@@ -101,7 +105,7 @@ func (c *consumer) putBack(ctx context.Context, held []amqp.Delivery) (left []am
 		}
 		for i, d := range batch {
 			if copies[i].outcome == confirmed {
-				_ = d.Ack(false)
+				acknowledge(d)
 			} else {
 				left = append(left, d)
 			}
@@ -114,7 +118,9 @@ func (c *consumer) putBack(ctx context.Context, held []amqp.Delivery) (left []am
 func copyOf(d amqp.Delivery, queue string) *publishing {
 	headers := maps.Clone(d.Headers)
 	if _, copied := headers["waybill-exchange"]; !copied {
-		headers["waybill-exchange"], headers["waybill-routing-key"], headers["waybill-user-id"] = d.Exchange, d.RoutingKey, d.UserId
+		headers["waybill-exchange"] = d.Exchange
+		headers["waybill-routing-key"] = d.RoutingKey
+		headers["waybill-user-id"] = d.UserId
 	}
 	delete(headers, countHeader)
 	delete(headers, "CC") // these two would route it to other queues

@@ -58,7 +58,10 @@ const (
 // also in programs that only publish. It does not connect. The URL is as for Open.
 // An Outbox needs no Close, because Run closes its connections. It never closes the store.
 func NewOutbox(st store.Store, url string, opts ...OutboxOptions) (*Outbox, error) {
-	o := &Outbox{store: st, url: url, options: append(opts, OutboxOptions{})[0]}
+	o := &Outbox{store: st, url: url}
+	if len(opts) > 0 {
+		o.options = opts[0]
+	}
 	o.options.Logger = cmp.Or(o.options.Logger, slog.Default())
 	nodes, err := parseURL(url)
 	if err != nil {
@@ -66,7 +69,8 @@ func NewOutbox(st store.Store, url string, opts ...OutboxOptions) (*Outbox, erro
 	}
 	o.dialer = &dialer{nodes: nodes}
 	if o.options.MaxMessageSize < 0 {
-		return nil, fmt.Errorf("MaxMessageSize is %d: use a number of bytes, or 0 for the default", o.options.MaxMessageSize)
+		return nil, fmt.Errorf("MaxMessageSize is %d: use a number of bytes, or 0 for the default",
+			o.options.MaxMessageSize)
 	}
 	reg := st.Info().Registry
 	if reg.Receiver(outboxName) != nil {
@@ -97,7 +101,9 @@ var errNoTx = errors.New("there is no transaction: pass the one that writes your
 // It returns an error if RabbitMQ would refuse the message in any case. If an exchange is missing, or
 // if a mandatory message has no queue, the message is retried, and bridge status shows it. A
 // message without a MessageId gets one that all of its copies have.
-func (o *Outbox) Publish(ctx context.Context, tx waybill.Tx, exchange, key string, mandatory, immediate bool, msg amqp.Publishing) error {
+func (o *Outbox) Publish(
+	ctx context.Context, tx waybill.Tx, exchange, key string, mandatory, immediate bool, msg amqp.Publishing,
+) error {
 	return o.record(ctx, exchange, key, mandatory, immediate, msg, func(event waybill.Event) error {
 		if tx == nil {
 			return errNoTx
@@ -110,21 +116,29 @@ func (o *Outbox) Publish(ctx context.Context, tx waybill.Tx, exchange, key strin
 // PublishWithContext is Publish in the transaction that waybill.WithTx added to the context. It
 // returns an error if there is none. It has the signature of Channel.PublishWithContext, so
 // an Outbox can take the place of a channel.
-func (o *Outbox) PublishWithContext(ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing) error {
+func (o *Outbox) PublishWithContext(
+	ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing,
+) error {
 	return o.Publish(ctx, waybill.TxFrom(ctx), exchange, key, mandatory, immediate, msg)
 }
 
 // PublishNow is Publish in a transaction of its own.
-func (o *Outbox) PublishNow(ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing) error {
+func (o *Outbox) PublishNow(
+	ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing,
+) error {
 	return o.record(ctx, exchange, key, mandatory, immediate, msg, func(event waybill.Event) error {
 		_, err := o.store.FireAll(ctx, event)
 		return err
 	})
 }
 
-var errImmediate = errors.New("RabbitMQ has not supported the flag immediate since version 3.0, and would close the connection: pass false")
+var errImmediate = errors.New("RabbitMQ has not supported the flag immediate since version 3.0, " +
+	"and would close the connection: pass false")
 
-func (o *Outbox) record(ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing, fire func(waybill.Event) error) error {
+func (o *Outbox) record(
+	ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing,
+	fire func(waybill.Event) error,
+) error {
 	event, err := (&publishing{exchange: exchange, key: key, mandatory: mandatory, Publishing: msg}).event()
 	if immediate {
 		err = errImmediate

@@ -39,7 +39,8 @@ func (s *sender) sendAlone(ctx context.Context, d *delivery) error {
 	case <-time.After(s.routes.patience(d)):
 	}
 	r := s.routes.add(d)
-	r.busy, d.background = true, true
+	r.busy = true
+	d.background = true
 	s.background.Go(func() {
 		defer p.close()
 		err := <-done
@@ -72,13 +73,15 @@ func (p *publisher) publishAlone(ctx context.Context, m *publishing, wait time.D
 func (s *sender) sentAlone(d *delivery, err error) error {
 	switch {
 	case errors.Is(err, errSilent):
-		d.err = fmt.Errorf("%w: a queue of exchange %q with key %q is not available: start its nodes", err, d.exchange, d.key)
+		d.err = fmt.Errorf("%w: a queue of exchange %q with key %q is not available: start its nodes",
+			err, d.exchange, d.key)
 		s.routes.silentAt = time.Now()
-		s.routes.fail(d, true)
+		s.routes.failHarmfully(d)
 	case isRefusal(err):
 		d.err = err
-		if code(err) == amqp.AccessRefused || strings.Contains(err.Error(), "user_id") { // unlike a size, these concern the route
-			s.routes.fail(d, true)
+		// Unlike a size, a permission or a user concerns the whole route.
+		if code(err) == amqp.AccessRefused || strings.Contains(err.Error(), "user_id") {
+			s.routes.failHarmfully(d)
 		}
 	default:
 		s.noteAnswer(d)

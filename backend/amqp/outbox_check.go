@@ -22,10 +22,11 @@ const (
 
 // check returns an error if RabbitMQ would refuse m, because later it could not be corrected.
 func (m *publishing) check() error {
-	switch n, err := strconv.ParseInt(m.Expiration, 10, 64); {
-	case m.Expiration != "" && (err != nil || n < 0):
+	expiration, err := strconv.ParseInt(m.Expiration, 10, 64)
+	switch {
+	case m.Expiration != "" && (err != nil || expiration < 0):
 		return fmt.Errorf("the expiration %q is not a number of milliseconds", m.Expiration)
-	case n > maxExpiration:
+	case expiration > maxExpiration:
 		return fmt.Errorf("the expiration %q is more than ten years: use milliseconds", m.Expiration)
 	case m.DeliveryMode > amqp.Persistent:
 		return fmt.Errorf("the delivery mode is %d: use amqp091.Persistent", m.DeliveryMode)
@@ -41,7 +42,8 @@ func (m *publishing) check() error {
 			return fmt.Errorf("the header %s is a %T: use []any with strings", name, value)
 		}
 	}
-	if size, limit := wireSize(m.Headers), maxFrame-10*maxText; size > limit { // the rest is for the other properties
+	const limit = maxFrame - 10*maxText // the rest is for the other properties
+	if size := wireSize(m.Headers); size > limit {
 		return fmt.Errorf("the headers have %d bytes: the limit is %d", size, limit)
 	}
 	return nil
@@ -78,7 +80,8 @@ func (o *Outbox) checkSize(ctx context.Context, size int) error {
 		limit = o.defaultLimit(ctx)
 	}
 	if limit > 0 && size > limit {
-		return fmt.Errorf("the body has %d bytes: the limit is %d: set OutboxOptions.MaxMessageSize if RabbitMQ allows more", size, limit)
+		return fmt.Errorf("the body has %d bytes: the limit is %d: "+
+			"set OutboxOptions.MaxMessageSize if RabbitMQ allows more", size, limit)
 	}
 	return nil
 }

@@ -14,7 +14,9 @@ import (
 //	outbox                records in the context's transaction, and returns an error without one
 //	outbox.TxOptional()   records in the context's transaction, or else in its own
 type Publisher interface {
-	PublishWithContext(ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing) error
+	PublishWithContext(
+		ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing,
+	) error
 }
 
 var (
@@ -28,7 +30,9 @@ func (o *Outbox) TxOptional() Publisher { return txOptional{o} }
 
 type txOptional struct{ outbox *Outbox }
 
-func (p txOptional) PublishWithContext(ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing) error {
+func (p txOptional) PublishWithContext(
+	ctx context.Context, exchange, key string, mandatory, immediate bool, msg amqp.Publishing,
+) error {
 	if waybill.TxFrom(ctx) == nil {
 		return p.outbox.PublishNow(ctx, exchange, key, mandatory, immediate, msg)
 	}

@@ -28,9 +28,10 @@ const (
 // texts returns everything that is text, by the name that operators see.
 func (m *publishing) texts() map[string]*string {
 	return map[string]*string{
-		"exchange": &m.exchange, "key": &m.key, "content_type": &m.ContentType, "content_encoding": &m.ContentEncoding,
-		"correlation_id": &m.CorrelationId, "reply_to": &m.ReplyTo, "expiration": &m.Expiration, "message_id": &m.MessageId,
-		"type": &m.Type, "user_id": &m.UserId, "app_id": &m.AppId,
+		"exchange": &m.exchange, "key": &m.key,
+		"content_type": &m.ContentType, "content_encoding": &m.ContentEncoding,
+		"correlation_id": &m.CorrelationId, "reply_to": &m.ReplyTo, "expiration": &m.Expiration,
+		"message_id": &m.MessageId, "type": &m.Type, "user_id": &m.UserId, "app_id": &m.AppId,
 	}
 }
 
@@ -84,7 +85,8 @@ func publishingOf(event *waybill.Event) (m *publishing, err error) {
 	for name, number := range m.numbers() {
 		if text := event.Headers[name]; text != "" {
 			n, numberErr := strconv.ParseUint(text, 10, 8)
-			*number, err = uint8(n), errors.Join(err, numberErr)
+			*number = uint8(n)
+			err = errors.Join(err, numberErr)
 		}
 	}
 	if text := event.Headers["timestamp"]; text != "" {

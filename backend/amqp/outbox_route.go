@@ -11,8 +11,12 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
-// RabbitMQ does not name the queue that fails. So the Outbox keeps failures apart by route: the
-// values of a message that select its queues. One message at a time tries a route that fails.
+// A queue without a leader blocks the whole channel, and a message without a permission closes it. If the
+// Outbox simply repeated such a batch, one queue would stop all others. RabbitMQ does not name the queue
+// that fails. So the Outbox keeps failures apart by route: the values of a message that select its queues.
+// After a batch has failed, it publishes the messages alone until the route at fault is known. Then one
+// message at a time tries that route, and the others of the route wait in the database.
+
 const (
 	longestRouteWait = time.Minute
 	// waitEach spreads postponed messages, so that at most 200 of a route are due per second.
@@ -47,7 +51,8 @@ func (d *delivery) family() routeID {
 	if d.exchange == "" { // each key is another queue
 		return d.route()
 	}
-	return routeID(maphash.Comparable(routeSeed, [...]string{d.exchange, d.UserId, numbers.ReplaceAllString(d.selector(), "0"), "family"}))
+	pattern := numbers.ReplaceAllString(d.selector(), "0")
+	return routeID(maphash.Comparable(routeSeed, [...]string{d.exchange, d.UserId, pattern, "family"}))
 }
 
 // route is the state of a route that has failed.
@@ -98,11 +103,12 @@ func (rs *routes) find(d *delivery) *route {
 
 // add is find for a route that fails.
 func (rs *routes) add(d *delivery) *route {
-	id, family, similar := d.route(), d.family(), 0
+	id, family := d.route(), d.family()
 	delete(rs.answers, id)
 	if r := rs.failed[id]; r != nil {
 		return r
 	}
+	similar := 0
 	for _, r := range rs.failed {
 		if r.family == family && (r.busy || r.failures > 0) {
 			similar++
@@ -111,14 +117,21 @@ func (rs *routes) add(d *delivery) *route {
 	if similar >= maxSimilar {
 		id = family
 	}
-	rs.failed[id] = cmp.Or(rs.failed[id], &route{family: family, tryAt: time.Now()})
+	if rs.failed[id] == nil {
+		rs.failed[id] = &route{family: family, tryAt: time.Now()}
+	}
 	return rs.failed[id]
 }
 
 // closed returns the route of a message that has to wait, or nil. A full queue delays no first
 // attempt, because other queues of the route accept it.
 func (rs *routes) closed(d *delivery) *route {
-	if r := rs.find(d); r != nil && (r.busy || (r.harmful || d.Attempt > 1) && time.Now().Before(r.tryAt)) {
+	r := rs.find(d)
+	if r == nil {
+		return nil
+	}
+	awaitsTry := (r.harmful || d.Attempt > 1) && time.Now().Before(r.tryAt)
+	if r.busy || awaitsTry {
 		return r
 	}
 	return nil
@@ -163,9 +176,11 @@ func (rs *routes) beCareful() { rs.carefulUntil = time.Now().Add(carefulFor) }
 // answered notes that RabbitMQ has confirmed, refused or returned a message.
 func (rs *routes) answered(d *delivery) {
 	if d.outcome == refused && d.Attempt > 1 {
-		rs.fail(d, false)
+		rs.fail(d)
 	} else if r := rs.find(d); r != nil && (r.harmful || d.Attempt > 1) {
-		r.failures, r.harmful, r.tryAt = 0, false, time.Now()
+		r.failures = 0
+		r.harmful = false
+		r.tryAt = time.Now()
 	}
 	if len(rs.answers) >= maxAnswers {
 		clear(rs.answers)
@@ -174,13 +189,18 @@ func (rs *routes) answered(d *delivery) {
 }
 
 // fail closes the route of a message until its next try.
-func (rs *routes) fail(d *delivery, harmful bool) {
+func (rs *routes) fail(d *delivery) *route {
 	r := rs.add(d)
 	r.failures++
-	r.harmful, r.tryAt = harmful, time.Now().Add(rs.backoff.Step(r.failures))
-	if harmful {
-		rs.beCareful()
-	}
+	r.harmful = false
+	r.tryAt = time.Now().Add(rs.backoff.Step(r.failures))
+	return r
+}
+
+// failHarmfully is fail for a message that has blocked or closed its channel.
+func (rs *routes) failHarmfully(d *delivery) {
+	rs.fail(d).harmful = true
+	rs.beCareful()
 }
 
 // forget removes the routes that no message has tried for long.

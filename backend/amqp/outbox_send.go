@@ -71,19 +71,29 @@ func (s *sender) send(ctx context.Context, all []*delivery) error {
 	}
 	err := s.publishers.use(ctx, func(p *publisher) { p.checkExchanges(ctx, all) })
 	all = slices.DeleteFunc(slices.Clone(all), func(d *delivery) bool { return d.err != nil })
-	for begun := time.Now(); len(all) > 0 && err == nil; {
+	fits := func(d *delivery) bool { return closed(d) == nil && !s.routes.alone(d) }
+	begun := time.Now()
+	for len(all) > 0 && err == nil {
 		d := all[0]
 		if d.answered() {
 			all = all[1:]
-		} else if r := closed(d); r != nil {
-			waiting[r], all = append(waiting[r], d.Claim()), all[1:]
-		} else if s.overdue = time.Since(begun) > sendFor; s.overdue {
-			break
-		} else if s.routes.alone(d) {
-			err, all = s.sendAlone(ctx, d), all[1:]
-		} else {
-			err = s.sendBatch(ctx, nextBatch(all, func(d *delivery) bool { return closed(d) == nil && !s.routes.alone(d) }))
+			continue
 		}
+		if r := closed(d); r != nil {
+			waiting[r] = append(waiting[r], d.Claim())
+			all = all[1:]
+			continue
+		}
+		if time.Since(begun) > sendFor {
+			s.overdue = true
+			break
+		}
+		if s.routes.alone(d) {
+			err = s.sendAlone(ctx, d)
+			all = all[1:]
+			continue
+		}
+		err = s.sendBatch(ctx, nextBatch(all, fits)) // its messages stay in all, because some may get no answer
 	}
 	for r, claims := range waiting {
 		// After an error, finish releases the rows without a delay.
@@ -112,13 +122,15 @@ func (s *sender) sendBatch(ctx context.Context, batch []*delivery) (err error) {
 	for i, d := range batch {
 		publishings[i] = d.publishing
 	}
-	if connectErr := s.publishers.use(ctx, func(p *publisher) {
+	connectErr := s.publishers.use(ctx, func(p *publisher) {
 		defer p.abandonWith(ctx)()
-		if err = p.publishWithin(publishings, confirmTimeout); errors.Is(err, errSilent) {
+		err = p.publishWithin(publishings, confirmTimeout)
+		if errors.Is(err, errSilent) {
 			p.abandon(err)
 			s.routes.silentAt = time.Now()
 		}
-	}); connectErr != nil {
+	})
+	if connectErr != nil {
 		return connectErr
 	}
 	harmed := errors.Is(err, errSilent) || isRefusal(err)
@@ -175,7 +187,8 @@ func (p *publisher) checkExchange(ctx context.Context, name string) error {
 		return nil
 	}
 	err := p.callAside(ctx, "look for exchange "+name, func(channel *amqp.Channel) error {
-		return channel.ExchangeDeclarePassive(name, amqp.ExchangeDirect, true, false, false, false, nil)
+		const internal = false
+		return channel.ExchangeDeclarePassive(name, amqp.ExchangeDirect, durable, autoDelete, internal, noWait, nil)
 	})
 	// RabbitMQ 4.2.6 can refuse the question to a user that may publish, and logs each refusal.
 	p.declared[known] = err == nil || code(err) == amqp.AccessRefused

@@ -68,7 +68,8 @@ func encodeField(value any) (any, error) {
 
 // fieldTypes decode the types that JSON does not have, by name.
 var fieldTypes = map[string]func(json.RawMessage) (any, error){
-	"int": decodeAs[int], "int8": decodeAs[int8], "int16": decodeAs[int16], "int32": decodeAs[int32], "int64": decodeAs[int64],
+	"int": decodeAs[int], "int8": decodeAs[int8], "int16": decodeAs[int16],
+	"int32": decodeAs[int32], "int64": decodeAs[int64],
 	"uint8": decodeAs[uint8], "uint16": decodeAs[uint16], "uint32": decodeAs[uint32],
 	"float32": decodeAs[float32], "float64": decodeAs[float64],
 	"[]uint8": decodeAs[[]byte], "time.Time": decodeAs[time.Time], "amqp091.Decimal": decodeAs[amqp.Decimal],

@@ -15,6 +15,8 @@ func init() {
 		if err != nil {
 			return nil, err
 		}
-		return &testhook.Published{Exchange: m.exchange, Key: m.key, Mandatory: m.mandatory, Publishing: m.Publishing}, nil
+		return &testhook.Published{
+			Exchange: m.exchange, Key: m.key, Mandatory: m.mandatory, Publishing: m.Publishing,
+		}, nil
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/store"
 )
@@ -20,7 +21,7 @@ import (
 type turn struct {
 	store store.Store
 	id    string
-	comes chan struct{} // has an element when the turn may have come
+	comes clock.Signal // when the turn may have come
 
 	mu    sync.Mutex
 	first string    // the id of the process with the turn, as of the last look
@@ -38,7 +39,7 @@ const (
 )
 
 func newTurn(st store.Store, id string) *turn {
-	return &turn{store: st, id: id, comes: make(chan struct{}, 1)}
+	return &turn{store: st, id: id, comes: clock.NewSignal()}
 }
 
 // start looks once a second, until stop is called.
@@ -51,10 +52,7 @@ func (t *turn) start() (stop func()) {
 			if !t.look(ctx) {
 				wait = firstGap
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(wait):
-			}
+			clock.Sleep(ctx, wait)
 		}
 	})
 	return func() {
@@ -95,17 +93,16 @@ func (t *turn) look(ctx context.Context) bool {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	unknown := asked.After(t.until)
-	if own == 0 && (unknown && len(running) > 1 || find(t.first) > 0) {
+	// Another process may still publish if it had the turn at the last look, or if that look is too old.
+	outdated := asked.After(t.until)
+	contested := find(t.first) > 0 || outdated && len(running) > 1
+	if own == 0 && contested {
 		t.from = asked.Add(handover)
 	}
 	t.first = running[0].ID
 	t.until = asked.Add(heartbeat.Alive - outboxLease - now.Sub(running[own].SeenAt))
 	if own == 0 {
-		select {
-		case t.comes <- struct{}{}:
-		default:
-		}
+		t.comes.Send()
 	}
 	return true
 }

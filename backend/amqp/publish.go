@@ -9,6 +9,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
 )
 
 // publisher is a session with a channel that only publishes. Only one call uses it at a time.
@@ -38,7 +40,7 @@ func (b *Backend) newPublisher(ctx context.Context, purpose string) (*publisher,
 			return err
 		}
 		p.channel.NotifyReturn(p.returns)
-		return p.channel.Confirm(false)
+		return p.channel.Confirm(noWait)
 	})
 	if err != nil {
 		s.close()
@@ -57,7 +59,8 @@ func (p *publisher) abandonWith(ctx context.Context) (release func() bool) {
 
 // prepare returns an error if the queue cannot accept messages now.
 func (p *publisher) prepare(ctx context.Context, queue string) error {
-	if p.readAlarms(); p.blocked != nil || p.declared[queue] {
+	p.readAlarms()
+	if p.blocked != nil || p.declared[queue] {
 		return p.blocked // do not declare the queue, because RabbitMQ would not answer
 	}
 	if err := p.backend.declare(ctx, p.session, queue); err != nil {
@@ -103,12 +106,10 @@ func (p *publisher) publish(ctx context.Context, batch []*publishing) error {
 		if len(again) == 0 {
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, publishWait) {
 			return nil
-		case <-time.After(publishWait):
-			err = p.publishOnce(again)
 		}
+		err = p.publishOnce(again)
 	}
 	return err
 }
@@ -128,7 +129,7 @@ func (p *publisher) publishWithin(batch []*publishing, wait time.Duration) (err 
 	}
 	err = p.sendAll(batch)
 	late := p.awaitConfirms(batch, time.After(wait))
-	if failure := p.sort(batch, late); failure != nil {
+	if failure := p.setOutcomes(batch, late); failure != nil {
 		return failure
 	}
 	return err
@@ -150,10 +151,12 @@ func (p *publisher) sendAll(batch []*publishing) (err error) {
 }
 
 func (p *publisher) send(m *publishing) (err error) {
-	if p.readAlarms(); p.blocked != nil {
+	p.readAlarms()
+	if p.blocked != nil {
 		return p.blocked
 	}
-	m.confirm, err = p.channel.PublishWithDeferredConfirm(m.exchange, m.key, m.mandatory, false, m.Publishing)
+	const immediate = false
+	m.confirm, err = p.channel.PublishWithDeferredConfirm(m.exchange, m.key, m.mandatory, immediate, m.Publishing)
 	if errors.Is(err, amqp.ErrClosed) { // nothing was written
 		return err
 	}
@@ -196,9 +199,9 @@ func (p *publisher) awaitConfirms(batch []*publishing, timeout <-chan time.Time)
 	return false
 }
 
-// sort sets the outcomes of the messages that were sent. It returns an error if RabbitMQ has
+// setOutcomes sets the outcomes of the messages that were sent. It returns an error if RabbitMQ has
 // not answered for all of them.
-func (p *publisher) sort(batch []*publishing, late bool) (err error) {
+func (p *publisher) setOutcomes(batch []*publishing, late bool) (err error) {
 	// When the channel closes, the library reports unconfirmed messages as refused. So only
 	// answers count that arrived before IsClosed was checked.
 	answered := make([]bool, len(batch))

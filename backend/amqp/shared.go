@@ -45,7 +45,10 @@ func (s *shared) use(ctx context.Context, f func(*publisher)) error {
 
 // borrow removes the connection. The caller closes it, or calls putBack.
 func (s *shared) borrow(ctx context.Context) (borrowed *publisher, err error) {
-	err = s.use(ctx, func(p *publisher) { borrowed, s.conn = p, nil })
+	err = s.use(ctx, func(p *publisher) {
+		borrowed = p
+		s.conn = nil
+	})
 	return borrowed, err
 }
 
@@ -66,7 +69,8 @@ func (s *shared) connect(ctx context.Context) (err error) {
 		return s.err
 	}
 	s.closeConn()
-	if s.conn, err = s.open(ctx); err != nil && ctx.Err() == nil { // otherwise the error concerns only this call
+	s.conn, err = s.open(ctx)
+	if err != nil && ctx.Err() == nil { // otherwise the error concerns only this call
 		s.failedAt, s.err = time.Now(), err
 	}
 	return err

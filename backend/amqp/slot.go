@@ -61,10 +61,26 @@ func (s *subscriber) subscribe(ctx context.Context, on *channel, queue string) (
 	}
 	// The end of ctx must not end the session; see watchDeliveries.
 	err := s.call(context.WithoutCancel(ctx), "subscribe to queue "+queue, func() (err error) {
-		n.deliveries, err = on.Consume(queue, n.tag, false, false, false, false, nil)
+		n.deliveries, err = subscribeOn(on.Channel, queue, n.tag)
 		return err
 	})
 	return n, err
+}
+
+func subscribeOn(channel *amqp.Channel, queue, tag string) (<-chan amqp.Delivery, error) {
+	const autoAck, noLocal = false, false
+	return channel.Consume(queue, tag, autoAck, exclusive, noLocal, noWait, nil)
+}
+
+// acknowledge and requeue ignore errors, because RabbitMQ repeats the messages of a channel that has failed.
+func acknowledge(d amqp.Delivery) {
+	const multiple = false
+	_ = d.Ack(multiple)
+}
+
+func requeue(d amqp.Delivery) {
+	const multiple, again = false, true
+	_ = d.Nack(multiple, again)
 }
 
 // cancel ends the subscription and returns unhandled messages to the queue.
@@ -77,12 +93,13 @@ func (s *subscription) cancel() {
 	}
 	ctx, stop := context.WithTimeout(context.Background(), cancelTimeout)
 	defer stop()
-	if err := s.call(ctx, "cancel a subscription", func() error { return s.channel.Cancel(s.tag, false) }); err != nil {
+	err := s.call(ctx, "cancel a subscription", func() error { return s.channel.Cancel(s.tag, noWait) })
+	if err != nil {
 		s.fail(err)
 		return
 	}
 	for d := range s.deliveries {
-		_ = d.Nack(false, true)
+		requeue(d)
 	}
 }
 
@@ -108,7 +125,7 @@ func (c *consumer) receive(ctx context.Context, s *subscription) {
 				return
 			case ctx.Err() != nil:
 				s.cancel()
-				_ = d.Nack(false, true)
+				requeue(d)
 				return
 			case !c.deliver(ctx, s, d, &failures):
 				return
@@ -129,14 +146,14 @@ func (c *consumer) deliver(ctx context.Context, s *subscription, d amqp.Delivery
 		}
 		c.log.WarnContext(ctx, "dropped a body that is not a message",
 			"message_id", d.MessageId, "bytes", len(d.Body), "error", err)
-		_ = d.Ack(false)
+		acknowledge(d)
 		return true
 	}
 	acked := make(chan struct{})
 	long := time.AfterFunc(c.backend.ackAfter, func() {
 		defer close(acked)
 		s.cancel() // first, so that the busy slot gets no other message
-		_ = d.Ack(false)
+		acknowledge(d)
 	})
 	err := c.handle(ctx, message)
 	if !long.Stop() {
@@ -154,7 +171,7 @@ func (c *consumer) deliver(ctx context.Context, s *subscription, d amqp.Delivery
 		s.cancel() // first, so that no other message arrives
 	}
 	if err != nil {
-		_ = d.Nack(false, true)
+		requeue(d)
 	} else {
 		s.ack(d)
 	}
@@ -164,7 +181,7 @@ func (c *consumer) deliver(ctx context.Context, s *subscription, d amqp.Delivery
 // ack lets other slots add their acknowledgements to the packet, because handlers often end together.
 func (s *subscription) ack(d amqp.Delivery) {
 	s.socket.combine()
-	_ = d.Ack(false)
+	acknowledge(d)
 	runtime.Gosched()
 	if err := s.socket.flush(); err != nil {
 		s.fail(fmt.Errorf("acknowledge a message of RabbitMQ at %s: %w", s.place, err))

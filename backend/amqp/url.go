@@ -24,8 +24,9 @@ type node struct {
 }
 
 // errURL does not quote the URL, because it may contain a password.
-var errURL = errors.New("the RabbitMQ URL is not valid: use amqp://user:password@host:port/vhost, or amqps:// for TLS, " +
-	"with commas between hosts, and percent-encode special characters in user, password and vhost")
+var errURL = errors.New("the RabbitMQ URL is not valid: use amqp://user:password@host:port/vhost, " +
+	"or amqps:// for TLS, with commas between hosts, " +
+	"and percent-encode special characters in user, password and vhost")
 
 // The parameters that the client library supports. It ignores all others.
 var parameters = []string{
@@ -66,11 +67,14 @@ func parseNode(text string) (node, error) {
 	}
 	for name := range query {
 		if !slices.Contains(parameters, name) {
-			return node{}, fmt.Errorf("the RabbitMQ URL has an unknown parameter %q: use %s", name, strings.Join(parameters, ", "))
+			return node{}, fmt.Errorf("the RabbitMQ URL has an unknown parameter %q: use %s",
+				name, strings.Join(parameters, ", "))
 		}
 	}
 	text, err = parse.URLOptions(text, map[string]parse.Translator{
-		"heartbeat": parse.ToCount(time.Second), "connection_timeout": parse.ToCount(time.Millisecond), "channel_max": parse.ToGo(parse.Int),
+		"heartbeat":          parse.ToCount(time.Second),
+		"connection_timeout": parse.ToCount(time.Millisecond),
+		"channel_max":        parse.ToGo(parse.Int),
 	})
 	if err != nil {
 		return node{}, fmt.Errorf("the RabbitMQ URL is not valid: %w", err)
@@ -79,7 +83,8 @@ func parseNode(text string) (node, error) {
 	if err != nil || uri.Port < 1 || uri.Port > 65535 || uri.ConnectionTimeout < 0 {
 		return node{}, errURL
 	}
-	n := node{url: text, place: net.JoinHostPort(uri.Host, strconv.Itoa(uri.Port)) + ", vhost " + uri.Vhost, timeout: dialTimeout}
+	place := net.JoinHostPort(uri.Host, strconv.Itoa(uri.Port)) + ", vhost " + uri.Vhost
+	n := node{url: text, place: place, timeout: dialTimeout}
 	if uri.ConnectionTimeout > 0 {
 		n.timeout = time.Duration(uri.ConnectionTimeout) * time.Millisecond
 	}
