@@ -78,7 +78,9 @@ func (b *Backend) checkGrants(ctx context.Context, role ready.Role) error {
 
 // checkStandby is needed beside the store's check, because River's tables can be on another server.
 func (b *Backend) checkStandby(ctx context.Context) error {
-	setting, err := ready.MissingStandby(func(text string, into ...any) error { return b.pool.QueryRow(ctx, text).Scan(into...) })
+	setting, err := ready.MissingStandby(func(text string, into ...any) error {
+		return b.pool.QueryRow(ctx, text).Scan(into...)
+	})
 	if setting != "" {
 		return ready.NoStandby(setting)
 	}
@@ -89,7 +91,10 @@ func (b *Backend) checkStandby(ctx context.Context) error {
 // of slots.
 func (b *Backend) validate(queue string, slots int) error {
 	_, err := river.NewClient(b.driver, &river.Config{
-		Schema: b.schema, Queues: map[string]river.QueueConfig{queue: {MaxWorkers: slots}}, Workers: river.NewWorkers(), Logger: b.riverLog,
+		Schema:  b.schema,
+		Queues:  map[string]river.QueueConfig{queue: {MaxWorkers: slots}},
+		Workers: river.NewWorkers(),
+		Logger:  b.riverLog,
 	})
 	if err != nil {
 		return fmt.Errorf("queue %q with %d slots: %w", queue, slots, err)
@@ -100,8 +105,8 @@ func (b *Backend) validate(queue string, slots int) error {
 func (b *Backend) checkTables(ctx context.Context, pool *pgxpool.Pool) error {
 	version, err := b.tablesVersion(ctx, pool)
 	if err == nil && version < oldestTables {
-		return fmt.Errorf("the tables of River in %s are missing or old: run `bridge migrate` with this backend (migration %d is missing)",
-			b.place(), version+1)
+		return fmt.Errorf("the tables of River in %s are missing or old: "+
+			"run `bridge migrate` with this backend (migration %d is missing)", b.place(), version+1)
 	}
 	return err
 }
@@ -123,9 +128,10 @@ SELECT coalesce(max(version), 0) FROM %s AS m WHERE coalesce(to_jsonb(m) ->> 'li
 }
 
 const (
-	undefinedTable = "42P01"
-	noPermission   = "42501"
-	lockTimedOut   = "55P03"
+	undefinedTable      = "42P01"
+	readOnlyTransaction = "25006"
+	noPermission        = "42501"
+	lockTimedOut        = "55P03"
 )
 
 func sqlState(err error) string {

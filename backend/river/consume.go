@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
@@ -34,7 +35,10 @@ func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle b
 	log := b.log.With("queue", queue)
 	c := &consumer{
 		backend: b, queue: queue, handle: handle, log: log, quiet: quiet.Logger(log),
-		running: make(chan struct{}, slots), due: newSignal(), freed: newSignal(), outcomes: make(chan outcome, maxOutcomes),
+		running:  make(chan struct{}, slots),
+		due:      clock.NewSignal(),
+		freed:    clock.NewSignal(),
+		outcomes: make(chan outcome, maxOutcomes),
 	}
 	if err := b.join(ctx, c); err != nil {
 		return fmt.Errorf("connect to River in %s: %w", b.place(), err)
@@ -65,8 +69,8 @@ type consumer struct {
 	quiet   *slog.Logger // for warnings that repeat
 
 	running  chan struct{} // has one element for each running job
-	due      signal        // a fetch may find a job
-	freed    signal        // a job has ended
+	due      clock.Signal  // a fetch may find a job
+	freed    clock.Signal  // a job has ended
 	outcomes chan outcome  // not recorded yet
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -99,7 +100,8 @@ func (b *Backend) insert(ctx context.Context, tx pgx.Tx, queue string, messages 
 	}
 	jobs := make([]river.InsertManyParams, len(messages))
 	for i, message := range messages {
-		jobs[i] = river.InsertManyParams{Args: args{message}, InsertOpts: &river.InsertOpts{Queue: queue, MaxAttempts: 1}}
+		options := &river.InsertOpts{Queue: queue, MaxAttempts: 1}
+		jobs[i] = river.InsertManyParams{Args: args{message}, InsertOpts: options}
 	}
 	if _, err := client.InsertManyFastTx(ctx, tx, jobs); err != nil {
 		return fmt.Errorf("insert %d jobs into queue %s: %w", len(jobs), queue, err)
@@ -129,8 +131,7 @@ func setDue(_ context.Context, params *rivertype.JobInsertParams) error {
 // rejects reports whether an error is about the data (class 22) or a constraint (23), and
 // not about the database.
 func rejects(err error) bool {
-	refusal, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && len(refusal.Code) == 5 && (refusal.Code[:2] == "22" || refusal.Code[:2] == "23")
+	return strings.HasPrefix(sqlState(err), "22") || strings.HasPrefix(sqlState(err), "23")
 }
 
 // rolledBack reports whether a failed commit was certainly rolled back. That is true if the

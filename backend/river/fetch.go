@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
 )
 
 const (
@@ -32,7 +34,11 @@ func (c *consumer) fetchAndRun(ctx context.Context) {
 	// A stop waits for the last fetch, because its jobs would stay running without a worker.
 	fetching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { sleep(fetching, c.backend.closeTimeout); cancel() })()
+	forget := context.AfterFunc(ctx, func() {
+		clock.Sleep(fetching, c.backend.closeTimeout)
+		cancel()
+	})
+	defer forget()
 	for ctx.Err() == nil {
 		next := time.Now().Add(fetchCooldown)
 		limit := c.freeSlots()
@@ -41,7 +47,7 @@ func (c *consumer) fetchAndRun(ctx context.Context) {
 		for _, j := range jobs {
 			c.running <- struct{}{}
 			handlers.Go(func() {
-				defer c.freed.send()
+				defer c.freed.Send()
 				defer func() { <-c.running }()
 				c.report(c.run(ctx, j))
 			})
@@ -56,7 +62,8 @@ func (c *consumer) freeSlots() int { return cap(c.running) - len(c.running) }
 // if jobs are due and most slots are free, because waiting would hardly make the batch larger.
 func (c *consumer) awaitFetch(ctx context.Context, next time.Time, due bool) {
 	var cooldown <-chan time.Time
-	for !due || 4*c.freeSlots() < 3*cap(c.running) {
+	mostAreFree := func() bool { return 4*c.freeSlots() >= 3*cap(c.running) }
+	for !due || !mostAreFree() {
 		select {
 		case <-ctx.Done():
 			return
@@ -88,7 +95,8 @@ WHERE id = ANY (ARRAY(
       AND kind IS NOT DISTINCT FROM $2 -- with =, the plan can read all finished jobs through the index of kinds
       AND NOT EXISTS (SELECT FROM %[2]s WHERE name = $1 AND paused_at IS NOT NULL)
     ORDER BY priority, scheduled_at, id LIMIT $3 FOR UPDATE SKIP LOCKED))
-RETURNING id, args`, c.backend.table("river_job"), c.backend.table("river_queue")), c.queue, kind, limit, processName())
+RETURNING id, args`, c.backend.table("river_job"), c.backend.table("river_queue")),
+		c.queue, kind, limit, processName())
 }
 
 // processName is the worker of a job in River's tools.

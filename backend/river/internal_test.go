@@ -12,6 +12,7 @@ import (
 	"github.com/riverqueue/river/rivertype"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 )
 
 // The clock of the database may be ahead. A job must never be due in the future of the
@@ -52,15 +53,15 @@ func TestTimeOfNextFetch(t *testing.T) {
 		"a backlog and no free slot":     {running: 8, fullBatch: true, want: never},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			c := &consumer{running: make(chan struct{}, 8), due: newSignal(), freed: newSignal()}
+			c := &consumer{running: make(chan struct{}, 8), due: clock.NewSignal(), freed: clock.NewSignal()}
 			for range test.running {
 				c.running <- struct{}{}
 			}
 			if test.notified {
-				c.due.send()
+				c.due.Send()
 			}
 			if test.freed {
-				c.freed.send()
+				c.freed.Send()
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), never)
 			defer cancel()

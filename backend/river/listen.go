@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
 )
 
 // listenAgain is the time after which the listener repeats LISTEN, to notice a lost connection.
@@ -18,7 +20,7 @@ func (s *shared) listen(ctx context.Context) {
 		err := s.listenOnce(ctx)
 		s.backend.reconnectAfter(err)
 		s.warn(ctx, "listening for river's jobs failed, polling until it works", err)
-		sleep(ctx, pollInterval)
+		clock.Sleep(ctx, pollInterval)
 	}
 }
 
@@ -35,13 +37,14 @@ func (s *shared) listenOnce(ctx context.Context) error {
 		return err
 	}
 	if !notified {
-		s.backend.log.InfoContext(ctx, "polling for river's jobs, because a pooler drops notifications", "interval", pollInterval)
+		s.backend.log.InfoContext(ctx, "polling for river's jobs, because a pooler drops notifications",
+			"interval", pollInterval)
 	}
 	for {
 		if err := s.subscribe(ctx, conn.Conn(), notified); err != nil {
 			return err
 		}
-		s.pollDue.send() // for jobs that were inserted before LISTEN
+		s.pollDue.Send() // for jobs that were inserted before LISTEN
 		if err := s.receive(ctx, conn.Conn()); !errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
@@ -74,7 +77,7 @@ func (s *shared) receive(ctx context.Context, conn *pgx.Conn) error {
 		}
 		var inserted struct{ Queue string }
 		if notification == nil || json.Unmarshal([]byte(notification.Payload), &inserted) != nil {
-			s.pollDue.send()
+			s.pollDue.Send()
 		} else {
 			s.fetchSoon(inserted.Queue)
 		}

@@ -31,7 +31,7 @@ DELETE FROM %[1]s WHERE id = ANY (ARRAY(
 
 // maintain cleans up Waybill's jobs until ctx ends, because River may have no leader that does it.
 func (s *shared) maintain(ctx context.Context) {
-	for s.joined.wait(ctx, maintainInterval) {
+	for s.joined.Wait(ctx, maintainInterval) {
 		round, cancel := context.WithTimeout(ctx, requestTimeout)
 		err := errors.Join(s.register(round), s.deleteFormat1(round), s.reportForeign(round),
 			s.clean(round, discardStuckSQL), s.clean(round, deleteFinishedSQL))
@@ -48,23 +48,19 @@ INSERT INTO %s (name, updated_at) SELECT unnest($1::text[]), now() ON CONFLICT (
 	return err
 }
 
-// deleteFormat1 deletes the messages that format 1 left in the queues. The migration has ended their claims.
-func (s *shared) deleteFormat1(ctx context.Context) error {
-	_, err := query(ctx, s.pool, anyPlan, pgx.RowToMap, fmt.Sprintf(`
-DELETE FROM %s WHERE kind = 'waybill.deliver.v1' AND queue = ANY ($1::text[])`, s.backend.table("river_job")), s.queues())
-	return err
-}
-
 // reportForeign warns of other kinds in the queues, because their workers would discard Waybill's jobs.
 func (s *shared) reportForeign(ctx context.Context) error {
 	type foreign struct{ Queue, Kind string }
 	found, err := query(ctx, s.pool, anyPlan, pgx.RowToStructByPos[foreign], fmt.Sprintf(`
 SELECT consumed, kind FROM unnest($1::text[]) AS consumed, LATERAL (
-    SELECT kind FROM %s WHERE state IN ('available', 'running', 'retryable', 'scheduled') AND queue = consumed AND kind <> $2
-    ORDER BY state LIMIT 1) AS other`, s.backend.table("river_job")), s.queues(), kind)
+    SELECT kind FROM %s
+     WHERE state IN ('available', 'running', 'retryable', 'scheduled')
+       AND queue = consumed AND kind <> $2
+     ORDER BY state LIMIT 1) AS other`, s.backend.table("river_job")), s.queues(), kind)
 	for _, other := range found {
 		for _, lane := range s.consumersOf(other.Queue) {
-			lane.quiet.WarnContext(ctx, "foreign messages stay in the lane's queue: give the lane its own queue", "kind", other.Kind)
+			lane.quiet.WarnContext(ctx, "foreign messages stay in the lane's queue: give the lane its own queue",
+				"kind", other.Kind)
 		}
 	}
 	return err

@@ -10,6 +10,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/riverqueue/river/rivermigrate"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
 )
 
 // Migrate creates or updates River's tables, and reports whether it changed anything.
@@ -59,7 +61,10 @@ func (b *Backend) migrate(ctx context.Context, migrator *rivermigrate.Migrator[p
 	for applied := true; applied && err == nil; {
 		deadline := time.Now().Add(lockTries)
 		applied, err = b.migrateStep(ctx, migrator)
-		for sqlState(err) == lockTimedOut && time.Now().Before(deadline) && sleep(ctx, lockPause+rand.N(lockPause)) {
+		for sqlState(err) == lockTimedOut && time.Now().Before(deadline) {
+			if !clock.Sleep(ctx, lockPause+rand.N(lockPause)) {
+				break
+			}
 			applied, err = b.migrateStep(ctx, migrator)
 		}
 	}

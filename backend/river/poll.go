@@ -9,7 +9,7 @@ import (
 
 // poll finds jobs that had no notification, with one statement for all queues.
 func (s *shared) poll(ctx context.Context) {
-	for s.pollDue.wait(ctx, pollInterval) {
+	for s.pollDue.Wait(ctx, pollInterval) {
 		queues, err := s.queuesWithJobs(ctx)
 		s.warn(ctx, fetchFailed, err)
 		s.fetchSoon(queues...)
@@ -18,7 +18,7 @@ func (s *shared) poll(ctx context.Context) {
 
 func (s *shared) fetchSoon(queues ...string) {
 	for _, c := range s.consumersOf(queues...) {
-		c.due.send()
+		c.due.Send()
 	}
 }
 
@@ -28,7 +28,8 @@ func (s *shared) queuesWithJobs(ctx context.Context) ([]string, error) {
 	defer cancel()
 	return query(ctx, s.pool, byIndex, pgx.RowTo[string], fmt.Sprintf(`
 SELECT consumed FROM unnest($1::text[]) AS consumed, LATERAL (
-    SELECT FROM %s WHERE state = 'available' AND queue = consumed AND scheduled_at <= now() AND kind IS NOT DISTINCT FROM $2
+    SELECT FROM %s
+    WHERE state = 'available' AND queue = consumed AND scheduled_at <= now() AND kind IS NOT DISTINCT FROM $2
     ORDER BY priority, scheduled_at, id LIMIT 1) AS next
 WHERE NOT EXISTS (SELECT FROM %s WHERE name = consumed AND paused_at IS NOT NULL)`,
 		s.backend.table("river_job"), s.backend.table("river_queue")), s.queues(), kind)

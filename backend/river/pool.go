@@ -13,7 +13,8 @@ import (
 // They are closed when life ends, because closing a pool waits for a hanging database.
 func (b *Backend) newPool(life context.Context) (*pgxpool.Pool, error) {
 	config := b.pool.Config()
-	config.MaxConns, config.MinConns, config.MinIdleConns = 4, 0, 0 // listen, fetch, record and clean
+	config.MaxConns = 4 // listen, fetch, record and clean
+	config.MinConns, config.MinIdleConns = 0, 0
 	dial := config.ConnConfig.DialFunc
 	config.ConnConfig.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		if err := life.Err(); err != nil {
@@ -23,7 +24,7 @@ func (b *Backend) newPool(life context.Context) (*pgxpool.Pool, error) {
 		if err != nil {
 			return nil, err
 		}
-		return connection{conn, context.AfterFunc(life, func() { conn.Close() })}, nil
+		return connection{Conn: conn, forget: context.AfterFunc(life, func() { conn.Close() })}, nil
 	}
 	primary.Follow(config)
 	return pgxpool.NewWithConfig(context.WithoutCancel(life), config)

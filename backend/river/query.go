@@ -24,7 +24,9 @@ const (
 var readCommitted = pgx.TxOptions{IsoLevel: pgx.ReadCommitted}
 
 // query sends the settings and a statement in one round trip and one transaction.
-func query[T any](ctx context.Context, pool *pgxpool.Pool, with settings, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
+func query[T any](
+	ctx context.Context, pool *pgxpool.Pool, with settings, scan pgx.RowToFunc[T], sql string, args ...any,
+) ([]T, error) {
 	var batch pgx.Batch
 	var found []T
 	batch.Queue("BEGIN ISOLATION LEVEL " + string(readCommitted.IsoLevel))

@@ -9,6 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/riverqueue/river/rivertype"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
 )
 
 const (
@@ -42,7 +44,7 @@ func (c *consumer) report(result outcome) {
 // record writes outcomes in batches, until their channel is closed or ctx ends.
 func (c *consumer) record(ctx context.Context) {
 	for first := range c.outcomes {
-		sleep(ctx, recordInterval)
+		clock.Sleep(ctx, recordInterval)
 		batch := []outcome{first}
 		for range len(c.outcomes) {
 			batch = append(batch, <-c.outcomes)
@@ -53,7 +55,7 @@ func (c *consumer) record(ctx context.Context) {
 			if err == nil || rejects(err) {
 				break
 			}
-			if !sleep(ctx, pollInterval) {
+			if !clock.Sleep(ctx, pollInterval) {
 				c.log.Warn("river stopped without recording its last jobs, because the database did not answer")
 				return
 			}
@@ -71,9 +73,11 @@ func (c *consumer) write(ctx context.Context, batch []outcome) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	ids, byID := make([]int64, len(batch)), make(map[int64]outcome, len(batch))
+	ids := make([]int64, len(batch))
+	byID := make(map[int64]outcome, len(batch))
 	for i, result := range batch {
-		ids[i], byID[result.ID] = result.ID, result
+		ids[i] = result.ID
+		byID[result.ID] = result
 	}
 	outcomes, err := json.Marshal(byID)
 	if err != nil {

@@ -57,7 +57,10 @@ type Options struct {
 // Open returns a Backend on River's tables in the pool's database. It borrows the pool and
 // never closes it. Only if the server accepts no writes, it replaces the pool's connections.
 func Open(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (*Backend, error) {
-	options := append(opts, Options{})[0]
+	var options Options
+	if len(opts) > 0 {
+		options = opts[0]
+	}
 	b := &Backend{
 		pool: pool, server: pool.Config().ConnConfig, driver: riverpgxv5.New(pool), schema: options.Schema,
 		log: cmp.Or(options.Logger, slog.Default()).With("backend", "river"), closeTimeout: closeTimeout,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
@@ -22,8 +23,8 @@ type shared struct {
 
 	consumers map[*consumer]bool // guarded by backend.mu
 	ready     chan struct{}      // closed when River's tables exist
-	pollDue   signal
-	joined    signal
+	pollDue   clock.Signal
+	joined    clock.Signal
 	recording chan struct{} // has room for one write of outcomes, so that fetches keep a connection
 
 	parts       sync.WaitGroup
@@ -41,7 +42,7 @@ func (b *Backend) join(ctx context.Context, c *consumer) (err error) {
 	}
 	c.shared = b.shared
 	c.shared.consumers[c] = true
-	c.shared.joined.send()
+	c.shared.joined.Send()
 	return nil
 }
 
@@ -73,8 +74,10 @@ func (b *Backend) startShared(ctx context.Context) (*shared, error) {
 	}
 	ctx, stop := context.WithCancel(life)
 	s := &shared{
-		backend: b, pool: pool, quiet: quiet.Logger(b.log), consumers: map[*consumer]bool{}, stop: stop, abort: abort,
-		ready: make(chan struct{}), pollDue: newSignal(), joined: newSignal(), recording: make(chan struct{}, 1),
+		backend: b, pool: pool, quiet: quiet.Logger(b.log), consumers: map[*consumer]bool{},
+		stop: stop, abort: abort,
+		ready: make(chan struct{}), pollDue: clock.NewSignal(), joined: clock.NewSignal(),
+		recording: make(chan struct{}, 1),
 	}
 	s.parts.Go(func() {
 		if s.awaitTables(ctx) {
@@ -97,7 +100,7 @@ func (s *shared) awaitTables(ctx context.Context) bool {
 			return true
 		}
 		s.warn(ctx, "river client did not start, trying again", err)
-		if !sleep(ctx, wait) {
+		if !clock.Sleep(ctx, wait) {
 			return false
 		}
 	}

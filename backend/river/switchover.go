@@ -3,8 +3,6 @@ package river
 import (
 	"errors"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // After a switchover, open connections can still lead to the old primary. Reading succeeds
@@ -18,9 +16,7 @@ const reconnectInterval = 3 * time.Second
 
 // reconnectAfter replaces the connections of both pools if the error is from a read-only server.
 func (b *Backend) reconnectAfter(err error) {
-	const readOnlyTransaction = "25006"
-	refusal, ok := errors.AsType[*pgconn.PgError](err)
-	if !errors.Is(err, errReadOnly) && (!ok || refusal.Code != readOnlyTransaction) {
+	if !errors.Is(err, errReadOnly) && sqlState(err) != readOnlyTransaction {
 		return
 	}
 	b.mu.Lock()
