@@ -17,7 +17,9 @@ type watched struct {
 
 // dialWatched returns a connection that is closed when life ends. It calls late repeatedly while
 // the dial or a request has no answer.
-func dialWatched(ctx, life context.Context, late func(), dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
+func dialWatched(
+	ctx, life context.Context, late func(), dial func(context.Context) (net.Conn, error),
+) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(life, cancel)()
@@ -34,7 +36,8 @@ func dialWatched(ctx, life context.Context, late func(), dial func(context.Conte
 	if err != nil {
 		return nil, err
 	}
-	w.Conn, w.forget = conn, context.AfterFunc(life, func() { conn.Close() })
+	w.Conn = conn
+	w.forget = context.AfterFunc(life, func() { conn.Close() })
 	return w, nil
 }
 

@@ -28,7 +28,8 @@ func (r reload) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proces
 // after does not wait for the reload. go-redis runs one at a time, with a pause.
 func (r reload) after(ctx context.Context, err error) error {
 	_, answered := errors.AsType[redis.Error](err)
-	if err != nil && !answered && !errors.Is(err, context.Canceled) || redis.HasErrorPrefix(err, "CLUSTERDOWN") {
+	nodeFailed := err != nil && !answered && !errors.Is(err, context.Canceled)
+	if nodeFailed || redis.HasErrorPrefix(err, "CLUSTERDOWN") {
 		r.client.ReloadState(ctx)
 	}
 	return err

@@ -19,15 +19,18 @@ func Explain(client redis.UniversalClient, err error) error {
 	var secure bool
 	switch client := client.(type) {
 	case *redis.Client:
-		place, secure = " at "+client.Options().Addr, client.Options().TLSConfig != nil
+		place = " at " + client.Options().Addr
+		secure = client.Options().TLSConfig != nil
 		if client.Options().Addr == "FailoverClient" {
 			place = " at the address that Sentinel reports"
 		}
 	case *redis.ClusterClient:
-		place, secure = " at "+strings.Join(client.Options().Addrs, ", "), client.Options().TLSConfig != nil
+		place = " at " + strings.Join(client.Options().Addrs, ", ")
+		secure = client.Options().TLSConfig != nil
 	}
 	if failed, ok := errors.AsType[*sentinelError](err); ok {
-		place, err = " Sentinel at "+failed.address, failed.err
+		place = " Sentinel at " + failed.address
+		err = failed.err
 	}
 	reason, remedy := diagnose(err, secure)
 	return fmt.Errorf("connect to Redis%s: %s: %s", place, reason, remedy)
@@ -39,7 +42,8 @@ const ACLRemedy = "give the user the ACL rules of docs/backends/asynq.md"
 func diagnose(err error, secure bool) (reason, remedy string) {
 	var dns *net.DNSError
 	var network net.Error
-	switch reason = strings.TrimSuffix(err.Error(), "."); {
+	reason = strings.TrimSuffix(err.Error(), ".")
+	switch {
 	case redis.HasErrorPrefix(err, "WRONGPASS"), redis.HasErrorPrefix(err, "NOAUTH"):
 		return reason, "correct user and password"
 	case redis.HasErrorPrefix(err, "NOPERM"):

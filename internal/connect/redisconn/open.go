@@ -55,7 +55,8 @@ func Open(rawURL string) (redis.UniversalClient, error) {
 	}
 	setTimeouts(&o.DialTimeout, &o.ReadTimeout, &o.WriteTimeout, &o.PoolTimeout)
 	o.Dialer = secure(o.TLSConfig, o.DialTimeout)
-	o.PoolSize, o.MaxRetries = cmp.Or(o.PoolSize, poolSize), cmp.Or(o.MaxRetries, maxRetries)
+	o.PoolSize = cmp.Or(o.PoolSize, poolSize)
+	o.MaxRetries = cmp.Or(o.MaxRetries, maxRetries)
 	return newNode(o), nil
 }
 
@@ -76,7 +77,8 @@ func sentinelOptions(a *address) (*redis.FailoverOptions, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.MasterName = cmp.Or(master, o.MasterName); o.MasterName == "" {
+	o.MasterName = cmp.Or(master, o.MasterName)
+	if o.MasterName == "" {
 		return nil, errors.New("the Sentinel URL names no master: add ?master=NAME")
 	}
 	if o.ReplicaOnly || o.RouteByLatency || o.RouteRandomly {
@@ -86,8 +88,10 @@ func sentinelOptions(a *address) (*redis.FailoverOptions, error) {
 		o.Username, o.Password = cmp.Or(o.Username, o.SentinelUsername), o.SentinelPassword
 	}
 	setTimeouts(&o.DialTimeout, &o.ReadTimeout, &o.WriteTimeout, &o.PoolTimeout)
-	o.PoolSize, o.MaxRetries = cmp.Or(o.PoolSize, poolSize), cmp.Or(o.MaxRetries, maxRetries)
-	o.DisableIdentity, o.ContextTimeoutEnabled = true, true
+	o.PoolSize = cmp.Or(o.PoolSize, poolSize)
+	o.MaxRetries = cmp.Or(o.MaxRetries, maxRetries)
+	o.DisableIdentity = true
+	o.ContextTimeoutEnabled = true
 	return o, nil
 }
 
@@ -103,7 +107,8 @@ func clusterOptions(a *address) (*redis.ClusterOptions, error) {
 		return nil, errReplicas
 	}
 	setTimeouts(&o.DialTimeout, &o.ReadTimeout, &o.WriteTimeout, &o.PoolTimeout)
-	o.PoolSize, o.NewClient = cmp.Or(o.PoolSize, poolSize), newNode
+	o.PoolSize = cmp.Or(o.PoolSize, poolSize)
+	o.NewClient = newNode
 	return o, nil
 }
 

@@ -16,7 +16,9 @@ import (
 
 // newOptions are options of go-redis v9.23 that older versions refuse. They only tune its pools,
 // and the commands were released with that version.
-var newOptions = []string{"conn_max_lifetime_jitter", "pipeline_pool_size", "pipeline_read_buffer_size", "pipeline_write_buffer_size"}
+var newOptions = []string{
+	"conn_max_lifetime_jitter", "pipeline_pool_size", "pipeline_read_buffer_size", "pipeline_write_buffer_size",
+}
 
 // ofOtherClients has the remedies for options of clients in other languages.
 var ofOtherClients = map[string]string{
@@ -51,7 +53,8 @@ func options[T any](a *address, parser func(string) (*T, error)) (*T, error) {
 		return nil, fmt.Errorf("the path is not the number of a database: %w", errURL)
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.query)) {
-		if err := a.translate(name, func(values ...string) bool { return accepts(url.Values{name: values}) }); err != nil {
+		acceptsValues := func(values ...string) bool { return accepts(url.Values{name: values}) }
+		if err := a.translate(name, acceptsValues); err != nil {
 			return nil, fmt.Errorf("the Redis URL is not valid: option %.40q: %w", name, err)
 		}
 	}
@@ -104,10 +107,13 @@ func Ignored(rawURL string) map[string]string {
 	if _, err := parse.Bool(a.query.Get("skip_verify")); err != nil && a.query.Has("skip_verify") {
 		ignored["?skip_verify"] = err.Error()
 	}
-	if path, option := strings.Trim(a.base.Path, "/"), a.query.Get("db"); path != "" && option != "" && path != option {
+	inPath := strings.Trim(a.base.Path, "/")
+	inOption := a.query.Get("db")
+	if inPath != "" && inOption != "" && inPath != inOption {
 		ignored["the path of the Redis URL"] = "?db selects the database"
 	}
-	if password, _ := a.base.User.Password(); password == "" && a.base.User.Username() != "" && !a.query.Has("password") {
+	password, _ := a.base.User.Password()
+	if password == "" && a.base.User.Username() != "" && !a.query.Has("password") {
 		ignored["the user of the Redis URL"] = "a login needs a password: write user:password@ or :password@"
 	}
 	if a.base.Opaque != "" {

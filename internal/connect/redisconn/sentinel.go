@@ -51,7 +51,8 @@ func (s sentinels) dial(ctx context.Context, network, address string) (net.Conn,
 
 // primary returns the first address that a Sentinel answers.
 func (s sentinels) primary(ctx context.Context) (address string, err error) {
-	found, failed := make(chan string, len(s.SentinelAddrs)), make(chan error, len(s.SentinelAddrs))
+	found := make(chan string, len(s.SentinelAddrs))
+	failed := make(chan error, len(s.SentinelAddrs))
 	for _, sentinel := range s.SentinelAddrs {
 		client := newNode(&redis.Options{
 			Addr: sentinel, Username: s.SentinelUsername, Password: s.SentinelPassword, Dialer: s.dial,
@@ -59,7 +60,8 @@ func (s sentinels) primary(ctx context.Context) (address string, err error) {
 		})
 		defer client.Close()
 		go func() {
-			switch answer, err := client.Do(ctx, "SENTINEL", "get-master-addr-by-name", s.MasterName).StringSlice(); {
+			answer, err := client.Do(ctx, "SENTINEL", "get-master-addr-by-name", s.MasterName).StringSlice()
+			switch {
 			case len(answer) == 2:
 				found <- net.JoinHostPort(answer[0], answer[1])
 			case err == nil || errors.Is(err, redis.Nil):

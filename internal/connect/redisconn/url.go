@@ -48,7 +48,9 @@ func parseAddress(rawURL string) (*address, error) {
 	if parts == nil {
 		return nil, errURL
 	}
-	scheme, kind, login, hosts, rest := parts[1], topology(strings.ToLower(parts[2])), parts[3], strings.Split(parts[4], ","), parts[5]
+	scheme, login, rest := parts[1], parts[3], parts[5]
+	kind := topology(strings.ToLower(parts[2]))
+	hosts := strings.Split(parts[4], ",")
 	if kind == single && len(hosts) > 1 {
 		return nil, errURL
 	}

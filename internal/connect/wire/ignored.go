@@ -9,6 +9,11 @@ import (
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
+var (
+	amqpTLSOptions     = []string{"cacertfile", "certfile", "keyfile", "server_name_indication"}
+	postgresTLSOptions = []string{"sslrootcert", "sslcert", "sslkey"}
+)
+
 // Ignored returns the parts of a URL that its client accepts without an effect, each with the reason.
 func Ignored(rawURL string) map[string]string {
 	scheme, rawURL := splitScheme(rawURL)
@@ -26,9 +31,9 @@ func Ignored(rawURL string) map[string]string {
 	}
 	for name, values := range options {
 		switch {
-		case scheme == "amqp" && slices.Contains([]string{"cacertfile", "certfile", "keyfile", "server_name_indication"}, name):
+		case scheme == "amqp" && slices.Contains(amqpTLSOptions, name):
 			ignored["?"+name] = "the connection has no TLS: use amqps://"
-		case options.Get("sslmode") == "disable" && slices.Contains([]string{"sslrootcert", "sslcert", "sslkey"}, name):
+		case options.Get("sslmode") == "disable" && slices.Contains(postgresTLSOptions, name):
 			ignored["?"+name] = "the connection has no TLS: remove sslmode=disable"
 		case len(slices.Compact(values)) > 1 && name != "addr" && name != "auth_mechanism":
 			ignored["?"+name] = "the option has several values, and only one is used"

@@ -3,6 +3,7 @@ package wire
 import (
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -25,6 +26,6 @@ func keywordURL(text string) (rawURL string, ok bool) {
 		text = text[len(pair[0]):]
 	}
 	// Without one of these, the text is more likely a mistake such as DATABASE_URL=postgres://….
-	ok = query.Has("host") || query.Has("port") || query.Has("dbname") || query.Has("database") || query.Has("user") || query.Has("service")
+	ok = slices.ContainsFunc([]string{"host", "port", "dbname", "database", "user", "service"}, query.Has)
 	return "postgres:///?" + strings.ReplaceAll(query.Encode(), "+", "%20"), ok
 }

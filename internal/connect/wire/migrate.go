@@ -19,7 +19,8 @@ import (
 // anything.
 func Migrate(ctx context.Context, o StoreOptions) (changed bool, err error) {
 	var scheme string
-	switch scheme, o.URL = splitScheme(o.URL); scheme {
+	scheme, o.URL = splitScheme(o.URL)
+	switch scheme {
 	case "postgres", "postgresql":
 		pool, err := o.pool(ctx)
 		if err != nil {
@@ -52,7 +53,8 @@ func Inspect(ctx context.Context, o StoreOptions) (schema.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	var scheme string
-	switch scheme, o.URL = splitScheme(o.URL); scheme {
+	scheme, o.URL = splitScheme(o.URL)
+	switch scheme {
 	case "postgres", "postgresql":
 		return inspectPostgres(ctx, o)
 	case "sqlite":
@@ -100,16 +102,6 @@ func inspectSQLite(ctx context.Context, o StoreOptions) (schema.State, error) {
 		err = fmt.Errorf("open the SQLite store %s: %w", path, err)
 	}
 	return state, err
-}
-
-// checkSQLite refuses tables of format 1. sqlite.Open would migrate them, although their programs
-// may still run.
-func checkSQLite(ctx context.Context, o StoreOptions) error {
-	state, err := Inspect(ctx, o)
-	if err == nil && state.Format == 1 {
-		err = state.Err()
-	}
-	return err
 }
 
 // Steps returns the migrations after a format, without a database. A store without a URL is one

@@ -91,11 +91,9 @@ func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
 	if !strings.Contains(rawURL, "connect_timeout=") {
 		config.ConnConfig.ConnectTimeout = connectTimeout
 	}
-	for setting, value := range map[string]string{"application_name": name, "client_encoding": "UTF8"} {
-		if config.ConnConfig.RuntimeParams[setting] == "" {
-			config.ConnConfig.RuntimeParams[setting] = value
-		}
-	}
+	settings := config.ConnConfig.RuntimeParams
+	settings["application_name"] = cmp.Or(settings["application_name"], name)
+	settings["client_encoding"] = cmp.Or(settings["client_encoding"], "UTF8")
 	config.BeforeConnect = primary.CurrentCredentials(rawURL)
 	chosen := config.ConnConfig.ValidateConnect
 	primary.Follow(config)
@@ -133,7 +131,7 @@ func explain(rawURL string, config *pgx.ConnConfig, err error) error {
 	var dns *net.DNSError
 	var notTLS tls.RecordHeaderError
 	var certificate *tls.CertificateVerificationError
-	reason, remedy := "", ""
+	var reason, remedy string
 	switch {
 	case strings.Contains(err.Error(), "read only connection"): // pgx has no type for it
 		reason, remedy = "no host accepts writes", "promote one of the servers, or add the primary to the URL"
@@ -186,14 +184,16 @@ func remedyFor(refused *pgconn.PgError, config *pgx.ConnConfig) string {
 	case "57P03":
 		return "wait until the server has started"
 	case "08P01":
-		return "remove the setting from the URL and set it for the role, or add it to ignore_startup_parameters of the pooler"
+		return "remove the setting from the URL and set it for the role, " +
+			"or add it to ignore_startup_parameters of the pooler"
 	}
 	return "see the server's log"
 }
 
 func place(config *pgx.ConnConfig) string {
 	var places []string
-	for _, host := range append([]*pgconn.FallbackConfig{{Host: config.Host, Port: config.Port}}, config.Fallbacks...) {
+	first := []*pgconn.FallbackConfig{{Host: config.Host, Port: config.Port}}
+	for _, host := range slices.Concat(first, config.Fallbacks) {
 		if strings.HasPrefix(host.Host, "/") { // the folder of a socket
 			places = append(places, host.Host)
 		} else {

@@ -30,13 +30,18 @@ func IsLocal(rawURL string) bool {
 }
 
 // classicOption removes ?queue_type=classic, which is not an option of the client library.
-var classicOption = strings.NewReplacer("?queue_type=classic&", "?", "?queue_type=classic", "", "&queue_type=classic", "")
+var classicOption = strings.NewReplacer(
+	"?queue_type=classic&", "?",
+	"?queue_type=classic", "",
+	"&queue_type=classic", "",
+)
 
 // OpenQueue opens a queue. Call the returned function to close it. Use backend.Checker to
 // check the server.
 func OpenQueue(ctx context.Context, o QueueOptions) (queue backend.TaskBackend, closeQueue func(), err error) {
 	var scheme string
-	switch scheme, o.URL = splitScheme(o.URL); {
+	scheme, o.URL = splitScheme(o.URL)
+	switch {
 	case IsLocal(o.URL):
 		return local.New(), func() {}, nil
 	case redisconn.IsURL(o.URL):
@@ -96,10 +101,12 @@ func (o QueueOptions) river(ctx context.Context) (*pgxpool.Pool, river.Options, 
 	database, other := strings.CutPrefix(rawURL, "river+")
 	if !other {
 		if rawURL != "river:" && rawURL != "river://" {
-			return nil, options, errors.New("river: takes only ?schema=NAME: use river+postgres://… for another database")
+			return nil, options, errors.New("river: takes only ?schema=NAME: " +
+				"use river+postgres://… for another database")
 		}
 		if !IsPostgres(o.StoreURL) {
-			return nil, options, errors.New("river: needs a store in PostgreSQL: set --store to postgres://…, or use river+postgres://…")
+			return nil, options, errors.New("river: needs a store in PostgreSQL: " +
+				"set --store to postgres://…, or use river+postgres://…")
 		}
 		_, database = splitScheme(o.StoreURL)
 	}

@@ -22,7 +22,9 @@ var riverSchemaPattern = regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_]*$`)
 // RiverSQL returns River's migrations for the schema in the URL, or for public. Each runs only if
 // the database lacks it, because the application may have River's tables already.
 func RiverSQL(rawURL string) (string, error) {
-	if _, err := url.Parse(rawURL); err != nil && !strings.Contains(rawURL, ",") || hasLostPassword(rawURL) {
+	_, err := url.Parse(rawURL)
+	severalHosts := strings.Contains(rawURL, ",") // which package url refuses
+	if err != nil && !severalHosts || hasLostPassword(rawURL) {
 		return "", errUnreadable
 	}
 	_, name := CutOption(rawURL, "schema")

@@ -32,7 +32,9 @@ type StoreOptions struct {
 }
 
 func (o StoreOptions) postgres() postgres.Options {
-	return postgres.Options{Namespace: o.Namespace, PollOnly: o.PollOnly, NotifyInterval: o.NotifyInterval, Keep: o.Keep, Logger: o.Logger}
+	return postgres.Options{
+		Namespace: o.Namespace, PollOnly: o.PollOnly, NotifyInterval: o.NotifyInterval, Keep: o.Keep, Logger: o.Logger,
+	}
 }
 
 func (o StoreOptions) sqlite() sqlite.Options {
@@ -46,11 +48,12 @@ func (o StoreOptions) pool(ctx context.Context) (*pgxpool.Pool, error) {
 // OpenStore connects to a store and checks its schema. Call the returned function to
 // close it.
 func OpenStore(ctx context.Context, o StoreOptions) (st store.Store, closeStore func(), err error) {
-	var scheme string
 	if o.Registry == nil {
 		o.Registry = waybill.NewRegistry()
 	}
-	switch scheme, o.URL = splitScheme(o.URL); scheme {
+	var scheme string
+	scheme, o.URL = splitScheme(o.URL)
+	switch scheme {
 	case "postgres", "postgresql":
 		pool, err := o.pool(ctx)
 		if err != nil {
@@ -68,7 +71,7 @@ func OpenStore(ctx context.Context, o StoreOptions) (st store.Store, closeStore 
 			err = fmt.Errorf("there is no file %s: run `bridge migrate` to create it, or correct the path", path)
 		}
 		if err == nil {
-			err = checkSQLite(ctx, o)
+			err = refuseFormat1(ctx, o)
 		}
 		if err != nil {
 			return nil, nil, err

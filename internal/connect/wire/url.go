@@ -20,7 +20,8 @@ const (
 	StoreExamples = "postgres://user:password@host:5432/database or sqlite:waybill.db"
 	QueueExamples = "redis://user:password@host:6379/0, redis-sentinel://host1,host2?master=NAME, " +
 		"redis-cluster://host1,host2, amqp://user:password@host:5672/vhost, " +
-		"river: (River in the store's database), river+postgres://… (River in another one) or local: (no queue, one process)"
+		"river: (River in the store's database), river+postgres://… (River in another one) " +
+		"or local: (no queue, one process)"
 )
 
 // splitScheme returns a URL's scheme in lower case, and the URL with that scheme.
@@ -79,7 +80,10 @@ var errUnreadable = errors.New("the URL cannot be parsed: use " + StoreExamples 
 // special character that is not encoded, and a client would use part of it as the host.
 func hasLostPassword(rawURL string) bool {
 	u, err := url.Parse(rawURL)
-	return err == nil && (strings.Contains(u.Path, "@") || u.Fragment != "" || u.User == nil && strings.Contains(u.RawQuery, "@"))
+	if err != nil {
+		return false
+	}
+	return strings.Contains(u.Path, "@") || u.Fragment != "" || u.User == nil && strings.Contains(u.RawQuery, "@")
 }
 
 // hide returns the text as one line without the URL's password.
