@@ -35,15 +35,30 @@ const (
 // runs itself. Without backend.Depther in the first queue, only a failed Enqueue shows that
 // it does not work. A queue with backend.Limiter cannot be one of the two.
 func Failover(first, second TaskBackend, opts ...FailoverOptions) TaskBackend {
-	options := append(opts, FailoverOptions{})[0]
+	var options FailoverOptions
+	if len(opts) > 0 {
+		options = opts[0]
+	}
+	if options.Limit <= 0 {
+		options.Limit = time.Second
+	}
 	f := &failover{
-		first: first, second: second, limit: cmp.Or(max(options.Limit, 0), time.Second), log: cmp.Or(options.Logger, slog.Default()),
-		watchers: map[*func(error)]bool{}, probing: make(chan struct{}, 1), reporting: make(chan struct{}, 1),
+		first:     first,
+		second:    second,
+		limit:     options.Limit,
+		log:       cmp.Or(options.Logger, slog.Default()),
+		watchers:  map[*func(error)]bool{},
+		probing:   make(chan struct{}, 1),
+		reporting: make(chan struct{}, 1),
 	}
 	f.use, f.leave = context.WithCancelCause(context.Background())
 	return f
 }
 
+// failover has one state, the context use. It lives while messages go to the first queue, and each request
+// to that queue ends with it. So one failure ends all requests at once, and its cause is the reason for the
+// fallback. A first queue that works and fails in turns would move the waiting messages each time. So it
+// has to work for the time steady before it is used again, and that time doubles after each quick failure.
 type failover struct {
 	first, second TaskBackend
 	limit         time.Duration
@@ -87,7 +102,7 @@ func (f *failover) Enqueue(ctx context.Context, queue string, messages []waybill
 
 // failure returns why the queue does not work. A queue that only refuses some messages works.
 func failure(answer error) error {
-	if partial := (*EnqueueError)(nil); errors.As(answer, &partial) {
+	if partial, ok := errors.AsType[*EnqueueError](answer); ok {
 		return partial.Err
 	}
 	return answer

@@ -2,7 +2,6 @@
 package local
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -63,7 +62,8 @@ func (l *lane) ahead() int {
 	if l.took <= 0 {
 		return perSlot * l.slots
 	}
-	return max(perSlot*l.slots, int(min(time.Duration(l.slots)*quickWork/l.took, mostQuick)))
+	quickRuns := int(min(time.Duration(l.slots)*quickWork/l.took, mostQuick))
+	return max(perSlot*l.slots, quickRuns)
 }
 
 func (l *lane) room() int { return max(0, l.slots+l.ahead()-l.running-len(l.waiting)) }
@@ -96,7 +96,7 @@ func (q *Queue) Enqueue(_ context.Context, queue string, messages []waybill.Mess
 	n := min(len(messages), max(l.room(), l.promised))
 	l.promised = max(0, l.promised-n)
 	for _, m := range messages[:n] {
-		l.waiting = append(l.waiting, message{m, time.Now()})
+		l.waiting = append(l.waiting, message{Message: m, since: time.Now()})
 	}
 	l.changed.Broadcast()
 	if n < len(messages) {
@@ -162,7 +162,9 @@ func (q *Queue) done(l *lane, began time.Time) {
 	defer q.mu.Unlock()
 	l.running--
 	took := time.Since(began)
-	l.took = cmp.Or(l.took, took)
+	if l.took == 0 {
+		l.took = took
+	}
 	l.took += (took - l.took) / 8
 	if began.After(l.began) {
 		l.began = began

@@ -31,31 +31,44 @@ func (c *comparison) log(log *slog.Logger, id string, all []store.Process) {
 	if i < 0 {
 		return
 	}
-	own, now, same := all[i], time.Now(), true
+	own := all[i]
+	same := true
 	for _, other := range all {
+		if own.SeenAt.Sub(other.SeenAt) > Alive { // both times come from the database's clock
+			continue
+		}
 		here, there := Difference(own.Receivers, other.Receivers)
-		if len(here)+len(there) == 0 || own.SeenAt.Sub(other.SeenAt) > Alive { // both times come from the database's clock
-			continue
+		if len(here)+len(there) > 0 {
+			same = false
+			c.logDifference(log, own, other, here, there)
 		}
-		if same = false; c.since.IsZero() {
-			c.since = now
-		}
-		level, text := slog.LevelWarn, "processes declare different receivers: deploy the same release everywhere"
-		if len(here) > 0 && len(here) == len(own.Receivers) && len(there) > 0 && len(there) == len(other.Receivers) {
-			level, text = slog.LevelError, "two programs use the same namespace: declare all receivers in both, or use a namespace for each"
-		} else if now.Sub(c.since) <= patience {
-			continue
-		}
-		if last, logged := c.logged[text]; logged && now.Sub(last) < repeatGap {
-			continue
-		}
-		c.logged[text] = now
-		log.Log(context.Background(), level, text, "process", own.ID, "version", own.Version, "other_process", other.ID, "other_version", other.Version,
-			"only_here", here[:min(len(here), namesShown)], "only_there", there[:min(len(there), namesShown)])
 	}
 	if same {
 		c.since = time.Time{}
 	}
+}
+
+// logDifference reports two programs at once, and two releases when a deployment should be over.
+func (c *comparison) logDifference(log *slog.Logger, own, other store.Process, here, there []string) {
+	now := time.Now()
+	if c.since.IsZero() {
+		c.since = now
+	}
+	level, text := slog.LevelWarn, "processes declare different receivers: deploy the same release everywhere"
+	noneInCommon := len(here) == len(own.Receivers) && len(there) == len(other.Receivers)
+	if noneInCommon && len(here) > 0 && len(there) > 0 {
+		level = slog.LevelError
+		text = "two programs use the same namespace: declare all receivers in both, or use a namespace for each"
+	} else if now.Sub(c.since) <= patience {
+		return
+	}
+	if last, logged := c.logged[text]; logged && now.Sub(last) < repeatGap {
+		return
+	}
+	c.logged[text] = now
+	log.Log(context.Background(), level, text,
+		"process", own.ID, "version", own.Version, "other_process", other.ID, "other_version", other.Version,
+		"only_here", here[:min(len(here), namesShown)], "only_there", there[:min(len(there), namesShown)])
 }
 
 // Difference returns the names that are in only one of the lists, except those of outboxes.

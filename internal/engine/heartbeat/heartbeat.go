@@ -40,7 +40,9 @@ func Start(st store.Store, log *slog.Logger, describe func() store.Process, tall
 	h := &heartbeat{
 		store: st, log: cmp.Or(log, slog.Default()), describe: describe, tally: tally,
 		same: store.Process{
-			StartedAt: time.Now().UTC().Truncate(time.Microsecond), Digest: digest(st.Info().Registry), Version: buildinfo.Read().Version,
+			StartedAt: time.Now().UTC().Truncate(time.Microsecond),
+			Digest:    digest(st.Info().Registry),
+			Version:   buildinfo.Read().Version,
 		},
 	}
 	for _, receiver := range st.Info().Registry.Receivers("") {
@@ -81,14 +83,19 @@ func (h *heartbeat) end(ctx context.Context) {
 
 func (h *heartbeat) process() store.Process {
 	process := h.describe()
-	process.Version, process.StartedAt, process.Receivers, process.Digest = h.same.Version, h.same.StartedAt, h.same.Receivers, h.same.Digest
+	process.Version = h.same.Version
+	process.StartedAt = h.same.StartedAt
+	process.Receivers = h.same.Receivers
+	process.Digest = h.same.Digest
 	return process
 }
 
 // digest identifies the declared receivers with their options, so that operators see which
 // processes have another receivers file.
 func digest(registry *waybill.Registry) string {
-	receivers := slices.DeleteFunc(registry.Receivers(""), func(r *waybill.Receiver) bool { return stored.OfOutbox(r.Key) })
+	receivers := slices.DeleteFunc(registry.Receivers(""), func(r *waybill.Receiver) bool {
+		return stored.OfOutbox(r.Key)
+	})
 	slices.SortFunc(receivers, func(a, b *waybill.Receiver) int { return cmp.Compare(a.Key, b.Key) })
 	sum := sha256.New()
 	for _, receiver := range receivers {

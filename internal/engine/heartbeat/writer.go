@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
@@ -16,7 +17,7 @@ type writer struct {
 	store   store.Store
 	port    port.Port
 	stop    func()
-	added   chan struct{} // signals a heartbeat without a row
+	added   clock.Signal  // of a heartbeat without a row
 	writing chan struct{} // full while rows are written
 
 	mu         sync.Mutex
@@ -30,7 +31,7 @@ var writers perstore.Values[*writer]
 
 func startWriter(st store.Store) *writer {
 	w := &writer{
-		store: st, port: port.Of(st), added: make(chan struct{}, 1), writing: make(chan struct{}, 1),
+		store: st, port: port.Of(st), added: clock.NewSignal(), writing: make(chan struct{}, 1),
 		compare: comparison{logged: map[string]time.Time{}},
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -47,10 +48,7 @@ func (w *writer) add(h *heartbeat) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.heartbeats = append(w.heartbeats, h)
-	select {
-	case w.added <- struct{}{}:
-	default:
-	}
+	w.added.Send()
 }
 
 // remove waits for a write that has begun, because it would create the deleted row again.

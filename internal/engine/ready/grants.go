@@ -22,12 +22,15 @@ func MissingSQL(grants []Grant, role Role) string {
 	}
 	return `
 WITH needed AS (
-    SELECT privilege, format('%I.%I', $1::text, name) AS name FROM (VALUES ` + strings.Join(rows, ", ") + `) AS v (privilege, name))
+    SELECT privilege, format('%I.%I', $1::text, name) AS name
+      FROM (VALUES ` + strings.Join(rows, ", ") + `) AS v (privilege, name))
 SELECT format('GRANT %s ON %s TO %I;', privilege, name, current_user) FROM needed
- WHERE NOT CASE privilege WHEN 'DELETE' THEN has_table_privilege(name, privilege) ELSE has_any_column_privilege(name, privilege) END
+ WHERE NOT CASE privilege WHEN 'DELETE' THEN has_table_privilege(name, privilege)
+                          ELSE has_any_column_privilege(name, privilege) END
  UNION ALL
 SELECT format('GRANT USAGE ON SEQUENCE %s TO %I;', ids, current_user)
-  FROM needed JOIN pg_attribute ON attrelid = name::regclass AND atthasdef, pg_get_serial_sequence(name, attname) AS ids
+  FROM needed JOIN pg_attribute ON attrelid = name::regclass AND atthasdef,
+       pg_get_serial_sequence(name, attname) AS ids
  WHERE privilege = 'INSERT' AND NOT has_sequence_privilege(ids, 'USAGE, UPDATE')`
 }
 

@@ -26,7 +26,8 @@ WITH secured AS MATERIALIZED (
 )
 SELECT rolname::text, relname::text, privilege, COALESCE(restricting, conditional, ''),
        CASE WHEN restricting IS NOT NULL THEN format('DROP POLICY %I ON %I.%I;', restricting, $1::text, relname)
-            ELSE format('CREATE POLICY %I ON %I.%I TO %I USING (true);', 'waybill_' || rolname, $1::text, relname, rolname) END
+            ELSE format('CREATE POLICY %I ON %I.%I TO %I USING (true);',
+                        'waybill_' || rolname, $1::text, relname, rolname) END
   FROM secured AS t
  CROSS JOIN pg_roles AS r
  CROSS JOIN (VALUES ('SELECT', 'r'), ('INSERT', 'a'), ('UPDATE', 'w'), ('DELETE', 'd')) AS v (privilege, command)
@@ -87,7 +88,8 @@ func DescribeHidden(all []Hidden) (text, remedy string) {
 		if h.Policy == "" {
 			texts = append(texts, fmt.Sprintf("table %s has no policy for role %s", h.Table, h.Role))
 		} else {
-			texts = append(texts, fmt.Sprintf("policy %s of table %s can hide rows from role %s", h.Policy, h.Table, h.Role))
+			texts = append(texts,
+				fmt.Sprintf("policy %s of table %s can hide rows from role %s", h.Policy, h.Table, h.Role))
 		}
 	}
 	return "row-level security: " + strings.Join(texts, ", "), strings.Join(remedies, " ")

@@ -31,8 +31,11 @@ func MissingStandby(queryRow func(text string, into ...any) error) (string, erro
 		return "", err
 	}
 	var connected []string
-	if err := json.Unmarshal([]byte(names), &connected); err != nil || !waited && hasStandbys(setting, connected) {
+	if err := json.Unmarshal([]byte(names), &connected); err != nil {
 		return "", err
+	}
+	if !waited && hasStandbys(setting, connected) {
+		return "", nil
 	}
 	return setting, nil
 }
@@ -71,7 +74,8 @@ func hasStandbys(setting string, connected []string) bool {
 		names = append(names, name)
 	}
 	for _, standby := range connected {
-		if slices.ContainsFunc(names, func(name string) bool { return name == "*" || strings.EqualFold(name, standby) }) {
+		matches := func(name string) bool { return name == "*" || strings.EqualFold(name, standby) }
+		if slices.ContainsFunc(names, matches) {
 			needed--
 		}
 	}
@@ -80,6 +84,6 @@ func hasStandbys(setting string, connected []string) bool {
 
 // NoStandby returns the error for a setting whose standbys are missing.
 func NoStandby(setting string) error {
-	return Busy{fmt.Errorf("commits wait for a synchronous standby that does not answer (synchronous_standby_names = '%s'): "+
-		"start the standby, or change the setting", setting)}
+	return Busy{fmt.Errorf("commits wait for a synchronous standby that does not answer "+
+		"(synchronous_standby_names = '%s'): start the standby, or change the setting", setting)}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -86,9 +87,6 @@ func (d *Delays) arrives(ctx context.Context, id int64) bool {
 			return true
 		}
 	}
-	select {
-	case <-time.After(rereadAfter):
-	case <-ctx.Done():
-	}
+	clock.Sleep(ctx, rereadAfter)
 	return false
 }

@@ -1,4 +1,5 @@
-// Package record handles takes, outcomes and releases that fail, for workers and the RabbitMQ Outbox.
+// Package record has the rules that workers and the RabbitMQ Outbox share: what a row records after an
+// attempt (outcome.go), and what happens if a take, an outcome or a release fails.
 //
 // A request is repeated while the database is down or its row is locked. A batch that fails while
 // the database works is halved. A request that fails alone Tries times is refused, and a simpler
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -24,9 +26,7 @@ var backoff = waybill.Backoff{Base: 50 * time.Millisecond, Max: 5 * time.Second}
 // Repeat calls try with growing pauses, until it is done or ctx ends. It calls try at least once.
 func Repeat(ctx context.Context, try func() (done bool)) {
 	for n := 1; !try(); n++ {
-		select {
-		case <-time.After(backoff.Step(n)):
-		case <-ctx.Done():
+		if !clock.Sleep(ctx, backoff.Step(n)) {
 			return
 		}
 	}
@@ -94,7 +94,8 @@ func FaultOf(err error) Fault {
 	var sqlite interface{ Code() int }
 	switch {
 	case errors.As(err, &postgres):
-		if slices.ContainsFunc(serverStates, func(s string) bool { return strings.HasPrefix(postgres.SQLState(), s) }) {
+		state := postgres.SQLState()
+		if slices.ContainsFunc(serverStates, func(prefix string) bool { return strings.HasPrefix(state, prefix) }) {
 			return Server
 		}
 		return Request

@@ -50,7 +50,8 @@ func Send(ctx context.Context, st store.Store, writes []*Write) {
 	}
 	releases := map[kind][]*Write{}
 	for _, w := range writes {
-		if k := (kind{w.Wait, w.Error, w.Ran}); w.IsRelease() {
+		if w.IsRelease() {
+			k := kind{delay: w.Wait, reason: w.Error, ran: w.Ran}
 			releases[k] = append(releases[k], w)
 		} else {
 			outcomes = append(outcomes, w)
@@ -80,7 +81,8 @@ func ack(ctx context.Context, st store.Store, writes []*Write) error {
 }
 
 func release(ctx context.Context, st store.Store, writes []*Write) error {
-	claims, ids := make([]waybill.Message, len(writes)), make([]int64, len(writes))
+	claims := make([]waybill.Message, len(writes))
+	ids := make([]int64, len(writes))
 	for i, w := range writes {
 		claims[i], ids[i] = w.Message, w.DeliveryID
 	}
@@ -97,7 +99,9 @@ func release(ctx context.Context, st store.Store, writes []*Write) error {
 	}
 	for _, w := range writes {
 		i := slices.IndexFunc(rows, w.holds)
-		if w.answered(i >= 0); i >= 0 {
+		locked := i >= 0 // the release has skipped a row that still has the claim
+		w.answered(locked)
+		if locked {
 			w.Message = rows[i].Message
 		}
 	}
@@ -110,15 +114,18 @@ func (w *Write) holds(row waybill.Row) bool {
 }
 
 func (w *Write) answered(locked bool) {
-	if w.Done, w.Err = !locked, nil; locked {
+	w.Done = !locked
+	w.Err = nil
+	if locked {
 		w.Err = ErrLocked
 	}
 }
 
 func fail(writes []*Write, err error) {
 	for _, w := range writes {
+		w.Err = err
 		// A timeout is no refusal, because a slow disk must not turn a success into a failure.
-		if w.Err = err; FailedAlone(err) && FaultOf(err) == Request {
+		if FailedAlone(err) && FaultOf(err) == Request {
 			w.refused()
 		}
 	}
@@ -127,9 +134,12 @@ func fail(writes []*Write, err error) {
 // refused simplifies an outcome. First the reason replaces its texts, and then the delivery fails.
 // If nothing simpler is left, the row waits for its lease.
 func (w *Write) refused() {
+	w.refusals++
+	if w.refusals%Tries != 0 { // each form of the write has its own Tries
+		return
+	}
 	reason := store.CleanText("the database refuses the outcome: " + w.Err.Error())
-	switch w.refusals++; {
-	case w.refusals%Tries != 0:
+	switch {
 	case w.IsRelease(), w.refusals > Tries && w.Status == waybill.Failed:
 		w.Done = true
 	case w.refusals == Tries:

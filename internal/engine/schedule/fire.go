@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -36,7 +35,7 @@ type entry struct {
 	table port.Port
 	log   *slog.Logger
 	slots chan struct{}    // limits the connections in use; nil is no limit
-	clock func() time.Time // replaces that of the database; nil outside of tests
+	now   func() time.Time // replaces the clock of the database; nil outside of tests
 
 	next  time.Time     // zero until the row has been read or written
 	calls chan struct{} // full while the schedule's function runs
@@ -76,7 +75,8 @@ func (e *entry) fire(ctx context.Context) (again time.Time, err error) {
 			continue
 		}
 		e.next = s.next
-		if e.checkClock(spec, now); e.stopped {
+		e.checkClock(spec, now)
+		if e.stopped {
 			again = time.Now().Add(time.Minute) // an operator can delete the row
 		}
 		return again, nil
@@ -88,7 +88,8 @@ func (e *entry) fire(ctx context.Context) (again time.Time, err error) {
 func (e *entry) checkClock(spec *cronspec.Spec, now time.Time) {
 	stopped := leavesOutTimes(spec, e.next, now)
 	if stopped && !e.stopped {
-		e.log.Warn("schedule leaves out times, because the database's clock was set back: see `bridge status`", "next", e.next)
+		e.log.Warn("schedule leaves out times, because the database's clock was set back: see `bridge status`",
+			"next", e.next)
 	}
 	e.stopped = stopped
 }
@@ -98,17 +99,27 @@ const NoReceiver = "no receiver is declared for its event"
 
 // checkReceivers warns once of an event without a receiver, because its name may be misspelled.
 func (e *entry) checkReceivers(ctx context.Context, event any) {
-	registry, ignored := e.store.Info().Registry, ""
-	if planned, err := registry.Plan(waybill.Suppress(ctx, "only the name is needed"), event); err == nil { // not for a Firer
-		named := &waybill.Event{Name: planned.Event.Name}
-		if !slices.ContainsFunc(registry.Receivers(""), func(r *waybill.Receiver) bool { return r.Accepts(named) == nil }) {
-			ignored = named.Name
-		}
-	}
+	ignored := nameIfIgnored(ctx, e.store.Info().Registry, event)
 	if ignored != "" && e.ignored == "" {
-		e.log.Warn("schedule fires an event without a receiver: correct its name, or declare a receiver", "event", ignored)
+		e.log.Warn("schedule fires an event without a receiver: correct its name, or declare a receiver",
+			"event", ignored)
 	}
 	e.ignored = ignored
+}
+
+// nameIfIgnored returns the name of an event that no receiver accepts, and otherwise "".
+func nameIfIgnored(ctx context.Context, registry *waybill.Registry, event any) string {
+	planned, err := registry.Plan(waybill.Suppress(ctx, "only the name is needed"), event)
+	if err != nil { // as for a Firer
+		return ""
+	}
+	named := &waybill.Event{Name: planned.Event.Name}
+	for _, receiver := range registry.Receivers("") {
+		if receiver.Accepts(named) == nil {
+			return ""
+		}
+	}
+	return named.Name
 }
 
 func (e *entry) read(ctx context.Context) (now time.Time, row port.ScheduleRow, err error) {
@@ -117,8 +128,8 @@ func (e *entry) read(ctx context.Context) (now time.Time, row port.ScheduleRow, 
 		now, rows, err = e.table.ScheduleRows(ctx, e.Name)
 		return err
 	})
-	if e.clock != nil {
-		now = e.clock()
+	if e.now != nil {
+		now = e.now()
 	}
 	if len(rows) == 0 {
 		return now, port.ScheduleRow{Name: e.Name}, err
@@ -142,8 +153,10 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 				return err
 			}
 			e.checkReceivers(ctx, event)
-			if err = fireIn(ctx, tx, in, event, s.at); errors.Is(err, waybill.ErrDuplicate) {
-				duplicate, err = err, nil // another try would not help
+			err = fireIn(ctx, tx, in, event, s.at)
+			if errors.Is(err, waybill.ErrDuplicate) {
+				duplicate = err
+				return nil // another try would not help
 			}
 			return err
 		})
@@ -177,7 +190,8 @@ func occurred(event any, at time.Time) waybill.Envelope {
 	if !ok {
 		envelope.Event = event
 	}
-	if raw, _ := valueOf[waybill.Event](envelope.Event); envelope.OccurredAt.IsZero() && raw.OccurredAt.IsZero() {
+	raw, _ := valueOf[waybill.Event](envelope.Event)
+	if envelope.OccurredAt.IsZero() && raw.OccurredAt.IsZero() {
 		envelope.OccurredAt = at
 	}
 	return envelope
@@ -209,7 +223,8 @@ func (e *entry) event(ctx context.Context, at time.Time) (any, error) {
 			done <- err
 		}()
 		defer catch(&err)
-		event, err = e.Event(at), nil
+		event = e.Event(at)
+		err = nil
 	}()
 	select {
 	case err := <-done:
@@ -257,7 +272,7 @@ func (p *panicError) Error() string { return "panic: " + p.value }
 func FireAt(ctx context.Context, st store.Store, log *slog.Logger, now time.Time) error {
 	for _, declared := range st.Info().Registry.Schedules() {
 		e := newEntry(st, log, declared)
-		e.clock = func() time.Time { return now }
+		e.now = func() time.Time { return now }
 		if _, err := e.fire(ctx); err != nil {
 			return fmt.Errorf("schedule %q: %w", declared.Name, err)
 		}

@@ -48,7 +48,8 @@ type step struct {
 
 // plan returns the step of a process. own is step.next of its last step, and zero at its start.
 func plan(row port.ScheduleRow, spec *cronspec.Spec, own, now time.Time) step {
-	text, starts := spec.String(), own.IsZero()
+	text := spec.String()
+	starts := own.IsZero()
 	pending := spec.Next(now) // a new spec fires nothing from before its declaration
 	switch {
 	case row.Version == 0: // also after a delete, which has lost FiredFor
@@ -59,7 +60,8 @@ func plan(row port.ScheduleRow, spec *cronspec.Spec, own, now time.Time) step {
 	case row.Former.Spec == text && now.Sub(row.Former.Next) <= formerFor:
 		pending = row.Former.Next
 	}
-	if pending.IsZero() || leavesOutTimes(spec, pending, now) { // the row was changed by hand, or the clock was set back
+	// The row may have been changed by hand, or the clock was set back.
+	if pending.IsZero() || leavesOutTimes(spec, pending, now) {
 		pending = spec.Next(now)
 	}
 	after := clock.Latest(pending.Add(-time.Second), row.FiredFor)

@@ -47,9 +47,11 @@ func (w *Window) Ask() []int64 {
 // asked returns indexes of messages, newest first. In an ordered queue they include the
 // newest message of all.
 func (w *Window) asked() []int {
-	last, step := len(w.sent)-1, (len(w.sent)+lookupRows-1)/lookupRows
+	last := len(w.sent) - 1
+	step := (len(w.sent) + lookupRows - 1) / lookupRows
 	if w.rules.Unordered {
-		last, step = min(len(w.sent), unorderedRows)-1, 1
+		last = min(len(w.sent), unorderedRows) - 1
+		step = 1
 	}
 	var indexes []int
 	for i := last; i >= 0; i -= step {
@@ -69,7 +71,8 @@ func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
 	asked := w.asked()
 	border := 0 // messages before the border do not wait
 	var waiting []sent
-	released, size := 0, w.size
+	released := 0
+	sizeBefore := w.size
 	for _, i := range asked {
 		message, row := w.sent[i], current[w.sent[i].id]
 		if row.Status == waybill.Queued && row.ClaimedAt.Equal(message.claimedAt) {
@@ -81,7 +84,8 @@ func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
 			released++
 		}
 		if taken.IsZero() && !row.TakenAt.IsZero() && !row.EnqueuedAt.After(message.claimedAt) {
-			taken, w.takenAt = message.claimedAt, now
+			taken = message.claimedAt
+			w.takenAt = now
 			w.overtake(taken)
 			if !message.again {
 				w.resize(message, row.TakenAt.Sub(row.EnqueuedAt))
@@ -89,7 +93,7 @@ func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
 		}
 	}
 	if 2*released > len(asked)-len(waiting) { // workers release faster than they run, which must not count as speed
-		w.size = min(size, max(size/2, lookupRows))
+		w.size = min(sizeBefore, max(sizeBefore/2, lookupRows))
 	}
 	if w.rules.Unordered {
 		w.sent = append(w.sent[len(asked):], waiting...) // the next look is about the others
@@ -99,11 +103,4 @@ func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
 	w.checkProbe(current[w.probe.DeliveryID])
 	w.lookedAt = now
 	return taken
-}
-
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -6,12 +6,18 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
 // A message is lost when a later one has overtaken it. If the queue is silent, nothing can overtake.
 // Then the relay sends the last message again, as a probe. A wrong guess costs only a copy, because
 // a message that is sent again keeps its claim.
+//
+// A worker needs a moment between the fetch of a message and the take of its row. So a time passes three
+// stages: it is "overtaken" at once, "noticed" at the next check, and "lost" if an older row is still
+// queued one Patience later.
+
 const (
 	// Patience is how long a worker may need to take the row of a message that it has fetched.
 	Patience = time.Second
@@ -46,7 +52,8 @@ func (w *Window) Lane(now time.Time, lane store.Lane) {
 	if !w.Watching() || lane.TakenAt.After(w.lane.TakenAt) {
 		w.takenAt = now
 	}
-	w.lane, w.outdated = lane, false
+	w.lane = lane
+	w.outdated = false
 	w.overtake(lane.EnqueuedAt)
 }
 
@@ -58,7 +65,7 @@ func (w *Window) anyQueued() bool { return w.lane.Queued > 0 || w.lane.Expired }
 
 // overtake notes that a worker took a message that was claimed at that time.
 func (w *Window) overtake(claimed time.Time) {
-	w.overtaken = latest(w.overtaken, claimed.Add(-min(margin, w.rules.Lease/4)))
+	w.overtaken = clock.Latest(w.overtaken, claimed.Add(-min(margin, w.rules.Lease/4)))
 }
 
 // Switched declares all messages lost that were sent so far, because their server is not used any more.
@@ -72,16 +79,20 @@ func (w *Window) Hold() time.Duration { return w.rules.Lease + longestHold }
 func (w *Window) Lost(now time.Time, limit int, depth func() backend.Depth) (request store.ClaimRequest, due bool) {
 	if now.Sub(w.noticedAt) >= Patience {
 		if !w.outdated && w.anyQueued() && w.lane.FirstQueued.Before(w.noticed) {
-			w.lost = latest(w.lost, w.noticed.Add(-w.disorder(depth)))
+			w.lost = clock.Latest(w.lost, w.noticed.Add(-w.disorder(depth)))
 		}
-		w.noticed, w.noticedAt, w.outdated = w.overtaken, now, w.lane.RereadIn > 0
+		w.noticed, w.noticedAt = w.overtaken, now
+		w.outdated = w.lane.RereadIn > 0
 	}
 	request = store.ClaimRequest{Expired: true, Lost: true, Lease: w.rules.Lease}
 	if !w.lost.IsZero() {
-		request.Passed, request.MaxWait, request.Limit = w.lost, w.Hold(), limit
+		request.Passed = w.lost
+		request.MaxWait = w.Hold()
+		request.Limit = limit
 		return request, true
 	}
-	request.Silent, request.Limit = Patience, 1
+	request.Silent = Patience
+	request.Limit = 1
 	return request, w.silent(now, depth)
 }
 
@@ -102,7 +113,7 @@ func (w *Window) disorder(depth func() backend.Depth) time.Duration {
 // silent reports whether a probe is due. A queue that shows waiting messages gets none, so it does
 // not grow while workers are busy or stopped.
 func (w *Window) silent(now time.Time, depth func() backend.Depth) bool {
-	silence := now.Sub(latest(w.takenAt, w.probedAt))
+	silence := now.Sub(clock.Latest(w.takenAt, w.probedAt))
 	if !w.Watching() || silence < max(Patience, min(w.backoff, probeGap)) || now.Sub(w.askedAt) < Patience {
 		return false
 	}
@@ -125,7 +136,8 @@ func (w *Window) Resent(now time.Time, request store.ClaimRequest, rows []store.
 	}
 	w.lastSent = rows[0].ResentAt
 	if request.Silent > 0 {
-		w.probe, w.probedAt, w.backoff = rows[0], now, min(max(2*w.backoff, Patience), w.rules.Lease)
+		w.probe, w.probedAt = rows[0], now
+		w.backoff = min(max(2*w.backoff, Patience), w.rules.Lease)
 	}
 	again := make(map[int64]bool, len(rows))
 	for _, row := range rows {
@@ -144,8 +156,11 @@ func (w *Window) checkProbe(row waybill.Row) {
 		return
 	}
 	if !row.TakenAt.IsZero() {
-		w.overtaken, w.backoff, w.outdated = latest(w.overtaken, w.probe.ResentAt), 0, false
-		w.noticed, w.noticedAt = w.overtaken, time.Time{} // the silence was the wait, and lost messages go before new ones
+		w.overtaken = clock.Latest(w.overtaken, w.probe.ResentAt)
+		w.backoff = 0
+		w.outdated = false
+		// The silence was the wait, so Lost may act at once. Lost messages go before new ones.
+		w.noticed, w.noticedAt = w.overtaken, time.Time{}
 	}
 	w.probe = store.Claimed{}
 }

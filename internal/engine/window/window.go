@@ -93,11 +93,14 @@ func (w *Window) Sent(now time.Time, messages []waybill.Message) {
 	if !w.Watching() {
 		w.takenAt = now
 	}
-	if w.lastSent = messages[0].ClaimedAt; w.lastSent.Before(w.overtaken) { // the database's clock was set back
+	w.lastSent = messages[0].ClaimedAt
+	if w.lastSent.Before(w.overtaken) { // the database's clock was set back
 		w.overtaken, w.noticed = time.Time{}, time.Time{}
 	}
 	for _, message := range messages {
-		w.sent = append(w.sent, sent{message.DeliveryID, message.ClaimedAt, len(w.sent), now.Sub(w.lookedAt), false})
+		w.sent = append(w.sent, sent{
+			id: message.DeliveryID, claimedAt: message.ClaimedAt, ahead: len(w.sent), looked: now.Sub(w.lookedAt),
+		})
 	}
 }
 
