@@ -41,7 +41,8 @@ func Deliver(t testing.TB, st store.Store) Delivered {
 			err = d.run(ctx, row)
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("deliver: not finished after %s and %+v: does a receiver fire the event that it receives?", maxDeliver, d.delivered)
+			t.Fatalf("deliver: not finished after %s and %+v: does a receiver fire the event that it receives?",
+				maxDeliver, d.delivered)
 		}
 		if err != nil {
 			t.Fatalf("deliver: after %+v: %v", d.delivered, err)
@@ -60,25 +61,22 @@ type deliverer struct {
 
 // next claims the oldest due delivery. It returns nil if there is none.
 func (d *deliverer) next(ctx context.Context) (*store.Claimed, error) {
-	for _, moved := range []bool{false, true} {
-		if moved { // the test may have set a target's DueAt to time.Now
-			if err := d.clock.move(ctx, d.store, 0); err != nil {
-				return nil, err
-			}
-		}
-		receivers, err := d.unpaused(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if row, err := d.claim(ctx, receivers); row != nil || err != nil {
-			return row, err
-		}
+	if row, err := d.claim(ctx); row != nil || err != nil {
+		return row, err
 	}
-	return nil, nil
+	// The test may have set a target's DueAt to time.Now, which the stopped clock has not reached.
+	if err := d.clock.move(ctx, d.store, 0); err != nil {
+		return nil, err
+	}
+	return d.claim(ctx)
 }
 
 // claim repeats an empty claim that has only applied new rules, or has read only keys that wait.
-func (d *deliverer) claim(ctx context.Context, receivers []string) (*store.Claimed, error) {
+func (d *deliverer) claim(ctx context.Context) (*store.Claimed, error) {
+	receivers, err := d.unpaused(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for again := true; again; {
 		again = false
 		rows, err := d.store.Claim(ctx, store.ClaimRequest{
@@ -101,9 +99,10 @@ func (d *deliverer) unpaused(ctx context.Context) (keys []string, err error) {
 	lanes := d.store.Info().Registry.Lanes()
 	for _, receiver := range d.store.Info().Registry.Receivers("") {
 		runs := !lanes[receiver.Lane].External || d.served[receiver.Lane] != nil
-		if runs && !slices.ContainsFunc(pauses, func(pause store.Pause) bool {
+		paused := slices.ContainsFunc(pauses, func(pause store.Pause) bool {
 			return pause.Lane == receiver.Lane && (pause.Receiver == "" || pause.Receiver == receiver.Key)
-		}) {
+		})
+		if runs && !paused {
 			keys = append(keys, receiver.Key)
 		}
 	}
@@ -118,8 +117,8 @@ func (d *deliverer) run(ctx context.Context, row *store.Claimed) error {
 		return d.runTask(ctx, run, row.Message)
 	}
 	w, err := worker.New(worker.Config{
-		Store: d.store, Lanes: []string{lane}, Slots: 1,
-		Logger: d.logger, Hooks: worker.Hooks{Acked: func(_ *waybill.Delivery, ack store.Ack) { d.count(ack.Status) }},
+		Store: d.store, Lanes: []string{lane}, Slots: 1, Logger: d.logger,
+		Hooks: worker.Hooks{Acked: func(_ *waybill.Delivery, ack store.Ack) { d.count(ack.Status) }},
 	})
 	if err != nil {
 		return err

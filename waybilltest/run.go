@@ -21,13 +21,18 @@ func Run(t testing.TB, reg *waybill.Registry, key string, event any, target ...s
 	}
 	receiver := reg.Receiver(key)
 	keyed := receiver != nil && receiver.Flow != nil && receiver.Flow.Key != nil
+	wantTargets := 0
+	if receiver != nil && receiver.Targets != nil && !keyed {
+		wantTargets = 1
+	}
 	switch {
 	case receiver == nil:
 		t.Fatalf("run %s: no receiver has this key", key)
 	case receiver.RunTx != nil:
 		t.Fatalf("run %s: the receiver needs a transaction: fire the event and call Deliver", key)
-	case len(target) > 1 || (len(target) == 1) != (receiver.Targets != nil && !keyed):
-		t.Fatalf("run %s: got %d targets: pass one if the receiver is declared with targets, else none", key, len(target))
+	case len(target) != wantTargets:
+		t.Fatalf("run %s: got %d targets: pass one if the receiver is declared with targets, else none",
+			key, len(target))
 	}
 	plan, err := reg.Plan(waybill.Suppress(t.Context(), "a test runs one receiver"), event)
 	if err == nil {

@@ -34,7 +34,9 @@ func Messages(t testing.TB, st store.Store) (messages []Message) {
 			t.Fatalf("event %d: %v", event.ID, err)
 		}
 		if m != nil {
-			messages = append(messages, Message{m.Exchange, m.Key, m.Mandatory, m.Publishing.(amqp.Publishing)})
+			messages = append(messages, Message{
+				Exchange: m.Exchange, Key: m.Key, Mandatory: m.Mandatory, Publishing: m.Publishing.(amqp.Publishing),
+			})
 		}
 	}
 	return messages
