@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -39,7 +40,8 @@ func (a *action) addFlags(cmd *cobra.Command, rows string) {
 	a.By = operator()
 	flags := cmd.Flags()
 	flags.Func("limit", "change at most `N` "+rows+", the oldest first (default all)", func(text string) (err error) {
-		if a.limit, err = parse.Int(text); err == nil && a.limit < 1 { // 0 would mean all
+		a.limit, err = parse.Int(text)
+		if err == nil && a.limit < 1 { // 0 would mean all
 			return errors.New("use 1 or more, or omit the flag for all")
 		}
 		return err
@@ -125,7 +127,7 @@ func (a *action) ask(cmd *cobra.Command) error {
 	if n <= askedAbove {
 		return nil
 	}
-	rows := count(n)
+	rows := words.Grouped(n)
 	if limit != a.limit && n >= limit {
 		rows += " or more"
 	}

@@ -1,13 +1,5 @@
-// Package cli provides the commands of Waybill:
-//
-//	migrate                                       create the tables
-//	run, relay, worker                            deliver
-//	status, running, processes, lanes, receivers  show the state, and what is wrong
-//	schedules                                     show their last and next times
-//	errors, list, show                            explain deliveries
-//	retry, replay, cancel, pause, resume, prune   change them
-//	limit                                         show and change rates and concurrencies
-//	fire, health, size, simulate, demo, version   for tests and planning
+// Package cli provides the commands of Waybill. They create the tables, deliver, show what is wrong, and retry,
+// replay, cancel or pause deliveries. "bridge --help" lists them.
 //
 // An application gets them with its own receivers:
 //
@@ -43,6 +35,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/cli/internal/otlp"
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/engine/buildinfo"
 	"github.com/waybill-go/waybill/store"
@@ -83,6 +76,22 @@ type app struct {
 // onExit registers what to do after the command. The last one comes first.
 func (a *app) onExit(end func()) { a.exits = append(a.exits, end) }
 
+// commands returns all commands. Each has the file of its name, and the files app_*.go have what they share.
+// A command parses its flags, calls a function of package ops and prints the result.
+func (a *app) commands() []*cobra.Command {
+	return []*cobra.Command{
+		a.migrateCommand(), a.runCommand(), a.relayCommand(), a.workerCommand(), a.uiCommand(),
+
+		a.statusCommand(), a.runningCommand(), a.processesCommand(), a.lanesCommand(), a.receiversCommand(),
+		a.schedulesCommand(), a.errorsCommand(), a.listCommand(), a.showCommand(),
+
+		a.retryCommand(), a.replayCommand(), a.cancelCommand(), a.pruneCommand(),
+		a.pauseCommand(), a.resumeCommand(), a.limitCommand(),
+
+		a.fireCommand(), a.sizeCommand(), a.simulateCommand(), a.demoCommand(), healthCommand(), versionCommand(),
+	}
+}
+
 func newApp(name string, reg *waybill.Registry, own ...Command) *app {
 	a := &app{registry: reg, root: &cobra.Command{
 		Use:   name,
@@ -94,15 +103,9 @@ func newApp(name string, reg *waybill.Registry, own ...Command) *app {
   bridge fire order.placed --payload '{"id": 1}'
   bridge run`,
 	}}
-	a.root.AddCommand(
-		a.migrateCommand(), a.runCommand(), a.relayCommand(), a.workerCommand(),
-		a.statusCommand(), a.processesCommand(), a.receiversCommand(), a.lanesCommand(), a.pauseCommand(), a.resumeCommand(),
-		a.listCommand(), a.showCommand(), a.errorsCommand(), a.runningCommand(), a.schedulesCommand(), a.limitCommand(),
-		a.retryCommand(), a.replayCommand(), a.cancelCommand(), a.pruneCommand(),
-		a.fireCommand(), a.sizeCommand(), a.simulateCommand(), a.uiCommand(), a.demoCommand(), healthCommand(), versionCommand(),
-	)
+	a.root.AddCommand(a.commands()...)
 	for _, cmd := range a.root.Commands() {
-		a.addAliases(cmd.Name(), cmd)
+		a.addOldFlags(cmd.Name(), cmd)
 	}
 	for _, c := range own {
 		a.root.AddCommand(a.ownCommand(c))
@@ -114,7 +117,7 @@ func newApp(name string, reg *waybill.Registry, own ...Command) *app {
 func newWorker(name string, reg *waybill.Registry) *app {
 	a := &app{registry: reg}
 	a.root = a.workerCommand()
-	a.addAliases("worker", a.root)
+	a.addOldFlags("worker", a.root)
 	a.root.Use = name
 	a.root.AddCommand(versionCommand())
 	a.root.Example = strings.ReplaceAll(a.root.Example, "bridge worker", "bridge")
@@ -143,7 +146,8 @@ func (a *app) begin(cmd *cobra.Command, _ []string) error {
 	if err != nil {
 		return err
 	}
-	a.started, a.log = true, slog.New(handler(cmd.ErrOrStderr()))
+	a.started = true
+	a.log = slog.New(handler(cmd.ErrOrStderr()))
 	if cmd.Annotations[service] != "" {
 		a.becomeService(cmd, handler)
 	}
@@ -151,7 +155,7 @@ func (a *app) begin(cmd *cobra.Command, _ []string) error {
 	a.warnOfRepeats(cmd)
 	a.warnOfEmptyValues(cmd)
 	a.warnOfVariables(cmd, os.Environ())
-	a.onExit(startTracing(a.root.Name(), a.log))
+	a.onExit(otlp.Start(a.root.Name(), a.log))
 	return nil
 }
 
@@ -271,7 +275,8 @@ There is no commit after 'go install' of a release. It is the commit of the rele
 			return printAs(cmd, info, func(out io.Writer) {
 				lines := newTable(2)
 				for _, line := range [][2]string{
-					{"version", info.Version}, {"waybill", info.Waybill}, {"commit", info.Commit}, {"date", info.Date}, {"go", info.Go}, {"platform", info.Platform},
+					{"version", info.Version}, {"waybill", info.Waybill}, {"commit", info.Commit},
+					{"date", info.Date}, {"go", info.Go}, {"platform", info.Platform},
 				} {
 					if line[1] != "" {
 						lines.add(line[0], line[1])

@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/cli/demo"
+	"github.com/waybill-go/waybill/cli/internal/legacy"
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/store"
@@ -47,7 +48,7 @@ schema and queue there, and removes them at the end.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			config.Store, config.Backend = parse.Unquote(config.Store), parse.Unquote(config.Backend)
-			config.Backend = a.demoBackend(config)
+			config.Backend = legacy.DemoBackend(a.log, config)
 			if err := checkDemo(config); err != nil {
 				return err
 			}
@@ -57,7 +58,7 @@ schema and queue there, and removes them at the end.`,
 					return err
 				}
 			}
-			a.unusedIf(true, cmd, "the demo has its own settings", "receivers", "namespace", "fallback-backend", "poll-only", "notify-interval")
+			a.unused(cmd, "the demo has its own settings", "receivers", "namespace", "fallback-backend", "poll-only", "notify-interval")
 			return a.demo(cmd, config)
 		},
 	})
@@ -100,7 +101,7 @@ func (a *app) demo(cmd *cobra.Command, config demo.Config) error {
 	}
 	var printed error
 	config.Done = func(summary demo.Summary) {
-		printed = printAs(cmd, demoJSON(summary), func(out io.Writer) {
+		printed = printAs(cmd, legacy.DemoJSON(summary), func(out io.Writer) {
 			summary.Print(out)
 			fmt.Fprint(out, strings.ReplaceAll(nextSteps, "bridge", a.root.Name()))
 		})

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/cli/internal/fire"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/textfile"
@@ -23,19 +24,7 @@ type fireFlags struct {
 	payload, file string
 	maxMiB        int
 	headers       headerFlag
-	event         givenEvent // with --file, the defaults of its lines
-}
-
-// givenEvent is an event of the flags or of a line.
-type givenEvent struct {
-	waybill.Event
-	dedupeKey string
-	line      int // 0 for the flags
-	size      int // of the line
-}
-
-func (e givenEvent) envelope() waybill.Envelope {
-	return waybill.Envelope{Event: e.Event, DedupeKey: e.dedupeKey}
+	event         fire.Event // with --file, the defaults of its lines
 }
 
 func (a *app) fireCommand() *cobra.Command {
@@ -72,14 +61,14 @@ in a temporary file.`,
 			if f.event.Payload, err = f.readPayload(cmd.InOrStdin()); err != nil {
 				return err
 			}
-			return a.fire(cmd, "", 1, func(write func(givenEvent) error) error { return write(f.event) })
+			return a.fire(cmd, fire.One(f.event))
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.payload, "payload", "", "the payload, as `JSON`; @FILE reads a file, and @- standard input")
 	flags.IntVar(&f.event.Version, "event-version", 1, "`version` of the payload")
 	flags.Var(&f.headers, "header", "a header of the event, as `NAME=VALUE`; can be repeated")
-	flags.StringVar(&f.event.dedupeKey, "dedupe-key", "", "write nothing if another event has this `key`")
+	flags.StringVar(&f.event.DedupeKey, "dedupe-key", "", "write nothing if another event has this `key`")
 	flags.Func("occurred-at", "when it happened, as a `time` like 2026-12-01T09:30:00Z (default now)", func(text string) (err error) {
 		f.event.OccurredAt, err = parse.Time(text)
 		return err
@@ -90,11 +79,63 @@ in a temporary file.`,
 	return cmd
 }
 
+func (a *app) fireFile(cmd *cobra.Command, f *fireFlags) error {
+	in, err := openInput(cmd.InOrStdin(), f.file)
+	if err != nil {
+		return err
+	}
+	defer in.close()
+	file := fire.File{
+		In: in.Reader, Name: in.name, MaxLine: f.maxMiB << 20, Defaults: f.event, Terminal: progressOutput(cmd), Logger: a.log,
+	}
+	events, err := file.Check(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer events.Close()
+	return a.fire(cmd, events)
+}
+
+// fire writes events, and prints how many deliveries they have.
+func (a *app) fire(cmd *cobra.Command, events *fire.Events) error {
+	if err := a.declareSome(nil); err != nil {
+		return err
+	}
+	st, err := a.openStore(cmd, 0)
+	if err != nil {
+		return err
+	}
+	written, err := events.Write(cmd.Context(), st, progressOutput(cmd))
+	fired := plural(events.Total, "event", "events")
+	if errors.Is(err, waybill.ErrDuplicate) {
+		return fmt.Errorf("nothing was written: %w", err)
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", fired, err)
+	}
+	if written.Ignored != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%s: warning: no receiver is declared for %s\n", a.root.Name(), written.Ignored)
+	}
+	if !written.Uncounted {
+		fired += ", " + plural(written.Deliveries, "delivery", "deliveries")
+	}
+	fmt.Fprintln(cmd.OutOrStdout(), "fired", fired)
+	return nil
+}
+
+// progressOutput returns standard error if that is a terminal, or else nil.
+func progressOutput(cmd *cobra.Command) io.Writer {
+	if isTerminal(cmd.ErrOrStderr()) {
+		return cmd.ErrOrStderr()
+	}
+	return nil
+}
+
 func (f *fireFlags) readPayload(stdin io.Reader) ([]byte, error) {
 	path, inFile := strings.CutPrefix(f.payload, "@")
 	if !inFile {
 		payload := []byte(strings.TrimPrefix(f.payload, "\uFEFF")) // as in "$(cat FILE)"
-		return payload, checkPayload("--payload", payload)
+		return payload, fire.CheckPayload("--payload", payload)
 	}
 	in, err := openInput(stdin, cmp.Or(path, f.payload))
 	if err != nil {
@@ -103,16 +144,9 @@ func (f *fireFlags) readPayload(stdin io.Reader) ([]byte, error) {
 	defer in.close()
 	payload, err := textfile.ReadAll(in, in.name, f.maxMiB<<20)
 	if err != nil {
-		return nil, withSizeAdvice(err)
+		return nil, fire.WithSizeAdvice(err)
 	}
-	return bytes.TrimSpace(payload), checkPayload(in.name, payload)
-}
-
-func withSizeAdvice(err error) error {
-	if errors.Is(err, textfile.ErrTooLong) {
-		return fmt.Errorf("%w: if it is one event, raise --max-mib", err)
-	}
-	return err
+	return bytes.TrimSpace(payload), fire.CheckPayload(in.name, payload)
 }
 
 // headerFlag has the headers of each --header.
@@ -146,11 +180,4 @@ func (a *app) mergeHeaders(flags headerFlag) map[string]string {
 		}
 	}
 	return headers
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/cli/internal/fire"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
@@ -86,7 +87,7 @@ func TestFireLateMistakeWritesNothing(t *testing.T) {
 	fireOnBothStores(t, func(t *testing.T, b *testBundle) {
 		keyed := `{"name":"order.placed","payload":1,"dedupe_key":"k"}` + "\n"
 		for last, want := range map[string]string{keyed: `standard input:3: dedupe key "k"`, "{": "standard input:3: the JSON object"} {
-			got := b.runIn(t.Context(), &output{}, keyed+lineOfSize(max(chunkBytes, spoolMemory))+last, "fire", "--file", "-")
+			got := b.runIn(t.Context(), &output{}, keyed+lineOfSize(max(fire.BatchBytes, fire.SpoolMemory))+last, "fire", "--file", "-")
 			if got.status != 1 || !strings.Contains(got.err, want) || len(b.events()) != 0 {
 				t.Errorf("fire = %+v with %d events, want %s", got, len(b.events()), want)
 			}
@@ -125,7 +126,7 @@ func TestFireWaitsForAPipeWithoutALock(t *testing.T) {
 		defer in.Close()
 		status <- a.execute(ctx, []string{"fire", "--file", "-", "--store", b.store, "--receivers", b.receivers})
 	}()
-	io.WriteString(pipe, strings.Repeat(placedLine, 8*chunkEvents))
+	io.WriteString(pipe, strings.Repeat(placedLine, 8*fire.BatchEvents))
 	b.succeeds("fire", "order.placed", "--payload", "2")
 	interrupt()
 	if <-status != 1 || out.String() != "bridge: interrupted\n" || len(b.events()) != 1 {
@@ -136,7 +137,7 @@ func TestFireWaitsForAPipeWithoutALock(t *testing.T) {
 func TestFireFileThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	b := setup(t, twoReceivers)
-	first := lineOfSize(chunkBytes)
+	first := lineOfSize(fire.BatchBytes)
 	path := b.file("events.jsonl", first+strings.Repeat("\n", 1<<17)+placedLine)
 	b.registry = func() *waybill.Registry {
 		reg := waybill.NewRegistry()
@@ -158,7 +159,7 @@ func TestFireFileThatIsCutOff(t *testing.T) {
 func TestFirePipeWithoutTemporaryFolder(t *testing.T) {
 	b := setup(t, twoReceivers)
 	t.Setenv("TMPDIR", filepath.Join(b.folder, "none"))
-	got := b.runIn(t.Context(), &output{}, lineOfSize(spoolMemory)+placedLine, "fire", "--file", "-")
+	got := b.runIn(t.Context(), &output{}, lineOfSize(fire.SpoolMemory)+placedLine, "fire", "--file", "-")
 	if got.out != "fired 2 events, 4 deliveries\n" || strings.Count(got.err, "set TMPDIR") != 1 {
 		t.Errorf("fire = %+v", got)
 	}

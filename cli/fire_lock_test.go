@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/cli/internal/fire"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -27,7 +28,7 @@ func TestFireFileLocksKeysSortedAsText(t *testing.T) {
 		}
 	}
 	var lines strings.Builder
-	for n := chunkEvents + 100; n >= 0; n-- {
+	for n := fire.BatchEvents + 100; n >= 0; n-- {
 		fmt.Fprintf(&lines, `{"name":"order.paid","payload":{"customer":"c%04d"}}`+"\n", n)
 	}
 	reg := waybill.NewRegistry()

@@ -126,3 +126,24 @@ func TestWrongLineRejectsWholeFile(t *testing.T) {
 		t.Errorf("%d events were written, want 0", n)
 	}
 }
+
+func TestWrongPayloadHasItsPlace(t *testing.T) {
+	t.Parallel()
+	b := setup(t, twoReceivers)
+	for payload, want := range map[string]string{
+		`{id: 1}`:                   "'i' at column 2: put names and text into double quotes",
+		"```json\n{}\n```":          "backticks",
+		`{"a": NaN}`:                "no NaN or Infinity",
+		`{"a": -Infinity}`:          "no NaN or Infinity",
+		`{"a": Nancy}`:              "double quotes",
+		`{“id”: 1}`:                 "'“' at column 2",
+		"{\n \"secret\": 1,\n}":     "'}' at line 3, column 1: remove the comma",
+		`{"path": "C:\Users"}`:      `a backslash as \\`,
+		`{"id": 1`:                  "ends too early",
+		``:                          "it is empty",
+		"\"M\xfcller\"":             "not UTF-8",
+		strings.Repeat("[", 10_001): "the limit is 10,000 levels",
+	} {
+		b.fails(1, []string{"--payload: ", want}, "fire", "order.placed", "--payload", payload)
+	}
+}

@@ -23,13 +23,20 @@ func (a *app) noEffect(setting, reason string) {
 	}
 }
 
-// unusedIf warns of flags on the command line. It leaves out their variables, because processes
+// unused warns of flags on the command line. It leaves out their variables, because processes
 // of several kinds share an environment.
-func (a *app) unusedIf(unused bool, cmd *cobra.Command, reason string, flags ...string) {
+func (a *app) unused(cmd *cobra.Command, reason string, flags ...string) {
 	for _, name := range flags {
-		if unused && cmd.Flags().Changed(name) {
+		if cmd.Flags().Changed(name) {
 			a.noEffect("--"+name, reason)
 		}
+	}
+}
+
+// unusedIf is unused with a condition.
+func (a *app) unusedIf(condition bool, cmd *cobra.Command, reason string, flags ...string) {
+	if condition {
+		a.unused(cmd, reason, flags...)
 	}
 }
 
@@ -39,11 +46,13 @@ func (a *app) warnOfRepeats(cmd *cobra.Command) {
 	if cmd.Annotations[ofApplication] != "" {
 		return
 	}
-	again, values := pflag.NewFlagSet("", pflag.ContinueOnError), map[string]string{}
+	values := map[string]string{}
+	again := pflag.NewFlagSet("", pflag.ContinueOnError)
 	again.AddFlagSet(cmd.Flags())
 	_ = again.ParseAll(a.args, func(flag *pflag.Flag, value string) error { // cobra has parsed them without an error
 		earlier, repeated := values[flag.Name]
-		if repeated && earlier != value && a.root.PersistentFlags().Lookup(flag.Name) == nil && !strings.Contains(flag.Usage, "repeat") {
+		global := a.root.PersistentFlags().Lookup(flag.Name) != nil
+		if repeated && earlier != value && !global && !strings.Contains(flag.Usage, "repeat") {
 			a.noEffect("--"+flag.Name, "the flag has several values, and only the last one is used")
 		}
 		values[flag.Name] = value
@@ -122,7 +131,8 @@ var synonyms = strings.NewReplacer("_URL", "", "_FILE", "", "DATABASE", "STORE",
 // similarVariable returns the known variable that is close to WAYBILL_ and the suffix, or "".
 func similarVariable(suffix string, known []string) string {
 	for _, name := range known {
-		if want, ours := strings.CutPrefix(name, variablePrefix); ours && parse.Distance(synonyms.Replace(suffix), want) <= min(2, len(want)/4) {
+		want, ours := strings.CutPrefix(name, variablePrefix)
+		if ours && parse.Distance(synonyms.Replace(suffix), want) <= min(2, len(want)/4) {
 			return name
 		}
 	}

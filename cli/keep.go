@@ -29,7 +29,8 @@ func (p *pruneFlags) add(flags *pflag.FlagSet) {
 func addPruneBatchFlag(flags *pflag.FlagSet, name string, rows *int) {
 	const usage = "delete at most `N` rows of events and attempts in one transaction (default 5000, or 1000 in SQLite)"
 	flags.Func(name, usage, func(text string) (err error) {
-		if *rows, err = parse.Int(text); err == nil && (*rows < 1 || *rows > math.MaxInt32) {
+		*rows, err = parse.Int(text)
+		if err == nil && (*rows < 1 || *rows > math.MaxInt32) {
 			return fmt.Errorf("use 1 to %d", math.MaxInt32)
 		}
 		return err

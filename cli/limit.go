@@ -106,7 +106,8 @@ func printLimits(cmd *cobra.Command, st store.Store, receiver string) error {
 		}
 		table := newTable(5, "RECEIVER", "FOR", "IN FORCE", "DECLARED", "SET")
 		for _, l := range limits {
-			subject, set := l.Subject(), "-"
+			subject := l.Subject()
+			set := "-"
 			if l.Ordered {
 				subject += ", in order"
 			}

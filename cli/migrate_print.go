@@ -59,8 +59,10 @@ func (a *app) storeSQL(flags stepFlags) (string, error) {
 func (a *app) queueSQL(flags stepFlags) (string, error) {
 	urls := slices.DeleteFunc([]string{a.backend, a.fallback}, func(url string) bool { return !wire.HasTables(url) })
 	switch {
+	case flags.only == riverStep && len(urls) == 0:
+		return wire.RiverSQL("river:")
 	case flags.only == riverStep:
-		return wire.RiverSQL(append(urls, "river:")[0])
+		return wire.RiverSQL(urls[0])
 	case flags.only != "":
 		return "", nil
 	}

@@ -128,3 +128,11 @@ func jsonText(value any) (string, error) {
 	}
 	return string(escape.JSON(text.Bytes())), nil
 }
+
+// plural is words.Count without commas, because scripts read the numbers of these lines.
+func plural(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/admin"
+	"github.com/waybill-go/waybill/internal/connect/launch"
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/metrics"
@@ -101,7 +102,7 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 	if p.store, err = a.openStore(cmd, a.conns(len(p.relays), p.slots, p.here)); err != nil {
 		return err
 	}
-	switch err := p.needs().Check(cmd.Context()); {
+	switch err := p.plan().Check(cmd.Context()); {
 	case cmd.Context().Err() != nil:
 		return cmd.Context().Err()
 	case ready.IsBusy(err):
@@ -132,18 +133,12 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 	return run(cmd.Context())
 }
 
-// needs returns the roles of the process in the store and in each queue.
-func (p *process) needs() ready.Process {
-	needs := ready.Process{Store: p.store, Queue: p.queue, Lanes: map[string]ready.Role{}}
-	for role, lanes := range map[ready.Role][]string{ready.Relay: p.relays, ready.Worker: p.here} {
-		for _, lane := range lanes {
-			needs.Role |= role
-			if slices.Contains(p.queued, lane) {
-				needs.Lanes[lane] |= role
-			}
-		}
+// plan returns what the process does for each lane. deliver checks it before anything runs.
+func (p *process) plan() launch.Process {
+	return launch.Process{
+		Store: p.store, Logger: p.log, Queue: p.queue, Checked: true,
+		Relayed: p.relays, Worked: p.here, Queued: p.queued,
 	}
-	return needs
 }
 
 // serveAdmin starts the admin endpoint, and sets the hooks that update the metrics.
@@ -160,7 +155,7 @@ func (p *process) serveAdmin() (stop func(), err error) {
 	_, stop, err = admin.Start(admin.Config{
 		Addr: p.addr, Pprof: p.pprof, Metrics: collector, Logger: p.log,
 		Live:  func() error { return loops.Live(p.poll) },
-		Ready: p.needs().Check,
+		Ready: p.plan().Check,
 	})
 	return stop, err
 }

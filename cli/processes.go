@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/cli/internal/legacy"
+	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -97,14 +99,14 @@ func (a *app) lanesCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printAs(cmd, lanesJSON(report.Lanes), func(out io.Writer) { printLanes(out, report) })
+		return printAs(cmd, legacy.LanesJSON(report.Lanes), func(out io.Writer) { printLanes(out, report) })
 	})
 }
 
 func printLanes(out io.Writer, report *ops.Report) {
 	lanes := newTable(1, "LANE", "OWED", "RELAYS", "WORKERS", "QUEUE LEASE", "RECEIVERS")
 	for _, lane := range report.Lanes {
-		lanes.add(lane.Name, lane.Owed, lane.Relays, lane.Workers, span(lane.QueueLease), strings.Join(lane.Receivers, ", "))
+		lanes.add(lane.Name, lane.Owed, lane.Relays, lane.Workers, advice.Span(lane.QueueLease), strings.Join(lane.Receivers, ", "))
 	}
 	lanes.lastLeft = true
 	lanes.print(out)
@@ -195,7 +197,7 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 		if d.Events != nil {
 			events = strings.Join(*d.Events, ", ")
 		}
-		table.add(d.Receiver, events, d.Lane, span(d.Lease), span(d.Timeout), attempts)
+		table.add(d.Receiver, events, d.Lane, advice.Span(d.Lease), advice.Span(d.Timeout), attempts)
 	}
 	table.print(out)
 	printFlows(out, declarations)
@@ -214,7 +216,7 @@ func printReported(out io.Writer, reported []ops.Declaration) {
 func daysAndHours(seconds float64) string {
 	const day = 24 * 60 * 60
 	if seconds < day {
-		return span(float64(int(seconds)))
+		return advice.Span(float64(int(seconds)))
 	}
 	hours := int(seconds) % day / int(time.Hour/time.Second)
 	return fmt.Sprintf("%dd%dh", int(seconds)/day, hours)

@@ -45,7 +45,8 @@ The files of the database do not shrink, because the database uses the free spac
 			olderThan, keep = cmp.Or(olderThan, "30d"), cmp.Or(keep, store.DefaultKeep)
 			return a.withStore(cmd, func(st store.Store) error {
 				var pruned store.Pruned
-				p.done, p.counted = "pruned", 1000
+				p.done = "pruned"
+				p.counted = 1000
 				p.question = func(rows string) string {
 					return fmt.Sprintf("%s events that settled more than %s ago, or are past their own time, will be deleted with their deliveries", rows, olderThan)
 				}

@@ -229,14 +229,6 @@ func (f *relayFlags) insideWorker(ctx context.Context) (w *worker.Worker, inside
 	return w, inside, err
 }
 
-// plan returns what the process does for each lane. deliver checks it before anything runs.
-func (p *process) plan() launch.Process {
-	return launch.Process{
-		Store: p.store, Logger: p.log, Queue: p.queue, Checked: true,
-		Relayed: p.relays, Worked: p.here, Queued: p.queued,
-	}
-}
-
 // direct passes messages to the worker without a queue, for --once and --passes. Enqueue
 // returns after the receivers, so that no run is left when the relay ends.
 type direct struct {

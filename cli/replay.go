@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -79,12 +80,13 @@ func (r *replay) run(cmd *cobra.Command, st store.Store) error {
 	var did ops.Replayed
 	r.done = "replayed"
 	r.question = func(string) string {
-		text := count(did.Added) + " missed deliveries"
+		text := words.Grouped(did.Added) + " missed deliveries"
 		if len(r.Receivers) == 1 {
 			text += ofReceiver(r.Receivers[0])
 		}
-		if text += " will be created"; r.Reopen {
-			text += ", and " + count(did.Reopened) + " settled ones will be sent again"
+		text += " will be created"
+		if r.Reopen {
+			text += ", and " + words.Grouped(did.Reopened) + " settled ones will be sent again"
 		}
 		return text + r.alsoEarly()
 	}

@@ -129,7 +129,8 @@ func (a *app) showFound(cmd *cobra.Command, f showFlags) error {
 		if len(events) == 0 {
 			found = "none; this shows the keys of a payload: " + a.named(command.ShowPayload)
 		} else if len(events) > shownEvents {
-			events, found = events[:shownEvents], fmt.Sprintf("more than %d events, the newest follow", shownEvents)
+			events = events[:shownEvents]
+			found = fmt.Sprintf("more than %d events, the newest follow", shownEvents)
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "searched %s for %s: found %s\n", where, printable(f.payload), found)
 		return printAs(cmd, events, func(out io.Writer) {

@@ -11,7 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/cli/internal/legacy"
+	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -99,7 +102,8 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 	if err != nil {
 		return err
 	}
-	err = printAs(cmd, simulationJSON(cmd, f, result), func(out io.Writer) { printSimulation(out, f.scenario, f.simulation, result) })
+	asJSON := legacy.SimulationJSON(cmd.Flags(), f.scenario, f.simulation, result)
+	err = printAs(cmd, asJSON, func(out io.Writer) { printSimulation(out, f.scenario, f.simulation, result) })
 	switch {
 	case err != nil:
 		return err
@@ -131,7 +135,7 @@ func simulateUntil(ctx context.Context, s sizing.Simulation) (sizing.Result, err
 // complete adds the values of the scenario.
 func (f *simulateFlags) complete(cmd *cobra.Command) (err error) {
 	s := &f.simulation
-	scenario, err := sizing.Scenario(scenarioName(f.scenario))
+	scenario, err := sizing.Scenario(legacy.Scenario(f.scenario))
 	if err != nil {
 		return usagef("--scenario %s: use one of %s", f.scenario, strings.Join(sizing.Scenarios, ", "))
 	}
@@ -165,27 +169,27 @@ func printSimulation(out io.Writer, scenario string, s sizing.Simulation, result
 		window = "no window"
 	}
 	fmt.Fprintf(out, "%s: %s rows, %s workers, runs of %s, a queue lease of %s, %s\n\n",
-		scenario, count(result.Rows), count(s.Workers), short(s.Run.Seconds()), span(s.Lease.Seconds()), window)
+		scenario, words.Grouped(result.Rows), words.Grouped(s.Workers), advice.Short(s.Run.Seconds()), advice.Span(s.Lease.Seconds()), window)
 	lines := newTable(2)
 	switch result.End {
 	case sizing.EndSettled:
-		lines.add("all rows settled after", short(result.Finish))
+		lines.add("all rows settled after", advice.Short(result.Finish))
 	case sizing.EndCollapsed:
-		lines.add("never ends", fmt.Sprintf("%s rows were settled after %s, and then workers got only stale messages", count(result.Settled), short(result.Finish)))
+		lines.add("never ends", fmt.Sprintf("%s rows were settled after %s, and then workers got only stale messages", words.Grouped(result.Settled), advice.Short(result.Finish)))
 	case sizing.EndLimit:
-		lines.add("stopped early", fmt.Sprintf("%s rows were settled after %s, when the simulation became too long", count(result.Settled), short(result.Finish)))
+		lines.add("stopped early", fmt.Sprintf("%s rows were settled after %s, when the simulation became too long", words.Grouped(result.Settled), advice.Short(result.Finish)))
 	}
-	stale := count(result.StaleMessages)
+	stale := words.Grouped(result.StaleMessages)
 	if result.Predicted != nil && result.Predicted.Converges {
-		stale += fmt.Sprintf(" (predicted: %s)", count(result.Predicted.StaleMessages))
+		stale += fmt.Sprintf(" (predicted: %s)", words.Grouped(result.Predicted.StaleMessages))
 	}
 	lines.add("stale messages", stale)
-	lines.add("most messages in the queue", count(result.DeepestQueue))
-	lines.add("longest wait in the queue", short(result.LongestWait))
+	lines.add("most messages in the queue", words.Grouped(result.DeepestQueue))
+	lines.add("longest wait in the queue", advice.Short(result.LongestWait))
 	lines.add("writes per row", fmt.Sprintf("%.2f", result.WritesPerRow))
 	if len(s.Faults) > 0 {
-		lines.add("rows hit by the failure", count(result.Hit))
-		lines.add("all of them settled after", short(result.Recovery))
+		lines.add("rows hit by the failure", words.Grouped(result.Hit))
+		lines.add("all of them settled after", advice.Short(result.Recovery))
 	}
 	lines.print(out)
 }
@@ -223,7 +227,7 @@ func readArrivals(stdin io.Reader, path string) (arrivals []time.Duration, err e
 	var first, last time.Time
 	err = readLines(stdin, path, func(line []byte) error {
 		if len(arrivals) == maxArrivals {
-			return fmt.Errorf("a simulation has at most %s rows: use a part of the file", count(maxArrivals))
+			return fmt.Errorf("a simulation has at most %s rows: use a part of the file", words.Grouped(maxArrivals))
 		}
 		at, err := parseMoment(string(line))
 		if len(arrivals) == 0 {
@@ -231,7 +235,8 @@ func readArrivals(stdin io.Reader, path string) (arrivals []time.Duration, err e
 		} else if err == nil && at.Before(last) {
 			err = errors.New("the time is earlier than in the line above: sort the file")
 		}
-		arrivals, last = append(arrivals, at.Sub(first)), at
+		arrivals = append(arrivals, at.Sub(first))
+		last = at
 		return err
 	})
 	return arrivals, err

@@ -12,8 +12,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/cli/internal/legacy"
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -79,10 +81,10 @@ it is left, 5 if it is too short, and 6 if there is no result.`,
 
 func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 	if asksForBatch(cmd.Flags()) {
-		a.unusedIf(true, cmd, "it needs --backlog or --live", "cv", "confidence", "stale-cost", "lane")
+		a.unused(cmd, "it needs --backlog or --live", "cv", "confidence", "stale-cost", "lane")
 		return sizeBatch(cmd, f.load)
 	}
-	f.plot = a.plotPath(f.plot)
+	f.plot = legacy.PlotPath(a.log, f.plot)
 	if err := f.complete(cmd.Flags()); err != nil {
 		return err
 	}
@@ -113,7 +115,7 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 			return err
 		}
 	}
-	err = printAs(cmd, sizeJSON(cmd, report), func(out io.Writer) { printAdvice(out, report) })
+	err = printAs(cmd, legacy.SizeJSON(cmd.Flags(), report), func(out io.Writer) { printAdvice(out, report) })
 	if err == nil && f.check {
 		err = exitOf(report.Verdict)
 	}
@@ -209,8 +211,6 @@ func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) (*advice
 	return &advice.Lane{Lane: f.lane, Observed: observed, Limits: running.Limits, AtLimit: running.AtLimit}, nil
 }
 
-var count, span, short = advice.Count, advice.Span, advice.Short
-
 func printAdvice(out io.Writer, r *advice.Report) {
 	fmt.Fprintf(out, "%s\n%s\n\nWith a lease of %s:\n", r.Sentence(), r.Reason(), advice.Length(r.Judged))
 	for _, effect := range r.Effects() {
@@ -233,11 +233,11 @@ func printLeases(out io.Writer, rows []advice.Row) {
 	leases := newTable(0, "LEASE", "ROWS IN TIME", "STALE MESSAGES", "ALL SETTLED AFTER", "")
 	leases.lastLeft = true
 	for _, row := range rows {
-		stale, finish := count(row.StaleMessages), short(row.Finish)
+		stale, finish := words.Grouped(row.StaleMessages), advice.Short(row.Finish)
 		if !row.Converges {
 			stale, finish = "all", "never"
 		}
-		leases.add(span(row.Lease), count(row.Holds), stale, finish, row.Note)
+		leases.add(advice.Span(row.Lease), words.Grouped(row.Holds), stale, finish, row.Note)
 	}
 	leases.print(out)
 }

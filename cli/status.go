@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -161,11 +162,12 @@ func printReceivers(out io.Writer, report *ops.Report) {
 		}
 		done = strings.ReplaceAll(cmp.Or(r.State, done), "_", " ")
 		cells := []any{
-			r.Key, cmp.Or(r.Lane, "-"), count(int(r.Waiting)), count(int(r.Running)), count(int(r.Retrying)), count(int(r.Failed)),
+			r.Key, cmp.Or(r.Lane, "-"),
+			words.Grouped(r.Waiting), words.Grouped(r.Running), words.Grouped(r.Retrying), words.Grouped(r.Failed),
 			in, rate(r.DonePerMinute), since(r.Oldest, report.At), done,
 		}
 		if scheduled {
-			cells = slices.Insert(cells, 3, any(count(int(r.Scheduled))))
+			cells = slices.Insert(cells, 3, any(words.Grouped(r.Scheduled)))
 		}
 		table.add(cells...)
 	}
@@ -185,12 +187,14 @@ func rate(perMinute float64) string {
 	if perMinute > 0 && perMinute < 9.95 {
 		return fmt.Sprintf("%.1f", perMinute)
 	}
-	return count(int(math.Round(perMinute)))
+	return words.Grouped(int(math.Round(perMinute)))
 }
 
 // footer is the line about processes, queues and the database.
 func footer(report *ops.Report) string {
-	relays, workers, slots, busy, digests := map[string]bool{}, 0, 0, int64(0), []string{}
+	relays := map[string]bool{}
+	var workers, slots int
+	var digests []string
 	for _, process := range report.Processes {
 		if process.Kind == "relay" {
 			relays[ops.ProcessName(process.ID)] = true // it can have a row for each lane
@@ -200,12 +204,14 @@ func footer(report *ops.Report) string {
 		slots += process.Slots
 		digests = append(digests, process.Digest)
 	}
+	var busy int64
 	for _, receiver := range report.Receivers {
 		busy += receiver.Running
 	}
 	slices.Sort(digests)
+	digests = slices.Compact(digests)
 	parts := []string{plural(len(relays), "relay", "relays") + ", " + plural(workers, "worker", "workers")}
-	switch digests = slices.Compact(digests); {
+	switch {
 	case len(digests) == 1:
 		parts[0] += ", same receivers (" + printable(digests[0]) + ")"
 	case len(digests) > 1:

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/waybill-go/waybill/cli/internal/reload"
 	"github.com/waybill-go/waybill/web"
 )
 
@@ -89,12 +90,12 @@ func (f uiFlags) who(log *slog.Logger) (login, error) {
 
 // currentUsers follows the changes of the file, so that a removed user loses access at once.
 func currentUsers(path string, log *slog.Logger) (login, error) {
-	users, err := newReloaded(func() (login, error) { return web.FromFile(path) }, path)
+	users, err := reload.New(func() (login, error) { return web.FromFile(path) }, path)
 	if err != nil {
 		return nil, usagef("the users of the dashboard: %v", err)
 	}
 	return func(r *http.Request) (web.User, bool) {
-		who, err := users.current()
+		who, err := users.Current()
 		if err != nil {
 			log.Warn("the dashboard keeps its previous users", "error", err)
 		}

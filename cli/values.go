@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/waybill-go/waybill/cli/internal/legacy"
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
@@ -104,7 +105,10 @@ func (a *app) cleanValues(cmd *cobra.Command) {
 				for i := range items {
 					items[i] = parse.Trim(items[i])
 				}
-				_ = value.Replace(slices.DeleteFunc(items, func(item string) bool { return item == "" && len(items) > 1 })) // every text is valid
+				if len(items) > 1 {
+					items = slices.DeleteFunc(items, func(item string) bool { return item == "" })
+				}
+				_ = value.Replace(items) // every text is valid
 			}
 		}
 	})
@@ -112,7 +116,9 @@ func (a *app) cleanValues(cmd *cobra.Command) {
 	if flag := a.root.Flag("store"); !flag.Changed && written != "" {
 		written = os.Getenv(variableOf(flag))
 	}
-	a.store, a.backend, a.fallback = a.storeURL(written), a.queueURL(parse.Unquote(a.backend)), a.queueURL(parse.Unquote(a.fallback))
+	a.store = a.storeURL(written)
+	a.backend = legacy.QueueURL(a.log, parse.Unquote(a.backend))
+	a.fallback = legacy.QueueURL(a.log, parse.Unquote(a.fallback))
 }
 
 // storeURL keeps the line break after the path of an SQLite file that exists under that name.

@@ -25,6 +25,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/spellings"
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/web"
@@ -265,8 +266,8 @@ func TestPrintedValuesAreRead(t *testing.T) {
 			t.Errorf("%q is %s, %v", ops.Clock(at, now), got, err)
 		}
 		n := int(d.Seconds())
-		if got, err := parse.Int(count(n)); got != n || err != nil {
-			t.Errorf("%q is %d, %v", count(n), got, err)
+		if got, err := parse.Int(words.Grouped(n)); got != n || err != nil {
+			t.Errorf("%q is %d, %v", words.Grouped(n), got, err)
 		}
 	}
 }

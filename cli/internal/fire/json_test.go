@@ -1,4 +1,4 @@
-package cli
+package fire
 
 import (
 	"encoding/json"
@@ -36,8 +36,8 @@ func TestFieldsOfALine(t *testing.T) {
 		`"headers":"a=b"`:            "headers cannot be a JSON string",
 		``:                           "invalid character '}' at column 25: remove the comma",
 	} {
-		event, err := parseEvent([]byte(`{"name":"é","payload":1,` + field + `}`))
-		got := fmt.Sprintf("at %s version %d key %s %v", event.OccurredAt.Format(time.RFC3339), event.Version, event.dedupeKey, event.Headers)
+		event, err := ParseLine([]byte(`{"name":"é","payload":1,` + field + `}`))
+		got := fmt.Sprintf("at %s version %d key %s %v", event.OccurredAt.Format(time.RFC3339), event.Version, event.DedupeKey, event.Headers)
 		if err != nil {
 			got = err.Error()
 		}
@@ -49,14 +49,14 @@ func TestFieldsOfALine(t *testing.T) {
 
 func TestSpellingsInALine(t *testing.T) {
 	t.Parallel()
-	checkLineField(t, "occurred_at", spellings.Times, func(e givenEvent) time.Time { return e.OccurredAt })
-	checkLineField(t, "version", spellings.Counts, func(e givenEvent) int { return e.Version })
+	checkLineField(t, "occurred_at", spellings.Times, func(e Event) time.Time { return e.OccurredAt })
+	checkLineField(t, "version", spellings.Counts, func(e Event) int { return e.Version })
 }
 
-func checkLineField[T comparable](t *testing.T, name string, kind spellings.Kind[T], field func(givenEvent) T) {
-	read := func(text string) (givenEvent, error) {
+func checkLineField[T comparable](t *testing.T, name string, kind spellings.Kind[T], field func(Event) T) {
+	read := func(text string) (Event, error) {
 		line, _ := json.Marshal(map[string]string{"name": "a", "payload": "", name: text})
-		return parseEvent(line)
+		return ParseLine(line)
 	}
 	for text, want := range kind.Right {
 		if got, err := read(text); err != nil || field(got) != want {
@@ -70,27 +70,6 @@ func checkLineField[T comparable](t *testing.T, name string, kind spellings.Kind
 	}
 }
 
-func TestWrongPayloadHasItsPlace(t *testing.T) {
-	t.Parallel()
-	b := setup(t, twoReceivers)
-	for payload, want := range map[string]string{
-		`{id: 1}`:                   "'i' at column 2: put names and text into double quotes",
-		"```json\n{}\n```":          "backticks",
-		`{"a": NaN}`:                "no NaN or Infinity",
-		`{"a": -Infinity}`:          "no NaN or Infinity",
-		`{"a": Nancy}`:              "double quotes",
-		`{“id”: 1}`:                 "'“' at column 2",
-		"{\n \"secret\": 1,\n}":     "'}' at line 3, column 1: remove the comma",
-		`{"path": "C:\Users"}`:      `a backslash as \\`,
-		`{"id": 1`:                  "ends too early",
-		``:                          "it is empty",
-		"\"M\xfcller\"":             "not UTF-8",
-		strings.Repeat("[", 10_001): "the limit is 10,000 levels",
-	} {
-		b.fails(1, []string{"--payload: ", want}, "fire", "order.placed", "--payload", payload)
-	}
-}
-
 // A line means what package json reads from it. An error is one short line.
 func FuzzEventLine(f *testing.F) {
 	mutate.Fuzz(f, 3000, []string{
@@ -99,7 +78,7 @@ func FuzzEventLine(f *testing.F) {
 		`{"NAME": "a", "payload": null, "occurred_at": "2026-03-04T09:30:00.123+01:00"}`,
 	}, func(t *testing.T, line string) {
 		valid := utf8.ValidString(line) && json.Valid([]byte(line))
-		if err := checkPayload("f", []byte(line)); (err == nil) != valid {
+		if err := CheckPayload("f", []byte(line)); (err == nil) != valid {
 			t.Errorf("as a payload: %v", err)
 		}
 		var want struct {
@@ -111,7 +90,7 @@ func FuzzEventLine(f *testing.F) {
 			OccurredAt time.Time `json:"occurred_at"`
 		}
 		line = strings.TrimSpace(line)
-		got, err := parseEvent([]byte(line))
+		got, err := ParseLine([]byte(line))
 		switch {
 		case err != nil:
 			if len(err.Error()) > 600 || strings.ContainsFunc(err.Error(), unicode.IsControl) {
@@ -121,7 +100,7 @@ func FuzzEventLine(f *testing.F) {
 			t.Error("the line is accepted, and is not JSON")
 		case json.Unmarshal([]byte(line), &want) != nil || strings.Count(line, `"headers"`) > 1: // json has no such form, or merges
 		case got.Name != want.Name || string(got.Payload) != string(want.Payload) || got.Version != want.Version ||
-			!maps.Equal(got.Headers, want.Headers) || got.dedupeKey != want.Key || !got.OccurredAt.Equal(want.OccurredAt):
+			!maps.Equal(got.Headers, want.Headers) || got.DedupeKey != want.Key || !got.OccurredAt.Equal(want.OccurredAt):
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	})

@@ -1,4 +1,4 @@
-package cli
+package fire
 
 import (
 	"bytes"
@@ -23,7 +23,11 @@ func readTwice(ctx context.Context, in io.Reader, log *slog.Logger) twoReads {
 		start, unseekable := file.Seek(0, io.SeekCurrent) // a script can have read a part of standard input
 		if err == nil && unseekable == nil && info.Mode().IsRegular() && info.Size() > 0 {
 			size := info.Size() - start
-			return twoReads{io.LimitReader(file, size), func() io.Reader { return io.NewSectionReader(file, start, size) }, func() {}}
+			return twoReads{
+				first:  io.LimitReader(file, size),
+				second: func() io.Reader { return io.NewSectionReader(file, start, size) },
+				close:  func() {},
+			}
 		}
 	}
 	// The goroutine waits for the input, so that a signal ends the command at once.
@@ -34,15 +38,15 @@ func readTwice(ctx context.Context, in io.Reader, log *slog.Logger) twoReads {
 	}()
 	stop := context.AfterFunc(ctx, func() { sent.CloseWithError(ctx.Err()) })
 	kept := &spool{log: log}
-	return twoReads{io.TeeReader(received, kept), kept.reader, func() {
+	return twoReads{first: io.TeeReader(received, kept), second: kept.reader, close: func() {
 		stop()
 		received.Close()
 		kept.remove()
 	}}
 }
 
-// spoolMemory is how much of a pipe needs no temporary file.
-const spoolMemory = 1 << 20
+// SpoolMemory is how much of a pipe needs no temporary file.
+const SpoolMemory = 1 << 20
 
 // spool keeps the first bytes in memory, and the others in a temporary file.
 type spool struct {
@@ -55,14 +59,15 @@ type spool struct {
 }
 
 func (s *spool) Write(p []byte) (int, error) {
-	if s.file == nil && !s.noFile && s.head.Len()+len(p) > spoolMemory {
+	if s.file == nil && !s.noFile && s.head.Len()+len(p) > SpoolMemory {
 		s.create()
 	}
 	if s.file == nil {
 		return s.head.Write(p)
 	}
 	n, err := s.file.Write(p)
-	if s.size += int64(n); err != nil {
+	s.size += int64(n)
+	if err != nil {
 		return n, fmt.Errorf("keep a copy of the input: %w: set TMPDIR to a folder with more space, or give a file", err)
 	}
 	return n, nil
@@ -70,12 +75,14 @@ func (s *spool) Write(p []byte) (int, error) {
 
 func (s *spool) create() {
 	file, err := os.CreateTemp("", "waybill-fire-")
-	if s.noFile = err != nil; s.noFile {
+	if err != nil {
+		s.noFile = true
 		s.log.Warn("the input stays in memory: set TMPDIR to a writable folder", "error", err)
 		return
 	}
 	// Without a name, a killed process leaves no payloads behind. Windows refuses this.
-	s.file, s.named = file, os.Remove(file.Name()) != nil
+	s.named = os.Remove(file.Name()) != nil
+	s.file = file
 }
 
 func (s *spool) reader() io.Reader {

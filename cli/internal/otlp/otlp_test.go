@@ -1,15 +1,25 @@
-package cli
+package otlp
 
 import (
 	"log/slog"
+	"os"
 	"strings"
 	"testing"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/trace/noop"
+	"go.uber.org/goleak"
 )
 
 // The tests are not parallel, because they change the environment.
+func TestMain(m *testing.M) {
+	for _, variable := range os.Environ() { // they would configure the collector under test
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "OTEL_") {
+			os.Unsetenv(name)
+		}
+	}
+	goleak.VerifyTestMain(m)
+}
 
 func TestCollectorFromEnv(t *testing.T) {
 	const (
@@ -56,7 +66,7 @@ func TestProgramKeepsItsTracerProvider(t *testing.T) {
 	own := noop.NewTracerProvider()
 	otel.SetTracerProvider(own)
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:9")
-	startTracing("shop", slog.Default())()
+	Start("shop", slog.Default())()
 	if got := otel.GetTracerProvider(); got != own {
 		t.Errorf("the tracer provider is %T", got)
 	}

@@ -1,4 +1,4 @@
-package cli
+package otlp
 
 import (
 	"cmp"
@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/cli/internal/reload"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/internal/text/textfile"
@@ -36,7 +38,7 @@ func collectorFromEnv() (*collector, error) {
 	}
 	c := &collector{url: endpoint, headers: http.Header{"Content-Type": {"application/x-protobuf"}}}
 	var err error
-	c.transport, err = newReloaded(collectorTransport,
+	c.transport, err = reload.New(collectorTransport,
 		otlpVariable("CERTIFICATE"), otlpVariable("CLIENT_CERTIFICATE"), otlpVariable("CLIENT_KEY"))
 	return c, errors.Join(checkDisabled(), c.readHeaders(), c.readTimeout(), c.readCompression(), err)
 }
@@ -50,6 +52,8 @@ func collectorTransport() (*http.Transport, error) {
 		IdleConnTimeout: time.Minute, // ends the connections of a transport that was replaced
 	}, err
 }
+
+func getenv(name string) string { return parse.Unquote(os.Getenv(name)) }
 
 // otlpVariable returns a variable for traces, or else the one for all signals.
 func otlpVariable(name string) string {
@@ -78,7 +82,8 @@ func (c *collector) readHeaders() (wrong error) {
 			value = decoded
 		}
 		c.headers.Set(name, strings.TrimSpace(value))
-		hidden = append(append(hidden, value), strings.Fields(value)...)
+		hidden = append(hidden, value)
+		hidden = append(hidden, strings.Fields(value)...) // such as the token after Bearer
 	}
 	c.secrets = secrets.New(hidden...)
 	return wrong

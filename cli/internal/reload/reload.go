@@ -1,4 +1,5 @@
-package cli
+// Package reload follows files that can be replaced while the process runs, such as certificates.
+package reload
 
 import (
 	"os"
@@ -6,8 +7,8 @@ import (
 	"sync"
 )
 
-// reloaded is a value from files that can be replaced while the process runs, such as certificates.
-type reloaded[T any] struct {
+// Value is a value that is loaded from files.
+type Value[T any] struct {
 	paths []string
 	load  func() (T, error)
 
@@ -16,17 +17,17 @@ type reloaded[T any] struct {
 	value T
 }
 
-// newReloaded returns the error of the first load. Its value is used in any case.
-func newReloaded[T any](load func() (T, error), paths ...string) (r *reloaded[T], err error) {
-	r = &reloaded[T]{paths: paths, load: load}
+// New returns the error of the first load. Its value is used in any case.
+func New[T any](load func() (T, error), paths ...string) (r *Value[T], err error) {
+	r = &Value[T]{paths: paths, load: load}
 	r.files = r.stat()
 	r.value, err = load()
 	return r, err
 }
 
-// current loads the value again if a file has changed. If that fails, as for a half-written file,
+// Current loads the value again if a file has changed. If that fails, as for a half-written file,
 // it keeps the previous value and returns the error once.
-func (r *reloaded[T]) current() (T, error) {
+func (r *Value[T]) Current() (T, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	files := r.stat()
@@ -42,7 +43,7 @@ func (r *reloaded[T]) current() (T, error) {
 }
 
 // stat leaves out missing files, and pipes, which can be read only once.
-func (r *reloaded[T]) stat() (files []os.FileInfo) {
+func (r *Value[T]) stat() (files []os.FileInfo) {
 	for _, path := range r.paths {
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
 			files = append(files, info)

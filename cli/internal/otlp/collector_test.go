@@ -1,11 +1,16 @@
-package cli
+package otlp
 
 import (
 	"compress/gzip"
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"io"
+	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -13,6 +18,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 )
@@ -100,5 +106,56 @@ func TestWrongCollectorOptionsAreOnlyWarnings(t *testing.T) {
 				t.Errorf("the collector is %v, with the error %v", c, err)
 			}
 		})
+	}
+}
+
+// Each certificate is its own authority, and the collector accepts only its current one.
+func TestCollectorUsesTheCurrentCertificates(t *testing.T) {
+	certificateFile, keyFile := filepath.Join(t.TempDir(), "certificate"), filepath.Join(t.TempDir(), "key")
+	var current atomic.Pointer[tls.Config]
+	renew := func() {
+		public, private, _ := ed25519.GenerateKey(nil)
+		template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
+		der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+		if err != nil {
+			t.Fatal(err)
+		}
+		key, _ := x509.MarshalPKCS8PrivateKey(private)
+		text, authorities := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), x509.NewCertPool()
+		authorities.AppendCertsFromPEM(text)
+		keyText := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+		for path, text := range map[string][]byte{certificateFile: text, keyFile: keyText} { // new files, as from Kubernetes
+			if err := errors.Join(os.WriteFile(path+".new", text, 0o600), os.Rename(path+".new", path)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		current.Store(&tls.Config{
+			Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}},
+			ClientAuth:   tls.RequireAndVerifyClientCert, ClientCAs: authorities,
+		})
+	}
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Connection", "close")
+	}))
+	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return current.Load(), nil }}
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	renew()
+	for name, value := range map[string]string{
+		"ENDPOINT": server.URL, "CERTIFICATE": certificateFile, "CLIENT_CERTIFICATE": certificateFile, "CLIENT_KEY": keyFile,
+	} {
+		t.Setenv("OTEL_EXPORTER_OTLP_"+name, value)
+	}
+	c, err := collectorFromEnv()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Stop(t.Context())
+	for renewals := range 3 {
+		if err := c.UploadTraces(t.Context(), nil); err != nil {
+			t.Fatalf("after %d renewals: %v", renewals, err)
+		}
+		renew()
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package otlp
 
 import (
 	"bytes"
@@ -16,17 +16,18 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/cli/internal/reload"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
-// collector receives spans by HTTP. OpenTelemetry's own client would add gRPC and 20 MB to each program.
+// collector receives spans by HTTP. It is an otlptrace.Client.
 type collector struct {
 	url       string
 	headers   http.Header
 	secrets   *secrets.Secrets
-	transport *reloaded[*http.Transport] // a client would follow redirects, with the headers
-	timeout   time.Duration              // of a batch, with its retries
+	transport *reload.Value[*http.Transport] // a client would follow redirects, with the headers
+	timeout   time.Duration                  // of a batch, with its retries
 }
 
 func (*collector) Start(context.Context) error { return nil }
@@ -38,7 +39,7 @@ func (c *collector) Stop(context.Context) error {
 
 // currentTransport has the certificates that the files have now.
 func (c *collector) currentTransport() *http.Transport {
-	transport, err := c.transport.current()
+	transport, err := c.transport.Current()
 	if err != nil {
 		otel.Handle(fmt.Errorf("the previous certificates stay in use: %w", err))
 	}

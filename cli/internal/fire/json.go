@@ -1,4 +1,4 @@
-package cli
+package fire
 
 import (
 	"bytes"
@@ -25,16 +25,16 @@ type lineFields struct {
 	CorrelationID json.RawMessage `json:"correlation_id"`
 }
 
-// parseEvent reads one line of JSON Lines. The event does not refer to the line's bytes.
-func parseEvent(line []byte) (givenEvent, error) {
+// ParseLine reads one line of JSON Lines. The event does not refer to the line's bytes.
+func ParseLine(line []byte) (Event, error) {
 	var fields lineFields
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&fields); err != nil {
-		return givenEvent{}, explainLine(line, err)
+		return Event{}, explainLine(line, err)
 	}
 	if rest := bytes.TrimSpace(line[decoder.InputOffset():]); len(rest) > 0 {
-		return givenEvent{}, fmt.Errorf("%.1q follows the event: write one event per line, without a comma", rest)
+		return Event{}, fmt.Errorf("%.1q follows the event: write one event per line, without a comma", rest)
 	}
 	return fields.event()
 }
@@ -55,14 +55,16 @@ func explainLine(line []byte, err error) error {
 	return fmt.Errorf("%.80s: use name, payload, version, headers, dedupe_key, occurred_at and correlation_id", strings.TrimPrefix(err.Error(), "json: "))
 }
 
-func (f *lineFields) event() (event givenEvent, err error) {
+func (f *lineFields) event() (event Event, err error) {
 	text := func(name string, value json.RawMessage) string {
 		text, wrong := scalarText(name, value)
 		err = cmp.Or(err, wrong)
 		return text
 	}
-	event.Name, event.Payload = text("name", f.Name), f.Payload
-	event.dedupeKey, event.CorrelationID = text("dedupe_key", f.DedupeKey), text("correlation_id", f.CorrelationID)
+	event.Name = text("name", f.Name)
+	event.Payload = f.Payload
+	event.DedupeKey = text("dedupe_key", f.DedupeKey)
+	event.CorrelationID = text("correlation_id", f.CorrelationID)
 	version, occurred := text("version", f.Version), text("occurred_at", f.OccurredAt)
 	switch {
 	case err != nil:
@@ -157,7 +159,8 @@ func jsonKind(value []byte) string {
 	return "number"
 }
 
-func checkPayload(source string, payload []byte) error {
+// CheckPayload explains why a payload is not JSON. source names it in the error.
+func CheckPayload(source string, payload []byte) error {
 	if !utf8.Valid(payload) {
 		return fmt.Errorf("%s: the payload is not UTF-8: convert it, or give a UTF-16 file as @FILE", source)
 	}

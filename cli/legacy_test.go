@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/cli/internal/legacy"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	testprocess "github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -215,7 +216,7 @@ func TestOldURLs(t *testing.T) {
 			test.want = test.old
 		}
 		var log output
-		got := (&app{log: slog.New(slog.NewTextHandler(&log, nil))}).queueURL(test.old)
+		got := legacy.QueueURL(slog.New(slog.NewTextHandler(&log, nil)), test.old)
 		if text := log.String(); got != test.want || !strings.Contains(text, test.warning) || test.warning == "" && text != "" || strings.Contains(text, "secret") {
 			t.Errorf("%+v: got %s, and the log %q", test, got, text)
 		}

@@ -1,4 +1,8 @@
-package cli
+// Package otlp sends the traces of the commands to an OpenTelemetry collector.
+//
+// It has its own client for OTLP over HTTP, because OpenTelemetry's client would add gRPC and 20 MB to each
+// program. The client reads the standard variables OTEL_*.
+package otlp
 
 import (
 	"context"
@@ -17,17 +21,17 @@ import (
 )
 
 const (
-	flushWait        = 3 * time.Second  // how long a stop waits for the collector
-	tracingWarnAgain = 10 * time.Minute // between two warnings
+	flushWait = 3 * time.Second  // how long a stop waits for the collector
+	warnAgain = 10 * time.Minute // between two warnings
 )
 
 // noProvider is what OpenTelemetry has until the program sets a tracer provider.
 var noProvider = otel.GetTracerProvider()
 
-// startTracing sends spans to an OpenTelemetry collector, if the standard variables ask for it.
+// Start sends spans to an OpenTelemetry collector, if the standard variables ask for it.
 // A program that has a tracer provider keeps it. A mistake in the variables is only a warning,
 // because deliveries are more important.
-func startTracing(program string, log *slog.Logger) (stop func()) {
+func Start(program string, log *slog.Logger) (stop func()) {
 	c, err := collectorFromEnv()
 	if err != nil && c == nil {
 		log.Warn("tracing is off", "error", err)
@@ -40,13 +44,19 @@ func startTracing(program string, log *slog.Logger) (stop func()) {
 	var next atomic.Int64 // when the next warning is due, in Unix nanoseconds
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
 		now, due := time.Now(), next.Load()
-		if now.UnixNano() >= due && next.CompareAndSwap(due, now.Add(tracingWarnAgain).UnixNano()) {
+		if now.UnixNano() >= due && next.CompareAndSwap(due, now.Add(warnAgain).UnixNano()) {
 			log.Warn("tracing failed", "error", err)
 		}
 	}))
 	ctx := context.Background()
-	about, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithAttributes(
-		attribute.String("service.name", program), attribute.String("service.version", buildinfo.Read().Version)), resource.WithFromEnv())
+	about, err := resource.New(ctx,
+		resource.WithTelemetrySDK(),
+		resource.WithAttributes(
+			attribute.String("service.name", program),
+			attribute.String("service.version", buildinfo.Read().Version),
+		),
+		resource.WithFromEnv(),
+	)
 	if err != nil {
 		otel.Handle(err)
 	}

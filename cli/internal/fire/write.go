@@ -1,0 +1,179 @@
+package fire
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/text/escape"
+	"github.com/waybill-go/waybill/store"
+)
+
+// A batch is written when it reaches one of these sizes.
+const (
+	BatchEvents = 500
+	BatchBytes  = 1 << 20
+)
+
+// Written is the result of Write.
+type Written struct {
+	Deliveries int
+	Uncounted  bool   // Deliveries is unknown, because the role may fire but not read deliveries
+	Ignored    string // lists the first names of events without a receiver
+}
+
+// Write writes the events in one transaction. terminal shows the progress, and can be nil.
+func (e *Events) Write(ctx context.Context, st store.Store, terminal io.Writer) (Written, error) {
+	batch := eventBatch{file: e.file}
+	ignored := ignoredNames{receivers: st.Info().Registry.Receivers("")}
+	progress := &progress{out: terminal, verb: "written", total: e.Total}
+	defer progress.clear()
+	err := st.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
+		err := port.Of(in).LockKeys(ctx, func(each func(any) error) error {
+			return e.each(func(event Event) error { return each(event.Envelope()) })
+		})
+		if err != nil {
+			return err
+		}
+		err = e.each(func(event Event) error {
+			ignored.check(&event.Event)
+			progress.add(event.size)
+			return batch.add(ctx, in, event)
+		})
+		if err != nil {
+			return err
+		}
+		return batch.write(ctx, in)
+	})
+	return Written{Deliveries: batch.deliveries, Uncounted: batch.uncounted, Ignored: ignored.list()}, err
+}
+
+// eventBatch has the events of the next statement.
+type eventBatch struct {
+	file       string
+	events     []Event
+	size       int
+	deliveries int  // of all batches
+	uncounted  bool // a role that only fires cannot read deliveries
+}
+
+func (b *eventBatch) add(ctx context.Context, in store.Store, event Event) error {
+	b.events = append(b.events, event)
+	b.size += event.size
+	if len(b.events) < BatchEvents && b.size < BatchBytes {
+		return nil
+	}
+	return b.write(ctx, in)
+}
+
+func (b *eventBatch) write(ctx context.Context, in store.Store) error {
+	if len(b.events) == 0 {
+		return nil
+	}
+	envelopes := make([]any, len(b.events))
+	for i, event := range b.events {
+		envelopes[i] = event.Envelope()
+	}
+	ids, err := in.FireAll(ctx, envelopes...)
+	if err != nil {
+		return b.withLine(err)
+	}
+	b.events, b.size = nil, 0
+	if b.uncounted {
+		return nil
+	}
+	written, err := in.Matching(ctx, store.Filter{Events: ids})
+	if isDenied(err) {
+		b.uncounted = true
+		return nil
+	}
+	b.deliveries += written
+	return err
+}
+
+// withLine adds the line of a duplicate to an error.
+func (b *eventBatch) withLine(err error) error {
+	if duplicate, ok := errors.AsType[*waybill.DuplicateError](err); ok && b.file != "" {
+		for _, event := range slices.Backward(b.events) {
+			if event.DedupeKey == duplicate.Key {
+				return fmt.Errorf("%s:%d: dedupe key %w", b.file, event.line, duplicate)
+			}
+		}
+	}
+	return err
+}
+
+func isDenied(err error) bool {
+	refusal, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && refusal.Code == "42501"
+}
+
+const ignoredShown = 5
+
+// ignoredNames collects the first names of events without a receiver, because they may be misspelled.
+type ignoredNames struct {
+	receivers []*waybill.Receiver
+	names     []string // sorted
+}
+
+func (n *ignoredNames) check(event *waybill.Event) {
+	named := &waybill.Event{Name: event.Name}
+	at, known := slices.BinarySearch(n.names, event.Name)
+	accepts := func(r *waybill.Receiver) bool { return r.Accepts(named) == nil }
+	if known || at > ignoredShown || slices.ContainsFunc(n.receivers, accepts) {
+		return
+	}
+	n.names = slices.Insert(n.names[:min(len(n.names), ignoredShown)], at, event.Name)
+}
+
+func (n *ignoredNames) list() string {
+	shown := make([]string, len(n.names))
+	for i, name := range n.names {
+		shown[i] = escape.Terminal(name)
+		if i == ignoredShown {
+			shown[i] = "…"
+		}
+	}
+	return strings.Join(shown, ", ")
+}
+
+const redrawEvery = 200 * time.Millisecond
+
+// progress counts events in one line of a terminal. It shows nothing for a single batch.
+type progress struct {
+	out               io.Writer // nil unless it is a terminal
+	verb              string
+	done, total, size int // total is 0 if it is unknown
+	drawn             time.Time
+	width             int
+}
+
+func (p *progress) add(size int) {
+	p.done++
+	p.size += size
+	if p.out == nil || p.done < BatchEvents && p.size < BatchBytes || time.Since(p.drawn) < redrawEvery {
+		return
+	}
+	text := fmt.Sprintf("events %s: %s", p.verb, advice.Count(p.done))
+	if p.total > 0 {
+		text += fmt.Sprintf(" of %s (%d %%)", advice.Count(p.total), 100*p.done/p.total)
+	}
+	fmt.Fprint(p.out, "\r", text)
+	p.drawn = time.Now()
+	p.width = len(text)
+}
+
+func (p *progress) clear() {
+	if p.width > 0 {
+		fmt.Fprint(p.out, "\r", strings.Repeat(" ", p.width), "\r")
+	}
+}
