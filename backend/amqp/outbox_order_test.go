@@ -7,13 +7,17 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/amqp"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -208,4 +212,108 @@ func TestOutboxWithDatabaseErrors(t *testing.T) {
 		}
 		s.log.Want(s, 0, "message not published")
 	})
+}
+
+func text(body string) amqp091.Publishing { return amqp091.Publishing{Body: []byte(body)} }
+
+// SQLite is left out of the next two tests, because it has one writing transaction at a time.
+func TestOutboxIgnoresWhenTransactionsBegan(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, services.RabbitMQ(t), openPostgres(t, services.Postgres(t)))
+	wantNoError(t, s.transact(func(ctx context.Context, tx waybill.Tx) error {
+		s.place("a", "first")
+		return s.Publish(ctx, tx, exchange, "a", true, false, text("second"))
+	}))
+	s.run(s.Outbox)
+	s.want("first", "second")
+}
+
+func TestOutboxKeepsThePlaceOfLongTransactions(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, services.RabbitMQ(t), openPostgres(t, services.Postgres(t)))
+	wantNoError(t, s.transact(func(ctx context.Context, tx waybill.Tx) error {
+		wantNoError(t, s.Publish(ctx, tx, exchange, "a", true, false, text("long")))
+		_, err := tx.(pgx.Tx).Exec(ctx, `UPDATE waybill.delivery SET available_at = available_at - interval '1 minute'`) // it was open so long
+		s.run(s.Outbox)
+		for range 3 {
+			s.place("a", "other")
+			s.want("other")
+		}
+		return err
+	}))
+	s.place("a", "later")
+	s.want("long", "later")
+}
+
+// Processes commit in turns, while the one that publishes stops.
+func TestOutboxesKeepTheOrderOfCommits(t *testing.T) {
+	t.Parallel()
+	onBothStores(t, func(s *shop) {
+		outboxes := []*amqp.Outbox{s.Outbox, s.newOutbox(s.open()), s.newOutbox(s.open())}
+		stop := s.run(s.Outbox)
+		s.place("a", "started")
+		s.want("started")
+		s.run(outboxes[1])
+		s.run(outboxes[2])
+		var bodies []string
+		for i := range 60 {
+			if i == 30 {
+				go stop()
+			}
+			bodies = append(bodies, strconv.Itoa(i))
+			wantNoError(s, outboxes[i%3].PublishNow(s.Context(), exchange, bodies[i], true, false, text(bodies[i])))
+		}
+		s.want(bodies...)
+	})
+}
+
+// lateAck holds the first Ack until the next claim, and then reports locked rows.
+type lateAck struct {
+	store.Store
+	batches, acks atomic.Int64
+	next          chan struct{}
+	overlapped    atomic.Bool
+}
+
+func (l *lateAck) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
+	rows, err := l.Store.Claim(ctx, request)
+	if len(rows) > 0 && l.batches.Add(1) == 2 {
+		close(l.next)
+	}
+	return rows, err
+}
+
+func (l *lateAck) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {
+	if l.acks.Add(1) > 1 {
+		return l.Store.Ack(ctx, acks)
+	}
+	select {
+	case <-l.next:
+		l.overlapped.Store(true)
+	case <-ctx.Done():
+	}
+	results := make([]store.AckResult, len(acks))
+	for i := range results {
+		results[i] = store.Busy
+	}
+	return results, nil
+}
+
+// Outcomes are recorded beside the next claim. If that fails, each message still arrives once and in order.
+func TestOutboxBacklog(t *testing.T) {
+	t.Parallel()
+	const total = 1500
+	s := newShop(t, services.RabbitMQ(t), openPostgres(t, services.Postgres(t)))
+	for transaction := range total / 100 {
+		s.placeNumbered(transaction, 100)
+	}
+	st := &lateAck{Store: s.open(), next: make(chan struct{})}
+	stop := s.run(s.newOutbox(st))
+	for i := range total {
+		s.want(fmt.Sprintf("%d/%d", i/100, i%100))
+	}
+	stop()
+	if failed := s.settled(); len(failed) > 0 || !st.overlapped.Load() {
+		t.Errorf("%d messages failed; claimed during an ack: %t", len(failed), st.overlapped.Load())
+	}
 }
