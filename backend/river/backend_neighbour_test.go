@@ -3,13 +3,18 @@ package river_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/riverqueue/river/riverdriver/riverpgxv5"
+	"github.com/riverqueue/river/rivermigrate"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/backend/river"
 	"github.com/waybill-go/waybill/internal/engine/ready"
@@ -167,4 +172,98 @@ UNION ALL SELECT name FROM pg_settings WHERE source = 'session'`)
 		return len(texts(t, b.pool, `
 SELECT query FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'`)) == 1
 	})
+}
+
+func TestTeamKeepsOldJobs(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.exec(t, `INSERT INTO river_job (args, kind, max_attempts, queue, state, attempted_at, finalized_at)
+		SELECT '{}', kind, 5, queue, state::river_job_state, old, CASE WHEN state <> 'running' THEN old END
+		FROM unnest('{report,waybill.delivery}'::text[]) AS kind, unnest('{default,waybill-mail}'::text[]) AS queue,
+		     unnest('{running,completed,cancelled,discarded}'::text[]) AS state, (SELECT now() - interval '30 days' AS old) AS times;
+		CREATE TABLE before AS SELECT * FROM river_job WHERE kind = 'report'`)
+	backendtest.Consume(t, b, queue, 1, count(new(atomic.Int64)))
+	poll.Until(t, "Waybill's finished jobs are deleted, and its stuck jobs are discarded", func() bool {
+		return b.jobs(t, "kind <> 'report'") == 2 && b.jobs(t, "kind <> 'report' AND state = 'discarded'") == 2
+	})
+	if n := b.jobs(t, "river_job::text IN (SELECT before::text FROM before)"); n != 8 {
+		t.Errorf("%d of the team's 8 jobs are unchanged", n)
+	}
+}
+
+// River's client, which its UI uses, can read and retry Waybill's jobs, and pause their queue.
+func TestTeamTools(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	client := b.teamClient(t)
+	var calls atomic.Int64
+	backendtest.Consume(t, b, queue, 1, func(context.Context, waybill.Message) error {
+		calls.Add(1)
+		return errors.New("no database")
+	})
+	b.enqueue(t, messages(1, 1))
+	poll.Until(t, "the job is discarded", func() bool { return b.jobs(t, "state = 'discarded'") == 1 })
+	poll.Until(t, "the queue is paused", func() bool { return client.QueuePause(t.Context(), queue, nil) == nil })
+	row, err := client.JobRetry(t.Context(), 1)
+	if err != nil || len(row.Errors) != 1 || row.Errors[0].Error != "no database" || row.Errors[0].At.IsZero() {
+		t.Fatalf("retry: %+v, %v", row, err)
+	}
+	b.enqueue(t, messages(2, 1))
+	for until := time.Now().Add(300 * time.Millisecond); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
+		if calls.Load() != 1 {
+			t.Fatal("a job of a paused queue ran")
+		}
+	}
+	if err := client.QueueResume(t.Context(), queue, nil); err != nil {
+		t.Fatal(err)
+	}
+	poll.Until(t, "both jobs run", func() bool { return calls.Load() == 3 })
+}
+
+// The team's version of River can be older or newer than the one in this program.
+func TestTeamHasOtherTables(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	works := func() {
+		t.Helper()
+		if err := b.Check(t.Context(), queue); err != nil {
+			t.Fatal(err)
+		}
+		var calls atomic.Int64
+		defer backendtest.Consume(t, b, queue, 1, count(&calls))()
+		b.enqueue(t, messages(1, 1))
+		poll.Until(t, "the message arrives", func() bool { return calls.Load() == 1 })
+	}
+	b.exec(t, "INSERT INTO river_migration (line, version) SELECT 'main', max(version) + 1 FROM river_migration")
+	if changed, err := river.Migrate(t.Context(), b.pool); changed || err != nil {
+		t.Errorf("migrate newer tables: changed is %t, error %v", changed, err)
+	}
+	works()
+
+	b.exec(t, "CREATE SCHEMA older")
+	b.Backend = open(t, b.pool, river.Options{Schema: "older"})
+	migrator, err := rivermigrate.New(riverpgxv5.New(b.pool), &rivermigrate.Config{Schema: "older", Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for version := range 6 {
+		if err := b.Check(t.Context(), queue); err == nil || !strings.Contains(err.Error(), "bridge migrate") {
+			t.Errorf("check after %d migrations: %v", version, err)
+		}
+		if _, err := migrator.Migrate(t.Context(), rivermigrate.DirectionUp, &rivermigrate.MigrateOpts{MaxSteps: 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	works()
+}
+
+func TestJobsOfFormat1AreDeleted(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.exec(t, `INSERT INTO river_job (kind, args, max_attempts, queue) SELECT 'waybill.deliver.v1', '{}', 1, unnest(ARRAY['other', '`+queue+`'])`)
+	backendtest.Consume(t, b, queue, 1, count(new(atomic.Int64)))
+	poll.Until(t, "the job is deleted", func() bool { return b.jobs(t, "queue <> 'other'") == 0 })
+	if b.jobs(t, "true") != 1 {
+		t.Error("the job of another queue was deleted too")
+	}
 }

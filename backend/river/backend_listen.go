@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -82,4 +83,65 @@ func (s *shared) receive(ctx context.Context, conn *pgx.Conn) error {
 			s.fetchSoon(inserted.Queue)
 		}
 	}
+}
+
+// A pooler in transaction mode gives each transaction any connection to the server. LISTEN stays
+// behind on that connection. Its notifications then fill the pooler's log or reach other programs.
+// So a listener behind a pooler first tries a channel that is otherwise silent, as the store does.
+
+const (
+	probeChannel = "waybill_river_probe"
+	probeWait    = 5 * time.Second
+)
+
+// getsNotifications reports whether conn has its own connection to the server.
+func (s *shared) getsNotifications(ctx context.Context, conn *pgx.Conn) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	var pid uint32
+	if err := conn.QueryRow(ctx, "SELECT pg_backend_pid()", pgx.QueryExecModeExec).Scan(&pid); err != nil {
+		return false, err
+	}
+	if pid == conn.PgConn().PID() { // there is no pooler
+		return true, nil
+	}
+	if _, err := conn.Exec(ctx, "LISTEN "+probeChannel); err != nil {
+		return false, err
+	}
+	if _, err := s.pool.Exec(ctx, "NOTIFY "+probeChannel); err != nil {
+		return false, err
+	}
+	wait, cancel := context.WithTimeout(ctx, probeWait)
+	defer cancel()
+	_, missed := conn.WaitForNotification(wait)
+	_, err := conn.Exec(ctx, "UNLISTEN "+probeChannel) // also fails if the connection was lost during the wait
+	return missed == nil, err
+}
+
+// poll finds jobs that had no notification, with one statement for all queues.
+func (s *shared) poll(ctx context.Context) {
+	for s.pollDue.Wait(ctx, pollInterval) {
+		queues, err := s.queuesWithJobs(ctx)
+		s.warn(ctx, fetchFailed, err)
+		s.fetchSoon(queues...)
+	}
+}
+
+func (s *shared) fetchSoon(queues ...string) {
+	for _, c := range s.consumersOf(queues...) {
+		c.due.Send()
+	}
+}
+
+// queuesWithJobs has the conditions and the order of fetch, so that it uses the same index.
+func (s *shared) queuesWithJobs(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return query(ctx, s.pool, byIndex, pgx.RowTo[string], fmt.Sprintf(`
+SELECT consumed FROM unnest($1::text[]) AS consumed, LATERAL (
+    SELECT FROM %s
+    WHERE state = 'available' AND queue = consumed AND scheduled_at <= now() AND kind IS NOT DISTINCT FROM $2
+    ORDER BY priority, scheduled_at, id LIMIT 1) AS next
+WHERE NOT EXISTS (SELECT FROM %s WHERE name = consumed AND paused_at IS NOT NULL)`,
+		s.backend.table("river_job"), s.backend.table("river_queue")), s.queues(), kind)
 }

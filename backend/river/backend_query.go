@@ -3,7 +3,10 @@ package river
 import (
 	"context"
 
+	"errors"
+
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
@@ -51,4 +54,18 @@ func query[T any](
 		return nil, err
 	}
 	return found, nil
+}
+
+const (
+	undefinedTable      = "42P01"
+	readOnlyTransaction = "25006"
+	noPermission        = "42501"
+	lockTimedOut        = "55P03"
+)
+
+func sqlState(err error) string {
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return refusal.Code
+	}
+	return ""
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/riverqueue/river"
 
@@ -51,7 +51,7 @@ func (b *Backend) checkWrites(ctx context.Context) error {
 	return fmt.Errorf("%w: connect to the primary, or turn default_transaction_read_only off", errReadOnly)
 }
 
-// grants omits those of maintain.go, because deliveries go on without them.
+// grants omits those of backend_maintain.go, because deliveries go on without them.
 var grants = []ready.Grant{
 	{Roles: ready.Relay, Privilege: "INSERT", Table: "river_job"},
 	{Roles: ready.Worker, Privilege: "SELECT", Table: "river_job"},
@@ -127,16 +127,28 @@ SELECT coalesce(max(version), 0) FROM %s AS m WHERE coalesce(to_jsonb(m) ->> 'li
 	return 0, fmt.Errorf("read River's migrations in %s: %w", b.place(), err)
 }
 
-const (
-	undefinedTable      = "42P01"
-	readOnlyTransaction = "25006"
-	noPermission        = "42501"
-	lockTimedOut        = "55P03"
-)
+// After a switchover, open connections can still lead to the old primary. Reading succeeds
+// there and finds no new jobs, so the listener and Depth ask whether it accepts writes.
+const readOnlySQL = `current_setting('transaction_read_only')::boolean`
 
-func sqlState(err error) string {
-	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return refusal.Code
+var errReadOnly = errors.New("the server accepts no writes")
+
+// reconnectInterval limits how often connections are replaced, because every call fails during a switchover.
+const reconnectInterval = 3 * time.Second
+
+// reconnectAfter replaces the connections of both pools if the error is from a read-only server.
+func (b *Backend) reconnectAfter(err error) {
+	if !errors.Is(err, errReadOnly) && sqlState(err) != readOnlyTransaction {
+		return
 	}
-	return ""
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.reconnectedAt) < reconnectInterval {
+		return
+	}
+	b.reconnectedAt = time.Now()
+	b.pool.Reset()
+	if b.shared != nil {
+		b.shared.pool.Reset()
+	}
 }
