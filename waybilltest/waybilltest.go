@@ -20,10 +20,9 @@ package waybilltest
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -120,94 +119,24 @@ func Fired[T any](t testing.TB, st store.Store) []T {
 	return fired
 }
 
-// Advance moves the store's clock forward, so that retries and later deliveries become due.
-// Between calls the clock also follows the machine's, but this never makes a retry due.
-// If a receiver has a Flow, it follows only as far as a delivery that has become due.
-//
-// Advance fires the latest time of each schedule that it passes, as after an outage.
-func Advance(t testing.TB, st store.Store, d time.Duration) {
-	t.Helper()
-	if d < 0 {
-		t.Fatalf("advance by %s: the clock only moves forward", d)
-	}
-	c := clockOf(t, st)
-	c.fireSchedules(t, st) // starts the new ones
-	if err := c.move(t.Context(), st, d); err != nil {
-		t.Fatal(err)
-	}
-	c.fireSchedules(t, st)
+// newLogger writes the log of receivers and the warnings of the worker to the test's output.
+func newLogger(t testing.TB) *slog.Logger {
+	return slog.New(handler{slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})})
 }
 
-// clocks has the *clock of each store.
-var clocks sync.Map
+// handler drops lines below a warning, unless they have the delivery_id of a run.
+type handler struct{ slog.Handler }
 
-// clock is the stopped clock of a store.
-type clock struct {
-	set   func(time.Time)
-	began time.Time
-	now   time.Time
-	ahead *atomic.Int64 // of the machine's clock
+func (h handler) Enabled(ctx context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn && h.Handler.Enabled(ctx, level)
 }
 
-func addClock(t testing.TB, st store.Store, set func(time.Time)) {
-	state, remove := testhook.Add(st, newLogger(t))
-	t.Cleanup(remove)
-	c := &clock{set: set, now: time.Now(), ahead: &state.Ahead}
-	c.began = c.now
-	set(c.now)
-	clocks.Store(st, c)
-	t.Cleanup(func() { clocks.Delete(st) })
+func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	with := h.Handler.WithAttrs(attrs)
+	if slices.ContainsFunc(attrs, func(attr slog.Attr) bool { return attr.Key == "delivery_id" }) {
+		return with
+	}
+	return handler{with}
 }
 
-func clockOf(t testing.TB, st store.Store) *clock {
-	t.Helper()
-	c, ok := clocks.Load(st)
-	if !ok {
-		t.Fatalf("the %T is not from waybilltest.SQLite or waybilltest.Postgres", st)
-	}
-	return c.(*clock)
-}
-
-// move moves the clock forward by d, and by the time that has passed on the machine. The
-// passed time stops before the next retry and the end of a pause. So the result of a test
-// does not depend on the speed of the machine.
-func (c *clock) move(ctx context.Context, st store.Store, d time.Duration) error {
-	c.now = c.now.Add(d)
-	now := time.Now().Add(time.Duration(c.ahead.Add(int64(d))))
-	stopBefore := func(end time.Time) {
-		if end.After(c.now) && !end.After(now) {
-			now = end.Add(-time.Microsecond)
-		}
-	}
-	pending, err := st.Deliveries(ctx, store.Filter{Status: waybill.Pending, Limit: -1})
-	if err != nil {
-		return err
-	}
-	needed := c.now
-	for _, delivery := range pending {
-		if at := delivery.AvailableAt; delivery.LastError != "" { // it waits for another attempt
-			stopBefore(at)
-		} else if at.After(needed) && !at.After(now) {
-			needed = at
-		}
-	}
-	if hasFlow(st) && needed.Before(now) { // any passed time refills a rate
-		now = needed
-	}
-	pauses, err := st.Pauses(ctx)
-	if err != nil {
-		return err
-	}
-	for _, pause := range pauses {
-		stopBefore(pause.Until)
-	}
-	if now.After(c.now) {
-		c.now = now
-	}
-	c.set(c.now)
-	return nil
-}
-
-func hasFlow(st store.Store) bool {
-	return slices.ContainsFunc(st.Info().Registry.Receivers(""), func(r *waybill.Receiver) bool { return r.Flow != nil })
-}
+func (h handler) WithGroup(name string) slog.Handler { return handler{h.Handler.WithGroup(name)} }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/waybill-go/waybill/internal/connect/redisconn"
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
@@ -104,4 +105,70 @@ func hide(rawURL, text string) string {
 		}
 	}
 	return text
+}
+
+var (
+	keyword = regexp.MustCompile(`(?s)^\s*([\w.]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s'\\]|\\.)(?:[^\s\\]|\\.)*)|$)\s*`)
+	dotNet  = regexp.MustCompile(`(?i);(host|port|database|user|username|password)(=|$)`) // as in host=db;password=…
+	escaped = regexp.MustCompile(`(?s)\\(.)`)
+)
+
+// keywordURL converts PostgreSQL's form "host=db dbname=shop" to a URL, so that defaults and the
+// hiding of passwords apply to both.
+func keywordURL(text string) (rawURL string, ok bool) {
+	query := url.Values{}
+	for text != "" {
+		pair := keyword.FindStringSubmatch(text)
+		if pair == nil || len(query) == 0 && dotNet.MatchString(pair[3]) {
+			return "", false
+		}
+		query.Set(pair[1], escaped.ReplaceAllString(pair[2]+pair[3], "$1"))
+		text = text[len(pair[0]):]
+	}
+	// Without one of these, the text is more likely a mistake such as DATABASE_URL=postgres://….
+	ok = slices.ContainsFunc([]string{"host", "port", "dbname", "database", "user", "service"}, query.Has)
+	return "postgres:///?" + strings.ReplaceAll(query.Encode(), "+", "%20"), ok
+}
+
+var (
+	amqpTLSOptions     = []string{"cacertfile", "certfile", "keyfile", "server_name_indication"}
+	postgresTLSOptions = []string{"sslrootcert", "sslcert", "sslkey"}
+)
+
+// Ignored returns the parts of a URL that its client accepts without an effect, each with the reason.
+func Ignored(rawURL string) map[string]string {
+	scheme, rawURL := splitScheme(rawURL)
+	ignored := redisconn.Ignored(rawURL)
+	_, query, _ := strings.Cut(rawURL, "?")
+	if strings.Contains(query, "@") { // the options can be a part of the password
+		return ignored
+	}
+	if !redisconn.IsURL(rawURL) {
+		query = strings.ReplaceAll(query, ";", "%3B") // only go-redis drops such an option
+	}
+	options, err := url.ParseQuery(query)
+	if err != nil {
+		ignored["an option of the URL"] = "it has a ; or a % that is not percent-encoded"
+	}
+	for name, values := range options {
+		switch {
+		case scheme == "amqp" && slices.Contains(amqpTLSOptions, name):
+			ignored["?"+name] = "the connection has no TLS: use amqps://"
+		case options.Get("sslmode") == "disable" && slices.Contains(postgresTLSOptions, name):
+			ignored["?"+name] = "the connection has no TLS: remove sslmode=disable"
+		case len(slices.Compact(values)) > 1 && name != "addr" && name != "auth_mechanism":
+			ignored["?"+name] = "the option has several values, and only one is used"
+		}
+	}
+	return ignored
+}
+
+// RaisedConns returns the size of the pool if that is above pool_max_conns of the URL, and otherwise 0.
+func (o StoreOptions) RaisedConns() int {
+	_, rawURL := splitScheme(o.URL)
+	_, text := CutOption(rawURL, "pool_max_conns")
+	if limit, err := parse.Int(text); err == nil && limit < max(o.Conns, minConns) {
+		return max(o.Conns, minConns)
+	}
+	return 0
 }
