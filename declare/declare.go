@@ -64,7 +64,8 @@
 //	    version: 1                    # of the payload
 //
 // The fields are described in waybill.Options, waybill.Flow, waybill.LaneOptions, waybill.EventOptions,
-// httpreceiver.Config and execreceiver.Config. docs/values.md has the forms of durations, rates, numbers and booleans.
+// httpreceiver.Config and execreceiver.Config. docs/values.md has the forms of durations, rates, numbers and
+// booleans.
 //
 // Anchors and << share fields. A field at the top with a name such as x-defaults can hold them.
 //

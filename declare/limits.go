@@ -23,13 +23,16 @@ func (f *file) hasEnough() bool { return len(f.mistakes) > maxMistakes }
 func (f *file) parseWithinLimits(data []byte) *yaml.Node {
 	marks, number := 0, 0
 	for line := range bytes.Lines(data) {
-		if marks, number = marks+marksIn(line), number+1; marks > maxMarks {
+		number++
+		marks += marksIn(line)
+		if marks > maxMarks {
 			f.fail(number, "the file has more than %d fields and items: split it, and repeat --receivers", maxMarks)
 			return nil
 		}
 	}
 	root := f.parse(data)
-	if root == nil || !(&expansion{file: f, open: map[*yaml.Node]bool{}}).add(root, 0) {
+	size := &expansion{file: f, open: map[*yaml.Node]bool{}}
+	if root == nil || !size.add(root, 0) {
 		return nil
 	}
 	return root
@@ -46,7 +49,8 @@ func marksIn(line []byte) (marks int) {
 	return marks
 }
 
-// expansion is the size of a file with the values of its aliases.
+// expansion is the size of a file with the values of its aliases. The size of the file itself is no limit:
+// 60 short lines, each with two aliases of the line before, expand to 2^60 values.
 type expansion struct {
 	*file
 	values, bytes int
@@ -59,7 +63,8 @@ func (e *expansion) add(node *yaml.Node, alias int) bool {
 		alias = node.Line
 	}
 	node = resolve(node)
-	e.values, e.bytes = e.values+1, e.bytes+len(node.Value)
+	e.values++
+	e.bytes += len(node.Value)
 	switch {
 	case e.open[node]:
 		e.fail(alias, "the anchor contains itself: refer to another one")

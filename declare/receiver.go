@@ -6,11 +6,37 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
 )
+
+// receiverOptions has a row for each field of waybill.Options, except Flow. The row is all that a new option
+// needs in this package, beside its line in the package's example. The registry checks its value.
+var receiverOptions = []receiverOption{
+	optionOf("lane", (*section).text, func(o *waybill.Options, v string) { o.Lane = v }),
+	optionOf("delay", (*section).duration, func(o *waybill.Options, v time.Duration) { o.Delay = v }),
+	optionOf("lease", (*section).duration, func(o *waybill.Options, v time.Duration) { o.Lease = v }),
+	optionOf("timeout", (*section).duration, func(o *waybill.Options, v time.Duration) { o.Timeout = v }),
+	optionOf("max_attempts", (*section).count, func(o *waybill.Options, v int) { o.MaxAttempts = v }),
+	optionOf("backoff", (*section).backoff, func(o *waybill.Options, v waybill.Backoff) { o.Backoff = v }),
+	optionOf("give_up_after", (*section).duration, func(o *waybill.Options, v time.Duration) { o.GiveUpAfter = v }),
+}
+
+// receiverOption is a field of a receiver in the file. read returns a function that sets its value.
+type receiverOption struct {
+	name string
+	read func(*section) func(*waybill.Options)
+}
+
+func optionOf[T any](name string, read func(*section, string) T, set func(*waybill.Options, T)) receiverOption {
+	return receiverOption{name, func(s *section) func(*waybill.Options) {
+		value := read(s, name)
+		return func(options *waybill.Options) { set(options, value) }
+	}}
+}
 
 // title names a receiver in errors by its key or its position in the list.
 func title(node *yaml.Node, number int) string {
@@ -28,24 +54,27 @@ func (s *section) receiver() waybill.Receiver {
 	if s.node == nil {
 		return waybill.Receiver{}
 	}
-	receiver := waybill.Receiver{
-		Key:    s.required("key", "name the receiver"),
-		Events: s.events(),
-		Options: waybill.Options{
-			Lane: s.text("lane"), Delay: s.duration("delay"), Lease: s.duration("lease"), Timeout: s.duration("timeout"),
-			MaxAttempts: s.count("max_attempts"), Backoff: s.backoff(), GiveUpAfter: s.duration("give_up_after"), Flow: s.flow(),
-		},
+	receiver := waybill.Receiver{Key: s.required("key", "name the receiver"), Events: s.events()}
+	setters := make([]func(*waybill.Options), len(receiverOptions))
+	for i, option := range receiverOptions {
+		setters[i] = option.read(s)
+		setters[i](&receiver.Options)
 	}
+	receiver.Flow = s.flow()
+
 	// Check each field alone, so that each error has the line of its field.
 	s.check("key", waybill.Receiver{Key: receiver.Key})
 	for _, event := range receiver.Events {
 		s.check("event", waybill.Receiver{Event: event})
 		s.warnOfEvent(event)
 	}
-	s.check("lane", waybill.Receiver{Options: waybill.Options{Lane: receiver.Lane}})
-	s.check("lease", waybill.Receiver{Options: waybill.Options{Lease: receiver.Lease}})
-	s.check("max_attempts", waybill.Receiver{Options: waybill.Options{MaxAttempts: receiver.MaxAttempts}})
-	s.check("backoff", waybill.Receiver{Options: waybill.Options{Backoff: receiver.Backoff}})
+	for i, option := range receiverOptions {
+		if s.has(option.name) {
+			var alone waybill.Receiver
+			setters[i](&alone.Options)
+			s.check(option.name, alone)
+		}
+	}
 	receiver.Run = s.run(receiver)
 	s.readRenames(receiver.Key)
 	s.readOldFields(receiver)
@@ -75,16 +104,16 @@ func (s *section) events() []string {
 	return events
 }
 
-func (s *section) backoff() waybill.Backoff {
-	node := s.take("backoff")
+func (s *section) backoff(name string) waybill.Backoff {
+	node := s.take(name)
 	if node == nil {
 		return waybill.Backoff{}
 	}
 	if node.Kind != yaml.MappingNode {
-		s.fail("backoff", "this has no fields: write {base: 5s, max: 1h}")
+		s.fail(name, "this has no fields: write {base: 5s, max: 1h}")
 		return waybill.Backoff{}
 	}
-	inner := s.section(node, s.path+"backoff.")
+	inner := s.section(node, s.path+name+".")
 	backoff := waybill.Backoff{Base: inner.duration("base"), Max: inner.duration(inner.spelling("max"))}
 	inner.finish()
 	return backoff

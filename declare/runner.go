@@ -30,7 +30,10 @@ func (r *runner) http(s *section) func(context.Context, *waybill.Delivery) error
 	before := len(s.mistakes)
 	r.oneLine = true
 	config := httpreceiver.Config{
-		URL: r.expand(s, "url", s.required("url", "name the destination")), Method: s.text("method"), Headers: r.variables(s, "headers"), Timeout: r.timeout,
+		URL:     r.expand(s, "url", s.required("url", "name the destination")),
+		Method:  s.text("method"),
+		Headers: r.variables(s, "headers"),
+		Timeout: r.timeout,
 	}
 	config.Secrets = r.secrets
 	s.finish()

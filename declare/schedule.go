@@ -40,7 +40,8 @@ func (s schedule) eventAt(at time.Time) waybill.Event {
 // checkReceivers refuses an event without a usable key for one of the file's receivers. It only warns
 // of an event without a receiver, because the program can declare further ones.
 func (s schedule) checkReceivers(reg *waybill.Registry, ofFile []waybill.Receiver) {
-	event, named := s.eventAt(time.Now()), &waybill.Event{Name: s.event.Name}
+	event := s.eventAt(time.Now())
+	named := &waybill.Event{Name: s.event.Name}
 	received := slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool { return r.Accepts(named) == nil })
 	for _, receiver := range ofFile {
 		if receiver.Accepts(named) != nil {
@@ -68,7 +69,8 @@ func (f *file) readSchedules(top *section) {
 		top.fail("schedules", "this is not a list: begin each schedule with a dash")
 		return
 	}
-	lines, declared := map[string]int{}, f.reg.Schedules()
+	lines := map[string]int{}
+	declared := f.reg.Schedules()
 	for i, item := range list.Content {
 		if f.hasEnough() {
 			break
@@ -158,7 +160,8 @@ func (s *section) checkEvent(name string, event waybill.Event) {
 
 // appendJSON converts a part of a payload. It keeps the order of fields and the digits of numbers.
 func (s *section) appendJSON(out []byte, node *yaml.Node) []byte {
-	switch node = resolve(node); node.Kind {
+	node = resolve(node)
+	switch node.Kind {
 	case yaml.MappingNode:
 		fields := s.section(node, s.path+"payload.")
 		out = append(out, '{')

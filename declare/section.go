@@ -11,8 +11,11 @@ import (
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
-// section is one mapping of the file. take returns one field, and finish reports the
-// unknown fields.
+// section is one mapping of the file. take returns one field, and finish reports the unknown fields.
+//
+// Decoding into structs would stop at the first mistake, and would not know the line of a value that the
+// registry refuses. So the code asks a section for each field, and the section collects the mistakes and goes
+// on with a zero value. The fields that were asked for are the known ones, so no second list of them exists.
 type section struct {
 	*file
 	node   *yaml.Node // nil if it is not a mapping
@@ -68,7 +71,8 @@ func (s *section) merge() {
 		sources = merged.value.Content
 	}
 	for _, source := range sources {
-		if source = resolve(source); source.Kind != yaml.MappingNode {
+		source = resolve(source)
+		if source.Kind != yaml.MappingNode {
 			s.fail(key, "this has no fields: refer to an anchor, as in <<: *defaults")
 			continue
 		}
@@ -79,7 +83,8 @@ func (s *section) merge() {
 		}
 		for _, name := range from.names {
 			if _, has := s.fields[name]; !has {
-				s.fields[name], s.names = from.fields[name], append(s.names, name)
+				s.fields[name] = from.fields[name]
+				s.names = append(s.names, name)
 			}
 		}
 	}

@@ -98,7 +98,8 @@ func nearest(name string, known []string) string {
 	if len(name) > 40 {
 		return ""
 	}
-	best, least := "", len(name)
+	best := ""
+	least := len(name)
 	for _, candidate := range known {
 		distance := parse.Distance(name, candidate)
 		if distance < least && distance <= max(2, len(candidate)/3) {
