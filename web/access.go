@@ -33,7 +33,7 @@ func Anyone(r *http.Request) (User, bool) {
 	if ip := net.ParseIP(strings.Trim(host, "[]")); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
 		return User{}, false
 	}
-	return User{"local user", Administer, true}, true
+	return User{Name: "local user", Role: Administer, Payloads: true}, true
 }
 
 // FromHeader returns Config.Who for a dashboard behind a proxy that logs users in. The header has
@@ -41,7 +41,7 @@ func Anyone(r *http.Request) (User, bool) {
 func FromHeader(header string, role Role, payloads bool) func(*http.Request) (User, bool) {
 	return func(r *http.Request) (User, bool) {
 		name := strings.TrimSpace(r.Header.Get(header))
-		return User{name, role, payloads}, name != ""
+		return User{Name: name, Role: role, Payloads: payloads}, name != ""
 	}
 }
 
@@ -57,7 +57,8 @@ func FromFile(path string) (func(*http.Request) (User, bool), error) {
 	n := 0
 	for line := range strings.Lines(string(text)) {
 		n++
-		if line = parse.Trim(line); line != "" && line[0] != '#' {
+		line = parse.Trim(line)
+		if line != "" && line[0] != '#' {
 			if err := l.add(line); err != nil {
 				return nil, fmt.Errorf("%s, line %d: %w", path, n, err)
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -29,28 +30,50 @@ type action struct {
 const selecting = "q? id+ receiver lane cause first last example limit set"
 
 var (
-	earlyOption = option{"early", "Run scheduled deliveries now, before they are due", true}
-	limitOption = option{"limit", "At most this number, the oldest first", false}
+	earlyOption = checkbox("early", "Run scheduled deliveries now, before they are due")
+	limitOption = textInput("limit", "At most this number, the oldest first")
 )
 
+// actions has each action by the name of its page.
 var actions = map[string]action{
-	"retry":  {Operate, retry, selecting + " now early", []option{{"now", "Also those that wait for their next attempt", true}, earlyOption, limitOption}},
-	"cancel": {Operate, cancel, selecting, []option{limitOption}},
-	"replay": {Operate, replay, "receiver+ all_receivers lane event+ event_name since new_targets reopen early limit set", []option{
-		{"new_targets", "Also to targets that were added later", true}, {"reopen", "Also send settled deliveries again", true}, earlyOption,
-		{"event_name", "Only events with this name", false}, {"since", "Only events since, as in 2d or 06:33 (UTC)", false}, limitOption,
-	}},
-	"pause":  {Operate, pause, "lane? receiver? for?", nil},
-	"resume": {Operate, resume, "lane? receiver?", nil},
-	"limit": {Operate, setLimit, "receiver target per_key rate burst concurrency reset", []option{
-		{"rate", "Rate, as in 20/s or 100/m; none lifts it", false}, {"burst", "Burst: how many runs may start together", false},
-		{"concurrency", "Concurrency: how many may be queued or running; none lifts it", false},
-		{"per_key", "For each key, and not for all deliveries together", true}, {"target", "Only for this key", false},
-		{"reset", "Reset to the declared values", true},
-	}},
-	"prune": {Administer, prune, "keep older_than limit batch_size set", []option{
-		{"keep", "Keep settled events for this long; empty for the configured time, by default 30d", false}, limitOption, {"batch_size", "Rows in each transaction", false},
-	}},
+	"retry": {
+		role: Operate, do: retry, accepts: selecting + " now early",
+		options: []option{checkbox("now", "Also those that wait for their next attempt"), earlyOption, limitOption},
+	},
+	"cancel": {role: Operate, do: cancel, accepts: selecting, options: []option{limitOption}},
+	"replay": {
+		role: Operate, do: replay,
+		accepts: "receiver+ all_receivers lane event+ event_name since new_targets reopen early limit set",
+		options: []option{
+			checkbox("new_targets", "Also to targets that were added later"),
+			checkbox("reopen", "Also send settled deliveries again"),
+			earlyOption,
+			textInput("event_name", "Only events with this name"),
+			textInput("since", "Only events since, as in 2d or 06:33 (UTC)"),
+			limitOption,
+		},
+	},
+	"pause":  {role: Operate, do: pause, accepts: "lane? receiver? for?"},
+	"resume": {role: Operate, do: resume, accepts: "lane? receiver?"},
+	"limit": {
+		role: Operate, do: setLimit, accepts: "receiver target per_key rate burst concurrency reset",
+		options: []option{
+			textInput("rate", "Rate, as in 20/s or 100/m; none lifts it"),
+			textInput("burst", "Burst: how many runs may start together"),
+			textInput("concurrency", "Concurrency: how many may be queued or running; none lifts it"),
+			checkbox("per_key", "For each key, and not for all deliveries together"),
+			textInput("target", "Only for this key"),
+			checkbox("reset", "Reset to the declared values"),
+		},
+	},
+	"prune": {
+		role: Administer, do: prune, accepts: "keep older_than limit batch_size set",
+		options: []option{
+			textInput("keep", "Keep settled events for this long; empty for the configured time, by default 30d"),
+			limitOption,
+			textInput("batch_size", "Rows in each transaction"),
+		},
+	},
 }
 
 // filter returns the deliveries that a form concerns: those that are marked, those that failed for
@@ -67,7 +90,8 @@ func (r *request) filter(ctx context.Context) (st store.Store, filter store.Filt
 	case q.search != nil || q.id > 0:
 		err = refuse("mark deliveries, or search with words such as status:failed")
 	case r.Form.Has("cause"):
-		if q.Status = cmp.Or(q.Status, waybill.Failed); q.IDs != nil || q.Status != waybill.Failed {
+		q.Status = cmp.Or(q.Status, waybill.Failed)
+		if q.IDs != nil || q.Status != waybill.Failed {
 			return nil, filter, refuse("cause selects failed deliveries: leave out id and status")
 		}
 		q.IDs, err = r.failedWith(ctx, q.Receiver, r.FormValue("cause"))
@@ -82,14 +106,16 @@ func (r *request) filter(ctx context.Context) (st store.Store, filter store.Filt
 
 // failedWith returns the deliveries of a row on the page of errors.
 func (r *request) failedWith(ctx context.Context, receiver, shown string) (ids []int64, err error) {
-	st, cause := r.Store, shown
+	st := r.Store
+	cause := shown
 	if c, conceals := st.(*concealed); conceals && r.given.example != 0 {
 		st = c.Store
 		if cause, err = c.wholeError(ctx, r.given.example, shown); err != nil {
 			return nil, err
 		}
 	}
-	if ids, err = ops.FailedBetween(ctx, st, receiver, cause, r.given.first, r.given.last); err == nil && len(ids) == 0 {
+	ids, err = ops.FailedBetween(ctx, st, receiver, cause, r.given.first, r.given.last)
+	if err == nil && len(ids) == 0 {
 		err = fail(http.StatusNotFound, "no delivery has failed with this error: %s", ops.Brief(shown))
 	}
 	return ids, err
@@ -169,7 +195,7 @@ func replay(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	}
 	text := subject(did.Added, "missed ", strings.Join(request.Receivers, ", ")) + " created"
 	if request.Reopen {
-		text += ", and " + counted(did.Reopened, "settled one is", "settled ones are") + " sent again"
+		text += ", and " + words.Count(did.Reopened, "settled one is", "settled ones are") + " sent again"
 	}
 	return Change{Count: did.Added + did.Reopened, Added: did.Added, Reopened: did.Reopened, Text: text + earlyText(a)}, err
 }
@@ -225,9 +251,9 @@ func prune(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	}
 	keep := cmp.Or(r.given.keep, max(r.Store.Info().Keep, 0), store.DefaultKeep)
 	pruned, err := ops.PruneInBatches(ctx, r.Config.Store, keep, r.given.limit, r.given.batchSize, a)
-	c := Change{Count: int(pruned.Events), Text: counted(int(pruned.Events), "event is", "events are") + " deleted"}
+	c := Change{Count: int(pruned.Events), Text: words.Count(pruned.Events, "event is", "events are") + " deleted"}
 	if pruned.Payloads > 0 {
-		c.Text += ", and the payload of " + counted(int(pruned.Payloads), "other event", "other events")
+		c.Text += ", and the payload of " + words.Count(pruned.Payloads, "other event", "other events")
 	}
 	if keep := r.FormValue("keep"); parse.AsMonths(keep) != "" {
 		c.Text += fmt.Sprintf("; %s means minutes: write %s for months", parse.Trim(keep), parse.AsMonths(keep))
@@ -240,14 +266,7 @@ func subject(n int, adjective, to string) string {
 	if to != "" {
 		to = " to " + to
 	}
-	return counted(n, adjective+"delivery"+to+" is", adjective+"deliveries"+to+" are")
-}
-
-func counted(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return number(n) + " " + many
+	return words.Count(n, adjective+"delivery"+to+" is", adjective+"deliveries"+to+" are")
 }
 
 // attempt sends a delivery that is owed or has failed again, and waits for the answer.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -29,15 +31,20 @@ const changeTimeout = 5 * time.Minute
 
 func actionViews() (all []view) {
 	for name, action := range actions {
-		accepts := action.accepts + " reason? dry_run"
-		all = append(all,
-			view{"GET", "/" + name, "change", action.role, func(r *request) (any, error) { return r.change(name, true) }, accepts},
-			view{"POST", "/" + name, "change", action.role, func(r *request) (any, error) { return r.change(name, r.given.dryRun) }, accepts})
+		question := view{
+			method: "GET", path: "/" + name, name: "change", role: action.role, accepts: action.accepts + " reason? dry_run",
+			answer: func(r *request) (any, error) { return r.change(name) },
+		}
+		change := question
+		change.method = "POST"
+		all = append(all, question, change)
 	}
 	return all
 }
 
-func (r *request) change(name string, dryRun bool) (any, error) {
+// change does an action. A GET only says what the action would change.
+func (r *request) change(name string) (any, error) {
+	dryRun := r.view.method == http.MethodGet || r.given.dryRun
 	ctx := r.Context()
 	a := ops.Action{
 		By: r.User.Name, Reason: strings.TrimSpace(r.FormValue("reason")), DryRun: dryRun,
@@ -62,9 +69,11 @@ func (r *request) change(name string, dryRun bool) (any, error) {
 	case err != nil:
 		c.Text += fmt.Sprintf("; then it stopped: %v", err)
 	case others > 0:
-		c.Text += "; " + counted(others, "other matches", "others match") + " no longer"
+		c.Text += "; " + words.Count(others, "other matches", "others match") + " no longer"
 	}
-	c.Action, c.DryRun, c.Fields = name, dryRun, r.Form
+	c.Action = name
+	c.DryRun = dryRun
+	c.Fields = r.Form
 	if dryRun {
 		c.Set = a.Set.String()
 	}
@@ -92,6 +101,9 @@ type option struct {
 	Name, Label string
 	Checkbox    bool
 }
+
+func checkbox(name, label string) option  { return option{Name: name, Label: label, Checkbox: true} }
+func textInput(name, label string) option { return option{Name: name, Label: label} }
 
 // hiddenFields returns the parameters that a form passes on. The form has inputs for the others.
 func hiddenFields(c *Change, inputs []option) url.Values {

@@ -21,6 +21,10 @@ import (
 
 // concealed is the store of one request of a user who may not see payloads. It hides headers, and
 // what errors and answers quote of their event. Use causes in place of Errors.
+//
+// Hiding the payload alone is not enough, because a destination often quotes the request in its error.
+// Package ops puts errors into many sentences, and shortens them, so the finished page cannot be cleaned.
+// So the store that ops reads from compares each text with its event, and hides the parts that they share.
 type concealed struct {
 	store.Store
 	texts *concealedTexts
@@ -77,7 +81,8 @@ func (c *concealed) hide(ctx context.Context, from origin, texts ...*string) {
 				c.texts.put(*text, shown)
 			}
 		}
-		*text, c.hid = shown, c.hid || shown != *text
+		c.hid = c.hid || shown != *text
+		*text = shown
 	}
 }
 

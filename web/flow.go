@@ -28,7 +28,8 @@ func setLimit(ctx context.Context, r *request, a ops.Action) (c Change, err erro
 	request := ops.LimitRequest{
 		Receiver: r.FormValue("receiver"), PerKey: r.given.perKey, Target: r.FormValue("target"), LimitValues: r.given.values, Reset: r.given.reset,
 	}
-	if a.DryRun && !r.api && request.Receiver != "" && !request.Reset && request.LimitValues == (ops.LimitValues{}) { // the page asks for them
+	noValues := !request.Reset && request.LimitValues == (ops.LimitValues{})
+	if a.DryRun && !r.api && request.Receiver != "" && noValues { // the page asks for them
 		all, err := ops.Limits(ctx, r.Store, request.Receiver)
 		var parts []string
 		for _, limit := range all {
@@ -39,7 +40,8 @@ func setLimit(ctx context.Context, r *request, a ops.Action) (c Change, err erro
 		return Change{Text: "the limits of " + request.Receiver + " are now: " + strings.Join(parts, "; ")}, err
 	}
 	change, err := ops.SetLimit(ctx, r.Config.Store, request, a)
-	if c.Text = strings.Join(append([]string{change.Text}, change.Warnings...), "; "); change.Changed {
+	c.Text = strings.Join(append([]string{change.Text}, change.Warnings...), "; ")
+	if change.Changed {
 		c.Count = 1
 	}
 	return c, err

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -53,7 +54,8 @@ func (l *live) now(ctx context.Context) string {
 	defer l.mu.Unlock()
 	if time.Since(l.looked) >= liveEvery {
 		if status := l.look(ctx); ctx.Err() == nil { // otherwise this browser has left, and another one looks
-			l.status, l.looked = status, time.Now()
+			l.status = status
+			l.looked = time.Now()
 		}
 	}
 	return l.status
@@ -73,18 +75,19 @@ func (l *live) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Accel-Buffering", "no") // otherwise nginx keeps events back
 	client := http.NewResponseController(w)
 	defer client.SetWriteDeadline(time.Time{}) // the connection may serve another request
-	for last, text := "", ":\n\n"; ; text = ":\n\n" {
+	last := ""
+	for {
+		text := ":\n\n"
 		if now := l.now(r.Context()); now != last {
-			last, text = now, "data: changed\n\n"
+			last = now
+			text = "data: changed\n\n"
 		}
 		_ = client.SetWriteDeadline(time.Now().Add(timeout)) // not every server has deadlines
 		if _, err := fmt.Fprint(w, text); err != nil || client.Flush() != nil {
 			return
 		}
-		select {
-		case <-r.Context().Done():
+		if !clock.Sleep(r.Context(), time.Second) {
 			return
-		case <-time.After(time.Second):
 		}
 	}
 }

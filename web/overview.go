@@ -61,7 +61,8 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview
 	o := &Overview{Report: report, Slots: slots, Hours: map[string][]ops.Minute{}}
 	if all := report.Receivers; len(all) > shownReceivers {
 		slices.SortStableFunc(all, func(a, b *ops.Receiver) int { return cmp.Compare(b.Owed()+b.Failed, a.Owed()+a.Failed) })
-		o.More, report.Receivers = len(all)-shownReceivers, all[:shownReceivers]
+		o.More = len(all) - shownReceivers
+		report.Receivers = all[:shownReceivers]
 	}
 	for _, receiver := range report.Receivers {
 		o.Hours[receiver.Key] = report.LastHour(receiver)

@@ -78,7 +78,9 @@ func (p *parameters) read(name, text string) (err error) {
 	case "dry_run":
 		p.dryRun, err = parse.Bool(text)
 	case "payload":
-		if p.payload = text == "show"; !p.payload {
+		if text == "show" {
+			p.payload = true
+		} else {
 			p.payload, err = parse.Bool(text)
 		}
 	}
@@ -122,7 +124,8 @@ func (r *request) readParameters() error {
 		case name == "done", name == "back": // they only lead from page to page
 			continue
 		case !known:
-			return refuse("there is no parameter %.100q: this request takes %s", name, cmp.Or(strings.Join(slices.Sorted(maps.Keys(rules)), ", "), "none"))
+			accepted := strings.Join(slices.Sorted(maps.Keys(rules)), ", ")
+			return refuse("there is no parameter %.100q: this request takes %s", name, cmp.Or(accepted, "none"))
 		case !r.api && r.Method == http.MethodGet && slices.Equal(values, []string{""}): // browsers send empty inputs
 			r.Form.Del(name)
 			continue

@@ -12,9 +12,14 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// words are what a search can have, in the order in which the search field offers them.
-var words = []string{"status:failed", "status:pending", "status:queued", "status:running", "status:succeeded", "status:cancelled",
-	"receiver:", "target:", "event:", "error:", "since:1h"}
+// searchWords are what a search can have, in the order in which the search field offers them.
+var (
+	statusWords = []string{
+		"status:failed", "status:pending", "status:queued", "status:running", "status:succeeded", "status:cancelled",
+	}
+	otherWords  = []string{"receiver:", "target:", "event:", "error:", "since:1h"}
+	searchWords = slices.Concat(statusWords, otherWords)
+)
 
 // query is what a user has typed, as in status:failed receiver:crm.notify since:1h.
 type query struct {
@@ -45,7 +50,8 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 	bad := func(format string, args ...any) (query, error) {
 		return q, refuse(format, args...)
 	}
-	typed, seen := splitWords(text), map[string]string{}
+	typed := splitWords(text)
+	seen := map[string]string{}
 	for _, word := range typed {
 		name, value, named := strings.Cut(word, ":")
 		if key, wanted, found := strings.Cut(word, "="); found && (!named || len(key) < len(name)) {
@@ -89,14 +95,15 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 				return bad("%s: %w", word, err)
 			}
 		default:
-			return bad("%q means nothing here: write an id, a word such as %s, or key=value of a payload", word, strings.Join(words[6:], ", "))
+			return bad("%q means nothing here: write an id, a word such as %s, or key=value of a payload", word, strings.Join(otherWords, ", "))
 		}
 		if value == "" {
 			return bad("%s has no value", word)
 		}
 	}
 	if q.search != nil {
-		q.search.Since, q.Since = q.Since, time.Time{}
+		q.search.Since = q.Since
+		q.Since = time.Time{}
 		if !reflect.ValueOf(q.Filter).IsZero() {
 			return bad("with %s=%s, only since: can limit the search", strings.Join(q.search.Path, "."), q.search.Value)
 		}
@@ -118,12 +125,14 @@ var quotedPart = regexp.MustCompile(`"((?:[^"]|"")*)"?`)
 // one in the word.
 func splitWords(text string) []string {
 	quoted := false
-	words := strings.FieldsFunc(text, func(c rune) bool {
-		quoted = quoted != (c == '"')
+	all := strings.FieldsFunc(text, func(c rune) bool {
+		if c == '"' {
+			quoted = !quoted
+		}
 		return c == ' ' && !quoted
 	})
-	for i := range words {
-		words[i] = strings.ReplaceAll(quotedPart.ReplaceAllString(words[i], "$1"), `""`, `"`)
+	for i := range all {
+		all[i] = strings.ReplaceAll(quotedPart.ReplaceAllString(all[i], "$1"), `""`, `"`)
 	}
-	return words
+	return all
 }

@@ -56,7 +56,7 @@ var functions = template.FuncMap{
 	"long":     long,
 	"to":       toReceiver,
 	"states":   func() []string { return []string{"failed", "pending", "queued", "running", "succeeded", "cancelled"} },
-	"words":    func() []string { return words },
+	"words":    func() []string { return searchWords },
 	"spans":    func() []errorSpan { return errorSpans },
 	"title":    func(word string) string { return strings.ToUpper(word[:1]) + word[1:] },
 	"json":     indented,
@@ -115,9 +115,12 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 		Root: root(r.Request), Name: r.view.name, User: r.User, Query: r.search(), Done: r.FormValue("done"), Data: data,
 		Refresh: r.Method == http.MethodGet && r.view.name != "change", // it has fields to fill in
 	}
-	name, status := r.view.name, statusOf(err)
+	name := r.view.name
+	status := statusOf(err)
 	if err != nil {
-		name, p.Error, p.Refresh = "error", err.Error(), status >= 500
+		name = "error"
+		p.Error = err.Error()
+		p.Refresh = status >= 500
 	}
 	var out bytes.Buffer // a template that fails must not leave half a page
 	if err := templates[name].Execute(&out, p); err != nil {
@@ -147,7 +150,7 @@ func statusOf(err error) int {
 	if err == nil {
 		return http.StatusOK
 	}
-	if f := (failure{}); errors.As(err, &f) {
+	if f, ok := errors.AsType[failure](err); ok {
 		return f.status
 	}
 	return http.StatusServiceUnavailable // usually the database does not answer

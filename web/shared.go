@@ -56,7 +56,7 @@ func (s *shared) find(q question) (answer *sharedAnswer, isNew bool) {
 	maps.DeleteFunc(s.answers, func(_ question, a *sharedAnswer) bool {
 		return !a.ended.IsZero() && (a.private || time.Since(a.ended) >= liveEvery)
 	})
-	if answer = s.answers[q]; answer != nil {
+	if answer := s.answers[q]; answer != nil {
 		return answer, false
 	}
 	if s.answers == nil {
@@ -90,7 +90,8 @@ func sharing(answer func(*request) (any, error)) func(*request) (any, error) {
 	return func(r *request) (any, error) {
 		form := maps.Clone(r.Form)
 		form.Del("done")
-		return r.shared.get(r.Context(), question{r.URL.EscapedPath() + "?" + form.Encode(), r.User.Payloads}, func() (any, error) {
+		q := question{address: r.URL.EscapedPath() + "?" + form.Encode(), payloads: r.User.Payloads}
+		return r.shared.get(r.Context(), q, func() (any, error) {
 			data, err := answer(r)
 			return data, r.explain(err)
 		})

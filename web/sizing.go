@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
 )
@@ -58,7 +59,7 @@ func (r *request) measure(name string) (lane *Lane, slots int, err error) {
 	case err == nil:
 		lane.Advice.Live = nil // the lane has the same values
 	case errors.Is(err, sizing.ErrNoDrain), errors.Is(err, sizing.ErrFewSamples):
-		lane.Missing = fmt.Sprintf("%s of this lane have ended, and a measurement needs 30", counted(lane.Runs, "run", "runs"))
+		lane.Missing = fmt.Sprintf("%s of this lane have ended, and a measurement needs 30", words.Count(lane.Runs, "run", "runs"))
 	case errors.Is(err, advice.ErrIdle):
 		lane.Missing = "the queue was always empty, so the rate of the workers is unknown until rows wait"
 	default:
@@ -77,10 +78,13 @@ type step struct{ Text, Result string }
 
 // arithmetic returns the steps from the load to the recommended lease.
 func arithmetic(r *advice.Report) []step {
-	rows, low := float64(r.Load.Backlog), r.LowDrain
-	steps := []step{{fmt.Sprintf("%s rows ÷ %s rows/s", advice.Count(r.Load.Backlog), rounded(r.Load.Drain)), advice.Short(r.MinLease)}}
-	if low < r.Load.Drain {
-		steps = append(steps, step{fmt.Sprintf("if workers are %.0f %% slower: ÷ %s rows/s", 100-100*low/r.Load.Drain, rounded(low)), advice.Short(rows / low)})
+	rows := float64(r.Load.Backlog)
+	drain, low := r.Load.Drain, r.LowDrain
+	division := fmt.Sprintf("%s rows ÷ %s rows/s", advice.Count(r.Load.Backlog), rounded(drain))
+	steps := []step{{division, advice.Short(r.MinLease)}}
+	if low < drain {
+		slower := fmt.Sprintf("if workers are %.0f %% slower: ÷ %s rows/s", 100-100*low/drain, rounded(low))
+		steps = append(steps, step{slower, advice.Short(rows / low)})
 	}
 	return append(steps,
 		step{"more for runs of different lengths, later arrivals and the relay", "+ " + advice.Short(r.Wait-rows/low)},

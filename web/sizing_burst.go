@@ -33,20 +33,26 @@ func simulate(load sizing.Load) (*Burst, error) {
 	workers := math.Max(1, math.Round(float64(load.Workers)/each))
 	longer := workers * each / float64(load.Workers) // than a real run
 	s := sizing.Simulation{
-		Rows: int(math.Round(float64(load.Backlog) / each)), Workers: int(workers), Run: scale(load.Run, longer), CV: load.CV / math.Sqrt(each),
-		StaleCost: scale(load.StaleCost, longer), Lease: load.Lease, RunLease: 24 * time.Hour, Relays: 1, Batch: simulatedRows, NoWindow: true,
-		Poll: max(time.Second, scale(load.Run, float64(load.Backlog)/float64(load.Workers)/simulatedRows)), MaxEvents: simulatedEvents,
+		Rows: int(math.Round(float64(load.Backlog) / each)), Workers: int(workers),
+		Run: scale(load.Run, longer), CV: load.CV / math.Sqrt(each), StaleCost: scale(load.StaleCost, longer),
+		Lease: load.Lease, RunLease: 24 * time.Hour,
+		Relays: 1, Batch: simulatedRows, NoWindow: true,
+		Poll:      max(time.Second, scale(load.Run, float64(load.Backlog)/float64(load.Workers)/simulatedRows)),
+		MaxEvents: simulatedEvents,
 	}
 	var all []sizing.Sample
 	s.Watch = func(sample sizing.Sample) {
-		sample.Settled, sample.Queued, sample.StaleMessages = many(sample.Settled, each), many(sample.Queued, each), many(sample.StaleMessages, each)
+		sample.Settled = many(sample.Settled, each)
+		sample.Queued = many(sample.Queued, each)
+		sample.StaleMessages = many(sample.StaleMessages, each)
 		all = append(all, sample)
 	}
 	result, err := sizing.Simulate(s)
 	if err != nil {
 		return nil, err
 	}
-	b, last := &Burst{End: result.End}, all[len(all)-1]
+	b := &Burst{End: result.End}
+	last := all[len(all)-1]
 	for i := 0; i < len(all)-1; i += len(all)/burstSamples + 1 {
 		b.Samples = append(b.Samples, all[i])
 	}
@@ -61,7 +67,6 @@ func scale(d time.Duration, by float64) time.Duration {
 
 func many(n int, each float64) int { return int(math.Round(float64(n) * each)) }
 
-// draw draws the samples.
 func (b *Burst) draw(load sizing.Load, last sizing.Sample) {
 	open := plot.Line{Name: "not settled", Color: plot.Blue}
 	queued := plot.Line{Name: "in the queue", Color: plot.Blue}
@@ -96,7 +101,8 @@ func (b *Burst) draw(load sizing.Load, last sizing.Sample) {
 }
 
 func (b *Burst) describe(last sizing.Sample) string {
-	settled, stale := advice.Count(last.Settled)+" rows are settled", "no message is stale"
+	settled := advice.Count(last.Settled) + " rows are settled"
+	stale := "no message is stale"
 	if last.StaleMessages > 0 {
 		stale = advice.Count(last.StaleMessages) + " messages are stale"
 	}

@@ -43,10 +43,13 @@ const (
 
 // plan reads the sliders. They begin with the measured values.
 func (r *request) plan(lane *Lane, slots int) (*Plan, error) {
+	backlog := max(typicalBacklog, float64(lane.Queued))
+	workers := float64(cmp.Or(slots, lane.Load.Workers, typicalWorkers))
+	run := cmp.Or(lane.Load.Run.Seconds(), typicalRun)
 	p := &Plan{Sliders: []slider{
-		{Name: "backlog", Label: "Backlog", Unit: "rows", Value: max(typicalBacklog, float64(lane.Queued)), Max: 1e6, Step: 1},
-		{Name: "workers", Label: "Workers", Unit: "runs at the same time", Value: float64(cmp.Or(slots, lane.Load.Workers, typicalWorkers)), Max: 1e4, Step: 1},
-		{Name: "run", Label: "Run time", Unit: "s on average", Value: cmp.Or(lane.Load.Run.Seconds(), typicalRun), Max: 3600, Step: 0.001},
+		{Name: "backlog", Label: "Backlog", Unit: "rows", Value: backlog, Max: 1e6, Step: 1},
+		{Name: "workers", Label: "Workers", Unit: "runs at the same time", Value: workers, Max: 1e4, Step: 1},
+		{Name: "run", Label: "Run time", Unit: "s on average", Value: run, Max: 3600, Step: 0.001},
 	}}
 	for i := range p.Sliders {
 		if err := p.Sliders[i].read(r); err != nil {
@@ -55,7 +58,9 @@ func (r *request) plan(lane *Lane, slots int) (*Plan, error) {
 	}
 	p.Backlog, p.Workers, p.Run = int(p.Sliders[0].Value), int(p.Sliders[1].Value), p.Sliders[2].Value
 	load := sizing.NewLoad(p.Backlog)
-	load.Workers, load.Run, load.Lease = p.Workers, time.Duration(p.Run*float64(time.Second)), time.Duration(lane.QueueLease*float64(time.Second))
+	load.Workers = p.Workers
+	load.Run = time.Duration(p.Run * float64(time.Second))
+	load.Lease = time.Duration(lane.QueueLease * float64(time.Second))
 	p.Command = command.Size(p.Backlog, p.Workers, load.Run, advice.Span(lane.QueueLease))
 	var err error
 	if p.Advice, err = advice.New(load, nil); err != nil {
@@ -91,7 +96,8 @@ func (s *slider) read(r *request) error {
 	if value < least || value > most {
 		return fail(http.StatusBadRequest, "%s=%s is out of range: use %v to %.0f", s.Name, text, least, most)
 	}
-	s.Value, s.Max = value, math.Max(s.Max, value)
+	s.Value = value
+	s.Max = math.Max(s.Max, value)
 	return nil
 }
 

@@ -5,8 +5,8 @@
 //	mux.Handle("/waybill/", http.StripPrefix("/waybill", dashboard))
 //
 // Pages work without JavaScript, and get all data from package ops. The files follow a request:
-// web.go finds the user and the view, form.go and parameters.go read the input, the view gets
-// the data, and render.go writes the answer.
+// web.go finds the user and the view, request_*.go read the input, page_*.go get the data or do an
+// action, and render.go writes the answer.
 package web
 
 import (
@@ -69,8 +69,8 @@ func New(config Config) (http.Handler, error) {
 	d := &dashboard{Config: config}
 	d.Logger = cmp.Or(d.Logger, slog.Default())
 	for _, v := range views() {
-		d.routes.Handle(v.method+" "+v.path, d.serve(v, false))
-		d.routes.Handle(v.method+" /api"+v.path, d.serve(v, true))
+		d.routes.Handle(v.method+" "+v.path, d.serve(v, asPage))
+		d.routes.Handle(v.method+" /api"+v.path, d.serve(v, asJSON))
 	}
 	d.routes.Handle("GET /static/", http.FileServerFS(files))
 	d.routes.HandleFunc("GET /api/openapi.yaml", func(w http.ResponseWriter, _ *http.Request) {
@@ -100,17 +100,25 @@ type view struct {
 // views returns all pages.
 func views() []view {
 	return append(actionViews(),
-		view{"GET", "/{$}", "overview", Read, overview, ""},
-		view{"GET", "/deliveries", "deliveries", Read, sharingPages(deliveries), "q? receiver? lane? before?"},
-		view{"GET", "/delivery/{id}", "delivery", Read, sharingPages(delivery), "payload?"},
-		view{"POST", "/delivery/{id}/attempt", "delivery", Operate, attempt, "reason? early"},
-		view{"GET", "/event/{id}", "event", Read, sharingPages(event), "payload?"},
-		view{"GET", "/errors", "errors", Read, sharing(failures), "since? receiver? lane?"},
-		view{"GET", "/receivers", "receivers", Read, sharing(lastSuccesses), "quiet_for?"},
-		view{"GET", "/limits", "limits", Read, sharingPages(limits), "receiver?"},
-		view{"GET", "/sizing", "sizing", Read, sharing(lanes), ""},
-		view{"GET", "/sizing/{lane}", "sizing_lane", Read, sharing(lane), "backlog? workers? run?"},
+		readPage("/{$}", "overview", overview, ""),
+		readPage("/deliveries", "deliveries", sharingPages(deliveries), "q? receiver? lane? before?"),
+		readPage("/delivery/{id}", "delivery", sharingPages(delivery), "payload?"),
+		view{
+			method: "POST", path: "/delivery/{id}/attempt", name: "delivery", role: Operate,
+			answer: attempt, accepts: "reason? early",
+		},
+		readPage("/event/{id}", "event", sharingPages(event), "payload?"),
+		readPage("/errors", "errors", sharing(failures), "since? receiver? lane?"),
+		readPage("/receivers", "receivers", sharing(lastSuccesses), "quiet_for?"),
+		readPage("/limits", "limits", sharingPages(limits), "receiver?"),
+		readPage("/sizing", "sizing", sharing(lanes), ""),
+		readPage("/sizing/{lane}", "sizing_lane", sharing(lane), "backlog? workers? run?"),
 	)
+}
+
+// readPage returns a view that changes nothing, and that every user may see.
+func readPage(path, name string, answer func(*request) (any, error), accepts string) view {
+	return view{method: "GET", path: path, name: name, role: Read, answer: answer, accepts: accepts}
 }
 
 // request is a request of a known user.
@@ -144,12 +152,19 @@ func fail(status int, format string, args ...any) error {
 
 // user returns who sends the request, or asks for a login.
 func (d *dashboard) user(w http.ResponseWriter, r *http.Request) (user User, known bool) {
-	if user, known = d.Who(r); !known {
+	user, known = d.Who(r)
+	if !known {
 		w.Header().Set("WWW-Authenticate", `Basic realm="Waybill", charset="UTF-8"`)
 		http.Error(w, "log in first; a dashboard without users answers only to localhost, and to no proxy", http.StatusUnauthorized)
 	}
 	return user, known
 }
+
+// Each view has two forms.
+const (
+	asPage = false
+	asJSON = true
+)
 
 func (d *dashboard) serve(v view, api bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -202,7 +217,7 @@ func (r *request) explain(err error) error {
 	if _, unknown := errors.AsType[*ops.NotFoundError](err); unknown {
 		return failure{http.StatusNotFound, err}
 	}
-	if f := (failure{}); err == nil || errors.As(err, &f) || r.Context().Err() != nil {
+	if _, explained := errors.AsType[failure](err); err == nil || explained || r.Context().Err() != nil {
 		return err
 	}
 	if _, down := r.Store.Now(r.Context()); down != nil {
