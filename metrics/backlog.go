@@ -95,13 +95,14 @@ func (b *backlog) update() {
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.reading, b.nextRead = nil, time.Now().Add(rest)
+	b.reading = nil
+	b.nextRead = time.Now().Add(rest)
 	if err != nil {
 		b.config.Logger.Warn("reading metrics failed, so the gauges keep their values", "error", err)
 	} else {
 		b.set(report)
 	}
-	b.databaseUp.WithLabelValues().Set(number(err == nil))
+	b.databaseUp.WithLabelValues().Set(oneIf(err == nil))
 }
 
 // ping ends before the scrape stops waiting, so that this scrape reports a silent database.
@@ -174,12 +175,16 @@ func (b *backlog) setReceivers(report *ops.Report) {
 
 // setFlow has no label for a key, because their number has no bound.
 func (b *backlog) setFlow(receiver *ops.Receiver) {
-	lane, key, waits := receiver.Lane, receiver.Key, receiver.Waits
+	lane, key := receiver.Lane, receiver.Key
+	waits := receiver.Waits
 	if waits == nil {
 		return
 	}
 	for _, reason := range []string{"rate", "concurrency", "order", "deferred"} {
-		b.limited.WithLabelValues(lane, key, reason).Set(number(reason == waits.Reason) * float64(waits.Limited))
+		limited := b.limited.WithLabelValues(lane, key, reason) // it is 0 for the other reasons
+		if reason == waits.Reason {
+			limited.Set(float64(waits.Limited))
+		}
 	}
 	b.limited.WithLabelValues(lane, key, "blocked").Set(float64(waits.Blocked))
 	for _, state := range []string{"turn", "share", "running", "order", "failed", "concurrency", "rate", "deferred"} {

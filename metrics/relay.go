@@ -56,19 +56,19 @@ func (c *Collector) addRelayMetrics() {
 		Windowed: func(lane string, window store.QueueState) {
 			size.WithLabelValues(lane).Set(float64(window.Size))
 			waiting.WithLabelValues(lane).Set(float64(window.Waiting))
-			stalled.WithLabelValues(lane).Set(number(window.Stalled))
-			fallback.WithLabelValues(lane).Set(number(window.Fallback != ""))
+			stalled.WithLabelValues(lane).Set(oneIf(window.Stalled))
+			fallback.WithLabelValues(lane).Set(oneIf(window.Fallback != ""))
 			if window.Drain > 0 {
 				drain.WithLabelValues(lane).Set(window.Drain)
 			} else {
 				drain.DeleteLabelValues(lane) // unknown
 			}
 		},
-		Listening: func(lane string, err error) { notified.WithLabelValues(lane).Set(number(err == nil)) },
+		Listening: func(lane string, err error) { notified.WithLabelValues(lane).Set(oneIf(err == nil)) },
 	}
 }
 
-func number(condition bool) float64 {
+func oneIf(condition bool) float64 {
 	if condition {
 		return 1
 	}

@@ -60,7 +60,9 @@ func (e event) before(other event) bool {
 	return e.turn < other.turn
 }
 
-// engine runs a Simulation.
+// engine runs a Simulation. It has no goroutines and does not wait: it keeps the future events in a heap, and sets
+// its clock to the next one. So hours take milliseconds, and a seed always gives the same result. A killed relay
+// or worker leaves its events in the heap. They are ignored, because their life is no longer the current one.
 type engine struct {
 	Simulation
 	result Result
@@ -139,7 +141,9 @@ func (e *engine) run() {
 		e.now = next.at
 		e.happen(next)
 		if e.Watch != nil {
-			e.Watch(Sample{e.now.Seconds(), e.result.Settled, e.queue.len(), e.result.StaleMessages})
+			e.Watch(Sample{
+				At: e.now.Seconds(), Settled: e.result.Settled, Queued: e.queue.len(), StaleMessages: e.result.StaleMessages,
+			})
 		}
 		// For three leases workers got only stale messages. By now all messages in the queue
 		// are stale, so this will not change.
@@ -163,11 +167,11 @@ func (e *engine) happen(next event) {
 	case leaseEnds:
 		e.expired.push(message{next.who, next.life})
 	case relayPolls, relaySends:
-		if r := &e.relays[next.who]; r.life != next.life {
-			return
-		} else if next.kind == relayPolls {
+		switch r := &e.relays[next.who]; {
+		case r.life != next.life: // it was killed
+		case next.kind == relayPolls:
 			e.poll(r)
-		} else {
+		default:
 			e.sendNext(r)
 		}
 	case workerFree:

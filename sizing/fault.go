@@ -58,7 +58,8 @@ func (e *engine) killWorker(id int) {
 	}
 	row := &e.rows[w.row]
 	third := max(1, e.RunLease/3) // workers extend a lease after each third
-	row.state, row.expiresAt = lost, row.takenAt+(e.now-row.takenAt)/third*third+e.RunLease
+	row.state = lost
+	row.expiresAt = row.takenAt + (e.now-row.takenAt)/third*third + e.RunLease
 	e.hit(row)
 	e.busy--
 	e.add(row.expiresAt, leaseEnds, int(w.row), w.claim)
@@ -75,7 +76,8 @@ func (e *engine) killRelay(id int) {
 }
 
 func (e *engine) loseMessages(f Fault) {
-	random, kept := random(e.Seed, forFaults), fifo[message]{}
+	random := random(e.Seed, forFaults)
+	var kept fifo[message]
 	for e.queue.len() > 0 {
 		m := e.queue.pop()
 		row := &e.rows[m.row]

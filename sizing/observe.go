@@ -1,13 +1,14 @@
 package sizing
 
 import (
-	"cmp"
 	"math"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -54,14 +55,16 @@ func Observe(r Running) Observed {
 		runs = append(runs, attempt.EndedAt.Sub(attempt.TakenAt).Seconds())
 		waits = append(waits, max(0, attempt.TakenAt.Sub(attempt.EnqueuedAt).Seconds()))
 		ended = append(ended, attempt.EndedAt)
-		last = slices.MaxFunc([]time.Time{last, attempt.TakenAt, attempt.EndedAt}, time.Time.Compare)
+		last = clock.Latest(last, attempt.TakenAt, attempt.EndedAt)
 	}
 	if !oldest.IsZero() {
 		o.Quiet = max(0, r.Now.Sub(last).Seconds())
 	}
 	slices.Sort(runs)
 	slices.Sort(waits)
-	o.Runs, o.RunP99, o.WaitP50, o.WaitP99 = len(runs), quantile(runs, 0.99), quantile(waits, 0.5), quantile(waits, 0.99)
+	o.Runs = len(runs)
+	o.RunP99 = quantile(runs, 0.99)
+	o.WaitP50, o.WaitP99 = quantile(waits, 0.5), quantile(waits, 0.99)
 	o.Load.Workers = r.Slots
 	if len(runs) >= minSamples {
 		slices.SortFunc(ended, time.Time.Compare)
@@ -82,9 +85,7 @@ func (o *Observed) count(r Running) (oldest time.Time) {
 		default:
 			continue
 		}
-		if !count.Oldest.IsZero() && (oldest.IsZero() || count.Oldest.Before(oldest)) {
-			oldest = count.Oldest
-		}
+		oldest = clock.EarliestSet(oldest, count.Oldest)
 	}
 	if r.Depth.Ready != nil {
 		o.Queued = *r.Depth.Ready
@@ -101,10 +102,7 @@ func (o *Observed) measure(r Running, runs []float64, ended []time.Time) {
 	since := ended[len(ended)/100]
 	busy, settled := 0.0, 0
 	for _, period := range o.busyPeriods(r) {
-		from, to := period.from, period.to
-		if from.Before(since) {
-			from = since
-		}
+		from, to := clock.Latest(period.from, since), period.to
 		// Workers that were idle settle nothing until their first runs end.
 		from = from.Add(2 * o.Load.Run)
 		if length := to.Sub(from); length >= max(shortestBusy, 2*o.Load.Run) {
@@ -169,8 +167,7 @@ func arrivals(attempts []store.Attempt, from, to time.Time) float64 {
 
 // upTo returns the number of sorted times that are not after t.
 func upTo(sorted []time.Time, t time.Time) int {
-	n, _ := slices.BinarySearchFunc(sorted, t, func(at, t time.Time) int { return cmp.Or(at.Compare(t), -1) })
-	return n
+	return sort.Search(len(sorted), func(i int) bool { return sorted[i].After(t) })
 }
 
 func quantile(sorted []float64, q float64) float64 {

@@ -21,11 +21,14 @@ func (s *Simulation) dueTimes() []time.Duration {
 	if s.DueAt != nil {
 		return slices.Sorted(slices.Values(s.DueAt))
 	}
-	times, arriving := make([]time.Duration, s.Rows), int(s.Arrivals*s.Run.Seconds()/float64(s.Workers)*float64(s.Rows))
+	times := make([]time.Duration, s.Rows)
+	arriving := int(s.Arrivals * s.Run.Seconds() / float64(s.Workers) * float64(s.Rows))
 	if s.Steady {
-		times, arriving = nil, s.Rows
+		times = nil
+		arriving = s.Rows
 	}
-	random, at := random(s.Seed, forArrivals), 0.0
+	random := random(s.Seed, forArrivals)
+	at := 0.0
 	for range arriving {
 		at += random.ExpFloat64() / s.Arrivals
 		times = append(times, seconds(at))

@@ -29,7 +29,8 @@ func (e *engine) startRelay(id int, at time.Duration) {
 // poll claims one batch and begins to send it.
 func (e *engine) poll(r *relay) {
 	if e.now >= r.laneAt {
-		r.laneAt, r.expire = e.now+e.Poll, true
+		r.laneAt = e.now + e.Poll
+		r.expire = true
 		if r.window != nil {
 			r.window.Lane(moment(e.now), e.lane())
 			if r.window.Watching() {
@@ -111,7 +112,10 @@ func (e *engine) claim(r *relay, id int32) {
 		e.owed++
 	}
 	row.claim++
-	row.state, row.enqueuedAt, row.takenAt, row.expiresAt = queued, e.now, 0, e.now+e.Lease
+	row.state = queued
+	row.enqueuedAt = e.now
+	row.takenAt = 0
+	row.expiresAt = e.now + e.Lease
 	m := message{row: id, claim: row.claim}
 	e.sent.push(sending{m, e.now})
 	r.unsent.push(m)

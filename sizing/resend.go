@@ -31,7 +31,8 @@ func (e *engine) firstQueued() *row {
 
 // resend reports whether the relay has found lost messages, which it sends next.
 func (e *engine) resend(r *relay) bool {
-	request, due := r.window.Lost(moment(e.now), e.Batch, func() backend.Depth { return backend.Depth{Ready: new(e.queue.len())} })
+	depth := func() backend.Depth { return backend.Depth{Ready: new(e.queue.len())} }
+	request, due := r.window.Lost(moment(e.now), e.Batch, depth)
 	if !due {
 		return false
 	}
@@ -39,7 +40,8 @@ func (e *engine) resend(r *relay) bool {
 	for _, lost := range e.findLost(request) {
 		row := &e.rows[lost.row]
 		if e.now-row.enqueuedAt >= e.Lease {
-			row.claim, row.enqueuedAt = row.claim+1, e.now
+			row.claim++
+			row.enqueuedAt = e.now
 		}
 		row.expiresAt = e.now + e.Lease
 		again := message{lost.row, row.claim}

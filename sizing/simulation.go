@@ -78,13 +78,19 @@ func Scenario(name string) (Simulation, error) {
 	fault := Fault{Kind: FaultKind(name), At: 5 * time.Minute, Share: 1}
 	switch fault.Kind {
 	case "steady":
-		s.Steady, s.Arrivals = true, 16
+		s.Steady = true
+		s.Arrivals = 16
 	case "incident":
-		s.NoWindow, s.Lease, s.CV, s.Relays, s.Send = true, 15*time.Minute, 0, 1, 0
+		s.NoWindow = true
+		s.Lease = 15 * time.Minute
+		s.CV = 0
+		s.Relays = 1
+		s.Send = 0
 	case WorkersDown:
 		fault.For = 10 * time.Minute
 	case SlowRuns:
-		fault.For, fault.Slowdown = 5*time.Minute, 20
+		fault.For = 5 * time.Minute
+		fault.Slowdown = 20
 	case RelaysDown:
 		fault.For = time.Minute
 	}
@@ -149,9 +155,11 @@ func Simulate(s Simulation) (Result, error) {
 
 func (s *Simulation) check() error {
 	values := []value{
-		{"rows", float64(s.Rows), 0}, {"arrivals", s.Arrivals, 0}, {"workers", float64(s.Workers), 1}, {"run", s.Run.Seconds(), 1e-9},
-		{"cv", s.CV, 0}, {"lease", s.Lease.Seconds(), 1e-6}, {"run lease", s.RunLease.Seconds(), 1e-6}, {"relays", float64(s.Relays), 1},
-		{"poll", s.Poll.Seconds(), 1e-3}, {"batch", float64(s.Batch), 1}, {"send", s.Send.Seconds(), 0}, {"max wait", s.MaxWait.Seconds(), 0},
+		{"rows", float64(s.Rows), 0}, {"arrivals", s.Arrivals, 0},
+		{"workers", float64(s.Workers), 1}, {"run", s.Run.Seconds(), 1e-9}, {"cv", s.CV, 0},
+		{"lease", s.Lease.Seconds(), 1e-6}, {"run lease", s.RunLease.Seconds(), 1e-6},
+		{"relays", float64(s.Relays), 1}, {"poll", s.Poll.Seconds(), 1e-3}, {"batch", float64(s.Batch), 1},
+		{"send", s.Send.Seconds(), 0}, {"max wait", s.MaxWait.Seconds(), 0},
 	}
 	for _, fault := range s.Faults {
 		values = append(values, value{"fault time", min(fault.At, fault.For).Seconds(), 0}, value{"fault share", fault.Share, 0})

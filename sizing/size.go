@@ -110,7 +110,8 @@ func (l *Load) workersFor(lease float64) int {
 	}
 	high := 1
 	for !enough(high) {
-		if high *= 2; high > mostWorkers {
+		high *= 2
+		if high > mostWorkers {
 			return 0
 		}
 	}

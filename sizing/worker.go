@@ -39,8 +39,12 @@ func (e *engine) take(m message, id int) time.Duration {
 		return e.staleCost()
 	}
 	e.result.LongestWait = max(e.result.LongestWait, (e.now - r.enqueuedAt).Seconds())
-	r.state, r.takenAt, r.expiresAt = running, e.now, e.now+e.RunLease
-	e.newest, e.moved, e.stale = *r, e.now, 0
+	r.state = running
+	r.takenAt = e.now
+	r.expiresAt = e.now + e.RunLease
+	e.newest = *r
+	e.moved = e.now
+	e.stale = 0
 	e.workers[id].message = m
 	e.busy++
 	e.writes++
@@ -52,8 +56,10 @@ func (e *engine) free(id int) {
 	w := &e.workers[id]
 	if w.row != none {
 		r := &e.rows[w.row]
-		r.state, w.row = settled, none
-		e.moved, e.stale = e.now, 0
+		r.state = settled
+		w.row = none
+		e.moved = e.now
+		e.stale = 0
 		e.busy--
 		e.owed--
 		e.writes++

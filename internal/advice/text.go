@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/sizing"
 )
 
@@ -100,7 +101,7 @@ func (l *Lane) Lines() []string {
 }
 
 // Count formats a number like 28,000.
-func Count(n int) string { return plot.Number(float64(n)) }
+func Count(n int) string { return words.Grouped(n) }
 
 // Span formats seconds like 15m, not 15m0s.
 func Span(seconds float64) string {

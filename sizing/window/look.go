@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -30,7 +31,7 @@ func (w *Window) Ask() []int64 { return w.sized.Ask() }
 // Ask returned; deleted ones are missing.
 func (w *Window) Look(now time.Time, rows []waybill.Row) {
 	if taken := w.sized.Look(now, rows); !taken.IsZero() {
-		w.passed = latest(w.passed, taken)
+		w.passed = clock.Latest(w.passed, taken)
 		w.quiet.taken(now, !w.full())
 	}
 	w.lookNow = false
@@ -47,12 +48,13 @@ func (w *Window) Lane(now time.Time, lane store.Lane) {
 		w.lookNow = true // a probe may be due
 	}
 	w.expired = lane.Expired
-	if w.idle++; !lane.TakenAt.IsZero() {
+	w.idle++
+	if !lane.TakenAt.IsZero() {
 		w.idle = 0
 	}
 	w.lost = w.passed
 	if lane.EnqueuedAt.After(w.invalid) {
-		w.passed = latest(w.passed, lane.EnqueuedAt)
+		w.passed = clock.Latest(w.passed, lane.EnqueuedAt)
 	}
 	if !w.rules.Unordered {
 		w.sized.Forget(w.lostBefore().After)
@@ -74,11 +76,4 @@ func (w *Window) lostBefore() time.Time {
 		return w.lost
 	}
 	return w.lost.Add(-min(longestMargin, w.rules.Lease/4))
-}
-
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -9,6 +9,8 @@
 //	// claim and enqueue at most w.Room(now) rows
 //	w.Sent(now, messages)
 //
+// Waybill itself does not use this package. It stays for programs that were written against commit 95ea729.
+//
 // Deprecated: Use package relay, or sizing.Simulate. They size the window in the same way, and
 // send lost messages again before their leases have expired.
 package window
@@ -72,7 +74,8 @@ func (w *Window) Sent(now time.Time, messages []waybill.Message) {
 		return
 	}
 	if messages[0].ClaimedAt.Before(w.passed) {
-		w.invalid, w.passed, w.lost = w.passed, time.Time{}, time.Time{}
+		w.invalid = w.passed
+		w.passed, w.lost = time.Time{}, time.Time{}
 	}
 	w.quiet.sent(now, w.Waiting() == 0, w.rules.Lease)
 	w.sized.Sent(now, messages)
