@@ -53,6 +53,9 @@ func newProgram(seed uint64) *program {
 			task := &programTask{name: fmt.Sprintf("%d.%d", i, j), plain: j < rollout, inTask: r.IntN(2) == 0}
 			task.chooseRuns(r)
 			task.chooseKeys(r)
+			if p.concurrency > 1 {
+				task.cancelOnlyFirstRun()
+			}
 			round.tasks, p.tasks[task.name] = append(round.tasks, task), task
 		}
 		p.rounds = append(p.rounds, round)
@@ -78,6 +81,16 @@ func (t *programTask) chooseRuns(r *rand.Rand) {
 		t.maybe(r, hibiken.Deadline(time.Now().Add(2*time.Hour)), hibiken.Deadline(time.Now().Add(1000*time.Hour)))
 		for range r.IntN(5) {
 			t.acts = append(t.acts, oneOf(r, handlerActs...))
+		}
+	}
+}
+
+// cancelOnlyFirstRun avoids a race in Asynq's server. It removes the cancel function of an attempt by the
+// task's id, after Redis has the outcome. With a second slot, that can be the function of the next attempt.
+func (t *programTask) cancelOnlyFirstRun() {
+	for run := 1; run < len(t.acts); run++ {
+		if t.acts[run] == "cancel" {
+			t.acts[run] = "fail"
 		}
 	}
 }
