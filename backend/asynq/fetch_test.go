@@ -24,9 +24,9 @@ import (
 // Consume must leave the same keys as Asynq's own server, and look the same in Asynq's tools.
 func TestConsumeLikeAsynqsServer(t *testing.T) {
 	t.Parallel()
-	observe := func(ours bool) (seen []any) {
+	start := func(ours bool) *redis.Client {
 		client := connect(t, services.OwnRedis(t).URL)
-		b, tools, ctx := open(t, client), hibiken.NewInspectorFromRedisClient(client), t.Context()
+		b, ctx := open(t, client), t.Context()
 		enqueue(t, b, "mail", messages(1, 5))
 		var runs atomic.Int64
 		run := func() error {
@@ -44,6 +44,10 @@ func TestConsumeLikeAsynqsServer(t *testing.T) {
 			}
 			t.Cleanup(server.Shutdown)
 		}
+		return client
+	}
+	observe := func(client *redis.Client) (seen []any) {
+		tools, ctx := hibiken.NewInspectorFromRedisClient(client), t.Context()
 		poll.Until(t, "a heartbeat shows the third task and extends its lease", func() bool {
 			servers, _ := tools.Servers()
 			if len(servers) != 1 || len(servers[0].ActiveWorkers) != 1 {
@@ -68,7 +72,10 @@ func TestConsumeLikeAsynqsServer(t *testing.T) {
 		}
 		return append(seen, days[0].Processed+days[1].Processed)
 	}
-	if diff := cmp.Diff(observe(false), observe(true)); diff != "" {
+	// Both start first, so that they wait for their heartbeats at the same time.
+	const byAsynq, byConsume = false, true
+	theirs, ours := start(byAsynq), start(byConsume)
+	if diff := cmp.Diff(observe(theirs), observe(ours)); diff != "" {
 		t.Errorf("-Asynq +Consume:\n%s", diff)
 	}
 }
