@@ -57,3 +57,146 @@ func NewInspectorFromRedisClient(st store.Store, client redis.UniversalClient) (
 
 // Close closes the connections to Redis, unless the client is borrowed. The store stays open.
 func (i *Inspector) Close() error { return i.redis.Close() }
+
+// TaskInspector is an *asynq.Inspector or an *Inspector, for a program that chooses one when it starts.
+// It has the methods of Asynq 0.26.
+type TaskInspector interface {
+	DeleteQueue(queue string, force bool) error
+	GetQueueInfo(queue string) (*asynq.QueueInfo, error)
+	Groups(queue string) ([]*asynq.GroupInfo, error)
+	History(queue string, n int) ([]*asynq.DailyStats, error)
+	PauseQueue(queue string) error
+	Queues() ([]string, error)
+	UnpauseQueue(queue string) error
+
+	ArchiveTask(queue, id string) error
+	CancelProcessing(id string) error
+	DeleteTask(queue, id string) error
+	GetTaskInfo(queue, id string) (*asynq.TaskInfo, error)
+	RunTask(queue, id string) error
+	UpdateTaskPayload(queue, id string, payload []byte) error
+
+	ListActiveTasks(queue string, opts ...asynq.ListOption) ([]*asynq.TaskInfo, error)
+	ListAggregatingTasks(queue, group string, opts ...asynq.ListOption) ([]*asynq.TaskInfo, error)
+	ListArchivedTasks(queue string, opts ...asynq.ListOption) ([]*asynq.TaskInfo, error)
+	ListCompletedTasks(queue string, opts ...asynq.ListOption) ([]*asynq.TaskInfo, error)
+	ListPendingTasks(queue string, opts ...asynq.ListOption) ([]*asynq.TaskInfo, error)
+	ListRetryTasks(queue string, opts ...asynq.ListOption) ([]*asynq.TaskInfo, error)
+	ListScheduledTasks(queue string, opts ...asynq.ListOption) ([]*asynq.TaskInfo, error)
+
+	ArchiveAllAggregatingTasks(queue, group string) (int, error)
+	ArchiveAllPendingTasks(queue string) (int, error)
+	ArchiveAllRetryTasks(queue string) (int, error)
+	ArchiveAllScheduledTasks(queue string) (int, error)
+	DeleteAllAggregatingTasks(queue, group string) (int, error)
+	DeleteAllArchivedTasks(queue string) (int, error)
+	DeleteAllCompletedTasks(queue string) (int, error)
+	DeleteAllPendingTasks(queue string) (int, error)
+	DeleteAllRetryTasks(queue string) (int, error)
+	DeleteAllScheduledTasks(queue string) (int, error)
+	RunAllAggregatingTasks(queue, group string) (int, error)
+	RunAllArchivedTasks(queue string) (int, error)
+	RunAllRetryTasks(queue string) (int, error)
+	RunAllScheduledTasks(queue string) (int, error)
+
+	Close() error
+	ClusterKeySlot(queue string) (int64, error)
+	ClusterNodes(queue string) ([]*asynq.ClusterNode, error)
+	ListSchedulerEnqueueEvents(entryID string, opts ...asynq.ListOption) ([]*asynq.SchedulerEnqueueEvent, error)
+	SchedulerEntries() ([]*asynq.SchedulerEntry, error)
+	Servers() ([]*asynq.ServerInfo, error)
+}
+
+var (
+	_ TaskInspector = (*asynq.Inspector)(nil)
+	_ TaskInspector = (*Inspector)(nil)
+)
+
+// These methods need only Redis. Recorded tasks have no group, and run in the same servers as plain ones.
+
+// CancelProcessing cancels the context of an active task.
+func (i *Inspector) CancelProcessing(id string) error {
+	return i.plain.CancelProcessing(id)
+}
+
+// PauseQueue stops the servers from starting tasks of a queue.
+func (i *Inspector) PauseQueue(queue string) error {
+	return i.plain.PauseQueue(queue)
+}
+
+// UnpauseQueue ends the pause of a queue.
+func (i *Inspector) UnpauseQueue(queue string) error {
+	return i.plain.UnpauseQueue(queue)
+}
+
+// History returns how many tasks the servers processed on each of the last n days.
+func (i *Inspector) History(queue string, n int) ([]*asynq.DailyStats, error) {
+	if err := i.announce(queue); err != nil {
+		return nil, err
+	}
+	return i.plain.History(queue, n)
+}
+
+// Groups returns the groups of a queue.
+func (i *Inspector) Groups(queue string) ([]*asynq.GroupInfo, error) {
+	return i.plain.Groups(queue)
+}
+
+// ListAggregatingTasks returns a page of the tasks of a group.
+func (i *Inspector) ListAggregatingTasks(queue, group string, opts ...asynq.ListOption) ([]*asynq.TaskInfo, error) {
+	if err := i.announce(queue); err != nil {
+		return nil, err
+	}
+	return i.plain.ListAggregatingTasks(queue, group, opts...)
+}
+
+// DeleteAllAggregatingTasks deletes the tasks of a group and returns their number.
+func (i *Inspector) DeleteAllAggregatingTasks(queue, group string) (int, error) {
+	if err := i.announce(queue); err != nil {
+		return 0, err
+	}
+	return i.plain.DeleteAllAggregatingTasks(queue, group)
+}
+
+// ArchiveAllAggregatingTasks archives the tasks of a group and returns their number.
+func (i *Inspector) ArchiveAllAggregatingTasks(queue, group string) (int, error) {
+	if err := i.announce(queue); err != nil {
+		return 0, err
+	}
+	return i.plain.ArchiveAllAggregatingTasks(queue, group)
+}
+
+// RunAllAggregatingTasks runs the tasks of a group and returns their number.
+func (i *Inspector) RunAllAggregatingTasks(queue, group string) (int, error) {
+	if err := i.announce(queue); err != nil {
+		return 0, err
+	}
+	return i.plain.RunAllAggregatingTasks(queue, group)
+}
+
+// Servers returns the running servers.
+func (i *Inspector) Servers() ([]*asynq.ServerInfo, error) {
+	return i.plain.Servers()
+}
+
+// ClusterKeySlot returns the hash slot of a queue.
+func (i *Inspector) ClusterKeySlot(queue string) (int64, error) {
+	return i.plain.ClusterKeySlot(queue)
+}
+
+// ClusterNodes returns the nodes that have a queue.
+func (i *Inspector) ClusterNodes(queue string) ([]*asynq.ClusterNode, error) {
+	return i.plain.ClusterNodes(queue)
+}
+
+// SchedulerEntries returns the entries of the running schedulers.
+func (i *Inspector) SchedulerEntries() ([]*asynq.SchedulerEntry, error) {
+	return i.plain.SchedulerEntries()
+}
+
+// ListSchedulerEnqueueEvents returns a page of the tasks that a scheduler's entry has enqueued.
+func (i *Inspector) ListSchedulerEnqueueEvents(
+	entryID string, opts ...asynq.ListOption,
+) ([]*asynq.SchedulerEnqueueEvent, error) {
+	return i.plain.ListSchedulerEnqueueEvents(entryID, opts...)
+}

@@ -3,12 +3,18 @@ package asynq
 import (
 	"context"
 	"errors"
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/port/hint"
 )
 
@@ -197,3 +203,37 @@ type retryError struct {
 
 func (e *retryError) Unwrap() error                { return e.error }
 func (e *retryError) Retry() (time.Duration, bool) { return max(e.wait, time.Millisecond), e.free }
+
+// panicError is the panic of a handler, with its place.
+type panicError string
+
+// recovered logs the stack of a panic, because Asynq sees only the second panic in deliver.
+func recovered(ctx context.Context, value any) error {
+	err := panicError(fmt.Sprintf("%v (%s)", value, panicPlace()))
+	waybill.LoggerFrom(ctx).Error("handler panicked", "error", err, "stack", string(debug.Stack()))
+	return err
+}
+
+func (e panicError) Error() string { return "panic: " + string(e) }
+
+// As lets asynq.IsPanicError report the error in IsFailure and RetryDelayFunc.
+func (panicError) As(target any) bool { return layout.IsPanicTarget(target) }
+
+// panicPlace returns the line of the panic that is being recovered.
+func panicPlace() string {
+	var callers [64]uintptr
+	depth := runtime.Callers(1, callers[:])
+	frames := runtime.CallersFrames(callers[:depth])
+	panicking := false
+	for {
+		frame, more := frames.Next()
+		inRuntime := strings.HasPrefix(frame.Function, "runtime.")
+		if panicking && !inRuntime {
+			return fmt.Sprintf("%s:%d", filepath.Base(frame.File), frame.Line)
+		}
+		panicking = panicking || frame.Function == "runtime.gopanic"
+		if !more {
+			return "unknown place"
+		}
+	}
+}

@@ -1,15 +1,20 @@
 package asynq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/worker"
 )
 
 // Handler returns the handler for the team's server. It runs recorded tasks through next, and
@@ -115,4 +120,128 @@ func (o *Outbox) released(message waybill.Message) bool {
 	defer cancel()
 	_, err := o.store.Release(ctx, []waybill.Message{message}, 0)
 	return err == nil
+}
+
+// localServer is an Asynq server of this process. Each has its own worker, so that it keeps its
+// queues, its retry functions and its ShutdownTimeout.
+type localServer struct {
+	config  asynq.Config // with defaults
+	queues  []string
+	worker  *worker.Worker
+	pending pendingOutcomes
+	added   sync.Once
+}
+
+func (o *Outbox) newLocalServer(config asynq.Config) (*localServer, error) {
+	if config.Concurrency <= 0 {
+		config.Concurrency = runtime.NumCPU() // as in Asynq
+	}
+	if config.RetryDelayFunc == nil {
+		config.RetryDelayFunc = asynq.DefaultRetryDelayFunc
+	}
+	if config.IsFailure == nil {
+		config.IsFailure = func(error) bool { return true }
+	}
+	config.ShutdownTimeout = max(cmp.Or(config.ShutdownTimeout, 8*time.Second), time.Millisecond)
+	queues := queuesOf(config)
+	var lanes []string
+	for _, queue := range queues {
+		if err := o.checkQueue(queue); err != nil {
+			return nil, err
+		}
+		lanes = append(lanes, o.lanes[queue])
+	}
+	slices.Sort(lanes)
+	w, err := worker.New(worker.Config{
+		Store: o.store, Lanes: lanes, Slots: config.Concurrency, Unlimited: true, Logger: o.log,
+		// Runs that are cancelled earlier than Asynq gives them up are released at once.
+		Drain: config.ShutdownTimeout - min(time.Second, config.ShutdownTimeout/4),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("asynq: %w", err)
+	}
+	return &localServer{config: config, queues: queues, worker: w}, nil
+}
+
+// addServer lets Run work for a server that has got its handler.
+func (o *Outbox) addServer(server *localServer) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.servers = append(o.servers, server)
+	if !o.ended.Load() {
+		handlers.add(o, server.queues)
+	}
+	o.serverAdded.Send()
+}
+
+func (o *Outbox) addedServers() []*localServer {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.servers
+}
+
+// serverOf returns the first server with a handler for the queue, or nil.
+func (o *Outbox) serverOf(queue string) *localServer {
+	for _, server := range o.addedServers() {
+		if slices.Contains(server.queues, queue) {
+			return server
+		}
+	}
+	return nil
+}
+
+// pendingOutcomes lets a handler free its slot before its outcome is recorded. A program may end
+// when Server.Shutdown returns, which waits only for handlers. So the last handler that leaves
+// waits for all outcomes, or until another one has entered.
+type pendingOutcomes struct {
+	mu       sync.Mutex
+	handlers int
+	open     []<-chan struct{} // each is closed when its outcome is recorded
+	relieved chan struct{}     // of the handler that waits
+}
+
+func (p *pendingOutcomes) enter() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.handlers++
+	if p.relieved != nil {
+		close(p.relieved)
+		p.relieved = nil
+	}
+}
+
+// leave returns when the handler may return. The end of the worker limits the wait.
+func (p *pendingOutcomes) leave(recorded <-chan struct{}) {
+	open, relieved := p.handOver(recorded)
+	for _, recorded := range open {
+		select {
+		case <-recorded:
+		case <-relieved:
+			return
+		}
+	}
+}
+
+// handOver returns the outcomes that the handler has to wait for.
+func (p *pendingOutcomes) handOver(recorded <-chan struct{}) (open []<-chan struct{}, relieved <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if recorded != nil {
+		p.open = append(slices.DeleteFunc(p.open, isClosed), recorded)
+	}
+	p.handlers--
+	if p.handlers > 0 {
+		return nil, nil
+	}
+	p.relieved = make(chan struct{})
+	return slices.Clone(p.open), p.relieved
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }

@@ -6,12 +6,15 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
@@ -118,4 +121,88 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 func digest(parts ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(parts, "\x00")))
 	return "asynq:" + hex.EncodeToString(sum[:])
+}
+
+// Client enqueues tasks. A program chooses one of three when it starts:
+//
+//	asynq.NewClient(redis)   sends to Redis at once
+//	outbox                   records in the context's transaction, and returns an error without one
+//	outbox.TxOptional()      records in the context's transaction, or else in its own
+type Client interface {
+	EnqueueContext(ctx context.Context, task *asynq.Task, opts ...asynq.Option) (*asynq.TaskInfo, error)
+}
+
+// Enqueuer is a Client for code that also calls Enqueue, which has no context. It is an *asynq.Client
+// or the result of Outbox.Enqueuer.
+type Enqueuer interface {
+	Client
+	Enqueue(task *asynq.Task, opts ...asynq.Option) (*asynq.TaskInfo, error)
+}
+
+var (
+	_ Enqueuer = (*asynq.Client)(nil)
+	_ Client   = (*Outbox)(nil)
+)
+
+// TxOptional returns a Client that uses the transaction of waybill.WithTx if the context has one.
+// Otherwise it calls EnqueueNow. So a task survives a rollback if its caller forgets WithTx.
+func (o *Outbox) TxOptional() Client { return txOptional{o} }
+
+// Enqueuer is TxOptional with the method Enqueue, which always records the task in a transaction of its own.
+func (o *Outbox) Enqueuer() Enqueuer { return txOptional{o} }
+
+type txOptional struct{ outbox *Outbox }
+
+func (c txOptional) Enqueue(task *asynq.Task, opts ...asynq.Option) (*asynq.TaskInfo, error) {
+	return c.outbox.EnqueueNow(context.Background(), task, opts...)
+}
+
+func (c txOptional) EnqueueContext(
+	ctx context.Context, task *asynq.Task, opts ...asynq.Option,
+) (*asynq.TaskInfo, error) {
+	if waybill.TxFrom(ctx) == nil {
+		return c.outbox.EnqueueNow(ctx, task, opts...)
+	}
+	return c.outbox.EnqueueContext(ctx, task, opts...)
+}
+
+// Every declares a periodic task. It replaces asynq.Scheduler.Register, and takes the same spec, task and
+// options. Run records the task once for each time, however many processes run. So all of them can
+// declare it. The name identifies the schedule in the database; see waybill.Every.
+//
+// Times are in UTC unless the spec begins with CRON_TZ=. A time is skipped while the task's TaskID or
+// Unique key is in use.
+func (o *Outbox) Every(name, spec string, task *asynq.Task, opts ...asynq.Option) error {
+	if _, _, err := o.compose(task, opts); err != nil {
+		return fmt.Errorf("asynq: schedule %q: %w", name, err)
+	}
+	own := periodic{outbox: o, task: task, opts: slices.Clone(opts)}
+	event := func(time.Time) schedule.Firer { return own }
+	// A mistake must not stay in the store's registry, because the caller can handle the error.
+	reg := o.store.Info().Registry
+	probe := waybill.NewRegistry()
+	waybill.Every(probe, name, spec, event)
+	if err := probe.Err(); err != nil {
+		return fmt.Errorf("asynq: %w", err)
+	}
+	if slices.ContainsFunc(reg.Schedules(), func(other waybill.Schedule) bool { return other.Name == name }) {
+		return fmt.Errorf("asynq: schedule %q: the name is used twice: every schedule needs its own", name)
+	}
+	waybill.Every(reg, name, spec, event)
+	return nil
+}
+
+// periodic is the task of a schedule.
+type periodic struct {
+	outbox *Outbox
+	task   *asynq.Task
+	opts   []asynq.Option
+}
+
+func (p periodic) Fire(ctx context.Context, tx waybill.Tx) error {
+	_, err := p.outbox.Enqueue(ctx, tx, p.task, p.opts...)
+	if isKeyInUse(err) {
+		return fmt.Errorf("%w: %w", waybill.ErrDuplicate, err)
+	}
+	return err
 }

@@ -1,0 +1,254 @@
+package asynq
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/connect/redisconn"
+)
+
+// Backend is a connection to Asynq's queues.
+//
+// The files follow a message: backend_enqueue.go sends it, and backend_consume.go receives it.
+// An idle consumer waits for backend_group.go.
+type Backend struct {
+	redisClient
+	checkInterval time.Duration
+	log           *slog.Logger
+	consuming     atomic.Int64 // calls of Consume
+	settingsRead  atomic.Bool  // by Check
+
+	joining sync.Mutex
+	group   *group // nil without a call of Consume
+}
+
+var (
+	_ backend.TaskBackend = (*Backend)(nil)
+	_ backend.Depther     = (*Backend)(nil)
+	_ backend.Checker     = (*Backend)(nil)
+)
+
+// Options are optional properties of a Backend.
+type Options struct {
+	// CheckInterval is the time between two polls of an idle worker. Defaults to 100ms.
+	// Polls find the messages that came without a notification.
+	CheckInterval time.Duration
+	Logger        *slog.Logger
+}
+
+// requestTimeout limits each request to Redis.
+const requestTimeout = 5 * time.Second
+
+// Open returns a Backend for one of these URLs. It does not connect.
+//
+//	redis://user:password@host:6379/0
+//	redis-sentinel://user:password@host1,host2/0?master=NAME
+//	redis-cluster://user:password@host1,host2
+//
+// For TLS, write rediss instead of redis. The parameters cacertfile, certfile and keyfile name a
+// private authority and a client certificate. Others, such as ?read_timeout=4s, are those of go-redis.
+func Open(url string, opts ...Options) (*Backend, error) {
+	client, err := redisconn.Open(url)
+	if err != nil {
+		return nil, fmt.Errorf("asynq: %w", err)
+	}
+	return newBackend(redisClient{client: client, opened: true}, opts)
+}
+
+// New returns a Backend for the connection options of asynq.NewClient. It does not connect.
+//
+// For Asynq's own types of options, it opens a client. The client of any other type may be
+// shared, so New borrows it like NewFromRedisClient.
+func New(connection asynq.RedisConnOpt, opts ...Options) (*Backend, error) {
+	client, err := clientOf(connection)
+	if err != nil {
+		return nil, fmt.Errorf("asynq: %w", err)
+	}
+	return newBackend(client, opts)
+}
+
+// NewFromRedisClient returns a Backend that borrows the program's client. It never closes or
+// changes that client. Without ContextTimeoutEnabled, a request to a silent Redis ends at the
+// client's ReadTimeout, and not with its context.
+func NewFromRedisClient(client redis.UniversalClient, opts ...Options) (*Backend, error) {
+	return New(borrowed{client}, opts...)
+}
+
+func newBackend(c redisClient, opts []Options) (*Backend, error) {
+	options := optional(opts)
+	if options.CheckInterval <= 0 {
+		options.CheckInterval = 100 * time.Millisecond
+	}
+	b := &Backend{
+		redisClient:   c,
+		checkInterval: options.CheckInterval,
+		log:           cmp.Or(options.Logger, slog.Default()).With("backend", "asynq"),
+	}
+	if b.opened {
+		followContexts(b.client)
+	}
+	if err := errors.Join(checkTimeouts(b.client), layout.Verify()); err != nil {
+		b.Close()
+		return nil, fmt.Errorf("asynq: %w", err)
+	}
+	return b, nil
+}
+
+func (b *Backend) queue(name string) layout.Queue { return layout.NewQueue(b.client, name) }
+
+// Close closes the connections, unless the client is borrowed. It returns an error while Consume
+// runs, because running messages could not be completed.
+func (b *Backend) Close() error {
+	if n := b.consuming.Load(); n > 0 {
+		return fmt.Errorf("asynq: close while %d calls of Consume run: end their contexts and wait for them first", n)
+	}
+	if !b.opened {
+		return nil
+	}
+	return b.client.Close()
+}
+
+// optional returns the options that a caller has passed, or the zero value.
+func optional[T any](opts []T) (options T) {
+	if len(opts) > 0 {
+		return opts[0]
+	}
+	return options
+}
+
+// prefixed adds the name of the package to an error that is not nil.
+func prefixed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("asynq: %w", err)
+}
+
+// redisClient is a client with its owner.
+type redisClient struct {
+	client redis.UniversalClient
+	opened bool // by this package; otherwise it is borrowed
+}
+
+// borrowed is the RedisConnOpt of a client that the program has opened.
+type borrowed struct{ client redis.UniversalClient }
+
+func (b borrowed) MakeRedisClient() any { return b.client }
+
+// clientOf returns the client of connection options. Only Asynq's own types surely create a new
+// client. Many programs have a type that returns their one shared client.
+func clientOf(connection asynq.RedisConnOpt) (redisClient, error) {
+	if isNil(connection) {
+		return redisClient{}, errors.New("the options of the Redis connection are nil: pass an asynq.RedisClientOpt")
+	}
+	switch o := connection.(type) {
+	case asynq.RedisClientOpt, *asynq.RedisClientOpt:
+		return redisClient{client: o.MakeRedisClient().(*redis.Client), opened: true}, nil
+	case asynq.RedisClusterClientOpt, *asynq.RedisClusterClientOpt:
+		cluster := o.MakeRedisClient().(*redis.ClusterClient)
+		redisconn.FollowCluster(cluster)
+		return redisClient{client: cluster, opened: true}, nil
+	case asynq.RedisFailoverClientOpt:
+		return redisClient{client: sentinelClient(o), opened: true}, nil
+	case *asynq.RedisFailoverClientOpt:
+		return redisClient{client: sentinelClient(*o), opened: true}, nil
+	}
+	made := connection.MakeRedisClient()
+	if isNil(made) {
+		return redisClient{}, errors.New("the Redis client is nil: create it first")
+	}
+	client, ok := made.(redis.UniversalClient)
+	if !ok {
+		return redisClient{}, fmt.Errorf("%T does not create a client of go-redis v9", connection)
+	}
+	return redisClient{client: client}, nil
+}
+
+func isNil(value any) bool {
+	v := reflect.ValueOf(value)
+	return value == nil || v.Kind() == reflect.Pointer && v.IsNil()
+}
+
+func sentinelClient(o asynq.RedisFailoverClientOpt) redis.UniversalClient {
+	// Without a timeout, go-redis waits forever for the TLS handshake of a silent primary.
+	o.DialTimeout = cmp.Or(o.DialTimeout, requestTimeout)
+	client := o.MakeRedisClient().(redis.UniversalClient)
+	redisconn.FollowSentinels(client, &redis.FailoverOptions{
+		MasterName: o.MasterName, SentinelAddrs: o.SentinelAddrs, SentinelUsername: o.SentinelUsername,
+		SentinelPassword: o.SentinelPassword, DialTimeout: o.DialTimeout, TLSConfig: o.TLSConfig,
+	})
+	return client
+}
+
+// followContexts makes requests end with their contexts, which Asynq's connection options do not allow.
+func followContexts(client redis.UniversalClient) {
+	switch c := client.(type) {
+	case *redis.Client:
+		c.Options().ContextTimeoutEnabled = true
+	case *redis.ClusterClient:
+		c.Options().ContextTimeoutEnabled = true
+	}
+}
+
+// checkTimeouts requires timeouts, because polls and heartbeats set no deadline. They also limit all
+// requests of a borrowed client that ignores contexts.
+func checkTimeouts(client redis.UniversalClient) error {
+	var read, write time.Duration
+	switch c := client.(type) {
+	case *redis.Client:
+		read, write = c.Options().ReadTimeout, c.Options().WriteTimeout
+	case *redis.ClusterClient:
+		read, write = c.Options().ReadTimeout, c.Options().WriteTimeout
+	default:
+		return nil
+	}
+	if read <= 0 || write <= 0 {
+		return errors.New("the Redis client has no timeout: set ReadTimeout and WriteTimeout to positive values")
+	}
+	return nil
+}
+
+// Depth reads Asynq's keys itself, because Asynq's Inspector fails if one key is missing.
+// It returns an error if Ready is unknown. Other unknown values are nil, for example if the
+// Redis user lacks a permission.
+//
+// Running includes the messages of a crashed worker for up to 2 minutes. After a FLUSHALL it
+// lacks the running messages. Oldest compares the clocks of the relay and of this process.
+func (b *Backend) Depth(ctx context.Context, queue string) (backend.Depth, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	q := b.queue(queue)
+	ready, err := q.Count(ctx, layout.Pending)
+	if err != nil {
+		return backend.Depth{}, fmt.Errorf("asynq: read the depth of queue %s: %w", queue, err)
+	}
+	depth := backend.Depth{Ready: &ready}
+	if running, err := q.Count(ctx, layout.Active); err == nil {
+		depth.Running = &running
+	}
+	if ready == 0 {
+		depth.Oldest = new(time.Duration(0))
+		return depth, nil
+	}
+	next, err := q.Next(ctx)
+	if err != nil {
+		return depth, nil
+	}
+	if since, err := q.PendingSince(ctx, next); err == nil {
+		depth.Oldest = new(max(0, time.Since(since)))
+	}
+	depth.Foreign, _ = q.IsForeign(ctx, next)
+	return depth, nil
+}

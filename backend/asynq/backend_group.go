@@ -1,0 +1,238 @@
+package asynq
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/text/quiet"
+)
+
+// group does the work that the consumers of a Backend share. It runs while there is one.
+//
+// With a subscription, a poll and a heartbeat for each consumer, an idle process with 50 lanes would send
+// 50 times as many requests. So the group has one of each for all queues, and signals the consumer that has work.
+type group struct {
+	client  redis.UniversalClient
+	log     *slog.Logger
+	pollNow clock.Signal
+	beatNow clock.Signal
+	stop    context.CancelFunc
+	loops   sync.WaitGroup
+
+	mu      sync.Mutex
+	members []*consumer // is replaced, never changed
+}
+
+// join adds a consumer to the group of the Backend.
+func (b *Backend) join(c *consumer) (leave func()) {
+	b.joining.Lock()
+	defer b.joining.Unlock()
+	if b.group == nil {
+		ctx, stop := context.WithCancel(context.Background())
+		g := &group{
+			client: b.client, log: quiet.Logger(b.log), stop: stop,
+			pollNow: clock.NewSignal(), beatNow: clock.NewSignal(),
+		}
+		g.loops.Go(func() { g.listen(ctx) })
+		g.loops.Go(func() { g.poll(ctx, b.checkInterval) })
+		g.loops.Go(func() { g.heartbeat(ctx) })
+		b.group = g
+	}
+	g := b.group
+	g.set(append(slices.Clone(g.consumers()), c))
+	g.pollNow.Send()
+	g.beatNow.Send()
+	return func() {
+		b.joining.Lock()
+		defer b.joining.Unlock()
+		g.set(slices.DeleteFunc(slices.Clone(g.consumers()), func(other *consumer) bool { return other == c }))
+		if len(g.consumers()) == 0 {
+			b.group = nil
+			g.stop()
+			g.loops.Wait()
+		}
+	}
+}
+
+func (g *group) consumers() []*consumer {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.members
+}
+
+func (g *group) set(members []*consumer) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.members = members
+}
+
+// warn logs an error unless the group has stopped.
+func (g *group) warn(ctx context.Context, message string, err error) {
+	if err != nil && ctx.Err() == nil {
+		g.log.Warn(message, "error", err)
+	}
+}
+
+const (
+	subscribeTimeout = 2 * time.Second
+	subscribePause   = 5 * time.Second // after a failure
+)
+
+// listen passes notifications to the consumers until ctx ends.
+func (g *group) listen(ctx context.Context) {
+	for ctx.Err() == nil {
+		g.warn(ctx, "subscribing to "+layout.EnqueuedChannel+" failed, workers only poll", g.subscribe(ctx))
+		clock.Sleep(ctx, subscribePause)
+	}
+}
+
+func (g *group) subscribe(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, subscribeTimeout)
+	defer cancel()
+	subscription := g.client.Subscribe(limited, layout.EnqueuedChannel)
+	defer subscription.Close()
+	stopWatching := context.AfterFunc(ctx, func() { subscription.Close() })
+	defer stopWatching()
+	if _, err := subscription.ReceiveTimeout(limited, subscribeTimeout); err != nil {
+		return err
+	}
+	g.pollNow.Send()
+	for event := range subscription.ChannelWithSubscriptions() {
+		switch event := event.(type) {
+		case *redis.Subscription: // the client has connected again, and may have missed notifications
+			g.pollNow.Send()
+		case *redis.Message:
+			for _, c := range g.consumers() {
+				if c.queue == event.Payload {
+					c.ready.Send()
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// fullPolls is how many polls examine all queues of a cluster after one has found a task.
+const fullPolls = 100
+
+// poll finds tasks that came without a notification: from older relays, stopped workers or Asynq's
+// tools. One command examines all empty queues. A cluster refuses that, so its queues take turns.
+func (g *group) poll(ctx context.Context, interval time.Duration) {
+	var sharded bool
+	switch g.client.(type) {
+	case *redis.ClusterClient, *redis.Ring:
+		sharded = true
+	}
+	fullUntil := 0 // the last turn that examines all queues of a cluster
+	for turn := 0; ; turn++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-g.pollNow:
+			g.pollEach(ctx, g.consumers())
+			continue
+		case <-time.After(interval):
+		}
+		idle := slices.DeleteFunc(slices.Clone(g.consumers()), func(c *consumer) bool { return !c.empty.Load() })
+		switch {
+		case len(idle) == 0:
+			continue
+		case !sharded:
+			found, err := layout.AnyPending(ctx, g.client, queueNames(idle))
+			if !found && err == nil {
+				continue
+			}
+			sharded = redis.HasErrorPrefix(err, "CROSSSLOT") // a cluster behind one address
+		case turn > fullUntil:
+			idle = []*consumer{idle[turn%len(idle)]}
+		}
+		if g.pollEach(ctx, idle) {
+			fullUntil = turn + fullPolls
+		}
+	}
+}
+
+// pollEach notifies the consumers of queues with tasks, and reports whether there were any.
+func (g *group) pollEach(ctx context.Context, consumers []*consumer) (found bool) {
+	pending, err := layout.EachPending(ctx, g.client, queueNames(consumers))
+	for i, c := range consumers {
+		if pending[i] {
+			c.ready.Send()
+			found = true
+		}
+	}
+	if err != nil {
+		g.warn(ctx, "polling for messages failed", err)
+		clock.Sleep(ctx, errorPause)
+	}
+	return found
+}
+
+func queueNames(consumers []*consumer) []string {
+	names := make([]string, len(consumers))
+	for i, c := range consumers {
+		names[i] = c.queue
+	}
+	return names
+}
+
+// leaveTimeout is short, because the server's entry also expires.
+const leaveTimeout = 500 * time.Millisecond
+
+// heartbeat shows the group as a server in Asynq's tools, and extends the leases of its tasks, until ctx ends.
+func (g *group) heartbeat(ctx context.Context) {
+	server := layout.NewServer(g.client, longTimeout)
+	for g.beatNow.Wait(ctx, layout.BeatInterval) {
+		g.warn(ctx, "extending the leases of tasks failed", server.Beat(ctx, g.served()))
+		g.clean(ctx)
+	}
+	leaving, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+	defer cancel()
+	_ = server.Remove(leaving)
+}
+
+func (g *group) served() (queues []layout.Served) {
+	for _, c := range g.consumers() {
+		served := layout.Served{Queue: c.queue, Slots: c.slots}
+		for task := range c.active.Range {
+			served.Running = append(served.Running, task.(*layout.Task))
+		}
+		queues = append(queues, served)
+	}
+	return queues
+}
+
+const cleanInterval = time.Minute
+
+// clean deletes the messages of crashed workers. Relays enqueue their rows again.
+func (g *group) clean(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	now := time.Now()
+	for _, c := range g.consumers() {
+		if now.Sub(c.cleanedAt) < cleanInterval || ctx.Err() != nil {
+			continue
+		}
+		queue := layout.NewQueue(g.client, c.queue)
+		if c.cleanedAt.IsZero() {
+			c.logCleaned(queue.DeleteArchivedMessages(ctx, now))
+		}
+		c.logCleaned(queue.DeleteAbandoned(ctx, now))
+		c.cleanedAt = now
+	}
+}
+
+func (c *consumer) logCleaned(tasks int, err error) {
+	if err != nil {
+		c.log.Debug("deleting tasks of crashed workers failed", "error", err)
+	} else if tasks > 0 {
+		c.log.Info("deleted tasks of crashed workers", "tasks", tasks)
+	}
+}
