@@ -124,6 +124,9 @@ compat: ## compare the exported Go API with its baseline
 old-program: ## add Waybill to a program with old dependencies, and build it
 	@internal/test/versions/old-program.sh
 
+asynq-newest: ## compare what Waybill assumes of Asynq with its newest release
+	@backend/asynq/internal/layout/test-newest.sh $(ARGS)
+
 newest: ## write the newest versions of the dependencies to cmd/newest.mod, for releases
 	@cmd/newest.sh
 
