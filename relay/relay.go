@@ -296,7 +296,7 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 	return len(rows), len(rows) == room || r.lane.again.now, errors.Join(err, enqueueErr)
 }
 
-// watch prepares the state that only Run has, and starts what tells the loop about notifications,
+// watch prepares the state that only Run has, and starts the goroutines that watch notifications,
 // slots and fallbacks.
 func (r *Relay) watch(ctx context.Context) (stop func()) {
 	r.lane = laneState{}

@@ -1,4 +1,4 @@
-// Package perstore lets the relays and workers of one store share work in a process. So the idle
+// Package perstore lets the relays, workers and services of one store share work in a process. So the idle
 // cost of a program does not grow with its lanes.
 package perstore
 

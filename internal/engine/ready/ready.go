@@ -1,4 +1,5 @@
-// Package ready checks whether a process can deliver.
+// Package ready has what stores and queues need to check whether a process can deliver. Package launch
+// calls these checks.
 //
 // Relays and workers need different rights. The role is in the context of Check, so that it passes
 // through types that wrap a store or a queue.
@@ -6,6 +7,7 @@ package ready
 
 import (
 	"context"
+	"errors"
 
 	"github.com/waybill-go/waybill/internal/port/hint"
 )
@@ -63,3 +65,6 @@ type Busy struct{ Err error }
 
 func (b Busy) Error() string { return b.Err.Error() }
 func (b Busy) Unwrap() error { return b.Err }
+
+// IsBusy reports whether err is a Busy.
+func IsBusy(err error) bool { return errors.As(err, new(Busy)) }
