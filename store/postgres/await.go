@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +8,9 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// AwaitReplays waits for open replays and retries that can add deliveries to a filter. Package ops
-// calls it before it selects what to cancel.
+// A cancel cannot see the deliveries of a replay or retry that has not committed, so they would run after the
+// cancel. Therefore it first waits for the locks that those transactions hold, and releases them at once.
+
 func (o *operations) AwaitReplays(ctx context.Context, filter store.Filter) error {
 	byReceiver := exec(awaitReceiverSQL, o.registry.Keys(filter.Receiver))
 	wait := byReceiver
@@ -21,7 +21,7 @@ func (o *operations) AwaitReplays(ctx context.Context, filter store.Filter) erro
 		wait = exec(awaitEventsSQL, filter.Events)
 	}
 	err := o.awaitLocks(ctx, wait)
-	if sqlState(err) == "42501" { // only a role that may update events can lock them
+	if sqlState(err) == noPermission { // only a role that may update events can lock them
 		err = o.awaitLocks(ctx, byReceiver)
 	}
 	if err != nil {
@@ -36,7 +36,10 @@ func (o *operations) awaitLocks(ctx context.Context, lock statement) error {
 		return o.searching().send(ctx, lock)
 	}
 	err := o.savepoint(ctx, func(ctx context.Context, _ any, in store.Store) error {
-		return cmp.Or(in.(*Store).operations.searching().send(ctx, lock), errUnlock)
+		if err := in.(*Store).operations.searching().send(ctx, lock); err != nil {
+			return err
+		}
+		return errUnlock
 	})
 	if errors.Is(err, errUnlock) {
 		return nil

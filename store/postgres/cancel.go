@@ -10,29 +10,43 @@ import (
 )
 
 func (o *operations) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
-	var ids []int64
-	var statements []statement
-	claimed := []int{0}
 	if filter.Status == waybill.Failed {
-		where := o.settledConditions(filter)
-		text := fmt.Sprintf(lockSettledSQL+cancelFailedSQL, where.text(), "true", limitSQL(filter.Limit))
-		statements = []statement{query(&ids, scan.One, text, where.args...)}
-	} else if err = o.AwaitReplays(ctx, filter); err == nil {
-		where := o.owedConditions(filter)
-		statements = append(statements,
-			query(&ids, scan.One, fmt.Sprintf(cancelSQL, where.text(), limitSQL(filter.Limit)), where.args...),
-			query(&claimed, scan.One, fmt.Sprintf(countClaimedSQL, where.text()), where.args...))
-	}
-	if err == nil {
-		_, err = o.changeWithNotes(ctx, 0, func(o *operations) ([]int64, error) {
-			err := o.searching().send(ctx, statements...)
-			return ids, err
-		})
+		cancelled, err = o.cancelFailed(ctx, filter)
+	} else {
+		cancelled, busy, err = o.cancelPending(ctx, filter)
 	}
 	if err != nil {
 		return 0, 0, fmt.Errorf("cancel deliveries: %w", err)
 	}
+	return cancelled, busy, nil
+}
+
+func (o *operations) cancelPending(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
+	if err := o.AwaitReplays(ctx, filter); err != nil {
+		return 0, 0, err
+	}
+	where := o.owedConditions(filter)
+	var claimed []int
+	ids, err := o.changeWithNotes(ctx, 0, func(o *operations) (ids []int64, err error) {
+		err = o.searching().send(ctx,
+			query(&ids, scan.One, fmt.Sprintf(cancelSQL, where.SQL(), limitSQL(filter.Limit)), where.Args...),
+			query(&claimed, scan.One, fmt.Sprintf(countClaimedSQL, where.SQL()), where.Args...))
+		return ids, err
+	})
+	if err != nil {
+		return 0, 0, err
+	}
 	return len(ids), claimed[0], nil
+}
+
+func (o *operations) cancelFailed(ctx context.Context, filter store.Filter) (int, error) {
+	where := o.settledConditions(filter)
+	text := lockSettledSQL(where.SQL(), "true", filter.Limit) + cancelFailedSQL
+	ids, err := o.changeWithNotes(ctx, 0, func(o *operations) (ids []int64, err error) {
+		err = o.searching().send(ctx, query(&ids, scan.One, text, where.Args...))
+		return ids, err
+	})
+	return len(ids), err
 }
 
 // cancelSQL locks pending rows only. A lock on a claimed row would delay its outcome.

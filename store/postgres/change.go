@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
@@ -47,25 +48,16 @@ func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(cha
 	giveUp := time.Now().Add(options.Timeout)
 	for try := 1; ; try++ {
 		err := o.changeOnce(ctx, wait, f)
-		if sqlState(err) != "55P03" { // the lock was not available
+		if sqlState(err) != lockNotAvailable {
 			return err
 		}
 		blocker := o.blocker(ctx)
-		if time.Now().After(giveUp) || !sleep(ctx, wait) {
+		if time.Now().After(giveUp) || !clock.Sleep(ctx, wait) {
 			return fmt.Errorf("%w: %s", err, blocker)
 		}
 		if try == 1 {
 			o.logger.WarnContext(ctx, "the change of the schema waits for a lock", "schema", o.namespace, "reason", blocker)
 		}
-	}
-}
-
-func sleep(ctx context.Context, length time.Duration) bool {
-	select {
-	case <-time.After(length):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 
@@ -139,12 +131,14 @@ func (o *operations) blocker(ctx context.Context) string {
 const blockerSQL = `
 SELECT format('session %s locks its tables (user %s, application %s, %s, transaction open since %s): '
               'end that transaction, or run SELECT pg_terminate_backend(%1$s), and try again',
-              a.pid, COALESCE(a.usename, '?'), COALESCE(NULLIF(a.application_name, ''), '?'), COALESCE(a.state, 'state hidden'),
+              a.pid, COALESCE(a.usename, '?'), COALESCE(NULLIF(a.application_name, ''), '?'),
+              COALESCE(a.state, 'state hidden'),
               COALESCE(to_char(a.xact_start AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS "UTC"'), '?'))
   FROM pg_locks AS l
   JOIN pg_stat_activity AS a ON a.pid = l.pid
  WHERE l.granted AND l.pid <> pg_backend_pid() AND a.datname = current_database()
-   AND (l.relation IN (SELECT c.oid FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace WHERE n.nspname = $1::text)
+   AND (l.relation IN (SELECT c.oid FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
+                        WHERE n.nspname = $1::text)
         OR l.locktype = 'advisory' AND l.objsubid = 1 AND (l.classid::bigint << 32 | l.objid::bigint) = $2::bigint)
  ORDER BY l.mode = 'AccessExclusiveLock' OR l.locktype = 'advisory' DESC, a.xact_start
  LIMIT 1`

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,8 +11,6 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
-
-const noPermission = "42501"
 
 // Check returns an error if the schema, the database or a connection pooler cannot work.
 func (o *operations) Check(ctx context.Context) error {
@@ -39,7 +36,8 @@ func (o *operations) Check(ctx context.Context) error {
 	if err := o.checkSchedules(format); err != nil {
 		return err
 	}
-	if first := o.format.Swap(int64(format)) == 0; first && format < schema.Serializable && found.isolation == "serializable" {
+	isFirst := o.format.Swap(int64(format)) == 0
+	if isFirst && format < schema.Serializable && found.isolation == "serializable" {
 		o.logger.WarnContext(ctx, serializableAdvice, "schema", o.namespace, "format", format)
 	}
 	if !o.hasFlow() && turns.HasFlow(o.registry) {
@@ -64,17 +62,18 @@ var grants = []ready.Grant{
 }
 
 // flowGrants are those of a claim in turns. Any receiver can get a limit while relays run.
-var flowGrants = func() (all []ready.Grant) {
-	for _, needed := range [][]string{
-		{"flow", "SELECT", "INSERT", "UPDATE"}, {"flow_key", "SELECT", "INSERT", "UPDATE", "DELETE"},
-		{"flow_note", "SELECT", "DELETE"}, {"flow_lock", "SELECT", "UPDATE", "DELETE"},
-	} {
-		for _, privilege := range needed[1:] {
-			all = append(all, ready.Grant{Roles: ready.Relay, Privilege: privilege, Table: needed[0]})
-		}
-	}
-	return all
-}()
+var flowGrants = slices.Concat(
+	relayGrants("flow", "SELECT", "INSERT", "UPDATE"),
+	relayGrants("flow_key", "SELECT", "INSERT", "UPDATE", "DELETE"),
+	relayGrants("flow_note", "SELECT", "DELETE"),
+	relayGrants("flow_lock", "SELECT", "UPDATE", "DELETE"),
+)
+
+func relayGrants(table string, privileges ...string) []ready.Grant {
+	return column(privileges, func(privilege string) ready.Grant {
+		return ready.Grant{Roles: ready.Relay, Privilege: privilege, Table: table}
+	})
+}
 
 // checkRole returns why a relay or a worker cannot deliver.
 func (o *operations) checkRole(ctx context.Context, role ready.Role) error {
@@ -89,7 +88,7 @@ func (o *operations) checkRole(ctx context.Context, role ready.Role) error {
 	if len(missing) > 0 {
 		return ready.Missing(missing)
 	}
-	hidden, err := o.hiddenRows(ctx, false)
+	hidden, err := o.hiddenRows(ctx, currentRole)
 	if err != nil {
 		return err
 	}
@@ -112,9 +111,13 @@ func (o *operations) checkTables(ctx context.Context) (format int, err error) {
 	case sqlState(err) == noPermission:
 		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)
 	case err == nil && state.Format == 0:
-		return 0, fmt.Errorf("schema %q has no tables: run `bridge migrate` or postgres.Migrate to create them, or correct the namespace", o.namespace)
+		return 0, fmt.Errorf("schema %q has no tables: "+
+			"run `bridge migrate` or postgres.Migrate to create them, or correct the namespace", o.namespace)
 	case err == nil && state.Err() != nil:
-		err = cmp.Or(o.checkVisible(ctx, "version"), state.Err())
+		err = o.checkVisible(ctx, "version") // hidden rows make the tables seem old
+		if err == nil {
+			err = state.Err()
+		}
 	}
 	if err != nil {
 		return 0, fmt.Errorf("check schema %q: %w", o.namespace, err)
@@ -122,14 +125,16 @@ func (o *operations) checkTables(ctx context.Context) (format int, err error) {
 	return state.Format, nil
 }
 
-const serializableAdvice = "SERIALIZABLE transactions that fire events conflict until the tables have format 3: run `bridge migrate`"
+const serializableAdvice = "SERIALIZABLE transactions that fire events conflict until the tables have format 3: " +
+	"run `bridge migrate`"
 
 // withFormatAdvice explains an error of Fire that newer tables would avoid.
 func (o *operations) withFormatAdvice(err error) error {
-	if sqlState(err) == "42P01" && !o.hasFlow() && turns.HasFlow(o.registry) { // an Outbox declares its flows after the check
+	// An Outbox declares its flows after the check.
+	if sqlState(err) == noTable && !o.hasFlow() && turns.HasFlow(o.registry) {
 		return fmt.Errorf("%w: %w", err, flow.ErrOldTables)
 	}
-	if sqlState(err) == "40001" && o.format.Load() < schema.Serializable {
+	if sqlState(err) == serializationFailure && o.format.Load() < schema.Serializable {
 		return fmt.Errorf("%w (%s)", err, serializableAdvice)
 	}
 	return err

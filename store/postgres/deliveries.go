@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -9,15 +8,21 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
+
+// Without an index for its filter, a search reads the history. That can have a hundred million rows, so a
+// search reads as little as it can. Without a time it reads only the newest deliveries. With a recent time it
+// reads the attempts since then. With an older one it tries the newest deliveries first, and reads everything
+// only if they do not fill the page.
 
 // searched is how many of the newest settled deliveries, or attempts, a search reads if no
 // index has what the filter selects.
 const searched = 1_000_000
 
 func (o *operations) Deliveries(ctx context.Context, filter store.Filter) ([]store.Delivery, error) {
-	limit := cmp.Or(filter.Limit, defaultLimit)
+	limit := rows.Limit(filter.Limit)
 	if limit < 0 || hasIndex(filter) {
 		return o.list(ctx, filter, history{})
 	}
@@ -48,47 +53,46 @@ type history struct {
 // endedSince returns the first attempt that ended since a time, or one before it. many reports
 // whether it takes longer to read them all than to look for the newest deliveries first.
 func (o *operations) endedSince(ctx context.Context, since time.Time) (first int64, many bool, err error) {
-	text := fmt.Sprintf("SELECT COALESCE(first, 0), COALESCE((SELECT max(id) FROM waybill.history) - first > %d, false) FROM (SELECT %s) AS place (first)",
-		searched/4, placeSQL("history", "ended_at", "$1"))
-	_, err = findOne(ctx, o.searching(), "read deliveries", func(r scan.Row, _ *int) error { return r.Scan(&first, &many) }, text, since)
-	return first, many, err
+	text := `
+SELECT COALESCE(first, 0), COALESCE((SELECT max(id) FROM waybill.history) - first, 0)
+  FROM (SELECT ` + placeSQL("history", "ended_at", "$1") + `) AS place (first)`
+	read := func(r scan.Row, later *int64) error { return r.Scan(&first, later) }
+	later, err := findOne(ctx, o.searching(), "read deliveries", read, text, since)
+	return first, later > searched/4, err
 }
 
 // list reads both tables with one statement, because a delivery can move between two.
 func (o *operations) list(ctx context.Context, filter store.Filter, part history) ([]store.Delivery, error) {
 	end := " ORDER BY id DESC LIMIT " + limitSQL(filter.Limit)
-	queries, args := o.queriesOf(filter, part, owedDeliveriesSQL, settledDeliveriesSQL, end)
+	queries, where := o.queriesOf(filter, part, owedDeliveriesSQL, settledDeliveriesSQL, end)
 	text := "SELECT * FROM (" + strings.Join(queries, "\n UNION ALL ") + ") AS found" + end
-	return find(ctx, o.searching(), "read deliveries", scan.Delivery, text, args...)
+	return rows.Deliveries(ctx, o.searching(), text, where)
 }
 
-// queriesOf returns a query for each table that can have such deliveries.
-func (o *operations) queriesOf(filter store.Filter, part history, owed, settled, end string) (queries []string, args []any) {
-	if !filter.Status.Settled() {
-		where := o.owedConditions(filter)
-		queries, args = append(queries, "("+owed+" FROM waybill.delivery WHERE "+where.text()+end+")"), where.args
+// queriesOf returns a query for each table that can have such deliveries. where has the arguments of all.
+func (o *operations) queriesOf(
+	filter store.Filter, part history, owed, settled, end string,
+) (queries []string, where *rows.Where) {
+	where = &rows.Where{}
+	if rows.MatchesOwed(filter) {
+		where = o.owedConditions(filter)
+		queries = append(queries, "("+owed+" FROM waybill.delivery WHERE "+where.SQL()+end+")")
 	}
-	if filter.Status == "" || filter.Status.Settled() {
-		where := o.settledConditions(filter, args...)
-		if part.newest {
-			where.addNewest(filter.Before)
+	if rows.MatchesSettled(filter) {
+		where = o.settledConditions(filter, where.Args...)
+		switch {
+		case part.newest && filter.Before != 0: // the next page goes on below the last one
+			where.AddValue("delivery_id >= %s::bigint", filter.Before-searched)
+		case part.newest:
+			where.AddValue("delivery_id > (SELECT max(delivery_id) FROM waybill.history) - %s::bigint", searched)
 		}
 		table := "waybill.history"
 		if part.first > 0 { // OFFSET keeps PostgreSQL from reading the whole history in the order of the deliveries
-			table = "(SELECT * FROM waybill.history WHERE id >= " + where.param(part.first) + "::bigint OFFSET 0) AS history"
+			table = "(SELECT * FROM waybill.history WHERE id >= " + where.Param(part.first) + "::bigint OFFSET 0) AS history"
 		}
-		queries, args = append(queries, "("+settled+" FROM "+table+" WHERE "+where.text()+end+")"), where.args
+		queries = append(queries, "("+settled+" FROM "+table+" WHERE "+where.SQL()+end+")")
 	}
-	return queries, args
-}
-
-// addNewest leaves out what a search does not read. The next page goes on below before.
-func (c *conditions) addNewest(before int64) {
-	if before != 0 {
-		c.add("delivery_id >= %s::bigint", before-searched)
-		return
-	}
-	c.add("delivery_id > (SELECT max(delivery_id) FROM waybill.history) - %s::bigint", searched)
+	return queries, where
 }
 
 const owedDeliveriesSQL = `
@@ -104,22 +108,25 @@ SELECT delivery_id AS id, event_id, COALESCE((SELECT name FROM waybill.event WHE
        NULL::timestamptz, claimed_by, NULL::timestamptz, taken_at, ended_at, answer, error`
 
 func (o *operations) Matching(ctx context.Context, filter store.Filter) (int, error) {
-	queries, args := o.queriesOf(filter, history{}, "SELECT count(*)", "SELECT count(*)", "")
-	return findOne(ctx, o.searching(), "count matching deliveries", scan.One[int], "SELECT "+strings.Join(queries, " + "), args...)
+	queries, where := o.queriesOf(filter, history{}, "SELECT count(*)", "SELECT count(*)", "")
+	return rows.Matching(ctx, o.searching(), "SELECT "+strings.Join(queries, " + "), where)
 }
 
 func (o *operations) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
-	where := &conditions{}
-	where.addIf(filter.Delivery != 0, "delivery_id = %s::bigint", filter.Delivery)
-	where.addIf(filter.Event != 0, "event_id = %s::bigint", filter.Event)
-	where.addIf(filter.Receivers != nil, "receiver = ANY(%s::text[])", filter.Receivers)
-	where.addIf(filter.Delivery == 0 && filter.Event == 0, "id > (SELECT max(id) FROM waybill.history) - %s::bigint", searched)
-	text := fmt.Sprintf(historySQL, where.text(), limitSQL(filter.Limit))
-	return find(ctx, o.searching(), "read the history", scan.Attempt, text, where.args...)
+	where := &rows.Where{}
+	where.AddIf(filter.Delivery != 0, "delivery_id = %s::bigint", filter.Delivery)
+	where.AddIf(filter.Event != 0, "event_id = %s::bigint", filter.Event)
+	where.AddIf(filter.Receivers != nil, "receiver = ANY(%s::text[])", filter.Receivers)
+	if filter.Delivery == 0 && filter.Event == 0 {
+		where.AddValue("id > (SELECT max(id) FROM waybill.history) - %s::bigint", searched)
+	}
+	text := fmt.Sprintf(historySQL, where.SQL(), limitSQL(filter.Limit))
+	return rows.History(ctx, o.searching(), text, where)
 }
 
 const historySQL = `
-SELECT delivery_id, event_id, receiver, target, outcome, attempts, due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error
+SELECT delivery_id, event_id, receiver, target, outcome, attempts,
+       due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error
   FROM waybill.history WHERE %s ORDER BY id DESC LIMIT %s`
 
 func (o *operations) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, error) {

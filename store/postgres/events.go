@@ -1,13 +1,12 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // eventColumnsSQL returns what scan.Event reads, with an expression for the payload.
@@ -23,27 +22,24 @@ func (o *operations) Events(ctx context.Context, filter store.EventFilter) ([]*w
 		payload = "NULL::json"
 	}
 	text := `SELECT ` + eventColumnsSQL(payload) + ` FROM waybill.event
- WHERE ` + where.text() + ` ORDER BY id LIMIT ` + limitSQL(filter.Limit)
-	return find(ctx, o.searching(), "read events", scan.Event, text, where.args...)
+ WHERE ` + where.SQL() + ` ORDER BY id LIMIT ` + limitSQL(filter.Limit)
+	return rows.Events(ctx, o.searching(), text, where)
 }
-
-// searchedEvents is how many of the newest events a search looks at, unless it says otherwise.
-const searchedEvents = 100_000
 
 func (o *operations) FindEvents(ctx context.Context, search store.Search) ([]*waybill.Event, error) {
 	where := eventConditions(store.EventFilter{Since: search.Since})
 	newest := "ALL"
 	if search.Since.IsZero() {
-		newest = limitSQL(cmp.Or(search.Events, searchedEvents))
+		newest = limitSQL(rows.NewestEvents(search))
 	}
 	var condition string
 	if search.Headers != "" {
-		condition = "strpos(headers::text, " + where.param(search.Headers) + "::text) > 0"
+		condition = "strpos(headers::text, " + where.Param(search.Headers) + "::text) > 0"
 	} else {
-		condition = fmt.Sprintf(hasValueSQL, where.param(search.Path), where.param(search.Value))
+		condition = fmt.Sprintf(hasValueSQL, where.Param(search.Path), where.Param(search.Value))
 	}
-	text := fmt.Sprintf(findEventsSQL, where.text(), newest, condition, limitSQL(search.Limit))
-	return find(ctx, o.searching(), "search events", scan.Event, text, where.args...)
+	text := fmt.Sprintf(findEventsSQL, where.SQL(), newest, condition, limitSQL(search.Limit))
+	return rows.FindEvents(ctx, o.searching(), text, where)
 }
 
 var findEventsSQL = `
@@ -55,4 +51,5 @@ SELECT ` + eventColumnsSQL("payload") + `
 // One such payload would end the search. A slash is valid also after a backslash.
 const hasValueSQL = `
        CASE WHEN strpos(payload::text, E'\\u') = 0 THEN payload
-            ELSE regexp_replace(payload::text, E'\\\\u(0000|[Dd][89A-Fa-f]..)', '/', 'g')::json END #>> %s::text[] = %s::text`
+            ELSE regexp_replace(payload::text, E'\\\\u(0000|[Dd][89A-Fa-f]..)', '/', 'g')::json END
+       #>> %s::text[] = %s::text`

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -31,8 +31,7 @@ func (t taskRows) Cancelled(ctx context.Context, id int64) (bool, error) {
 	if allowed, err := findOne(ctx, t.operations, "check a permission", scan.One[bool], mayReadHistorySQL); !allowed {
 		return false, err
 	}
-	rows, err := t.Lookup(ctx, []int64{id})
-	return len(rows) == 1 && rows[0].Status == waybill.Cancelled, err
+	return rows.IsCancelled(ctx, t, id)
 }
 
 var secondKeyEventSQL = `

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // Notify makes the relays of a lane look for due deliveries now, for example after your own SQL has
@@ -39,13 +41,7 @@ func (o *operations) notifyLane(lane string) []statement {
 	return []statement{o.notify(o.dueChannel(), lane)}
 }
 
-// laneOf returns the lane of a receiver, or an empty name if it is not known.
-func (o *operations) laneOf(receiver string) string {
-	if declared := o.registry.Receiver(receiver); declared != nil {
-		return declared.Lane
-	}
-	return ""
-}
+func (o *operations) laneOf(receiver string) string { return rows.ReceiverLane(o.registry, receiver) }
 
 // lanesToNotify returns the lanes of deliveries that are due now, within the limit.
 // Relays find what is due later by polling.
@@ -60,12 +56,11 @@ func (o *operations) lanesToNotify(plans []*waybill.Plan) (lanes []string) {
 			if d.DueAt.After(now) || d.DueAt.IsZero() && d.Delay > 0 {
 				continue
 			}
-			if lane := o.laneOf(d.Receiver); !seen[lane] {
-				seen[lane] = true
-				if o.notices.allow(lane, now) {
-					lanes = append(lanes, lane)
-				}
+			lane := o.laneOf(d.Receiver)
+			if !seen[lane] && o.notices.allow(lane, now) {
+				lanes = append(lanes, lane)
 			}
+			seen[lane] = true
 		}
 	}
 	return lanes
@@ -86,7 +81,8 @@ func newNotices(interval time.Duration) *notices {
 	n := &notices{interval: interval, full: map[string]time.Time{}}
 	switch {
 	case interval == 0:
-		n.burst, n.interval = 10, time.Second/20
+		n.burst = 10
+		n.interval = 50 * time.Millisecond
 	case interval > 0:
 		n.burst = 1
 	}
@@ -99,11 +95,7 @@ func (n *notices) allow(lane string, now time.Time) bool {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	full := n.full[lane]
-	if full.Before(now) {
-		full = now
-	}
-	full = full.Add(n.interval)
+	full := clock.Latest(n.full[lane], now).Add(n.interval)
 	if full.Sub(now) > time.Duration(n.burst)*n.interval {
 		return false
 	}

@@ -20,12 +20,19 @@ func (o *operations) missingStandby(ctx context.Context) (string, error) {
 	})
 }
 
-// hiddenRows returns where row-level security concerns the current role. With others it adds the
-// roles that can deliver, because an operator often runs status as the owner.
-func (o *operations) hiddenRows(ctx context.Context, others bool) ([]ready.Hidden, error) {
+// roles selects the database roles that hiddenRows looks at.
+type roles int
+
+const (
+	currentRole        roles = iota
+	allDeliveringRoles       // also the current one; for status, which an operator often runs as the owner
+)
+
+// hiddenRows returns where row-level security concerns roles.
+func (o *operations) hiddenRows(ctx context.Context, of roles) ([]ready.Hidden, error) {
 	tables := append(ready.Tables(slices.Concat(grants, flowGrants)), "process", "tally", "schedule", "version")
 	updated := ""
-	if others {
+	if of == allDeliveringRoles {
 		updated = "delivery"
 	}
 	read := func(r scan.Row, h *ready.Hidden) error {
@@ -37,7 +44,7 @@ func (o *operations) hiddenRows(ctx context.Context, others bool) ([]ready.Hidde
 // checkVisible returns an error if row-level security can hide rows of these tables from the current
 // role. It guards the steps that would do harm if they took a hidden row for a missing one.
 func (o *operations) checkVisible(ctx context.Context, tables ...string) error {
-	hidden, err := o.hiddenRows(ctx, false)
+	hidden, err := o.hiddenRows(ctx, currentRole)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,8 @@ import (
 
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/prune"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -24,8 +25,8 @@ func (o *operations) Prune(ctx context.Context, request store.PruneRequest) (pru
 	}
 	request.Rows = cmp.Or(request.Rows, defaultPrunedRows)
 	request.Limit = min(cmp.Or(request.Limit, defaultPruned), request.Rows)
-	err = o.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
-		pruned, err = in.(*Store).operations.prune(ctx, request)
+	err = o.inTransaction(ctx, func(ctx context.Context, in *operations) error {
+		pruned, err = in.prune(ctx, request)
 		return err
 	})
 	if err != nil {
@@ -41,7 +42,8 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 		return pruned, err
 	}
 	read := func(r scan.Row, e *store.OldEvent) error { return r.Scan(&e.Keep, &e.ID, &e.Old, &e.Last) }
-	old, err := find(ctx, o.searching(), "look for old events", read, oldEventsSQL, request.Keep.Microseconds(), request.After, request.Limit)
+	old, err := find(ctx, o.searching(), "look for old events", read,
+		oldEventsSQL, request.Keep.Microseconds(), request.After, request.Limit)
 	if err != nil {
 		return pruned, err
 	}
@@ -56,14 +58,19 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 		return batch.Pruned, err
 	}
 	var locked []int64
-	if ids = slices.Concat(batch.Whole, batch.Emptied); batch.Large != 0 {
+	ids = slices.Concat(batch.Whole, batch.Emptied)
+	if batch.Large != 0 {
 		ids = append(ids, batch.Large)
 	}
 	if err := o.send(ctx, append(o.endAbandoned(), query(&locked, scan.One, lockEventsSQL, ids))...); err != nil {
 		return pruned, fmt.Errorf("lock %d events: %w", len(ids), err)
 	}
-	// The prune passes a large event that is locked, or not due any more.
-	if batch, err = o.planPrune(ctx, request, locked, cmp.Or(batch.Large, batch.Next)); err != nil {
+	next = batch.Next
+	if batch.Large != 0 { // the prune passes a large event that is locked, or not due any more
+		next = batch.Large
+	}
+	batch, err = o.planPrune(ctx, request, locked, next)
+	if err != nil {
 		return pruned, err
 	}
 	if err := o.send(ctx, pruneStatements(batch)...); err != nil {
@@ -73,26 +80,34 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 }
 
 // planPrune reads the history of events until a batch is full.
-func (o *operations) planPrune(ctx context.Context, request store.PruneRequest, ids []int64, next int64) (_ prune.Batch, err error) {
-	var events []prune.Event
-	if len(ids) > 0 {
-		blocking, err := o.blockingReceivers(ctx)
-		if err != nil {
-			return prune.Batch{}, err
-		}
-		events, err = find(ctx, o.searching(), "read the history of old events", prune.Scan, dueEventsSQL,
-			ids, request.Keep.Microseconds(), request.Rows, request.DryRun, orNull(request.At), blocking)
-		if err != nil {
-			return prune.Batch{}, err
-		}
+func (o *operations) planPrune(
+	ctx context.Context, request store.PruneRequest, ids []int64, next int64,
+) (rows.PruneBatch, error) {
+	if len(ids) == 0 {
+		return rows.FillPrune(request, nil, next), nil
+	}
+	blocking, err := o.blockingReceivers(ctx)
+	if err != nil {
+		return rows.PruneBatch{}, err
+	}
+	events, err := find(ctx, o.searching(), "read the history of old events", rows.ScanPruneEvent, dueEventsSQL, named.Args{
+		"ids":      ids,
+		"keep":     request.Keep.Microseconds(),
+		"rows":     request.Rows,
+		"dry_run":  request.DryRun,
+		"at":       orNull(request.At),
+		"blocking": blocking,
+	})
+	if err != nil {
+		return rows.PruneBatch{}, err
 	}
 	if len(events) < len(ids) {
 		next = events[len(events)-1].ID
 	}
-	return prune.Fill(request, events, next), nil
+	return rows.FillPrune(request, events, next), nil
 }
 
-func pruneStatements(batch prune.Batch) (statements []statement) {
+func pruneStatements(batch rows.PruneBatch) (statements []statement) {
 	if len(batch.Whole) > 0 {
 		statements = append(statements, exec(pruneEventsSQL, batch.Whole))
 	}
@@ -102,7 +117,7 @@ func pruneStatements(batch prune.Batch) (statements []statement) {
 	if batch.Large != 0 {
 		statements = append(statements, exec(pruneLargeSQL, batch.Large, batch.Attempts))
 	}
-	return append(statements, exec(pruneTalliesSQL))
+	return append(statements, exec(pruneTalliesSQL, rows.TalliesKept.Microseconds()))
 }
 
 // oldEventsSQL finds each own Keep by one step in the index. There are few different ones, and
@@ -121,7 +136,8 @@ WITH RECURSIVE keep (seconds) AS (
     SELECT seconds, e.id, e.recorded_at, now() - CASE seconds WHEN 1 THEN 0 ELSE seconds END * interval '1 second'
       FROM keep CROSS JOIN LATERAL (
            SELECT id, recorded_at FROM waybill.event
-            WHERE keep_seconds = seconds AND payload IS NOT NULL AND id > $2::bigint ORDER BY id LIMIT $3::integer) AS e
+            WHERE keep_seconds = seconds AND payload IS NOT NULL AND id > $2::bigint
+            ORDER BY id LIMIT $3::integer) AS e
 )
 SELECT keep, id,
        recorded_at < before AND NOT EXISTS (SELECT FROM waybill.delivery WHERE event_id = looked.id OFFSET 0),
@@ -130,38 +146,49 @@ SELECT keep, id,
 
 const lockEventsSQL = `SELECT id FROM waybill.event WHERE id = ANY($1::bigint[]) ORDER BY id FOR UPDATE SKIP LOCKED`
 
-// dueEventsSQL returns a prune.Event for one id after the other, until it has read $3 rows. Of an event
-// that is being deleted it reads only the next batch, so that all steps together read it once.
-// It keeps failed deliveries of the receivers $6, because they block their keys.
-// It searches the headers as text, because PostgreSQL cannot parse all JSON that it stores.
+// dueEventsSQL returns a rows.PruneEvent for each of @ids, until it has read @rows rows. An event can have
+// a million attempts, so a plain join could read far more than one batch. The recursion therefore takes one
+// id after the other, and adds up their rows. Of an event that is being deleted it reads only the next batch,
+// so that all steps together read it once.
+//
+// It keeps failed deliveries of the receivers @blocking, because they block their keys. It searches the headers
+// as text, because PostgreSQL cannot parse all JSON that it stores. Each OFFSET 0, and the empty text after
+// outcome, keeps the planner to the index of one event.
 const dueEventsSQL = `
 WITH RECURSIVE seen (n, rows, attempts, whole, emptied) AS (
     SELECT 0, 0::bigint, 0::bigint, false, false
      UNION ALL
-    SELECT n + 1, rows + 1 + COALESCE(due.attempts, 0), COALESCE(due.attempts, 0), due.whole IS TRUE, due.emptied IS TRUE
+    SELECT n + 1, rows + 1 + COALESCE(due.attempts, 0), COALESCE(due.attempts, 0),
+           due.whole IS TRUE, due.emptied IS TRUE
       FROM seen LEFT JOIN LATERAL (
            SELECT h.attempts,
                   CASE WHEN deletion = 'settled' OR deletion = 'succeeded' AND NOT failed
                        THEN keep_seconds = 1 AND at <= asked OR at < asked - keep
-                       ELSE at < asked - GREATEST($2::bigint * interval '1 microsecond', keep) END,
+                       ELSE at < asked - GREATEST(@keep::bigint * interval '1 microsecond', keep) END,
                   has_payload AND NOT failed AND at < asked - keep
-             FROM (SELECT id, recorded_at, suppressed, payload IS NOT NULL AS has_payload, LEAST($5::timestamptz, now()) AS asked,
+             FROM (SELECT id, recorded_at, suppressed, payload IS NOT NULL AS has_payload,
+                          LEAST(@at::timestamptz, now()) AS asked,
                           keep_seconds, keep_seconds * interval '1 second' AS keep,
-                          CASE WHEN keep_seconds > 0 THEN substring(headers::text, '[{,]"` + stored.DeleteHeader + `":"([a-z]+)"') END AS deletion
+                          CASE WHEN keep_seconds > 0
+                               THEN substring(headers::text, '[{,]"` + stored.DeleteHeader + `":"([a-z]+)"')
+                          END AS deletion
                      FROM waybill.event
-                    WHERE id = ($1::bigint[])[n + 1]
+                    WHERE id = (@ids::bigint[])[n + 1]
                       AND NOT EXISTS (SELECT FROM waybill.delivery WHERE event_id = event.id OFFSET 0)
-                      AND (cardinality($6::text[]) = 0 OR NOT EXISTS (
-                          SELECT FROM waybill.history WHERE event_id = event.id AND outcome || '' = 'failed' AND retried_at IS NULL
-                             AND receiver = ANY($6::text[]) OFFSET 0)) OFFSET 0) AS e
+                      AND (cardinality(@blocking::text[]) = 0 OR NOT EXISTS (
+                          SELECT FROM waybill.history
+                           WHERE event_id = event.id AND outcome || '' = 'failed' AND retried_at IS NULL
+                             AND receiver = ANY(@blocking::text[]) OFFSET 0)) OFFSET 0) AS e
             CROSS JOIN LATERAL (
-                  SELECT count(*), GREATEST(recorded_at, max(ended_at)), COALESCE(bool_or(outcome = 'failed' AND retried_at IS NULL), false)
+                  SELECT count(*), GREATEST(recorded_at, max(ended_at)),
+                         COALESCE(bool_or(outcome = 'failed' AND retried_at IS NULL), false)
                     FROM (SELECT ended_at, outcome, retried_at FROM waybill.history WHERE event_id = e.id
-                           LIMIT CASE WHEN suppressed IS NOT NULL AND NOT $4::boolean THEN $3::bigint END) AS a) AS h (attempts, at, failed)
+                           LIMIT CASE WHEN suppressed IS NOT NULL AND NOT @dry_run::boolean THEN @rows::bigint END) AS a
+                  ) AS h (attempts, at, failed)
            OFFSET 0) AS due (attempts, whole, emptied) ON true
-     WHERE n < cardinality($1::bigint[]) AND rows < $3::bigint
+     WHERE n < cardinality(@ids::bigint[]) AND rows < @rows::bigint
 )
-SELECT ($1::bigint[])[n], attempts, whole, emptied FROM seen WHERE n > 0 ORDER BY n`
+SELECT (@ids::bigint[])[n], attempts, whole, emptied FROM seen WHERE n > 0 ORDER BY n`
 
 const pruneEventsSQL = `
 WITH events AS (
@@ -177,7 +204,8 @@ const pruneLargeSQL = `
 WITH marked AS (
     UPDATE waybill.event SET suppressed = '` + stored.Deleting + `' WHERE id = $1::bigint AND suppressed IS NULL
 ), deleted AS (
-    DELETE FROM waybill.history WHERE id = ANY(ARRAY(SELECT id FROM waybill.history WHERE event_id = $1::bigint LIMIT $2::bigint))
+    DELETE FROM waybill.history
+     WHERE id = ANY(ARRAY(SELECT id FROM waybill.history WHERE event_id = $1::bigint LIMIT $2::bigint))
     RETURNING receiver, outcome, ended_at
 )` + keepSuccessesSQL
 
@@ -188,6 +216,7 @@ INSERT INTO waybill.tally AS t (minute, receiver, succeeded)
 SELECT minute, receiver, 1
   FROM (SELECT date_trunc('minute', max(ended_at), 'UTC') AS minute, receiver FROM deleted
          WHERE outcome = 'succeeded' AND ended_at < now() - interval '15 seconds' GROUP BY receiver) AS newest
- WHERE NOT EXISTS (SELECT FROM waybill.tally WHERE succeeded > 0 AND receiver = newest.receiver AND minute >= newest.minute OFFSET 0)
+ WHERE NOT EXISTS (
+       SELECT FROM waybill.tally WHERE succeeded > 0 AND receiver = newest.receiver AND minute >= newest.minute OFFSET 0)
  ORDER BY receiver
     ON CONFLICT (minute, receiver) DO UPDATE SET succeeded = GREATEST(t.succeeded, 1)`

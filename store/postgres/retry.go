@@ -8,70 +8,79 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/replay"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 func (o *operations) Retry(ctx context.Context, filter store.Filter) (int, error) {
 	filter.Status = cmp.Or(filter.Status, waybill.Failed)
-	where := o.settledConditions(filter)
-	text := fmt.Sprintf(lockSettledSQL+retrySettledSQL, where.text(), "payload IS NOT NULL", limitSQL(filter.Limit), filter.Early)
-	if !filter.Status.Settled() {
-		return o.retryPending(ctx, filter)
+	retry := o.retryPending
+	if filter.Status.Settled() {
+		retry = o.retrySettled
 	}
-	var retried []replay.Key
-	err := o.searching().send(ctx, append(o.notifyLane(o.laneOf(filter.Receiver)), query(&retried, scanReplayKey, text, where.args...))...)
+	retried, err := retry(ctx, filter)
 	if err != nil {
 		return 0, fmt.Errorf("retry %s deliveries: %w", filter.Status, err)
 	}
-	return len(retried), nil
+	return retried, nil
+}
+
+func (o *operations) retrySettled(ctx context.Context, filter store.Filter) (int, error) {
+	where := o.settledConditions(filter)
+	text := lockSettledSQL(where.SQL(), "payload IS NOT NULL", filter.Limit) + fmt.Sprintf(retrySettledSQL, filter.Early)
+	var retried []rows.DeliveryKey
+	retry := query(&retried, rows.ScanDeliveryKey, text, where.Args...)
+	err := o.searching().WriteAndNotify(ctx, o.laneOf(filter.Receiver), retry)
+	return len(retried), err
 }
 
 func (o *operations) retryPending(ctx context.Context, filter store.Filter) (int, error) {
 	where := o.owedConditions(filter)
-	text := fmt.Sprintf(retryPendingSQL, where.text(), filter.Early, limitSQL(filter.Limit))
+	text := fmt.Sprintf(retryPendingSQL, where.SQL(), filter.Early, limitSQL(filter.Limit))
 	ids, err := o.changeWithNotes(ctx, turns.Resume, func(o *operations) (ids []int64, err error) {
-		err = o.searching().send(ctx, append(o.notifyLane(o.laneOf(filter.Receiver)), query(&ids, scan.One, text, where.args...))...)
+		err = o.searching().WriteAndNotify(ctx, o.laneOf(filter.Receiver), query(&ids, scan.One, text, where.Args...))
 		return ids, err
 	})
-	if err != nil {
-		return 0, fmt.Errorf("retry %s deliveries: %w", filter.Status, err)
-	}
-	return len(ids), nil
+	return len(ids), err
 }
 
-// RetryTimes returns when each settled attempt of a delivery was replaced, oldest first. Package ops uses it.
 func (o *operations) RetryTimes(ctx context.Context, delivery int64) ([]time.Time, error) {
-	const text = `SELECT retried_at FROM waybill.history WHERE delivery_id = $1::bigint AND retried_at IS NOT NULL ORDER BY id`
-	return find(ctx, o.searching(), "read the times of retries", scanTime, text, delivery)
+	return rows.RetryTimes(ctx, o.searching(), retryTimesSQL, delivery)
 }
 
-// lockSettledSQL begins a statement that changes settled deliveries. It locks their events, so
-// that no prune deletes one at the same time. %[2]s is a condition on the events. Others count
-// for no limit.
-const lockSettledSQL = `
+const retryTimesSQL = `
+SELECT retried_at FROM waybill.history WHERE delivery_id = @delivery::bigint AND retried_at IS NOT NULL ORDER BY id`
+
+// lockSettledSQL begins a statement that changes settled deliveries, and calls their rows "settled". It locks
+// their events first, so that no prune deletes one at the same time. The two conditions select rows of the
+// history and events. Only rows that meet both count against the limit.
+func lockSettledSQL(attempts, events string, limit int) string {
+	return `
 WITH chosen AS MATERIALIZED (
     SELECT id, event_id FROM waybill.history
-     WHERE %[1]s AND EXISTS (SELECT FROM waybill.event AS e WHERE e.id = event_id AND %[2]s OFFSET 0)
-     ORDER BY delivery_id LIMIT %[3]s
+     WHERE ` + attempts + ` AND EXISTS (SELECT FROM waybill.event AS e WHERE e.id = event_id AND ` + events + ` OFFSET 0)
+     ORDER BY delivery_id LIMIT ` + limitSQL(limit) + `
 ), locked AS MATERIALIZED (
     SELECT id FROM waybill.event
-     WHERE id = ANY(ARRAY(SELECT event_id FROM chosen)) AND %[2]s ORDER BY id FOR NO KEY UPDATE
+     WHERE id = ANY(ARRAY(SELECT event_id FROM chosen)) AND ` + events + ` ORDER BY id FOR NO KEY UPDATE
 ), settled AS MATERIALIZED (
     SELECT * FROM waybill.history
-     WHERE id = ANY(ARRAY(SELECT chosen.id FROM chosen JOIN locked ON locked.id = chosen.event_id)) AND retried_at IS NULL
+     WHERE id = ANY(ARRAY(SELECT chosen.id FROM chosen JOIN locked ON locked.id = chosen.event_id))
+       AND retried_at IS NULL
      ORDER BY delivery_id FOR NO KEY UPDATE
 )`
+}
 
 // touchEventsSQL updates events that are owed again. A transaction with an older snapshot does not
 // see their deliveries, and PostgreSQL refuses its DELETE only if the event has changed.
 const touchEventsSQL = `UPDATE waybill.event SET version = version WHERE id = ANY`
 
-// retrySettledSQL keeps a due time that is still ahead, unless %[4]t is true. A delivery
+// retrySettledSQL keeps a due time that is still ahead, unless %t is true. A delivery
 // that was due once is due now, also if the clock was set back.
 const retrySettledSQL = `, reopened AS MATERIALIZED (
-    SELECT *, CASE WHEN %[4]t OR due_at <= ended_at THEN now() ELSE GREATEST(now(), due_at) END AS due, ` + announceSQL + ` FROM settled
+    SELECT *, CASE WHEN %t OR due_at <= ended_at THEN now() ELSE GREATEST(now(), due_at) END AS due,` + announceSQL + `
+      FROM settled
 )` + oweAgainSQL
 
 // oweAgainSQL moves rows back from the history. The row brings claimed_at back, so that no
@@ -96,7 +105,8 @@ UPDATE waybill.delivery SET available_at = ` + unlessHeldSQL + `now() END, due_a
        SELECT id FROM waybill.delivery
         WHERE id = ANY(ARRAY(
               SELECT id FROM waybill.delivery
-               WHERE %s AND status = 'pending' AND available_at > now() AND ` + nextAttemptSQL + ` > now() AND (due_at <= now() OR %t)
+               WHERE %s AND status = 'pending' AND available_at > now() AND ` + nextAttemptSQL + ` > now()
+                 AND (due_at <= now() OR %t)
                ORDER BY id LIMIT %s))
           AND status <> 'claimed' AND available_at > now()
         ORDER BY id FOR UPDATE))

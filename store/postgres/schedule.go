@@ -8,6 +8,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -22,27 +23,27 @@ func (o *operations) checkSchedules(format int) error {
 func (o *operations) ScheduleTableName() string { return o.sql("waybill.schedule") }
 
 func (o *operations) ScheduleRows(ctx context.Context, name string) (time.Time, []port.ScheduleRow, error) {
-	text, args := schedulesSQL+`name = $1::text`, []any{name}
-	if name == "" {
-		text, args = schedulesSQL+`true ORDER BY name COLLATE "C"`, nil
-	}
-	found, err := find(ctx, o, "read the schedules", scan.Schedule, text, args...)
-	if sqlState(err) == "42P01" { // the table does not exist
+	now, found, err := rows.ScheduleRows(ctx, o, schedulesSQL, name)
+	if sqlState(err) == noTable {
 		err = flow.ErrOldTables
 	}
-	now, rows := scan.Schedules(found)
-	return now, rows, err
+	return now, found, err
 }
 
-const schedulesSQL = `SELECT now(), ` + scan.ScheduleColumns + ` FROM (SELECT) AS one LEFT JOIN waybill.schedule ON `
+const selectSchedulesSQL = `SELECT now(), ` + rows.ScheduleColumns + `
+  FROM (SELECT) AS one LEFT JOIN waybill.schedule`
+
+var schedulesSQL = rows.ScheduleSQL{
+	All: selectSchedulesSQL + ` ON true ORDER BY name COLLATE "C"`,
+	One: selectSchedulesSQL + ` ON name = @name::text`,
+}
 
 func (o *operations) WriteSchedule(ctx context.Context, row port.ScheduleRow) (bool, error) {
 	var written []bool
-	err := o.send(ctx, append(o.endAbandoned(), exec(scheduleLockSQL), query(&written, scan.One, writeScheduleSQL,
-		row.Name, row.Version, orNull(row.FiredFor), row.Current.Spec, row.Current.Next, row.Former.Spec, orNull(row.Former.Next)))...)
+	write := query(&written, scan.One, writeScheduleSQL, rows.ScheduleArgs(row))
+	err := o.send(ctx, append(o.endAbandoned(), exec(scheduleLockSQL), write)...)
 	switch {
-	case sqlState(err) == "55P03":
-		return false, fmt.Errorf("another transaction locks its row in table schedule: %w", err)
+	case sqlState(err) == lockNotAvailable:
 	case err != nil:
 		return false, fmt.Errorf("write the schedule: %w", err)
 	}
@@ -54,9 +55,10 @@ const scheduleLockSQL = `SELECT set_config('lock_timeout', '1s', true)`
 
 const writeScheduleSQL = `
 INSERT INTO waybill.schedule AS s (name, version, fired_for, spec, next_at, former_spec, former_next_at)
-VALUES ($1::text, $2::bigint + 1, $3::timestamptz, $4::text, $5::timestamptz, $6::text, $7::timestamptz)
+VALUES (@name::text, @version::bigint + 1, @fired_for::timestamptz, @spec::text, @next_at::timestamptz,
+        @former_spec::text, @former_next_at::timestamptz)
     ON CONFLICT (name) DO UPDATE
    SET version = excluded.version, fired_for = excluded.fired_for, spec = excluded.spec, next_at = excluded.next_at,
        former_spec = excluded.former_spec, former_next_at = excluded.former_next_at
- WHERE s.version = $2::bigint
+ WHERE s.version = @version::bigint
 RETURNING true`

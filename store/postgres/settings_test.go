@@ -141,11 +141,11 @@ func TestCallsHaveTheirOwnLimits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const limitsSQL = "SELECT current_setting('statement_timeout') || ' ' || current_setting('lock_timeout')"
+	const timeoutsSQL = "SELECT current_setting('statement_timeout') || ' ' || current_setting('lock_timeout')"
 	limits := func(s *Store) string {
 		t.Helper()
 		var found []string
-		if err := s.operations.send(t.Context(), query(&found, scan.One, limitsSQL)); err != nil {
+		if err := s.operations.send(t.Context(), query(&found, scan.One, timeoutsSQL)); err != nil {
 			t.Fatal(err)
 		}
 		return found[0]
@@ -156,7 +156,7 @@ func TestCallsHaveTheirOwnLimits(t *testing.T) {
 	if err := pgx.BeginFunc(t.Context(), pool, func(tx pgx.Tx) error {
 		inside := limits(s.WithTx(tx))
 		var after string
-		err := tx.QueryRow(t.Context(), limitsSQL).Scan(&after)
+		err := tx.QueryRow(t.Context(), timeoutsSQL).Scan(&after)
 		if inside != "11s 0" || after != "1h 1h" {
 			t.Errorf("the limits are %s in a call and %s after it", inside, after)
 		}

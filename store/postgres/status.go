@@ -9,14 +9,16 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 func (o *operations) Counts(ctx context.Context) ([]store.Count, error) {
 	var owed, failed []store.Count
+	// The failed ones are counted last, so that a delivery that fails in between is not missed.
 	err := o.searching().send(ctx,
 		exec(readInOrderSQL), query(&owed, scan.Count, countOwedSQL),
-		exec(readByIndexSQL), query(&failed, scan.Count, countFailedSQL)) // last, so that a delivery that fails now is not missed
+		exec(readByIndexSQL), query(&failed, scan.Count, countFailedSQL))
 	if err != nil {
 		return nil, fmt.Errorf("count deliveries: %w", err)
 	}
@@ -40,10 +42,12 @@ const (
 // countOwedSQL returns the fields of store.Count.
 const countOwedSQL = `
 SELECT receiver, 'pending', rows, later, retrying,
-       CASE WHEN next_attempt <= now() THEN next_attempt END, NULL::timestamptz, CASE WHEN first_due <= now() THEN first_due END,
+       CASE WHEN next_attempt <= now() THEN next_attempt END, NULL::timestamptz,
+       CASE WHEN first_due <= now() THEN first_due END,
        CASE WHEN retrying = 0 THEN '' ELSE (
             SELECT last_error FROM waybill.delivery AS d
-             WHERE status = 'pending' AND last_error <> '' AND d.receiver = pending.receiver AND available_at = last_retry LIMIT 1) END
+             WHERE status = 'pending' AND last_error <> '' AND d.receiver = pending.receiver
+               AND available_at = last_retry LIMIT 1) END
   FROM (SELECT receiver, count(*) AS rows, min(due_at) AS first_due, min(` + nextAttemptSQL + `) AS next_attempt,
                count(*) FILTER (WHERE ` + nextAttemptSQL + ` > now()) AS later,
                count(*) FILTER (WHERE last_error <> '') AS retrying,
@@ -56,13 +60,13 @@ SELECT receiver, ` + owedStatusSQL + `, count(*), 0, 0, min(COALESCE(taken_at, a
 // countFailedSQL uses that the ids of failed attempts are in the order of their times.
 const countFailedSQL = `
 SELECT receiver, 'failed', rows, 0, 0,
-       (SELECT ended_at FROM waybill.history WHERE id = first), (SELECT ended_at FROM waybill.history WHERE id = last), NULL::timestamptz,
-       (SELECT error FROM waybill.history WHERE id = last)
+       (SELECT ended_at FROM waybill.history WHERE id = first), (SELECT ended_at FROM waybill.history WHERE id = last),
+       NULL::timestamptz, (SELECT error FROM waybill.history WHERE id = last)
   FROM (SELECT receiver, count(*) AS rows, min(id) AS first, max(id) AS last
           FROM waybill.history WHERE outcome = 'failed' AND retried_at IS NULL GROUP BY receiver) AS failed`
 
 func (o *operations) Errors(ctx context.Context, since time.Time) ([]store.ErrorCount, error) {
-	return find(ctx, o.searching(), "read the errors since "+since.UTC().Format(time.DateTime), scan.ErrorCount, errorsSQL, since)
+	return rows.Errors(ctx, o.searching(), errorsSQL, since)
 }
 
 // errorsSQL returns at most 1,000 errors, because each can differ from all others.
@@ -71,7 +75,7 @@ SELECT receiver, error, count(*), count(*) FILTER (WHERE outcome = 'failed'), mi
        (array_agg(delivery_id ORDER BY id DESC))[1]
   FROM waybill.history
  WHERE id > (SELECT max(id) FROM waybill.history) - 100000
-   AND outcome IN ('retry', 'failed') AND ended_at >= $1::timestamptz
+   AND outcome IN ('retry', 'failed') AND ended_at >= @since::timestamptz
  GROUP BY receiver, error ORDER BY count(*) DESC, receiver, error LIMIT 1000`
 
 func (o *operations) Routes(ctx context.Context, since time.Time, limit int) ([]store.Route, error) {
@@ -79,15 +83,17 @@ func (o *operations) Routes(ctx context.Context, since time.Time, limit int) ([]
 		store.Route
 		receiver string
 	}
-	rows, err := find(ctx, o, "read the receivers of events", func(r scan.Row, found *routed) error {
-		return r.Scan(&found.EventID, &found.Event, scan.Time(&found.RecordedAt), &found.receiver)
-	}, routesSQL, since, limit)
+	read := func(r scan.Row, row *routed) error {
+		return r.Scan(&row.EventID, &row.Event, scan.Time(&row.RecordedAt), &row.receiver)
+	}
+	found, err := find(ctx, o, "read the receivers of events", read, routesSQL, since, limit)
 	var routes []store.Route
-	for _, row := range rows {
+	for _, row := range found {
 		if len(routes) == 0 || routes[len(routes)-1].EventID != row.EventID {
 			routes = append(routes, row.Route)
 		}
-		if last := &routes[len(routes)-1]; row.receiver != "" {
+		if row.receiver != "" {
+			last := &routes[len(routes)-1]
 			last.Receivers = append(last.Receivers, row.receiver)
 		}
 	}
@@ -99,14 +105,17 @@ func (o *operations) Routes(ctx context.Context, since time.Time, limit int) ([]
 const routesSQL = `
 WITH newest AS (
        SELECT * FROM waybill.event
-        WHERE id > COALESCE((SELECT event_id FROM waybill.delivery ORDER BY event_id DESC OFFSET 10 * $2::integer LIMIT 1), 0)
-          AND id > COALESCE((SELECT event_id FROM waybill.history ORDER BY event_id DESC OFFSET 10 * $2::integer LIMIT 1), 0)
+        WHERE id > COALESCE((SELECT event_id FROM waybill.delivery
+                              ORDER BY event_id DESC OFFSET 10 * $2::integer LIMIT 1), 0)
+          AND id > COALESCE((SELECT event_id FROM waybill.history
+                              ORDER BY event_id DESC OFFSET 10 * $2::integer LIMIT 1), 0)
         ORDER BY id DESC LIMIT $2::integer)
 SELECT id, name, recorded_at, COALESCE(receiver, '')
   FROM newest LEFT JOIN (
        SELECT event_id, receiver FROM waybill.delivery WHERE event_id >= (SELECT min(id) FROM newest)
         UNION
-       SELECT event_id, receiver FROM waybill.history WHERE event_id >= (SELECT min(id) FROM newest)) AS has ON event_id = id
+       SELECT event_id, receiver FROM waybill.history WHERE event_id >= (SELECT min(id) FROM newest)
+       ) AS has ON event_id = id
  WHERE recorded_at >= $1::timestamptz AND suppressed IS NULL AND payload IS NOT NULL
  ORDER BY id DESC, receiver`
 
@@ -118,10 +127,11 @@ func (o *operations) Database(ctx context.Context) (store.Database, error) {
 	if err != nil {
 		return store.Database{}, err
 	}
-	if state.MissingStandby, err = o.missingStandby(ctx); err != nil {
+	state.MissingStandby, err = o.missingStandby(ctx)
+	if err != nil {
 		return store.Database{}, err
 	}
-	hidden, err := o.hiddenRows(ctx, true)
+	hidden, err := o.hiddenRows(ctx, allDeliveringRoles)
 	if len(hidden) > 0 {
 		state.RowSecurity, state.RowSecurityFix = ready.DescribeHidden(hidden)
 	}
@@ -143,7 +153,8 @@ WITH activity AS MATERIALIZED (SELECT * FROM pg_stat_activity)
 SELECT size.bytes, oldest.began, COALESCE(oldest.who, '')
   FROM (` + sizeSQL + `) AS size (bytes)
   LEFT JOIN LATERAL (
-       SELECT began, format('%s, application %s, pid %s', usename, COALESCE(NULLIF(application_name, ''), 'unknown'), pid)
+       SELECT began,
+              format('%s, application %s, pid %s', usename, COALESCE(NULLIF(application_name, ''), 'unknown'), pid)
          FROM activity AS a
         CROSS JOIN LATERAL (SELECT COALESCE(xact_start, (
               SELECT minute FROM waybill.tally

@@ -6,18 +6,22 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 func (o *operations) AddTally(ctx context.Context, did []store.Tally) error {
 	if len(did) == 0 {
 		return nil
 	}
-	if err := o.send(ctx, exec(addTallySQL,
-		column(did, func(t store.Tally) string { return t.Receiver }),
-		column(did, func(t store.Tally) int64 { return t.Succeeded }), column(did, func(t store.Tally) int64 { return t.Failed }),
-		column(did, func(t store.Tally) int64 { return t.Retried }), column(did, func(t store.Tally) int64 { return t.Expired }),
-	)); err != nil {
+	add := exec(addTallySQL, named.Args{
+		"receivers": column(did, func(t store.Tally) string { return t.Receiver }),
+		"succeeded": column(did, func(t store.Tally) int64 { return t.Succeeded }),
+		"failed":    column(did, func(t store.Tally) int64 { return t.Failed }),
+		"retried":   column(did, func(t store.Tally) int64 { return t.Retried }),
+		"expired":   column(did, func(t store.Tally) int64 { return t.Expired }),
+	})
+	if err := o.send(ctx, add); err != nil {
 		return fmt.Errorf("add the figures of %d receivers: %w", len(did), err)
 	}
 	return nil
@@ -30,7 +34,7 @@ const minuteSQL = `date_trunc('minute', now(), 'UTC')`
 const addTallySQL = `
 INSERT INTO waybill.tally AS t (minute, receiver, succeeded, failed, retried, expired)
 SELECT ` + minuteSQL + `, receiver, sum(succeeded), sum(failed), sum(retried), sum(expired)
-  FROM unnest($1::text[], $2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[])
+  FROM unnest(@receivers::text[], @succeeded::bigint[], @failed::bigint[], @retried::bigint[], @expired::bigint[])
        AS did (receiver, succeeded, failed, retried, expired)
  GROUP BY receiver ORDER BY receiver
     ON CONFLICT (minute, receiver) DO UPDATE
@@ -54,7 +58,8 @@ WITH turn AS (
      WHERE now() >= COALESCE((
            SELECT max(minute) + sum(owed)::bigint * interval '12 microseconds' FROM waybill.tally
             WHERE minute = (
-                  SELECT minute FROM waybill.tally WHERE receiver = '' AND bytes > 0 AND minute <= now() ORDER BY minute DESC LIMIT 1)), now())
+                  SELECT minute FROM waybill.tally WHERE receiver = '' AND bytes > 0 AND minute <= now()
+                   ORDER BY minute DESC LIMIT 1)), now())
         ON CONFLICT (minute, receiver) DO UPDATE SET bytes = excluded.bytes WHERE t.bytes IS NULL
     RETURNING minute
 )
@@ -66,17 +71,18 @@ SELECT ` + minuteSQL + `, receiver, count(*)
     ON CONFLICT (minute, receiver) DO UPDATE SET owed = excluded.owed`
 
 func (o *operations) TallyHour(ctx context.Context, begin time.Time) ([]store.Tally, error) {
-	return find(ctx, o, "read the figures of an hour", scan.Tally, tallyHourSQL, begin)
+	return rows.TallyHour(ctx, o, tallyHourSQL, begin)
 }
 
 const tallyHourSQL = `
-SELECT $1::timestamptz, receiver, sum(succeeded)::bigint, sum(failed)::bigint, sum(retried)::bigint, sum(expired)::bigint, 0, 0
+SELECT @begin::timestamptz, receiver,
+       sum(succeeded)::bigint, sum(failed)::bigint, sum(retried)::bigint, sum(expired)::bigint, 0, 0
   FROM waybill.tally
- WHERE minute >= $1::timestamptz AND minute < $1::timestamptz + interval '1 hour' AND receiver <> ''
+ WHERE minute >= @begin::timestamptz AND minute < @end::timestamptz AND receiver <> ''
  GROUP BY receiver ORDER BY receiver`
 
 func (o *operations) Tallies(ctx context.Context, since time.Time) ([]store.Tally, error) {
-	return find(ctx, o, "read the figures since "+since.UTC().Format(time.DateTime), scan.Tally, talliesSQL, since)
+	return rows.Tallies(ctx, o, talliesSQL, since)
 }
 
 // lastSuccessesSQL finds the newest success of each receiver, by one step in the index for
@@ -95,16 +101,17 @@ WITH RECURSIVE success (minute, receiver) AS (
 const talliesSQL = lastSuccessesSQL + `
 SELECT t.minute, t.receiver, succeeded, failed, retried, expired,
        COALESCE(owed, CASE WHEN EXISTS (
-           SELECT FROM waybill.tally AS sample WHERE sample.minute = t.minute AND sample.receiver = '' AND sample.bytes > 0) THEN 0 ELSE -1 END),
+           SELECT FROM waybill.tally AS sample
+            WHERE sample.minute = t.minute AND sample.receiver = '' AND sample.bytes > 0) THEN 0 ELSE -1 END),
        COALESCE(bytes, 0)
-  FROM (SELECT minute, receiver FROM waybill.tally WHERE minute >= $1::timestamptz
+  FROM (SELECT minute, receiver FROM waybill.tally WHERE minute >= @since::timestamptz
          UNION
         SELECT minute, receiver FROM success) AS wanted
   JOIN waybill.tally AS t USING (minute, receiver)
  ORDER BY t.minute, t.receiver`
 
-// pruneTalliesSQL deletes old minutes, except each receiver's newest success. Status compares the
-// last hour with the same hour a week ago.
+// pruneTalliesSQL deletes the minutes that are older than $1 microseconds, except each receiver's newest success.
 const pruneTalliesSQL = lastSuccessesSQL + `
 DELETE FROM waybill.tally
- WHERE minute < now() - interval '7 days 2 hours' AND (minute, receiver) NOT IN (SELECT minute, receiver FROM success)`
+ WHERE minute < now() - $1::bigint * interval '1 microsecond'
+   AND (minute, receiver) NOT IN (SELECT minute, receiver FROM success)`

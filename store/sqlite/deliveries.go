@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -23,7 +24,8 @@ const isSettled = `outcome IN ('succeeded', 'failed', 'cancelled') AND retried_a
 const (
 	owedSQL = `
 SELECT id, event_id, receiver, target, ` + owedStatus + ` AS status, attempts, max_attempts,
-       starts - attempts - (status = 'claimed' AND taken_at IS NOT NULL) AS lost_runs, due_at, ` + nextAttemptSQL + ` AS available_at,
+       starts - attempts - (status = 'claimed' AND taken_at IS NOT NULL) AS lost_runs,
+       due_at, ` + nextAttemptSQL + ` AS available_at,
        claimed_by, lease_expires_at, CASE WHEN status = 'claimed' THEN taken_at END AS taken_at, NULL AS settled_at,
        '' AS answer, last_error
   FROM waybill_delivery`
@@ -35,21 +37,21 @@ SELECT delivery_id AS id, event_id, receiver, target, outcome AS status, attempt
   FROM waybill_history WHERE ` + isSettled
 
 	deliveriesSQL = `
-SELECT id, event_id, COALESCE((SELECT name FROM waybill_event WHERE id = event_id), ''), receiver, target, status, attempts, max_attempts,
-       lost_runs, due_at, CASE WHEN status = 'pending' THEN available_at END, claimed_by, lease_expires_at, taken_at,
-       settled_at, answer, last_error
-  FROM (%s) ORDER BY id %s LIMIT ?`
+SELECT id, event_id, COALESCE((SELECT name FROM waybill_event WHERE id = event_id), ''), receiver, target,
+       status, attempts, max_attempts, lost_runs, due_at, CASE WHEN status = 'pending' THEN available_at END,
+       claimed_by, lease_expires_at, taken_at, settled_at, answer, last_error
+  FROM (%s) ORDER BY id %s LIMIT %s`
 )
 
 func (d *database) Deliveries(ctx context.Context, filter store.Filter) ([]store.Delivery, error) {
-	query, args := deliveriesQuery(filter, d.deliveryConditions(filter), newestFirst)
-	return find(ctx, d, "read deliveries", scan.Delivery, query, args...)
+	where := d.deliveryConditions(filter)
+	return rows.Deliveries(ctx, d, deliveriesQuery(filter, where, newestFirst), where)
 }
 
 // deliveries returns the deliveries that a step changes.
-func (s *step) deliveries(filter store.Filter, where *conditions, order string) ([]store.Delivery, error) {
-	query, args := deliveriesQuery(filter, where, order)
-	return collect(s.ctx, s, scan.Delivery, s.db.sql(query), args...)
+func (s *step) deliveries(filter store.Filter, where *rows.Where, order string) ([]store.Delivery, error) {
+	text := deliveriesQuery(filter, where, order)
+	return collect(s.ctx, s, scan.Delivery, s.db.sql(text), where.Args...)
 }
 
 // The orders of deliveries.
@@ -60,22 +62,22 @@ const (
 
 // deliveriesQuery reads of each table no more rows than the limit, because the history is
 // large.
-func deliveriesQuery(filter store.Filter, where *conditions, order string) (query string, args []any) {
-	tables := tablesOf(filter)
-	most := limit(filter.Limit)
-	for i, table := range tables {
-		tables[i] = `SELECT * FROM (SELECT * FROM (` + table + `)` + where.clause(` ORDER BY id `+order+` LIMIT ?)`)
-		args = append(append(args, where.args...), most)
+func deliveriesQuery(filter store.Filter, where *rows.Where, order string) string {
+	limit := where.Param(rows.Limit(filter.Limit))
+	var queries []string
+	for _, table := range tablesOf(filter) {
+		first := `SELECT * FROM (` + table + `) WHERE ` + where.SQL() + ` ORDER BY id ` + order + ` LIMIT ` + limit
+		queries = append(queries, `SELECT * FROM (`+first+`)`)
 	}
-	return fmt.Sprintf(deliveriesSQL, strings.Join(tables, ` UNION ALL `), order), append(args, most)
+	return fmt.Sprintf(deliveriesSQL, strings.Join(queries, ` UNION ALL `), order, limit)
 }
 
 // tablesOf returns the tables that can have such deliveries.
 func tablesOf(filter store.Filter) (tables []string) {
-	if !filter.Status.Settled() {
+	if rows.MatchesOwed(filter) {
 		tables = append(tables, owedSQL)
 	}
-	if filter.Status == "" || filter.Status.Settled() {
+	if rows.MatchesSettled(filter) {
 		tables = append(tables, settledSQL)
 	}
 	return tables
@@ -84,27 +86,26 @@ func tablesOf(filter store.Filter) (tables []string) {
 func (d *database) Matching(ctx context.Context, filter store.Filter) (matching int, err error) {
 	where := d.deliveryConditions(filter)
 	for _, table := range tablesOf(filter) {
-		query := `SELECT count(*) FROM (` + table + `)` + where.clause(``)
-		rows, err := findOne(ctx, d.searching(), "count matching deliveries", scan.One[int], query, where.args...)
+		n, err := rows.Matching(ctx, d.searching(), `SELECT count(*) FROM (`+table+`) WHERE `+where.SQL(), where)
 		if err != nil {
 			return 0, err
 		}
-		matching += rows
+		matching += n
 	}
 	return matching, nil
 }
 
 const historySQL = `
-SELECT delivery_id, event_id, receiver, target, outcome, attempts, due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error
+SELECT delivery_id, event_id, receiver, target, outcome, attempts,
+       due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error
   FROM waybill_history`
 
 func (d *database) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
-	where := &conditions{}
-	addIf(where, `delivery_id = ?`, filter.Delivery)
-	addIf(where, `event_id = ?`, filter.Event)
-	addList(where, `receiver`, filter.Receivers)
-	query, args := where.query(historySQL, `id DESC`, filter.Limit)
-	return find(ctx, d, "read the history", scan.Attempt, query, args...)
+	where := &rows.Where{}
+	where.AddIf(filter.Delivery != 0, `delivery_id = %s`, filter.Delivery)
+	where.AddIf(filter.Event != 0, `event_id = %s`, filter.Event)
+	where.AddIf(filter.Receivers != nil, `receiver`+inListSQL, jsonArray(filter.Receivers))
+	return rows.History(ctx, d, historySQL+filterSQL(where, `id DESC`, filter.Limit), where)
 }
 
 // One statement reads both tables, because a row can move between two.

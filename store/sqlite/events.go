@@ -1,13 +1,13 @@
 package sqlite
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // selectEventsSQL selects what scan.Event reads, with an expression for the payload.
@@ -28,32 +28,27 @@ func (d *database) Events(ctx context.Context, filter store.EventFilter) ([]*way
 	if filter.NoPayload {
 		text = selectEventsSQL("NULL")
 	}
-	query, args := eventConditions(filter).query(text, `id`, filter.Limit)
-	return find(ctx, d, "read events", scan.Event, query, args...)
+	where := eventConditions(filter)
+	return rows.Events(ctx, d, text+filterSQL(where, `id`, filter.Limit), where)
 }
-
-// searched is how many of the newest events a search looks at, unless it says otherwise.
-const searched = 100_000
 
 // A number is compared as the payload has it, and an object or array has no value. SQLite
 // cannot read every payload, and an error would end the search.
-const hasValue = `CASE WHEN json_valid(payload) THEN
-       CASE WHEN json_type(payload, ?) = 'text' THEN payload ->> ? = ?
-            WHEN json_type(payload, ?) IN ('integer', 'real', 'true', 'false') THEN payload -> ? = ? END END`
+const hasValueSQL = `CASE WHEN json_valid(payload) THEN
+       CASE WHEN json_type(payload, %[1]s) = 'text' THEN payload ->> %[1]s = %[2]s
+            WHEN json_type(payload, %[1]s) IN ('integer', 'real', 'true', 'false') THEN payload -> %[1]s = %[2]s END END`
+
+const amongNewestSQL = `id > COALESCE((SELECT id FROM waybill_event ORDER BY id DESC LIMIT 1 OFFSET %s), 0)`
 
 func (d *database) FindEvents(ctx context.Context, search store.Search) ([]*waybill.Event, error) {
 	where := eventConditions(store.EventFilter{Since: search.Since})
-	if search.Since.IsZero() {
-		where.add(`id > COALESCE((SELECT id FROM waybill_event ORDER BY id DESC LIMIT 1 OFFSET ?), 0)`, cmp.Or(search.Events, searched))
-	}
+	where.AddIf(search.Since.IsZero(), amongNewestSQL, rows.NewestEvents(search))
 	if search.Headers != "" {
-		where.add(`instr(headers, ?) > 0`, search.Headers)
+		where.AddValue(`instr(headers, %s) > 0`, search.Headers)
 	} else {
-		path := jsonPath(search.Path)
-		where.add(hasValue, path, path, search.Value, path, path, search.Value)
+		where.Add(fmt.Sprintf(hasValueSQL, where.Param(jsonPath(search.Path)), where.Param(search.Value)))
 	}
-	query, args := where.query(eventsSQL, `id DESC`, search.Limit)
-	return find(ctx, d.searching(), "search events", scan.Event, query, args...)
+	return rows.FindEvents(ctx, d.searching(), eventsSQL+filterSQL(where, `id DESC`, search.Limit), where)
 }
 
 // jsonPath quotes the keys, because they may have dots and quotes.

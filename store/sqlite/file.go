@@ -8,6 +8,7 @@ import (
 	"os"
 	"sync"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -52,7 +53,7 @@ func createFile(path string) error {
 func useWriteAheadLog(ctx context.Context, pool *sql.DB) error {
 	for {
 		_, err := pool.ExecContext(ctx, "PRAGMA journal_mode = WAL")
-		if err == nil || !isBusy(err) || !sleep(ctx, maxLockWait) {
+		if err == nil || !isBusy(err) || !clock.Sleep(ctx, maxLockWait) {
 			return err
 		}
 	}

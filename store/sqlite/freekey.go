@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 func (t taskRows) FreeKey(ctx context.Context, key string, expired func(headers map[string]string) bool) (bool, error) {
@@ -32,12 +32,12 @@ func (t taskRows) FreeKey(ctx context.Context, key string, expired func(headers 
 }
 
 func (t taskRows) Cancelled(ctx context.Context, id int64) (bool, error) {
-	rows, err := t.Lookup(ctx, []int64{id})
-	return len(rows) == 1 && rows[0].Status == waybill.Cancelled, err
+	return rows.IsCancelled(ctx, t, id)
 }
 
 const (
 	secondKeyHeadersSQL = `
-SELECT COALESCE(headers, '{}') FROM waybill_event WHERE id = (SELECT event_id FROM waybill_delivery WHERE unique_key_2 = ?)`
+SELECT COALESCE(headers, '{}') FROM waybill_event
+ WHERE id = (SELECT event_id FROM waybill_delivery WHERE unique_key_2 = ?)`
 	freeKeySQL = `UPDATE waybill_delivery SET unique_key_2 = NULL WHERE unique_key_2 = ?`
 )

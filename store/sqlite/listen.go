@@ -9,8 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/fanout"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // Notify makes this store's relays of a lane look for due deliveries now, for example after your own
@@ -27,10 +28,15 @@ func (s *Store) Notify(ctx context.Context, lane string) error {
 	return nil
 }
 
+// SQLite has no notifications, so Listen has two sources. A watch looks at the file every NotifyInterval, and
+// finds the rows that any process has added, by their ids. It cannot find old rows that became due, as after a
+// retry. So the transactions of this process also collect their lanes in the notifier. Their commit passes the
+// lanes on, and makes the watch look at once.
+
 // notifier brings notifications from a commit to the listeners of this process.
 type notifier struct {
-	listeners fanout.Listeners
-	committed chan struct{} // signals a commit that made rows due
+	listeners rows.Listeners
+	committed clock.Signal  // signals a commit that made rows due
 	interval  time.Duration // of the watch
 
 	mu    sync.Mutex
@@ -41,7 +47,7 @@ type notifier struct {
 
 func newNotifier(interval time.Duration) *notifier {
 	interval = max(cmp.Or(interval, watchEvery), time.Millisecond)
-	return &notifier{interval: interval, committed: make(chan struct{}, 1), lanes: map[string]bool{}, due: map[string]bool{}}
+	return &notifier{interval: interval, committed: clock.NewSignal(), lanes: map[string]bool{}, due: map[string]bool{}}
 }
 
 func (n *notifier) begin() {
@@ -70,10 +76,7 @@ func (n *notifier) end(committed bool) {
 				n.due[lane] = true
 			}
 		}
-		select {
-		case n.committed <- struct{}{}:
-		default: // the last signal has not been seen yet
-		}
+		n.committed.Send()
 	}
 	n.open = false
 	clear(n.lanes)
@@ -118,7 +121,8 @@ func (d *database) listen(ctx context.Context, notify func(lane string)) error {
 	defer watch.close()
 	ticker := time.NewTicker(d.notifier.interval)
 	defer ticker.Stop()
-	for notify(""); ; {
+	notify("")
+	for {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -130,7 +134,9 @@ func (d *database) listen(ctx context.Context, notify func(lane string)) error {
 		if err != nil {
 			return err
 		}
-		for _, lane := range slices.Compact(slices.Sorted(slices.Values(append(due, added...)))) {
+		lanes := append(due, added...)
+		slices.Sort(lanes)
+		for _, lane := range slices.Compact(lanes) {
 			notify(lane)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"modernc.org/sqlite"
 	lib "modernc.org/sqlite/lib"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
 )
 
 // The waits between two attempts to get the write lock from another process. SQLite's own
@@ -95,7 +97,7 @@ func (c *conn) begin(ctx, wait context.Context, opts driver.TxOptions) (driver.T
 		if err == nil || !isBusy(err) {
 			return begun, err
 		}
-		if !sleep(wait, pause/2+rand.N(pause)) {
+		if !clock.Sleep(wait, pause/2+rand.N(pause)) {
 			return nil, c.connector.locked(wait)
 		}
 	}
@@ -129,16 +131,6 @@ func (t *tx) Rollback() error {
 	t.connector.notifier.end(false)
 	<-t.connector.turn
 	return err
-}
-
-// sleep reports whether ctx has not ended.
-func sleep(ctx context.Context, length time.Duration) bool {
-	select {
-	case <-time.After(length):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 func isBusy(err error) bool {

@@ -102,9 +102,10 @@ func TestFiltersUseIndexes(t *testing.T) {
 		{store.Filter{Status: waybill.Failed}, `SCAN waybill_history USING INDEX waybill_history_failed`},
 		{store.Filter{Status: waybill.Failed, Receiver: "a"}, `SCAN waybill_history USING INDEX waybill_history_failed`},
 	} {
-		query, args := deliveriesQuery(c.filter, (&database{shared: &shared{registry: waybill.NewRegistry()}}).deliveryConditions(c.filter), newestFirst)
+		where := db.deliveryConditions(c.filter)
+		query := deliveriesQuery(c.filter, where, newestFirst)
 		for _, analyzed := range []bool{false, true} {
-			if plan := explain(t, db.pool, query, args...); !strings.Contains(plan, c.want) {
+			if plan := explain(t, db.pool, query, where.Args...); !strings.Contains(plan, c.want) {
 				t.Errorf("%+v, analyzed %t: the plan has no %q:\n%s", c.filter, analyzed, c.want, plan)
 			}
 			runSQL(t, db, "ANALYZE")
@@ -167,6 +168,7 @@ SELECT id, id, substr('abcdefghij', 1 + id / 64 % 10, 1), '', zeroblob(32), iif(
 
 func explain(t *testing.T, db *sql.DB, query string, args ...any) string {
 	t.Helper()
+	query = regexp.MustCompile(`@\w+`).ReplaceAllString(query, "?1") // the values do not matter
 	details, err := collect(t.Context(), db, func(r scan.Row, into *string) error {
 		var id, parent, unused int
 		return r.Scan(&id, &parent, &unused, into)

@@ -10,7 +10,8 @@ import (
 
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/prune"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
@@ -20,9 +21,6 @@ const (
 	pruneBatch = 100
 	// pruneRows is the default of PruneRequest.Rows.
 	pruneRows = 1000
-	// tallyKept is how long the figures of a minute stay. Status compares the last hour with the
-	// same hour a week ago.
-	tallyKept = 7*24*time.Hour + 2*time.Hour
 )
 
 // Prune deletes old events with their history, or only their payloads.
@@ -44,116 +42,145 @@ func (d *database) Prune(ctx context.Context, request store.PruneRequest) (store
 	})
 }
 
-// dueEventSQL returns a prune.Event at the time ?2, with the request's Keep ?3. Of an event that is
-// being deleted it reads only ?4 rows, so that all steps together read it once. LIMIT 1 keeps the
-// search by id after an ANALYZE of a small table. Failed deliveries of the receivers ?5 block their keys, and stay.
+// dueEventSQL returns the rows.PruneEvent of event @id at the time @at, with the request's @keep. Of an event that
+// is being deleted it reads only @rows rows, so that all steps together read it once. LIMIT 1 keeps the search by
+// id after an ANALYZE of a small table. Failed deliveries of the receivers @blocking block their keys, and stay.
 const dueEventSQL = `
 SELECT id, attempts,
        CASE WHEN deletion = 'settled' OR deletion = 'succeeded' AND NOT failed
-            THEN keep = 1000000 AND max(recorded_at, ended_at) <= ?2 OR max(recorded_at, ended_at) < ?2 - keep
-            ELSE max(recorded_at, ended_at) < ?2 - max(?3, keep) END,
-       has_payload AND NOT failed AND keep > 0 AND max(recorded_at, ended_at) < ?2 - keep
+            THEN keep = 1000000 AND max(recorded_at, ended_at) <= @at OR max(recorded_at, ended_at) < @at - keep
+            ELSE max(recorded_at, ended_at) < @at - max(@keep, keep) END,
+       has_payload AND NOT failed AND keep > 0 AND max(recorded_at, ended_at) < @at - keep
   FROM (SELECT id, recorded_at, payload IS NOT NULL AS has_payload, 1000000 * COALESCE(keep_seconds, 0) AS keep,
-               CASE WHEN keep_seconds > 0 AND json_valid(headers) THEN json_extract(headers, '$."` + stored.DeleteHeader + `"') END AS deletion
-          FROM waybill_event WHERE id = ?1 AND NOT EXISTS (` + owedOfEventSQL + `?1)
-           AND (?5 = '[]' OR NOT EXISTS (
-               SELECT * FROM waybill_history INDEXED BY waybill_history_event WHERE event_id = ?1 AND outcome = 'failed'
-                  AND retried_at IS NULL AND receiver IN (SELECT value FROM json_each(?5)))) LIMIT 1)
+               CASE WHEN keep_seconds > 0 AND json_valid(headers)
+                    THEN json_extract(headers, '$."` + stored.DeleteHeader + `"') END AS deletion
+          FROM waybill_event
+         WHERE id = @id AND NOT EXISTS (` + owedOfEventSQL + `@id)
+           AND (@blocking = '[]' OR NOT EXISTS (
+               SELECT * FROM waybill_history INDEXED BY waybill_history_event
+                WHERE event_id = @id AND outcome = 'failed' AND retried_at IS NULL
+                  AND receiver IN (SELECT value FROM json_each(@blocking))))
+         LIMIT 1)
  CROSS JOIN (
-       SELECT count(*) AS attempts, COALESCE(max(ended_at), 0) AS ended_at, COALESCE(max(outcome = 'failed' AND retried_at IS NULL), 0) AS failed
-         FROM (SELECT ended_at, outcome, retried_at FROM waybill_history INDEXED BY waybill_history_event WHERE event_id = ?1 ORDER BY id
-                LIMIT COALESCE((SELECT ?4 FROM waybill_event WHERE id = ?1 AND suppressed IS NOT NULL), -1)))`
+       SELECT count(*) AS attempts, COALESCE(max(ended_at), 0) AS ended_at,
+              COALESCE(max(outcome = 'failed' AND retried_at IS NULL), 0) AS failed
+         FROM (SELECT ended_at, outcome, retried_at FROM waybill_history INDEXED BY waybill_history_event
+                WHERE event_id = @id ORDER BY id
+                LIMIT COALESCE((SELECT @rows FROM waybill_event WHERE id = @id AND suppressed IS NOT NULL), -1)))`
 
-const owedOfEventSQL = `SELECT * FROM waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1 WHERE event_id = `
+const owedOfEventSQL = `
+       SELECT * FROM waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1 WHERE event_id = `
 
 // planPrune reads the history of events until a batch is full. It has the write lock, because a
 // retry could otherwise follow.
-func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (prune.Batch, error) {
-	due, err := s.prepare(dueEventSQL)
-	if err != nil {
-		return prune.Batch{}, err
-	}
+func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (rows.PruneBatch, error) {
 	rules, err := s.allRules()
 	if err != nil {
-		return prune.Batch{}, err
+		return rows.PruneBatch{}, err
 	}
-	most, at, blocking := request.Rows, s.now, jsonArray(turns.Blocking(rules))
+	args := named.Args{
+		"at":       s.now,
+		"keep":     request.Keep.Microseconds(),
+		"rows":     request.Rows,
+		"blocking": jsonArray(turns.Blocking(rules)),
+	}
 	if !request.At.IsZero() {
-		at = min(at, request.At.UnixMicro())
+		args["at"] = min(s.now, request.At.UnixMicro())
 	}
 	if request.DryRun {
-		most = -1
+		args["rows"] = -1 // no limit
 	}
-	var events []prune.Event
+	var events []rows.PruneEvent
 	var read int64
 	for i, id := range ids {
 		if read >= int64(request.Rows) {
 			next = ids[i-1]
 			break
 		}
-		var event prune.Event
-		err := prune.Scan(due.QueryRowContext(s.ctx, id, at, request.Keep.Microseconds(), most, blocking), &event)
-		if err != nil && !errors.Is(err, sql.ErrNoRows) {
-			return prune.Batch{}, fmt.Errorf("event %d: %w", id, err)
+		event, err := s.dueEvent(id, args)
+		if err != nil {
+			return rows.PruneBatch{}, fmt.Errorf("event %d: %w", id, err)
 		}
-		events, read = append(events, event), read+1+event.Attempts
+		events = append(events, event)
+		read += 1 + event.Attempts
 	}
-	return prune.Fill(request, events, next), nil
+	return rows.FillPrune(request, events, next), nil
+}
+
+// dueEvent returns the zero value for an event that must stay.
+func (s *step) dueEvent(id int64, args named.Args) (event rows.PruneEvent, err error) {
+	text, values, err := named.SQLite.Bind(dueEventSQL, []any{args, named.Args{"id": id}})
+	if err != nil {
+		return event, err
+	}
+	due, err := s.prepare(text)
+	if err != nil {
+		return event, err
+	}
+	err = rows.ScanPruneEvent(due.QueryRowContext(s.ctx, values...), &event)
+	if errors.Is(err, sql.ErrNoRows) {
+		return event, nil
+	}
+	return event, err
 }
 
 const (
-	// prunedAttemptsSQL has the attempts of the events ?1. Of the large event ?2 it has only the first ?3.
+	// prunedAttemptsSQL has the attempts of @events. Of the event @large it has only the first @attempts.
 	prunedAttemptsSQL = `waybill_history INDEXED BY waybill_history_event
-         WHERE event_id IN (SELECT value FROM json_each(?1))
+         WHERE event_id IN (SELECT value FROM json_each(@events))
            AND id < COALESCE((SELECT id FROM waybill_history INDEXED BY waybill_history_event
-                               WHERE event_id = ?2 ORDER BY id LIMIT 1 OFFSET ?3), 9223372036854775807)`
+                               WHERE event_id = @large ORDER BY id LIMIT 1 OFFSET @attempts), 9223372036854775807)`
 
 	// keepSuccessesSQL records the newest deleted success of each receiver, if a killed worker has not.
-	// The next heartbeat counts those of the last 15 seconds before ?4.
+	// The next heartbeat counts those of the last 15 seconds.
 	keepSuccessesSQL = `
 INSERT INTO waybill_tally (minute, receiver, succeeded)
 SELECT minute, receiver, 1
   FROM (SELECT max(ended_at) / 60000000 * 60000000 AS minute, receiver FROM ` + prunedAttemptsSQL + `
-           AND outcome = 'succeeded' AND ended_at < ?4 - 15000000 GROUP BY receiver) AS newest
- WHERE NOT EXISTS (SELECT * FROM waybill_tally WHERE succeeded > 0 AND receiver = newest.receiver AND minute >= newest.minute)
+           AND outcome = 'succeeded' AND ended_at < @now - 15000000 GROUP BY receiver) AS newest
+ WHERE NOT EXISTS (
+       SELECT * FROM waybill_tally WHERE succeeded > 0 AND receiver = newest.receiver AND minute >= newest.minute)
     ON CONFLICT (minute, receiver) DO UPDATE SET succeeded = 1`
 
 	deleteAttemptsSQL = `DELETE FROM ` + prunedAttemptsSQL
 	pruneEventsSQL    = `DELETE FROM waybill_event WHERE id = ?1`
 	prunePayloadsSQL  = `UPDATE waybill_event SET payload = NULL WHERE id = ?1`
-	markDeletingSQL   = `UPDATE waybill_event SET suppressed = '` + stored.Deleting + `' WHERE id = ?1 AND suppressed IS NULL`
-	deleteTalliesSQL  = `DELETE FROM waybill_tally WHERE minute < ?1 AND (minute, receiver) NOT IN (` + lastSuccessesSQL + `)`
+	markDeletingSQL   = `
+UPDATE waybill_event SET suppressed = '` + stored.Deleting + `' WHERE id = ?1 AND suppressed IS NULL`
+	deleteTalliesSQL = `
+DELETE FROM waybill_tally WHERE minute < ?1 AND (minute, receiver) NOT IN (` + lastSuccessesSQL + `)`
 )
 
 // prune deletes a batch, and old figures.
-func (s *step) prune(batch prune.Batch) (err error) {
-	change := func(needed bool, text string, args ...any) {
-		if needed && err == nil {
-			_, err = s.change(text, args...)
-		}
-	}
-	events := jsonArray(batch.Whole)
+func (s *step) prune(batch rows.PruneBatch) error {
+	var statements []rows.Statement
+	events := batch.Whole
 	if batch.Large != 0 {
-		events = jsonArray([]int64{batch.Large})
+		events = []int64{batch.Large}
+		statements = append(statements, rows.Exec(markDeletingSQL, batch.Large))
 	}
-	change(batch.Large != 0, markDeletingSQL, batch.Large)
-	change(batch.Attempts > 0, keepSuccessesSQL, events, batch.Large, batch.Attempts, s.now)
-	change(batch.Attempts > 0, deleteAttemptsSQL, events, batch.Large, batch.Attempts)
+	if batch.Attempts > 0 {
+		attempts := named.Args{"events": jsonArray(events), "large": batch.Large, "attempts": batch.Attempts}
+		statements = append(statements, rows.Exec(keepSuccessesSQL, attempts), rows.Exec(deleteAttemptsSQL, attempts))
+	}
 	for _, id := range batch.Whole {
-		change(true, pruneEventsSQL, id)
+		statements = append(statements, rows.Exec(pruneEventsSQL, id))
 	}
 	for _, id := range batch.Emptied {
-		change(true, prunePayloadsSQL, id)
+		statements = append(statements, rows.Exec(prunePayloadsSQL, id))
 	}
-	change(true, deleteTalliesSQL, s.now-tallyKept.Microseconds())
-	return err
+	statements = append(statements, rows.Exec(deleteTalliesSQL, s.now-rows.TalliesKept.Microseconds()))
+	return s.run(statements...)
 }
 
 const (
-	oldestEventsSQL = `SELECT id, recorded_at, EXISTS (` + owedOfEventSQL + `waybill_event.id) FROM waybill_event WHERE id > ?1 ORDER BY id LIMIT ?2`
+	oldestEventsSQL = `
+SELECT id, recorded_at, EXISTS (` + owedOfEventSQL + `waybill_event.id)
+  FROM waybill_event WHERE id > ?1 ORDER BY id LIMIT ?2`
 
 	oldestOfKeepSQL = `
-SELECT id, recorded_at, EXISTS (` + owedOfEventSQL + `waybill_event.id) FROM waybill_event INDEXED BY waybill_event_keep
+SELECT id, recorded_at, EXISTS (` + owedOfEventSQL + `waybill_event.id)
+  FROM waybill_event INDEXED BY waybill_event_keep
  WHERE keep_seconds = ?3 AND payload IS NOT NULL AND id > ?1 ORDER BY id LIMIT ?2`
 
 	// There are few different ones. It finds each by one step in the index.
@@ -167,34 +194,52 @@ WITH RECURSIVE keep (seconds) AS (
 SELECT seconds FROM keep WHERE seconds IS NOT NULL`
 )
 
-// oldEvents returns the ids of events that a prune looks at, and PruneRequest.After for the next
-// one. A time in the future, from a wrong clock, ends nothing.
+// oldEvents returns the ids of events that a prune looks at, and PruneRequest.After for the next one.
 func (d *database) oldEvents(ctx context.Context, request store.PruneRequest) (ids []int64, next int64, err error) {
 	request.Limit = min(cmp.Or(request.Limit, pruneBatch), pruneBatch)
-	var all []store.OldEvent
-	look := func(keep int64, length time.Duration, query string, args ...any) error {
-		now := d.now()
-		before := now - length.Microseconds()
-		if keep > 0 && length == stored.KeepAtOnce {
-			before = now + 1
-		}
-		events, err := find(ctx, d, "look for old events", func(r scan.Row, e *store.OldEvent) error {
-			var recordedAt int64
-			var owed bool
-			err := r.Scan(&e.ID, &recordedAt, &owed)
-			e.Keep, e.Old, e.Last = keep, recordedAt < before && !owed, recordedAt >= before && recordedAt <= now
-			return err
-		}, query, append([]any{request.After, request.Limit}, args...)...)
-		all = append(all, events...)
-		return err
-	}
-	if err := look(0, request.Keep, oldestEventsSQL); err != nil {
+	all, err := d.oldestEvents(ctx, request, 0)
+	if err != nil {
 		return nil, 0, err
 	}
 	keeps, err := find(ctx, d, "look for old payloads", scan.One[int64], keepsSQL)
-	for i := 0; i < len(keeps) && err == nil; i++ {
-		err = look(keeps[i], time.Duration(keeps[i])*time.Second, oldestOfKeepSQL, keeps[i])
+	if err != nil {
+		return nil, 0, err
+	}
+	for _, keep := range keeps {
+		events, err := d.oldestEvents(ctx, request, keep)
+		if err != nil {
+			return nil, 0, err
+		}
+		all = append(all, events...)
 	}
 	ids, next = request.Choose(all)
-	return ids, next, err
+	return ids, next, nil
+}
+
+// oldestEvents reads those with an own Keep of that many seconds. For 0 it reads all events, and applies the
+// request's Keep. A time in the future, from a wrong clock, ends nothing.
+func (d *database) oldestEvents(ctx context.Context, request store.PruneRequest, keep int64) ([]store.OldEvent, error) {
+	text := oldestEventsSQL
+	args := []any{request.After, request.Limit}
+	length := request.Keep
+	if keep > 0 {
+		text = oldestOfKeepSQL
+		args = append(args, keep)
+		length = time.Duration(keep) * time.Second
+	}
+	now := d.now()
+	before := now - length.Microseconds()
+	if keep > 0 && length == stored.KeepAtOnce {
+		before = now + 1
+	}
+	read := func(r scan.Row, e *store.OldEvent) error {
+		var recordedAt int64
+		var owed bool
+		err := r.Scan(&e.ID, &recordedAt, &owed)
+		e.Keep = keep
+		e.Old = recordedAt < before && !owed
+		e.Last = recordedAt >= before && recordedAt <= now
+		return err
+	}
+	return find(ctx, d, "look for old events", read, text, args...)
 }

@@ -7,92 +7,79 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/replay"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 func (d *database) Replay(ctx context.Context, receiver string, filter store.EventFilter) (int, error) {
-	declared, alone, err := store.ForReplay(d.registry, receiver)
+	replay, err := rows.NewReplay(d.registry, receiver, filter)
 	if err != nil {
 		return 0, err
 	}
-	var skipped *store.SkippedError
-	created, err := write(ctx, d, "replay for receiver "+receiver, func(s *step) (created int, err error) {
-		skipped = &store.SkippedError{}
-		return replay.Run(s.ctx, replayTables{s, declared, alone}, declared, filter, skipped)
-	})
-	if err != nil {
-		return 0, err
-	}
-	return created, skipped.OrNil()
+	err = d.step(ctx, func(s *step) error { return replay.Run(s.ctx, replayTables{s, replay}) })
+	return replay.Result(err)
 }
 
-// replayTables implements replay.Tables. The step has locked the whole database.
+// replayTables implements rows.ReplayTables. The step has locked the whole database.
 type replayTables struct {
 	*step
-	receiver *waybill.Receiver
-	alone    *waybill.Registry
+	replay *rows.Replay
 }
 
-const missedSQL = `
-       NOT EXISTS (SELECT * FROM waybill_delivery WHERE event_id = waybill_event.id AND receiver IN (SELECT value FROM json_each(?)))
-   AND NOT EXISTS (SELECT * FROM waybill_history WHERE event_id = waybill_event.id AND receiver IN (SELECT value FROM json_each(?)))`
+const withoutDeliverySQL = `
+       NOT EXISTS (SELECT * FROM waybill_delivery WHERE event_id = waybill_event.id AND receiver` + inListSQL + `)
+   AND NOT EXISTS (SELECT * FROM waybill_history WHERE event_id = waybill_event.id AND receiver` + inListSQL + `)`
 
 var asGlob = strings.NewReplacer("[", "[[]", "?", "[?]")
 
-// keys returns the current and the former keys of the receiver.
-func (t replayTables) keys() string { return jsonArray(t.db.registry.Keys(t.receiver.Key)) }
-
-func (t replayTables) Lock(ctx context.Context, filter store.EventFilter, missed bool) ([]*waybill.Event, error) {
-	where := eventConditions(filter)
-	where.add(`suppressed IS NULL AND payload IS NOT NULL`)
-	if t.receiver.Event != "*" {
-		patterns := []string{asGlob.Replace(t.receiver.Event)}
-		for _, name := range t.receiver.Events {
-			patterns = append(patterns, asGlob.Replace(name))
-		}
-		where.add(`EXISTS (SELECT * FROM json_each(?) WHERE name GLOB value)`, jsonArray(patterns))
+func (t replayTables) Lock(ctx context.Context, q rows.ReplayQuery) ([]*waybill.Event, error) {
+	var patterns []string
+	for _, name := range q.Names {
+		patterns = append(patterns, asGlob.Replace(name))
 	}
-	if missed {
-		where.add(missedSQL, t.keys(), t.keys())
-	}
-	query, args := where.query(eventsSQL, `id`, filter.Limit)
-	return collect(ctx, t.step, scan.Event, t.db.sql(query), args...)
+	where := eventConditions(q.EventFilter)
+	where.Add(`suppressed IS NULL AND payload IS NOT NULL`)
+	where.AddIf(patterns != nil, `EXISTS (SELECT * FROM json_each(%s) WHERE name GLOB value)`, jsonArray(patterns))
+	where.AddIf(q.Missed, withoutDeliverySQL, jsonArray(t.replay.Keys))
+	text := eventsSQL + filterSQL(where, `id`, q.Limit)
+	return collect(ctx, t.step, scan.Event, t.db.sql(text), where.Args...)
 }
 
 func (t replayTables) Plan(ctx context.Context, event *waybill.Event) (*waybill.Plan, error) {
-	return t.alone.Plan(waybill.WithTx(ctx, waybill.FromSQL(t.Tx)), event)
+	return t.replay.Registry.Plan(waybill.WithTx(ctx, waybill.FromSQL(t.Tx)), event)
 }
 
 const existingSQL = `
-SELECT event_id, target, id, NULL FROM waybill_delivery WHERE event_id IN (SELECT value FROM json_each(?1)) AND receiver IN (SELECT value FROM json_each(?2))
+SELECT event_id, target, id, NULL FROM waybill_delivery
+ WHERE event_id IN (SELECT value FROM json_each(?1)) AND receiver IN (SELECT value FROM json_each(?2))
  UNION ALL
 SELECT event_id, target, delivery_id, ended_at FROM waybill_history
- WHERE event_id IN (SELECT value FROM json_each(?1)) AND receiver IN (SELECT value FROM json_each(?2)) AND ` + isSettled
+ WHERE event_id IN (SELECT value FROM json_each(?1)) AND receiver IN (SELECT value FROM json_each(?2))
+   AND ` + isSettled
 
-func (t replayTables) Existing(ctx context.Context, events []int64) ([]replay.Existing, error) {
-	return collect(ctx, t.step, replay.ScanExisting, t.db.sql(existingSQL), jsonArray(events), t.keys())
+func (t replayTables) Existing(ctx context.Context, events []int64) ([]rows.ExistingDelivery, error) {
+	return collect(ctx, t.step, rows.ScanExisting, t.db.sql(existingSQL), jsonArray(events), jsonArray(t.replay.Keys))
 }
 
-func (t replayTables) Write(_ context.Context, rows []replay.Row) (written []replay.Key, err error) {
-	for _, row := range rows {
+func (t replayTables) Write(_ context.Context, batch []rows.ReplayRow) (written []rows.DeliveryKey, err error) {
+	for _, row := range batch {
 		changed, err := t.writeRow(row)
 		if err != nil {
 			return nil, fmt.Errorf("event %d: %w", row.Event, err)
 		}
 		if changed {
-			written = append(written, replay.Key{Event: row.Event, Target: row.Target})
+			written = append(written, rows.DeliveryKey{Event: row.Event, Target: row.Target})
 		}
 	}
 	return written, nil
 }
 
-func (t replayTables) writeRow(row replay.Row) (changed bool, err error) {
+func (t replayTables) writeRow(row rows.ReplayRow) (changed bool, err error) {
 	if row.Reopens != 0 {
-		t.db.notifier.add(t.receiver.Lane, true)
+		t.db.notifier.add(t.replay.Receiver.Lane, true)
 		return t.oweAgain(row.Reopens, max(t.now, row.DueAt.UnixMicro()))
 	}
 	plan := &waybill.Plan{Deliveries: []waybill.PlannedDelivery{row.PlannedDelivery}}
-	rows, err := t.insertDeliveries([]*waybill.Plan{plan}, []int64{row.Event})
-	return rows > 0, err
+	inserted, err := t.insertDeliveries([]*waybill.Plan{plan}, []int64{row.Event})
+	return inserted > 0, err
 }

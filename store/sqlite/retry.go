@@ -8,7 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -18,8 +18,8 @@ const hasPayload = `EXISTS (SELECT * FROM waybill_event AS e WHERE e.id = event_
 // stays settled if its payload is gone, or if another delivery has its unique key.
 const (
 	oweAgainSQL = `
-INSERT OR IGNORE INTO waybill_delivery (id, event_id, receiver, target, target_digest, max_attempts, available_at, due_at,
-       claimed_by, claimed_at, unique_key_1, unique_key_2)
+INSERT OR IGNORE INTO waybill_delivery (id, event_id, receiver, target, target_digest, max_attempts,
+       available_at, due_at, claimed_by, claimed_at, unique_key_1, unique_key_2)
 SELECT delivery_id, event_id, receiver, target, target_digest, max_attempts, ?1, ?1,
        claimed_by, claimed_at, unique_key_1, unique_key_2
   FROM waybill_history
@@ -31,7 +31,9 @@ SELECT delivery_id, event_id, receiver, target, target_digest, max_attempts, ?1,
 	// unlessHeldSQL begins a new available_at. A held row keeps its place among those of its key.
 	unlessHeldSQL = `CASE WHEN ` + isHeldSQL + ` THEN available_at ELSE `
 
-	skipBackoffSQL = `UPDATE waybill_delivery SET available_at = ` + unlessHeldSQL + `?1 END, due_at = min(due_at, ?1) WHERE id = ?2 AND status = 'pending'`
+	skipBackoffSQL = `
+UPDATE waybill_delivery SET available_at = ` + unlessHeldSQL + `?1 END, due_at = min(due_at, ?1)
+ WHERE id = ?2 AND status = 'pending'`
 )
 
 func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) {
@@ -39,9 +41,10 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 	return write(ctx, d, "retry deliveries", func(s *step) (retried int, err error) {
 		where := d.deliveryConditions(filter)
 		if filter.Status == waybill.Pending { // one that was never due keeps its time
-			where.add(`available_at > ? AND (due_at <= ? OR ?)`, s.now, s.now, filter.Early)
+			where.AddValue(`available_at > %s`, s.now)
+			where.AddIf(!filter.Early, `due_at <= %s`, s.now)
 		} else { // one without its payload would take the place of another one
-			where.add(hasPayload)
+			where.Add(hasPayload)
 		}
 		found, err := s.deliveries(filter, where, oldestFirst)
 		if err != nil {
@@ -50,7 +53,7 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 		receivers := map[string]bool{}
 		var pending []int64
 		for _, delivery := range found {
-			changed, err := s.retryDelivery(delivery, filter.Early)
+			changed, err := s.retryDelivery(delivery, filter)
 			if err != nil {
 				return 0, fmt.Errorf("delivery %d: %w", delivery.ID, err)
 			}
@@ -67,28 +70,28 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 	})
 }
 
-func (s *step) retryDelivery(delivery store.Delivery, early bool) (changed bool, err error) {
+func (s *step) retryDelivery(delivery store.Delivery, filter store.Filter) (changed bool, err error) {
 	switch {
 	case !delivery.Status.Settled():
-		rows, err := s.change(skipBackoffSQL, s.now, delivery.ID)
-		return rows > 0, err
-	case early, !delivery.DueAt.After(delivery.SettledAt): // also if the clock was set back
+		n, err := s.change(skipBackoffSQL, s.now, delivery.ID)
+		return n > 0, err
+	case filter.Early, !delivery.DueAt.After(delivery.SettledAt): // also if the clock was set back
 		return s.oweAgain(delivery.ID, s.now)
 	}
 	return s.oweAgain(delivery.ID, max(s.now, delivery.DueAt.UnixMicro()))
 }
 
 func (s *step) oweAgain(id, dueAt int64) (changed bool, err error) {
-	rows, err := s.change(oweAgainSQL, dueAt, id)
-	if err == nil && rows > 0 {
+	n, err := s.change(oweAgainSQL, dueAt, id)
+	if err == nil && n > 0 {
 		_, err = s.change(markRetriedSQL, s.now, id)
 	}
-	return rows > 0, err
+	return n > 0, err
 }
 
-// RetryTimes returns when each settled attempt of a delivery was replaced, oldest first. Package ops uses it.
 func (d *database) RetryTimes(ctx context.Context, delivery int64) ([]time.Time, error) {
-	const text = `SELECT retried_at FROM waybill_history WHERE delivery_id = ? AND retried_at IS NOT NULL ORDER BY id`
-	read := func(r scan.Row, at *time.Time) error { return r.Scan(scan.Time(at)) }
-	return find(ctx, d, "read the times of retries", read, text, delivery)
+	return rows.RetryTimes(ctx, d, retryTimesSQL, delivery)
 }
+
+const retryTimesSQL = `
+SELECT retried_at FROM waybill_history WHERE delivery_id = @delivery AND retried_at IS NOT NULL ORDER BY id`

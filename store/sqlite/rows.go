@@ -26,20 +26,16 @@ func (d *database) Read(ctx context.Context, statements ...rows.Statement) error
 }
 
 func (d *database) read(ctx context.Context, statement rows.Statement) error {
-	if statement.Err != nil {
-		return statement.Err
-	}
 	if statement.Long {
 		d = d.searching()
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
-	statement.Text = d.sql(statement.Text)
-	return eachRow(ctx, d.reader(), statement)
+	return d.query(ctx, d.reader(), statement)
 }
 
 func (d *database) Write(ctx context.Context, statements ...rows.Statement) error {
-	return d.step(ctx, func(s *step) error { return stepWriter{s}.Write(ctx, statements...) })
+	return d.step(ctx, func(s *step) error { return s.run(statements...) })
 }
 
 func (d *database) WriteAndNotify(ctx context.Context, lane string, statements ...rows.Statement) error {
@@ -54,12 +50,7 @@ func (d *database) WriteInSteps(ctx context.Context, f func(context.Context, row
 type stepWriter struct{ step *step }
 
 func (w stepWriter) Write(_ context.Context, statements ...rows.Statement) error {
-	for _, statement := range statements {
-		if err := w.step.run(bind(statement, w.step.now)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return w.step.run(statements...)
 }
 
 func (w stepWriter) WriteAndNotify(ctx context.Context, lane string, statements ...rows.Statement) error {
@@ -67,17 +58,34 @@ func (w stepWriter) WriteAndNotify(ctx context.Context, lane string, statements 
 	return w.Write(ctx, statements...)
 }
 
-// run runs a statement from bind.
-func (s *step) run(statement rows.Statement) error {
+// run runs statements in order.
+func (s *step) run(statements ...rows.Statement) error {
+	for _, statement := range statements {
+		if err := s.runOne(statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *step) runOne(statement rows.Statement) error {
+	if statement.Each != nil {
+		return s.db.query(s.ctx, s, bind(statement, s.now))
+	}
 	if statement.Err != nil {
 		return statement.Err
 	}
-	if statement.Each == nil {
-		_, err := s.change(statement.Text, statement.Args...)
-		return err
+	_, err := s.change(statement.Text, statement.Args...)
+	return err
+}
+
+// query runs a statement from bind.
+func (d *database) query(ctx context.Context, from queries, statement rows.Statement) error {
+	if statement.Err != nil {
+		return statement.Err
 	}
-	statement.Text = s.db.sql(statement.Text)
-	return eachRow(s.ctx, s, statement)
+	statement.Text = d.sql(statement.Text)
+	return eachRow(ctx, from, statement)
 }
 
 // bind supplies @now, replaces the names of parameters by numbers, and converts the values to what the

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -17,18 +18,19 @@ import (
 const countsSQL = `
 WITH pending AS MATERIALIZED (
     SELECT receiver, count(*) AS rows, min(available_at) AS next_attempt, max(available_at) AS last,
-           count(*) FILTER (WHERE available_at > ?1 AND available_at <= ` + ownKeySQL + `) AS later
+           count(*) FILTER (WHERE available_at > @now AND available_at <= ` + ownKeySQL + `) AS later
       FROM waybill_delivery INDEXED BY waybill_delivery_due WHERE status = 'pending' GROUP BY receiver
 ), held AS MATERIALIZED (
-    SELECT receiver, count(*) FILTER (WHERE due_at > ?1) AS later, min(due_at) AS due_at
+    SELECT receiver, count(*) FILTER (WHERE due_at > @now) AS later, min(due_at) AS due_at
       FROM waybill_delivery NOT INDEXED
-     WHERE (SELECT max(last) FROM pending) > ` + ownKeySQL + ` AND status = 'pending' AND available_at > ` + ownKeySQL + `
+     WHERE (SELECT max(last) FROM pending) > ` + ownKeySQL + `
+       AND status = 'pending' AND available_at > ` + ownKeySQL + `
      GROUP BY receiver
 )
 SELECT d.receiver, 'pending' AS status, rows, d.later + COALESCE(held.later, 0),
        (SELECT count(*) FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
          WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver),
-       (SELECT min(at) FROM (SELECT next_attempt AS at UNION ALL SELECT held.due_at) WHERE at <= ?1), NULL,
+       (SELECT min(at) FROM (SELECT next_attempt AS at UNION ALL SELECT held.due_at) WHERE at <= @now), NULL,
        (SELECT min(due_at) FROM (
            SELECT * FROM (SELECT due_at FROM waybill_delivery AS r INDEXED BY waybill_delivery_due
              WHERE status = 'pending' AND r.receiver = d.receiver ORDER BY available_at, id LIMIT 100)
@@ -37,7 +39,7 @@ SELECT d.receiver, 'pending' AS status, rows, d.later + COALESCE(held.later, 0),
              UNION ALL
            SELECT * FROM (SELECT due_at FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
              WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver
-             ORDER BY available_at DESC LIMIT 100)) WHERE due_at <= ?1),
+             ORDER BY available_at DESC LIMIT 100)) WHERE due_at <= @now),
        COALESCE((SELECT last_error FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
          WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver
          ORDER BY available_at DESC LIMIT 1), '')
@@ -58,7 +60,7 @@ SELECT failed.receiver, 'failed', rows, 0, 0, first.ended_at, last.ended_at, NUL
  ORDER BY 1, 2`
 
 func (d *database) Counts(ctx context.Context) ([]store.Count, error) {
-	return find(ctx, d.searching(), "count deliveries", scan.Count, countsSQL, d.now())
+	return find(ctx, d.searching(), "count deliveries", scan.Count, countsSQL)
 }
 
 // It reads the newest 100,000 attempts. It returns at most 1,000 errors, because each can
@@ -69,24 +71,25 @@ SELECT failed.receiver, failed.error, failed.attempts, failures, first.ended_at,
                min(id) AS first, max(id) AS last
           FROM waybill_history
          WHERE id > (SELECT max(id) FROM waybill_history) - 100000
-           AND outcome IN ('retry', 'failed') AND ended_at >= ?1
+           AND outcome IN ('retry', 'failed') AND ended_at >= @since
          GROUP BY receiver, error) AS failed
   JOIN waybill_history AS first ON first.id = failed.first
   JOIN waybill_history AS last ON last.id = failed.last
  ORDER BY failed.attempts DESC, failed.receiver, failed.error LIMIT 1000`
 
 func (d *database) Errors(ctx context.Context, since time.Time) ([]store.ErrorCount, error) {
-	return find(ctx, d, "read the errors since "+since.UTC().Format(time.DateTime), scan.ErrorCount, errorsSQL, since.UnixMicro())
+	return rows.Errors(ctx, d, errorsSQL, since)
 }
 
 func (d *database) Routes(ctx context.Context, since time.Time, limit int) ([]store.Route, error) {
-	return find(ctx, d, "read the receivers of events", func(r scan.Row, into *store.Route) error {
+	read := func(r scan.Row, into *store.Route) error {
 		var receivers []byte
 		if err := r.Scan(&into.EventID, &into.Event, scan.Time(&into.RecordedAt), &receivers); err != nil {
 			return err
 		}
 		return json.Unmarshal(receivers, &into.Receivers)
-	}, routesSQL, since.UnixMicro(), limit)
+	}
+	return find(ctx, d, "read the receivers of events", read, routesSQL, since, limit)
 }
 
 // routesSQL looks at 10 deliveries per event on average, because an event can have thousands

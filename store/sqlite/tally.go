@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 const addTallySQL = `
 INSERT INTO waybill_tally AS t (minute, receiver, succeeded, failed, retried, expired)
-VALUES (?1, ?2, ?3, ?4, ?5, ?6)
+VALUES (@minute, @receiver, @succeeded, @failed, @retried, @expired)
     ON CONFLICT (minute, receiver) DO UPDATE
    SET succeeded = t.succeeded + excluded.succeeded, failed = t.failed + excluded.failed,
        retried = t.retried + excluded.retried, expired = t.expired + excluded.expired`
@@ -20,15 +22,27 @@ func (d *database) AddTally(ctx context.Context, did []store.Tally) error {
 	if len(did) == 0 {
 		return nil
 	}
-	_, err := write(ctx, d, fmt.Sprintf("add the figures of %d receivers", len(did)), func(s *step) (any, error) {
-		for _, tally := range did {
-			if _, err := s.change(addTallySQL, minuteOf(s.now), tally.Receiver, tally.Succeeded, tally.Failed, tally.Retried, tally.Expired); err != nil {
-				return nil, fmt.Errorf("receiver %s: %w", tally.Receiver, err)
-			}
+	if err := d.step(ctx, func(s *step) error { return s.addTally(did) }); err != nil {
+		return fmt.Errorf("add the figures of %d receivers: %w", len(did), err)
+	}
+	return nil
+}
+
+func (s *step) addTally(did []store.Tally) error {
+	for _, tally := range did {
+		_, err := s.change(addTallySQL, named.Args{
+			"minute":    minuteOf(s.now),
+			"receiver":  tally.Receiver,
+			"succeeded": tally.Succeeded,
+			"failed":    tally.Failed,
+			"retried":   tally.Retried,
+			"expired":   tally.Expired,
+		})
+		if err != nil {
+			return fmt.Errorf("receiver %s: %w", tally.Receiver, err)
 		}
-		return nil, nil
-	})
-	return err
+	}
+	return nil
 }
 
 func minuteOf(at int64) int64 { return time.UnixMicro(at).Truncate(time.Minute).UnixMicro() }
@@ -67,23 +81,34 @@ func (d *database) Sample(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = write(ctx, d, "write how much is owed", func(s *step) (any, error) {
-		first, err := s.change(sampleSQL, minuteOf(s.now))
-		for i := 0; i < len(counts) && err == nil && first > 0; i++ {
-			_, err = s.change(sampleOwedSQL, minuteOf(s.now), counts[i].Receiver, counts[i].Owed)
+	if err := d.step(ctx, func(s *step) error { return s.writeSample(counts) }); err != nil {
+		return fmt.Errorf("write how much is owed: %w", err)
+	}
+	return nil
+}
+
+// writeSample does nothing if another process was first.
+func (s *step) writeSample(counts []store.Tally) error {
+	minute := minuteOf(s.now)
+	if inserted, err := s.change(sampleSQL, minute); err != nil || inserted == 0 {
+		return err
+	}
+	for _, count := range counts {
+		if _, err := s.change(sampleOwedSQL, minute, count.Receiver, count.Owed); err != nil {
+			return err
 		}
-		return nil, err
-	})
-	return err
+	}
+	return nil
 }
 
 // A receiver without a count in a minute with a sample owed nothing.
 const talliesSQL = `
 SELECT minute, receiver, succeeded, failed, retried, expired,
-       COALESCE(owed, CASE WHEN EXISTS (SELECT * FROM waybill_tally AS s WHERE s.minute = t.minute AND s.receiver = '') THEN 0 ELSE -1 END),
+       COALESCE(owed, CASE WHEN EXISTS (
+           SELECT * FROM waybill_tally AS s WHERE s.minute = t.minute AND s.receiver = '') THEN 0 ELSE -1 END),
        COALESCE(bytes, 0)
   FROM waybill_tally AS t
- WHERE minute >= ?1 OR (minute, receiver) IN (` + lastSuccessesSQL + `)
+ WHERE minute >= @since OR (minute, receiver) IN (` + lastSuccessesSQL + `)
  ORDER BY minute, receiver`
 
 // lastSuccessesSQL needs two steps in the index for each receiver.
@@ -91,19 +116,21 @@ const lastSuccessesSQL = `
 WITH RECURSIVE success (name) AS (
     SELECT min(receiver) FROM waybill_tally WHERE succeeded > 0
      UNION ALL
-    SELECT (SELECT min(receiver) FROM waybill_tally WHERE succeeded > 0 AND receiver > name) FROM success WHERE name IS NOT NULL
+    SELECT (SELECT min(receiver) FROM waybill_tally WHERE succeeded > 0 AND receiver > name)
+      FROM success WHERE name IS NOT NULL
 )
-SELECT (SELECT max(minute) FROM waybill_tally WHERE succeeded > 0 AND receiver = name), name FROM success WHERE name IS NOT NULL`
+SELECT (SELECT max(minute) FROM waybill_tally WHERE succeeded > 0 AND receiver = name), name
+  FROM success WHERE name IS NOT NULL`
 
 func (d *database) Tallies(ctx context.Context, since time.Time) ([]store.Tally, error) {
-	return find(ctx, d, "read the figures since "+since.UTC().Format(time.DateTime), scan.Tally, talliesSQL, since.UnixMicro())
+	return rows.Tallies(ctx, d, talliesSQL, since)
 }
 
 func (d *database) TallyHour(ctx context.Context, begin time.Time) ([]store.Tally, error) {
-	return find(ctx, d, "read the figures of an hour", scan.Tally, tallyHourSQL, begin.UnixMicro(), begin.Add(time.Hour).UnixMicro())
+	return rows.TallyHour(ctx, d, tallyHourSQL, begin)
 }
 
 const tallyHourSQL = `
-SELECT ?1, receiver, sum(succeeded), sum(failed), sum(retried), sum(expired), 0, 0
-  FROM waybill_tally WHERE minute >= ?1 AND minute < ?2 AND receiver <> ''
+SELECT @begin, receiver, sum(succeeded), sum(failed), sum(retried), sum(expired), 0, 0
+  FROM waybill_tally WHERE minute >= @begin AND minute < @end AND receiver <> ''
  GROUP BY receiver ORDER BY receiver`

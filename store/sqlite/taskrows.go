@@ -7,7 +7,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/taskrows"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // TaskRows is for the Outbox and the Inspector of backend/asynq. Applications do not call it.
@@ -30,43 +31,17 @@ func (d *database) ReadQueued(context.Context, []int64) (map[int64]taskrows.Queu
 type taskRows struct{ *database }
 
 func (t taskRows) Find(ctx context.Context, search taskrows.Search) ([]int64, error) {
-	first, last := search.Labels()
-	return find(ctx, t.database, "look up a task", scan.One[int64], findTaskSQL, first, last, search.Event, taskrows.Newest, search.UniqueKey)
+	return rows.FindTask(ctx, t, findTaskSQL, search)
 }
 
 const findTaskSQL = `
 SELECT * FROM (
     SELECT id FROM waybill_event INDEXED BY waybill_event_dedupe_key
-     WHERE dedupe_key BETWEEN ?1 AND ?2 AND ?3 IN ('', name) ORDER BY dedupe_key DESC LIMIT ?4)
+     WHERE dedupe_key BETWEEN @first AND @last AND @event IN ('', name) ORDER BY dedupe_key DESC LIMIT @limit)
  UNION ALL
-SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_1 WHERE unique_key_1 = ?5`
+SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_1 WHERE unique_key_1 = @unique_key`
 
-func (t taskRows) Unlabelled(ctx context.Context, receiver string, archived bool, after int64) (events []int64, last int64, err error) {
-	const what = "look for tasks of earlier releases"
-	table := `waybill_delivery`
-	if archived {
-		table = `waybill_history`
-	}
-	if last, err = findOne(ctx, t.database, what, scan.One[int64], `SELECT COALESCE(max(id), 0) FROM `+table); err != nil {
-		return nil, 0, err
-	}
-	events, err = find(ctx, t.searching(), what, scan.One[int64], unlabelledSQL(archived, after), receiver, after)
-	return events, last, err
-}
-
-func unlabelledSQL(archived bool, after int64) string {
-	rows := `waybill_delivery NOT INDEXED WHERE true` // NOT INDEXED leaves the primary key
-	switch {
-	case archived && after == 0:
-		rows = `waybill_history INDEXED BY waybill_history_failed WHERE ` + inStateSQL(taskrows.Archived)
-	case archived:
-		rows = `waybill_history NOT INDEXED WHERE ` + inStateSQL(taskrows.Archived)
-	}
-	return `SELECT event_id FROM ` + rows + ` AND receiver = ?1 AND id > ?2
-   AND (SELECT dedupe_key IS NULL FROM waybill_event AS e WHERE e.id = event_id)`
-}
-
-// entriesSQL selects the rows of receiver ?2 in a state at time ?1. end follows the query of each index.
+// entriesSQL selects the rows of @receiver in a state. end follows the query of each index.
 func entriesSQL(state taskrows.State, end string) string {
 	id, table := `id`, `waybill_delivery`
 	if state.Settled() {
@@ -74,42 +49,47 @@ func entriesSQL(state taskrows.State, end string) string {
 	}
 	var queries []string
 	for _, c := range state.Conditions(ownKeySQL, endKeySQL) {
-		queries = append(queries, `SELECT * FROM (SELECT `+id+`, `+c.At+` FROM `+table+` WHERE receiver = ?2 AND `+c.SQL+end+`)`)
+		query := `SELECT ` + id + `, ` + c.At + ` FROM ` + table + ` WHERE receiver = @receiver AND ` + c.SQL + end
+		queries = append(queries, `SELECT * FROM (`+query+`)`)
 	}
-	return atTimeSQL(strings.Join(queries, ` UNION ALL `)) + end
+	return atNowSQL(strings.Join(queries, ` UNION ALL `)) + end
 }
 
-func inStateSQL(state taskrows.State) string {
-	return atTimeSQL(state.SQL(ownKeySQL, endKeySQL))
-}
+func inStateSQL(state taskrows.State) string { return atNowSQL(state.SQL(ownKeySQL, endKeySQL)) }
 
-func atTimeSQL(text string) string { return `(` + strings.ReplaceAll(text, `now()`, `?1`) + `)` }
+// atNowSQL puts the store's clock into the conditions of package taskrows.
+func atNowSQL(text string) string { return `(` + strings.ReplaceAll(text, `now()`, `@now`) + `)` }
 
 func (t taskRows) List(ctx context.Context, s taskrows.Selection, limit int) ([]taskrows.Entry, error) {
-	read := func(r scan.Row, e *taskrows.Entry) error { return r.Scan(&e.ID, scan.Time(&e.At)) }
-	return find(ctx, t.searching(), "list tasks", read, `SELECT * FROM `+entriesSQL(s.State, ` ORDER BY 2, 1 LIMIT ?3`), t.now(), s.Receiver, limit)
+	text := `SELECT * FROM ` + entriesSQL(s.State, ` ORDER BY 2, 1 LIMIT @limit`)
+	return rows.ListTasks(ctx, t.searching(), text, s.Receiver, limit)
 }
 
 func (t taskRows) Count(ctx context.Context, s taskrows.Selection) (int, error) {
-	return findOne(ctx, t.searching(), "count tasks", scan.One[int], `SELECT count(*) FROM `+entriesSQL(s.State, ``), t.now(), s.Receiver)
+	return rows.CountTasks(ctx, t.searching(), `SELECT count(*) FROM `+entriesSQL(s.State, ``), s.Receiver)
 }
 
 func (t taskRows) Move(ctx context.Context, from taskrows.Selection, ids []int64, to taskrows.State) ([]int64, error) {
-	statements := moveSQL(from.State, to)
-	outcome, answer := to.Outcome()
-	return write(ctx, t.database, fmt.Sprintf("make %s tasks %s", from.State, to), func(s *step) (moved []int64, err error) {
-	rows:
+	change, cleanUp := moveSQL(from.State, to)
+	what := fmt.Sprintf("make %s tasks %s", from.State, to)
+	return write(ctx, t.database, what, func(s *step) (moved []int64, err error) {
 		for i, id := range ids {
-			for _, text := range statements {
-				changed, err := s.change(text, s.now, id, outcome, answer, len(ids)-1-i)
-				if err != nil {
-					return nil, fmt.Errorf("delivery %d: %w", id, err)
-				}
-				if changed == 0 {
-					continue rows
-				}
+			args := named.Args{"id": id}
+			if to.Settled() {
+				args["outcome"], args["answer"] = to.Outcome()
+			} else {
+				args["due"] = s.now - int64(len(ids)-1-i) // one microsecond apart, in the order of ids
 			}
-			moved = append(moved, id)
+			changed, err := s.change(change, args)
+			if err == nil && changed > 0 && cleanUp != "" {
+				_, err = s.change(cleanUp, named.Args{"id": id})
+			}
+			if err != nil {
+				return nil, fmt.Errorf("delivery %d: %w", id, err)
+			}
+			if changed > 0 {
+				moved = append(moved, id)
+			}
 		}
 		if !to.Settled() {
 			t.notifyAtCommit(map[string]bool{from.Receiver: true}, true)
@@ -118,52 +98,61 @@ func (t taskRows) Move(ctx context.Context, from taskrows.Selection, ids []int64
 	})
 }
 
-// moveSQL returns the statements that move one row. Their parameters are the time, the id, the
-// outcome, the answer, and the number of rows that follow.
-func moveSQL(from, to taskrows.State) []string {
-	owed, settled := ` WHERE id = ?2 AND `+inStateSQL(from), ` WHERE delivery_id = ?2 AND `+inStateSQL(from)
-	replace := `UPDATE waybill_history SET retried_at = ?1` + settled
+// moveSQL returns the statement that gives delivery @id its new state, and the one that ends its old state.
+// The second is empty if the row stays in its table.
+func moveSQL(from, to taskrows.State) (change, cleanUp string) {
+	owed := ` WHERE id = @id AND ` + inStateSQL(from)
+	settled := ` WHERE delivery_id = @id AND ` + inStateSQL(from)
+	replace := `UPDATE waybill_history SET retried_at = @now` + settled
 	switch {
 	case from.Settled() && to.Settled():
-		return []string{settleAgainSQL + settled, replace}
+		return settleAgainSQL + settled, replace
 	case from.Settled():
-		return []string{runSettledSQL + settled, replace}
+		return runSettledSQL + settled, replace
 	case to.Settled():
-		return []string{settleOwedSQL + owed, `DELETE FROM waybill_delivery` + owed}
+		return settleOwedSQL + owed, `DELETE FROM waybill_delivery` + owed
 	}
-	return []string{`UPDATE waybill_delivery SET available_at = ` + unlessHeldSQL + `?1 - ?5 END, due_at = min(due_at, ?1)` + owed}
+	return runOwedSQL + owed, ""
 }
 
 const (
 	recordMoveSQL = `
-INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts, max_attempts,
-       due_at, claimed_by, claimed_at, ended_at, answer, error, unique_key_1, unique_key_2)`
+INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts,
+       max_attempts, due_at, claimed_by, claimed_at, ended_at, answer, error, unique_key_1, unique_key_2)`
+
+	runOwedSQL = `UPDATE waybill_delivery SET available_at = ` + unlessHeldSQL + `@due END, due_at = min(due_at, @now)`
 
 	settleOwedSQL = recordMoveSQL + `
-SELECT id, event_id, receiver, target, target_digest, ?3, attempts, starts, max_attempts,
-       due_at, claimed_by, claimed_at, ?1, ?4, last_error, unique_key_1, unique_key_2
+SELECT id, event_id, receiver, target, target_digest, @outcome, attempts, starts, max_attempts,
+       due_at, claimed_by, claimed_at, @now, @answer, last_error, unique_key_1, unique_key_2
   FROM waybill_delivery`
 
 	settleAgainSQL = recordMoveSQL + `
-SELECT delivery_id, event_id, receiver, target, target_digest, ?3, ` + taskrows.RetriedSQL + `, ` + taskrows.RetriedSQL + `, max_attempts,
-       due_at, claimed_by, claimed_at, ?1, ?4, error, unique_key_1, unique_key_2
+SELECT delivery_id, event_id, receiver, target, target_digest, @outcome,
+       ` + taskrows.RetriedSQL + `, ` + taskrows.RetriedSQL + `, max_attempts,
+       due_at, claimed_by, claimed_at, @now, @answer, error, unique_key_1, unique_key_2
   FROM waybill_history`
 
 	runSettledSQL = `
-INSERT OR IGNORE INTO waybill_delivery (id, event_id, receiver, target, target_digest, attempts, starts, max_attempts, available_at, due_at,
-       claimed_by, claimed_at, last_error, unique_key_1, unique_key_2)
-SELECT delivery_id, event_id, receiver, target, target_digest, ` + taskrows.RetriedSQL + `, ` + taskrows.RetriedSQL + `, max_attempts, ?1 - ?5, ?1,
+INSERT OR IGNORE INTO waybill_delivery (id, event_id, receiver, target, target_digest, attempts, starts, max_attempts,
+       available_at, due_at, claimed_by, claimed_at, last_error, unique_key_1, unique_key_2)
+SELECT delivery_id, event_id, receiver, target, target_digest,
+       ` + taskrows.RetriedSQL + `, ` + taskrows.RetriedSQL + `, max_attempts, @due, @now,
        claimed_by, claimed_at, error, unique_key_1,
-       CASE WHEN NOT EXISTS (SELECT * FROM waybill_delivery AS d INDEXED BY waybill_delivery_unique_key_2 WHERE d.unique_key_2 = h.unique_key_2)
+       CASE WHEN NOT EXISTS (SELECT * FROM waybill_delivery AS d INDEXED BY waybill_delivery_unique_key_2
+                              WHERE d.unique_key_2 = h.unique_key_2)
             THEN unique_key_2 END
   FROM waybill_history AS h`
 
-	rewriteSQL = `UPDATE waybill_event SET payload = ?3, headers = ?4 WHERE id = (SELECT event_id FROM waybill_delivery WHERE id = ?2 AND %s)`
+	rewriteSQL = `
+UPDATE waybill_event SET payload = @payload, headers = @headers
+ WHERE id = (SELECT event_id FROM waybill_delivery WHERE id = @id AND %s)`
 )
 
 func (t taskRows) Rewrite(ctx context.Context, delivery int64, payload, headers string) (bool, error) {
 	return write(ctx, t.database, "replace the payload of a task", func(s *step) (bool, error) {
-		changed, err := s.change(fmt.Sprintf(rewriteSQL, inStateSQL(taskrows.Scheduled)), s.now, delivery, payload, headers)
+		text := fmt.Sprintf(rewriteSQL, inStateSQL(taskrows.Scheduled))
+		changed, err := s.change(text, named.Args{"id": delivery, "payload": payload, "headers": headers})
 		return changed > 0, err
 	})
 }

@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,13 +11,23 @@ func TestTaskRowsUseIndexes(t *testing.T) {
 	t.Parallel()
 	db := openForPlans(t)
 	fill(t, db, 2_000)
-	statements := slices.Concat(
-		[]string{findTaskSQL, unlabelledSQL(false, 1), unlabelledSQL(true, 1)},
-		moveSQL(taskrows.Pending, taskrows.Deleted), moveSQL(taskrows.Scheduled, taskrows.Pending),
-		moveSQL(taskrows.Archived, taskrows.Pending), moveSQL(taskrows.Completed, taskrows.Archived))
+	statements := []string{findTaskSQL, unlabelledSQL(false, 1).Events, unlabelledSQL(true, 1).Events}
+	for from, to := range map[taskrows.State]taskrows.State{
+		taskrows.Pending:   taskrows.Deleted,
+		taskrows.Scheduled: taskrows.Pending,
+		taskrows.Archived:  taskrows.Pending,
+		taskrows.Completed: taskrows.Archived,
+	} {
+		change, cleanUp := moveSQL(from, to)
+		statements = append(statements, change)
+		if cleanUp != "" {
+			statements = append(statements, cleanUp)
+		}
+	}
 	for range 2 {
 		for _, text := range statements {
-			if plan := explain(t, db.pool, text, make([]any, 5)...); strings.Contains(plan, "SCAN waybill_") || strings.Contains(plan, "SCAN h") {
+			plan := explain(t, db.pool, text, make([]any, 10)...)
+			if strings.Contains(plan, "SCAN waybill_") || strings.Contains(plan, "SCAN h") {
 				t.Errorf("%s\nreads a whole table or index:\n%s", text, plan)
 			}
 		}

@@ -7,12 +7,14 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // Transaction calls f with a new transaction, which holds the write lock until f returns.
-func (d *database) Transaction(ctx context.Context, kind string, f func(ctx context.Context, tx any, in store.Store) error) error {
+func (d *database) Transaction(
+	ctx context.Context, kind string, f func(ctx context.Context, tx any, in store.Store) error,
+) error {
 	if kind != "" && kind != txType {
 		return fmt.Errorf("begin a transaction: SQLite offers %s, not %s", txType, kind)
 	}
@@ -79,17 +81,17 @@ func (s *step) prepare(text string) (*sql.Stmt, error) {
 	return s.prepared[text], s.ctx.Err()
 }
 
-// change runs a statement and returns how many rows it has changed.
+// change runs a statement and returns how many rows it has changed. See bind for its arguments.
 func (s *step) change(text string, args ...any) (int64, error) {
-	text, args, err := named.SQLite.Bind(text, args)
+	bound := bind(rows.Exec(text, args...), s.now)
+	if bound.Err != nil {
+		return 0, bound.Err
+	}
+	statement, err := s.prepare(bound.Text)
 	if err != nil {
 		return 0, err
 	}
-	statement, err := s.prepare(text)
-	if err != nil {
-		return 0, err
-	}
-	result, err := statement.ExecContext(context.WithoutCancel(s.ctx), args...)
+	result, err := statement.ExecContext(context.WithoutCancel(s.ctx), bound.Args...)
 	if err != nil {
 		return 0, err
 	}

@@ -108,7 +108,8 @@ func TakenWithEvent(r Row, taken **waybill.Delivery) error {
 }
 
 func State(r Row, s *waybill.Row) error {
-	return r.Scan(&s.DeliveryID, &s.ClaimedBy, Time(&s.ClaimedAt), &s.Receiver, &s.Status, Time(&s.EnqueuedAt), Time(&s.TakenAt), &s.LostRuns)
+	return r.Scan(&s.DeliveryID, &s.ClaimedBy, Time(&s.ClaimedAt), &s.Receiver, &s.Status,
+		Time(&s.EnqueuedAt), Time(&s.TakenAt), &s.LostRuns)
 }
 
 func Delivery(r Row, d *store.Delivery) error {
@@ -123,7 +124,8 @@ func Attempt(r Row, a *store.Attempt) error {
 }
 
 func Count(r Row, c *store.Count) error {
-	return r.Scan(&c.Receiver, &c.Status, &c.Rows, &c.Later, &c.Retrying, shown{&c.Oldest}, shown{&c.Newest}, shown{&c.OwedSince}, &c.LastError)
+	return r.Scan(&c.Receiver, &c.Status, &c.Rows, &c.Later, &c.Retrying,
+		shown{&c.Oldest}, shown{&c.Newest}, shown{&c.OwedSince}, &c.LastError)
 }
 
 func ErrorCount(r Row, c *store.ErrorCount) error {

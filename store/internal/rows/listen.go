@@ -1,5 +1,4 @@
-// Package fanout lets all calls of a store's Listen share one connection.
-package fanout
+package rows
 
 import (
 	"context"
@@ -8,28 +7,28 @@ import (
 	"sync"
 )
 
-// Source listens until ctx ends or it fails. It calls notify with a lane, or with an empty name
+// ListenFunc listens until ctx ends or it fails. It calls notify with a lane, or with an empty name
 // for all lanes. Its first call means that it listens.
-type Source func(ctx context.Context, notify func(lane string)) error
+type ListenFunc func(ctx context.Context, notify func(lane string)) error
 
-// Listeners are the calls of one store. The zero value is ready to use.
+// Listeners lets all calls of a store's Listen share one connection. The zero value is ready to use.
 type Listeners struct {
 	mu      sync.Mutex
-	current *session
+	current *listening
 }
 
-// session is one run of a Source.
-type session struct {
-	calls     map[chan struct{}]string // with their lanes
-	listening bool
-	stop      context.CancelFunc
-	ended     chan struct{}
-	err       error
+// listening is one run of a ListenFunc.
+type listening struct {
+	calls map[chan struct{}]string // with their lanes
+	ready bool                     // the source has called notify
+	stop  context.CancelFunc
+	ended chan struct{}
+	err   error
 }
 
 // Listen is store.Store.Listen. The first call starts source, and the last one stops it. If source
 // fails, all calls return its error.
-func (l *Listeners) Listen(ctx context.Context, lane string, notify func(), source Source) error {
+func (l *Listeners) Listen(ctx context.Context, lane string, notify func(), source ListenFunc) error {
 	notified := make(chan struct{}, 1)
 	s := l.join(ctx, lane, notified, source)
 	defer l.leave(s, notified)
@@ -48,22 +47,22 @@ func (l *Listeners) Listen(ctx context.Context, lane string, notify func(), sour
 	}
 }
 
-func (l *Listeners) join(ctx context.Context, lane string, notified chan struct{}, source Source) *session {
+func (l *Listeners) join(ctx context.Context, lane string, notified chan struct{}, source ListenFunc) *listening {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.current == nil {
 		ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-		l.current = &session{calls: map[chan struct{}]string{}, stop: stop, ended: make(chan struct{})}
+		l.current = &listening{calls: map[chan struct{}]string{}, stop: stop, ended: make(chan struct{})}
 		go l.run(ctx, l.current, source)
 	}
 	l.current.calls[notified] = lane
-	if l.current.listening {
+	if l.current.ready {
 		notified <- struct{}{}
 	}
 	return l.current
 }
 
-func (l *Listeners) run(ctx context.Context, s *session, source Source) {
+func (l *Listeners) run(ctx context.Context, s *listening, source ListenFunc) {
 	defer close(s.ended)
 	s.err = source(ctx, func(lane string) { l.notify(s, lane) })
 	l.mu.Lock()
@@ -73,10 +72,10 @@ func (l *Listeners) run(ctx context.Context, s *session, source Source) {
 	}
 }
 
-func (l *Listeners) notify(s *session, lane string) {
+func (l *Listeners) notify(s *listening, lane string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.listening = true
+	s.ready = true
 	s.notify(lane)
 }
 
@@ -84,19 +83,22 @@ func (l *Listeners) notify(s *session, lane string) {
 func (l *Listeners) Has(lane string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.current != nil && l.current.listening && slices.Contains(slices.Collect(maps.Values(l.current.calls)), lane)
+	if l.current == nil || !l.current.ready {
+		return false
+	}
+	return slices.Contains(slices.Collect(maps.Values(l.current.calls)), lane)
 }
 
 // Notify notifies the calls of Listen in this process directly. It does nothing until the source listens.
 func (l *Listeners) Notify(lane string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.current != nil && l.current.listening {
+	if l.current != nil && l.current.ready {
 		l.current.notify(lane)
 	}
 }
 
-func (s *session) notify(lane string) {
+func (s *listening) notify(lane string) {
 	for notified, wanted := range s.calls {
 		if lane != "" && lane != wanted {
 			continue
@@ -109,7 +111,7 @@ func (s *session) notify(lane string) {
 }
 
 // leave waits for the source if this was the last call, so that its connection is closed.
-func (l *Listeners) leave(s *session, notified chan struct{}) {
+func (l *Listeners) leave(s *listening, notified chan struct{}) {
 	l.mu.Lock()
 	delete(s.calls, notified)
 	last := len(s.calls) == 0

@@ -1,0 +1,105 @@
+package rows
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// Where builds the WHERE clause of a filter. It gets a condition only for the fields that are set, because
+// one statement for all combinations could use no index. Its parameters are $1, $2 and so on, which both
+// databases accept. The zero value matches all rows.
+type Where struct {
+	Args       []any // of the whole statement
+	conditions []string
+}
+
+// Add adds a condition without a value.
+func (w *Where) Add(condition string) { w.conditions = append(w.conditions, condition) }
+
+// AddValue adds a condition in which each %s stands for the value.
+func (w *Where) AddValue(condition string, value any) {
+	w.Add(strings.ReplaceAll(condition, "%s", w.Param(value)))
+}
+
+// AddIf is AddValue for a field of a filter. It does nothing unless the field is set.
+func (w *Where) AddIf(set bool, condition string, value any) {
+	if set {
+		w.AddValue(condition, value)
+	}
+}
+
+// Param adds a value to Args, and returns its parameter.
+func (w *Where) Param(value any) string {
+	w.Args = append(w.Args, value)
+	return "$" + strconv.Itoa(len(w.Args))
+}
+
+// SQL returns what follows the word WHERE.
+func (w *Where) SQL() string {
+	if len(w.conditions) == 0 {
+		return "true"
+	}
+	return strings.Join(w.conditions, " AND ")
+}
+
+// Limit returns the limit of a filter with its default. A negative one is no limit.
+func Limit(limit int) int { return cmp.Or(limit, 100) }
+
+// NewestEvents returns how many events a search without a time looks at.
+func NewestEvents(search store.Search) int { return cmp.Or(search.Events, 100_000) }
+
+// FilteredReceivers returns the names that store.Filter.Receiver matches. The current name of a renamed
+// receiver also matches its former names. A former name matches only itself.
+func FilteredReceivers(reg *waybill.Registry, filter store.Filter) []string {
+	if filter.Receiver == "" {
+		return nil
+	}
+	if names := reg.Keys(filter.Receiver); names[0] == filter.Receiver {
+		return names
+	}
+	return []string{filter.Receiver}
+}
+
+// MatchesOwed reports whether a filter can match rows of table delivery.
+func MatchesOwed(filter store.Filter) bool { return !filter.Status.Settled() }
+
+// MatchesSettled reports whether a filter can match rows of table history.
+func MatchesSettled(filter store.Filter) bool { return filter.Status == "" || filter.Status.Settled() }
+
+// Deliveries runs the statement that a store has built for a store.Filter.
+func Deliveries(ctx context.Context, db DB, text string, where *Where) ([]store.Delivery, error) {
+	return Find(ctx, db, "read deliveries", scan.Delivery, text, where.Args...)
+}
+
+// Matching is Deliveries for a statement that counts them.
+func Matching(ctx context.Context, db DB, text string, where *Where) (int, error) {
+	return FindOne(ctx, db, "count matching deliveries", scan.One[int], text, where.Args...)
+}
+
+// History runs the statement that a store has built for a store.HistoryFilter.
+func History(ctx context.Context, db DB, text string, where *Where) ([]store.Attempt, error) {
+	return Find(ctx, db, "read the history", scan.Attempt, text, where.Args...)
+}
+
+// Events runs the statement that a store has built for a store.EventFilter.
+func Events(ctx context.Context, db DB, text string, where *Where) ([]*waybill.Event, error) {
+	return Find(ctx, db, "read events", scan.Event, text, where.Args...)
+}
+
+// FindEvents runs the statement that a store has built for a store.Search.
+func FindEvents(ctx context.Context, db DB, text string, where *Where) ([]*waybill.Event, error) {
+	return Find(ctx, db, "search events", scan.Event, text, where.Args...)
+}
+
+// RetryTimes returns when each settled attempt of @delivery was replaced.
+func RetryTimes(ctx context.Context, db DB, text string, delivery int64) ([]time.Time, error) {
+	return Find(ctx, db, "read the times of retries", scan.OneTime, text, named.Args{"delivery": delivery})
+}

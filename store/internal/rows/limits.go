@@ -1,0 +1,137 @@
+package rows
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
+)
+
+// LimitsSQL has the statements with which operators read and change order and limits. Package turns has the
+// order of their columns. @key is the held_at of a key, or of the whole receiver.
+//
+// The DB returns flow.ErrOldTables if its tables are too old for them.
+type LimitsSQL struct {
+	Now string // the store's clock
+
+	// These describe all receivers.
+	AllRules    string
+	OwnStates   string // of whole receivers
+	WaitCounts  string
+	BlockedKeys string // at most @limit of each receiver
+
+	// These describe one @key of a @receiver.
+	Rules     string // also those of the whole receiver
+	States    string // also that of the whole receiver
+	CountHeld string // deliveries
+
+	// TouchRules changes the own row of @receiver. That locks its settings, and shows claims that a limit
+	// has changed.
+	TouchRules string
+	// SetRules writes @rules for a @scope and a @key of a @receiver. DeleteRules deletes that row.
+	SetRules, DeleteRules string
+}
+
+// Flows returns the receivers that have rules or keys with a turn. Old tables have none.
+func Flows(ctx context.Context, db DB, sql LimitsSQL) ([]flow.State, error) {
+	var all turns.Overview
+	var now []time.Time
+	err := db.Read(ctx,
+		Query(&now, scan.OneTime, sql.Now),
+		Query(&all.Rules, turns.ScanRuleRow, sql.AllRules),
+		Query(&all.Own, turns.ScanOwnState, sql.OwnStates),
+		Query(&all.Waits, turns.ScanWaitCount, sql.WaitCounts),
+		Query(&all.Blocked, turns.ScanBlockedKey, sql.BlockedKeys, named.Args{"limit": turns.BlockedShown}))
+	switch {
+	case errors.Is(err, flow.ErrOldTables):
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("read the limits and the keys: %w", err)
+	}
+	all.Now = now[0]
+	return all.States(), nil
+}
+
+// Wait returns why the due deliveries of a key wait.
+func Wait(ctx context.Context, db DB, sql LimitsSQL, receiver, target string) (flow.Wait, error) {
+	var (
+		now    []time.Time
+		states []turns.State
+		rules  []turns.RuleRow
+		held   []int64
+	)
+	key := named.Args{"receiver": receiver, "key": stored.KeyOf(target).Time()}
+	countHeld := Query(&held, scan.One, sql.CountHeld, key)
+	countHeld.Long = true
+	err := db.Read(ctx,
+		Query(&now, scan.OneTime, sql.Now),
+		Query(&states, turns.ScanState, sql.States, key),
+		Query(&rules, turns.ScanRuleRow, sql.Rules, key),
+		countHeld)
+	switch {
+	case errors.Is(err, flow.ErrOldTables):
+		return flow.Wait{}, nil
+	case err != nil:
+		return flow.Wait{}, fmt.Errorf("read why deliveries of receiver %s wait: %w", receiver, err)
+	}
+	return turns.WaitOf(states, rules, held[0], now[0]), nil
+}
+
+// SetLimit stores an operator's values for all names of a receiver. It makes receivers and noter forget the
+// rules that they have read, so that this process applies the new ones at once.
+func SetLimit(
+	ctx context.Context, db DB, sql LimitsSQL, receivers *turns.Receivers, noter *turns.Noter, setting flow.Setting,
+) error {
+	key, err := turns.SettingKey(setting)
+	if err == nil {
+		change := limitChange{sql: sql, registry: receivers.Registry, setting: setting, key: key.Time()}
+		err = db.WriteInSteps(ctx, change.write)
+	}
+	if err != nil {
+		return fmt.Errorf("limit receiver %s: %w", setting.Receiver, err)
+	}
+	receivers.Forget()
+	noter.Forget()
+	return nil
+}
+
+// limitChange is the transaction of SetLimit.
+type limitChange struct {
+	sql      LimitsSQL
+	registry *waybill.Registry
+	setting  flow.Setting
+	key      time.Time
+}
+
+func (c limitChange) write(ctx context.Context, tx Writer) error {
+	for _, receiver := range c.registry.Keys(c.setting.Receiver) {
+		key := named.Args{"receiver": receiver, "key": c.key}
+		var before []turns.RuleRow
+		err := tx.Write(ctx,
+			Exec(c.sql.TouchRules, named.Args{"receiver": receiver}),
+			Query(&before, turns.ScanRuleRow, c.sql.Rules, key))
+		if err != nil {
+			return err
+		}
+		rules, err := turns.Apply(c.setting, c.registry.Receiver(receiver), before)
+		if err != nil {
+			return err
+		}
+		scope := named.Args{"scope": string(c.setting.Scope)}
+		write := Exec(c.sql.SetRules, key, scope, named.Args{"rules": rules})
+		if rules == "" {
+			write = Exec(c.sql.DeleteRules, key, scope)
+		}
+		if err := tx.WriteAndNotify(ctx, ReceiverLane(c.registry, receiver), write); err != nil {
+			return err
+		}
+	}
+	return nil
+}

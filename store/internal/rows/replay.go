@@ -1,0 +1,229 @@
+package rows
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// The sizes of a replay's reads and writes.
+const (
+	replayEventsAtOnce = 500 // their payloads are in memory
+	replayRowsAtOnce   = 5000
+)
+
+// ReplayTables are the rows of one receiver, inside a transaction.
+type ReplayTables interface {
+	// Lock locks and returns events that can run. With ReplayQuery.Missed, it omits those that have a delivery.
+	Lock(ctx context.Context, query ReplayQuery) ([]*waybill.Event, error)
+	// Plan calls Replay.Registry.Plan with the transaction in ctx.
+	Plan(ctx context.Context, event *waybill.Event) (*waybill.Plan, error)
+	// Existing reads both tables with one statement, because a delivery can move between two.
+	Existing(ctx context.Context, events []int64) ([]ExistingDelivery, error)
+	// Write returns the rows that it wrote. It omits those with a unique key that is in use.
+	Write(ctx context.Context, rows []ReplayRow) ([]DeliveryKey, error)
+}
+
+// ReplayQuery selects the next events of a replay.
+type ReplayQuery struct {
+	store.EventFilter
+	Names  []string // patterns in which * is any text; nil matches all events
+	Missed bool
+}
+
+// DeliveryKey identifies a delivery of a receiver.
+type DeliveryKey struct {
+	Event  int64
+	Target string
+}
+
+// ScanDeliveryKey reads the fields in their order.
+func ScanDeliveryKey(r scan.Row, key *DeliveryKey) error { return r.Scan(&key.Event, &key.Target) }
+
+// ExistingDelivery is a delivery that the receiver has.
+type ExistingDelivery struct {
+	DeliveryKey
+	ID        int64
+	SettledAt time.Time // zero while it is owed
+}
+
+// ScanExisting reads the fields in their order.
+func ScanExisting(r scan.Row, e *ExistingDelivery) error {
+	return r.Scan(&e.Event, &e.Target, &e.ID, scan.Time(&e.SettledAt))
+}
+
+// ReplayRow is a delivery to write. It is due at the later of DueAt and now.
+type ReplayRow struct {
+	waybill.PlannedDelivery
+	Event   int64
+	Reopens int64 // the id of a settled delivery, or 0 for a new one
+}
+
+// Replay is one call of store.Store.Replay. It decides which deliveries are added or reopened. A store calls
+// NewReplay, then Run inside a transaction, and returns Result.
+type Replay struct {
+	Receiver *waybill.Receiver
+	Keys     []string          // its current and former names
+	Registry *waybill.Registry // plans deliveries for this receiver alone
+
+	asked   string // the name that the caller has used
+	filter  store.EventFilter
+	options store.ReplayOptions
+	limit   int
+	written int
+	skipped store.SkippedError
+}
+
+// NewReplay refuses a receiver that is not declared.
+func NewReplay(reg *waybill.Registry, receiver string, filter store.EventFilter) (*Replay, error) {
+	declared, alone, err := store.ForReplay(reg, receiver)
+	if err != nil {
+		return nil, err
+	}
+	r := &Replay{
+		Receiver: declared,
+		Keys:     reg.Keys(declared.Key),
+		Registry: alone,
+		asked:    receiver,
+		filter:   filter,
+		options:  filter.Replay,
+		limit:    Limit(filter.Limit),
+	}
+	if r.limit < 0 {
+		r.limit = math.MaxInt
+	}
+	// The key of a flow is stored as a target, but an event has only one.
+	hasTargets := declared.Targets != nil && (declared.Flow == nil || declared.Flow.Key == nil)
+	r.options.NewTargets = r.options.Reopen || r.options.NewTargets && hasTargets
+	return r, nil
+}
+
+// Run writes the deliveries.
+func (r *Replay) Run(ctx context.Context, tables ReplayTables) error {
+	query := ReplayQuery{EventFilter: r.filter, Missed: !r.options.NewTargets}
+	if r.Receiver.Event != "*" {
+		query.Names = append([]string{r.Receiver.Event}, r.Receiver.Events...)
+	}
+	for r.written < r.limit {
+		query.Limit = min(replayEventsAtOnce, r.limit-r.written)
+		events, err := tables.Lock(ctx, query)
+		if err != nil || len(events) == 0 {
+			return err
+		}
+		if err := r.replay(ctx, tables, events); err != nil {
+			return err
+		}
+		query.After = events[len(events)-1].ID
+	}
+	return nil
+}
+
+// Result returns the results of store.Store.Replay. err is that of the transaction.
+func (r *Replay) Result(err error) (int, error) {
+	if err != nil {
+		return 0, fmt.Errorf("replay for receiver %s: %w", r.asked, err)
+	}
+	return r.written, r.skipped.OrNil()
+}
+
+// replay ends with the event that reaches the limit.
+func (r *Replay) replay(ctx context.Context, tables ReplayTables, events []*waybill.Event) error {
+	var rows []ReplayRow
+	for _, event := range events {
+		plan, err := tables.Plan(ctx, event)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil:
+			r.skipped.Add(event.ID, err)
+			continue
+		}
+		for _, planned := range plan.Deliveries {
+			planned.DueAt = r.dueAt(event, planned)
+			rows = append(rows, ReplayRow{PlannedDelivery: planned, Event: event.ID})
+		}
+		if len(rows) >= min(replayRowsAtOnce, r.limit-r.written) {
+			if err := r.write(ctx, tables, rows); err != nil || r.written >= r.limit {
+				return err
+			}
+			rows = nil
+		}
+	}
+	return r.write(ctx, tables, rows)
+}
+
+// dueAt returns the time that Fire would have chosen. Zero is now.
+func (r *Replay) dueAt(event *waybill.Event, planned waybill.PlannedDelivery) time.Time {
+	switch {
+	case r.options.Early:
+		return time.Time{}
+	case planned.DueAt.IsZero() && r.Receiver.Delay > 0:
+		return event.RecordedAt.Add(r.Receiver.Delay)
+	}
+	return planned.DueAt
+}
+
+// write writes those of the planned rows that are missing, or that the options reopen.
+func (r *Replay) write(ctx context.Context, tables ReplayTables, planned []ReplayRow) error {
+	if len(planned) == 0 {
+		return nil
+	}
+	found, err := tables.Existing(ctx, eventsOfRows(planned))
+	if err != nil {
+		return err
+	}
+	existing := map[DeliveryKey]ExistingDelivery{}
+	hasDelivery := map[int64]bool{} // by event
+	for _, delivery := range found {
+		existing[delivery.DeliveryKey] = delivery
+		hasDelivery[delivery.Event] = true
+	}
+	describe := func(key DeliveryKey) store.ReplayedDelivery {
+		return store.ReplayedDelivery{Event: key.Event, Target: key.Target, SettledAt: existing[key].SettledAt}
+	}
+	var rows []ReplayRow
+	for _, row := range planned {
+		key := DeliveryKey{Event: row.Event, Target: row.Target}
+		old, exists := existing[key]
+		switch {
+		case hasDelivery[row.Event] && !r.options.NewTargets: // from another replay, while this one waited for the lock
+		case exists && (!r.options.Reopen || old.SettledAt.IsZero()):
+		case r.options.Choose != nil && !r.options.Choose(describe(key)):
+		case r.options.DryRun && len(row.UniqueKeys) == 0: // only a write shows whether a key is free
+			r.count(describe(key))
+		default:
+			row.Reopens = old.ID
+			rows = append(rows, row)
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	written, err := tables.Write(ctx, rows)
+	for _, key := range written {
+		r.count(describe(key))
+	}
+	return err
+}
+
+// eventsOfRows uses that the rows of an event are adjacent.
+func eventsOfRows(rows []ReplayRow) (events []int64) {
+	for i, row := range rows {
+		if i == 0 || row.Event != rows[i-1].Event {
+			events = append(events, row.Event)
+		}
+	}
+	return events
+}
+
+func (r *Replay) count(delivery store.ReplayedDelivery) {
+	r.written++
+	if r.options.Changed != nil {
+		r.options.Changed(delivery)
+	}
+}

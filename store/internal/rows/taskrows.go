@@ -1,0 +1,42 @@
+package rows
+
+import (
+	"context"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// FindTask is taskrows.Store.Find. Its statement returns the ids of the @limit newest events with a dedupe key
+// from @first to @last and with the name @event, unless that is empty. It also returns the event that is owed
+// with @unique_key.
+func FindTask(ctx context.Context, db DB, text string, search taskrows.Search) ([]int64, error) {
+	first, last := search.Labels()
+	return Find(ctx, db, "look up a task", scan.One[int64], text, named.Args{
+		"first":      first,
+		"last":       last,
+		"event":      search.Event,
+		"limit":      taskrows.Newest,
+		"unique_key": search.UniqueKey,
+	})
+}
+
+// ListTasks is taskrows.Store.List. Its statement returns the id and the time of the first @limit rows of
+// @receiver. A limit of -1 is no limit.
+func ListTasks(ctx context.Context, db DB, text, receiver string, limit int) ([]taskrows.Entry, error) {
+	read := func(r scan.Row, e *taskrows.Entry) error { return r.Scan(&e.ID, scan.Time(&e.At)) }
+	return Find(ctx, db, "list tasks", read, text, named.Args{"receiver": receiver, "limit": max(limit, -1)})
+}
+
+// CountTasks is taskrows.Store.Count. Its statement has @receiver.
+func CountTasks(ctx context.Context, db DB, text, receiver string) (int, error) {
+	return FindOne(ctx, db, "count tasks", scan.One[int], text, named.Args{"receiver": receiver})
+}
+
+// IsCancelled is taskrows.Store.Cancelled for a role that may read the history.
+func IsCancelled(ctx context.Context, deliveries waybill.Rows, id int64) (bool, error) {
+	found, err := deliveries.Lookup(ctx, []int64{id})
+	return len(found) == 1 && found[0].Status == waybill.Cancelled, err
+}
