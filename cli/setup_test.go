@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -36,6 +37,7 @@ func TestMain(m *testing.M) {
 		}
 	}
 	redis.SetLogger(silent{})
+	migratedFile() // before a test sets variables
 	goleak.VerifyTestMain(m)
 }
 
@@ -57,11 +59,31 @@ func setup(t *testing.T, receivers string) *testBundle {
 		t: t, folder: t.TempDir(), backend: "redis://" + miniredis.RunT(t).Addr() + "?read_timeout=10s", registry: waybill.NewRegistry,
 		program: func(reg *waybill.Registry) *app { return newApp("bridge", reg) },
 	}
-	b.store = "sqlite:" + filepath.Join(b.folder, "waybill.db")
+	b.store = "sqlite:" + b.file("waybill.db", migratedFile())
 	b.receivers = b.file("receivers.yaml", receivers)
-	b.succeeds("migrate")
 	return b
 }
+
+// migratedFile returns the content of an SQLite file after the command migrate. A copy costs far less than
+// the migrations.
+var migratedFile = sync.OnceValue(func() string {
+	folder, err := os.MkdirTemp("", "waybill-cli-")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(folder)
+	path := filepath.Join(folder, "waybill.db")
+	a := newApp("bridge", waybill.NewRegistry())
+	a.root.SetOut(io.Discard)
+	if status := a.execute(context.Background(), []string{"migrate", "--store", "sqlite:" + path}); status != 0 {
+		panic("the command migrate has failed")
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		panic(err)
+	}
+	return string(content)
+})
 
 const oneReceiver = "receivers:\n- {key: a, event: '*', lane: mail, http: 'http://127.0.0.1:9'}\n"
 

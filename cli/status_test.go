@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -158,15 +159,15 @@ func TestStatusWithoutQueue(t *testing.T) {
 func TestStatusWatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t, oneReceiver)
-	ctx, stop := context.WithCancel(t.Context())
-	a := newApp("bridge", b.registry())
-	var out output
-	a.root.SetOut(&out)
-	ended := make(chan int, 1)
-	go func() { ended <- a.execute(ctx, []string{"status", "--watch", "--store", b.store}) }()
-	poll.Until(t, "the second status", func() bool { return strings.Count(out.String(), "OK  ") >= 2 })
-	stop()
-	if status := <-ended; status != 0 {
-		t.Errorf("exit status %d, want 0", status)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithTimeout(t.Context(), watchEvery+time.Second)
+		defer stop()
+		a := newApp("bridge", b.registry())
+		var out output
+		a.root.SetOut(&out)
+		status := a.execute(ctx, []string{"status", "--watch", "--store", b.store})
+		if status != 0 || strings.Count(out.String(), "OK  ") != 2 {
+			t.Errorf("exit status %d, want 0 and two statuses:\n%s", status, &out)
+		}
+	})
 }

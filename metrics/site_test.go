@@ -111,7 +111,7 @@ func (s *site) declare(flow waybill.Flow) {
 func (s *site) process(kind string, backlog bool) (st store.Store, collector *metrics.Collector, gone func()) {
 	s.Helper()
 	s.processes++
-	own := sqlitetest.FewPolls(s.store, time.Second)
+	own := sqlitetest.FewPolls(slowReads{s.store}, time.Second)
 	collector = metrics.New(metrics.Config{Store: own, Queue: s.queue, Backlog: backlog, Logger: slog.New(slog.DiscardHandler)})
 	handler, err := admin.Handler(admin.Config{Metrics: collector})
 	if err != nil {
@@ -120,6 +120,15 @@ func (s *site) process(kind string, backlog bool) (st store.Store, collector *me
 	name := fmt.Sprintf("%s-%d", kind, s.processes)
 	s.targets[name] = handler
 	return own, collector, func() { delete(s.targets, name) }
+}
+
+// slowReads lets a relay ask less often about its messages. While a backlog waits, it would ask many times
+// in each simulated second, and those reads would take most of the tests' time.
+type slowReads struct{ store.Store }
+
+func (s slowReads) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, error) {
+	time.Sleep(2 * time.Second)
+	return s.Store.Lookup(ctx, ids)
 }
 
 // run starts the parts of a process. The end of the test also stops them.
@@ -153,7 +162,7 @@ func (s *site) relay(lanes ...string) (stop func()) {
 	for _, lane := range lanes {
 		r, err := relay.New(relay.Config{
 			Store: st, Backend: s.queue, Lane: lane, NoWindow: s.noWindow, Hooks: collector.RelayHooks(lane), Logger: slog.New(slog.DiscardHandler),
-			Poll: 5 * time.Second, // fewer polls make the test fast
+			Poll: 10 * time.Second, // fewer polls make the test fast
 		})
 		if err != nil {
 			s.Fatal(err)
@@ -254,7 +263,7 @@ func (s *site) scrape() {
 	s.scrapes++
 }
 
-// memoryQueue is first in, first out, and has room for any number of messages.
+// memoryQueue is first in, first out, and has room for all messages of a test.
 type memoryQueue struct {
 	down  atomic.Bool
 	mu    sync.Mutex
@@ -265,7 +274,7 @@ func (q *memoryQueue) lane(name string) chan waybill.Message {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.lanes[name] == nil {
-		q.lanes[name] = make(chan waybill.Message, 100_000)
+		q.lanes[name] = make(chan waybill.Message, 10_000)
 	}
 	return q.lanes[name]
 }

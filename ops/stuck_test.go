@@ -230,7 +230,7 @@ func (s *site) start() (stop func()) {
 type slowLookups struct{ store.Store }
 
 func (s slowLookups) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, error) {
-	time.Sleep(500 * time.Millisecond)
+	time.Sleep(2 * time.Second)
 	return s.Store.Lookup(ctx, ids)
 }
 

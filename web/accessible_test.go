@@ -76,7 +76,8 @@ func shop(t *testing.T) *sqlite.Store {
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		logger, _ := logtest.New()
-		go func() { done <- bridge.Run(ctx, st, local.New(), bridge.Options{Logger: logger}) }()
+		options := bridge.Options{Logger: logger, Poll: 5 * time.Second} // fewer polls make the test fast
+		go func() { done <- bridge.Run(ctx, st, local.New(), options) }()
 		random := rand.New(rand.NewPCG(1, 2))
 		for time.Since(began) < time.Hour {
 			event := waybill.Event{Name: "order.placed", Payload: fmt.Appendf(nil, `{"order":%d,"customer":{"id":%d,"name":"Ada"},"total":"49.90"}`, random.IntN(9000), random.IntN(900))}
