@@ -42,7 +42,8 @@ With --status failed, dismiss failed deliveries: "bridge status" reports them no
 				busy := 0
 				c.done = "cancelled"
 				c.question = func(rows string) string {
-					return fmt.Sprintf("%s %s deliveries%s will not be sent", rows, filter.Status, ofReceiver(filter.Receiver))
+					return fmt.Sprintf("%s %s deliveries%s will not be sent",
+						rows, filter.Status, ofReceiver(filter.Receiver))
 				}
 				c.change = func(ctx context.Context, limit int, action ops.Action) (cancelled int, err error) {
 					filter.Limit = limit

@@ -58,7 +58,8 @@ schema and queue there, and removes them at the end.`,
 					return err
 				}
 			}
-			a.unused(cmd, "the demo has its own settings", "receivers", "namespace", "fallback-backend", "poll-only", "notify-interval")
+			a.unused(cmd, "the demo has its own settings",
+				"receivers", "namespace", "fallback-backend", "poll-only", "notify-interval")
 			return a.demo(cmd, config)
 		},
 	})
@@ -96,7 +97,9 @@ func (a *app) demo(cmd *cobra.Command, config demo.Config) error {
 	watched := isTerminal(cmd.OutOrStdout()) && !wantsJSON(cmd)
 	if watched {
 		config.Opened = func(st store.Store, queue backend.TaskBackend) error {
-			return a.serveWeb(cmd, "127.0.0.1:0", web.Config{Store: st, Queue: queue, Who: web.Anyone, Logger: slog.New(slog.DiscardHandler)})
+			return a.serveWeb(cmd, "127.0.0.1:0", web.Config{
+				Store: st, Queue: queue, Who: web.Anyone, Logger: slog.New(slog.DiscardHandler),
+			})
 		}
 	}
 	var printed error

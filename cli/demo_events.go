@@ -20,7 +20,8 @@ func readEvents(stdin io.Reader, path string) (events []any, err error) {
 	err = readLines(stdin, path, func(line []byte) error {
 		size += len(line)
 		if size > maxDemoBytes || len(events) == maxDemoEvents {
-			return fmt.Errorf("the demo takes at most %s events and %d MiB: use the lines before this one", words.Grouped(maxDemoEvents), maxDemoBytes>>20)
+			return fmt.Errorf("the demo takes at most %s events and %d MiB: use the lines before this one",
+				words.Grouped(maxDemoEvents), maxDemoBytes>>20)
 		}
 		event, err := fire.ParseLine(line)
 		if err != nil {

@@ -31,7 +31,8 @@ func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter) {
 	flags.Func("receiver", "only deliveries to the receiver with this `key`", once(&filter.Receiver))
 	flags.Func("target", "only deliveries to this `target` of a receiver", once(&filter.Target))
 	event := ""
-	flags.Func("event", "only deliveries of the event with this `id or name`, or of several, as in 41,42", func(text string) error {
+	const eventUsage = "only deliveries of the event with this `id or name`, or of several, as in 41,42"
+	flags.Func("event", eventUsage, func(text string) error {
 		if err := once(&event)(text); err != nil {
 			return err
 		}
@@ -43,7 +44,8 @@ func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter) {
 		return nil
 	})
 	flags.Func("error", "only deliveries with this `text` in their last error", once(&filter.Error))
-	flags.Func("since", "only deliveries that were due since this `time`, as in 90m, 2d or 06:33 (UTC)", sinceTime(&filter.Since))
+	flags.Func("since", "only deliveries that were due since this `time`, as in 90m, 2d or 06:33 (UTC)",
+		sinceTime(&filter.Since))
 }
 
 // once sets a text. It refuses an empty value, because with an unset variable of the shell, the

@@ -69,7 +69,8 @@ in a temporary file.`,
 	flags.IntVar(&f.event.Version, "event-version", 1, "`version` of the payload")
 	flags.Var(&f.headers, "header", "a header of the event, as `NAME=VALUE`; can be repeated")
 	flags.StringVar(&f.event.DedupeKey, "dedupe-key", "", "write nothing if another event has this `key`")
-	flags.Func("occurred-at", "when it happened, as a `time` like 2026-12-01T09:30:00Z (default now)", func(text string) (err error) {
+	const occurredUsage = "when it happened, as a `time` like 2026-12-01T09:30:00Z (default now)"
+	flags.Func("occurred-at", occurredUsage, func(text string) (err error) {
 		f.event.OccurredAt, err = parse.Time(text)
 		return err
 	})
@@ -86,7 +87,8 @@ func (a *app) fireFile(cmd *cobra.Command, f *fireFlags) error {
 	}
 	defer in.close()
 	file := fire.File{
-		In: in.Reader, Name: in.name, MaxLine: f.maxMiB << 20, Defaults: f.event, Terminal: progressOutput(cmd), Logger: a.log,
+		In: in.Reader, Name: in.name, MaxLine: f.maxMiB << 20, Defaults: f.event,
+		Terminal: progressOutput(cmd), Logger: a.log,
 	}
 	events, err := file.Check(cmd.Context())
 	if err != nil {
@@ -170,7 +172,8 @@ func (a *app) mergeHeaders(flags headerFlag) map[string]string {
 	for _, pairs := range flags {
 		if len(pairs) > 1 {
 			a.log.Warn("the commas in --header separate several headers", "headers", len(pairs),
-				"for_one_write", "--header "+escape.Shell(pairs[0].Name+": VALUE"), "for_several_write", "one --header for each")
+				"for_one_write", "--header "+escape.Shell(pairs[0].Name+": VALUE"),
+				"for_several_write", "one --header for each")
 		}
 		for _, pair := range pairs {
 			if earlier, repeated := headers[pair.Name]; repeated && earlier != pair.Value {

@@ -36,12 +36,15 @@ func (g *globalFlags) addGlobalFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
 	flags.StringVar(&g.store, "store", "", "database `URL`: postgres://… or sqlite:PATH")
 	flags.StringVar(&g.backend, "backend", "", "queue `URL`: redis://…, amqp://…, river:, river+postgres://… or local:")
-	flags.StringVar(&g.fallback, "fallback-backend", "", "queue `URL` to use while --backend is down or slow, on another server")
+	flags.StringVar(&g.fallback, "fallback-backend", "",
+		"queue `URL` to use while --backend is down or slow, on another server")
 	flags.StringSliceVar(&g.receivers, "receivers", nil, "YAML `file` with receivers; can be repeated")
 	flags.Lookup("receivers").Value = newPathList(flags.Lookup("receivers").Value)
 	flags.StringVar(&g.namespace, "namespace", "waybill", "name of the schema, and prefix of the queue names")
 	flags.BoolVar(&g.pollOnly, "poll-only", false, "send no notification when events are fired: relays find them by polling")
-	flags.Func("notify-interval", "shortest `time` between two notifications of a lane; 0 sends all (default 10 at once, then 50ms)", g.setNotifyInterval)
+	const notifyUsage = "shortest `time` between two notifications of a lane; " +
+		"0 sends all (default 10 at once, then 50ms)"
+	flags.Func("notify-interval", notifyUsage, g.setNotifyInterval)
 	flags.StringVar(&g.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&g.logFormat, "log-format", "auto", "text, json or auto, which is text on a terminal")
 	fromVariables(flags, "store", "WAYBILL_STORE", "DATABASE_URL")
@@ -60,7 +63,9 @@ func (g *globalFlags) setNotifyInterval(text string) error {
 
 // addKeepFlag adds the flag of the commands that delete old events.
 func (g *globalFlags) addKeepFlag(flags *pflag.FlagSet) {
-	flags.Func("keep", "`time` that events and their history stay after the last delivery, as in 90d or forever (default 30d)", func(text string) (err error) {
+	const usage = "`time` that events and their history stay after the last delivery, " +
+		"as in 90d or forever (default 30d)"
+	flags.Func("keep", usage, func(text string) (err error) {
 		g.keepText = text
 		if strings.EqualFold(parse.Trim(text), "forever") {
 			g.keep = -1

@@ -126,7 +126,10 @@ func knownVariables(cmd *cobra.Command) (names []string) {
 	return names
 }
 
-var synonyms = strings.NewReplacer("_URL", "", "_FILE", "", "DATABASE", "STORE", "REDIS", "BACKEND", "QUEUE", "BACKEND", "CONCURRENCY", "SLOTS")
+var synonyms = strings.NewReplacer(
+	"_URL", "", "_FILE", "",
+	"DATABASE", "STORE", "REDIS", "BACKEND", "QUEUE", "BACKEND", "CONCURRENCY", "SLOTS",
+)
 
 // similarVariable returns the known variable that is close to WAYBILL_ and the suffix, or "".
 func similarVariable(suffix string, known []string) string {

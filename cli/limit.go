@@ -64,7 +64,8 @@ for one key in place of that. --reset deletes only the values of the selected on
 	})
 	flags := cmd.Flags()
 	flags.Func("rate", "`runs` that may start, as in 20/s or 100/m, or none", limitValue(&request.Rate, parse.Rate))
-	flags.Func("burst", "`N` runs of the rate may start together (default one second of the rate)", limitValue(&request.Burst, parse.Int))
+	flags.Func("burst", "`N` runs of the rate may start together (default one second of the rate)",
+		limitValue(&request.Burst, parse.Int))
 	flags.Func("concurrency", "`N` deliveries may be queued or running, or none", limitValue(&request.Concurrency, parse.Int))
 	flags.BoolVar(&request.PerKey, "per-key", false, "limit each key, and not all deliveries together")
 	flags.Func("target", "limit only this `key`", once(&request.Target))

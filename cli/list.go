@@ -54,7 +54,8 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 	table := newTable(7, "DELIVERY", "EVENT", "NAME", "RECEIVER", "ATTEMPTS", "STATUS (UTC)", "ERROR")
 	for _, d := range deliveries {
 		attempts := fmt.Sprintf("%d of %d", d.Attempts, d.MaxAttempts)
-		table.add(d.ID, d.EventID, cmp.Or(d.Event, "(deleted)"), receiverText(d.Receiver, d.Target), attempts, statusText(d, now), ops.Brief(d.LastError))
+		table.add(d.ID, d.EventID, cmp.Or(d.Event, "(deleted)"), receiverText(d.Receiver, d.Target), attempts,
+			statusText(d, now), ops.Brief(d.LastError))
 	}
 	table.print(out)
 }
@@ -105,7 +106,8 @@ ATTEMPTS counts failed attempts, and FAILED the deliveries that have no further 
 		}
 		return printAs(cmd, causes, func(out io.Writer) { printCauses(out, causes, since, now) })
 	})
-	cmd.Flags().Func("since", "only attempts that ended since this `time`, as in 90m, 2d or 06:33 (UTC) (default 1h)", sinceTime(&since))
+	cmd.Flags().Func("since", "only attempts that ended since this `time`, as in 90m, 2d or 06:33 (UTC) (default 1h)",
+		sinceTime(&since))
 	return cmd
 }
 
@@ -117,7 +119,8 @@ func printCauses(out io.Writer, causes []ops.Cause, since, now time.Time) {
 	table := newTable(1, "RECEIVER", "ATTEMPTS", "FAILED", "FIRST (UTC)", "LAST (UTC)", "DELIVERY", "ERROR")
 	table.lastLeft = true
 	for _, cause := range causes {
-		table.add(cause.Receiver, cause.Attempts, cause.Failed, ops.Clock(cause.First, now), ops.Clock(cause.Last, now), cause.Delivery, ops.Brief(cause.Error))
+		table.add(cause.Receiver, cause.Attempts, cause.Failed, ops.Clock(cause.First, now), ops.Clock(cause.Last, now),
+			cause.Delivery, ops.Brief(cause.Error))
 	}
 	table.print(out)
 }
@@ -161,7 +164,8 @@ func printSlots(out io.Writer, slots *ops.Slots) {
 					note = strings.ReplaceAll(r.Pause.Cause, "_", " ") + ": " + ops.Brief(r.Pause.Reason)
 				}
 			}
-			table.add(r.Receiver, r.Running, since(r.RunningSince, slots.At), r.Waiting, since(r.WaitingSince, slots.At), note)
+			table.add(r.Receiver, r.Running, since(r.RunningSince, slots.At),
+				r.Waiting, since(r.WaitingSince, slots.At), note)
 		}
 		table.print(out)
 	}

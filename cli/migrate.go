@@ -65,7 +65,8 @@ func (a *app) migrate(cmd *cobra.Command, options wire.StoreOptions) error {
 	case state.Current():
 		printState(cmd, "store", changed)
 	default: // the role does not own the tables, and this release can use them
-		fmt.Fprintf(cmd.OutOrStdout(), "the schema of the store keeps format %d: migrate as its owner to get format %d\n", state.Format, state.Newest)
+		fmt.Fprintf(cmd.OutOrStdout(), "the schema of the store keeps format %d: migrate as its owner to get format %d\n",
+			state.Format, state.Newest)
 	}
 	for _, url := range []string{a.backend, a.fallback} {
 		if !wire.HasTables(url) {
@@ -97,7 +98,8 @@ func printFormat(cmd *cobra.Command, options wire.StoreOptions) error {
 	if problem := state.Err(); problem != nil {
 		text = problem.Error()
 	} else if !state.Current() {
-		text = fmt.Sprintf("the tables have format %d, which works: run `bridge migrate` to get format %d", state.Format, state.Newest)
+		text = fmt.Sprintf("the tables have format %d, which works: run `bridge migrate` to get format %d",
+			state.Format, state.Newest)
 	}
 	_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
 	return err

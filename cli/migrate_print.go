@@ -50,7 +50,8 @@ func (a *app) storeSQL(flags stepFlags) (string, error) {
 	if flags.only != "" {
 		steps = slices.DeleteFunc(steps, func(step schema.Step) bool { return strconv.Itoa(step.Format) != flags.only })
 		if len(steps) == 0 && flags.only != riverStep {
-			return "", usagef("--step %q: use %s, or a number from %d to %d that is above --from", flags.only, riverStep, schema.Oldest, newest)
+			return "", usagef("--step %q: use %s, or a number from %d to %d that is above --from",
+				flags.only, riverStep, schema.Oldest, newest)
 		}
 	}
 	return schema.Script(steps), err

@@ -82,7 +82,8 @@ func (a *app) printBackoffs(cmd *cobra.Command, st store.Store, lane, receiver s
 	waiting, err := ops.Backoffs(cmd.Context(), st, lane, receiver)
 	for _, backoff := range waiting {
 		to := " to " + printable(backoff.Receiver)
-		text := plural(int(backoff.Rows), "delivery"+to+" waits for its next attempt", "deliveries"+to+" wait for their next attempt")
+		text := plural(int(backoff.Rows), "delivery"+to+" waits for its next attempt",
+			"deliveries"+to+" wait for their next attempt")
 		fmt.Fprintln(cmd.OutOrStdout(), text)
 		a.printFix(cmd.OutOrStdout(), backoff.Fix)
 	}
@@ -90,7 +91,9 @@ func (a *app) printBackoffs(cmd *cobra.Command, st store.Store, lane, receiver s
 }
 
 // withTarget opens the store for a command on a lane or on a receiver.
-func (a *app) withTarget(cmd *cobra.Command, args []string, receiver string, f func(st store.Store, lane string) error) error {
+func (a *app) withTarget(
+	cmd *cobra.Command, args []string, receiver string, f func(st store.Store, lane string) error,
+) error {
 	if len(args) == 0 && receiver == "" {
 		return usagef("name a lane, or a receiver with --receiver")
 	}

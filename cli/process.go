@@ -127,7 +127,8 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 	}
 	if len(p.here) > 0 {
 		defer context.AfterFunc(cmd.Context(), func() {
-			p.log.Info("stopping: waiting for running receivers, a second signal ends them at once", "drain", p.drain.String())
+			p.log.Info("stopping: waiting for running receivers, a second signal ends them at once",
+				"drain", p.drain.String())
 		})()
 	}
 	return run(cmd.Context())
@@ -163,7 +164,8 @@ func (p *process) serveAdmin() (stop func(), err error) {
 // worker returns the worker of the process.
 func (p *process) worker(queue backend.TaskBackend, id string) (*worker.Worker, error) {
 	return worker.New(worker.Config{
-		Store: p.store, Backend: queue, Lanes: p.here, Slots: p.slots, Drain: p.drain, ID: id, Logger: p.log, Hooks: p.workerHooks,
+		Store: p.store, Backend: queue, Lanes: p.here, Slots: p.slots, Drain: p.drain,
+		ID: id, Logger: p.log, Hooks: p.workerHooks,
 	})
 }
 

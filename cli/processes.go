@@ -67,7 +67,8 @@ const missedHeartbeat = 15 * time.Second
 func processNote(report *ops.Report, process ops.Process) string {
 	var notes []string
 	if process.Lost {
-		notes = append(notes, fmt.Sprintf("ENDED: no heartbeat since %s, it was killed or lost the database", ops.Clock(process.SeenAt, report.At)))
+		notes = append(notes, fmt.Sprintf("ENDED: no heartbeat since %s, it was killed or lost the database",
+			ops.Clock(process.SeenAt, report.At)))
 	}
 	if silent := report.At.Sub(process.SeenAt); !process.Lost && silent > missedHeartbeat {
 		notes = append(notes, "no heartbeat for "+ops.Span(silent))
@@ -106,7 +107,8 @@ func (a *app) lanesCommand() *cobra.Command {
 func printLanes(out io.Writer, report *ops.Report) {
 	lanes := newTable(1, "LANE", "OWED", "RELAYS", "WORKERS", "QUEUE LEASE", "RECEIVERS")
 	for _, lane := range report.Lanes {
-		lanes.add(lane.Name, lane.Owed, lane.Relays, lane.Workers, advice.Span(lane.QueueLease), strings.Join(lane.Receivers, ", "))
+		lanes.add(lane.Name, lane.Owed, lane.Relays, lane.Workers, advice.Span(lane.QueueLease),
+			strings.Join(lane.Receivers, ", "))
 	}
 	lanes.lastLeft = true
 	lanes.print(out)
@@ -171,7 +173,8 @@ their lanes.
 			return a.withStore(cmd, func(st store.Store) error {
 				reported, err := ops.Reported(cmd.Context(), st)
 				if err == nil && len(reported) == 0 {
-					err = errors.New("no running relay or worker declares a receiver: start one, or set --receivers to a file")
+					err = errors.New("no running relay or worker declares a receiver: " +
+						"start one, or set --receivers to a file")
 				}
 				if err != nil {
 					return err

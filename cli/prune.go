@@ -13,7 +13,8 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-const filesStay = "files do not shrink, because the space is used again; VACUUM FULL (SQLite: VACUUM) shrinks them and locks tables"
+const filesStay = "files do not shrink, because the space is used again; " +
+	"VACUUM FULL (SQLite: VACUUM) shrinks them and locks tables"
 
 func (a *app) pruneCommand() *cobra.Command {
 	var p action
@@ -48,7 +49,8 @@ The files of the database do not shrink, because the database uses the free spac
 				p.done = "pruned"
 				p.counted = 1000
 				p.question = func(rows string) string {
-					return fmt.Sprintf("%s events that settled more than %s ago, or are past their own time, will be deleted with their deliveries", rows, olderThan)
+					return fmt.Sprintf("%s events that settled more than %s ago, or are past their own time, "+
+						"will be deleted with their deliveries", rows, olderThan)
 				}
 				p.change = func(ctx context.Context, limit int, action ops.Action) (_ int, err error) {
 					pruned, err = ops.PruneInBatches(ctx, st, keep, limit, batchSize, action)
@@ -68,7 +70,8 @@ The files of the database do not shrink, because the database uses the free spac
 			})
 		},
 	}
-	cmd.Flags().Func("older-than", "delete what settled longer ago than this `time` (default that of --keep)", func(text string) (err error) {
+	const usage = "delete what settled longer ago than this `time` (default that of --keep)"
+	cmd.Flags().Func("older-than", usage, func(text string) (err error) {
 		olderThan = text
 		keep, err = parse.PositiveDuration(text)
 		return err

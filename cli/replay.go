@@ -50,9 +50,11 @@ Receivers that are declared in Go need the program that declares them.`,
 	})
 	flags.BoolVar(&r.all, "all-receivers", false, "take all receivers that this program declares")
 	flags.Func("event-name", "only events with this `name`", once(&r.Events.Name))
-	flags.Func("since", "only events that were recorded since this `time`, as in 90m, 2d or 06:33 (UTC)", sinceTime(&r.Events.Since))
+	flags.Func("since", "only events that were recorded since this `time`, as in 90m, 2d or 06:33 (UTC)",
+		sinceTime(&r.Events.Since))
 	flags.BoolVar(&r.NewTargets, "new-targets", false, "also reach targets that were added after the event")
-	flags.BoolVar(&r.Reopen, "reopen", false, "also send succeeded, failed and cancelled deliveries again; includes --new-targets")
+	flags.BoolVar(&r.Reopen, "reopen", false,
+		"also send succeeded, failed and cancelled deliveries again; includes --new-targets")
 	flags.BoolVar(&r.Early, "early", false, "make deliveries due now, also if they are scheduled for later")
 	r.addFlags(cmd, "deliveries")
 	return cmd

@@ -53,7 +53,8 @@ answer. This shows whether a destination works again.`,
 	flags := cmd.Flags()
 	addFilterFlags(flags, &r.filter)
 	flags.BoolVar(&r.Waiting, "now", false, "also take pending deliveries: end their wait for the next attempt")
-	flags.Func("rate", "send at most `N/s` deliveries a second, as in 20/s (default no limit)", func(text string) (err error) {
+	const rateUsage = "send at most `N/s` deliveries a second, as in 20/s (default no limit)"
+	flags.Func("rate", rateUsage, func(text string) (err error) {
 		r.Rate, err = parse.PositiveRate(text)
 		return err
 	})
@@ -88,7 +89,8 @@ func (r *retry) check() error {
 func (r *retry) run(cmd *cobra.Command) error {
 	r.done = "retried"
 	r.question = func(rows string) string {
-		return fmt.Sprintf("%s deliveries%s will be sent again, the oldest first%s", rows, ofReceiver(r.filter.Receiver), r.alsoEarly())
+		return fmt.Sprintf("%s deliveries%s will be sent again, the oldest first%s",
+			rows, ofReceiver(r.filter.Receiver), r.alsoEarly())
 	}
 	r.change = r.retry
 	retried, err := r.action.run(cmd)
@@ -169,7 +171,8 @@ func (r *retry) attempt(cmd *cobra.Command) (err error) {
 	}
 	answer := cmp.Or(ended.Error, ended.Answer, ended.Outcome)
 	took := ops.Span(ended.EndedAt.Sub(ended.TakenAt))
-	fmt.Fprintf(cmd.OutOrStdout(), "delivery %d to %s: %s in %s\n", ended.DeliveryID, printable(ended.Receiver), printable(ops.Brief(answer)), took)
+	fmt.Fprintf(cmd.OutOrStdout(), "delivery %d to %s: %s in %s\n",
+		ended.DeliveryID, printable(ended.Receiver), printable(ops.Brief(answer)), took)
 	if waybill.Status(ended.Outcome) == waybill.Succeeded {
 		return nil
 	}

@@ -63,7 +63,8 @@ resume or limit.`,
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&f.payload, "payload", "", "search for events with this value in their payload, as `KEY=VALUE`")
-	flags.Func("since", "with --payload: search all events since this `time`, as in 90m, 2d or 06:33 (UTC)", sinceTime(&f.since))
+	flags.Func("since", "with --payload: search all events since this `time`, as in 90m, 2d or 06:33 (UTC)",
+		sinceTime(&f.since))
 	flags.BoolVar(&f.showPayload, "show-payload", false, "also print the payload of the event")
 	return cmd
 }
@@ -115,7 +116,9 @@ func (a *app) showFound(cmd *cobra.Command, f showFlags) error {
 	if !ok || key == "" {
 		return usagef("--payload %q: write KEY=VALUE, as in id=4711 or customer.email=ann@example.org", f.payload)
 	}
-	search := store.Search{Path: strings.Split(key, "."), Value: value, Since: f.since, Events: searchedEvents, Limit: shownEvents + 1}
+	search := store.Search{
+		Path: strings.Split(key, "."), Value: value, Since: f.since, Events: searchedEvents, Limit: shownEvents + 1,
+	}
 	where := "the newest 100,000 events"
 	if !f.since.IsZero() {
 		where = "the events since " + f.since.Format(time.DateTime) + " UTC"

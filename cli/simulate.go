@@ -169,15 +169,18 @@ func printSimulation(out io.Writer, scenario string, s sizing.Simulation, result
 		window = "no window"
 	}
 	fmt.Fprintf(out, "%s: %s rows, %s workers, runs of %s, a queue lease of %s, %s\n\n",
-		scenario, words.Grouped(result.Rows), words.Grouped(s.Workers), advice.Short(s.Run.Seconds()), advice.Span(s.Lease.Seconds()), window)
+		scenario, words.Grouped(result.Rows), words.Grouped(s.Workers), advice.Short(s.Run.Seconds()),
+		advice.Span(s.Lease.Seconds()), window)
 	lines := newTable(2)
 	switch result.End {
 	case sizing.EndSettled:
 		lines.add("all rows settled after", advice.Short(result.Finish))
 	case sizing.EndCollapsed:
-		lines.add("never ends", fmt.Sprintf("%s rows were settled after %s, and then workers got only stale messages", words.Grouped(result.Settled), advice.Short(result.Finish)))
+		lines.add("never ends", fmt.Sprintf("%s rows were settled after %s, and then workers got only stale messages",
+			words.Grouped(result.Settled), advice.Short(result.Finish)))
 	case sizing.EndLimit:
-		lines.add("stopped early", fmt.Sprintf("%s rows were settled after %s, when the simulation became too long", words.Grouped(result.Settled), advice.Short(result.Finish)))
+		lines.add("stopped early", fmt.Sprintf("%s rows were settled after %s, when the simulation became too long",
+			words.Grouped(result.Settled), advice.Short(result.Finish)))
 	}
 	stale := words.Grouped(result.StaleMessages)
 	if result.Predicted != nil && result.Predicted.Converges {
@@ -214,7 +217,8 @@ func (a *app) arrivals(cmd *cobra.Command, f *simulateFlags) (arrivals []time.Du
 		arrivals, err = readArrivals(cmd.InOrStdin(), f.arrivalsFrom)
 	}
 	if err == nil && len(arrivals) == 0 {
-		err = fmt.Errorf("--arrivals-from %s is empty: use a lane with events, or a file with one time or number of seconds per line", f.arrivalsFrom)
+		err = fmt.Errorf("--arrivals-from %s is empty: "+
+			"use a lane with events, or a file with one time or number of seconds per line", f.arrivalsFrom)
 	}
 	return arrivals, err
 }

@@ -68,9 +68,11 @@ it is left, 5 if it is too short, and 6 if there is no result.`,
 	flags.DurationVar(&load.Run, "run", 0, "average time of a run")
 	flags.Float64Var(&load.CV, "cv", load.CV, "standard deviation of the run time ÷ its average")
 	flags.Float64Var(&load.Arrivals, "arrivals", 0, "`rows` per second that become due later")
-	flags.Float64Var(&load.Confidence, "confidence", load.Confidence, "`share` of such backlogs in which the last row must start in time")
+	flags.Float64Var(&load.Confidence, "confidence", load.Confidence,
+		"`share` of such backlogs in which the last row must start in time")
 	flags.DurationVar(&load.Lease, "lease", 0, "queue lease to check (default the recommended one)")
-	flags.StringVar(&f.staleCost, "stale-cost", load.StaleCost.String(), "time that a stale message costs a worker, or full: as long as a run")
+	flags.StringVar(&f.staleCost, "stale-cost", load.StaleCost.String(),
+		"time that a stale message costs a worker, or full: as long as a run")
 	flags.BoolVar(&f.live, "live", false, "measure the running lane --lane")
 	flags.StringVar(&f.lane, "lane", waybill.DefaultLane, "`lane` to measure")
 	flags.BoolVar(&f.check, "check", false, "return the result as the exit status")

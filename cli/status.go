@@ -146,7 +146,9 @@ func (a *app) printReport(out io.Writer, report *ops.Report) {
 
 func printReceivers(out io.Writer, report *ops.Report) {
 	scheduled := slices.ContainsFunc(report.Receivers, func(r *ops.Receiver) bool { return r.Scheduled > 0 })
-	heading := []string{"RECEIVER", "LANE", "WAITING", "RUNNING", "RETRYING", "FAILED", "IN/MIN", "DONE/MIN", "OLDEST", "DONE IN"}
+	heading := []string{
+		"RECEIVER", "LANE", "WAITING", "RUNNING", "RETRYING", "FAILED", "IN/MIN", "DONE/MIN", "OLDEST", "DONE IN",
+	}
 	if scheduled {
 		heading = slices.Insert(heading, 3, "SCHEDULED")
 	}

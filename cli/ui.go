@@ -59,7 +59,8 @@ htpasswd -nB makes the hashes.`,
 	}
 	cmd.Flags().StringVar(&f.listen, "listen", "127.0.0.1:8080", "`host:port` of the dashboard")
 	cmd.Flags().StringVar(&f.users, "users", "", "`file` with the users and their roles")
-	cmd.Flags().StringVar(&f.header, "user-header", "", "`name` of the header in which a proxy sends the user, who may operate")
+	cmd.Flags().StringVar(&f.header, "user-header", "",
+		"`name` of the header in which a proxy sends the user, who may operate")
 	a.addKeepFlag(cmd.Flags())
 	fromVariables(cmd.Flags(), "listen", "WAYBILL_UI")
 	fromVariables(cmd.Flags(), "users", "WAYBILL_UI_USERS")

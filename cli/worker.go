@@ -33,7 +33,8 @@ workers run those deliveries again.`,
 				return err
 			}
 			if wire.IsLocal(a.backend) {
-				return usagef("%s is local:, a queue inside one process: use 'bridge run', which needs no worker", source(cmd, "backend"))
+				return usagef("%s is local:, a queue inside one process: use 'bridge run', which needs no worker",
+					source(cmd, "backend"))
 			}
 			serves := func(lane string, options waybill.LaneOptions) bool {
 				return slices.Contains(lanes, lane) || len(lanes) == 0 && !options.InRelay

@@ -198,7 +198,8 @@ func (f *file) read(data []byte) (lanes []string, receivers []waybill.Receiver) 
 	if section := top.take("lanes"); section != nil {
 		lanes = f.readLanes(f.section(section, "lanes: "))
 	}
-	top.names = slices.DeleteFunc(top.names, func(name string) bool { return strings.HasPrefix(name, "x-") }) // they hold anchors
+	holdsAnchors := func(name string) bool { return strings.HasPrefix(name, "x-") }
+	top.names = slices.DeleteFunc(top.names, holdsAnchors)
 	if section := top.take("events"); section != nil {
 		f.readEvents(f.section(section, "events: "))
 	}
@@ -231,7 +232,9 @@ func (f *file) readLanes(all *section) (names []string) {
 			continue
 		}
 		s := f.section(value, fmt.Sprintf("lane %.60q: ", name))
-		options := waybill.LaneOptions{Queue: s.text("queue"), QueueLease: s.duration(s.spelling("queue_lease")), InRelay: s.boolean("in_relay")}
+		options := waybill.LaneOptions{
+			Queue: s.text("queue"), QueueLease: s.duration(s.spelling("queue_lease")), InRelay: s.boolean("in_relay"),
+		}
 		s.finish()
 		if options.InRelay && options.Queue != "" {
 			s.warn(noEffect, "queue", "a lane with in_relay: true has no queue")
@@ -260,7 +263,8 @@ func (f *file) readReceivers(list []*yaml.Node) (receivers []waybill.Receiver) {
 		case used:
 			s.fail("key", "line %d has the same key: every receiver needs its own", line)
 		case f.reg.Receiver(receiver.Key) != nil:
-			s.fail("key", "the program already declares a receiver with this key: use another key, or load the file only once")
+			s.fail("key", "the program already declares a receiver with this key: "+
+				"use another key, or load the file only once")
 		}
 		lines[receiver.Key] = s.fields["key"].line
 		receivers = append(receivers, receiver)

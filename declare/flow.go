@@ -16,7 +16,8 @@ func (s *section) flow() *waybill.Flow {
 	}
 	by := inner.keyPath()
 	flow := &waybill.Flow{
-		Ordered: inner.boolean("ordered"), SkipFailed: inner.boolean("skip_failed"), Limit: inner.limit("limit"), PerKey: inner.limit("per_key"),
+		Ordered: inner.boolean("ordered"), SkipFailed: inner.boolean("skip_failed"),
+		Limit: inner.limit("limit"), PerKey: inner.limit("per_key"),
 	}
 	inner.finish()
 	const needsKey = "this needs a key: add its path in the payload, as in by: customer.id"
@@ -29,13 +30,16 @@ func (s *section) flow() *waybill.Flow {
 		inner.fail("per_key", needsKey)
 	}
 	if flow.SkipFailed && !flow.Ordered {
-		inner.fail("skip_failed", "only an ordered receiver can skip failed deliveries: add ordered: true, or remove the field")
+		inner.fail("skip_failed",
+			"only an ordered receiver can skip failed deliveries: add ordered: true, or remove the field")
 	}
 	if flow.Ordered && flow.PerKey.Concurrency > 1 {
-		inner.fail("per_key", "an ordered key runs one delivery at a time: remove its concurrency of %d", flow.PerKey.Concurrency)
+		inner.fail("per_key", "an ordered key runs one delivery at a time: remove its concurrency of %d",
+			flow.PerKey.Concurrency)
 	}
 	if flow.Ordered && s.has(renamedFrom) {
-		s.fail(renamedFrom, "order does not hold between two keys: let the deliveries of the former key end, and remove the field")
+		s.fail(renamedFrom, "order does not hold between two keys: "+
+			"let the deliveries of the former key end, and remove the field")
 	}
 	return flow
 }

@@ -45,17 +45,20 @@ func keyAt(path string, required bool, in carrier) func(*waybill.Registry, *wayb
 		switch value := valueAt(event.Payload, names); {
 		case len(value) == 0 || value[0] == 'n':
 		case value[0] == '{' || value[0] == '[':
-			return "", fmt.Errorf("the payload has an object or a list at %s: a key is text, a number or a boolean", quote(path))
+			return "", fmt.Errorf("the payload has an object or a list at %s: a key is text, a number or a boolean",
+				quote(path))
 		case value[0] == '"':
 			err = json.Unmarshal(value, &key)
 		default:
 			key = string(value) // a float64 would round large ids
 		}
 		if key == "" && required {
-			return "", fmt.Errorf("the payload has no value at %s, and the receiver is ordered: give the event its key", quote(path))
+			return "", fmt.Errorf("the payload has no value at %s, and the receiver is ordered: give the event its key",
+				quote(path))
 		}
 		if size := len(in.encode(key)); size > in.limit {
-			return "", fmt.Errorf("the key at %s needs %d bytes in %s, and the limit is %d: use a shorter value, such as an id",
+			return "", fmt.Errorf("the key at %s needs %d bytes in %s, and the limit is %d: "+
+				"use a shorter value, such as an id",
 				quote(path), size, in.name, in.limit)
 		}
 		return key, err

@@ -70,7 +70,8 @@ func (e *expansion) add(node *yaml.Node, alias int) bool {
 		e.fail(alias, "the anchor contains itself: refer to another one")
 		return false
 	case e.values > maxValues || e.bytes > maxExpanded:
-		e.fail(max(alias, node.Line), "aliases expand the file to more than %d values or %d MiB: use fewer, or split the file", maxValues, maxExpanded>>20)
+		e.fail(max(alias, node.Line), "aliases expand the file to more than %d values or %d MiB: "+
+			"use fewer, or split the file", maxValues, maxExpanded>>20)
 		return false
 	case node.Anchor != "":
 		e.open[node] = true

@@ -54,7 +54,8 @@ func (r *runner) http(s *section) func(context.Context, *waybill.Delivery) error
 func (r *runner) exec(s *section) func(context.Context, *waybill.Delivery) error {
 	before := len(s.mistakes)
 	config := execreceiver.Config{
-		Command: s.command(), Dir: s.text("dir"), Env: r.variables(s, "env"), DeferFor: s.duration("defer_for"), Timeout: r.timeout,
+		Command: s.command(), Dir: s.text("dir"), Env: r.variables(s, "env"),
+		DeferFor: s.duration("defer_for"), Timeout: r.timeout,
 	}
 	config.Secrets = r.secrets
 	s.warnOfArguments(config.Command)

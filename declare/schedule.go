@@ -56,7 +56,8 @@ func (s schedule) checkReceivers(reg *waybill.Registry, ofFile []waybill.Receive
 		}
 	}
 	if !received {
-		s.section.warn(noEffect, "event", "no receiver is declared for "+named.Name+": correct the name, or declare a receiver")
+		s.section.warn(noEffect, "event",
+			"no receiver is declared for "+named.Name+": correct the name, or declare a receiver")
 	}
 }
 
@@ -90,7 +91,8 @@ func (f *file) readSchedules(top *section) {
 		case used:
 			s.fail("name", "line %d has the same name: every schedule needs its own", line)
 		case slices.ContainsFunc(declared, func(other waybill.Schedule) bool { return other.Name == own.name }):
-			s.fail("name", "the program already declares a schedule with this name: use another name, or load the file only once")
+			s.fail("name", "the program already declares a schedule with this name: "+
+				"use another name, or load the file only once")
 		}
 		lines[own.name] = s.fields["name"].line
 		f.schedules = append(f.schedules, own)
@@ -99,7 +101,9 @@ func (f *file) readSchedules(top *section) {
 
 func (s *section) schedule() schedule {
 	own := schedule{name: s.required("name", "name the schedule"), spec: s.spec(), section: s}
-	own.event = waybill.Event{Name: s.required("event", "name the event that the schedule fires"), Version: s.count("version")}
+	own.event = waybill.Event{
+		Name: s.required("event", "name the event that the schedule fires"), Version: s.count("version"),
+	}
 	if node := s.take("payload"); node != nil {
 		own.event.Payload = s.appendJSON(nil, node)
 		if strings.HasPrefix(node.Value, "{") {
@@ -184,7 +188,8 @@ func (s *section) appendJSON(out []byte, node *yaml.Node) []byte {
 		if text := strings.ToLower(node.Value); json.Valid([]byte(text)) {
 			return append(out, text...)
 		}
-		s.file.fail(node.Line, "%spayload: %s is not a number of JSON: write it as one, or put it into quotes", s.path, quote(node.Value))
+		s.file.fail(node.Line, "%spayload: %s is not a number of JSON: write it as one, or put it into quotes",
+			s.path, quote(node.Value))
 	}
 	s.warnOfReferences("payload", node.Value)
 	return append(out, jsonText(node.Value)...)

@@ -76,7 +76,8 @@ func (s *section) warnOfEvent(event string) {
 func (s *section) warnOfMinutes(name string) {
 	if field, ok := s.fields[name]; ok {
 		if months := parse.AsMonths(field.value.Value); months != "" {
-			s.warn("m means minutes, not months: older events are deleted", name, "write "+months+" for months, or min for minutes")
+			s.warn("m means minutes, not months: older events are deleted", name,
+				"write "+months+" for months, or min for minutes")
 		}
 	}
 }
@@ -86,7 +87,8 @@ func (s *section) warnOfSyntax(name string, node *yaml.Node) {
 		s.warn(takenLiterally, name, "typographic quotes are a part of the value: write plain ones")
 	}
 	if tag := node.ShortTag(); node.Style&yaml.TaggedStyle != 0 && (tag == "!!binary" || !strings.HasPrefix(tag, "!!")) {
-		s.warn(noEffect, name, "YAML drops a word that begins with !: put the value into quotes, or write ${NAME} for a variable")
+		s.warn(noEffect, name, "YAML drops a word that begins with !: "+
+			"put the value into quotes, or write ${NAME} for a variable")
 	}
 }
 

@@ -42,13 +42,27 @@ func newBacklog(c *Collector, config Config) *backlog {
 		return vector
 	}
 	b.databaseUp = gauge("database_up", "1 if this process can read the database, otherwise 0.")
-	b.problems = gauge("problems", "Deliveries that each problem of bridge status affects. It can be 0.", "kind", "lane", "receiver")
-	b.deliveries = gauge("deliveries", "Deliveries as in bridge status: waiting, scheduled, running, retrying and failed.", "lane", "receiver", "state")
-	b.ready = gauge("ready", "Due deliveries that wait for a free slot. Without those that are paused, blocked or beyond a limit.", "lane", "receiver")
-	b.limited = gauge("limited", "Deliveries that more workers would not start, by reason: blocked, rate, concurrency, order or deferred.", "lane", "receiver", "reason")
-	b.keys = gauge("keys", "Keys with deliveries, by state: turn, share, running, order, failed, concurrency, rate or deferred.", "lane", "receiver", "state")
-	b.limits = gauge("limit", "Limits in force: rate and key_rate per second, concurrency and key_concurrency.", "lane", "receiver", "kind")
-	b.oldest = gauge("oldest_seconds", "Time since the oldest delivery was due for the first time. 0 if there is none.", "lane", "receiver")
+	b.problems = gauge("problems",
+		"Deliveries that each problem of bridge status affects. It can be 0.",
+		"kind", "lane", "receiver")
+	b.deliveries = gauge("deliveries",
+		"Deliveries as in bridge status: waiting, scheduled, running, retrying and failed.",
+		"lane", "receiver", "state")
+	b.ready = gauge("ready",
+		"Due deliveries that wait for a free slot. Without those that are paused, blocked or beyond a limit.",
+		"lane", "receiver")
+	b.limited = gauge("limited",
+		"Deliveries that more workers would not start, by reason: blocked, rate, concurrency, order or deferred.",
+		"lane", "receiver", "reason")
+	b.keys = gauge("keys",
+		"Keys with deliveries, by state: turn, share, running, order, failed, concurrency, rate or deferred.",
+		"lane", "receiver", "state")
+	b.limits = gauge("limit",
+		"Limits in force: rate and key_rate per second, concurrency and key_concurrency.",
+		"lane", "receiver", "kind")
+	b.oldest = gauge("oldest_seconds",
+		"Time since the oldest delivery was due for the first time. 0 if there is none.",
+		"lane", "receiver")
 	b.in = gauge("in_per_minute", "Deliveries that arrived per minute, on average over 5 minutes.", "lane", "receiver")
 	b.done = gauge("done_per_minute", "Deliveries that succeeded per minute, on average over 5 minutes.", "lane", "receiver")
 	b.paused = gauge("paused", "1 for each pause. An empty receiver means the whole lane.", "lane", "receiver")
@@ -192,7 +206,8 @@ func (b *backlog) setFlow(receiver *ops.Receiver) {
 	}
 	if f := receiver.Flow; f != nil {
 		for kind, value := range map[string]float64{
-			"rate": f.Limit.Rate, "concurrency": float64(f.Limit.Concurrency), "key_rate": f.PerKey.Rate, "key_concurrency": float64(f.PerKey.Concurrency),
+			"rate": f.Limit.Rate, "concurrency": float64(f.Limit.Concurrency), "key_rate": f.PerKey.Rate,
+			"key_concurrency": float64(f.PerKey.Concurrency),
 		} {
 			if value > 0 {
 				b.limits.WithLabelValues(lane, key, kind).Set(value)

@@ -103,7 +103,8 @@ func (c *Collector) gauge(name, help string, labels ...string) *prometheus.Gauge
 var buckets = []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300, 900, 3600}
 
 func (c *Collector) histogram(name, help string, labels ...string) *prometheus.HistogramVec {
-	vector := prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: "waybill", Name: name, Help: help, Buckets: buckets}, labels)
+	options := prometheus.HistogramOpts{Namespace: "waybill", Name: name, Help: help, Buckets: buckets}
+	vector := prometheus.NewHistogramVec(options, labels)
 	c.vectors = append(c.vectors, vector)
 	return vector
 }

@@ -27,7 +27,8 @@ func (c *Collector) addRelayMetrics() {
 	enqueued := c.counter("enqueued_total", "Messages that the queue accepted.", "lane")
 	enqueueErrors := c.counter("enqueue_errors_total", "Batches that the queue did not accept completely.", "lane")
 	released := c.counter("released_total", "Claimed deliveries that the relay released.", "lane")
-	crashed := c.counter("crashed_total", "Deliveries that failed because too many of their runs ended without an outcome.", "lane")
+	crashed := c.counter("crashed_total",
+		"Deliveries that failed because too many of their runs ended without an outcome.", "lane")
 	c.relayCounters = []*prometheus.CounterVec{polls, pollErrors, claimed, enqueued, enqueueErrors, released, crashed}
 
 	size := c.gauge("window_size", "Limit of this relay's messages that wait in the queue.", "lane")

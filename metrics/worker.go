@@ -22,12 +22,19 @@ func (c *Collector) WorkerHooks() worker.Hooks {
 func (c *Collector) addWorkerMetrics() {
 	queueWait := c.histogram("queue_wait_seconds", "Time between the claim of a relay and the take of a worker.", "lane")
 	refused := c.counter("refused_total", "Late or repeated messages that the worker refused, by reason.", "reason")
-	refusedSeconds := c.counter("refused_seconds_total", "Time that refused messages occupied a slot of the worker.", "reason")
+	refusedSeconds := c.counter("refused_seconds_total", "Time that refused messages occupied a slot of the worker.",
+		"reason")
 	runs := c.histogram("run_seconds", "Duration of all runs, successful or not.", "lane", "receiver")
-	c.attempts = c.counter("attempts_total", "Recorded outcomes: succeeded, failed, retried or deferred.", "lane", "receiver", "outcome")
-	delivery := c.histogram("delivery_seconds", "Time between the due time of a delivery and the end of its successful run.", "lane")
-	extendErrors := c.counter("lease_extension_errors_total", "Leases of running receivers that could not be extended.", "lane", "receiver")
-	c.lost = c.counter("leases_lost_total", "Runs without a recorded outcome, because their lease was lost.", "lane", "receiver")
+	c.attempts = c.counter("attempts_total",
+		"Recorded outcomes: succeeded, failed, retried or deferred.",
+		"lane", "receiver", "outcome")
+	delivery := c.histogram("delivery_seconds",
+		"Time between the due time of a delivery and the end of its successful run.", "lane")
+	extendErrors := c.counter("lease_extension_errors_total", "Leases of running receivers that could not be extended.",
+		"lane", "receiver")
+	c.lost = c.counter("leases_lost_total",
+		"Runs without a recorded outcome, because their lease was lost.",
+		"lane", "receiver")
 
 	c.workerHooks = worker.Hooks{
 		Taken: func(d *waybill.Delivery, waited time.Duration) {

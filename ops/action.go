@@ -41,7 +41,9 @@ var errDryRun = errors.New("dry run")
 
 // batch runs change in a transaction and records what it did. It records nothing if change
 // returns nil. After a dry run it rolls back.
-func (a Action) batch(ctx context.Context, st store.Store, change func(ctx context.Context, in store.Store) (*recorded, error)) error {
+func (a Action) batch(
+	ctx context.Context, st store.Store, change func(ctx context.Context, in store.Store) (*recorded, error),
+) error {
 	err := st.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
 		did, err := change(ctx, in)
 		switch {

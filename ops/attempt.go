@@ -20,7 +20,9 @@ const attemptPoll = 200 * time.Millisecond
 // for later needs action.Early.
 //
 // If no attempt ends within the timeout, the error says what the delivery waits for.
-func Attempt(ctx context.Context, st store.Store, id int64, status waybill.Status, timeout time.Duration, action Action) (ended store.Attempt, err error) {
+func Attempt(
+	ctx context.Context, st store.Store, id int64, status waybill.Status, timeout time.Duration, action Action,
+) (ended store.Attempt, err error) {
 	before, err := Delivery(ctx, st, id, false)
 	if err != nil {
 		return ended, err
@@ -39,7 +41,8 @@ func Attempt(ctx context.Context, st store.Store, id int64, status waybill.Statu
 	case before.DueAt.After(now.At) && !action.Early:
 		return ended, fmt.Errorf("delivery %d is not due: %s: to send it now, add --early", id, before.Text)
 	case before.BlockedBy != 0 && before.BlockedBy != id:
-		return ended, fmt.Errorf("delivery %d is not sent, because %s: run `%s`", id, blockedText(before.Target, before.BlockedBy, before.wait.Behind), before.Fix)
+		return ended, fmt.Errorf("delivery %d is not sent, because %s: run `%s`",
+			id, blockedText(before.Target, before.BlockedBy, before.wait.Behind), before.Fix)
 	case before.Status != waybill.Running && staysPaused:
 		why, fix := now.describePause(pause)
 		return ended, fmt.Errorf("delivery %d is not sent, because %s: run `%s`", id, why, fix)

@@ -27,7 +27,9 @@ func (r *Report) isAhead(at time.Time) bool { return at.Sub(r.At) > graceTime }
 // findFiredAhead finds deliveries that were due at once, at a time that is now in the future. It reads
 // deliveries only after a sign of that, because many can be scheduled.
 func (r *Report) findFiredAhead(ctx context.Context, st store.Store) error {
-	later := slices.DeleteFunc(slices.Clone(r.Receivers), func(receiver *Receiver) bool { return receiver.Scheduled+receiver.Retrying == 0 })
+	later := slices.DeleteFunc(slices.Clone(r.Receivers), func(receiver *Receiver) bool {
+		return receiver.Scheduled+receiver.Retrying == 0
+	})
 	if len(later) == 0 {
 		return nil
 	}
@@ -46,7 +48,9 @@ func (r *Report) findFiredAhead(ctx context.Context, st store.Store) error {
 }
 
 func (r *Report) findFiredAheadOf(ctx context.Context, st store.Store, receiver *Receiver) error {
-	rows, err := st.Deliveries(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Pending, Since: r.At.Add(graceTime), Limit: claimedRead})
+	rows, err := st.Deliveries(ctx, store.Filter{
+		Receiver: receiver.Key, Status: waybill.Pending, Since: r.At.Add(graceTime), Limit: claimedRead,
+	})
 	if len(rows) == 0 {
 		return err
 	}

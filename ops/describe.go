@@ -37,7 +37,8 @@ func (r *Report) describe(d *DeliveryDetails) (text, fix string) {
 		}
 		return text, ""
 	case waybill.Failed, waybill.Cancelled:
-		text = fmt.Sprintf("Not delivered to %s: %s at %s after %d of %d attempts", to, d.Status, r.utc(d.SettledAt), d.Attempts, d.MaxAttempts)
+		text = fmt.Sprintf("Not delivered to %s: %s at %s after %d of %d attempts",
+			to, d.Status, r.utc(d.SettledAt), d.Attempts, d.MaxAttempts)
 		fix = command.RetryAndWait(d.ID)
 		if d.Status == waybill.Cancelled {
 			fix = command.RetryCancelled(d.ID)
@@ -113,7 +114,8 @@ func (r *Report) describeOwed(d *DeliveryDetails) (why, fix string) {
 	case !d.AvailableAt.After(r.At):
 		return r.describeWait(d)
 	case len(d.History) > 0 && d.History[len(d.History)-1].Outcome == "deferred":
-		return fmt.Sprintf("the destination asked to wait, so it runs again at %s%s", r.utc(d.AvailableAt), lastError(d)), retry
+		why = fmt.Sprintf("the destination asked to wait, so it runs again at %s%s", r.utc(d.AvailableAt), lastError(d))
+		return why, retry
 	case d.LastError != "":
 		return fmt.Sprintf("it waits for its %s at %s%s", nth(d.Attempts+1), r.utc(d.AvailableAt), lastError(d)), retry
 	}

@@ -64,7 +64,9 @@ func (d *Done) readRecord(ctx context.Context, st store.Store, delivery *store.D
 	if err != nil {
 		return err
 	}
-	events, err := st.Events(ctx, store.EventFilter{Name: actionEvent, After: max(0, id-nearby), Before: id + 2*nearby, Limit: -1})
+	events, err := st.Events(ctx, store.EventFilter{
+		Name: actionEvent, After: max(0, id-nearby), Before: id + 2*nearby, Limit: -1,
+	})
 	if err != nil {
 		return err
 	}

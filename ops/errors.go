@@ -76,7 +76,9 @@ func countFailed(ctx context.Context, st store.Store, causes []Cause, index map[
 		}
 		if i, listed := index[causeKey{d.Receiver, cause}]; listed {
 			c := &causes[i].ErrorCount
-			*c = sum(*c, store.ErrorCount{Receiver: d.Receiver, Error: text, Failed: 1, First: d.SettledAt, Last: d.SettledAt, Delivery: d.ID})
+			*c = sum(*c, store.ErrorCount{
+				Receiver: d.Receiver, Error: text, Failed: 1, First: d.SettledAt, Last: d.SettledAt, Delivery: d.ID,
+			})
 			c.Attempts = max(c.Attempts, c.Failed)
 		}
 	})
@@ -89,7 +91,9 @@ func FailedWith(ctx context.Context, st store.Store, receiver, text string) (ids
 }
 
 // FailedBetween is FailedWith for deliveries that failed from first to last. A zero time is no limit.
-func FailedBetween(ctx context.Context, st store.Store, receiver, text string, first, last time.Time) (ids []int64, err error) {
+func FailedBetween(
+	ctx context.Context, st store.Store, receiver, text string, first, last time.Time,
+) (ids []int64, err error) {
 	cause := causeOf(text)
 	filter := store.Filter{Receiver: receiver, Status: waybill.Failed, SettledSince: first, SettledUntil: last}
 	return selected(ctx, st, filter, func(d store.Delivery) bool { return causeOf(d.LastError) == cause })

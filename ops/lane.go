@@ -68,10 +68,13 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 	lane := now.lane(name)
 	running.Lease = lane.lease()
 	running.Slots, _ = now.slots(name)
-	running.Counts = slices.DeleteFunc(counts, func(count store.Count) bool { return !slices.Contains(lane.Receivers, count.Receiver) })
+	running.Counts = slices.DeleteFunc(counts, func(count store.Count) bool {
+		return !slices.Contains(lane.Receivers, count.Receiver)
+	})
 	running.removeLimited(now.Receivers, name)
 	if len(lane.Receivers) > 0 { // without any, History would return the attempts of all lanes
-		if running.Attempts, err = st.History(ctx, store.HistoryFilter{Receivers: lane.Receivers, Limit: measuredAttempts}); err != nil {
+		filter := store.HistoryFilter{Receivers: lane.Receivers, Limit: measuredAttempts}
+		if running.Attempts, err = st.History(ctx, filter); err != nil {
 			return running, err
 		}
 	}

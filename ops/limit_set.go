@@ -81,7 +81,9 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 }
 
 func (r LimitRequest) setting() (flow.Setting, error) {
-	setting := flow.Setting{Scope: flow.Receiver, Target: r.Target, Concurrency: r.Concurrency, Rate: r.Rate, Burst: r.Burst, Reset: r.Reset}
+	setting := flow.Setting{
+		Scope: flow.Receiver, Target: r.Target, Concurrency: r.Concurrency, Rate: r.Rate, Burst: r.Burst, Reset: r.Reset,
+	}
 	switch given := r.LimitValues != (LimitValues{}); {
 	case r.Receiver == "":
 		return setting, errors.New("the receiver is missing: name one")
@@ -122,7 +124,9 @@ func (r *Report) checkSetting(setting flow.Setting, after LimitState) error {
 	return setting.Check(after.Ordered, limit.Limit(after.InForce))
 }
 
-func (r *Report) limitWarnings(ctx context.Context, st store.Store, state *flow.State, after LimitState) (warnings []string, err error) {
+func (r *Report) limitWarnings(
+	ctx context.Context, st store.Store, state *flow.State, after LimitState,
+) (warnings []string, err error) {
 	if old := r.oldRelays(r.laneOf(state.Receiver)); len(old) > 0 {
 		warnings = append(warnings, "relays of an older release ignore limits: upgrade "+names(old))
 	}
@@ -136,7 +140,9 @@ func (r *Report) limitWarnings(ctx context.Context, st store.Store, state *flow.
 	switch {
 	case after.Target != "": // only among the owed ones, because a search of the history can take long
 		for _, status := range []waybill.Status{waybill.Running, waybill.Queued, waybill.Pending} {
-			found, err := st.Deliveries(ctx, store.Filter{Receiver: state.Receiver, Target: after.Target, Status: status, Limit: 1})
+			found, err := st.Deliveries(ctx, store.Filter{
+				Receiver: state.Receiver, Target: after.Target, Status: status, Limit: 1,
+			})
 			if err != nil || len(found) > 0 {
 				return warnings, err
 			}

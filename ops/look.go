@@ -216,7 +216,8 @@ func payloadOf(event *waybill.Event) json.RawMessage {
 
 func eventDetails(ctx context.Context, st store.Store, event *waybill.Event, payload bool) (*EventDetails, error) {
 	details := &EventDetails{
-		ID: event.ID, UID: event.UID, Name: event.Name, Version: event.Version, RecordedAt: event.RecordedAt, OccurredAt: event.OccurredAt,
+		ID: event.ID, UID: event.UID, Name: event.Name, Version: event.Version,
+		RecordedAt: event.RecordedAt, OccurredAt: event.OccurredAt,
 		CorrelationID: event.CorrelationID, Headers: event.Headers, PayloadBytes: len(event.Payload), Effects: []EventName{},
 	}
 	if payload || event.Name == actionEvent { // the record of an action has nothing confidential
@@ -281,7 +282,8 @@ func (r *Report) explain(
 		d.Text, d.Fix = r.describe(d)
 		d.Pause = r.pauseOf(d.Receiver)
 		if d.LostRuns > 0 { // the history does not have them
-			d.Text += fmt.Sprintf("; %s ended without an outcome, because a worker was killed or lost the database", words.Count(d.LostRuns, "earlier run", "earlier runs"))
+			d.Text += fmt.Sprintf("; %s ended without an outcome, because a worker was killed or lost the database",
+				words.Count(d.LostRuns, "earlier run", "earlier runs"))
 		}
 	}
 	return details, nil

@@ -68,7 +68,8 @@ func (r *Report) addMissed(keys []string, events []store.Route) {
 	r.add(problem.Finding{
 		Kind: problem.Missed, Receivers: keys, Since: oldest.RecordedAt, Deliveries: int64(len(events)),
 		What: fmt.Sprintf("%s got no delivery for %s since %s, the last one is %s %d",
-			names(keys), words.Count(len(events), "event", "events"), r.clock(oldest.RecordedAt), newest.Event, newest.EventID),
+			names(keys), words.Count(len(events), "event", "events"),
+			r.clock(oldest.RecordedAt), newest.Event, newest.EventID),
 	})
 }
 

@@ -77,7 +77,8 @@ type paused struct {
 
 func unknownReceiver(receiver string, known []string) error {
 	if len(known) == 0 {
-		return fmt.Errorf("there is no receiver %q, because no running process declares one: start a relay or a worker", receiver)
+		return fmt.Errorf("there is no receiver %q, because no running process declares one: start a relay or a worker",
+			receiver)
 	}
 	return fmt.Errorf("there is no receiver %q: use one of %s", receiver, strings.Join(known, ", "))
 }

@@ -38,7 +38,9 @@ func FindOwed(ctx context.Context, st store.Store, filter store.Filter) (all []O
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Owed{Status: status, Rows: max(rows, 1), Example: example.Delivery, Text: example.Text, Fix: example.Fix})
+		all = append(all, Owed{
+			Status: status, Rows: max(rows, 1), Example: example.Delivery, Text: example.Text, Fix: example.Fix,
+		})
 	}
 	return all, nil
 }

@@ -168,7 +168,7 @@ func (r *Report) stateOf(receiver *Receiver) string {
 		return string(receiver.problem)
 	case r.pausedBy(receiver, ""):
 		return "paused"
-	case receiver.problem == problem.Failing && receiver.streak(r.At).isDown() && !receiver.failsForOne(receiver.streak(r.At)):
+	case receiver.problem == problem.Failing && receiver.isDown(r.At):
 		return "down"
 	case receiver.Pause != nil:
 		return receiver.Pause.Cause

@@ -13,13 +13,17 @@ import (
 // events are deleted, or never if limit is 0. Relays do the same every minute, unless that is turned off.
 //
 // It returns what it deleted also beside an error.
-func Prune(ctx context.Context, st store.Store, keep time.Duration, limit int, action Action) (total store.Pruned, err error) {
+func Prune(
+	ctx context.Context, st store.Store, keep time.Duration, limit int, action Action,
+) (total store.Pruned, err error) {
 	return PruneInBatches(ctx, st, keep, limit, 0, action)
 }
 
 // PruneInBatches is Prune with at most rows events, attempts and payloads in each transaction.
 // 0 is the store's default.
-func PruneInBatches(ctx context.Context, st store.Store, keep time.Duration, limit, rows int, action Action) (total store.Pruned, err error) {
+func PruneInBatches(
+	ctx context.Context, st store.Store, keep time.Duration, limit, rows int, action Action,
+) (total store.Pruned, err error) {
 	if err := checkLimit(limit); err != nil {
 		return total, fmt.Errorf("prune: %w", err)
 	}

@@ -19,7 +19,9 @@ import (
 //
 // It returns the number also beside an error. The error is a *store.SkippedError if only the
 // receiver's Targets function has failed, for some events.
-func Replay(ctx context.Context, st store.Store, receiver string, filter store.EventFilter, action Action) (created int, err error) {
+func Replay(
+	ctx context.Context, st store.Store, receiver string, filter store.EventFilter, action Action,
+) (created int, err error) {
 	did, err := ReplayAll(ctx, st, ReplayRequest{Receivers: []string{receiver}, Events: filter}, action)
 	return did.Added, err
 }
@@ -86,7 +88,8 @@ func (r ReplayRequest) check(ctx context.Context, st store.Store) error {
 	events.Replay = store.ReplayOptions{}
 	switch {
 	case len(r.Receivers) == 0:
-		return errors.New("this program declares no receiver: add their file with --receivers, or use the program that declares them in Go")
+		return errors.New("this program declares no receiver: " +
+			"add their file with --receivers, or use the program that declares them in Go")
 	case r.Reopen && reflect.ValueOf(events).IsZero():
 		return errors.New("this would send every recorded event again: select events by id, name or time")
 	}
@@ -108,11 +111,13 @@ func checkReplay(ctx context.Context, st store.Store, receiver string) error {
 	}
 	for _, process := range now.Processes {
 		if slices.Contains(process.Receivers, receiver) {
-			return fmt.Errorf("receiver %s is not declared in this program, but in %s %s: use the replay command of that program, or add its file with --receivers",
+			return fmt.Errorf("receiver %s is not declared in this program, but in %s %s: "+
+				"use the replay command of that program, or add its file with --receivers",
 				receiver, process.Kind, process.ID)
 		}
 	}
-	return fmt.Errorf("receiver %q is not declared in this program: correct the name, add its file with --receivers, or use the program that declares it in Go", receiver)
+	return fmt.Errorf("receiver %q is not declared in this program: "+
+		"correct the name, add its file with --receivers, or use the program that declares it in Go", receiver)
 }
 
 // NotReplayed says why Replay creates no delivery of an event for a receiver.
@@ -129,7 +134,8 @@ func NotReplayed(ctx context.Context, st store.Store, receiver string, id int64)
 			return fmt.Sprintf("delivery %d: %s", delivery.ID, delivery.Text), nil
 		}
 	}
-	if declared := st.Info().Registry.Receiver(receiver); declared != nil && declared.Accepts(&waybill.Event{Name: event.Name}) != nil {
+	declared := st.Info().Registry.Receiver(receiver)
+	if declared != nil && declared.Accepts(&waybill.Event{Name: event.Name}) != nil {
 		return fmt.Sprintf("its name is %s, and %s receives %s", event.Name, receiver, names(eventsOf(declared))), nil
 	}
 	return "it was suppressed, or the receiver has no target for it", nil

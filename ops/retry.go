@@ -23,10 +23,13 @@ func Retry(ctx context.Context, st store.Store, filter store.Filter, action Acti
 	}
 	filter.Retriable = true
 	filter.Early = filter.Early || action.Early
-	retry := change{Action: action, name: "retry", filter: filter, statuses: []waybill.Status{cmp.Or(filter.Status, waybill.Failed)}}
+	retry := change{
+		Action: action, name: "retry", filter: filter, statuses: []waybill.Status{cmp.Or(filter.Status, waybill.Failed)},
+	}
 	switch {
 	case filter.Status == waybill.Queued:
-		return 0, errors.New("retry: queued deliveries cannot be retried: each runs when a worker is free, and a relay sends it again if the queue has lost its message")
+		return 0, errors.New("retry: queued deliveries cannot be retried: " +
+			"each runs when a worker is free, and a relay sends it again if the queue has lost its message")
 	case filter.Status == waybill.Running:
 		return 0, errors.New("retry: running deliveries cannot be retried: wait for their outcome")
 	case filter.Status == "" && (action.Waiting || filter.Early):

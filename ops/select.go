@@ -154,7 +154,9 @@ func (c change) matching(ctx context.Context, st store.Store) (found Set, err er
 }
 
 // apply changes one batch, without the deliveries that have settled again after until.
-func (c change) apply(ctx context.Context, st store.Store, ids []int64, status waybill.Status, until time.Time) (n int, err error) {
+func (c change) apply(
+	ctx context.Context, st store.Store, ids []int64, status waybill.Status, until time.Time,
+) (n int, err error) {
 	record := c.filter
 	record.Status = status
 	if record.IDs != nil {

@@ -71,7 +71,8 @@ func (r *Report) findOldPauses() {
 		r.add(problem.Finding{
 			Kind: problem.Paused, Receivers: []string{pause.Receiver}, Lane: pause.Lane,
 			Since: pause.Since, Deliveries: deliveries,
-			What: fmt.Sprintf("%s is paused since %s by %s: %s", what, r.clock(pause.Since), Brief(pause.By), Brief(pause.Reason)),
+			What: fmt.Sprintf("%s is paused since %s by %s: %s",
+				what, r.clock(pause.Since), Brief(pause.By), Brief(pause.Reason)),
 			Remedy: problem.Remedy{
 				Advice:  wait + "; if the reason is gone:",
 				Command: command.Resume(pause.Lane, pause.Receiver),
@@ -111,7 +112,8 @@ func (r *Report) findForeignMessages() {
 		if lane.Queue != nil && lane.Queue.Foreign || slices.Contains(r.foreign, lane.Name) {
 			r.add(problem.Finding{
 				Kind: problem.ForeignMessages, Lane: lane.Name,
-				What: fmt.Sprintf("the queue of lane %s has messages of another program, which workers leave there", lane.Name),
+				What: fmt.Sprintf("the queue of lane %s has messages of another program, which workers leave there",
+					lane.Name),
 			})
 		}
 	}
@@ -129,7 +131,8 @@ func (r *Report) findPolling() {
 	if len(lanes) > 0 {
 		r.add(problem.Finding{
 			Kind: problem.Polling, Lane: single(lanes),
-			What:    fmt.Sprintf("relays of %s get no notifications, so deliveries begin up to a second later", laneNames(lanes)),
+			What: fmt.Sprintf("relays of %s get no notifications, so deliveries begin up to a second later",
+				laneNames(lanes)),
 			Details: []string{Brief(reason)},
 		})
 	}

@@ -37,7 +37,8 @@ func (r *Report) findStuck(ctx context.Context, st store.Store) error {
 		receiver.DoneIn = 0
 		r.addFor(receiver, problem.Finding{
 			Kind: problem.Late, Since: receiver.Oldest, Deliveries: max(1, receiver.Waiting+receiver.Retrying),
-			What:    fmt.Sprintf("deliveries to %s make no progress, the oldest is due since %s", receiver.Key, r.clock(receiver.Oldest)),
+			What: fmt.Sprintf("deliveries to %s make no progress, the oldest is due since %s",
+				receiver.Key, r.clock(receiver.Oldest)),
 			Details: []string{cause},
 			Remedy: problem.Remedy{
 				Advice:  "nothing is lost, and the logs have details; this lists them:",
@@ -91,7 +92,8 @@ func (r *Report) whyStuck(ctx context.Context, st store.Store, receiver *Receive
 	case r.waitsFor(receiver, restartTime):
 		return waybill.Pending, "no relay claims them: their rows are locked, or the database or the queue refuses them", nil
 	}
-	return waybill.Pending, "they are released again and again: the queue rejects their messages, or workers cannot run them", nil
+	return waybill.Pending, "they are released again and again: " +
+		"the queue rejects their messages, or workers cannot run them", nil
 }
 
 // queuedFor returns how long ago a relay has claimed a queued row.
@@ -112,7 +114,8 @@ func (r *Report) causeOn(row store.Delivery) string {
 	case strings.HasPrefix(row.LastError, store.NotRun):
 		return Brief(row.LastError)
 	case row.LostRuns > 1: // one killed worker is no problem
-		return fmt.Sprintf("%d runs of delivery %d ended without an outcome: workers crash, or cannot record it", row.LostRuns, row.ID)
+		return fmt.Sprintf("%d runs of delivery %d ended without an outcome: workers crash, or cannot record it",
+			row.LostRuns, row.ID)
 	case row.Status == waybill.Running && age >= persistentAfter:
 		return fmt.Sprintf("%s left delivery %d without an outcome, with a lease until %s",
 			ProcessName(row.ClaimedBy), row.ID, r.clock(row.LeaseEndsAt))

@@ -27,8 +27,11 @@ type streak struct {
 // fewAttempts can fail because of a single delivery.
 const fewAttempts = 5
 
-// isDown reports whether nothing succeeds.
-func (s streak) isDown() bool { return s.succeeded == 0 && s.failed >= fewAttempts }
+// isDown reports whether nothing succeeds, and one delivery alone is not the cause.
+func (r *Receiver) isDown(now time.Time) bool {
+	s := r.streak(now)
+	return s.succeeded == 0 && s.failed >= fewAttempts && !r.failsForOne(s)
+}
 
 // failsForOne reports whether only one delivery fails. The cause can be its payload, and not the
 // destination. In the order of a key, others can wait behind it.
@@ -39,7 +42,9 @@ func (r *Receiver) failsForOne(s streak) bool {
 
 // streak reads the minutes after the last one in which most attempts succeeded.
 func (r *Receiver) streak(now time.Time) (s streak) {
-	minutes := slices.DeleteFunc(slices.Clone(r.tallies), func(tally store.Tally) bool { return tally.Succeeded+tally.Failed+tally.Retried == 0 })
+	minutes := slices.DeleteFunc(slices.Clone(r.tallies), func(tally store.Tally) bool {
+		return tally.Succeeded+tally.Failed+tally.Retried == 0
+	})
 	first := len(minutes)
 	for first > 0 && minutes[first-1].Succeeded < minutes[first-1].Failed+minutes[first-1].Retried {
 		first--
@@ -82,7 +87,8 @@ func (r *Report) findFailing() {
 		r.addFor(receiver, problem.Finding{
 			Kind: problem.Failing, Since: s.since, Deliveries: receiver.Waiting + receiver.Retrying + s.gaveUp,
 			What: fmt.Sprintf("%s since %s: %s failed, %s succeeded",
-				subject, strings.TrimSuffix(r.clock(s.since), ":00"), words.Count(s.failed, "attempt", "attempts"), succeeded),
+				subject, strings.TrimSuffix(r.clock(s.since), ":00"),
+				words.Count(s.failed, "attempt", "attempts"), succeeded),
 			Details:  []string{Brief(receiver.LastError)},
 			Remedy:   receiver.remedyForStreak(s),
 			RetryNow: s.gaveUp == 0,
@@ -192,7 +198,8 @@ func (r *Report) isSlow(receiver *Receiver) bool {
 		return false
 	}
 	// After timeouts the oldest deliveries wait for their retries. So their age counts here too.
-	return r.waitsFor(receiver, graceTime) && r.hasLongRun(receiver) || r.owes(receiver, graceTime) && r.timesOut(receiver, held)
+	return r.waitsFor(receiver, graceTime) && r.hasLongRun(receiver) ||
+		r.owes(receiver, graceTime) && r.timesOut(receiver, held)
 }
 
 // timesOut reports whether the runs in the held slots have been long and have failed. Such runs
@@ -216,7 +223,8 @@ func (r *Report) willBeDone(receiver *Receiver) bool {
 // time, but the deferred deliveries can wait longer than the pause.
 func (r *Report) findThrottled() {
 	throttled := func(receiver *Receiver) bool {
-		deferred := r.retriesFor(receiver, lateAfter) && strings.Contains(receiver.LastError, "deferred for ") // by waybill.Defer
+		asked := strings.Contains(receiver.LastError, "deferred for ") // by waybill.Defer
+		deferred := asked && r.retriesFor(receiver, lateAfter)
 		postponed := receiver.isLimited() && receiver.Waits.Reason == string(flow.Deferred) && r.waitsFor(receiver, lateAfter)
 		return deferred || postponed || r.pausedBy(receiver, store.Throttled) && r.owes(receiver, lateAfter)
 	}

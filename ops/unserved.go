@@ -174,7 +174,8 @@ func (r *Report) lastOf(role role, lanes []string) string {
 	if last.ID == "" {
 		return ""
 	}
-	return fmt.Sprintf("%s was killed or lost the database: its last heartbeat was at %s", ProcessName(last.ID), r.clock(last.SeenAt))
+	return fmt.Sprintf("%s was killed or lost the database: its last heartbeat was at %s",
+		ProcessName(last.ID), r.clock(last.SeenAt))
 }
 
 // queueError returns why the queue does not answer, because a relay or worker then ends when
@@ -216,7 +217,8 @@ func (r *Report) findCrashing() {
 	var ended []Process
 	var lanes []string
 	for _, process := range r.Lost {
-		if process.Kind == "worker" && process.SeenAt.Sub(process.StartedAt) < lateAfter && r.At.Sub(process.SeenAt) < lateAfter {
+		endedSoon := process.SeenAt.Sub(process.StartedAt) < lateAfter
+		if process.Kind == "worker" && endedSoon && r.At.Sub(process.SeenAt) < lateAfter {
 			ended = append(ended, process)
 			lanes = append(lanes, process.Lanes...)
 		}

@@ -19,12 +19,13 @@ import (
 // Waits says why the due deliveries of a receiver with keys or limits wait.
 type Waits struct {
 	// Reason is rate, concurrency, order or deferred. It is empty if more workers would help.
-	Reason      string           `json:"reason,omitempty"`
-	Limited     int64            `json:"limited"`                // deliveries that wait for this reason
-	Text        string           `json:"text,omitempty"`         // the reason, as one sentence
-	Blocked     int64            `json:"blocked"`                // deliveries behind failed ones
-	BlockedKeys []BlockedKey     `json:"blocked_keys,omitempty"` // at most five, the oldest first
-	Keys        map[string]int64 `json:"keys"`                   // by turn, share, running, order, failed, concurrency, rate and deferred
+	Reason      string       `json:"reason,omitempty"`
+	Limited     int64        `json:"limited"`                // deliveries that wait for this reason
+	Text        string       `json:"text,omitempty"`         // the reason, as one sentence
+	Blocked     int64        `json:"blocked"`                // deliveries behind failed ones
+	BlockedKeys []BlockedKey `json:"blocked_keys,omitempty"` // at most five, the oldest first
+	// by turn, share, running, order, failed, concurrency, rate and deferred
+	Keys map[string]int64 `json:"keys"`
 }
 
 // slowKey is a key with long runs.
@@ -104,7 +105,8 @@ func (r *Report) addSlowKeys(ctx context.Context, st store.Store, receiver *Rece
 
 // addBlocked takes the deliveries behind failed ones out of the backlog.
 func (r *Report) addBlocked(ctx context.Context, st store.Store, receiver *Receiver) error {
-	if receiver.Failed == 0 || len(receiver.flow.Blocked) == 0 { // the next claim removes the block of a retried or cancelled one
+	// The next claim removes the block of a retried or cancelled one.
+	if receiver.Failed == 0 || len(receiver.flow.Blocked) == 0 {
 		return nil
 	}
 	w := receiver.Waits
@@ -120,7 +122,9 @@ func (r *Report) addBlocked(ctx context.Context, st store.Store, receiver *Recei
 	}
 	receiver.forecastEnd()
 	if due > receiver.blocked {
-		recent, err := st.Matching(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Pending, Since: r.At.Add(-restartTime)})
+		recent, err := st.Matching(ctx, store.Filter{
+			Receiver: receiver.Key, Status: waybill.Pending, Since: r.At.Add(-restartTime),
+		})
 		if err != nil || due-max(0, int64(recent)-receiver.Scheduled) > receiver.blocked {
 			return err
 		}
@@ -187,7 +191,9 @@ func (r *Report) limitReached(receiver *Receiver) (found flow.Reason, whole bool
 
 // endedAttempts reports whether attempts have ended in the last minutes.
 func (r *Report) endedAttempts(receiver *Receiver) bool {
-	return slices.ContainsFunc(since(receiver.tallies, r.At.Add(-graceTime)), func(t store.Tally) bool { return t.Succeeded+t.Failed+t.Retried > 0 })
+	return slices.ContainsFunc(since(receiver.tallies, r.At.Add(-graceTime)), func(t store.Tally) bool {
+		return t.Succeeded+t.Failed+t.Retried > 0
+	})
 }
 
 // isCrowded reports whether a new message of the lane has to wait for a slot.
@@ -300,7 +306,8 @@ func (r *Receiver) withoutSlots() string {
 		parts = append(parts, r.Waits.Text)
 	}
 	if r.blocked > 0 {
-		parts = append(parts, words.Count(r.blocked, "delivery waits behind a failed one", "deliveries wait behind failed ones"))
+		parts = append(parts, words.Count(r.blocked, "delivery waits behind a failed one",
+			"deliveries wait behind failed ones"))
 	}
 	return strings.Join(parts, "; ")
 }

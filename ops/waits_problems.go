@@ -46,7 +46,8 @@ func (r *Report) findOldRelays() {
 		}
 		r.add(problem.Finding{
 			Kind: problem.OldRelay, Receivers: keys, Lane: lane.Name, Since: since, Deliveries: deliveries,
-			What:    fmt.Sprintf("a relay of an older release ignores the order and the limits of %s: %s", names(keys), names(old)),
+			What: fmt.Sprintf("a relay of an older release ignores the order and the limits of %s: %s",
+				names(keys), names(old)),
 			Details: []string{effect},
 		})
 	}
@@ -92,7 +93,8 @@ func (r *Receiver) isBlocked() bool { return r.Waits != nil && r.Waits.Blocked >
 func (r *Receiver) onlyBlocks() bool { return r.isBlocked() && r.Failed <= r.flow.Keys[flow.Failed] }
 
 func blockedText(target string, delivery, behind int64) string {
-	return fmt.Sprintf("%s is blocked by delivery %d, which failed; %s behind it", keyName(target), delivery, words.Count(behind, "waits", "wait"))
+	return fmt.Sprintf("%s is blocked by delivery %d, which failed; %s behind it",
+		keyName(target), delivery, words.Count(behind, "waits", "wait"))
 }
 
 // findLimited finds backlogs that grow because of a limit. One that shrinks is the purpose of the limit.
@@ -126,7 +128,9 @@ func (r *Report) readRetries(ctx context.Context, st store.Store) error {
 			continue
 		}
 		known, _, _ := strings.Cut(receiver.LastError, secrets.Hidden)
-		rows, err := st.Deliveries(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Pending, Error: strings.TrimSpace(known), Limit: claimedRead})
+		rows, err := st.Deliveries(ctx, store.Filter{
+			Receiver: receiver.Key, Status: waybill.Pending, Error: strings.TrimSpace(known), Limit: claimedRead,
+		})
 		if err != nil {
 			return err
 		}
@@ -171,7 +175,8 @@ func (r *Report) changedLimits(ctx context.Context, st store.Store, since time.T
 	changed := map[string]bool{}
 	for _, receiver := range r.Receivers {
 		changed[receiver.Key] = receiver.Flow != nil && slices.ContainsFunc(r.Processes, func(p Process) bool {
-			return p.Kind == "relay" && slices.Contains(p.Lanes, receiver.Lane) && p.StartedAt.After(since) // it writes the declared rules
+			// A new relay writes the declared rules.
+			return p.Kind == "relay" && slices.Contains(p.Lanes, receiver.Lane) && p.StartedAt.After(since)
 		})
 	}
 	// The records also have the resets, which leave no setting.

@@ -184,7 +184,10 @@ func (e *engine) happen(next event) {
 // lookup returns a row like the store's Lookup.
 func (e *engine) lookup(id int64) waybill.Row {
 	r := e.rows[id]
-	found := waybill.Row{Message: waybill.Message{DeliveryID: id, ClaimedAt: moment(r.enqueuedAt)}, Status: waybill.Queued, EnqueuedAt: moment(r.enqueuedAt)}
+	found := waybill.Row{
+		Message: waybill.Message{DeliveryID: id, ClaimedAt: moment(r.enqueuedAt)},
+		Status:  waybill.Queued, EnqueuedAt: moment(r.enqueuedAt),
+	}
 	if r.state != queued {
 		found.Status, found.TakenAt = waybill.Running, moment(r.takenAt)
 	}

@@ -29,7 +29,8 @@ type Prediction struct {
 // Predict calculates the effects of a lease on a burst. It ignores the time that relays need.
 func Predict(b Burst) (Prediction, error) {
 	if err := check(
-		value{"rows", float64(b.Rows), 0}, value{"drain", b.Drain, 0}, value{"stale share", b.StaleShare, 0}, value{"lease", b.Lease.Seconds(), 1e-9},
+		value{"rows", float64(b.Rows), 0}, value{"drain", b.Drain, 0}, value{"stale share", b.StaleShare, 0},
+		value{"lease", b.Lease.Seconds(), 1e-9},
 	); err != nil {
 		return Prediction{}, err
 	}

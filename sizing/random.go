@@ -45,7 +45,9 @@ type runs struct {
 
 func newRuns(seed uint64, mean, cv float64) runs {
 	variance := math.Log1p(cv * cv)
-	return runs{random: random(seed, forRuns), mean: mean, cv: cv, mu: math.Log(mean) - variance/2, spread: math.Sqrt(variance)}
+	return runs{
+		random: random(seed, forRuns), mean: mean, cv: cv, mu: math.Log(mean) - variance/2, spread: math.Sqrt(variance),
+	}
 }
 
 func (r runs) next(slowdown float64) time.Duration {

@@ -62,7 +62,9 @@ const (
 )
 
 // Scenarios are the names that Scenario accepts.
-var Scenarios = []string{"burst", "steady", string(WorkersDown), string(SlowRuns), string(QueueLoss), string(RelaysDown), "incident"}
+var Scenarios = []string{
+	"burst", "steady", string(WorkersDown), string(SlowRuns), string(QueueLoss), string(RelaysDown), "incident",
+}
 
 // Scenario returns a burst of 28,000 rows for 20 workers. If the name is a FaultKind, the
 // failure begins after five minutes. "steady" has no burst. "incident" is a reported
@@ -73,7 +75,8 @@ func Scenario(name string) (Simulation, error) {
 	}
 	s := Simulation{
 		Rows: 28_000, Workers: 20, Run: time.Second, CV: 1, StaleCost: 5 * time.Millisecond,
-		Lease: 5 * time.Minute, RunLease: 5 * time.Minute, Relays: 2, Poll: time.Second, Batch: 100, Send: time.Millisecond, MaxEvents: 5_000_000,
+		Lease: 5 * time.Minute, RunLease: 5 * time.Minute, Relays: 2, Poll: time.Second,
+		Batch: 100, Send: time.Millisecond, MaxEvents: 5_000_000,
 	}
 	fault := Fault{Kind: FaultKind(name), At: 5 * time.Minute, Share: 1}
 	switch fault.Kind {
@@ -162,7 +165,8 @@ func (s *Simulation) check() error {
 		{"send", s.Send.Seconds(), 0}, {"max wait", s.MaxWait.Seconds(), 0},
 	}
 	for _, fault := range s.Faults {
-		values = append(values, value{"fault time", min(fault.At, fault.For).Seconds(), 0}, value{"fault share", fault.Share, 0})
+		values = append(values, value{"fault time", min(fault.At, fault.For).Seconds(), 0},
+			value{"fault share", fault.Share, 0})
 		if fault.Kind == SlowRuns {
 			values = append(values, value{"slowdown", fault.Slowdown, 1})
 		}
@@ -173,7 +177,8 @@ func (s *Simulation) check() error {
 	drain := float64(s.Workers) / s.Run.Seconds()
 	switch rows := float64(max(s.Rows, len(s.DueAt))); {
 	case rows*(1+s.Arrivals/drain) > mostRows:
-		return fmt.Errorf("%.0f rows, with those that arrive: %w: the limit is %d", rows*(1+s.Arrivals/drain), ErrInvalid, mostRows)
+		return fmt.Errorf("%.0f rows, with those that arrive: %w: the limit is %d",
+			rows*(1+s.Arrivals/drain), ErrInvalid, mostRows)
 	case s.Workers > mostSimulated:
 		return fmt.Errorf("%d workers: %w: the limit is %d", s.Workers, ErrInvalid, mostSimulated)
 	case s.Relays > mostRelays:
@@ -188,7 +193,10 @@ func (s *Simulation) check() error {
 
 // burst converts the simulation for Predict.
 func (s *Simulation) burst() Burst {
-	return Burst{Rows: s.Rows, Drain: float64(s.Workers) / s.Run.Seconds(), Lease: s.Lease, StaleShare: s.staleCost().Seconds() / s.Run.Seconds()}
+	return Burst{
+		Rows: s.Rows, Drain: float64(s.Workers) / s.Run.Seconds(), Lease: s.Lease,
+		StaleShare: s.staleCost().Seconds() / s.Run.Seconds(),
+	}
 }
 
 func (s *Simulation) staleCost() time.Duration {

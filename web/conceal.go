@@ -194,7 +194,8 @@ func (c *concealed) wholeError(ctx context.Context, delivery int64, shown string
 func (c *concealed) Counts(ctx context.Context) ([]store.Count, error) {
 	all, err := c.Store.Counts(ctx)
 	for i, count := range all {
-		c.hide(ctx, origin{delivery: store.Filter{Receiver: count.Receiver, Status: count.Status, Error: count.LastError}}, &all[i].LastError)
+		filter := store.Filter{Receiver: count.Receiver, Status: count.Status, Error: count.LastError}
+		c.hide(ctx, origin{delivery: filter}, &all[i].LastError)
 	}
 	return all, err
 }

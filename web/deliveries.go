@@ -162,7 +162,9 @@ type errorSpan struct {
 	Length     time.Duration
 }
 
-var errorSpans = []errorSpan{{"Last hour", "1h", time.Hour}, {"Last day", "24h", 24 * time.Hour}, {"Last week", "7d", 7 * 24 * time.Hour}}
+var errorSpans = []errorSpan{
+	{"Last hour", "1h", time.Hour}, {"Last day", "24h", 24 * time.Hour}, {"Last week", "7d", 7 * 24 * time.Hour},
+}
 
 func failures(r *request) (any, error) {
 	now, err := r.Store.Now(r.Context())

@@ -26,7 +26,8 @@ func limits(r *request) (_ any, err error) {
 
 func setLimit(ctx context.Context, r *request, a ops.Action) (c Change, err error) {
 	request := ops.LimitRequest{
-		Receiver: r.FormValue("receiver"), PerKey: r.given.perKey, Target: r.FormValue("target"), LimitValues: r.given.values, Reset: r.given.reset,
+		Receiver: r.FormValue("receiver"), PerKey: r.given.perKey, Target: r.FormValue("target"),
+		LimitValues: r.given.values, Reset: r.given.reset,
 	}
 	noValues := !request.Reset && request.LimitValues == (ops.LimitValues{})
 	if a.DryRun && !r.api && request.Receiver != "" && noValues { // the page asks for them

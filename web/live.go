@@ -42,7 +42,9 @@ func (d *dashboard) status(ctx context.Context) string {
 	}
 	receivers := make([]ops.Receiver, len(report.Receivers))
 	for i, r := range report.Receivers {
-		receivers[i] = ops.Receiver{Key: r.Key, Waiting: r.Waiting, Running: r.Running, Retrying: r.Retrying, Failed: r.Failed, Pause: r.Pause}
+		receivers[i] = ops.Receiver{
+			Key: r.Key, Waiting: r.Waiting, Running: r.Running, Retrying: r.Retrying, Failed: r.Failed, Pause: r.Pause,
+		}
 	}
 	text, _ := json.Marshal([]any{report.Problems, receivers, len(report.Processes)})
 	return string(text)

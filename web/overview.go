@@ -34,7 +34,9 @@ func overview(r *request) (any, error) {
 	if err != nil || o.complete || !r.User.Payloads {
 		return o.Overview, err
 	}
-	return r.shared.get(r.Context(), question{payloads: true}, func() (any, error) { return r.readOverview(r.Context(), r.Store) })
+	return r.shared.get(r.Context(), question{payloads: true}, func() (any, error) {
+		return r.readOverview(r.Context(), r.Store)
+	})
 }
 
 func (d *dashboard) concealedOverview(ctx context.Context) (sharedOverview, error) {

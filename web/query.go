@@ -75,7 +75,7 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 		switch name {
 		case "status":
 			q.Status = waybill.Status(value)
-			if !q.Status.Settled() && q.Status != waybill.Pending && q.Status != waybill.Queued && q.Status != waybill.Running {
+			if !slices.Contains(statusWords, "status:"+value) {
 				return bad("there is no status %q: use pending, queued, running, succeeded, failed or cancelled", value)
 			}
 		case "receiver":
@@ -95,7 +95,8 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 				return bad("%s: %w", word, err)
 			}
 		default:
-			return bad("%q means nothing here: write an id, a word such as %s, or key=value of a payload", word, strings.Join(otherWords, ", "))
+			return bad("%q means nothing here: write an id, a word such as %s, or key=value of a payload",
+				word, strings.Join(otherWords, ", "))
 		}
 		if value == "" {
 			return bad("%s has no value", word)

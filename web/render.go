@@ -188,7 +188,8 @@ const (
 
 func indented(payload json.RawMessage) string {
 	if len(payload) > shownPayload {
-		return fmt.Sprintf("%s…\n\nThese are the first %d kB of %s.", payload[:shownPayload], shownPayload>>10, ops.Bytes(int64(len(payload))))
+		return fmt.Sprintf("%s…\n\nThese are the first %d kB of %s.",
+			payload[:shownPayload], shownPayload>>10, ops.Bytes(int64(len(payload))))
 	}
 	depth, deepest := 0, 0
 	for _, c := range payload {

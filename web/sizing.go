@@ -50,7 +50,9 @@ func (r *request) measure(name string) (lane *Lane, slots int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	measured := advice.Lane{Lane: name, Observed: sizing.Observe(running.Running), Limits: running.Limits, AtLimit: running.AtLimit}
+	measured := advice.Lane{
+		Lane: name, Observed: sizing.Observe(running.Running), Limits: running.Limits, AtLimit: running.AtLimit,
+	}
 	lane = &Lane{Lane: measured, QueueLease: running.Lease.Seconds()}
 	load := lane.Load
 	load.Lease = running.Lease
@@ -59,7 +61,8 @@ func (r *request) measure(name string) (lane *Lane, slots int, err error) {
 	case err == nil:
 		lane.Advice.Live = nil // the lane has the same values
 	case errors.Is(err, sizing.ErrNoDrain), errors.Is(err, sizing.ErrFewSamples):
-		lane.Missing = fmt.Sprintf("%s of this lane have ended, and a measurement needs 30", words.Count(lane.Runs, "run", "runs"))
+		lane.Missing = fmt.Sprintf("%s of this lane have ended, and a measurement needs 30",
+			words.Count(lane.Runs, "run", "runs"))
 	case errors.Is(err, advice.ErrIdle):
 		lane.Missing = "the queue was always empty, so the rate of the workers is unknown until rows wait"
 	default:

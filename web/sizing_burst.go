@@ -95,7 +95,9 @@ func (b *Burst) draw(load sizing.Load, last sizing.Sample) {
 		Marks: []plot.Mark{{X: last.At, Color: plot.Black, Label: end + advice.Short(last.At)}},
 	}
 	if lease := load.Lease.Seconds(); lease < last.At {
-		chart.Marks = append(chart.Marks, plot.Mark{X: lease, Color: plot.Red, Label: "leases expire: " + advice.Short(lease)})
+		chart.Marks = append(chart.Marks, plot.Mark{
+			X: lease, Color: plot.Red, Label: "leases expire: " + advice.Short(lease),
+		})
 	}
 	b.Chart = inline(chart)
 }

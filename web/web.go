@@ -155,7 +155,8 @@ func (d *dashboard) user(w http.ResponseWriter, r *http.Request) (user User, kno
 	user, known = d.Who(r)
 	if !known {
 		w.Header().Set("WWW-Authenticate", `Basic realm="Waybill", charset="UTF-8"`)
-		http.Error(w, "log in first; a dashboard without users answers only to localhost, and to no proxy", http.StatusUnauthorized)
+		http.Error(w, "log in first; a dashboard without users answers only to localhost, and to no proxy",
+			http.StatusUnauthorized)
 	}
 	return user, known
 }
@@ -190,7 +191,8 @@ func (r *request) answer(w http.ResponseWriter) (any, error) {
 		return nil, refuse("the form cannot be read: %w", err)
 	}
 	if r.User.Role < r.view.role {
-		return nil, fail(http.StatusForbidden, "this needs the role %s, and %s has the role %s", r.view.role, r.User.Name, r.User.Role)
+		return nil, fail(http.StatusForbidden, "this needs the role %s, and %s has the role %s",
+			r.view.role, r.User.Name, r.User.Role)
 	}
 	if err := r.readParameters(); err != nil {
 		return nil, err

@@ -31,7 +31,8 @@ func Ask(ctx context.Context, addr string, ready bool) error {
 	defer transport.CloseIdleConnections()
 	response, err := (&http.Client{Transport: transport}).Do(request)
 	if err != nil {
-		return fmt.Errorf("no process answers at %s: %w: check that it runs, and that its --admin has this address", addr, errors.Unwrap(err))
+		return fmt.Errorf("no process answers at %s: %w: check that it runs, and that its --admin has this address",
+			addr, errors.Unwrap(err))
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, 4<<10))

@@ -22,7 +22,8 @@ func (l *Loops) Polled(lane string) { l.polled.Store(lane, time.Now()) }
 func (l *Loops) Live(poll time.Duration) error {
 	for lane, polled := range l.polled.Range {
 		if silent := time.Since(polled.(time.Time)); silent > poll+maxSilence {
-			return fmt.Errorf("the relay of lane %s has not polled for %s: restart the process", lane, silent.Round(time.Second))
+			return fmt.Errorf("the relay of lane %s has not polled for %s: restart the process",
+				lane, silent.Round(time.Second))
 		}
 	}
 	return nil

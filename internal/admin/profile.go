@@ -53,7 +53,8 @@ func record(w http.ResponseWriter, r *http.Request, start func(io.Writer) error,
 		var err error
 		length, err = parse.Seconds(text)
 		if err != nil || length <= 0 || length > maxProfile {
-			http.Error(w, fmt.Sprintf("seconds must be more than 0 and at most %.0f", maxProfile.Seconds()), http.StatusBadRequest)
+			http.Error(w, fmt.Sprintf("seconds must be more than 0 and at most %.0f", maxProfile.Seconds()),
+				http.StatusBadRequest)
 			return
 		}
 	}

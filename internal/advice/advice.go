@@ -27,7 +27,8 @@ type Lane struct {
 }
 
 // ErrIdle is returned if only a faster rate than the measured one could make a lease long enough.
-var ErrIdle = errors.New("the queue was always empty, so the rate of the workers is unknown: measure while rows wait, or give --rate")
+var ErrIdle = errors.New("the queue was always empty, so the rate of the workers is unknown: " +
+	"measure while rows wait, or give --rate")
 
 // New calculates the advice. live is nil if the load was not measured.
 func New(load sizing.Load, live *Lane) (*Report, error) {

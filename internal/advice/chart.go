@@ -31,7 +31,9 @@ func (r *Report) Chart(points int) (chart plot.Chart, err error) {
 		finish.Points = append(finish.Points, plot.Point{X: lease, Y: seconds})
 		stale.Points = append(stale.Points, plot.Point{X: lease, Y: messages})
 	}
-	wait := plot.Line{Name: "wait of the last row", Color: plot.Blue, Points: []plot.Point{{X: 0, Y: r.Wait}, {X: most, Y: r.Wait}}}
+	wait := plot.Line{
+		Name: "wait of the last row", Color: plot.Blue, Points: []plot.Point{{X: 0, Y: r.Wait}, {X: most, Y: r.Wait}},
+	}
 	chart = plot.Chart{
 		Title:    fmt.Sprintf("A queue lease for %s rows at %s per second", plot.Number(rows), plot.Number(r.Load.Drain)),
 		Subtitle: fmt.Sprintf("Recommended: %s. The last row waits at most %s.", Length(r.Lease), Short(r.Wait)),
@@ -44,7 +46,9 @@ func (r *Report) Chart(points int) (chart plot.Chart, err error) {
 		Marks: []plot.Mark{{X: r.Lease, Color: plot.Green, Label: "recommended: " + Length(r.Lease)}},
 	}
 	if r.Judged != r.Lease {
-		chart.Marks = append(chart.Marks, plot.Mark{X: min(r.Judged, most), Color: plot.Black, Label: "yours: " + Length(r.Judged)})
+		chart.Marks = append(chart.Marks, plot.Mark{
+			X: min(r.Judged, most), Color: plot.Black, Label: "yours: " + Length(r.Judged),
+		})
 	}
 	return chart, nil
 }

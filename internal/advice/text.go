@@ -19,7 +19,8 @@ func (r *Report) Sentence() string {
 	case LongEnough:
 		return fmt.Sprintf("A queue lease of %s is long enough.", judged)
 	case Tight:
-		return fmt.Sprintf("A queue lease of %s is tight. Use %s to have a fifth of it in reserve.", judged, Length(math.Ceil(r.Wait/tightShare)))
+		return fmt.Sprintf("A queue lease of %s is tight. Use %s to have a fifth of it in reserve.",
+			judged, Length(math.Ceil(r.Wait/tightShare)))
 	case TooShort:
 		workers := ""
 		if r.WorkersNeeded > 0 {
@@ -33,7 +34,8 @@ func (r *Report) Sentence() string {
 // Reason returns the wait that the lease has to cover.
 func (r *Report) Reason() string {
 	if r.Load.Backlog > 0 {
-		return fmt.Sprintf("In %g of 100 such backlogs, the last of %s rows waits at most %s.", 100*r.Load.Confidence, Count(r.Load.Backlog), Short(r.Wait))
+		return fmt.Sprintf("In %g of 100 such backlogs, the last of %s rows waits at most %s.",
+			100*r.Load.Confidence, Count(r.Load.Backlog), Short(r.Wait))
 	}
 	return fmt.Sprintf("In %g of 100 cases, a row waits at most %s.", 100*r.Load.Confidence, Short(r.Wait))
 }
@@ -42,7 +44,8 @@ func (r *Report) Reason() string {
 func (r *Report) Effects() []string {
 	effects := []string{Count(r.MaxBacklog) + " rows start in time", staleText(r.Prediction, r.AtLowDrain)}
 	if r.CollapseFrom > 0 && r.CollapseFrom < 2*r.Load.Backlog { // a larger one is unlikely
-		effects = append(effects, fmt.Sprintf("a backlog of %s rows or more never ends, because workers get only stale messages", Count(r.CollapseFrom)))
+		effects = append(effects, fmt.Sprintf("a backlog of %s rows or more never ends, "+
+			"because workers get only stale messages", Count(r.CollapseFrom)))
 	}
 	return effects
 }
@@ -54,9 +57,11 @@ func staleText(full, low sizing.Prediction) string {
 	case full.StaleMessages == 0 && low.StaleMessages == 0:
 		return "no message is stale"
 	case !low.Converges:
-		return fmt.Sprintf("about %s messages are stale, and the backlog never ends if workers are a little slower", Count(full.StaleMessages))
+		return fmt.Sprintf("about %s messages are stale, and the backlog never ends if workers are a little slower",
+			Count(full.StaleMessages))
 	}
-	return fmt.Sprintf("about %s messages are stale, and %s if workers are a little slower", Count(full.StaleMessages), Count(low.StaleMessages))
+	return fmt.Sprintf("about %s messages are stale, and %s if workers are a little slower",
+		Count(full.StaleMessages), Count(low.StaleMessages))
 }
 
 // Input lists the values of the load.
@@ -81,9 +86,12 @@ func (r *Report) Input() string {
 
 // Lines returns the measurements.
 func (l *Lane) Lines() []string {
-	lines := []string{fmt.Sprintf("lane %s: %s messages in the queue, %s more rows due", l.Lane, Count(l.Queued), Count(l.Due))}
+	lines := []string{
+		fmt.Sprintf("lane %s: %s messages in the queue, %s more rows due", l.Lane, Count(l.Queued), Count(l.Due)),
+	}
 	if l.Runs > 0 {
-		lines = append(lines, fmt.Sprintf("the last %s runs waited %s in the queue (median), and 1 in 100 longer than %s", Count(l.Runs), Short(l.WaitP50), Short(l.WaitP99)))
+		lines = append(lines, fmt.Sprintf("the last %s runs waited %s in the queue (median), and 1 in 100 longer than %s",
+			Count(l.Runs), Short(l.WaitP50), Short(l.WaitP99)))
 	}
 	if l.OldestWait > 0 {
 		lines = append(lines, fmt.Sprintf("the oldest message has waited %s", Short(l.OldestWait)))

@@ -52,7 +52,8 @@ func explainLine(line []byte, err error) error {
 	if _, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Errorf(`an event cannot be a JSON %s: write {"name": …, "payload": …}`, jsonKind(line))
 	}
-	return fmt.Errorf("%.80s: use name, payload, version, headers, dedupe_key, occurred_at and correlation_id", strings.TrimPrefix(err.Error(), "json: "))
+	return fmt.Errorf("%.80s: use name, payload, version, headers, dedupe_key, occurred_at and correlation_id",
+		strings.TrimPrefix(err.Error(), "json: "))
 }
 
 func (f *lineFields) event() (event Event, err error) {
@@ -132,7 +133,8 @@ var jsonEscape = regexp.MustCompile(`\\(?i:ud[89ab]..\\ud[c-f]..|(ud[89a-f]..)|.
 func checkEscapes(name string, text []byte) error {
 	for at := jsonEscape.FindSubmatchIndex(text); at != nil; at = jsonEscape.FindSubmatchIndex(text) {
 		if at[2] >= 0 {
-			return fmt.Errorf("%s has %s, which is not a character: correct the encoding of its source", name, text[at[0]:at[1]])
+			return fmt.Errorf("%s has %s, which is not a character: correct the encoding of its source",
+				name, text[at[0]:at[1]])
 		}
 		text = text[at[1]:]
 	}
@@ -186,7 +188,8 @@ func explainJSON(what string, text []byte, wrong *json.SyntaxError) error {
 	if lines := bytes.Count(before, []byte("\n")); lines > 0 {
 		place = fmt.Sprintf("line %d, %s", lines+1, place)
 	}
-	return fmt.Errorf("%s is not JSON: invalid character %q at %s: %s", what, letter, place, jsonAdvice(before, text[len(before):], wrong.Error()))
+	return fmt.Errorf("%s is not JSON: invalid character %q at %s: %s",
+		what, letter, place, jsonAdvice(before, text[len(before):], wrong.Error()))
 }
 
 // jsonAdvice says how to correct the usual mistakes. cause is the text of package json.

@@ -29,7 +29,10 @@ func Batch(flags *pflag.FlagSet, lease, run time.Duration) (value any, text stri
 
 func batchKeys(lease, perRow time.Duration) keys {
 	inside, early := (uint64(lease)+uint64(lease/10))/uint64(perRow), uint64(lease/10/perRow)+1
-	return keys{"batch_inside_lease": inside, "batch_without_extension": early, "batch_recommended": max(3, min(inside, early)) - 2}
+	return keys{
+		"batch_inside_lease": inside, "batch_without_extension": early,
+		"batch_recommended": max(3, min(inside, early)) - 2,
+	}
 }
 
 func predictionJSON(p sizing.Prediction) extended {
@@ -38,9 +41,12 @@ func predictionJSON(p sizing.Prediction) extended {
 
 // inputFlags has the flags of the inputs that are not named like their flag.
 var inputFlags = map[string]string{
-	"ahead_rows": "backlog", "rows": "backlog", "drain_per_second": "rate", "service_seconds": "run", "per_row_seconds": "run",
-	"arrivals_per_second": "arrivals", "lease_seconds": "lease", "stale_cost_seconds": "stale-cost", "stale_share": "stale-cost",
-	"target_seconds": "max-wait", "fault_at_seconds": "fault-at", "fault_for_seconds": "fault-for", "fault_share": "fault-share",
+	"ahead_rows": "backlog", "rows": "backlog", "drain_per_second": "rate",
+	"service_seconds": "run", "per_row_seconds": "run",
+	"arrivals_per_second": "arrivals", "lease_seconds": "lease",
+	"stale_cost_seconds": "stale-cost", "stale_share": "stale-cost",
+	"target_seconds": "max-wait", "fault_at_seconds": "fault-at",
+	"fault_for_seconds": "fault-for", "fault_share": "fault-share",
 }
 
 // inputKeys adds the source to each value. It is "typed" if the flag is given.
@@ -73,7 +79,8 @@ func SizeJSON(flags *pflag.FlagSet, r *advice.Report) any {
 	if live := r.Live; live != nil {
 		source = "live"
 		more["live"] = extended{live, keys{
-			"as_of": time.Now().UTC(), "queued_rows": live.Queued, "due_rows": live.Due, "takes": live.Runs, "settled_rows": live.Runs,
+			"as_of": time.Now().UTC(), "queued_rows": live.Queued, "due_rows": live.Due,
+			"takes": live.Runs, "settled_rows": live.Runs,
 			"expected_wait_seconds": float64(live.Queued+live.Due) / load.Drain,
 		}}
 	}
@@ -95,8 +102,11 @@ func SizeJSON(flags *pflag.FlagSet, r *advice.Report) any {
 	maps.Copy(inputs, inputKeys(flags, "default", withStaleCost(load.StaleCost, keys{"confidence": load.Confidence})))
 	maps.Copy(more, predictionJSON(r.Prediction).more)
 	maps.Copy(more, keys{
-		"confidence": load.Confidence, "stale_copies_at_low_drain": r.AtLowDrain.StaleMessages, "inputs": inputs, "warnings": warnings,
-		"cost": keys{"writes_per_row": r.WritesPerRow, "lost_broker_wait_seconds": r.Judged, "uncancellable_rows": load.Backlog},
+		"confidence": load.Confidence, "stale_copies_at_low_drain": r.AtLowDrain.StaleMessages,
+		"inputs": inputs, "warnings": warnings,
+		"cost": keys{
+			"writes_per_row": r.WritesPerRow, "lost_broker_wait_seconds": r.Judged, "uncancellable_rows": load.Backlog,
+		},
 	})
 	return extended{r, more}
 }
@@ -106,7 +116,10 @@ func tableJSON(r *advice.Report) (rows []extended) {
 	for _, row := range r.Table {
 		var stale []extended
 		for _, share := range []float64{0.01, 0.1, 1} {
-			burst := sizing.Burst{Rows: r.Load.Backlog, Drain: r.Load.Drain, Lease: time.Duration(row.Lease * float64(time.Second)), StaleShare: share}
+			burst := sizing.Burst{
+				Rows: r.Load.Backlog, Drain: r.Load.Drain,
+				Lease: time.Duration(row.Lease * float64(time.Second)), StaleShare: share,
+			}
 			prediction, _ := sizing.Predict(burst) // it has accepted these values for the row
 			at := predictionJSON(prediction)
 			at.more["stale_share"] = share
@@ -120,8 +133,9 @@ func tableJSON(r *advice.Report) (rows []extended) {
 // SimulationJSON adds the old keys to the output of simulate.
 func SimulationJSON(flags *pflag.FlagSet, scenario string, s sizing.Simulation, result sizing.Result) any {
 	inputs := withStaleCost(s.StaleCost, keys{
-		"rows": s.Rows, "workers": s.Workers, "drain_per_second": float64(s.Workers) / s.Run.Seconds(), "service_seconds": s.Run.Seconds(),
-		"cv": s.CV, "arrivals_per_second": s.Arrivals, "lease_seconds": s.Lease.Seconds(), "relays": s.Relays,
+		"rows": s.Rows, "workers": s.Workers, "drain_per_second": float64(s.Workers) / s.Run.Seconds(),
+		"service_seconds": s.Run.Seconds(), "cv": s.CV,
+		"arrivals_per_second": s.Arrivals, "lease_seconds": s.Lease.Seconds(), "relays": s.Relays,
 		"poll_seconds": s.Poll.Seconds(), "batch_rows": s.Batch, "send_seconds": s.Send.Seconds(),
 	})
 	if s.MaxWait > 0 {
@@ -132,12 +146,14 @@ func SimulationJSON(flags *pflag.FlagSet, scenario string, s sizing.Simulation, 
 	}
 	for _, fault := range s.Faults {
 		maps.Copy(inputs, keys{
-			"fault_at_seconds": fault.At.Seconds(), "fault_for_seconds": fault.For.Seconds(), "fault_share": fault.Share, "slowdown": max(1, fault.Slowdown),
+			"fault_at_seconds": fault.At.Seconds(), "fault_for_seconds": fault.For.Seconds(),
+			"fault_share": fault.Share, "slowdown": max(1, fault.Slowdown),
 		})
 	}
 	more := keys{
-		"scenario": scenario, "window": "auto", "stale_copies": result.StaleMessages, "converges": result.End == sizing.EndSettled,
-		"inputs": inputKeys(flags, "default", inputs), "warnings": []string{},
+		"scenario": scenario, "window": "auto", "stale_copies": result.StaleMessages,
+		"converges": result.End == sizing.EndSettled,
+		"inputs":    inputKeys(flags, "default", inputs), "warnings": []string{},
 	}
 	if s.NoWindow {
 		more["window"] = "off"

@@ -190,7 +190,9 @@ func (s oldStatus) live() keys {
 		}
 		found := keys{"lane": lane.Name, "owed": lane.Owed, "relays": lane.Relays}
 		if all.Size > 0 {
-			maps.Copy(found, keys{"window": all.Size, "window_waiting": all.Waiting, "drain_per_second": all.Drain, "stalled": all.Stalled})
+			maps.Copy(found, keys{
+				"window": all.Size, "window_waiting": all.Waiting, "drain_per_second": all.Drain, "stalled": all.Stalled,
+			})
 		}
 		lanes = append(lanes, found)
 	}

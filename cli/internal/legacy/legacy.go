@@ -102,7 +102,8 @@ func rabbitURL(log *slog.Logger, text string) string {
 			return text
 		}
 		first = cmp.Or(first, u)
-		if u.Scheme != first.Scheme || u.User.String() != first.User.String() || cmp.Or(u.Path, "/") != cmp.Or(first.Path, "/") {
+		samePath := cmp.Or(u.Path, "/") == cmp.Or(first.Path, "/")
+		if u.Scheme != first.Scheme || u.User.String() != first.User.String() || !samePath {
 			WarnIgnored(log, "the URL of "+u.Host, "all nodes need the same scheme, user and virtual host")
 			continue
 		}

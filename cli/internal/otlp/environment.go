@@ -133,7 +133,8 @@ func readClientCertificate(config *tls.Config) error {
 	}
 	pair, err := textfile.KeyPair(certificate, key)
 	if err != nil {
-		return errors.New("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _CLIENT_KEY are not the paths of readable PEM files that match")
+		return errors.New("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE and _CLIENT_KEY " +
+			"are not the paths of readable PEM files that match")
 	}
 	config.Certificates = []tls.Certificate{pair}
 	return nil

@@ -13,7 +13,8 @@ type svg struct{ body strings.Builder }
 
 func (s *svg) document(title, subtitle string, w, h float64) string {
 	return fmt.Sprintf(`<?xml version="1.0" encoding="UTF-8"?>
-<svg xmlns="http://www.w3.org/2000/svg" width="%[1]s" height="%[2]s" viewBox="0 0 %[1]s %[2]s" role="img" font-family="Helvetica, Arial, 'DejaVu Sans', sans-serif">
+<svg xmlns="http://www.w3.org/2000/svg" width="%[1]s" height="%[2]s" viewBox="0 0 %[1]s %[2]s" role="img" `+
+		`font-family="Helvetica, Arial, 'DejaVu Sans', sans-serif">
 <title>%[3]s</title>
 <desc>%[4]s</desc>
 %[5]s</svg>
@@ -22,7 +23,8 @@ func (s *svg) document(title, subtitle string, w, h float64) string {
 
 // begin begins an area that cuts off what is outside it. Its coordinates are those of the document.
 func (s *svg) begin(x, y, w, h float64) {
-	fmt.Fprintf(&s.body, "<svg x=%[1]q y=%[2]q width=%[3]q height=%[4]q viewBox=\"%[1]s %[2]s %[3]s %[4]s\">\n", px(x), px(y), px(w), px(h))
+	fmt.Fprintf(&s.body, "<svg x=%[1]q y=%[2]q width=%[3]q height=%[4]q viewBox=\"%[1]s %[2]s %[3]s %[4]s\">\n",
+		px(x), px(y), px(w), px(h))
 }
 
 func (s *svg) end() { s.body.WriteString("</svg>\n") }
@@ -39,7 +41,8 @@ func (s *svg) line(points []Point, color string, width float64) {
 		}
 		at.WriteString(px(point.X) + "," + px(point.Y))
 	}
-	fmt.Fprintf(&s.body, "<polyline points=%q fill=\"none\" stroke=%q stroke-width=%q stroke-linejoin=\"round\"/>\n", at.String(), color, px(width))
+	fmt.Fprintf(&s.body, "<polyline points=%q fill=\"none\" stroke=%q stroke-width=%q stroke-linejoin=\"round\"/>\n",
+		at.String(), color, px(width))
 }
 
 func (s *svg) text(x, y float64, text string, style style) {
@@ -50,7 +53,8 @@ func (s *svg) text(x, y float64, text string, style style) {
 	if style.anchor != start {
 		more += ` text-anchor="` + [...]string{"start", "middle", "end"}[style.anchor] + `"`
 	}
-	fmt.Fprintf(&s.body, "<text x=%q y=%q font-size=%q fill=%q%s>%s</text>\n", px(x), px(y), px(style.size), style.color, more, escaped(text))
+	fmt.Fprintf(&s.body, "<text x=%q y=%q font-size=%q fill=%q%s>%s</text>\n",
+		px(x), px(y), px(style.size), style.color, more, escaped(text))
 }
 
 // px formats a length with at most two decimals.
