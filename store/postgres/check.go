@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -45,6 +46,48 @@ func (o *operations) Check(ctx context.Context) error {
 	}
 	if role := ready.RoleOf(ctx); role != 0 {
 		return o.checkRole(ctx, role)
+	}
+	return nil
+}
+
+// environment is what a call cannot change.
+type environment struct {
+	standby, readOnly bool
+	server, client    string // encodings
+	isolation         string
+	nulls             bool
+}
+
+const environmentSQL = `
+SELECT pg_is_in_recovery(), current_setting('transaction_read_only')::boolean,
+       current_setting('server_encoding'), current_setting('client_encoding'),
+       current_setting('default_transaction_isolation'), current_setting('array_nulls')::boolean`
+
+func scanEnvironment(r scan.Row, e *environment) error {
+	return r.Scan(&e.standby, &e.readOnly, &e.server, &e.client, &e.isolation, &e.nulls)
+}
+
+var (
+	errStandby = errors.New("the server is a standby and accepts no writes: " +
+		"connect to the primary, or promote this server")
+	errReadOnly = errors.New("the database accepts no writes: " +
+		"turn default_transaction_read_only off, or connect to the primary")
+)
+
+// check says why the store cannot work, and what to do.
+func (e environment) check() error {
+	switch {
+	case e.standby:
+		return errStandby
+	case e.readOnly:
+		return errReadOnly
+	case e.server != "UTF8" && e.server != "SQL_ASCII":
+		return fmt.Errorf("the database has the encoding %s, which lacks characters that events can have: "+
+			"use a database that was created with ENCODING 'UTF8'", e.server)
+	case e.client != "UTF8" && e.client != "SQL_ASCII":
+		return fmt.Errorf("the connection has the encoding %s: add client_encoding=UTF8 to the database's URL", e.client)
+	case !e.nulls:
+		return errors.New("the setting array_nulls is off: turn it on for the role and the database")
 	}
 	return nil
 }

@@ -88,7 +88,8 @@ func (o *operations) queriesOf(
 		}
 		table := "waybill.history"
 		if part.first > 0 { // OFFSET keeps PostgreSQL from reading the whole history in the order of the deliveries
-			table = "(SELECT * FROM waybill.history WHERE id >= " + where.Param(part.first) + "::bigint OFFSET 0) AS history"
+			first := where.Param(part.first)
+			table = "(SELECT * FROM waybill.history WHERE id >= " + first + "::bigint OFFSET 0) AS history"
 		}
 		queries = append(queries, "("+settled+" FROM "+table+" WHERE "+where.SQL()+end+")")
 	}

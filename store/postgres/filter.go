@@ -120,7 +120,9 @@ func eventConditions(filter store.EventFilter) *rows.Where {
 		where.AddValue("COALESCE(correlation_id, id::text) IN (%s::text, "+uidOfFirst+")", filter.CorrelationID)
 	}
 	where.AddIf(filter.CausationID != 0, "causation_id = %s::bigint", filter.CausationID)
-	where.AddIf(!filter.Since.IsZero(), "recorded_at >= %s::timestamptz AND "+sinceSQL("event", "recorded_at"), filter.Since)
+	if !filter.Since.IsZero() {
+		where.AddValue("recorded_at >= %s::timestamptz AND "+sinceSQL("event", "recorded_at"), filter.Since)
+	}
 	where.AddIf(filter.After != 0, "id > %s::bigint", filter.After)
 	where.AddIf(filter.Before != 0, "id < %s::bigint", filter.Before)
 	return where

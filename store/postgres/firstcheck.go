@@ -40,7 +40,8 @@ func (o *operations) awaitCheck(ctx context.Context) error {
 	number := c.begun.Add(1)
 	err := o.checkOutside(ctx)
 	if err != nil && ctx.Err() == nil {
-		c.failed, c.err = number, err
+		c.failed = number
+		c.err = err
 	}
 	c.passed.Store(err == nil)
 	return err
@@ -50,7 +51,9 @@ func (o *operations) awaitCheck(ctx context.Context) error {
 // connections of the pool.
 func (o *operations) checkOutside(ctx context.Context) error {
 	config := o.pool.Config()
-	config.MaxConns, config.MinConns, config.MinIdleConns = 1, 0, 0
+	config.MaxConns = 1
+	config.MinConns = 0
+	config.MinIdleConns = 0
 	pool, err := pgxpool.NewWithConfig(ctx, config)
 	if err != nil {
 		return err

@@ -41,5 +41,6 @@ SELECT ` + eventColumnsSQL("NULL") + `
 const (
 	mayReadHistorySQL = `SELECT has_table_privilege('waybill.history', 'SELECT')`
 	mayFreeKeySQL     = `SELECT has_column_privilege('waybill.delivery', 'unique_key_2', 'UPDATE')`
-	freeKeySQL        = `UPDATE waybill.delivery SET unique_key_2 = NULL WHERE unique_key_2 = $1::text AND event_id = $2::bigint`
+	freeKeySQL        = `
+UPDATE waybill.delivery SET unique_key_2 = NULL WHERE unique_key_2 = $1::text AND event_id = $2::bigint`
 )

@@ -13,6 +13,10 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
+// LISTEN succeeds behind a connection pooler in transaction mode, but no notification ever arrives. A server
+// can also vanish without closing the connection. Both look like a quiet lane. So a listener first sends a
+// notification to itself, and pings the server after each silence.
+
 // probeWait is how long a listener waits for a notification that it sent to itself. It is also the
 // silence after which it checks its connection, and the time for the answer.
 const probeWait = 5 * time.Second
@@ -35,10 +39,11 @@ func (o *operations) Listen(ctx context.Context, lane string, notify func()) err
 
 func (o *operations) listen(ctx context.Context, notify func(lane string)) error {
 	l := &listener{operations: o, notify: notify}
-	if err := o.within(ctx, func(ctx context.Context) (err error) {
+	err := o.within(ctx, func(ctx context.Context) (err error) {
 		l.conn, err = o.connect(ctx)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	defer l.close(ctx)
@@ -53,7 +58,8 @@ func (o *operations) listen(ctx context.Context, notify func(lane string)) error
 	if err := l.exec(ctx, "LISTEN "+quote(o.dueChannel())); err != nil {
 		return err
 	}
-	for notify(""); ; {
+	notify("")
+	for {
 		if err := l.wait(ctx); err != nil {
 			return err
 		}

@@ -43,7 +43,8 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 		changed = true
 		before.LogMigrated(options.Logger.With("schema", options.Namespace))
 	}
-	return changed, fmt.Errorf("migrate schema %q: the tables keep needing repairs: migrate again when their restore or replication has ended", options.Namespace)
+	return changed, fmt.Errorf("migrate schema %q: the tables keep needing repairs: "+
+		"migrate again when their restore or replication has ended", options.Namespace)
 }
 
 // Migrate calls the function Migrate with the store's pool and options.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -17,33 +16,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/connect/primary"
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
-
-// NewFromURL is New for a program without a pgxpool.Pool. Pass the URL or the key=value string of
-// sql.Open. The store has its own pool, which Close closes. Fire still writes in the caller's
-// transaction, with any driver: see waybill.FromSQL.
-func NewFromURL(url string, reg *waybill.Registry, opts ...Options) (*Store, error) {
-	own, err := newOwnPool(url, reg)
-	if err != nil {
-		return nil, fmt.Errorf("create the store in PostgreSQL: %w", err)
-	}
-	s, err := New(own.pool, reg, opts...)
-	if err != nil {
-		own.pool.Close()
-		return nil, err
-	}
-	s.operations.own = own
-	return s, nil
-}
-
-// Close closes the pool of NewFromURL. Stop relays and workers first. It does nothing for other
-// stores, or for the result of WithTx.
-func (s *Store) Close() error {
-	if o := s.operations; o.own != nil && o.tx == nil {
-		closePool(o.pool)
-	}
-	return nil
-}
 
 // ownPool is a pool that the store has created.
 type ownPool struct {
@@ -74,7 +48,10 @@ func newOwnPool(url string, reg *waybill.Registry) (*ownPool, error) {
 	url = parse.Unquote(url)
 	config, err := pgxpool.ParseConfig(url)
 	if err != nil || lostPassword.MatchString(url) {
-		return nil, cmp.Or(parse.URLMistake(url), errURL)
+		if mistake := parse.URLMistake(url); mistake != nil {
+			return nil, mistake
+		}
+		return nil, errURL
 	}
 	if !strings.Contains(url, "pool_max_conns") {
 		config.MaxConns = connsFor(reg)
@@ -98,7 +75,7 @@ func newOwnPool(url string, reg *waybill.Registry) (*ownPool, error) {
 }
 
 func connsFor(reg *waybill.Registry) int32 {
-	if reg != nil && slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool { return r.RunTx != nil }) {
+	if reg != nil && rows.HasTxReceiver(reg) {
 		return ownConnsWithTx
 	}
 	return ownConns

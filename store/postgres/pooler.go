@@ -11,7 +11,9 @@ import (
 )
 
 // A connection pooler in transaction mode gives each transaction any connection to the
-// server. Prepared statements stay behind on the last one.
+// server. Prepared statements stay behind on the last one, unless the pooler prepares them
+// again. Calls would then fail only under load, when they get different connections. No setting
+// shows what a pooler does, so Check provokes the fault with two clients.
 
 var errPooler = errors.New("a connection pooler is in between that does not support prepared statements: " +
 	"add default_query_exec_mode=cache_describe to the database's URL")
@@ -111,7 +113,8 @@ func prepare(ctx context.Context, conn *pgx.Conn) (pid uint32, err error) {
 		return 0, err
 	}
 	defer tx.Rollback(ctx)
-	if pid, err = serverProcess(ctx, conn); err != nil {
+	pid, err = serverProcess(ctx, conn)
+	if err != nil {
 		return 0, err
 	}
 	_, err = conn.PgConn().Prepare(ctx, checkStatement, "SELECT pg_backend_pid()", nil)
@@ -120,8 +123,8 @@ func prepare(ctx context.Context, conn *pgx.Conn) (pid uint32, err error) {
 
 // statementError recognises that a statement exists already, or does not exist.
 func statementError(err error) error {
-	var pgErr *pgconn.PgError
-	if errors.As(err, &pgErr) && (pgErr.Code == "42P05" || pgErr.Code == "26000" || strings.Contains(pgErr.Message, checkStatement)) {
+	refusal, ok := errors.AsType[*pgconn.PgError](err)
+	if ok && (refusal.Code == "42P05" || refusal.Code == "26000" || strings.Contains(refusal.Message, checkStatement)) {
 		return errPooler
 	}
 	return err

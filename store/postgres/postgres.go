@@ -88,6 +88,32 @@ func New(pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Store, er
 	return s, nil
 }
 
+// NewFromURL is New for a program without a pgxpool.Pool. Pass the URL or the key=value string of
+// sql.Open. The store has its own pool, which Close closes. Fire still writes in the caller's
+// transaction, with any driver: see waybill.FromSQL.
+func NewFromURL(url string, reg *waybill.Registry, opts ...Options) (*Store, error) {
+	own, err := newOwnPool(url, reg)
+	if err != nil {
+		return nil, fmt.Errorf("create the store in PostgreSQL: %w", err)
+	}
+	s, err := New(own.pool, reg, opts...)
+	if err != nil {
+		own.pool.Close()
+		return nil, err
+	}
+	s.operations.own = own
+	return s, nil
+}
+
+// Close closes the pool of NewFromURL. Stop relays and workers first. It does nothing for other
+// stores, or for the result of WithTx.
+func (s *Store) Close() error {
+	if o := s.operations; o.own != nil && o.tx == nil {
+		closePool(o.pool)
+	}
+	return nil
+}
+
 // newStore returns a store without asking the database.
 func newStore(pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Store, error) {
 	options, err := optionsOf(opts)

@@ -223,7 +223,8 @@ func sessionOf(tx waybill.Tx) (session, any, error) {
 			}
 			return sqlSession{conn}, conn, nil
 		case *sql.DB, *sql.Conn:
-			return nil, nil, fmt.Errorf("%T is not a transaction: begin one, so that a rollback also undoes the event", conn)
+			return nil, nil, fmt.Errorf("%T is not a transaction: "+
+				"begin one, so that a rollback also undoes the event", conn)
 		}
 	}
 	conn, ok := given.(sqlConn)

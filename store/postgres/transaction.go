@@ -15,17 +15,26 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
+// A store works in three ways. Usually each call is its own transaction on the pool: see send. Transaction
+// begins a longer one, for a receiver or for a call with several steps. WithTx uses one that the application
+// has begun. In the last two, the store has a boundTx, and each call is a savepoint. Without one, PostgreSQL
+// would refuse all further statements after a failed call, and the application would lose its transaction.
+
 // The types of transactions, as receivers declare them.
 const (
 	pgxTx = "pgx.Tx"
 	sqlTx = "*sql.Tx"
 )
 
-func (o *operations) Transaction(ctx context.Context, txType string, f func(ctx context.Context, tx any, in store.Store) error) error {
+// txFunc is what runs inside a transaction.
+type txFunc = func(ctx context.Context, tx any, in store.Store) error
+
+func (o *operations) Transaction(ctx context.Context, txType string, f txFunc) error {
 	var level pgx.TxIsoLevel // a receiver gets the one that the application has chosen
 	forReceiver := txType != ""
 	if !forReceiver {
-		txType, level = o.Info().TxTypes[0], pgx.ReadCommitted
+		txType = o.Info().TxTypes[0]
+		level = pgx.ReadCommitted
 	}
 	if !slices.Contains(o.Info().TxTypes, txType) {
 		return fmt.Errorf("begin a transaction: its type %s is not one of %v", txType, o.Info().TxTypes)
@@ -34,10 +43,11 @@ func (o *operations) Transaction(ctx context.Context, txType string, f func(ctx 
 		return o.savepoint(ctx, f)
 	}
 	var tx openTx
-	if err := o.within(ctx, func(ctx context.Context) (err error) {
+	err := o.within(ctx, func(ctx context.Context) (err error) {
 		tx, err = o.begin(ctx, txType, level)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return fmt.Errorf("begin a transaction: %w", err)
 	}
 	finish := context.WithoutCancel(ctx)
@@ -99,8 +109,11 @@ func (o *operations) begin(ctx context.Context, txType string, level pgx.TxIsoLe
 		}
 	}
 	return openTx{
-		handle: begun, session: pgxSession{begun}, commit: finish(begun.Commit), rollback: finish(begun.Rollback),
-		state: func() error { return connState(begun.Conn().PgConn()) },
+		handle:   begun,
+		session:  pgxSession{begun},
+		commit:   finish(begun.Commit),
+		rollback: finish(begun.Rollback),
+		state:    func() error { return connState(begun.Conn().PgConn()) },
 	}, nil
 }
 
@@ -137,7 +150,9 @@ func (o *operations) beginSQL(ctx context.Context) (openTx, error) {
 		return openTx{}, err
 	}
 	return openTx{
-		handle: tx, session: sqlSession{tx}, commit: finish(tx.Commit),
+		handle:   tx,
+		session:  sqlSession{tx},
+		commit:   finish(tx.Commit),
 		rollback: finish(func() error { return errors.Join(tx.Rollback(), closeAll()) }),
 		state: func() error {
 			err := conn.Raw(func(raw any) error { return connState(raw.(*stdlib.Conn).Conn().PgConn()) })
@@ -207,7 +222,8 @@ func (t *boundTx) send(ctx context.Context, settings statement, statements []sta
 	}
 	defer leave()
 	before := []statement{exec(savepointSQL), exec(keepSettingsSQL), settings}
-	all := append(append(before, statements...), exec(resetSettingsSQL), exec(releaseSQL))
+	after := []statement{exec(resetSettingsSQL), exec(releaseSQL)}
+	all := slices.Concat(before, statements, after)
 	if t.callers {
 		// The savepoint must exist before pgx prepares the other statements, because that can
 		// fail as well. A transaction of the store is rolled back then.
@@ -241,7 +257,7 @@ func (t *boundTx) undo(ctx context.Context) error {
 const undoTimeout = 5 * time.Second
 
 // savepoint is Transaction inside a transaction. Other calls wait until f returns.
-func (o *operations) savepoint(ctx context.Context, f func(ctx context.Context, tx any, in store.Store) error) error {
+func (o *operations) savepoint(ctx context.Context, f txFunc) error {
 	waiting, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	leave, err := o.tx.enter(waiting)
@@ -261,7 +277,8 @@ func (o *operations) savepoint(ctx context.Context, f func(ctx context.Context, 
 		}
 	}()
 	inner := *o.tx
-	inner.run, inner.nested = true, true
+	inner.run = true
+	inner.nested = true
 	if err := f(ctx, o.tx.handle, o.in(inner).store()); err != nil {
 		return err
 	}
@@ -282,7 +299,8 @@ func (o *operations) endAbandoned() []statement {
 	if o.tx == nil || o.tx.callers || o.tx.nested {
 		return nil
 	}
-	return []statement{exec(`SELECT set_config('idle_in_transaction_session_timeout', $1::text, true)`, o.timeoutText())}
+	const text = `SELECT set_config('idle_in_transaction_session_timeout', $1::text, true)`
+	return []statement{exec(text, o.timeoutText())}
 }
 
 func (o *operations) timeoutText() string { return fmt.Sprint(max(1, o.timeout.Milliseconds())) }

@@ -5,12 +5,11 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // Check returns an error if the file or its tables cannot be used.
@@ -50,7 +49,7 @@ func (d *database) checkWrites(ctx context.Context) error {
 		return nil
 	case !errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("the store accepts no writes: %w: check the permissions of the file and its folder", err)
-	case slices.ContainsFunc(d.registry.Receivers(""), func(r *waybill.Receiver) bool { return r.RunTx != nil }):
+	case rows.HasTxReceiver(d.registry):
 		return nil // such a receiver holds the lock while it delivers
 	}
 	return ready.Busy{Err: err}

@@ -6,9 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -24,10 +21,8 @@ import (
 )
 
 const (
-	memory       = ":memory:"
-	maxIdle      = 8        // connections that stay open
-	journalLimit = 16 << 20 // bytes of the write-ahead log that stay on the disk
-	txType       = "*sql.Tx"
+	memory = ":memory:"
+	txType = "*sql.Tx"
 )
 
 // database implements store.Store and port.Driver, which describe its methods. It is a small value that
@@ -124,71 +119,6 @@ func configure(path string, reg *waybill.Registry, opts []Options) (*database, e
 			noter:     new(turns.Noter),
 		},
 		timeout: options.Timeout,
-	}, nil
-}
-
-// connect opens the pool and migrates the tables.
-func (d *database) connect(ctx context.Context) (err error) {
-	if d.path != memory {
-		if d.path, err = filepath.Abs(d.path); err != nil {
-			return err
-		}
-		if _, err = os.Stat(filepath.Dir(d.path)); err != nil {
-			return fmt.Errorf("%w: create the directory first", err)
-		}
-		if err = checkFileSystem(d.path); err != nil {
-			return err
-		}
-	}
-	d.tempStore = "DEFAULT"
-	if !tempFilesWork(ctx) {
-		d.tempStore = "MEMORY"
-	}
-	connector, err := d.newConnector()
-	if err != nil {
-		return err
-	}
-	d.pool = sql.OpenDB(holder{connector})
-	d.pool.SetMaxIdleConns(maxIdle)
-	if d.path == memory {
-		d.pool.SetMaxOpenConns(1) // the database is its connection
-	} else {
-		err = d.prepareFile(ctx, connector)
-	}
-	if err == nil {
-		err = d.migrate(ctx)
-	}
-	if err != nil {
-		return errors.Join(err, d.pool.Close())
-	}
-	return nil
-}
-
-// newConnector returns the source of a pool's connections. They do not create the file, so a file
-// that was deleted is reported and not replaced by an empty one.
-func (d *database) newConnector() (*connector, error) {
-	options := url.Values{
-		"_error_rc": {"1"},         // the text of an error is not that of an earlier one
-		"_txlock":   {"immediate"}, // a transaction that writes after it has read could fail
-		"_pragma": {
-			fmt.Sprintf("busy_timeout(%d)", d.timeout.Milliseconds()), "foreign_keys(ON)", "synchronous(FULL)",
-			fmt.Sprintf("journal_size_limit(%d)", journalLimit), fmt.Sprintf("temp_store(%s)", d.tempStore),
-		},
-	}
-	name := filepath.ToSlash(d.path)
-	if d.path != memory {
-		options.Set("mode", "rw")
-		if !strings.HasPrefix(name, "/") {
-			name = "/" + name // C:/waybill.db
-		}
-	}
-	escaped := strings.NewReplacer("%", "%25", "?", "%3f", "#", "%23").Replace(name)
-	inner, err := newSource("file:" + escaped + "?" + options.Encode())
-	if err != nil {
-		return nil, err
-	}
-	return &connector{
-		Connector: inner, path: d.path, files: d.files, timeout: d.timeout, turn: make(chan struct{}, 1), notifier: d.notifier,
 	}, nil
 }
 

@@ -22,7 +22,8 @@ func (d *database) prepareFile(ctx context.Context, connector *connector) (err e
 	if err := useWriteAheadLog(ctx, d.pool); err != nil {
 		return err
 	}
-	if d.library, err = libraryOf(ctx, d.pool); err != nil {
+	d.library, err = libraryOf(ctx, d.pool)
+	if err != nil {
 		return err
 	}
 	d.warnOfOtherLibraries(ctx)

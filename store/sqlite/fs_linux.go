@@ -4,19 +4,19 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
 // remoteFileSystems are file systems that other machines can write to. Those of FUSE have no
 // prefix here.
-var remoteFileSystems = map[string]bool{
-	"nfs": true, "nfs4": true, "cifs": true, "smb3": true, "smbfs": true, "9p": true, "ceph": true, "afs": true, "coda": true,
-	"ncpfs": true, "lustre": true, "gpfs": true, "beegfs": true, "panfs": true, "ocfs2": true, "gfs2": true, "vboxsf": true,
+var remoteFileSystems = []string{
+	"nfs", "nfs4", "cifs", "smb3", "smbfs", "9p", "ceph", "afs", "coda", "ncpfs", "lustre", "gpfs", "beegfs", "panfs",
+	"ocfs2", "gfs2", "vboxsf",
 
-	"sshfs": true, "s3fs": true, "rclone": true, "gcsfuse": true, "glusterfs": true, "ceph-fuse": true,
-	"davfs": true, "davfs2": true, "curlftpfs": true, "juicefs": true, "goofys": true, "mount-s3": true, "mountpoint-s3": true,
-	"blobfuse": true, "blobfuse2": true, "seaweedfs": true, "mfs": true, "moosefs": true, "lizardfs": true, "cvmfs2": true,
-	"smbnetfs": true, "afpfs": true, "gvfsd-fuse": true, "hdfs": true, "fuse_dfs": true, "weed": true,
+	"sshfs", "s3fs", "rclone", "gcsfuse", "glusterfs", "ceph-fuse", "davfs", "davfs2", "curlftpfs", "juicefs", "goofys",
+	"mount-s3", "mountpoint-s3", "blobfuse", "blobfuse2", "seaweedfs", "mfs", "moosefs", "lizardfs", "cvmfs2",
+	"smbnetfs", "afpfs", "gvfsd-fuse", "hdfs", "fuse_dfs", "weed",
 }
 
 // mount is a mounted file system.
@@ -30,7 +30,7 @@ type mount struct {
 func (m mount) remote() string {
 	kind := strings.TrimPrefix(m.kind, "fuse.")
 	ofSandbox := strings.Contains(m.options, "directfs") || strings.Contains(m.options, "overlayfs_stale_read")
-	if !remoteFileSystems[kind] || kind == "9p" && ofSandbox { // gVisor uses 9p for its own files
+	if !slices.Contains(remoteFileSystems, kind) || kind == "9p" && ofSandbox { // gVisor uses 9p for its own files
 		return ""
 	}
 	return kind
@@ -44,7 +44,8 @@ func checkFileSystem(path string) error {
 	}
 	mounts, _ := os.ReadFile("/proc/self/mountinfo") // without it, the file counts as local
 	if name := mountOf(place, string(mounts)).remote(); name != "" {
-		return fmt.Errorf("%s is on a network file system (%s), where SQLite's locks do not work: use a local disk, or PostgreSQL for several machines", path, name)
+		return fmt.Errorf("%s is on a network file system (%s), where SQLite's locks do not work: "+
+			"use a local disk, or PostgreSQL for several machines", path, name)
 	}
 	return nil
 }

@@ -29,10 +29,12 @@ type heldFile struct {
 }
 
 func (h *heldFiles) hold(ctx context.Context, connector *connector) (err error) {
-	if h.conn, err = connector.Connect(ctx); err != nil {
+	h.conn, err = connector.Connect(ctx)
+	if err != nil {
 		return err
 	}
-	if _, err := h.conn.(driver.ExecerContext).ExecContext(ctx, `PRAGMA schema_version`, nil); err != nil { // opens the log
+	// The first read opens the log.
+	if _, err := h.conn.(driver.ExecerContext).ExecContext(ctx, `PRAGMA schema_version`, nil); err != nil {
 		return err
 	}
 	target, err := filepath.EvalSymlinks(connector.path) // the log is beside it
@@ -41,7 +43,8 @@ func (h *heldFiles) hold(ctx context.Context, connector *connector) (err error) 
 	}
 	files := []heldFile{{path: connector.path}, {path: target + "-wal", isLog: true}, {path: target + "-shm", isLog: true}}
 	for i, file := range files {
-		if files[i].opened, err = os.Stat(file.path); err != nil {
+		files[i].opened, err = os.Stat(file.path)
+		if err != nil {
 			return err
 		}
 	}

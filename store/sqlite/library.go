@@ -54,7 +54,8 @@ func (d *database) warnOfOtherLibraries(ctx context.Context) {
 		other, err := libraryOf(ctx, db) // fails for mattn/go-sqlite3 without cgo, which cannot open any file
 		db.Close()
 		if err == nil && !slices.Equal(d.library, other) {
-			d.logger.WarnContext(ctx, "the program contains another SQLite library, which must never open this file: use Store.DB",
+			d.logger.WarnContext(ctx,
+				"the program contains another SQLite library, which must never open this file: use Store.DB",
 				"driver", name, "path", d.path)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 // Relays of other processes find changed rows by polling.
 func (s *Store) Notify(ctx context.Context, lane string) error {
 	err := s.db.step(ctx, func(*step) error {
-		s.db.notifier.add(lane, true)
+		s.db.notifier.add(lane, changedRows)
 		return nil
 	})
 	if err != nil {
@@ -32,6 +32,12 @@ func (s *Store) Notify(ctx context.Context, lane string) error {
 // finds the rows that any process has added, by their ids. It cannot find old rows that became due, as after a
 // retry. So the transactions of this process also collect their lanes in the notifier. Their commit passes the
 // lanes on, and makes the watch look at once.
+
+// Rows become due in two ways.
+const (
+	addedRows   = false // the watch finds them
+	changedRows = true  // they are old, so only the notifier knows their lane
+)
 
 // notifier brings notifications from a commit to the listeners of this process.
 type notifier struct {
@@ -91,7 +97,7 @@ func (n *notifier) takeDue() []string {
 }
 
 // notifyAtCommit notifies the lanes of receivers once the transaction is committed. old is
-// set if their rows are not new. A database in memory has no watch that could find new ones.
+// addedRows or changedRows. A database in memory has no watch that could find new ones.
 func (d *database) notifyAtCommit(receivers map[string]bool, old bool) {
 	for key := range receivers {
 		if receiver := d.registry.Receiver(key); receiver != nil {

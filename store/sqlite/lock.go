@@ -2,10 +2,15 @@ package sqlite
 
 import (
 	"context"
+	"database/sql"
 	"database/sql/driver"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"modernc.org/sqlite"
@@ -13,6 +18,82 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/clock"
 )
+
+const (
+	maxIdle      = 8        // connections that stay open
+	journalLimit = 16 << 20 // bytes of the write-ahead log that stay on the disk
+)
+
+// connect opens the pool and migrates the tables.
+func (d *database) connect(ctx context.Context) (err error) {
+	if d.path != memory {
+		d.path, err = filepath.Abs(d.path)
+		if err != nil {
+			return err
+		}
+		if _, err := os.Stat(filepath.Dir(d.path)); err != nil {
+			return fmt.Errorf("%w: create the directory first", err)
+		}
+		if err := checkFileSystem(d.path); err != nil {
+			return err
+		}
+	}
+	d.tempStore = "DEFAULT"
+	if !tempFilesWork(ctx) {
+		d.tempStore = "MEMORY"
+	}
+	connector, err := d.newConnector()
+	if err != nil {
+		return err
+	}
+	d.pool = sql.OpenDB(holder{connector})
+	d.pool.SetMaxIdleConns(maxIdle)
+	if d.path == memory {
+		d.pool.SetMaxOpenConns(1) // the database is its connection
+	} else {
+		err = d.prepareFile(ctx, connector)
+	}
+	if err == nil {
+		err = d.migrate(ctx)
+	}
+	if err != nil {
+		return errors.Join(err, d.pool.Close())
+	}
+	return nil
+}
+
+// newConnector returns the source of a pool's connections. They do not create the file, so a file
+// that was deleted is reported and not replaced by an empty one.
+func (d *database) newConnector() (*connector, error) {
+	options := url.Values{
+		"_error_rc": {"1"},         // the text of an error is not that of an earlier one
+		"_txlock":   {"immediate"}, // a transaction that writes after it has read could fail
+		"_pragma": {
+			fmt.Sprintf("busy_timeout(%d)", d.timeout.Milliseconds()), "foreign_keys(ON)", "synchronous(FULL)",
+			fmt.Sprintf("journal_size_limit(%d)", journalLimit), fmt.Sprintf("temp_store(%s)", d.tempStore),
+		},
+	}
+	name := filepath.ToSlash(d.path)
+	if d.path != memory {
+		options.Set("mode", "rw")
+		if !strings.HasPrefix(name, "/") {
+			name = "/" + name // C:/waybill.db
+		}
+	}
+	escaped := strings.NewReplacer("%", "%25", "?", "%3f", "#", "%23").Replace(name)
+	inner, err := newSource("file:" + escaped + "?" + options.Encode())
+	if err != nil {
+		return nil, err
+	}
+	return &connector{
+		Connector: inner,
+		path:      d.path,
+		files:     d.files,
+		timeout:   d.timeout,
+		turn:      make(chan struct{}, 1),
+		notifier:  d.notifier,
+	}, nil
+}
 
 // The waits between two attempts to get the write lock from another process. SQLite's own
 // waits grow to 100 ms, which is too seldom beside a process that writes all the time.
@@ -58,7 +139,7 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{opened.(driverConn), c}, nil
+	return &conn{driverConn: opened.(driverConn), connector: c}, nil
 }
 
 // Unwrap returns the driver's own connection, as sqlite.Limit expects.

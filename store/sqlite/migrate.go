@@ -32,7 +32,8 @@ func (d *database) migrate(ctx context.Context) error {
 			return fmt.Errorf("migrate the tables to format %d: %w", step.Format, err)
 		}
 	}
-	if before.Repairs, err = repair(ctx, tx, namespace); err != nil {
+	before.Repairs, err = repair(ctx, tx, namespace)
+	if err != nil {
 		return fmt.Errorf("repair the tables: %w", err)
 	}
 	if err := tx.Commit(); err != nil {

@@ -76,7 +76,7 @@ func (t replayTables) Write(_ context.Context, batch []rows.ReplayRow) (written 
 
 func (t replayTables) writeRow(row rows.ReplayRow) (changed bool, err error) {
 	if row.Reopens != 0 {
-		t.db.notifier.add(t.replay.Receiver.Lane, true)
+		t.db.notifier.add(t.replay.Receiver.Lane, changedRows)
 		return t.oweAgain(row.Reopens, max(t.now, row.DueAt.UnixMicro()))
 	}
 	plan := &waybill.Plan{Deliveries: []waybill.PlannedDelivery{row.PlannedDelivery}}

@@ -65,7 +65,7 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 				receivers[delivery.Receiver] = true
 			}
 		}
-		d.notifyAtCommit(receivers, true)
+		d.notifyAtCommit(receivers, changedRows)
 		return retried, s.noteChanged(pending, turns.Resume)
 	})
 }

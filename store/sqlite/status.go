@@ -46,10 +46,12 @@ SELECT d.receiver, 'pending' AS status, rows, d.later + COALESCE(held.later, 0),
   FROM pending AS d LEFT JOIN held USING (receiver)
 UNION ALL
 SELECT receiver, 'queued', count(*), 0, 0, min(available_at), NULL, min(due_at), ''
-  FROM waybill_delivery INDEXED BY waybill_delivery_claimed WHERE status = 'claimed' AND taken_at IS NULL GROUP BY receiver
+  FROM waybill_delivery INDEXED BY waybill_delivery_claimed
+ WHERE status = 'claimed' AND taken_at IS NULL GROUP BY receiver
 UNION ALL
 SELECT receiver, 'running', count(*), 0, 0, min(taken_at), NULL, min(due_at), ''
-  FROM waybill_delivery INDEXED BY waybill_delivery_claimed WHERE status = 'claimed' AND taken_at IS NOT NULL GROUP BY receiver
+  FROM waybill_delivery INDEXED BY waybill_delivery_claimed
+ WHERE status = 'claimed' AND taken_at IS NOT NULL GROUP BY receiver
 UNION ALL
 SELECT failed.receiver, 'failed', rows, 0, 0, first.ended_at, last.ended_at, NULL, last.error
   FROM (SELECT receiver, count(*) AS rows, min(id) AS first, max(id) AS last

@@ -7,8 +7,6 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // Transaction calls f with a new transaction, which holds the write lock until f returns.
@@ -27,87 +25,6 @@ func (d *database) Transaction(
 		}
 		return in.bound.check() // a transaction that SQLite has rolled back must not look committed
 	})
-}
-
-// step is the transaction of one call. It changes rows one by one, by primary key. There is no
-// server that could save round trips, and SQLite plans such a statement in one way only, while it
-// may read the whole table for each row of a join.
-type step struct {
-	*sql.Tx
-	ctx      context.Context
-	db       *database
-	now      int64 // read under the write lock
-	prepared map[string]*sql.Stmt
-}
-
-// write calls f in a transaction of its own, or in a savepoint of the bound one. what describes
-// the call in errors.
-func write[T any](ctx context.Context, d *database, what string, f func(*step) (T, error)) (T, error) {
-	var result, none T
-	err := d.step(ctx, func(s *step) (err error) {
-		result, err = f(s)
-		return err
-	})
-	if err != nil {
-		return none, fmt.Errorf("%s: %w", what, err)
-	}
-	return result, nil
-}
-
-func (d *database) step(ctx context.Context, f func(*step) error) error {
-	ctx, cancel := context.WithTimeout(ctx, d.timeout)
-	defer cancel()
-	return d.inTx(ctx, ctx, func(tx *sql.Tx) error {
-		s := &step{Tx: tx, ctx: ctx, db: d, now: d.now(), prepared: map[string]*sql.Stmt{}}
-		defer func() { // because the caller's transaction may go on
-			for _, statement := range s.prepared {
-				statement.Close()
-			}
-		}()
-		return f(s)
-	})
-}
-
-// prepare prepares a statement once for many rows. The end of the call is noticed between two of
-// them, because watching it during each costs as much as the row.
-func (s *step) prepare(text string) (*sql.Stmt, error) {
-	if s.prepared[text] == nil {
-		statement, err := s.PrepareContext(context.WithoutCancel(s.ctx), s.db.sql(text))
-		if err != nil {
-			return nil, err
-		}
-		s.prepared[text] = statement
-	}
-	return s.prepared[text], s.ctx.Err()
-}
-
-// change runs a statement and returns how many rows it has changed. See bind for its arguments.
-func (s *step) change(text string, args ...any) (int64, error) {
-	bound := bind(rows.Exec(text, args...), s.now)
-	if bound.Err != nil {
-		return 0, bound.Err
-	}
-	statement, err := s.prepare(bound.Text)
-	if err != nil {
-		return 0, err
-	}
-	result, err := statement.ExecContext(context.WithoutCancel(s.ctx), bound.Args...)
-	if err != nil {
-		return 0, err
-	}
-	return result.RowsAffected()
-}
-
-// byID reads a row by its id. ok is false if there is none.
-func byID[T any](s *step, text string, id int64, read func(scan.Row, *T) error) (row T, ok bool, err error) {
-	statement, err := s.prepare(text)
-	if err == nil {
-		err = read(statement.QueryRowContext(context.WithoutCancel(s.ctx), id), &row)
-	}
-	if errors.Is(err, sql.ErrNoRows) {
-		return row, false, nil
-	}
-	return row, err == nil, err
 }
 
 // inTx calls f in a transaction and commits it, unless f returns an error or panics. The
@@ -195,18 +112,4 @@ func (b *boundTx) check() error {
 func (b *boundTx) exec(statement string) error {
 	_, err := b.tx.ExecContext(context.Background(), statement)
 	return err
-}
-
-// queries is a pool or a transaction.
-type queries interface {
-	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
-	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
-}
-
-// reader returns what reads outside of a step.
-func (d *database) reader() queries {
-	if d.bound != nil {
-		return d.bound.tx
-	}
-	return d.pool
 }

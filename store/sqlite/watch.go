@@ -5,6 +5,8 @@ import (
 	"database/sql"
 	"time"
 
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -31,7 +33,8 @@ func (d *database) watch(ctx context.Context) (*watch, error) {
 		return nil, err
 	}
 	w.pool = sql.OpenDB(connector)
-	if w.conn, err = w.pool.Conn(ctx); err == nil {
+	w.conn, err = w.pool.Conn(ctx)
+	if err == nil {
 		_, err = w.look(ctx)
 	}
 	if err != nil {
@@ -54,10 +57,13 @@ const (
 	// This reads a counter in shared memory, so that watching an idle file costs nothing.
 	dataVersionSQL = `PRAGMA data_version`
 	// Claims and acks change the file too. Only new rows and notes count.
-	newestSQL = `SELECT COALESCE(MAX(id), 0), (SELECT COALESCE(MAX(id), 0) FROM waybill_flow_note) FROM waybill_delivery`
+	newestSQL = `
+SELECT COALESCE(MAX(id), 0), (SELECT COALESCE(MAX(id), 0) FROM waybill_flow_note) FROM waybill_delivery`
 	// Ids are in the order of the commits, because one transaction writes at a time.
 	newReceiversSQL = `
-SELECT receiver FROM waybill_delivery WHERE id > ? AND id <= ? UNION SELECT receiver FROM waybill_flow_note WHERE id > ? AND id <= ?`
+SELECT receiver FROM waybill_delivery WHERE id > @seen_delivery AND id <= @delivery
+ UNION
+SELECT receiver FROM waybill_flow_note WHERE id > @seen_note AND id <= @note`
 )
 
 // look returns the lanes of the rows that were added since the last look. An empty name is any lane.
@@ -77,19 +83,18 @@ func (w *watch) look(ctx context.Context) (lanes []string, err error) {
 	if err := w.conn.QueryRowContext(ctx, w.db.sql(newestSQL)).Scan(&newest, &noted); err != nil {
 		return nil, err
 	}
-	first := w.version == 0
-	before, notedBefore := w.newest, w.noted
-	w.version, w.newest, w.noted = version, max(newest, before), max(noted, notedBefore)
-	if first || newest <= before && noted <= notedBefore {
+	seen := *w
+	w.version = version
+	w.newest = max(newest, seen.newest)
+	w.noted = max(noted, seen.noted)
+	isFirstLook := seen.version == 0
+	if isFirstLook || newest <= seen.newest && noted <= seen.noted {
 		return nil, nil
 	}
-	receivers, err := collect(ctx, w.conn, scan.One[string], w.db.sql(newReceiversSQL), before, newest, notedBefore, noted)
-	for _, key := range receivers {
-		if receiver := w.db.registry.Receiver(key); receiver != nil {
-			lanes = append(lanes, receiver.Lane)
-		} else {
-			lanes = append(lanes, "") // only another program declares it
-		}
+	receivers, err := collect(ctx, w.conn, scan.One[string], w.db.sql(newReceiversSQL),
+		named.Args{"seen_delivery": seen.newest, "delivery": newest, "seen_note": seen.noted, "note": noted})
+	for _, receiver := range receivers {
+		lanes = append(lanes, rows.ReceiverLane(w.db.registry, receiver))
 	}
 	return lanes, err
 }

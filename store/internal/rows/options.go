@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -56,6 +57,12 @@ func CheckRegistry(reg *waybill.Registry) error {
 		return errors.New("the registry is nil")
 	}
 	return reg.Err()
+}
+
+// HasTxReceiver reports whether a receiver runs in a transaction of the store. It holds a connection, and in
+// SQLite the write lock, for its whole run.
+func HasTxReceiver(reg *waybill.Registry) bool {
+	return slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool { return r.RunTx != nil })
 }
 
 // ReceiverLane returns the lane of a receiver. It is empty if only other programs declare the receiver,
