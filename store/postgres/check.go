@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/ready"
@@ -181,4 +184,111 @@ func (o *operations) withFormatAdvice(err error) error {
 		return fmt.Errorf("%w (%s)", err, serializableAdvice)
 	}
 	return err
+}
+
+// firstCheck makes the calls of a store from New run Check, until it has passed once.
+type firstCheck struct {
+	passed atomic.Bool
+	begun  atomic.Int64  // counts the checks
+	turn   chan struct{} // has room for one check, and guards the fields below
+	failed int64         // the number of the last check that failed
+	err    error         // of that check
+}
+
+// awaitCheck returns nil if the store may be used. Calls that wait together share one check.
+func (o *operations) awaitCheck(ctx context.Context) error {
+	c := o.first
+	if c == nil || c.passed.Load() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	outdated := c.begun.Load() // these checks may have begun before the caller's migration
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	switch {
+	case c.passed.Load():
+		return nil
+	case c.failed > outdated:
+		return c.err
+	}
+	number := c.begun.Add(1)
+	err := o.checkOutside(ctx)
+	if err != nil && ctx.Err() == nil {
+		c.failed = number
+		c.err = err
+	}
+	c.passed.Store(err == nil)
+	return err
+}
+
+// checkOutside runs Check on a new connection, because the callers' transactions can hold all
+// connections of the pool.
+func (o *operations) checkOutside(ctx context.Context) error {
+	config := o.pool.Config()
+	config.MaxConns = 1
+	config.MinConns = 0
+	config.MinIdleConns = 0
+	pool, err := pgxpool.NewWithConfig(ctx, config)
+	if err != nil {
+		return err
+	}
+	defer closePool(pool)
+	outside := o.outsideTx()
+	outside.connections = &connections{pool: pool, own: o.own, spare: o.spare}
+	if err := outside.adaptToPooler(ctx); err != nil {
+		return err
+	}
+	return outside.Check(ctx)
+}
+
+// A missing synchronous standby and row-level security stop deliveries without an error from the
+// server. Check and Database both look for them here.
+
+// missingStandby returns the setting synchronous_standby_names if commits wait for a standby, or "".
+func (o *operations) missingStandby(ctx context.Context) (string, error) {
+	return ready.MissingStandby(func(text string, into ...any) error {
+		read := func(r scan.Row, _ *struct{}) error { return r.Scan(into...) }
+		_, err := findOne(ctx, o, "look for the synchronous standby", read, text)
+		return err
+	})
+}
+
+// roles selects the database roles that hiddenRows looks at.
+type roles int
+
+const (
+	currentRole        roles = iota
+	allDeliveringRoles       // also the current one; for status, which an operator often runs as the owner
+)
+
+// hiddenRows returns where row-level security concerns roles.
+func (o *operations) hiddenRows(ctx context.Context, of roles) ([]ready.Hidden, error) {
+	tables := append(ready.Tables(slices.Concat(grants, flowGrants)), "process", "tally", "schedule", "version")
+	updated := ""
+	if of == allDeliveringRoles {
+		updated = "delivery"
+	}
+	read := func(r scan.Row, h *ready.Hidden) error {
+		return r.Scan(&h.Role, &h.Table, &h.Privilege, &h.Policy, &h.Remedy)
+	}
+	return find(ctx, o, "look for row-level security", read, ready.HiddenSQL, o.namespace, tables, updated)
+}
+
+// checkVisible returns an error if row-level security can hide rows of these tables from the current
+// role. It guards the steps that would do harm if they took a hidden row for a missing one.
+func (o *operations) checkVisible(ctx context.Context, tables ...string) error {
+	hidden, err := o.hiddenRows(ctx, currentRole)
+	if err != nil {
+		return err
+	}
+	var reads []ready.Grant
+	for _, table := range tables {
+		reads = append(reads, ready.Grant{Roles: ready.Worker, Privilege: "SELECT", Table: table})
+	}
+	return ready.CheckHidden(hidden, reads, ready.Worker)
 }

@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -157,3 +161,131 @@ func Drop(ctx context.Context, pool *pgxpool.Pool, opts ...Options) error {
 	}
 	return nil
 }
+
+// A change of a table waits until no transaction uses the table. Everything that uses the
+// table later waits behind the change. So a change waits for a short time only, lets the
+// others pass and tries again.
+
+// lockWait is how long a change waits for a lock, and the time until it tries again.
+const lockWait = time.Second
+
+// changeTx is the transaction of a change.
+type changeTx struct {
+	operations *operations
+	tx         pgx.Tx
+}
+
+// run runs a query, or a script without parameters.
+func (c changeTx) run(ctx context.Context, s statement) error {
+	return c.operations.within(ctx, func(ctx context.Context) error { return runUnprepared(ctx, c.tx, s) })
+}
+
+// runLong is run for a statement that may take longer than the store's timeout.
+func (c changeTx) runLong(ctx context.Context, timeout time.Duration, s statement) error {
+	c.operations = c.operations.withTimeout(max(c.operations.timeout, timeout))
+	return c.run(ctx, s)
+}
+
+// change calls f in a transaction that no other migration runs beside. If another session
+// keeps a lock for too long, the error names that session.
+func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(changeTx) error) error {
+	wait := min(lockWait, options.Timeout/2)
+	options.Timeout = rows.LongTimeout(options.Timeout)
+	o := newOperations(pool, nil, options)
+	giveUp := time.Now().Add(options.Timeout)
+	for try := 1; ; try++ {
+		err := o.changeOnce(ctx, wait, f)
+		if sqlState(err) != lockNotAvailable {
+			return err
+		}
+		blocker := o.blocker(ctx)
+		if time.Now().After(giveUp) || !clock.Sleep(ctx, wait) {
+			return fmt.Errorf("%w: %s", err, blocker)
+		}
+		if try == 1 {
+			o.logger.WarnContext(ctx, "the change of the schema waits for a lock", "schema", o.namespace, "reason", blocker)
+		}
+	}
+}
+
+func (o *operations) changeOnce(ctx context.Context, wait time.Duration, f func(changeTx) error) error {
+	var tx pgx.Tx
+	err := o.within(ctx, func(ctx context.Context) (err error) {
+		// With a stricter isolation it would not see what committed while it waited.
+		tx, err = o.pool.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.ReadCommitted})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer o.within(ctx, tx.Rollback) // does nothing after a commit
+	c := changeTx{operations: o, tx: tx}
+	if err := c.run(ctx, exec(fmt.Sprintf(changeLimitsSQL, max(1, wait.Milliseconds())))); err != nil {
+		return err
+	}
+	if err := c.run(ctx, exec(fmt.Sprintf(`SELECT pg_advisory_xact_lock(%d)`, o.changeKey()))); err != nil {
+		return fmt.Errorf("wait for other migrations: %w", err)
+	}
+	if err := f(c); err != nil {
+		return err
+	}
+	return o.within(ctx, tx.Commit)
+}
+
+// changeLimitsSQL replaces the limits of a role or database. Some versions lack one.
+const changeLimitsSQL = `
+SELECT set_config(name, CASE name WHEN 'lock_timeout' THEN '%d' ELSE '0' END, true) FROM pg_settings
+ WHERE name IN ('lock_timeout', 'statement_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout')`
+
+// pgxConn is a pool or a transaction.
+type pgxConn interface {
+	Exec(ctx context.Context, text string, args ...any) (pgconn.CommandTag, error)
+	Query(ctx context.Context, text string, args ...any) (pgx.Rows, error)
+}
+
+// runUnprepared leaves no prepared statement on the connection, because a pooler may give that
+// to others.
+func runUnprepared(ctx context.Context, conn pgxConn, s statement) error {
+	if s.Each == nil {
+		_, err := conn.Exec(ctx, s.Text, pgx.QueryExecModeSimpleProtocol)
+		return err
+	}
+	result, _ := conn.Query(ctx, s.Text, append([]any{pgx.QueryExecModeExec}, s.Args...)...) // it also has the error
+	return eachRow(result, s.Each)
+}
+
+// changeKey is the lock that the changes of one schema share.
+func (o *operations) changeKey() int64 {
+	key := fnv.New64a()
+	key.Write([]byte("waybill migrate " + o.namespace))
+	return int64(key.Sum64())
+}
+
+// blocker says which session keeps the change waiting, and what to do.
+func (o *operations) blocker(ctx context.Context) string {
+	var sessions []string
+	err := o.within(ctx, func(ctx context.Context) error {
+		return runUnprepared(ctx, o.pool, query(&sessions, scan.One, blockerSQL, o.namespace, o.changeKey()))
+	})
+	if err != nil || len(sessions) == 0 {
+		return "other sessions lock its tables: try again when fewer programs use them"
+	}
+	return sessions[0]
+}
+
+// blockerSQL finds the session with the oldest transaction among those with a lock. A
+// lock that also stops readers comes first.
+const blockerSQL = `
+SELECT format('session %s locks its tables (user %s, application %s, %s, transaction open since %s): '
+              'end that transaction, or run SELECT pg_terminate_backend(%1$s), and try again',
+              a.pid, COALESCE(a.usename, '?'), COALESCE(NULLIF(a.application_name, ''), '?'),
+              COALESCE(a.state, 'state hidden'),
+              COALESCE(to_char(a.xact_start AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS "UTC"'), '?'))
+  FROM pg_locks AS l
+  JOIN pg_stat_activity AS a ON a.pid = l.pid
+ WHERE l.granted AND l.pid <> pg_backend_pid() AND a.datname = current_database()
+   AND (l.relation IN (SELECT c.oid FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
+                        WHERE n.nspname = $1::text)
+        OR l.locktype = 'advisory' AND l.objsubid = 1 AND (l.classid::bigint << 32 | l.objid::bigint) = $2::bigint)
+ ORDER BY l.mode = 'AccessExclusiveLock' OR l.locktype = 'advisory' DESC, a.xact_start
+ LIMIT 1`
