@@ -44,6 +44,7 @@ func (o *operations) WriteSchedule(ctx context.Context, row port.ScheduleRow) (b
 	err := o.send(ctx, append(o.endAbandoned(), exec(scheduleLockSQL), write)...)
 	switch {
 	case sqlState(err) == lockNotAvailable:
+		return false, fmt.Errorf("another transaction locks its row in table schedule: %w", err)
 	case err != nil:
 		return false, fmt.Errorf("write the schedule: %w", err)
 	}
