@@ -7,6 +7,7 @@
 package named
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -35,17 +36,9 @@ type statement struct {
 	names []string
 }
 
-// Bind returns the text and the arguments for the driver. It changes nothing unless the arguments are Args.
-// Each parameter must have exactly one value, and each value a parameter.
-//
-// The text is kept for the life of the process, so it must not contain values.
-func (d *Dialect) Bind(text string, args []any) (string, []any, error) {
-	if len(args) == 0 {
-		return text, args, nil
-	}
-	if _, isNamed := args[0].(Args); !isNamed {
-		return text, args, nil
-	}
+// Number returns the text and the arguments for the driver. Each parameter must have exactly one value, and each
+// value a parameter. The text is kept for the life of the process, so it must not contain values.
+func (d *Dialect) Number(text string, args ...Args) (string, []any, error) {
 	s := d.statement(text)
 	values := make([]any, len(s.names))
 	for i, name := range s.names {
@@ -55,10 +48,31 @@ func (d *Dialect) Bind(text string, args []any) (string, []any, error) {
 		}
 		values[i] = value
 	}
-	if count(args) != len(values) {
+	given := 0
+	for _, some := range args {
+		given += len(some)
+	}
+	if given != len(values) {
 		return "", nil, s.surplus(args)
 	}
 	return s.text, values, nil
+}
+
+// Bind is Number for a call that can also have numbered parameters. It changes nothing unless the arguments are Args.
+func (d *Dialect) Bind(text string, args []any) (string, []any, error) {
+	all := make([]Args, 0, 4)
+	for _, arg := range args {
+		if some, isNamed := arg.(Args); isNamed {
+			all = append(all, some)
+		}
+	}
+	switch len(all) {
+	case 0:
+		return text, args, nil
+	case len(args):
+		return d.Number(text, all...)
+	}
+	return "", nil, errors.New("some values have names and others have none")
 }
 
 // token matches a parameter. It also matches quoted text and comments, because an @ in them is no parameter.
@@ -83,34 +97,20 @@ func (d *Dialect) statement(text string) *statement {
 	return s
 }
 
-func lookup(args []any, name string) (value any, found bool) {
-	for _, arg := range args {
-		values, _ := arg.(Args)
-		if value, found := values[name]; found {
+func lookup(args []Args, name string) (value any, found bool) {
+	for _, some := range args {
+		if value, found := some[name]; found {
 			return value, true
 		}
 	}
 	return nil, false
 }
 
-// count returns the number of values.
-func count(args []any) (n int) {
-	for _, arg := range args {
-		if values, isNamed := arg.(Args); isNamed {
-			n += len(values)
-		} else {
-			n++
-		}
-	}
-	return n
-}
-
 // surplus describes a value too many.
-func (s *statement) surplus(args []any) error {
+func (s *statement) surplus(args []Args) error {
 	seen := map[string]bool{}
-	for _, arg := range args {
-		values, _ := arg.(Args)
-		for name := range values {
+	for _, some := range args {
+		for name := range some {
 			switch {
 			case !slices.Contains(s.names, name):
 				return fmt.Errorf("the statement has no parameter @%s", name)
@@ -120,5 +120,5 @@ func (s *statement) surplus(args []any) error {
 			seen[name] = true
 		}
 	}
-	return fmt.Errorf("a value has no name, and the statement has the parameters %v", s.names)
+	return nil
 }

@@ -31,10 +31,10 @@ func TestNumberedParametersStay(t *testing.T) {
 
 func TestMistakesAreNamed(t *testing.T) {
 	for want, args := range map[string][]any{
-		"the parameter @b has no value":                                   {Args{"a": 1, "c": 2}},
-		"the statement has no parameter @c":                               {Args{"a": 1, "b": 2, "c": 3}},
-		"the parameter @a has two values":                                 {Args{"a": 1, "b": 2}, Args{"a": 3}},
-		"a value has no name, and the statement has the parameters [a b]": {Args{"a": 1, "b": 2}, 3},
+		"the parameter @b has no value":               {Args{"a": 1, "c": 2}},
+		"the statement has no parameter @c":           {Args{"a": 1, "b": 2, "c": 3}},
+		"the parameter @a has two values":             {Args{"a": 1, "b": 2}, Args{"a": 3}},
+		"some values have names and others have none": {Args{"a": 1, "b": 2}, 3},
 	} {
 		if _, _, err := SQLite.Bind(`SELECT @a, @b`, args); err == nil || err.Error() != want {
 			t.Errorf("%v: got %v, want %s", args, err, want)
