@@ -6,36 +6,45 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
+	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
-// recordSQL writes the end of an attempt that a claim still holds. ?5 is the outcome, ?6 the
-// error, ?7 whether a run counts as an attempt, and ?8 the answer.
+// An ack is two plain statements, because SQLite cannot insert the rows that a DELETE returns. The first writes the
+// history. The second deletes the row or makes it pending. A run that does not count is neither an attempt nor a start.
+
 const recordSQL = `
-INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts, max_attempts,
-       due_at, claimed_by, claimed_at, enqueued_at, taken_at, ended_at, error, answer,
+INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts,
+       max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at, ended_at, error, answer,
        unique_key_1, unique_key_2)
-SELECT id, event_id, receiver, target, target_digest, ?5, attempts + (taken_at IS NOT NULL AND ?7),
-       starts - (taken_at IS NOT NULL AND NOT ?7), max_attempts,
-       due_at, claimed_by, claimed_at, enqueued_at, taken_at, ?1, ?6, ?8,
+SELECT id, event_id, receiver, target, target_digest, @outcome,
+       attempts + (taken_at IS NOT NULL AND @counts), starts - (taken_at IS NOT NULL AND NOT @counts),
+       max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at, @now, @error, @answer,
        unique_key_1, unique_key_2
-  FROM waybill_delivery WHERE id = ?2 AND status = 'claimed' AND claimed_by = ?3 AND claimed_at = ?4`
+  FROM waybill_delivery
+ WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at`
 
-const settleSQL = `DELETE FROM waybill_delivery WHERE id = ?1 AND status = 'claimed' AND claimed_by = ?2 AND claimed_at = ?3` + endedRowSQL
+const settleSQL = `
+DELETE FROM waybill_delivery
+ WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at
+RETURNING id, receiver, target`
 
-const endedRowSQL = ` RETURNING id, receiver, target`
-
-// The claim stays on the row, because the next one has to be later. ?5 to ?7 are as above,
-// and ?8 is the wait.
+// retryLaterSQL leaves the claim on the row, because the next one has to be later.
 const retryLaterSQL = `
 UPDATE waybill_delivery
-   SET status = 'pending', available_at = ?1 + ?8, lease_expires_at = NULL, last_error = ?6,
-       attempts = attempts + (taken_at IS NOT NULL AND ?7),
-       starts = starts - (taken_at IS NOT NULL AND NOT ?7),
-       deferred_at = CASE WHEN ?5 = 'deferred' THEN COALESCE(deferred_at, ?1) END
- WHERE id = ?2 AND status = 'claimed' AND claimed_by = ?3 AND claimed_at = ?4` + endedRowSQL
+   SET status = 'pending', available_at = @now + @wait, lease_expires_at = NULL, last_error = @error,
+       attempts = attempts + (taken_at IS NOT NULL AND @counts),
+       starts = starts - (taken_at IS NOT NULL AND NOT @counts),
+       deferred_at = CASE WHEN @outcome = 'deferred' THEN COALESCE(deferred_at, @now) END
+ WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at
+RETURNING id, receiver, target`
 
-const endedSQL = `SELECT EXISTS (SELECT * FROM waybill_history WHERE delivery_id = ?1 AND claimed_by = ?2 AND claimed_at = ?3)`
+// endedSQL looks for the claim of an ack that has changed no row.
+const endedSQL = `
+SELECT EXISTS (
+       SELECT * FROM waybill_history WHERE delivery_id = @id AND claimed_by = @claimed_by AND claimed_at = @claimed_at)`
 
 func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {
 	if len(acks) == 0 {
@@ -45,48 +54,39 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 		results := make([]store.AckResult, len(acks))
 		var ended []turns.Ended
 		for i, ack := range acks {
-			row, recorded, err := s.ack(ack)
-			if recorded {
+			row, held, err := s.recordOutcome(ack)
+			if held {
+				results[i] = store.Recorded
 				ended = append(ended, row)
-			}
-			// An earlier try may have recorded it. In the transaction of a receiver that is no
-			// success, because what the receiver wrote would be committed twice.
-			if err == nil && !recorded && d.bound == nil {
-				err = s.QueryRowContext(s.ctx, d.sql(endedSQL), ack.DeliveryID, ack.ClaimedBy, micros(ack.ClaimedAt)).Scan(&recorded)
+			} else if err == nil {
+				results[i], err = s.answerMissed(ack.Message)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("delivery %d: %w", ack.DeliveryID, err)
-			}
-			results[i] = store.Lost
-			if recorded {
-				results[i] = store.Recorded
 			}
 		}
 		return results, s.note(turns.WithPostponements(ended, acks))
 	})
 }
 
-// ack reports whether the claim still held the row.
-func (s *step) ack(ack store.Ack) (row turns.Ended, held bool, err error) {
-	claimedAt, text := micros(ack.ClaimedAt), store.CleanText(ack.Error)
-	outcome, counts := ack.Outcome(), ack.IsAttempt()
-	rows, err := s.change(recordSQL, s.now, ack.DeliveryID, ack.ClaimedBy, claimedAt, outcome, text, counts, store.CleanText(ack.Answer))
+// recordOutcome reports whether the claim still held the row.
+func (s *step) recordOutcome(ack store.Ack) (row turns.Ended, held bool, err error) {
+	claim := claimOf(ack.Message)
+	outcome := named.Args{
+		"now": s.now, "outcome": ack.Outcome(), "counts": ack.IsAttempt(), "error": store.CleanText(ack.Error),
+	}
+	recorded, err := s.changeRow(recordSQL, claim, outcome, named.Args{"answer": store.CleanText(ack.Answer)})
 	switch {
-	case err != nil || rows == 0:
+	case err != nil || !recorded:
 		return row, false, err
 	case ack.Status == waybill.Pending:
-		row, err = s.end(retryLaterSQL, s.now, ack.DeliveryID, ack.ClaimedBy, claimedAt, outcome, text, counts, ack.Wait.Microseconds())
-	default:
-		row, err = s.end(settleSQL, ack.DeliveryID, ack.ClaimedBy, claimedAt)
+		return readRow(s, turns.ScanEnded, retryLaterSQL, claim, outcome, named.Args{"wait": ack.Wait.Microseconds()})
 	}
-	return row, true, err
+	return readRow(s, turns.ScanEnded, settleSQL, claim)
 }
 
-// end changes one row, and returns its key.
-func (s *step) end(text string, args ...any) (row turns.Ended, err error) {
-	statement, err := s.prepare(text)
-	if err == nil {
-		err = turns.ScanEnded(statement.QueryRowContext(context.WithoutCancel(s.ctx), args...), &row)
-	}
-	return row, err
+// answerMissed answers an ack that has changed no row. No other session can lock a row here.
+func (s *step) answerMissed(claim waybill.Message) (store.AckResult, error) {
+	inHistory, _, err := readRow(s, scan.One[bool], endedSQL, claimOf(claim))
+	return rows.MissedAck{InHistory: inHistory, InRunTx: s.db.bound != nil}.Result(), err
 }

@@ -1,61 +1,95 @@
 package sqlite
 
 import (
-	"context"
-	"database/sql"
-	"errors"
 	"slices"
 
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// selection describes the rows of one kind of claim. ?1 is the time, ?2 the receivers and ?3 the limit.
-type selection struct{ index, condition string }
+// These claims have two reads. A search lists the ids for many claims, and each claim checks its rows from that list:
+// see package ahead. A plain claim would do the search each time. GAIN
 
-func (s selection) oldestSQL(columns string) string {
-	return `
-SELECT ` + columns + ` FROM waybill_delivery INDEXED BY ` + s.index + `
- WHERE ` + s.condition + ` AND receiver IN (SELECT value FROM json_each(?2))
- ORDER BY available_at, id LIMIT ?3`
-}
+const searchDueSQL = `
+SELECT id FROM waybill_delivery INDEXED BY waybill_delivery_due
+ WHERE status = 'pending' AND available_at <= @now AND receiver IN (SELECT value FROM json_each(@receivers))
+ ORDER BY available_at, id LIMIT @limit`
 
-// listedSQL reads the row with the id ?3.
-func (s selection) listedSQL(columns string) string {
-	return `SELECT ` + columns + ` FROM waybill_delivery WHERE id = ?3 AND ` + s.condition
-}
+const listedDueSQL = `
+SELECT id, claimed_at, receiver, starts - attempts FROM waybill_delivery
+ WHERE id = @id AND status = 'pending' AND available_at <= @now`
 
-// readAhead returns the rows for a claim: see package ahead. args are the parameters from ?4 on.
-func readAhead[T any](
-	s *step, request store.ClaimRequest, rows selection, columns string, read func(scan.Row, *T) error, receiver func(T) string, args ...any,
-) (all []T, err error) {
-	keep, err := s.db.lists.Claim(request, ahead.Rows{
-		Search: func(n int) ([]int64, error) {
-			args := append([]any{s.now, jsonArray(request.Receivers), n}, args...)
-			return collect(s.ctx, s, scan.One[int64], s.db.sql(rows.oldestSQL("id")), args...)
-		},
-		Claim: func(listed []int64, n int) (ids []int64, err error) {
-			text := rows.listedSQL(columns)
-			for ; len(listed) > 0 && len(ids) < n; listed = listed[1:] {
-				statement, err := s.prepare(text)
-				if err != nil {
-					return nil, err
-				}
-				var row T
-				switch err := read(statement.QueryRowContext(context.WithoutCancel(s.ctx), append([]any{s.now, nil, listed[0]}, args...)...), &row); {
-				case errors.Is(err, sql.ErrNoRows):
-				case err != nil:
-					return nil, err
-				case slices.Contains(request.Receivers, receiver(row)):
-					all, ids = append(all, row), append(ids, listed[0])
-				}
-			}
-			return ids, nil
-		},
+func (s *step) dueOfManyReceivers(request store.ClaimRequest) ([]store.Claimed, error) {
+	return readAhead(s, request, listedRead[store.Claimed]{
+		searchSQL: searchDueSQL,
+		listedSQL: listedDueSQL,
+		args:      named.Args{"now": s.now},
+		read:      scanClaimed,
+		receiver:  func(row store.Claimed) string { return row.Receiver },
 	})
+}
+
+// searchExpiredSQL has @max_wait and @passed of store.ClaimRequest.
+const searchExpiredSQL = `
+SELECT id FROM waybill_delivery INDEXED BY waybill_delivery_claimed
+ WHERE status = 'claimed' AND lease_expires_at <= @now
+   AND (@max_wait = 0 OR taken_at IS NOT NULL OR enqueued_at < @passed OR enqueued_at < @now - @max_wait)
+   AND receiver IN (SELECT value FROM json_each(@receivers))
+ ORDER BY available_at, id LIMIT @limit`
+
+const listedExpiredSQL = `
+SELECT id, claimed_at, receiver, starts - attempts FROM waybill_delivery
+ WHERE id = @id AND status = 'claimed' AND lease_expires_at <= @now
+   AND (@max_wait = 0 OR taken_at IS NOT NULL OR enqueued_at < @passed OR enqueued_at < @now - @max_wait)`
+
+func (c claimer) Expired(request store.ClaimRequest) ([]store.Claimed, error) {
+	return c.claimFound(request, func(s *step) ([]store.Claimed, error) {
+		return readAhead(s, request, listedRead[store.Claimed]{
+			searchSQL: searchExpiredSQL,
+			listedSQL: listedExpiredSQL,
+			args:      named.Args{"now": s.now, "max_wait": request.MaxWait.Microseconds(), "passed": micros(request.Passed)},
+			read:      scanClaimed,
+			receiver:  func(row store.Claimed) string { return row.Receiver },
+		})
+	})
+}
+
+// listedRead is a search, and the statement that checks and reads one of its rows.
+type listedRead[T any] struct {
+	searchSQL string // also has @receivers and @limit
+	listedSQL string // also has @id
+	args      named.Args
+	read      func(scan.Row, *T) error
+	receiver  func(T) string
+}
+
+// readAhead returns the rows for a claim.
+func readAhead[T any](s *step, request store.ClaimRequest, listed listedRead[T]) (all []T, err error) {
+	search := func(n int) ([]int64, error) {
+		bounds := named.Args{"receivers": jsonArray(request.Receivers), "limit": n}
+		return collect(s.ctx, s, scan.One[int64], s.db.sql(listed.searchSQL), listed.args, bounds)
+	}
+	check := func(candidates []int64, n int) (ids []int64, err error) {
+		for _, id := range candidates {
+			if len(ids) == n {
+				break
+			}
+			row, found, err := readRow(s, listed.read, listed.listedSQL, listed.args, named.Args{"id": id})
+			if err != nil {
+				return nil, err
+			}
+			if found && slices.Contains(request.Receivers, listed.receiver(row)) {
+				all = append(all, row)
+				ids = append(ids, id)
+			}
+		}
+		return ids, nil
+	}
+	keepList, err := s.db.lists.Claim(request, ahead.Rows{Search: search, Claim: check})
 	if err == nil && s.db.bound == nil { // if the commit fails, these rows wait for the next search
-		keep()
+		keepList()
 	}
 	return all, err
 }

@@ -3,69 +3,94 @@ package sqlite
 import (
 	"context"
 	"fmt"
-	"slices"
+	"time"
 
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-const claimedColumns = `id, claimed_at, receiver, starts - attempts`
+// The plain claim is one UPDATE … WHERE id IN (SELECT … LIMIT @limit) RETURNING *. Here it is a read, and then an update
+// for each row: step has the reason. The write lock keeps the rows as they were read. The read depends on the case:
+//
+//	up to 16 receivers         dueSQL
+//	more, and expired rows     claim_ahead.go
+//	order, limits or targets   claim_turns.go
+//	lost messages              lost.go
 
-// The index has the due rows of each receiver in the order of the claim. SQLite reads at
-// most receivers × limit entries, however many rows are due.
-var dueRows = selection{"waybill_delivery_due", `status = 'pending' AND available_at <= ?1`}
-
-// ?4 is the maximum wait in the queue, or 0, and ?5 is ClaimRequest.Passed.
-var expiredRows = selection{"waybill_delivery_claimed", `status = 'claimed' AND lease_expires_at <= ?1
-   AND (?4 = 0 OR taken_at IS NOT NULL OR enqueued_at < ?5 OR enqueued_at < ?1 - ?4)`}
-
-var dueSQL = dueRows.oldestSQL(claimedColumns)
+// dueSQL reads at most @limit entries for each receiver, however many rows are due. It names its index, because the
+// statistics of a small table would make SQLite read the whole table (TestStatementsReadNoWholeTable).
+const dueSQL = `
+SELECT id, claimed_at, receiver, starts - attempts FROM waybill_delivery INDEXED BY waybill_delivery_due
+ WHERE status = 'pending' AND available_at <= @now AND receiver IN (SELECT value FROM json_each(@receivers))
+ ORDER BY available_at, id LIMIT @limit`
 
 const claimSQL = `
 UPDATE waybill_delivery
-   SET status = 'claimed', claimed_by = ?1, claimed_at = ?2,
-       enqueued_at = ?3, taken_at = NULL, lease_expires_at = ?4
- WHERE id = ?5`
+   SET status = 'claimed', claimed_by = @relay, claimed_at = @next_claim,
+       enqueued_at = @now, taken_at = NULL, lease_expires_at = @now + @lease
+ WHERE id = @id`
 
 func (d *database) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
-	if request.Limit <= 0 || len(request.Receivers) == 0 {
-		return nil, nil
-	}
-	switch {
-	case request.Lost:
-		return d.claimLost(ctx, request)
-	case request.Expired:
-		return d.claimOldest(ctx, request)
-	}
-	request.Receivers = slices.Compact(slices.Sorted(slices.Values(request.Receivers)))
-	return d.claimInTurns(ctx, request)
+	return rows.Claims{Turns: d.turns, InTx: d.bound != nil, Log: d.logger}.Claim(claimer{d, ctx}, request)
 }
 
-// claimOldest claims due or expired rows.
-func (d *database) claimOldest(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
-	return write(ctx, d, fmt.Sprintf("claim up to %d rows", request.Limit), func(s *step) (claimed []store.Claimed, err error) {
-		receiver := func(row store.Claimed) string { return row.Receiver }
-		switch {
-		case request.Expired:
-			claimed, err = readAhead(s, request, expiredRows, claimedColumns, scanClaimed, receiver, request.MaxWait.Microseconds(), micros(request.Passed))
-		case len(request.Receivers) > ahead.FewReceivers:
-			claimed, err = readAhead(s, request, dueRows, claimedColumns, scanClaimed, receiver)
-		default:
-			claimed, err = collect(s.ctx, s, scanClaimed, d.sql(dueSQL), s.now, jsonArray(request.Receivers), request.Limit)
+// claimer implements rows.Claimer for one call.
+type claimer struct {
+	*database
+	ctx context.Context
+}
+
+// Plain claims the oldest due rows.
+func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
+	return c.claimFound(request, func(s *step) ([]store.Claimed, error) {
+		if len(request.Receivers) > ahead.FewReceivers {
+			return s.dueOfManyReceivers(request)
 		}
-		for i := range claimed {
-			row := &claimed[i]
-			row.ClaimedBy, row.ClaimedAt = request.Relay, nextClaim(s.now, row.ClaimedAt)
-			if _, err := s.change(claimSQL, row.ClaimedBy, row.ClaimedAt.UnixMicro(), s.now, s.now+request.Lease.Microseconds(), row.DeliveryID); err != nil {
-				return nil, fmt.Errorf("delivery %d: %w", row.DeliveryID, err)
-			}
-		}
-		return claimed, err
+		args := named.Args{"now": s.now, "receivers": jsonArray(request.Receivers), "limit": request.Limit}
+		return collect(s.ctx, s, scanClaimed, c.sql(dueSQL), args)
 	})
 }
 
-// scanClaimed reads a row before it is claimed, with the time of its last claim.
+// claimFound claims the rows that read returns.
+func (c claimer) claimFound(request store.ClaimRequest, read func(*step) ([]store.Claimed, error)) ([]store.Claimed, error) {
+	return write(c.ctx, c.database, fmt.Sprintf("claim up to %d rows", request.Limit), func(s *step) ([]store.Claimed, error) {
+		found, err := read(s)
+		if err != nil {
+			return nil, err
+		}
+		for i := range found {
+			if err := s.claim(&found[i], request); err != nil {
+				return nil, fmt.Errorf("delivery %d: %w", found[i].DeliveryID, err)
+			}
+		}
+		return found, nil
+	})
+}
+
+// claim replaces the last claim of a row by the relay's.
+func (s *step) claim(row *store.Claimed, request store.ClaimRequest) error {
+	row.ClaimedBy = request.Relay
+	row.ClaimedAt = nextClaim(s.now, row.ClaimedAt)
+	_, err := s.changeRow(claimSQL, named.Args{
+		"id": row.DeliveryID, "relay": request.Relay, "next_claim": row.ClaimedAt.UnixMicro(),
+		"now": s.now, "lease": request.Lease.Microseconds(),
+	})
+	return err
+}
+
+// nextClaim returns a time after the last claim of a row, also if the clock was set back.
+// So an old message never matches again.
+func nextClaim(now int64, last time.Time) time.Time {
+	if !last.IsZero() {
+		now = max(now, last.UnixMicro()+1)
+	}
+	return time.UnixMicro(now).UTC()
+}
+
+// scanClaimed reads a row with the time of its last claim.
 func scanClaimed(r scan.Row, into *store.Claimed) error {
 	return r.Scan(&into.DeliveryID, scan.Time(&into.ClaimedAt), &into.Receiver, &into.LostRuns)
 }

@@ -6,16 +6,16 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store/internal/named"
 )
 
 const extendSQL = `
 UPDATE waybill_delivery
-   SET lease_expires_at = ?1 + ?5
- WHERE id = ?2 AND status = 'claimed' AND claimed_by = ?3 AND claimed_at = ?4`
+   SET lease_expires_at = @now + @lease
+ WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at`
 
 func (d *database) Extend(ctx context.Context, claim waybill.Message, lease time.Duration) (held bool, err error) {
 	return write(ctx, d, fmt.Sprintf("extend the lease of delivery %d", claim.DeliveryID), func(s *step) (bool, error) {
-		rows, err := s.change(extendSQL, s.now, claim.DeliveryID, claim.ClaimedBy, micros(claim.ClaimedAt), lease.Microseconds())
-		return rows > 0, err
+		return s.changeRow(extendSQL, claimOf(claim), named.Args{"now": s.now, "lease": lease.Microseconds()})
 	})
 }

@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -16,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
@@ -87,13 +86,12 @@ func (s *step) insert(plans []*waybill.Plan) ([]int64, error) {
 	if earlier, err := s.findDuplicate(plans); err != nil {
 		return earlier, err
 	}
-	ids := make([]int64, 0, len(plans))
-	for chunk := range slices.Chunk(plans, eventsPerInsert) {
-		inserted, err := s.insertEvents(chunk)
-		if err != nil {
+	ids := make([]int64, len(plans))
+	for i, plan := range plans {
+		var err error
+		if ids[i], err = s.insertEvent(plan); err != nil {
 			return nil, err
 		}
-		ids = append(ids, inserted...)
 	}
 	if _, err := s.insertDeliveries(plans, ids); err != nil {
 		return nil, err
@@ -104,9 +102,9 @@ func (s *step) insert(plans []*waybill.Plan) ([]int64, error) {
 // holderSQL finds the event that has a key, by store.Key.Place. It names the indexes, because
 // with the statistics of a small table SQLite would read the whole table.
 var holderSQL = [...]string{
-	`SELECT id FROM waybill_event WHERE dedupe_key = ?`,
-	`SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_1 WHERE unique_key_1 = ?`,
-	`SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_2 WHERE unique_key_2 = ?`,
+	`SELECT id FROM waybill_event WHERE dedupe_key = @key`,
+	`SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_1 WHERE unique_key_1 = @key`,
+	`SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_2 WHERE unique_key_2 = @key`,
 }
 
 // findDuplicate looks for keys that are in use before anything is written. No other
@@ -119,7 +117,7 @@ func (s *step) findDuplicate(plans []*waybill.Plan) (earlier []int64, err error)
 			return nil, err
 		}
 		for _, key := range keys {
-			earlier, err := collect(s.ctx, s, scan.One[int64], s.db.sql(holderSQL[key.Place]), key.Text)
+			earlier, err := collect(s.ctx, s, scan.One[int64], s.db.sql(holderSQL[key.Place]), named.Args{"key": key.Text})
 			if err != nil {
 				return nil, fmt.Errorf("look for key %q: %w", key.Text, err)
 			}
@@ -131,50 +129,54 @@ func (s *step) findDuplicate(plans []*waybill.Plan) (earlier []int64, err error)
 	return nil, nil
 }
 
-// Payloads are parameters of their own, because they can be large. A statement has few events,
+// insertEventSQL writes one event. A statement with the rows of 25 events takes more than twice as long for each,
 // because the driver's time to bind parameters grows with the square of their number.
-const (
-	insertEventsHead = `
+const insertEventSQL = `
 INSERT INTO waybill_event (uid, name, version, payload, headers, recorded_at, dedupe_key, occurred_at,
-       correlation_id, causation_id, suppressed, keep_seconds) VALUES `
-	insertEventsRow = `(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`
-	eventsPerInsert = 25
-)
+       correlation_id, causation_id, suppressed, keep_seconds)
+VALUES (@uid, @name, @version, @payload, @headers, @now, @dedupe_key, @occurred_at,
+       @correlation_id, @causation_id, @suppressed, @keep_seconds)`
 
-func (s *step) insertEvents(plans []*waybill.Plan) ([]int64, error) {
-	var args []any
-	for _, plan := range plans {
-		event := plan.Event
-		var headers any
-		if len(event.Headers) > 0 {
-			text, err := json.Marshal(event.Headers)
-			if err != nil {
-				return nil, fmt.Errorf("encode headers: %w", err)
-			}
-			headers = string(text)
+func (s *step) insertEvent(plan *waybill.Plan) (id int64, err error) {
+	event := plan.Event
+	var headers any
+	if len(event.Headers) > 0 {
+		text, err := json.Marshal(event.Headers)
+		if err != nil {
+			return 0, fmt.Errorf("encode headers: %w", err)
 		}
-		uid := uuid.NewString()
-		args = append(args, uid, event.Name, event.Version, string(event.Payload), headers, s.now, orNull(plan.DedupeKey), micros(event.OccurredAt),
-			cmp.Or(event.CorrelationID, uid), orNull(event.CausationID), orNull(plan.Suppressed), orNull(int64((plan.Keep+time.Second-1)/time.Second)))
+		headers = string(text)
 	}
-	values := strings.Repeat(", "+insertEventsRow, len(plans))[len(", "):]
-	ids, err := collect(s.ctx, s, scan.One[int64], s.db.sql(insertEventsHead)+values+" RETURNING id", args...)
+	uid := uuid.NewString()
+	result, err := s.execute(insertEventSQL, named.Args{
+		"uid":            uid,
+		"name":           event.Name,
+		"version":        event.Version,
+		"payload":        string(event.Payload),
+		"headers":        headers,
+		"now":            s.now,
+		"dedupe_key":     orNull(plan.DedupeKey),
+		"occurred_at":    micros(event.OccurredAt),
+		"correlation_id": cmp.Or(event.CorrelationID, uid),
+		"causation_id":   orNull(event.CausationID),
+		"suppressed":     orNull(plan.Suppressed),
+		"keep_seconds":   orNull(int64((plan.Keep + time.Second - 1) / time.Second)),
+	})
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
-	if len(ids) != len(plans) {
-		return nil, fmt.Errorf("%d events got %d ids", len(plans), len(ids))
-	}
-	slices.Sort(ids) // ids grow with the rows; the order of RETURNING is not guaranteed
-	return ids, nil
+	return result.LastInsertId()
 }
 
+// insertDeliverySQL gives a held row its key as available_at: see stored.Key. It leaves out a delivery with a unique
+// key that is in use, which only a replay can have here.
 const insertDeliverySQL = `
-INSERT INTO waybill_delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at, unique_key_1, unique_key_2)
-VALUES (?1, ?2, ?3, ?4, ?5, COALESCE(?9, ?6), ?6, ?7, ?8) ON CONFLICT DO NOTHING`
+INSERT INTO waybill_delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at,
+       unique_key_1, unique_key_2)
+VALUES (@event_id, @receiver, @target, @digest, @max_attempts, COALESCE(@held_at, @due_at), @due_at, @key_1, @key_2)
+    ON CONFLICT DO NOTHING`
 
-// insertDeliveries leaves out deliveries with a unique key that is in use, and returns how many
-// it has written.
+// insertDeliveries returns how many deliveries it has written.
 func (s *step) insertDeliveries(plans []*waybill.Plan, events []int64) (written int, err error) {
 	due := map[string]bool{} // receivers
 	var held turns.Fired
@@ -187,15 +189,42 @@ func (s *step) insertDeliveries(plans []*waybill.Plan, events []int64) (written 
 			if dueAt == s.now {
 				due[planned.Receiver] = true
 			}
-			keys := append(slices.Clip(planned.UniqueKeys), "", "")
-			inserted, err := s.change(insertDeliverySQL, events[i], planned.Receiver, planned.Target, store.TargetDigest(planned.Target), planned.MaxAttempts, dueAt,
-				orNull(keys[0]), orNull(keys[1]), orNull(int64(held.Hold(s.db.registry, planned))))
+			var keys [2]string
+			copy(keys[:], planned.UniqueKeys)
+			inserted, err := s.changeRow(insertDeliverySQL, named.Args{
+				"event_id":     events[i],
+				"receiver":     planned.Receiver,
+				"target":       planned.Target,
+				"digest":       store.TargetDigest(planned.Target),
+				"max_attempts": planned.MaxAttempts,
+				"held_at":      orNull(int64(held.Hold(s.db.registry, planned))),
+				"due_at":       dueAt,
+				"key_1":        orNull(keys[0]),
+				"key_2":        orNull(keys[1]),
+			})
 			if err != nil {
 				return 0, fmt.Errorf("insert a delivery for receiver %s: %w", planned.Receiver, err)
 			}
-			written += int(inserted)
+			if inserted {
+				written++
+			}
 		}
 	}
 	s.db.notifyAtCommit(due, false)
 	return written, s.noteFired(held, written)
+}
+
+// noteFiredSQL makes a claim look at a key. The ids of its new held rows are among those of the rows just written.
+const noteFiredSQL = `
+INSERT INTO waybill_flow_note (receiver, held_at, noted_at, first_id)
+VALUES (@receiver, @key, @now, (SELECT max(id) FROM waybill_delivery) - @written)`
+
+func (s *step) noteFired(fired turns.Fired, written int) error {
+	for _, key := range fired.Sorted() {
+		args := named.Args{"receiver": key.Receiver, "key": int64(key.Key), "now": s.now, "written": written}
+		if _, err := s.changeRow(noteFiredSQL, args); err != nil {
+			return err
+		}
+	}
+	return nil
 }

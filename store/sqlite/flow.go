@@ -1,111 +1,100 @@
 package sqlite
 
 import (
-	"context"
+	"fmt"
 	"time"
 
-	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
-// claimInTurns is Claim for due rows.
-func (d *database) claimInTurns(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
-	rows, err := d.turns.Claim(claimer{d, ctx}, request)
-	switch {
-	case err == nil:
-	case len(rows) == 0 || d.bound != nil:
-		return nil, err
-	default: // the other rows are committed, and would wait for their leases
-		d.logger.Warn("a claim ended before its batch was full", "error", err)
-	}
-	return rows, nil
-}
+// This file has what surrounds a claim in turns: the rules of receivers, the look for their next work, and the notes
+// that make a claim look at a key. Package turns explains them.
 
-// claimer implements turns.Store.
-type claimer struct {
-	*database
-	ctx context.Context
-}
+const (
+	ownKeySQL = stored.SQLiteOwnKey
+	endKeySQL = stored.SQLiteEndKey
+	isHeldSQL = stored.SQLiteIsHeld
+)
 
-func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
-	return c.claimOldest(c.ctx, request)
-}
+// ownRulesSQL reads the rules of receivers. One more row shows whether a key has a setting, without reading the
+// settings of all keys.
+const ownRulesSQL = `
+SELECT receiver, scope, held_at, rules, changed_at, seen_at FROM waybill_flow
+ WHERE receiver IN (SELECT value FROM json_each(@receivers)) AND held_at = ` + ownKeySQL + `
+ UNION ALL
+SELECT value, 'key', NULL, '{}', NULL, NULL FROM json_each(@receivers)
+ WHERE EXISTS (SELECT * FROM waybill_flow WHERE receiver = value AND held_at > ` + ownKeySQL + `)`
 
-func (c claimer) Peek(receivers []string) (peek turns.Peek, err error) {
-	const what = "look for turns"
-	names := jsonArray(receivers)
-	if peek.Rules, err = find(c.ctx, c.database, what, turns.ScanRuleRow, ownRulesSQL, names); err == nil {
-		peek.Next, err = find(c.ctx, c.database, what, turns.ScanNext, peekSQL, c.now(), names)
-	}
-	return peek, err
-}
+const allRulesSQL = `
+SELECT receiver, scope, held_at, rules, changed_at, seen_at FROM waybill_flow GROUP BY receiver, scope`
 
+// peekSQL finds the first pending row, the first note and the first turn of each receiver.
 const peekSQL = `
-SELECT value, ?1,
+SELECT value, @now,
        (SELECT min(available_at) FROM waybill_delivery INDEXED BY waybill_delivery_due
          WHERE status = 'pending' AND receiver = value AND available_at < ` + ownKeySQL + `),
        (SELECT min(noted_at) FROM waybill_flow_note INDEXED BY waybill_flow_note_order WHERE receiver = value),
        (SELECT turn_at FROM waybill_flow_key INDEXED BY waybill_flow_key_turn
          WHERE receiver = value AND held_at > ` + ownKeySQL + ` ORDER BY turn_at LIMIT 1),
        own.written_at, own.state
-  FROM json_each(?2) LEFT JOIN waybill_flow_key AS own ON own.receiver = value AND own.held_at = ` + ownKeySQL
+  FROM json_each(@receivers)
+  LEFT JOIN waybill_flow_key AS own ON own.receiver = value AND own.held_at = ` + ownKeySQL
 
-const (
-	ruleColumnsSQL = ` receiver, scope, held_at, rules, changed_at, seen_at FROM waybill_flow`
-
-	ownRulesSQL = `SELECT` + ruleColumnsSQL + ` WHERE receiver IN (SELECT value FROM json_each(?1)) AND held_at = ` + ownKeySQL + `
- UNION ALL
-SELECT value, 'key', NULL, '{}', NULL, NULL FROM json_each(?1)
- WHERE EXISTS (SELECT * FROM waybill_flow WHERE receiver = value AND held_at > ` + ownKeySQL + `)`
-
-	allRulesSQL = `SELECT` + ruleColumnsSQL + ` GROUP BY receiver, scope`
-)
-
-func (c claimer) Declare(receiver, rules string) error {
-	defer c.noter.Forget()
-	return c.step(c.ctx, func(s *step) error {
-		if _, err := s.change(declareSQL, receiver, rules, s.now); err != nil {
-			return err
-		}
-		_, err := s.change(noteFreedSQL, receiver, turns.FreedSearched, s.now, s.now+time.Minute.Microseconds())
-		return err
-	})
+func (c claimer) Peek(receivers []string) (peek turns.Peek, err error) {
+	args := named.Args{"receivers": jsonArray(receivers)}
+	err = c.Read(c.ctx,
+		rows.Query(&peek.Rules, turns.ScanRuleRow, ownRulesSQL, args),
+		rows.Query(&peek.Next, turns.ScanNext, peekSQL, args))
+	if err != nil {
+		return peek, fmt.Errorf("look for turns: %w", err)
+	}
+	return peek, nil
 }
-
-// noteFreedSQL is described at turns.FreedSearched.
-const noteFreedSQL = `
-INSERT INTO waybill_flow_note (receiver, held_at, noted_at)
-SELECT ?1, held_at, ?3
-  FROM (SELECT held_at, waits, state FROM waybill_flow_key INDEXED BY waybill_flow_key_turn
-         WHERE receiver = ?1 AND held_at > ` + ownKeySQL + ` AND turn_at > ?4 AND json_valid(state)
-         ORDER BY turn_at DESC LIMIT ?2) AS k
- WHERE CASE waits
-       WHEN 'failed' THEN NOT EXISTS (
-            SELECT * FROM waybill_history INDEXED BY waybill_history_failed
-             WHERE delivery_id = state ->> 'head' AND outcome = 'failed' AND retried_at IS NULL)
-       WHEN 'order' THEN NOT EXISTS (
-            SELECT * FROM waybill_delivery WHERE id = COALESCE(state ->> 'head', state ->> 'from') AND ` + nextAttemptSQL + ` > ?3)
-       END`
-
-const declareSQL = insertRulesSQL + `(?1, 'declared', ` + ownKeySQL + `, ?2, ?3, ?3)
-    ON CONFLICT DO UPDATE SET rules = ?2, seen_at = ?3, changed_at = CASE rules WHEN ?2 THEN changed_at ELSE max(?3, changed_at + 1) END`
 
 func (s *step) allRules() ([]turns.RuleRow, error) {
 	return collect(s.ctx, s, turns.ScanRuleRow, s.db.sql(allRulesSQL))
 }
 
-// noteFired follows the insert of held rows. Their ids are among those of the rows just written.
-func (s *step) noteFired(fired turns.Fired, written int) error {
-	for _, key := range fired.Sorted() {
-		if _, err := s.change(noteFiredSQL, key.Receiver, int64(key.Key), s.now, written); err != nil {
-			return err
-		}
-	}
-	return nil
+// declareSQL makes changed_at grow with each change, also after the clock was set back.
+const declareSQL = `
+INSERT INTO waybill_flow (receiver, scope, held_at, rules, changed_at, seen_at)
+VALUES (@receiver, 'declared', ` + ownKeySQL + `, @rules, @now, @now)
+    ON CONFLICT DO UPDATE SET rules = @rules, seen_at = @now,
+       changed_at = CASE rules WHEN @rules THEN changed_at ELSE max(@now, changed_at + 1) END`
+
+// noteFreedSQL is described at turns.FreedSearched.
+const noteFreedSQL = `
+INSERT INTO waybill_flow_note (receiver, held_at, noted_at)
+SELECT @receiver, held_at, @now
+  FROM (SELECT held_at, waits, state FROM waybill_flow_key INDEXED BY waybill_flow_key_turn
+         WHERE receiver = @receiver AND held_at > ` + ownKeySQL + ` AND turn_at > @now + @minute AND json_valid(state)
+         ORDER BY turn_at DESC LIMIT @limit) AS k
+ WHERE CASE waits
+       WHEN 'failed' THEN NOT EXISTS (
+            SELECT * FROM waybill_history INDEXED BY waybill_history_failed
+             WHERE delivery_id = state ->> 'head' AND outcome = 'failed' AND retried_at IS NULL)
+       WHEN 'order' THEN NOT EXISTS (
+            SELECT * FROM waybill_delivery
+             WHERE id = COALESCE(state ->> 'head', state ->> 'from')
+               AND CASE WHEN ` + isHeldSQL + ` THEN due_at ELSE available_at END > @now)
+       END`
+
+func (c claimer) Declare(receiver, rules string) error {
+	defer c.noter.Forget()
+	freed := named.Args{"receiver": receiver, "limit": turns.FreedSearched, "minute": time.Minute.Microseconds()}
+	return c.Write(c.ctx,
+		rows.Exec(declareSQL, named.Args{"receiver": receiver, "rules": rules}),
+		rows.Exec(noteFreedSQL, freed))
 }
 
-const noteFiredSQL = `
-INSERT INTO waybill_flow_note (receiver, held_at, noted_at, first_id) VALUES (?, ?, ?, (SELECT max(id) FROM waybill_delivery) - ?)`
+// noteSQL leaves out a key without a state. With @if_share, the key must wait for its share.
+const noteSQL = `
+INSERT INTO waybill_flow_note (receiver, held_at, noted_at, until)
+SELECT receiver, held_at, @now, @now + NULLIF(@wait, 0) FROM waybill_flow_key
+ WHERE receiver = @receiver AND held_at = @key AND (NOT @if_share OR waits = 'share')`
 
 // note makes relays look at the keys of ended deliveries.
 func (s *step) note(ended []turns.Ended) error {
@@ -113,29 +102,40 @@ func (s *step) note(ended []turns.Ended) error {
 		return nil
 	}
 	notes, err := s.db.noter.Notes(s.db.turns, ended, s.allRules)
+	if err != nil {
+		return err
+	}
 	receivers := map[string]bool{}
-	for i := 0; i < len(notes) && err == nil; i++ {
-		var inserted int64
-		note := notes[i]
-		if inserted, err = s.change(noteSQL, note.Receiver, int64(note.Key), s.now, note.Postpone.Microseconds(), note.IfShare); inserted > 0 {
+	for _, note := range notes {
+		inserted, err := s.changeRow(noteSQL, named.Args{
+			"receiver": note.Receiver, "key": int64(note.Key), "now": s.now,
+			"wait": note.Postpone.Microseconds(), "if_share": note.IfShare,
+		})
+		if err != nil {
+			return err
+		}
+		if inserted {
 			receivers[note.Receiver] = true
 		}
 	}
 	s.db.notifyAtCommit(receivers, true)
-	return err
+	return nil
 }
 
-const noteSQL = `
-INSERT INTO waybill_flow_note (receiver, held_at, noted_at, until)
-SELECT receiver, held_at, ?3, ?3 + NULLIF(?4, 0) FROM waybill_flow_key
- WHERE receiver = ?1 AND held_at = ?2 AND (NOT ?5 OR waits = 'share')`
+// keysOfDeliveriesSQL has CROSS JOIN, which makes SQLite go through the ids and not through the tables.
+const keysOfDeliveriesSQL = `
+SELECT receiver, target FROM json_each(@ids) AS listed CROSS JOIN waybill_delivery AS d ON d.id = listed.value
+ UNION
+SELECT receiver, target FROM json_each(@ids) AS listed
+ CROSS JOIN waybill_history INDEXED BY waybill_history_delivery ON delivery_id = listed.value`
 
 // noteChanged is note for deliveries that an operator has changed.
 func (s *step) noteChanged(ids []int64, postpone time.Duration) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	changed, err := collect(s.ctx, s, turns.ScanChanged(postpone), s.db.sql(keysOfDeliveriesSQL), jsonArray(ids))
+	args := named.Args{"ids": jsonArray(ids)}
+	changed, err := collect(s.ctx, s, turns.ScanChanged(postpone), s.db.sql(keysOfDeliveriesSQL), args)
 	if err != nil {
 		return err
 	}
@@ -143,8 +143,8 @@ func (s *step) noteChanged(ids []int64, postpone time.Duration) error {
 	return s.note(changed)
 }
 
-const keysOfDeliveriesSQL = `
-SELECT receiver, target FROM json_each(?1) AS listed CROSS JOIN waybill_delivery AS d ON d.id = listed.value
- UNION
-SELECT receiver, target FROM json_each(?1) AS listed
- CROSS JOIN waybill_history INDEXED BY waybill_history_delivery ON delivery_id = listed.value`
+// These are parts of the statements in limits.go.
+const (
+	ruleColumnsSQL = ` receiver, scope, held_at, rules, changed_at, seen_at FROM waybill_flow`
+	stateSQL       = `SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key`
+)

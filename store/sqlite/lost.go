@@ -1,31 +1,51 @@
 package sqlite
 
 import (
-	"context"
 	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-const (
-	// sentAtSQL is when a message was sent last, because its lease began again then.
-	sentAtSQL   = `max(enqueued_at, lease_expires_at - ?4)`
-	lostColumns = `id, claimed_by, claimed_at, receiver, starts - attempts, enqueued_at > ?1 - ?4`
+// A relay sends a message again if a later one was taken. The plain condition for that is sent_at < @passed. The
+// statements below differ in this:
+//
+//   - There is no column sent_at. Each send restarts the lease, so the time of the last one is
+//     max(enqueued_at, lease_expires_at - @lease).
+//   - The row keeps its claim, so that the first message still matches. A claim that is older than the lease is replaced.
+//   - They ignore times in the future, which exist after the clock was set back.
+//   - Many claims share one search, as for expired rows: see claim_ahead.go.
 
-	lastSentSQL = `
+const searchOvertakenSQL = `
+SELECT id FROM waybill_delivery INDEXED BY waybill_delivery_claimed
+ WHERE status = 'claimed' AND taken_at IS NULL
+   AND max(enqueued_at, lease_expires_at - @lease) < @passed AND @passed <= @now
+   AND receiver IN (SELECT value FROM json_each(@receivers))
+ ORDER BY available_at, id LIMIT @limit`
+
+const listedOvertakenSQL = `
+SELECT id, claimed_by, claimed_at, receiver, starts - attempts, enqueued_at > @now - @lease AS keeps_claim
+  FROM waybill_delivery
+ WHERE id = @id AND status = 'claimed' AND taken_at IS NULL
+   AND max(enqueued_at, lease_expires_at - @lease) < @passed AND @passed <= @now`
+
+// lastSentSQL is for a silent queue, in which no later message can show the loss. It selects the rows that were sent
+// last, if no message was sent for @silent.
+const lastSentSQL = `
 WITH queued AS (
-       SELECT *, ` + sentAtSQL + ` AS sent_at FROM waybill_delivery INDEXED BY waybill_delivery_claimed
-        WHERE status = 'claimed' AND taken_at IS NULL AND receiver IN (SELECT value FROM json_each(?2)) AND sent_at <= ?1)
-SELECT ` + lostColumns + ` FROM queued
- WHERE (SELECT max(sent_at) FROM queued) <= ?1 - ?5 ORDER BY sent_at DESC, available_at DESC, id DESC LIMIT ?3`
-
-	renewLeaseSQL = `UPDATE waybill_delivery SET lease_expires_at = ?1 WHERE id = ?2`
+    SELECT *, max(enqueued_at, lease_expires_at - @lease) AS sent_at
+      FROM waybill_delivery INDEXED BY waybill_delivery_claimed
+     WHERE status = 'claimed' AND taken_at IS NULL AND sent_at <= @now
+       AND receiver IN (SELECT value FROM json_each(@receivers))
 )
+SELECT id, claimed_by, claimed_at, receiver, starts - attempts, enqueued_at > @now - @lease AS keeps_claim
+  FROM queued
+ WHERE (SELECT max(sent_at) FROM queued) <= @now - @silent
+ ORDER BY sent_at DESC, available_at DESC, id DESC LIMIT @limit`
 
-// A time in the future comes from before the clock was set back.
-var overtakenRows = selection{"waybill_delivery_claimed", `status = 'claimed' AND taken_at IS NULL AND ` + sentAtSQL + ` < ?5 AND ?5 <= ?1`}
+const renewLeaseSQL = `UPDATE waybill_delivery SET lease_expires_at = @now + @lease WHERE id = @id`
 
 type lostRow struct {
 	store.Claimed
@@ -36,33 +56,42 @@ func scanLost(r scan.Row, l *lostRow) error {
 	return r.Scan(&l.DeliveryID, &l.ClaimedBy, scan.Time(&l.ClaimedAt), &l.Receiver, &l.LostRuns, &l.keepsClaim)
 }
 
-// claimLost is Claim with store.ClaimRequest.Lost.
-func (d *database) claimLost(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
-	lease := request.Lease.Microseconds()
-	return write(ctx, d, "find the rows of lost messages", func(s *step) (rows []store.Claimed, err error) {
-		var lost []lostRow
-		if request.Silent > 0 {
-			lost, err = collect(s.ctx, s, scanLost, d.sql(lastSentSQL), s.now, jsonArray(request.Receivers), request.Limit, lease, request.Silent.Microseconds())
-		} else {
-			receiver := func(row lostRow) string { return row.Receiver }
-			lost, err = readAhead(s, request, overtakenRows, lostColumns, scanLost, receiver, lease, request.Passed.UnixMicro())
-		}
+func (c claimer) Lost(request store.ClaimRequest) ([]store.Claimed, error) {
+	return write(c.ctx, c.database, "find the rows of lost messages", func(s *step) (resent []store.Claimed, err error) {
+		lost, err := s.findLost(request)
 		if err != nil {
 			return nil, err
 		}
 		for _, row := range lost {
 			if row.keepsClaim {
-				_, err = s.change(renewLeaseSQL, s.now+lease, row.DeliveryID)
+				args := named.Args{"id": row.DeliveryID, "now": s.now, "lease": request.Lease.Microseconds()}
+				_, err = s.changeRow(renewLeaseSQL, args)
 			} else {
-				row.ClaimedBy, row.ClaimedAt = request.Relay, nextClaim(s.now, row.ClaimedAt)
-				_, err = s.change(claimSQL, row.ClaimedBy, row.ClaimedAt.UnixMicro(), s.now, s.now+lease, row.DeliveryID)
+				err = s.claim(&row.Claimed, request)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("delivery %d: %w", row.DeliveryID, err)
 			}
 			row.ResentAt = time.UnixMicro(s.now).UTC()
-			rows = append(rows, row.Claimed)
+			resent = append(resent, row.Claimed)
 		}
-		return rows, nil
+		return resent, nil
+	})
+}
+
+func (s *step) findLost(request store.ClaimRequest) ([]lostRow, error) {
+	lease := request.Lease.Microseconds()
+	if request.Silent > 0 {
+		return collect(s.ctx, s, scanLost, s.db.sql(lastSentSQL), named.Args{
+			"now": s.now, "lease": lease, "silent": request.Silent.Microseconds(),
+			"receivers": jsonArray(request.Receivers), "limit": request.Limit,
+		})
+	}
+	return readAhead(s, request, listedRead[lostRow]{
+		searchSQL: searchOvertakenSQL,
+		listedSQL: listedOvertakenSQL,
+		args:      named.Args{"now": s.now, "lease": lease, "passed": request.Passed.UnixMicro()},
+		read:      scanLost,
+		receiver:  func(row lostRow) string { return row.Receiver },
 	})
 }

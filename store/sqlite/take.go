@@ -4,23 +4,32 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
+// offeredSQL reads a row before it is taken. Go then decides about its claim, its receiver and its lost runs.
 const offeredSQL = `
-SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at, claimed_by, claimed_at,
-       starts - attempts
-  FROM waybill_delivery WHERE id = ?1 AND status = 'claimed'`
+SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at,
+       claimed_by, claimed_at, starts - attempts
+  FROM waybill_delivery WHERE id = @id AND status = 'claimed'`
 
-// The claim is compared again here, as in every statement that writes after a claim.
+// takeSQL is the plain statement. It compares the claim again, as every write after a claim does. It does not compare
+// the lease, because an expired row can run until a relay claims it again.
 const takeSQL = `
 UPDATE waybill_delivery
-   SET claimed_by = ?5, claimed_at = ?6, taken_at = ?1, starts = starts + 1, lease_expires_at = ?7
- WHERE id = ?2 AND status = 'claimed' AND claimed_by = ?3 AND claimed_at = ?4`
+   SET claimed_by = @worker, claimed_at = @next_claim, taken_at = @now, starts = starts + 1,
+       lease_expires_at = @now + @lease
+ WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at`
+
+const takenEventSQL = `
+SELECT id, uid, name, version, payload, headers, recorded_at, COALESCE(occurred_at, recorded_at),
+       COALESCE(correlation_id, CAST(id AS TEXT)), COALESCE(causation_id, 0)
+  FROM waybill_event WHERE id = @id`
 
 // Take gives a worker new claims on the rows that the messages' claims hold. After an error
 // it has taken nothing.
@@ -28,13 +37,14 @@ func (d *database) Take(ctx context.Context, worker string, messages []waybill.M
 	if len(messages) == 0 {
 		return nil, nil
 	}
-	return write(ctx, d, fmt.Sprintf("take %d deliveries", len(messages)), func(s *step) (taken []*waybill.Delivery, err error) {
+	what := fmt.Sprintf("take %d deliveries", len(messages))
+	return write(ctx, d, what, func(s *step) (taken []*waybill.Delivery, err error) {
 		pauses, err := s.pauses()
 		if err != nil {
 			return nil, err
 		}
 		for _, message := range messages {
-			delivery, ok, err := byID(s, offeredSQL, message.DeliveryID, scan.Taken)
+			delivery, ok, err := readRow(s, scan.Taken, offeredSQL, named.Args{"id": message.DeliveryID})
 			if err != nil {
 				return nil, fmt.Errorf("delivery %d: %w", message.DeliveryID, err)
 			}
@@ -45,60 +55,57 @@ func (d *database) Take(ctx context.Context, worker string, messages []waybill.M
 			if receiver == nil || store.Paused(pauses, receiver) {
 				continue
 			}
-			delivery.Lease = receiver.Lease
-			if err := s.take(delivery, worker); err != nil {
+			if err := s.take(delivery, receiver, worker); err != nil {
 				return nil, fmt.Errorf("delivery %d: %w", delivery.ID, err)
 			}
 			taken = append(taken, delivery)
 		}
-		return taken, s.attachEvents(taken)
+		events, err := s.eventsOf(taken)
+		rows.CompleteTaken(d.registry, taken, events)
+		return taken, err
 	})
 }
 
 // take moves a row that was read under the write lock to the worker.
-func (s *step) take(d *waybill.Delivery, worker string) error {
-	at := nextClaim(s.now, d.ClaimedAt)
-	rows, err := s.change(takeSQL, s.now, d.ID, d.ClaimedBy, micros(d.ClaimedAt), worker, micros(at), s.now+d.Lease.Microseconds())
-	if err == nil && rows == 0 {
+func (s *step) take(d *waybill.Delivery, receiver *waybill.Receiver, worker string) error {
+	next := nextClaim(s.now, d.ClaimedAt)
+	changed, err := s.changeRow(takeSQL, claimOf(d.Claim()), named.Args{
+		"worker": worker, "next_claim": next.UnixMicro(), "now": s.now, "lease": receiver.Lease.Microseconds(),
+	})
+	if err == nil && !changed {
 		err = errors.New("it changed under the write lock")
 	}
-	d.ClaimedBy, d.ClaimedAt = worker, at
+	d.ClaimedBy, d.ClaimedAt = worker, next
 	return err
 }
 
-// nextClaim returns a time after the last claim of a row, also if the clock was set back.
-// So an old message never matches again.
-func nextClaim(now int64, last time.Time) time.Time {
-	if !last.IsZero() {
-		now = max(now, last.UnixMicro()+1)
-	}
-	return time.UnixMicro(now).UTC()
+// claimOf returns the parameters that compare a claim.
+func claimOf(m waybill.Message) named.Args {
+	return named.Args{"id": m.DeliveryID, "claimed_by": m.ClaimedBy, "claimed_at": micros(m.ClaimedAt)}
 }
 
-// maxTakenSize limits the payloads of one answer, in bytes, because they are all in memory.
-// A single event has no limit.
-const maxTakenSize = 4 << 20
-
-// attachEvents reads the events of deliveries. Deliveries of one event share it.
-func (s *step) attachEvents(deliveries []*waybill.Delivery) error {
-	events := make(map[int64]*waybill.Event, len(deliveries))
+// eventsOf reads each event of the deliveries once. A single event has no limit on its size.
+func (s *step) eventsOf(deliveries []*waybill.Delivery) (events []*waybill.Event, err error) {
+	seen := make(map[int64]bool, len(deliveries))
 	size := 0
 	for _, delivery := range deliveries {
 		id := delivery.Event.ID
-		if events[id] == nil {
-			event, found, err := byID(s, eventSQL, id, scan.Event)
-			if err != nil {
-				return fmt.Errorf("event %d: %w", id, err)
-			}
-			if !found { // the worker fails this delivery
-				continue
-			}
-			events[id] = event
-			if size += len(event.Payload); size > maxTakenSize && len(events) > 1 {
-				return store.ErrTooLarge
-			}
+		if seen[id] {
+			continue
 		}
-		delivery.Event = events[id]
+		seen[id] = true
+		event, found, err := readRow(s, scan.Event, takenEventSQL, named.Args{"id": id})
+		if err != nil {
+			return nil, fmt.Errorf("event %d: %w", id, err)
+		}
+		if !found {
+			continue
+		}
+		events = append(events, event)
+		size += len(event.Payload)
+		if size > rows.MaxTakenSize && len(events) > 1 {
+			return nil, store.ErrTooLarge
+		}
 	}
-	return nil
+	return events, nil
 }

@@ -1,18 +1,23 @@
 package sqlite
 
 import (
-	"context"
-	"errors"
+	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
+// A claim in turns is a transaction for one receiver. Package turns decides what it claims, and this file reads and
+// writes the rows. The statements are plain ones for one key or one row. They name their indexes, as dueSQL does.
+
 func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.Tables) error) error {
-	return c.step(c.ctx, func(s *step) error { return f(&turnTables{step: s, request: request, receiver: receiver}) })
+	return c.step(c.ctx, func(s *step) error {
+		return f(&turnTables{step: s, request: request, receiver: named.Args{"receiver": receiver}})
+	})
 }
 
 // turnTables implements turns.Tables. The write lock of the file is also that of the receiver.
@@ -20,146 +25,173 @@ func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.
 type turnTables struct {
 	*step
 	request  store.ClaimRequest
-	receiver string
+	receiver named.Args
 	err      error
 }
 
 // readInto adds the rows of a statement to a list.
-func readInto[T any](t *turnTables, into *[]T, read func(scan.Row, *T) error, text string, args ...any) {
-	if t.err != nil {
-		return
+func readInto[T any](t *turnTables, into *[]T, read func(scan.Row, *T) error, text string, args ...named.Args) {
+	if t.err == nil {
+		t.err = readRows(t.step, into, read, text, args...)
 	}
-	statement, err := t.prepare(text)
-	if t.err = err; err != nil {
-		return
-	}
-	rows, err := statement.QueryContext(context.WithoutCancel(t.ctx), args...)
-	if t.err = err; err != nil {
-		return
-	}
-	defer rows.Close()
-	for t.err == nil && rows.Next() {
-		var one T
-		t.err = read(rows, &one)
-		*into = append(*into, one)
-	}
-	t.err = errors.Join(t.err, rows.Err())
 }
 
-func (t *turnTables) do(text string, args ...any) (changed int64) {
+func (t *turnTables) do(text string, args ...named.Args) (changed bool) {
 	if t.err == nil {
-		changed, t.err = t.change(text, args...)
+		changed, t.err = t.changeRow(text, args...)
 	}
 	return changed
 }
 
+func keyArg(key stored.Key) named.Args { return named.Args{"key": int64(key)} }
+
+// rulesOfReceiverSQL reads the three rows that a receiver can have of its own. One more shows whether a key has a
+// setting.
+const rulesOfReceiverSQL = `
+SELECT receiver, scope, held_at, rules, changed_at, seen_at FROM waybill_flow
+ WHERE receiver = @receiver ORDER BY held_at LIMIT 4`
+
+const stateOfKeySQL = `
+SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key WHERE receiver = @receiver AND held_at = @key`
+
+const dueTurnsSQL = `
+SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key INDEXED BY waybill_flow_key_turn
+ WHERE receiver = @receiver AND held_at > ` + ownKeySQL + ` AND turn_at <= @now
+ ORDER BY turn_at LIMIT @limit`
+
+const notesSQL = `
+SELECT CAST(id AS TEXT), held_at, noted_at, first_id, until FROM waybill_flow_note INDEXED BY waybill_flow_note_order
+ WHERE receiver = @receiver
+ ORDER BY noted_at %s LIMIT @limit`
+
+// unheldSQL reads due rows that are not sorted into their keys yet.
+const unheldSQL = `
+SELECT id, target, status, available_at, due_at, enqueued_at FROM waybill_delivery INDEXED BY waybill_delivery_due
+ WHERE status = 'pending' AND receiver = @receiver AND available_at <= @now
+ ORDER BY available_at %[1]s, id %[1]s LIMIT @limit`
+
+var (
+	oldestNotesSQL  = fmt.Sprintf(notesSQL, "ASC")
+	newestNotesSQL  = fmt.Sprintf(notesSQL, "DESC")
+	oldestUnheldSQL = fmt.Sprintf(unheldSQL, "ASC")
+	newestUnheldSQL = fmt.Sprintf(unheldSQL, "DESC")
+)
+
 func (t *turnTables) Begin(pending, notes, due int) (*turns.Inbox, error) {
 	in := &turns.Inbox{Now: time.UnixMicro(t.now).UTC()}
-	readInto(t, &in.Rules, turns.ScanRuleRow, `SELECT`+ruleColumnsSQL+` WHERE receiver = ? ORDER BY held_at LIMIT 4`, t.receiver)
-	readInto(t, &in.Own, turns.ScanState, stateOfKeySQL, t.receiver, int64(stored.OwnKey))
-	readInto(t, &in.Notes, turns.ScanNote, notesSQL(oldestFirst), t.receiver, notes)
-	readInto(t, &in.Turns, turns.ScanState, dueTurnsSQL, t.receiver, t.now, due)
-	readInto(t, &in.Pending, turns.ScanRow, unheldSQL(oldestFirst), t.receiver, t.now, pending)
+	readInto(t, &in.Rules, turns.ScanRuleRow, rulesOfReceiverSQL, t.receiver)
+	readInto(t, &in.Own, turns.ScanState, stateOfKeySQL, t.receiver, keyArg(stored.OwnKey))
+	readInto(t, &in.Notes, turns.ScanNote, oldestNotesSQL, t.receiver, named.Args{"limit": notes})
+	readInto(t, &in.Turns, turns.ScanState, dueTurnsSQL, t.receiver, named.Args{"now": t.now, "limit": due})
+	readInto(t, &in.Pending, turns.ScanRow, oldestUnheldSQL, t.receiver, named.Args{"now": t.now, "limit": pending})
 	return in, t.err
 }
 
+const turnRowSQL = `
+SELECT id, target, CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END,
+       available_at, due_at, enqueued_at
+  FROM waybill_delivery WHERE id = @id
+ UNION ALL
+SELECT delivery_id, '', outcome, NULL, NULL, NULL FROM waybill_history INDEXED BY waybill_history_failed
+ WHERE delivery_id = @id AND outcome = 'failed' AND retried_at IS NULL`
+
+const heldOfKeySQL = `
+SELECT id, target, status, available_at, due_at, enqueued_at FROM waybill_delivery INDEXED BY waybill_delivery_due
+ WHERE status = 'pending' AND receiver = @receiver AND available_at = @key AND id >= @from_id
+ ORDER BY id LIMIT @limit`
+
+const settingOfKeySQL = `
+SELECT receiver, scope, held_at, rules, changed_at, seen_at FROM waybill_flow
+ WHERE receiver = @receiver AND held_at = @key`
+
+const claimedOfReceiverSQL = `
+SELECT id, target, CASE WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END, available_at, due_at, enqueued_at
+  FROM waybill_delivery INDEXED BY waybill_delivery_claimed
+ WHERE status = 'claimed' AND receiver = @receiver`
+
 func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	for _, key := range q.States {
-		readInto(t, &found.States, turns.ScanState, stateOfKeySQL, t.receiver, int64(key))
+		readInto(t, &found.States, turns.ScanState, stateOfKeySQL, t.receiver, keyArg(key))
 	}
 	for _, id := range q.IDs {
-		readInto(t, &found.Rows, turns.ScanRow, turnRowByIDSQL, id)
+		readInto(t, &found.Rows, turns.ScanRow, turnRowSQL, named.Args{"id": id})
 	}
 	for _, from := range q.Held {
-		readInto(t, &found.Held, turns.ScanRow, heldOfKeySQL, t.receiver, int64(from.Key), from.ID, q.PerKey)
+		args := named.Args{"key": int64(from.Key), "from_id": from.ID, "limit": q.PerKey}
+		readInto(t, &found.Held, turns.ScanRow, heldOfKeySQL, t.receiver, args)
 		if q.Settings {
-			readInto(t, &found.Settings, turns.ScanRuleRow, `SELECT`+ruleColumnsSQL+` WHERE receiver = ? AND held_at = ?`, t.receiver, int64(from.Key))
+			readInto(t, &found.Settings, turns.ScanRuleRow, settingOfKeySQL, t.receiver, keyArg(from.Key))
 		}
 	}
 	if q.Oldest > 0 {
-		readInto(t, &found.Pending, turns.ScanRow, unheldSQL(oldestFirst), t.receiver, t.now, q.Oldest)
+		readInto(t, &found.Pending, turns.ScanRow, oldestUnheldSQL, t.receiver, named.Args{"now": t.now, "limit": q.Oldest})
 	}
 	if q.Newest > 0 {
-		readInto(t, &found.Pending, turns.ScanRow, unheldSQL(newestFirst), t.receiver, t.now, q.Newest)
-		readInto(t, &found.Notes, turns.ScanNote, notesSQL(newestFirst), t.receiver, q.Newest)
+		readInto(t, &found.Pending, turns.ScanRow, newestUnheldSQL, t.receiver, named.Args{"now": t.now, "limit": q.Newest})
+		readInto(t, &found.Notes, turns.ScanNote, newestNotesSQL, t.receiver, named.Args{"limit": q.Newest})
 	}
 	if q.Claimed {
-		readInto(t, &found.Claimed, turns.ScanRow, turnRowSQL+` INDEXED BY waybill_delivery_claimed WHERE status = 'claimed' AND receiver = ?`, t.receiver)
+		readInto(t, &found.Claimed, turns.ScanRow, claimedOfReceiverSQL, t.receiver)
 	}
 	return found, t.err
 }
 
+// claimChosenSQL is claimSQL for a row that was not read with its claim. A held row gets an ordinary time again.
+const claimChosenSQL = `
+UPDATE waybill_delivery
+   SET status = 'claimed', claimed_by = @relay, claimed_at = max(@now, COALESCE(claimed_at + 1, @now)),
+       enqueued_at = @now, taken_at = NULL, lease_expires_at = @now + @lease, available_at = min(available_at, @now)
+ WHERE id = @id
+RETURNING id, claimed_at, receiver, starts - attempts`
+
+const holdSQL = `UPDATE waybill_delivery SET available_at = @key WHERE id = @id`
+
+const releaseQueuedSQL = `
+UPDATE waybill_delivery SET status = 'pending', lease_expires_at = NULL, enqueued_at = NULL WHERE id = @id`
+
+const deleteNoteSQL = `DELETE FROM waybill_flow_note WHERE id = CAST(@place AS INTEGER)`
+
+const deleteStateSQL = `DELETE FROM waybill_flow_key WHERE receiver = @receiver AND held_at = @key`
+
+const replaceStateSQL = `
+INSERT OR REPLACE INTO waybill_flow_key (receiver, held_at, written_at, turn_at, waits, state)
+VALUES (@receiver, @key, @written_at, @turn_at, @waits, @state)`
+
+const wakeSQL = `
+UPDATE waybill_flow_key SET turn_at = @now
+ WHERE receiver = @receiver AND held_at > ` + ownKeySQL + ` AND turn_at > @now
+   AND waits IN (SELECT value FROM json_each(@reasons))`
+
 func (t *turnTables) Write(c turns.Changes) (claimed []store.Claimed, held int, err error) {
+	claim := named.Args{"relay": t.request.Relay, "now": t.now, "lease": t.request.Lease.Microseconds()}
 	for _, id := range c.Claim {
-		readInto(t, &claimed, scanClaimed, claimChosenSQL, t.request.Relay, t.now, t.request.Lease.Microseconds(), id)
+		readInto(t, &claimed, scanClaimed, claimChosenSQL, claim, named.Args{"id": id})
 	}
 	for i := range claimed {
 		claimed[i].ClaimedBy = t.request.Relay
 	}
 	for _, row := range c.Hold {
-		held += int(t.do(`UPDATE waybill_delivery SET available_at = ? WHERE id = ?`, int64(row.Key), row.ID))
+		if t.do(holdSQL, named.Args{"key": int64(row.Key), "id": row.ID}) {
+			held++
+		}
 	}
 	for _, id := range c.Release {
-		t.do(`UPDATE waybill_delivery SET status = 'pending', lease_expires_at = NULL, enqueued_at = NULL WHERE id = ?`, id)
+		t.do(releaseQueuedSQL, named.Args{"id": id})
 	}
 	for _, note := range c.Notes {
-		t.do(`DELETE FROM waybill_flow_note WHERE id = CAST(? AS INTEGER)`, note.Place)
+		t.do(deleteNoteSQL, named.Args{"place": note.Place})
 	}
 	for _, key := range c.Forget {
-		t.do(`DELETE FROM waybill_flow_key WHERE receiver = ? AND held_at = ?`, t.receiver, int64(key))
+		t.do(deleteStateSQL, t.receiver, keyArg(key))
 	}
 	for _, s := range c.Insert {
-		t.do(replaceStateSQL, t.receiver, int64(s.Key), s.WrittenAt.UnixMicro(), s.TurnAt.UnixMicro(), string(s.Waits), s.JSON())
+		t.do(replaceStateSQL, t.receiver, named.Args{
+			"key": int64(s.Key), "written_at": s.WrittenAt.UnixMicro(), "turn_at": s.TurnAt.UnixMicro(),
+			"waits": string(s.Waits), "state": s.JSON(),
+		})
 	}
 	if len(c.Wake) > 0 {
-		t.do(wakeSQL, t.receiver, t.now, jsonArray(c.Wake))
+		t.do(wakeSQL, t.receiver, named.Args{"now": t.now, "reasons": jsonArray(c.Wake)})
 	}
 	return claimed, held, t.err
-}
-
-const (
-	ownKeySQL = stored.SQLiteOwnKey
-	endKeySQL = stored.SQLiteEndKey
-	isHeldSQL = stored.SQLiteIsHeld
-)
-
-const (
-	stateSQL      = `SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key`
-	stateOfKeySQL = stateSQL + ` WHERE receiver = ? AND held_at = ?`
-	dueTurnsSQL   = stateSQL + ` INDEXED BY waybill_flow_key_turn
- WHERE receiver = ? AND held_at > ` + ownKeySQL + ` AND turn_at <= ? ORDER BY turn_at LIMIT ?`
-
-	replaceStateSQL = `INSERT OR REPLACE INTO waybill_flow_key (receiver, held_at, written_at, turn_at, waits, state) VALUES (?, ?, ?, ?, ?, ?)`
-
-	wakeSQL = `
-UPDATE waybill_flow_key SET turn_at = ?2
- WHERE receiver = ?1 AND held_at > ` + ownKeySQL + ` AND turn_at > ?2 AND waits IN (SELECT value FROM json_each(?3))`
-
-	turnRowSQL = `SELECT id, target, ` + owedStatus + `, available_at, due_at, enqueued_at FROM waybill_delivery`
-
-	turnRowByIDSQL = turnRowSQL + ` WHERE id = ?1
- UNION ALL
-SELECT delivery_id, '', outcome, NULL, NULL, NULL FROM waybill_history INDEXED BY waybill_history_failed
- WHERE delivery_id = ?1 AND outcome = 'failed' AND retried_at IS NULL`
-
-	heldOfKeySQL = turnRowSQL + ` INDEXED BY waybill_delivery_due
- WHERE status = 'pending' AND receiver = ? AND available_at = ? AND id >= ? ORDER BY id LIMIT ?`
-
-	claimChosenSQL = `
-UPDATE waybill_delivery
-   SET status = 'claimed', claimed_by = ?1, claimed_at = max(?2, COALESCE(claimed_at + 1, ?2)),
-       enqueued_at = ?2, taken_at = NULL, lease_expires_at = ?2 + ?3, available_at = min(available_at, ?2)
- WHERE id = ?4
-RETURNING ` + claimedColumns
-)
-
-func notesSQL(order string) string {
-	return `
-SELECT CAST(id AS TEXT), held_at, noted_at, first_id, until FROM waybill_flow_note INDEXED BY waybill_flow_note_order
- WHERE receiver = ? ORDER BY noted_at ` + order + ` LIMIT ?`
-}
-
-func unheldSQL(order string) string {
-	return turnRowSQL + ` INDEXED BY waybill_delivery_due
- WHERE status = 'pending' AND receiver = ? AND available_at <= ? ORDER BY available_at ` + order + `, id ` + order + ` LIMIT ?`
 }
