@@ -3,12 +3,103 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"strings"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
+
+// settleSQL moves rows to the history. For one ack, the plain statement is:
+//
+//	WITH settled AS (
+//	    DELETE FROM delivery
+//	     WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at
+//	    RETURNING *)
+//	INSERT INTO history SELECT *, @outcome, now(), @answer, @error FROM settled
+//
+// It differs in this:
+//
+//   - The parameters are arrays, and array_position finds the ack of a row. A join with unnest would be the usual
+//     way, but with old statistics it reads every claimed row for each ack. A LATERAL lookup is 4 to 13 % slower.
+//   - SKIP LOCKED leaves out a row that another session locks, so that it does not delay the others. It needs the
+//     subquery. ANY(ARRAY(…)) replaces IN, for the reason given at claimOneSQL.
+//   - The delete finds a row by its ctid. A second lookup by id costs 6 % more with 100 rows. A row that another
+//     session changes during the statement counts as busy.
+//   - The time is the clock's, because the transaction of a receiver can be old.
+const settleSQL = `
+WITH settled AS (
+    DELETE FROM waybill.delivery
+     WHERE ctid = ANY(ARRAY(
+           SELECT ctid FROM waybill.delivery
+            WHERE id = ANY(@ids::bigint[]) AND status = 'claimed'
+              AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], id)]
+              AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], id)]
+              FOR UPDATE SKIP LOCKED))
+    RETURNING *, array_position(@ids::bigint[], id) AS n
+)
+INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome,
+       attempts, starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
+       ended_at, answer, error, unique_key_1, unique_key_2)
+SELECT id, event_id, receiver, target, target_digest, (@outcomes::text[])[n],
+       attempts + CASE WHEN taken_at IS NULL THEN 0 ELSE 1 END,
+       starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
+       clock_timestamp(), (@answers::text[])[n], (@errors::text[])[n], unique_key_1, unique_key_2
+  FROM settled
+RETURNING delivery_id, receiver, target`
+
+// retryLaterSQL is settleSQL for rows that become pending again: it updates them instead of deleting them. A run that
+// does not count is neither an attempt nor a start. The SET has a subquery only to give the ack's place the name n.
+const retryLaterSQL = `
+WITH retried AS (
+    UPDATE waybill.delivery AS d
+       SET status = 'pending', lease_expires_at = NULL,
+           (last_error, available_at, attempts, starts, deferred_at) = (
+           SELECT (@errors::text[])[n],
+                  clock_timestamp() + (@waits::interval[])[n],
+                  attempts + CASE WHEN taken_at IS NOT NULL AND (@counts::boolean[])[n] THEN 1 ELSE 0 END,
+                  starts - CASE WHEN taken_at IS NOT NULL AND NOT (@counts::boolean[])[n] THEN 1 ELSE 0 END,
+                  CASE WHEN (@outcomes::text[])[n] = 'deferred' THEN COALESCE(deferred_at, clock_timestamp()) END
+             FROM array_position(@ids::bigint[], d.id) AS n)
+     WHERE id = ANY(ARRAY(
+           SELECT id FROM waybill.delivery
+            WHERE id = ANY(@ids::bigint[]) AND status = 'claimed'
+              AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], id)]
+              AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], id)]
+              FOR UPDATE SKIP LOCKED))
+    RETURNING *, array_position(@ids::bigint[], id) AS n
+)
+INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome,
+       attempts, starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
+       ended_at, answer, error)
+SELECT id, event_id, receiver, target, target_digest, (@outcomes::text[])[n],
+       attempts, starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
+       clock_timestamp(), (@answers::text[])[n], last_error
+  FROM retried
+RETURNING delivery_id, receiver, target`
+
+// In the transaction of a receiver, an ack waits for the lock of its row. The answer "busy" would undo the run, and
+// an extension of the lease locks the row for a moment. After such a wait the row has another ctid.
+var (
+	settleInRunSQL     = strings.NewReplacer(" SKIP LOCKED", "", "ctid", "id").Replace(settleSQL)
+	retryLaterInRunSQL = strings.Replace(retryLaterSQL, " SKIP LOCKED", "", 1)
+)
+
+// findClaimsSQL looks for the claims of acks that have changed no row: on locked rows, and in the history.
+const findClaimsSQL = `
+SELECT id, false FROM waybill.delivery
+ WHERE id = ANY(@ids::bigint[]) AND status = 'claimed'
+   AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], id)]
+   AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], id)]
+ UNION ALL
+SELECT delivery_id, true FROM waybill.history
+ WHERE delivery_id = ANY(@ids::bigint[])
+   AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], delivery_id)]
+   AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], delivery_id)]`
 
 func (o *operations) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {
 	if o.tx != nil && o.tx.state != nil {
@@ -18,8 +109,12 @@ func (o *operations) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResu
 	}
 	results := make([]store.AckResult, len(acks))
 	for _, round := range distinct(column(acks, messageOf)) {
-		if err := o.ackBatch(ctx, acks, round, results); err != nil {
+		byID, err := o.ackBatch(ctx, column(round, func(i int) store.Ack { return acks[i] }))
+		if err != nil {
 			return nil, fmt.Errorf("acknowledge %d deliveries: %w", len(round), err)
+		}
+		for _, i := range round {
+			results[i] = byID[acks[i].DeliveryID]
 		}
 	}
 	return results, nil
@@ -28,7 +123,7 @@ func (o *operations) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResu
 func messageOf(ack store.Ack) waybill.Message { return ack.Message }
 
 // distinct groups the indexes of messages so that no delivery occurs twice in a group,
-// because a statement compares each row with one claim.
+// because array_position finds only the first claim of a row.
 func distinct(messages []waybill.Message) (rounds [][]int) {
 	seen := map[int64]int{}
 	for i, message := range messages {
@@ -42,137 +137,99 @@ func distinct(messages []waybill.Message) (rounds [][]int) {
 	return rounds
 }
 
-// ackBatch records the acks with these indexes.
-func (o *operations) ackBatch(ctx context.Context, acks []store.Ack, indexes []int, results []store.AckResult) error {
-	var settled, retried []store.Ack
-	missing := make(map[int64]int, len(indexes)) // indexes of the acks without an answer, by delivery id
-	for _, i := range indexes {
-		missing[acks[i].DeliveryID] = i
-		if acks[i].Status == waybill.Pending {
-			retried = append(retried, acks[i])
-		} else {
-			settled = append(settled, acks[i])
-		}
-	}
-	lock := lockSQL
-	if o.tx != nil && o.tx.run {
-		// An answer of busy would undo the run. An extension of its lease locks the row for a moment.
-		lock = awaitLockSQL
-	}
-	var ended, again []turns.Ended
-	statements := o.endAbandoned()
-	if len(settled) > 0 {
-		statements = append(statements, query(&ended, turns.ScanEnded, settleSQL(lock), ackArgs(settled)...))
-	}
-	if len(retried) > 0 {
-		args := append(ackArgs(retried), column(retried, func(a store.Ack) int64 { return a.Wait.Microseconds() }), column(retried, store.Ack.IsAttempt))
-		statements = append(statements, query(&again, turns.ScanEnded, retryLaterSQL(lock), args...))
-	}
-	if err := o.planned().send(ctx, statements...); err != nil {
-		return err
-	}
-	ended = append(ended, turns.WithPostponements(again, retried)...)
-	for _, row := range ended {
-		results[missing[row.ID]] = store.Recorded
-		delete(missing, row.ID)
+// ackBatch records the acks of different deliveries, and returns the results by the delivery's id.
+func (o *operations) ackBatch(ctx context.Context, acks []store.Ack) (map[int64]store.AckResult, error) {
+	ended, err := o.recordOutcomes(ctx, acks)
+	if err != nil {
+		return nil, err
 	}
 	o.note(ctx, ended)
-	return o.explainAcks(ctx, acks, missing, results)
+	results := make(map[int64]store.AckResult, len(acks))
+	for _, row := range ended {
+		results[row.ID] = store.Recorded
+	}
+	var missed []waybill.Message
+	for _, ack := range acks {
+		if _, recorded := results[ack.DeliveryID]; !recorded {
+			missed = append(missed, ack.Message)
+		}
+	}
+	return results, o.answerMissed(ctx, missed, results)
 }
 
-// explainAcks finds out why rows were not found under their claims.
-func (o *operations) explainAcks(ctx context.Context, acks []store.Ack, missing map[int64]int, results []store.AckResult) error {
-	if len(missing) == 0 {
+func (o *operations) inRunTx() bool { return o.tx != nil && o.tx.run }
+
+// recordOutcomes returns the rows that it has changed.
+func (o *operations) recordOutcomes(ctx context.Context, acks []store.Ack) ([]turns.Ended, error) {
+	var final, retries []store.Ack
+	for _, ack := range acks {
+		if ack.Status == waybill.Pending {
+			retries = append(retries, ack)
+		} else {
+			final = append(final, ack)
+		}
+	}
+	settle, retryLater := settleSQL, retryLaterSQL
+	if o.inRunTx() {
+		settle, retryLater = settleInRunSQL, retryLaterInRunSQL
+	}
+	var settled, retried []turns.Ended
+	statements := o.endAbandoned()
+	if len(final) > 0 {
+		statements = append(statements, query(&settled, turns.ScanEnded, settle, ackArgs(final)))
+	}
+	if len(retries) > 0 {
+		args := ackArgs(retries)
+		args["waits"] = column(retries, func(a store.Ack) time.Duration { return a.Wait })
+		args["counts"] = column(retries, store.Ack.IsAttempt)
+		statements = append(statements, query(&retried, turns.ScanEnded, retryLater, args))
+	}
+	if err := o.planned().send(ctx, statements...); err != nil {
+		return nil, err
+	}
+	return append(settled, turns.WithPostponements(retried, retries)...), nil
+}
+
+func ackArgs(acks []store.Ack) named.Args {
+	args := claimsOf(column(acks, messageOf))
+	args["outcomes"] = column(acks, store.Ack.Outcome)
+	args["errors"] = column(acks, func(a store.Ack) string { return store.CleanText(a.Error) })
+	args["answers"] = column(acks, func(a store.Ack) string { return store.CleanText(a.Answer) })
+	return args
+}
+
+// answerMissed adds the results of acks that have changed no row.
+func (o *operations) answerMissed(ctx context.Context, missed []waybill.Message, results map[int64]store.AckResult) error {
+	if len(missed) == 0 {
 		return nil
 	}
-	var held []waybill.Message
-	for _, i := range missing {
-		held = append(held, acks[i].Message)
-		results[i] = store.Lost
-	}
 	type foundClaim struct {
-		id       int64
-		recorded bool
+		id        int64
+		inHistory bool
 	}
-	read := func(r scan.Row, found *foundClaim) error { return r.Scan(&found.id, &found.recorded) }
-	rows, err := find(ctx, o, fmt.Sprintf("look for %d claims in the history", len(missing)), read, findClaimsSQL, claimArgs(held)...)
+	read := func(r scan.Row, found *foundClaim) error { return r.Scan(&found.id, &found.inHistory) }
+	what := fmt.Sprintf("look for %d claims in the history", len(missed))
+	found, err := find(ctx, o, what, read, findClaimsSQL, claimsOf(missed))
 	if err != nil {
 		return err
 	}
-	for _, row := range rows {
-		switch {
-		case !row.recorded:
-			results[missing[row.id]] = store.Busy
-		case o.tx == nil || !o.tx.run:
-			results[missing[row.id]] = store.Recorded // by an earlier try
+	locked, inHistory := map[int64]bool{}, map[int64]bool{}
+	for _, claim := range found {
+		if claim.inHistory {
+			inHistory[claim.id] = true
+		} else {
+			locked[claim.id] = true
 		}
-		// Inside Transaction it is lost. Otherwise the run's writes would be committed twice.
+	}
+	for _, message := range missed {
+		id := message.DeliveryID
+		results[id] = rows.MissedAck{Locked: locked[id], InHistory: inHistory[id], InRunTx: o.inRunTx()}.Result()
 	}
 	return nil
 }
 
-// findClaimsSQL finds claims on rows that another session locks, and in the history.
-const findClaimsSQL = `
-SELECT id, false FROM (` + heldSQL + `) AS locked
- UNION ALL
-SELECT delivery_id, true FROM waybill.history
- WHERE delivery_id = ANY($1::bigint[])
-   AND claimed_by = ($2::text[])[array_position($1::bigint[], delivery_id)]
-   AND claimed_at = ($3::timestamptz[])[array_position($1::bigint[], delivery_id)]`
-
-// ackArgs are the parameters $1 to $6 of statements that record outcomes.
-func ackArgs(acks []store.Ack) []any {
-	return append(claimArgs(column(acks, messageOf)), column(acks, store.Ack.Outcome),
-		column(acks, func(a store.Ack) string { return store.CleanText(a.Error) }),
-		column(acks, func(a store.Ack) string { return store.CleanText(a.Answer) }))
-}
-
-// settleSQL moves rows to the history. The time is the clock's, because the transaction of
-// a receiver can be old.
-func settleSQL(lock string) string {
-	// The place saves a second lookup. It misses a row that has changed since the statement began,
-	// which counts as busy. That is likely after a wait for its lock.
-	key := "ctid"
-	if lock == awaitLockSQL {
-		key = "id"
-	}
-	return `
-WITH settled AS (
-    DELETE FROM waybill.delivery WHERE ` + key + ` = ANY(ARRAY(SELECT ` + key + heldRowsSQL + lock + `))
-    RETURNING *, array_position($1::bigint[], id) AS n
-)` + recordSQL + `
-SELECT id, event_id, receiver, target, target_digest, ($4::text[])[n],
-       attempts + CASE WHEN taken_at IS NULL THEN 0 ELSE 1 END, starts, max_attempts,
-       due_at, claimed_by, claimed_at, enqueued_at, taken_at, clock_timestamp(), ($6::text[])[n], ($5::text[])[n],
-       unique_key_1, unique_key_2
-  FROM settled
-RETURNING delivery_id, receiver, target`
-}
-
-// retryLaterSQL makes rows pending again. A run that does not count is neither an attempt
-// nor a start.
-func retryLaterSQL(lock string) string {
-	return `
-WITH retried AS (
-    UPDATE waybill.delivery AS d
-       SET (status, lease_expires_at, last_error, available_at, attempts, starts, deferred_at) = (
-           SELECT 'pending', NULL::timestamptz, ($5::text[])[n],
-                  clock_timestamp() + ($7::bigint[])[n] * interval '1 microsecond',
-                  attempts + CASE WHEN taken_at IS NOT NULL AND counts THEN 1 ELSE 0 END,
-                  starts - CASE WHEN taken_at IS NULL OR counts THEN 0 ELSE 1 END,
-                  CASE WHEN ($4::text[])[n] = 'deferred' THEN COALESCE(deferred_at, clock_timestamp()) END
-             FROM (SELECT n, ($8::boolean[])[n] AS counts FROM array_position($1::bigint[], d.id) AS n) AS ack)
-     WHERE id = ANY(ARRAY(` + heldSQL + lock + `))
-    RETURNING *, array_position($1::bigint[], id) AS n
-)` + recordSQL + `
-SELECT id, event_id, receiver, target, target_digest, ($4::text[])[n], attempts, starts, max_attempts,
-       due_at, claimed_by, claimed_at, enqueued_at, taken_at, clock_timestamp(), ($6::text[])[n], last_error, NULL, NULL
-  FROM retried
-RETURNING delivery_id, receiver, target`
-}
-
-// recordSQL begins a statement that writes ended attempts.
+// recordSQL begins the statements of operators that write to the history.
 const recordSQL = `
-INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts, max_attempts,
-       due_at, claimed_by, claimed_at, enqueued_at, taken_at, ended_at, answer, error,
-       unique_key_1, unique_key_2)`
+INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome,
+       attempts, starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
+       ended_at, answer, error, unique_key_1, unique_key_2)`

@@ -1,97 +1,142 @@
 package postgres
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// listedClaim is a claim in two steps: see package ahead.
+// These claims have two statements. A search lists the ids for many claims, and each claim checks and locks its rows
+// from that list: see package ahead. The plain claim at the top of claim.go would do the search each time. With 200
+// receivers a claim of 100 rows takes 2.4 ms instead of 7.7 ms, and among 20,000 expired rows 1 ms instead of 18 ms.
+
+// claimListedSQL claims the first rows of @ids that are still due. It locks them one by one, as claimMergedSQL does.
+const claimListedSQL = `
+UPDATE waybill.delivery
+   SET status = 'claimed', claimed_by = @relay::text,
+       claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
+       enqueued_at = now(), taken_at = NULL, lease_expires_at = now() + @lease::interval
+ WHERE ctid = ANY(ARRAY(
+       SELECT locked.ctid FROM unnest(@ids::bigint[]) AS listed (id)
+        CROSS JOIN LATERAL (
+              SELECT ctid FROM waybill.delivery
+               WHERE id = listed.id AND status || '' = 'pending' AND available_at <= now()
+                 FOR UPDATE SKIP LOCKED) AS locked
+        LIMIT @limit::integer))
+RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+
+// allDueSQL reads due rows in the order of the index, receiver after receiver. If they are fewer than @limit, it has
+// found all. For 10 rows of 200 receivers it takes a seventh of the time of mergedSQL.
+const allDueSQL = `
+SELECT id, available_at FROM waybill.delivery
+ WHERE status = 'pending' AND receiver = ANY(@receivers::text[])
+   AND available_at >= @from::timestamptz AND available_at <= now()
+ ORDER BY receiver, available_at, id LIMIT @limit::integer`
+
+func (c claimer) claimManyReceivers(request store.ClaimRequest) ([]store.Claimed, error) {
+	return c.claimListed(request, listedClaim{
+		search: func(n int) ([]int64, error) { return c.searchDue(request.Receivers, n) },
+		text:   claimListedSQL,
+		read:   scanClaimed(request.Relay),
+	})
+}
+
+// searchDue returns the ids of the n oldest due rows. It needs mergedSQL only if there is a backlog.
+func (c claimer) searchDue(receivers []string, n int) ([]int64, error) {
+	var due []claimedRow
+	read := func(r scan.Row, row *claimedRow) error { return r.Scan(&row.DeliveryID, scan.Time(&row.availableAt)) }
+	from := c.positions.Near(receivers, c.dueFrom(receivers))
+	backlog := n / 4
+	args := named.Args{"receivers": receivers, "from": slices.MinFunc(from, time.Time.Compare), "limit": backlog}
+	err := c.planned().send(c.ctx, query(&due, read, allDueSQL, args))
+	if err == nil && len(due) == backlog {
+		args = named.Args{"receivers": receivers, "from": from}
+		err = c.planned().send(c.ctx, query(&due, read, mergedSQL(len(receivers), n), args))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("search the due rows: %w", err)
+	}
+	slices.SortFunc(due, oldestFirst)
+	if len(due) > 0 { // only to the first row, because the list can be dropped
+		c.advance(receivers, from, due[0].availableAt)
+	}
+	return idsOf(due), nil
+}
+
+// searchExpiredSQL lists expired rows. @max_wait and @passed are fields of store.ClaimRequest. Receivers are compared
+// by array_position: with = ANY, the planner could read all of the unique index, which also has that column.
+const searchExpiredSQL = `
+SELECT id FROM waybill.delivery
+ WHERE status = 'claimed' AND id >= @from_id::bigint AND lease_expires_at <= now()
+   AND (@max_wait::interval = '0' OR taken_at IS NOT NULL
+        OR enqueued_at < GREATEST(@passed::timestamptz, now() - @max_wait::interval))
+   AND array_position(@receivers::text[], receiver) IS NOT NULL
+ ORDER BY available_at, id LIMIT @limit::integer`
+
+// claimExpiredSQL is claimListedSQL with the conditions of searchExpiredSQL. It compares the receiver again, because
+// its list can outlast a failover, after which ids are used again.
+const claimExpiredSQL = `
+UPDATE waybill.delivery
+   SET status = 'claimed', claimed_by = @relay::text,
+       claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
+       enqueued_at = now(), taken_at = NULL, lease_expires_at = now() + @lease::interval
+ WHERE ctid = ANY(ARRAY(
+       SELECT locked.ctid FROM unnest(@ids::bigint[]) AS listed (id)
+        CROSS JOIN LATERAL (
+              SELECT ctid FROM waybill.delivery
+               WHERE id = listed.id AND status || '' = 'claimed' AND lease_expires_at <= now()
+                 AND (@max_wait::interval = '0' OR taken_at IS NOT NULL
+                      OR enqueued_at < GREATEST(@passed::timestamptz, now() - @max_wait::interval))
+                 AND array_position(@receivers::text[], receiver) IS NOT NULL
+                 FOR UPDATE SKIP LOCKED) AS locked
+        LIMIT @limit::integer))
+RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+
+func (c claimer) Expired(request store.ClaimRequest) ([]store.Claimed, error) {
+	expired := named.Args{"receivers": request.Receivers, "max_wait": request.MaxWait, "passed": request.Passed}
+	return c.claimListed(request, listedClaim{
+		search: func(n int) ([]int64, error) { return c.searchClaimed(request.Receivers, n, searchExpiredSQL, expired) },
+		text:   claimExpiredSQL,
+		args:   expired,
+		read:   scanClaimed(request.Relay),
+	})
+}
+
+// searchClaimed sends a search among the claimed rows. It adds the parameters @from_id and @limit.
+func (c claimer) searchClaimed(receivers []string, n int, text string, args named.Args) ([]int64, error) {
+	bounds := named.Args{"from_id": c.oldestClaimed(receivers), "limit": n}
+	return find(c.ctx, c.operations, "search the claimed rows", scan.One[int64], text, args, bounds)
+}
+
+// listedClaim is a search, and the statement that claims its rows.
 type listedClaim struct {
 	search func(n int) ([]int64, error)
-	text   string // has candidatesSQL
-	args   []any  // from $6 on
+	text   string
+	args   named.Args // besides @relay, @lease, @ids and @limit
 	read   func(scan.Row, *claimedRow) error
 }
 
-func (o *operations) claimListed(ctx context.Context, request store.ClaimRequest, c listedClaim) ([]store.Claimed, error) {
+func (c claimer) claimListed(request store.ClaimRequest, listed listedClaim) ([]store.Claimed, error) {
 	var all []claimedRow
-	receivers := []string{}
-	if request.Expired || request.Lost { // their lists can outlast a failover, after which ids are used again
-		receivers = request.Receivers
-	}
-	keep, err := o.starts.lists.Claim(request, ahead.Rows{Search: c.search, Claim: func(ids []int64, n int) ([]int64, error) {
-		var rows []claimedRow
-		args := append([]any{request.Relay, n, receivers, request.Lease.Microseconds(), ids}, c.args...)
-		if err := o.sendClaim(ctx, &rows, o.unflushed(query(&rows, c.read, c.text, args...))...); err != nil {
+	claim := func(ids []int64, n int) ([]int64, error) {
+		var claimed []claimedRow
+		args := named.Args{"relay": request.Relay, "lease": request.Lease, "ids": ids, "limit": n}
+		update := query(&claimed, listed.read, listed.text, args, listed.args)
+		if err := c.sendClaim(&claimed, c.unflushed(update)...); err != nil {
 			return nil, err
 		}
-		all = append(all, rows...)
-		return column(rows, func(row claimedRow) int64 { return row.DeliveryID }), nil
-	}})
-	switch {
-	case err == nil:
-		o.afterCommit(keep)
-	case len(all) == 0 || o.tx != nil:
-		return nil, err
-	default: // the first rows are committed, and would wait for their leases
-		o.logger.Warn("a claim ended before its batch was full", "error", err)
+		all = append(all, claimed...)
+		return idsOf(claimed), nil
+	}
+	keepList, err := c.lists.Claim(request, ahead.Rows{Search: listed.search, Claim: claim})
+	if err == nil {
+		c.afterCommit(keepList)
 	}
 	slices.SortFunc(all, oldestFirst)
-	return claimedOf(all), nil
+	return c.claims().KeepCommitted(claimedOf(all), err)
 }
-
-// candidatesSQL locks the first rows of $5 that meet a condition, one by one. The empty string beside
-// the status keeps the planner from another index than the primary key.
-func candidatesSQL(status, condition string) string {
-	return `
- WHERE ctid = ANY(ARRAY(
-       SELECT locked.ctid FROM unnest($5::bigint[]) AS listed (id)
-        CROSS JOIN LATERAL (
-              SELECT x.ctid FROM waybill.delivery AS x
-               WHERE x.id = listed.id AND status || '' = '` + status + `'
-                 AND (cardinality($3::text[]) = 0 OR array_position($3::text[], receiver) IS NOT NULL)
-                 AND ` + condition + lockSQL + `) AS locked
-        LIMIT $2::integer))`
-}
-
-// searchClaimed returns a search among the claimed rows. The parameters of the condition begin with $4.
-func (o *operations) searchClaimed(ctx context.Context, receivers []string, condition string, args ...any) func(int) ([]int64, error) {
-	return func(n int) ([]int64, error) {
-		return find(ctx, o, "search the claimed rows", scan.One[int64], `
-SELECT id FROM waybill.delivery
- WHERE status = 'claimed' AND id >= $1::bigint AND `+condition+` AND array_position($3::text[], receiver) IS NOT NULL
- ORDER BY available_at, id LIMIT $2::integer`, append([]any{o.oldestClaimed(receivers), n, receivers}, args...)...)
-	}
-}
-
-// searchDue returns a search for the due rows of many receivers. One scan finds all of them, unless
-// there is a backlog. Only then it needs a branch for each receiver.
-func (o *operations) searchDue(ctx context.Context, receivers []string) func(int) ([]int64, error) {
-	read := func(r scan.Row, c *claimedRow) error { return r.Scan(&c.DeliveryID, scan.Time(&c.availableAt)) }
-	return func(n int) ([]int64, error) {
-		var rows []claimedRow
-		from := o.starts.nearer(receivers, o.claimFrom(receivers))
-		err := o.planned().send(ctx, query(&rows, read, allDueSQL, receivers, slices.MinFunc(from, time.Time.Compare), n/4))
-		if err == nil && len(rows) == n/4 {
-			err = o.planned().send(ctx, query(&rows, read, mergedSQL("$1", "$2", len(receivers), n), receivers, from))
-		}
-		if err != nil {
-			return nil, fmt.Errorf("search the due rows: %w", err)
-		}
-		if slices.SortFunc(rows, oldestFirst); len(rows) > 0 {
-			o.claimed(receivers, from, rows[0].availableAt)
-		}
-		return column(rows, func(row claimedRow) int64 { return row.DeliveryID }), nil
-	}
-}
-
-const allDueSQL = `
-SELECT id, available_at FROM waybill.delivery
- WHERE status = 'pending' AND receiver = ANY($1::text[]) AND available_at >= $2::timestamptz AND available_at <= now()
- ORDER BY receiver, available_at, id LIMIT $3::integer`

@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"fmt"
-	"math"
 	"testing"
 	"time"
 
@@ -50,7 +49,7 @@ func TestClaimsShareASearch(t *testing.T) {
 				index = "delivery_claimed"
 			}
 			s := newPlanStore(t, p.pool, receivers...)
-			s.operations.starts.searching = true // so that only claims read
+			stopPositionsClock(s) // so that only claims read
 			request.Relay, request.Receivers, request.Limit, request.Lease = "relay", receivers, limit, time.Minute
 			began := time.Now()
 			searches, entries := p.reads(index, func() {
@@ -76,7 +75,7 @@ func TestAnOlderRowIsFoundBesideABacklog(t *testing.T) {
 	p.fillDue(planLane, 1, 2)
 	p.fillDue(planLane, 3_000, 1)
 	s := newPlanStore(t, p.pool, planLane...)
-	s.operations.starts.searching = true
+	stopPositionsClock(s)
 	if _, err := s.Release(t.Context(), claimIn(t, s, 10, planLane...)[:1], 0); err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +94,7 @@ func TestManyClaimedRowsAreReadSeldom(t *testing.T) {
 	p.run(expireAllSQL)
 	p.fillDue(planLane, 1, -1)
 	s := newPlanStore(t, p.pool, planLane...)
-	s.operations.starts.searching = true
+	stopPositionsClock(s)
 	if lane, err := s.Lane(t.Context(), waybill.DefaultLane); lane.RereadIn != time.Second || lane.Queued != 0 {
 		t.Errorf("beside the rows of another lane: %+v, %v", lane, err)
 	}
@@ -106,24 +105,5 @@ func TestManyClaimedRowsAreReadSeldom(t *testing.T) {
 	})
 	if entries > 0 {
 		t.Errorf("a brief reading read %d claimed rows", entries)
-	}
-}
-
-func TestAnIdleStoreSearchesWhileItReadsItsLanes(t *testing.T) {
-	t.Parallel()
-	p := newPlanTables(t, services.Postgres(t))
-	s := newPlanStore(t, p.pool, "mail")
-	p.fillDue([]string{"mail"}, 1, 0)
-	starts := s.operations.starts
-	starts.searching = true
-	claimIn(t, s, 1, "mail")
-	p.fillDue([]string{"mail"}, 1, 1)
-	starts.searching, starts.quick, starts.claimedSince, starts.nextSearch = false, true, math.MaxInt64, time.Time{}
-	before := p.pool.Stat().AcquireCount()
-	if _, err := s.Lane(t.Context(), waybill.DefaultLane); err != nil {
-		t.Fatal(err)
-	}
-	if n := p.pool.Stat().AcquireCount() - before; n != 1 || len(claimIn(t, s, 1, "mail")) != 1 {
-		t.Errorf("the reading used %d transactions, want one that finds the older row", n)
 	}
 }

@@ -5,80 +5,181 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/postgres/internal/cursor"
 )
 
-func (o *operations) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
-	receivers := slices.Clone(request.Receivers)
-	slices.Sort(receivers)
-	receivers = slices.Compact(receivers)
-	if len(receivers) == 0 || request.Limit <= 0 {
-		return nil, nil
+// The plain claim is:
+//
+//	UPDATE delivery
+//	   SET status = 'claimed', claimed_by = @relay, claimed_at = now(), enqueued_at = now(), taken_at = NULL,
+//	       lease_expires_at = now() + @lease
+//	 WHERE id IN (SELECT id FROM delivery
+//	               WHERE status = 'pending' AND receiver = ANY(@receivers) AND available_at <= now()
+//	               ORDER BY available_at, id LIMIT @limit FOR UPDATE SKIP LOCKED)
+//	RETURNING *
+//
+// The index of due rows has each receiver's rows in order, but not those of several together. So that statement sorts
+// the whole backlog, and takes 7 times as long already with 13,000 due rows. Instead there is a statement for each case:
+//
+//	one receiver               claimOneSQL
+//	the RabbitMQ Outbox        claimOrderedSQL
+//	up to 16 receivers         claimMergedSQL
+//	more, and expired rows     claim_ahead.go
+//	order, limits or targets   claim_turns.go
+//	lost messages              lost.go
+//
+// In all of them claimed_at only grows, so that no old message matches again after the clock was set back.
+
+// claimOneSQL claims for one receiver. It differs from the plain claim in this:
+//
+//   - It reads from @from on, because the start of the index can be full of old entries: see package cursor.
+//   - ANY(ARRAY(…)) replaces IN. The planner makes a join of IN, which can read the whole table.
+//   - The update finds a row by its ctid. A second lookup by id costs 9 to 14 % more with 100 rows. A row that another
+//     session changes during the statement is left to the next claim.
+const claimOneSQL = `
+UPDATE waybill.delivery
+   SET status = 'claimed', claimed_by = @relay::text,
+       claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
+       enqueued_at = now(), taken_at = NULL, lease_expires_at = now() + @lease::interval
+ WHERE ctid = ANY(ARRAY(
+       SELECT ctid FROM waybill.delivery
+        WHERE status = 'pending' AND receiver = (@receivers::text[])[1]
+          AND available_at >= (@from::timestamptz[])[1] AND available_at <= now()
+        ORDER BY available_at, id LIMIT @limit::integer
+          FOR UPDATE SKIP LOCKED))
+RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+
+// claimOrderedSQL is claimOneSQL by id, because a row that is left to the next claim would lose its place.
+var claimOrderedSQL = strings.ReplaceAll(claimOneSQL, "ctid", "id")
+
+// claimMergedSQL claims for a few receivers. It differs from claimOneSQL in this:
+//
+//   - {candidates} is mergedSQL. PostgreSQL cannot lock the rows of a UNION, so each is then locked by its id.
+//   - The empty string beside the status hides the condition from the planner. Otherwise it can look for each id in
+//     the whole index of due rows (TestPlansInEachState).
+const claimMergedSQL = `
+UPDATE waybill.delivery
+   SET status = 'claimed', claimed_by = @relay::text,
+       claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
+       enqueued_at = now(), taken_at = NULL, lease_expires_at = now() + @lease::interval
+ WHERE ctid = ANY(ARRAY(
+       SELECT locked.ctid FROM ({candidates}) AS candidate
+        CROSS JOIN LATERAL (
+              SELECT ctid FROM waybill.delivery
+               WHERE id = candidate.id AND status || '' = 'pending' AND available_at <= now()
+                 FOR UPDATE SKIP LOCKED) AS locked
+        ORDER BY candidate.available_at, candidate.id LIMIT @limit::integer))
+RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+
+// mergedSQL selects the oldest due rows of several receivers. It has a branch for each, and the server reads from the
+// branches only as many rows as it needs. The limit of a branch keeps it in the order of the index. The outer limit
+// keeps the server from running the branches again for a row that another relay changes (TestRelaysOfOneLane).
+func mergedSQL(receivers, limit int) string {
+	const branch = `
+       (SELECT id, available_at FROM waybill.delivery
+         WHERE status = 'pending' AND receiver = (@receivers::text[])[%[1]d]
+           AND available_at >= (@from::timestamptz[])[%[1]d] AND available_at <= now()
+         ORDER BY available_at, id LIMIT %[2]d)`
+	branches := make([]string, receivers)
+	for i := range branches {
+		branches[i] = fmt.Sprintf(branch, i+1, limit)
 	}
-	switch {
-	case request.Lost:
-		return o.claimLost(ctx, request)
-	case request.Expired:
-		held := []any{request.MaxWait.Microseconds(), request.Passed}
-		search := o.searchClaimed(ctx, receivers, expiredSQL("$4", "$5"), held...)
-		return o.claimListed(ctx, request, listedClaim{search, claimExpiredSQL, held, scanClaimed(request.Relay)})
-	}
-	if request.Receivers = receivers; o.hasFlow() {
-		return o.claimInTurns(ctx, request)
-	}
-	return o.claimDue(ctx, request)
+	return `SELECT id, available_at FROM (` + strings.Join(branches, " UNION ALL") + `) AS branch
+ ORDER BY available_at, id LIMIT ` + strconv.Itoa(limit)
 }
 
-// claimDue claims the oldest due rows of sorted receivers.
-func (o *operations) claimDue(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
+// candidatesFor returns ten times the rows wanted, so that relays of one lane find rows beside each other's. It rounds
+// up to thousands, because each number is a statement that connections prepare.
+func candidatesFor(limit int) int { return (10*limit + 999) / 1000 * 1000 }
+
+func (o *operations) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
+	return o.claims().Claim(claimer{o, ctx}, request)
+}
+
+func (o *operations) claims() rows.Claims {
+	claims := rows.Claims{InTx: o.tx != nil, Log: o.logger}
+	if o.hasFlow() {
+		claims.Turns = o.turns
+	}
+	return claims
+}
+
+// claimer implements rows.Claimer for one call.
+type claimer struct {
+	*operations
+	ctx context.Context
+}
+
+// orderedReceiver has its rows claimed in the order of their commits. So their available_at is the time of the
+// statement that fires, and claims never start after a row that an open transaction may still commit.
+const orderedReceiver = stored.RabbitMQOutbox
+
+// Plain claims the oldest due rows.
+func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
 	receivers := request.Receivers
-	if len(receivers) > ahead.FewReceivers {
-		return o.claimListed(ctx, request, listedClaim{o.searchDue(ctx, receivers), claimDueSQL, nil, scanClaimed(request.Relay)})
+	switch {
+	case len(receivers) > ahead.FewReceivers:
+		return c.claimManyReceivers(request)
+	case len(receivers) == 1 && receivers[0] == orderedReceiver:
+		return c.claimOrdered(request)
 	}
-	args := []any{request.Relay, request.Limit, receivers, request.Lease.Microseconds()}
-	from := o.claimFrom(receivers)
-	if len(receivers) == 1 && receivers[0] == orderedReceiver {
-		rows, err := o.claimOrdered(ctx, request.Relay, from, args)
-		return claimedOf(rows), err
-	}
-	from = o.starts.nearer(receivers, from)
 	text := claimOneSQL
 	if len(receivers) > 1 {
-		text = claimMergedSQL(len(receivers), request.Limit)
+		text = strings.Replace(claimMergedSQL, "{candidates}", mergedSQL(len(receivers), candidatesFor(request.Limit)), 1)
 	}
-	rows, err := o.claim(ctx, request.Relay, text, append(args, from)...)
-	if len(rows) > 0 {
-		o.claimed(receivers, from, rows[len(rows)-1].availableAt)
-	}
-	return claimedOf(rows), err
-}
-
-// claimedRow is a row with its place in the order.
-type claimedRow struct {
-	store.Claimed
-	availableAt time.Time
-}
-
-func claimedOf(rows []claimedRow) (claimed []store.Claimed) {
-	claimed = slices.Grow(claimed, len(rows))
-	for _, row := range rows {
-		claimed = append(claimed, row.Claimed)
-	}
-	return claimed
-}
-
-// claim returns the rows of a claiming statement, oldest first.
-func (o *operations) claim(ctx context.Context, relay, text string, args ...any) ([]claimedRow, error) {
-	var rows []claimedRow
-	if err := o.sendClaim(ctx, &rows, o.unflushed(query(&rows, scanClaimed(relay), text, args...))...); err != nil {
+	from := c.positions.Near(receivers, c.dueFrom(receivers))
+	var claimed []claimedRow
+	claim := query(&claimed, scanClaimed(request.Relay), text, dueArgs(request, from))
+	if err := c.sendClaim(&claimed, c.unflushed(claim)...); err != nil || len(claimed) == 0 {
 		return nil, err
 	}
-	return rows, nil
+	c.advance(receivers, from, claimed[len(claimed)-1].availableAt)
+	return claimedOf(claimed), nil
+}
+
+// claimOrdered claims for orderedReceiver. It reads transaction ids before and after the claim: see package cursor.
+func (c claimer) claimOrdered(request store.ClaimRequest) ([]store.Claimed, error) {
+	from := c.dueFrom(request.Receivers)
+	var claimed []claimedRow
+	var oldestOpen, own []int64
+	err := c.sendClaim(&claimed,
+		query(&oldestOpen, scan.One, `SELECT txid_snapshot_xmin(txid_current_snapshot())`),
+		query(&claimed, scanClaimed(request.Relay), claimOrderedSQL, dueArgs(request, from)),
+		query(&own, scan.One, `SELECT COALESCE(txid_current_if_assigned(), 0)`))
+	if err != nil || len(claimed) == 0 {
+		return nil, err
+	}
+	mark := cursor.Mark{Transaction: own[0], Newest: claimed[len(claimed)-1].availableAt}
+	if complete := c.positions.PassOrdered(oldestOpen[0], mark); !complete.IsZero() {
+		c.advance(request.Receivers, from, complete)
+	}
+	return claimedOf(claimed), nil
+}
+
+func dueArgs(request store.ClaimRequest, from []time.Time) named.Args {
+	return named.Args{
+		"relay": request.Relay, "lease": request.Lease, "limit": request.Limit, "receivers": request.Receivers, "from": from,
+	}
+}
+
+// sendClaim sends statements that fill claimed. Then it sorts the rows, because an UPDATE returns them in any order.
+func (c claimer) sendClaim(claimed *[]claimedRow, statements ...statement) error {
+	if err := c.planned().send(c.ctx, append(c.endAbandoned(), statements...)...); err != nil {
+		return fmt.Errorf("claim rows: %w", err)
+	}
+	c.positions.Claimed(idsOf(*claimed))
+	slices.SortFunc(*claimed, oldestFirst)
+	return nil
 }
 
 // unflushed lets a claim commit without waiting for the disk. The commit of a take also writes the
@@ -90,6 +191,12 @@ func (o *operations) unflushed(claim statement) []statement {
 	return []statement{claim, exec(`SELECT set_config('synchronous_commit', 'off', true)`)}
 }
 
+// claimedRow is a row with its place in the order.
+type claimedRow struct {
+	store.Claimed
+	availableAt time.Time
+}
+
 func scanClaimed(relay string) func(scan.Row, *claimedRow) error {
 	return func(r scan.Row, c *claimedRow) error {
 		c.ClaimedBy = relay
@@ -97,93 +204,17 @@ func scanClaimed(relay string) func(scan.Row, *claimedRow) error {
 	}
 }
 
-// sendClaim sends statements that fill rows, and sorts the rows.
-func (o *operations) sendClaim(ctx context.Context, rows *[]claimedRow, statements ...statement) error {
-	if err := o.planned().send(ctx, append(o.endAbandoned(), statements...)...); err != nil {
-		return fmt.Errorf("claim rows: %w", err)
-	}
-	o.starts.includeClaimed(*rows)
-	slices.SortFunc(*rows, oldestFirst) // an UPDATE returns them in any order
-	return nil
-}
-
 func oldestFirst(a, b claimedRow) int {
 	return cmp.Or(a.availableAt.Compare(b.availableAt), cmp.Compare(a.DeliveryID, b.DeliveryID))
 }
 
-// claimSetSQL makes claimed_at later than any before on the row, so that no old message
-// matches again after the clock was set back.
-const claimSetSQL = `
-UPDATE waybill.delivery AS d
-   SET status = 'claimed', claimed_by = $1::text,
-       claimed_at = GREATEST(now(), d.claimed_at + interval '1 microsecond'),
-       enqueued_at = now(), taken_at = NULL,
-       lease_expires_at = now() + $4::bigint * interval '1 microsecond'`
-
-const claimReturningSQL = `
-RETURNING d.id, d.claimed_at, d.receiver, d.available_at, d.starts - d.attempts`
-
-// An update by ctid saves a lookup. It leaves a row to the next claim if another session has changed
-// it during the statement. So the ordered claim uses the id.
-var claimOneSQL, claimOrderedSQL = claimBySQL("ctid"), claimBySQL("id")
-
-// claimBySQL claims for one receiver, in the order of the index. A search in an array of
-// receivers would sort all rows of the lane.
-func claimBySQL(key string) string {
-	return claimSetSQL + `
- WHERE d.` + key + ` = ANY(ARRAY(
-       SELECT ` + key + ` FROM waybill.delivery
-        WHERE status = 'pending' AND receiver = ($3::text[])[1]
-          AND available_at >= ($5::timestamptz[])[1] AND available_at <= now()
-        ORDER BY available_at, id
-        LIMIT $2::integer
-          FOR UPDATE SKIP LOCKED))` + claimReturningSQL
-}
-
-// claimMergedSQL claims for a few receivers. It merges one ordered branch for each.
-//
-// The limit of a branch keeps it in the order of the index. The limit around them is a
-// fence: PostgreSQL does not run the branches again for a row that another relay changes.
-// Rows are then locked one by one, by primary key; the empty string beside the status
-// keeps the planner from another index.
-//
-// There are ten times as many candidates as rows wanted, read only as needed, so that
-// relays of the same lane find rows beside each other's.
-func claimMergedSQL(receivers, limit int) string {
-	return claimSetSQL + `
- WHERE d.ctid = ANY(ARRAY(
-       SELECT locked.ctid
-         FROM (` + mergedSQL("$3", "$5", receivers, (10*limit+999)/1000*1000) + `) AS candidate
-        CROSS JOIN LATERAL (
-              SELECT x.ctid FROM waybill.delivery AS x
-               WHERE x.id = candidate.id AND x.status || '' = 'pending' AND x.available_at <= now()
-                 FOR UPDATE SKIP LOCKED) AS locked
-        ORDER BY candidate.available_at, candidate.id
-        LIMIT $2::integer))` + claimReturningSQL
-}
-
-// mergedSQL selects the oldest due rows. keys and starts name parameters with an element for each receiver.
-func mergedSQL(keys, starts string, receivers, limit int) string {
-	branches := make([]string, receivers)
-	for i := range branches {
-		branches[i] = fmt.Sprintf(`
-            (SELECT id, available_at FROM waybill.delivery
-              WHERE status = 'pending' AND receiver = (%s::text[])[%d]
-                AND available_at >= (%s::timestamptz[])[%d] AND available_at <= now()
-              ORDER BY available_at, id LIMIT %d)`, keys, i+1, starts, i+1, limit)
+func claimedOf(claimed []claimedRow) []store.Claimed {
+	if len(claimed) == 0 {
+		return nil
 	}
-	return fmt.Sprintf(`SELECT id, available_at FROM (%s) AS branch ORDER BY available_at, id LIMIT %d`, strings.Join(branches, " UNION ALL"), limit)
+	return column(claimed, func(row claimedRow) store.Claimed { return row.Claimed })
 }
 
-// These claim rows that a search has found: see ahead.go.
-var (
-	claimDueSQL     = claimSetSQL + candidatesSQL("pending", `available_at <= now()`) + claimReturningSQL
-	claimExpiredSQL = claimSetSQL + candidatesSQL("claimed", expiredSQL("$6", "$7")) + claimReturningSQL
-)
-
-// expiredSQL takes the names of the parameters with MaxWait and Passed of store.ClaimRequest.
-func expiredSQL(maxWait, passed string) string {
-	return fmt.Sprintf(`lease_expires_at <= now()
-          AND (%[1]s::bigint = 0 OR taken_at IS NOT NULL
-               OR enqueued_at < GREATEST(%[2]s::timestamptz, now() - %[1]s::bigint * interval '1 microsecond'))`, maxWait, passed)
+func idsOf(claimed []claimedRow) []int64 {
+	return column(claimed, func(row claimedRow) int64 { return row.DeliveryID })
 }

@@ -2,7 +2,11 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -44,4 +48,27 @@ CREATE CONSTRAINT TRIGGER note AFTER UPDATE OR DELETE ON waybill.delivery INITIA
 		claimIn(t, in, 1, planLane[0])
 		return nil
 	}))
+}
+
+func TestOrderOfCommitsInAnotherNamespace(t *testing.T) {
+	t.Parallel()
+	ctx, pool, reg := t.Context(), setup(t, 2).pool, waybill.NewRegistry()
+	reg.Add(waybill.Receiver{Key: orderedReceiver, Event: "e", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+	s, err := New(pool, reg, Options{Namespace: "shop"})
+	if err == nil {
+		_, err = s.Migrate(ctx)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = pgx.BeginFunc(ctx, pool, func(early pgx.Tx) error {
+		event := waybill.Event{Name: "e", Payload: []byte(`{}`)}
+		_, first := s.FireNow(ctx, event)
+		_, second := s.Fire(ctx, early, event)
+		return errors.Join(first, second)
+	})
+	rows, claimErr := s.Claim(ctx, store.ClaimRequest{Relay: "r", Receivers: []string{orderedReceiver}, Limit: 2, Lease: time.Minute})
+	if len(rows) != 2 || rows[0].DeliveryID > rows[1].DeliveryID {
+		t.Errorf("claimed %+v: %v", rows, errors.Join(err, claimErr))
+	}
 }

@@ -38,7 +38,7 @@ func newExplainer(t *testing.T, url, mode string) *explainer {
 	config.ConnConfig.RuntimeParams["plan_cache_mode"] = mode
 	e.pool = newPoolOf(t, config)
 	e.store = newPlanStore(t, e.pool, planLane...)
-	e.store.operations.starts.searching = true // so that no search begins beside the explained calls
+	stopPositionsClock(e.store)
 	return e
 }
 

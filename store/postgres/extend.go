@@ -7,23 +7,26 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
+// extendSQL is the plain statement, except for the time. It is the clock's, because the transaction can be old.
+const extendSQL = `
+UPDATE waybill.delivery
+   SET lease_expires_at = clock_timestamp() + @lease::interval
+ WHERE id = @id::bigint AND status = 'claimed'
+   AND claimed_by = @claimed_by::text AND claimed_at = @claimed_at::timestamptz
+RETURNING id`
+
 func (o *operations) Extend(ctx context.Context, claim waybill.Message, lease time.Duration) (held bool, err error) {
 	var ids []int64
-	extend := query(&ids, scan.One, extendSQL, claim.DeliveryID, claim.ClaimedBy, claim.ClaimedAt, lease.Microseconds())
-	if err := o.sendSoon(ctx, extend); err != nil {
+	args := named.Args{"id": claim.DeliveryID, "claimed_by": claim.ClaimedBy, "claimed_at": claim.ClaimedAt, "lease": lease}
+	if err := o.sendSoon(ctx, query(&ids, scan.One, extendSQL, args)); err != nil {
 		return false, fmt.Errorf("extend the lease of delivery %d: %w", claim.DeliveryID, err)
 	}
 	return len(ids) > 0, nil
 }
-
-const extendSQL = `
-UPDATE waybill.delivery
-   SET lease_expires_at = clock_timestamp() + $4::bigint * interval '1 microsecond'
- WHERE id = $1::bigint AND status = 'claimed' AND claimed_by = $2::text AND claimed_at = $3::timestamptz
-RETURNING id`
 
 // sendSoon is send for a statement that must not wait for receivers. They can hold all
 // connections of the pool for longer than a lease. Then it uses one outside of the pool.

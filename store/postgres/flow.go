@@ -6,9 +6,19 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/schema"
-	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
+)
+
+// This file has what surrounds a claim in turns: the rules of receivers, the look for their next work, and the notes
+// that make a claim look at a key. Package turns explains them.
+
+const (
+	ownKeySQL = stored.PostgresOwnKey
+	endKeySQL = stored.PostgresEndKey
+	isHeldSQL = stored.PostgresIsHeld
 )
 
 // hasFlow reports whether the tables for order and limits exist.
@@ -28,101 +38,94 @@ func (o *operations) noticeMigration() []statement {
 
 const migratedSQL = `SELECT true FROM waybill.version WHERE version = '4' AND to_regclass('waybill.flow_key') IS NOT NULL`
 
-// claimInTurns is Claim for due rows, in tables that can have order and limits.
-func (o *operations) claimInTurns(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
-	rows, err := o.turns.Claim(claimer{o, ctx}, request)
-	switch {
-	case err == nil:
-	case len(rows) == 0 || o.tx != nil:
-		return nil, err
-	default: // the other rows are committed, and would wait for their leases
-		o.logger.Warn("a claim ended before its batch was full", "error", err)
-	}
-	return rows, nil
-}
+// ownRulesSQL reads the rules of receivers. Each has up to three rows of its own. One more shows whether a key has a
+// setting, without reading the settings of all keys.
+const ownRulesSQL = `
+SELECT f.* FROM unnest(@receivers::text[]) AS r (name)
+ CROSS JOIN LATERAL (
+       SELECT receiver, scope, held_at, rules::text, changed_at, seen_at FROM waybill.flow
+        WHERE receiver = r.name ORDER BY held_at LIMIT 4) AS f`
 
-// claimer implements turns.Store.
-type claimer struct {
-	*operations
-	ctx context.Context
-}
+const allRulesSQL = `
+SELECT DISTINCT ON (receiver, scope) receiver, scope, held_at, rules::text, changed_at, seen_at FROM waybill.flow`
 
-func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
-	return c.claimDue(c.ctx, request)
-}
-
-func (c claimer) Peek(receivers []string) (peek turns.Peek, err error) {
-	err = c.planned().send(c.ctx, c.peekStatements(&peek, receivers, c.claimFrom(receivers), turns.Horizon)...)
-	return peek, err
-}
-
-func (o *operations) peekStatements(peek *turns.Peek, receivers []string, from []time.Time, horizon time.Duration) []statement {
-	return []statement{
-		query(&peek.Rules, turns.ScanRuleRow, ownRulesSQL, receivers),
-		query(&peek.Next, turns.ScanNext, peekSQL, receivers, from, horizon.Microseconds(), o.notesFrom(receivers, from)),
-	}
-}
-
+// peekSQL finds the first pending row, the first note and the first turn of each receiver. Each is plainly a min().
+// The lookups have lower and upper bounds, because an old snapshot keeps index entries: see package cursor. The bound
+// of the turns is in the receiver's own row.
 const peekSQL = `
 SELECT r.receiver, now(),
        (SELECT available_at FROM waybill.delivery
-         WHERE status = 'pending' AND receiver = r.receiver AND available_at >= r.start AND available_at < ` + ownKeySQL + `
+         WHERE status = 'pending' AND receiver = r.receiver
+           AND available_at >= r.due_from AND available_at < ` + ownKeySQL + `
          ORDER BY available_at LIMIT 1),
-       (SELECT noted_at FROM waybill.flow_note WHERE receiver = r.receiver AND noted_at >= r.notes ORDER BY noted_at LIMIT 1),
+       (SELECT noted_at FROM waybill.flow_note
+         WHERE receiver = r.receiver AND noted_at >= r.notes_from
+         ORDER BY noted_at LIMIT 1),
        (SELECT turn_at FROM waybill.flow_key
          WHERE receiver = r.receiver AND held_at > ` + ownKeySQL + `
-           AND turn_at >= COALESCE(own.turn_at, '-infinity') AND turn_at <= now() + $3::bigint * interval '1 microsecond'
+           AND turn_at >= COALESCE(own.turn_at, '-infinity') AND turn_at <= now() + @horizon::interval
          ORDER BY turn_at LIMIT 1),
        own.written_at, own.state
-  FROM unnest($1::text[], $2::timestamptz[], $4::timestamptz[]) AS r (receiver, start, notes)
-  LEFT JOIN LATERAL (` + stateSQL + ` WHERE receiver = r.receiver AND held_at = ` + ownKeySQL + newestStateSQL + `) AS own ON true`
+  FROM unnest(@receivers::text[], @due_from::timestamptz[], @notes_from::timestamptz[])
+       AS r (receiver, due_from, notes_from)
+  LEFT JOIN LATERAL (
+       SELECT written_at, turn_at, state FROM waybill.flow_key
+        WHERE receiver = r.receiver AND held_at = ` + ownKeySQL + `
+        ORDER BY written_at DESC LIMIT 1) AS own ON true`
 
-const (
-	ruleColumnsSQL = ` receiver, scope, held_at, rules::text, changed_at, seen_at FROM waybill.flow`
-
-	// A receiver has up to three rows of its own. One more shows whether a key has a setting.
-	ownRulesSQL = `
-SELECT f.* FROM unnest($1::text[]) AS r (name)
- CROSS JOIN LATERAL (SELECT` + ruleColumnsSQL + ` WHERE receiver = r.name ORDER BY held_at LIMIT 4) AS f`
-
-	keyRulesSQL = `SELECT` + ruleColumnsSQL + ` WHERE receiver = $1::text AND held_at = ANY($2::timestamptz[])`
-	allRulesSQL = `SELECT DISTINCT ON (receiver, scope)` + ruleColumnsSQL
-)
-
-func (c claimer) Declare(receiver, rules string) error {
-	defer c.noter.Forget()
-	if err := c.send(c.ctx, exec(declareSQL, receiver, rules)); err != nil {
-		return err
-	}
-	if err := c.planned().send(c.ctx, exec(noteFreedSQL, receiver, turns.FreedSearched)); err != nil {
-		c.logger.WarnContext(c.ctx, "the search for freed keys failed, so they go on later", "receiver", receiver, "error", err)
-	}
-	return nil
+func (c claimer) Peek(receivers []string) (peek turns.Peek, err error) {
+	err = c.planned().send(c.ctx, c.peekStatements(&peek, receivers, c.dueFrom(receivers), turns.Horizon)...)
+	return peek, err
 }
 
-// noteFreedSQL is described at turns.FreedSearched.
+func (o *operations) peekStatements(
+	peek *turns.Peek, receivers []string, from []time.Time, horizon time.Duration,
+) []statement {
+	return []statement{
+		query(&peek.Rules, turns.ScanRuleRow, ownRulesSQL, named.Args{"receivers": receivers}),
+		query(&peek.Next, turns.ScanNext, peekSQL, named.Args{
+			"receivers": receivers, "due_from": from, "notes_from": o.notesFrom(receivers, from), "horizon": horizon,
+		}),
+	}
+}
+
+// declareSQL makes changed_at grow with each change, also after the clock was set back.
+const declareSQL = `
+INSERT INTO waybill.flow AS f (receiver, scope, held_at, rules, changed_at, seen_at)
+VALUES (@receiver::text, 'declared', ` + ownKeySQL + `, @rules::text::json, now(), now())
+    ON CONFLICT (receiver, held_at, scope) DO UPDATE SET rules = excluded.rules, seen_at = now(),
+       changed_at = CASE WHEN f.rules::text = @rules::text THEN f.changed_at
+                         ELSE GREATEST(now(), f.changed_at + interval '1 microsecond') END`
+
+// noteFreedSQL is described at turns.FreedSearched. OFFSET 0 keeps each NOT EXISTS a lookup, as in takeSQL.
 const noteFreedSQL = `
 INSERT INTO waybill.flow_note (receiver, held_at, noted_at)
-SELECT $1::text, held_at, ` + notedAtSQL + `
+SELECT @receiver::text, held_at, now() + (statement_timestamp() - transaction_timestamp())
   FROM (SELECT held_at, waits, state FROM waybill.flow_key
-         WHERE receiver = $1::text AND held_at > ` + ownKeySQL + ` AND turn_at > now() + interval '1 minute'
-         ORDER BY turn_at DESC LIMIT $2::integer) AS k
+         WHERE receiver = @receiver::text AND held_at > ` + ownKeySQL + ` AND turn_at > now() + interval '1 minute'
+         ORDER BY turn_at DESC LIMIT @limit::integer) AS k
  WHERE CASE waits
        WHEN 'failed' THEN NOT EXISTS (
             SELECT FROM waybill.history
              WHERE delivery_id = (state->>'head')::bigint AND outcome = 'failed' AND retried_at IS NULL OFFSET 0)
        WHEN 'order' THEN NOT EXISTS (
             SELECT FROM waybill.delivery
-             WHERE id = COALESCE(state->>'head', state->>'from')::bigint AND ` + nextAttemptSQL + ` > now() OFFSET 0)
+             WHERE id = COALESCE(state->>'head', state->>'from')::bigint
+               AND CASE WHEN ` + isHeldSQL + ` THEN due_at ELSE available_at END > now() OFFSET 0)
        END`
 
-const declareSQL = `
-INSERT INTO waybill.flow AS f (receiver, scope, held_at, rules, changed_at, seen_at)
-VALUES ($1::text, 'declared', ` + ownKeySQL + `, $2::text::json, now(), now())
-    ON CONFLICT (receiver, held_at, scope) DO UPDATE SET rules = excluded.rules, seen_at = now(),
-       changed_at = CASE WHEN f.rules::text = $2::text THEN f.changed_at ELSE ` + changedSQL + ` END`
-
-const changedSQL = `GREATEST(now(), f.changed_at + interval '1 microsecond')`
+func (c claimer) Declare(receiver, rules string) error {
+	defer c.noter.Forget()
+	if err := c.send(c.ctx, exec(declareSQL, named.Args{"receiver": receiver, "rules": rules})); err != nil {
+		return err
+	}
+	noteFreed := exec(noteFreedSQL, named.Args{"receiver": receiver, "limit": turns.FreedSearched})
+	if err := c.planned().send(c.ctx, noteFreed); err != nil {
+		c.logger.WarnContext(c.ctx, "the search for freed keys failed, so they go on later",
+			"receiver", receiver, "error", err)
+	}
+	return nil
+}
 
 // blockingReceivers returns those for which a failed delivery blocks its key.
 func (o *operations) blockingReceivers(ctx context.Context) ([]string, error) {
@@ -133,21 +136,25 @@ func (o *operations) blockingReceivers(ctx context.Context) ([]string, error) {
 	return turns.Blocking(rows), err
 }
 
-// holdStatement begins a Fire that writes held rows. It locks the ordered keys before their ids are drawn.
-func (o *operations) holdStatement(fired turns.Fired, ordered []string) statement {
-	keys := fired.Sorted()
-	return exec(o.sql(holdFiredSQL), lockedRows(ordered), column(keys, receiverOfKey), column(keys, heldAtOfKey))
-}
-
-func receiverOfKey(k turns.ReceiverKey) string  { return k.Receiver }
-func heldAtOfKey(k turns.ReceiverKey) time.Time { return k.Key.Time() }
-
-const holdFiredSQL = `
-WITH locked AS (` + lockKeysSQL + `
+// noteSQL inserts a note for each key, and returns a row if it has inserted any. It differs from a plain INSERT in this:
+//
+//   - It leaves out a key without a state, unless @new_keys is set. With if_share, the key must wait for its share.
+//   - The time is that of the statement, also in a long transaction. It is built on now(), which a test can move.
+//   - It notifies @lanes only if there is a new note.
+const noteSQL = `
+WITH noted AS (
+    INSERT INTO waybill.flow_note (receiver, held_at, noted_at, until)
+    SELECT n.receiver, n.key, clock.at, clock.at + NULLIF(n.wait, '0')
+      FROM unnest(@receivers::text[], @keys::timestamptz[], @waits::interval[], @if_share::boolean[])
+           AS n (receiver, key, wait, if_share),
+           (SELECT now() + (statement_timestamp() - transaction_timestamp()) AS at) AS clock
+     WHERE @new_keys::boolean AND NOT if_share
+        OR (SELECT NOT if_share OR waits = 'share' FROM waybill.flow_key
+             WHERE receiver = n.receiver AND held_at = n.key ORDER BY written_at DESC LIMIT 1)
+    RETURNING true
 )
-INSERT INTO waybill.flow_note (receiver, held_at, noted_at, first_id)
-SELECT receiver, held_at, ` + notedAtSQL + `, (SELECT COALESCE(pg_sequence_last_value('waybill.delivery_id_seq'), 0))
-  FROM unnest($2::text[], $3::timestamptz[]) AS k (receiver, held_at)`
+SELECT (SELECT count(pg_notify(@channel::text, lane)) FROM unnest(@lanes::text[]) AS lane)
+ WHERE EXISTS (SELECT FROM noted)`
 
 // noteTimeout is short, because a key gets its turn also without a note.
 const noteTimeout = 2 * time.Second
@@ -159,9 +166,7 @@ func (o *operations) note(ctx context.Context, ended []turns.Ended) {
 		return
 	}
 	if o.tx != nil && o.tx.state != nil && !o.tx.nested { // a receiver's transaction can be SERIALIZABLE
-		outside := *o
-		outside.tx = nil
-		o.afterCommit(func() { outside.note(context.WithoutCancel(ctx), ended) })
+		o.afterCommit(func() { o.outsideTx().note(context.WithoutCancel(ctx), ended) })
 		return
 	}
 	if o.tx == nil { // a timeout would end the transaction
@@ -169,13 +174,21 @@ func (o *operations) note(ctx context.Context, ended []turns.Ended) {
 		ctx, cancel = context.WithTimeout(ctx, noteTimeout)
 		defer cancel()
 	}
-	if err := o.writeNotes(ctx, ended, false); err != nil {
-		o.logger.WarnContext(ctx, "relays were not notified of ended deliveries, so their keys go on later", "deliveries", len(ended), "error", err)
+	if err := o.writeNotes(ctx, ended, keysWithState); err != nil {
+		o.logger.WarnContext(ctx, "relays were not notified of ended deliveries, so their keys go on later",
+			"deliveries", len(ended), "error", err)
 	}
 }
 
-// writeNotes leaves out keys without a state, unless newKeys is set.
-func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended, newKeys bool) error {
+// noteScope says which keys get a note.
+type noteScope int
+
+const (
+	keysWithState noteScope = iota
+	allKeys
+)
+
+func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended, scope noteScope) error {
 	notes, err := o.noter.Notes(o.turns, ended, func() ([]turns.RuleRow, error) {
 		return find(ctx, o, "read the limits", turns.ScanRuleRow, allRulesSQL)
 	})
@@ -189,7 +202,8 @@ func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended, newKey
 		}
 	}
 	var noted []int64
-	if err := o.planned().send(ctx, o.unflushed(o.noteStatement(&noted, notes, lanes, newKeys))...); err != nil || len(noted) == 0 {
+	insert := o.noteStatement(&noted, notes, lanes, scope)
+	if err := o.planned().send(ctx, o.unflushed(insert)...); err != nil || len(noted) == 0 {
 		return err
 	}
 	o.afterCommit(func() { // a relay of this process needs no notification from the database
@@ -200,30 +214,25 @@ func (o *operations) writeNotes(ctx context.Context, ended []turns.Ended, newKey
 	return nil
 }
 
-// noteStatement returns a row if it has inserted a note. It notifies the lanes without a relay in this process.
-func (o *operations) noteStatement(noted *[]int64, notes []turns.NewNote, lanes []string, newKeys bool) statement {
-	allowed, now := []string{}, time.Now()
+// noteStatement notifies only the lanes without a relay in this process.
+func (o *operations) noteStatement(noted *[]int64, notes []turns.NewNote, lanes []string, scope noteScope) statement {
+	allowed := []string{}
+	now := time.Now()
 	for _, lane := range lanes {
 		if !o.listeners.Has(lane) && o.notices.allow(lane, now) {
 			allowed = append(allowed, lane)
 		}
 	}
-	keys := column(notes, func(n turns.NewNote) turns.ReceiverKey { return n.ReceiverKey })
-	return query(noted, scan.One, noteSQL, column(keys, receiverOfKey), column(keys, heldAtOfKey),
-		column(notes, func(n turns.NewNote) int64 { return n.Postpone.Microseconds() }), o.dueChannel(), allowed,
-		column(notes, func(n turns.NewNote) bool { return n.IfShare }), newKeys)
+	return query(noted, scan.One, noteSQL, named.Args{
+		"receivers": column(notes, func(n turns.NewNote) string { return n.Receiver }),
+		"keys":      column(notes, func(n turns.NewNote) time.Time { return n.Key.Time() }),
+		"waits":     column(notes, func(n turns.NewNote) time.Duration { return n.Postpone }),
+		"if_share":  column(notes, func(n turns.NewNote) bool { return n.IfShare }),
+		"new_keys":  scope == allKeys,
+		"channel":   o.dueChannel(),
+		"lanes":     allowed,
+	})
 }
-
-const noteSQL = `
-WITH noted AS (
-    INSERT INTO waybill.flow_note (receiver, held_at, noted_at, until)
-    SELECT name, at, ` + notedAtSQL + `, ` + notedAtSQL + ` + NULLIF(wait, 0) * interval '1 microsecond'
-      FROM unnest($1::text[], $2::timestamptz[], $3::bigint[], $6::boolean[]) AS n (name, at, wait, if_share)
-     WHERE $7::boolean AND NOT if_share
-        OR (SELECT NOT if_share OR waits = 'share' FROM waybill.flow_key WHERE receiver = name AND held_at = at` + newestStateSQL + `)
-    RETURNING true
-)
-SELECT (SELECT count(pg_notify($4::text, lane)) FROM unnest($5::text[]) AS lane) WHERE EXISTS (SELECT FROM noted)`
 
 // changeWithNotes runs an operator's change, and notes the keys of the deliveries that it returns.
 // Both are one transaction, so that no key waits without a cause. A key without a state also gets its
@@ -241,18 +250,17 @@ func (o *operations) changeWithNotes(
 	case !hasKeys:
 		return change(o)
 	}
-	err = o.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
-		inside := in.(*Store).operations
+	err = o.inTransaction(ctx, func(ctx context.Context, inside *operations) error {
 		if ids, err = change(inside); err != nil {
 			return err
 		}
 		var changed []turns.Ended
-		err := inside.searching().send(ctx, append(inside.endAbandoned(), query(&changed, turns.ScanChanged(postpone), keysOfDeliveriesSQL, ids))...)
-		if err != nil {
+		keys := query(&changed, turns.ScanChanged(postpone), keysOfDeliveriesSQL, named.Args{"ids": ids})
+		if err := inside.searching().send(ctx, append(inside.endAbandoned(), keys)...); err != nil {
 			return err
 		}
 		o.noter.Forget()
-		return inside.writeNotes(ctx, changed, true)
+		return inside.writeNotes(ctx, changed, allKeys)
 	})
 	return ids, err
 }
@@ -260,6 +268,13 @@ func (o *operations) changeWithNotes(
 const hasKeysSQL = `SELECT EXISTS (SELECT FROM waybill.flow_key) OR EXISTS (SELECT FROM waybill.flow_note)`
 
 const keysOfDeliveriesSQL = `
-SELECT receiver, target FROM waybill.delivery WHERE id = ANY($1::bigint[])
+SELECT receiver, target FROM waybill.delivery WHERE id = ANY(@ids::bigint[])
  UNION
-SELECT receiver, target FROM waybill.history WHERE delivery_id = ANY($1::bigint[])`
+SELECT receiver, target FROM waybill.history WHERE delivery_id = ANY(@ids::bigint[])`
+
+// These are parts of the statements in limits.go.
+const (
+	ruleColumnsSQL = ` receiver, scope, held_at, rules::text, changed_at, seen_at FROM waybill.flow`
+	stateSQL       = `SELECT held_at, written_at, turn_at, waits, state FROM waybill.flow_key`
+	changedSQL     = `GREATEST(now(), f.changed_at + interval '1 microsecond')`
+)

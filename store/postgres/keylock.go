@@ -14,8 +14,14 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
+// This file has the keys of Fire: ordered keys first, then dedupe keys and unique keys.
+//
 // A transaction that fires an ordered key locks it until its end, so the key's ids are in the order of
 // the commits. Each call locks its keys sorted as text, because a program can sort its calls in the
 // same way. The lock is the row of the key's hash, without the receiver. Earlier releases lock that
@@ -69,7 +75,8 @@ func (o *operations) LockKeys(ctx context.Context, events func(each func(event a
 
 func (o *operations) lockKeys(ctx context.Context, s session, keys orderedKeys) error {
 	for part := range slices.Chunk(keys.sorted(), keysPerLock) {
-		if err := s.send(ctx, []statement{exec(o.sql(lockKeysSQL), lockedRows(part))}); err != nil {
+		lock := exec(lockKeysSQL, named.Args{"locks": lockedRows(part)})
+		if err := s.send(ctx, []statement{o.adapt(lock)}); err != nil {
 			return fmt.Errorf("lock the ordered keys: %w", withKeys(o.withFormatAdvice(err), part))
 		}
 	}
@@ -85,8 +92,27 @@ func lockedRows(keys []string) []time.Time {
 // shared memory. Two keys can have the same row.
 const lockKeysSQL = `
 INSERT INTO waybill.flow_lock (held_at)
-SELECT held_at FROM unnest($1::timestamptz[]) WITH ORDINALITY AS k (held_at, n) GROUP BY held_at ORDER BY min(n)
+SELECT held_at FROM unnest(@locks::timestamptz[]) WITH ORDINALITY AS k (held_at, n) GROUP BY held_at ORDER BY min(n)
     ON CONFLICT (held_at) DO UPDATE SET held_at = excluded.held_at WHERE false`
+
+// holdFiredSQL begins a Fire that writes held rows. It locks the ordered keys before their ids are drawn, and notes
+// each key, so that a claim looks at it. The time is that of noteSQL.
+const holdFiredSQL = `
+WITH locked AS (` + lockKeysSQL + `
+)
+INSERT INTO waybill.flow_note (receiver, held_at, noted_at, first_id)
+SELECT receiver, held_at, now() + (statement_timestamp() - transaction_timestamp()),
+       (SELECT COALESCE(pg_sequence_last_value('waybill.delivery_id_seq'), 0))
+  FROM unnest(@receivers::text[], @keys::timestamptz[]) AS k (receiver, held_at)`
+
+func holdStatement(fired turns.Fired, ordered []string) statement {
+	keys := fired.Sorted()
+	return exec(holdFiredSQL, named.Args{
+		"locks":     lockedRows(ordered),
+		"receivers": column(keys, func(k turns.ReceiverKey) string { return k.Receiver }),
+		"keys":      column(keys, func(k turns.ReceiverKey) time.Time { return k.Key.Time() }),
+	})
+}
 
 // withKeys adds a statement's ordered keys to an error that their locks can cause. The server does
 // not report for which row it has waited.
@@ -94,12 +120,14 @@ func withKeys(err error, keys []string) error {
 	if len(keys) == 0 {
 		return err
 	}
-	switch code, which := sqlState(err), describeKeys(keys); {
-	case code == "40P01":
+	code, which := sqlState(err), describeKeys(keys)
+	switch {
+	case code == "40P01": // a deadlock
 		return fmt.Errorf("%w: the call locks %s: fire keys sorted as text, or all in one FireAll", err, which)
-	case code == "40001":
+	case code == "40001": // a serialization failure
 		return fmt.Errorf("%w: another transaction may have fired %s: repeat the transaction, or use READ COMMITTED", err, which)
-	case code == "55P03", code == "57014", errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+	case code == "55P03", code == "57014", // lock_timeout and statement_timeout
+		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return fmt.Errorf("%w: an open transaction may have fired %s, for any receiver: end it first", err, which)
 	}
 	return err
@@ -115,3 +143,55 @@ func describeKeys(keys []string) string {
 	}
 	return "the ordered keys " + strings.Join(shown, ", ")
 }
+
+const keyHolderSQL = `SELECT id FROM waybill.event WHERE dedupe_key = @key::text`
+
+// duplicate returns the event that has a dedupe key, with the error for it.
+func (o *operations) duplicate(ctx context.Context, s session, key string) (holder []int64, err error) {
+	search := query(&holder, scan.One, keyHolderSQL, named.Args{"key": key})
+	if err := s.send(ctx, []statement{o.adapt(search)}); err != nil {
+		return nil, fmt.Errorf("fire: find the event with dedupe key %q: %w", key, err)
+	}
+	return holder, fmt.Errorf("fire with %w", store.Key{Text: key}.InUse())
+}
+
+// errSettled means that the delivery with the key was settled before its event was found.
+var errSettled = errors.New("a unique key was in use, and is free again: fire again")
+
+// refuse deletes the events that were just written, because a unique key of their deliveries
+// is in use. It returns the event that has the key.
+func (o *operations) refuse(
+	ctx context.Context, s session, batch *firedEvents, events []int64,
+) (holder []int64, err error) {
+	type keyHolder struct {
+		key   store.Key
+		event int64
+	}
+	var holders []keyHolder
+	names := store.EventNames(batch.plans)
+	read := func(r scan.Row, h *keyHolder) error { return r.Scan(&h.key.Place, &h.key.Text, &h.event) }
+	in := o.in(boundTx{session: s, callers: true}) // the caller's settings could make these read whole tables
+	written := named.Args{"events": events}
+	keys := named.Args{"keys_1": uniqueKeys(batch.deliveries, 0), "keys_2": uniqueKeys(batch.deliveries, 1)}
+	err = in.send(ctx,
+		exec(deleteDeliveriesSQL, written),
+		exec(deleteEventsSQL, written),
+		query(&holders, read, uniqueHolderSQL, keys))
+	if err != nil {
+		return nil, fmt.Errorf("fire %s: find the event with the unique key: %w", names, err)
+	}
+	if len(holders) == 0 {
+		return nil, fmt.Errorf("fire %s: %w", names, errSettled)
+	}
+	return []int64{holders[0].event}, fmt.Errorf("fire %s: %w", names, holders[0].key.InUse())
+}
+
+const (
+	deleteDeliveriesSQL = `DELETE FROM waybill.delivery WHERE event_id = ANY(@events::bigint[])`
+	deleteEventsSQL     = `DELETE FROM waybill.event WHERE id = ANY(@events::bigint[])`
+	uniqueHolderSQL     = `
+SELECT 1, unique_key_1, event_id FROM waybill.delivery WHERE unique_key_1 = ANY(@keys_1::text[])
+ UNION ALL
+SELECT 2, unique_key_2, event_id FROM waybill.delivery WHERE unique_key_2 = ANY(@keys_2::text[])
+ LIMIT 1`
+)

@@ -15,6 +15,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/postgres/internal/cursor"
 )
 
 // Plans depend on what the statistics say, and on the size of the table when a connection
@@ -294,15 +296,17 @@ func (e *explainer) steps(t *testing.T) map[string]cost {
 	}
 	step("ack again", byID, planBatch, func() (int, error) { return e.ack(t, claims[1], waybill.Succeeded), nil })
 	step("search older", byID, 0, func() (int, error) {
-		var found []olderRow
-		err := e.store.operations.planned().send(ctx, query(&found, nil, searchOlderSQL, planLane, make([]time.Time, len(planLane))))
+		var found []cursor.Row
+		args := named.Args{"receivers": planLane, "before": make([]time.Time, len(planLane))}
+		err := e.store.operations.planned().send(ctx, query(&found, nil, searchOlderSQL, args))
 		return len(found), err
 	})
 	step("refuse", byID, 0, func() (int, error) {
 		var holders []int
-		events, keys := make([]int64, planBatch), slices.Repeat([]string{"k"}, planBatch)
+		events := named.Args{"events": make([]int64, planBatch)}
+		keys := slices.Repeat([]string{"k"}, planBatch)
 		err := e.store.operations.send(ctx, exec(deleteDeliveriesSQL, events), exec(deleteEventsSQL, events),
-			query(&holders, nil, uniqueHolderSQL, keys, keys))
+			query(&holders, nil, uniqueHolderSQL, named.Args{"keys_1": keys, "keys_2": keys}))
 		return len(holders), err
 	})
 	// Operators may read many rows. They must still lock only what they change.

@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"testing"
 	"time"
@@ -11,8 +10,18 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres/internal/cursor"
 )
+
+// stopPositionsClock gives a store read positions with a clock that only the test moves. So no search begins
+// beside the calls of the test.
+func stopPositionsClock(s *Store) (wait func(time.Duration)) {
+	now := time.Now()
+	s.operations.positions = cursor.New(func() time.Time { return now })
+	return func(d time.Duration) { now = now.Add(d) }
+}
 
 // age makes all pending rows older than the start of later claims.
 func (b *testBundle) age() {
@@ -88,61 +97,6 @@ func TestClaimsAfterARollbackFindTheSameRows(t *testing.T) {
 	}
 }
 
-// A search finishes while a claim is on its way. The claim must not undo its result.
-func TestAClaimKeepsWhatASearchFound(t *testing.T) {
-	t.Parallel()
-	o, mail := &operations{shared: &shared{starts: newClaimStarts()}}, []string{"mail"}
-	now := time.Now()
-	start := func() time.Time { return o.starts.byReceiver["mail"] }
-	o.claimed(mail, make([]time.Time, 1), now)
-	if want := now.Add(-claimMargin); !start().Equal(want) {
-		t.Errorf("claims start at %s, want %s", start(), want)
-	}
-	before := []time.Time{start()}
-	older := now.Add(-time.Hour)
-	o.starts.searched(now, []olderRow{{"mail", older}}, nil)
-	o.claimed(mail, before, now.Add(time.Second))
-	if !start().Equal(older) {
-		t.Errorf("claims start at %s, want the older row at %s", start(), older)
-	}
-	o.claimed(mail, []time.Time{start()}, now)
-	if start().Equal(older) {
-		t.Error("the next claim did not move the start")
-	}
-}
-
-// A search looks for the claimed rows of some receivers. Those of another one can be older.
-func TestClaimedRowsOfANewReceiverAreFound(t *testing.T) {
-	t.Parallel()
-	o, mail := &operations{shared: &shared{starts: newClaimStarts()}}, []string{"mail"}
-	o.oldestClaimed(mail)
-	o.starts.claimedSince = math.MaxInt64 // a search begins
-	o.starts.searched(time.Now(), nil, []int64{100})
-	if from := o.oldestClaimed(mail); from != 100 {
-		t.Errorf("claimed rows are read from id %d, want 100", from)
-	}
-	o.starts.claimedSince = math.MaxInt64
-	if from := o.oldestClaimed([]string{"mail", "stock"}); from != 0 {
-		t.Errorf("claimed rows of a new receiver are read from id %d, want 0", from)
-	}
-	o.starts.searched(time.Now(), nil, []int64{100}) // it does not know the new receiver
-	if from := o.oldestClaimed(mail); from != 0 {
-		t.Errorf("after a search without the new receiver, rows are read from id %d, want 0", from)
-	}
-}
-
-func TestSlowSearchesAreRare(t *testing.T) {
-	t.Parallel()
-	starts := newClaimStarts()
-	for took, want := range map[time.Duration]time.Duration{0: searchInterval, time.Second: 50 * time.Second, time.Hour: time.Minute} {
-		began := time.Now().Add(-took)
-		starts.searched(began, nil, nil)
-		if interval := starts.nextSearch.Sub(began); interval < want || interval > want+patience {
-			t.Errorf("after a search of %s the next one begins %s later, want %s", took, interval, want)
-		}
-	}
-}
-
 // Claims of the caller's transaction see all of its rows.
 func TestClaimsInTheCallersTransactionReadEverything(t *testing.T) {
 	t.Parallel()
@@ -206,20 +160,75 @@ func TestFewSearchesReadAllClaimedRows(t *testing.T) {
 	t.Parallel()
 	b := setup(t, 3)
 	b.fire(3)
-	o, starts := b.store.operations, b.store.operations.starts
-	var ids []int64
-	for _, id := range []string{"min(id)", "max(id)"} {
-		ids = append(ids, int64(count(t, b.pool, "SELECT "+id+" FROM waybill.delivery WHERE receiver = 'mail'")))
-	}
+	wait := stopPositionsClock(b.store)
+	o := b.store.operations
+	older := int64(count(t, b.pool, "SELECT min(id) FROM waybill.delivery WHERE receiver = 'mail'"))
+	newer := int64(count(t, b.pool, "SELECT max(id) FROM waybill.delivery WHERE receiver = 'mail'"))
 	o.oldestClaimed([]string{"mail"})
-	afterClaimOf := func(id int64, sinceAll time.Duration) int64 { // by another process
+	afterClaimOf := func(id int64, later time.Duration) int64 { // by another process
 		run(t, b.pool, "UPDATE waybill.delivery SET status = 'claimed' WHERE id = $1", id)
-		starts.nextSearch, starts.allClaimedAt = time.Time{}, time.Now().Add(-sinceAll)
-		o.searchOlder(starts.beginSearch(false))
+		wait(later)
+		o.searchOlder(o.positions.BeginSearch())
 		return o.oldestClaimed([]string{"mail"})
 	}
-	got := []int64{afterClaimOf(ids[1], 0), afterClaimOf(ids[0], -time.Hour), afterClaimOf(ids[0], allClaimedEvery)}
-	if want := []int64{ids[1], ids[1], ids[0]}; !slices.Equal(got, want) {
+	got := []int64{afterClaimOf(newer, time.Second), afterClaimOf(older, time.Second), afterClaimOf(older, 4*time.Second)}
+	if want := []int64{newer, newer, older}; !slices.Equal(got, want) {
 		t.Errorf("three searches found the ids %v, want %v", got, want)
+	}
+}
+
+func TestClaimsBesideASnapshotReadFewOldRows(t *testing.T) {
+	t.Parallel()
+	const rows = 2_000
+	url := services.Postgres(t)
+	p := newPlanTables(t, url)
+	snapshot, err := newPool(t, url, 1).BeginTx(t.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snapshot.Rollback(context.Background())
+	count(t, snapshot, "SELECT count(*) FROM waybill.delivery")
+	fire := func(n int) { // in the same 8 s each time
+		p.fillDue([]string{"mail"}, n, -1)
+		p.run(`UPDATE waybill.delivery SET available_at = '2020-01-01'::timestamptz + id % $1 * interval '4 ms' WHERE status = 'pending'`, rows)
+	}
+	s := newPlanStore(t, p.pool, "mail")
+	wait := stopPositionsClock(s)
+	positions := s.operations.positions
+	wait(time.Second)
+	search := positions.BeginSearch()
+	wait(time.Second) // the search is slow
+	positions.EndSearch(search, cursor.Found{})
+	fire(rows)
+	claimIn(t, s, rows, "mail") // and the store is busy
+	claimIn(t, s, 1, "mail")    // with the whole margin
+	fire(1)                     // a long transaction commits
+
+	if _, entries := p.reads("delivery_due", func() { claimIn(t, s, 10, "mail") }); entries > rows/10 {
+		t.Errorf("a claim read %d of %d old rows", entries, rows)
+	}
+	wait(250 * time.Millisecond)
+	if len(claimIn(t, s, 1, "mail")) != 1 {
+		t.Error("a claim with the whole margin did not find the row of the long transaction")
+	}
+}
+
+func TestAnIdleStoreSearchesWhileItReadsItsLanes(t *testing.T) {
+	t.Parallel()
+	p := newPlanTables(t, services.Postgres(t))
+	s := newPlanStore(t, p.pool, "mail")
+	p.fillDue([]string{"mail"}, 1, 0)
+	wait := stopPositionsClock(s)
+	claimIn(t, s, 1, "mail")
+	wait(time.Second)
+	s.operations.searchOlder(s.operations.positions.BeginSearch()) // a quick one
+	p.fillDue([]string{"mail"}, 1, 1)
+	wait(time.Second)
+	before := p.pool.Stat().AcquireCount()
+	if _, err := s.Lane(t.Context(), waybill.DefaultLane); err != nil {
+		t.Fatal(err)
+	}
+	if n := p.pool.Stat().AcquireCount() - before; n != 1 || len(claimIn(t, s, 1, "mail")) != 1 {
+		t.Errorf("the reading used %d transactions, want one that finds the older row", n)
 	}
 }

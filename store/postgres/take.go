@@ -1,155 +1,235 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
+
+// takeSQL gives a worker new claims on the rows of its messages, and returns them with their events.
+// For one message, the plain statement is:
+//
+//	UPDATE delivery
+//	   SET claimed_by = @worker, claimed_at = now(), taken_at = now(), starts = starts + 1,
+//	       lease_expires_at = now() + @lease
+//	 WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at
+//	RETURNING *
+//
+// It compares the claim and not the lease, because an expired row can run until a relay claims it again.
+// The rules add this:
+//
+//   - held leaves out a row that another session locks, that has lost too many runs, or that has an undeclared or
+//     paused receiver. @receivers has the declared ones. A row's place in it, declared, selects its lease and lane.
+//   - claimed_at always grows, so that no old message matches again after the clock was set back.
+//   - The take is all or nothing if the payloads exceed @max_bytes or a row is suspect: see eventsFirst.
+//
+// The plan adds this:
+//
+//   - Each row and each event is looked up by LATERAL, and OFFSET 0 keeps the planner from making a join of it. With
+//     old statistics, a join reads the whole table (TestPlansInEachState). The condition on the lane
+//     does the same for the pauses.
+//   - The update finds a row by its ctid. A second lookup by id costs 8 % more with one message.
+//   - An event comes with only one of its deliveries. That saves 9 % with five deliveries for each event.
+const takeSQL = `
+WITH paused AS MATERIALIZED (
+    SELECT lane, receiver FROM waybill.pause WHERE lane >= '' AND (until IS NULL OR until > now())
+), held AS (
+    SELECT d.*, row_number() OVER (PARTITION BY event_id) = 1 AS first_of_event
+      FROM unnest(@ids::bigint[], @claimed_by::text[], @claimed_at::timestamptz[]) AS m (id, claimed_by, claimed_at)
+     CROSS JOIN LATERAL (
+           SELECT ctid AS place, event_id, receiver, array_position(@receivers::text[], receiver) AS declared,
+                  starts > attempts OR starts_with(last_error, '` + store.NotRun + `') AS suspect
+             FROM waybill.delivery
+            WHERE id = m.id AND status = 'claimed' AND claimed_by = m.claimed_by AND claimed_at = m.claimed_at
+              AND starts - attempts <= @max_lost_runs::integer
+           OFFSET 0 FOR UPDATE SKIP LOCKED) AS d
+     WHERE declared IS NOT NULL AND NOT EXISTS (
+           SELECT FROM paused AS p
+            WHERE p.receiver = d.receiver
+               OR p.receiver = '' AND p.lane = (@lanes::text[])[LEAST(declared, cardinality(@lanes::text[]))])
+), with_event AS MATERIALIZED (
+    SELECT place, declared, suspect OR first_of_event AND e.uid IS NULL AS suspect, e.*
+      FROM held LEFT JOIN LATERAL (
+           SELECT uid, name, version, CASE WHEN @with_payloads::boolean THEN payload END AS payload, headers,
+                  recorded_at, occurred_at, COALESCE(correlation_id, id::text) AS correlation_id, causation_id
+             FROM waybill.event
+            WHERE id = event_id AND first_of_event AND NOT @events_read::boolean
+           OFFSET 0) AS e ON true
+)
+UPDATE waybill.delivery AS d
+   SET claimed_by = @worker::text, claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
+       taken_at = now(), starts = starts + 1,
+       lease_expires_at = now() + (@leases::interval[])[LEAST(declared, cardinality(@leases::interval[]))]
+  FROM with_event
+ WHERE d.ctid = place
+   AND (SELECT @events_read::boolean
+            OR NOT bool_or(suspect)
+           AND COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0)
+               <= @max_bytes::bigint
+          FROM with_event)
+RETURNING id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at,
+       claimed_by, claimed_at, starts - attempts - 1,
+       COALESCE(uid::text, ''), COALESCE(name, ''), COALESCE(version, 0), payload, headers, recorded_at,
+       COALESCE(occurred_at, recorded_at), COALESCE(correlation_id, ''), COALESCE(causation_id, 0)`
 
 func (o *operations) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
 	declared := o.registry.Receivers("")
 	if len(messages) == 0 || len(declared) == 0 {
 		return nil, nil
 	}
-	var (
-		deliveries []*waybill.Delivery
-		events     []*waybill.Event
-	)
-	size := maxTakenSize
+	maxBytes := int64(rows.MaxTakenSize)
 	if len(messages) == 1 {
-		size = math.MaxInt64
+		maxBytes = math.MaxInt64
 	}
-	args := append(claimArgs(messages), worker,
-		column(declared, func(r *waybill.Receiver) string { return r.Key }),
-		shortColumn(declared, func(r *waybill.Receiver) int64 { return r.Lease.Microseconds() }),
-		shortColumn(declared, func(r *waybill.Receiver) string { return r.Lane }),
-		store.MaxLostRuns(ctx), size, !hint.From(ctx).OwnPayloads)
-	take := func(eventsRead bool) error {
-		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, takeSQL, append(args, eventsRead)...))
+	claims := claimsOf(messages)
+	args := named.Args{
+		"worker":        worker,
+		"receivers":     column(declared, func(r *waybill.Receiver) string { return r.Key }),
+		"leases":        shortColumn(declared, func(r *waybill.Receiver) time.Duration { return r.Lease }),
+		"lanes":         shortColumn(declared, func(r *waybill.Receiver) string { return r.Lane }),
+		"max_lost_runs": store.MaxLostRuns(ctx),
+		"max_bytes":     maxBytes,
+		"with_payloads": !hint.From(ctx).OwnPayloads,
+		"events_read":   false,
 	}
-	err := take(false)
+	var deliveries []*waybill.Delivery
+	take := func() error {
+		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, takeSQL, claims, args))
+	}
+	var events []*waybill.Event
+	var eventsRead bool
+	err := take()
 	if err == nil && len(deliveries) == 0 {
-		if events, err = o.eventsFirst(ctx, messages, size); err == nil && events != nil {
-			err = take(true)
-		}
+		events, eventsRead, err = o.eventsFirst(ctx, claims, maxBytes)
+	}
+	if err == nil && eventsRead {
+		args["events_read"] = true
+		err = take()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("take %d deliveries: %w", len(messages), err)
 	}
-	shareEvents(deliveries, events)
-	for _, d := range deliveries {
-		d.Lease = o.registry.Receiver(d.Receiver).Lease
-	}
+	rows.CompleteTaken(o.registry, deliveries, events)
 	return deliveries, nil
 }
 
-// shortColumn is column without the repeats of its last value, because receivers often have equal options.
-func shortColumn[R any, V comparable](rows []R, value func(R) V) []V {
-	n := len(rows)
-	for n > 1 && value(rows[n-2]) == value(rows[n-1]) {
+// claimsOf returns the claims of messages as three arrays.
+func claimsOf(messages []waybill.Message) named.Args {
+	return named.Args{
+		"ids":        column(messages, func(m waybill.Message) int64 { return m.DeliveryID }),
+		"claimed_by": column(messages, func(m waybill.Message) string { return m.ClaimedBy }),
+		"claimed_at": column(messages, func(m waybill.Message) time.Time { return m.ClaimedAt }),
+	}
+}
+
+// shortColumn is column without the repeats of its last value, so the statement reads the last element for all
+// later places. With 200 receivers that have equal options, this saves a sixth of a take of one message.
+func shortColumn[R any, V comparable](all []R, value func(R) V) []V {
+	n := len(all)
+	for n > 1 && value(all[n-2]) == value(all[n-1]) {
 		n--
 	}
-	return column(rows[:n], value)
+	return column(all[:n], value)
 }
 
-// shareEvents gives each delivery its event, which has come with one of them or was read before.
-func shareEvents(deliveries []*waybill.Delivery, read []*waybill.Event) {
-	events := make(map[int64]*waybill.Event, len(deliveries))
-	for _, event := range read {
-		events[event.ID] = event
+// eventsFirst finds out why a take got no rows. It reads the events before the next take in two cases.
+//
+// A row is suspect if the answer to an earlier take may have been lost. Its payload could be the cause, and then each
+// take would count as a lost run. A row without an event is failed for good by its worker. So it is taken only if
+// row-level security cannot be the reason.
+func (o *operations) eventsFirst(
+	ctx context.Context, claims named.Args, maxBytes int64,
+) (events []*waybill.Event, read bool, err error) {
+	type reasons struct {
+		bytes              int64
+		suspect, eventless bool
 	}
-	for _, d := range deliveries {
-		if d.Event.UID != "" {
-			events[d.Event.ID] = d.Event
+	scanReasons := func(r scan.Row, why *reasons) error { return r.Scan(&why.bytes, &why.suspect, &why.eventless) }
+	var found []reasons
+	if err := o.send(ctx, query(&found, scanReasons, whyNotTakenSQL, claims)); err != nil {
+		return nil, false, err
+	}
+	why := found[0]
+	if why.eventless {
+		if err := o.checkVisible(ctx, "event"); err != nil {
+			return nil, false, err
 		}
 	}
-	for _, d := range deliveries {
-		d.Event = cmp.Or(events[d.Event.ID], d.Event)
-	}
-}
-
-// maxTakenSize limits the payloads of one answer, in bytes as they are sent. Otherwise a
-// batch could take longer than its timeout each time. A single row has no limit.
-const maxTakenSize int64 = 4 << 20
-
-// eventsFirst finds out why a take got no rows. It returns the events if they have to be read
-// before the take, and otherwise nil.
-func (o *operations) eventsFirst(ctx context.Context, messages []waybill.Message, limit int64) ([]*waybill.Event, error) {
-	var size, suspects, eventless []int64
-	args := claimArgs(messages)
-	err := o.send(ctx, query(&size, scan.One, takenSizeSQL, args...), query(&suspects, scan.One, suspectsSQL, args...),
-		query(&eventless, scan.One, eventlessSQL, args...))
-	if err == nil && len(eventless) > 0 {
-		err = o.checkVisible(ctx, "event")
-	}
 	switch {
-	case err != nil:
-		return nil, err
-	case size[0] > limit:
-		return nil, fmt.Errorf("payloads of %d MB: %w", size[0]>>20, store.ErrTooLarge)
-	case len(suspects) == 0 && len(eventless) == 0:
-		return nil, nil
+	case why.bytes > maxBytes:
+		return nil, false, fmt.Errorf("payloads of %d MB: %w", why.bytes>>20, store.ErrTooLarge)
+	case !why.suspect && !why.eventless:
+		return nil, false, nil
 	}
-	events, err := find(ctx, o, "read their events", scan.Event, `SELECT `+eventColumnsSQL("payload")+heldEventsSQL, args...)
-	return append([]*waybill.Event{}, events...), err // a row without its event is taken too
+	events, err = find(ctx, o, "read their events", scan.Event, heldEventsSQL, claims)
+	return events, true, err
 }
 
-const heldEventsSQL = ` FROM waybill.event
-        WHERE id = ANY(ARRAY(SELECT event_id FROM waybill.delivery WHERE id = ANY(ARRAY(` + heldSQL + `))))`
-
-// sentBytesSQL measures the text, because pg_column_size counts compressed bytes.
-const (
-	sentBytesSQL = `(COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0))::bigint`
-	takenSizeSQL = `SELECT ` + sentBytesSQL + heldEventsSQL
+// whyNotTakenSQL measures payloads as text, because pg_column_size counts compressed bytes. It compares claims as
+// settleSQL does.
+const whyNotTakenSQL = `
+WITH held AS MATERIALIZED (
+    SELECT event_id, starts > attempts OR starts_with(last_error, '` + store.NotRun + `') AS suspect
+      FROM waybill.delivery
+     WHERE id = ANY(@ids::bigint[]) AND status = 'claimed'
+       AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], id)]
+       AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], id)]
 )
+SELECT COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0),
+       EXISTS (SELECT FROM held WHERE suspect),
+       count(*) < (SELECT count(DISTINCT event_id) FROM held)
+  FROM waybill.event WHERE id = ANY(ARRAY(SELECT event_id FROM held))`
 
-// suspectsSQL selects rows for which the answer to an earlier take may have been lost. Their events
-// are read before the take. Otherwise a payload that never arrives would count as a lost run each time.
-const (
-	suspectsSQL = heldSQL + ` AND ` + suspectSQL
-	suspectSQL  = `(starts > attempts OR starts_with(last_error, '` + store.NotRun + `'))`
+const heldEventsSQL = `
+SELECT id, uid::text, name, version, payload, headers, recorded_at,
+       COALESCE(occurred_at, recorded_at), COALESCE(correlation_id, id::text), COALESCE(causation_id, 0)
+  FROM waybill.event
+ WHERE id = ANY(ARRAY(
+       SELECT event_id FROM waybill.delivery
+        WHERE id = ANY(@ids::bigint[]) AND status = 'claimed'
+          AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], id)]
+          AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], id)]))`
+
+// queuedSQL reads the events of queued rows without taking them. Like takeSQL, it looks up each event by LATERAL, and
+// returns nothing if the payloads are too large.
+const queuedSQL = `
+WITH queued AS MATERIALIZED (
+    SELECT id, attempts, event_id, e.*
+      FROM waybill.delivery
+     CROSS JOIN LATERAL (SELECT uid::text, payload, headers FROM waybill.event WHERE id = event_id OFFSET 0) AS e
+     WHERE id = ANY(@ids::bigint[]) AND status = 'claimed' AND taken_at IS NULL
 )
+SELECT * FROM queued
+ WHERE (SELECT COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0)
+          FROM queued) <= @max_bytes::bigint`
 
-// eventlessSQL selects rows without an event. A worker fails these for good, so they are taken only
-// if row-level security cannot be the reason.
-const eventlessSQL = heldSQL + ` AND NOT EXISTS (SELECT FROM waybill.event AS e WHERE e.id = event_id OFFSET 0)`
-
-// takeSQL compares the claim and not the lease: an expired row that no relay has claimed
-// again can still run. It changes no column that has an index.
-//
-// It looks up each row and each event once. An event comes with only one of its deliveries. Receivers are
-// compared by array_position, because the planner could otherwise read all of an index that has them.
-const takeSQL = `
-WITH paused AS MATERIALIZED (
-    SELECT lane, receiver FROM waybill.pause WHERE lane >= '' AND (until IS NULL OR until > now())
-), held AS MATERIALIZED (
-    SELECT place, declared, suspect OR nth = 1 AND e.uid IS NULL AS suspect, e.*
-      FROM (SELECT d.*, row_number() OVER (PARTITION BY event_id) AS nth
-              FROM unnest($1::bigint[], $2::text[], $3::timestamptz[]) AS m (id, claimed_by, claimed_at), LATERAL (
-                   SELECT ctid AS place, event_id, receiver, array_position($5::text[], receiver) AS declared, ` + suspectSQL + ` AS suspect
-                     FROM waybill.delivery
-                    WHERE id = m.id AND status = 'claimed' AND claimed_by = m.claimed_by AND claimed_at = m.claimed_at
-                      AND starts - attempts <= $8::integer
-                   OFFSET 0` + lockSQL + `) AS d
-             WHERE declared IS NOT NULL AND NOT EXISTS (
-                   SELECT FROM paused AS p WHERE p.receiver = d.receiver OR p.receiver = '' AND p.lane = ($7::text[])[LEAST(declared, cardinality($7::text[]))])) AS d
-      LEFT JOIN LATERAL (
-           SELECT uid, name, version, CASE WHEN $10::boolean THEN payload END AS payload, headers, recorded_at, occurred_at,
-                  COALESCE(correlation_id, id::text) AS correlation_id, causation_id
-             FROM waybill.event WHERE id = event_id AND nth = 1 AND NOT $11::boolean OFFSET 0) AS e ON true
-)
-UPDATE waybill.delivery AS d
-   SET claimed_by = $4::text, claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
-       taken_at = now(), starts = starts + 1,
-       lease_expires_at = now() + ($6::bigint[])[LEAST(declared, cardinality($6::bigint[]))] * interval '1 microsecond'
-  FROM held
- WHERE d.ctid = place AND (SELECT $11::boolean OR NOT bool_or(suspect) AND ` + sentBytesSQL + ` <= $9::bigint FROM held)
-RETURNING id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at, claimed_by, claimed_at,
-       starts - attempts - 1, COALESCE(uid::text, ''), COALESCE(name, ''), COALESCE(version, 0), payload, headers, recorded_at,
-       COALESCE(occurred_at, recorded_at), COALESCE(correlation_id, ''), COALESCE(causation_id, 0)`
+func (o *operations) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error) {
+	type queuedRow struct {
+		id int64
+		taskrows.Queued
+	}
+	read := func(r scan.Row, row *queuedRow) error {
+		var headers []byte
+		e := &waybill.Event{}
+		err := r.Scan(&row.id, &row.Attempts, &e.ID, &e.UID, (*[]byte)(&e.Payload), &headers)
+		e.Headers = scan.Headers(headers)
+		row.Event = e
+		return err
+	}
+	args := named.Args{"ids": ids, "max_bytes": int64(rows.MaxTakenSize)}
+	found, err := find(ctx, o.planned(), "read queued tasks", read, queuedSQL, args)
+	tasks := make(map[int64]taskrows.Queued, len(found))
+	for _, row := range found {
+		tasks[row.id] = row.Queued
+	}
+	return tasks, err
+}

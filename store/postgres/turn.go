@@ -2,24 +2,33 @@ package postgres
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
+	"github.com/waybill-go/waybill/store/postgres/internal/cursor"
 )
 
-// Turn runs f in a transaction with four round trips. It does without Transaction, whose savepoints
-// cost as much as these statements.
+// A claim in turns is a transaction for one receiver. Package turns decides what it claims, and this file reads and
+// writes the rows. The statements are plain ones, except for three things:
+//
+//   - Reads begin at a position, because an old snapshot keeps index entries: see package cursor.
+//   - For the same reason a key's state is not updated. It is deleted and inserted with a new written_at, and a lookup
+//     by LATERAL stops at the newest version.
+//   - Writes skip locked deliveries, find them by ctid and hide the status from the planner, as claimMergedSQL does.
+
+// Turn runs f in a transaction, and then moves the read positions.
 func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.Tables) error) (err error) {
-	t := &turnTables{request: request, receiver: receiver, from: c.claimFrom([]string{receiver})}
-	t.notesFrom = c.notesFrom([]string{receiver}, t.from)[0]
+	receivers := []string{receiver}
+	from := c.dueFrom(receivers)
+	t := &turnTables{request: request, receiver: receiver, dueFrom: from[0], notesFrom: c.notesFrom(receivers, from)[0]}
 	if c.tx != nil {
-		t.send = func(_ bool, statements ...statement) error {
-			return c.planned().send(c.ctx, append(c.endAbandoned(), statements...)...)
-		}
+		t.tx = joinedTurnTx{c}
 		err = f(t)
 	} else {
 		err = c.within(c.ctx, func(ctx context.Context) error { return c.inOwnTurn(ctx, t, f) })
@@ -27,16 +36,55 @@ func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.
 	if err != nil {
 		return err
 	}
-	c.starts.includeClaimed(t.claimed)
-	if !t.readUntil.IsZero() && receiver != orderedReceiver { // only claimOrdered moves its start
-		c.claimed([]string{receiver}, t.from, t.readUntil)
+	c.positions.Claimed(idsOf(t.claimed))
+	if !t.readUntil.IsZero() && receiver != orderedReceiver { // only claimOrdered moves its position
+		c.advance(receivers, from, t.readUntil)
 	}
-	if t.readNotes {
-		c.afterCommit(func() { c.starts.passNotes(receiver, t.oldest, t.mark) })
+	if t.readAllNotes {
+		c.afterCommit(func() { c.positions.PassNotes(receiver, t.oldestOpen, t.mark) })
 	}
-	c.starts.include(t.released)
+	c.positions.Include(t.released)
 	return nil
 }
+
+// turnTx is the transaction of a turn. Each call is one round trip.
+type turnTx interface {
+	send(statements ...statement) error
+	sendLast(statements ...statement) error
+}
+
+// joinedTurnTx is a transaction that the store is already in.
+type joinedTurnTx struct{ c claimer }
+
+func (j joinedTurnTx) send(statements ...statement) error {
+	return j.c.planned().send(j.c.ctx, append(j.c.endAbandoned(), statements...)...)
+}
+
+func (j joinedTurnTx) sendLast(statements ...statement) error { return j.send(statements...) }
+
+// ownTurnTx sends BEGIN with the first statements and COMMIT with the last. So a turn has four round trips.
+// Transaction would add two, and a savepoint for each call.
+type ownTurnTx struct {
+	o     *operations
+	ctx   context.Context
+	conn  session
+	begin []statement // until they are sent
+}
+
+func (own *ownTurnTx) send(statements ...statement) error {
+	all := append(own.begin, column(statements, own.o.adapt)...)
+	own.begin = nil
+	return own.conn.send(own.ctx, all)
+}
+
+func (own *ownTurnTx) sendLast(statements ...statement) error {
+	return own.send(append(statements, exec(`COMMIT`))...)
+}
+
+// turnSettingsSQL does what endAbandoned and unflushed do.
+const turnSettingsSQL = `
+SELECT set_config('idle_in_transaction_session_timeout', @timeout::text, true),
+       set_config('synchronous_commit', 'off', true)`
 
 func (o *operations) inOwnTurn(ctx context.Context, t *turnTables, f func(turns.Tables) error) error {
 	conn, err := o.pool.Acquire(ctx)
@@ -44,207 +92,287 @@ func (o *operations) inOwnTurn(ctx context.Context, t *turnTables, f func(turns.
 		return err
 	}
 	defer conn.Release() // the pool closes a connection that is still in a transaction
-	before := []statement{exec(`BEGIN ISOLATION LEVEL READ COMMITTED`), o.planned().settings(), exec(turnSettingsSQL, o.timeoutText())}
-	t.send = func(last bool, statements ...statement) error {
-		for i := range statements {
-			statements[i].Text = o.sql(statements[i].Text)
-		}
-		if statements, before = append(before, statements...), nil; last {
-			statements = append(statements, exec(`COMMIT`))
-		}
-		return pgxSession{conn}.send(ctx, statements)
-	}
+	t.tx = &ownTurnTx{o: o, ctx: ctx, conn: pgxSession{conn}, begin: []statement{
+		exec(`BEGIN ISOLATION LEVEL READ COMMITTED`),
+		o.planned().settings(),
+		exec(turnSettingsSQL, named.Args{"timeout": o.timeoutText()}),
+	}}
 	err = f(t)
-	if conn.Conn().PgConn().TxStatus() != 'I' {
+	if idle := conn.Conn().PgConn().TxStatus() == 'I'; !idle {
 		_, _ = conn.Exec(ctx, `ROLLBACK`)
 	}
 	return err
 }
 
-// turnSettingsSQL is endAbandoned and unflushed.
-const turnSettingsSQL = `SELECT set_config('idle_in_transaction_session_timeout', $1::text, true), set_config('synchronous_commit', 'off', true)`
-
 // turnTables implements turns.Tables.
 type turnTables struct {
-	request   store.ClaimRequest
-	receiver  string
-	from      []time.Time // see start.go
-	notesFrom time.Time
-	send      func(last bool, statements ...statement) error
+	tx                 turnTx
+	request            store.ClaimRequest
+	receiver           string
+	dueFrom, notesFrom time.Time
 
-	claimed   []claimedRow
-	released  []olderRow
-	readUntil time.Time
-	readNotes bool  // all of them
-	oldest    int64 // open transaction, before the notes were read
-	mark      orderMark
+	// These move the read positions after the turn.
+	claimed      []claimedRow
+	released     []cursor.Row
+	readUntil    time.Time
+	readAllNotes bool
+	oldestOpen   int64 // transaction, before the notes were read
+	mark         cursor.Mark
 }
+
+// lockTurnSQL has the table's OID, which separates the lock from other namespaces and from the application's locks.
+const lockTurnSQL = `
+SELECT pg_try_advisory_xact_lock('waybill.flow_key'::regclass::oid::integer, hashtext(@receiver::text))`
+
+const markSQL = `SELECT txid_current(), now(), txid_snapshot_xmin(txid_current_snapshot())`
+
+// dueTurnsSQL begins at the turn_at of the receiver's own row. No key has an earlier turn.
+const dueTurnsSQL = `
+SELECT held_at, written_at, turn_at, waits, state FROM waybill.flow_key
+ WHERE receiver = @receiver::text AND held_at > ` + ownKeySQL + ` AND turn_at <= now()
+   AND turn_at >= COALESCE((
+       SELECT turn_at FROM waybill.flow_key
+        WHERE receiver = @receiver::text AND held_at = ` + ownKeySQL + `
+        ORDER BY written_at DESC LIMIT 1), '-infinity')
+ ORDER BY turn_at LIMIT @limit::integer`
+
+const statesOfKeysSQL = `
+SELECT s.* FROM unnest(@keys::timestamptz[]) AS k (key)
+ CROSS JOIN LATERAL (
+       SELECT held_at, written_at, turn_at, waits, state FROM waybill.flow_key
+        WHERE receiver = @receiver::text AND held_at = k.key
+        ORDER BY written_at DESC LIMIT 1) AS s`
+
+const notesSQL = `
+SELECT ctid::text, held_at, noted_at, first_id, until FROM waybill.flow_note
+ WHERE receiver = @receiver::text AND noted_at >= @from::timestamptz
+ ORDER BY noted_at %s LIMIT @limit::integer`
+
+// unheldSQL reads due rows that are not sorted into their keys yet.
+const unheldSQL = `
+SELECT id, target, status, available_at, due_at, enqueued_at FROM waybill.delivery
+ WHERE status = 'pending' AND receiver = @receiver::text
+   AND available_at >= @from::timestamptz AND available_at <= now()
+ ORDER BY available_at %[1]s, id %[1]s LIMIT @limit::integer`
+
+var (
+	oldestNotesSQL  = fmt.Sprintf(notesSQL, "ASC")
+	newestNotesSQL  = fmt.Sprintf(notesSQL, "DESC")
+	oldestUnheldSQL = fmt.Sprintf(unheldSQL, "ASC")
+	newestUnheldSQL = fmt.Sprintf(unheldSQL, "DESC")
+	lockUnheldSQL   = oldestUnheldSQL + ` FOR UPDATE SKIP LOCKED`
+)
 
 // Begin takes the lock with a statement of its own, because the snapshots of the others must be newer.
 func (t *turnTables) Begin(pending, notes, due int) (*turns.Inbox, error) {
 	var locked []bool
-	var marks []orderMark
-	readMark := func(r scan.Row, m *orderMark) error { return r.Scan(&m.transaction, scan.Time(&m.newest), &t.oldest) }
+	var marks []cursor.Mark
+	readMark := func(r scan.Row, m *cursor.Mark) error {
+		return r.Scan(&m.Transaction, scan.Time(&m.Newest), &t.oldestOpen)
+	}
 	in := &turns.Inbox{}
 	statements := []statement{
-		query(&locked, scan.One, lockTurnSQL, t.receiver),
-		query(&marks, readMark, `SELECT txid_current(), now(), txid_snapshot_xmin(txid_current_snapshot())`),
-		query(&in.Rules, turns.ScanRuleRow, ownRulesSQL, []string{t.receiver}),
-		query(&in.Own, turns.ScanState, statesSQL, t.receiver, []time.Time{stored.OwnKey.Time()}),
-		query(&in.Notes, turns.ScanNote, notesSQL("ASC"), t.receiver, t.notesFrom, notes),
-		query(&in.Turns, turns.ScanState, dueTurnsSQL, t.receiver, due),
+		query(&locked, scan.One, lockTurnSQL, named.Args{"receiver": t.receiver}),
+		query(&marks, readMark, markSQL),
+		query(&in.Rules, turns.ScanRuleRow, ownRulesSQL, named.Args{"receivers": []string{t.receiver}}),
+		t.readStates(&in.Own, []stored.Key{stored.OwnKey}),
+		t.readNotes(&in.Notes, oldestNotesSQL, notes),
+		query(&in.Turns, turns.ScanState, dueTurnsSQL, named.Args{"receiver": t.receiver, "limit": due}),
 	}
 	if pending > 0 {
-		statements = append(statements, query(&in.Pending, turns.ScanRow, unheldSQL("ASC"), t.receiver, t.from[0], pending))
+		statements = append(statements, t.readUnheld(&in.Pending, oldestUnheldSQL, pending))
 	}
-	if err := t.send(false, statements...); err != nil || !locked[0] {
+	if err := t.tx.send(statements...); err != nil || !locked[0] {
 		return nil, err
 	}
-	t.mark, in.Now = marks[0], marks[0].newest
+	t.mark = marks[0]
+	in.Now = t.mark.Newest
 	return in, nil
 }
 
+func (t *turnTables) readStates(into *[]turns.State, keys []stored.Key) statement {
+	args := named.Args{"receiver": t.receiver, "keys": column(keys, stored.Key.Time)}
+	return query(into, turns.ScanState, statesOfKeysSQL, args)
+}
+
+func (t *turnTables) readNotes(into *[]turns.Note, text string, limit int) statement {
+	return query(into, turns.ScanNote, text, named.Args{"receiver": t.receiver, "from": t.notesFrom, "limit": limit})
+}
+
+func (t *turnTables) readUnheld(into *[]turns.Row, text string, limit int) statement {
+	return query(into, turns.ScanRow, text, named.Args{"receiver": t.receiver, "from": t.dueFrom, "limit": limit})
+}
+
+// turnRowsSQL reads both tables in one statement, because a row can move between two statements.
+const turnRowsSQL = `
+SELECT id, target, CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END,
+       available_at, due_at, enqueued_at
+  FROM waybill.delivery WHERE id = ANY(@ids::bigint[])
+ UNION ALL
+SELECT delivery_id, '', outcome, NULL, NULL, NULL FROM waybill.history
+ WHERE delivery_id = ANY(@ids::bigint[]) AND outcome = 'failed' AND retried_at IS NULL`
+
+// heldOfKeysSQL means available_at = key AND id >= first. With that equality, the planner could read the rows of all
+// keys by the primary key.
+const heldOfKeysSQL = `
+SELECT d.* FROM unnest(@keys::timestamptz[], @ids::bigint[]) AS k (key, first)
+ CROSS JOIN LATERAL (
+       SELECT id, target, status, available_at, due_at, enqueued_at FROM waybill.delivery
+        WHERE status = 'pending' AND receiver = @receiver::text
+          AND (available_at, id) >= (k.key, k.first) AND available_at <= k.key
+        ORDER BY available_at, id LIMIT @per_key::integer) AS d`
+
+const rulesOfKeysSQL = `
+SELECT receiver, scope, held_at, rules::text, changed_at, seen_at FROM waybill.flow
+ WHERE receiver = @receiver::text AND held_at = ANY(@keys::timestamptz[])`
+
+// claimedOfReceiverSQL compares the receiver as searchExpiredSQL does.
+const claimedOfReceiverSQL = `
+SELECT id, target, CASE WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END, available_at, due_at, enqueued_at
+  FROM waybill.delivery
+ WHERE status = 'claimed' AND array_position(ARRAY[@receiver::text], receiver) = 1`
+
 func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	var statements []statement
-	add := func(wanted bool, s statement) {
-		if wanted {
-			statements = append(statements, s)
-		}
+	add := func(s statement) { statements = append(statements, s) }
+	receiver := named.Args{"receiver": t.receiver}
+	held := keysAndIDs(q.Held)
+	if len(q.States) > 0 {
+		add(t.readStates(&found.States, q.States))
 	}
-	keys, ids := heldArgs(q.Held)
-	add(len(q.States) > 0, query(&found.States, turns.ScanState, statesSQL, t.receiver, column(q.States, stored.Key.Time)))
-	add(len(q.IDs) > 0, query(&found.Rows, turns.ScanRow, turnRowsSQL, q.IDs))
-	add(len(keys) > 0, query(&found.Held, turns.ScanRow, heldOfKeysSQL, t.receiver, keys, ids, q.PerKey))
-	add(q.Settings, query(&found.Settings, turns.ScanRuleRow, keyRulesSQL, t.receiver, keys))
-	add(q.Oldest > 0, query(&found.Pending, turns.ScanRow, unheldSQL("ASC")+lockSQL, t.receiver, t.from[0], q.Oldest))
-	add(q.Newest > 0, query(&found.Pending, turns.ScanRow, unheldSQL("DESC"), t.receiver, t.from[0], q.Newest))
-	add(q.Newest > 0, query(&found.Notes, turns.ScanNote, notesSQL("DESC"), t.receiver, t.notesFrom, q.Newest))
-	add(q.Claimed, query(&found.Claimed, turns.ScanRow, turnRowSQL+` WHERE status = 'claimed' AND array_position(ARRAY[$1::text], receiver) = 1`, t.receiver))
+	if len(q.IDs) > 0 {
+		add(query(&found.Rows, turns.ScanRow, turnRowsSQL, named.Args{"ids": q.IDs}))
+	}
+	if len(q.Held) > 0 {
+		add(query(&found.Held, turns.ScanRow, heldOfKeysSQL, receiver, held, named.Args{"per_key": q.PerKey}))
+	}
+	if q.Settings {
+		add(query(&found.Settings, turns.ScanRuleRow, rulesOfKeysSQL, receiver, named.Args{"keys": held["keys"]}))
+	}
+	if q.Oldest > 0 {
+		add(t.readUnheld(&found.Pending, lockUnheldSQL, q.Oldest))
+	}
+	if q.Newest > 0 {
+		add(t.readUnheld(&found.Pending, newestUnheldSQL, q.Newest))
+		add(t.readNotes(&found.Notes, newestNotesSQL, q.Newest))
+	}
+	if q.Claimed {
+		add(query(&found.Claimed, turns.ScanRow, claimedOfReceiverSQL, receiver))
+	}
 	if len(statements) > 0 {
-		err = t.send(false, statements...)
+		err = t.tx.send(statements...)
 	}
 	return found, err
 }
 
-func heldArgs(rows []turns.From) (keys []time.Time, ids []int64) {
-	return column(rows, func(f turns.From) time.Time { return f.Key.Time() }), column(rows, func(f turns.From) int64 { return f.ID })
-}
-
-func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
-	var statements []statement
-	add := func(rows int, s statement) {
-		if rows > 0 {
-			statements = append(statements, s)
-		}
+func keysAndIDs(held []turns.From) named.Args {
+	return named.Args{
+		"keys": column(held, func(f turns.From) time.Time { return f.Key.Time() }),
+		"ids":  column(held, func(f turns.From) int64 { return f.ID }),
 	}
-	var held []int64
-	keys, ids := heldArgs(c.Hold)
-	keyOf, writtenAt := func(s turns.State) time.Time { return s.Key.Time() }, func(s turns.State) time.Time { return s.WrittenAt }
-	add(len(c.Claim), query(&t.claimed, scanClaimed(t.request.Relay), claimChosenSQL,
-		t.request.Relay, len(c.Claim), []string{}, t.request.Lease.Microseconds(), c.Claim))
-	add(len(c.Hold), query(&held, scan.One, holdSQL, ids, keys))
-	add(len(c.Release), query(&t.released, scanOlder, releaseQueuedSQL, c.Release))
-	add(len(c.Notes), exec(deleteNotesSQL, column(c.Notes, func(n turns.Note) string { return n.Place })))
-	add(len(c.Delete), exec(deleteStatesSQL, t.receiver, column(c.Delete, keyOf), column(c.Delete, writtenAt)))
-	add(len(c.Insert), exec(insertStatesSQL, t.receiver, column(c.Insert, keyOf), column(c.Insert, writtenAt),
-		column(c.Insert, func(s turns.State) time.Time { return s.TurnAt }),
-		column(c.Insert, func(s turns.State) string { return string(s.Waits) }), column(c.Insert, turns.State.JSON)))
-	add(len(c.Forget), exec(forgetLocksSQL, column(c.Forget, stored.Key.Time)))
-	add(len(c.Wake), exec(wakeSQL, t.receiver, column(c.Wake, func(r flow.Reason) string { return string(r) })))
-	if err := t.send(true, statements...); err != nil {
-		return nil, 0, err
-	}
-	t.readUntil, t.readNotes = c.ReadUntil, c.AllNotes
-	return turns.InOrder(claimedOf(t.claimed), c.Claim), len(held), nil
 }
 
-const (
-	ownKeySQL = stored.PostgresOwnKey
-	endKeySQL = stored.PostgresEndKey
-	isHeldSQL = stored.PostgresIsHeld
-)
-
-// The table's OID separates the lock from other namespaces and from the application's locks.
-const lockTurnSQL = `SELECT pg_try_advisory_xact_lock('waybill.flow_key'::regclass::oid::integer, hashtext($1::text))`
-
-// A lookup of a state begins with its newest version, because an old snapshot keeps the others.
-const (
-	newestStateSQL = ` ORDER BY written_at DESC LIMIT 1`
-	stateSQL       = `SELECT held_at, written_at, turn_at, waits, state FROM waybill.flow_key`
-
-	statesSQL = `
-SELECT s.* FROM unnest($2::timestamptz[]) AS k (at)
- CROSS JOIN LATERAL (` + stateSQL + ` WHERE receiver = $1::text AND held_at = k.at` + newestStateSQL + `) AS s`
-
-	dueTurnsSQL = stateSQL + `
- WHERE receiver = $1::text AND held_at > ` + ownKeySQL + ` AND turn_at <= now() AND turn_at >= COALESCE((
-       SELECT turn_at FROM waybill.flow_key WHERE receiver = $1::text AND held_at = ` + ownKeySQL + newestStateSQL + `), '-infinity')
- ORDER BY turn_at LIMIT $2::integer`
-
-	deleteStatesSQL = `
-DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(
-       SELECT s.ctid FROM unnest($2::timestamptz[], $3::timestamptz[]) AS k (at, written)
-        CROSS JOIN LATERAL (
-              SELECT ctid FROM waybill.flow_key WHERE receiver = $1::text AND held_at = k.at AND written_at = k.written LIMIT 1) AS s))`
-
-	insertStatesSQL = `
-INSERT INTO waybill.flow_key (receiver, held_at, written_at, turn_at, waits, state)
-SELECT $1::text, held_at, written_at, turn_at, waits, state::json
-  FROM unnest($2::timestamptz[], $3::timestamptz[], $4::timestamptz[], $5::text[], $6::text[]) AS k (held_at, written_at, turn_at, waits, state)`
-
-	wakeSQL = `
-UPDATE waybill.flow_key SET turn_at = now()
- WHERE receiver = $1::text AND held_at > ` + ownKeySQL + ` AND turn_at > now() AND waits = ANY($2::text[])`
-
-	// The next Fire inserts the row again.
-	forgetLocksSQL = `
-DELETE FROM waybill.flow_lock WHERE ctid = ANY(ARRAY(
-       SELECT ctid FROM waybill.flow_lock WHERE held_at = ANY($1::timestamptz[])` + lockSQL + `))`
-
-	deleteNotesSQL = `DELETE FROM waybill.flow_note WHERE ctid = ANY($1::text[]::tid[])`
-)
-
-func notesSQL(order string) string {
-	return `
-SELECT ctid::text, held_at, noted_at, first_id, until FROM waybill.flow_note
- WHERE receiver = $1::text AND noted_at >= $2::timestamptz ORDER BY noted_at ` + order + ` LIMIT $3::integer`
-}
-
-func unheldSQL(order string) string {
-	return turnRowSQL + `
- WHERE status = 'pending' AND receiver = $1::text AND available_at >= $2::timestamptz AND available_at <= now()
- ORDER BY available_at ` + order + `, id ` + order + ` LIMIT $3::integer`
-}
-
-const (
-	turnRowSQL = `SELECT id, target, ` + owedStatusSQL + `, available_at, due_at, enqueued_at FROM waybill.delivery`
-
-	// One statement reads both tables, because a row can move between two.
-	turnRowsSQL = turnRowSQL + ` WHERE id = ANY($1::bigint[])
- UNION ALL
-SELECT delivery_id, '', outcome, NULL, NULL, NULL FROM waybill.history
- WHERE delivery_id = ANY($1::bigint[]) AND outcome = 'failed' AND retried_at IS NULL`
-
-	// With an equality, the planner could read the rows by the primary key.
-	heldOfKeysSQL = `
-SELECT d.* FROM unnest($2::timestamptz[], $3::bigint[]) AS k (at, first)
- CROSS JOIN LATERAL (` + turnRowSQL + `
-        WHERE status = 'pending' AND receiver = $1::text AND (available_at, id) >= (k.at, k.first) AND available_at <= k.at
-        ORDER BY available_at, id LIMIT $4::integer) AS d`
-
-	holdSQL = `
-UPDATE waybill.delivery SET available_at = ($2::timestamptz[])[array_position($1::bigint[], id)]
+// claimChosenSQL is a claim of known rows. A held row gets an ordinary time again.
+const claimChosenSQL = `
+UPDATE waybill.delivery
+   SET status = 'claimed', claimed_by = @relay::text,
+       claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
+       enqueued_at = now(), taken_at = NULL, lease_expires_at = now() + @lease::interval,
+       available_at = LEAST(available_at, now())
  WHERE ctid = ANY(ARRAY(
        SELECT ctid FROM waybill.delivery
-        WHERE id = ANY($1::bigint[]) AND status || '' = 'pending' AND available_at <= now()` + lockSQL + `))
+        WHERE id = ANY(@ids::bigint[]) AND status || '' = 'pending'
+          FOR UPDATE SKIP LOCKED))
+RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+
+const holdSQL = `
+UPDATE waybill.delivery SET available_at = (@keys::timestamptz[])[array_position(@ids::bigint[], id)]
+ WHERE ctid = ANY(ARRAY(
+       SELECT ctid FROM waybill.delivery
+        WHERE id = ANY(@ids::bigint[]) AND status || '' = 'pending' AND available_at <= now()
+          FOR UPDATE SKIP LOCKED))
 RETURNING id`
 
-	releaseQueuedSQL = `
+const releaseQueuedSQL = `
 UPDATE waybill.delivery SET status = 'pending', lease_expires_at = NULL, enqueued_at = NULL
  WHERE ctid = ANY(ARRAY(
        SELECT ctid FROM waybill.delivery
-        WHERE id = ANY($1::bigint[]) AND status || '' = 'claimed' AND taken_at IS NULL` + lockSQL + `))
+        WHERE id = ANY(@ids::bigint[]) AND status || '' = 'claimed' AND taken_at IS NULL
+          FOR UPDATE SKIP LOCKED))
 RETURNING receiver, available_at`
-)
 
-var claimChosenSQL = claimSetSQL + `, available_at = LEAST(available_at, now())` + candidatesSQL("pending", "true") + claimReturningSQL
+// deleteNotesSQL uses the ctid, because a note has no key.
+const deleteNotesSQL = `DELETE FROM waybill.flow_note WHERE ctid = ANY(@places::text[]::tid[])`
+
+const deleteStatesSQL = `
+DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(
+       SELECT s.ctid FROM unnest(@keys::timestamptz[], @written_at::timestamptz[]) AS k (key, written_at)
+        CROSS JOIN LATERAL (
+              SELECT ctid FROM waybill.flow_key
+               WHERE receiver = @receiver::text AND held_at = k.key AND written_at = k.written_at LIMIT 1) AS s))`
+
+const insertStatesSQL = `
+INSERT INTO waybill.flow_key (receiver, held_at, written_at, turn_at, waits, state)
+SELECT @receiver::text, key, written_at, turn_at, waits, state::json
+  FROM unnest(@keys::timestamptz[], @written_at::timestamptz[], @turn_at::timestamptz[], @waits::text[], @states::text[])
+       AS k (key, written_at, turn_at, waits, state)`
+
+// forgetLocksSQL deletes the lock rows of idle keys. The next Fire inserts them again.
+const forgetLocksSQL = `
+DELETE FROM waybill.flow_lock WHERE ctid = ANY(ARRAY(
+       SELECT ctid FROM waybill.flow_lock WHERE held_at = ANY(@keys::timestamptz[]) FOR UPDATE SKIP LOCKED))`
+
+const wakeSQL = `
+UPDATE waybill.flow_key SET turn_at = now()
+ WHERE receiver = @receiver::text AND held_at > ` + ownKeySQL + ` AND turn_at > now() AND waits = ANY(@reasons::text[])`
+
+func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
+	var statements []statement
+	add := func(s statement) { statements = append(statements, s) }
+	var held []int64
+	if len(c.Claim) > 0 {
+		args := named.Args{"relay": t.request.Relay, "lease": t.request.Lease, "ids": c.Claim}
+		add(query(&t.claimed, scanClaimed(t.request.Relay), claimChosenSQL, args))
+	}
+	if len(c.Hold) > 0 {
+		add(query(&held, scan.One, holdSQL, keysAndIDs(c.Hold)))
+	}
+	if len(c.Release) > 0 {
+		add(query(&t.released, scanPosition, releaseQueuedSQL, named.Args{"ids": c.Release}))
+	}
+	if len(c.Notes) > 0 {
+		add(exec(deleteNotesSQL, named.Args{"places": column(c.Notes, func(n turns.Note) string { return n.Place })}))
+	}
+	if len(c.Delete) > 0 {
+		add(exec(deleteStatesSQL, t.versionsOf(c.Delete)))
+	}
+	if len(c.Insert) > 0 {
+		add(exec(insertStatesSQL, t.versionsOf(c.Insert), named.Args{
+			"turn_at": column(c.Insert, func(s turns.State) time.Time { return s.TurnAt }),
+			"waits":   column(c.Insert, func(s turns.State) string { return string(s.Waits) }),
+			"states":  column(c.Insert, turns.State.JSON),
+		}))
+	}
+	if len(c.Forget) > 0 {
+		add(exec(forgetLocksSQL, named.Args{"keys": column(c.Forget, stored.Key.Time)}))
+	}
+	if len(c.Wake) > 0 {
+		reasons := column(c.Wake, func(r flow.Reason) string { return string(r) })
+		add(exec(wakeSQL, named.Args{"receiver": t.receiver, "reasons": reasons}))
+	}
+	if err := t.tx.sendLast(statements...); err != nil {
+		return nil, 0, err
+	}
+	t.readUntil = c.ReadUntil
+	t.readAllNotes = c.AllNotes
+	return turns.InOrder(claimedOf(t.claimed), c.Claim), len(held), nil
+}
+
+// versionsOf returns the primary keys of states.
+func (t *turnTables) versionsOf(states []turns.State) named.Args {
+	return named.Args{
+		"receiver":   t.receiver,
+		"keys":       column(states, func(s turns.State) time.Time { return s.Key.Time() }),
+		"written_at": column(states, func(s turns.State) time.Time { return s.WrittenAt }),
+	}
+}
