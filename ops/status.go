@@ -259,3 +259,20 @@ func askQueues(ctx context.Context, info store.Info, queue backend.TaskBackend, 
 	}
 	asking.Wait()
 }
+
+// stateOf returns the state for the forecast of a receiver.
+func (r *Report) stateOf(receiver *Receiver) string {
+	switch {
+	case receiver.problem.Effect() != problem.KeepsState:
+		return string(receiver.problem)
+	case r.pausedBy(receiver, ""):
+		return "paused"
+	case receiver.problem == problem.Failing && receiver.isDown(r.At):
+		return "down"
+	case receiver.Pause != nil:
+		return receiver.Pause.Cause
+	case receiver.isBlocked():
+		return "blocked"
+	}
+	return receiver.State
+}

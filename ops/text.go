@@ -2,6 +2,7 @@ package ops
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -70,4 +71,47 @@ func nth(attempt int) string {
 		return ordinals[attempt-1] + " attempt"
 	}
 	return fmt.Sprintf("attempt %d", attempt)
+}
+
+const namesShown = 5
+
+// names lists names, as in "a, b and c". It shortens long lists.
+func names(all []string) string {
+	shown := slices.Clone(all[:min(len(all), namesShown)])
+	if more := len(all) - len(shown); more > 0 {
+		shown = append(shown, fmt.Sprintf("%d more", more))
+	}
+	if last := len(shown) - 1; last > 0 {
+		return strings.Join(shown[:last], ", ") + " and " + shown[last]
+	}
+	return strings.Join(shown, "")
+}
+
+func laneNames(lanes []string) string {
+	if len(lanes) == 1 {
+		return "the lane " + lanes[0]
+	}
+	return "the lanes " + names(lanes)
+}
+
+// single returns the only name, or "".
+func single(names []string) string {
+	if len(names) == 1 {
+		return names[0]
+	}
+	return ""
+}
+
+func (r *Report) clock(at time.Time) string { return Clock(at, r.At) }
+
+func (r *Report) utc(at time.Time) string { return r.clock(at) + " UTC" }
+
+// keyName names a key in a sentence.
+func keyName(target string) string { return "key " + Brief(target) }
+
+func listOr(parts []string, empty string) string {
+	if len(parts) == 0 {
+		return empty
+	}
+	return strings.Join(parts, ", ")
 }

@@ -1,0 +1,318 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Replay creates the deliveries that a receiver has missed, the oldest events first, and
+// returns how many. A second call changes nothing. Without a limit in the filter it looks at
+// all events until now. A scheduled delivery is due as if it had been fired with its event.
+//
+// It returns the number also beside an error. The error is a *store.SkippedError if only the
+// receiver's Targets function has failed, for some events.
+func Replay(
+	ctx context.Context, st store.Store, receiver string, filter store.EventFilter, action Action,
+) (created int, err error) {
+	did, err := ReplayAll(ctx, st, ReplayRequest{Receivers: []string{receiver}, Events: filter}, action)
+	return did.Added, err
+}
+
+// ReplayRequest says what ReplayAll does.
+type ReplayRequest struct {
+	Receivers []string // defaults to all that this program declares
+	// Events selects the events. Its limit counts deliveries, but never splits a receiver's targets of one event.
+	Events store.EventFilter
+	// NewTargets calls the Targets function also for events that the receiver has a delivery of. It
+	// adds a delivery for each target without one.
+	NewTargets bool
+	// Reopen also sends the settled deliveries of the current targets again, with all their attempts.
+	// It includes NewTargets. Events must not be empty.
+	Reopen bool
+}
+
+// Replayed counts the deliveries of a replay.
+type Replayed struct {
+	Added    int `json:"added"`
+	Reopened int `json:"reopened"`
+}
+
+// ReplayAll is Replay for several receivers, later targets and settled deliveries. It never changes
+// a delivery that is owed.
+func ReplayAll(ctx context.Context, st store.Store, request ReplayRequest, action Action) (Replayed, error) {
+	request.Receivers = currentKeys(st.Info().Registry, request.Receivers)
+	if err := cmp.Or(request.check(ctx, st), action.Set.check("replay")); err != nil {
+		return Replayed{}, fmt.Errorf("replay: %w", err)
+	}
+	r := &replay{
+		ReplayRequest: request, action: action, left: cmp.Or(request.Events.Limit, math.MaxInt),
+		batches: batches{store: st, row: "replay event"},
+	}
+	err := r.replay(ctx)
+	action.Set.fill("replay", r.found)
+	if err == nil {
+		err = checkEvents(ctx, st, request.Events.IDs)
+	}
+	if err == nil {
+		return r.did, r.skipped.OrNil()
+	}
+	return r.did, errors.Join(err, r.skipped.OrNil())
+}
+
+// currentKeys returns each of the named receivers once, or all if none is named.
+func currentKeys(reg *waybill.Registry, named []string) (keys []string) {
+	keys = slices.Clone(named)
+	if len(keys) == 0 {
+		for _, receiver := range reg.Receivers("") {
+			keys = append(keys, receiver.Key)
+		}
+	}
+	for i, key := range keys {
+		keys[i] = reg.Keys(key)[0]
+	}
+	return sortedSet(keys)
+}
+
+func (r ReplayRequest) check(ctx context.Context, st store.Store) error {
+	events := r.Events
+	events.Limit = 0 // these three select no events
+	events.NoPayload = false
+	events.Replay = store.ReplayOptions{}
+	switch {
+	case len(r.Receivers) == 0:
+		return errors.New("this program declares no receiver: " +
+			"add their file with --receivers, or use the program that declares them in Go")
+	case r.Reopen && reflect.ValueOf(events).IsZero():
+		return errors.New("this would send every recorded event again: select events by id, name or time")
+	}
+	for _, receiver := range r.Receivers {
+		if err := checkReplay(ctx, st, receiver); err != nil {
+			return err
+		}
+	}
+	return checkLimit(r.Events.Limit)
+}
+
+func checkReplay(ctx context.Context, st store.Store, receiver string) error {
+	if st.Info().Registry.Receiver(receiver) != nil {
+		return nil
+	}
+	now, err := readReport(ctx, st)
+	if err != nil {
+		return err
+	}
+	for _, process := range now.Processes {
+		if slices.Contains(process.Receivers, receiver) {
+			return fmt.Errorf("receiver %s is not declared in this program, but in %s %s: "+
+				"use the replay command of that program, or add its file with --receivers",
+				receiver, process.Kind, process.ID)
+		}
+	}
+	return fmt.Errorf("receiver %q is not declared in this program: "+
+		"correct the name, add its file with --receivers, or use the program that declares it in Go", receiver)
+}
+
+// NotReplayed says why Replay creates no delivery of an event for a receiver.
+func NotReplayed(ctx context.Context, st store.Store, receiver string, id int64) (string, error) {
+	event, err := Event(ctx, st, id, false)
+	if err != nil {
+		return "", err
+	}
+	if event.PayloadBytes == 0 { // first, because it also keeps a settled delivery from being reopened
+		return "its payload is deleted, because the event's Keep is over", nil
+	}
+	for _, delivery := range event.Deliveries {
+		if slices.Contains(st.Info().Registry.Keys(receiver), delivery.Receiver) {
+			return fmt.Sprintf("delivery %d: %s", delivery.ID, delivery.Text), nil
+		}
+	}
+	declared := st.Info().Registry.Receiver(receiver)
+	if declared != nil && declared.Accepts(&waybill.Event{Name: event.Name}) != nil {
+		return fmt.Sprintf("its name is %s, and %s receives %s", event.Name, receiver, names(eventsOf(declared))), nil
+	}
+	return "it was suppressed, or the receiver has no target for it", nil
+}
+
+// replay is a call of ReplayAll.
+type replay struct {
+	ReplayRequest
+	batches
+	action  Action
+	left    int // until the limit is reached
+	did     Replayed
+	found   Set
+	skipped store.SkippedError
+}
+
+// replay takes the announced events, the named ones or all.
+func (r *replay) replay(ctx context.Context) error {
+	var ids []int64
+	switch {
+	case r.action.Set.filled():
+		r.Events.Since = time.Time{} // "the last hour" has moved since the question
+		for _, m := range r.action.Set.among(r.Events.IDs) {
+			ids = append(ids, m.id)
+		}
+	case r.Events.IDs != nil:
+		ids = slices.Sorted(slices.Values(r.Events.IDs))
+	default:
+		return r.all(ctx)
+	}
+	for batch := range slices.Chunk(slices.Compact(ids), batchSize) {
+		r.toReceivers(ctx, batch)
+	}
+	return r.err()
+}
+
+// all looks at the events in the order of their ids. It omits those after its start, because its
+// own records and deliveries cause new ones.
+func (r *replay) all(ctx context.Context) error {
+	newest, err := idBefore(ctx, r.store, time.UnixMicro(math.MaxInt64))
+	if err != nil {
+		return err
+	}
+	after := r.Events.After
+	if !r.Events.Since.IsZero() {
+		// Ids grow with time, except in transactions that were open for long.
+		start, err := idBefore(ctx, r.store, r.Events.Since.Add(-24*time.Hour))
+		if err != nil {
+			return err
+		}
+		after = max(after, start)
+	}
+	for r.left > 0 && r.ended == nil {
+		next, err := r.store.Events(ctx, store.EventFilter{After: after, Before: r.Events.Before, Limit: 1, NoPayload: true})
+		if err != nil {
+			return err
+		}
+		if len(next) == 0 || next[0].ID > newest {
+			break
+		}
+		ids := make([]int64, min(batchSize, newest-next[0].ID+1))
+		for i := range ids {
+			ids[i] = next[0].ID + int64(i)
+		}
+		r.toReceivers(ctx, ids)
+		after = ids[len(ids)-1]
+	}
+	return r.err()
+}
+
+// toReceivers uses a transaction for each receiver, so that one at fault does not stop the others.
+func (r *replay) toReceivers(ctx context.Context, events []int64) {
+	for _, receiver := range r.Receivers {
+		if r.ended == nil {
+			r.change = func(ctx context.Context, ids []int64) error { return r.batch(ctx, receiver, ids) }
+			r.try(ctx, events)
+		}
+	}
+}
+
+// batch replays the events with these ids, if they match the filter.
+func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error {
+	if r.left <= 0 {
+		return nil
+	}
+	record := &recorded{Action: "replay", Filter: r.recordedFilter(receiver, ids), Early: r.action.Early}
+	filter := r.Events
+	filter.IDs = ids
+	filter.Limit = r.left
+	filter.Replay = r.options(receiver)
+	found := r.found // counts only if the batch succeeds
+	filter.Replay.Changed = func(d store.ReplayedDelivery) {
+		if !d.SettledAt.IsZero() {
+			record.Reopened++
+		}
+		if set := r.action.Set; set != nil && !set.filled() {
+			found.add(replayedMember(receiver, d), d.SettledAt)
+		}
+	}
+	skipped := &store.SkippedError{}
+	err := r.action.batch(ctx, r.store, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+		record.Deliveries, err = in.Replay(ctx, receiver, filter)
+		if errors.As(err, &skipped) {
+			err = nil
+		}
+		if record.Deliveries == 0 {
+			return nil, err
+		}
+		return record, err
+	})
+	if err != nil {
+		return err
+	}
+	r.found = found
+	r.left -= record.Deliveries
+	r.did.Added += record.Deliveries - record.Reopened
+	r.did.Reopened += record.Reopened
+	for _, event := range skipped.Events {
+		r.skipped.Add(event, skipped.Err)
+	}
+	return nil
+}
+
+func (r *replay) options(receiver string) store.ReplayOptions {
+	options := store.ReplayOptions{NewTargets: r.NewTargets, Reopen: r.Reopen, Early: r.action.Early, DryRun: r.action.DryRun}
+	if set := r.action.Set; set.filled() {
+		options.Choose = func(d store.ReplayedDelivery) bool { return set.has(replayedMember(receiver, d), d.SettledAt) }
+	}
+	return options
+}
+
+func replayedMember(receiver string, d store.ReplayedDelivery) member {
+	return member{d.Event, tagOf(fmt.Sprintf("%q %q %t", receiver, d.Target, d.SettledAt.IsZero()))}
+}
+
+// recordedFilter describes a batch. It lists the ids only if the operator named them.
+func (r *replay) recordedFilter(receiver string, ids []int64) replayFilter {
+	filter := r.Events
+	if filter.IDs != nil {
+		filter.IDs = ids
+	} else {
+		filter.After, filter.Before = ids[0]-1, ids[len(ids)-1]+1
+	}
+	return replayFilter{receiver, filter}
+}
+
+type replayFilter struct {
+	Receiver string `json:"receiver"`
+	store.EventFilter
+}
+
+// idBefore returns the id of the last event before a time, or one near it, because the ids of
+// long transactions are not in the order of their times.
+func idBefore(ctx context.Context, st store.Store, at time.Time) (int64, error) {
+	return searchID(ctx, st, at, 0, 0)
+}
+
+// searchID is idBefore for a time after the event low. Its result can be too small by up to slack.
+//
+// No index has the times, so each step reads one event by its id. The steps grow until they pass
+// the time, and then the search halves the rest.
+func searchID(ctx context.Context, st store.Store, at time.Time, low, slack int64) (int64, error) {
+	high := int64(math.MaxInt64)
+	step := max(slack, 1000)
+	for high-low > slack {
+		step = min(step, (high-low)/2)
+		next, err := st.Events(ctx, store.EventFilter{After: low + step, Limit: 1, NoPayload: true})
+		switch {
+		case err != nil:
+			return 0, err
+		case len(next) == 0 || !next[0].RecordedAt.Before(at):
+			high = low + step
+		default:
+			low = next[0].ID
+			step *= 2
+		}
+	}
+	return low, nil
+}

@@ -1,0 +1,532 @@
+package ops_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func TestProblems(t *testing.T) {
+	t.Parallel()
+	nothing := func() {}
+	for _, test := range []struct {
+		name string
+		run  func(b *testBundle)
+		want string
+	}{
+		{"a new database", func(b *testBundle) {}, ""},
+		{"a busy system", func(b *testBundle) { b.minutes(70, processes(), b.works) }, ""},
+		{"an idle night", func(b *testBundle) {
+			b.minutes(5, processes(), b.works)
+			b.minutes(600, processes(), nothing)
+		}, ""},
+		{"a restart", func(b *testBundle) {
+			b.minutes(10, processes(), b.works)
+			for _, process := range processes() {
+				process.Stopped = true
+				b.heartbeat(process)
+			}
+			b.fire(100)
+			time.Sleep(20 * time.Second)
+		}, ""},
+		{"a burst that will be done soon", func(b *testBundle) {
+			b.fire(1000)
+			b.ends("mail", succeeded)
+			b.minutes(7, processes(), func() {
+				for range 50 {
+					b.attempt(0, succeeded)
+				}
+				b.tally(store.Tally{Receiver: "crm", Succeeded: 50})
+			})
+		}, ""},
+		{"a destination that restarts", func(b *testBundle) {
+			b.minutes(10, processes(), b.works)
+			b.fire(50)
+			b.ends("crm", refused)
+			b.ends("mail", succeeded)
+			time.Sleep(time.Minute)
+			b.beat(processes())
+		}, ""},
+		{"a restart after an outage", func(b *testBundle) {
+			b.fire(100)
+			time.Sleep(10 * time.Minute)
+			b.beat(processes())
+		}, ""},
+		{"a pause by an operator", func(b *testBundle) {
+			b.minutes(5, processes(), b.works)
+			b.pause(store.PauseRequest{Lane: "crm-lane", By: "ann@host", Reason: "maintenance"})
+			b.minutes(60, processes(), func() { b.fire(5); b.ends("mail", succeeded) })
+		}, ""},
+		{"queue_down", func(b *testBundle) {
+			b.minutes(5, processes(), b.works)
+			running := processes()
+			running[0].Queue.Down = "dial tcp 10.0.0.5:6379: connection refused"
+			running[1].Queue.Down = running[0].Queue.Down
+			b.fire(3)
+			b.minutes(10, running, nothing)
+		}, `queue_down 6
+relays cannot use the queue of the lanes crm-lane and mail-lane: 6 deliveries wait, the oldest since 00:05:00
+dial tcp 10.0.0.5:6379: connection refused
+nothing is lost: repair the queue, and watch them go out:
+$ bridge status --watch
+`},
+		{"fallback", func(b *testBundle) {
+			running := processes()
+			running[0].Queue.Fallback = "dial tcp 10.0.0.5:6379: connection refused"
+			b.minutes(5, running, b.works)
+		}, `fallback crm-lane 0
+the first queue is down or slow, so messages of the lane crm-lane go to the fallback
+dial tcp 10.0.0.5:6379: connection refused
+deliveries go on: repair the queue's server, and relays return to it by themselves:
+$ bridge status --watch
+`},
+		{"no_relay", func(b *testBundle) {
+			b.minutes(5, processes(), b.works)
+			b.fire(3)
+			b.minutes(10, processes()[1:], func() { b.ends("mail", succeeded) })
+		}, `no_relay crm crm-lane 3
+no relay runs for the lane crm-lane: 3 deliveries wait, the oldest since 00:05:00
+host:1 was killed or lost the database: its last heartbeat was at 00:05:00
+start one:
+$ bridge relay --lane crm-lane
+`},
+		{"no_worker", func(b *testBundle) {
+			b.fire(3)
+			b.minutes(3, processes()[:2], nothing)
+		}, `no_worker 6
+no worker runs for the lanes crm-lane and mail-lane: 6 deliveries wait, the oldest since 00:00:00
+start one:
+$ bridge worker --lane crm-lane,mail-lane
+`},
+		{"no outbox", func(b *testBundle) {
+			running := processes()
+			for i := range running {
+				running[i].Receivers = append([]string{"waybill.rabbitmq"}, running[i].Receivers...)
+			}
+			b.minutes(5, running, b.works)
+			b.outbox()
+			b.minutes(3, running, b.works)
+		}, `no_relay waybill.rabbitmq 1
+no program runs the outbox of waybill.rabbitmq: 1 delivery waits, the oldest since 00:05:00
+start the program that calls Outbox.Run; this lists what runs:
+$ bridge processes
+`},
+		{"no outbox beside other programs", func(b *testBundle) {
+			b.outbox()
+			b.minutes(3, processes(), b.works)
+		}, `undeclared waybill.rabbitmq 1
+no program runs the outbox of waybill.rabbitmq: 1 delivery waits, the oldest since 00:00:00
+start the program that calls Outbox.Run; this lists what runs:
+$ bridge processes
+`},
+		{"crashing", func(b *testBundle) {
+			b.minutes(5, processes(), b.works)
+			for i := range 4 {
+				worker := processes()[2]
+				worker.ID, worker.StartedAt = fmt.Sprintf("host:%d:cc", 10+i), time.Now()
+				b.heartbeat(worker)
+				time.Sleep(20 * time.Second)
+			}
+			b.beat(processes())
+		}, `crashing 0
+workers crash: 3 ended soon after their start since 00:05:00, the last one (host:12) at 00:05:40
+their logs say why; what they ran is sent again when its lease has expired
+go back to the release before, or give them more memory; this lists them:
+$ bridge processes
+`},
+		{"nothing runs", func(b *testBundle) {
+			b.beat(processes())
+			b.fire(1)
+			time.Sleep(31 * time.Second)
+		}, `no_relay 2
+no relay and no worker runs: 2 deliveries wait, the oldest since 00:00:00
+host:1 was killed or lost the database: its last heartbeat was at 00:00:00
+start one:
+$ bridge run
+`},
+		{"undeclared", func(b *testBundle) {
+			old := processes()
+			for i := range old[:2] {
+				old[i].Receivers, old[i].Digest = []string{"mail"}, "77c0de"
+			}
+			b.minutes(20, old, func() { b.fire(1); b.ends("mail", succeeded) })
+		}, `undeclared crm 20
+no running relay declares crm: 20 deliveries wait, the oldest since 00:00:00
+deploy the release or the receivers file that declares it; this lists them:
+$ bridge processes
+`},
+		{"undeclared in the workers", func(b *testBundle) {
+			old := processes()
+			old[2].Receivers, old[2].Digest = []string{"mail"}, "77c0de"
+			b.minutes(20, old, func() { b.fire(1); b.released("crm", 5*time.Second); b.ends("mail", succeeded) })
+			b.released("crm", 5*time.Second)
+		}, `undeclared crm 20
+no running worker declares crm: 20 deliveries wait, the oldest since 00:00:00
+deploy the release or the receivers file that declares it; this lists them:
+$ bridge processes
+`},
+		{"undeclared with its lane", func(b *testBundle) {
+			old := processes()[1:]
+			for i := range old {
+				old[i].Lanes, old[i].Receivers, old[i].Digest = []string{"mail-lane"}, []string{"mail"}, "77c0de"
+			}
+			b.minutes(5, old, func() { b.fire(1); b.ends("mail", succeeded) })
+		}, `undeclared crm 5
+no running process declares crm: 5 deliveries wait, the oldest since 00:00:00
+deploy the release or the receivers file that declares it; this lists them:
+$ bridge processes
+`},
+		{"failing", func(b *testBundle) {
+			b.minutes(3, processes(), b.works)
+			b.tally(store.Tally{Receiver: "crm", Succeeded: 1}) // of the minute before
+			b.minutes(10, processes(), func() { b.fire(2); b.ends("crm", refused); b.ends("mail", succeeded) })
+		}, `failing crm crm-lane 20
+crm is down since 00:03: 110 attempts failed, none succeeded
+POST http://crm.test/hook: connection refused
+20 deliveries wait; when it works again, send them at once:
+$ bridge retry --now --receiver crm
+`},
+		{"failing for one delivery", func(b *testBundle) {
+			b.fire(1)
+			b.ends("mail", succeeded)
+			b.minutes(6, processes(), func() { b.ends("crm", refused) })
+		}, `failing crm crm-lane 1
+1 delivery to crm keeps failing since 00:00: 6 attempts failed, none succeeded
+POST http://crm.test/hook: connection refused
+when the cause is removed, send it at once:
+$ bridge retry --now --receiver crm
+`},
+		{"a destination that works again", func(b *testBundle) {
+			b.minutes(10, processes(), func() { b.fire(2); b.ends("crm", refused); b.ends("mail", succeeded) })
+			b.tally(store.Tally{Receiver: "crm", Retried: 30}) // in the minute in which it recovers
+			b.ends("crm", succeeded)
+		}, ""},
+		{"failing for some", func(b *testBundle) {
+			b.fire(2)
+			b.ends("mail", succeeded)
+			b.minutes(11, processes(), func() { b.ends("crm", refused); b.works() })
+		}, `failing crm crm-lane 2
+2 deliveries to crm keep failing, the oldest since 00:00:00
+POST http://crm.test/hook: connection refused
+see ` + "`bridge list --status pending --receiver crm`" + `; when the cause is removed, send them at once:
+$ bridge retry --now --receiver crm
+`},
+		{"attempts that fail once", func(b *testBundle) {
+			b.minutes(20, processes(), func() { b.works(); b.fire(1); b.ends("crm", refused) })
+		}, ""},
+		{"failing for good", func(b *testBundle) {
+			b.minutes(3, processes(), b.works)
+			b.minutes(10, processes(), func() { b.fire(2); b.ends("crm", wrong); b.ends("mail", succeeded) })
+		}, `failing crm crm-lane 20
+crm is down since 00:03: 20 attempts failed, none succeeded
+400 Bad Request: total must be a number
+20 deliveries failed for good, and more will; pause it until it works again:
+$ bridge pause --reason 'it is down' --receiver crm
+`},
+		{"failing for good in an outbox", func(b *testBundle) {
+			running := processes()
+			for i := range running {
+				running[i].Receivers = append([]string{"waybill.rabbitmq"}, running[i].Receivers...)
+			}
+			b.minutes(6, running, func() { b.works(); b.outbox().ends("waybill.rabbitmq", wrong) })
+		}, `failing waybill.rabbitmq 6
+waybill.rabbitmq is down since 00:00: 6 attempts failed, none succeeded
+400 Bad Request: total must be a number
+6 deliveries failed for good; this shows which ones:
+$ bridge list --status failed --receiver waybill.rabbitmq
+`},
+		{"slots_held", func(b *testBundle) {
+			b.minutes(3, processes(), func() { b.fire(2); b.ends("mail", succeeded) })
+			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Minute, By: "host:2:cc", Reason: "it holds 10 of 10 slots", Cause: store.SlotsHeld})
+		}, `slots_held crm crm-lane 6
+crm is slow and holds 0 of 10 slots: 6 deliveries wait, the oldest since 00:00:00
+it holds 10 of 10 slots
+workers keep a slot free for other receivers; this shows its runs:
+$ bridge running
+`},
+		{"slots_held by attempts that fail", func(b *testBundle) {
+			b.minutes(5, processes(), func() { b.fire(2); b.ends("crm", refused); b.ends("mail", succeeded) })
+			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Minute, By: "host:2:cc", Reason: "it holds 10 of 10 slots", Cause: store.SlotsHeld})
+		}, `slots_held crm crm-lane 10
+crm is slow and holds 0 of 10 slots: 10 deliveries wait, the oldest since 00:00:00
+POST http://crm.test/hook: connection refused
+workers keep a slot free for other receivers; this shows its runs:
+$ bridge running
+`},
+		{"slots_held between two pauses", func(b *testBundle) {
+			b.fire(20)
+			b.ends("mail", succeeded)
+			for range 5 {
+				b.run()
+			}
+			busy := processes()
+			busy[2].Running = 5
+			b.minutes(3, busy, nothing)
+		}, `slots_held crm crm-lane 15
+crm is slow and holds 5 of 10 slots: 15 deliveries wait, the oldest since 00:00:00
+workers keep a slot free for other receivers; this shows its runs:
+$ bridge running
+`},
+		{"slots_held by runs that have just timed out together", func(b *testBundle) {
+			b.fire(20)
+			b.ends("mail", succeeded)
+			busy := processes()
+			busy[2].Running = 5
+			b.minutes(3, busy, func() {
+				b.tally(store.Tally{Receiver: "crm", Retried: 10})
+			})
+			for range 5 {
+				b.run()
+			}
+		}, `slots_held crm crm-lane 15
+crm is slow and holds 5 of 10 slots: 15 deliveries wait, the oldest since 00:00:00
+workers keep a slot free for other receivers; this shows its runs:
+$ bridge running
+`},
+		{"slots_held while the oldest deliveries wait for their retries", func(b *testBundle) {
+			b.fire(10)
+			b.ends("crm", store.Ack{Status: waybill.Pending, Error: "no answer within 30s", Wait: time.Hour})
+			b.ends("mail", succeeded)
+			busy := processes()
+			busy[2].Running = 5
+			b.minutes(1, busy, nothing)
+			b.fire(10)
+			b.ends("mail", succeeded)
+			b.minutes(1, busy, func() { b.tally(store.Tally{Receiver: "crm", Retried: 10}) })
+			for range 5 {
+				b.run()
+			}
+		}, `slots_held crm crm-lane 15
+crm is slow and holds 5 of 10 slots: 15 deliveries wait, the oldest since 00:00:00
+no answer within 30s
+workers keep a slot free for other receivers; this shows its runs:
+$ bridge running
+`},
+		{"throttled", func(b *testBundle) {
+			b.minutes(6, processes(), func() { b.fire(2); b.ends("mail", succeeded) })
+			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Minute, By: "host:2:cc", Reason: "429 Too Many Requests", Cause: store.Throttled})
+		}, `throttled crm crm-lane 12
+crm is throttled by its destination, so it is paused until 00:07:00: 12 deliveries wait, the oldest since 00:00:00
+429 Too Many Requests
+nothing is lost; to try again now:
+$ bridge resume --receiver crm && bridge retry --now --receiver crm
+`},
+		{"throttled longer than its pause", func(b *testBundle) {
+			b.fire(2)
+			b.end("crm", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Error: "429 Too Many Requests: deferred for 1h0m0s"})
+			b.minutes(6, processes(), b.works)
+		}, `throttled crm crm-lane 2
+crm is throttled by its destination: 2 deliveries wait, the oldest since 00:00:00
+429 Too Many Requests: deferred for 1h0m0s
+nothing is lost; to try again now:
+$ bridge retry --now --receiver crm
+`},
+		{"late with lost messages", func(b *testBundle) {
+			idle := processes()
+			idle[2].Running = 0
+			b.fire(1)
+			b.ends("mail", succeeded)
+			b.claim()
+			b.minutes(2, idle, nothing)
+		}, `late crm 1
+the queue has probably lost messages for crm: 1 delivery waits, the oldest since 00:00:00
+no delivery is lost: each is sent again when its queue lease ends; watch them go out:
+$ bridge status --watch
+`},
+		{"late after a worker was killed", func(b *testBundle) {
+			idle := processes()
+			idle[2].Slots, idle[2].Running = 2, 0
+			b.fire(2)
+			b.ends("mail", succeeded)
+			b.run() // in another worker
+			b.claim()
+			b.minutes(3, idle, nothing)
+		}, `late crm 1
+the queue has probably lost messages for crm: 1 delivery waits, the oldest since 00:00:00
+no delivery is lost: each is sent again when its queue lease ends; watch them go out:
+$ bridge status --watch
+`},
+		{"late with short runs", func(b *testBundle) {
+			busy := processes()
+			busy[2].Running = 10
+			b.minutes(10, busy, func() { b.fire(100); b.ends("mail", succeeded) })
+		}, `late crm crm-lane 1000
+crm is late: 1,000 deliveries wait, the oldest since 00:00:00
+100 come in and 0 are done each minute; 10 of 10 slots of the lane are busy
+all runs are short, so another worker helps, unless the destination is at its limit:
+$ bridge worker --lane crm-lane
+`},
+		{"late", func(b *testBundle) {
+			b.minutes(10, processes(), func() {
+				b.fire(100)
+				b.ends("mail", succeeded)
+				b.attempt(0, succeeded)
+				b.tally(store.Tally{Receiver: "crm", Succeeded: 1})
+			})
+		}, `late crm crm-lane 990
+crm is late: 990 deliveries wait, the oldest since 00:00:00
+100 come in and 1 are done each minute; 3 of 10 slots of the lane are busy
+this shows who holds them:
+$ bridge running
+`},
+		{"failed", func(b *testBundle) {
+			b.minutes(5, processes(), b.works)
+			b.fire(1)
+			b.ends("crm", wrong)
+			b.ends("mail", succeeded)
+			b.minutes(5, processes(), b.works)
+		}, `failed crm crm-lane 1
+1 delivery to crm failed for good, the last one at 00:05:00
+400 Bad Request: total must be a number
+when the cause is removed, run them again:
+$ bridge retry --receiver crm
+`},
+		{"failed, and dismissed", func(b *testBundle) {
+			b.fire(1)
+			b.ends("crm", wrong)
+			b.ends("mail", succeeded)
+			filter := store.Filter{Status: waybill.Failed, Receiver: "crm"}
+			if cancelled, busy, err := ops.Cancel(b.Context(), b, filter, byAnn); cancelled != 1 || busy != 0 || err != nil {
+				b.Fatalf("cancelled %d, busy %d, %v", cancelled, busy, err)
+			}
+			b.minutes(5, processes(), b.works)
+		}, ""},
+		{"failed two days ago", func(b *testBundle) {
+			b.fire(1)
+			b.ends("crm", wrong)
+			b.ends("mail", succeeded)
+			time.Sleep(48 * time.Hour)
+			b.minutes(5, processes(), b.works)
+		}, ""},
+		{"missed", func(b *testBundle) {
+			b.minutes(5, processes(), b.works)
+			other := b.program(registry(b.T, "mail"))
+			other.fire(3)
+			b.ends("mail", succeeded)
+			if _, err := b.FireAll(waybill.Suppress(b.Context(), "import"), waybill.Event{Name: "imported", Payload: []byte(`{}`)}); err != nil {
+				b.Fatal(err)
+			}
+		}, `missed crm 3
+crm got no delivery for 3 events since 00:05:00, the last one is order.placed 28
+the program that fired them does not declare every receiver: deploy it with all, and then create the deliveries:
+$ bridge replay --receiver crm --since 2000-01-01T00:05:00Z
+`},
+		{"lease_too_short", func(b *testBundle) {
+			b.minutes(5, processes(), func() {
+				b.works()
+				b.tally(store.Tally{Receiver: "crm", Expired: 5})
+			})
+		}, `lease_too_short crm-lane 25
+25 of 50 messages in the lane crm-lane came after their lease had expired
+they are sent twice, which wastes the time of workers; this measures the lease that the lane needs:
+$ bridge size --live --lane crm-lane
+`},
+		{"paused for more than a day", func(b *testBundle) {
+			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", By: "ann@host", Reason: "wrong token"})
+			b.fire(2)
+			b.ends("mail", succeeded)
+			time.Sleep(25 * time.Hour)
+			b.beat(processes())
+		}, `paused crm crm-lane 2
+crm is paused since 2000-01-01 00:00:00 by ann@host: wrong token
+2 deliveries wait, the oldest since 2000-01-01 00:00:00; if the reason is gone:
+$ bridge resume --receiver crm
+`},
+		{"different_receivers", func(b *testBundle) {
+			b.minutes(5, processes(), b.works)
+			next := processes()
+			next[2].Receivers, next[2].Digest, next[2].ID = []string{"crm", "mail", "new"}, "77c0de", "host:3:dd"
+			b.minutes(11, next, b.works)
+		}, `different_receivers 0
+processes declare different receivers since 00:05:00: host:3 adds new
+deploy the same release and receivers file everywhere; this lists them:
+$ bridge processes
+`},
+		{"polling", func(b *testBundle) {
+			running := processes()
+			running[0].Queue.Polling = "listen for notifications: too many connections"
+			running[1].Queue.Polling = "listen for notifications: " + store.ErrNoNotifications.Error()
+			b.minutes(5, running, b.works)
+		}, `polling crm-lane 0
+relays of the lane crm-lane get no notifications, so deliveries begin up to a second later
+listen for notifications: too many connections
+$ bridge processes
+`},
+		{"quiet", func(b *testBundle) {
+			b.days(8, func(time.Weekday) bool { return true })
+			b.minutes(61, processes(), nothing)
+		}, `quiet crm 0
+no delivery came for crm since 2000-01-08 23:00:00, unlike in this hour of other days
+check that the program still fires its events; these are the last ones:
+$ bridge list --limit 5 --receiver crm
+`},
+		{"quiet in the last hour of each day", func(b *testBundle) {
+			for range 8 {
+				time.Sleep(24*time.Hour - 30*time.Minute)
+				b.tally(store.Tally{Receiver: "crm", Succeeded: 20})
+				time.Sleep(30 * time.Minute)
+			}
+			time.Sleep(24*time.Hour - 10*time.Minute)
+			b.minutes(10, processes(), nothing)
+			if _, err := b.Prune(b.Context(), store.PruneRequest{Keep: store.DefaultKeep}); err != nil {
+				b.Fatal(err)
+			}
+		}, `quiet crm 0
+no delivery came for crm since 2000-01-08 23:30:00, unlike in this hour of other days
+check that the program still fires its events; these are the last ones:
+$ bridge list --limit 5 --receiver crm
+`},
+		{"a quiet weekend", func(b *testBundle) { // the bubble begins on a Saturday
+			b.days(14, func(day time.Weekday) bool { return day != time.Saturday && day != time.Sunday })
+			b.minutes(61, processes(), nothing)
+		}, ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			statusTest(t, func(b *testBundle) {
+				test.run(b)
+				if diff := cmp.Diff(test.want, b.problems()); diff != "" {
+					t.Errorf("problems (-want +got):\n%s", diff)
+				}
+				for _, receiver := range b.status().Receivers { // the table must not contradict the first line
+					if ok := []string{"", "grows", "paused"}; test.want == "" && !slices.Contains(ok, receiver.State) {
+						t.Errorf("%s is %s without a problem", receiver.Key, receiver.State)
+					}
+				}
+			})
+		})
+	}
+}
+
+// openTransaction is a store with a transaction that has been open for 10 minutes.
+type openTransaction struct{ store.Store }
+
+func (o openTransaction) Database(context.Context) (store.Database, error) {
+	return store.Database{OldestTransaction: time.Now().Add(-10 * time.Minute), Transaction: "ann, application psql, pid 4711"}, nil
+}
+
+func TestOldTransaction(t *testing.T) {
+	t.Parallel()
+	statusTest(t, func(b *testBundle) {
+		report, err := ops.Status(b.Context(), openTransaction{b.Store}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := []ops.Problem{{
+			Kind: "old_transaction", Since: time.Now().Add(-10 * time.Minute),
+			Text: "a transaction is open since 1999-12-31 23:50:00, which slows down all claims\nann, application psql, pid 4711\nif it is not needed, end it:",
+			Fix:  `psql "$WAYBILL_STORE" -c 'SELECT pg_terminate_backend(4711)'`,
+		}}
+		if diff := cmp.Diff(want, report.Problems); diff != "" {
+			t.Errorf("problems (-want +got):\n%s", diff)
+		}
+	})
+}

@@ -1,0 +1,187 @@
+package ops
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Receiver is the state of one receiver.
+type Receiver struct {
+	Key  string `json:"receiver"`
+	Lane string `json:"lane"` // empty if it is unknown
+	// RenamedTo is the current key, if deliveries with this former key are still owed or have failed.
+	RenamedTo string `json:"renamed_to,omitempty"`
+	// Declared reports whether this program or a running process declares the receiver.
+	// Deliveries of other receivers stay pending.
+	Declared  bool  `json:"declared"`
+	Waiting   int64 `json:"waiting"`   // for their first run, with those in the queue
+	Scheduled int64 `json:"scheduled"` // for a later time, without a failed attempt
+	Running   int64 `json:"running"`
+	Retrying  int64 `json:"retrying"` // for another attempt
+	Failed    int64 `json:"failed"`
+	Ready     int64 `json:"ready"` // due for a run, and not paused, blocked or beyond a limit
+	// Oldest is when the oldest owed delivery was due for the first time, before its attempts.
+	Oldest time.Time `json:"oldest,omitzero"`
+	Forecast
+	LastError string       `json:"last_error,omitempty"`
+	Pause     *store.Pause `json:"pause"`           // null unless the receiver itself is paused
+	Flow      *Flow        `json:"flow,omitempty"`  // the order and the limits in force
+	Waits     *Waits       `json:"waits,omitempty"` // only with keys or limits
+
+	tallies      []store.Tally // of the last hour, and the minute of the last success
+	waits        time.Time     // since when the oldest due delivery waits for a run, without its backoffs
+	due          int64         // Ready, with those that wait for order or limits
+	queued       int64         // of those that wait
+	runningSince time.Time     // when the longest run began
+	failedAt     time.Time     // when the last delivery failed for good
+	failedWith   string
+	settled      float64      // per minute, on average
+	problem      problem.Kind // the kind of the problem that explains its state
+
+	pendingSince, queuedSince time.Time // Oldest of each status
+
+	flow          *flow.State // nil without rules and turns
+	slowKeys      []slowKey   // most runs first
+	blocked       int64       // due deliveries behind failed ones
+	retryingSince time.Time   // with flow: the first failed attempt of the oldest delivery that retries
+}
+
+// Owed returns the number of deliveries that are not settled.
+func (r *Receiver) Owed() int64 { return r.Waiting + r.Scheduled + r.Running + r.Retrying }
+
+func (r *Report) addReceivers(counts []store.Count) {
+	byKey := map[string]*Receiver{}
+	receiver := func(key string) *Receiver {
+		if byKey[key] == nil {
+			byKey[key] = &Receiver{Key: key, Lane: r.laneOf(key), RenamedTo: r.renames[key]}
+		}
+		return byKey[key]
+	}
+	for _, key := range r.declaredKeys() {
+		receiver(key).Declared = true
+	}
+	for _, count := range counts {
+		receiver(count.Receiver).add(count)
+	}
+	r.Receivers = slices.AppendSeq(r.Receivers, maps.Values(byKey))
+	slices.SortFunc(r.Receivers, func(a, b *Receiver) int { return cmp.Compare(a.Key, b.Key) })
+}
+
+func (r *Receiver) add(count store.Count) {
+	switch count.Status {
+	case waybill.Pending:
+		r.Retrying += count.Retrying
+		r.Scheduled += max(0, count.Later-count.Retrying) // nearly all that retry are due later
+		r.Waiting += count.Rows - max(count.Later, count.Retrying)
+		r.Ready += count.Rows - count.Later
+		r.LastError = count.LastError
+		r.pendingSince = count.OwedSince
+	case waybill.Queued:
+		r.Waiting += count.Rows
+		r.Ready += count.Rows
+		r.queued = count.Rows
+		r.queuedSince = count.OwedSince
+	case waybill.Running:
+		r.Running += count.Rows
+		r.runningSince = count.Oldest
+	case waybill.Failed:
+		r.Failed += count.Rows
+		r.failedAt = count.Newest
+		r.failedWith = count.LastError
+		r.LastError = cmp.Or(r.LastError, count.LastError)
+		return // it is not owed
+	}
+	r.due = r.Ready
+	r.Oldest = clock.EarliestSet(r.Oldest, count.OwedSince)
+	if count.Status != waybill.Running {
+		r.waits = clock.EarliestSet(r.waits, count.Oldest)
+	}
+}
+
+// earliest returns the earlier time. A zero time is unknown.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func keysOf(receivers []*Receiver) (keys []string) {
+	for _, receiver := range receivers {
+		keys = append(keys, receiver.Key)
+	}
+	return keys
+}
+
+func (r *Report) paused(receiver *Receiver) bool {
+	lane := r.lane(receiver.Lane)
+	return receiver.Pause != nil || lane != nil && lane.Pause != nil
+}
+
+// pausedBy reports whether the receiver or its lane is paused for a cause. An empty cause is
+// an operator.
+func (r *Report) pausedBy(receiver *Receiver, cause string) bool {
+	lane := r.lane(receiver.Lane)
+	hasCause := func(pause *store.Pause) bool { return pause != nil && pause.Cause == cause }
+	return hasCause(receiver.Pause) || lane != nil && hasCause(lane.Pause)
+}
+
+// pauseOf returns the pause of a receiver or of its lane that ends last, or nil.
+func (r *Report) pauseOf(receiver string) (last *store.Pause) {
+	for i, pause := range r.Pauses {
+		if pause.Receiver != receiver && (pause.Receiver != "" || pause.Lane != r.laneOf(receiver)) {
+			continue
+		}
+		if last == nil || !last.Until.IsZero() && (pause.Until.IsZero() || pause.Until.After(last.Until)) {
+			last = &r.Pauses[i]
+		}
+	}
+	return last
+}
+
+// Minute is what a receiver did in one minute.
+type Minute struct {
+	At     time.Time `json:"at"`
+	In     int64     `json:"in"`     // deliveries that arrived
+	Done   int64     `json:"done"`   // deliveries that succeeded
+	Failed int64     `json:"failed"` // deliveries that failed for good
+	Errors int64     `json:"errors"` // failed attempts
+	Owed   int64     `json:"owed"`
+}
+
+// LastHour returns the last 60 minutes of a receiver, oldest first. The last one is not over yet.
+func (r *Report) LastHour(receiver *Receiver) []Minute {
+	begin := r.At.Truncate(time.Minute).Add(-59 * time.Minute)
+	hour := make([]Minute, 60)
+	for i := range hour {
+		hour[i].At = begin.Add(time.Duration(i) * time.Minute)
+	}
+	var owed int64
+	known := false // whether an earlier minute has counted them
+	for _, tally := range receiver.tallies {
+		i := int(tally.Minute.Sub(begin) / time.Minute)
+		grown := int64(0)
+		if tally.Owed >= 0 { // relays counted the deliveries
+			if known {
+				grown = tally.Owed - owed
+			}
+			owed, known = tally.Owed, true
+		}
+		if i < 0 || i >= len(hour) || tally.Minute.Before(begin) {
+			continue
+		}
+		hour[i] = Minute{
+			At: tally.Minute, In: max(0, tally.Succeeded+tally.Failed+grown), Done: tally.Succeeded,
+			Failed: tally.Failed, Errors: tally.Failed + tally.Retried, Owed: owed,
+		}
+	}
+	return hour
+}
