@@ -3,13 +3,11 @@ package cli
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -124,35 +122,4 @@ func printLimits(cmd *cobra.Command, st store.Store, receiver string) error {
 			}
 		}
 	})
-}
-
-// printFlows prints the declared order and limits, if there are any.
-func printFlows(out io.Writer, declarations []ops.Declaration) {
-	table := newTable(2, "RECEIVER", "FLOW")
-	for _, d := range declarations {
-		if d.Flow != nil {
-			table.add(d.Receiver, d.Flow)
-		}
-	}
-	if len(table.rows) > 1 {
-		fmt.Fprintln(out)
-		table.print(out)
-	}
-}
-
-// printWaits says why deliveries with keys or limits wait, unless a problem says it.
-func printWaits(out io.Writer, report *ops.Report) {
-	separator := "\n"
-	for _, r := range report.Receivers {
-		explains := func(p ops.Problem) bool { return isKind(p, problem.Limited) && p.Receiver == r.Key }
-		if r.Waits == nil || r.Waits.Text == "" || slices.ContainsFunc(report.Problems, explains) {
-			continue
-		}
-		text := r.Key + ": " + r.Waits.Text
-		if r.Waits.Reason != "" {
-			text += "; more workers do not help"
-		}
-		fmt.Fprint(out, separator, printable(text), "\n")
-		separator = ""
-	}
 }

@@ -193,10 +193,3 @@ func (r *retry) attempted(ctx context.Context) (int64, error) {
 	}
 	return filter.IDs[0], err
 }
-
-func ofReceiver(receiver string) string {
-	if receiver == "" {
-		return ""
-	}
-	return " of " + printable(receiver)
-}

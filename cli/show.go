@@ -208,12 +208,6 @@ func printPayload(out io.Writer, payload json.RawMessage) {
 	fmt.Fprint(out, text)
 }
 
-func (a *app) printFix(out io.Writer, fix string) {
-	if fix != "" {
-		fmt.Fprintf(out, "next: %s\n", printable(a.named(fix)))
-	}
-}
-
 func (a *app) printEvent(out io.Writer, e *ops.EventDetails) {
 	fmt.Fprintf(out, "event %d: %s, recorded at %s UTC\n", e.ID, printable(e.Name), e.RecordedAt.Format(time.DateTime))
 	fields := newTable(2)

@@ -1,13 +1,18 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/waybill-go/waybill/sizing"
 )
 
 func TestSizeText(t *testing.T) {
@@ -154,5 +159,24 @@ func TestSimulateArrivals(t *testing.T) {
 		} else {
 			b.fails(1, []string{path, test.want}, "simulate", "--arrivals-from", path)
 		}
+	}
+}
+
+func TestSignalEndsASimulation(t *testing.T) {
+	t.Parallel()
+	s, err := sizing.Scenario("burst")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, interrupt := context.WithCancel(t.Context())
+	s.MaxEvents, s.Watch = 1, func(sizing.Sample) {
+		interrupt()
+		select {
+		case <-t.Context().Done():
+		case <-time.After(time.Minute):
+		}
+	}
+	if _, err := simulateUntil(ctx, s); !errors.Is(err, context.Canceled) {
+		t.Errorf("the error is %v, want that of the signal", err)
 	}
 }

@@ -176,14 +176,6 @@ func printReceivers(out io.Writer, report *ops.Report) {
 	table.print(out)
 }
 
-// since formats the time from a moment until now, or "-" if there is none.
-func since(at, now time.Time) string {
-	if at.IsZero() {
-		return "-"
-	}
-	return ops.Span(now.Sub(at))
-}
-
 // rate formats a number per minute. Below 10 it keeps a digit after the point.
 func rate(perMinute float64) string {
 	if perMinute > 0 && perMinute < 9.95 {
@@ -257,3 +249,20 @@ func queuesText(report *ops.Report) string {
 }
 
 func isKind(p ops.Problem, kind problem.Kind) bool { return p.Kind == string(kind) }
+
+// printWaits says why deliveries with keys or limits wait, unless a problem says it.
+func printWaits(out io.Writer, report *ops.Report) {
+	separator := "\n"
+	for _, r := range report.Receivers {
+		explains := func(p ops.Problem) bool { return isKind(p, problem.Limited) && p.Receiver == r.Key }
+		if r.Waits == nil || r.Waits.Text == "" || slices.ContainsFunc(report.Problems, explains) {
+			continue
+		}
+		text := r.Key + ": " + r.Waits.Text
+		if r.Waits.Reason != "" {
+			text += "; more workers do not help"
+		}
+		fmt.Fprint(out, separator, printable(text), "\n")
+		separator = ""
+	}
+}

@@ -7,12 +7,14 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/waybill-go/waybill/internal/text/escape"
+	"github.com/waybill-go/waybill/ops"
 )
 
 // table aligns text to the left and numbers to the right.
@@ -135,4 +137,18 @@ func plural(n int, one, many string) string {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, many)
+}
+
+func (a *app) printFix(out io.Writer, fix string) {
+	if fix != "" {
+		fmt.Fprintf(out, "next: %s\n", printable(a.named(fix)))
+	}
+}
+
+// since formats the time from a moment until now, or "-" if there is none.
+func since(at, now time.Time) string {
+	if at.IsZero() {
+		return "-"
+	}
+	return ops.Span(now.Sub(at))
 }

@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func (a *app) errorsCommand() *cobra.Command {
+	var since time.Time
+	cmd := a.look(&cobra.Command{
+		Use:   "errors",
+		Short: "Show why attempts failed, most frequent cause first",
+		Long: `Show why attempts failed, most frequent cause first.
+
+Errors that differ only in numbers, ids, times and quoted values are one cause, with the
+newest of them as the example. The command reads the newest 100,000 attempts at most.
+
+ATTEMPTS counts failed attempts, and FAILED the deliveries that have no further attempt.`,
+		Example: "  bridge errors --since 06:33",
+	}, func(cmd *cobra.Command, st store.Store) error {
+		now, err := st.Now(cmd.Context())
+		if err != nil {
+			return err
+		}
+		if since.IsZero() {
+			since = now.Add(-time.Hour)
+		}
+		causes, err := ops.Errors(cmd.Context(), st, since)
+		if err != nil {
+			return err
+		}
+		return printAs(cmd, causes, func(out io.Writer) { printCauses(out, causes, since, now) })
+	})
+	cmd.Flags().Func("since", "only attempts that ended since this `time`, as in 90m, 2d or 06:33 (UTC) (default 1h)",
+		sinceTime(&since))
+	return cmd
+}
+
+func printCauses(out io.Writer, causes []ops.Cause, since, now time.Time) {
+	if len(causes) == 0 {
+		fmt.Fprintf(out, "no attempt has failed since %s UTC\n", ops.Clock(since, now))
+		return
+	}
+	table := newTable(1, "RECEIVER", "ATTEMPTS", "FAILED", "FIRST (UTC)", "LAST (UTC)", "DELIVERY", "ERROR")
+	table.lastLeft = true
+	for _, cause := range causes {
+		table.add(cause.Receiver, cause.Attempts, cause.Failed, ops.Clock(cause.First, now), ops.Clock(cause.Last, now),
+			cause.Delivery, ops.Brief(cause.Error))
+	}
+	table.print(out)
+}

@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/waybill-go/waybill/internal/admin"
+)
+
+func healthCommand() *cobra.Command {
+	var addr string
+	var ready bool
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "Check whether a running process is healthy",
+		Long: `Check whether a running process is healthy. The process must have --admin.
+
+The exit status is 0 for a healthy process and 1 otherwise. Use the command as the health
+check of a container.`,
+		Example: "  bridge health --admin 127.0.0.1:9090 --ready",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if addr == "" {
+				return usagef("the address is missing: set --admin as for the process")
+			}
+			if err := checkAddress(addr); err != nil {
+				return err
+			}
+			timeout, err := healthTimeout(cmd)
+			if err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+			defer cancel()
+			if err := admin.Ask(ctx, addr, ready); err != nil {
+				return err
+			}
+			fmt.Fprintln(cmd.OutOrStdout(), "ok")
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&addr, "admin", "", "`host:port` of the process")
+	cmd.Flags().BoolVar(&ready, "ready", false, "also check its connections to the database and the queue")
+	fromEnv(cmd.Flags(), "admin")
+	return cmd
+}

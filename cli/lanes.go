@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/waybill-go/waybill/cli/internal/legacy"
+	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func (a *app) lanesCommand() *cobra.Command {
+	return a.look(&cobra.Command{
+		Use:     "lanes",
+		Short:   "List the lanes with their receivers and pauses",
+		Example: "  bridge lanes\n  bridge lanes --json | jq -r '.[] | select(.pause) | .lane'",
+	}, func(cmd *cobra.Command, st store.Store) error {
+		report, err := ops.Status(cmd.Context(), st, nil)
+		if err != nil {
+			return err
+		}
+		return printAs(cmd, legacy.LanesJSON(report.Lanes), func(out io.Writer) { printLanes(out, report) })
+	})
+}
+
+func printLanes(out io.Writer, report *ops.Report) {
+	lanes := newTable(1, "LANE", "OWED", "RELAYS", "WORKERS", "QUEUE LEASE", "RECEIVERS")
+	for _, lane := range report.Lanes {
+		lanes.add(lane.Name, lane.Owed, lane.Relays, lane.Workers, advice.Span(lane.QueueLease),
+			strings.Join(lane.Receivers, ", "))
+	}
+	lanes.lastLeft = true
+	lanes.print(out)
+	printPauses(out, report)
+}
+
+// printPauses prints the pauses in force, except those that a problem explains.
+func printPauses(out io.Writer, report *ops.Report) {
+	var pauses []*store.Pause
+	for _, lane := range report.Lanes {
+		pauses = append(pauses, lane.Pause)
+	}
+	for _, receiver := range report.Receivers {
+		pauses = append(pauses, receiver.Pause)
+	}
+	separator := "\n"
+	for _, pause := range pauses {
+		if pause == nil || slices.ContainsFunc(report.Problems, func(p ops.Problem) bool { return explains(p, *pause) }) {
+			continue
+		}
+		fmt.Fprint(out, separator, pauseText(*pause, report.At), "\n")
+		separator = ""
+	}
+}
+
+func explains(p ops.Problem, pause store.Pause) bool {
+	return p.Lane == pause.Lane && p.Receiver == pause.Receiver && (pause.Cause != "" || isKind(p, problem.Paused))
+}

@@ -1,0 +1,144 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func (a *app) receiversCommand() *cobra.Command {
+	var lastSuccess bool
+	var quietFor time.Duration
+	cmd := withJSON(&cobra.Command{
+		Use:   "receivers",
+		Short: "List the declared receivers and how long they are retried",
+		Long: `List the declared receivers and how long they are retried.
+
+ATTEMPTS is how many runs may fail, and the time between the first and the last of them.
+Up to a fifth of that time is added at random.
+
+A second table has the declared order and limits. "bridge limit" shows those in force.
+
+Without a file of receivers, the command lists those of the running relays and workers, with
+their lanes.
+
+--last-success and --quiet-for read from the store when each receiver last succeeded.`,
+		Example: "  bridge receivers --receivers receivers.yaml\n  bridge receivers --quiet-for 26h",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("quiet-for") && quietFor <= 0 {
+				return usagef("--quiet-for %s: use a time above 0", quietFor)
+			}
+			if lastSuccess || quietFor > 0 {
+				return a.withStore(cmd, func(st store.Store) error { return printSuccesses(cmd, st, quietFor) })
+			}
+			if err := a.declare(nil); err != nil {
+				return err
+			}
+			if declarations := ops.Declarations(a.registry); len(declarations) > 0 {
+				return printAs(cmd, declarations, func(out io.Writer) { printDeclarations(out, declarations) })
+			}
+			return a.withStore(cmd, func(st store.Store) error {
+				reported, err := ops.Reported(cmd.Context(), st)
+				if err == nil && len(reported) == 0 {
+					err = errors.New("no running relay or worker declares a receiver: " +
+						"start one, or set --receivers to a file")
+				}
+				if err != nil {
+					return err
+				}
+				return printAs(cmd, reported, func(out io.Writer) { printReported(out, reported) })
+			})
+		},
+	})
+	cmd.Flags().BoolVar(&lastSuccess, "last-success", false, "list when each receiver last succeeded")
+	cmd.Flags().DurationVar(&quietFor, "quiet-for", 0, "list only the receivers without a success in this `time`")
+	return cmd
+}
+
+func printDeclarations(out io.Writer, declarations []ops.Declaration) {
+	table := newTable(3, "RECEIVER", "EVENT", "LANE", "LEASE", "TIMEOUT", "ATTEMPTS")
+	table.lastLeft = true
+	for _, d := range declarations {
+		attempts := plural(d.MaxAttempts, "attempt", "attempts")
+		if d.AttemptsSpan > 0 {
+			attempts += " in " + daysAndHours(d.AttemptsSpan)
+		}
+		events := d.Event
+		if d.Events != nil {
+			events = strings.Join(*d.Events, ", ")
+		}
+		table.add(d.Receiver, events, d.Lane, advice.Span(d.Lease), advice.Span(d.Timeout), attempts)
+	}
+	table.print(out)
+	printFlows(out, declarations)
+}
+
+func printReported(out io.Writer, reported []ops.Declaration) {
+	table := newTable(2, "RECEIVER", "LANE")
+	for _, d := range reported {
+		table.add(d.Receiver, cmp.Or(d.Lane, "-"))
+	}
+	table.print(out)
+	printFlows(out, reported)
+}
+
+// printFlows prints the declared order and limits, if there are any.
+func printFlows(out io.Writer, declarations []ops.Declaration) {
+	table := newTable(2, "RECEIVER", "FLOW")
+	for _, d := range declarations {
+		if d.Flow != nil {
+			table.add(d.Receiver, d.Flow)
+		}
+	}
+	if len(table.rows) > 1 {
+		fmt.Fprintln(out)
+		table.print(out)
+	}
+}
+
+// daysAndHours formats seconds like 1d15h. Below a day it keeps minutes and seconds.
+func daysAndHours(seconds float64) string {
+	const day = 24 * 60 * 60
+	if seconds < day {
+		return advice.Span(float64(int(seconds)))
+	}
+	hours := int(seconds) % day / int(time.Hour/time.Second)
+	return fmt.Sprintf("%dd%dh", int(seconds)/day, hours)
+}
+
+// printSuccesses prints the last success of all receivers, or of the quiet ones.
+func printSuccesses(cmd *cobra.Command, st store.Store, quietFor time.Duration) error {
+	successes, err := ops.LastSuccesses(cmd.Context(), st, quietFor)
+	if err != nil {
+		return err
+	}
+	now, err := st.Now(cmd.Context())
+	if err != nil {
+		return err
+	}
+	return printAs(cmd, successes, func(out io.Writer) {
+		if len(successes) == 0 && quietFor > 0 {
+			fmt.Fprintln(out, "no receiver has been quiet for", ops.Span(quietFor))
+			return
+		}
+		table := newTable(3, "RECEIVER", "LANE", "LAST SUCCESS (UTC)", "AGO")
+		for _, success := range successes {
+			at, ago := "never", "-"
+			if last := success.Last; last != nil {
+				at, ago = last.Format("2006-01-02 15:04"), ops.Span(now.Sub(*last))
+			}
+			table.add(success.Receiver, cmp.Or(success.Lane, "-"), at, ago)
+		}
+		table.print(out)
+	})
+}
