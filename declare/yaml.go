@@ -108,3 +108,82 @@ func nearest(name string, known []string) string {
 	}
 	return best
 }
+
+const (
+	// maxMarks limits the memory of the YAML parser, which needs about 400 bytes for each mark.
+	maxMarks = 200_000
+	// These limit a file in which each alias is replaced by its value.
+	maxValues   = 1_000_000
+	maxExpanded = 64 << 20
+
+	maxMistakes = 100
+)
+
+// hasEnough reports whether further mistakes are left out.
+func (f *file) hasEnough() bool { return len(f.mistakes) > maxMistakes }
+
+// parseWithinLimits is parse for a file that may be too large. Then it returns nil.
+func (f *file) parseWithinLimits(data []byte) *yaml.Node {
+	marks, number := 0, 0
+	for line := range bytes.Lines(data) {
+		number++
+		marks += marksIn(line)
+		if marks > maxMarks {
+			f.fail(number, "the file has more than %d fields and items: split it, and repeat --receivers", maxMarks)
+			return nil
+		}
+	}
+	root := f.parse(data)
+	size := &expansion{file: f, open: map[*yaml.Node]bool{}}
+	if root == nil || !size.add(root, 0) {
+		return nil
+	}
+	return root
+}
+
+// marksIn counts the characters that can begin a field or an item.
+func marksIn(line []byte) (marks int) {
+	for i, c := range line {
+		beforeSpace := i+1 == len(line) || line[i+1] <= ' '
+		if c == ',' || c == '[' || c == '{' || beforeSpace && (c == ':' || c == '-' || c == '?') {
+			marks++
+		}
+	}
+	return marks
+}
+
+// expansion is the size of a file with the values of its aliases. The size of the file itself is no limit:
+// 60 short lines, each with two aliases of the line before, expand to 2^60 values.
+type expansion struct {
+	*file
+	values, bytes int
+	open          map[*yaml.Node]bool // anchors around the current node
+}
+
+// add reports whether the file is still within its limits. alias is the line of the outermost alias, or 0.
+func (e *expansion) add(node *yaml.Node, alias int) bool {
+	if node.Kind == yaml.AliasNode && alias == 0 {
+		alias = node.Line
+	}
+	node = resolve(node)
+	e.values++
+	e.bytes += len(node.Value)
+	switch {
+	case e.open[node]:
+		e.fail(alias, "the anchor contains itself: refer to another one")
+		return false
+	case e.values > maxValues || e.bytes > maxExpanded:
+		e.fail(max(alias, node.Line), "aliases expand the file to more than %d values or %d MiB: "+
+			"use fewer, or split the file", maxValues, maxExpanded>>20)
+		return false
+	case node.Anchor != "":
+		e.open[node] = true
+		defer delete(e.open, node)
+	}
+	for _, child := range node.Content {
+		if !e.add(child, alias) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,6 +1,9 @@
 package sizing
 
 import (
+	"math"
+	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -192,4 +195,123 @@ func (e *engine) lookup(id int64) waybill.Row {
 		found.Status, found.TakenAt = waybill.Running, moment(r.takenAt)
 	}
 	return found
+}
+
+// fifo is a first-in, first-out queue.
+type fifo[T any] struct {
+	items []T
+	head  int
+}
+
+func (q *fifo[T]) len() int    { return len(q.items) - q.head }
+func (q *fifo[T]) push(item T) { q.items = append(q.items, item) }
+func (q *fifo[T]) first() *T   { return &q.items[q.head] }
+func (q *fifo[T]) last() T     { return q.items[len(q.items)-1] }
+
+func (q *fifo[T]) popLast() T {
+	item := q.last()
+	q.items = q.items[:len(q.items)-1]
+	return item
+}
+
+func (q *fifo[T]) pop() T {
+	item := q.items[q.head]
+	q.head++
+	if q.head > 1024 && q.head > len(q.items)/2 { // free the memory of old items
+		q.items = q.items[:copy(q.items, q.items[q.head:])]
+		q.head = 0
+	}
+	return item
+}
+
+// heap returns its smallest item first. container/heap would allocate for each item.
+type heap[T any] struct {
+	items []T
+	less  func(a, b T) bool
+}
+
+func (h *heap[T]) len() int { return len(h.items) }
+
+func (h *heap[T]) push(item T) {
+	h.items = append(h.items, item)
+	for i := len(h.items) - 1; i > 0; {
+		parent := (i - 1) / 2
+		if !h.less(h.items[i], h.items[parent]) {
+			return
+		}
+		h.items[i], h.items[parent] = h.items[parent], h.items[i]
+		i = parent
+	}
+}
+
+func (h *heap[T]) pop() T {
+	smallest, last := h.items[0], len(h.items)-1
+	h.items[0] = h.items[last]
+	h.items = h.items[:last]
+	for i := 0; ; {
+		child := 2*i + 1
+		if child+1 < last && h.less(h.items[child+1], h.items[child]) {
+			child++
+		}
+		if child >= last || !h.less(h.items[child], h.items[i]) {
+			return smallest
+		}
+		h.items[i], h.items[child] = h.items[child], h.items[i]
+		i = child
+	}
+}
+
+// Each use of random numbers has its own source, so that the uses do not affect each other.
+const (
+	forArrivals = iota + 1
+	forRuns
+	forFaults
+)
+
+func random(seed, use uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, use)) }
+
+// dueTimes returns the sorted due times of all rows.
+func (s *Simulation) dueTimes() []time.Duration {
+	if s.DueAt != nil {
+		return slices.Sorted(slices.Values(s.DueAt))
+	}
+	times := make([]time.Duration, s.Rows)
+	arriving := int(s.Arrivals * s.Run.Seconds() / float64(s.Workers) * float64(s.Rows))
+	if s.Steady {
+		times = nil
+		arriving = s.Rows
+	}
+	random := random(s.Seed, forArrivals)
+	at := 0.0
+	for range arriving {
+		at += random.ExpFloat64() / s.Arrivals
+		times = append(times, seconds(at))
+	}
+	return times
+}
+
+// runs generates the durations of runs.
+type runs struct {
+	random     *rand.Rand
+	mean, cv   float64
+	mu, spread float64 // parameters of the lognormal distribution
+}
+
+func newRuns(seed uint64, mean, cv float64) runs {
+	variance := math.Log1p(cv * cv)
+	return runs{
+		random: random(seed, forRuns), mean: mean, cv: cv, mu: math.Log(mean) - variance/2, spread: math.Sqrt(variance),
+	}
+}
+
+func (r runs) next(slowdown float64) time.Duration {
+	takes := r.mean
+	switch r.cv {
+	case 0:
+	case 1:
+		takes *= r.random.ExpFloat64()
+	default:
+		takes = math.Exp(r.mu + r.spread*r.random.NormFloat64())
+	}
+	return seconds(takes * slowdown)
 }

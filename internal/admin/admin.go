@@ -6,9 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -102,4 +105,59 @@ func answer(w http.ResponseWriter, err error) {
 		return
 	}
 	fmt.Fprintln(w, "ok")
+}
+
+// maxSilence is longer than any step of a relay, because calls to databases and queues end
+// after ten seconds.
+const maxSilence = 2 * time.Minute
+
+// Loops records the last poll of each relay.
+type Loops struct {
+	polled sync.Map // times by lane
+}
+
+// Polled records a poll of the lane's relay.
+func (l *Loops) Polled(lane string) { l.polled.Store(lane, time.Now()) }
+
+// Live returns an error if a relay's last poll is older than the poll interval plus two minutes.
+func (l *Loops) Live(poll time.Duration) error {
+	for lane, polled := range l.polled.Range {
+		if silent := time.Since(polled.(time.Time)); silent > poll+maxSilence {
+			return fmt.Errorf("the relay of lane %s has not polled for %s: restart the process",
+				lane, silent.Round(time.Second))
+		}
+	}
+	return nil
+}
+
+// Ask checks whether the process at addr is live, or ready.
+func Ask(ctx context.Context, addr string, ready bool) error {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return fmt.Errorf("the address %q is not host:port, as in 127.0.0.1:9090", addr)
+	}
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() { // the process listens on all interfaces
+		host = "localhost"
+	}
+	path := "/livez"
+	if ready {
+		path = "/readyz"
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(host, port)+path, nil)
+	if err != nil {
+		return err
+	}
+	transport := &http.Transport{} // ignores the proxy of the environment
+	defer transport.CloseIdleConnections()
+	response, err := (&http.Client{Transport: transport}).Do(request)
+	if err != nil {
+		return fmt.Errorf("no process answers at %s: %w: check that it runs, and that its --admin has this address",
+			addr, errors.Unwrap(err))
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, 4<<10))
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = errors.New(strings.TrimSpace(string(body)))
+	}
+	return err
 }

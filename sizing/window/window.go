@@ -19,7 +19,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/window"
+	"github.com/waybill-go/waybill/store"
 )
 
 // Rules are the properties of a lane and its queue. Only Lease is required.
@@ -96,3 +98,139 @@ func (w *Window) Size() int { return w.sized.Size() }
 // Drain returns how many messages workers start per second while there are enough. Zero
 // is unknown.
 func (w *Window) Drain() float64 { return w.sized.Drain() }
+
+const (
+	longestMargin = 5 * time.Second // longer than it takes to send a batch
+
+	// longestHold is how long a message may wait for workers before its row is claimed
+	// again in any case. Probes find lost messages much earlier.
+	longestHold = 24 * time.Hour
+)
+
+// LookAt returns when the next look is due.
+func (w *Window) LookAt(now time.Time) time.Time {
+	if w.lookNow {
+		return time.Time{}
+	}
+	return w.sized.LookAt(now)
+}
+
+// Ask returns the ids of the rows that Look needs, or none if nothing waits.
+func (w *Window) Ask() []int64 { return w.sized.Ask() }
+
+// Look finds out which messages still wait. rows are the current rows with the ids that
+// Ask returned; deleted ones are missing.
+func (w *Window) Look(now time.Time, rows []waybill.Row) {
+	if taken := w.sized.Look(now, rows); !taken.IsZero() {
+		w.passed = clock.Latest(w.passed, taken)
+		w.quiet.taken(now, !w.full())
+	}
+	w.lookNow = false
+}
+
+// Lane learns from the rows that workers run now, whichever relay enqueued them. What was
+// enqueued well before one of them is lost if no worker took it.
+func (w *Window) Lane(now time.Time, lane store.Lane) {
+	if lane.TakenAt.After(w.takenAt) {
+		w.takenAt = lane.TakenAt
+		w.taken(now, !w.full())
+	}
+	if lane.Expired && !w.expired {
+		w.lookNow = true // a probe may be due
+	}
+	w.expired = lane.Expired
+	w.idle++
+	if !lane.TakenAt.IsZero() {
+		w.idle = 0
+	}
+	w.lost = w.passed
+	if lane.EnqueuedAt.After(w.invalid) {
+		w.passed = clock.Latest(w.passed, lane.EnqueuedAt)
+	}
+	if !w.rules.Unordered {
+		w.sized.Forget(w.lostBefore().After)
+	}
+}
+
+// Hold returns which expired rows must not be claimed yet, because their messages may
+// still wait in the queue: see store.ClaimRequest.
+func (w *Window) Hold() (maxWait time.Duration, passed time.Time) {
+	if w.rules.Unordered {
+		return 0, time.Time{}
+	}
+	return w.rules.Lease + longestHold, w.lostBefore()
+}
+
+// lostBefore returns the time before which no enqueued message can still wait.
+func (w *Window) lostBefore() time.Time {
+	if w.lost.IsZero() {
+		return w.lost
+	}
+	return w.lost.Add(-min(longestMargin, w.rules.Lease/4))
+}
+
+// patience is how long no message has to be taken before the relay finds out why.
+const patience = time.Second
+
+// quiet is a time in which messages wait and no worker takes any. Workers are away or
+// busy, or the queue has lost its messages. Only another message can show which.
+type quiet struct {
+	since   time.Time
+	expired bool // the lane has expired rows that no worker took
+	idle    int  // how often in a row the lane had no row that a worker ran
+	ready   int  // messages that the queue has for workers; 0 is also unknown
+	probeAt time.Time
+	gap     time.Duration // between two probes
+}
+
+// Quiet reports whether messages wait and no worker took one for a second.
+func (w *Window) Quiet(now time.Time) bool {
+	return (w.Waiting() > 0 || w.expired) && now.Sub(w.since) >= patience
+}
+
+// Probe reports whether to send one message, also with a full window. If a worker takes
+// it, all messages before it have left the queue. The gaps between probes double up to
+// the lease.
+func (w *Window) Probe(now time.Time) bool {
+	return w.Quiet(now) && w.ready == 0 && !now.Before(w.probeAt)
+}
+
+// ProbeExpired reports whether to claim one expired row again although its message may
+// still be queued. Then nothing else shows whether the messages of such rows are lost:
+// nothing is due, and workers are idle or take very long. Once is not idle, because all runs
+// can end at the same moment.
+func (w *Window) ProbeExpired(now time.Time) bool {
+	return w.expired && w.Probe(now) && (w.idle > 1 || now.Sub(w.since) >= w.rules.Lease)
+}
+
+// Ready sets how many messages the queue has for workers. If it has any, no probe is
+// needed.
+func (w *Window) Ready(messages int) { w.ready = messages }
+
+// Stalled reports whether workers take nothing for much longer than usual.
+func (w *Window) Stalled(now time.Time) bool {
+	usual := w.rules.Lease
+	if w.Drain() > 0 {
+		usual = max(5*patience, time.Duration(10/w.Drain()*float64(time.Second)))
+	}
+	return w.Waiting() > 0 && now.Sub(w.since) > usual
+}
+
+func (q *quiet) taken(now time.Time, room bool) {
+	q.since, q.ready = now, 0
+	if room {
+		q.gap = 0
+	}
+}
+
+// sent is called for messages that are enqueued. first says that no others waited.
+func (q *quiet) sent(now time.Time, first bool, lease time.Duration) {
+	if first && !q.expired {
+		q.since = now
+		return
+	}
+	if now.Sub(q.since) >= patience {
+		q.gap = min(max(2*q.gap, patience), lease)
+		q.probeAt = now.Add(q.gap)
+	}
+}

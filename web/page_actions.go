@@ -293,3 +293,27 @@ func attempt(r *request) (any, error) {
 }
 
 const attemptTimeout = 30 * time.Second
+
+func setLimit(ctx context.Context, r *request, a ops.Action) (c Change, err error) {
+	request := ops.LimitRequest{
+		Receiver: r.FormValue("receiver"), PerKey: r.given.perKey, Target: r.FormValue("target"),
+		LimitValues: r.given.values, Reset: r.given.reset,
+	}
+	noValues := !request.Reset && request.LimitValues == (ops.LimitValues{})
+	if a.DryRun && !r.api && request.Receiver != "" && noValues { // the page asks for them
+		all, err := ops.Limits(ctx, r.Store, request.Receiver)
+		var parts []string
+		for _, limit := range all {
+			if limit.Target == "" || limit.Target == request.Target {
+				parts = append(parts, limit.InForce.String()+" for "+limit.Subject())
+			}
+		}
+		return Change{Text: "the limits of " + request.Receiver + " are now: " + strings.Join(parts, "; ")}, err
+	}
+	change, err := ops.SetLimit(ctx, r.Config.Store, request, a)
+	c.Text = strings.Join(append([]string{change.Text}, change.Warnings...), "; ")
+	if change.Changed {
+		c.Count = 1
+	}
+	return c, err
+}

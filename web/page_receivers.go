@@ -28,3 +28,19 @@ func lastSuccesses(r *request) (_ any, err error) {
 	s.At, err = r.Store.Now(r.Context())
 	return s, err
 }
+
+// limitList is the page with the limits of one receiver, or of all that have some.
+type limitList struct {
+	At       time.Time        `json:"at"`
+	Receiver string           `json:"receiver,omitempty"` // if the limits are only those of one
+	Limits   []ops.LimitState `json:"limits"`
+}
+
+func limits(r *request) (_ any, err error) {
+	list := &limitList{Receiver: r.FormValue("receiver")}
+	if list.Limits, err = ops.Limits(r.Context(), r.Store, list.Receiver); err != nil {
+		return nil, err
+	}
+	list.At, err = r.Store.Now(r.Context())
+	return list, err
+}
