@@ -40,7 +40,8 @@ func PruneInBatches(
 		}
 		var pruned store.Pruned
 		err := action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-			if pruned, err = in.Prune(ctx, request); err != nil || pruned.Events+pruned.Payloads == 0 {
+			pruned, err = in.Prune(ctx, request)
+			if err != nil || pruned.Events+pruned.Payloads == 0 {
 				return nil, err
 			}
 			filter := map[string]string{"older_than": keep.String()}

@@ -64,7 +64,9 @@ func (b *testBundle) serve(slots int) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() {
-		done <- bridge.Run(ctx, sqlitetest.FewPolls(b.Store, time.Second), local.New(), bridge.Options{Slots: slots, Logger: slog.New(slog.DiscardHandler)})
+		// Fewer polls make the tests fast.
+		options := bridge.Options{Slots: slots, Poll: 5 * time.Second, Logger: slog.New(slog.DiscardHandler)}
+		done <- bridge.Run(ctx, sqlitetest.FewPolls(b.Store, time.Second), local.New(), options)
 	}()
 	stop = sync.OnceFunc(func() {
 		cancel()

@@ -19,7 +19,8 @@ func Clock(at, now time.Time) string {
 
 // Span formats a length of time for people, as in "232 ms", "68 s" or "3 days".
 func Span(d time.Duration) string {
-	switch d = max(d, 0); {
+	d = max(d, 0)
+	switch {
 	case d < time.Second:
 		return fmt.Sprintf("%d ms", d/time.Millisecond)
 	case d < 2*time.Minute:

@@ -90,7 +90,8 @@ func (b *testBundle) work() (end func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	logger, _ := logtest.New()
-	go func() { done <- bridge.Run(ctx, b.store, local.New(), bridge.Options{Logger: logger}) }()
+	options := bridge.Options{Logger: logger, Poll: 5 * time.Second} // fewer polls make the tests fast
+	go func() { done <- bridge.Run(ctx, b.store, local.New(), options) }()
 	end = sync.OnceFunc(func() {
 		stop()
 		if err := <-done; err != nil {
