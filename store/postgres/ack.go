@@ -227,9 +227,3 @@ func (o *operations) answerMissed(ctx context.Context, missed []waybill.Message,
 	}
 	return nil
 }
-
-// recordSQL begins the statements of operators that write to the history.
-const recordSQL = `
-INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome,
-       attempts, starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
-       ended_at, answer, error, unique_key_1, unique_key_2)`

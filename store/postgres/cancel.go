@@ -50,6 +50,12 @@ func (o *operations) cancelFailed(ctx context.Context, filter store.Filter) (int
 	return len(ids), err
 }
 
+// recordSQL begins the statements of operators that write to the history.
+const recordSQL = `
+INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome,
+       attempts, starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
+       ended_at, answer, error, unique_key_1, unique_key_2)`
+
 // cancelSQL locks pending rows only. A lock on a claimed row would delay its outcome.
 // The second look at the status matches no partial index, because old statistics can make that seem empty.
 const cancelSQL = `

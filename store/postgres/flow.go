@@ -271,10 +271,3 @@ const keysOfDeliveriesSQL = `
 SELECT receiver, target FROM waybill.delivery WHERE id = ANY(@ids::bigint[])
  UNION
 SELECT receiver, target FROM waybill.history WHERE delivery_id = ANY(@ids::bigint[])`
-
-// These are parts of the statements in limits.go.
-const (
-	ruleColumnsSQL = ` receiver, scope, held_at, rules::text, changed_at, seen_at FROM waybill.flow`
-	stateSQL       = `SELECT held_at, written_at, turn_at, waits, state FROM waybill.flow_key`
-	changedSQL     = `GREATEST(now(), f.changed_at + interval '1 microsecond')`
-)

@@ -21,7 +21,7 @@ func (o *operations) SetLimit(ctx context.Context, setting flow.Setting) error {
 
 var limitsSQL = rows.LimitsSQL{
 	Now:       `SELECT now()`,
-	AllRules:  `SELECT` + ruleColumnsSQL,
+	AllRules:  selectRulesSQL,
 	OwnStates: `SELECT receiver, waits, state FROM waybill.flow_key WHERE held_at = ` + ownKeySQL,
 
 	WaitCounts: `
@@ -37,13 +37,14 @@ SELECT k.receiver, target, head, ` + countHeldSQL + `, ended_at
         WHERE delivery_id = head AND outcome = 'failed' AND retried_at IS NULL LIMIT 1) AS h
  WHERE n <= @limit::integer`,
 
-	Rules: `SELECT` + ruleColumnsSQL + `
+	Rules: selectRulesSQL + `
  WHERE receiver = @receiver::text AND held_at IN (@key::timestamptz, ` + ownKeySQL + `)`,
 
 	// The lookup begins with the newest version of a state, because an old snapshot keeps the others.
 	States: `
 SELECT s.* FROM (VALUES (@key::timestamptz), (` + ownKeySQL + `)) AS k (at)
- CROSS JOIN LATERAL (` + stateSQL + `
+ CROSS JOIN LATERAL (
+       SELECT held_at, written_at, turn_at, waits, state FROM waybill.flow_key
         WHERE receiver = @receiver::text AND held_at = k.at ORDER BY written_at DESC LIMIT 1) AS s`,
 
 	CountHeld: `SELECT ` + countHeldSQL + ` FROM (SELECT @receiver::text, @key::timestamptz) AS k (receiver, held_at)`,
@@ -51,17 +52,20 @@ SELECT s.* FROM (VALUES (@key::timestamptz), (` + ownKeySQL + `)) AS k (at)
 	TouchRules: `
 INSERT INTO waybill.flow AS f (receiver, scope, held_at, rules, changed_at, seen_at)
 VALUES (@receiver::text, 'receiver', ` + ownKeySQL + `, '{}', now(), now())
-    ON CONFLICT (receiver, held_at, scope) DO UPDATE SET changed_at = ` + changedSQL,
+    ON CONFLICT (receiver, held_at, scope) DO UPDATE
+   SET changed_at = GREATEST(now(), f.changed_at + interval '1 microsecond')`,
 
 	SetRules: `
 INSERT INTO waybill.flow AS f (receiver, scope, held_at, rules, changed_at, seen_at)
 VALUES (@receiver::text, @scope::text, @key::timestamptz, @rules::text::json, now(), now())
     ON CONFLICT (receiver, held_at, scope) DO UPDATE
-   SET changed_at = ` + changedSQL + `, rules = excluded.rules, seen_at = now()`,
+   SET changed_at = GREATEST(now(), f.changed_at + interval '1 microsecond'), rules = excluded.rules, seen_at = now()`,
 
 	DeleteRules: `
 DELETE FROM waybill.flow WHERE receiver = @receiver::text AND scope = @scope::text AND held_at = @key::timestamptz`,
 }
+
+const selectRulesSQL = `SELECT receiver, scope, held_at, rules::text, changed_at, seen_at FROM waybill.flow`
 
 // countHeldSQL counts the held rows of the key k.
 const countHeldSQL = `(

@@ -48,6 +48,15 @@ func findOne[T any](
 	return rows.FindOne(ctx, o, what, read, text, args...)
 }
 
+// column returns an array of what each row has. Statements read one parameter for each column.
+func column[R, V any](rows []R, value func(R) V) []V {
+	values := make([]V, len(rows))
+	for i, row := range rows {
+		values[i] = value(row)
+	}
+	return values
+}
+
 // firstErr returns why one of the statements could not be built.
 func firstErr(statements []statement) error {
 	for _, s := range statements {
@@ -232,4 +241,31 @@ func sessionOf(tx waybill.Tx) (session, any, error) {
 		return nil, nil, errors.New("the transaction is nil")
 	}
 	return sqlSession{conn}, conn, nil
+}
+
+// Codes of the server's errors.
+const (
+	noPermission         = "42501"
+	noTable              = "42P01"
+	lockNotAvailable     = "55P03"
+	deadlock             = "40P01"
+	serializationFailure = "40001"
+)
+
+// isConflict reports whether the database ended a transaction because of another one.
+func isConflict(err error) bool {
+	code := sqlState(err)
+	return code == deadlock || code == serializationFailure
+}
+
+// sqlState returns the code of an error from the server, with any driver.
+func sqlState(err error) string {
+	var answer interface {
+		error
+		SQLState() string
+	}
+	if errors.As(err, &answer) {
+		return answer.SQLState()
+	}
+	return ""
 }

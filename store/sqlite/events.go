@@ -18,10 +18,7 @@ SELECT id, uid, name, version, ` + payload + `, headers, recorded_at, COALESCE(o
   FROM waybill_event`
 }
 
-var (
-	eventsSQL = selectEventsSQL("payload")
-	eventSQL  = eventsSQL + ` WHERE id = ?1`
-)
+var eventsSQL = selectEventsSQL("payload")
 
 func (d *database) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
 	text := eventsSQL

@@ -142,9 +142,3 @@ func (s *step) noteChanged(ids []int64, postpone time.Duration) error {
 	s.db.noter.Forget()
 	return s.note(changed)
 }
-
-// These are parts of the statements in limits.go.
-const (
-	ruleColumnsSQL = ` receiver, scope, held_at, rules, changed_at, seen_at FROM waybill_flow`
-	stateSQL       = `SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key`
-)

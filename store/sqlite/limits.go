@@ -24,7 +24,7 @@ func (d *database) LockKeys(context.Context, func(func(any) error) error) error 
 
 var limitsSQL = rows.LimitsSQL{
 	Now:       `SELECT @now`,
-	AllRules:  `SELECT` + ruleColumnsSQL,
+	AllRules:  selectRulesSQL,
 	OwnStates: `SELECT receiver, waits, state FROM waybill_flow_key WHERE held_at = ` + ownKeySQL,
 
 	WaitCounts: `
@@ -40,8 +40,10 @@ SELECT k.receiver, target, head, ` + countHeldSQL + `, ended_at
     ON delivery_id = head AND outcome = 'failed' AND retried_at IS NULL
  WHERE n <= @limit`,
 
-	Rules:     `SELECT` + ruleColumnsSQL + ` WHERE receiver = @receiver AND held_at IN (@key, ` + ownKeySQL + `)`,
-	States:    stateSQL + ` WHERE receiver = @receiver AND held_at IN (@key, ` + ownKeySQL + `)`,
+	Rules: selectRulesSQL + ` WHERE receiver = @receiver AND held_at IN (@key, ` + ownKeySQL + `)`,
+	States: `
+SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key
+ WHERE receiver = @receiver AND held_at IN (@key, ` + ownKeySQL + `)`,
 	CountHeld: `SELECT ` + countHeldSQL + ` FROM (SELECT @receiver AS receiver, @key AS held_at) AS k`,
 
 	TouchRules: insertRulesSQL + `(@receiver, 'receiver', ` + ownKeySQL + `, '{}', @now, @now)
@@ -52,6 +54,8 @@ SELECT k.receiver, target, head, ` + countHeldSQL + `, ended_at
 
 	DeleteRules: `DELETE FROM waybill_flow WHERE receiver = @receiver AND scope = @scope AND held_at = @key`,
 }
+
+const selectRulesSQL = `SELECT receiver, scope, held_at, rules, changed_at, seen_at FROM waybill_flow`
 
 // countHeldSQL counts the held rows of the key k.
 const countHeldSQL = `(

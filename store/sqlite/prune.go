@@ -109,11 +109,7 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (r
 
 // dueEvent returns the zero value for an event that must stay.
 func (s *step) dueEvent(id int64, args named.Args) (event rows.PruneEvent, err error) {
-	text, values, err := named.SQLite.Bind(dueEventSQL, []any{args, named.Args{"id": id}})
-	if err != nil {
-		return event, err
-	}
-	due, err := s.prepare(text)
+	due, values, err := s.prepareNamed(dueEventSQL, []named.Args{args, {"id": id}})
 	if err != nil {
 		return event, err
 	}

@@ -22,6 +22,7 @@
 //   - The steps whose SQL decides their shape: fire, claim, take, ack, Retry, Cancel, Move, AddTally, Sample
 //     and the searches of Prune and Deliveries. PostgreSQL changes a batch with one statement, because round
 //     trips are slow. SQLite changes row by row under its write lock, because it plans joins badly.
+//     The rules that the steps of the protocol share are in protocol.go.
 //
 // The compiler lists missing methods through port.Driver, and package storetest checks their behaviour.
 package rows
