@@ -126,7 +126,8 @@ func New(config Config) (run func(ctx context.Context, d *waybill.Delivery) erro
 		return nil, err
 	}
 	config.DeferFor = cmp.Or(config.DeferFor, defaultDeferFor)
-	config.Command, config.PermanentExit = slices.Clone(config.Command), slices.Clone(config.PermanentExit)
+	config.Command = slices.Clone(config.Command)
+	config.PermanentExit = slices.Clone(config.PermanentExit)
 	c := &command{Config: config, env: environment(config.Env)}
 	c.hide = secrets.New(slices.AppendSeq(slices.Clone(config.Secrets), maps.Values(config.Env))...)
 	if c.Dir, err = findDir(config.Dir); err != nil {

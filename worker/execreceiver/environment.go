@@ -18,7 +18,9 @@ import (
 var inherited = []string{"PATH", "HOME", "USER", "LOGNAME", "SHELL", "TZ", "TMPDIR", "LANG", "LANGUAGE"}
 
 // inheritedOnWindows is without SYSTEMROOT, which os/exec always adds.
-var inheritedOnWindows = []string{"PATHEXT", "COMSPEC", "TEMP", "TMP", "USERPROFILE", "USERNAME", "APPDATA", "LOCALAPPDATA", "PROGRAMDATA", "WINDIR"}
+var inheritedOnWindows = []string{
+	"PATHEXT", "COMSPEC", "TEMP", "TMP", "USERPROFILE", "USERNAME", "APPDATA", "LOCALAPPDATA", "PROGRAMDATA", "WINDIR",
+}
 
 func inherits(name string) bool {
 	if runtime.GOOS == "windows" {
@@ -50,7 +52,7 @@ func variables(all map[string]string) (list []string) {
 }
 
 // describe returns the variables that describe a delivery.
-func describe(d *waybill.Delivery) []string {
+func describe(d *waybill.Delivery) map[string]string {
 	all := map[string]string{
 		"WAYBILL_IDEMPOTENCY_KEY": d.IdempotencyKey(),
 		"WAYBILL_DELIVERY_ID":     strconv.FormatInt(d.ID, 10),
@@ -69,7 +71,7 @@ func describe(d *waybill.Delivery) []string {
 			all[strings.ToUpper(name)] = value
 		}
 	}
-	return variables(all)
+	return all
 }
 
 // checkEnv never quotes a value, which can be a secret.
@@ -77,10 +79,11 @@ func checkEnv(env map[string]string) error {
 	traced := &waybill.Event{Headers: map[string]string{"traceparent": "any", "tracestate": "any"}}
 	reserved := describe(&waybill.Delivery{Event: traced, Target: "any"})
 	for _, name := range slices.Sorted(maps.Keys(env)) {
+		_, isReserved := reserved[name]
 		switch {
 		case !validName.MatchString(name):
 			return fmt.Errorf("env %q is not a valid name: use letters, digits and _, and do not begin with a digit", name)
-		case slices.ContainsFunc(reserved, func(variable string) bool { return strings.HasPrefix(variable, name+"=") }):
+		case isReserved:
 			return fmt.Errorf("env %s cannot be configured, because it describes the delivery", name)
 		case strings.ContainsRune(env[name], 0):
 			return fmt.Errorf("env %s contains a NUL", name)

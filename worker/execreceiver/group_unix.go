@@ -39,8 +39,10 @@ func reap(leader *os.Process) {
 		return
 	}
 	go func() { // a process that hangs in the kernel must not keep the slot
-		for err := error(nil); err == nil || errors.Is(err, syscall.EINTR); {
-			err = wait(0)
+		for {
+			if err := wait(0); err != nil && !errors.Is(err, syscall.EINTR) {
+				return
+			}
 		}
 	}()
 }

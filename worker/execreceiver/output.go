@@ -32,13 +32,15 @@ func (t *tail) Write(p []byte) (int, error) {
 
 // text returns the end of the output as valid text without secrets and control characters.
 func (t *tail) text() string {
-	text, cut := t.hide.Hide(string(t.kept)), t.cut
+	text := t.hide.Hide(string(t.kept))
+	cut := t.cut
 	if cut { // the cut can be inside a secret
 		text = text[min(t.hide.Longest(), len(text)):]
 	}
 	text = strings.TrimSpace(strings.Map(printable, strings.ToValidUTF8(text, "\uFFFD")))
 	if len(text) > shownOutput {
-		text, cut = text[len(text)-shownOutput:], true
+		text = text[len(text)-shownOutput:]
+		cut = true
 	}
 	if cut {
 		text = "…" + strings.TrimLeft(strings.ToValidUTF8(text, ""), "\uFFFD \n\t")

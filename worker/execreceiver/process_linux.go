@@ -26,7 +26,8 @@ func tieToThisProcess(leader *os.Process) (untie func(), err error) {
 		return func() {}, fmt.Errorf("create a pipe: %w", err)
 	}
 	set := func(end, command, value int) {
-		if _, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(end), uintptr(command), uintptr(value)); errno != 0 {
+		_, _, errno := syscall.Syscall(syscall.SYS_FCNTL, uintptr(end), uintptr(command), uintptr(value))
+		if errno != 0 {
 			err = fmt.Errorf("fcntl: %w", errno)
 		}
 	}

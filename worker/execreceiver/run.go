@@ -32,7 +32,9 @@ func (c *command) run(ctx context.Context, d *waybill.Delivery) error {
 	stdout, stderr := tail{hide: c.hide}, tail{hide: c.hide}
 	var terminated atomic.Bool // because ctx ended
 	cmd := exec.CommandContext(ctx, c.path, c.Command[1:]...)
-	cmd.Args[0], cmd.Dir, cmd.Env = c.Command[0], c.Dir, append(slices.Clone(c.env), describe(d)...)
+	cmd.Args[0] = c.Command[0]
+	cmd.Dir = c.Dir
+	cmd.Env = slices.Concat(c.env, variables(describe(d)))
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.Cancel = func() error {
 		err := terminate(cmd.Process)
@@ -75,12 +77,18 @@ func (c *command) start(ctx context.Context, cmd *exec.Cmd, payload []byte) (unt
 		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
-		_, noDir := findDir(c.Dir) // err would say that the program is missing
-		return nil, cmp.Or(context.Cause(ctx), noDir, err)
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		if _, noDir := findDir(c.Dir); noDir != nil { // err would say that the program is missing
+			return nil, noDir
+		}
+		return nil, err
 	}
 	untie, err = tieToThisProcess(cmd.Process)
 	if err != nil {
-		c.logger(ctx).WarnContext(ctx, "the command would go on if the worker is killed", "command", c.Command[0], "error", err)
+		c.logger(ctx).WarnContext(ctx, "the command would go on if the worker is killed",
+			"command", c.Command[0], "error", err)
 	}
 	go func() {
 		defer stdin.Close()

@@ -22,7 +22,8 @@ func failedInStop(ctx context.Context, state *os.ProcessState) bool {
 		return false
 	}
 	wait := stopWaitAfterExit
-	if code := state.ExitCode(); code < 0 || code == 128+2 || code == 128+15 { // a shell reports SIGINT and SIGTERM so
+	const shellSIGINT, shellSIGTERM = 128 + 2, 128 + 15 // the exit codes of a shell after these signals
+	if code := state.ExitCode(); code < 0 || code == shellSIGINT || code == shellSIGTERM {
 		wait = stopWaitAfterSignal
 	}
 	select {

@@ -36,7 +36,8 @@ func (s *strays) reap(now time.Time) {
 		return
 	}
 	before := s.ended
-	s.checked, s.ended = now, map[int]bool{}
+	s.checked = now
+	s.ended = map[int]bool{}
 	for _, pid := range zombies() {
 		if before[pid] {
 			_, _ = syscall.Wait4(pid, nil, syscall.WNOHANG, nil)

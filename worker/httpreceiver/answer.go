@@ -61,7 +61,8 @@ func (s *sender) outcome(d *waybill.Delivery, response *http.Response, stop cont
 func (s *sender) excerpt(text string, cut bool) string {
 	longest := s.secrets.Longest()
 	if limit := 8*maxExcerpt + longest; len(text) > limit {
-		text, cut = text[:limit], true
+		text = text[:limit]
+		cut = true
 	}
 	text = s.secrets.Hide(text)
 	if cut { // the end can be a part of a secret

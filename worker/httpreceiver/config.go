@@ -86,12 +86,15 @@ const defaultTimeout = 30 * time.Second
 // Its errors never contain the URL or header values.
 func New(config Config) (run func(ctx context.Context, d *waybill.Delivery) error, err error) {
 	s := &sender{
-		method: cmp.Or(strings.ToUpper(config.Method), http.MethodPost), timeout: cmp.Or(config.Timeout, defaultTimeout), transport: shared,
+		method:    cmp.Or(strings.ToUpper(config.Method), http.MethodPost),
+		timeout:   cmp.Or(config.Timeout, defaultTimeout),
+		transport: shared,
 	}
 	if s.url, err = parseURL(config.URL); err != nil {
 		return nil, err
 	}
-	if methods := []string{http.MethodPost, http.MethodPut, http.MethodPatch}; !slices.Contains(methods, s.method) {
+	methods := []string{http.MethodPost, http.MethodPut, http.MethodPatch}
+	if !slices.Contains(methods, s.method) {
 		return nil, fmt.Errorf("method %q cannot be used: use %s", config.Method, strings.Join(methods, ", "))
 	}
 	if s.headers, err = parseHeaders(config.Headers); err != nil {

@@ -34,7 +34,8 @@ func parseHeaders(configured map[string]string) (http.Header, error) {
 		case !token.MatchString(name):
 			return nil, fmt.Errorf("header %q has an invalid name", name)
 		case isReserved(canonical):
-			return nil, fmt.Errorf("header %s cannot be configured, because it describes the delivery or the connection", canonical)
+			return nil, fmt.Errorf("header %s cannot be configured, because it describes the delivery or the connection",
+				canonical)
 		case strings.ContainsFunc(value, isControl):
 			return nil, fmt.Errorf("header %s has a line break or another control character in its value", canonical)
 		case names[canonical] != "":
@@ -55,16 +56,19 @@ func isReserved(canonical string) bool {
 	return slices.Contains(reserved, canonical) || strings.HasPrefix(canonical, "Waybill-")
 }
 
+func isWithheld(canonical string) bool {
+	return slices.Contains(withheld, canonical) || strings.HasPrefix(canonical, "Proxy-")
+}
+
 // passOn adds the headers of the event. It leaves out those that the receiver sets itself, and
 // what a request cannot have, because a wrong header must not fail the delivery for ever.
 func passOn(headers http.Header, event *waybill.Event) {
 	for _, name := range slices.Sorted(maps.Keys(event.Headers)) {
 		canonical, value := http.CanonicalHeaderKey(name), event.Headers[name]
-		if headers[canonical] != nil || isReserved(canonical) || slices.Contains(withheld, canonical) || strings.HasPrefix(canonical, "Proxy-") ||
-			!token.MatchString(name) || strings.ContainsFunc(value, isControl) {
-			continue
+		valid := token.MatchString(name) && !strings.ContainsFunc(value, isControl)
+		if valid && headers[canonical] == nil && !isReserved(canonical) && !isWithheld(canonical) {
+			headers.Set(canonical, value)
 		}
-		headers.Set(canonical, value)
 	}
 }
 
