@@ -204,6 +204,26 @@ func TestBusyLaneLeavesASlotBesideAHangingKey(t *testing.T) {
 	})
 }
 
+func TestHangingKeysLeaveTheirLaneItsTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := &tenants{T: t, queue: local.New(), waits: map[string][]time.Duration{}}
+		b.start(waybill.Flow{}, "other")
+		b.addWorker()
+		for _, key := range []string{"first", "second"} {
+			b.fire(20, call{key, time.Hour})
+			time.Sleep(2 * time.Second)
+		}
+		b.fire(200, plainCall{"other", 200 * ms})
+		time.Sleep(time.Second)
+		b.fire(1, call{"new", 0})
+		time.Sleep(5 * time.Second)
+		if len(b.waitsOf("new")) != 1 {
+			t.Errorf("a new key has not run within 5s, and the other lane had %d runs", len(b.waitsOf("other")))
+		}
+	})
+}
+
 func TestNewKeyPassesAKeyThatHasSlowedDown(t *testing.T) {
 	t.Parallel()
 	for _, takes := range []time.Duration{60 * ms, 500 * ms} {
@@ -229,6 +249,10 @@ func TestNewKeyPassesAKeyThatHasSlowedDown(t *testing.T) {
 func TestQuickReceiverBesideLongRuns(t *testing.T) {
 	onQueues(t, waybill.Flow{}, true, func(b *tenants) {
 		b.addWorker()
+		for range 9 { // so that some run ends in each second
+			b.fire(1, plainCall{"first", 8 * time.Second})
+			time.Sleep(888 * ms)
+		}
 		b.fire(300, plainCall{"slow", 8 * time.Second})
 		for range 10 {
 			time.Sleep(1300 * ms)

@@ -32,7 +32,8 @@ type alone struct {
 
 // hasToRunAlone reports whether a take left out a row because of its lost runs.
 func (w *Worker) hasToRunAlone(taken waybill.Taken) bool {
-	return taken.Refusal == waybill.RefusedHere && taken.Row.LostRuns >= store.AloneAfter && w.registry.Receiver(taken.Row.Receiver) != nil
+	return taken.Refusal == waybill.RefusedHere && taken.Row.LostRuns >= store.AloneAfter &&
+		w.registry.Receiver(taken.Row.Receiver) != nil
 }
 
 // runAlone takes and runs a delivery while no other receiver runs in this worker, or
@@ -52,7 +53,11 @@ func (w *Worker) runAlone(ctx context.Context, from *lane, refused waybill.Taken
 	if w.running.Load() == 0 {
 		a.waits = 0
 	}
-	slot := w.acquire(ctx, from, a.waits < aloneWaits, aloneWait)
+	needs := allSlots
+	if a.waits == aloneWaits {
+		needs = oneSlot
+	}
+	slot := w.acquire(ctx, from, needs, aloneWait)
 	if slot == nil {
 		a.waits = min(a.waits+1, aloneWaits)
 		a.rest = time.Now().Add(aloneRest * aloneWait)

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/record"
 )
 
@@ -13,8 +14,10 @@ const (
 	maxOverlap = 2                    // statements
 )
 
-// batcher combines the requests of several slots into one statement, because commits
-// cost more than rows.
+// batcher combines the requests of several slots into one statement, because commits cost more than rows.
+// A fixed wait for more requests would slow down a lone one, so complete and pace decide when a batch
+// starts. The first caller starts a goroutine, which sends batches until no request waits. A batch that
+// fails because of a request is halved until that request is alone.
 type batcher[In, Out any] struct {
 	// flush answers all requests, in order. It limits its own time.
 	flush func([]In) ([]Out, error)
@@ -32,7 +35,7 @@ type batcher[In, Out any] struct {
 	waiting  []request[In, Out]
 	flushing bool
 	sent     time.Time
-	added    chan struct{}
+	added    clock.Signal
 	turns    chan struct{} // one element for each statement that runs
 }
 
@@ -48,9 +51,13 @@ type answer[Out any] struct {
 
 func newBatcher[In, Out any](flush func([]In) ([]Out, error), divide func() bool) *batcher[In, Out] {
 	return &batcher[In, Out]{
-		flush: flush, divide: divide, added: make(chan struct{}, 1),
-		complete: func(int) bool { return false }, failed: func(int, error) {},
-		pace: func(time.Time) (time.Duration, bool) { return batchWait, false }, turns: make(chan struct{}, maxOverlap),
+		flush:    flush,
+		divide:   divide,
+		complete: func(int) bool { return false },
+		pace:     func(time.Time) (time.Duration, bool) { return batchWait, false },
+		failed:   func(int, error) {},
+		added:    clock.NewSignal(),
+		turns:    make(chan struct{}, maxOverlap),
 	}
 }
 
@@ -64,10 +71,7 @@ func (b *batcher[In, Out]) do(in In) (Out, error) {
 		go b.run()
 	}
 	b.mu.Unlock()
-	select {
-	case b.added <- struct{}{}:
-	default:
-	}
+	b.added.Send()
 	a := <-r.answer
 	return a.out, a.err
 }
@@ -99,13 +103,15 @@ func (b *batcher[In, Out]) send(batch []request[In, Out]) {
 // request waits.
 func (b *batcher[In, Out]) next(wait time.Duration) []request[In, Out] {
 	waited := time.After(wait)
-	for over := false; ; {
+	over := false
+	for {
 		b.mu.Lock()
 		n := min(len(b.waiting), batchRows)
 		if n == 0 || n == batchRows || over || b.complete(n) {
 			batch := b.waiting[:n:n]
 			b.waiting = b.waiting[n:]
-			if b.flushing = n > 0; b.flushing {
+			b.flushing = n > 0
+			if b.flushing {
 				b.sent = time.Now()
 			}
 			b.mu.Unlock()

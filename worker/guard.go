@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/record"
 )
 
 var errGoexit = errors.New("ended its goroutine with runtime.Goexit: return an error instead")
@@ -58,7 +59,8 @@ func protect(run handler) handler {
 				err = fmt.Errorf(format, value, debug.Stack())
 			}
 		}()
-		if err = run(ctx, d); err != nil {
+		err = run(ctx, d)
+		if err != nil {
 			_ = err.Error() // a nil pointer as an error panics here, and not in a middleware
 		}
 		return err
@@ -68,17 +70,13 @@ func protect(run handler) handler {
 // failure is a copy of all that the worker reads from the error of a run. The error's methods are
 // code of the application, so they run only inside the guard.
 type failure struct {
+	record.Failure
 	err          error // for Hooks.Ran
-	text         string
-	permanent    bool
-	asked        bool // for wait, with waybill.RetryAfter or waybill.Defer
-	deferred     bool
-	wait         time.Duration
-	disconnected bool // it looks like the error of a broken connection
-	excused      bool // the database is at fault
+	disconnected bool  // it looks like the error of a broken connection
+	excused      bool  // the database is at fault
 }
 
-func (f *failure) Error() string { return f.text }
+func (f *failure) Error() string { return f.Text }
 
 // failureOf reads an error, and adds why the context of its run has ended. It returns nil for nil.
 func failureOf(ctx context.Context, err error) *failure {
@@ -88,15 +86,25 @@ func failureOf(ctx context.Context, err error) *failure {
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w (%w)", err, cause)
 	}
-	f := &failure{err: err, text: err.Error(), permanent: waybill.IsPermanent(err), disconnected: disconnected(err)}
+	f := &failure{
+		Failure:      record.Failure{Text: err.Error(), Permanent: waybill.IsPermanent(err)},
+		err:          err,
+		disconnected: disconnected(err),
+	}
 	var retry interface{ Retry() (time.Duration, bool) }
-	if f.asked = errors.As(err, &retry); f.asked {
+	if errors.As(err, &retry) {
 		wait, deferred := retry.Retry()
-		f.wait, f.deferred = max(0, wait), deferred && wait > 0
+		f.Asked = true
+		f.Wait = max(0, wait)
+		f.Deferred = deferred && wait > 0
 	}
 	return f
 }
 
 // excuse defers the delivery, so that an outage uses up no attempts. If every run of a delivery
 // ends like this, the runs count after the receiver's GiveUpAfter.
-func (f *failure) excuse() { f.excused, f.deferred, f.wait = true, true, unableDelay }
+func (f *failure) excuse() {
+	f.excused = true
+	f.Deferred = true
+	f.Wait = unableDelay
+}

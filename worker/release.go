@@ -12,7 +12,8 @@ import (
 // release frees the row of a message without a slot. It waits out only a short lock, as that of
 // a relay's claim.
 func (w *Worker) release(claim waybill.Message, delay time.Duration) error {
-	write, tries := record.Release(claim, delay, nil), 0
+	write := record.Release(claim, delay, nil)
+	tries := 0
 	w.write(write, func() bool {
 		tries++
 		return tries < record.Tries && errors.Is(write.Err, record.ErrLocked)

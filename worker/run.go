@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
@@ -49,11 +50,13 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 	r := result{receiver: w.registry.Receiver(d.Receiver), delivery: d}
 	if d.Event.Name == "" {
 		const missing = "event %d is missing, as after an incomplete copy of the database: restore it and retry"
-		r.failure = &failure{text: fmt.Sprintf(missing, d.Event.ID), permanent: true}
+		r.failure = &failure{Failure: record.Failure{Text: fmt.Sprintf(missing, d.Event.ID), Permanent: true}}
 		return r
 	}
 	if err := r.receiver.Accepts(d.Event); err != nil {
-		r.err, r.release, r.delay = err, true, unableDelay
+		r.err = err
+		r.release = true
+		r.delay = unableDelay
 		return r
 	}
 	if d.LostRuns >= store.AloneAfter {
@@ -72,7 +75,8 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 		defer cancel()
 	}
 	if r.receiver.Timeout > d.Lease {
-		defer w.extend(ctx, taken)()
+		stopExtending := w.extend(ctx, taken)
+		defer stopExtending()
 	}
 
 	began := time.Now()
@@ -88,7 +92,8 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 		endSpan(nil)
 	} else {
 		cause := context.Cause(ctx)
-		err, r.release = r.failure.err, errors.Is(cause, waybill.ErrStopping) && !r.uncertain
+		err = r.failure.err
+		r.release = errors.Is(cause, waybill.ErrStopping) && !r.uncertain
 		if errors.Is(cause, waybill.ErrLeaseLost) && (late || r.receiver.Timeout > d.Lease) {
 			r.failure.excuse() // the take used up the lease, or the lease was not extended
 		}
@@ -141,13 +146,14 @@ func (w *Worker) call(ctx context.Context, d *waybill.Delivery, receiver handler
 	ctx = d.Context(ctx, w.log)
 	returned := make(chan struct{})
 	defer close(returned)
-	defer context.AfterFunc(ctx, func() {
+	stopWatching := context.AfterFunc(ctx, func() {
 		select {
 		case <-returned:
 		case <-time.After(lateAfter):
 			w.logOf(d).Warn("receiver goes on after its context has ended, and keeps its slot", "error", context.Cause(ctx))
 		}
-	})()
+	})
+	defer stopWatching()
 	run := protect(func(ctx context.Context, d *waybill.Delivery) error {
 		run := protect(receiver)
 		for _, middleware := range slices.Backward(w.config.Middleware) {

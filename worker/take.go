@@ -24,17 +24,19 @@ type takeBatcher = batcher[waybill.Message, waybill.Taken]
 // take exchanges a message for a delivery. While the database does not answer, it keeps
 // trying and the slot stays busy, so that the rest of the queue waits in the queue.
 func (w *Worker) take(takes *takeBatcher, message waybill.Message) (taken waybill.Taken, err error) {
-	tries := 0
+	var failed record.FailedTakes
+	giveUp := false
 	record.Repeat(w.stopping, func() bool {
-		defer w.awaitCopies(message.DeliveryID)()
+		done := w.awaitCopies(message.DeliveryID)
+		defer done()
 		taken, err = takes.do(message)
 		if record.FailedAlone(err) || taken.Refusal == waybill.RefusedUnexplained {
-			tries++
-			return tries == record.Tries
+			giveUp = failed.Add(message.DeliveryID)
+			return giveUp
 		}
 		return err == nil
 	})
-	if err == nil || tries < record.Tries {
+	if err == nil || !giveUp {
 		return taken, err
 	}
 	log := w.log.With("delivery_id", message.DeliveryID)
@@ -46,6 +48,22 @@ func (w *Worker) take(takes *takeBatcher, message waybill.Message) (taken waybil
 		w.delays.Watch(w.stopping, release)
 	})
 	return waybill.Taken{Message: message, Refusal: waybill.RefusedUnexplained}, nil
+}
+
+// awaitCopies waits until no other message of the delivery is being taken. Otherwise a copy could
+// find the row taken by this worker before the answer has arrived, and release it.
+func (w *Worker) awaitCopies(id int64) (done func()) {
+	own := make(chan struct{})
+	for {
+		other, busy := w.taking.LoadOrStore(id, own)
+		if !busy {
+			return func() {
+				w.taking.Delete(id)
+				close(own)
+			}
+		}
+		<-other.(chan struct{})
+	}
 }
 
 // takeBatch takes deliveries that run beside others.
@@ -89,7 +107,8 @@ func (w *Worker) refused(taken waybill.Taken, took time.Duration) {
 	switch {
 	case taken.Refusal == waybill.RefusedHere && w.registry.Receiver(taken.Row.Receiver) == nil:
 		w.logUnable(log, "receiver is not declared in this worker, row released", taken.Row.Receiver, unableDelay)
-		w.releaseBecause(log, taken.Message, unableDelay, errors.New("a worker of its lane does not declare the receiver"))
+		reason := errors.New("a worker of its lane does not declare the receiver")
+		w.releaseBecause(log, taken.Message, unableDelay, reason)
 	case taken.Refusal == waybill.RefusedHere:
 		log.Debug("receiver is paused or row is locked, row released")
 		w.releaseLater(log, taken.Message, 0)
@@ -115,7 +134,8 @@ func (w *Worker) hasExpired(taken waybill.Taken) bool {
 // logUnable logs that this worker does not run a delivery now. It warns once in a while for
 // each receiver, because thousands of deliveries can follow, as during a rolling restart.
 func (w *Worker) logUnable(log *slog.Logger, message, receiver string, delay time.Duration) {
-	level, now := slog.LevelDebug, time.Now()
+	level := slog.LevelDebug
+	now := time.Now()
 	warned, known := w.unable.LoadOrStore(receiver, now)
 	if !known || now.Sub(warned.(time.Time)) >= warnAgain && w.unable.CompareAndSwap(receiver, warned, now) {
 		level = slog.LevelWarn

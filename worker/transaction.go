@@ -41,7 +41,8 @@ func (w *Worker) callInTransaction(ctx context.Context, r *result) {
 		r.uncertain = true // until the commit has answered
 		return nil
 	})
-	if r.committed = err == nil; r.committed || r.failure != nil {
+	r.committed = err == nil
+	if r.committed || r.failure != nil {
 		return
 	}
 	r.failure = failureOf(ctx, err)

@@ -1,5 +1,5 @@
-// Package share has the rule that divides slots among keys. Workers apply it to their slots, and claims
-// to the concurrency of a receiver.
+// Package share has the rule that divides slots among keys, and the times that belong to it. Workers apply
+// the rule to their slots, and claims apply it to the concurrency of a receiver.
 //
 // A run cannot be interrupted, and any run can hang. So a key with a run leaves one slot free for keys
 // without one. It also never holds more than Most, so that this slot stays free when a second key hangs.
@@ -7,8 +7,12 @@ package share
 
 import "time"
 
-// LongestStep limits the delay of a row that a worker releases because its key has no room.
-const LongestStep = 5 * time.Second
+const (
+	// LongRun is the length from which runs are long. Other work is not expected to wait for the end of one.
+	LongRun = 5 * time.Second
+	// BlockingRun is how long a receiver or a key may block the queue of its lane.
+	BlockingRun = time.Second
+)
 
 // fewSlots is the number below which only one key may hang, because a second spare slot costs too much.
 const fewSlots = 5
@@ -21,7 +25,10 @@ func Most(slots int) int {
 	return slots - 2
 }
 
-// Allows reports whether a key may start a run. It holds held of the slots, and free are not in use.
+// Allows reports whether a key may start a run. Of the slots, it holds held, and free are not in use.
 func Allows(held, free, slots int) bool {
-	return held == 0 && free > 0 || held < Most(slots) && free > 1
+	if held == 0 {
+		return free > 0
+	}
+	return free > 1 && held < Most(slots)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -71,16 +72,20 @@ func (o Overview) States() (all []flow.State) {
 		return states[receiver]
 	}
 	for receiver, rows := range byReceiver(o.Rules) {
-		r, settings := rulesOf(rows), settingsOf(rows)
+		r := rulesOf(rows)
+		settings := settingsOf(rows)
 		if !r.none() || len(settings) > 0 {
 			s := of(receiver)
-			s.Declared, s.Rules, s.Settings = r.declared, r.Rules, settings
+			s.Declared = r.declared
+			s.Rules = r.Rules
+			s.Settings = settings
 		}
 	}
 	for _, count := range o.Waits {
 		if reason := flow.Reason(count.waits); reason != idle {
 			s := of(count.receiver)
-			s.Keys[reason], s.BlockedRows = count.keys, s.BlockedRows+count.rows
+			s.Keys[reason] = count.keys
+			s.BlockedRows += count.rows
 		}
 	}
 	for _, key := range o.Blocked {
@@ -146,7 +151,7 @@ func WaitOf(states []State, rows []RuleRow, held int64, now time.Time) (wait flo
 			whole = s.wholeWait(now)
 		case s.Waits == idle:
 		case s.Waits == flow.Rate:
-			wait = flow.Wait{Reason: s.Waits, Until: latest(s.TurnAt, s.nextRun(rows, now))}
+			wait = flow.Wait{Reason: s.Waits, Until: clock.Latest(s.TurnAt, s.nextRun(rows, now))}
 		case s.Waits == flow.Deferred:
 			wait = flow.Wait{Reason: s.Waits, Until: s.Deferred}
 		case s.Waits == flow.Running && s.Head != 0 && held > 0:
@@ -157,7 +162,8 @@ func WaitOf(states []State, rows []RuleRow, held int64, now time.Time) (wait flo
 			wait = flow.Wait{Reason: s.Waits}
 		}
 	}
-	switch free := wait.Reason == "" || wait.Reason == flow.Turn || wait.Reason == flow.Running; {
+	free := wait.Reason == "" || wait.Reason == flow.Turn || wait.Reason == flow.Running
+	switch {
 	case whole.Reason != "" && (free || wait.Reason == flow.Share):
 		wait = whole
 	case free && held > 0:

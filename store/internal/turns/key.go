@@ -5,8 +5,8 @@
 // stranded rows: a key with held rows has a note or a state, and each state has a next turn.
 // All programs insert notes. Only a claim changes states and deletes notes, under the receiver's lock.
 //
-// receivers.go divides a claim among receivers, claim.go serves the keys of one, and look.go
-// decides about one key.
+// receivers.go divides a claim among receivers, claim.go serves the keys of one, and key.go
+// decides about one key. tables.go has what a store must read and write for that.
 package turns
 
 import (
@@ -41,7 +41,8 @@ func (f *Fired) Hold(reg *waybill.Registry, d waybill.PlannedDelivery) stored.Ke
 	if receiver == nil || receiver.Flow == nil {
 		return 0
 	}
-	if delayed := d.DueAt.After(time.Now()) || d.DueAt.IsZero() && d.Delay > 0; delayed && !receiver.Flow.Ordered {
+	delayed := d.DueAt.After(time.Now()) || d.DueAt.IsZero() && d.Delay > 0
+	if delayed && !receiver.Flow.Ordered {
 		return 0
 	}
 	if *f == nil {

@@ -62,32 +62,49 @@ type Noter struct {
 // Notes calls read for the rules of all receivers if they may be outdated.
 func (n *Noter) Notes(rs *Receivers, ended []Ended, read func() ([]RuleRow, error)) (notes []NewNote, err error) {
 	all, err := n.current(read)
-	type kind struct{ keyed, onlyShare bool }
-	places, kinds := map[ReceiverKey]int{}, map[string]kind{}
+	kinds := map[string]noteKind{}
+	places := map[ReceiverKey]int{} // in notes
 	add := func(note NewNote) {
 		place, has := places[note.ReceiverKey]
 		if !has {
-			places[note.ReceiverKey], notes = len(notes), append(notes, note)
+			places[note.ReceiverKey] = len(notes)
+			notes = append(notes, note)
 		} else if note.Postpone > notes[place].Postpone {
 			notes[place] = note
 		}
 	}
 	for _, e := range ended {
-		r := all[e.Receiver]
-		k, known := kinds[e.Receiver]
+		kind, known := kinds[e.Receiver]
 		if !known {
-			own := flow.Declared(rs.Registry.Receiver(e.Receiver))
-			k = kind{r.Keyed || rs.HasTargets(e.Receiver), !r.perKeySettings && !limitsKeys(r.Rules) && !limitsKeys(own)}
-			kinds[e.Receiver] = k
-			if !r.Limit.None() {
+			kind = rs.noteKind(e.Receiver, all[e.Receiver])
+			kinds[e.Receiver] = kind
+			if !all[e.Receiver].Limit.None() {
 				add(NewNote{ReceiverKey: ReceiverKey{e.Receiver, stored.OwnKey}})
 			}
 		}
-		if k.keyed {
-			add(NewNote{ReceiverKey{e.Receiver, stored.KeyOf(e.Target)}, e.Postpone, k.onlyShare && e.Postpone == 0})
+		if kind.keyed {
+			add(NewNote{
+				ReceiverKey: ReceiverKey{e.Receiver, stored.KeyOf(e.Target)},
+				Postpone:    e.Postpone,
+				IfShare:     kind.onlyShare && e.Postpone == 0,
+			})
 		}
 	}
 	return notes, err
+}
+
+// noteKind says which notes the keys of a receiver need.
+type noteKind struct {
+	keyed     bool
+	onlyShare bool // see NewNote.IfShare
+}
+
+func (rs *Receivers) noteKind(name string, r rules) noteKind {
+	own := flow.Declared(rs.Registry.Receiver(name))
+	return noteKind{
+		keyed:     r.Keyed || rs.HasTargets(name),
+		onlyShare: !r.perKeySettings && !limitsKeys(r.Rules) && !limitsKeys(own),
+	}
 }
 
 func limitsKeys(r flow.Rules) bool { return r.Ordered || !r.PerKey.None() }
@@ -95,7 +112,8 @@ func limitsKeys(r flow.Rules) bool { return r.Ordered || !r.PerKey.None() }
 // current returns the last rules after an error, and while another call reads them.
 func (n *Noter) current(read func() ([]RuleRow, error)) (map[string]rules, error) {
 	n.mu.Lock()
-	all, fresh := n.rules, time.Since(n.readAt) < Horizon
+	all := n.rules
+	fresh := time.Since(n.readAt) < Horizon
 	if !fresh {
 		n.readAt = time.Now()
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -39,8 +40,10 @@ type RuleRow struct {
 func ScanRuleRow(r scan.Row, row *RuleRow) error {
 	var key time.Time
 	var scope string
-	err := r.Scan(&row.Receiver, &scope, scan.Time(&key), &row.JSON, scan.Time(&row.ChangedAt), scan.Time(&row.SeenAt))
-	row.Scope, row.Key = flow.Scope(scope), stored.Key(key.UnixMicro())
+	err := r.Scan(&row.Receiver, &scope, scan.Time(&key), &row.JSON, scan.Time(&row.ChangedAt),
+		scan.Time(&row.SeenAt))
+	row.Scope = flow.Scope(scope)
+	row.Key = stored.Key(key.UnixMicro())
 	return err
 }
 
@@ -49,7 +52,9 @@ func (row RuleRow) setting() (s flow.Setting) {
 	if json.Unmarshal([]byte(row.JSON), &s) != nil || s.Over(limit.Limit{}).Check() != nil {
 		s = flow.Setting{}
 	}
-	s.Receiver, s.Scope, s.Since = row.Receiver, row.Scope, row.SeenAt
+	s.Receiver = row.Receiver
+	s.Scope = row.Scope
+	s.Since = row.SeenAt
 	return s
 }
 
@@ -70,20 +75,23 @@ func rulesOf(rows []RuleRow) (r rules) {
 	for _, row := range rows {
 		if row.Scope == declared {
 			_ = json.Unmarshal([]byte(row.JSON), &r.declared) // relays replace a damaged row
-			r.Rules, r.seenAt = r.declared, row.SeenAt
+			r.Rules = r.declared
+			r.seenAt = row.SeenAt
 		}
 	}
 	for _, row := range rows {
 		switch row.Scope {
 		case flow.OneKey:
-			r.Keyed, r.perKeySettings = true, true
+			r.Keyed = true
+			r.perKeySettings = true
 			continue
 		case flow.EachKey:
-			r.Keyed, r.PerKey = true, row.setting().Over(r.PerKey)
+			r.Keyed = true
+			r.PerKey = row.setting().Over(r.PerKey)
 		case flow.Receiver:
 			r.Limit = row.setting().Over(r.Limit)
 		}
-		r.changedAt = latest(r.changedAt, row.ChangedAt)
+		r.changedAt = clock.Latest(r.changedAt, row.ChangedAt)
 	}
 	return r
 }
@@ -146,20 +154,28 @@ func SettingKey(s flow.Setting) (stored.Key, error) {
 // receiver's own ones and that of the key. The receiver's row is never deleted, because its
 // changed_at shows claims that any limit has changed.
 func Apply(s flow.Setting, receiver *waybill.Receiver, rows []RuleRow) (string, error) {
-	if s.Reset && s.Scope == flow.Receiver {
+	switch {
+	case s.Reset && s.Scope == flow.Receiver:
 		return "{}", nil
-	} else if s.Reset {
+	case s.Reset:
 		return "", nil
 	}
 	for _, row := range rows {
-		if old := row.setting(); row.Scope == s.Scope {
-			if s.Rate == nil {
-				s.Rate, s.Burst = old.Rate, cmp.Or(s.Burst, old.Burst)
-			}
-			s.Concurrency = cmp.Or(s.Concurrency, old.Concurrency)
+		if row.Scope != s.Scope {
+			continue
+		}
+		old := row.setting()
+		s.Concurrency = cmp.Or(s.Concurrency, old.Concurrency)
+		if s.Rate == nil { // a new rate does not keep the old burst
+			s.Rate = old.Rate
+			s.Burst = cmp.Or(s.Burst, old.Burst)
 		}
 	}
-	if !slices.ContainsFunc(rows, func(row RuleRow) bool { return row.Scope == declared }) { // no relay has started yet
+	if isEmpty(s) {
+		return "", errors.New("set a concurrency, a rate or a burst")
+	}
+	relayHasStarted := slices.ContainsFunc(rows, func(row RuleRow) bool { return row.Scope == declared })
+	if !relayHasStarted {
 		rows = append(rows, RuleRow{Scope: declared, JSON: encode(flow.Declared(receiver))})
 	}
 	r := rulesOf(rows)
@@ -167,31 +183,8 @@ func Apply(s flow.Setting, receiver *waybill.Receiver, rows []RuleRow) (string, 
 	if s.Scope == flow.Receiver {
 		next = s.Over(r.Limit)
 	}
-	switch {
-	case isEmpty(s):
-		return "", errors.New("set a concurrency, a rate or a burst")
-	case next.Rate == 0 && next.Burst > 0:
-		return "", errors.New("a burst needs a rate: set one")
-	case r.Ordered && s.Scope != flow.Receiver && next.Concurrency > 1:
-		return "", fmt.Errorf("an ordered key runs one delivery at a time, so it cannot have a concurrency of %d", next.Concurrency)
-	}
-	if err := next.Check(); err != nil {
+	if err := s.Check(r.Ordered, next); err != nil {
 		return "", err
 	}
 	return encode(s), nil
-}
-
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-// earliest ignores a zero time.
-func earliest(a, b time.Time) time.Time {
-	if b.IsZero() || !a.IsZero() && a.Before(b) {
-		return a
-	}
-	return b
 }
