@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -30,7 +31,7 @@ func (r *Receiver) forecast(now time.Time, database []store.Tally) {
 	recent := since(r.tallies, begin)
 	first := now
 	for _, tally := range slices.Concat(counted, recent) {
-		first = earliest(first, tally.Minute)
+		first = clock.EarliestSet(first, tally.Minute)
 	}
 	minutes := max(now.Sub(first), 10*time.Second).Minutes()
 	settled := 0.0 // per minute: what leaves the backlog
@@ -48,7 +49,8 @@ func (r *Receiver) forecast(now time.Time, database []store.Tally) {
 
 // forecastEnd sets DoneIn or State from the averages.
 func (r *Receiver) forecastEnd() {
-	waiting, settled := r.backlog(), r.settled
+	waiting := r.backlog()
+	settled := r.settled
 	r.DoneIn, r.State = 0, ""
 	switch {
 	case waiting == 0 || settled == 0:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/share"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -60,7 +61,8 @@ func (r *Report) forecastLimits() {
 		if receiver.flow == nil || receiver.flow.Rules.Limit.Rate == 0 || receiver.State != "" {
 			continue
 		}
-		whole, waiting := receiver.flow.Rules.Limit, float64(receiver.Waiting-receiver.queued-receiver.blocked)
+		whole := receiver.flow.Rules.Limit
+		waiting := float64(receiver.Waiting - receiver.queued - receiver.blocked)
 		if receiver.isLimited() && receiver.flow.Wait.Reason != "" && receiver.DoneIn == 0 {
 			receiver.DoneIn = waiting / whole.Rate
 		} else if receiver.DoneIn > 0 {
@@ -90,16 +92,18 @@ func (r *Report) sharingSlots() map[string][]*Receiver {
 	}
 	groups := map[string][]*Receiver{}
 	for _, receiver := range r.Receivers {
-		key := cmp.Or(workers[receiver.Lane], receiver.Lane, receiver.Key)
+		key := cmp.Or(workers[receiver.Lane], receiver.Lane, receiver.Key) // without workers, or without a lane
 		groups[key] = append(groups[key], receiver)
 	}
 	return groups
 }
 
-// drain sets the end of each pace. When a backlog ends, the others get the slots that it frees.
+// drain sets the end of each pace. When a backlog ends, the others get the slots that it frees. So drain
+// goes from one end to the next, and raises the rates of the rest each time.
 func (r *Report) drain(paces []*pace) {
 	busy := slices.Clone(paces)
-	now, kept := 0.0, 0.0 // kept are the slots for the arrivals of ended paces
+	now := 0.0  // minutes
+	kept := 0.0 // slots for the arrivals of ended paces
 	for len(busy) > 0 {
 		first := slices.MinFunc(busy, func(a, b *pace) int { return cmp.Compare(a.needs(), b.needs()) })
 		step := first.needs()
@@ -111,38 +115,46 @@ func (r *Report) drain(paces []*pace) {
 		busy = slices.DeleteFunc(busy, func(f *pace) bool { return f == first })
 		held := 0.0
 		for _, f := range busy {
-			if f.left -= (f.out - f.in) * step; f.left > 0 && !f.isLimited() {
+			f.left -= (f.out - f.in) * step
+			if f.wantsSlots() {
 				held += f.slots
 			}
 		}
 		freed := first.slots * max(0, 1-first.in/first.out)
 		kept += first.slots - freed
-		if len(busy) == 1 && busy[0].run > longRun && freed > 0 && kept == 0 { // alone, it gets all slots but a spare one
+		// Pauses make the measured slots of long runs rough. Alone, they get all slots but a spare one.
+		if len(busy) == 1 && busy[0].run > share.LongRun && freed > 0 && kept == 0 {
 			slots, _ := r.slots(busy[0].Lane)
-			freed = max(freed, float64(slots-1)-held)
+			freed = float64(slots-1) - held
 		}
 		for _, f := range busy {
-			if f.left > 0 && f.slots > 0 && !f.isLimited() {
-				runs, rate := f.ceiling()
-				faster := max(1, min(1+freed/held, runs/f.slots, rate*60/f.out))
-				f.out, f.slots = f.out*faster, f.slots*faster
+			if f.wantsSlots() {
+				f.speedUp(1 + freed/held)
 			}
 		}
 	}
 }
 
-// blockingRun is the length of runs from which a worker lets other receivers overtake, as in package worker.
-const blockingRun = time.Second
+func (f *pace) wantsSlots() bool { return f.left > 0 && f.slots > 0 && !f.isLimited() }
+
+// speedUp multiplies the slots and the rate, as far as the receiver's limits allow.
+func (f *pace) speedUp(factor float64) {
+	runs, rate := f.ceiling()
+	factor = max(1, min(factor, runs/f.slots, rate*60/f.out))
+	f.out *= factor
+	f.slots *= factor
+}
 
 // keepOrder lets no backlog end before an older one of its lane, because a lane runs the oldest
-// delivery first. Receivers with keys or limits take turns instead.
+// delivery first. Receivers with keys or limits take turns instead, and workers pause those with longer runs.
 func keepOrder(paces []*pace) {
 	for _, older := range paces {
-		if older.run == 0 || older.run > blockingRun || older.Retrying > older.Waiting || older.flow != nil {
+		if older.run == 0 || older.run > share.BlockingRun || older.Retrying > older.Waiting || older.flow != nil {
 			continue
 		}
 		for _, f := range paces {
-			if f.Lane == older.Lane && f.flow == nil && !f.newest.IsZero() && (f.in > 0 || !f.newest.Before(older.newest)) {
+			isBehind := !f.newest.IsZero() && (f.in > 0 || !f.newest.Before(older.newest))
+			if f.Lane == older.Lane && f.flow == nil && isBehind {
 				f.end = max(f.end, older.end)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -53,10 +54,10 @@ func (r *Report) readSample(ctx context.Context, st store.Store) (*sample, error
 			if delivery.DueAt.Before(r.At) {
 				s.due[delivery.Receiver] = append(s.due[delivery.Receiver], delivery.DueAt)
 			}
-			first = earliest(first, delivery.DueAt)
+			first = clock.EarliestSet(first, delivery.DueAt)
 		}
 		if len(owed) == sampledOwed {
-			s.dueFrom = lastOf(s.dueFrom, first)
+			s.dueFrom = clock.Latest(s.dueFrom, first)
 		}
 	}
 	return s, nil
@@ -74,7 +75,8 @@ func (r *Report) measure(receivers []*Receiver, s *sample) (paces []*pace) {
 			if f.out == 0 || steady && r.At.Sub(s.attemptsFrom) < presentSpan {
 				f.out = receiver.DonePerMinute
 			}
-			f.left, f.in = receiver.backlog(), f.arrivals(s, r.At, steady)
+			f.left = receiver.backlog()
+			f.in = f.arrivals(s, r.At, steady)
 			if due := s.due[receiver.Key]; len(due) > 0 {
 				f.newest = slices.MaxFunc(due, time.Time.Compare)
 			}
@@ -88,14 +90,15 @@ func (r *Report) measure(receivers []*Receiver, s *sample) (paces []*pace) {
 
 // presentSince returns since when receivers have shared their slots as they do now.
 func (r *Report) presentSince(receivers []*Receiver, s *sample) time.Time {
-	from, span := s.attemptsFrom, presentSpan
+	from := s.attemptsFrom
+	span := presentSpan
 	for _, receiver := range receivers {
 		if attempts := s.attempts[receiver.Key]; r.drainsBacklog(receiver) && len(attempts) > 0 {
 			span = max(span, presentRuns*averageRun(attempts))
 			began := r.At // later than the burst after a pause or an outage
 			for _, attempt := range attempts {
 				if !attempt.TakenAt.Before(receiver.waits) {
-					began = earliest(began, attempt.TakenAt)
+					began = clock.EarliestSet(began, attempt.TakenAt)
 				}
 			}
 			// The first receiver of a burst takes nearly all slots. They are divided when its runs end.
@@ -103,30 +106,34 @@ func (r *Report) presentSince(receivers []*Receiver, s *sample) time.Time {
 				began = began.Add(run)
 			}
 			if r.At.Sub(began) >= backlogAfter {
-				from = lastOf(from, began)
+				from = clock.Latest(from, began)
 			}
 		}
 	}
 	for _, process := range r.Processes {
-		if process.Kind == "worker" && slices.Contains(process.Lanes, receivers[0].Lane) && r.At.Sub(process.StartedAt) >= backlogAfter {
-			from = lastOf(from, process.StartedAt)
+		serves := process.Kind == "worker" && slices.Contains(process.Lanes, receivers[0].Lane)
+		if serves && r.At.Sub(process.StartedAt) >= backlogAfter {
+			from = clock.Latest(from, process.StartedAt)
 		}
 	}
-	return lastOf(from, r.At.Add(-min(span, rateSpan)))
+	return clock.Latest(from, r.At.Add(-min(span, rateSpan)))
 }
 
 // measureRuns sets the rates and the slots from the attempts that ended between two times.
 // The arrivals are right only without a backlog.
 func (f *pace) measureRuns(attempts []store.Attempt, from, now time.Time) {
-	attempts = slices.DeleteFunc(slices.Clone(attempts), func(a store.Attempt) bool { return a.EndedAt.Before(from) || a.EndedAt.After(now) })
+	attempts = slices.DeleteFunc(slices.Clone(attempts), func(a store.Attempt) bool {
+		return a.EndedAt.Before(from) || a.EndedAt.After(now)
+	})
 	span := now.Sub(from)
-	if f.run = averageRun(attempts); f.run <= 0 || span <= 0 {
+	f.run = averageRun(attempts)
+	if f.run <= 0 || span <= 0 {
 		return
 	}
 	busy := float64(f.Running) * f.run.Minutes() / 2 // unfinished runs are half done
 	settled := 0.0
 	for _, attempt := range attempts {
-		busy += attempt.EndedAt.Sub(lastOf(from, attempt.TakenAt)).Minutes()
+		busy += attempt.EndedAt.Sub(clock.Latest(from, attempt.TakenAt)).Minutes()
 		if waybill.Status(attempt.Outcome).Settled() {
 			settled++
 			if !attempt.DueAt.Before(from) {
@@ -136,7 +143,7 @@ func (f *pace) measureRuns(attempts []store.Attempt, from, now time.Time) {
 	}
 	f.slots = busy / span.Minutes()
 	if span < 3*f.run { // too few runs have ended in each slot
-		f.slots = float64(f.Running)
+		f.slots = float64(max(f.Running, 1)) // it can have none just after a pause
 	}
 	f.out = f.slots / f.run.Minutes() * settled / float64(len(attempts))
 }
@@ -166,11 +173,4 @@ func averageRun(attempts []store.Attempt) (sum time.Duration) {
 		sum += attempt.EndedAt.Sub(attempt.TakenAt)
 	}
 	return sum / time.Duration(max(1, len(attempts)))
-}
-
-func lastOf(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }
