@@ -27,7 +27,7 @@ CREATE TABLE open AS SELECT true`
 // Programs of commit 95ea729 and of today fire and deliver, before, during and after the migration.
 func TestRollingUpgrade(t *testing.T) {
 	b := setup(t, "postgres").load(2)
-	released, current := b.buildShops("95ea729")
+	released, current := b.buildBoth("shop", "95ea729")
 	b.exec(millionSQL)
 	redis := services.OwnRedis(t)
 	start := func(program string) *process.Process {
@@ -68,14 +68,15 @@ func TestRollingUpgrade(t *testing.T) {
 	t.Logf("%d orders", b.orders("true"))
 }
 
-// buildShops needs the history of the repository.
-func (b *testBundle) buildShops(commit string) (released, current string) {
+// buildBoth builds a program of testdata with a commit, and with the code of today. It needs the history
+// of the repository.
+func (b *testBundle) buildBoth(program, commit string) (released, current string) {
 	tree := b.TempDir()
 	released, current = filepath.Join(tree, "released"), filepath.Join(tree, "current")
 	b.command(b.command(nil, "git", "-C", "../../..", "archive", commit), "tar", "-x", "-C", tree)
-	b.must(os.CopyFS(filepath.Join(tree, "shop"), os.DirFS("testdata/shop")))
-	b.command(nil, "go", "-C", tree, "build", "-o", released, "./shop")
-	b.command(nil, "go", "build", "-o", current, "./testdata/shop")
+	b.must(os.CopyFS(filepath.Join(tree, program), os.DirFS("testdata/"+program)))
+	b.command(nil, "go", "-C", tree, "build", "-o", released, "./"+program)
+	b.command(nil, "go", "build", "-o", current, "./testdata/"+program)
 	return released, current
 }
 
