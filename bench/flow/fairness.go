@@ -234,6 +234,7 @@ func (b bench) stuck(ctx context.Context) ([]result, error) {
 	s := setup{flow: keyed(waybill.Flow{}), lasts: 50 * time.Millisecond}
 	return b.onQueues(ctx, queues, s, func(ctx context.Context, p *program) ([]result, error) {
 		r := result{What: "runs a second of a key beside a stuck worker", Against: "without that worker", AtLeast: 0.5}
+		const shortest = 3 * time.Second // a key can stand still for a second when the stuck worker joins
 		measured := make(chan struct{})
 		stuck, err := p.open(ctx, func(string) error { <-measured; return nil })
 		if err == nil {
@@ -252,7 +253,7 @@ func (b bench) stuck(ctx context.Context) ([]result, error) {
 			return p.process(ctx, stuck, func(ctx context.Context) (err error) {
 				defer close(measured)
 				if err = sleep(ctx, b.scaledTime(2*time.Second)); err == nil {
-					r.Value, err = p.startsPerSecond(ctx, b.scaledTime(12*time.Second))
+					r.Value, err = p.startsPerSecond(ctx, max(b.scaledTime(12*time.Second), shortest))
 				}
 				return err
 			})

@@ -22,7 +22,8 @@ type result struct {
 }
 
 func (r result) judged(name string) result {
-	if r.Case = name; r.Base > 0 {
+	r.Case = name
+	if r.Base > 0 {
 		r.Ratio = r.Value / r.Base
 	}
 	r.Missed = r.Base <= 0 || r.Ratio < r.AtLeast || r.AtMost > 0 && r.Ratio > r.AtMost

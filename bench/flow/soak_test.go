@@ -23,8 +23,13 @@ func TestAllCases(t *testing.T) {
 		t.Fatalf("the report is incomplete: %v: %s", err, &out)
 	}
 	for _, r := range report {
-		if r.Value <= 0 && r.Case != "hang" && r.Case != "stuck" || r.Base <= 0 { // these count runs in a short time
+		if r.Value <= 0 || r.Base <= 0 {
 			t.Errorf("a figure is missing: %+v", r)
+		}
+		// docs/flow-limits.md states the one limit of that promise.
+		isStatedLimit := strings.HasPrefix(r.What, asynqOutbox) && strings.HasSuffix(r.What, "with a concurrency of 5")
+		if r.Case == "hang" && r.Missed && !isStatedLimit {
+			t.Errorf("hanging keys have stopped healthy ones: %+v", r)
 		}
 	}
 }
