@@ -67,7 +67,9 @@ func (p *program) idleClaim(ctx context.Context) (float64, error) {
 	const n = 200
 	claim := func() error {
 		for range n {
-			rows, err := p.store.Claim(ctx, store.ClaimRequest{Relay: "idle", Receivers: []string{receiver}, Limit: 100, Lease: time.Minute, Slots: 64})
+			rows, err := p.store.Claim(ctx, store.ClaimRequest{
+				Relay: "idle", Receivers: []string{receiver}, Limit: 100, Lease: time.Minute, Slots: 64,
+			})
 			if err != nil {
 				return err
 			}

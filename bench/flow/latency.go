@@ -32,7 +32,8 @@ func (b bench) newKey(ctx context.Context) (results []result, err error) {
 		if err != nil {
 			return nil, err
 		}
-		results = append(results, result{What: kind.name + ": longest wait of a new key, ms", Value: slices.Max(waits), Against: "2 s", Base: 2000, AtMost: 1})
+		what := kind.name + ": longest wait of a new key, ms"
+		results = append(results, result{What: what, Value: slices.Max(waits), Against: "2 s", Base: 2000, AtMost: 1})
 	}
 	return results, nil
 }

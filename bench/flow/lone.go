@@ -57,7 +57,8 @@ func (b bench) lone(ctx context.Context) (results []result, err error) {
 	for _, load := range loneLoads() {
 		turn := func(program string) func() (float64, error) {
 			return func() (float64, error) {
-				cmd := exec.CommandContext(ctx, filepath.Join(folder, program), "-turn", load.name, "-scale", fmt.Sprint(b.scale))
+				path := filepath.Join(folder, program)
+				cmd := exec.CommandContext(ctx, path, "-turn", load.name, "-scale", fmt.Sprint(b.scale))
 				cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it removes its database
 				rate, err := output(cmd)
 				if err != nil {

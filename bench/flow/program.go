@@ -133,7 +133,8 @@ func (p *program) open(ctx context.Context, receive func(key string) error) (*po
 	waybill.Declare[job](reg, "job")
 	options := waybill.Options{Flow: p.flow}
 	if p.onEach {
-		waybill.OnEach(reg, receiver, targetsOf, func(_ context.Context, _ job, key string) error { return receive(key) }, options)
+		run := func(_ context.Context, _ job, key string) error { return receive(key) }
+		waybill.OnEach(reg, receiver, targetsOf, run, options)
 	} else {
 		waybill.On(reg, receiver, func(_ context.Context, j job) error { return receive(j.Keys[0]) }, options)
 	}

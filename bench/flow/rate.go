@@ -39,7 +39,10 @@ func (b bench) rate(ctx context.Context) ([]result, error) {
 	}
 	return []result{
 		{What: "starts a second, three relays", Value: rates[0], Against: "the rate", Base: perSecond, AtLeast: 0.95},
-		{What: "most starts above rate × T in any time T", Value: slices.Max(excesses), Against: "2 × Burst", Base: 2 * burst, AtMost: 1},
+		{
+			What: "most starts above rate × T in any time T", Value: slices.Max(excesses),
+			Against: "2 × Burst", Base: 2 * burst, AtMost: 1,
+		},
 	}, nil
 }
 

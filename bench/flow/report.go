@@ -43,7 +43,8 @@ func printTable(out io.Writer, results []result) {
 		if r.Missed {
 			goal += ": missed"
 		}
-		fmt.Fprintf(out, "| %s | %s | %s | %s | %s | %.2f | %s |\n", r.Case, r.What, short(r.Value), r.Against, short(r.Base), r.Ratio, goal)
+		fmt.Fprintf(out, "| %s | %s | %s | %s | %s | %.2f | %s |\n",
+			r.Case, r.What, short(r.Value), r.Against, short(r.Base), r.Ratio, goal)
 	}
 }
 
