@@ -8,10 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
@@ -145,4 +148,84 @@ func killDelay(lease time.Duration) time.Duration {
 		return time.Second
 	}
 	return max(min(time.Second, lease/20), time.Millisecond)
+}
+
+// A supervisor can send its signal to the worker and to the program, in any order. So after a
+// failure, the worker's stop gets this time to begin.
+const (
+	stopWaitAfterSignal = time.Second
+	stopWaitAfterExit   = 20 * time.Millisecond // short, because each usual failure keeps its slot for this time
+)
+
+// failedInStop reports whether the worker stops.
+func failedInStop(ctx context.Context, state *os.ProcessState) bool {
+	stopping := hint.From(ctx).Stopping
+	if stopping == nil {
+		return false
+	}
+	wait := stopWaitAfterExit
+	const shellSIGINT, shellSIGTERM = 128 + 2, 128 + 15 // the exit codes of a shell after these signals
+	if code := state.ExitCode(); code < 0 || code == shellSIGINT || code == shellSIGTERM {
+		wait = stopWaitAfterSignal
+	}
+	select {
+	case <-stopping:
+	case <-ctx.Done():
+	case <-time.After(wait):
+	}
+	select { // several cases above can be ready
+	case <-stopping:
+		return true
+	default:
+		return false
+	}
+}
+
+const (
+	keptOutput  = 8 << 10 // bytes of each output that are kept while a program writes
+	shownOutput = 1500    // bytes of it in an error or a log line
+)
+
+// tail keeps the end of an output.
+type tail struct {
+	hide *secrets.Secrets
+	kept []byte
+	cut  bool // more was written
+}
+
+func (t *tail) Write(p []byte) (int, error) {
+	limit := keptOutput + t.hide.Longest()
+	t.kept = append(t.kept, p[max(0, len(p)-limit):]...)
+	excess := len(t.kept) - limit
+	if excess > 0 {
+		t.kept = append(t.kept[:0], t.kept[excess:]...)
+	}
+	t.cut = t.cut || excess > 0 || len(p) > limit
+	return len(p), nil
+}
+
+// text returns the end of the output as valid text without secrets and control characters.
+func (t *tail) text() string {
+	text := t.hide.Hide(string(t.kept))
+	cut := t.cut
+	if cut { // the cut can be inside a secret
+		text = text[min(t.hide.Longest(), len(text)):]
+	}
+	text = strings.TrimSpace(strings.Map(printable, strings.ToValidUTF8(text, "\uFFFD")))
+	if len(text) > shownOutput {
+		text = text[len(text)-shownOutput:]
+		cut = true
+	}
+	if cut {
+		text = "…" + strings.TrimLeft(strings.ToValidUTF8(text, ""), "\uFFFD \n\t")
+	}
+	return text
+}
+
+// printable removes control characters, except new lines and tabs.
+func printable(c rune) rune {
+	if unicode.IsControl(c) && c != '\n' && c != '\t' {
+		return -1
+	}
+	return c
 }

@@ -9,9 +9,11 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
@@ -72,4 +74,76 @@ func sentWhole(request *http.Request) *http.Request {
 		WroteRequest:         func(httptrace.WroteRequestInfo) { sent() },
 		GotFirstResponseByte: func() { <-sending.Done() },
 	}))
+}
+
+const (
+	maxBody    = 64 << 10               // bytes of a body that are read
+	maxExcerpt = 300                    // bytes of an answer that an error quotes
+	bodyWait   = 500 * time.Millisecond // how long a body may take after the status
+	longest    = 24 * time.Hour         // wait that Retry-After can ask for
+)
+
+// outcome reads the answer. The status decides alone, so that a body without an end
+// delays the outcome by bodyWait and changes nothing.
+func (s *sender) outcome(d *waybill.Delivery, response *http.Response, stop context.CancelFunc) error {
+	timer := time.AfterFunc(bodyWait, stop)
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxBody))
+	response.Body.Close()
+	timer.Stop()
+
+	status := response.StatusCode
+	d.Answer = strings.TrimSpace(fmt.Sprintf("%d %s", status, http.StatusText(status)))
+	if status >= 200 && status <= 299 {
+		return nil
+	}
+	text := s.name + ": " + d.Answer
+	if excerpt := s.excerpt(string(body), err != nil || len(body) == maxBody); excerpt != "" {
+		text += ": " + excerpt
+	}
+	switch {
+	case status == http.StatusGone:
+		return waybill.Permanent(errors.New(text))
+	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
+		if wait := retryAfter(response.Header); wait > 0 {
+			return fmt.Errorf("%s: %w", text, waybill.Defer(wait))
+		}
+	case status >= 300 && status <= 399:
+		if location, err := response.Location(); err == nil {
+			to := s.excerpt(place(location), false)
+			if location.Scheme == s.url.Scheme && location.Host == s.url.Host {
+				to = "another path"
+			}
+			text += fmt.Sprintf(" (not followed: a redirect to %s)", to)
+		}
+	}
+	return errors.New(text)
+}
+
+// excerpt returns the beginning of a text as one line, without the secrets of the request.
+// cut reports whether the end of the text is missing.
+func (s *sender) excerpt(text string, cut bool) string {
+	longest := s.secrets.Longest()
+	if limit := 8*maxExcerpt + longest; len(text) > limit {
+		text = text[:limit]
+		cut = true
+	}
+	text = s.secrets.Hide(text)
+	if cut { // the end can be a part of a secret
+		text = text[:max(0, len(text)-longest)]
+	}
+	text = strings.ToValidUTF8(text, "\uFFFD")
+	text = strings.Join(strings.FieldsFunc(text, func(c rune) bool { return c <= ' ' || c == 0x7f }), " ")
+	if len(text) > maxExcerpt {
+		text = strings.ToValidUTF8(text[:maxExcerpt], "") + "…"
+	}
+	return text
+}
+
+// retryAfter returns the wait that the header asks for, at least a second, or 0.
+func retryAfter(header http.Header) time.Duration {
+	wait, ok := parse.RetryAfter(header.Get("Retry-After"), header.Get("Date"), time.Now())
+	if !ok {
+		return 0
+	}
+	return min(max(wait, time.Second), longest)
 }

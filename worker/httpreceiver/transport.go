@@ -3,9 +3,13 @@ package httpreceiver
 import (
 	"context"
 	"crypto/tls"
+	"errors"
+	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -54,4 +58,55 @@ func (t *transport) latest() *http.Transport {
 		}
 	}
 	return t.current
+}
+
+var errRepeat = errors.New("the request must be repeated")
+
+// roundTrip sends a request, and repeats it once on a new connection if an old one has ended.
+//
+// net/http would repeat it on the other idle connections. Those have often ended as well, and a
+// request that crashes the destination would arrive on each of them. With HTTP/2, net/http
+// waits for seconds after a GOAWAY, and does not repeat a request after a lost connection.
+func roundTrip(transport http.RoundTripper, request *http.Request) (*http.Response, error) {
+	var reused, answered, refused atomic.Bool
+	first := request.WithContext(httptrace.WithClientTrace(request.Context(), &httptrace.ClientTrace{
+		GotConn: func(info httptrace.GotConnInfo) {
+			reused.Store(info.Reused || isHTTP2(info.Conn)) // HTTP/2 calls an old connection new until its first request
+		},
+		GotFirstResponseByte: func() { answered.Store(true) },
+	}))
+	first.GetBody = func() (io.ReadCloser, error) { // the transport calls it to repeat the request
+		refused.Store(true)
+		return nil, errRepeat
+	}
+	response, err := transport.RoundTrip(sentWhole(first))
+	ended := refused.Load() || reused.Load() && !answered.Load()
+	if err == nil || !ended || request.Context().Err() != nil {
+		return response, err
+	}
+	second := request.Clone(request.Context())
+	if second.Body, err = request.GetBody(); err != nil {
+		return nil, err
+	}
+	return withNewConnections(transport).RoundTrip(sentWhole(second))
+}
+
+func isHTTP2(conn net.Conn) bool {
+	secure, ok := conn.(*tls.Conn)
+	return ok && secure.ConnectionState().NegotiatedProtocol == "h2"
+}
+
+// withNewConnections returns a transport that opens a connection for each request. A transport of
+// an unknown type stays as it is, and so follows the rules of net/http.
+func withNewConnections(pooled http.RoundTripper) http.RoundTripper {
+	switch pooled := pooled.(type) {
+	case *transport:
+		return withNewConnections(pooled.latest())
+	case *http.Transport:
+		single := pooled.Clone()
+		single.DisableKeepAlives = true
+		single.ForceAttemptHTTP2 = pooled.TLSNextProto["h2"] != nil // a clone can offer HTTP/2 without speaking it
+		return single
+	}
+	return pooled
 }

@@ -1,61 +1,193 @@
-// Package turns applies order, limits and fairness when rows are claimed. The stores read and
-// write the rows.
-//
-// A due row that may not start is held, and its key waits for a turn. Two invariants prevent
-// stranded rows: a key with held rows has a note or a state, and each state has a next turn.
-// All programs insert notes. Only a claim changes states and deletes notes, under the receiver's lock.
-//
-// receivers.go divides a claim among receivers, claim.go serves the keys of one, and key.go
-// decides about one key. tables.go has what a store must read and write for that.
 package turns
 
 import (
 	"cmp"
-	"maps"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/limit"
 	"github.com/waybill-go/waybill/internal/stored"
+)
+
+const (
+	// longestWait is between two turns of a key. It matters only after a change that leaves no note.
+	longestWait = time.Hour
+	// idleFor is how long a key without deliveries keeps its state. Beside an old snapshot, the lookup
+	// of a missing state reads all its deleted versions.
+	idleFor = time.Minute
 )
 
 // unkeyed has no rules per key, because a backlog from before the declaration would become serial.
 var unkeyed = stored.KeyOf("")
 
-// ReceiverKey is a key of a receiver.
-type ReceiverKey struct {
-	Receiver string
-	Key      stored.Key
+// key is a key during a claim.
+type key struct {
+	allowance
+	all     *allowance // of the receiver
+	stored  *State     // as it was read; nil if there was none
+	noted   bool
+	setting flow.Setting
+	pending []Row // due and not held
+
+	ordered bool
+	share   int   // how many rows the key may have at its speed; 0 is any number
+	blocked bool  // by a failed head
+	next    []Row // the rows that may be claimed, in order
+	behind  bool  // the key may have further rows
 }
 
-// Fired collects the keys for which Fire holds rows. The values say whether they are ordered.
-type Fired map[ReceiverKey]bool
-
-// Hold returns the key of a delivery that Fire holds, or 0. A delayed delivery without order stays an
-// ordinary row, so that later ones can pass it.
-func (f *Fired) Hold(reg *waybill.Registry, d waybill.PlannedDelivery) stored.Key {
-	if d.Target == "" {
-		return 0
+// wake gives the key a turn, and keeps its place if it has one.
+func (k *key) wake() {
+	k.noted = true
+	k.TurnAt = clock.EarliestSet(k.TurnAt, k.now)
+	if k.Waits != flow.Failed { // it is blocked until a look shows otherwise
+		k.Waits = flow.Turn
 	}
-	receiver := reg.Receiver(d.Receiver)
-	if receiver == nil || receiver.Flow == nil {
-		return 0
-	}
-	delayed := d.DueAt.After(time.Now()) || d.DueAt.IsZero() && d.Delay > 0
-	if delayed && !receiver.Flow.Ordered {
-		return 0
-	}
-	if *f == nil {
-		*f = Fired{}
-	}
-	key := stored.KeyOf(d.Target)
-	(*f)[ReceiverKey{d.Receiver, key}] = receiver.Flow.Ordered
-	return key
 }
 
-// Sorted returns the keys in a fixed order.
-func (f Fired) Sorted() []ReceiverKey {
-	return slices.SortedFunc(maps.Keys(f), func(a, b ReceiverKey) int {
-		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Key, b.Key))
-	})
+func (k *key) apply(note Note) {
+	k.wake()
+	if note.FirstID != nil {
+		k.From = min(k.From, *note.FirstID)
+	}
+	if !note.Until.IsZero() && note.Until.Before(note.At) { // see Resume
+		k.Deferred = time.Time{}
+	} else {
+		k.Deferred = clock.Latest(k.Deferred, k.corrected(note.Until, note.At))
+	}
+}
+
+// corrected returns the end of a deferral without the lead of a wrong clock.
+func (k *key) corrected(until, written time.Time) time.Time {
+	if until.IsZero() || !isAhead(written, k.now) {
+		return until
+	}
+	return until.Add(k.now.Sub(written))
+}
+
+// changed reports whether the state has to be written.
+func (k *key) changed() bool {
+	old := k.stored
+	if old == nil || isAhead(old.WrittenAt, k.now) {
+		return true
+	}
+	return k.Waits != old.Waits || !k.TurnAt.Equal(old.TurnAt) || !k.Deferred.Equal(old.Deferred) ||
+		k.From != old.From || k.Head != old.Head || !slices.Equal(k.Claimed, old.Claimed)
+}
+
+// from returns where the key's held rows begin. The last look before its state is deleted reads
+// all, so that no mistake in From strands a row.
+func (k *key) from() From {
+	if k.Waits == idle {
+		return From{Key: k.Key}
+	}
+	return From{k.Key, k.From}
+}
+
+// look finds the rows that the key may claim. rows has its claimed rows and its head. held are its
+// first held rows.
+func (k *key) look(r rules, slots int, rows map[int64]Row, held []Row) {
+	k.decay()
+	k.ordered = r.Ordered && k.Key != unkeyed
+	k.limit = k.limitBy(r, slots)
+	ended, released := k.count(rows)
+	if slots > 0 && k.Key != unkeyed && !k.ordered {
+		k.estimate(ended, released, usualShare(slots, k.setting.Over(r.PerKey).Concurrency))
+	}
+	k.next = slices.Concat(held, k.pending)
+	slices.SortFunc(k.next, func(a, b Row) int { return cmp.Compare(a.ID, b.ID) })
+	if len(held) > 0 {
+		k.From = k.next[0].ID
+	}
+	k.followHead(r, rows[k.Head])
+}
+
+// followHead lets no row of an ordered key pass the one that was claimed last. head is zero if that row
+// has succeeded or was cancelled.
+func (k *key) followHead(r rules, head Row) {
+	switch {
+	case !k.ordered, head.Status == "", head.Status == waybill.Failed && r.SkipFailed:
+		k.Head = 0
+	case head.Status == waybill.Failed:
+		k.blocked = true
+	case head.Key != k.Key: // the id is used again, as after a TRUNCATE of only the older tables
+		k.Head = 0
+	case head.Status == waybill.Pending:
+		k.behind = k.behind || len(k.next) > 0
+		k.next = []Row{head}
+	case len(k.Claimed) == 0: // a relay without these rules has claimed it
+		k.Claimed = []int64{head.ID}
+	}
+}
+
+func (k *key) limitBy(r rules, slots int) limit.Limit {
+	if k.Key == unkeyed {
+		return limit.Limit{}
+	}
+	l := k.setting.Over(r.PerKey)
+	if k.ordered {
+		l.Concurrency = 1
+	}
+	if l.Concurrency == 0 && (slots > 0 || r.Limit.Concurrency > 0) {
+		l.Concurrency = math.MaxInt // holdsShare needs the claimed rows
+	}
+	return l
+}
+
+func (k *key) isDeferred() bool { return k.Key != unkeyed && k.Deferred.After(k.now) }
+
+// ready reports whether the first of k.next may be claimed.
+func (k *key) ready() bool {
+	isDue := len(k.next) > 0 && !k.next[0].At.After(k.now)
+	return isDue && !k.blocked && !k.isDeferred() && k.room() > 0 && !k.holdsShare()
+}
+
+func (k *key) take() int64 {
+	id := k.next[0].ID
+	k.next = k.next[1:]
+	k.spend(id)
+	if k.ordered {
+		k.Head = id
+	}
+	return id
+}
+
+// plan sets the key's next turn. It returns false if the key needs no state any more.
+//
+// A row that the claim finds locked counts as claimed here. The next turn then finds it again.
+func (k *key) plan() bool {
+	wasIdle := k.Waits == idle
+	hasRows := len(k.next) > 0 || k.behind
+	switch {
+	case k.blocked:
+		k.Waits, k.TurnAt = flow.Failed, k.now.Add(longestWait)
+	case !hasRows && (len(k.Claimed) > 0 || k.added > 0):
+		k.Waits, k.TurnAt = flow.Running, k.now.Add(runWait)
+	case !hasRows && wasIdle && k.bucket().Used == 0 && !k.isDeferred():
+		return false
+	case !hasRows:
+		refilled := k.limit.Until(k.bucket(), k.limit.Size())
+		k.Waits, k.TurnAt = idle, clock.Latest(k.Deferred, k.now.Add(max(idleFor, refilled)))
+	case k.isDeferred():
+		k.Waits, k.TurnAt = flow.Deferred, k.Deferred
+	case k.room() == 0:
+		k.Waits, k.TurnAt = k.wait()
+		if k.Waits == flow.Concurrency && k.ordered {
+			k.Waits = flow.Order
+		}
+	case k.holdsShare():
+		k.Waits, k.TurnAt = flow.Share, k.now.Add(Horizon) // workers can add slots, and runs of other keys can end
+	case len(k.next) > 0 && k.next[0].At.After(k.now):
+		k.Waits, k.TurnAt = flow.Order, k.next[0].At
+	case k.added > 0:
+		k.Waits, k.TurnAt = flow.Turn, k.now // behind the other keys
+	default:
+		k.Waits = flow.Turn
+	}
+	k.TurnAt = clock.EarliestSet(k.TurnAt, k.now.Add(longestWait))
+	return true
 }

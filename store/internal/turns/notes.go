@@ -1,9 +1,13 @@
 package turns
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
@@ -140,4 +144,42 @@ func (n *Noter) Forget() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.readAt = time.Time{}
+}
+
+// ReceiverKey is a key of a receiver.
+type ReceiverKey struct {
+	Receiver string
+	Key      stored.Key
+}
+
+// Fired collects the keys for which Fire holds rows. The values say whether they are ordered.
+type Fired map[ReceiverKey]bool
+
+// Hold returns the key of a delivery that Fire holds, or 0. A delayed delivery without order stays an
+// ordinary row, so that later ones can pass it.
+func (f *Fired) Hold(reg *waybill.Registry, d waybill.PlannedDelivery) stored.Key {
+	if d.Target == "" {
+		return 0
+	}
+	receiver := reg.Receiver(d.Receiver)
+	if receiver == nil || receiver.Flow == nil {
+		return 0
+	}
+	delayed := d.DueAt.After(time.Now()) || d.DueAt.IsZero() && d.Delay > 0
+	if delayed && !receiver.Flow.Ordered {
+		return 0
+	}
+	if *f == nil {
+		*f = Fired{}
+	}
+	key := stored.KeyOf(d.Target)
+	(*f)[ReceiverKey{d.Receiver, key}] = receiver.Flow.Ordered
+	return key
+}
+
+// Sorted returns the keys in a fixed order.
+func (f Fired) Sorted() []ReceiverKey {
+	return slices.SortedFunc(maps.Keys(f), func(a, b ReceiverKey) int {
+		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Key, b.Key))
+	})
 }
