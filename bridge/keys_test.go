@@ -62,6 +62,8 @@ type tenants struct {
 	messages atomic.Int64
 	running  sync.WaitGroup
 
+	plainFlow *waybill.Flow // gives the receiver "plain" keys too
+
 	mu    sync.Mutex
 	waits map[string][]time.Duration
 }
@@ -99,7 +101,7 @@ func (b *tenants) start(f waybill.Flow, plainLane string) {
 	waybill.On(reg, "keyed", b.run, waybill.Options{Flow: &f})
 	if plainLane != "" {
 		run := func(ctx context.Context, c plainCall) error { return b.run(ctx, call(c)) }
-		waybill.On(reg, "plain", run, waybill.Options{Lane: plainLane})
+		waybill.On(reg, "plain", run, waybill.Options{Lane: plainLane, Flow: b.plainFlow})
 	}
 	var err error
 	if b.store, err = sqlite.Open(b.Context(), ":memory:", reg, sqlite.Options{Logger: quietLog}); err != nil {
@@ -208,18 +210,21 @@ func TestHangingKeysLeaveTheirLaneItsTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := &tenants{T: t, queue: local.New(), waits: map[string][]time.Duration{}}
+		b.plainFlow = &waybill.Flow{Key: waybill.KeyOf(func(c plainCall) string { return c.Key })}
 		b.start(waybill.Flow{}, "other")
 		b.addWorker()
 		for _, key := range []string{"first", "second"} {
 			b.fire(20, call{key, time.Hour})
 			time.Sleep(2 * time.Second)
 		}
-		b.fire(200, plainCall{"other", 200 * ms})
+		for i := range 100 { // a key without a run may take the last slot
+			b.fire(1, plainCall{fmt.Sprint(i), 200 * ms})
+		}
 		time.Sleep(time.Second)
 		b.fire(1, call{"new", 0})
 		time.Sleep(5 * time.Second)
 		if len(b.waitsOf("new")) != 1 {
-			t.Errorf("a new key has not run within 5s, and the other lane had %d runs", len(b.waitsOf("other")))
+			t.Error("a new key has not run within 5s, because the other lane got each free slot")
 		}
 	})
 }

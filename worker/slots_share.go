@@ -43,18 +43,20 @@ type lane struct {
 
 func (l *lane) held() int { return l.taking + l.running }
 
-// weight is held, but a key that hangs counts as one run. Otherwise the other keys of its lane would
-// lose each free slot to other lanes.
+// weight is held, but two keys that hang count as no run, and further ones as one each. Otherwise the
+// healthy keys of the lane would lose each free slot to other lanes.
 func (l *lane) weight() int {
 	weight := l.held()
+	hanging := 0
 	for _, r := range l.receivers {
 		for _, key := range r.keys {
 			if time.Since(key.began) >= share.BlockingRun {
 				weight -= key.count - 1
+				hanging++
 			}
 		}
 	}
-	return weight
+	return weight - min(hanging, 2)
 }
 
 // receiverShare has the runs of a receiver.
