@@ -4,15 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"go/types"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/declare"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/documented"
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
@@ -88,100 +82,23 @@ func limitTrials(t *testing.T) map[string]func(n int) error {
 
 func errorOf[T any](_ T, err error) error { return err }
 
-// limitConstants has the limits that need a server or much time for a trial.
-var limitConstants = map[string]string{
-	"line of a file":   "cli.maxLine",
-	"`fire --max-mib`": "cli.maxEventMiB",
-	"receivers file":   "declare.maxFile",
-	"log lines that wait for a blocked reader":     "cli.maxLogQueue",
-	"fields and items of a receivers file":         "declare.maxMarks",
-	"values of a receivers file, with its aliases": "declare.maxValues",
-	"text of a receivers file, with its aliases":   "declare.maxExpanded",
-	"users file of the dashboard":                  "web.maxUsersFile",
-	"certificate or key file":                      "internal/text/textfile.maxPEM",
-	"events of `demo --file`":                      "cli.maxDemoEvents",
-	"size of `demo --file`":                        "cli.maxDemoBytes",
-	"rows of `simulate`":                           "sizing.mostRows",
-	"lines of `--arrivals-from`":                   "cli.maxArrivals",
-	"steps of `simulate`":                          "sizing.MaxEvents",
-	"workers of `simulate`":                        "sizing.mostSimulated",
-	"relays of `simulate`":                         "sizing.mostRelays",
-	"lease that `size` calculates":                 "sizing.longest",
-	"body of a request":                            "web.maxForm",
-	"pages with live updates":                      "web.liveClients",
-	"deliveries in the set of a dry run":           "ops.maxParsedSet",
-	"`claimed_by` of a message":                    ".maxClaimedBy",
-	"body in the outbox for RabbitMQ 3":            "backend/amqp.maxBody3",
-	"body in the outbox for RabbitMQ 4":            "backend/amqp.maxBody4",
-	"headers in the outbox for RabbitMQ":           "backend/amqp.maxHeaders",
-	"names in the outbox for RabbitMQ":             "backend/amqp.maxText",
-	"headers of an HTTP answer":                    "worker/httpreceiver.MaxResponseHeaderBytes",
-	"body of an HTTP answer":                       "worker/httpreceiver.maxBody",
-	"`Retry-After`":                                "worker/httpreceiver.longest",
-	"each output of a command":                     "worker/execreceiver.keptOutput",
-	"stored answer":                                "worker.maxAnswer",
-	"stored error":                                 "store.maxTextLength",
-	"payload on a page of the dashboard":           "web.shownPayload",
-}
-
 func TestLimits(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("limits.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	trials := limitTrials(t)
-	rows := regexp.MustCompile(`(?m)^\| ([^|]+) \| ([\d,]+) ?(\w*) \|`).FindAllStringSubmatch(string(page), -1)
-	if want := len(trials) + len(limitConstants); len(rows) != want {
-		t.Errorf("the page has %d limits, and the test %d", len(rows), want)
-	}
-	units := map[string]int64{"": 1, "bytes": 1, "KiB": 1 << 10, "MiB": 1 << 20, "hours": int64(time.Hour), "years": int64(year)}
-	for _, row := range rows {
-		what, unit := row[1], row[3]
-		n, _ := strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
-		if try := trials[what]; try != nil {
-			if at, above := try(n), try(n+1); at != nil || above == nil {
-				t.Errorf("%s: with %d: %v; with one more: %v", what, n, at, above)
+	for _, limit := range documented.Limits(t) {
+		try := trials[limit.What]
+		delete(trials, limit.What)
+		if try == nil {
+			if !limit.Compared {
+				t.Errorf("%s: add a trial, or add it to package documented", limit.What)
 			}
-		} else if got := constantOf(t, limitConstants[what]); got != fmt.Sprint(int64(n)*units[unit]) {
-			t.Errorf("%s: the page has %d %s, and the code %s", what, n, unit, got)
+			continue
+		}
+		if at, above := try(limit.Number), try(limit.Number+1); at != nil || above == nil {
+			t.Errorf("%s: with %d: %v; with one more: %v", limit.What, limit.Number, at, above)
 		}
 	}
-}
-
-// constantOf returns the value of a constant, or of a field in a literal, as in cli.maxLine.
-func constantOf(t *testing.T, name string) string {
-	folder, name, _ := strings.Cut(name, ".")
-	paths, _ := filepath.Glob(filepath.Join("..", folder, "*.go"))
-	for _, path := range slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") }) {
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for node := range ast.Preorder(file) {
-			if value := valueIn(node, name); value != nil {
-				text := strings.ReplaceAll(types.ExprString(value), "time.Hour", fmt.Sprint(int64(time.Hour)))
-				if result, err := types.Eval(token.NewFileSet(), nil, token.NoPos, text); err == nil {
-					return fmt.Sprint(result.Value)
-				}
-			}
-		}
+	for what := range trials {
+		t.Errorf("the page lacks the limit %q", what)
 	}
-	return "has no constant " + name
-}
-
-func valueIn(node ast.Node, name string) ast.Expr {
-	switch node := node.(type) {
-	case *ast.ValueSpec:
-		for i, value := range node.Values {
-			if node.Names[i].Name == name {
-				return value
-			}
-		}
-	case *ast.KeyValueExpr:
-		if types.ExprString(node.Key) == name {
-			return node.Value
-		}
-	}
-	return nil
 }

@@ -1,0 +1,19 @@
+package cli
+
+import (
+	"testing"
+
+	page "github.com/waybill-go/waybill/internal/test/documented"
+)
+
+func TestDocumentedLimits(t *testing.T) {
+	t.Parallel()
+	page.CompareLimits(t, "cli", map[string]int64{
+		"line of a file":                           maxLine,
+		"`fire --max-mib`":                         maxEventMiB,
+		"log lines that wait for a blocked reader": maxLogQueue,
+		"events of `demo --file`":                  maxDemoEvents,
+		"size of `demo --file`":                    maxDemoBytes,
+		"lines of `--arrivals-from`":               maxArrivals,
+	})
+}

@@ -1,0 +1,17 @@
+package declare
+
+import (
+	"testing"
+
+	"github.com/waybill-go/waybill/internal/test/documented"
+)
+
+func TestDocumentedLimits(t *testing.T) {
+	t.Parallel()
+	documented.CompareLimits(t, "declare", map[string]int64{
+		"receivers file":                               maxFile,
+		"fields and items of a receivers file":         maxMarks,
+		"values of a receivers file, with its aliases": maxValues,
+		"text of a receivers file, with its aliases":   maxExpanded,
+	})
+}

@@ -1,0 +1,16 @@
+package httpreceiver
+
+import (
+	"testing"
+
+	"github.com/waybill-go/waybill/internal/test/documented"
+)
+
+func TestDocumentedLimits(t *testing.T) {
+	t.Parallel()
+	documented.CompareLimits(t, "httpreceiver", map[string]int64{
+		"headers of an HTTP answer": new(transport).latest().MaxResponseHeaderBytes,
+		"body of an HTTP answer":    maxBody,
+		"`Retry-After`":             int64(longest),
+	})
+}
