@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/share"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -66,9 +67,6 @@ func (r *Receiver) nameSlowKeys(found *problem.Finding, slots int) {
 	}
 }
 
-// longRun is how long a run of a slow receiver takes at least.
-const longRun = 5 * time.Second
-
 // isSlow reports whether long runs hold half of the slots while deliveries wait, and will for
 // long.
 func (r *Report) isSlow(receiver *Receiver) bool {
@@ -91,7 +89,7 @@ func (r *Report) timesOut(receiver *Receiver, held int64) bool {
 		failed += tally.Failed + tally.Retried
 		succeeded += tally.Succeeded
 	}
-	return failed > succeeded && time.Duration(failed+succeeded)*longRun <= time.Duration(held)*r.At.Sub(begin)
+	return failed > succeeded && time.Duration(failed+succeeded)*share.LongRun <= time.Duration(held)*r.At.Sub(begin)
 }
 
 // willBeDone reports whether nothing will wait soon.
@@ -149,7 +147,7 @@ func (r *Report) addLate(lane string, receivers []*Receiver) {
 }
 
 func (r *Report) hasLongRun(receiver *Receiver) bool {
-	return !receiver.runningSince.IsZero() && r.At.Sub(receiver.runningSince) >= longRun
+	return !receiver.runningSince.IsZero() && r.At.Sub(receiver.runningSince) >= share.LongRun
 }
 
 // findLimited finds backlogs that grow because of a limit. One that shrinks is the purpose of the limit.

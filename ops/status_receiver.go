@@ -106,14 +106,6 @@ func (r *Receiver) add(count store.Count) {
 	}
 }
 
-// earliest returns the earlier time. A zero time is unknown.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
 func keysOf(receivers []*Receiver) (keys []string) {
 	for _, receiver := range receivers {
 		keys = append(keys, receiver.Key)

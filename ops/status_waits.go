@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
+	"github.com/waybill-go/waybill/internal/engine/share"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
@@ -90,7 +91,7 @@ func (r *Report) addSlowKeys(ctx context.Context, st store.Store, receiver *Rece
 	running, err := st.Deliveries(ctx, store.Filter{Receiver: receiver.Key, Status: waybill.Running, Limit: -1})
 	runs := map[string]int{}
 	for _, d := range running {
-		if d.Target != "" && r.alive(d.ClaimedBy) && r.At.Sub(d.TakenAt) >= longRun {
+		if d.Target != "" && r.alive(d.ClaimedBy) && r.At.Sub(d.TakenAt) >= share.LongRun {
 			runs[d.Target]++
 		}
 	}
