@@ -75,7 +75,8 @@ var migratedFile = sync.OnceValue(func() string {
 	path := filepath.Join(folder, "waybill.db")
 	a := newApp("bridge", waybill.NewRegistry())
 	a.root.SetOut(io.Discard)
-	if status := a.execute(context.Background(), []string{"migrate", "--store", "sqlite:" + path}); status != 0 {
+	args := []string{"migrate", "--store", "sqlite:" + path, "--log-level", "warn"}
+	if status := a.execute(context.Background(), args); status != 0 {
 		panic("the command migrate has failed")
 	}
 	content, err := os.ReadFile(path)

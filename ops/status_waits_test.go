@@ -64,8 +64,7 @@ func (b *testBundle) serve(slots int) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() {
-		// Fewer polls make the tests fast.
-		options := bridge.Options{Slots: slots, Poll: 5 * time.Second, Logger: slog.New(slog.DiscardHandler)}
+		options := bridge.Options{Slots: slots, Logger: slog.New(slog.DiscardHandler)}
 		done <- bridge.Run(ctx, sqlitetest.FewPolls(b.Store, time.Second), local.New(), options)
 	}()
 	stop = sync.OnceFunc(func() {
