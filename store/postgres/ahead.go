@@ -69,7 +69,8 @@ func (c claimer) searchDue(receivers []string, n int) ([]int64, error) {
 }
 
 // searchExpiredSQL lists expired rows. @max_wait and @passed are fields of store.ClaimRequest. Receivers are compared
-// by array_position: with = ANY, the planner could read all of the unique index, which also has that column.
+// by array_position. With = ANY, the planner can read all of the unique index, which also has that column
+// (TestExpiredRowsAreSearchedByTheirIndex).
 const searchExpiredSQL = `
 SELECT id FROM waybill.delivery
  WHERE status = 'claimed' AND id >= @from_id::bigint AND lease_expires_at <= now()
@@ -89,7 +90,7 @@ UPDATE waybill.delivery
        SELECT locked.ctid FROM unnest(@ids::bigint[]) AS listed (id)
         CROSS JOIN LATERAL (
               SELECT ctid FROM waybill.delivery
-               WHERE id = listed.id AND status || '' = 'claimed' AND lease_expires_at <= now()
+               WHERE id = listed.id AND status = 'claimed' AND lease_expires_at <= now()
                  AND (@max_wait::interval = '0' OR taken_at IS NOT NULL
                       OR enqueued_at < GREATEST(@passed::timestamptz, now() - @max_wait::interval))
                  AND array_position(@receivers::text[], receiver) IS NOT NULL

@@ -43,7 +43,8 @@ import (
 // claimOneSQL claims for one receiver. It differs from the plain claim in this:
 //
 //   - It reads from @from on, because the start of the index can be full of old entries: see package cursor.
-//   - ANY(ARRAY(…)) replaces IN. The planner makes a join of IN, which can read the whole table.
+//   - ANY(ARRAY(…)) replaces IN, as in all steps. The planner makes a join of IN. A join by id that was planned for an
+//     empty table reads the whole table again and again (TestPlansInEachState).
 //   - The update finds a row by its ctid. A second lookup by id costs 9 to 14 % more with 100 rows. A row that another
 //     session changes during the statement is left to the next claim.
 const claimOneSQL = `
@@ -82,8 +83,7 @@ UPDATE waybill.delivery
 RETURNING id, claimed_at, receiver, available_at, starts - attempts`
 
 // mergedSQL selects the oldest due rows of several receivers. It has a branch for each, and the server reads from the
-// branches only as many rows as it needs. The limit of a branch keeps it in the order of the index. The outer limit
-// keeps the server from running the branches again for a row that another relay changes (TestRelaysOfOneLane).
+// branches only as many rows as it needs. The limit of a branch keeps it in the order of the index.
 func mergedSQL(receivers, limit int) string {
 	const branch = `
        (SELECT id, available_at FROM waybill.delivery
@@ -168,7 +168,8 @@ func (c claimer) claimOrdered(request store.ClaimRequest) ([]store.Claimed, erro
 
 func dueArgs(request store.ClaimRequest, from []time.Time) named.Args {
 	return named.Args{
-		"relay": request.Relay, "lease": request.Lease, "limit": request.Limit, "receivers": request.Receivers, "from": from,
+		"relay": request.Relay, "lease": request.Lease, "limit": request.Limit,
+		"receivers": request.Receivers, "from": from,
 	}
 }
 

@@ -157,6 +157,12 @@ type cost struct {
 
 func (c cost) perRow() float64 { return float64(c.buffers) / float64(max(1, c.rows)) }
 
+// firstColumns has the first column of indexes with several columns. A condition without it reads the whole index.
+var firstColumns = map[string]string{
+	"delivery_due": "receiver",
+	"delivery_event_id_receiver_target_digest_key": "event_id",
+}
+
 // check fails the test if a plan exceeds its bounds. It adds the plan to the cost.
 func (b bounds) check(t *testing.T, step string, plan explained, c *cost) {
 	t.Helper()
@@ -170,7 +176,8 @@ func (b bounds) check(t *testing.T, step string, plan explained, c *cost) {
 				wrong = append(wrong, n.Type+" of "+n.Relation)
 			}
 		case "Index Scan", "Index Only Scan":
-			if n.Cond == "" && !slices.Contains(b.read, n.Index) {
+			searches := n.Cond != "" && strings.Contains(n.Cond, firstColumns[n.Index])
+			if !searches && !slices.Contains(b.read, n.Index) {
 				wrong = append(wrong, "it reads all of index "+n.Index)
 			}
 		case "Sort", "Incremental Sort":
@@ -213,4 +220,9 @@ const planTimeout = 5 * time.Minute
 
 // flushCountersSQL makes a session report its counters. Before PostgreSQL 15, a session reports
 // them after a statement if its last report is 500 ms old.
-const flushCountersSQL = `DO $$ BEGIN PERFORM pg_stat_force_next_flush(); EXCEPTION WHEN undefined_function THEN PERFORM pg_sleep(0.6); END $$`
+const flushCountersSQL = `
+DO $$ BEGIN PERFORM pg_stat_force_next_flush(); EXCEPTION WHEN undefined_function THEN PERFORM pg_sleep(0.6); END $$`
+
+func entriesReadSQL(index string) string {
+	return "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = '" + index + "'"
+}

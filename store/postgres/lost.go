@@ -42,7 +42,7 @@ UPDATE waybill.delivery
        SELECT locked.ctid FROM unnest(@ids::bigint[]) AS listed (id)
         CROSS JOIN LATERAL (
               SELECT ctid FROM waybill.delivery
-               WHERE id = listed.id AND status || '' = 'claimed' AND taken_at IS NULL
+               WHERE id = listed.id AND status = 'claimed' AND taken_at IS NULL
                  AND GREATEST(enqueued_at, lease_expires_at - @lease::interval) < @passed::timestamptz
                  AND @passed::timestamptz <= now() AND array_position(@receivers::text[], receiver) IS NOT NULL
                  FOR UPDATE SKIP LOCKED) AS locked

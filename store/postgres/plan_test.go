@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,7 +43,8 @@ func newPlanStore(t testing.TB, pool *pgxpool.Pool, receivers ...string) *Store 
 	t.Helper()
 	reg := waybill.NewRegistry()
 	for _, receiver := range receivers {
-		reg.Add(waybill.Receiver{Key: receiver, Event: "filled", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		reg.Add(waybill.Receiver{Key: receiver, Event: "filled",
+			Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	}
 	s, err := newStore(pool, reg, Options{Timeout: planTimeout})
 	if err != nil {
@@ -76,18 +78,23 @@ func (p *planTables) run(text string, args ...any) {
 func (p *planTables) fillDue(receivers []string, n, hoursAgo int) {
 	p.Helper()
 	p.run(`
-WITH e AS (INSERT INTO waybill.event (name, version, payload) SELECT 'filled', 1, '{}' FROM generate_series(1, $1::integer) RETURNING id)
+WITH e AS (INSERT INTO waybill.event (name, version, payload) SELECT 'filled', 1, '{}'
+       FROM generate_series(1, $1::integer) RETURNING id)
 INSERT INTO waybill.delivery (event_id, receiver, target_digest, max_attempts, available_at, due_at)
-SELECT id, ($2::text[])[1 + id % cardinality($2)], sha256(''), 5, now() - make_interval(hours => $3), now() FROM e`, n, receivers, hoursAgo)
+SELECT id, ($2::text[])[1 + id % cardinality($2)], sha256(''), 5, now() - make_interval(hours => $3), now()
+       FROM e`, n, receivers, hoursAgo)
 }
 
 // fillSettled adds deliveries that succeeded.
 func (p *planTables) fillSettled(receivers []string, n int) {
 	p.Helper()
 	p.run(`
-WITH e AS (INSERT INTO waybill.event (name, version, payload) SELECT 'filled', 1, '{}' FROM generate_series(1, $1::integer) RETURNING id)
-INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts, max_attempts, due_at, claimed_by, claimed_at, ended_at)
-SELECT nextval('waybill.delivery_id_seq'), id, ($2::text[])[1 + id % cardinality($2)], '', sha256(''), 'succeeded', 1, 1, 5, now(), 'worker', now(), now() FROM e`, n, receivers)
+WITH e AS (INSERT INTO waybill.event (name, version, payload) SELECT 'filled', 1, '{}'
+       FROM generate_series(1, $1::integer) RETURNING id)
+INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts,
+       max_attempts, due_at, claimed_by, claimed_at, ended_at)
+SELECT nextval('waybill.delivery_id_seq'), id, ($2::text[])[1 + id % cardinality($2)], '', sha256(''), 'succeeded', 1,
+       1, 5, now(), 'worker', now(), now() FROM e`, n, receivers)
 }
 
 const analyzeSQL = "ANALYZE waybill.delivery, waybill.history, waybill.event"
@@ -127,9 +134,15 @@ func plansInEachState(t *testing.T, due, settled int) {
 			p.run("DELETE FROM waybill.delivery")
 			p.run(analyzeSQL)
 			for _, e := range explainers {
-				for _, receivers := range []int{1, 3, 20} {
-					claimIn(t, e.store, planBatch, planLane[:receivers]...)
-				}
+				e.planSteps(t)
+			}
+			p.fillDue(planRows, due, 1)
+		}},
+		{"planned while all tables are empty", func() {
+			p.run("TRUNCATE waybill.delivery, waybill.event, waybill.history")
+			p.run("VACUUM " + analyzeSQL)
+			for _, e := range explainers {
+				e.planSteps(t)
 			}
 			p.fillDue(planRows, due, 1)
 		}},
@@ -141,6 +154,23 @@ func plansInEachState(t *testing.T, due, settled int) {
 				besideOtherRelays(t, e, newPlanStore(t, newPool(t, url, 2), planLane...), alone["claim for 3"])
 			}
 		})
+	}
+}
+
+// planSteps sends the statements of relays and workers without rows, so that the connection plans them now.
+func (e *explainer) planSteps(t *testing.T) {
+	t.Helper()
+	for _, receivers := range []int{1, 3, 20} {
+		claimIn(t, e.store, planBatch, planLane[:receivers]...)
+	}
+	none := waybill.Message{DeliveryID: -1}
+	_, takeErr := e.store.Take(t.Context(), "worker", []waybill.Message{none})
+	_, readErr := e.store.operations.ReadQueued(t.Context(), []int64{none.DeliveryID})
+	_, ackErr := e.store.Ack(t.Context(), []store.Ack{
+		{Message: none, Status: waybill.Succeeded}, {Message: none, Status: waybill.Pending},
+	})
+	if err := errors.Join(takeErr, readErr, ackErr); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -243,7 +273,8 @@ func (e *explainer) steps(t *testing.T) map[string]cost {
 		})
 	}
 	byID := bounds{removed: planBatch, locked: planBatch, sorted: planBatch, read: []string{"pause_pkey"}}
-	inFlight := bounds{sorted: 4 * planBatch, removed: 4 * planBatch, locked: planBatch, read: []string{"delivery_claimed", "pause_pkey"}}
+	inFlight := bounds{sorted: 4 * planBatch, removed: 4 * planBatch, locked: planBatch,
+		read: []string{"delivery_claimed", "pause_pkey"}}
 	claims := map[int][]waybill.Message{}
 	for _, receivers := range []int{1, 3, 20} {
 		step(fmt.Sprintf("claim for %d", receivers), claimBounds(receivers), planBatch, func() (int, error) {
@@ -252,8 +283,10 @@ func (e *explainer) steps(t *testing.T) map[string]cost {
 		})
 	}
 	step("extend", byID, 1, func() (int, error) {
-		held, err := e.store.Extend(ctx, claims[1][0], time.Minute)
-		return map[bool]int{true: 1}[held], err
+		if held, err := e.store.Extend(ctx, claims[1][0], time.Minute); !held {
+			return 0, err
+		}
+		return 1, nil
 	})
 	step("release", byID, planBatch, func() (int, error) { return e.store.Release(ctx, claims[3], 0) })
 	_, err := e.store.Claim(ctx, store.ClaimRequest{Relay: "relay", Receivers: planLane[:3], Limit: planBatch}) // with no lease
@@ -274,11 +307,12 @@ func (e *explainer) steps(t *testing.T) map[string]cost {
 		_, err := e.store.Lane(ctx, waybill.DefaultLane)
 		return 3 * planBatch, err
 	})
+	ids := column(claims[20], func(m waybill.Message) int64 { return m.DeliveryID })
+	step("read queued", byID, planBatch, func() (int, error) {
+		tasks, err := e.store.operations.ReadQueued(ctx, ids)
+		return len(tasks), err
+	})
 	step("lookup", byID, planBatch, func() (int, error) {
-		var ids []int64
-		for _, claim := range claims[20] {
-			ids = append(ids, claim.DeliveryID)
-		}
 		rows, err := e.store.Lookup(ctx, ids)
 		return len(rows), err
 	})
@@ -376,6 +410,51 @@ func plansBesideAHistory(t *testing.T, settled, foreign int) {
 	}
 }
 
+// The statistics are from a table that was emptied, and that no vacuum has shrunk.
+func TestExpiredRowsAreSearchedByTheirIndex(t *testing.T) {
+	t.Parallel()
+	url := services.Postgres(t)
+	p := newPlanTables(t, url)
+	p.fillDue(planRows, 3_000, 1)
+	p.run(expireAllSQL)
+	p.run("DELETE FROM waybill.delivery")
+	p.run(analyzeSQL)
+	p.fillDue(planRows, 4_000, 1)
+	p.run(expireAllSQL)
+	p.fillDue(planRows, 4_000, 1)
+	s := newPlanStore(t, p.pool, planLane...)
+	stopPositionsClock(s)
+	request := store.ClaimRequest{Relay: "relay", Receivers: planLane[:3], Limit: 1, Expired: true}
+	searches, _ := p.reads("delivery_event_id_receiver_target_digest_key", func() {
+		if rows, err := s.Claim(t.Context(), request); len(rows) != 1 {
+			t.Fatalf("claimed %d rows: %v", len(rows), err)
+		}
+	})
+	if searches > 0 {
+		t.Error("the search read the index of all rows")
+	}
+}
+
+// A key without rows must not read those of other keys.
+func TestHeldRowsAreReadByTheirKey(t *testing.T) {
+	t.Parallel()
+	url := services.Postgres(t)
+	p := newPlanTables(t, url)
+	p.fillDue(planRows, 3_000, 1)
+	p.run("VACUUM " + analyzeSQL)
+	e := newExplainer(t, url, "auto")
+	read := func() int {
+		var held []int
+		args := named.Args{"receiver": planLane[0], "keys": []time.Time{time.Unix(1, 0)}, "ids": []int64{1}, "per_key": 2}
+		if err := e.store.operations.planned().send(t.Context(), query(&held, nil, heldOfKeysSQL, args)); err != nil {
+			t.Fatal(err)
+		}
+		return len(held)
+	}
+	read() // prepares the statement
+	e.step(t, "held rows of a key", bounds{}, 0, read)
+}
+
 // Relays of the same lane find rows beside each other's, and a row that changes during a
 // claim does not make the claim begin again.
 func TestRelaysOfOneLane(t *testing.T) {
@@ -412,7 +491,7 @@ func TestRelaysOfOneLane(t *testing.T) {
 	}
 	pool.Close() // reports its counters
 	p.run(flushCountersSQL)
-	if read := count(t, p.pool, "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'delivery_due'"); read > 60*rows {
+	if read := count(t, p.pool, entriesReadSQL("delivery_due")); read > 60*rows {
 		t.Errorf("%d index entries were read for %d rows", read, rows)
 	}
 }
@@ -431,7 +510,7 @@ func TestReplayBesideAHistory(t *testing.T) {
 	}
 	pool.Close() // reports its counters
 	p.run(flushCountersSQL)
-	if read := count(t, p.pool, "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'history_event'"); read > settled/10 {
+	if read := count(t, p.pool, entriesReadSQL("history_event")); read > settled/10 {
 		t.Errorf("%d entries of the history were read for %d events", read, planBatch)
 	}
 }
@@ -445,7 +524,8 @@ func TestCountsReadEachPageOnce(t *testing.T) {
 	run(t, pool, `ALTER TABLE waybill.delivery SET (autovacuum_enabled = false)`)
 	run(t, pool, `
 INSERT INTO waybill.delivery (event_id, receiver, target_digest, max_attempts, available_at, due_at, last_error)
-SELECT i, 'r' || i % 20, '', 20, CASE WHEN i % 3 = 0 THEN '6000-01-01' ELSE now() END + i % 997 * interval '1 second', now(), left('no', i % 7)
+SELECT i, 'r' || i % 20, '', 20,
+       CASE WHEN i % 3 = 0 THEN '6000-01-01' ELSE now() END + i % 997 * interval '1 second', now(), left('no', i % 7)
   FROM generate_series(1, 30000) AS i`)
 	pages := int64(count(t, pool, `SELECT pg_relation_size('waybill.delivery') / 8192`))
 	e := newExplainer(t, url, "auto")

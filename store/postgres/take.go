@@ -32,12 +32,12 @@ import (
 //   - claimed_at always grows, so that no old message matches again after the clock was set back.
 //   - The take is all or nothing if the payloads exceed @max_bytes or a row is suspect: see eventsFirst.
 //
-// The plan adds this:
+// The plan adds this. TestPlansInEachState shows each bad plan.
 //
-//   - Each row and each event is looked up by LATERAL, and OFFSET 0 keeps the planner from making a join of it. With
-//     old statistics, a join reads the whole table (TestPlansInEachState). The condition on the lane
-//     does the same for the pauses.
-//   - The update finds a row by its ctid. A second lookup by id costs 8 % more with one message.
+//   - Each row and each event is looked up by LATERAL. OFFSET 0 keeps the planner from making a join of the lookup.
+//     A join that was planned for an empty table reads the whole table for each message.
+//   - The update finds a row by its ctid, because a join by id has the same fault.
+//   - The condition on the lane is always true. It lets the planner use the index of the pauses.
 //   - An event comes with only one of its deliveries. That saves 9 % with five deliveries for each event.
 const takeSQL = `
 WITH paused AS MATERIALIZED (
@@ -51,7 +51,7 @@ WITH paused AS MATERIALIZED (
              FROM waybill.delivery
             WHERE id = m.id AND status = 'claimed' AND claimed_by = m.claimed_by AND claimed_at = m.claimed_at
               AND starts - attempts <= @max_lost_runs::integer
-           OFFSET 0 FOR UPDATE SKIP LOCKED) AS d
+              FOR UPDATE SKIP LOCKED) AS d
      WHERE declared IS NOT NULL AND NOT EXISTS (
            SELECT FROM paused AS p
             WHERE p.receiver = d.receiver

@@ -212,8 +212,8 @@ SELECT id, target, CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS 
 SELECT delivery_id, '', outcome, NULL, NULL, NULL FROM waybill.history
  WHERE delivery_id = ANY(@ids::bigint[]) AND outcome = 'failed' AND retried_at IS NULL`
 
-// heldOfKeysSQL means available_at = key AND id >= first. With that equality, the planner could read the rows of all
-// keys by the primary key.
+// heldOfKeysSQL means available_at = key AND id >= first. With that equality, the planner can read the rows of all
+// keys by the primary key (TestHeldRowsAreReadByTheirKey).
 const heldOfKeysSQL = `
 SELECT d.* FROM unnest(@keys::timestamptz[], @ids::bigint[]) AS k (key, first)
  CROSS JOIN LATERAL (
@@ -297,7 +297,7 @@ const releaseQueuedSQL = `
 UPDATE waybill.delivery SET status = 'pending', lease_expires_at = NULL, enqueued_at = NULL
  WHERE ctid = ANY(ARRAY(
        SELECT ctid FROM waybill.delivery
-        WHERE id = ANY(@ids::bigint[]) AND status || '' = 'claimed' AND taken_at IS NULL
+        WHERE id = ANY(@ids::bigint[]) AND status = 'claimed' AND taken_at IS NULL
           FOR UPDATE SKIP LOCKED))
 RETURNING receiver, available_at`
 
