@@ -12,7 +12,8 @@ import (
 )
 
 const expireAllSQL = `
-UPDATE waybill.delivery SET status = 'claimed', claimed_at = available_at, enqueued_at = available_at, lease_expires_at = available_at`
+UPDATE waybill.delivery SET status = 'claimed', claimed_at = available_at, enqueued_at = available_at,
+       lease_expires_at = available_at`
 
 // reads returns how often f has searched an index, and how many entries it has read.
 func (p *planTables) reads(index string, f func()) (searches, entries int) {
@@ -62,7 +63,8 @@ func TestClaimsShareASearch(t *testing.T) {
 			})
 			lists := 1 + int(time.Since(began).Seconds())
 			if searches > lists*2*len(receivers) || entries > lists*2*rows {
-				t.Errorf("%d claims searched %s %d times, and read %d entries for %d rows", claims, index, searches, entries, rows)
+				t.Errorf("%d claims searched %s %d times, and read %d entries for %d rows", claims, index, searches,
+					entries, rows)
 			}
 		})
 	}
@@ -99,7 +101,8 @@ func TestManyClaimedRowsAreReadSeldom(t *testing.T) {
 		t.Errorf("beside the rows of another lane: %+v, %v", lane, err)
 	}
 	_, entries := p.reads("delivery_claimed", func() {
-		if lane, err := s.Lane(hint.With(t.Context(), func(h *hint.Hints) { h.Brief = true }), waybill.DefaultLane); lane.DueIn <= 0 || lane.DueIn > time.Hour {
+		brief := hint.With(t.Context(), func(h *hint.Hints) { h.Brief = true })
+		if lane, err := s.Lane(brief, waybill.DefaultLane); lane.DueIn <= 0 || lane.DueIn > time.Hour {
 			t.Errorf("the next row is due in %s, want an hour: %v", lane.DueIn, err)
 		}
 	})

@@ -22,7 +22,8 @@ SET synchronous_commit = on;
 CREATE TABLE public.commits (setting text);
 CREATE FUNCTION public.note() RETURNS trigger LANGUAGE plpgsql AS
     $$ BEGIN INSERT INTO public.commits VALUES (current_setting('synchronous_commit')); RETURN NULL; END $$;
-CREATE CONSTRAINT TRIGGER note AFTER UPDATE OR DELETE ON waybill.delivery INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.note()`)
+CREATE CONSTRAINT TRIGGER note AFTER UPDATE OR DELETE ON waybill.delivery
+       INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.note()`)
 	committed := func(step, want string, err error) {
 		t.Helper()
 		var got string
@@ -44,16 +45,18 @@ CREATE CONSTRAINT TRIGGER note AFTER UPDATE OR DELETE ON waybill.delivery INITIA
 	}
 	claimIn(t, s, 1, orderedReceiver)
 	committed("an ordered claim", "on", nil)
-	committed("a transaction with a claim", "on", s.Transaction(t.Context(), "", func(_ context.Context, _ any, in store.Store) error {
-		claimIn(t, in, 1, planLane[0])
-		return nil
-	}))
+	committed("a transaction with a claim", "on",
+		s.Transaction(t.Context(), "", func(_ context.Context, _ any, in store.Store) error {
+			claimIn(t, in, 1, planLane[0])
+			return nil
+		}))
 }
 
 func TestOrderOfCommitsInAnotherNamespace(t *testing.T) {
 	t.Parallel()
 	ctx, pool, reg := t.Context(), setup(t, 2).pool, waybill.NewRegistry()
-	reg.Add(waybill.Receiver{Key: orderedReceiver, Event: "e", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+	reg.Add(waybill.Receiver{Key: orderedReceiver, Event: "e",
+		Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	s, err := New(pool, reg, Options{Namespace: "shop"})
 	if err == nil {
 		_, err = s.Migrate(ctx)
@@ -67,7 +70,8 @@ func TestOrderOfCommitsInAnotherNamespace(t *testing.T) {
 		_, second := s.Fire(ctx, early, event)
 		return errors.Join(first, second)
 	})
-	rows, claimErr := s.Claim(ctx, store.ClaimRequest{Relay: "r", Receivers: []string{orderedReceiver}, Limit: 2, Lease: time.Minute})
+	rows, claimErr := s.Claim(ctx, store.ClaimRequest{Relay: "r", Receivers: []string{orderedReceiver}, Limit: 2,
+		Lease: time.Minute})
 	if len(rows) != 2 || rows[0].DeliveryID > rows[1].DeliveryID {
 		t.Errorf("claimed %+v: %v", rows, errors.Join(err, claimErr))
 	}

@@ -38,7 +38,8 @@ func TestExtendWhileThePoolIsInUse(t *testing.T) {
 		})
 	}
 	extensions.Wait()
-	if n := count(t, conn, "SELECT count(*) FROM waybill.delivery WHERE lease_expires_at > now() + interval '30 minutes'"); n != len(taken) {
+	const extended = "SELECT count(*) FROM waybill.delivery WHERE lease_expires_at > now() + interval '30 minutes'"
+	if n := count(t, conn, extended); n != len(taken) {
 		t.Errorf("%d leases were extended, want %d", n, len(taken))
 	}
 }

@@ -131,7 +131,8 @@ func TestFireKeepsWhatItIsGiven(t *testing.T) {
 		const payload = `{ "ID": 1,  "text": "\u00e9 \\ \" {é}" }`
 		fired := waybill.Envelope{
 			Event:     waybill.Event{Name: "order.placed", Payload: []byte(payload), Headers: map[string]string{"a": `"{,}\`}},
-			DedupeKey: `k"1\,{}`, OccurredAt: time.Date(2026, 3, 29, 1, 59, 59, 123457000, time.UTC), CorrelationID: "c{1},", Keep: time.Hour,
+			DedupeKey: `k"1\,{}`, CorrelationID: "c{1},", Keep: time.Hour,
+			OccurredAt: time.Date(2026, 3, 29, 1, 59, 59, 123457000, time.UTC),
 		}
 		tx := begin()
 		first, err := b.store.Fire(t.Context(), tx.Tx, fired)
@@ -146,10 +147,12 @@ func TestFireKeepsWhatItIsGiven(t *testing.T) {
 			t.Fatal(err)
 		}
 		d := b.take(b.claim(10, "mail")...)[0]
-		if string(d.Event.Payload) != payload || d.Event.Headers["a"] != `"{,}\` || d.Event.CorrelationID != "c{1}," || !d.Event.OccurredAt.Equal(fired.OccurredAt) {
+		if string(d.Event.Payload) != payload || d.Event.Headers["a"] != `"{,}\` || d.Event.CorrelationID != "c{1}," ||
+			!d.Event.OccurredAt.Equal(fired.OccurredAt) {
 			t.Errorf("got %+v", d.Event)
 		}
-		if n := count(t, b.pool, `SELECT count(*) FROM waybill.event WHERE dedupe_key = 'k"1\,{}' AND keep_seconds = 3600`); n != 1 {
+		const stored = `SELECT count(*) FROM waybill.event WHERE dedupe_key = 'k"1\,{}' AND keep_seconds = 3600`
+		if n := count(t, b.pool, stored); n != 1 {
 			t.Errorf("%d events with the key, want 1", n)
 		}
 	})
@@ -176,8 +179,9 @@ func TestFireNeedsATransaction(t *testing.T) {
 	}
 	defer conn.Close()
 	for name, tx := range map[string]waybill.Tx{
-		"a pool": waybill.FromSQL(db), "a connection": waybill.FromSQL(conn), "a struct with a pool": waybill.FromSQL(struct{ *sql.DB }{db}),
-		"a nil transaction": waybill.FromSQL((*sql.Tx)(nil)), "nothing": waybill.FromSQL(nil), "nil": nil,
+		"a pool": waybill.FromSQL(db), "a connection": waybill.FromSQL(conn),
+		"a struct with a pool": waybill.FromSQL(struct{ *sql.DB }{db}),
+		"a nil transaction":    waybill.FromSQL((*sql.Tx)(nil)), "nothing": waybill.FromSQL(nil), "nil": nil,
 	} {
 		if id, err := b.store.Fire(t.Context(), tx, orderPlaced{1}); err == nil || id != 0 {
 			t.Errorf("%s: fired event %d", name, id)
@@ -202,7 +206,8 @@ func TestFireBreaksTheTransactionIfItFails(t *testing.T) {
 	t.Parallel()
 	inEachTx(t, func(t *testing.T, b *testBundle, begin func() callersTx) {
 		tx := begin()
-		if err := errors.Join(tx.exec("INSERT INTO stock VALUES (1)"), tx.exec("ALTER TABLE waybill.event RENAME TO gone")); err != nil {
+		const breakTables = "ALTER TABLE waybill.event RENAME TO gone"
+		if err := errors.Join(tx.exec("INSERT INTO stock VALUES (1)"), tx.exec(breakTables)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := b.store.Fire(t.Context(), tx.Tx, orderPlaced{1}); err == nil {
@@ -228,7 +233,8 @@ func TestFireForManyTargets(t *testing.T) {
 			return nil, err
 		}
 		_, err = pgx.ForEachRow(rows, []any{&event.ID}, func() error {
-			targets = append(targets, waybill.Target{Name: fmt.Sprintf("https://example.test/%d?%s", event.ID, strings.Repeat("x", event.ID%100))})
+			name := fmt.Sprintf("https://example.test/%d?%s", event.ID, strings.Repeat("x", event.ID%100))
+			targets = append(targets, waybill.Target{Name: name})
 			return nil
 		})
 		return targets, err
@@ -257,7 +263,9 @@ func TestFireLargeEvents(t *testing.T) {
 	if _, err := b.store.FireAll(t.Context(), waybill.Envelope{Event: orderPlaced{1}, DedupeKey: "k"}); err != nil {
 		t.Fatal(err)
 	}
-	if ids, err := b.store.FireAll(t.Context(), large, large, waybill.Envelope{Event: orderPlaced{1}, DedupeKey: "k"}); !errors.Is(err, waybill.ErrDuplicate) || len(ids) != 1 || ids[0] != 1 {
+	repeated := waybill.Envelope{Event: orderPlaced{1}, DedupeKey: "k"}
+	if ids, err := b.store.FireAll(t.Context(), large, large, repeated); !errors.Is(err, waybill.ErrDuplicate) ||
+		len(ids) != 1 || ids[0] != 1 {
 		t.Errorf("with a duplicate of event 1: %v, %v", ids, err)
 	}
 	if ids, err := b.store.FireAll(t.Context(), large, large, large); err != nil || len(ids) != 3 {

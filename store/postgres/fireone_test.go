@@ -16,7 +16,8 @@ func TestOneEventGetsTheRowsOfABatch(t *testing.T) {
 SELECT (to_jsonb(e) - '{id,uid,recorded_at,correlation_id,dedupe_key}'::text[])::text
        || (dedupe_key IS NULL) || replace(correlation_id, uid::text, 'uid') || substr(uid::text, 15, 1)
        || ARRAY(SELECT (to_jsonb(d) - '{id,event_id,available_at,due_at}'::text[])::text || (available_at = due_at)
-                       || CASE WHEN due_at > '2200-01-01' THEN extract(epoch FROM due_at)::text ELSE (due_at - recorded_at)::text END
+                       || CASE WHEN due_at > '2200-01-01' THEN extract(epoch FROM due_at)::text
+                               ELSE (due_at - recorded_at)::text END
                   FROM waybill.delivery AS d WHERE event_id = e.id ORDER BY id)::text
   FROM waybill.event AS e WHERE id = $1`
 	inEachTx(t, func(t *testing.T, b *testBundle, begin func() callersTx) {
@@ -27,7 +28,8 @@ SELECT (to_jsonb(e) - '{id,uid,recorded_at,correlation_id,dedupe_key}'::text[]):
 			Targets: func(_ context.Context, e *waybill.Event) (targets []waybill.Target, err error) {
 				n, err := strconv.Atoi(string(e.Payload))
 				for i := range n {
-					targets = append(targets, waybill.Target{Name: fmt.Sprintf(`'{"\%d`, n-i), MaxAttempts: i, DueAt: times[(n+i)%3]})
+					targets = append(targets,
+						waybill.Target{Name: fmt.Sprintf(`'{"\%d`, n-i), MaxAttempts: i, DueAt: times[(n+i)%3]})
 				}
 				return targets, err
 			},
@@ -67,7 +69,8 @@ func TestOneEventBindsNoArrays(t *testing.T) {
 	t.Parallel()
 	b := setup(t, 1)
 	b.fire(1)
-	const prepared = `SELECT count(*) FROM pg_prepared_statements WHERE statement ~ 'INTO\swaybill.event' AND parameter_types::text !~ '\['`
+	const prepared = `SELECT count(*) FROM pg_prepared_statements WHERE statement ~ 'INTO\swaybill.event'
+       AND parameter_types::text !~ '\['`
 	if n := count(t, b.pool, prepared); n != 1 {
 		t.Errorf("%d statements without arrays, want 1", n)
 	}

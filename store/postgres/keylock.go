@@ -125,7 +125,8 @@ func withKeys(err error, keys []string) error {
 	case code == "40P01": // a deadlock
 		return fmt.Errorf("%w: the call locks %s: fire keys sorted as text, or all in one FireAll", err, which)
 	case code == "40001": // a serialization failure
-		return fmt.Errorf("%w: another transaction may have fired %s: repeat the transaction, or use READ COMMITTED", err, which)
+		return fmt.Errorf("%w: another transaction may have fired %s: repeat the transaction, or use READ COMMITTED",
+			err, which)
 	case code == "55P03", code == "57014", // lock_timeout and statement_timeout
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return fmt.Errorf("%w: an open transaction may have fired %s, for any receiver: end it first", err, which)

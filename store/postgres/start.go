@@ -83,9 +83,10 @@ func (o *operations) idleSearch() (statements []statement, end func()) {
 
 func (o *operations) searchStatements(s *cursor.Search, found *cursor.Found) []statement {
 	receivers := named.Args{"receivers": s.Receivers}
+	ids := named.Args{"from_id": s.ClaimedFrom, "none": cursor.None}
 	statements := []statement{
 		query(&found.Due, scanPosition, searchOlderSQL, receivers, named.Args{"before": s.DueBefore}),
-		query(&found.Claimed, scan.One, oldestClaimedSQL, receivers, named.Args{"from_id": s.ClaimedFrom, "none": cursor.None}),
+		query(&found.Claimed, scan.One, oldestClaimedSQL, receivers, ids),
 	}
 	if o.hasFlow() {
 		bounds := named.Args{"from": s.NotesFrom, "before": s.NotesBefore}

@@ -144,14 +144,15 @@ SELECT 1, 'mail', int4send(i), 'claimed', 1, now(), now() FROM generate_series(1
 	})
 	for range reads {
 		_, err := s.Lane(t.Context(), "mail")
-		_, claimErr := s.Claim(t.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{"mail"}, Limit: 1, Expired: true})
+		_, claimErr := s.Claim(t.Context(),
+			store.ClaimRequest{Relay: "relay", Receivers: []string{"mail"}, Limit: 1, Expired: true})
 		if err := errors.Join(err, claimErr); err != nil {
 			t.Fatal(err)
 		}
 	}
 	pool.Close() // reports its counters
 	run(t, b.pool, flushCountersSQL)
-	if read := count(t, b.pool, "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = 'delivery_claimed'"); read > reads*settled {
+	if read := count(t, b.pool, entriesReadSQL("delivery_claimed")); read > reads*settled {
 		t.Errorf("%d index entries were read %d times: %d in all", settled, 2*reads, read)
 	}
 }
@@ -190,7 +191,8 @@ func TestClaimsBesideASnapshotReadFewOldRows(t *testing.T) {
 	count(t, snapshot, "SELECT count(*) FROM waybill.delivery")
 	fire := func(n int) { // in the same 8 s each time
 		p.fillDue([]string{"mail"}, n, -1)
-		p.run(`UPDATE waybill.delivery SET available_at = '2020-01-01'::timestamptz + id % $1 * interval '4 ms' WHERE status = 'pending'`, rows)
+		p.run(`UPDATE waybill.delivery SET available_at = '2020-01-01'::timestamptz + id % $1 * interval '4 ms'
+       WHERE status = 'pending'`, rows)
 	}
 	s := newPlanStore(t, p.pool, "mail")
 	wait := stopPositionsClock(s)

@@ -55,7 +55,8 @@ func TestTakeARowThatTheDatabaseRefuses(t *testing.T) {
 	messages := b.claim(3, "mail")
 	run(t, b.pool, `ALTER TABLE waybill.delivery ADD CHECK (id <> `+fmt.Sprint(messages[1].DeliveryID)+` OR taken_at IS NULL)`)
 	for _, refused := range [][]waybill.Message{messages, messages[1:2]} {
-		if taken, err := b.store.Take(t.Context(), "worker", refused); err == nil || !strings.Contains(err.Error(), "violates check constraint") {
+		taken, err := b.store.Take(t.Context(), "worker", refused)
+		if err == nil || !strings.Contains(err.Error(), "violates check constraint") {
 			t.Errorf("took %d of %d rows: %v", len(taken), len(refused), err)
 		}
 	}
@@ -100,7 +101,8 @@ func TestLostAnswersAddUpToOneLostRun(t *testing.T) {
 	t.Parallel()
 	b := setup(t, 2)
 	lossy := openLossy(t, b.pool.Config(), "never arrives")
-	if _, err := b.store.FireNow(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte(`"never arrives"`)}); err != nil {
+	event := waybill.Event{Name: "order.placed", Payload: []byte(`"never arrives"`)}
+	if _, err := b.store.FireNow(t.Context(), event); err != nil {
 		t.Fatal(err)
 	}
 	messages := b.claim(1, "mail")
@@ -109,7 +111,8 @@ func TestLostAnswersAddUpToOneLostRun(t *testing.T) {
 			t.Fatal("the answer arrived")
 		}
 		b.store.SetClockOffset((day + 1) * 24 * time.Hour)
-		rows, err := b.store.Claim(t.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{"mail"}, Limit: 1, Lease: time.Minute, Expired: true})
+		rows, err := b.store.Claim(t.Context(),
+			store.ClaimRequest{Relay: "relay", Receivers: []string{"mail"}, Limit: 1, Lease: time.Minute, Expired: true})
 		if err != nil || len(rows) != 1 || rows[0].LostRuns > 1 {
 			t.Fatalf("claimed %+v, %v; want at most one lost run", rows, err)
 		}

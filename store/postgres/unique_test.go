@@ -54,7 +54,8 @@ func TestFireARefusedKeyInTheCallersTransaction(t *testing.T) {
 		if err := errors.Join(tx.exec("INSERT INTO stock VALUES (1)"), tx.commit()); err != nil {
 			t.Fatal(err)
 		}
-		if events, rows := count(t, b.pool, "SELECT count(*) FROM waybill.event"), count(t, b.pool, "SELECT count(*) FROM waybill.delivery"); events != 2 || rows != 2 {
+		events := count(t, b.pool, "SELECT count(*) FROM waybill.event")
+		if rows := count(t, b.pool, "SELECT count(*) FROM waybill.delivery"); events != 2 || rows != 2 {
 			t.Errorf("%d events and %d deliveries, want 2 of each", events, rows)
 		}
 	})
@@ -204,7 +205,8 @@ func TestUniqueKeysKeepUpdatesHot(t *testing.T) {
 	if held, err := s.WithTx(tx).Extend(t.Context(), taken[0].Claim(), time.Hour); err != nil || !held {
 		t.Fatalf("extended: %t, %v", held, err)
 	}
-	if n := count(t, tx, "SELECT n_tup_hot_upd FROM pg_stat_xact_user_tables WHERE schemaname = 'waybill' AND relname = 'delivery'"); n != 2 {
+	const inPlace = "SELECT n_tup_hot_upd FROM pg_stat_xact_user_tables WHERE schemaname = 'waybill' AND relname = 'delivery'"
+	if n := count(t, tx, inPlace); n != 2 {
 		t.Errorf("%d of 2 updates are HOT", n)
 	}
 }

@@ -10,7 +10,8 @@ import (
 )
 
 // These claims have two reads. A search lists the ids for many claims, and each claim checks its rows from that list:
-// see package ahead. A plain claim would do the search each time. GAIN
+// see package ahead. A plain claim would do the search each time, so its cost would grow with the number of receivers
+// or of expired rows (TestCostsDoNotGrow).
 
 const searchDueSQL = `
 SELECT id FROM waybill_delivery INDEXED BY waybill_delivery_due
@@ -46,10 +47,11 @@ SELECT id, claimed_at, receiver, starts - attempts FROM waybill_delivery
 
 func (c claimer) Expired(request store.ClaimRequest) ([]store.Claimed, error) {
 	return c.claimFound(request, func(s *step) ([]store.Claimed, error) {
+		args := named.Args{"now": s.now, "max_wait": request.MaxWait.Microseconds(), "passed": micros(request.Passed)}
 		return readAhead(s, request, listedRead[store.Claimed]{
 			searchSQL: searchExpiredSQL,
 			listedSQL: listedExpiredSQL,
-			args:      named.Args{"now": s.now, "max_wait": request.MaxWait.Microseconds(), "passed": micros(request.Passed)},
+			args:      args,
 			read:      scanClaimed,
 			receiver:  func(row store.Claimed) string { return row.Receiver },
 		})

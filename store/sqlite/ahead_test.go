@@ -35,13 +35,16 @@ func openCounted(t *testing.T, rows, receivers int, status string) (db *database
 	}
 	t.Cleanup(func() { db.close() })
 	var table string
-	if err := db.pool.QueryRow(`SELECT group_concat(sql, ';') FROM sqlite_schema WHERE tbl_name = 'waybill_delivery'`).Scan(&table); err != nil {
+	const definition = `SELECT group_concat(sql, ';') FROM sqlite_schema WHERE tbl_name = 'waybill_delivery'`
+	if err := db.pool.QueryRow(definition).Scan(&table); err != nil {
 		t.Fatal(err)
 	}
-	runSQL(t, db, `DROP TABLE waybill_delivery;`+regexp.MustCompile(`(?i)receiver +text`).ReplaceAllString(table, "$0 COLLATE counted"))
+	table = regexp.MustCompile(`(?i)receiver +text`).ReplaceAllString(table, "$0 COLLATE counted")
+	runSQL(t, db, `DROP TABLE waybill_delivery;`+table)
 	runSQL(t, db, `PRAGMA foreign_keys = OFF`)
 	runSQL(t, db, `
-INSERT INTO waybill_delivery (event_id, receiver, target_digest, status, max_attempts, available_at, due_at, claimed_at, enqueued_at, lease_expires_at)
+INSERT INTO waybill_delivery (event_id, receiver, target_digest, status, max_attempts, available_at, due_at, claimed_at,
+       enqueued_at, lease_expires_at)
   WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?1)
 SELECT i, 'mail.' || (i % ?2), zeroblob(32), ?3, 5, i, i, 1, 1, 1 FROM n`, rows, receivers, status)
 	for i := range receivers {
@@ -80,7 +83,8 @@ func TestCostsDoNotGrow(t *testing.T) {
 	}
 
 	db, _ := openCounted(t, 20_000, 1, "claimed")
-	if _, err := db.Lane(hint.With(t.Context(), func(h *hint.Hints) { h.Brief = true }), waybill.DefaultLane); err != nil || comparisons.Load() > 0 {
+	brief := hint.With(t.Context(), func(h *hint.Hints) { h.Brief = true })
+	if _, err := db.Lane(brief, waybill.DefaultLane); err != nil || comparisons.Load() > 0 {
 		t.Errorf("a brief reading made %d comparisons: %v", comparisons.Load(), err)
 	}
 	if lane, err := db.Lane(t.Context(), waybill.DefaultLane); lane.RereadIn != time.Second || lane.Queued != 0 {

@@ -55,8 +55,11 @@ func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
 }
 
 // claimFound claims the rows that read returns.
-func (c claimer) claimFound(request store.ClaimRequest, read func(*step) ([]store.Claimed, error)) ([]store.Claimed, error) {
-	return write(c.ctx, c.database, fmt.Sprintf("claim up to %d rows", request.Limit), func(s *step) ([]store.Claimed, error) {
+func (c claimer) claimFound(
+	request store.ClaimRequest, read func(*step) ([]store.Claimed, error),
+) ([]store.Claimed, error) {
+	what := fmt.Sprintf("claim up to %d rows", request.Limit)
+	return write(c.ctx, c.database, what, func(s *step) ([]store.Claimed, error) {
 		found, err := read(s)
 		if err != nil {
 			return nil, err

@@ -210,7 +210,7 @@ func (s *step) insertDeliveries(plans []*waybill.Plan, events []int64) (written 
 			}
 		}
 	}
-	s.db.notifyAtCommit(due, false)
+	s.db.notifyAtCommit(due, addedRows)
 	return written, s.noteFired(held, written)
 }
 

@@ -118,7 +118,7 @@ func (s *step) note(ended []turns.Ended) error {
 			receivers[note.Receiver] = true
 		}
 	}
-	s.db.notifyAtCommit(receivers, true)
+	s.db.notifyAtCommit(receivers, changedRows)
 	return nil
 }
 

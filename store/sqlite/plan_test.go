@@ -27,7 +27,8 @@ func TestStatementsReadNoWholeTable(t *testing.T) {
 		name, query string
 		want        []string // lines of the plan
 	}{
-		{"claim due rows", dueSQL, []string{`SEARCH waybill_delivery USING INDEX waybill_delivery_due (receiver=? AND available_at<?)`}},
+		{"claim due rows", dueSQL,
+			[]string{`SEARCH waybill_delivery USING INDEX waybill_delivery_due (receiver=? AND available_at<?)`}},
 		{"claim expired rows", searchExpiredSQL, []string{claimed}},
 		{"search due rows", searchDueSQL, []string{`waybill_delivery_due (receiver=? AND available_at<?)`}},
 		{"search overtaken rows", searchOvertakenSQL, []string{claimed}},
@@ -60,11 +61,13 @@ func TestStatementsReadNoWholeTable(t *testing.T) {
 		{"history of an old event", dueEventSQL, []string{`waybill_history_event (event_id=?)`}},
 		{"last successes of a prune", keepSuccessesSQL, []string{`waybill_history_event (event_id=?)`}},
 		{"delete an event", pruneEventsSQL, []string{`SEARCH waybill_event USING INTEGER PRIMARY KEY (rowid=?)`}},
-		{"delete attempts", deleteAttemptsSQL, []string{`SEARCH waybill_history USING COVERING INDEX waybill_history_event (event_id=?)`}},
+		{"delete attempts", deleteAttemptsSQL,
+			[]string{`SEARCH waybill_history USING COVERING INDEX waybill_history_event (event_id=?)`}},
 		{"delete a payload", prunePayloadsSQL, []string{`SEARCH waybill_event USING INTEGER PRIMARY KEY (rowid=?)`}},
 		{"counts", countsSQL, []string{claimed, `SCAN waybill_history USING INDEX waybill_history_failed`}},
 	}
-	wholeTable := regexp.MustCompile(`SCAN waybill_(delivery|event|history)( USING (COVERING )?INDEX (sqlite_autoindex\S*|waybill_history_delivery|waybill_history_event))?\n`)
+	wholeTable := regexp.MustCompile(`SCAN waybill_(delivery|event|history)` +
+		`( USING (COVERING )?INDEX (sqlite_autoindex\S*|waybill_history_delivery|waybill_history_event))?\n`)
 	check := func(t *testing.T) {
 		for _, statement := range statements {
 			plan := explain(t, db.pool, statement.query, make([]any, 10)...) // the values do not matter
@@ -123,7 +126,8 @@ func TestWalksBeginAtAnID(t *testing.T) {
 	fill(t, db, 20_000)
 	for _, analyzed := range []bool{false, true} {
 		for _, query := range []string{oldestEventsSQL, eventsSQL + ` WHERE id > ?1 ORDER BY id DESC LIMIT ?2`} {
-			if plan := explain(t, db.pool, query, 1, 2); !strings.Contains(plan, `SEARCH waybill_event USING INTEGER PRIMARY KEY (rowid>?)`) {
+			plan := explain(t, db.pool, query, 1, 2)
+			if !strings.Contains(plan, `SEARCH waybill_event USING INTEGER PRIMARY KEY (rowid>?)`) {
 				t.Errorf("analyzed %t: the plan reads the whole table:\n%s", analyzed, plan)
 			}
 		}
@@ -161,11 +165,14 @@ var fillSQL = []string{`
 INSERT INTO waybill_event (name, version, payload, recorded_at)
   WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?1)
 SELECT 'filled', 1, 'null', i FROM n`, `
-INSERT INTO waybill_delivery (event_id, receiver, target_digest, status, max_attempts, available_at, due_at, claimed_by, claimed_at, lease_expires_at)
+INSERT INTO waybill_delivery (event_id, receiver, target_digest, status, max_attempts, available_at, due_at, claimed_by,
+       claimed_at, lease_expires_at)
 SELECT id, substr('abcdefghij', 1 + id / 8 % 10, 1), zeroblob(32), iif(id % 8 = 0, 'claimed', 'pending'), 5, id, id, 'relay', 1, 1
   FROM waybill_event WHERE id % 8 < 2 AND id > (SELECT max(id) - ?1 FROM waybill_event)`, `
-INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts, max_attempts, due_at, claimed_by, ended_at)
-SELECT id, id, substr('abcdefghij', 1 + id / 64 % 10, 1), '', zeroblob(32), iif(id % 64 = 2, 'failed', 'succeeded'), 1, 1, 5, id, 'worker', id
+INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts,
+       max_attempts, due_at, claimed_by, ended_at)
+SELECT id, id, substr('abcdefghij', 1 + id / 64 % 10, 1), '', zeroblob(32), iif(id % 64 = 2, 'failed', 'succeeded'), 1,
+       1, 5, id, 'worker', id
   FROM waybill_event WHERE id % 8 >= 2 AND id > (SELECT max(id) - ?1 FROM waybill_event)`,
 }
 

@@ -1,7 +1,9 @@
-// Package ahead lets many claims share one search. No index has expired rows in the order of their
-// claims, nor the due rows of many receivers. So a search for each batch would cost more than its rows.
+// Package ahead lets many claims share one search.
 //
-// The ids are only candidates. A claim checks each row again.
+// A claim takes the oldest rows first. No index has expired rows in that order, nor the due rows of many receivers
+// together. So a claim would read and sort all of them to take 100, and a backlog of n rows would cost n² reads.
+// Instead one search lists the ids for many claims. The ids are only candidates, because other relays claim the same
+// rows. A claim checks each row again. A list has a short life, because it lacks rows that appear after its search.
 package ahead
 
 import (
@@ -27,6 +29,7 @@ func bounds(request store.ClaimRequest) (int, time.Duration) {
 	if request.Expired || request.Lost {
 		return max(100_000, request.Limit), 30 * time.Second
 	}
+	// Ten claims, rounded up because PostgreSQL prepares a statement for each size.
 	return (10*request.Limit + 1999) / 2000 * 2000, time.Second
 }
 
@@ -58,7 +61,7 @@ type Rows struct {
 // Claim claims rows of the last search, and searches again if they are too few. Call keep after the
 // commit. Without that, the next claim begins with a search.
 func (l *Lists) Claim(request store.ClaimRequest, rows Rows) (keep func(), err error) {
-	k := key{strings.Join(request.Receivers, "\x00"), request.Expired, request.Lost}
+	k := key{receivers: strings.Join(request.Receivers, "\x00"), expired: request.Expired, lost: request.Lost}
 	next := l.remove(k)
 	keep = func() { l.put(k, next) }
 	claimed := map[int64]bool{}
@@ -88,7 +91,7 @@ func (l *list) claim(rows Rows, limit int, claimed map[int64]bool) error {
 		for _, id := range ids {
 			claimed[id] = true
 		}
-		for len(claimed) == limit && !claimed[l.ids[used-1]] {
+		for len(claimed) == limit && !claimed[l.ids[used-1]] { // the ids after the last claimed row were not needed
 			used--
 		}
 		l.ids = l.ids[used:]

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
@@ -13,7 +14,8 @@ import (
 // Horizon is the longest store.Lane.DueIn.
 const Horizon = 24 * time.Hour
 
-// Relays read that many claimed rows a second, and all of them once in longestReread.
+// Reading the claimed rows takes long if there are many. So relays read at most rowsPerSecond, but all of them at least
+// once in longestReread.
 const (
 	rowsPerSecond = 20_000
 	longestReread = 30 * time.Second
@@ -62,7 +64,7 @@ type Next struct {
 
 // NextTurn returns the next work of a receiver with order or limits.
 func NextTurn(receiver string, at, now time.Time, newLimits bool) Next {
-	return Next{receiver, at, now, newLimits}
+	return Next{receiver: receiver, availableAt: at, now: now, newLimits: newLimits}
 }
 
 func ScanNext(r scan.Row, n *Next) error {
@@ -70,7 +72,9 @@ func ScanNext(r scan.Row, n *Next) error {
 }
 
 // Combine returns the state of each lane, by name. The pending rows are those of Receivers.
-func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claimed []Claimed, next []Next) map[string]store.Lane {
+func Combine(
+	reg *waybill.Registry, names []string, pauses []store.Pause, claimed []Claimed, next []Next,
+) map[string]store.Lane {
 	lanes := make(map[string]store.Lane, len(names))
 	for _, name := range names {
 		lanes[name] = store.Lane{DueIn: Horizon, NoneExpired: true, RereadIn: rereadIn(claimed)}
@@ -90,7 +94,8 @@ func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claime
 		waits[rows.receiver] = rows.queued > 0
 		name := receiver.Lane
 		lane := lanes[name]
-		lane.EnqueuedAt, lane.TakenAt = latest(lane.EnqueuedAt, rows.enqueuedAt), latest(lane.TakenAt, rows.takenAt)
+		lane.EnqueuedAt = clock.Latest(lane.EnqueuedAt, rows.enqueuedAt)
+		lane.TakenAt = clock.Latest(lane.TakenAt, rows.takenAt)
 		if rows.queued > 0 && (lane.Queued == 0 || rows.firstQueued.Before(lane.FirstQueued)) {
 			lane.FirstQueued = rows.firstQueued
 		}
@@ -117,5 +122,3 @@ func Combine(reg *waybill.Registry, names []string, pauses []store.Pause, claime
 	}
 	return lanes
 }
-
-func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

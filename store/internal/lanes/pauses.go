@@ -20,9 +20,10 @@ func Pauses(reg *waybill.Registry, stored []store.Pause) (pauses []store.Pause) 
 		if declared := reg.Receiver(pause.Receiver); declared != nil {
 			pause.Lane = declared.Lane
 		}
-		for _, pause.Receiver = range reg.Keys(pause.Receiver) {
-			if had, ok := longest[pause.Receiver]; !ok || endsLater(pause, had) {
-				longest[pause.Receiver] = pause
+		for _, key := range reg.Keys(pause.Receiver) {
+			pause.Receiver = key
+			if had, ok := longest[key]; !ok || endsLater(pause, had) {
+				longest[key] = pause
 			}
 		}
 	}
