@@ -29,7 +29,7 @@ import (
 //	RETURNING *
 //
 // The index of due rows has each receiver's rows in order, but not those of several together. So that statement sorts
-// the whole backlog, and takes 7 times as long already with 13,000 due rows. Instead there is a statement for each case:
+// the whole backlog, and takes 7 times as long already with 14,000 due rows. Instead there is a statement for each case:
 //
 //	one receiver               claimOneSQL
 //	the RabbitMQ Outbox        claimOrderedSQL
@@ -183,8 +183,8 @@ func (c claimer) sendClaim(claimed *[]claimedRow, statements ...statement) error
 	return nil
 }
 
-// unflushed lets a claim commit without waiting for the disk. The commit of a take also writes the
-// claim. After a crash before that, the row is as it was, and refuses the message.
+// unflushed lets a claim commit without waiting for the disk, which can take as long as to claim 100 rows. The commit
+// of a take also writes the claim. After a crash before that, the row is as it was, and refuses the message.
 func (o *operations) unflushed(claim statement) []statement {
 	if o.tx != nil {
 		return []statement{claim}

@@ -410,15 +410,14 @@ func plansBesideAHistory(t *testing.T, settled, foreign int) {
 	}
 }
 
-// The statistics are from a table that was emptied, and that no vacuum has shrunk.
+// The statistics know only the claimed rows of another lane.
 func TestExpiredRowsAreSearchedByTheirIndex(t *testing.T) {
 	t.Parallel()
 	url := services.Postgres(t)
 	p := newPlanTables(t, url)
-	p.fillDue(planRows, 3_000, 1)
+	p.fillDue([]string{"bulk"}, 3_000, 1)
 	p.run(expireAllSQL)
-	p.run("DELETE FROM waybill.delivery")
-	p.run(analyzeSQL)
+	p.run("VACUUM " + analyzeSQL)
 	p.fillDue(planRows, 4_000, 1)
 	p.run(expireAllSQL)
 	p.fillDue(planRows, 4_000, 1)

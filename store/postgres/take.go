@@ -38,7 +38,7 @@ import (
 //     A join that was planned for an empty table reads the whole table for each message.
 //   - The update finds a row by its ctid, because a join by id has the same fault.
 //   - The condition on the lane is always true. It lets the planner use the index of the pauses.
-//   - An event comes with only one of its deliveries. That saves 9 % with five deliveries for each event.
+//   - An event comes with only one of its deliveries. That saves 8 to 10 % with five deliveries for each event.
 const takeSQL = `
 WITH paused AS MATERIALIZED (
     SELECT lane, receiver FROM waybill.pause WHERE lane >= '' AND (until IS NULL OR until > now())

@@ -5,7 +5,7 @@
 // A claim reads the index of due rows from the oldest row on. PostgreSQL keeps the index entries of delivered rows
 // until no snapshot can see them. So while one transaction stays open, such as a backup, these entries pile up at
 // the start of the index, and each claim reads all of them. After 60,000 deliveries a claim of 10 rows takes 15 ms
-// of the server's time instead of 0.5 ms. The indexes of claimed rows and of notes have the same problem.
+// of the server's time. The indexes of claimed rows and of notes have the same problem.
 //
 // # The approach
 //
