@@ -61,6 +61,9 @@ func TestClaimsShareASearch(t *testing.T) {
 					}
 				}
 			})
+			if request.Expired { // each claimed row is also looked up by its id, in the same index
+				searches -= claims * limit
+			}
 			lists := 1 + int(time.Since(began).Seconds())
 			if searches > lists*2*len(receivers) || entries > lists*2*rows {
 				t.Errorf("%d claims searched %s %d times, and read %d entries for %d rows", claims, index, searches,
