@@ -30,7 +30,7 @@ import (
 //   - held leaves out a row that another session locks, that has lost too many runs, or that has an undeclared or
 //     paused receiver. @receivers has the declared ones. A row's place in it, declared, selects its lease and lane.
 //   - claimed_at always grows, so that no old message matches again after the clock was set back.
-//   - The take is all or nothing if the payloads exceed @max_bytes or a row is suspect: see eventsFirst.
+//   - It takes no row at all if the payloads exceed @max_bytes or a row is suspect: see eventsFirst.
 //
 // The plan adds this. TestPlansInEachState shows each bad plan.
 //
