@@ -39,6 +39,7 @@ import (
 //   - The update finds a row by its ctid, because a join by id has the same fault.
 //   - The condition on the lane is always true. It lets the planner use the index of the pauses.
 //   - An event comes with only one of its deliveries. That saves 8 to 10 % with five deliveries for each event.
+//   - A worker with its own payloads gets none (@with_payloads). That halves a take of ten payloads of 10 kB.
 const takeSQL = `
 WITH paused AS MATERIALIZED (
     SELECT lane, receiver FROM waybill.pause WHERE lane >= '' AND (until IS NULL OR until > now())
