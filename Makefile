@@ -62,9 +62,12 @@ UNCROWDED  = $(filter-out $(shell $(GO) list $(CROWDED)),$(shell $(GO) list $(PA
 
 # `make race` looks where goroutines meet: at all tests of ./backend/... and of CONCURRENT, and at
 # the tests that match SOME_TESTS in SOME_PACKAGES. `make race-all` looks everywhere.
-CONCURRENT    = ./bridge ./relay ./worker/... . ./internal/engine/... ./internal/port/... ./store/internal/...
-SOME_PACKAGES = ./internal/test/e2e ./store/postgres ./store/sqlite ./web ./metrics
-SOME_TESTS    = ^Test(Store$$|StoreOnAFile|Listen|WithTx|RollingRestart|OrderAndLimits|Watchers|AClientThatLeaves|Live|Backlog)
+CONCURRENT     = ./relay ./worker/... . ./internal/engine/... ./internal/port/... ./store/internal/...
+SOME_PACKAGES  = ./internal/test/e2e ./bridge ./store/postgres ./store/sqlite ./web ./metrics
+SOME_OF_STORES = TestStore/(Races|Together|Listen|^Transaction)|TestListen|TestWithTx|TestRelaysOfOneLane
+SOME_OF_BRIDGE = TestRollingRestart|TestRunServes|TestAnotherProcess|TestOneFailure|TestRandomLoads|TestDeferralStops
+SOME_OF_TOOLS  = TestWatchers|TestAClientThatLeaves|TestLive|TestGauges
+SOME_TESTS     = $(SOME_OF_STORES)|$(SOME_OF_BRIDGE)|$(SOME_OF_TOOLS)
 
 SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(shell grep -rlx --exclude-dir=peers --include='*_test.go' '//go:build soak' .))),$(PKG))
 

@@ -2,5 +2,5 @@
 
 package bridge_test
 
-// With the race detector, SQLite makes a scenario about 20 times slower.
+// With the race detector, a scenario is several times slower.
 func init() { seeds = 2 }
