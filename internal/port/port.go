@@ -18,6 +18,10 @@ import (
 // Driver is what a store offers beyond store.Store. The Driver of a store inside a transaction works
 // in that transaction. Type foreign has the answers for a store without a Driver.
 type Driver interface {
+	Incoming
+	Subscriptions
+	Misses
+
 	// Flows returns the receivers that have rules or keys with a turn, sorted. Old tables have none.
 	// It reads all keys that have work.
 	Flows(ctx context.Context) ([]flow.State, error)
