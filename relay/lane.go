@@ -66,6 +66,7 @@ func (r *Relay) readLane(ctx context.Context) error {
 	clear(r.recent)
 	r.readPauses(read.ended, lane.Pauses)
 	r.useSurvey(ctx, read.survey)
+	r.services.notice(read.work)
 	return nil
 }
 
@@ -198,6 +199,7 @@ func (s *shared) names() (names []string) {
 // reading is one answer of the store about lanes.
 type reading struct {
 	lanes        map[string]store.Lane
+	work         hint.Work
 	err          error
 	began, ended time.Time
 	survey       *survey // of this reading or an earlier one
@@ -223,6 +225,7 @@ func ask(ctx context.Context, from port.Port, names []string, last *survey) read
 		next.survey = last
 		ctx = hint.With(ctx, func(h *hint.Hints) { h.Brief = true })
 	}
+	ctx = hint.With(ctx, func(h *hint.Hints) { h.Work = &next.work })
 	next.lanes, next.err = from.Lanes(ctx, names)
 	next.ended = time.Now()
 	if next.survey == nil {

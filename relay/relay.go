@@ -90,6 +90,8 @@ type Relay struct {
 	lease  time.Duration // of a message in the queue
 	log    *slog.Logger
 
+	services services // new for each Run and Once
+
 	// Only the loop uses these.
 	lane      laneState
 	window    *window.Window // nil outside Run, and for a queue that limits its room itself
@@ -197,9 +199,9 @@ func (r *Relay) ID() string { return r.id }
 // are released. Beside that, Run fires the schedules and deletes old events.
 func (r *Relay) Run(ctx context.Context) error {
 	defer r.log.Info("relay stopped")
-	services := newServices(r.config, r.id)
+	r.services = newServices(r.config, r.id)
 
-	describe := func() store.Process { return services.describe(r.process()) }
+	describe := func() store.Process { return r.services.describe(r.process()) }
 	stopHeartbeat := heartbeat.Start(r.store, r.log, describe, &r.tally)
 	defer stopHeartbeat()
 
@@ -207,9 +209,9 @@ func (r *Relay) Run(ctx context.Context) error {
 	defer stopWatching()
 
 	if r.config.Passes > 0 {
-		services.createDue(ctx)
+		r.services.createDue(ctx)
 	}
-	stopServices := services.start(ctx)
+	stopServices := r.services.start(ctx)
 	defer stopServices()
 
 	r.log.Info("relay started", "queue", r.queue.name)
@@ -220,12 +222,12 @@ func (r *Relay) Run(ctx context.Context) error {
 // Once fires due schedules, moves at most limit due rows (0 is all), and returns how many. Then it
 // deletes old events. It is for cron jobs and tests. It must not be called during Run.
 func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
-	services := newServices(r.config, r.id)
-	services.createDue(ctx)
+	r.services = newServices(r.config, r.id)
+	r.services.createDue(ctx)
 	before := r.enqueued
 	finished, err := r.pollAll(ctx, limit)
 	if finished {
-		services.cleanUp(ctx)
+		r.services.cleanUp(ctx)
 	}
 	return r.enqueued - before, err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/prune"
 	"github.com/waybill-go/waybill/internal/engine/sample"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -32,6 +33,10 @@ func newServices(config Config, relayID string) services {
 // start runs all services until stop is called.
 func (s services) start(ctx context.Context) (stop func()) {
 	return startAll(ctx, s.schedules.Run, s.sampler.Run, s.pruner.Run)
+}
+
+// notice passes on what a poll has found. It does not block.
+func (s services) notice(work hint.Work) {
 }
 
 // createDue runs the services once that create deliveries. It is for a relay that ends by itself, because

@@ -25,6 +25,9 @@ type Delivery struct {
 	SettledAt   time.Time      `json:"settled_at,omitzero"`
 	Answer      string         `json:"answer,omitempty"` // of a settled delivery
 	LastError   string         `json:"last_error,omitempty"`
+	// Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces
+	// the row by the deliveries.
+	Unplanned bool `json:"unplanned,omitempty"`
 }
 
 // Attempt is one ended attempt of a delivery.

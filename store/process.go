@@ -41,6 +41,8 @@ type QueueState struct {
 	Renamed map[string]string `json:"renamed,omitempty"`
 	// Flow reports that the relay applies order and limits. Earlier releases ignore them.
 	Flow bool `json:"flow,omitempty"`
+	// Incoming reports that the relay fires the rows of table incoming. Earlier releases and outboxes do not.
+	Incoming bool `json:"incoming,omitempty"`
 	// Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.
 	Schedules      map[string]string `json:"schedules,omitempty"`
 	ScheduleErrors map[string]string `json:"schedule_errors,omitempty"`

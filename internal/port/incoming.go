@@ -29,8 +29,9 @@ type IncomingState struct {
 // IncomingFilter selects rows. The zero value selects all.
 type IncomingFilter struct {
 	IDs    []int64
-	Failed bool // only rows with an error
-	Limit  int  // as in store.Filter
+	After  int64 // only larger ids, to read the next page
+	Failed bool  // only rows with an error
+	Limit  int   // as in store.Filter
 }
 
 // IncomingRow is a row that is not fired yet.
@@ -38,6 +39,7 @@ type IncomingRow struct {
 	ID         int64
 	Name       string
 	Payload    string // cut to 2,000 bytes
+	Headers    string // as it was inserted, cut like Payload
 	InsertedAt time.Time
 	Error      string    // why it could not be fired, or empty
 	RetryAt    time.Time // zero without an error

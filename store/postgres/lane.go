@@ -73,9 +73,18 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 		statements = append(statements,
 			query(&found.Next, lanes.ScanNext, nextDueSQL, named.Args{"receivers": receivers, "from": from}),
 			query(&found.Pauses, scan.Pause, lanePausesSQL, named.Args{"lanes": names}))
+		if work := hint.From(ctx).Work; work != nil {
+			statements = append(statements, o.findWork(work)...)
+		}
 		if err := o.planned().send(ctx, statements...); err != nil {
 			return found, fmt.Errorf("read the state of %s: %w", what, err)
 		}
 		return found, nil
 	})
+}
+
+// findWork returns the statements that fill in work. An error of one of them would stop all deliveries, so
+// they must also run on old tables and without new grants.
+func (o *operations) findWork(work *hint.Work) (statements []statement) {
+	return statements
 }

@@ -60,7 +60,17 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 				return found, err
 			}
 		}
+		if work := hint.From(ctx).Work; work != nil {
+			if err := d.Read(ctx, d.findWork(work)...); err != nil {
+				return found, fmt.Errorf("%s: %w", what, err)
+			}
+		}
 		found.Pauses, err = d.Pauses(ctx)
 		return found, err
 	})
+}
+
+// findWork returns the statements that fill in work.
+func (d *database) findWork(work *hint.Work) (statements []rows.Statement) {
+	return statements
 }

@@ -16,6 +16,11 @@ import (
 type Hints struct {
 	// Brief lets store.Store.Lane leave out the claimed rows, and answer with Pauses and DueIn only.
 	Brief bool
+	// Work makes Lane also look for the work of the services beside a relay, and store it here. So an idle
+	// service needs no round trip of its own.
+	Work *Work
+	// AllLanes is called by store.Store.Listen for each notification that names no lane. It must not block.
+	AllLanes func()
 
 	// Beside makes store.Store.Take leave out rows that have to run alone. See store.Beside.
 	Beside bool
@@ -43,6 +48,16 @@ type Hints struct {
 	// Stopping is closed when the worker of a receiver begins to stop. The receiver's context does not
 	// show that, because it lasts until the end of the drain.
 	Stopping <-chan struct{}
+}
+
+// Work is what a poll has found for the services. A store without such tables leaves it empty.
+type Work struct {
+	Incoming      bool // incoming rows wait
+	IncomingRetry bool // incoming rows that have failed are due again
+
+	Notes bool // events wait to be planned for a subscriber that this program declares
+
+	NewestEvent int64
 }
 
 // Roles are the jobs of a process that need rights.
