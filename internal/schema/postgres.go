@@ -43,7 +43,25 @@ var postgresRequired = strings.Fields(`event delivery history tally process paus
 	event_pkey delivery_pkey tally_pkey process_pkey pause_pkey
 	event_dedupe_key delivery_event_id_receiver_target_digest_key delivery_unique_key_1 delivery_unique_key_2`)
 
-var postgresFlowTables = strings.Fields(`flow flow_key flow_note flow_lock schedule`)
+var postgresAdditions = []addition{
+	{PostgresFlow, `flow flow_key flow_note flow_lock schedule`},
+	{PostgresIncoming, `incoming subscription watch missed`},
+}
+
+// PostgresAddedSQL returns a cheap query for the formats that have added tables. Like Inspect, it leaves out a format
+// if one of its tables is missing. The query is for the default namespace.
+func PostgresAddedSQL() string {
+	var queries []string
+	var tablesExist string
+	for _, added := range postgresAdditions {
+		for table := range strings.FieldsSeq(added.names) {
+			tablesExist += fmt.Sprintf(" AND to_regclass('waybill.%s') IS NOT NULL", table)
+		}
+		const recorded = "SELECT %[1]d FROM waybill.version WHERE version = '%[1]d'"
+		queries = append(queries, fmt.Sprintf(recorded, added.format)+tablesExist)
+	}
+	return strings.Join(queries, " UNION ALL ")
+}
 
 // Inspect returns an error if no migration can make the tables usable.
 func (p Postgres) Inspect(query Query) (State, error) {
@@ -66,9 +84,7 @@ func (p Postgres) Inspect(query Query) (State, error) {
 	if err := requireAll(postgresRequired, found); err != nil {
 		return state, err
 	}
-	if requireAll(postgresFlowTables, found) != nil { // a dump of single tables can lack the later ones
-		state.Format = min(state.Format, PostgresFlow-1)
-	}
+	state.lowerFormat(postgresAdditions, p.named, found)
 	if !slices.Contains(found, "event_owed") { // a dump of single tables lacks the trigger's function
 		state.Format = Serializable - 1
 	}
@@ -111,11 +127,12 @@ func (p Postgres) sequenceRepairs(query Query) (repairs []Repair, err error) {
 	return repairs, nil
 }
 
+// postgresAllowedSQL leaves out a table that an older format lacks.
 const postgresAllowedSQL = `
-WITH tables (name) AS (VALUES ('event'), ('delivery'), ('history'))
-SELECT name FROM tables WHERE has_table_privilege('waybill.' || name, 'SELECT')
+WITH tables (name) AS (VALUES ('event'), ('delivery'), ('history'), ('incoming'))
+SELECT name FROM tables WHERE has_table_privilege(to_regclass('waybill.' || name), 'SELECT')
  UNION ALL
-SELECT name || '_id_seq' FROM tables WHERE has_sequence_privilege('waybill.' || name || '_id_seq', 'USAGE')`
+SELECT name || '_id_seq' FROM tables WHERE has_sequence_privilege(to_regclass('waybill.' || name || '_id_seq'), 'USAGE')`
 
 // postgresBehindSQL returns the highest id if the sequence is behind it. After RESTART WITH, a
 // sequence has no last value, and only nextval shows its place.

@@ -28,8 +28,12 @@ const sqliteRequired = `waybill_event waybill_delivery waybill_history waybill_t
 	waybill_delivery_due waybill_delivery_retrying waybill_delivery_claimed
 	waybill_delivery_unique_key_1 waybill_delivery_unique_key_2`
 
-const sqliteFlowTables = `waybill_flow waybill_flow_key waybill_flow_note waybill_schedule
-	waybill_flow_key_turn waybill_flow_note_order`
+var sqliteAdditions = []addition{
+	{SQLiteFlow, `waybill_flow waybill_flow_key waybill_flow_note waybill_schedule
+		waybill_flow_key_turn waybill_flow_note_order`},
+	{SQLiteIncoming, `waybill_incoming waybill_subscription waybill_watch waybill_missed
+		waybill_incoming_retry waybill_missed_unconfirmed`},
+}
 
 // Inspect returns an error if no migration can make the tables usable.
 func (s SQLite) Inspect(query Query) (State, error) {
@@ -56,16 +60,17 @@ func (s SQLite) Inspect(query Query) (State, error) {
 	if err := requireAll(required, found); err != nil {
 		return state, err
 	}
-	if requireAll(strings.Fields(s.named(sqliteFlowTables)), found) != nil { // a copy of single tables can lack the later ones
-		state.Format = min(state.Format, SQLiteFlow-1)
-	}
-	repairs, err := s.sequenceRepairs(query)
+	state.lowerFormat(sqliteAdditions, s.named, found)
+	repairs, err := s.sequenceRepairs(query, found)
 	state.Repairs = append(state.Repairs, repairs...)
 	return state, err
 }
 
-func (s SQLite) sequenceRepairs(query Query) (repairs []Repair, err error) {
+func (s SQLite) sequenceRepairs(query Query, found []string) (repairs []Repair, err error) {
 	for _, sequence := range sequences {
+		if !slices.Contains(found, s.named("waybill_"+sequence.table)) { // an older format lacks it
+			continue
+		}
 		var ids []string
 		for _, use := range sequence.uses { // without the subquery, SQLite reads all rows for the condition around it
 			ids = append(ids, fmt.Sprintf("SELECT (SELECT max(%s) FROM waybill_%s) AS id", use.name, use.table))

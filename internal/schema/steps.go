@@ -24,6 +24,12 @@ const (
 	SQLiteFlow   = 3
 )
 
+// The first formats with the tables for incoming rows, subscriptions and missed events.
+const (
+	PostgresIncoming = 5
+	SQLiteIncoming   = 4
+)
+
 // Step is one migration. Its SQL leaves the transaction and the session to its caller.
 type Step struct {
 	Format int

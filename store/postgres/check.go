@@ -268,7 +268,8 @@ const (
 
 // hiddenRows returns where row-level security concerns roles.
 func (o *operations) hiddenRows(ctx context.Context, of roles) ([]ready.Hidden, error) {
-	tables := append(ready.Tables(slices.Concat(grants, flowGrants)), "process", "tally", "schedule", "version")
+	tables := ready.Tables(slices.Concat(grants, flowGrants))
+	tables = append(tables, "process", "tally", "schedule", "version", "incoming", "subscription")
 	updated := ""
 	if of == allDeliveringRoles {
 		updated = "delivery"

@@ -21,23 +21,6 @@ const (
 	isHeldSQL = stored.PostgresIsHeld
 )
 
-// hasFlow reports whether the tables for order and limits exist.
-func (o *operations) hasFlow() bool { return o.format.Load() >= schema.PostgresFlow }
-
-// noticeMigration lets a running process use tables that were added after its check.
-func (o *operations) noticeMigration() []statement {
-	if o.hasFlow() {
-		return nil
-	}
-	each := func(scan.Row) error {
-		o.format.Store(schema.PostgresFlow)
-		return nil
-	}
-	return []statement{{Text: migratedSQL, Reset: func() {}, Each: each}}
-}
-
-const migratedSQL = `SELECT true FROM waybill.version WHERE version = '4' AND to_regclass('waybill.flow_key') IS NOT NULL`
-
 // ownRulesSQL reads the rules of receivers. Each has up to three rows of its own. One more shows whether a key has a
 // setting, without reading the settings of all keys.
 const ownRulesSQL = `
@@ -240,7 +223,7 @@ func (o *operations) noteStatement(noted *[]int64, notes []turns.NewNote, lanes 
 func (o *operations) changeWithNotes(
 	ctx context.Context, postpone time.Duration, change func(*operations) ([]int64, error),
 ) (ids []int64, err error) {
-	hasKeys, err := o.findFlow(ctx)
+	hasKeys, err := o.findFormat(ctx, schema.PostgresFlow)
 	if hasKeys {
 		hasKeys, err = findOne(ctx, o, "look for keys", scan.One[bool], hasKeysSQL)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -90,17 +91,9 @@ func (t flowTables) WriteInSteps(ctx context.Context, f func(context.Context, ro
 }
 
 func (t flowTables) checkExist(ctx context.Context) error {
-	found, err := t.findFlow(ctx)
+	found, err := t.findFormat(ctx, schema.PostgresFlow)
 	if err == nil && !found {
 		return flow.ErrOldTables
 	}
 	return err
-}
-
-// findFlow reports whether the tables for order and limits exist now.
-func (o *operations) findFlow(ctx context.Context) (found bool, err error) {
-	if !o.hasFlow() {
-		err = o.send(ctx, o.noticeMigration()...)
-	}
-	return o.hasFlow(), err
 }

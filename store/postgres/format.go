@@ -1,0 +1,43 @@
+package postgres
+
+import (
+	"context"
+
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// A store also works with tables of an older format. Check reads the format, and noticeMigration follows it afterwards.
+
+// hasFlow reports whether the tables for order and limits exist.
+func (o *operations) hasFlow() bool { return o.format.Load() >= schema.PostgresFlow }
+
+// hasIncoming reports whether the tables for incoming rows, subscriptions and missed events exist.
+func (o *operations) hasIncoming() bool { return o.format.Load() >= schema.PostgresIncoming }
+
+var addedFormatsSQL = schema.PostgresAddedSQL()
+
+// noticeMigration lets a running process use tables that were added after its check. It returns no statement if the
+// store has all tables.
+func (o *operations) noticeMigration() []statement {
+	if o.hasIncoming() {
+		return nil
+	}
+	each := func(r scan.Row) error {
+		var format int64
+		err := r.Scan(&format)
+		if err == nil && format > o.format.Load() {
+			o.format.Store(format)
+		}
+		return err
+	}
+	return []statement{{Text: addedFormatsSQL, Reset: func() {}, Each: each}}
+}
+
+// findFormat reports whether the tables have at least this format now. It asks the database only if they had not.
+func (o *operations) findFormat(ctx context.Context, format int64) (found bool, err error) {
+	if o.format.Load() < format {
+		err = o.send(ctx, o.noticeMigration()...)
+	}
+	return o.format.Load() >= format, err
+}
