@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/stored"
 )
 
 // On registers a receiver of the event that T is declared as. The key names the
@@ -103,6 +106,10 @@ type Options struct {
 	GiveUpAfter time.Duration
 	// Flow sets order and limits. Defaults to none.
 	Flow *Flow
+	// Subscribe also delivers the events of programs that do not declare the receiver, from the first start
+	// of its relay on. That relay computes their targets and keys. The subscription stays in the database
+	// until an operator ends it, also if this option or the receiver is removed.
+	Subscribe bool
 }
 
 const (
@@ -132,6 +139,7 @@ type Receiver struct {
 	takes     reflect.Type   // nil unless the receiver decodes its events
 	versions  map[string]int // the newest one that it can decode, by event
 	keyed     bool           // Targets calls Flow.Key
+	decoder   *Registry      // has the event types for Flow.Key
 	renamedTo string         // the current key, if Key is a former one
 }
 
@@ -149,7 +157,7 @@ func (r *Receiver) Accepts(event *Event) error {
 }
 
 func (r *Receiver) receives(event string) bool {
-	includes := func(name string) bool { return name == event || r.takes == nil && matches(name, event) }
+	includes := func(name string) bool { return name == event || r.takes == nil && stored.Matches(name, event) }
 	return includes(r.Event) || slices.ContainsFunc(r.Events, includes)
 }
 
@@ -192,5 +200,20 @@ func (r *Receiver) check() error {
 	case r.GiveUpAfter < 0:
 		return fmt.Errorf("give-up time %s is negative", r.GiveUpAfter)
 	}
-	return cmp.Or(r.Backoff.check(), r.checkFlow())
+	return cmp.Or(r.Backoff.check(), r.checkFlow(), r.checkSubscription())
+}
+
+func (r *Receiver) checkSubscription() error {
+	if !r.Subscribe {
+		return nil
+	}
+	for _, name := range append([]string{r.Event}, r.Events...) {
+		switch isPattern := strings.Contains(name, "*"); {
+		case isPattern && r.takes != nil:
+			return fmt.Errorf("a subscription would read the name of event %q as a pattern: remove its *", name)
+		case !isPattern && !stored.Subscribable(name):
+			return fmt.Errorf("event %q has a name that is reserved for outboxes: remove Subscribe", name)
+		}
+	}
+	return nil
 }

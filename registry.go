@@ -16,7 +16,8 @@ import (
 const DefaultLane = "default"
 
 // Registry lists the events, receivers and lanes of a program. Fire creates rows
-// for the receivers in this list, so every program that fires needs all of them.
+// for the receivers in this list, so every program that fires needs all of them, except those
+// with Options.Subscribe.
 // Declare everything before a store is opened with the registry.
 type Registry struct {
 	mu         sync.RWMutex

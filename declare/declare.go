@@ -16,6 +16,7 @@
 //	    max_attempts: 8
 //	    backoff: {base: 2s, max: 10m}
 //	    give_up_after: 24h
+//	    subscribe: true               # also the events of programs that do not declare it
 //	    http:
 //	      url: https://mail.example.com/send
 //	      method: POST                # or PUT or PATCH

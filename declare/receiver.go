@@ -23,6 +23,7 @@ var receiverOptions = []receiverOption{
 	optionOf("max_attempts", (*section).count, func(o *waybill.Options, v int) { o.MaxAttempts = v }),
 	optionOf("backoff", (*section).backoff, func(o *waybill.Options, v waybill.Backoff) { o.Backoff = v }),
 	optionOf("give_up_after", (*section).duration, func(o *waybill.Options, v time.Duration) { o.GiveUpAfter = v }),
+	optionOf("subscribe", (*section).boolean, func(o *waybill.Options, v bool) { o.Subscribe = v }),
 }
 
 // receiverOption is a field of a receiver in the file. read returns a function that sets its value.

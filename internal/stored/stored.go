@@ -6,7 +6,8 @@
 //
 //	column                  value                                  meaning
 //	delivery.available_at   between the years 5000 and 7283        the row is held, and this is its Key
-//	delivery.receiver       begins with "waybill."                 the receiver of an outbox
+//	delivery.receiver       begins with NotePrefix                 the row is a note for a subscriber
+//	delivery.receiver       another name with "waybill."           the receiver of an outbox
 //	event.dedupe_key        "asynq:" and 44 digits                 a TaskLabel, which finds a task by its id
 //	event.headers           DeleteHeader                           when a prune deletes the whole event
 //	event.keep_seconds      1, beside DeleteHeader                 KeepAtOnce
@@ -52,7 +53,9 @@ const (
 func AsynqOutbox(queue string) string { return OwnPrefix + "asynq." + queue }
 
 // OfOutbox reports whether a receiver belongs to an outbox. Only the programs that use the outbox declare it.
-func OfOutbox(receiver string) bool { return strings.HasPrefix(receiver, OwnPrefix) }
+func OfOutbox(receiver string) bool {
+	return strings.HasPrefix(receiver, OwnPrefix) && !strings.HasPrefix(receiver, NotePrefix)
+}
 
 // ArchivedAnswer is the answer of a delivery that the Asynq Inspector has archived.
 const ArchivedAnswer = "archived"
@@ -81,5 +84,5 @@ func labelPrefix(id string) string {
 // a new field would change each digest, and status would report a difference during every upgrade.
 // Therefore the fields that came after commit 95ea729 are removed while they are empty.
 func OptionsText(options any) string {
-	return strings.Replace(fmt.Sprintf("%+v", options), " Flow:<nil>", "", 1)
+	return strings.NewReplacer(" Flow:<nil>", "", " Subscribe:false", "").Replace(fmt.Sprintf("%+v", options))
 }

@@ -36,6 +36,7 @@ func TestGoldenValues(t *testing.T) {
 		{stored.ActionEvent, "waybill.action"},
 		{stored.RabbitMQOutbox, "waybill.rabbitmq"},
 		{stored.AsynqOutbox("mail"), "waybill.asynq.mail"},
+		{stored.NoteReceiver("mail"), "waybill.plan.mail"},
 		{stored.ArchivedAnswer, "archived"},
 		{firstLabel, "asynq:08861574740880364223000000000000000000000000"},
 		{lastLabel, "asynq:08861574740880364223999999999999999999999999"},
@@ -76,7 +77,9 @@ func TestIsHeld(t *testing.T) {
 
 func TestOfOutbox(t *testing.T) {
 	t.Parallel()
-	for name, want := range map[string]bool{stored.RabbitMQOutbox: true, stored.AsynqOutbox("q"): true, "waybills": false} {
+	for name, want := range map[string]bool{
+		stored.RabbitMQOutbox: true, stored.AsynqOutbox("q"): true, "waybills": false, stored.NoteReceiver("mail"): false,
+	} {
 		if got := stored.OfOutbox(name); got != want {
 			t.Errorf("%s: got %t", name, got)
 		}
