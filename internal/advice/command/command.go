@@ -16,18 +16,21 @@ import (
 
 // Commands without a value.
 const (
-	Status       = "bridge status"
-	WatchStatus  = "bridge status --watch"
-	Processes    = "bridge processes"
-	Running      = "bridge running"
-	Receivers    = "bridge receivers"
-	Schedules    = "bridge schedules"
-	Run          = "bridge run"
-	Worker       = "bridge worker"
-	RelayAll     = "bridge relay --all-lanes"
-	ShowByValue  = "bridge show --payload KEY=VALUE"
-	ShowPayload  = "bridge show event ID --show-payload"
-	ListStandbys = psql + "'SELECT application_name, state, sync_state FROM pg_stat_replication'"
+	Status         = "bridge status"
+	WatchStatus    = "bridge status --watch"
+	Processes      = "bridge processes"
+	Running        = "bridge running"
+	Receivers      = "bridge receivers"
+	Schedules      = "bridge schedules"
+	Subscriptions  = "bridge subscriptions"
+	Incoming       = "bridge incoming"
+	FailedIncoming = "bridge incoming --failed"
+	Run            = "bridge run"
+	Worker         = "bridge worker"
+	RelayAll       = "bridge relay --all-lanes"
+	ShowByValue    = "bridge show --payload KEY=VALUE"
+	ShowPayload    = "bridge show event ID --show-payload"
+	ListStandbys   = psql + "'SELECT application_name, state, sync_state FROM pg_stat_replication'"
 )
 
 // programName matches the program at the start of a text, of a quoted command or of a second command.
@@ -122,6 +125,11 @@ func Replay(receiver string, since time.Time) string {
 	return "bridge replay" + receiverFlag(receiver) + sinceFlag(since)
 }
 
+// DismissEvents ends a problem about the events that a receiver has missed.
+func DismissEvents(kind, receiver string) string {
+	return "bridge dismiss " + kind + receiverFlag(receiver)
+}
+
 // ReplayEvent creates the delivery of an event for a receiver that the user fills in.
 func ReplayEvent(id int64) string { return fmt.Sprint("bridge replay --receiver KEY ", id) }
 
@@ -136,6 +144,11 @@ func Resume(lane, receiver string) string {
 		return "bridge resume" + receiverFlag(receiver)
 	}
 	return "bridge resume " + escape.Shell(lane)
+}
+
+// TryUnsubscribe says how many events the end of a subscription would drop.
+func TryUnsubscribe(receiver string) string {
+	return "bridge unsubscribe --dry-run" + lastArgument(receiver)
 }
 
 // Limits lists the limits of a receiver.

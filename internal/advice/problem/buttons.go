@@ -34,6 +34,12 @@ func showLimits(f Finding) []Button {
 	return []Button{{"Show the limits", f.page("limits", ""), Everyone}}
 }
 
+func showIncoming(Finding) []Button { return []Button{{"Show the rows", "incoming", Everyone}} }
+
+func failedIncomingButtons(Finding) []Button {
+	return []Button{{"Show the rows", "incoming?failed=true", Everyone}, {"Retry them now", "retry_incoming", Operators}}
+}
+
 func sizingButton(f Finding) []Button {
 	return []Button{{"Size the lease", "sizing/" + url.PathEscape(f.Lane), Everyone}}
 }
@@ -83,11 +89,18 @@ func resumeButton(f Finding) []Button {
 	return []Button{{"Resume", "resume?" + form.Encode(), Operators}}
 }
 
-func replayButton(f Finding) []Button {
+func missedButtons(f Finding) []Button {
 	form := f.form()
 	form.Set("since", f.Since.UTC().Format(time.RFC3339)) // not the events from before the problem
 	form.Set("all_receivers", strconv.FormatBool(f.Receiver() == ""))
-	return []Button{{"Replay " + words.Count(f.Deliveries, "event", "events"), "replay?" + form.Encode(), Operators}}
+	replay := Button{"Replay " + words.Count(f.Deliveries, "event", "events"), "replay?" + form.Encode(), Operators}
+	return append([]Button{replay}, dismissButton(f)...)
+}
+
+func dismissButton(f Finding) []Button {
+	form := f.form()
+	form.Set("kind", string(f.Kind))
+	return []Button{{"Dismiss", "dismiss?" + form.Encode(), Operators}}
 }
 
 // page returns the path of a page for the finding's receiver. search can be empty.

@@ -3,6 +3,7 @@ package problem
 import (
 	"fmt"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice/command"
 )
 
@@ -15,6 +16,8 @@ const (
 	NoWorker           Kind = "no_worker"
 	Crashing           Kind = "crashing"
 	Undeclared         Kind = "undeclared"
+	IncomingLate       Kind = "incoming_late"
+	Unplanned          Kind = "unplanned"
 	OldRelay           Kind = "old_relay"
 	FlowIgnored        Kind = "flow_ignored"
 	Failing            Kind = "failing"
@@ -26,11 +29,15 @@ const (
 	Limited            Kind = "limited"
 	Fallback           Kind = "fallback"
 	Failed             Kind = "failed"
+	IncomingFailed     Kind = "incoming_failed"
 	ScheduleFailing    Kind = "schedule_failing"
 	Missed             Kind = "missed"
+	MissedPruned       Kind = "missed_pruned"
+	Unordered          Kind = "unordered"
 	Quiet              Kind = "quiet"
 	LeaseTooShort      Kind = "lease_too_short"
 	Paused             Kind = "paused"
+	Abandoned          Kind = "abandoned"
 	DifferentReceivers Kind = "different_receivers"
 	ForeignMessages    Kind = "foreign_messages"
 	Polling            Kind = "polling"
@@ -60,7 +67,7 @@ var table = []Row{{
 	Buttons: showDeliveries,
 }, {
 	Kind:    NoRelay,
-	Meaning: "Deliveries wait for 30 seconds, and no relay serves their lane.",
+	Meaning: "Deliveries wait for 30 seconds, and no relay serves their lane or their subscriber.",
 	Effect:  NamesState,
 	Remedy:  dependsOnCause,
 	Buttons: showDeliveries,
@@ -81,6 +88,18 @@ var table = []Row{{
 	Meaning: "Deliveries wait for 2 minutes, and no process declares their receiver.",
 	Effect:  NamesState,
 	Remedy:  always("deploy the release or the receivers file that declares it; this lists them:", command.Processes),
+	Buttons: showDeliveries,
+}, {
+	Kind:    IncomingLate,
+	Meaning: "Rows that were inserted with SQL wait for a minute.",
+	Effect:  KeepsState,
+	Remedy:  dependsOnCause,
+	Buttons: showIncoming,
+}, {
+	Kind:    Unplanned,
+	Meaning: "The relay of a subscriber runs, and has not created the deliveries of an event for 2 minutes.",
+	Effect:  KeepsState,
+	Remedy:  forReceiver("nothing is lost, and the relay tries again; this lists them:", listPending),
 	Buttons: showDeliveries,
 }, {
 	Kind:    OldRelay,
@@ -151,6 +170,12 @@ var table = []Row{{
 	Remedy:  forReceiver("when the cause is removed, run them again:", command.RetryFailed),
 	Buttons: failedButtons,
 }, {
+	Kind:    IncomingFailed,
+	Meaning: "Rows that were inserted with SQL cannot be fired.",
+	Effect:  KeepsState,
+	Remedy:  always("relays try them each minute: remove the cause, or delete them; this lists them:", command.FailedIncoming),
+	Buttons: failedIncomingButtons,
+}, {
 	Kind: ScheduleFailing,
 	Meaning: "Relays fail to start a schedule, or fail to fire it for 30 seconds. Or no relay fires it for " +
 		"2 minutes. Or its event has no receiver.",
@@ -159,10 +184,24 @@ var table = []Row{{
 	Buttons: noButtons,
 }, {
 	Kind:    Missed,
-	Meaning: "Recent events have no delivery for a declared receiver.",
+	Meaning: "Events have no delivery for a receiver, because the program that fired them does not declare it.",
 	Effect:  KeepsState,
 	Remedy:  replayMissed,
-	Buttons: replayButton,
+	Buttons: missedButtons,
+}, {
+	Kind:    MissedPruned,
+	Meaning: "Missed events or their payloads are deleted, so no replay can deliver them.",
+	Effect:  KeepsState,
+	Remedy: dismissAfter("no replay can deliver them: set Subscribe (subscribe: true), " +
+		"repair the destination from your own data, and then dismiss this:"),
+	Buttons: dismissButton,
+}, {
+	Kind:    Unordered,
+	Meaning: "Deliveries of an ordered receiver have no key, because the program that fired them does not declare the order.",
+	Effect:  KeepsState,
+	Remedy: dismissAfter("declare the same order in the program that fired them, or remove the receiver there and " +
+		"set Subscribe; check the destination, and then dismiss this:"),
+	Buttons: dismissButton,
 }, {
 	Kind:    Quiet,
 	Meaning: "No delivery came for an hour, unlike in this hour of the last 3 days and of a week ago.",
@@ -182,6 +221,13 @@ var table = []Row{{
 	Effect:  KeepsState,
 	Remedy:  dependsOnCause,
 	Buttons: resumeButton,
+}, {
+	Kind:    Abandoned,
+	Meaning: "No process has served a subscription for a day.",
+	Effect:  KeepsState,
+	Remedy: forReceiver("start its program, or end the subscription; without --dry-run, this ends it:",
+		command.TryUnsubscribe),
+	Buttons: showDeliveries,
 }, {
 	Kind:    DifferentReceivers,
 	Meaning: "Processes declare different receivers for 10 minutes.",
@@ -224,6 +270,8 @@ func forLane(advice string, line func(lane string) string) func(Finding) Remedy 
 	return func(f Finding) Remedy { return Remedy{advice, line(f.Lane)} }
 }
 
+func listPending(receiver string) string { return command.List(waybill.Pending, receiver) }
+
 func unblock(f Finding) Remedy {
 	if f.Delivery != 0 {
 		const advice = "skip it with `%s`, or remove the cause and run it again:"
@@ -235,10 +283,24 @@ func unblock(f Finding) Remedy {
 
 func replayMissed(f Finding) Remedy {
 	const advice = "the program that fired them does not declare every receiver: " +
-		"deploy it with all, and then create the deliveries:"
-	var replays []string
-	for _, receiver := range f.Receivers {
-		replays = append(replays, command.Replay(receiver, f.Since))
+		"set Subscribe (subscribe: true) or declare them there, and then create the deliveries:"
+	return Remedy{advice, forEach(f, func(receiver string) string { return command.Replay(receiver, f.Since) })}
+}
+
+// dismissAfter advises to dismiss a problem that no command can repair.
+func dismissAfter(advice string) func(Finding) Remedy {
+	return func(f Finding) Remedy {
+		return Remedy{advice, forEach(f, func(receiver string) string {
+			return command.DismissEvents(string(f.Kind), receiver)
+		})}
 	}
-	return Remedy{advice, command.All(replays...)}
+}
+
+// forEach returns a line with a command for each receiver of a finding.
+func forEach(f Finding, line func(receiver string) string) string {
+	var lines []string
+	for _, receiver := range f.Receivers {
+		lines = append(lines, line(receiver))
+	}
+	return command.All(lines...)
 }
