@@ -6,7 +6,7 @@
 // wait in the queue, and claim.go and enqueue.go move them. transaction.go combines these two steps for a
 // queue in the store's database. wait.go decides when to look again. processes.go describes the relay in
 // the process table, and reads the rows of the workers. services.go starts what runs beside a relay:
-// schedules, the figures for the status, and the deletion of old events.
+// schedules, incoming rows, the figures for the status, and the deletion of old events.
 package relay
 
 import (
@@ -196,7 +196,8 @@ func (r *Relay) ID() string { return r.id }
 
 // Run moves deliveries until ctx ends and then returns nil. It waits out failures of
 // the database and the queue. Rows that are claimed and not yet enqueued when ctx ends
-// are released. Beside that, Run fires the schedules and deletes old events.
+// are released. Beside that, Run fires the schedules and the rows that programs insert into table
+// incoming, and deletes old events.
 func (r *Relay) Run(ctx context.Context) error {
 	defer r.log.Info("relay stopped")
 	r.services = newServices(r.config, r.id)
@@ -219,8 +220,8 @@ func (r *Relay) Run(ctx context.Context) error {
 	return nil
 }
 
-// Once fires due schedules, moves at most limit due rows (0 is all), and returns how many. Then it
-// deletes old events. It is for cron jobs and tests. It must not be called during Run.
+// Once fires due schedules and incoming rows, moves at most limit due rows (0 is all), and returns how many.
+// Then it deletes old events. It is for cron jobs and tests. It must not be called during Run.
 func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
 	r.services = newServices(r.config, r.id)
 	r.services.createDue(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/prune"
 	"github.com/waybill-go/waybill/internal/engine/sample"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
@@ -15,6 +16,7 @@ import (
 // only Relay.Run. Each service makes sure that it works only once for a store in a process.
 type services struct {
 	schedules *schedule.Runner
+	incoming  *incoming.Firer
 	sampler   *sample.Sampler
 	pruner    *prune.Pruner
 }
@@ -25,6 +27,7 @@ func newServices(config Config, relayID string) services {
 	pruning := prune.Settings{Every: config.PruneEvery, BatchSize: config.PruneBatchSize}
 	return services{
 		schedules: schedule.NewRunner(config.Store, log),
+		incoming:  incoming.New(config.Store, config.Lane, log),
 		sampler:   sample.New(config.Store, laneLog),
 		pruner:    prune.New(config.Store, laneLog, pruning),
 	}
@@ -32,17 +35,19 @@ func newServices(config Config, relayID string) services {
 
 // start runs all services until stop is called.
 func (s services) start(ctx context.Context) (stop func()) {
-	return startAll(ctx, s.schedules.Run, s.sampler.Run, s.pruner.Run)
+	return startAll(ctx, s.schedules.Run, s.incoming.Run, s.sampler.Run, s.pruner.Run)
 }
 
 // notice passes on what a poll has found. It does not block.
 func (s services) notice(work hint.Work) {
+	s.incoming.Notice(work)
 }
 
 // createDue runs the services once that create deliveries. It is for a relay that ends by itself, because
 // that could end before them.
 func (s services) createDue(ctx context.Context) {
 	s.schedules.Once(ctx)
+	s.incoming.Once(ctx)
 }
 
 const cleanUpTimeout = 10 * time.Second
@@ -58,5 +63,6 @@ func (s services) cleanUp(ctx context.Context) {
 // describe adds the state of the services to the relay's row in the process table.
 func (s services) describe(relay store.Process) store.Process {
 	relay.Queue.Schedules, relay.Queue.ScheduleErrors = s.schedules.State()
+	relay.Queue.Incoming = s.incoming.Fires()
 	return relay
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -94,6 +95,10 @@ func (r *Relay) listen(ctx context.Context) {
 			r.config.Hooks.Listening(r.config.Lane, err)
 		}
 	}
+	// A producer that has inserted an incoming row notifies without a lane.
+	ctx = hint.With(ctx, func(h *hint.Hints) {
+		h.AllLanes = func() { r.services.incoming.Notice(hint.Work{Incoming: true}) }
+	})
 	for failures := 1; ctx.Err() == nil; failures++ {
 		began := time.Now()
 		listening := false

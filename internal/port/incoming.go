@@ -7,7 +7,15 @@ import (
 
 // Incoming has the rows that programs insert to fire events from SQL. Old tables have no such rows.
 type Incoming interface {
-	// IncomingState counts the rows. It stays quick beside a large backlog.
+	// LockIncoming begins the work of a transaction that fires rows. It returns no rows while another
+	// transaction does that. Until SettleIncoming, a statement fails instead of waiting for a lock.
+	LockIncoming(ctx context.Context, request IncomingRequest) (IncomingBatch, error)
+	// SettleIncoming deletes the rows that are done, and stores the error of each row that has failed.
+	SettleIncoming(ctx context.Context, done []int64, failed map[int64]string, retryIn time.Duration) error
+	// IsLocked reports whether a statement has failed because another transaction holds a lock.
+	IsLocked(err error) bool
+
+	// IncomingState counts the rows. It stops at 100,000 of each kind, so that it stays quick.
 	IncomingState(ctx context.Context) (IncomingState, error)
 	// IncomingRows returns rows, oldest first.
 	IncomingRows(ctx context.Context, filter IncomingFilter) ([]IncomingRow, error)
@@ -15,6 +23,36 @@ type Incoming interface {
 	RetryIncoming(ctx context.Context, filter IncomingFilter) (int, error)
 	// DeleteIncoming deletes rows that no relay is firing, and returns how many.
 	DeleteIncoming(ctx context.Context, filter IncomingFilter) (int, error)
+}
+
+// IncomingRequest asks for the next rows to fire.
+type IncomingRequest struct {
+	Retry  bool    // failed rows that are due, instead of rows without an error
+	Except []int64 // ids
+	Limit  int
+}
+
+// IncomingBatch has rows in the order in which they must be fired.
+type IncomingBatch struct {
+	Rows      []IncomingEvent
+	Full      bool // it has reached the limit of rows or bytes
+	Exclusive bool // its transaction blocks all other writers of the database
+}
+
+// IncomingEvent is a row as its producer wrote it. The values are unchecked text, so that a wrong one cannot
+// fail the read of its batch. NULL is empty.
+type IncomingEvent struct {
+	ID int64
+
+	Name, Payload, Version, Headers, DedupeKey, CorrelationID, OccurredAt string
+
+	Duplicate bool // an event has its dedupe key
+}
+
+// HasIncoming reports whether the store is of a kind that can have incoming rows.
+func (p Port) HasIncoming() bool {
+	_, isForeign := p.Driver.(foreign)
+	return !isForeign
 }
 
 // IncomingState describes the rows that are not fired yet.
@@ -44,6 +82,16 @@ type IncomingRow struct {
 	Error      string    // why it could not be fired, or empty
 	RetryAt    time.Time // zero without an error
 }
+
+func (foreign) LockIncoming(context.Context, IncomingRequest) (IncomingBatch, error) {
+	return IncomingBatch{}, nil
+}
+
+func (foreign) SettleIncoming(context.Context, []int64, map[int64]string, time.Duration) error {
+	return nil
+}
+
+func (foreign) IsLocked(error) bool { return false }
 
 func (foreign) IncomingState(context.Context) (IncomingState, error) { return IncomingState{}, nil }
 

@@ -86,5 +86,6 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 // findWork returns the statements that fill in work. An error of one of them would stop all deliveries, so
 // they must also run on old tables and without new grants.
 func (o *operations) findWork(work *hint.Work) (statements []statement) {
+	statements = append(statements, o.findIncoming(work)...)
 	return statements
 }

@@ -2,18 +2,118 @@ package sqlite
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/store/internal/rows"
+	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-func (d *database) IncomingState(context.Context) (port.IncomingState, error) {
-	return port.IncomingState{}, nil
+// The statements name their index, because with the statistics of a small table SQLite would read the whole table.
+
+const findIncomingSQL = `
+SELECT EXISTS (SELECT * FROM waybill_incoming INDEXED BY waybill_incoming_retry WHERE retry_at IS NULL),
+       EXISTS (SELECT * FROM waybill_incoming INDEXED BY waybill_incoming_retry WHERE retry_at <= @now)`
+
+// findIncoming returns the statement of a poll.
+func findIncoming(work *hint.Work) rows.Statement {
+	each := func(r scan.Row) error { return r.Scan(&work.Incoming, &work.IncomingRetry) }
+	return rows.Statement{Text: findIncomingSQL, Reset: func() {}, Each: each}
 }
 
-func (d *database) IncomingRows(context.Context, port.IncomingFilter) ([]port.IncomingRow, error) {
-	return nil, nil
+// readIncomingSQL reads a batch of the rows for which a condition holds. It first adds up their sizes, so that only
+// the values of the batch are in memory together.
+func readIncomingSQL(condition string) string {
+	return `
+WITH candidates AS (
+    SELECT id, retry_at,
+           octet_length(name) + octet_length(payload) + COALESCE(octet_length(headers), 0)
+           + COALESCE(octet_length(dedupe_key), 0) + COALESCE(octet_length(correlation_id), 0) AS size
+      FROM waybill_incoming INDEXED BY waybill_incoming_retry
+     WHERE ` + condition + ` AND id NOT IN (SELECT value FROM json_each(@except))
+     ORDER BY retry_at, id LIMIT @limit
+), sized AS (SELECT *, sum(size) OVER (ORDER BY retry_at, id) AS total FROM candidates)
+SELECT i.id, name, payload, version, headers, dedupe_key, correlation_id, occurred_at,
+       EXISTS (SELECT * FROM waybill_event INDEXED BY waybill_event_dedupe_key WHERE dedupe_key = i.dedupe_key), total
+  FROM sized CROSS JOIN waybill_incoming AS i ON i.id = sized.id
+ WHERE total - size < @bytes
+ ORDER BY sized.retry_at, sized.id`
 }
 
-func (d *database) RetryIncoming(context.Context, port.IncomingFilter) (int, error) { return 0, nil }
+var (
+	readWaitingSQL = readIncomingSQL(`retry_at IS NULL`)
+	readFailedSQL  = readIncomingSQL(`retry_at <= @now`)
+)
 
-func (d *database) DeleteIncoming(context.Context, port.IncomingFilter) (int, error) { return 0, nil }
+// LockIncoming needs no lock of its own, because its transaction has the write lock.
+func (d *database) LockIncoming(ctx context.Context, request port.IncomingRequest) (port.IncomingBatch, error) {
+	text := readWaitingSQL
+	if request.Retry {
+		text = readFailedSQL
+	}
+	batch := port.IncomingBatch{Exclusive: true}
+	if err := d.Read(ctx, rows.ReadIncoming(&batch, request, text, nil)); err != nil {
+		return port.IncomingBatch{}, fmt.Errorf("read the incoming rows: %w", err)
+	}
+	return batch, nil
+}
+
+var settleIncomingSQL = rows.SettleIncomingSQL{
+	Delete: `DELETE FROM waybill_incoming WHERE id IN (SELECT value FROM json_each(@ids))`,
+	Fail:   `UPDATE waybill_incoming SET error = @error, retry_at = @now + @wait WHERE id = @id`,
+}
+
+func (d *database) SettleIncoming(
+	ctx context.Context, done []int64, failed map[int64]string, retryIn time.Duration,
+) error {
+	return rows.SettleIncoming(ctx, d, settleIncomingSQL, done, failed, retryIn)
+}
+
+func (d *database) IsLocked(error) bool { return false }
+
+// incomingStateSQL casts the times, because a producer can write any value into a column.
+const incomingStateSQL = `
+WITH waiting AS (
+    SELECT inserted_at FROM waybill_incoming INDEXED BY waybill_incoming_retry
+     WHERE retry_at IS NULL ORDER BY id LIMIT @limit
+), failed AS (
+    SELECT id, inserted_at FROM waybill_incoming INDEXED BY waybill_incoming_retry
+     WHERE retry_at IS NOT NULL LIMIT @limit
+)
+SELECT w.*, f.count, f.since, (SELECT error FROM waybill_incoming WHERE id = f.first)
+  FROM (SELECT count(*), min(CAST(inserted_at AS INTEGER)) FROM waiting) AS w,
+       (SELECT count(*) AS count, min(CAST(inserted_at AS INTEGER)) AS since, min(id) AS first FROM failed) AS f`
+
+func (d *database) IncomingState(ctx context.Context) (port.IncomingState, error) {
+	return rows.IncomingState(ctx, d, incomingStateSQL, nil)
+}
+
+// selectedIncomingSQL returns the ids of the rows that a filter selects.
+const selectedIncomingSQL = `
+SELECT id FROM waybill_incoming
+ WHERE id > @after AND (@all_ids OR id IN (SELECT value FROM json_each(@ids))) AND (NOT @failed OR retry_at IS NOT NULL)
+ ORDER BY id LIMIT @limit`
+
+const (
+	incomingRowsSQL = `
+SELECT id, substr(name, 1, 2001), substr(payload, 1, 2001), substr(headers, 1, 2001), CAST(inserted_at AS INTEGER),
+       error, CAST(retry_at AS INTEGER)
+  FROM waybill_incoming WHERE id IN (` + selectedIncomingSQL + `) ORDER BY id`
+	retryIncomingSQL  = `UPDATE waybill_incoming SET retry_at = @now WHERE id IN (` + selectedIncomingSQL + `) RETURNING id`
+	deleteIncomingSQL = `DELETE FROM waybill_incoming WHERE id IN (` + selectedIncomingSQL + `) RETURNING id`
+)
+
+func (d *database) IncomingRows(ctx context.Context, filter port.IncomingFilter) ([]port.IncomingRow, error) {
+	return rows.IncomingRows(ctx, d.searching(), incomingRowsSQL, filter)
+}
+
+func (d *database) RetryIncoming(ctx context.Context, filter port.IncomingFilter) (int, error) {
+	filter.Failed = true
+	return rows.ChangeIncoming(ctx, d, "retry incoming rows", retryIncomingSQL, filter)
+}
+
+func (d *database) DeleteIncoming(ctx context.Context, filter port.IncomingFilter) (int, error) {
+	return rows.ChangeIncoming(ctx, d, "delete incoming rows", deleteIncomingSQL, filter)
+}

@@ -72,5 +72,6 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 
 // findWork returns the statements that fill in work.
 func (d *database) findWork(work *hint.Work) (statements []rows.Statement) {
+	statements = append(statements, findIncoming(work))
 	return statements
 }

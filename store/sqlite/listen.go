@@ -156,12 +156,13 @@ const watchEvery = 50 * time.Millisecond
 // watch notices rows that other connections add. It has a connection of its own, because
 // data_version does not change with commits of the same connection.
 type watch struct {
-	db      *database
-	pool    *sql.DB // nil for a database in memory, which has no other connections
-	conn    *sql.Conn
-	version int64 // of the file
-	newest  int64 // delivery seen
-	noted   int64 // the newest note seen
+	db       *database
+	pool     *sql.DB // nil for a database in memory, which has no other connections
+	conn     *sql.Conn
+	version  int64 // of the file
+	newest   int64 // delivery seen
+	noted    int64 // the newest note seen
+	incoming int64 // the newest incoming row seen
 }
 
 func (d *database) watch(ctx context.Context) (*watch, error) {
@@ -199,7 +200,9 @@ const (
 	dataVersionSQL = `PRAGMA data_version`
 	// Claims and acks change the file too. Only new rows and notes count.
 	newestSQL = `
-SELECT COALESCE(MAX(id), 0), (SELECT COALESCE(MAX(id), 0) FROM waybill_flow_note) FROM waybill_delivery`
+SELECT COALESCE(MAX(id), 0), (SELECT COALESCE(MAX(id), 0) FROM waybill_flow_note),
+       (SELECT COALESCE(MAX(id), 0) FROM waybill_incoming)
+  FROM waybill_delivery`
 	// Ids are in the order of the commits, because one transaction writes at a time.
 	newReceiversSQL = `
 SELECT receiver FROM waybill_delivery WHERE id > @seen_delivery AND id <= @delivery
@@ -214,22 +217,27 @@ func (w *watch) look(ctx context.Context) (lanes []string, err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.db.timeout)
 	defer cancel()
-	var version, newest, noted int64
+	var version, newest, noted, incoming int64
 	if err := w.conn.QueryRowContext(ctx, dataVersionSQL).Scan(&version); err != nil {
 		return nil, err
 	}
 	if version == w.version {
 		return nil, nil
 	}
-	if err := w.conn.QueryRowContext(ctx, w.db.sql(newestSQL)).Scan(&newest, &noted); err != nil {
+	if err := w.conn.QueryRowContext(ctx, w.db.sql(newestSQL)).Scan(&newest, &noted, &incoming); err != nil {
 		return nil, err
 	}
 	seen := *w
 	w.version = version
 	w.newest = max(newest, seen.newest)
 	w.noted = max(noted, seen.noted)
-	isFirstLook := seen.version == 0
-	if isFirstLook || newest <= seen.newest && noted <= seen.noted {
+	w.incoming = max(incoming, seen.incoming)
+	switch isFirstLook := seen.version == 0; {
+	case isFirstLook:
+		return nil, nil
+	case incoming > seen.incoming:
+		return []string{""}, nil
+	case newest <= seen.newest && noted <= seen.noted:
 		return nil, nil
 	}
 	receivers, err := collect(ctx, w.conn, scan.One[string], w.db.sql(newReceiversSQL),

@@ -247,6 +247,8 @@ func bind(s rows.Statement, now int64) rows.Statement {
 			}
 		case []string:
 			s.Args[i] = jsonArray(value)
+		case []int64:
+			s.Args[i] = jsonArray(value)
 		}
 	}
 	return s

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/waybill-go/waybill/internal/port/hint"
 )
 
 // ListenFunc listens until ctx ends or it fails. It calls notify with a lane, or with an empty name
@@ -19,11 +21,17 @@ type Listeners struct {
 
 // listening is one run of a ListenFunc.
 type listening struct {
-	calls map[chan struct{}]string // with their lanes
-	ready bool                     // the source has called notify
+	calls map[chan struct{}]call
+	ready bool // the source has called notify
 	stop  context.CancelFunc
 	ended chan struct{}
 	err   error
+}
+
+// call is one call of Listen.
+type call struct {
+	lane     string
+	allLanes func() // see hint.Hints; may be nil
 }
 
 // Listen is store.Store.Listen. The first call starts source, and the last one stops it. If source
@@ -52,10 +60,10 @@ func (l *Listeners) join(ctx context.Context, lane string, notified chan struct{
 	defer l.mu.Unlock()
 	if l.current == nil {
 		ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-		l.current = &listening{calls: map[chan struct{}]string{}, stop: stop, ended: make(chan struct{})}
+		l.current = &listening{calls: map[chan struct{}]call{}, stop: stop, ended: make(chan struct{})}
 		go l.run(ctx, l.current, source)
 	}
-	l.current.calls[notified] = lane
+	l.current.calls[notified] = call{lane, hint.From(ctx).AllLanes}
 	if l.current.ready {
 		notified <- struct{}{}
 	}
@@ -75,8 +83,8 @@ func (l *Listeners) run(ctx context.Context, s *listening, source ListenFunc) {
 func (l *Listeners) notify(s *listening, lane string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.ready = true
 	s.notify(lane)
+	s.ready = true
 }
 
 // Has reports whether Notify would reach a call for this lane.
@@ -86,7 +94,7 @@ func (l *Listeners) Has(lane string) bool {
 	if l.current == nil || !l.current.ready {
 		return false
 	}
-	return slices.Contains(slices.Collect(maps.Values(l.current.calls)), lane)
+	return slices.ContainsFunc(slices.Collect(maps.Values(l.current.calls)), func(c call) bool { return c.lane == lane })
 }
 
 // Notify notifies the calls of Listen in this process directly. It does nothing until the source listens.
@@ -99,9 +107,12 @@ func (l *Listeners) Notify(lane string) {
 }
 
 func (s *listening) notify(lane string) {
-	for notified, wanted := range s.calls {
-		if lane != "" && lane != wanted {
+	for notified, c := range s.calls {
+		if lane != "" && lane != c.lane {
 			continue
+		}
+		if lane == "" && s.ready && c.allLanes != nil {
+			c.allLanes()
 		}
 		select {
 		case notified <- struct{}{}:

@@ -37,7 +37,7 @@ import (
 // DB runs the statements of one store, within its timeout. If the store is inside a transaction, they
 // are part of it.
 //
-// Besides the usual types, a value can be a time.Time, a *time.Time that is nil for NULL, or a []string.
+// Besides the usual types, a value can be a time.Time, a *time.Time that is nil for NULL, a []string or a []int64.
 type DB interface {
 	// Read runs statements that change nothing. They need not see the same snapshot.
 	Read(ctx context.Context, statements ...Statement) error

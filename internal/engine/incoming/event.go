@@ -1,0 +1,89 @@
+package incoming
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
+)
+
+// eventOf converts a producer's values. Fire checks the rest.
+func eventOf(given port.IncomingEvent) (waybill.Envelope, error) {
+	// Such an event could forge an operator's action, or put any task into the queue of an outbox.
+	if strings.HasPrefix(given.Name, stored.OwnPrefix) {
+		return waybill.Envelope{}, fmt.Errorf("names that begin with %q are Waybill's own: use another name",
+			stored.OwnPrefix)
+	}
+	version, versionErr := versionOf(given.Version)
+	headers, headersErr := headersOf(given.Headers)
+	occurredAt, timeErr := timeOf(given.OccurredAt)
+	event := waybill.Event{
+		Name:          given.Name,
+		Version:       version,
+		Payload:       json.RawMessage(given.Payload),
+		Headers:       headers,
+		OccurredAt:    occurredAt,
+		CorrelationID: given.CorrelationID,
+	}
+	return waybill.Envelope{Event: event, DedupeKey: given.DedupeKey}, errors.Join(versionErr, headersErr, timeErr)
+}
+
+func versionOf(text string) (int, error) {
+	if text == "" {
+		return 1, nil
+	}
+	version, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || version < 1 {
+		return 0, fmt.Errorf("version %.60q is not a whole number between 1 and %d", text, math.MaxInt32)
+	}
+	return int(version), nil
+}
+
+func headersOf(text string) (headers map[string]string, err error) {
+	if text == "" {
+		return nil, nil
+	}
+	if !utf8.ValidString(text) || json.Unmarshal([]byte(text), &headers) != nil {
+		return nil, errors.New(`the headers are not a JSON object of strings: write them as in {"tenant": "7"}`)
+	}
+	for name := range headers {
+		if lower := strings.ToLower(name); strings.HasPrefix(lower, "waybill:") || strings.HasPrefix(lower, "waybill-") {
+			return nil, fmt.Errorf("header %.60q is Waybill's own: use another name", name)
+		}
+	}
+	return headers, nil
+}
+
+// timeLayouts are ISO 8601 as databases, Python and the command date write it. Seconds can have a fraction.
+var timeLayouts = []string{
+	"2006-01-02T15:04:05Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04:05",
+	"2006-01-02T15:04Z07:00", "2006-01-02T15:04", time.DateOnly,
+}
+
+// The years 1973 to 5138 in seconds since 1970. Smaller numbers are more likely days, or a date without hyphens.
+// Larger ones are more likely milliseconds.
+const minSeconds, maxSeconds = 1e8, 1e11
+
+// timeOf reads a time. Without an offset it is in UTC.
+func timeOf(text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	for _, layout := range timeLayouts {
+		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {
+			return t, nil
+		}
+	}
+	if seconds, err := strconv.ParseFloat(text, 64); err == nil && seconds >= minSeconds && seconds < maxSeconds {
+		return time.UnixMicro(int64(math.Round(seconds * 1e6))), nil
+	}
+	return time.Time{}, fmt.Errorf("occurred_at %.60q is no time: write it as in 2030-01-31T12:00:00Z", text)
+}
