@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -250,6 +251,9 @@ func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error 
 	if err != nil {
 		return err
 	}
+	if !r.action.DryRun {
+		clearReplayed(ctx, r.store, receiver, ids[0]-1)
+	}
 	r.found = found
 	r.left -= record.Deliveries
 	r.did.Added += record.Deliveries - record.Reopened
@@ -258,6 +262,17 @@ func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error 
 		r.skipped.Add(event, skipped.Err)
 	}
 	return nil
+}
+
+// clearReplayed deletes the records of missed events that a batch has replayed. It ignores errors, such as a missing
+// grant, because the status skips such records, and relays delete them later.
+func clearReplayed(ctx context.Context, st store.Store, receiver string, after int64) {
+	if tables, _ := port.Of(st).MissTables(ctx); tables != nil {
+		names := st.Info().Registry.Keys(receiver)
+		for _, name := range names {
+			_, _ = tables.Clear(ctx, name, names, after)
+		}
+	}
 }
 
 func (r *replay) options(receiver string) store.ReplayOptions {

@@ -3,7 +3,6 @@ package ops
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,65 +16,6 @@ import (
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
-
-// routesRead is how many of the newest events the status looks at.
-const routesRead = 1000
-
-// findMissed finds receivers without a delivery of a recent event, because the program that
-// fired it did not declare them. Events from before the running processes do not count, and
-// neither do receivers with targets, because they can have none. A key of a Flow always gives one.
-func (r *Report) findMissed(ctx context.Context, st store.Store) error {
-	since := map[string]time.Time{} // when the first running process that declares the receiver started
-	for _, process := range r.Processes {
-		for _, key := range process.Receivers {
-			since[key] = clock.EarliestSet(since[key], process.StartedAt)
-		}
-	}
-	receivers := slices.DeleteFunc(r.registry.Receivers(""), func(receiver *waybill.Receiver) bool {
-		keyed := receiver.Flow != nil && receiver.Flow.Key != nil
-		return receiver.Targets != nil && !keyed || receiver.RenamedTo() != "" || since[receiver.Key].IsZero()
-	})
-	if len(receivers) == 0 {
-		return nil
-	}
-	routes, err := st.Routes(ctx, r.At.Add(-recentTime), routesRead)
-	if err != nil {
-		return err
-	}
-	var missed []store.Route // newest first
-	lacking := map[string]bool{}
-	for _, route := range routes {
-		for i, key := range route.Receivers {
-			route.Receivers[i] = r.renames.current(key)
-		}
-		found := false
-		for _, receiver := range receivers {
-			if !route.RecordedAt.Before(since[receiver.Key]) && !slices.Contains(route.Receivers, receiver.Key) &&
-				receiver.Accepts(&waybill.Event{Name: route.Event}) == nil {
-				found = true
-				lacking[receiver.Key] = true
-			}
-		}
-		if found {
-			missed = append(missed, route)
-		}
-	}
-	if len(missed) > 0 {
-		r.addMissed(slices.Sorted(maps.Keys(lacking)), missed)
-	}
-	return nil
-}
-
-// addMissed adds one problem, because the cause is probably one program.
-func (r *Report) addMissed(keys []string, events []store.Route) {
-	newest, oldest := events[0], events[len(events)-1]
-	r.add(problem.Finding{
-		Kind: problem.Missed, Receivers: keys, Since: oldest.RecordedAt, Deliveries: int64(len(events)),
-		What: fmt.Sprintf("%s got no delivery for %s since %s, the last one is %s %d",
-			names(keys), words.Count(len(events), "event", "events"),
-			r.clock(oldest.RecordedAt), newest.Event, newest.EventID),
-	})
-}
 
 // usualDeliveries is how many deliveries in an hour make an hour without any unusual.
 const usualDeliveries = 10

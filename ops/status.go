@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -37,6 +38,8 @@ type Report struct {
 	Lost       []Process     `json:"lost_processes"`      // ended in the last hour without a stop
 	Database   Database      `json:"database"`
 	Pauses     []store.Pause `json:"pauses"` // of lanes and receivers
+
+	Warnings []string `json:"warnings,omitempty"`
 
 	registry  *waybill.Registry
 	driver    port.Port
@@ -141,6 +144,18 @@ func readReport(ctx context.Context, st store.Store) (*Report, error) {
 	r.renames = renamesOf(r.registry, processes)
 	r.followPauses()
 	return r, nil
+}
+
+// unlessDenied turns PostgreSQL's refusal to read a table into a warning. A role for monitoring can lack the
+// rights on the tables of a later migration, and still needs the rest of the status.
+func (r *Report) unlessDenied(err error) error {
+	const noPermission = "42501"
+	var refusal interface{ SQLState() string }
+	if errors.As(err, &refusal) && refusal.SQLState() == noPermission {
+		r.Warnings = append(r.Warnings, "the status is not complete: "+Brief(err.Error()))
+		return nil
+	}
+	return err
 }
 
 // addLanes adds the lanes of the registry and of the running processes.

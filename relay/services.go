@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/incoming"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/prune"
 	"github.com/waybill-go/waybill/internal/engine/sample"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
@@ -19,6 +20,7 @@ type services struct {
 	incoming  *incoming.Firer
 	sampler   *sample.Sampler
 	pruner    *prune.Pruner
+	checker   *missed.Checker
 }
 
 func newServices(config Config, relayID string) services {
@@ -30,17 +32,20 @@ func newServices(config Config, relayID string) services {
 		incoming:  incoming.New(config.Store, config.Lane, log),
 		sampler:   sample.New(config.Store, laneLog),
 		pruner:    prune.New(config.Store, laneLog, pruning),
+		checker:   missed.New(config.Store, log),
 	}
 }
 
 // start runs all services until stop is called.
 func (s services) start(ctx context.Context) (stop func()) {
-	return startAll(ctx, s.schedules.Run, s.incoming.Run, s.sampler.Run, s.pruner.Run)
+	s.checker.Begin(ctx)
+	return startAll(ctx, s.schedules.Run, s.incoming.Run, s.sampler.Run, s.pruner.Run, s.checker.Run)
 }
 
 // notice passes on what a poll has found. It does not block.
 func (s services) notice(work hint.Work) {
 	s.incoming.Notice(work)
+	s.checker.Notice(work.NextEvent)
 }
 
 // createDue runs the services once that create deliveries. It is for a relay that ends by itself, because
@@ -58,6 +63,7 @@ func (s services) cleanUp(ctx context.Context) {
 	defer cancel()
 	s.sampler.Once(ctx)
 	s.pruner.Once(ctx)
+	s.checker.Once(ctx)
 }
 
 // describe adds the state of the services to the relay's row in the process table.

@@ -87,5 +87,6 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 // they must also run on old tables and without new grants.
 func (o *operations) findWork(work *hint.Work) (statements []statement) {
 	statements = append(statements, o.findIncoming(work)...)
+	statements = append(statements, o.findNextEvent(work)...)
 	return statements
 }

@@ -62,6 +62,9 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 	if batch.Large != 0 {
 		ids = append(ids, batch.Large)
 	}
+	if err := o.checkBeforePrune(ctx, ids); err != nil {
+		return pruned, err
+	}
 	if err := o.send(ctx, append(o.endAbandoned(), query(&locked, scan.One, lockEventsSQL, ids))...); err != nil {
 		return pruned, fmt.Errorf("lock %d events: %w", len(ids), err)
 	}

@@ -73,5 +73,6 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 // findWork returns the statements that fill in work.
 func (d *database) findWork(work *hint.Work) (statements []rows.Statement) {
 	statements = append(statements, findIncoming(work))
+	statements = append(statements, rows.NextEvent(work, newestEventSQL))
 	return statements
 }

@@ -33,6 +33,11 @@ func (d *database) Prune(ctx context.Context, request store.PruneRequest) (store
 	if err != nil || len(ids) == 0 && request.After != 0 {
 		return store.Pruned{Next: next}, err
 	}
+	if !request.DryRun { // before the write lock, because it reads the history
+		if err := d.missTables().CheckBeforePrune(ctx, ids); err != nil {
+			return store.Pruned{}, err
+		}
+	}
 	return write(ctx, d, fmt.Sprintf("prune what settled %s ago", request.Keep), func(s *step) (store.Pruned, error) {
 		batch, err := s.planPrune(request, ids, next)
 		if err == nil && !request.DryRun {

@@ -57,7 +57,7 @@ type Work struct {
 
 	Notes bool // events wait to be planned for a subscriber that this program declares
 
-	NewestEvent int64
+	NextEvent int64 // the id that the next event will get
 }
 
 // Roles are the jobs of a process that need rights.

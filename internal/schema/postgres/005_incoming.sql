@@ -66,7 +66,7 @@ BEGIN
                ('SELECT', 'waybill.delivery', 'SELECT ON waybill.incoming, waybill.watch, waybill.missed'),
                ('INSERT', 'waybill.delivery', 'INSERT ON waybill.incoming'),
                ('UPDATE', 'waybill.delivery', 'SELECT, UPDATE, DELETE ON waybill.incoming'),
-               ('UPDATE', 'waybill.delivery', 'USAGE ON SEQUENCE waybill.incoming_id_seq'),
+               ('UPDATE', 'waybill.delivery', 'USAGE ON SEQUENCE waybill.incoming_id_seq, waybill.event_id_seq'),
                ('UPDATE', 'waybill.delivery', 'SELECT, INSERT, UPDATE, DELETE ON waybill.watch, waybill.missed'),
                ('UPDATE', 'waybill.delivery', 'INSERT, UPDATE ON waybill.subscription'),
                ('DELETE', 'waybill.event',    'SELECT ON waybill.watch'),

@@ -1,0 +1,55 @@
+package missed
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/port"
+)
+
+// commitWait is the time in which most transactions commit after they have fired.
+const commitWait = 100 * time.Millisecond
+
+// horizon finds the id up to which no further event can appear.
+//
+// A transaction can draw id 7, and commit an hour after event 8. So the horizon marks the newest event together
+// with the transactions that are firing at that time. When all of those have ended, the ids up to the mark are complete.
+type horizon struct {
+	complete int64
+	newest   int64
+	stuck    bool // a transaction has been open since the move before
+	mark     port.Firing
+}
+
+func (h *horizon) move(ctx context.Context, tables port.MissTables) error {
+	if err := h.look(ctx, tables); err != nil || h.stuck || h.complete >= h.newest {
+		return err
+	}
+	// Under load some transaction is always open. A relay that runs once has no later move.
+	clock.Sleep(ctx, commitWait)
+	err := h.look(ctx, tables)
+	h.stuck = false
+	return err
+}
+
+func (h *horizon) look(ctx context.Context, tables port.MissTables) error {
+	now, err := tables.Firing(ctx)
+	if err != nil {
+		return err
+	}
+	h.newest = now.Newest
+	h.stuck = slices.ContainsFunc(now.Open, func(open string) bool {
+		return slices.Contains(h.mark.Open, open) || open == port.Prepared && len(h.mark.Open) > 0
+	})
+	if h.stuck {
+		return nil
+	}
+	h.complete = min(h.mark.Newest, now.Newest) // a restore can set the ids back
+	h.mark = now
+	if len(now.Open) == 0 {
+		h.complete = now.Newest
+	}
+	return nil
+}

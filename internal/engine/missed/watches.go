@@ -1,0 +1,137 @@
+package missed
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
+)
+
+// beginTimeout limits how long the start of a relay waits for its watches.
+const beginTimeout = 2 * time.Second
+
+// stage says how far a Checker has come with the watches of a receiver.
+type stage int
+
+const (
+	unwatched stage = iota
+	added           // the declared ones are stored
+	started         // the outdated ones are removed too
+)
+
+// Detectable reports whether an event without a delivery is a miss for a receiver. One with targets can rightly have
+// none, but the key of a Flow always gives one. The events of an outbox come only from programs that declare it.
+func Detectable(receiver *waybill.Receiver) bool {
+	keyed := receiver.Flow != nil && receiver.Flow.Key != nil
+	return (receiver.Targets == nil || keyed) && !stored.OfOutbox(receiver.Key)
+}
+
+// declared returns the watches that a receiver needs.
+func (c *Checker) declared(receiver *waybill.Receiver) (watches []port.Watch) {
+	var kinds []port.MissKind
+	if Detectable(receiver) {
+		kinds = append(kinds, port.Missed)
+	}
+	if receiver.Flow != nil && receiver.Flow.Ordered && !stored.OfOutbox(receiver.Key) {
+		kinds = append(kinds, port.Unordered)
+	}
+	names := c.registry.Keys(receiver.Key)
+	events := slices.Concat([]string{receiver.Event}, receiver.Events)
+	slices.Sort(events)
+	for _, event := range slices.Compact(events) {
+		for _, kind := range kinds {
+			watches = append(watches, port.Watch{Receiver: receiver.Key, Kind: kind, Event: event, Names: names})
+		}
+	}
+	return watches
+}
+
+// Begin adds the watches of the declared receivers, so that all later events are checked. A relay calls it before
+// it reports its start. Begin ignores an error, because the first pass tries again and logs it.
+func (c *Checker) Begin(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, beginTimeout)
+	defer cancel()
+	if tables, _ := c.driver.MissTables(ctx); tables != nil {
+		_ = c.addWatches(ctx, tables)
+	}
+}
+
+// addWatches adds the watches of each receiver only once. So if two releases differ, the last start decides.
+func (c *Checker) addWatches(ctx context.Context, tables port.MissTables) error {
+	var watches []port.Watch
+	var names []string
+	for _, receiver := range c.registry.Receivers("") {
+		if c.stages[receiver.Key] == unwatched && receiver.RenamedTo() == "" {
+			watches = append(watches, c.declared(receiver)...)
+			names = append(names, c.registry.Keys(receiver.Key)...)
+		}
+	}
+	if len(watches) > 0 {
+		firing, err := tables.Firing(ctx)
+		if err != nil {
+			return err
+		}
+		if err := tables.AddWatches(ctx, watches, firing.Newest); err != nil {
+			return err
+		}
+	}
+	for _, name := range names {
+		c.stages[name] = added
+	}
+	return nil
+}
+
+// ownWatches returns the stored watches of the declared receivers. At the start it removes the outdated ones.
+func (c *Checker) ownWatches(ctx context.Context, tables port.MissTables) (own []port.Watch, err error) {
+	if err := c.addWatches(ctx, tables); err != nil {
+		return nil, err
+	}
+	all, err := tables.Watches(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, watch := range all {
+		switch stage := c.stages[watch.Receiver]; {
+		case stage == added && !c.declares(watch):
+			if err := c.finish(ctx, tables, watch); err != nil {
+				return nil, err
+			}
+		case stage != unwatched:
+			own = append(own, watch)
+		}
+	}
+	for name := range c.stages {
+		c.stages[name] = started
+	}
+	return own, nil
+}
+
+func (c *Checker) declares(watch port.Watch) bool {
+	receiver := c.registry.Receiver(watch.Receiver)
+	return receiver.RenamedTo() == "" && slices.ContainsFunc(c.declared(receiver), func(w port.Watch) bool {
+		return w.Kind == watch.Kind && w.Event == watch.Event
+	})
+}
+
+// finish removes a watch that a new name or pattern has replaced. It first checks the events from the downtime
+// that both declarations include.
+func (c *Checker) finish(ctx context.Context, tables port.MissTables, old port.Watch) error {
+	firing, err := tables.Firing(ctx)
+	if err != nil {
+		return err
+	}
+	old.Names = c.registry.Keys(old.Receiver)
+	declared := c.declared(c.registry.Receiver(old.Names[0]))
+	stillWanted := func(event string) bool {
+		return slices.ContainsFunc(declared, func(w port.Watch) bool { return w.Kind == old.Kind && w.Matches(event) })
+	}
+	watches := []port.Watch{old}
+	rest := port.Check{Watches: watches, After: old.Checked, Until: firing.Newest, Only: stillWanted}
+	if err := checkAll(ctx, tables, rest); err != nil {
+		return err
+	}
+	return tables.RemoveWatches(ctx, watches)
+}

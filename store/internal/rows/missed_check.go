@@ -1,0 +1,160 @@
+package rows
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// One step of a check reads that many events, and that many rows each of delivery and history. It never
+// splits an event.
+const (
+	checkedEvents = 5000
+	checkedRows   = 50_000
+)
+
+func (t MissTables) Check(ctx context.Context, check port.Check) (last int64, err error) {
+	what := fmt.Sprintf("check the events after %d", check.After)
+	last, err = FindOne(ctx, t.DB, what, scan.One[int64], t.SQL.StepEnd,
+		named.Args{"after": check.After, "until": check.Until, "events": checkedEvents, "rows": checkedRows})
+	if err != nil {
+		return 0, err
+	}
+	found, err := t.readRoutes(ctx, t.SQL.RoutesOfRange, named.Args{"after": check.After, "until": last})
+	if err == nil {
+		if check.Only != nil {
+			found.events = slices.DeleteFunc(found.events, func(e routedEvent) bool { return !check.Only(e.name) })
+		}
+		err = t.record(ctx, found, check.Watches, true)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", what, err)
+	}
+	return last, nil
+}
+
+// CheckBeforePrune checks events that a prune is about to delete, for the watches that have not reached them. Such a
+// receiver is down or removed, and only its next start shows which. So the misses are not confirmed, and their
+// number is limited.
+func (t MissTables) CheckBeforePrune(ctx context.Context, ids []int64) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	behind, err := Find(ctx, t.DB, "read how far events are checked", scanWatch, t.SQL.WatchesBehind,
+		named.Args{"event": slices.Max(ids), "unconfirmed": port.MaxUnconfirmed})
+	if err != nil || len(behind) == 0 {
+		return err
+	}
+	found, err := t.readRoutes(ctx, t.SQL.RoutesOfIDs, named.Args{"ids": jsonList(ids)})
+	if err == nil {
+		err = t.record(ctx, found, behind, false)
+	}
+	if err != nil {
+		return fmt.Errorf("check %d old events for missing deliveries: %w", len(ids), err)
+	}
+	return nil
+}
+
+// routes are events and the receivers of their deliveries. One statement reads both, because a delivery can move to
+// the history between two, and a prune can delete it. The statement returns two kinds of rows:
+//
+//	id, name, recorded_at, false, ''                  an event that is not suppressed
+//	0, receiver, NULL, without a target, [event ids]  deliveries and attempts
+type routes struct {
+	events []routedEvent
+	has    map[route]bool
+}
+
+type routedEvent struct {
+	id         int64
+	name       string
+	recordedAt time.Time
+}
+
+type route struct {
+	event    int64
+	receiver string
+	keyless  bool
+}
+
+func (t MissTables) readRoutes(ctx context.Context, text string, args named.Args) (found routes, err error) {
+	each := func(r scan.Row) error {
+		var row routedEvent
+		var keyless bool
+		var list string
+		if err := r.Scan(&row.id, &row.name, scan.Time(&row.recordedAt), &keyless, &list); err != nil {
+			return err
+		}
+		if list == "" {
+			found.events = append(found.events, row)
+			return nil
+		}
+		var events []int64
+		err := json.Unmarshal([]byte(list), &events)
+		for _, event := range events {
+			found.has[route{event, row.name, keyless}] = true
+		}
+		return err
+	}
+	reset := func() { found = routes{has: map[route]bool{}} }
+	err = t.DB.Read(ctx, Statement{Text: text, Args: []any{args}, Reset: reset, Each: each, Long: true})
+	return found, err
+}
+
+// isMiss reports whether an event that matches a watch is what the watch looks for.
+func (r routes) isMiss(watch port.Watch, event int64) bool {
+	if watch.Kind == port.Unordered {
+		return r.has[route{event, watch.Receiver, true}] // an ordered receiver has no former names
+	}
+	has := func(receiver string) bool {
+		return r.has[route{event, receiver, true}] || r.has[route{event, receiver, false}]
+	}
+	return !slices.ContainsFunc(watch.Names, func(name string) bool { return has(name) || has(stored.NoteReceiver(name)) })
+}
+
+// missRow is a new row of table missed.
+type missRow struct {
+	Receiver   string        `json:"receiver"`
+	Kind       port.MissKind `json:"kind"`
+	EventID    int64         `json:"event_id"`
+	Event      string        `json:"event"`
+	RecordedAt int64         `json:"recorded_at"` // in microseconds
+}
+
+// record writes the misses in small transactions, because on SQLite a Fire waits for each.
+func (t MissTables) record(ctx context.Context, found routes, watches []port.Watch, confirmed bool) error {
+	var misses []missRow
+	write := func() error {
+		return t.DB.Write(ctx, Exec(t.SQL.Record, named.Args{"misses": jsonList(misses), "confirmed": confirmed}))
+	}
+	matching := map[string][]port.Watch{} // by the name of an event
+	for _, event := range found.events {
+		if _, known := matching[event.name]; !known {
+			matching[event.name] = slices.DeleteFunc(slices.Clone(watches), func(w port.Watch) bool {
+				return !w.Matches(event.name)
+			})
+		}
+		for _, watch := range matching[event.name] {
+			if event.id > watch.Checked && found.isMiss(watch, event.id) {
+				misses = append(misses, missRow{watch.Receiver, watch.Kind, event.id, event.name, event.recordedAt.UnixMicro()})
+			}
+		}
+		if len(misses) >= missesAtOnce {
+			if err := write(); err != nil {
+				return err
+			}
+			misses = nil
+		}
+	}
+	if len(misses) == 0 {
+		return nil
+	}
+	return write()
+}

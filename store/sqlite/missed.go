@@ -1,0 +1,117 @@
+package sqlite
+
+import (
+	"context"
+
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+func (d *database) MissTables(context.Context) (port.MissTables, error) { return d.missTables(), nil }
+
+func (d *database) missTables() rows.MissTables { return rows.MissTables{DB: d, SQL: &missSQL} }
+
+const (
+	newestEventSQL = `SELECT COALESCE((SELECT seq FROM sqlite_sequence WHERE name = 'waybill_event'), 0)`
+	watchesSQL     = `SELECT receiver, kind, event, names, checked_id FROM waybill_watch`
+
+	givenWatchesSQL = `(receiver, kind, event) IN (
+       SELECT json_extract(value, '$.receiver'), json_extract(value, '$.kind'), json_extract(value, '$.event')
+         FROM json_each(@watches))`
+
+	// The planner could choose a scan after an ANALYZE of small tables.
+	deliveryByEventSQL = `waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1`
+	historyByEventSQL  = `waybill_history INDEXED BY waybill_history_event`
+
+	// These two describe the row m of waybill_missed.
+	missDeliveredSQL = `(
+       EXISTS (SELECT * FROM ` + deliveryByEventSQL + `
+                WHERE event_id = m.event_id AND receiver IN (SELECT value FROM json_each(@names))) OR
+       EXISTS (SELECT * FROM ` + historyByEventSQL + `
+                WHERE event_id = m.event_id AND receiver IN (SELECT value FROM json_each(@names))))`
+	missPrunedSQL = `NOT EXISTS (
+       SELECT * FROM waybill_event WHERE id = m.event_id AND typeof(payload) <> 'null' AND suppressed IS NULL)`
+)
+
+// openMissesSQL selects the misses of one kind that are a problem.
+func openMissesSQL(kind string) string {
+	return `SELECT * FROM waybill_missed AS m
+ WHERE receiver = @receiver AND kind = ` + kind + ` AND confirmed AND (kind <> 'missed' OR NOT ` + missDeliveredSQL + `)`
+}
+
+// missedRoutesSQL returns a row for each receiver and not for each delivery, because there can be 200 of those for
+// an event. condition compares the id of an event.
+func missedRoutesSQL(condition string) string {
+	return `
+SELECT id, name, recorded_at, false, '' FROM waybill_event WHERE suppressed IS NULL AND id ` + condition + `
+ UNION ALL
+SELECT 0, receiver, NULL, keyless, json_group_array(event_id)
+  FROM (SELECT event_id, receiver, target = '' AS keyless FROM ` + deliveryByEventSQL + ` WHERE event_id ` + condition + `
+         UNION ALL
+        SELECT event_id, receiver, target = '' FROM ` + historyByEventSQL + ` WHERE event_id ` + condition + `)
+ GROUP BY receiver, keyless`
+}
+
+// missSQL has no OpenFires, because there is one writer at a time.
+var missSQL = rows.MissSQL{
+	Watches: watchesSQL,
+	AddWatches: `
+INSERT INTO waybill_watch (receiver, kind, event, names, checked_id)
+SELECT json_extract(value, '$.receiver'), json_extract(value, '$.kind'), json_extract(value, '$.event'),
+       json_extract(value, '$.names'), @checked
+  FROM json_each(@watches) WHERE true
+    ON CONFLICT (receiver, kind, event) DO UPDATE SET names = excluded.names`,
+	RemoveWatches: `DELETE FROM waybill_watch WHERE ` + givenWatchesSQL,
+	Advance: `
+UPDATE waybill_watch SET checked_id = @to WHERE checked_id = @from AND ` + givenWatchesSQL + ` RETURNING true`,
+	NewestEvent: newestEventSQL,
+
+	StepEnd: `
+SELECT min(until,
+       COALESCE((SELECT event_id FROM ` + deliveryByEventSQL + ` WHERE event_id > @after AND event_id <= until
+                  ORDER BY event_id LIMIT 1 OFFSET @rows), until),
+       COALESCE((SELECT event_id FROM ` + historyByEventSQL + ` WHERE event_id > @after AND event_id <= until
+                  ORDER BY event_id LIMIT 1 OFFSET @rows), until))
+  FROM (SELECT min(@until, COALESCE((SELECT min(id) FROM waybill_event WHERE id > @after) + @events - 1, @until)) AS until)`,
+	RoutesOfRange: missedRoutesSQL(`BETWEEN @after + 1 AND @until`),
+	// It leaves out an event that is being deleted, because each batch of the prune would read its whole history.
+	RoutesOfIDs: missedRoutesSQL(`IN (
+       SELECT id FROM waybill_event WHERE suppressed IS NULL AND id IN (SELECT value FROM json_each(@ids)))`),
+	WatchesBehind: watchesSQL + ` AS w
+ WHERE checked_id < @event AND (
+       SELECT count(*) FROM waybill_missed INDEXED BY waybill_missed_unconfirmed
+        WHERE receiver = w.receiver AND NOT confirmed) < @unconfirmed`,
+	Record: `
+INSERT OR IGNORE INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
+SELECT json_extract(value, '$.receiver'), json_extract(value, '$.kind'), json_extract(value, '$.event_id'),
+       json_extract(value, '$.event'), json_extract(value, '$.recorded_at'), @confirmed
+  FROM json_each(@misses)`,
+
+	// It finds each receiver by one step in the index, because one can have millions of rows.
+	Receivers: `
+WITH RECURSIVE found (name) AS (
+    SELECT min(receiver) FROM waybill_missed
+     UNION ALL
+    SELECT (SELECT min(receiver) FROM waybill_missed WHERE receiver > name) FROM found WHERE name IS NOT NULL
+)
+SELECT name FROM found WHERE name IS NOT NULL`,
+	Confirm: `
+UPDATE waybill_missed INDEXED BY waybill_missed_unconfirmed SET confirmed = true
+ WHERE receiver IN (SELECT value FROM json_each(@receivers)) AND NOT confirmed`,
+	Read: `
+SELECT kind, event_id, event, recorded_at, ` + missPrunedSQL + ` FROM (
+       SELECT * FROM (` + openMissesSQL(`'missed'`) + ` ORDER BY event_id LIMIT @n) UNION
+       SELECT * FROM (` + openMissesSQL(`'missed'`) + ` ORDER BY event_id DESC LIMIT @n) UNION
+       SELECT * FROM (` + openMissesSQL(`'unordered'`) + ` ORDER BY event_id LIMIT @n) UNION
+       SELECT * FROM (` + openMissesSQL(`'unordered'`) + ` ORDER BY event_id DESC LIMIT @n)) AS m`,
+	Delivered: `
+SELECT event_id, ` + missDeliveredSQL + ` FROM waybill_missed AS m
+ WHERE receiver = @receiver AND kind = 'missed' AND event_id > @after ORDER BY event_id LIMIT @n`,
+	Dismissed: `
+SELECT event_id FROM (` + openMissesSQL(`@kind`) + `) AS m
+ WHERE event_id > @after AND recorded_at <= @until AND (kind <> 'missed' OR (` + missPrunedSQL + `) = @pruned)
+ ORDER BY event_id LIMIT @n`,
+	Delete: `
+DELETE FROM waybill_missed
+ WHERE receiver = @receiver AND kind = @kind AND event_id IN (SELECT value FROM json_each(@ids))`,
+}
