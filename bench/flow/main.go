@@ -45,6 +45,7 @@ var cases = []struct {
 	{"lone", bench.lone},
 	{"rate", bench.rate}, {"new-key", bench.newKey}, {"ordered", bench.orderedKeys}, {"targets", bench.targets},
 	{"one-key", bench.oneKey}, {"blocked", bench.blocked}, {"snapshot", bench.snapshot},
+	{"incoming", bench.incoming},
 }
 
 func main() {

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
+	"github.com/waybill-go/waybill/internal/port"
+)
+
+// incoming fires a backlog of rows from SQL, and the same events from Go. No deliveries run beside them.
+func (b bench) incoming(ctx context.Context) (results []result, err error) {
+	const keys = 1000
+	n := b.scaled(30_000)
+	fromGo := func(p *program) (time.Duration, error) {
+		began := time.Now()
+		err := p.fire(ctx, n, func(i int) job { return jobOf(i % keys) })
+		return time.Since(began), err
+	}
+	fromSQL := func(p *program) (time.Duration, error) {
+		err := p.exec(ctx, `
+INSERT INTO incoming (name, payload)
+SELECT 'job', json_build_object('Keys', ARRAY[(i % $2::integer)::text]) FROM generate_series(1, $1::integer) AS i`, n, keys)
+		began := time.Now()
+		incoming.New(p.store, waybill.DefaultLane, log).Once(ctx)
+		took := time.Since(began)
+		left, stateErr := port.Of(p.store).IncomingState(ctx)
+		if left.Waiting+left.Failed > 0 {
+			err = fmt.Errorf("rows were not fired: %+v", left)
+		}
+		return took, errors.Join(err, stateErr)
+	}
+	for _, load := range []struct {
+		name string
+		setup
+	}{{"without Flow", setup{}}, {"1000 ordered keys", setup{flow: ordered()}}} {
+		turn := func(fire func(*program) (time.Duration, error)) func() (float64, error) {
+			return func() (rate float64, err error) {
+				err = b.with(ctx, load.setup, func(p *program) error {
+					took, err := fire(p)
+					rate = float64(n) / took.Seconds()
+					return err
+				})
+				return rate, err
+			}
+		}
+		rates, err := b.inTurns(turn(fromSQL), turn(fromGo))
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, result{
+			What: "incoming rows a second, " + load.name, Value: rates[0],
+			Against: "FireAll", Base: rates[1], AtLeast: min(1, 3000/rates[1]),
+		})
+	}
+	return results, nil
+}
