@@ -70,6 +70,9 @@ func (b *batch) fire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
 	defer cancel()
 	rows := b.decode()
+	if len(rows) == 0 {
+		return
+	}
 	err := b.fireGood(ctx, rows)
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("the event was not fired within %s: check its key and targets functions: %w", batchTimeout, err)

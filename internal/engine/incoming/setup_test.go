@@ -1,0 +1,273 @@
+package incoming_test
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store/sqlite"
+)
+
+// job is an event such as "a1", of the key "a".
+type job struct{ Name string }
+
+func (j job) key() string { return strings.TrimRight(j.Name, "0123456789") }
+
+type clockStore interface {
+	store.Store
+	SetClockOffset(time.Duration)
+}
+
+// testBundle is a program with an ordered receiver of jobs, and a producer that has only SQL.
+type testBundle struct {
+	*testing.T
+	registry *waybill.Registry
+	store    clockStore
+	firer    *incoming.Firer
+	logger   *slog.Logger
+	log      *logtest.Log
+
+	db     *sql.DB
+	prefix string        // of the tables
+	url    string        // empty for SQLite
+	pool   *pgxpool.Pool // nil for SQLite
+
+	onKey func(job) // is called by Flow.Key
+
+	mu  sync.Mutex
+	ran []*waybill.Delivery
+}
+
+// onBoth runs a test on each store. declare can add receivers.
+func onBoth(t *testing.T, test func(*testBundle), declare ...func(*testBundle)) {
+	t.Parallel()
+	t.Run("sqlite", func(t *testing.T) { test(onSQLite(t, declare...)) })
+	t.Run("postgres", func(t *testing.T) { test(onPostgres(t, declare...)) })
+}
+
+func setup(t *testing.T, declare []func(*testBundle)) *testBundle {
+	t.Parallel()
+	b := &testBundle{T: t, registry: waybill.NewRegistry(), onKey: func(job) {}}
+	b.logger, b.log = logtest.New()
+	waybill.Declare[job](b.registry, "job", waybill.EventOptions{Version: 2})
+	key := waybill.KeyOf(func(j job) string {
+		b.onKey(j)
+		return j.key()
+	})
+	waybill.On(b.registry, "crm", func(ctx context.Context, _ job) error { return b.record(ctx) },
+		waybill.Options{Flow: &waybill.Flow{Key: key, Ordered: true}})
+	for _, f := range declare {
+		f(b)
+	}
+	return b
+}
+
+func onSQLite(t *testing.T, declare ...func(*testBundle)) *testBundle {
+	b := setup(t, declare)
+	options := sqlite.Options{Namespace: "shop", Timeout: time.Minute, Logger: b.logger}
+	st, err := sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "shop.db"), b.registry, options)
+	b.check(err)
+	t.Cleanup(func() { st.Close() })
+	b.store, b.db, b.prefix = st, st.DB(), "shop_"
+	b.firer = b.newFirer(st)
+	return b
+}
+
+func onPostgres(t *testing.T, declare ...func(*testBundle)) *testBundle {
+	b := setup(t, declare)
+	b.url, b.prefix = services.Postgres(t), "shop."
+	b.pool = b.connect(b.url)
+	_, err := postgres.Migrate(t.Context(), b.pool, postgres.Options{Namespace: "shop", Logger: b.logger})
+	b.check(err)
+	b.db = stdlib.OpenDBFromPool(b.pool)
+	t.Cleanup(func() { b.db.Close() })
+	b.store = b.open(b.pool, time.Minute)
+	b.firer = b.newFirer(b.store)
+	return b
+}
+
+func (b *testBundle) connect(url string) *pgxpool.Pool {
+	config, err := pgxpool.ParseConfig(url)
+	b.check(err)
+	config.MaxConns = 8
+	pool, err := pgxpool.NewWithConfig(context.Background(), config)
+	b.check(err)
+	b.Cleanup(pool.Close)
+	return pool
+}
+
+// open returns the store of another process.
+func (b *testBundle) open(pool *pgxpool.Pool, timeout time.Duration) *postgres.Store {
+	st, err := postgres.New(pool, b.registry, postgres.Options{Namespace: "shop", Timeout: timeout, Logger: b.logger})
+	b.check(err)
+	poll.Until(b, "the check of the store", func() bool { return st.Check(b.Context()) == nil })
+	return st
+}
+
+func (b *testBundle) newFirer(st store.Store) *incoming.Firer {
+	return incoming.New(st, waybill.DefaultLane, b.logger)
+}
+
+func (b *testBundle) check(err error) {
+	b.Helper()
+	if err != nil {
+		b.Fatal(err)
+	}
+}
+
+// exec runs a statement in which # is the prefix of the tables.
+func (b *testBundle) exec(text string, args ...any) {
+	b.Helper()
+	_, err := b.db.ExecContext(b.Context(), strings.ReplaceAll(text, "#", b.prefix), args...)
+	b.check(err)
+}
+
+func insertSQL(jobs ...string) string {
+	var rows []string
+	for _, name := range jobs {
+		rows = append(rows, fmt.Sprintf(`('job', '{"Name": "%s"}')`, name))
+	}
+	return `INSERT INTO #incoming (name, payload) VALUES ` + strings.Join(rows, ", ")
+}
+
+func (b *testBundle) insert(jobs ...string) {
+	b.Helper()
+	b.exec(insertSQL(jobs...))
+}
+
+// numbered returns the jobs key1 to keyN.
+func numbered(key string, n int) (jobs []string) {
+	for i := range n {
+		jobs = append(jobs, fmt.Sprint(key, i+1))
+	}
+	return jobs
+}
+
+func (b *testBundle) once() { b.firer.Once(b.Context()) }
+
+func (b *testBundle) state() port.IncomingState {
+	b.Helper()
+	state, err := port.Of(b.store).IncomingState(b.Context())
+	b.check(err)
+	return state
+}
+
+func (b *testBundle) wantLeft(waiting, failed int64) {
+	b.Helper()
+	if s := b.state(); s.Waiting != waiting || s.Failed != failed {
+		b.Fatalf("%d rows wait and %d have failed, want %d and %d: %s %q",
+			s.Waiting, s.Failed, waiting, failed, s.Error, b.log.Lines("ERROR"))
+	}
+}
+
+func (b *testBundle) rows() []port.IncomingRow {
+	b.Helper()
+	rows, err := port.Of(b.store).IncomingRows(b.Context(), port.IncomingFilter{Limit: -1})
+	b.check(err)
+	return rows
+}
+
+func (b *testBundle) record(ctx context.Context) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.ran = append(b.ran, waybill.DeliveryFrom(ctx))
+	return nil
+}
+
+// serve runs relays and a worker until stop is called or the test ends.
+func (b *testBundle) serve(st store.Store, options bridge.Options) (stop func()) {
+	ctx, cancel := context.WithCancel(b.Context())
+	options.Logger = b.logger
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := bridge.Run(ctx, st, local.New(), options); err != nil {
+			b.Error(err)
+		}
+	})
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	b.Cleanup(stop)
+	return stop
+}
+
+// deliver runs all that is due, and returns what the receivers have seen.
+func (b *testBundle) deliver() []*waybill.Delivery {
+	stop := b.serve(b.store, bridge.Options{Poll: 20 * time.Millisecond})
+	b.awaitIdle()
+	stop()
+	return b.ran
+}
+
+func (b *testBundle) awaitIdle() {
+	poll.Until(b, "all due deliveries", func() bool {
+		waiting := b.state().Waiting
+		counts, err := b.store.Counts(b.Context())
+		b.check(err)
+		return waiting == 0 && !slices.ContainsFunc(counts, func(c store.Count) bool { return c.Rows > c.Later })
+	})
+}
+
+// wantDelivered checks that the ordered receiver runs exactly these jobs, each key in this order.
+func (b *testBundle) wantDelivered(jobs ...string) {
+	b.Helper()
+	want, got := map[string][]string{}, map[string][]string{}
+	for _, name := range jobs {
+		want[job{name}.key()] = append(want[job{name}.key()], name)
+	}
+	for _, d := range b.deliver() {
+		if d.Receiver == "crm" {
+			j, err := waybill.Decode[job](b.registry, d.Event)
+			b.check(err)
+			got[j.key()] = append(got[j.key()], j.Name)
+		}
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		b.Errorf("the receiver saw other jobs (-want +got):\n%s", diff)
+	}
+}
+
+// watched calls onRead before each read of a batch.
+type watched struct {
+	store.Store
+	onRead func(port.IncomingRequest)
+}
+
+func (w watched) Transaction(ctx context.Context, kind string, f func(context.Context, any, store.Store) error) error {
+	return w.Store.Transaction(ctx, kind, func(ctx context.Context, tx any, in store.Store) error {
+		return f(ctx, tx, watchedTx{in, port.Of(in).Driver, w.onRead})
+	})
+}
+
+type watchedTx struct {
+	store.Store
+	port.Driver
+	onRead func(port.IncomingRequest)
+}
+
+func (w watchedTx) LockIncoming(ctx context.Context, request port.IncomingRequest) (port.IncomingBatch, error) {
+	w.onRead(request)
+	return w.Driver.LockIncoming(ctx, request)
+}
