@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -13,7 +14,7 @@ import (
 
 // incoming fires a backlog of rows from SQL, and the same events from Go. No deliveries run beside them.
 func (b bench) incoming(ctx context.Context) (results []result, err error) {
-	const keys = 1000
+	const keys, goal = 1000, 3000 // the goal is in rows a second
 	n := b.scaled(30_000)
 	fromGo := func(p *program) (time.Duration, error) {
 		began := time.Now()
@@ -53,7 +54,7 @@ SELECT 'job', json_build_object('Keys', ARRAY[(i % $2::integer)::text]) FROM gen
 		}
 		results = append(results, result{
 			What: "incoming rows a second, " + load.name, Value: rates[0],
-			Against: "FireAll", Base: rates[1], AtLeast: min(1, 3000/rates[1]),
+			Against: "FireAll", Base: rates[1], AtLeast: min(1, math.Ceil(100*goal/rates[1])/100),
 		})
 	}
 	return results, nil
