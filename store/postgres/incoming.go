@@ -133,6 +133,7 @@ func (o *operations) LockIncoming(ctx context.Context, request port.IncomingRequ
 // incomingLockWait keeps a relay out of deadlocks. A transaction that has waited for deadlock_timeout, by default a
 // second, is ended if the one that blocks it is waiting for it at that moment. So a relay must not wait while it holds
 // keys, but an insert has no NOWAIT. This time is only for the short locks of the server itself, as when a table grows.
+// A deadlock remains possible only if a batch holds a key for a whole deadlock_timeout, and waits in just that moment.
 const incomingLockWait = "5ms"
 
 // limitLockWaits sets lock_timeout for the rest of a transaction that the store has begun. It does not use send,

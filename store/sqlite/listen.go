@@ -210,7 +210,8 @@ SELECT receiver FROM waybill_delivery WHERE id > @seen_delivery AND id <= @deliv
 SELECT receiver FROM waybill_flow_note WHERE id > @seen_note AND id <= @note`
 )
 
-// look returns the lanes of the rows that were added since the last look. An empty name is any lane.
+// look returns the lanes of the rows that were added since the last look. An empty name is any lane, as for an
+// incoming row.
 func (w *watch) look(ctx context.Context) (lanes []string, err error) {
 	if w.conn == nil {
 		return nil, nil

@@ -160,7 +160,8 @@ func TestFormsOfTimeInSQLite(t *testing.T) {
 	}
 	bad := []string{`1706933106000`, `20240203`, `julianday('now')`, `'yesterday'`, `'NaN'`}
 	for _, value := range slices.Concat(good, bad) {
-		b.exec(`INSERT INTO #incoming (name, payload, occurred_at) VALUES ('job', CAST('{"Name": "a"}' AS BLOB), ` + value + `)`)
+		b.exec(`INSERT INTO #incoming (name, payload, occurred_at)
+			VALUES ('job', CAST('{"Name": "a"}' AS BLOB), ` + value + `)`)
 	}
 	b.once()
 	b.wantLeft(0, int64(len(bad)))
