@@ -163,6 +163,7 @@ func (r *Registry) declare(t reflect.Type, name string, opts EventOptions) {
 		}
 	}
 	r.types[t] = eventType{EventOptions: opts, name: name}
+	r.keeps[name] = opts.Keep
 	if opts.Delete != "" {
 		r.retain(name, retention{opts.Keep, opts.Delete})
 	}

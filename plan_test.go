@@ -45,6 +45,7 @@ func TestPlanRecordsWhatIsFired(t *testing.T) {
 		{"value", orderPlaced{ID: 7}, waybill.Plan{Event: &placed}},
 		{"pointer", &orderPlaced{ID: 7}, waybill.Plan{Event: &placed}},
 		{"declared version and keep", orderShipped{ID: 8}, waybill.Plan{Event: &waybill.Event{Name: "order.shipped", Version: 4, Payload: payload(`{"id":8}`)}, Keep: time.Hour}},
+		{"declared keep, by name", waybill.Event{Name: "order.shipped", Payload: payload(`{}`)}, waybill.Plan{Event: &waybill.Event{Name: "order.shipped", Version: 1, Payload: payload(`{}`)}, Keep: time.Hour}},
 		{"value with a method on its pointer", sealed{"12345"}, waybill.Plan{Event: &waybill.Event{Name: "letter.sealed", Version: 1, Payload: payload(`5`)}}},
 		{"by name", raw, waybill.Plan{Event: &legacy}},
 		{"by name, pointer", &raw, waybill.Plan{Event: &legacy}},

@@ -176,3 +176,19 @@ func TestBackoffDoublesUpToItsMaximum(t *testing.T) {
 		}
 	}
 }
+
+func TestSubscribeRefusesEventsThatGetNoNotes(t *testing.T) {
+	t.Parallel()
+	type starred struct{}
+	reg := waybill.NewRegistry()
+	subscribe := waybill.Options{Subscribe: true}
+	waybill.Declare[starred](reg, "a*b")
+	waybill.On(reg, "typed", func(context.Context, starred) error { return nil }, subscribe)
+	reg.Add(waybill.Receiver{Key: "tasks", Event: "waybill.rabbitmq", Options: subscribe,
+		Run: func(context.Context, *waybill.Delivery) error { return nil }})
+	for _, want := range []string{`event "a*b" as a pattern`, "reserved for outboxes"} {
+		if err := reg.Err(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("error = %v, want %q in it", err, want)
+		}
+	}
+}

@@ -24,15 +24,21 @@ type Registry struct {
 	types      map[reflect.Type]eventType
 	receivers  []*Receiver
 	byKey      map[string]*Receiver
-	lanes      map[string]LaneOptions // as declared by AddLane
-	retentions map[string]retention   // by the name of the event
+	lanes      map[string]LaneOptions   // as declared by AddLane
+	retentions map[string]retention     // by the name of the event
+	keeps      map[string]time.Duration // EventOptions.Keep, by the name of the event
 	schedules  []Schedule
 	errs       []error
 }
 
 // NewRegistry returns an empty registry.
 func NewRegistry() *Registry {
-	return &Registry{types: map[reflect.Type]eventType{}, lanes: map[string]LaneOptions{}, retentions: map[string]retention{}}
+	return &Registry{
+		types:      map[reflect.Type]eventType{},
+		lanes:      map[string]LaneOptions{},
+		retentions: map[string]retention{},
+		keeps:      map[string]time.Duration{},
+	}
 }
 
 // Add registers a receiver in its general form.

@@ -62,9 +62,9 @@ func (r retention) check() error {
 // addRetention records the retention with the event, so that a prune needs no declarations.
 func (r *Registry) addRetention(plan *Plan, envelope Envelope) error {
 	r.mu.RLock()
-	named := r.retentions[plan.Event.Name]
+	named, declaredKeep := r.retentions[plan.Event.Name], r.keeps[plan.Event.Name]
 	r.mu.RUnlock()
-	own := retention{cmp.Or(envelope.Keep, named.keep, plan.Keep), cmp.Or(envelope.Delete, named.when)}
+	own := retention{cmp.Or(envelope.Keep, named.keep, declaredKeep), cmp.Or(envelope.Delete, named.when)}
 	plan.Keep = own.keep
 	delete(plan.Event.Headers, stored.DeleteHeader) // headers can be copied from elsewhere
 	if own.when != "" {

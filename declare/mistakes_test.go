@@ -133,7 +133,7 @@ func TestMistakes(t *testing.T) {
 		{"more attempts than a number can have", receiver("  max_attempts: 99999999999999999999\n"), `the number is too large`},
 		{"too short lease", receiver("  lease: 1ns\n"), `r.yaml:5: receiver "a": lease: lease 1ns is too short`},
 		{"backoff maximum below base", receiver("  backoff:\n    base: 1m\n    max: 1s\n"), `r.yaml:5: receiver "a": backoff: backoff maximum 1s is below the base 1m0s`},
-		{"unknown field without a similar one", receiver("  command: [sh]\n"), `command: unknown field: use one of key, event, lane, delay, lease, timeout, max_attempts, backoff, give_up_after, flow, http, exec`},
+		{"unknown field without a similar one", receiver("  command: [sh]\n"), `command: unknown field: use one of key, event, lane, delay, lease, timeout, max_attempts, backoff, give_up_after, subscribe, flow, http, exec`},
 		{"unknown field of the backoff", receiver("  backoff:\n    bass: 1m\n"), `r.yaml:6: receiver "a": backoff.bass: unknown field: did you mean base?`},
 		{"hyphen instead of underscore", receiver("  max-attempts: 3\n"), `max-attempts: unknown field: did you mean max_attempts?`},
 		{"method", "receivers:\n- key: a\n  event: x\n  http:\n    url: http://sink.example\n    method: GET\n", `r.yaml:6: receiver "a": http.method: `},

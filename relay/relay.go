@@ -200,7 +200,8 @@ func (r *Relay) ID() string { return r.id }
 // incoming, and deletes old events.
 func (r *Relay) Run(ctx context.Context) error {
 	defer r.log.Info("relay stopped")
-	r.services = newServices(r.config, r.id)
+	r.services = newServices(r.config, r.id, r.notified)
+	r.services.planner.Subscribe(ctx)
 
 	describe := func() store.Process { return r.services.describe(r.process()) }
 	stopHeartbeat := heartbeat.Start(r.store, r.log, describe, &r.tally)
@@ -223,7 +224,7 @@ func (r *Relay) Run(ctx context.Context) error {
 // Once fires due schedules and incoming rows, moves at most limit due rows (0 is all), and returns how many.
 // Then it deletes old events. It is for cron jobs and tests. It must not be called during Run.
 func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
-	r.services = newServices(r.config, r.id)
+	r.services = newServices(r.config, r.id, r.notified)
 	r.services.createDue(ctx)
 	before := r.enqueued
 	finished, err := r.pollAll(ctx, limit)

@@ -4,32 +4,37 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/prune"
 	"github.com/waybill-go/waybill/internal/engine/sample"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
-// services work for the whole store, and not for a lane. Each relay starts them, so that a program needs
-// only Relay.Run. Each service makes sure that it works only once for a store in a process.
+// services work beside a relay. Each relay starts them, so that a program needs only Relay.Run. The planner
+// serves the relay's lane. The others work for the whole store, and make sure that they do so once in a process.
 type services struct {
 	schedules *schedule.Runner
 	incoming  *incoming.Firer
+	planner   *subscription.Planner
 	sampler   *sample.Sampler
 	pruner    *prune.Pruner
 	checker   *missed.Checker
 }
 
-func newServices(config Config, relayID string) services {
+// newServices takes the signal that makes the relay claim.
+func newServices(config Config, relayID string, notified clock.Signal) services {
 	log := config.Logger.With("relay", relayID)
 	laneLog := log.With("lane", config.Lane)
 	pruning := prune.Settings{Every: config.PruneEvery, BatchSize: config.PruneBatchSize}
 	return services{
 		schedules: schedule.NewRunner(config.Store, log),
 		incoming:  incoming.New(config.Store, config.Lane, log),
+		planner:   subscription.New(config.Store, config.Lane, laneLog, notified),
 		sampler:   sample.New(config.Store, laneLog),
 		pruner:    prune.New(config.Store, laneLog, pruning),
 		checker:   missed.New(config.Store, log),
@@ -39,13 +44,14 @@ func newServices(config Config, relayID string) services {
 // start runs all services until stop is called.
 func (s services) start(ctx context.Context) (stop func()) {
 	s.checker.Begin(ctx)
-	return startAll(ctx, s.schedules.Run, s.incoming.Run, s.sampler.Run, s.pruner.Run, s.checker.Run)
+	return startAll(ctx, s.schedules.Run, s.incoming.Run, s.planner.Run, s.sampler.Run, s.pruner.Run, s.checker.Run)
 }
 
 // notice passes on what a poll has found. It does not block.
 func (s services) notice(work hint.Work) {
 	s.incoming.Notice(work)
 	s.checker.Notice(work.NextEvent)
+	s.planner.Notice(work.Notes)
 }
 
 // createDue runs the services once that create deliveries. It is for a relay that ends by itself, because
@@ -53,6 +59,7 @@ func (s services) notice(work hint.Work) {
 func (s services) createDue(ctx context.Context) {
 	s.schedules.Once(ctx)
 	s.incoming.Once(ctx)
+	s.planner.Once(ctx)
 }
 
 const cleanUpTimeout = 10 * time.Second

@@ -48,6 +48,10 @@ func (r *Relay) wait(ctx context.Context, began time.Time, claimed int, more boo
 	case <-ctx.Done():
 	case <-r.notified:
 		r.expectMore()
+		if r.services.planner.HasSubscribers() { // it can be for a note, which only a new reading finds
+			r.lane.readAt = r.lane.lastRead.Add(readGap)
+			r.lane.staleUntil = time.Now()
+		}
 	case since := <-r.listening:
 		// Rows that were fired before that time had no notification, so only a new reading finds them.
 		r.lane.readAt = time.Time{}

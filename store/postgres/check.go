@@ -40,6 +40,9 @@ func (o *operations) Check(ctx context.Context) error {
 	if err := o.checkSchedules(format); err != nil {
 		return err
 	}
+	if err := o.checkSubscriptions(format); err != nil {
+		return err
+	}
 	isFirst := o.format.Swap(int64(format)) == 0
 	if isFirst && format < schema.Serializable && found.isolation == "serializable" {
 		o.logger.WarnContext(ctx, serializableAdvice, "schema", o.namespace, "format", format)
@@ -125,7 +128,7 @@ func relayGrants(table string, privileges ...string) []ready.Grant {
 func (o *operations) checkRole(ctx context.Context, role ready.Role) error {
 	needed := grants
 	if o.hasFlow() {
-		needed = slices.Concat(grants, flowGrants)
+		needed = slices.Concat(grants, flowGrants, o.subscriberGrants())
 	}
 	missing, err := find(ctx, o, "check the grants", scan.One[string], ready.MissingSQL(needed, role), o.namespace)
 	if err != nil {

@@ -16,14 +16,18 @@ import (
 // writeSQL. That one needs twice the server's time for one event, because its arrays, sorts and joins take longer to
 // set up than the rows to write. Arrays for the deliveries alone would cost 11 to 19 % more.
 //
-// {deliveries} has a deliverySQL for each delivery. The statement returns no row if the dedupe key exists.
+// {deliveries} has a deliverySQL for each delivery. The id is 0 if the dedupe key exists. The statement returns no row
+// unless its guard holds.
 const fireOneSQL = `
-WITH written AS (
+WITH allowed AS MATERIALIZED (
+    SELECT WHERE {guard}
+), written AS (
     INSERT INTO waybill.event (uid, name, version, payload, headers, dedupe_key, recorded_at,
            occurred_at, correlation_id, causation_id, keep_seconds)
-    VALUES (@uid::text::uuid, @name::text, @version::integer, @payload::text::json, @headers::text::json,
+    SELECT @uid::text::uuid, @name::text, @version::integer, @payload::text::json, @headers::text::json,
            @dedupe_key::text, now(), @occurred_at::timestamptz, COALESCE(@correlation_id::text, @uid::text),
-           @causation_id::bigint, @keep_seconds::integer)
+           @causation_id::bigint, @keep_seconds::integer
+      FROM allowed
         ON CONFLICT (dedupe_key) WHERE dedupe_key IS NOT NULL DO NOTHING
     RETURNING id
 ), deliveries AS (
@@ -31,7 +35,7 @@ WITH written AS (
     SELECT id, receiver, target, digest, max_attempts, COALESCE(held_at, {earliest}), due_at
       FROM written, (VALUES {deliveries}) AS d (receiver, target, digest, max_attempts, held_at, due_at)
 )
-SELECT id FROM written`
+SELECT COALESCE((SELECT id FROM written), 0) FROM allowed`
 
 // deliverySQL is one row of fireOneSQL. Its number replaces the #.
 const deliverySQL = `
@@ -43,8 +47,8 @@ const maxListed = 8
 
 var (
 	// fireOneTexts has the statement for each number of deliveries.
-	fireOneTexts = func() map[int]string {
-		texts := map[int]string{}
+	fireOneTexts = func() map[int]guarded {
+		texts := map[int]guarded{}
 		for n := 1; n <= maxListed; n++ {
 			texts[n] = fireOneText(n, `due_at`)
 		}
@@ -55,24 +59,25 @@ var (
 )
 
 // fireOneText completes fireOneSQL. earliest is the available_at of a row that is not held.
-func fireOneText(deliveries int, earliest string) string {
+func fireOneText(deliveries int, earliest string) guarded {
 	values := make([]string, deliveries)
 	for i := range values {
 		values[i] = strings.ReplaceAll(deliverySQL, "#", strconv.Itoa(i))
 	}
-	return strings.NewReplacer("{deliveries}", strings.Join(values, ","), "{earliest}", earliest).Replace(fireOneSQL)
+	parts := strings.NewReplacer("{deliveries}", strings.Join(values, ","), "{earliest}", earliest)
+	return withGuards(parts.Replace(fireOneSQL))
 }
 
 // oneEventSQL returns false if the batch needs the general statement.
-func (f *firedEvents) oneEventSQL() (text string, ok bool) {
+func (f *firedEvents) oneEventSQL() (texts guarded, ok bool) {
 	if len(f.plans) > 1 || f.hasUniqueKeys() {
-		return "", false
+		return nil, false
 	}
 	if slices.ContainsFunc(f.deliveries, func(d plannedRow) bool { return d.Receiver == orderedReceiver }) {
 		return fireOrderedSQL, len(f.deliveries) == 1
 	}
-	text, ok = fireOneTexts[len(f.deliveries)]
-	return text, ok
+	texts, ok = fireOneTexts[len(f.deliveries)]
+	return texts, ok
 }
 
 func (f *firedEvents) oneEventArgs() named.Args {
@@ -103,6 +108,7 @@ func (f *firedEvents) oneEventArgs() named.Args {
 }
 
 func scanFiredOne(r scan.Row, row *firedRow) error {
-	row.written = true
-	return r.Scan(&row.id)
+	err := r.Scan(&row.id)
+	row.written = row.id != 0
+	return err
 }

@@ -68,6 +68,9 @@ SELECT (to_jsonb(e) - '{id,uid,recorded_at,correlation_id,dedupe_key}'::text[]):
 func TestOneEventBindsNoArrays(t *testing.T) {
 	t.Parallel()
 	b := setup(t, 1)
+	if err := b.store.Check(t.Context()); err != nil { // else Fire first tries the statement for old tables
+		t.Fatal(err)
+	}
 	b.fire(1)
 	const prepared = `SELECT count(*) FROM pg_prepared_statements WHERE statement ~ 'INTO\swaybill.event'
        AND parameter_types::text !~ '\['`

@@ -217,24 +217,29 @@ func (o *operations) notifyLane(lane string) []statement {
 
 func (o *operations) laneOf(receiver string) string { return rows.ReceiverLane(o.registry, receiver) }
 
-// lanesToNotify returns the lanes of deliveries that are due now, within the limit.
+// lanesToNotify returns the lanes of notes and of deliveries that are due now, within the limit.
 // Relays find what is due later by polling.
-func (o *operations) lanesToNotify(plans []*waybill.Plan) (lanes []string) {
+func (o *operations) lanesToNotify(plans []*waybill.Plan, noteLanes []string) (lanes []string) {
 	if o.pollOnly {
 		return nil
 	}
 	seen := map[string]bool{}
 	now := time.Now()
+	add := func(lane string) {
+		if !seen[lane] && o.notices.allow(lane, now) {
+			lanes = append(lanes, lane)
+		}
+		seen[lane] = true
+	}
+	for _, lane := range noteLanes {
+		add(lane)
+	}
 	for _, plan := range plans {
 		for _, d := range plan.Deliveries {
 			if d.DueAt.After(now) || d.DueAt.IsZero() && d.Delay > 0 {
 				continue
 			}
-			lane := o.laneOf(d.Receiver)
-			if !seen[lane] && o.notices.allow(lane, now) {
-				lanes = append(lanes, lane)
-			}
-			seen[lane] = true
+			add(o.laneOf(d.Receiver))
 		}
 	}
 	return lanes

@@ -106,7 +106,7 @@ UPDATE waybill.delivery SET available_at = ` + unlessHeldSQL + `now() END, due_a
         WHERE id = ANY(ARRAY(
               SELECT id FROM waybill.delivery
                WHERE %s AND status = 'pending' AND available_at > now() AND ` + nextAttemptSQL + ` > now()
-                 AND (due_at <= now() OR %t)
+                 AND (due_at <= now() OR %t) AND ` + notNewNoteSQL + `
                ORDER BY id LIMIT %s))
           AND status <> 'claimed' AND available_at > now()
         ORDER BY id FOR UPDATE))

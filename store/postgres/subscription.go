@@ -2,12 +2,91 @@ package postgres
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
-func (o *operations) Subscriptions(context.Context) ([]port.Subscription, error) { return nil, nil }
+func (o *operations) checkSubscriptions(format int) error {
+	if keys := rows.SubscribingKeys(o.registry); len(keys) > 0 && format < schema.PostgresIncoming {
+		return fmt.Errorf("receiver %q: the tables are too old for subscriptions: run `bridge migrate`", keys[0])
+	}
+	return nil
+}
 
-func (o *operations) EndSubscription(context.Context, string) (bool, int64, error) {
-	return false, 0, nil
+// subscriberGrants are those of a relay that writes subscriptions and plans notes.
+func (o *operations) subscriberGrants() []ready.Grant {
+	if len(rows.SubscribingKeys(o.registry)) == 0 {
+		return nil
+	}
+	return slices.Concat(
+		relayGrants("subscription", "SELECT", "INSERT", "UPDATE"),
+		relayGrants("delivery", "INSERT", "DELETE"),
+		relayGrants("event", "SELECT", "UPDATE"), // FOR SHARE needs it
+		relayGrants("history", "SELECT"),
+	)
+}
+
+var subscriptionSQL = rows.SubscriptionSQL{
+	All: `SELECT ` + rows.SubscriptionColumns + ` FROM waybill.subscription ORDER BY receiver COLLATE "C"`,
+	Count: `
+SELECT count(*), min(due_at), COALESCE(max(last_error), '') FROM waybill.delivery
+ WHERE receiver = @note_receiver::text AND status = 'pending'`,
+	Write: `
+INSERT INTO waybill.subscription AS s (` + rows.SubscriptionColumns + `)
+VALUES (@receiver::text, @revision::bigint, @lane::text, @events::text::json, @since::timestamptz,
+       @served_at::timestamptz, false)
+    ON CONFLICT (receiver) DO UPDATE
+   SET revision = excluded.revision, lane = excluded.lane, events = excluded.events, since = excluded.since,
+       served_at = excluded.served_at, ended = false
+ WHERE s.revision = @read_revision::bigint
+RETURNING true`,
+	End: `
+UPDATE waybill.subscription SET ended = true, revision = @revision::bigint
+ WHERE receiver = @receiver::text AND NOT ended
+RETURNING true`,
+	DeleteNotes: `
+DELETE FROM waybill.delivery WHERE receiver = @note_receiver::text AND status = 'pending' RETURNING true`,
+	DeleteEndedNotes: `
+DELETE FROM waybill.delivery
+ WHERE id = ANY(ARRAY(
+       SELECT id FROM waybill.delivery
+        WHERE receiver = ANY(ARRAY(SELECT @note_prefix::text || receiver FROM waybill.subscription WHERE ended))
+          AND status = 'pending'
+          FOR UPDATE SKIP LOCKED))`,
+	ResetFailedNotes: `
+UPDATE waybill.delivery SET available_at = ` + ownKeySQL + `
+ WHERE id = ANY(ARRAY(
+       SELECT id FROM waybill.delivery
+        WHERE receiver = ANY(@note_receivers::text[]) AND status = 'pending' AND available_at < ` + ownKeySQL + `
+          FOR UPDATE SKIP LOCKED))`,
+}
+
+func (o *operations) Subscriptions(ctx context.Context) ([]port.Subscription, error) {
+	if found, err := o.findFormat(ctx, schema.PostgresIncoming); !found {
+		return nil, err
+	}
+	return rows.Subscriptions(ctx, o.searching(), subscriptionSQL)
+}
+
+func (o *operations) EndSubscription(ctx context.Context, receiver string) (bool, int64, error) {
+	if found, err := o.findFormat(ctx, schema.PostgresIncoming); !found {
+		return false, 0, err
+	}
+	return rows.EndSubscription(ctx, o.searching(), subscriptionSQL, receiver)
+}
+
+func (o *operations) Subscribe(ctx context.Context, receiver string, starting bool) (bool, error) {
+	return rows.Subscribe(ctx, o.searching(), subscriptionSQL, o.registry, receiver, starting)
+}
+
+func (o *operations) DeleteEndedNotes(ctx context.Context) error {
+	if !o.hasIncoming() {
+		return nil
+	}
+	return rows.DeleteEndedNotes(ctx, o.searching(), subscriptionSQL)
 }

@@ -93,6 +93,9 @@ func (s *step) insert(plans []*waybill.Plan) ([]int64, error) {
 			return nil, err
 		}
 	}
+	if err := s.insertNotes(plans, ids); err != nil {
+		return nil, err
+	}
 	if _, err := s.insertDeliveries(plans, ids); err != nil {
 		return nil, err
 	}

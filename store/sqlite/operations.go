@@ -48,6 +48,8 @@ type shared struct {
 	library   library    // nil for a database in memory, which no other library can open
 	tempStore string     // where SQLite keeps temporary data
 
+	subscribers atomic.Pointer[rows.Subscribers] // nil until Fire has read them
+
 	clock    testClock
 	notifier *notifier
 	lists    *ahead.Lists

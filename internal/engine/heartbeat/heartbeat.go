@@ -216,7 +216,7 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 	}
 	all, err := w.store.Processes(ctx)
 	if err == nil {
-		w.compare.log(heartbeats[0].log, own[0].ID, all)
+		w.compare.check(ctx, w.port, heartbeats[0].log, own[0].ID, all)
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -135,6 +136,7 @@ func (b *batch) fireAll(ctx context.Context, rows []row) (err error) {
 			events = append(events, r.event)
 		}
 	}
+	ctx = hint.With(ctx, func(h *hint.Hints) { h.NoteOrdered = true })
 	if _, err := b.in.FireAll(ctx, events...); err != nil {
 		return err
 	}

@@ -22,6 +22,10 @@ type Hints struct {
 	// AllLanes is called by store.Store.Listen for each notification that names no lane. It must not block.
 	AllLanes func()
 
+	// NoteOrdered makes FireAll write notes also for the ordered subscribers that the program declares. Relays of
+	// several programs fire incoming rows, and the deliveries of one would overtake the notes of another.
+	NoteOrdered bool
+
 	// Beside makes store.Store.Take leave out rows that have to run alone. See store.Beside.
 	Beside bool
 	// OwnPayloads lets Take leave out the payloads, because the worker gets them from its queue.
@@ -55,7 +59,7 @@ type Work struct {
 	Incoming      bool // incoming rows wait
 	IncomingRetry bool // incoming rows that have failed are due again
 
-	Notes bool // events wait to be planned for a subscriber that this program declares
+	Notes []string // the subscribers of this program for which events wait to be planned
 
 	NextEvent int64 // the id that the next event will get
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 )
 
 // The defaults of Options.
@@ -65,9 +66,10 @@ func HasTxReceiver(reg *waybill.Registry) bool {
 	return slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool { return r.RunTx != nil })
 }
 
-// ReceiverLane returns the lane of a receiver. It is empty if only other programs declare the receiver,
-// and a notification with that name reaches all lanes.
+// ReceiverLane returns the lane of a receiver or of its notes. It is empty if only other programs declare the
+// receiver, and a notification with that name reaches all lanes.
 func ReceiverLane(reg *waybill.Registry, receiver string) string {
+	receiver, _ = stored.Subscriber(receiver)
 	if declared := reg.Receiver(receiver); declared != nil {
 		return declared.Lane
 	}

@@ -97,10 +97,14 @@ func NewReplay(reg *waybill.Registry, receiver string, filter store.EventFilter)
 	if r.limit < 0 {
 		r.limit = math.MaxInt
 	}
-	// The key of a flow is stored as a target, but an event has only one.
-	hasTargets := declared.Targets != nil && (declared.Flow == nil || declared.Flow.Key == nil)
-	r.options.NewTargets = r.options.Reopen || r.options.NewTargets && hasTargets
+	r.options.NewTargets = r.options.Reopen || r.options.NewTargets && r.HasTargets()
 	return r, nil
+}
+
+// HasTargets reports whether the receiver has a function for its targets. The key of a flow is also stored as a target,
+// but an event has only one, and its function cannot use the transaction.
+func (r *Replay) HasTargets() bool {
+	return r.Receiver.Targets != nil && (r.Receiver.Flow == nil || r.Receiver.Flow.Key == nil)
 }
 
 // Run writes the deliveries.

@@ -1,0 +1,193 @@
+package subscription_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+)
+
+func (b *testBundle) begin(level pgx.TxIsoLevel) pgx.Tx {
+	tx := must(b.pool.BeginTx(b.Context(), pgx.TxOptions{IsoLevel: level}))(b.T)
+	b.Cleanup(func() { _ = tx.Rollback(context.Background()) }) // it may have ended
+	return tx
+}
+
+func (b *testBundle) fireIn(st store.Store, tx pgx.Tx, name string) {
+	b.Helper()
+	must(st.(*postgres.Store).Fire(b.Context(), tx, raw("job", name)))(b.T)
+}
+
+// roundTrips counts the calls of a pool.
+type roundTrips struct{ n int }
+
+func (r *roundTrips) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+	r.n++
+	return ctx
+}
+
+func (r *roundTrips) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
+	r.n++
+	return ctx
+}
+
+func (*roundTrips) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData)     {}
+func (*roundTrips) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
+func (*roundTrips) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)     {}
+
+func TestAProgramWithFewGrantsFromBeforeTheMigration(t *testing.T) {
+	b := onPostgres(t)
+	ctx, options := t.Context(), postgres.Options{Namespace: "old", Logger: quiet}
+	steps := schema.Postgres("old").Steps(0)
+	role, url := services.PostgresRole(t, b.url)
+	services.PostgresExec(t, b.url, "CREATE SCHEMA old;"+schema.Script(steps[:len(steps)-1]))
+	services.PostgresExec(t, b.url, strings.ReplaceAll(`
+		GRANT USAGE ON SCHEMA old TO web; GRANT SELECT ON old.event, old.version TO web;
+		GRANT INSERT ON old.event, old.delivery TO web; GRANT USAGE ON SEQUENCE old.event_id_seq TO web`, "web", role))
+	config := must(pgxpool.ParseConfig(url))(t)
+	trips := &roundTrips{}
+	config.ConnConfig.Tracer = trips
+	pool := must(pgxpool.NewWithConfig(ctx, config))(t)
+	defer pool.Close()
+	api := must(postgres.Open(ctx, pool, waybill.NewRegistry(), options))(t)
+	fire := func(name string) (roundTrips int) {
+		must(0, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+			before := trips.n
+			b.fireIn(api, tx, name)
+			roundTrips = trips.n - before
+			return nil
+		}))(t)
+		return roundTrips
+	}
+	b.equal("round trips on old tables", fire("early"), 1)
+	if _, err := postgres.Open(ctx, b.pool, b.crm(), options); !strings.Contains(fmt.Sprint(err), "bridge migrate") {
+		t.Errorf("error of a subscriber on old tables = %v, want the remedy", err)
+	}
+
+	must(postgres.Migrate(ctx, b.pool, options))(t)
+	b.open = func(reg *waybill.Registry) clockStore { return must(postgres.Open(ctx, b.pool, reg, options))(t) }
+	b.api = b.start(b.crm())
+	fire("first")
+	b.start(b.crm()) // a restart changes nothing
+	b.equal("round trips with a subscriber", fire("second"), 1)
+	b.equal("runs", sorted(b.deliver(b.api)), []string{"first", "second"})
+}
+
+func TestSerializableTransactionsDoNotConflict(t *testing.T) {
+	b := onPostgres(t)
+	b.start(b.crm())
+	other := b.program(waybill.NewRegistry())
+	overlap := func(between func(pgx.Tx)) error {
+		first, second := b.begin(pgx.Serializable), b.begin(pgx.Serializable)
+		b.fireIn(b.api, first, "1")
+		b.fireIn(other, second, "2")
+		between(first)
+		between(second)
+		b.start(b.crm(events("job", fmt.Sprint("job", len(b.pending("crm")))))) // changes the subscription
+		b.fireIn(b.api, first, "3")
+		b.fireIn(other, second, "4")
+		return errors.Join(first.Commit(t.Context()), second.Commit(t.Context()))
+	}
+	for range 2 {
+		must(0, overlap(func(pgx.Tx) {}))(t)
+	}
+	control := overlap(func(tx pgx.Tx) { must(tx.Exec(t.Context(), "SELECT FROM shop.event"))(t) })
+	if conflict, ok := errors.AsType[*pgconn.PgError](control); !ok || conflict.Code != "40001" {
+		t.Errorf("error of transactions that read the events = %v, want a conflict", control)
+	}
+}
+
+func TestPlanningDoesNotWaitForOrderedKeys(t *testing.T) {
+	b := onPostgres(t)
+	crm := b.start(b.crm(ordered))
+	b.fire("a1", "b1")
+	tx := b.begin(pgx.ReadCommitted)
+	b.fireIn(crm, tx, "b2")
+	b.equal("failed notes", len(b.plan(crm)), 0)
+	b.equal("runs beside the transaction", sorted(b.deliver(crm)), []string{"a1", "b1"})
+	b.fireIn(crm, tx, "a2")
+	must(0, tx.Commit(t.Context()))(t)
+	b.equal("runs", sorted(b.deliver(crm)), []string{"a1", "a2", "b1", "b2"})
+}
+
+func TestALockedUniqueKeyDelaysOnlyItsNote(t *testing.T) {
+	b := onPostgres(t)
+	crm := b.start(b.crm(targets(func(_ context.Context, j job) ([]waybill.Target, error) {
+		return []waybill.Target{{Name: j.Name, UniqueKeys: []string{j.key()}}}, nil
+	})))
+	b.fire("a1", "b1", "c1")
+	tx := b.begin(pgx.ReadCommitted)
+	b.fireIn(crm, tx, "b2")
+	b.plan(crm)
+	b.equal("deliveries and notes", []int{len(b.pending("crm")), len(b.notes())}, []int{2, 1})
+	must(0, tx.Rollback(t.Context()))(t)
+	b.equal("runs", sorted(b.deliver(crm)), []string{"a1", "b1", "c1"})
+}
+
+func TestTargetsThatBreakTheTransactionDelayNoOther(t *testing.T) {
+	b := onPostgres(t)
+	crm := b.start(b.crm(targets(func(ctx context.Context, j job) ([]waybill.Target, error) {
+		statements := map[string]string{"fails": "SELECT 1/0", "kills": "SELECT pg_terminate_backend(pg_backend_pid())"}
+		_, err := postgres.TxFrom(ctx).Exec(ctx, statements[j.Name]+";")
+		return []waybill.Target{{Name: j.Name}}, err
+	})))
+	b.fire("1", "fails", "2", "kills", "3")
+	b.plan(crm)
+	b.equal("deliveries and notes", []int{len(b.pending("crm")), len(b.notes())}, []int{3, 2})
+}
+
+func TestPlanningYieldsToAnOpenReplay(t *testing.T) {
+	b := onPostgres(t)
+	crm := b.start(b.crm())
+	b.fire("1")
+	tx := b.begin(pgx.ReadCommitted)
+	must(crm.(*postgres.Store).WithTx(tx).Replay(t.Context(), "crm", store.EventFilter{}))(t)
+	b.fire("2")
+	b.equal("failed notes", len(b.plan(crm)), 0)
+	b.equal("notes beside the replay", len(b.notes()), 2)
+	must(0, tx.Commit(t.Context()))(t)
+	b.equal("runs", sorted(b.deliver(crm)), []string{"1", "2"})
+}
+
+func TestOnlyOnePlannerWorksForAReceiver(t *testing.T) {
+	b := onPostgres(t)
+	second := b.start(b.crm())
+	first := b.program(b.crm(targets(func(context.Context, job) ([]waybill.Target, error) {
+		b.fire("2")
+		b.plan(second)
+		b.equal("deliveries of the second planner", len(b.pending("crm")), 0)
+		return nil, nil
+	})))
+	b.fire("1")
+	must(port.Of(first).PlanNotes(t.Context(), "crm"))(t)
+	b.equal("notes", len(b.notes()), 1)
+}
+
+func TestNotesOfOpenTransactionsEndWithTheSubscription(t *testing.T) {
+	b := onPostgres(t)
+	ctx, operator := t.Context(), port.Of(b.api)
+	b.start(b.crm())
+	b.start(b.crm(func(r *waybill.Receiver) { r.Key = "control" }))
+	tx := b.begin(pgx.ReadCommitted)
+	b.fireIn(b.api, tx, "1")
+	_, _, err := operator.EndSubscription(ctx, "crm")
+	must(0, err)(t)
+	b.fireIn(b.api, tx, "2")
+	must(0, tx.Commit(ctx))(t)
+	b.equal("notes after the commit", len(b.notes()), 1)
+	must(0, operator.DeleteEndedNotes(ctx))(t)
+	b.equal("notes", len(b.notes()), 0)
+	b.equal("notes of the other subscriber", b.subscriptions()[0].Unplanned, int64(2))
+}

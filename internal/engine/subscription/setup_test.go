@@ -1,0 +1,248 @@
+package subscription_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store/sqlite"
+)
+
+// job is an event such as "a1", of the key "a".
+type job struct{ Name string }
+
+func (j job) key() string { return strings.TrimRight(j.Name, "0123456789") }
+
+var quiet = slog.New(slog.DiscardHandler)
+
+type clockStore interface {
+	store.Store
+	SetClockOffset(time.Duration)
+}
+
+// testBundle is a database with a program that fires and declares no receiver.
+type testBundle struct {
+	*testing.T
+	open   func(*waybill.Registry) clockStore
+	api    clockStore
+	url    string        // empty for SQLite
+	pool   *pgxpool.Pool // nil for SQLite
+	stores []clockStore
+	offset time.Duration
+
+	mu   sync.Mutex
+	runs []string // what receivers have seen
+}
+
+func onBoth(t *testing.T, test func(*testBundle)) {
+	t.Parallel()
+	t.Run("sqlite", func(t *testing.T) { test(onSQLite(t)) })
+	t.Run("postgres", func(t *testing.T) { test(onPostgres(t)) })
+}
+
+func onSQLite(t *testing.T) *testBundle {
+	t.Parallel()
+	b := &testBundle{T: t}
+	path := filepath.Join(t.TempDir(), "waybill.db")
+	b.open = func(reg *waybill.Registry) clockStore {
+		st := must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Namespace: "shop", Logger: quiet}))(t)
+		t.Cleanup(func() { st.Close() })
+		return st
+	}
+	b.api = b.program(waybill.NewRegistry())
+	return b
+}
+
+func onPostgres(t *testing.T) *testBundle {
+	t.Parallel()
+	b := &testBundle{T: t, url: services.Postgres(t)}
+	config := must(pgxpool.ParseConfig(b.url))(t)
+	config.MaxConns = 10
+	b.pool = must(pgxpool.NewWithConfig(context.Background(), config))(t)
+	t.Cleanup(b.pool.Close)
+	options := postgres.Options{Namespace: "shop", Logger: quiet}
+	must(postgres.Migrate(t.Context(), b.pool, options))(t)
+	b.open = func(reg *waybill.Registry) clockStore {
+		return must(postgres.Open(t.Context(), b.pool, reg, options))(t)
+	}
+	b.api = b.program(waybill.NewRegistry())
+	return b
+}
+
+func must[T any](value T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return value
+	}
+}
+
+func (b *testBundle) equal(what string, got, want any) {
+	b.Helper()
+	if diff := cmp.Diff(want, got); diff != "" {
+		b.Errorf("%s (-want +got):\n%s", what, diff)
+	}
+}
+
+// program opens another store on the database.
+func (b *testBundle) program(reg *waybill.Registry) clockStore {
+	st := b.open(reg)
+	st.SetClockOffset(b.offset)
+	b.stores = append(b.stores, st)
+	return st
+}
+
+func (b *testBundle) advance(by time.Duration) {
+	b.offset += by
+	for _, st := range b.stores {
+		st.SetClockOffset(b.offset)
+	}
+}
+
+// exec runs a statement that has the table names of PostgreSQL.
+func (b *testBundle) exec(text string) {
+	b.Helper()
+	if b.pool != nil {
+		must(b.pool.Exec(b.Context(), text))(b.T)
+		return
+	}
+	must(b.api.(*sqlite.Store).DB().Exec(strings.ReplaceAll(text, "shop.", "shop_")))(b.T)
+}
+
+// crm returns a registry with a receiver that subscribes to jobs, or to other events.
+func (b *testBundle) crm(changes ...func(*waybill.Receiver)) *waybill.Registry {
+	receiver := waybill.Receiver{Key: "crm", Event: "job", Options: waybill.Options{Subscribe: true}}
+	receiver.Run = func(_ context.Context, d *waybill.Delivery) error {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.runs = append(b.runs, jobOf(d.Event).Name)
+		return nil
+	}
+	for _, change := range changes {
+		change(&receiver)
+	}
+	reg := waybill.NewRegistry()
+	reg.Add(receiver)
+	return reg
+}
+
+func events(names ...string) func(*waybill.Receiver) {
+	return func(r *waybill.Receiver) { r.Event, r.Events = "", names }
+}
+
+func ordered(r *waybill.Receiver) { r.Flow = &waybill.Flow{Ordered: true, Key: waybill.KeyOf(job.key)} }
+
+func targets(f func(context.Context, job) ([]waybill.Target, error)) func(*waybill.Receiver) {
+	return func(r *waybill.Receiver) {
+		r.Targets = func(ctx context.Context, e *waybill.Event) ([]waybill.Target, error) { return f(ctx, jobOf(e)) }
+	}
+}
+
+func jobOf(event *waybill.Event) (j job) {
+	_ = json.Unmarshal(event.Payload, &j) // other events have no name
+	return j
+}
+
+func raw(event, name string) waybill.Event {
+	return waybill.Event{Name: event, Payload: fmt.Appendf(nil, `{"Name":%q}`, name)}
+}
+
+// fire fires jobs from the program without receivers, each in its own call.
+func (b *testBundle) fire(names ...string) {
+	b.Helper()
+	for _, name := range names {
+		must(b.api.FireAll(b.Context(), raw("job", name)))(b.T)
+	}
+}
+
+// start does what a relay does at its start: it subscribes, and plans the notes.
+func (b *testBundle) start(reg *waybill.Registry) clockStore {
+	st := b.program(reg)
+	subscription.New(st, waybill.DefaultLane, slog.New(slog.NewTextHandler(b.Output(), nil)), nil).Once(b.Context())
+	return st
+}
+
+// plan plans the notes of crm that are due, and returns the errors of the others.
+func (b *testBundle) plan(st store.Store) (failed []error) {
+	b.Helper()
+	for more := true; more; {
+		planned := must(port.Of(st).PlanNotes(b.Context(), "crm"))(b.T)
+		more, failed = planned.More, append(failed, planned.Failed...)
+	}
+	return failed
+}
+
+// run runs a relay and a worker until stop is called.
+func (b *testBundle) run(st store.Store, every time.Duration) (stop func()) {
+	ctx, cancel := context.WithCancel(b.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := bridge.Run(ctx, st, local.New(), bridge.Options{Poll: every, Logger: quiet}); err != nil {
+			b.Error(err)
+		}
+	})
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	b.Cleanup(stop)
+	return stop
+}
+
+// deliver runs a program until nothing is owed, and returns what its receivers have seen.
+func (b *testBundle) deliver(st store.Store) []string {
+	b.Helper()
+	defer b.run(st, 10*time.Millisecond)()
+	poll.Until(b.T, "nothing is owed", func() bool {
+		return !slices.ContainsFunc(must(b.api.Counts(b.Context()))(b.T), func(c store.Count) bool {
+			return !c.Status.Settled()
+		})
+	})
+	return b.seen()
+}
+
+func (b *testBundle) seen() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.runs)
+}
+
+// pending returns the pending rows of one receiver name, oldest first.
+func (b *testBundle) pending(receiver string) []store.Delivery {
+	b.Helper()
+	found := must(b.api.Deliveries(b.Context(), store.Filter{Status: waybill.Pending, Limit: -1}))(b.T)
+	found = slices.DeleteFunc(found, func(d store.Delivery) bool { return d.Receiver != receiver })
+	slices.SortFunc(found, func(x, y store.Delivery) int { return int(x.ID - y.ID) })
+	return found
+}
+
+func (b *testBundle) notes() []store.Delivery { return b.pending(stored.NoteReceiver("crm")) }
+
+func (b *testBundle) subscriptions() []port.Subscription {
+	b.Helper()
+	return must(port.Of(b.api).Subscriptions(b.Context()))(b.T)
+}
+
+func sorted(names []string) []string { return slices.Sorted(slices.Values(names)) }

@@ -1,0 +1,254 @@
+package rows
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// SubscriptionSQL has the statements of subscriptions. Only Count takes long.
+type SubscriptionSQL struct {
+	All   string // returns the SubscriptionColumns of all rows, by receiver
+	Count string // of the notes of @note_receiver: their number, the first due time, and one error
+	// Write stores a row, with a parameter for each column, unless its revision differs from @read_revision.
+	// It returns a row if it has.
+	Write string
+	End   string // ends that of @receiver and sets its @revision; it returns a row unless it had ended
+
+	DeleteNotes      string // of @note_receiver; it returns a row for each
+	DeleteEndedNotes string // of all ended subscriptions; their receivers begin with @note_prefix
+	ResetFailedNotes string // gives those of @note_receivers the available_at of new notes
+}
+
+// SubscriptionColumns are what ScanSubscription reads.
+const SubscriptionColumns = `receiver, revision, lane, events, since, served_at, ended`
+
+// Subscription is a row of the table.
+type Subscription struct {
+	receiver, lane  string
+	revision        int64
+	events          map[string]time.Time // since when a release lacks the name or pattern, or the zero time
+	since, servedAt time.Time
+	ended           bool
+}
+
+// ScanSubscription reads SubscriptionColumns.
+func ScanSubscription(r scan.Row, s *Subscription) error {
+	var events []byte
+	err := r.Scan(&s.receiver, &s.revision, &s.lane, &events, scan.Time(&s.since), scan.Time(&s.servedAt), &s.ended)
+	_ = json.Unmarshal(events, &s.events) // a row that was changed by hand must not fail each Fire
+	return err
+}
+
+func (s Subscription) includes(event string) bool {
+	if s.ended {
+		return false
+	}
+	for name := range s.events {
+		if name == event || stored.Matches(name, event) {
+			return true
+		}
+	}
+	return false
+}
+
+// lackedFor is how long a subscription keeps an event that a running release does not declare. During a deploy or
+// after a rollback, that release alternates with one that needs the event.
+const lackedFor = 24 * time.Hour
+
+// servedBy returns the row after a relay has confirmed it with its own declaration.
+func (s Subscription) servedBy(receiver *waybill.Receiver, now time.Time) Subscription {
+	served := s
+	served.lane = receiver.Lane
+	served.servedAt = now
+	served.events = map[string]time.Time{}
+	for name, lackedSince := range s.events {
+		if lackedSince.IsZero() {
+			lackedSince = now
+		}
+		if now.Sub(lackedSince) < lackedFor {
+			served.events[name] = lackedSince
+		}
+	}
+	for _, name := range append([]string{receiver.Event}, receiver.Events...) {
+		served.events[name] = time.Time{}
+	}
+	if served.lane != s.lane || !maps.EqualFunc(served.events, s.events, time.Time.Equal) {
+		served.revision = newRevision()
+	}
+	return served
+}
+
+// newRevision is random, so that the sum of all revisions changes also if rows are deleted or restored.
+func newRevision() int64 { return 1 + rand.Int64N(math.MaxInt32) }
+
+// Subscriptions returns those that have not ended.
+func Subscriptions(ctx context.Context, db DB, sql SubscriptionSQL) ([]port.Subscription, error) {
+	all, err := Find(ctx, db, "read the subscriptions", ScanSubscription, sql.All)
+	all = slices.DeleteFunc(all, func(s Subscription) bool { return s.ended })
+	if err != nil || len(all) == 0 {
+		return nil, err
+	}
+	found := make([]port.Subscription, len(all))
+	counts := make([]Statement, len(all))
+	for i, s := range all {
+		found[i] = port.Subscription{
+			Receiver: s.receiver, Events: slices.Sorted(maps.Keys(s.events)), Since: s.since, ServedAt: s.servedAt,
+		}
+		counts[i] = Exec(sql.Count, named.Args{"note_receiver": stored.NoteReceiver(s.receiver)})
+		counts[i].Reset = func() {}
+		counts[i].Each = func(r scan.Row) error {
+			return r.Scan(&found[i].Unplanned, scan.Time(&found[i].UnplannedSince), &found[i].Error)
+		}
+	}
+	if err := db.Read(ctx, counts...); err != nil {
+		return nil, fmt.Errorf("count the events that wait for subscribers: %w", err)
+	}
+	return found, nil
+}
+
+// EndSubscription is that of port.Subscriptions.
+func EndSubscription(
+	ctx context.Context, db DB, sql SubscriptionSQL, receiver string,
+) (found bool, dropped int64, err error) {
+	var ended int64
+	err = db.Write(ctx,
+		counting(&ended, sql.End, named.Args{"receiver": receiver, "revision": newRevision()}),
+		counting(&dropped, sql.DeleteNotes, named.Args{"note_receiver": stored.NoteReceiver(receiver)}))
+	if err != nil {
+		return false, 0, fmt.Errorf("end the subscription of receiver %s: %w", receiver, err)
+	}
+	return ended > 0, dropped, nil
+}
+
+// counting returns a statement that counts the rows of its answer.
+func counting(count *int64, text string, args named.Args) Statement {
+	each := func(scan.Row) error {
+		*count++
+		return nil
+	}
+	return Statement{Text: text, Args: []any{args}, Reset: func() { *count = 0 }, Each: each}
+}
+
+// SubscriptionStore is a store that can serve subscriptions.
+type SubscriptionStore interface {
+	DB
+	Now(ctx context.Context) (time.Time, error)
+}
+
+// Subscribe is that of port.Subscriptions.
+func Subscribe(
+	ctx context.Context, db SubscriptionStore, sql SubscriptionSQL, reg *waybill.Registry, key string, starting bool,
+) (active bool, err error) {
+	keys := reg.Keys(key)
+	for range maxWrites {
+		now, err := db.Now(ctx)
+		if err != nil {
+			return false, err
+		}
+		all, err := Find(ctx, db, "read the subscriptions", ScanSubscription, sql.All)
+		if err != nil {
+			return false, err
+		}
+		own := ownSubscriptions(all, keys, now, starting)
+		if len(own) == 0 {
+			return false, nil
+		}
+		written := make([]int64, len(own))
+		var statements []Statement
+		for i, read := range own {
+			args := read.servedBy(reg.Receiver(key), now).args()
+			statements = append(statements, counting(&written[i], sql.Write, args))
+			args["read_revision"] = read.revision
+		}
+		if starting { // this release may have the correction
+			statements = append(statements, Exec(sql.ResetFailedNotes, named.Args{"note_receivers": noteReceivers(keys)}))
+		}
+		if err := db.Write(ctx, statements...); err != nil {
+			return false, fmt.Errorf("write the subscription of receiver %s: %w", key, err)
+		}
+		if !slices.Contains(written, 0) {
+			return true, nil
+		}
+	}
+	return false, fmt.Errorf("write the subscription of receiver %s: other relays changed it %d times", key, maxWrites)
+}
+
+// maxWrites limits the tries of Subscribe. Only a relay with another declaration makes one fail.
+const maxWrites = 5
+
+// ownSubscriptions returns the rows that a receiver with these keys serves. A renamed receiver keeps the row of its
+// former key. With a second row, the releases before and after the rename would both deliver each event.
+func ownSubscriptions(all []Subscription, keys []string, now time.Time, starting bool) (own []Subscription) {
+	fresh := Subscription{receiver: keys[0], since: now}
+	hasEnded := false
+	for _, s := range all {
+		switch {
+		case !slices.Contains(keys, s.receiver):
+		case !s.ended:
+			own = append(own, s)
+		case s.receiver == fresh.receiver:
+			fresh.revision = s.revision
+			hasEnded = true
+		default:
+			hasEnded = true
+		}
+	}
+	if len(own) == 0 && (starting || !hasEnded) {
+		return []Subscription{fresh}
+	}
+	return own
+}
+
+func (s Subscription) args() named.Args {
+	events, _ := json.Marshal(s.events) // cannot fail on the times of a clock
+	return named.Args{
+		"receiver":  s.receiver,
+		"revision":  s.revision,
+		"lane":      s.lane,
+		"events":    string(events),
+		"since":     s.since,
+		"served_at": s.servedAt,
+	}
+}
+
+// DeleteEndedNotes is that of port.Subscriptions.
+func DeleteEndedNotes(ctx context.Context, db DB, sql SubscriptionSQL) error {
+	all, err := Find(ctx, db, "read the subscriptions", ScanSubscription, sql.All)
+	if !slices.ContainsFunc(all, func(s Subscription) bool { return s.ended }) { // the role may lack the right to delete
+		return err
+	}
+	if err := db.Write(ctx, Exec(sql.DeleteEndedNotes, named.Args{"note_prefix": stored.NotePrefix})); err != nil {
+		return fmt.Errorf("delete the notes of ended subscriptions: %w", err)
+	}
+	return nil
+}
+
+// SubscribingKeys returns the current and former keys of the receivers with waybill.Options.Subscribe.
+func SubscribingKeys(reg *waybill.Registry) (keys []string) {
+	for _, receiver := range reg.Receivers("") {
+		if receiver.Subscribe {
+			keys = append(keys, receiver.Key)
+		}
+	}
+	return keys
+}
+
+func noteReceivers(keys []string) []string {
+	receivers := make([]string, len(keys))
+	for i, key := range keys {
+		receivers[i] = stored.NoteReceiver(key)
+	}
+	return receivers
+}

@@ -1,0 +1,93 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// guard is the condition under which a statement of Fire writes. It holds while the store's copy of the subscriptions
+// is current: see rows.Subscribers. It replaces {guard} in the statement.
+//
+// The read adds no conflict between SERIALIZABLE transactions, because only READ COMMITTED ones write that table.
+type guard string
+
+const (
+	unguarded guard = `true`
+	// untilMigration lets a program that only fires notice the migration, because it has no poll.
+	untilMigration guard = `to_regclass('waybill.subscription') IS NULL`
+	sameRevision   guard = `(SELECT COALESCE(sum(revision), 0) FROM waybill.subscription) = @revision::bigint`
+)
+
+// guarded has a statement for each guard.
+type guarded map[guard]string
+
+func withGuards(text string) guarded {
+	texts := guarded{}
+	for _, g := range []guard{unguarded, untilMigration, sameRevision} {
+		texts[g] = strings.ReplaceAll(text, "{guard}", string(g))
+	}
+	return texts
+}
+
+// errOutdated means that a guard has refused the write.
+var errOutdated = errors.New("the subscriptions have changed: fire again")
+
+// knownSubscribers returns nil if the tables are too old for subscriptions.
+func (o *operations) knownSubscribers() *rows.Subscribers {
+	if known := o.subscribers.Load(); known != nil || !o.hasIncoming() {
+		return known
+	}
+	return &rows.Subscribers{}
+}
+
+// readSubscribers reads in the caller's transaction, so that the next try has the same snapshot.
+func (o *operations) readSubscribers(ctx context.Context, s session) (*rows.Subscribers, error) {
+	var all []rows.Subscription
+	if err := s.send(ctx, []statement{o.adapt(query(&all, rows.ScanSubscription, subscriptionSQL.All))}); err != nil {
+		return nil, fmt.Errorf("fire: read the subscriptions: %w", err)
+	}
+	known := rows.NewSubscribers(all)
+	o.subscribers.Store(known)
+	return known, nil
+}
+
+// withNotes returns the batch with its guard, and with the notes for subscribers.
+func (o *operations) withNotes(ctx context.Context, batch firedEvents, known *rows.Subscribers) *firedEvents {
+	switch {
+	case !rows.CanHaveNotes(batch.plans):
+		batch.guard = unguarded
+		return &batch
+	case known == nil:
+		batch.guard = untilMigration
+		return &batch
+	}
+	noteOrdered := hint.From(ctx).NoteOrdered
+	plans := batch.plans
+	if noteOrdered { // the plans can lose deliveries
+		batch = firedEvents{}
+	}
+	batch.guard = sameRevision
+	batch.revision = known.Revision
+	batch.deliveries = slices.Clip(batch.deliveries)
+	for i, plan := range plans {
+		notes, rest := known.Notes(o.registry, plan, noteOrdered)
+		if noteOrdered {
+			batch.add(o.registry, rest)
+		}
+		for _, note := range notes {
+			row := plannedRow{PlannedDelivery: note.PlannedDelivery, event: int64(i + 1), key: stored.OwnKey}
+			batch.deliveries = append(batch.deliveries, row)
+			if !slices.Contains(batch.noteLanes, note.Lane) {
+				batch.noteLanes = append(batch.noteLanes, note.Lane)
+			}
+		}
+	}
+	return &batch
+}
