@@ -16,7 +16,7 @@ import (
 // It returns the number also beside an error.
 func Dismiss(ctx context.Context, st store.Store, kind, receiver string, action Action) (events int, err error) {
 	if !slices.Contains(missKinds, port.MissKind(kind)) {
-		return 0, fmt.Errorf("dismiss: the problem %q ends only with its cause: use missed, missed_pruned or unordered", kind)
+		return 0, fmt.Errorf("dismiss %q: no such problem can be dismissed: use missed, missed_pruned or unordered", kind)
 	}
 	dismissals, err := findDismissals(ctx, st, port.MissKind(kind), receiver, action)
 	for _, dismissal := range dismissals {

@@ -43,7 +43,7 @@ func newServices(config Config, relayID string, notified clock.Signal) services 
 
 // start runs all services until stop is called.
 func (s services) start(ctx context.Context) (stop func()) {
-	s.checker.Begin(ctx)
+	s.checker.Begin(ctx) // before the relay reports its start
 	return startAll(ctx, s.schedules.Run, s.incoming.Run, s.planner.Run, s.sampler.Run, s.pruner.Run, s.checker.Run)
 }
 

@@ -42,7 +42,8 @@ func (o *operations) findNextEvent(work *hint.Work) []statement {
 const (
 	// The sequence also shows events that are not committed or are deleted. Its value is null before its first use.
 	drawnEventSQL      = `COALESCE(pg_sequence_last_value('waybill.event_id_seq'), 0)`
-	pollNewestEventSQL = `SELECT ` + drawnEventSQL + ` WHERE has_sequence_privilege('waybill.event_id_seq', 'USAGE, SELECT')`
+	pollNewestEventSQL = `SELECT ` + drawnEventSQL + `
+ WHERE has_sequence_privilege('waybill.event_id_seq', 'USAGE, SELECT')`
 
 	watchesSQL = `SELECT receiver, kind, event, names, checked_id FROM waybill.watch`
 
@@ -152,5 +153,6 @@ SELECT event_id FROM (SELECT @kind::text) AS asked (kind) CROSS JOIN LATERAL (
         ORDER BY event_id LIMIT @n::integer) AS found
  ORDER BY event_id`,
 	Delete: `
-DELETE FROM waybill.missed WHERE receiver = @receiver::text AND kind = @kind::text AND event_id = ANY(` + givenEventsSQL + `)`,
+DELETE FROM waybill.missed
+ WHERE receiver = @receiver::text AND kind = @kind::text AND event_id = ANY(` + givenEventsSQL + `)`,
 }

@@ -19,6 +19,15 @@ const (
        SELECT json_extract(value, '$.receiver'), json_extract(value, '$.kind'), json_extract(value, '$.event')
          FROM json_each(@watches))`
 
+	// These two have events that are not suppressed. LIMIT 1 keeps the search by id after an ANALYZE of a small table.
+	eventsOfRangeSQL = `(
+       SELECT id, name, recorded_at FROM waybill_event
+        WHERE id > @after AND id <= @until AND suppressed IS NULL)`
+	givenEventsSQL = `(
+       SELECT value AS id, (SELECT name FROM waybill_event WHERE id = value LIMIT 1) AS name,
+              (SELECT recorded_at FROM waybill_event WHERE id = value LIMIT 1) AS recorded_at
+         FROM json_each(@ids) WHERE (SELECT suppressed IS NULL FROM waybill_event WHERE id = value LIMIT 1))`
+
 	// The planner could choose a scan after an ANALYZE of small tables.
 	deliveryByEventSQL = `waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1`
 	historyByEventSQL  = `waybill_history INDEXED BY waybill_history_event`
@@ -40,10 +49,10 @@ func openMissesSQL(kind string) string {
 }
 
 // missedRoutesSQL returns a row for each receiver and not for each delivery, because there can be 200 of those for
-// an event. condition compares the id of an event.
-func missedRoutesSQL(condition string) string {
+// an event. events has the events, and condition compares an id with theirs.
+func missedRoutesSQL(events, condition string) string {
 	return `
-SELECT id, name, recorded_at, false, '' FROM waybill_event WHERE suppressed IS NULL AND id ` + condition + `
+SELECT id, name, recorded_at, false, '' FROM ` + events + `
  UNION ALL
 SELECT 0, receiver, NULL, keyless, json_group_array(event_id)
   FROM (SELECT event_id, receiver, target = '' AS keyless FROM ` + deliveryByEventSQL + ` WHERE event_id ` + condition + `
@@ -72,11 +81,11 @@ SELECT min(until,
                   ORDER BY event_id LIMIT 1 OFFSET @rows), until),
        COALESCE((SELECT event_id FROM ` + historyByEventSQL + ` WHERE event_id > @after AND event_id <= until
                   ORDER BY event_id LIMIT 1 OFFSET @rows), until))
-  FROM (SELECT min(@until, COALESCE((SELECT min(id) FROM waybill_event WHERE id > @after) + @events - 1, @until)) AS until)`,
-	RoutesOfRange: missedRoutesSQL(`BETWEEN @after + 1 AND @until`),
+  FROM (SELECT min(@until, COALESCE(first + @events - 1, @until)) AS until
+          FROM (SELECT min(id) AS first FROM waybill_event WHERE id > @after))`,
+	RoutesOfRange: missedRoutesSQL(eventsOfRangeSQL, `BETWEEN @after + 1 AND @until`),
 	// It leaves out an event that is being deleted, because each batch of the prune would read its whole history.
-	RoutesOfIDs: missedRoutesSQL(`IN (
-       SELECT id FROM waybill_event WHERE suppressed IS NULL AND id IN (SELECT value FROM json_each(@ids)))`),
+	RoutesOfIDs: missedRoutesSQL(givenEventsSQL, `IN (SELECT id FROM `+givenEventsSQL+`)`),
 	WatchesBehind: watchesSQL + ` AS w
  WHERE checked_id < @event AND (
        SELECT count(*) FROM waybill_missed INDEXED BY waybill_missed_unconfirmed

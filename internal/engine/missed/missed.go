@@ -11,6 +11,7 @@
 package missed
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -131,12 +132,10 @@ func (c *Checker) pass(ctx context.Context) (done bool, err error) {
 		}
 		done = done && reached
 	}
-	if c.horizon.stuck { // a forgotten transaction must not hide the misses of all others
-		ahead := port.Check{Watches: watches, After: max(c.ahead, c.horizon.complete), Until: c.horizon.newest}
-		if err := checkAll(ctx, tables, ahead); err != nil {
+	if c.horizon.stuck {
+		if err := c.checkAhead(ctx, tables, watches); err != nil {
 			return false, err
 		}
-		c.ahead = ahead.Until
 	}
 	return done, c.tendMisses(ctx, tables)
 }
@@ -174,6 +173,18 @@ func (c *Checker) advance(ctx context.Context, tables port.MissTables, group []p
 		}
 	}
 	return true, nil
+}
+
+// checkAhead checks the events beyond the horizon, because one forgotten transaction must not hide the misses of
+// all others. They are checked again after its end.
+func (c *Checker) checkAhead(ctx context.Context, tables port.MissTables, watches []port.Watch) error {
+	last := slices.MinFunc(watches, func(a, b port.Watch) int { return cmp.Compare(a.Checked, b.Checked) })
+	after := max(last.Checked, c.horizon.complete, c.ahead)
+	if err := checkAll(ctx, tables, port.Check{Watches: watches, After: after, Until: c.horizon.newest}); err != nil {
+		return err
+	}
+	c.ahead = c.horizon.newest
+	return nil
 }
 
 // checkAll checks events without storing a position.

@@ -143,7 +143,8 @@ func (t MissTables) record(ctx context.Context, found routes, watches []port.Wat
 		}
 		for _, watch := range matching[event.name] {
 			if event.id > watch.Checked && found.isMiss(watch, event.id) {
-				misses = append(misses, missRow{watch.Receiver, watch.Kind, event.id, event.name, event.recordedAt.UnixMicro()})
+				at := event.recordedAt.UnixMicro()
+				misses = append(misses, missRow{watch.Receiver, watch.Kind, event.id, event.name, at})
 			}
 		}
 		if len(misses) >= missesAtOnce {

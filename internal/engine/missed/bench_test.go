@@ -1,0 +1,100 @@
+package missed
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+)
+
+// BenchmarkCheck compares the time of a pass with that of its 5,000 deliveries, which are fired, claimed, taken and
+// acknowledged in batches of 200. Smaller batches need more time, so the share is an upper bound.
+//
+//	go test -run - -bench . -benchtime 5x ./internal/engine/missed
+func BenchmarkCheck(b *testing.B) {
+	for _, name := range []string{"PostgreSQL", "SQLite"} {
+		for _, size := range []struct{ receivers, perEvent int }{{1, 1}, {200, 1}, {200, 200}} {
+			b.Run(fmt.Sprintf("%s/receivers=%d/per-event=%d", name, size.receivers, size.perEvent), func(b *testing.B) {
+				names := size.receivers / size.perEvent
+				reg := waybill.NewRegistry()
+				var keys []string
+				for i := range size.receivers {
+					keys = append(keys, fmt.Sprint("receiver", i))
+					run := func(context.Context, *waybill.Delivery) error { return nil }
+					reg.Add(waybill.Receiver{Key: keys[i], Event: fmt.Sprint("event", i%names), Run: run})
+				}
+				var events []any
+				for i := range 200 / size.perEvent {
+					events = append(events, waybill.Event{Name: fmt.Sprint("event", i%names), Payload: []byte(`{"id": 7}`)})
+				}
+				benchmarkCheck(b, openBench(b, name, reg), keys, events)
+			})
+		}
+	}
+}
+
+func openBench(b *testing.B, name string, reg *waybill.Registry) store.Store {
+	if name == "SQLite" {
+		return sqlitetest.File(b, filepath.Join(b.TempDir(), "waybill.db"), reg)
+	}
+	st, err := postgres.NewFromURL(services.Postgres(b), reg)
+	must(b, err)
+	b.Cleanup(func() { st.Close() })
+	_, err = st.Migrate(b.Context())
+	must(b, err)
+	return st
+}
+
+func benchmarkCheck(b *testing.B, st store.Store, receivers []string, events []any) {
+	checker := New(st, slog.Default())
+	checker.Once(b.Context())
+	var delivering, checking time.Duration
+	for b.Loop() {
+		began := time.Now()
+		for range 25 {
+			deliver(b, st, receivers, events)
+		}
+		delivering += time.Since(began)
+		began = time.Now()
+		_, err := checker.pass(b.Context())
+		checking += time.Since(began)
+		must(b, err)
+	}
+	b.ReportMetric(float64(checking.Nanoseconds())/float64(b.N*5000), "ns/delivery")
+	b.ReportMetric(100*checking.Seconds()/delivering.Seconds(), "%")
+}
+
+func deliver(b *testing.B, st store.Store, receivers []string, events []any) {
+	_, err := st.FireAll(b.Context(), events...)
+	must(b, err)
+	request := store.ClaimRequest{Relay: "relay", Receivers: receivers, Limit: 200, Lease: time.Hour}
+	claimed, err := st.Claim(b.Context(), request)
+	must(b, err)
+	var messages []waybill.Message
+	for _, row := range claimed {
+		messages = append(messages, row.Message)
+	}
+	taken, err := st.Take(b.Context(), "worker", messages)
+	must(b, err)
+	var acks []store.Ack
+	for _, delivery := range taken {
+		acks = append(acks, store.Ack{Message: delivery.Claim(), Status: waybill.Succeeded})
+	}
+	_, err = st.Ack(b.Context(), acks)
+	must(b, err)
+}
+
+func must(b *testing.B, err error) {
+	b.Helper()
+	if err != nil {
+		b.Fatal(err)
+	}
+}

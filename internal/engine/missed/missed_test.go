@@ -1,0 +1,165 @@
+package missed
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/store"
+)
+
+// The tests of package ops show what the check finds. These show when it works.
+
+// testBundle is a store that counts the work of its Checkers.
+type testBundle struct {
+	*testing.T
+	port.Driver
+	store store.Store
+	log   *logtest.Log
+
+	passes, checked atomic.Int64
+	old, broken     atomic.Bool
+	beforeAdvance   func()
+}
+
+func setup(t *testing.T) *testBundle {
+	reg := waybill.NewRegistry()
+	reg.Add(waybill.Receiver{Key: "crm", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+	st := sqlitetest.Memory(t, reg)
+	return &testBundle{T: t, Driver: port.Of(st).Driver, store: st}
+}
+
+func (b *testBundle) MissTables(ctx context.Context) (port.MissTables, error) {
+	b.passes.Add(1)
+	switch {
+	case b.old.Load():
+		return nil, nil
+	case b.broken.Load():
+		return nil, errors.New("permission denied")
+	}
+	tables, err := b.Driver.MissTables(ctx)
+	return countingTables{tables, b}, err
+}
+
+type countingTables struct {
+	port.MissTables
+	b *testBundle
+}
+
+func (t countingTables) Check(ctx context.Context, check port.Check) (int64, error) {
+	last, err := t.MissTables.Check(ctx, check)
+	t.b.checked.Add(last - check.After)
+	if f := t.b.beforeAdvance; f != nil {
+		t.b.beforeAdvance = nil
+		f()
+	}
+	return last, err
+}
+
+func (b *testBundle) checker() *Checker {
+	logger, log := logtest.New()
+	b.log = log
+	c := New(b.store, logger)
+	c.driver.Driver = b
+	return c
+}
+
+func (b *testBundle) run() *Checker {
+	c := b.checker()
+	var running sync.WaitGroup
+	running.Go(func() { c.Run(b.Context()) })
+	b.Cleanup(running.Wait)
+	synctest.Wait()
+	return c
+}
+
+// fire returns what the next poll finds.
+func (b *testBundle) fire(n int) (next int64) {
+	event := waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}
+	ids, err := b.store.FireAll(b.Context(), slices.Repeat([]any{event}, n)...)
+	if err != nil {
+		b.Fatal(err)
+	}
+	return ids[n-1] + 1
+}
+
+func (b *testBundle) want(passes, checked int64) {
+	b.Helper()
+	if b.passes.Load() != passes || b.checked.Load() != checked {
+		b.Errorf("%d passes have checked %d events, want %d and %d", b.passes.Load(), b.checked.Load(), passes, checked)
+	}
+}
+
+func TestPassesAreBatchedAndEndWithTheLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := setup(t)
+		next := b.fire(1)
+		c := b.run()
+		c.Notice(next)
+		time.Sleep(3 * time.Hour)
+		b.want(1, 0)
+
+		for range 20 {
+			c.Notice(b.fire(1))
+			time.Sleep(time.Second + time.Millisecond)
+		}
+		time.Sleep(3 * time.Hour)
+		b.want(1+5, 20)
+	})
+}
+
+func TestRelaysShareTheWork(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	first, second := b.checker(), b.checker()
+	first.Once(t.Context())
+	b.fire(10)
+	second.Once(t.Context())
+	first.Once(t.Context())
+	b.want(3, 10)
+
+	// In a backlog of two steps, the slower relay gives up after one.
+	b.fire(5001)
+	b.beforeAdvance = func() { second.Once(t.Context()) }
+	first.Once(t.Context())
+	b.want(5, 10+5001+5000)
+}
+
+func TestMigrationIsNoticed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.old.Store(true)
+		c := b.run()
+		time.Sleep(time.Hour)
+		b.old.Store(false)
+		c.Notice(1)
+		time.Sleep(time.Minute)
+		c.Notice(b.fire(2))
+		time.Sleep(time.Minute)
+		b.want(3, 2)
+	})
+}
+
+func TestFailureIsLoggedOnceAndRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := setup(t)
+		c := b.run()
+		b.broken.Store(true)
+		c.Notice(b.fire(2))
+		time.Sleep(time.Hour)
+		b.want(1+12, 0)
+		b.broken.Store(false)
+		time.Sleep(longestRetry)
+		b.want(1+13, 2)
+		b.log.Want(t, 1, "events not checked")
+	})
+}

@@ -1,0 +1,33 @@
+package sqlite
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+)
+
+func TestMissedReadsNoWholeTable(t *testing.T) {
+	t.Parallel()
+	db := openForPlans(t)
+	statements := []string{
+		missSQL.StepEnd, missSQL.RoutesOfRange, missSQL.RoutesOfIDs, missSQL.WatchesBehind, missSQL.Receivers,
+		missSQL.Read, missSQL.Delivered, missSQL.Dismissed, missSQL.Delete,
+	}
+	wholeTable := regexp.MustCompile(`SCAN waybill_(delivery|event|history|missed)\b`)
+	for _, rows := range []int{0, 1, 1000} {
+		if rows > 0 {
+			fill(t, db, rows)
+			runSQL(t, db, "ANALYZE")
+		}
+		t.Run(fmt.Sprint(rows), func(t *testing.T) {
+			for _, statement := range statements {
+				if rows == 1 && statement == missSQL.RoutesOfRange { // as for a prune, SQLite then reads no range of ids
+					continue
+				}
+				if plan := explain(t, db.pool, statement, nil); wholeTable.MatchString(plan) {
+					t.Errorf("%.200s\nreads a whole table:\n%s", statement, plan)
+				}
+			}
+		})
+	}
+}
