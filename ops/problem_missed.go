@@ -108,9 +108,14 @@ func (r *Report) readWatches(
 	if watches, err = tables.Watches(ctx); err != nil {
 		return nil, nil, err
 	}
+	watched := map[string]bool{} // a former name has a watch again if its rename was taken back
 	for _, watch := range watches {
+		watched[watch.Receiver] = true
+	}
+	for _, watch := range watches {
+		current := r.renames.current(watch.Receiver)
 		for _, former := range watch.Names {
-			if current := r.renames.current(watch.Receiver); former != current && r.renames[former] == "" {
+			if !watched[former] && former != current && r.renames[former] == "" {
 				r.renames[former] = current
 			}
 		}

@@ -227,6 +227,11 @@ func TestMissedFollowsARename(t *testing.T) {
 		b.check(renamed)
 		equal(b, "replayed", b.follow(renamed, b.want("missed sales 1")[0]), 1)
 		b.want()
+
+		b.check(old) // the release is taken back
+		b.fire(b.tool, "order.placed", 1)
+		b.check(old)
+		b.want("missed crm 1")
 	})
 }
 
