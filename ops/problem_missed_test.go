@@ -13,9 +13,10 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/missed"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
@@ -197,16 +198,18 @@ func TestMissedNoFalseAlarms(t *testing.T) {
 }
 
 func TestMissedNoteOfASubscriberIsNoMiss(t *testing.T) {
-	t.Parallel()
-	b := setupMissedPostgres(t)
-	worker := b.started(crmOfOrders)
-	ids := b.fire(worker, "order.placed", 1)
-	_, err := b.pool.Exec(t.Context(), `UPDATE waybill.delivery SET receiver = $1 WHERE event_id = $2`,
-		stored.NoteReceiver("crm"), ids[0])
-	b.must(err)
-	b.fire(b.tool, "order.placed", 2)
-	b.check(worker)
-	b.want("missed crm 2")
+	missedOnBoth(t, func(b *missedBundle) {
+		subscriber := crmOfOrders
+		subscriber.Subscribe = true
+		b.started(subscriber) // a relay of another lane starts first
+		b.fire(b.tool, "order.placed", 1)
+		worker := b.program(subscriber, mailOfOrders)
+		subscription.New(worker, waybill.DefaultLane, slog.Default(), clock.NewSignal()).Subscribe(b.Context())
+		b.check(worker)
+		b.fire(b.tool, "order.placed", 2)
+		b.check(worker)
+		b.want("missed mail 2")
+	})
 }
 
 func TestMissedFollowsARename(t *testing.T) {

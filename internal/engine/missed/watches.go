@@ -61,13 +61,15 @@ func (c *Checker) Begin(ctx context.Context) {
 
 // addWatches adds the watches of each receiver only once. So if two releases differ, the last start decides.
 func (c *Checker) addWatches(ctx context.Context, tables port.MissTables) error {
+	starting, err := c.starting(ctx)
+	if err != nil {
+		return err
+	}
 	var watches []port.Watch
 	var names []string
-	for _, receiver := range c.registry.Receivers("") {
-		if c.stages[receiver.Key] == unwatched && receiver.RenamedTo() == "" {
-			watches = append(watches, c.declared(receiver)...)
-			names = append(names, c.registry.Keys(receiver.Key)...)
-		}
+	for _, receiver := range starting {
+		watches = append(watches, c.declared(receiver)...)
+		names = append(names, c.registry.Keys(receiver.Key)...)
 	}
 	if len(watches) > 0 {
 		firing, err := tables.Firing(ctx)
@@ -82,6 +84,23 @@ func (c *Checker) addWatches(ctx context.Context, tables port.MissTables) error 
 		c.stages[name] = added
 	}
 	return nil
+}
+
+// starting returns the receivers that need their watches. A subscriber starts with its subscription, which only a
+// relay of its own lane writes.
+func (c *Checker) starting(ctx context.Context) ([]*waybill.Receiver, error) {
+	receivers := slices.DeleteFunc(c.registry.Receivers(""), func(r *waybill.Receiver) bool {
+		return c.stages[r.Key] != unwatched || r.RenamedTo() != ""
+	})
+	if !slices.ContainsFunc(receivers, func(r *waybill.Receiver) bool { return r.Subscribe }) {
+		return receivers, nil
+	}
+	subscriptions, err := c.driver.Subscriptions(ctx)
+	subscribed := map[string]bool{} // by current name
+	for _, subscription := range subscriptions {
+		subscribed[c.registry.Keys(subscription.Receiver)[0]] = true
+	}
+	return slices.DeleteFunc(receivers, func(r *waybill.Receiver) bool { return r.Subscribe && !subscribed[r.Key] }), err
 }
 
 // ownWatches returns the stored watches of the declared receivers. At the start it removes the outdated ones.
