@@ -128,6 +128,8 @@ func Attempt(
 	again := before.Status == status || before.Status == waybill.Failed
 	staysPaused := pause != nil && (pause.Until.IsZero() || pause.Until.Sub(now.At) > timeout)
 	switch {
+	case before.Unplanned && !before.Status.Settled():
+		return ended, fmt.Errorf("delivery %d has no attempts before its event is planned. %s", id, before.Text)
 	case before.Status.Settled() && !again:
 		return ended, fmt.Errorf("delivery %d has %s: to send it again, run `%s`",
 			id, pastTense(before.Status), command.RetrySettled(id, before.Status))
@@ -198,7 +200,7 @@ func Oldest(ctx context.Context, st store.Store, filter store.Filter) (id int64,
 	if filter.Status == "" {
 		statuses = []waybill.Status{waybill.Pending, waybill.Failed}
 	}
-	sendable := func(d store.Delivery) bool { return filter.Early || !d.DueAt.After(now) }
+	sendable := func(d store.Delivery) bool { return !d.Unplanned && (filter.Early || !d.DueAt.After(now)) }
 	for _, status := range statuses {
 		filter.Status = status
 		ids, err := selected(ctx, st, filter, sendable)

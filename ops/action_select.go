@@ -41,6 +41,7 @@ func eachDelivery(ctx context.Context, st store.Store, filter store.Filter, visi
 		if err != nil {
 			return err
 		}
+		showNotes(page)
 		for _, delivery := range page {
 			visit(delivery)
 		}

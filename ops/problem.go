@@ -35,7 +35,7 @@ const (
 // docs/operate/problems.md lists all kinds, the most urgent first.
 //
 // A receiver is in one problem only, because one cause must not look like several. Only
-// flow_ignored, clock, blocked and failed can come beside another one.
+// flow_ignored, clock, blocked, failed, unplanned and abandoned can come beside another one.
 type Problem struct {
 	Kind       string    `json:"kind"`
 	Receiver   string    `json:"receiver,omitempty"` // empty if it concerns several
@@ -57,6 +57,7 @@ var finders = []finder{
 	withoutStore((*Report).findNoStandby),
 	withoutStore((*Report).findRowSecurity),
 	withoutStore((*Report).findQueueDown),
+	withoutStore((*Report).findAbsentSubscribers),
 	withoutStore((*Report).findUnserved),
 	withoutStore((*Report).findCrashing),
 	withoutStore((*Report).findOldRelays),
@@ -78,6 +79,10 @@ var finders = []finder{
 	withoutStore((*Report).findForeignMessages),
 	withoutStore((*Report).findPolling),
 	withoutStore((*Report).findOldTransaction),
+	withoutStore((*Report).findLateIncoming),
+	withoutStore((*Report).findFailedIncoming),
+	withoutStore((*Report).findUnplanned),
+	withoutStore((*Report).findAbandoned),
 	(*Report).findStoppedSchedules,
 	(*Report).findFiredAhead,
 	(*Report).findMissed,

@@ -98,7 +98,8 @@ func (r *Report) lostFromQueue(receiver *Receiver, length time.Duration) bool {
 	if lane := r.lane(receiver.Lane); lane != nil && lane.Queue != nil && lane.Queue.Ready != nil {
 		empty = *lane.Queue.Ready == 0
 	}
-	return empty && receiver.queued > 0 && receiver.queued == receiver.Waiting && r.waitsFor(receiver, length)
+	return empty && receiver.queued > 0 && receiver.queued == receiver.Waiting-receiver.Unplanned &&
+		r.waitsFor(receiver, length)
 }
 
 // findShortLeases finds lanes whose messages wait longer in the queue than their lease.

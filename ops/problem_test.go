@@ -416,7 +416,7 @@ $ bridge retry --receiver crm
 			}
 		}, `missed crm 3
 crm got no delivery for 3 events since 00:05:00, the last one is order.placed 28
-the program that fired them does not declare every receiver: deploy it with all, and then create the deliveries:
+the program that fired them does not declare every receiver: set Subscribe (subscribe: true) or declare them there, and then create the deliveries:
 $ bridge replay --receiver crm --since 2000-01-01T00:05:00Z
 `},
 		{"lease_too_short", func(b *testBundle) {

@@ -77,6 +77,7 @@ func List(ctx context.Context, st store.Store, filter store.Filter) (page []stor
 	if len(page) == 0 {
 		return []store.Delivery{}, 0, checkNames(ctx, st, filter) // not null in JSON
 	}
+	showNotes(page)
 	if len(page) > limit {
 		page = page[:limit]
 		next = page[limit-1].ID
@@ -266,6 +267,7 @@ func (r *Report) explain(
 	for _, attempt := range slices.Backward(attempts) {
 		history[attempt.DeliveryID] = append(history[attempt.DeliveryID], attempt)
 	}
+	showNotes(deliveries)
 	details := make([]DeliveryDetails, len(deliveries))
 	waitsRead := 0
 	for i, delivery := range deliveries {

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -14,7 +13,7 @@ import (
 )
 
 // Declaration is how a program declares a receiver. Its times are in seconds. Reported returns
-// only the receiver, its lane and its flow.
+// only the receiver, its lane, its flow and Subscribe.
 type Declaration struct {
 	Receiver    string  `json:"receiver"`
 	Event       string  `json:"event,omitempty"`
@@ -27,8 +26,9 @@ type Declaration struct {
 	// Up to a fifth is added at random.
 	AttemptsSpan float64 `json:"attempts_span_seconds,omitempty"`
 	// Events has all names if there are several. It is a pointer, so that declarations are comparable.
-	Events *[]string `json:"events,omitempty"`
-	Flow   *Flow     `json:"flow,omitempty"`
+	Events    *[]string `json:"events,omitempty"`
+	Flow      *Flow     `json:"flow,omitempty"`
+	Subscribe bool      `json:"subscribe,omitempty"` // it also gets the events of programs that do not declare it
 }
 
 // Declarations returns the receivers of a program, in the order of their declaration.
@@ -50,6 +50,7 @@ func Declarations(registry *waybill.Registry) []Declaration {
 			Receiver: receiver.Key, Event: receiver.Event, Lane: receiver.Lane, Delay: receiver.Delay.Seconds(),
 			Lease: receiver.Lease.Seconds(), Timeout: receiver.Timeout.Seconds(),
 			MaxAttempts: receiver.MaxAttempts, AttemptsSpan: span, Events: events, Flow: flowOf(flow.Declared(receiver)),
+			Subscribe: receiver.Subscribe,
 		})
 	}
 	return declarations
@@ -59,22 +60,29 @@ func eventsOf(receiver *waybill.Receiver) []string {
 	return append([]string{receiver.Event}, receiver.Events...)
 }
 
-// Reported returns the receivers that running processes declare, by key. The lane is empty if
-// no relay serves it.
+// Reported returns the receivers that running processes declare or that have a subscription, by key. The lane
+// is empty if no relay serves it.
 func Reported(ctx context.Context, st store.Store) ([]Declaration, error) {
 	now, err := readReport(ctx, st)
 	if err != nil {
 		return nil, err
 	}
-	reported := []Declaration{}
+	if err := now.readSubscriptions(ctx); err != nil {
+		return nil, err
+	}
+	subscribes := map[string]bool{} // has all receivers
 	for _, process := range now.Processes {
 		for _, key := range process.Receivers {
-			key = now.renames.current(key)
-			reported = append(reported, Declaration{Receiver: key, Lane: now.laneOf(key)})
+			subscribes[now.renames.current(key)] = false
 		}
 	}
-	slices.SortFunc(reported, func(a, b Declaration) int { return cmp.Compare(a.Receiver, b.Receiver) })
-	reported = slices.Compact(reported)
+	for _, subscription := range now.subscriptions {
+		subscribes[now.renames.current(subscription.Receiver)] = true
+	}
+	reported := []Declaration{}
+	for _, key := range slices.Sorted(maps.Keys(subscribes)) {
+		reported = append(reported, Declaration{Receiver: key, Lane: now.laneOf(key), Subscribe: subscribes[key]})
+	}
 	states, err := now.readFlows(ctx)
 	for i, d := range reported {
 		if state := states[d.Receiver]; state != nil {
@@ -98,8 +106,8 @@ const newestAttempts = 2000
 // LastSuccesses returns the last success of each receiver, by key, also if its events are deleted.
 // With quietFor above 0 it returns only those without a success in that time.
 //
-// The receivers are those that this program or a running process declares. If there are none, they
-// are all that ever succeeded.
+// The receivers are the subscribers, and those that this program or a running process declares. If there are
+// none, they are all that ever succeeded.
 func LastSuccesses(ctx context.Context, st store.Store, quietFor time.Duration) ([]Success, error) {
 	if quietFor < 0 {
 		return nil, fmt.Errorf("list the receivers that are quiet for %s: the time is negative", quietFor)
@@ -110,6 +118,9 @@ func LastSuccesses(ctx context.Context, st store.Store, quietFor time.Duration) 
 	}
 	last, err := r.readSuccesses(ctx, st)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.readSubscriptions(ctx); err != nil {
 		return nil, err
 	}
 	r.addReceivers(nil)

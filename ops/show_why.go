@@ -87,6 +87,9 @@ func (r *Report) describeRun(d *DeliveryDetails) (text, fix string) {
 
 // describeOwed says why a pending or queued delivery does not run.
 func (r *Report) describeOwed(d *DeliveryDetails) (why, fix string) {
+	if d.Unplanned {
+		return r.describeUnplanned(d)
+	}
 	if d.BlockedBy != 0 {
 		return describeBlock(d), command.RetryAndWait(d.BlockedBy)
 	}
@@ -115,6 +118,17 @@ func (r *Report) describeOwed(d *DeliveryDetails) (why, fix string) {
 		return fmt.Sprintf("it waits for its %s at %s%s", nth(d.Attempts+1), r.utc(d.AvailableAt), lastError(d)), retry
 	}
 	return "it is due at " + r.utc(d.AvailableAt), ""
+}
+
+// describeUnplanned says why a subscriber has no deliveries of an event yet.
+func (r *Report) describeUnplanned(d *DeliveryDetails) (why, fix string) {
+	switch {
+	case r.plannedSince(d.Receiver).IsZero():
+		return noSubscriber + d.Receiver, command.Subscriptions
+	case d.LastError != "":
+		return "its relay cannot plan the event, and tries again" + lastError(d), command.Subscriptions
+	}
+	return "its relay has not planned the event", command.Status
 }
 
 // isLost reports whether a queued delivery waits although a worker has had free slots for two
@@ -172,7 +186,8 @@ const explainedWaits = 100
 
 // canWaitForKey reports whether a delivery is due, or has failed and can block its key.
 func (r *Report) canWaitForKey(d store.Delivery) bool {
-	return d.Status == waybill.Pending && !d.AvailableAt.After(r.At) || d.Status == waybill.Failed && d.Target != ""
+	due := d.Status == waybill.Pending && !d.AvailableAt.After(r.At) && !d.Unplanned
+	return due || d.Status == waybill.Failed && d.Target != ""
 }
 
 // readWait finds what the key of a due or failed delivery waits for.

@@ -38,14 +38,16 @@ type Report struct {
 	Lost       []Process     `json:"lost_processes"`      // ended in the last hour without a stop
 	Database   Database      `json:"database"`
 	Pauses     []store.Pause `json:"pauses"` // of lanes and receivers
-
+	Incoming   Incoming      `json:"incoming"`
+	// Warnings name what the status leaves out, because the role may not read it.
 	Warnings []string `json:"warnings,omitempty"`
 
-	registry  *waybill.Registry
-	driver    port.Port
-	directory directory
-	renames   renames
-	foreign   []string // lanes in which running workers found foreign messages
+	registry      *waybill.Registry
+	driver        port.Port
+	directory     directory
+	renames       renames
+	subscriptions []port.Subscription
+	foreign       []string // lanes in which running workers found foreign messages
 
 	hasTalliesAhead bool // some are in the future
 }
@@ -89,9 +91,16 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	if r.Database.Database, err = st.Database(ctx); err != nil {
 		return nil, err
 	}
+	if err := r.readIncoming(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.readSubscriptions(ctx); err != nil {
+		return nil, err
+	}
 	past := slices.DeleteFunc(slices.Clone(tallies), func(t store.Tally) bool { return r.isAhead(t.Minute) })
 	r.hasTalliesAhead = len(past) < len(tallies)
 	r.Database.Growth = growth(past)
+	r.addDifferences()
 	r.addReceivers(counts)
 	r.hideFormerKeys()
 	r.addTallies(past)
@@ -156,6 +165,15 @@ func (r *Report) unlessDenied(err error) error {
 		return nil
 	}
 	return err
+}
+
+func (r *Report) readIncoming(ctx context.Context) error {
+	state, err := r.driver.IncomingState(ctx)
+	r.Incoming = Incoming{
+		Waiting: state.Waiting, WaitingSince: state.WaitingSince,
+		Failed: state.Failed, FailedSince: state.FailedSince, Error: state.Error,
+	}
+	return r.unlessDenied(err)
 }
 
 // addLanes adds the lanes of the registry and of the running processes.
@@ -233,6 +251,8 @@ func (r *Report) conclude() {
 	for _, receiver := range r.Receivers {
 		r.Owed += receiver.Owed()
 		r.Failed += receiver.Failed
+		receiver.Oldest = clock.EarliestSet(receiver.Oldest, receiver.unplannedSince)
+		receiver.LastError = cmp.Or(receiver.LastError, receiver.planError)
 		oldest = clock.EarliestSet(oldest, receiver.Oldest)
 		if r.paused(receiver) {
 			receiver.Ready = 0

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -40,41 +41,65 @@ func (r *Report) addProcesses(all []store.Process) {
 			r.Lost = append(r.Lost, Process{Process: process, Lost: true})
 		}
 	}
-	steady := slices.DeleteFunc(slices.Clone(r.Processes), func(process Process) bool {
+}
+
+// addDifferences says how the receivers of each process differ from the usual ones. Only its own program
+// declares a subscriber, so a process that differs only in subscribers is compared with its own kind.
+func (r *Report) addDifferences() {
+	usual := r.usual(r.Processes)
+	for i, process := range r.Processes {
+		if process.Digest == usual.Digest {
+			continue
+		}
+		var parts []string
+		lacks, adds := heartbeat.Difference(usual.Receivers, process.Receivers)
+		if lacks = r.withoutSubscribers(lacks); len(lacks) > 0 {
+			parts = append(parts, "lacks "+names(lacks))
+		}
+		if adds = r.withoutSubscribers(adds); len(adds) > 0 {
+			parts = append(parts, "adds "+names(adds))
+		}
+		if len(parts) == 0 && process.Digest != r.usual(r.withReceiversOf(process)).Digest {
+			parts = append(parts, "has other options")
+		}
+		r.Processes[i].Differs = strings.Join(parts, ", ")
+	}
+}
+
+// usual returns a process with the most frequent declarations.
+func (r *Report) usual(processes []Process) Process {
+	steady := slices.DeleteFunc(slices.Clone(processes), func(process Process) bool {
 		return r.At.Sub(process.StartedAt) < heartbeat.Alive // it can crash again and again
 	})
 	if len(steady) == 0 {
-		steady = r.Processes
+		steady = processes
 	}
 	if len(steady) == 0 {
-		return
+		return Process{}
 	}
 	count := map[string]int{}
 	for _, process := range steady {
 		count[process.Digest]++
 	}
-	usual := slices.MaxFunc(steady, func(a, b Process) int {
+	return slices.MaxFunc(steady, func(a, b Process) int {
 		return cmp.Or(count[a.Digest]-count[b.Digest], a.StartedAt.Compare(b.StartedAt)) // a release replaces older ones
 	})
-	for i := range r.Processes {
-		r.Processes[i].Differs = difference(r.Processes[i], usual)
-	}
 }
 
-// difference says what differs in the receivers of two processes, or "".
-func difference(process, usual Process) string {
-	if process.Digest == usual.Digest {
-		return ""
-	}
-	var parts []string
-	lacks, adds := heartbeat.Difference(usual.Receivers, process.Receivers)
-	if len(lacks) > 0 {
-		parts = append(parts, "lacks "+names(lacks))
-	}
-	if len(adds) > 0 {
-		parts = append(parts, "adds "+names(adds))
-	}
-	return cmp.Or(strings.Join(parts, ", "), "has other options")
+// withReceiversOf returns the running processes that declare the same receivers as one of them.
+func (r *Report) withReceiversOf(process Process) []Process {
+	return slices.DeleteFunc(slices.Clone(r.Processes), func(other Process) bool {
+		lacks, adds := heartbeat.Difference(process.Receivers, other.Receivers)
+		return len(lacks)+len(adds) > 0
+	})
+}
+
+func (r *Report) withoutSubscribers(keys []string) []string {
+	return slices.DeleteFunc(keys, func(key string) bool {
+		return slices.ContainsFunc(r.subscriptions, func(s port.Subscription) bool {
+			return r.renames.current(s.Receiver) == r.renames.current(key)
+		})
+	})
 }
 
 // declares reports whether a running process declares the receiver.

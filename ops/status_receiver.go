@@ -21,13 +21,15 @@ type Receiver struct {
 	RenamedTo string `json:"renamed_to,omitempty"`
 	// Declared reports whether this program or a running process declares the receiver.
 	// Deliveries of other receivers stay pending.
-	Declared  bool  `json:"declared"`
-	Waiting   int64 `json:"waiting"`   // for their first run, with those in the queue
-	Scheduled int64 `json:"scheduled"` // for a later time, without a failed attempt
-	Running   int64 `json:"running"`
-	Retrying  int64 `json:"retrying"` // for another attempt
-	Failed    int64 `json:"failed"`
-	Ready     int64 `json:"ready"` // due for a run, and not paused, blocked or beyond a limit
+	Declared   bool  `json:"declared"`
+	Subscribed bool  `json:"subscribed,omitempty"` // it also gets the events of programs that do not declare it
+	Waiting    int64 `json:"waiting"`              // for their first run, with those in the queue
+	Unplanned  int64 `json:"unplanned,omitempty"`  // of those that wait: events that the subscriber's relay has not planned
+	Scheduled  int64 `json:"scheduled"`            // for a later time, without a failed attempt
+	Running    int64 `json:"running"`
+	Retrying   int64 `json:"retrying"` // for another attempt
+	Failed     int64 `json:"failed"`
+	Ready      int64 `json:"ready"` // due for a run, and not paused, blocked or beyond a limit
 	// Oldest is when the oldest owed delivery was due for the first time, before its attempts.
 	Oldest time.Time `json:"oldest,omitzero"`
 	Forecast
@@ -47,6 +49,9 @@ type Receiver struct {
 	problem      problem.Kind // the kind of the problem that explains its state
 
 	pendingSince, queuedSince time.Time // Oldest of each status
+
+	unplannedSince time.Time
+	planError      string // why one of the unplanned events cannot be planned
 
 	flow          *flow.State // nil without rules and turns
 	slowKeys      []slowKey   // most runs first
@@ -68,8 +73,15 @@ func (r *Report) addReceivers(counts []store.Count) {
 	for _, key := range r.declaredKeys() {
 		receiver(key).Declared = true
 	}
+	for _, subscription := range r.subscriptions {
+		receiver(r.renames.current(subscription.Receiver)).Subscribed = true
+	}
 	for _, count := range counts {
-		receiver(count.Receiver).add(count)
+		if key, note := owedTo(count.Receiver); note {
+			receiver(r.renames.current(key)).addNotes(count)
+		} else {
+			receiver(key).add(count)
+		}
 	}
 	r.Receivers = slices.AppendSeq(r.Receivers, maps.Values(byKey))
 	slices.SortFunc(r.Receivers, func(a, b *Receiver) int { return cmp.Compare(a.Key, b.Key) })

@@ -3,11 +3,13 @@ package rows
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -57,15 +59,25 @@ func Limit(limit int) int { return cmp.Or(limit, 100) }
 func NewestEvents(search store.Search) int { return cmp.Or(search.Events, 100_000) }
 
 // FilteredReceivers returns the names that store.Filter.Receiver matches. The current name of a renamed
-// receiver also matches its former names. A former name matches only itself.
+// receiver also matches its former names. A former name matches only itself. Each name also matches
+// its notes, because they are owed to that subscriber.
 func FilteredReceivers(reg *waybill.Registry, filter store.Filter) []string {
 	if filter.Receiver == "" {
 		return nil
 	}
-	if names := reg.Keys(filter.Receiver); names[0] == filter.Receiver {
+	names := reg.Keys(filter.Receiver)
+	if names[0] != filter.Receiver {
+		names = []string{filter.Receiver}
+	}
+	canBeNote := filter.Status == "" || filter.Status == waybill.Pending || filter.Status == waybill.Cancelled
+	if !canBeNote || stored.OfOutbox(filter.Receiver) {
 		return names
 	}
-	return []string{filter.Receiver}
+	all := slices.Clone(names)
+	for _, name := range names {
+		all = append(all, stored.NoteReceiver(name))
+	}
+	return all
 }
 
 // MatchesOwed reports whether a filter can match rows of table delivery.

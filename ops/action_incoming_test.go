@@ -1,0 +1,165 @@
+package ops_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// producer inserts rows as a program without Go does.
+type producer struct {
+	storeBundle
+	insert func(n int, failure string) // the rows have failed unless failure is empty
+}
+
+func withProducers(t *testing.T, test func(p *producer)) {
+	t.Parallel()
+	t.Run("SQLite", func(t *testing.T) {
+		t.Parallel()
+		test(sqliteProducer(t))
+	})
+	t.Run("PostgreSQL", func(t *testing.T) {
+		t.Parallel()
+		pool, st := openPostgres(t, registry(t, "crm"))
+		p := &producer{storeBundle: storeBundle{T: t, Store: st}}
+		p.insert = func(n int, failure string) {
+			_, err := pool.Exec(t.Context(), `
+INSERT INTO waybill.incoming (name, payload, error, retry_at)
+SELECT 'order.placed', '{"id": 7}', NULLIF($2, ''), CASE WHEN $2 <> '' THEN now() + interval '1 hour' END
+  FROM generate_series(1, $1::integer)`, n, failure)
+			p.must(err)
+		}
+		test(p)
+	})
+}
+
+func sqliteProducer(t *testing.T) *producer {
+	b := setupReceivers(t, "crm")
+	p := &producer{storeBundle: storeBundle{T: t, Store: b.Store}}
+	p.insert = func(n int, failure string) {
+		_, err := b.DB().ExecContext(t.Context(), `
+WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < ?1)
+INSERT INTO waybill_incoming (name, payload, inserted_at, error, retry_at)
+SELECT 'order.placed', '{"id": 7}', ?3, NULLIF(?2, ''), CASE WHEN ?2 <> '' THEN ?3 + 3600000000 END FROM numbers`,
+			n, failure, time.Now().UnixMicro())
+		p.must(err)
+	}
+	return p
+}
+
+func (p *producer) rows(filter ops.IncomingFilter) (ids []int64, next int64) {
+	p.Helper()
+	page, next, err := ops.ListIncoming(p.Context(), p, filter, false)
+	p.must(err)
+	for _, row := range page {
+		ids = append(ids, row.ID)
+		equal(p, "payload", row.Payload, "")
+	}
+	return ids, next
+}
+
+func (p *producer) deletes(want int, filter ops.IncomingFilter, action ops.Action) {
+	p.Helper()
+	n, err := ops.DeleteIncoming(p.Context(), p, filter, action)
+	p.must(err)
+	equal(p, "deleted", n, want)
+}
+
+func TestListAndRetryIncoming(t *testing.T) {
+	withProducers(t, func(p *producer) {
+		p.insert(1, "")
+		p.insert(3, "no tenant")
+		ids, next := p.rows(ops.IncomingFilter{Failed: true, Limit: 2})
+		equal(p, "first page", ids, []int64{2, 3})
+		ids, next = p.rows(ops.IncomingFilter{Failed: true, Limit: 2, After: next})
+		equal(p, "last page and next", append(ids, next), []int64{4, 0})
+
+		n, err := ops.RetryIncoming(p.Context(), p, ops.IncomingFilter{IDs: []int64{1, 3, 9}}, byAnn)
+		wantError(p, err, "there is no incoming row 9")
+		equal(p, "retried beside a waiting and an unknown row", n, 1)
+		page, _, err := ops.ListIncoming(p.Context(), p, ops.IncomingFilter{IDs: []int64{3, 4}}, true)
+		p.must(err)
+		now, err := p.Now(p.Context())
+		p.must(err)
+		equal(p, "rows that wait", []bool{page[0].RetryAt.After(now), page[1].RetryAt.After(now)}, []bool{false, true})
+		equal(p, "payload", page[0].Payload, `{"id": 7}`)
+	})
+}
+
+func TestDeleteIncomingTakesOnlyWhatWasSelected(t *testing.T) {
+	withProducers(t, func(p *producer) {
+		p.insert(2, "")
+		p.insert(1005, "no tenant") // two batches
+		for _, everything := range []ops.IncomingFilter{{}, {Limit: 5}, {IDs: []int64{}}} {
+			_, err := ops.DeleteIncoming(p.Context(), p, everything, byAnn)
+			wantError(p, err, "no incoming row is selected")
+		}
+		failed := ops.IncomingFilter{Failed: true}
+		announced := byAnn
+		announced.Set, announced.DryRun = new(ops.Set), true
+		p.deletes(1005, failed, announced)
+		p.insert(2, "fails after the question")
+		announced.DryRun = false
+		p.deletes(1005, failed, announced)
+		p.deletes(1, ops.IncomingFilter{Failed: true, Limit: 1}, byAnn)
+		p.deletes(1, ops.IncomingFilter{IDs: []int64{2}}, byAnn)
+		left, _ := p.rows(ops.IncomingFilter{})
+		equal(p, "rows", left, []int64{1, 1009})
+
+		search := store.Search{Path: []string{"action"}, Value: "delete_incoming"}
+		records, err := ops.FindEvents(p.Context(), p, search, false)
+		p.must(err)
+		equal(p, "records", len(records), 4)
+		equal(p, "last record", string(records[0].Payload),
+			`{"action":"delete_incoming","by":"ann@host","reason":"the CRM is back","filter":{"ids":[2]},"events":1}`)
+	})
+}
+
+// problemsOf returns the kind, the text and the command of each problem.
+func problemsOf(t *testing.T, st store.Store) (all []string) {
+	t.Helper()
+	report, err := ops.Status(t.Context(), st, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range report.Problems {
+		all = append(all, p.Kind+": "+p.Text+" $ "+p.Fix)
+	}
+	return all
+}
+
+func TestStatusSaysWhyIncomingRowsWait(t *testing.T) {
+	t.Parallel()
+	const waits = "incoming_late: 2 incoming rows wait, the oldest since 00:00:00\n"
+	for name, c := range map[string]struct {
+		relay *store.QueueState
+		want  string
+	}{
+		"no relay": {nil, "no relay runs that could fire them\nstart one: $ bridge relay --all-lanes"},
+		"outbox": {&store.QueueState{Receivers: []string{stored.RabbitMQOutbox}},
+			"no relay runs that could fire them\nstart one: $ bridge relay --all-lanes"},
+		"old relay": {&store.QueueState{}, "only relays of an older release run, and they do not see these rows: host:1\n" +
+			"upgrade one; this lists the versions: $ bridge processes"},
+		"new relay": {&store.QueueState{Incoming: true}, "relays do not keep up, or cannot fire them\n" +
+			"nothing is lost, and the logs of relays have details; this lists the rows: $ bridge incoming"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				p := sqliteProducer(t)
+				p.insert(2, "")
+				time.Sleep(59 * time.Second)
+				if c.relay != nil {
+					p.must(p.Heartbeat(t.Context(), store.Process{ID: "host:1:aa", Kind: "relay", Queue: c.relay}))
+				}
+				equal(t, "problems in the first minute", problemsOf(t, p), []string(nil))
+				time.Sleep(time.Second)
+				equal(t, "problems", problemsOf(t, p), []string{waits + c.want})
+			})
+		})
+	}
+}

@@ -1,0 +1,115 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Incoming counts the rows that programs have inserted to fire events from SQL, and that no relay has fired yet.
+type Incoming struct {
+	Waiting      int64     `json:"waiting"` // rows without an error
+	WaitingSince time.Time `json:"waiting_since,omitzero"`
+	Failed       int64     `json:"failed"` // rows that cannot be fired
+	FailedSince  time.Time `json:"failed_since,omitzero"`
+	Error        string    `json:"error,omitempty"` // of the oldest failed row
+}
+
+// IncomingFilter selects incoming rows. Fields that are set must all match.
+type IncomingFilter struct {
+	IDs    []int64 `json:"ids,omitempty"`
+	Failed bool    `json:"failed,omitempty"` // only rows that cannot be fired
+	After  int64   `json:"-"`                // only larger ids, to read the next page
+	Limit  int     `json:"-"`                // 0 is 100 for a list, and all for a change
+}
+
+func (f IncomingFilter) forStore() port.IncomingFilter {
+	return port.IncomingFilter{IDs: f.IDs, Failed: f.Failed, After: f.After, Limit: f.Limit}
+}
+
+// IncomingRow is a row that no relay has fired yet.
+type IncomingRow struct {
+	ID         int64     `json:"id"`
+	Name       string    `json:"name"` // of the event
+	InsertedAt time.Time `json:"inserted_at"`
+	Error      string    `json:"error,omitempty"`   // why it cannot be fired
+	RetryAt    time.Time `json:"retry_at,omitzero"` // of a row with an error
+	Payload    string    `json:"payload,omitempty"` // the first 2,000 bytes, and only if they were asked for
+}
+
+// ListIncoming returns a page of incoming rows, oldest first. They have their payloads only if those are asked
+// for. next is IncomingFilter.After for the next page, or 0 if this is the last one.
+func ListIncoming(
+	ctx context.Context, st store.Store, filter IncomingFilter, payload bool,
+) (page []IncomingRow, next int64, err error) {
+	if err := checkLimit(filter.Limit); err != nil {
+		return nil, 0, err
+	}
+	limit := cmp.Or(filter.Limit, 100)
+	filter.Limit = limit + 1
+	rows, err := port.Of(st).IncomingRows(ctx, filter.forStore())
+	if err != nil {
+		return nil, 0, err
+	}
+	if len(rows) > limit {
+		rows = rows[:limit]
+		next = rows[limit-1].ID
+	}
+	page = []IncomingRow{} // not null in JSON
+	for _, row := range rows {
+		shown := IncomingRow{ID: row.ID, Name: row.Name, InsertedAt: row.InsertedAt, Error: row.Error, RetryAt: row.RetryAt}
+		if payload {
+			shown.Payload = row.Payload
+		}
+		page = append(page, shown)
+	}
+	if len(page) == 0 {
+		err = checkIncoming(ctx, st, filter.IDs)
+	}
+	return page, next, err
+}
+
+// incomingIDs returns the ids of matching rows, oldest first. It reads pages, because rows have payloads.
+func incomingIDs(ctx context.Context, st store.Store, filter IncomingFilter) (ids []int64, err error) {
+	driver := port.Of(st)
+	page := filter.forStore()
+	page.Limit = batchSize
+	for {
+		rows, err := driver.IncomingRows(ctx, page)
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			ids = append(ids, row.ID)
+			page.After = row.ID
+			if len(ids) == filter.Limit {
+				return ids, nil
+			}
+		}
+		if len(rows) < batchSize {
+			return ids, nil
+		}
+	}
+}
+
+// checkIncoming returns an error if one of the ids has no row.
+func checkIncoming(ctx context.Context, st store.Store, ids []int64) error {
+	for part := range slices.Chunk(ids, batchSize) {
+		found, err := incomingIDs(ctx, st, IncomingFilter{IDs: part})
+		if err != nil {
+			return err
+		}
+		for _, id := range part {
+			if !slices.Contains(found, id) {
+				const remedy = "correct the id; a relay deletes a row when it fires the event"
+				return &NotFoundError{fmt.Sprintf("there is no incoming row %d: %s", id, remedy)}
+			}
+		}
+	}
+	return nil
+}

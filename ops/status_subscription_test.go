@@ -1,0 +1,178 @@
+package ops_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// twoPrograms share a store. The API declares no subscriber, and the other program declares only billing.
+// The tool declares nothing.
+type twoPrograms struct {
+	*testing.T
+	api, billing, tool *testBundle
+	noTargets          atomic.Bool // billing cannot plan events
+	billed             atomic.Int64
+}
+
+func withTwoPrograms(t *testing.T, test func(p *twoPrograms)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := &twoPrograms{T: t}
+		reg := waybill.NewRegistry()
+		reg.Add(waybill.Receiver{
+			Key: "billing", Event: "order.*", Options: waybill.Options{Subscribe: true},
+			Run: func(context.Context, *waybill.Delivery) error { p.billed.Add(1); return nil },
+			Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
+				if p.noTargets.Load() {
+					return nil, errors.New("the list of tenants is gone")
+				}
+				return []waybill.Target{{Name: "acme"}}, nil
+			},
+		})
+		shared := setupShared(t)
+		p.api, p.billing, p.tool = shared.program(registry(t)), shared.program(reg), shared.program(registry(t))
+		p.run(p.billing)() // subscribes
+		test(p)
+	})
+}
+
+// run starts the relay and the worker of a program.
+func (p *twoPrograms) run(program *testBundle) (stop func()) {
+	ctx, cancel := context.WithCancel(p.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		options := bridge.Options{Logger: slog.New(slog.DiscardHandler), Poll: 10 * time.Second}
+		if err := bridge.Run(ctx, program.Store, local.New(), options); err != nil {
+			p.Error(err)
+		}
+	})
+	stop = func() { cancel(); running.Wait() }
+	p.Cleanup(stop)
+	time.Sleep(time.Second)
+	return stop
+}
+
+// otherRelay writes the heartbeat of a relay that declares the receivers.
+func (p *twoPrograms) otherRelay(receivers ...string) {
+	relay := store.Process{
+		ID: "api:1:aa", Kind: "relay", Digest: "api", Lanes: []string{waybill.DefaultLane}, Receivers: receivers,
+		Queue: &store.QueueState{Receivers: receivers, Flow: true},
+	}
+	if err := p.api.Heartbeat(p.Context(), relay); err != nil {
+		p.Fatal(err)
+	}
+}
+
+func (p *twoPrograms) wantProblems(want ...string) {
+	p.Helper()
+	equal(p, "problems", problemsOf(p.T, p.tool), want)
+}
+
+const startBilling = "\nnothing is lost: start the program that declares it; this lists the subscriptions: " +
+	"$ bridge subscriptions"
+
+func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
+	withTwoPrograms(t, func(p *twoPrograms) {
+		events := p.api.fire(3)
+		p.wantProblems()
+		time.Sleep(20 * time.Minute)
+		p.otherRelay()
+		p.wantProblems("no_relay: no relay runs for the subscriber billing: 3 deliveries wait, the oldest since 00:00:01" +
+			startBilling)
+
+		report, err := ops.Status(p.Context(), p.tool, nil)
+		if err != nil || len(report.Receivers) != 1 {
+			p.Fatalf("the status has %+v, %v, want one receiver", report, err)
+		}
+		r := report.Receivers[0]
+		equal(p, "receiver", []any{r.Key, r.Subscribed, r.Waiting, r.Unplanned, r.Scheduled, r.Ready, report.OldestOwed},
+			[]any{"billing", true, int64(3), int64(3), int64(0), int64(0), 1200.0})
+		page, _, err := ops.List(p.Context(), p.tool, store.Filter{Receiver: "billing"})
+		if err != nil || len(page) != 3 {
+			p.Fatalf("the list has %+v, %v, want three deliveries", page, err)
+		}
+		equal(p, "delivery", []any{page[0].Receiver, page[0].Unplanned, page[0].AvailableAt}, []any{"billing", true, r.Oldest})
+		event, err := ops.Event(p.Context(), p.tool, events[0], false)
+		if err != nil {
+			p.Fatal(err)
+		}
+		equal(p, "text", event.Deliveries[0].Text, "Not delivered to billing yet: no relay runs for the subscriber billing")
+		reported, _ := ops.Reported(p.Context(), p.tool)
+		equal(p, "receivers", reported, []ops.Declaration{{Receiver: "billing", Subscribe: true}})
+
+		_, err = ops.Attempt(p.Context(), p.tool, page[0].ID, "", time.Second, byAnn)
+		wantError(p, err, "has no attempts before its event is planned")
+		retried, _ := ops.Retry(p.Context(), p.tool, store.Filter{Receiver: "billing", Status: waybill.Pending}, byAnn)
+		cancelled, _, _ := ops.Cancel(p.Context(), p.tool, store.Filter{Receiver: "billing", Limit: 1}, byAnn)
+		equal(p, "retried and cancelled", []int{retried, cancelled}, []int{0, 1})
+
+		p.run(p.billing)
+		time.Sleep(11 * time.Minute) // longer than a deployment
+		p.otherRelay()
+		p.wantProblems()
+		equal(p, "runs", p.billed.Load(), int64(2))
+		p.otherRelay("mail")
+		equal(p, "problems if the receivers differ in more than subscribers", len(problemsOf(p.T, p.tool)), 1)
+	})
+}
+
+func TestEventsThatCannotBePlanned(t *testing.T) {
+	withTwoPrograms(t, func(p *twoPrograms) {
+		p.noTargets.Store(true)
+		p.api.fire(2)
+		time.Sleep(time.Hour)
+		p.run(p.billing)
+		p.wantProblems() // the relay has only just started
+		time.Sleep(2 * time.Minute)
+		report, err := ops.Status(p.Context(), p.tool, nil)
+		if err != nil || len(report.Problems) != 1 {
+			p.Fatalf("the status has %+v, %v, want one problem", report, err)
+		}
+		wantError(p, errors.New(report.Problems[0].Text),
+			"the relay of the subscriber billing has not planned 2 events", "the list of tenants is gone")
+
+		p.noTargets.Store(false)
+		retried, _ := ops.Retry(p.Context(), p.tool, store.Filter{Receiver: "billing", Status: waybill.Pending}, byAnn)
+		time.Sleep(30 * time.Second)
+		equal(p, "retried and run", []int64{int64(retried), p.billed.Load()}, []int64{2, 2})
+		p.wantProblems()
+	})
+}
+
+func TestEndAnAbandonedSubscription(t *testing.T) {
+	withTwoPrograms(t, func(p *twoPrograms) {
+		time.Sleep(23 * time.Hour)
+		p.wantProblems()
+		time.Sleep(time.Hour)
+		p.api.fire(2)
+		p.wantProblems("abandoned: no process has served the subscription of billing since 2000-01-01 00:00:00, " +
+			"and 2 events are kept for it\nstart its program, or end the subscription; without --dry-run, this ends it: " +
+			"$ bridge unsubscribe --dry-run billing")
+
+		_, err := ops.Unsubscribe(p.Context(), p.tool, "biling", byAnn)
+		wantError(p, err, `"biling" has no subscription: use one of billing`)
+		for _, action := range []ops.Action{{DryRun: true}, byAnn} {
+			dropped, err := ops.Unsubscribe(p.Context(), p.tool, "billing", action)
+			equal(p, "dropped", []any{dropped, err}, []any{int64(2), nil})
+		}
+		p.tool.wantRecorded(map[string]any{
+			"action": "unsubscribe", "by": byAnn.By, "reason": byAnn.Reason, "events": 2.0,
+			"filter": map[string]any{"receiver": "billing"},
+		})
+		p.api.fire(1)
+		equal(p, "rows", p.tool.count(store.Filter{}), 0)
+		p.wantProblems()
+	})
+}
