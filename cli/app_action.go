@@ -42,15 +42,20 @@ type action struct {
 }
 
 func (a *action) addFlags(cmd *cobra.Command, rows string) {
-	a.By = operator()
-	flags := cmd.Flags()
-	flags.Func("limit", "change at most `N` "+rows+", the oldest first (default all)", func(text string) (err error) {
+	a.addQuestionFlags(cmd, rows)
+	cmd.Flags().Func("limit", "change at most `N` "+rows+", the oldest first (default all)", func(text string) (err error) {
 		a.limit, err = parse.Int(text)
 		if err == nil && a.limit < 1 { // 0 would mean all
 			return errors.New("use 1 or more, or omit the flag for all")
 		}
 		return err
 	})
+}
+
+// addQuestionFlags is addFlags for a change that cannot be limited.
+func (a *action) addQuestionFlags(cmd *cobra.Command, rows string) {
+	a.By = operator()
+	flags := cmd.Flags()
 	flags.BoolVar(&a.DryRun, "dry-run", false, "change nothing, and print how many "+rows+" would be changed")
 	flags.BoolVar(&a.yes, "yes", false, fmt.Sprintf("do not ask before more than %d %s are changed", askedAbove, rows))
 	flags.StringVar(&a.Reason, "reason", "", "why you do it, for other operators: \"bridge show\" prints it")

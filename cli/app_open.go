@@ -32,13 +32,15 @@ func (a *app) declare(runs runsLane) error {
 	return a.registry.Err()
 }
 
+const errNoReceivers = usageError("no receivers are declared: set --receivers or WAYBILL_RECEIVERS to a file")
+
 // declareSome is declare for commands that need at least one receiver.
 func (a *app) declareSome(runs runsLane) error {
 	if err := a.declare(runs); err != nil {
 		return err
 	}
 	if len(a.registry.Receivers("")) == 0 {
-		return usagef("no receivers are declared: set --receivers or WAYBILL_RECEIVERS to a file")
+		return errNoReceivers
 	}
 	return nil
 }

@@ -83,10 +83,11 @@ func (a *app) commands() []*cobra.Command {
 		a.migrateCommand(), a.runCommand(), a.relayCommand(), a.workerCommand(), a.uiCommand(),
 
 		a.statusCommand(), a.runningCommand(), a.processesCommand(), a.lanesCommand(), a.receiversCommand(),
-		a.schedulesCommand(), a.errorsCommand(), a.listCommand(), a.showCommand(),
+		a.schedulesCommand(), a.subscriptionsCommand(), a.errorsCommand(), a.listCommand(), a.showCommand(),
+		a.incomingCommand(),
 
-		a.retryCommand(), a.replayCommand(), a.cancelCommand(), a.pruneCommand(),
-		a.pauseCommand(), a.resumeCommand(), a.limitCommand(),
+		a.retryCommand(), a.replayCommand(), a.cancelCommand(), a.dismissCommand(), a.pruneCommand(),
+		a.pauseCommand(), a.resumeCommand(), a.limitCommand(), a.unsubscribeCommand(),
 
 		a.fireCommand(), a.sizeCommand(), a.simulateCommand(), a.demoCommand(), healthCommand(), versionCommand(),
 	}
@@ -132,8 +133,13 @@ func (a *app) finish() {
 	a.root.Version = buildinfo.Read().Version
 	a.root.SilenceErrors, a.root.SilenceUsage = true, true
 	a.root.PersistentPreRunE = a.begin
-	for _, cmd := range append(a.root.Commands(), a.root) {
-		cmd.Example = strings.ReplaceAll(cmd.Example, "bridge", a.root.Name())
+	renameExamples(a.root)
+}
+
+func renameExamples(cmd *cobra.Command) {
+	cmd.Example = strings.ReplaceAll(cmd.Example, "bridge", cmd.Root().Name())
+	for _, sub := range cmd.Commands() {
+		renameExamples(sub)
 	}
 }
 

@@ -132,6 +132,8 @@ func TestCompatibleJSON(t *testing.T) {
 		{"errors", "", []ops.Cause{}},
 		{"running", "", ops.Slots{}},
 		{"schedules", "", []ops.Schedule{}},
+		{"subscriptions", "", []ops.Subscription{}},
+		{"incoming", "", []ops.IncomingRow{}},
 		{"show delivery", "1", ops.DeliveryDetails{}},
 		{"show event", "1", ops.EventDetails{}},
 		{"show --payload", "id=1", []ops.EventDetails{}},

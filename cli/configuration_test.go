@@ -36,7 +36,9 @@ func TestConfigurationPage(t *testing.T) {
 	page.WriteString(configurationIntro)
 	writeFlags(&page, "All commands", root.PersistentFlags())
 	for _, cmd := range root.Commands() {
-		writeFlags(&page, "bridge "+cmd.Name(), localFlags(cmd))
+		for _, each := range append([]*cobra.Command{cmd}, cmd.Commands()...) {
+			writeFlags(&page, each.CommandPath(), localFlags(each))
+		}
 	}
 	if *update {
 		if err := os.WriteFile(configurationPage, []byte(page.String()), 0o644); err != nil {

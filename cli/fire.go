@@ -32,7 +32,7 @@ func (a *app) fireCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fire NAME --payload JSON | fire --file FILE",
 		Short: "Write events, with one delivery for each receiver",
-		Long: `Write events, with one delivery for each receiver.
+		Long: `Write events, with one delivery for each receiver. Subscribers need no declaration here.
 
 In a --file, each line is one event: {"name": …, "payload": …}. A line can also have
 version, headers, dedupe_key, occurred_at and correlation_id. The flags set what a line
@@ -100,14 +100,25 @@ func (a *app) fireFile(cmd *cobra.Command, f *fireFlags) error {
 
 // fire writes events, and prints how many deliveries they have.
 func (a *app) fire(cmd *cobra.Command, events *fire.Events) error {
-	if err := a.declareSome(nil); err != nil {
+	if err := a.declare(nil); err != nil {
 		return err
+	}
+	undeclared := len(a.registry.Receivers("")) == 0
+	if undeclared && a.store == "" {
+		return errNoReceivers
 	}
 	st, err := a.openStore(cmd, 0)
 	if err != nil {
 		return err
 	}
-	written, err := events.Write(cmd.Context(), st, progressOutput(cmd))
+	subscribed, err := fire.Subscribed(cmd.Context(), st)
+	if err != nil {
+		return err
+	}
+	if undeclared && len(subscribed) == 0 {
+		return errNoReceivers
+	}
+	written, err := events.Write(cmd.Context(), st, subscribed, progressOutput(cmd))
 	fired := plural(events.Total, "event", "events")
 	if errors.Is(err, waybill.ErrDuplicate) {
 		return fmt.Errorf("nothing was written: %w", err)

@@ -54,6 +54,9 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 	table := newTable(7, "DELIVERY", "EVENT", "NAME", "RECEIVER", "ATTEMPTS", "STATUS (UTC)", "ERROR")
 	for _, d := range deliveries {
 		attempts := fmt.Sprintf("%d of %d", d.Attempts, d.MaxAttempts)
+		if d.Unplanned {
+			attempts = "unplanned"
+		}
 		table.add(d.ID, d.EventID, cmp.Or(d.Event, "(deleted)"), receiverText(d.Receiver, d.Target), attempts,
 			statusText(d, now), ops.Brief(d.LastError))
 	}

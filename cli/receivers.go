@@ -29,7 +29,7 @@ Up to a fifth of that time is added at random.
 A second table has the declared order and limits. "bridge limit" shows those in force.
 
 Without a file of receivers, the command lists those of the running relays and workers, with
-their lanes.
+their lanes, and all subscribers.
 
 --last-success and --quiet-for read from the store when each receiver last succeeded.`,
 		Example: "  bridge receivers --receivers receivers.yaml\n  bridge receivers --quiet-for 26h",
@@ -81,6 +81,7 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 	}
 	table.print(out)
 	printFlows(out, declarations)
+	printSubscribers(out, declarations)
 }
 
 func printReported(out io.Writer, reported []ops.Declaration) {
@@ -90,6 +91,7 @@ func printReported(out io.Writer, reported []ops.Declaration) {
 	}
 	table.print(out)
 	printFlows(out, reported)
+	printSubscribers(out, reported)
 }
 
 // printFlows prints the declared order and limits, if there are any.
@@ -103,6 +105,18 @@ func printFlows(out io.Writer, declarations []ops.Declaration) {
 	if len(table.rows) > 1 {
 		fmt.Fprintln(out)
 		table.print(out)
+	}
+}
+
+func printSubscribers(out io.Writer, declarations []ops.Declaration) {
+	var keys []string
+	for _, d := range declarations {
+		if d.Subscribe {
+			keys = append(keys, d.Receiver)
+		}
+	}
+	if len(keys) > 0 {
+		fmt.Fprintf(out, "\nsubscribers: %s\n", printable(strings.Join(keys, ", ")))
 	}
 }
 

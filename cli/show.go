@@ -50,7 +50,7 @@ customer. It prints the newest 20 events that match. No payload is printed witho
 
 The table about a delivery also says who retried or cancelled it, when and why. All that
 operators did is in events: search for action=retry, or for replay, cancel, prune, pause,
-resume or limit.`,
+resume, limit, dismiss, unsubscribe, retry_incoming or delete_incoming.`,
 		Example: `  bridge show delivery 18012
   bridge show event 4711 --show-payload
   bridge show 1f0c2a4e-7e1d-4b0e-9d5a-2f5f8f6f4a01

@@ -33,7 +33,7 @@ func (a *app) statusCommand() *cobra.Command {
 		Long: `Say what is wrong and which command helps, and show all receivers.
 
 The first line is OK or the number of problems. The table has a row for each receiver.
-IN/MIN and DONE/MIN are the deliveries that arrived and that settled, on average over 5
+IN/MIN and DONE/MIN are the deliveries that arrived and that succeeded, on average over 5
 minutes. DONE IN is when nothing will wait at the present rates, or why that is unknown.
 
 With --check the exit status is 3 if there is a problem.`,
@@ -135,6 +135,9 @@ func (a *app) printReport(out io.Writer, report *ops.Report) {
 		}
 		fmt.Fprintln(out, "     ", printable(a.named(p.Fix)))
 	}
+	for _, warning := range report.Warnings {
+		fmt.Fprintf(out, "\nwarning: %s\n", printable(a.named(warning)))
+	}
 	printPauses(out, report)
 	printWaits(out, report)
 	if len(report.Receivers) > 0 {
@@ -208,7 +211,7 @@ func footer(report *ops.Report) string {
 	switch {
 	case len(digests) == 1:
 		parts[0] += ", same receivers (" + printable(digests[0]) + ")"
-	case len(digests) > 1:
+	case slices.ContainsFunc(report.Processes, func(p ops.Process) bool { return p.Differs != "" }):
 		parts[0] += ", DIFFERENT RECEIVERS"
 	}
 	if slots > 0 {

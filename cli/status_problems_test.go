@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -28,6 +29,10 @@ type troubled struct {
 	pauses    []store.Pause
 	routes    []store.Route
 	database  store.Database
+
+	incoming      port.IncomingState
+	subscriptions []port.Subscription
+	miss          port.Miss
 
 	flows   []flow.State
 	others  []store.Count
@@ -65,6 +70,31 @@ func (s *troubled) Database(context.Context) (store.Database, error)   { return 
 
 func (s *troubled) Flows(context.Context) ([]flow.State, error) { return s.flows, nil }
 
+func (s *troubled) IncomingState(context.Context) (port.IncomingState, error) { return s.incoming, nil }
+
+func (s *troubled) Subscriptions(context.Context) ([]port.Subscription, error) {
+	return s.subscriptions, nil
+}
+
+func (s *troubled) MissTables(ctx context.Context) (port.MissTables, error) {
+	tables, err := s.Driver.MissTables(ctx)
+	if s.miss.Kind == "" {
+		return tables, err
+	}
+	return oneMiss{tables, s.miss}, err
+}
+
+type oneMiss struct {
+	port.MissTables
+	miss port.Miss
+}
+
+func (m oneMiss) Receivers(context.Context) ([]string, error) { return []string{m.miss.Receiver}, nil }
+
+func (m oneMiss) Read(context.Context, string, []string, int) ([]port.Miss, error) {
+	return []port.Miss{m.miss}, nil
+}
+
 func (s *troubled) Routes(context.Context, time.Time, int) ([]store.Route, error) {
 	return s.routes, nil
 }
@@ -85,6 +115,9 @@ func TestRecommendedCommands(t *testing.T) {
 	if err := declare.Load(reg, b.receivers); err != nil {
 		t.Fatal(err)
 	}
+	subscriber := *b
+	subscriber.receivers = b.file("subscriber.yaml", `receivers: [{key: "`+key+`", event: a, subscribe: true, exec: ['true']}]`)
+	subscriber.succeeds("relay", "--once", "--all-lanes")
 	st, now := b.openSQLite(reg), time.Now()
 	old := now.Add(-48 * time.Hour)
 	pause := func(receiver, cause string) func(*troubled) {
@@ -106,6 +139,15 @@ func TestRecommendedCommands(t *testing.T) {
 		{"no_relay", "run", func(s *troubled) { s.processes = nil }},
 		{"no_relay", "relay", func(s *troubled) { s.processes = s.processes[1:] }},
 		{"no_relay", "relay", func(s *troubled) { s.processes, s.count.Receiver = s.processes[1:], "of.unknown.lane" }},
+		{"no_relay", "subscriptions", func(s *troubled) { s.processes, s.count.Receiver = nil, stored.NoteReceiver(key) }},
+		{"unplanned", "list", func(s *troubled) {
+			s.processes[0].Queue.Receivers, s.count.Receiver = []string{key}, stored.NoteReceiver(key)
+		}},
+		{"abandoned", "unsubscribe", func(s *troubled) { s.subscriptions = []port.Subscription{{Receiver: key, ServedAt: old}} }},
+		{"incoming_failed", "incoming", func(s *troubled) { s.incoming.Failed = 1 }},
+		{"incoming_late", "processes", func(s *troubled) { s.incoming.Waiting = 1 }},
+		{"incoming_late", "relay", func(s *troubled) { s.incoming.Waiting, s.processes = 1, nil }},
+		{"incoming_late", "incoming", func(s *troubled) { s.incoming.Waiting, s.processes[0].Queue.Incoming = 1, true }},
 		{"no_worker", "worker", func(s *troubled) { s.processes = s.processes[:1] }},
 		{"crashing", "processes", func(s *troubled) {
 			ended := store.Process{Kind: "worker", StartedAt: now.Add(-time.Minute), SeenAt: now.Add(-time.Minute)}
@@ -150,7 +192,9 @@ func TestRecommendedCommands(t *testing.T) {
 		{"foreign_messages", "status", func(s *troubled) { s.processes[1].Queue = &store.QueueState{Foreign: []string{"mail"}} }},
 		{"fallback", "status", func(s *troubled) { s.processes[0].Queue.Fallback = "no answer" }},
 		{"failed", "retry", func(s *troubled) { s.count.Status, s.count.Newest = waybill.Failed, now }},
-		{"missed", "replay", func(s *troubled) { s.routes = []store.Route{{Event: "a", RecordedAt: now}} }},
+		{"missed", "replay", func(s *troubled) { s.routes = []store.Route{{EventID: 99, Event: "a", RecordedAt: now}} }},
+		{"missed_pruned", "dismiss", func(s *troubled) { s.miss = port.Miss{Receiver: key, Kind: port.MissedPruned} }},
+		{"unordered", "dismiss", func(s *troubled) { s.miss = port.Miss{Receiver: key, Kind: port.Unordered} }},
 		{"quiet", "list", func(s *troubled) { s.count, s.tally.Minute, s.tally.Succeeded = store.Count{Receiver: key}, old, 20 }},
 		{"lease_too_short", "size", func(s *troubled) { s.tally.Expired = 50 }},
 		{"paused", "resume", pause("", "")},

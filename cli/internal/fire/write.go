@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
@@ -31,10 +32,23 @@ type Written struct {
 	Ignored    string // lists the first names of events without a receiver
 }
 
-// Write writes the events in one transaction. terminal shows the progress, and can be nil.
-func (e *Events) Write(ctx context.Context, st store.Store, terminal io.Writer) (Written, error) {
+// Subscribed returns the names and patterns of the events that subscribers get. A role that only fires finds none.
+func Subscribed(ctx context.Context, st store.Store) (events []string, err error) {
+	all, err := port.Of(st).Subscriptions(ctx)
+	if isDenied(err) {
+		return nil, nil
+	}
+	for _, subscription := range all {
+		events = append(events, subscription.Events...)
+	}
+	return events, err
+}
+
+// Write writes the events in one transaction. subscribed comes from Subscribed. terminal shows the progress, and
+// can be nil.
+func (e *Events) Write(ctx context.Context, st store.Store, subscribed []string, terminal io.Writer) (Written, error) {
 	batch := eventBatch{file: e.file}
-	ignored := ignoredNames{receivers: st.Info().Registry.Receivers("")}
+	ignored := ignoredNames{receivers: st.Info().Registry.Receivers(""), subscribed: subscribed}
 	progress := &progress{out: terminal, verb: "written", total: e.Total}
 	defer progress.clear()
 	err := st.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
@@ -121,15 +135,17 @@ const ignoredShown = 5
 
 // ignoredNames collects the first names of events without a receiver, because they may be misspelled.
 type ignoredNames struct {
-	receivers []*waybill.Receiver
-	names     []string // sorted
+	receivers  []*waybill.Receiver
+	subscribed []string
+	names      []string // sorted
 }
 
 func (n *ignoredNames) check(event *waybill.Event) {
 	named := &waybill.Event{Name: event.Name}
 	at, known := slices.BinarySearch(n.names, event.Name)
 	accepts := func(r *waybill.Receiver) bool { return r.Accepts(named) == nil }
-	if known || at > ignoredShown || slices.ContainsFunc(n.receivers, accepts) {
+	matches := func(name string) bool { return name == event.Name || stored.Matches(name, event.Name) }
+	if known || at > ignoredShown || slices.ContainsFunc(n.receivers, accepts) || slices.ContainsFunc(n.subscribed, matches) {
 		return
 	}
 	n.names = slices.Insert(n.names[:min(len(n.names), ignoredShown)], at, event.Name)

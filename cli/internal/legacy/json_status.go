@@ -40,13 +40,13 @@ func StatusJSON(ctx context.Context, st store.Store, report *ops.Report, withLiv
 		}
 		more := s.counts(r.Key, r.Failed, r.Running)
 		maps.Copy(more, keys{
-			"key": r.Key, "known": r.Declared, "owed": r.Owed(),
+			"key": r.Key, "known": r.Declared || r.Subscribed, "owed": r.Owed(),
 			"oldest_owed_seconds": max(0, s.At.Sub(cmp.Or(r.Oldest, s.At)).Seconds()),
 		})
 		receivers = append(receivers, extended{r, more})
 		scheduled += r.Scheduled
 		running += r.Running
-		if !r.Declared && r.Owed() > 0 {
+		if !r.Declared && !r.Subscribed && r.Owed() > 0 {
 			unknown = append(unknown, r.Key)
 		}
 	}

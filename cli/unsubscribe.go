@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func (a *app) unsubscribeCommand() *cobra.Command {
+	c := action{done: "dropped"}
+	cmd := &cobra.Command{
+		Use:   "unsubscribe RECEIVER",
+		Short: "End the subscription of a receiver",
+		Long: `End the subscription of a receiver. Programs that do not declare it then record nothing for it.
+
+The command drops the events that wait for the receiver's relay, and prints how many. Other
+receivers keep them, and "bridge replay" can still deliver them until they are deleted.
+Deliveries that the relay has already created stay.
+
+Also remove the receiver or its Subscribe. Otherwise its relay subscribes again at its next start.`,
+		Example: `  bridge unsubscribe billing.invoice --dry-run
+  bridge unsubscribe billing.invoice --reason 'the service is removed'`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.withStore(cmd, func(st store.Store) error { return unsubscribe(cmd, st, args[0], &c) })
+		},
+	}
+	c.addQuestionFlags(cmd, "events")
+	return cmd
+}
+
+func unsubscribe(cmd *cobra.Command, st store.Store, receiver string, c *action) error {
+	all, err := ops.Subscriptions(cmd.Context(), st)
+	if err != nil {
+		return err
+	}
+	c.question = func(events string) string { return events + " events will not be delivered to " + printable(receiver) }
+	c.change = func(ctx context.Context, _ int, action ops.Action) (int, error) {
+		dropped, err := ops.Unsubscribe(ctx, st, receiver, action)
+		return int(dropped), err
+	}
+	if _, err := c.run(cmd); err != nil {
+		return err
+	}
+	out := cmd.OutOrStdout()
+	if !c.DryRun {
+		fmt.Fprintf(out, "the subscription of %s has ended\n", printable(receiver))
+	}
+	if slices.ContainsFunc(all, func(s ops.Subscription) bool { return s.Receiver == receiver && s.Served }) {
+		fmt.Fprintln(out, "a running relay declares it with Subscribe, and subscribes again at its next start")
+	}
+	return nil
+}
