@@ -123,12 +123,24 @@ func limitedShop(t *testing.T) *sqlite.Store {
 	return b.store
 }
 
+// shopWithBadRows returns an outbox with incoming rows that cannot be fired.
+func shopWithBadRows(t *testing.T) *sqlite.Store {
+	t.Helper()
+	b := setup(t)
+	b.refuseCards()
+	b.insert("order.placed", `{"id": 7`)
+	b.insert("card.added", secretPayload)
+	b.work()
+	poll.Until(t, "failed rows", func() bool { return strings.Contains(b.get("ada", "api/incoming").body, "no bank") })
+	return b.store
+}
+
 // Every page can be read in the dark, on a phone and without JavaScript, and by a screen reader.
 func TestPagesAreAccessible(t *testing.T) {
 	t.Parallel()
 	busy, empty, broken := shop(t), setup(t).store, setup(t).store
 	sqlitetest.Break(t, broken)
-	limited := limitedShop(t)
+	limited, incoming := limitedShop(t), shopWithBadRows(t)
 	failed, err := busy.Deliveries(t.Context(), store.Filter{Status: waybill.Failed, Receiver: "search.index"})
 	if err != nil || len(failed) == 0 {
 		t.Fatalf("%d deliveries have failed, %v", len(failed), err)
@@ -166,6 +178,9 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"limit", limited, "limit?receiver=crm.notify&rate=20/s"},
 		{"blocked", limited, ""},
 		{"blocked-delivery", limited, "delivery/2"},
+		{"incoming-problem", incoming, ""},
+		{"incoming", incoming, "incoming"},
+		{"delete-incoming", incoming, "delete_incoming?failed=true"},
 		{"empty", empty, ""},
 		{"empty-deliveries", empty, "deliveries"},
 		{"empty-errors", empty, "errors"},

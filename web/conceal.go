@@ -12,8 +12,10 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -27,8 +29,13 @@ import (
 // So the store that ops reads from compares each text with its event, and hides the parts that they share.
 type concealed struct {
 	store.Store
-	texts *concealedTexts
-	hid   bool // a text has changed
+	port.Driver // otherwise package ops would use that of the inner store
+	texts       *concealedTexts
+	hid         bool // a text has changed
+}
+
+func (d *dashboard) conceal() *concealed {
+	return &concealed{Store: d.Store, Driver: port.Of(d.Store).Driver, texts: &d.texts}
 }
 
 // concealedTexts remembers results, so that a repeated error costs one read of a payload.
@@ -216,6 +223,39 @@ func (c *concealed) pause(ctx context.Context, pause store.Pause) store.Pause {
 		c.hide(ctx, origin{delivery: store.Filter{IDs: []int64{id}}}, &pause.Reason)
 	}
 	return pause
+}
+
+func (c *concealed) IncomingRows(ctx context.Context, filter port.IncomingFilter) ([]port.IncomingRow, error) {
+	all, err := c.Driver.IncomingRows(ctx, filter)
+	for i, row := range all {
+		switch {
+		case row.Error == "":
+		case max(len(row.Payload), len(row.Headers)) >= wholeIncoming:
+			all[i].Error = secrets.Hidden
+		default:
+			all[i].Error = secrets.HideCopies(row.Error, row.Payload, row.Headers)
+		}
+		c.hid = c.hid || all[i].Error != row.Error
+	}
+	return all, err
+}
+
+// wholeIncoming is the length below which a store has not cut a text of an incoming row. It cuts at 2,000 bytes,
+// and not inside a character.
+const wholeIncoming = 2000 - utf8.UTFMax
+
+// IncomingState takes the error from its row, because only that has the payload.
+func (c *concealed) IncomingState(ctx context.Context) (port.IncomingState, error) {
+	state, err := c.Driver.IncomingState(ctx)
+	if state.Error == "" {
+		return state, err
+	}
+	state.Error = ""
+	oldest, err := c.IncomingRows(ctx, port.IncomingFilter{Failed: true, Limit: 1})
+	if len(oldest) > 0 {
+		state.Error = oldest[0].Error
+	}
+	return state, err
 }
 
 // searchedError is in the filter of a recorded action, which all users see.

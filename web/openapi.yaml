@@ -47,6 +47,15 @@ paths:
       summary: One event with its deliveries
       parameters: [{$ref: "#/components/parameters/payload"}]
       responses: {"200": {description: The event, content: {application/json: {schema: {$ref: "#/components/schemas/ops.EventDetails"}}}}}
+  /api/incoming:
+    get:
+      summary: The rows that programs have inserted with SQL, and that no relay has fired yet, oldest first
+      parameters:
+        - {$ref: "#/components/parameters/rows"}
+        - {$ref: "#/components/parameters/failed"}
+        - {$ref: "#/components/parameters/payload"}
+        - {name: after, in: query, description: next of the previous page, schema: {type: integer}}
+      responses: {"200": {description: At most 50 rows, content: {application/json: {schema: {$ref: "#/components/schemas/web.incomingList"}}}}}
   /api/errors:
     get:
       summary: Why attempts have failed, most frequent first
@@ -184,6 +193,45 @@ paths:
     post:
       summary: Change a limit of a receiver in all processes
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+  /api/dismiss:
+    parameters:
+      - {name: kind, in: query, required: true, description: of the problem, schema: {type: string, enum: [missed, missed_pruned, unordered]}}
+      - {$ref: "#/components/parameters/receiver"}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
+    get:
+      summary: Count what this would change
+      responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+    post:
+      summary: End a problem about missed events, without creating deliveries
+      responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+  /api/retry_incoming:
+    parameters:
+      - {$ref: "#/components/parameters/rows"}
+      - {$ref: "#/components/parameters/limit"}
+      - {$ref: "#/components/parameters/set"}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
+    get:
+      summary: Count what this would change
+      responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+    post:
+      summary: Try failed incoming rows again now
+      responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+  /api/delete_incoming:
+    parameters:
+      - {$ref: "#/components/parameters/rows"}
+      - {$ref: "#/components/parameters/failed"}
+      - {$ref: "#/components/parameters/limit"}
+      - {$ref: "#/components/parameters/set"}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
+    get:
+      summary: Count what this would change
+      responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+    post:
+      summary: Delete incoming rows, which loses their events; needs id or failed
+      responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/prune:
     parameters:
       - {$ref: "#/components/parameters/keep"}
@@ -207,6 +255,8 @@ components:
     id: {name: id, in: path, required: true, schema: {type: integer}}
     q: {name: q, in: query, description: "as in the search of the pages: status:failed receiver:mail.receipt since:1h", schema: {type: string}}
     ids: {name: id, in: query, description: deliveries, schema: {type: array, items: {type: integer}}}
+    rows: {name: id, in: query, description: incoming rows, schema: {type: array, items: {type: integer}}}
+    failed: {name: failed, in: query, description: only rows that cannot be fired, schema: {type: boolean}}
     payload: {name: payload, in: query, description: "1 adds the payload, which needs its permission", schema: {type: string}}
     reason: {name: reason, in: query, description: why; other operators see it, schema: {type: string}}
     receiver: {name: receiver, in: query, schema: {type: string}}
@@ -498,6 +548,9 @@ components:
               text:
                   description: one sentence, for a ticket
                   type: string
+              unplanned:
+                  description: Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces the row by the deliveries.
+                  type: boolean
       ops.Done:
           type: object
           required: [action, at]
@@ -576,6 +629,47 @@ components:
                   $ref: '#/components/schemas/ops.Limit'
               skip_failed:
                   type: boolean
+      ops.Incoming:
+          type: object
+          required: [failed, waiting]
+          properties:
+              error:
+                  description: of the oldest failed row
+                  type: string
+              failed:
+                  description: rows that cannot be fired
+                  type: integer
+              failed_since:
+                  type: string
+                  format: date-time
+              waiting:
+                  description: rows without an error
+                  type: integer
+              waiting_since:
+                  type: string
+                  format: date-time
+      ops.IncomingRow:
+          type: object
+          required: [id, inserted_at, name]
+          properties:
+              error:
+                  description: why it cannot be fired
+                  type: string
+              id:
+                  type: integer
+              inserted_at:
+                  type: string
+                  format: date-time
+              name:
+                  description: of the event
+                  type: string
+              payload:
+                  description: the first 2,000 bytes, and only if they were asked for
+                  type: string
+              retry_at:
+                  description: of a row with an error
+                  type: string
+                  format: date-time
       ops.Lane:
           type: object
           required: [lane, owed, pause, queue, queue_lease_seconds, receivers, relays, workers]
@@ -808,6 +902,12 @@ components:
               state:
                   description: 'State is why there is no DoneIn: grows, down, paused, blocked or the kind of a problem. It is empty if the receiver works.'
                   type: string
+              subscribed:
+                  description: it also gets the events of programs that do not declare it
+                  type: boolean
+              unplanned:
+                  description: 'of those that wait: events that the subscriber''s relay has not planned'
+                  type: integer
               waiting:
                   description: for their first run, with those in the queue
                   type: integer
@@ -889,6 +989,9 @@ components:
                   format: date-time
               target:
                   type: string
+              unplanned:
+                  description: Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces the row by the deliveries.
+                  type: boolean
       ops.Slots:
           type: object
           required: [at, busy, receivers, runs, slots]
@@ -1063,6 +1166,9 @@ components:
                   format: date-time
               target:
                   type: string
+              unplanned:
+                  description: Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces the row by the deliveries.
+                  type: boolean
       store.Pause:
           type: object
           required: [by, lane, reason, since]
@@ -1106,6 +1212,9 @@ components:
                   type: array
                   items:
                       type: string
+              incoming:
+                  description: Incoming reports that the relay fires the rows of table incoming. Earlier releases and outboxes do not.
+                  type: boolean
               lease:
                   description: of its messages, in seconds
                   type: number
@@ -1162,7 +1271,7 @@ components:
                   description: deliveries that a replay creates
                   type: integer
               count:
-                  description: deliveries or events
+                  description: deliveries, events or incoming rows
                   type: integer
               dry_run:
                   description: nothing has changed
@@ -1280,6 +1389,9 @@ components:
               text:
                   description: one sentence, for a ticket
                   type: string
+              unplanned:
+                  description: Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces the row by the deliveries.
+                  type: boolean
       web.Errors:
           type: object
           required: [at, errors, since]
@@ -1347,7 +1459,7 @@ components:
                   type: integer
       web.Overview:
           type: object
-          required: [at, database, failed, lanes, last_hour, lost_processes, ok, oldest_owed_seconds, owed, pauses, problems, processes, receivers, receivers_left_out, slots]
+          required: [at, database, failed, incoming, lanes, last_hour, lost_processes, ok, oldest_owed_seconds, owed, pauses, problems, processes, receivers, receivers_left_out, slots]
           properties:
               at:
                   description: by the database's clock
@@ -1357,6 +1469,8 @@ components:
                   $ref: '#/components/schemas/ops.Database'
               failed:
                   type: integer
+              incoming:
+                  $ref: '#/components/schemas/ops.Incoming'
               lanes:
                   description: by name
                   type: array
@@ -1408,6 +1522,11 @@ components:
                   anyOf:
                       - $ref: '#/components/schemas/ops.Slots'
                       - type: "null"
+              warnings:
+                  description: Warnings name what the status leaves out, because the role may not read it.
+                  type: array
+                  items:
+                      type: string
       web.Plan:
           type: object
           required: [advice, backlog, burst, command, run_seconds, workers]
@@ -1429,6 +1548,23 @@ components:
                   type: number
               workers:
                   type: integer
+      web.incomingList:
+          type: object
+          required: [at, failed, rows]
+          properties:
+              at:
+                  type: string
+                  format: date-time
+              failed:
+                  description: only the rows that cannot be fired are listed
+                  type: boolean
+              next:
+                  description: after= of the next page
+                  type: integer
+              rows:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.IncomingRow'
       web.limitList:
           type: object
           required: [at, limits]

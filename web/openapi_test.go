@@ -85,6 +85,7 @@ const generated = "  # The rest comes from the Go types: go test ./web -run Open
 // test also compares the schemas with real answers.
 func TestOpenAPI(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
+		b.insert("order.placed", "{")
 		failed := b.incident()
 		if got := b.get("rita", "api/openapi.yaml"); got.status != 200 || got.body != string(openAPI) {
 			t.Errorf("api/openapi.yaml has the status %d, and is not the file", got.status)
@@ -106,7 +107,10 @@ func TestOpenAPI(t *testing.T) {
 			if v.name == "event" {
 				id = failed.EventID
 			}
-			form := url.Values{"receiver": {"mail.receipt"}, "reason": {"test"}, "payload": {"1"}, "rate": {"20/s"}}
+			form := url.Values{
+				"receiver": {"mail.receipt"}, "reason": {"test"}, "payload": {"1"}, "rate": {"20/s"},
+				"failed": {"true"}, "kind": {"missed"},
+			}
 			accepted := slices.Sorted(maps.Keys(v.rules()))
 			maps.DeleteFunc(form, func(name string, _ []string) bool { return !slices.Contains(accepted, name) })
 			if got := described.names(described.Paths[path].Parameters, operations[route].Parameters); !slices.Equal(got, accepted) {

@@ -20,6 +20,7 @@ import (
 
 // action does something, or only counts if a.DryRun is set.
 type action struct {
+	title   string // of its page and its button, if its name will not do
 	role    Role
 	do      func(ctx context.Context, r *request, a ops.Action) (Change, error)
 	accepts string // as in view
@@ -53,8 +54,9 @@ var actions = map[string]action{
 			limitOption,
 		},
 	},
-	"pause":  {role: Operate, do: pause, accepts: "lane? receiver? for?"},
-	"resume": {role: Operate, do: resume, accepts: "lane? receiver?"},
+	"dismiss": {role: Operate, do: dismiss, accepts: "kind receiver"},
+	"pause":   {role: Operate, do: pause, accepts: "lane? receiver? for?"},
+	"resume":  {role: Operate, do: resume, accepts: "lane? receiver?"},
 	"limit": {
 		role: Operate, do: setLimit, accepts: "receiver target per_key rate burst concurrency reset",
 		options: []option{
@@ -65,6 +67,12 @@ var actions = map[string]action{
 			textInput("target", "Only for this key"),
 			checkbox("reset", "Reset to the declared values"),
 		},
+	},
+	"retry_incoming": {
+		title: "Retry", role: Operate, do: retryIncoming, accepts: "id+ limit set", options: []option{limitOption},
+	},
+	"delete_incoming": {
+		title: "Delete", role: Administer, do: deleteIncoming, accepts: "id+ failed limit set", options: []option{limitOption},
 	},
 	"prune": {
 		role: Administer, do: prune, accepts: "keep older_than limit batch_size set",
@@ -198,6 +206,13 @@ func replay(ctx context.Context, r *request, a ops.Action) (Change, error) {
 		text += ", and " + words.Count(did.Reopened, "settled one is", "settled ones are") + " sent again"
 	}
 	return Change{Count: did.Added + did.Reopened, Added: did.Added, Reopened: did.Reopened, Text: text + earlyText(a)}, err
+}
+
+func dismiss(ctx context.Context, r *request, a ops.Action) (Change, error) {
+	receiver := r.FormValue("receiver")
+	n, err := ops.Dismiss(ctx, r.Config.Store, r.FormValue("kind"), receiver, a)
+	events := words.Count(n, "event", "events") + " of " + cmp.Or(receiver, "all receivers")
+	return Change{Count: n, Text: "the status stops reporting " + events + ", and no delivery is created"}, err
 }
 
 // paused returns what a pause concerns: a receiver, or a whole lane.

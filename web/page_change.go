@@ -18,7 +18,7 @@ import (
 type Change struct {
 	Action   string     `json:"action"`
 	Text     string     `json:"text"`               // what will happen, or what has happened
-	Count    int        `json:"count"`              // deliveries or events
+	Count    int        `json:"count"`              // deliveries, events or incoming rows
 	DryRun   bool       `json:"dry_run"`            // nothing has changed
 	Set      string     `json:"set,omitempty"`      // of a dry run; an action with this parameter changes nothing else
 	Added    int        `json:"added,omitempty"`    // deliveries that a replay creates
@@ -89,7 +89,7 @@ func (r *request) pageAfter(c Change) redirect {
 	switch back {
 	case "deliveries":
 		next.Set("q", r.search())
-	case "errors", "limits":
+	case "errors", "limits", "incoming":
 	default: // the overview, and never another site
 		back = ""
 	}

@@ -42,7 +42,7 @@ func overview(r *request) (any, error) {
 
 func (d *dashboard) concealedOverview(ctx context.Context) (sharedOverview, error) {
 	data, err := d.shared.get(ctx, question{}, func() (any, error) {
-		st := &concealed{Store: d.Store, texts: &d.texts}
+		st := d.conceal()
 		o, err := d.readOverview(ctx, st)
 		return sharedOverview{o, !st.hid}, err
 	})

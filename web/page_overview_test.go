@@ -30,7 +30,11 @@ func TestRemediesLeadToPages(t *testing.T) {
 		for _, kind := range []string{"failing", "paused", "missed", "lease_too_short", "late"} {
 			for _, receiver := range []string{"", "new"} {
 				for _, button := range remedies(ops.Problem{Kind: kind, Receiver: receiver, Lane: "default", Since: time.Now()}, Operate) {
-					b.shows(b.get("oscar", button.Path), 200, map[string]string{"missed": "1 missed delivery"}[kind])
+					page := b.get("oscar", button.Path)
+					b.shows(page, 200)
+					if kind == "missed" && button.Text != "Dismiss" {
+						b.shows(page, 200, "1 missed delivery")
+					}
 				}
 			}
 		}

@@ -63,6 +63,7 @@ var functions = template.FuncMap{
 	"process":  ops.ProcessName,
 	"exact":    func(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) },
 	"options":  func(action string) []option { return actions[action].options },
+	"verb":     func(action string) string { return cmp.Or(actions[action].title, action) },
 	"hidden":   hiddenFields,
 	"checked":  func(text string) (bool, error) { return parse.Bool(cmp.Or(text, "false")) },
 	"curve":    curve,

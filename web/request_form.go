@@ -123,15 +123,15 @@ func addJSON(form url.Values, body []byte) error {
 
 // parameters are the values of a request that are not text. Views read text with FormValue.
 type parameters struct {
-	ids, events      []int64
-	before, example  int64
-	limit, batchSize int
-	keep, pauseFor   time.Duration
-	first, last      time.Time
-	set              *ops.Set
-	values           ops.LimitValues
+	ids, events            []int64
+	before, after, example int64
+	limit, batchSize       int
+	keep, pauseFor         time.Duration
+	first, last            time.Time
+	set                    *ops.Set
+	values                 ops.LimitValues
 
-	dryRun, payload, now, early, allReceivers, newTargets, reopen, perKey, reset bool
+	dryRun, payload, now, early, allReceivers, newTargets, reopen, perKey, reset, failed bool
 }
 
 func (p *parameters) read(name, text string) (err error) {
@@ -146,6 +146,10 @@ func (p *parameters) read(name, text string) (err error) {
 		p.events = append(p.events, id)
 	case "before":
 		p.before, err = parse.ID(text)
+	case "after":
+		p.after, err = parse.ID(text)
+	case "failed":
+		p.failed, err = parse.Bool(text)
 	case "limit":
 		p.limit, err = positive(text)
 	case "keep", "older_than":

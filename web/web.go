@@ -44,8 +44,8 @@ type Role int
 
 const (
 	Read       Role = iota // look at everything except payloads
-	Operate                // retry, cancel, replay, pause, resume and limit
-	Administer             // delete old events
+	Operate                // retry, cancel, replay, dismiss, pause, resume and limit
+	Administer             // delete old events and incoming rows
 )
 
 func (r Role) String() string { return [...]string{"read", "operate", "administer"}[r] }
@@ -108,6 +108,7 @@ func views() []view {
 			answer: attempt, accepts: "reason? early",
 		},
 		readPage("/event/{id}", "event", sharingPages(event), "payload?"),
+		readPage("/incoming", "incoming", sharingPages(incoming), "id+ failed? after? payload?"),
 		readPage("/errors", "errors", sharing(failures), "since? receiver? lane?"),
 		readPage("/receivers", "receivers", sharing(lastSuccesses), "quiet_for?"),
 		readPage("/limits", "limits", sharingPages(limits), "receiver?"),
@@ -135,7 +136,7 @@ type request struct {
 func (d *dashboard) newRequest(r *http.Request, user User, v view, api bool) *request {
 	in := &request{Request: r, dashboard: d, User: user, view: v, api: api, Store: d.Store}
 	if !user.Payloads {
-		in.Store = &concealed{Store: d.Store, texts: &d.texts}
+		in.Store = d.conceal()
 	}
 	return in
 }

@@ -1,0 +1,45 @@
+package web
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/ops"
+)
+
+// incomingList is a page of the rows that programs have inserted with SQL, and that no relay has fired yet.
+type incomingList struct {
+	At     time.Time         `json:"at"`
+	Failed bool              `json:"failed"` // only the rows that cannot be fired are listed
+	Rows   []ops.IncomingRow `json:"rows"`
+	Next   int64             `json:"next,omitempty"` // after= of the next page
+}
+
+func (r *request) incomingFilter() ops.IncomingFilter {
+	return ops.IncomingFilter{IDs: r.given.ids, Failed: r.given.failed, After: r.given.after, Limit: r.given.limit}
+}
+
+func incoming(r *request) (_ any, err error) {
+	filter := r.incomingFilter()
+	filter.Limit = pageSize
+	list := &incomingList{Failed: filter.Failed}
+	if list.Rows, list.Next, err = ops.ListIncoming(r.Context(), r.Store, filter, r.given.payload); err != nil {
+		return nil, err
+	}
+	list.At, err = r.Store.Now(r.Context())
+	return list, err
+}
+
+// The two changes only count rows, so they need no concealed store.
+
+func retryIncoming(ctx context.Context, r *request, a ops.Action) (Change, error) {
+	n, err := ops.RetryIncoming(ctx, r.Config.Store, r.incomingFilter(), a)
+	return Change{Count: n, Text: words.Count(n, "incoming row is", "incoming rows are") + " tried again"}, err
+}
+
+func deleteIncoming(ctx context.Context, r *request, a ops.Action) (Change, error) {
+	n, err := ops.DeleteIncoming(ctx, r.Config.Store, r.incomingFilter(), a)
+	text := words.Count(n, "incoming row is deleted, and its event is", "incoming rows are deleted, and their events are")
+	return Change{Count: n, Text: text + " lost"}, err
+}
