@@ -182,6 +182,36 @@ func TestAlerts(t *testing.T) {
 				s.pass(scrapeInterval, 1)
 			}
 		}, []firing{{"WaybillOldRelay", "crm", "crm.notify"}}},
+		{"bad incoming row", func(s *site) {
+			s.relay()
+			s.worker(10)
+			s.insert(`{}`)
+			s.insert(`{`)
+			s.pass(11*time.Minute, 0)
+			s.wantLast(`waybill_incoming_rows{state="failed",instance="relay-1"}`, "1")
+		}, []firing{{"WaybillIncomingFailed", "", ""}}},
+		{"incoming rows without a relay", func(s *site) {
+			s.worker(10)
+			s.insert(`{}`)
+			s.pass(7*time.Minute, 0)
+			s.wantLast(`waybill_incoming_rows{state="waiting",instance="worker-1"}`, "1")
+		}, []firing{{"WaybillIncomingLate", "", ""}}},
+		{"subscriber in another program", func(s *site) {
+			s.subscriber()
+			s.relay()
+			s.worker(10)
+			s.pass(22*time.Minute, 1)
+		}, nil},
+		{"subscriber down", func(s *site) {
+			stop := s.subscriber()
+			s.relay()
+			s.worker(10)
+			s.pass(time.Minute, 0)
+			stop()
+			s.pass(8*time.Minute, 1)
+			s.wantLast(`waybill_unplanned{lane="",receiver="billing",instance="relay-1"}`, "16")
+			s.wantLast(`waybill_deliveries{lane="",receiver="billing",state="waiting",instance="relay-1"}`, "16")
+		}, []firing{{"WaybillNoRelay", "", "billing"}}},
 		{"failed for good", func(s *site) {
 			s.relay()
 			s.worker(10)

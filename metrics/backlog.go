@@ -30,6 +30,7 @@ type backlog struct {
 	vectors  []*prometheus.GaugeVec // the following ones
 
 	databaseUp, problems, deliveries, ready, oldest, in, done, paused *prometheus.GaugeVec
+	incoming, unplanned                                               *prometheus.GaugeVec
 	limited, keys, limits                                             *prometheus.GaugeVec
 	processes, slots, lease, messages, wait                           *prometheus.GaugeVec
 }
@@ -66,6 +67,10 @@ func newBacklog(c *Collector, config Config) *backlog {
 	b.in = gauge("in_per_minute", "Deliveries that arrived per minute, on average over 5 minutes.", "lane", "receiver")
 	b.done = gauge("done_per_minute", "Deliveries that succeeded per minute, on average over 5 minutes.", "lane", "receiver")
 	b.paused = gauge("paused", "1 for each pause. An empty receiver means the whole lane.", "lane", "receiver")
+	b.incoming = gauge("incoming_rows", "Rows from SQL that no relay has fired yet: waiting and failed.", "state")
+	b.unplanned = gauge("unplanned",
+		"Events for which the relay of a subscriber has not created the deliveries yet. They count as waiting.",
+		"lane", "receiver")
 	b.processes = gauge("processes", "Running relays and workers. A process has a relay for each of its lanes.", "kind")
 	b.slots = gauge("slots", "Slots of all workers: busy and free.", "state")
 	b.lease = gauge("queue_lease_seconds", "Longest time that a message should wait in the queue.", "lane")
@@ -147,18 +152,22 @@ func (b *backlog) set(report *ops.Report) {
 	for _, p := range report.Problems {
 		b.problems.WithLabelValues(p.Kind, p.Lane, p.Receiver).Add(float64(p.Deliveries))
 	}
+	b.incoming.WithLabelValues("waiting").Set(float64(report.Incoming.Waiting))
+	b.incoming.WithLabelValues("failed").Set(float64(report.Incoming.Failed))
 	b.setReceivers(report)
 	b.setProcesses(report.Processes)
 	b.setLanes(report.Lanes)
 }
 
-// setReceivers combines all undeclared receivers in one series. Declared receivers always
-// have their series, because graphs need the zeros.
+// setReceivers combines all undeclared receivers in one series. Declared receivers and subscribers
+// always have their series, because graphs need the zeros.
 func (b *backlog) setReceivers(report *ops.Report) {
 	oldest := map[string]float64{}
 	for _, receiver := range report.Receivers {
 		lane, key := receiver.Lane, receiver.Key
-		if !receiver.Declared {
+		if receiver.Subscribed {
+			b.unplanned.WithLabelValues(lane, key).Set(float64(receiver.Unplanned))
+		} else if !receiver.Declared {
 			lane, key = "", Undeclared
 		}
 		for state, deliveries := range map[string]int64{

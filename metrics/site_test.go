@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -194,6 +195,46 @@ func (s *site) oldRelay() {
 	}
 	if err != nil {
 		s.Fatal(err)
+	}
+}
+
+// insert fires an event from SQL.
+func (s *site) insert(payload string) {
+	s.Helper()
+	const insert = `INSERT INTO waybill_incoming (name, payload, inserted_at) VALUES ('order.placed', ?, ?)`
+	if _, err := s.store.DB().ExecContext(s.Context(), insert, payload, time.Now().UnixMicro()); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// subscriber moves the site to a file, and starts another program on it. That declares the site's receivers
+// and the subscriber billing. It must be the first process.
+func (s *site) subscriber() (stop func()) {
+	s.Helper()
+	path := filepath.Join(s.TempDir(), "waybill.db")
+	s.store = sqlitetest.File(s.T, path, s.registry(0))
+	reg := s.registry(0)
+	reg.Add(waybill.Receiver{
+		Key: "billing", Event: "order.placed", Options: waybill.Options{Subscribe: true},
+		Run: func(context.Context, *waybill.Delivery) error { return nil },
+	})
+	st, discard := sqlitetest.FewPolls(sqlitetest.File(s.T, path, reg), time.Second), slog.New(slog.DiscardHandler)
+	r, err := relay.New(relay.Config{Store: st, Backend: s.queue, Logger: discard, Poll: 10 * time.Second})
+	if err != nil {
+		s.Fatal(err)
+	}
+	w, err := worker.New(worker.Config{Store: st, Backend: s.queue, Logger: discard})
+	if err != nil {
+		s.Fatal(err)
+	}
+	return s.run(func() {}, r, w)
+}
+
+// wantLast checks the value of a series in the last scrape.
+func (s *site) wantLast(series, want string) {
+	s.Helper()
+	if values := s.series[series]; len(values) == 0 || values[len(values)-1] != want {
+		s.Errorf("%s has the values %v, want %s at the end", series, values, want)
 	}
 }
 

@@ -67,7 +67,7 @@ groups:
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#redis-is-gone
 
       - alert: WaybillDeliveriesLate
-        expr: max by (job, lane, receiver) (waybill_problems{kind=~"late|slots_held|throttled|undeclared"})
+        expr: max by (job, lane, receiver) (waybill_problems{kind=~"late|slots_held|throttled|undeclared|unplanned"})
         for: 5m
         keep_firing_for: 5m
         labels: {severity: critical}
@@ -75,6 +75,26 @@ groups:
           summary: Deliveries to {{ or $labels.receiver $labels.lane "several receivers" }} are late
           description: "{{ $value }} deliveries have waited for minutes. `bridge status` says why."
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#the-backlog-grows
+
+      - alert: WaybillIncomingLate
+        expr: max by (job) (waybill_problems{kind="incoming_late"})
+        for: 5m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Relays do not fire the rows that programs insert with SQL
+          description: "{{ $value }} rows have waited for minutes. `bridge status` says why."
+          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#events-of-other-programs-do-not-arrive
+
+      - alert: WaybillIncomingFailed
+        expr: max by (job) (waybill_problems{kind="incoming_failed"})
+        for: 5m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Rows that programs have inserted with SQL cannot be fired
+          description: "{{ $value }} rows stay with their error. `bridge incoming --failed` lists them."
+          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#events-of-other-programs-do-not-arrive
 
       - alert: WaybillOldRelay
         expr: max by (job, lane, receiver) (waybill_problems{kind="old_relay"})
@@ -125,7 +145,7 @@ groups:
       - alert: WaybillProblem
         expr: |
           max by (job, kind, lane, receiver) (waybill_problems{
-            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked"})
+            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked|unplanned|incoming_late|incoming_failed"})
         for: 10m
         keep_firing_for: 5m
         labels: {severity: warning}
