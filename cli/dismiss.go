@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -23,8 +25,10 @@ later. To deliver missed events, use "bridge replay". To dismiss failed deliveri
 		Example: `  bridge dismiss missed --receiver audit.log --reason 'these were test orders'
   bridge dismiss unordered --dry-run`,
 		ValidArgs: []string{"missed", "missed_pruned", "unordered"},
-		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 1 || !slices.Contains(cmd.ValidArgs, args[0]) {
+				return usagef("name the kind of the problem: %s", strings.Join(cmd.ValidArgs, ", "))
+			}
 			return a.withStore(cmd, func(st store.Store) error {
 				c.question = func(events string) string {
 					return events + " events" + ofReceiver(receiver) + " will not be reported any more"

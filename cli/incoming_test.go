@@ -92,6 +92,7 @@ func TestSubscriptions(t *testing.T) {
 		}
 	}
 
+	b.fails(2, []string{"name one receiver"}, "unsubscribe")
 	b.fails(1, []string{"use one of billing"}, "unsubscribe", "biling")
 	b.outputHas("unsubscribe billing --dry-run", "would be dropped: 1")
 	b.outputHas("unsubscribe billing", "dropped: 1 the subscription of billing has ended")

@@ -116,7 +116,8 @@ func TestRecommendedCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	subscriber := *b
-	subscriber.receivers = b.file("subscriber.yaml", `receivers: [{key: "`+key+`", event: a, subscribe: true, exec: ['true']}]`)
+	subscriber.receivers = b.file("subscriber.yaml",
+		`receivers: [{key: "`+key+`", event: a, subscribe: true, exec: ['true']}]`)
 	subscriber.succeeds("relay", "--once", "--all-lanes")
 	st, now := b.openSQLite(reg), time.Now()
 	old := now.Add(-48 * time.Hour)
@@ -143,7 +144,9 @@ func TestRecommendedCommands(t *testing.T) {
 		{"unplanned", "list", func(s *troubled) {
 			s.processes[0].Queue.Receivers, s.count.Receiver = []string{key}, stored.NoteReceiver(key)
 		}},
-		{"abandoned", "unsubscribe", func(s *troubled) { s.subscriptions = []port.Subscription{{Receiver: key, ServedAt: old}} }},
+		{"abandoned", "unsubscribe", func(s *troubled) {
+			s.subscriptions = []port.Subscription{{Receiver: key, ServedAt: old}}
+		}},
 		{"incoming_failed", "incoming", func(s *troubled) { s.incoming.Failed = 1 }},
 		{"incoming_late", "processes", func(s *troubled) { s.incoming.Waiting = 1 }},
 		{"incoming_late", "relay", func(s *troubled) { s.incoming.Waiting, s.processes = 1, nil }},

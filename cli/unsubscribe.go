@@ -25,8 +25,10 @@ Deliveries that the relay has already created stay.
 Also remove the receiver or its Subscribe. Otherwise its relay subscribes again at its next start.`,
 		Example: `  bridge unsubscribe billing.invoice --dry-run
   bridge unsubscribe billing.invoice --reason 'the service is removed'`,
-		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return usagef("name one receiver, as `bridge subscriptions` prints it")
+			}
 			return a.withStore(cmd, func(st store.Store) error { return unsubscribe(cmd, st, args[0], &c) })
 		},
 	}

@@ -35,7 +35,8 @@ const (
 // docs/operate/problems.md lists all kinds, the most urgent first.
 //
 // A receiver is in one problem only, because one cause must not look like several. Only
-// flow_ignored, clock, blocked, failed, unplanned and abandoned can come beside another one.
+// flow_ignored, clock, blocked, failed, unplanned, abandoned and the kinds about missed events can come
+// beside another one.
 type Problem struct {
 	Kind       string    `json:"kind"`
 	Receiver   string    `json:"receiver,omitempty"` // empty if it concerns several

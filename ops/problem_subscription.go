@@ -9,30 +9,38 @@ import (
 	"github.com/waybill-go/waybill/internal/text/words"
 )
 
-// findAbsentSubscribers finds work that waits while the program of a subscriber is down. Other programs need not
+// findAbsentSubscribers finds work that waits while the programs of subscribers are down. Other programs need not
 // declare a subscriber, so findUnserved would give the wrong cause.
 func (r *Report) findAbsentSubscribers() {
 	waiting := r.affected(problem.NoRelay, func(receiver *Receiver) bool {
-		since := clock.EarliestSet(receiver.waits, receiver.unplannedSince)
-		waits := !since.IsZero() && r.At.Sub(since) >= restartTime && !r.paused(receiver)
-		subscribes := receiver.Subscribed || receiver.Unplanned > 0
-		return subscribes && waits && r.unserved(receiver, relayRole) != ""
+		unplanned := receiver.Unplanned > 0 && r.At.Sub(receiver.unplannedSince) >= restartTime && !r.paused(receiver)
+		planned := receiver.Subscribed && (r.waitsFor(receiver, restartTime) || r.owes(receiver, graceTime))
+		return (unplanned || planned) && r.unserved(receiver, relayRole) != ""
 	})
-	for _, receiver := range waiting { // each can have its own program
-		since := clock.EarliestSet(receiver.waits, receiver.unplannedSince)
-		deliveries := receiver.Waiting + receiver.Retrying
-		r.addFor(receiver, problem.Finding{
-			Kind: problem.NoRelay, Since: since, Deliveries: deliveries,
-			What: noSubscriber + receiver.Key + ": " + r.waitText(since, deliveries),
-			Remedy: problem.Remedy{
-				Advice:  "nothing is lost: start the program that declares it; this lists the subscriptions:",
-				Command: command.Subscriptions,
-			},
-		})
+	if len(waiting) == 0 {
+		return
 	}
+	since, deliveries, _ := r.waitSinceDue(waiting...)
+	for _, receiver := range waiting {
+		since = clock.EarliestSet(since, receiver.unplannedSince)
+	}
+	keys := keysOf(waiting)
+	r.add(problem.Finding{
+		Kind: problem.NoRelay, Receivers: keys, Since: since, Deliveries: deliveries,
+		What: noRelayFor(keys...) + ": " + r.waitText(since, deliveries),
+		Remedy: problem.Remedy{
+			Advice:  "nothing is lost: start a relay in the subscriber's program; this lists the subscriptions:",
+			Command: command.Subscriptions,
+		},
+	})
 }
 
-const noSubscriber = "no relay runs for the subscriber "
+func noRelayFor(subscribers ...string) string {
+	if len(subscribers) == 1 {
+		return "no relay runs for the subscriber " + subscribers[0]
+	}
+	return "no relay runs for the subscribers " + names(subscribers)
+}
 
 // findUnplanned finds events that a running relay does not plan for its subscriber. It leaves the receiver to
 // the other rules, because the deliveries of other events go on.
@@ -50,6 +58,7 @@ func (r *Report) findUnplanned() {
 		if receiver.planError != "" {
 			cause = Brief(receiver.planError)
 		}
+		receiver.DoneIn = 0
 		r.addFor(receiver, problem.Finding{
 			Kind: problem.Unplanned, Since: receiver.unplannedSince, Deliveries: receiver.Unplanned,
 			What: fmt.Sprintf("the relay of the subscriber %s has not planned %s, the oldest since %s", receiver.Key,

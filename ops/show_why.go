@@ -124,7 +124,7 @@ func (r *Report) describeOwed(d *DeliveryDetails) (why, fix string) {
 func (r *Report) describeUnplanned(d *DeliveryDetails) (why, fix string) {
 	switch {
 	case r.plannedSince(d.Receiver).IsZero():
-		return noSubscriber + d.Receiver, command.Subscriptions
+		return noRelayFor(d.Receiver), command.Subscriptions
 	case d.LastError != "":
 		return "its relay cannot plan the event, and tries again" + lastError(d), command.Subscriptions
 	}

@@ -80,7 +80,7 @@ func (p *twoPrograms) wantProblems(want ...string) {
 	equal(p, "problems", problemsOf(p.T, p.tool), want)
 }
 
-const startBilling = "\nnothing is lost: start the program that declares it; this lists the subscriptions: " +
+const startBilling = "\nnothing is lost: start a relay in the subscriber's program; this lists the subscriptions: " +
 	"$ bridge subscriptions"
 
 func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
@@ -125,6 +125,17 @@ func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
 		equal(p, "runs", p.billed.Load(), int64(2))
 		p.otherRelay("mail")
 		equal(p, "problems if the receivers differ in more than subscribers", len(problemsOf(p.T, p.tool)), 1)
+	})
+}
+
+func TestASubscriberThatIsDownDuringABackoffIsNotUndeclared(t *testing.T) {
+	withTwoPrograms(t, func(p *twoPrograms) {
+		p.billing.fire(1)
+		p.billing.end("billing", store.Ack{Status: waybill.Pending, Error: "refused", Wait: time.Hour})
+		time.Sleep(5 * time.Minute)
+		p.otherRelay()
+		p.wantProblems("no_relay: no relay runs for the subscriber billing: 1 delivery waits, the oldest since 00:00:01" +
+			startBilling)
 	})
 }
 

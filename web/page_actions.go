@@ -72,7 +72,8 @@ var actions = map[string]action{
 		title: "Retry", role: Operate, do: retryIncoming, accepts: "id+ limit set", options: []option{limitOption},
 	},
 	"delete_incoming": {
-		title: "Delete", role: Administer, do: deleteIncoming, accepts: "id+ failed limit set", options: []option{limitOption},
+		title: "Delete", role: Administer, do: deleteIncoming, accepts: "id+ failed limit set",
+		options: []option{limitOption},
 	},
 	"prune": {
 		role: Administer, do: prune, accepts: "keep older_than limit batch_size set",

@@ -173,7 +173,8 @@ var table = []Row{{
 	Kind:    IncomingFailed,
 	Meaning: "Rows that were inserted with SQL cannot be fired.",
 	Effect:  KeepsState,
-	Remedy:  always("relays try them each minute: remove the cause, or delete them; this lists them:", command.FailedIncoming),
+	Remedy: always("relays try them each minute: remove the cause, or delete them; this lists them:",
+		command.FailedIncoming),
 	Buttons: failedIncomingButtons,
 }, {
 	Kind: ScheduleFailing,
