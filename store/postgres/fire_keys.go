@@ -145,14 +145,26 @@ func describeKeys(keys []string) string {
 	return "the ordered keys " + strings.Join(shown, ", ")
 }
 
-const keyHolderSQL = `SELECT id FROM waybill.event WHERE dedupe_key = @key::text`
+// keyHolderTexts return no row unless the guard holds, and 0 if the role cannot see the event.
+var keyHolderTexts = withGuards(
+	`SELECT COALESCE((SELECT id FROM waybill.event WHERE dedupe_key = @key::text), 0) WHERE {guard}`)
 
-// duplicate returns the event that has a dedupe key, with the error for it.
-func (o *operations) duplicate(ctx context.Context, s session, key string) (holder []int64, err error) {
-	search := query(&holder, scan.One, keyHolderSQL, named.Args{"key": key})
+// duplicate says why an event was not written. Unless the reason is the batch's guard, it returns the event that has
+// the dedupe key. A guard that has failed never holds again, because revisions do not repeat.
+func (o *operations) duplicate(
+	ctx context.Context, s session, batch *firedEvents, key string,
+) (holder []int64, err error) {
+	if key == "" {
+		return nil, errOutdated
+	}
+	search := query(&holder, scan.One, keyHolderTexts[batch.guard], batch.withRevision(named.Args{"key": key}))
 	if err := s.send(ctx, []statement{o.adapt(search)}); err != nil {
 		return nil, fmt.Errorf("fire: find the event with dedupe key %q: %w", key, err)
 	}
+	if len(holder) == 0 {
+		return nil, errOutdated
+	}
+	holder = slices.DeleteFunc(holder, func(id int64) bool { return id == 0 })
 	return holder, fmt.Errorf("fire with %w", store.Key{Text: key}.InUse())
 }
 

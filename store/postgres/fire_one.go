@@ -16,18 +16,16 @@ import (
 // writeSQL. That one needs twice the server's time for one event, because its arrays, sorts and joins take longer to
 // set up than the rows to write. Arrays for the deliveries alone would cost 11 to 19 % more.
 //
-// {deliveries} has a deliverySQL for each delivery. The id is 0 if the dedupe key exists. The statement returns no row
-// unless its guard holds.
+// {deliveries} has a deliverySQL for each delivery. The statement returns no row if the dedupe key exists, or if its
+// guard does not hold.
 const fireOneSQL = `
-WITH allowed AS MATERIALIZED (
-    SELECT WHERE {guard}
-), written AS (
+WITH written AS (
     INSERT INTO waybill.event (uid, name, version, payload, headers, dedupe_key, recorded_at,
            occurred_at, correlation_id, causation_id, keep_seconds)
     SELECT @uid::text::uuid, @name::text, @version::integer, @payload::text::json, @headers::text::json,
            @dedupe_key::text, now(), @occurred_at::timestamptz, COALESCE(@correlation_id::text, @uid::text),
            @causation_id::bigint, @keep_seconds::integer
-      FROM allowed
+     WHERE {guard}
         ON CONFLICT (dedupe_key) WHERE dedupe_key IS NOT NULL DO NOTHING
     RETURNING id
 ), deliveries AS (
@@ -35,7 +33,7 @@ WITH allowed AS MATERIALIZED (
     SELECT id, receiver, target, digest, max_attempts, COALESCE(held_at, {earliest}), due_at
       FROM written, (VALUES {deliveries}) AS d (receiver, target, digest, max_attempts, held_at, due_at)
 )
-SELECT COALESCE((SELECT id FROM written), 0) FROM allowed`
+SELECT id FROM written`
 
 // deliverySQL is one row of fireOneSQL. Its number replaces the #.
 const deliverySQL = `
@@ -108,7 +106,6 @@ func (f *firedEvents) oneEventArgs() named.Args {
 }
 
 func scanFiredOne(r scan.Row, row *firedRow) error {
-	err := r.Scan(&row.id)
-	row.written = row.id != 0
-	return err
+	row.written = true
+	return r.Scan(&row.id)
 }

@@ -37,7 +37,7 @@ func withGuards(text string) guarded {
 }
 
 // errOutdated means that a guard has refused the write.
-var errOutdated = errors.New("the subscriptions have changed: fire again")
+var errOutdated = errors.New("fire: the subscriptions have changed: fire again")
 
 // knownSubscribers returns nil if the tables are too old for subscriptions.
 func (o *operations) knownSubscribers() *rows.Subscribers {

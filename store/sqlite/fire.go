@@ -86,14 +86,11 @@ func (s *step) insert(plans []*waybill.Plan) ([]int64, error) {
 	if earlier, err := s.findDuplicate(plans); err != nil {
 		return earlier, err
 	}
-	ids := make([]int64, len(plans))
-	for i, plan := range plans {
-		var err error
-		if ids[i], err = s.insertEvent(plan); err != nil {
-			return nil, err
-		}
+	ids, known, err := s.insertEvents(plans)
+	if err != nil {
+		return nil, err
 	}
-	if err := s.insertNotes(plans, ids); err != nil {
+	if err := s.insertNotes(known, plans, ids); err != nil {
 		return nil, err
 	}
 	if _, err := s.insertDeliveries(plans, ids); err != nil {
@@ -134,13 +131,17 @@ func (s *step) findDuplicate(plans []*waybill.Plan) (earlier []int64, err error)
 
 // insertEventSQL writes one event. A statement with the rows of 25 events takes more than twice as long for each,
 // because the driver's time to bind parameters grows with the square of their number.
-const insertEventSQL = `
-INSERT INTO waybill_event (uid, name, version, payload, headers, recorded_at, dedupe_key, occurred_at,
-       correlation_id, causation_id, suppressed, keep_seconds)
-VALUES (@uid, @name, @version, @payload, @headers, @now, @dedupe_key, @occurred_at,
-       @correlation_id, @causation_id, @suppressed, @keep_seconds)`
+const insertEventSQL = `INSERT` + eventValuesSQL + `@uid)`
 
-func (s *step) insertEvent(plan *waybill.Plan) (id int64, err error) {
+// eventValuesSQL lacks the last value, which is the uid.
+const eventValuesSQL = `
+  INTO waybill_event (name, version, payload, headers, recorded_at, dedupe_key, occurred_at,
+       correlation_id, causation_id, suppressed, keep_seconds, uid)
+VALUES (@name, @version, @payload, @headers, @now, @dedupe_key, @occurred_at,
+       @correlation_id, @causation_id, @suppressed, @keep_seconds, `
+
+// insertEvent returns 0 if the statement has written nothing.
+func (s *step) insertEvent(text string, plan *waybill.Plan, more named.Args) (id int64, err error) {
 	event := plan.Event
 	var headers any
 	if len(event.Headers) > 0 {
@@ -151,7 +152,7 @@ func (s *step) insertEvent(plan *waybill.Plan) (id int64, err error) {
 		headers = string(text)
 	}
 	uid := uuid.NewString()
-	result, err := s.execute(insertEventSQL, named.Args{
+	result, err := s.execute(text, more, named.Args{
 		"uid":            uid,
 		"name":           event.Name,
 		"version":        event.Version,
@@ -166,6 +167,9 @@ func (s *step) insertEvent(plan *waybill.Plan) (id int64, err error) {
 		"keep_seconds":   orNull(int64((plan.Keep + time.Second - 1) / time.Second)),
 	})
 	if err != nil {
+		return 0, err
+	}
+	if n, err := result.RowsAffected(); n == 0 {
 		return 0, err
 	}
 	return result.LastInsertId()

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/waybill-go/waybill"
@@ -9,20 +10,36 @@ import (
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-const revisionSQL = `SELECT COALESCE(sum(revision), 0) FROM waybill_subscription`
+// insertIfCurrentSQL is insertEventSQL while the store's copy of the subscriptions is current: see rows.Subscribers.
+// Otherwise the uid is NULL, and SQLite leaves the row out. A query for the revision would make Fire 19 % slower.
+const insertIfCurrentSQL = `
+INSERT OR IGNORE` + eventValuesSQL + `
+       (SELECT iif(total(revision) = @revision, @uid, NULL) FROM waybill_subscription))`
 
-// subscribers returns the store's copy of the subscriptions, after a check that it is current.
-func (s *step) subscribers() (*rows.Subscribers, error) {
-	revision, _, err := readRow(s, scan.One[int64], revisionSQL)
-	if known := s.db.subscribers.Load(); err != nil || known != nil && known.Revision == revision {
-		return known, err
+// insertEvents also returns the subscriptions. They are current if one of the events can have notes.
+func (s *step) insertEvents(plans []*waybill.Plan) (ids []int64, known *rows.Subscribers, err error) {
+	ids = make([]int64, len(plans))
+	known = cmp.Or(s.db.subscribers.Load(), &rows.Subscribers{})
+	if rows.CanHaveNotes(plans) {
+		ids[0], err = s.insertEvent(insertIfCurrentSQL, plans[0], named.Args{"revision": known.Revision})
+		if err == nil && ids[0] == 0 {
+			known, err = s.readSubscribers()
+		}
 	}
+	for i := 0; i < len(plans) && err == nil; i++ {
+		if ids[i] == 0 {
+			ids[i], err = s.insertEvent(insertEventSQL, plans[i], nil)
+		}
+	}
+	return ids, known, err
+}
+
+func (s *step) readSubscribers() (*rows.Subscribers, error) {
 	var all []rows.Subscription
 	if err := readRows(s, &all, rows.ScanSubscription, subscriptionSQL.All); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read the subscriptions: %w", err)
 	}
 	known := rows.NewSubscribers(all)
 	s.db.subscribers.Store(known)
@@ -30,14 +47,7 @@ func (s *step) subscribers() (*rows.Subscribers, error) {
 }
 
 // insertNotes writes the notes for subscribers. It removes the deliveries that they replace from the plans.
-func (s *step) insertNotes(plans []*waybill.Plan, events []int64) error {
-	if !rows.CanHaveNotes(plans) {
-		return nil
-	}
-	known, err := s.subscribers()
-	if err != nil {
-		return fmt.Errorf("read the subscriptions: %w", err)
-	}
+func (s *step) insertNotes(known *rows.Subscribers, plans []*waybill.Plan, events []int64) error {
 	noteOrdered := hint.From(s.ctx).NoteOrdered
 	for i, plan := range plans {
 		notes, rest := known.Notes(s.db.registry, plan, noteOrdered)

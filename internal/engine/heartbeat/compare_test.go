@@ -12,12 +12,10 @@ import (
 
 // subscribed counts the reads of its subscriptions.
 type subscribed struct {
-	subscriptions
+	port.Driver
 	list  []port.Subscription
 	reads int
 }
-
-type subscriptions = port.Subscriptions
 
 func (s *subscribed) Subscriptions(context.Context) ([]port.Subscription, error) {
 	s.reads++

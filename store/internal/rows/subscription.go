@@ -17,7 +17,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// SubscriptionSQL has the statements of subscriptions. Only Count takes long.
+// SubscriptionSQL has the statements of subscriptions.
 type SubscriptionSQL struct {
 	All   string // returns the SubscriptionColumns of all rows, by receiver
 	Count string // of the notes of @note_receiver: their number, the first due time, and one error
@@ -38,6 +38,7 @@ const SubscriptionColumns = `receiver, revision, lane, events, since, served_at,
 type Subscription struct {
 	receiver, lane  string
 	revision        int64
+	names           []string             // the keys of events, sorted; a slice is quicker for Fire
 	events          map[string]time.Time // since when a release lacks the name or pattern, or the zero time
 	since, servedAt time.Time
 	ended           bool
@@ -48,19 +49,12 @@ func ScanSubscription(r scan.Row, s *Subscription) error {
 	var events []byte
 	err := r.Scan(&s.receiver, &s.revision, &s.lane, &events, scan.Time(&s.since), scan.Time(&s.servedAt), &s.ended)
 	_ = json.Unmarshal(events, &s.events) // a row that was changed by hand must not fail each Fire
+	s.names = slices.Sorted(maps.Keys(s.events))
 	return err
 }
 
-func (s Subscription) includes(event string) bool {
-	if s.ended {
-		return false
-	}
-	for name := range s.events {
-		if name == event || stored.Matches(name, event) {
-			return true
-		}
-	}
-	return false
+func (s *Subscription) includes(event string) bool {
+	return slices.ContainsFunc(s.names, func(name string) bool { return name == event || stored.Matches(name, event) })
 }
 
 // lackedFor is how long a subscription keeps an event that a running release does not declare. During a deploy or
@@ -103,9 +97,7 @@ func Subscriptions(ctx context.Context, db DB, sql SubscriptionSQL) ([]port.Subs
 	found := make([]port.Subscription, len(all))
 	counts := make([]Statement, len(all))
 	for i, s := range all {
-		found[i] = port.Subscription{
-			Receiver: s.receiver, Events: slices.Sorted(maps.Keys(s.events)), Since: s.since, ServedAt: s.servedAt,
-		}
+		found[i] = port.Subscription{Receiver: s.receiver, Events: s.names, Since: s.since, ServedAt: s.servedAt}
 		counts[i] = Exec(sql.Count, named.Args{"note_receiver": stored.NoteReceiver(s.receiver)})
 		counts[i].Reset = func() {}
 		counts[i].Each = func(r scan.Row) error {
@@ -169,8 +161,8 @@ func Subscribe(
 		var statements []Statement
 		for i, read := range own {
 			args := read.servedBy(reg.Receiver(key), now).args()
-			statements = append(statements, counting(&written[i], sql.Write, args))
 			args["read_revision"] = read.revision
+			statements = append(statements, counting(&written[i], sql.Write, args))
 		}
 		if starting { // this release may have the correction
 			statements = append(statements, Exec(sql.ResetFailedNotes, named.Args{"note_receivers": noteReceivers(keys)}))

@@ -184,7 +184,7 @@ func (b *noteBatch) plan(ctx context.Context, tables NoteTables, notes []OwedNot
 // wants is false for an event that no release of the receiver has declared for a long time: see lackedFor.
 func (b *noteBatch) wants(event *waybill.Event, subscriptions []Subscription) bool {
 	return receives(b.replay.Receiver, event.Name) || slices.ContainsFunc(subscriptions, func(s Subscription) bool {
-		return slices.Contains(b.replay.Keys, s.receiver) && s.includes(event.Name)
+		return !s.ended && slices.Contains(b.replay.Keys, s.receiver) && s.includes(event.Name)
 	})
 }
 
