@@ -25,6 +25,7 @@ type entry struct {
 	Receiver string `json:",omitempty"`
 	Event    int64  `json:",omitempty"`
 	Key      string `json:",omitempty"`
+	N        int    `json:",omitempty"` // the number of a posting in its account
 	Taken    int64  `json:",omitempty"` // in microseconds; it identifies the run
 	Expired  bool   `json:",omitempty"` // the run has ended after its lease, so no rule applies to it
 }

@@ -37,6 +37,9 @@ var programs = map[string]func() int{
 	"worker": func() int { return cli.Worker(waybill.NewRegistry()) },
 	"shop":   func() int { return cli.Main(shop()) },
 	"bank":   func() int { return cli.Main(bank(os.Getenv(bankRecord))) },
+
+	"journal": func() int { return cli.Main(journal(os.Getenv(postingsRecord))) },
+	"service": runService,
 }
 
 func TestMain(m *testing.M) {

@@ -14,6 +14,12 @@ const (
 	outageLasts  = 2 * time.Second
 	outageOrders = 50
 	patience     = 2 * time.Minute // for the status to name a problem, and for its end
+
+	sqlEvents    = 300
+	sqlBatch     = 5           // the most events in a transaction
+	sqlKillGap   = time.Second // the longest time between two kills
+	serviceSteps = 4           // random ones, beside the deployments
+	serviceSeeds = 1
 )
 
 var fleetQueues = []string{"asynq", "local"}
