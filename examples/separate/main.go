@@ -1,5 +1,5 @@
 // Command separate is a shop on PostgreSQL and Asynq, with separate processes for the relay
-// and the worker. They are one program, because they need the same declarations.
+// and the worker. For programs that share no declarations, see examples/services.
 //
 //	export DATABASE_URL=postgres://… REDIS_URL=redis://…
 //	go build ./examples/separate

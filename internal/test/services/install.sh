@@ -33,7 +33,7 @@ install_spin() {
 
 # install_missing SERVER... installs the packages of these servers. It also tries to install
 # the servers that single tests start, the C compiler for go test -race, Spin, promtool, which
-# tests the alerts, and the part of Chromium that needs no screen.
+# tests the alerts, the part of Chromium that needs no screen, and psql and Python for the examples.
 install_missing() {
 	local must=() want=()
 	[ -n "$(postgres_bin)" ] || want+=(postgresql)
@@ -42,6 +42,8 @@ install_missing() {
 	has_compiler || want+=(gcc libc6-dev)
 	command -v spin >/dev/null || want+=(spin)
 	command -v promtool >/dev/null || want+=(prometheus)
+	command -v psql >/dev/null || want+=(postgresql-client)
+	command -v python3 >/dev/null || want+=(python3)
 	has_chromium || want+=(chromium-headless-shell)
 	case " $* " in *" postgres "*) [ -n "$(postgres_bin)" ] || must+=(postgresql) ;; esac
 	case " $* " in *" redis "*) command -v redis-server >/dev/null || must+=(redis-server) ;; esac
