@@ -24,7 +24,8 @@ import (
 // The files follow a message: backend_enqueue.go sends it, and backend_consume.go receives it.
 // An idle consumer waits for backend_group.go.
 type Backend struct {
-	redisClient
+	client        redis.UniversalClient
+	opened        bool // the client is not borrowed
 	checkInterval time.Duration
 	log           *slog.Logger
 	consuming     atomic.Int64 // calls of Consume
@@ -92,7 +93,8 @@ func newBackend(c redisClient, opts []Options) (*Backend, error) {
 		options.CheckInterval = 100 * time.Millisecond
 	}
 	b := &Backend{
-		redisClient:   c,
+		client:        c.client,
+		opened:        c.opened,
 		checkInterval: options.CheckInterval,
 		log:           cmp.Or(options.Logger, slog.Default()).With("backend", "asynq"),
 	}
