@@ -106,7 +106,8 @@ func TestMigrationTools(t *testing.T) {
 			queue := wire.QueueOptions{URL: "river:?schema=jobs", StoreURL: options.URL}
 			river := must(wire.RiverSQL(queue.URL))
 			scripts := []string{river, river} // the second finds River's tables
-			for _, step := range must(wire.Steps(options, 0)) {
+			steps := must(wire.Steps(options, 0))
+			for _, step := range steps {
 				scripts = append(scripts, step.SQL+fmt.Sprintf("CREATE TABLE after_%d AS SELECT current_setting('lock_timeout') AS wait;\n", step.Format))
 			}
 			if err := tool.run(db, scripts...); err != nil {
@@ -117,7 +118,8 @@ func TestMigrationTools(t *testing.T) {
 				t.Errorf("River's own migration: changed %t, %v", changed, err)
 			}
 			expectTrue(t, db, "a.wait = '0' AND b.wait = '0' FROM public.after_2 AS a, public.after_3 AS b")
-			expectTrue(t, db, "count(*) = 4 FROM pg_tables WHERE schemaname = 'public'") // with the tool's own
+			tables := len(steps) + 1 // with the tool's own
+			expectTrue(t, db, fmt.Sprintf("count(*) = %d FROM pg_tables WHERE schemaname = 'public'", tables))
 		})
 	}
 }
