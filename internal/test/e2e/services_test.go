@@ -92,7 +92,7 @@ func postFromGo(reg *waybill.Registry, service string) error {
 		db = own.DB()
 	}
 	by := poster{random: rand.New(rand.NewPCG(uint64(os.Getpid()), 0)), kind: service, most: 3}
-	for ; err == nil; time.Sleep(serviceGap) {
+	for began := time.Now(); err == nil; began = rest(began) {
 		_, err = by.post(ctx, db, func(tx *sql.Tx, p posting) error {
 			_, err := st.(firer).Fire(ctx, waybill.FromSQL(tx), p)
 			return err
@@ -105,8 +105,12 @@ type firer interface {
 	Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error)
 }
 
-// serviceGap is the time between two transactions of a producer.
-const serviceGap = 250 * time.Millisecond
+// rest waits between two transactions of a producer, and returns the time. It waits longer after a slow one, so that a
+// busy machine gets less work.
+func rest(began time.Time) time.Time {
+	time.Sleep(250*time.Millisecond + 4*time.Since(began))
+	return time.Now()
+}
 
 func (b *postingsBundle) startService(r release) *process.Process {
 	b.Helper()
@@ -185,8 +189,9 @@ func plan(random *rand.Rand) (steps []step) {
 func (d *deployment) prove(seed uint64) {
 	stopSQL := d.keepPostingFromSQL(rand.New(rand.NewPCG(seed, 1)))
 	steps := plan(rand.New(rand.NewPCG(seed, 0)))
-	d.Logf("steps: %v", steps)
+	began := time.Now()
 	for _, s := range steps {
+		d.Logf("%s %s after %s", s.action, s.service, time.Since(began).Round(time.Millisecond))
 		d.take(s)
 		d.awaitPostings("sql")
 		for service := range d.running {
@@ -242,7 +247,7 @@ func (b *postingsBundle) keepPostingFromSQL(random *rand.Rand) (stop func()) {
 	ctx, cancel := context.WithCancel(b.Context())
 	var posting sync.WaitGroup
 	posting.Go(func() {
-		for ; ctx.Err() == nil; time.Sleep(serviceGap) {
+		for began := time.Now(); ctx.Err() == nil; began = rest(began) {
 			if _, err := b.postFromSQL(poster{random: random, kind: "sql", most: 3}); err != nil && ctx.Err() == nil {
 				b.Errorf("post from SQL: %v", err)
 				return
