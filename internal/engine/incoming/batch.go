@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -65,7 +66,10 @@ func (d *deferredRows) add(id int64, keys []key) {
 
 func (d *deferredRows) has(k key) bool { return d.keys[k] }
 
-func (b *batch) fail(id int64, err error) { b.failed[id] = err.Error() }
+// fail keeps the error for the row. Fire names the Go type if the event's name is wrong, but a producer knows none.
+func (b *batch) fail(id int64, err error) {
+	b.failed[id] = strings.TrimPrefix(err.Error(), "fire waybill.Envelope: ")
+}
 
 func (b *batch) fire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, batchTimeout)

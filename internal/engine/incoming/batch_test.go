@@ -84,6 +84,9 @@ func TestRowsThatCannotBeFiredStayAndDelayNoOther(t *testing.T) {
 			if !strings.Contains(row.Error, bad[i].wantError) || row.RetryAt.IsZero() {
 				b.Errorf("row %.80s has the error %q, want %q", bad[i].values, row.Error, bad[i].wantError)
 			}
+			if strings.Contains(row.Error, "Envelope") {
+				b.Errorf("the error %q names a Go type that the producer has not used", row.Error)
+			}
 		}
 		b.wantDelivered(append(good, "unique1")...)
 	}, withFaultyTargets)
