@@ -12,7 +12,7 @@ import (
 // Log messages of processes that share a namespace with another program.
 const (
 	notDeclared = "receiver is not declared in this worker, row released"
-	twoPrograms = "two programs use the same namespace: declare all receivers in both, or use a namespace for each"
+	twoPrograms = "two programs use the same namespace: declare all receivers in both"
 )
 
 // Two programs with different receivers share a database and a Redis. They must not affect
