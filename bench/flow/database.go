@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/waybill-go/waybill/store/postgres"
 )
@@ -58,6 +59,12 @@ func (p *program) buffersDuring(ctx context.Context, f func() error) (float64, e
 		return 0, err
 	}
 	after, err := p.buffers(ctx)
+	for try := 0; err == nil && after == before && try < 100; try++ { // busy sessions report only once a second
+		err = sleep(ctx, 100*time.Millisecond)
+		if err == nil {
+			after, err = p.buffers(ctx)
+		}
+	}
 	return after - before, err
 }
 
