@@ -53,7 +53,7 @@ BENCH = $(WITH_DURABLE_SERVICES); $(GO) build -C $(PEERS) -o '$(abspath $(BIN))/
 
 ALL = $(filter ./...,$(PKG))
 # Go starts packages in this order. The longest come first, so that others run while they wait.
-PACKAGES = $(if $(ALL),$(CROWDED) ./store/... ./web ./cli) $(PKG)
+PACKAGES = $(if $(ALL),$(CROWDED) ./store/... ./web ./cli ./bridge ./ops ./metrics) $(PKG)
 # These packages run many relays and workers at once. With the race detector, their polls can use
 # both cores. So they are then tested one at a time.
 CROWDED    = ./internal/test/e2e ./backend/...
