@@ -79,7 +79,7 @@ func (b bench) lone(ctx context.Context) (results []result, err error) {
 }
 
 // buildScript builds both programs in the folder $1. They have the same dependencies, so that only Waybill differs.
-// This package may therefore use only what the earlier commit has.
+// This package may therefore use only what the earlier commit has, except in incoming.go.
 const buildScript = `
 set -euo pipefail
 cd "$(git rev-parse --show-toplevel)"
@@ -87,6 +87,8 @@ mkdir "$1/tree"
 git archive "$2" | tar -x -C "$1/tree"
 rm -r "$1/tree/bench"
 cp -r bench go.mod go.sum "$1/tree"
+rm "$1/tree/bench/flow/incoming.go" # the earlier commit has no such rows
+grep -v 'bench\.incoming' bench/flow/main.go >"$1/tree/bench/flow/main.go"
 if [ -d "$1/tree/internal/wire" ]; then # its earlier place
 	mkdir "$1/tree/internal/connect"
 	cp -r "$1/tree/internal/wire" "$1/tree/internal/connect"
