@@ -33,7 +33,7 @@ install_spin() {
 
 # install_missing SERVER... installs the packages of these servers. It also tries to install
 # the servers that single tests start, the C compiler for go test -race, Spin, promtool, which
-# tests the alerts, the part of Chromium that needs no screen, and psql and Python for the examples.
+# tests the alerts, the part of Chromium that needs no screen, and psql, Python and NATS for the examples.
 install_missing() {
 	local must=() want=()
 	[ -n "$(postgres_bin)" ] || want+=(postgresql)
@@ -43,6 +43,7 @@ install_missing() {
 	command -v spin >/dev/null || want+=(spin)
 	command -v promtool >/dev/null || want+=(prometheus)
 	command -v psql >/dev/null || want+=(postgresql-client)
+	command -v nats-server >/dev/null || [ -x /usr/sbin/nats-server ] || want+=(nats-server)
 	command -v python3 >/dev/null || want+=(python3)
 	has_chromium || want+=(chromium-headless-shell)
 	case " $* " in *" postgres "*) [ -n "$(postgres_bin)" ] || must+=(postgresql) ;; esac
@@ -93,6 +94,7 @@ keep_units_down() {
 		postgresql) systemctl --quiet disable postgresql.service ;;
 		pgbouncer) systemctl --quiet disable pgbouncer.service ;;
 		redis-server) systemctl --quiet disable redis-server.service ;;
+		nats-server) systemctl --quiet disable nats-server.service ;;
 		prometheus) systemctl --quiet disable prometheus.service ;;
 		rabbitmq-server) systemctl --quiet disable rabbitmq-server.service epmd.service epmd.socket ;;
 		esac >/dev/null 2>&1 || true

@@ -1,0 +1,135 @@
+package recipes_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+)
+
+type InvoiceChanged struct {
+	Invoice string
+	Status  string
+}
+
+func declarePublisher(reg *waybill.Registry, broker jetstream.Publisher) {
+	waybill.Declare[InvoiceChanged](reg, "invoice.changed")
+	byInvoice := waybill.KeyOf(func(event InvoiceChanged) string { return event.Invoice })
+	waybill.On(reg, "nats.publish", func(ctx context.Context, _ InvoiceChanged) error {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		d := waybill.DeliveryFrom(ctx)
+		_, err := broker.Publish(ctx, d.Event.Name, d.Event.Payload, jetstream.WithMsgID(d.IdempotencyKey()))
+		return err
+	}, waybill.Options{Lease: 30 * time.Second, Flow: &waybill.Flow{Key: byInvoice, Ordered: true}})
+}
+
+// unreliable loses the request of an invoice's second message, and the answer to its fourth, once each.
+type unreliable struct {
+	jetstream.Publisher
+	withoutIDs bool
+	lost       sync.Map
+	stored     atomic.Int64
+}
+
+func (u *unreliable) Publish(
+	ctx context.Context, subject string, data []byte, opts ...jetstream.PublishOpt,
+) (*jetstream.PubAck, error) {
+	var event InvoiceChanged
+	if err := json.Unmarshal(data, &event); err != nil {
+		return nil, err
+	}
+	loses := func(status string) bool {
+		if event.Status != status {
+			return false
+		}
+		_, again := u.lost.LoadOrStore(event, true)
+		return !again
+	}
+	if loses("2") {
+		return nil, errors.New("the request was lost")
+	}
+	if u.withoutIDs {
+		opts = nil
+	}
+	ack, err := u.Publisher.Publish(ctx, subject, data, opts...)
+	if err == nil && loses("4") {
+		return nil, errors.New("the answer was lost")
+	}
+	u.stored.Add(1)
+	return ack, err
+}
+
+// publishInvoices fires six changes of five invoices, and returns the statuses of each invoice in the stream.
+// The broker restarts after the first messages.
+func publishInvoices(t *testing.T, kind string, withoutIDs bool) map[string][]string {
+	ctx, server := t.Context(), services.OwnNATS(t)
+	conn := must(nats.Connect(server.URL, nats.MaxReconnects(-1), nats.ReconnectWait(20*time.Millisecond)))
+	t.Cleanup(conn.Close)
+	client := must(jetstream.New(conn))
+	config := jetstream.StreamConfig{Name: "invoices", Subjects: []string{"invoice.*"}, Duplicates: 24 * time.Hour}
+	stream := must(client.CreateStream(ctx, config))
+	broker := &unreliable{Publisher: client, withoutIDs: withoutIDs}
+	reg := waybill.NewRegistry()
+	declarePublisher(reg, broker)
+	b := setup(t, kind, reg)
+
+	change := func(status int) {
+		for invoice := range 5 {
+			must(b.store.FireAll(ctx, InvoiceChanged{Invoice: fmt.Sprint("invoice-", invoice), Status: strconv.Itoa(status)}))
+		}
+	}
+	change(1)
+	poll.Until(t, "the first messages", func() bool { return broker.stored.Load() == 5 })
+	server.Stop()
+	for status := 2; status <= 6; status++ {
+		change(status)
+	}
+	server.Start()
+	b.await()
+
+	seen := map[string][]string{}
+	for sequence := range must(stream.Info(ctx)).State.LastSeq {
+		var event InvoiceChanged
+		if err := json.Unmarshal(must(stream.GetMsg(ctx, sequence+1)).Data, &event); err != nil {
+			t.Fatal(err)
+		}
+		seen[event.Invoice] = append(seen[event.Invoice], event.Status)
+	}
+	return seen
+}
+
+func TestStreamHasEachEventOnceAndInOrder(t *testing.T) {
+	t.Parallel()
+	want := map[string][]string{}
+	for invoice := range 5 {
+		want[fmt.Sprint("invoice-", invoice)] = []string{"1", "2", "3", "4", "5", "6"}
+	}
+	for _, kind := range stores {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			if diff := cmp.Diff(want, publishInvoices(t, kind, false)); diff != "" {
+				t.Errorf("the stream (-want +got):\n%s", diff)
+			}
+		})
+	}
+	t.Run("control without message ids", func(t *testing.T) {
+		t.Parallel()
+		if got := publishInvoices(t, "sqlite", true)["invoice-0"]; len(got) <= 6 {
+			t.Errorf("the stream has %v, want a repeated message", got)
+		}
+	})
+}

@@ -1,0 +1,91 @@
+// Package recipes_test runs the examples of docs/recipes.md on both stores.
+package recipes_test
+
+import (
+	"context"
+	"database/sql"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store/sqlite"
+)
+
+type testBundle struct {
+	*testing.T
+	store store.Store
+	db    *sql.DB
+}
+
+var stores = []string{"postgres", "sqlite"}
+
+// setup opens a store, and delivers until the end of the test.
+func setup(t *testing.T, kind string, reg *waybill.Registry) *testBundle {
+	b := &testBundle{T: t}
+	if kind == "postgres" {
+		url := services.Postgres(t)
+		st := must(postgres.NewFromURL(url+"&pool_max_conns=20", reg))
+		must(st.Migrate(t.Context()))
+		b.store, b.db = st, must(sql.Open("pgx", url))
+		t.Cleanup(func() { st.Close(); b.db.Close() })
+	} else {
+		st := must(sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "app.db"), reg))
+		b.store, b.db = st, st.DB()
+		t.Cleanup(func() { st.Close() })
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	ended := make(chan error)
+	go func() { ended <- bridge.Run(ctx, b.store, local.New(), bridge.Options{Logger: slog.New(slog.DiscardHandler)}) }()
+	t.Cleanup(func() {
+		stop()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	return b
+}
+
+// await returns when nothing is owed. It retries failed attempts at once, and not after their backoff.
+func (b *testBundle) await() {
+	b.Helper()
+	poll.Until(b, "the end of all deliveries", func() bool {
+		must(ops.Retry(b.Context(), b.store, store.Filter{Status: waybill.Pending}, ops.Action{By: "test"}))
+		all := must(b.store.Deliveries(b.Context(), store.Filter{Limit: 1000}))
+		return !slices.ContainsFunc(all, func(d store.Delivery) bool { return !d.Status.Settled() })
+	})
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func TestPageHasTheExamplesThatRun(t *testing.T) {
+	page := string(must(os.ReadFile("../../../../docs/recipes.md")))
+	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(page, -1)
+	files := []string{"publish_test.go", "join_test.go"}
+	if len(blocks) != len(files) {
+		t.Fatalf("the page has %d examples, want %d", len(blocks), len(files))
+	}
+	for i, file := range files {
+		if !strings.Contains(string(must(os.ReadFile(file))), blocks[i][1]) {
+			t.Errorf("example %d of the page differs from the one in %s", i+1, file)
+		}
+	}
+}
