@@ -49,7 +49,9 @@ func setup(t *testing.T, kind string, reg *waybill.Registry) *testBundle {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error)
-	go func() { ended <- bridge.Run(ctx, b.store, local.New(), bridge.Options{Logger: slog.New(slog.DiscardHandler)}) }()
+	go func() {
+		ended <- bridge.Run(ctx, b.store, local.New(), bridge.Options{Logger: slog.New(slog.DiscardHandler)})
+	}()
 	t.Cleanup(func() {
 		stop()
 		if err := <-ended; err != nil {
