@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,19 +24,25 @@ import (
 //go:embed templates static
 var files embed.FS
 
+//go:embed static/icon.svg
+var markFile string
+
+var mark = template.HTML(markFile)
+
 //go:embed openapi.yaml
 var openAPI []byte
 
-// templates are the pages by name, each with the layout.
+// templates are the pages by name, each with the layout and the shared parts.
 var templates = func() map[string]*template.Template {
 	all := map[string]*template.Template{}
-	layout := template.Must(template.New("layout.html").Funcs(functions).ParseFS(files, "templates/layout.html"))
+	layout := template.Must(template.New("layout.html").Funcs(functions).
+		ParseFS(files, "templates/layout.html", "templates/part_*.html"))
 	entries, err := files.ReadDir("templates")
 	if err != nil {
 		panic(err)
 	}
 	for _, entry := range entries {
-		if name, ok := strings.CutSuffix(entry.Name(), ".html"); ok && name != "layout" {
+		if name, ok := strings.CutSuffix(entry.Name(), ".html"); ok && layout.Lookup(entry.Name()) == nil {
 			all[name] = template.Must(template.Must(layout.Clone()).ParseFS(files, "templates/"+entry.Name()))
 		}
 	}
@@ -70,6 +77,14 @@ var functions = template.FuncMap{
 	"remedies": remedies,
 	"steps":    arithmetic,
 	"length":   advice.Length,
+
+	// The parts of render_parts.go.
+	"ago":    ago,
+	"badge":  badge,
+	"status": statusBadge,
+	"prose":  prose,
+	"icon":   icon,
+	"mark":   func() template.HTML { return mark },
 }
 
 // page is what a template gets.
@@ -82,6 +97,28 @@ type page struct {
 	Data    any
 	Error   string
 	Refresh bool // the page changes by itself
+}
+
+// section is a link of the navigation.
+type section struct {
+	Title, Path string
+	Current     bool
+}
+
+// Sections returns the navigation. A page is in the section that lists the name of its template.
+func (p page) Sections() []section {
+	link := func(title, path string, pages ...string) section {
+		return section{Title: title, Path: path, Current: slices.Contains(pages, p.Name)}
+	}
+	return []section{
+		link("Overview", "", "overview"),
+		link("Deliveries", "deliveries", "deliveries", "delivery", "event"),
+		link("Errors", "errors", "errors"),
+		link("Receivers", "receivers", "receivers", "receiver"),
+		link("Incoming", "incoming", "incoming"),
+		link("Limits", "limits", "limits"),
+		link("Sizing", "sizing", "sizing", "sizing_lane"),
+	}
 }
 
 // root returns the relative path to the overview, so that links work below any path.
