@@ -37,6 +37,8 @@ func TestFlowIsChecked(t *testing.T) {
 		{flow{Ordered: true}, "set Flow.Key"},
 		{flow{PerKey: limit{Rate: 1}}, "set Flow.Key"},
 		{flow{Key: byNotes, SkipFailed: true}, "set Flow.Ordered"},
+		{flow{Key: byNotes, Latest: true}, "set Flow.Ordered"},
+		{flow{Key: byNotes, Ordered: true, Latest: true}, ""},
 		{flow{Key: byNotes, Ordered: true, PerKey: limit{Concurrency: 2}}, "remove its concurrency of 2"},
 		{flow{Key: byNotes, PerKey: limit{Concurrency: -1}}, "limit per key: concurrency -1"},
 		{flow{Limit: limit{Concurrency: 10_001}}, "limit: concurrency 10001"},

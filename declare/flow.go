@@ -22,7 +22,7 @@ func (s *section) flow() *waybill.Flow {
 	}
 	by := inner.keyPath()
 	flow := &waybill.Flow{
-		Ordered: inner.boolean("ordered"), SkipFailed: inner.boolean("skip_failed"),
+		Ordered: inner.boolean("ordered"), SkipFailed: inner.boolean("skip_failed"), Latest: inner.boolean("latest"),
 		Limit: inner.limit("limit"), PerKey: inner.limit("per_key"),
 	}
 	inner.finish()
@@ -38,6 +38,9 @@ func (s *section) flow() *waybill.Flow {
 	if flow.SkipFailed && !flow.Ordered {
 		inner.fail("skip_failed",
 			"only an ordered receiver can skip failed deliveries: add ordered: true, or remove the field")
+	}
+	if flow.Latest && !flow.Ordered {
+		inner.fail("latest", "only an ordered receiver has a latest event: add ordered: true, or remove the field")
 	}
 	if flow.Ordered && flow.PerKey.Concurrency > 1 {
 		inner.fail("per_key", "an ordered key runs one delivery at a time: remove its concurrency of %d",

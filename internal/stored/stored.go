@@ -10,10 +10,13 @@
 //	delivery.receiver       another name with "waybill."           the receiver of an outbox
 //	event.dedupe_key        "asynq:" and 44 digits                 a TaskLabel, which finds a task by its id
 //	event.headers           DeleteHeader                           when a prune deletes the whole event
+//	event.headers           TaskHeader                             the options of an Asynq task
 //	event.keep_seconds      1, beside DeleteHeader                 KeepAtOnce
 //	event.name              begins with "waybill."                 an event of Waybill itself
 //	event.suppressed        Deleting                               a prune has deleted a part of the history
+//	flow_key.receiver       MarkReceiver                           the row is the mark of a key
 //	history.answer          ArchivedAnswer                         an operator has archived the task
+//	history.answer          ReplacedAnswer                         a newer delivery has replaced this one
 //	process.digest          a hash of OptionsText                  the declarations of a process
 //
 // The package imports no other package of Waybill, because the root package needs it.
@@ -78,11 +81,12 @@ func labelPrefix(id string) string {
 	return fmt.Sprintf("asynq:%020d", binary.BigEndian.Uint64(sum[:]))
 }
 
-// OptionsText returns a waybill.Options as the digest of a process has it. The options must have no Flow.
+// OptionsText returns a waybill.Options or a flow.Rules as the digest of a process has it. Options must have no Flow.
 //
 // Processes compare their digests to find different declarations. The text is Go's own for the struct, so
 // a new field would change each digest, and status would report a difference during every upgrade.
-// Therefore the fields that came after commit 95ea729 are removed while they are empty.
+// Therefore the fields that came later are removed while they are empty.
 func OptionsText(options any) string {
-	return strings.NewReplacer(" Flow:<nil>", "", " Subscribe:false", "").Replace(fmt.Sprintf("%+v", options))
+	withoutEmpty := strings.NewReplacer(" Flow:<nil>", "", " Subscribe:false", "", " Latest:false", "")
+	return withoutEmpty.Replace(fmt.Sprintf("%+v", options))
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
@@ -38,6 +39,17 @@ func TestGoldenValues(t *testing.T) {
 		{stored.AsynqOutbox("mail"), "waybill.asynq.mail"},
 		{stored.NoteReceiver("mail"), "waybill.plan.mail"},
 		{stored.ArchivedAnswer, "archived"},
+		{stored.ReplacedAnswer(7), "replaced by delivery 7"},
+		{stored.ReplacedBy("replaced by delivery 7"), "7"},
+		{stored.ReplacedBy("200"), "0"},
+		{stored.MarkReceiver, ""},
+		{stored.MarkKey("crm", stored.KeyOf("acme")), fmt.Sprint(stored.KeyOf("132256831927066953 crm"))},
+		{stored.HasTaskKey([]byte(`{"waybill-asynq":"{\"key\":\"user-7\"}"}`)), "true"},
+		{stored.HasTaskKey([]byte(`{"waybill-asynq":"{\"id_key\":\"7\"}","key":"7"}`)), "false"},
+		{
+			stored.OptionsText(flow.Rules{Keyed: true, Ordered: true}),
+			"{Keyed:true Ordered:true SkipFailed:false Limit:{Concurrency:0 Rate:0 Burst:0} PerKey:{Concurrency:0 Rate:0 Burst:0}}",
+		},
 		{firstLabel, "asynq:08861574740880364223000000000000000000000000"},
 		{lastLabel, "asynq:08861574740880364223999999999999999999999999"},
 		{stored.OptionsText(options), "{Lane:mail Delay:0s Lease:1m0s Timeout:0s MaxAttempts:3 Backoff:{Base:1s Max:0s} GiveUpAfter:0s}"},

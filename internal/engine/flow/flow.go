@@ -20,6 +20,7 @@ type Rules struct {
 	SkipFailed bool        `json:"skip_failed,omitempty"`
 	Limit      limit.Limit `json:"limit,omitzero"`
 	PerKey     limit.Limit `json:"per_key,omitzero"`
+	Latest     bool        `json:"latest,omitempty"`
 }
 
 // Declared returns the rules that a receiver declares.
@@ -31,7 +32,14 @@ func Declared(r *waybill.Receiver) Rules {
 		return limit.Limit{Concurrency: l.Concurrency, Rate: l.Rate / l.Per.Seconds(), Burst: l.Burst}
 	}
 	f := r.Flow
-	return Rules{r.Targets != nil, f.Ordered, f.SkipFailed, perSecond(f.Limit), perSecond(f.PerKey)}
+	return Rules{
+		Keyed:      r.Targets != nil,
+		Ordered:    f.Ordered,
+		SkipFailed: f.SkipFailed || f.Latest, // a newer event makes up for the failed one
+		Limit:      perSecond(f.Limit),
+		PerKey:     perSecond(f.PerKey),
+		Latest:     f.Latest,
+	}
 }
 
 // Scope says which deliveries a Setting limits.

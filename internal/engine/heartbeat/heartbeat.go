@@ -106,7 +106,7 @@ func digest(registry *waybill.Registry) string {
 		options.Flow = nil // the next line has it, without its pointers
 		fmt.Fprintf(sum, "%q %q %s\n", receiver.Key, receiver.Event, stored.OptionsText(options))
 		if receiver.Flow != nil || receiver.Events != nil {
-			fmt.Fprintf(sum, "%q %+v\n", receiver.Events, flow.Declared(receiver))
+			fmt.Fprintf(sum, "%q %s\n", receiver.Events, stored.OptionsText(flow.Declared(receiver)))
 		}
 	}
 	return hex.EncodeToString(sum.Sum(nil)[:3])
