@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -32,6 +34,8 @@ const nextSteps = `Next, with your own database and queue:
 func (a *app) demoCommand() *cobra.Command {
 	var config demo.Config
 	var file string
+	var dashboard bool
+	var port uint16
 	cmd := withJSON(&cobra.Command{
 		Use:   "demo",
 		Short: "Deliver example events through a queue, without any server",
@@ -43,8 +47,12 @@ messages in it, and comes back empty. The summary at the end shows what happened
 status is 0 only if every delivery has the expected outcome.
 
 With --store and --backend the demo uses your servers, and kills nothing. It creates its own
-schema and queue there, and removes them at the end.`,
+schema and queue there, and removes them at the end.
+
+With --dashboard the demo is a small shop that runs until Ctrl-C. It has some problems, and
+the buttons of the dashboard solve them. It always uses a temporary file.`,
 		Example: `  bridge demo
+  bridge demo --dashboard
   bridge demo --backend local --json
   bridge demo --store postgres://app:secret@localhost:5432/app --backend river:`,
 		Args: cobra.NoArgs,
@@ -54,14 +62,21 @@ schema and queue there, and removes them at the end.`,
 			if err := checkDemo(config); err != nil {
 				return err
 			}
+			a.unused(cmd, "the demo has its own settings",
+				"receivers", "namespace", "fallback-backend", "poll-only", "notify-interval")
+			if cmd.Flags().Changed("log-level") {
+				config.Logger = a.log
+			}
+			if dashboard {
+				return a.demoShop(cmd, config, port)
+			}
+			a.unused(cmd, "it needs --dashboard", "port")
 			if file != "" {
 				var err error
 				if config.Events, err = readEvents(cmd.InOrStdin(), file); err != nil {
 					return err
 				}
 			}
-			a.unused(cmd, "the demo has its own settings",
-				"receivers", "namespace", "fallback-backend", "poll-only", "notify-interval")
 			return a.demo(cmd, config)
 		},
 	})
@@ -69,6 +84,8 @@ schema and queue there, and removes them at the end.`,
 	cmd.Flags().StringVar(&config.Store, "store", "", "postgres:// `URL` to use instead of an SQLite file")
 	cmd.Flags().StringVar(&config.Backend, "backend", demo.Asynq, "asynq, local or the `URL` of a queue")
 	cmd.Flags().StringVar(&file, "file", "", "`file` with the events to fire, one per line; - is standard input")
+	cmd.Flags().BoolVar(&dashboard, "dashboard", false, "run a small shop with the dashboard, until Ctrl-C")
+	cmd.Flags().Uint16Var(&port, "port", 0, "`port` of --dashboard on 127.0.0.1; by default a free one")
 	return cmd
 }
 
@@ -83,9 +100,6 @@ func checkDemo(config demo.Config) error {
 }
 
 func (a *app) demo(cmd *cobra.Command, config demo.Config) error {
-	if cmd.Flags().Changed("log-level") {
-		config.Logger = a.log
-	}
 	var shown time.Duration
 	config.Progress = func(settled, all int, elapsed time.Duration, happened string) {
 		if happened == "" && elapsed-shown >= time.Second {
@@ -99,9 +113,7 @@ func (a *app) demo(cmd *cobra.Command, config demo.Config) error {
 	watched := isTerminal(cmd.OutOrStdout()) && !wantsJSON(cmd)
 	if watched {
 		config.Opened = func(st store.Store, queue backend.TaskBackend) error {
-			return a.serveWeb(cmd, "127.0.0.1:0", web.Config{
-				Store: st, Queue: queue, Who: web.Anyone, Logger: slog.New(slog.DiscardHandler),
-			})
+			return a.serveDemo(cmd, 0, st, queue)
 		}
 	}
 	var printed error
@@ -126,6 +138,51 @@ func (a *app) demo(cmd *cobra.Command, config demo.Config) error {
 		return fmt.Errorf("demo: unexpected outcomes: %w", wrong)
 	}
 	return nil
+}
+
+const aboutShop = `
+This is a small shop with made-up orders. Some deliveries have failed, and one of them blocks
+a customer. Press the buttons of these problems, and all is well again.
+The history in the charts is made up too. All figures from now on are measured.
+
+Ctrl-C ends the demo and deletes its data.
+`
+
+func (a *app) demoShop(cmd *cobra.Command, config demo.Config, port uint16) error {
+	switch {
+	case config.Store != "" || config.Backend != demo.Asynq:
+		return usagef("--dashboard makes up data, so it has its own store and queue: omit --store and --backend, "+
+			"or see your own data with '%s ui'", a.root.Name())
+	case cmd.Flags().Changed("file") || wantsJSON(cmd):
+		return usagef("--dashboard has its own events and no summary: omit --file and --json")
+	}
+	ctx := cmd.Context()
+	if !signal.Ignored(syscall.SIGHUP) { // a closed terminal must not leave the file behind
+		var stop func()
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+	config.Opened = func(st store.Store, queue backend.TaskBackend) error {
+		if err := a.serveDemo(cmd, port, st, queue); err != nil {
+			return err
+		}
+		fmt.Fprint(cmd.ErrOrStderr(), aboutShop)
+		return nil
+	}
+	if err := demo.RunShop(ctx, config); err != nil {
+		return fmt.Errorf("demo: %w", err)
+	}
+	return nil
+}
+
+// serveDemo serves the dashboard to this machine only, because it has no login.
+func (a *app) serveDemo(cmd *cobra.Command, port uint16, st store.Store, queue backend.TaskBackend) error {
+	log := slog.New(slog.DiscardHandler)
+	if cmd.Flags().Changed("log-level") {
+		log = a.log
+	}
+	config := web.Config{Store: st, Queue: queue, Who: web.Anyone, Logger: log}
+	return a.serveWeb(cmd, fmt.Sprint("127.0.0.1:", port), config)
 }
 
 // The demo keeps its events in memory.

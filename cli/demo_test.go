@@ -2,6 +2,11 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -9,7 +14,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill/cli/demo"
+	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/ops"
 )
 
 func TestDemo(t *testing.T) {
@@ -32,6 +39,68 @@ func TestDemo(t *testing.T) {
 	}
 	if summary.Events != 12 || summary.Deliveries != 12+24+3+1 || summary.Failed != 1 || summary.LostMessages != 0 {
 		t.Errorf("summary of 12 events: %+v", summary)
+	}
+}
+
+func TestDemoDashboard(t *testing.T) {
+	temporary := t.TempDir()
+	b := setup(t, oneReceiver)
+	t.Setenv("TMPDIR", temporary)
+	t.Setenv("WAYBILL_STORE", b.store)
+	b.store, b.backend, b.receivers = "", "", ""
+	b.fails(2, []string{"omit --store", "bridge ui"}, "demo", "--dashboard", "--store", "postgres://127.0.0.1:9/app")
+	b.fails(2, []string{"omit --file and --json"}, "demo", "--dashboard", "--json")
+
+	address := closedPort(t)
+	_, port, _ := net.SplitHostPort(address)
+	stderr, stop := b.start("demo", "--dashboard", "--port", port)
+	poll.Until(t, "the start", func() bool { return strings.Contains(stderr.String(), "charts is made up") })
+	if !strings.Contains(stderr.String(), "http://"+address+"\n") {
+		t.Fatalf("the address %s is missing in: %s", address, stderr)
+	}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	awaitProblems := func(want string) {
+		poll.Until(t, "the problems "+want, func() bool {
+			response, err := client.Get("http://" + address + "/api/")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer response.Body.Close()
+			var report struct{ Problems []ops.Problem }
+			if err := json.NewDecoder(response.Body).Decode(&report); err != nil {
+				t.Fatal(err)
+			}
+			got := []string{}
+			for _, problem := range report.Problems {
+				got = append(got, problem.Kind+" "+problem.Receiver)
+				if problem.Kind == "failed" && problem.Deliveries < 7 {
+					return false
+				}
+			}
+			return fmt.Sprint(got) == want
+		})
+	}
+	awaitProblems("[blocked ledger.post failed invoice.create]")
+	files, _ := filepath.Glob(filepath.Join(temporary, "*", "demo.db"))
+	if len(files) != 1 {
+		t.Fatalf("the temporary folder has the stores %v", files)
+	}
+	for _, receiver := range []string{"ledger.post", "invoice.create"} {
+		b.succeeds("retry", "--store", "sqlite:"+files[0], "--receiver", receiver)
+	}
+	poll.Until(t, "the retries succeed", func() bool {
+		out := b.succeeds("list", "--store", "sqlite:"+files[0], "--status", "succeeded", "--receiver", "ledger.post",
+			"--target", "acme").out
+		return strings.Count(out, "ledger.post") >= 10
+	})
+	awaitProblems("[]")
+
+	stops(t, "the demo", stop)
+	if left, _ := os.ReadDir(temporary); len(left) > 0 {
+		t.Errorf("the demo has left %v", left)
+	}
+	if out := b.succeeds("list", "--json").out; strings.Contains(out, "order") {
+		t.Errorf("the demo has written to the store of WAYBILL_STORE: %s", out)
 	}
 }
 

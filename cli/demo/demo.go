@@ -3,6 +3,8 @@
 //
 // By default the demo needs no server, and it kills its Redis with the messages in it. On a
 // server it uses its own namespace and deletes it at the end.
+//
+// RunShop is a second demo, for the dashboard. It runs until it is stopped.
 package demo
 
 import (
@@ -86,7 +88,7 @@ func Run(ctx context.Context, config Config) (summary Summary, err error) {
 		d.Events = exampleEvents()
 	}
 	defer func() { err = errors.Join(err, d.removeAll(ctx)) }()
-	if err := d.openStore(ctx); err != nil {
+	if err := d.openStore(ctx, d.registry(), store.DefaultKeep); err != nil {
 		return Summary{}, err
 	}
 	if err := d.openQueue(ctx); err != nil {
@@ -144,15 +146,9 @@ func (d *demo) awaitSettled(ctx context.Context, started time.Time) error {
 	tick := time.NewTicker(poll)
 	defer tick.Stop()
 	for {
-		counts, err := d.store.Counts(ctx)
+		owed, err := d.owed(ctx)
 		if err != nil {
 			return err
-		}
-		owed := 0
-		for _, count := range counts {
-			if !count.Status.Settled() {
-				owed += int(count.Rows)
-			}
 		}
 		happened, err := d.play(deliveries-owed, deliveries)
 		if err != nil {
@@ -169,6 +165,17 @@ func (d *demo) awaitSettled(ctx context.Context, started time.Time) error {
 				owed, time.Since(started).Round(time.Second), ctx.Err())
 		}
 	}
+}
+
+// owed counts the deliveries that are not settled.
+func (d *demo) owed(ctx context.Context) (owed int, err error) {
+	counts, err := d.store.Counts(ctx)
+	for _, count := range counts {
+		if !count.Status.Settled() {
+			owed += int(count.Rows)
+		}
+	}
+	return owed, err
 }
 
 const downtime = 2 * time.Second // of the Redis

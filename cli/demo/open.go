@@ -41,11 +41,11 @@ func (d *demo) removeAll(ctx context.Context) error {
 }
 
 // openStore creates a schema in the given database, or a file in a temporary folder.
-func (d *demo) openStore(ctx context.Context) error {
+func (d *demo) openStore(ctx context.Context, reg *waybill.Registry, keep time.Duration) error {
 	d.table = d.namespace + ".reservation"
 	options := wire.StoreOptions{
-		URL: d.Store, Registry: d.registry(), Namespace: d.namespace, Name: "waybill demo",
-		Conns: processes*slots + 10, Logger: d.Logger,
+		URL: d.Store, Registry: reg, Namespace: d.namespace, Name: "waybill demo",
+		Conns: processes*slots + 10, Keep: keep, Logger: d.Logger,
 	}
 	onServer := d.Store != ""
 	if !onServer {
@@ -87,13 +87,10 @@ func (d *demo) openQueue(ctx context.Context) error {
 	remove := func(context.Context) error { return nil }
 	switch scheme, _, _ := strings.Cut(strings.ToLower(d.Backend), ":"); scheme {
 	case "", Asynq:
-		server := miniredis.NewMiniRedis()
-		if err := server.Start(); err != nil {
-			return fmt.Errorf("start a Redis inside this process: %w", err)
+		var err error
+		if d.outage.redis, options.URL, err = d.startRedis(); err != nil {
+			return err
 		}
-		d.outage.redis = server
-		d.onExit(func(context.Context) error { server.Close(); return nil })
-		options.URL = "redis://" + server.Addr() + "?read_timeout=10s" // a busy machine is slow
 	case Local:
 		options.URL = "local:"
 	case "redis", "rediss", "redis-sentinel", "rediss-sentinel", "redis-cluster", "rediss-cluster":
@@ -118,6 +115,16 @@ func (d *demo) openQueue(ctx context.Context) error {
 	}
 	d.onExit(remove)
 	return nil
+}
+
+// startRedis starts a Redis inside this process.
+func (d *demo) startRedis() (server *miniredis.Miniredis, url string, err error) {
+	server = miniredis.NewMiniRedis()
+	if err := server.Start(); err != nil {
+		return nil, "", fmt.Errorf("start a Redis inside this process: %w", err)
+	}
+	d.onExit(func(context.Context) error { server.Close(); return nil })
+	return server, "redis://" + server.Addr() + "?read_timeout=10s", nil // a busy machine is slow
 }
 
 // migrateRiver creates River's tables in a separate schema.

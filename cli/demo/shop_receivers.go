@@ -1,0 +1,145 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+)
+
+// The events of the shop.
+type (
+	orderPlaced struct {
+		Order    int    `json:"order"`
+		Customer string `json:"customer"`
+		Items    []item `json:"items"`
+	}
+	item struct {
+		SKU      string `json:"sku"`
+		Quantity int    `json:"quantity"`
+	}
+	orderPaid struct {
+		Order       int    `json:"order"`
+		Customer    string `json:"customer"`
+		AmountCents int    `json:"amount_cents"`
+		Currency    string `json:"currency"`
+		VATNumber   string `json:"vat_number,omitempty"`
+	}
+	orderShipped struct {
+		Order    int       `json:"order"`
+		Customer string    `json:"customer"`
+		ReviewAt time.Time `json:"review_at"`
+	}
+	productChanged struct {
+		Seller string `json:"seller"`
+		SKU    string `json:"sku"`
+	}
+	reportDue struct {
+		Report string `json:"report"`
+	}
+)
+
+// The receivers of the shop.
+const (
+	stockReserve   = "stock.reserve"   // always works
+	ledgerPost     = "ledger.post"     // is ordered, and one key is blocked
+	invoiceCreate  = "invoice.create"  // has failed deliveries
+	mailReceipt    = "mail.receipt"    // often needs a retry
+	mailReview     = "mail.review"     // is delayed
+	partnerWebhook = "partner.webhook" // has a rate per key, and one key has a backlog
+	reportBuild    = "report.build"    // gets the events of schedules
+)
+
+const (
+	busyShare   = 0.15 // of the attempts of mailReceipt
+	sellerRate  = 60   // runs of partnerWebhook per minute and key
+	reviewDelay = 20 * time.Minute
+)
+
+func (s *shop) registry() *waybill.Registry {
+	reg := waybill.NewRegistry()
+	waybill.Declare[orderPlaced](reg, "order.placed")
+	waybill.Declare[orderPaid](reg, "order.paid")
+	waybill.Declare[orderShipped](reg, "order.shipped")
+	waybill.Declare[productChanged](reg, "product.changed")
+	waybill.Declare[reportDue](reg, "report.due")
+
+	waybill.On(reg, stockReserve, func(ctx context.Context, _ orderPlaced) error {
+		return work(ctx, 30*time.Millisecond)
+	})
+
+	byCustomer := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(e orderPaid) string { return e.Customer })}
+	waybill.On(reg, ledgerPost, func(ctx context.Context, e orderPaid) error {
+		if e.Currency == rareCurrency && s.isFirstRun(ledgerPost, e.Order) {
+			return waybill.Permanent(errors.New("the ledger has no exchange rate for " + rareCurrency))
+		}
+		return work(ctx, 60*time.Millisecond)
+	}, waybill.Options{Flow: byCustomer})
+
+	waybill.On(reg, invoiceCreate, func(ctx context.Context, e orderPaid) error {
+		if e.VATNumber != "" && s.isFirstRun(invoiceCreate, e.Order) {
+			return waybill.Permanent(errors.New("422 Unprocessable Entity: the tax service cannot check the VAT number"))
+		}
+		return work(ctx, 400*time.Millisecond)
+	})
+
+	waybill.On(reg, mailReceipt, func(ctx context.Context, _ orderPaid) error {
+		if err := work(ctx, 250*time.Millisecond); err != nil || rand.Float64() >= busyShare {
+			return err
+		}
+		return errors.New(oneOf("451 the mail server is busy, try again later", "read: connection reset by peer"))
+	}, waybill.Options{Lane: "mail", Backoff: waybill.Backoff{Base: 20 * time.Second, Max: 40 * time.Second}})
+
+	later := func(_ context.Context, e orderShipped) ([]waybill.Target, error) {
+		return []waybill.Target{{Name: e.Customer, DueAt: e.ReviewAt}}, nil
+	}
+	waybill.OnEach(reg, mailReview, later, func(ctx context.Context, _ orderShipped, _ string) error {
+		return work(ctx, 250*time.Millisecond)
+	}, waybill.Options{Lane: "mail"})
+
+	bySeller := &waybill.Flow{
+		Key:    waybill.KeyOf(func(e productChanged) string { return e.Seller }),
+		PerKey: waybill.Limit{Rate: sellerRate, Per: time.Minute},
+	}
+	waybill.On(reg, partnerWebhook, func(ctx context.Context, _ productChanged) error {
+		return work(ctx, 700*time.Millisecond)
+	}, waybill.Options{Lane: "partners", Flow: bySeller})
+
+	waybill.On(reg, reportBuild, func(ctx context.Context, _ reportDue) error { return work(ctx, 2*time.Second) })
+	waybill.Every(reg, "stock-report", "* * * * *", func(time.Time) reportDue { return reportDue{"stock"} })
+	waybill.Every(reg, "sales-report", "0 6 * * 1-5", func(time.Time) reportDue { return reportDue{"sales"} })
+	return reg
+}
+
+// isFirstRun makes a delivery fail only once, so that an operator's retry succeeds.
+func (s *shop) isFirstRun(receiver string, order int) bool {
+	type delivery struct {
+		receiver string
+		order    int
+	}
+	_, ranBefore := s.failed.LoadOrStore(delivery{receiver, order}, true)
+	return !ranBefore
+}
+
+// work waits for about the usual time of a run. A few runs take much longer.
+func work(ctx context.Context, usual time.Duration) error {
+	clock.Sleep(ctx, usual/2+time.Duration(rand.ExpFloat64()*float64(usual/2)))
+	return ctx.Err()
+}
+
+// taskQueue is the queue of the shop's Asynq server.
+const taskQueue = "tasks"
+
+var inTaskQueue = asynq.Queue(taskQueue)
+
+func runTask(ctx context.Context, task *asynq.Task) error {
+	if task.Type() == "image:resize" {
+		return work(ctx, time.Second)
+	}
+	return work(ctx, 100*time.Millisecond)
+}

@@ -1,0 +1,96 @@
+package demo
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/hibiken/asynq"
+)
+
+const (
+	firstOrder   = 48_200
+	shippedShare = 0.25 // of the orders
+
+	// A big seller imports its products again and again. The first import is large, and began before the start.
+	bigSeller      = "megastore"
+	importEvery    = time.Hour
+	importSize     = 4 * sellerRate
+	firstImport    = 30 * sellerRate
+	firstImportAge = 10 * time.Minute
+
+	rareCurrency = "ISK"
+)
+
+var customers = []string{"acme", "birch-cafe", "contoso", "delta-bikes", "evergreen", "fjord-books", "globex", "hooli"}
+
+// ordersPerMinute is highest in the afternoon, and has smaller waves within an hour and a week.
+func ordersPerMinute(at time.Time) float64 {
+	wave := func(period, peak time.Duration) float64 {
+		return math.Cos(2 * math.Pi * float64(time.Duration(at.UnixNano())-peak) / float64(period))
+	}
+	const day = 24 * time.Hour
+	return 24 + 11*wave(day, 15*time.Hour) + 3*wave(7*day, 0) + 3*wave(23*time.Minute, 0)
+}
+
+func untilNextOrder(now time.Time) time.Duration {
+	return time.Duration((0.2 + 1.6*rand.Float64()) * float64(time.Minute) / ordersPerMinute(now))
+}
+
+// orderEvents returns the events of one order.
+func orderEvents(number int, now time.Time) []any {
+	customer := oneOf(customers...)
+	events := []any{
+		orderPlaced{number, customer, []item{{anySKU(), 1}, {anySKU(), 1 + rand.IntN(4)}}},
+		paid(number, customer),
+		productChanged{oneOf("little-lamps", "north-wool", "paper-and-ink"), anySKU()},
+	}
+	if rand.Float64() < shippedShare {
+		events = append(events, orderShipped{number, customer, now.Add(reviewDelay).Truncate(time.Second)})
+	}
+	return events
+}
+
+func orderTask(number int) *asynq.Task {
+	kind := oneOf("search:index", "search:index", "email:welcome", "image:resize")
+	return asynq.NewTask(kind, fmt.Appendf(nil, `{"order": %d}`, number))
+}
+
+func importEvents(products int) []any {
+	events := make([]any, products)
+	for i := range events {
+		events[i] = productChanged{bigSeller, anySKU()}
+	}
+	return events
+}
+
+// firstEvents returns what the shop owes at its start. Only these events have deliveries that fail for good.
+func firstEvents(now time.Time) []any {
+	events := importEvents(firstImport - int(firstImportAge.Minutes())*sellerRate)
+	reviews := int(ordersPerMinute(now) * shippedShare * reviewDelay.Minutes())
+	for i := range reviews {
+		due := now.Add(reviewDelay * time.Duration(i) / time.Duration(reviews))
+		events = append(events, orderShipped{firstOrder - 1000 + i, oneOf(customers...), due.Truncate(time.Second)})
+	}
+	for i, customer := range customers[1:] {
+		refused := paid(firstOrder-20+i, customer)
+		refused.VATNumber = fmt.Sprint("DE", 811_000_000+rand.IntN(1_000_000))
+		events = append(events, refused)
+	}
+	blocking := paid(firstOrder-10, customers[0])
+	blocking.Currency = rareCurrency
+	events = append(events, blocking)
+	for number := firstOrder - 9; number < firstOrder; number++ {
+		events = append(events, paid(number, customers[0]))
+	}
+	return events
+}
+
+func paid(number int, customer string) orderPaid {
+	return orderPaid{Order: number, Customer: customer, AmountCents: 500 + rand.IntN(20_000), Currency: "EUR"}
+}
+
+func anySKU() string { return fmt.Sprintf("SKU-%04d", rand.IntN(10_000)) }
+
+func oneOf(values ...string) string { return values[rand.IntN(len(values))] }
