@@ -92,7 +92,7 @@ func Backoffs(ctx context.Context, st store.Store, lane, receiver string) (waiti
 	}
 	for _, count := range counts {
 		selected := count.Receiver == receiver || receiver == "" && now.laneOf(count.Receiver) == lane
-		if rows := min(count.Later, count.Retrying); selected && rows > 0 {
+		if rows := inBackoff(count); selected && rows > 0 {
 			waiting = append(waiting, Backoff{count.Receiver, rows, command.RetryNow(count.Receiver)})
 		}
 	}

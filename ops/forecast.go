@@ -16,7 +16,7 @@ type Forecast struct {
 	// InPerMinute is null until relays have counted the deliveries twice.
 	InPerMinute   *float64 `json:"in_per_minute"`
 	DonePerMinute float64  `json:"done_per_minute"` // successful deliveries
-	// DoneIn is when nothing will wait at these rates. It is 0 if that is unknown.
+	// DoneIn is when nothing will wait at these rates, and each retry has had its next attempt. It is 0 if that is unknown.
 	DoneIn float64 `json:"done_in_seconds"`
 	// State is why there is no DoneIn: grows, down, paused, blocked or the kind of a problem. It is
 	// empty if the receiver works.
@@ -60,6 +60,15 @@ func (r *Receiver) forecastEnd() {
 		r.State = "grows"
 	default:
 		r.DoneIn = waiting / (settled - *r.InPerMinute) * 60
+	}
+}
+
+// forecastRetries lets the work end no sooner than the last backoff. It runs after the problems are found,
+// because one retry in an hour does not make a backlog late.
+func (r *Receiver) forecastRetries(now time.Time) {
+	onlyRetries := r.Waiting == 0 && r.Running == 0
+	if r.DoneIn > 0 || onlyRetries { // otherwise the time for the others is unknown
+		r.DoneIn = max(r.DoneIn, r.retriesUntil.Sub(now).Seconds())
 	}
 }
 

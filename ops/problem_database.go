@@ -139,7 +139,7 @@ func (r *Report) findFiredAheadOf(ctx context.Context, st store.Store, receiver 
 	}
 	r.addFor(receiver, problem.Finding{
 		Kind: problem.Clock, Deliveries: int64(len(ids)),
-		What:    fmt.Sprintf("deliveries to %s were fired at %s, and wait until then", receiver.Key, r.clock(first)),
+		What:    fmt.Sprintf("deliveries to %s were fired at %s, and wait until then", receiver.Name, r.clock(first)),
 		Details: []string{"that is in the future, because the database's clock was set back"},
 		Remedy:  remedy,
 	})

@@ -79,15 +79,15 @@ func (r *Report) findFailing() {
 	}
 	for _, receiver := range r.affected(problem.Failing, fails) {
 		s := receiver.streak(r.At)
-		subject, succeeded := receiver.Key+" is down", "none"
+		subject, succeeded := receiver.Name+" is down", "none"
 		if s.succeeded > 0 {
-			subject, succeeded = receiver.Key+" fails", words.Grouped(s.succeeded)
+			subject, succeeded = receiver.Name+" fails", words.Grouped(s.succeeded)
 		}
 		if receiver.failsForOne(s) {
-			subject = "1 delivery to " + receiver.Key + " keeps failing"
+			subject = "1 delivery to " + receiver.Name + " keeps failing"
 		}
 		r.addFor(receiver, problem.Finding{
-			Kind: problem.Failing, Since: s.since, Deliveries: receiver.Waiting + receiver.Retrying + s.gaveUp,
+			Kind: problem.Failing, Since: s.since, Deliveries: receiver.Waiting + receiver.Retrying + receiver.Failed,
 			What: fmt.Sprintf("%s since %s: %s failed, %s succeeded",
 				subject, strings.TrimSuffix(r.clock(s.since), ":00"),
 				words.Count(s.failed, "attempt", "attempts"), succeeded),
@@ -99,7 +99,11 @@ func (r *Report) findFailing() {
 }
 
 func (r *Receiver) remedyForStreak(s streak) problem.Remedy {
-	gaveUp := words.Count(s.gaveUp, "delivery", "deliveries") + " failed for good"
+	// The number is that of the table. The streak's is older, and includes those that were retried or cancelled since.
+	gaveUp := words.Count(r.Failed, "delivery", "deliveries") + " failed for good"
+	if r.Failed == 0 {
+		gaveUp = "deliveries failed for good"
+	}
 	switch {
 	case s.gaveUp > 0 && stored.OfOutbox(r.Key): // a pause would stop all kinds of tasks
 		return problem.Remedy{Advice: gaveUp + "; this shows which ones:", Command: command.List(waybill.Failed, r.Key)}
@@ -123,7 +127,7 @@ func (r *Report) findRefusals() {
 		r.addFor(receiver, problem.Finding{
 			Kind: problem.Failing, Since: receiver.retriesSince(), Deliveries: receiver.Retrying,
 			What: fmt.Sprintf("%s to %s keep failing, the oldest since %s",
-				words.Count(receiver.Retrying, "delivery", "deliveries"), receiver.Key, r.clock(receiver.retriesSince())),
+				words.Count(receiver.Retrying, "delivery", "deliveries"), receiver.Name, r.clock(receiver.retriesSince())),
 			Details: []string{Brief(receiver.LastError)},
 			Remedy: problem.Remedy{
 				Advice:  "see `" + list + "`; when the cause is removed, send them at once:",
@@ -193,7 +197,7 @@ func (r *Report) findThrottled() {
 		return deferred || postponed || r.pausedBy(receiver, store.Throttled) && r.owes(receiver, lateAfter)
 	}
 	for _, receiver := range r.affected(problem.Throttled, throttled) {
-		what := receiver.Key + " is throttled by its destination"
+		what := receiver.Name + " is throttled by its destination"
 		reason := receiver.LastError
 		fix := command.RetryNow(receiver.Key)
 		if pause := receiver.Pause; pause != nil {
@@ -224,7 +228,7 @@ func (r *Report) findFailed() {
 		r.addFor(receiver, problem.Finding{
 			Kind: problem.Failed, Since: receiver.failedAt, Deliveries: receiver.Failed,
 			What: fmt.Sprintf("%s to %s failed for good, the last one at %s",
-				words.Count(receiver.Failed, "delivery", "deliveries"), receiver.Key, r.clock(receiver.failedAt)),
+				words.Count(receiver.Failed, "delivery", "deliveries"), receiver.Name, r.clock(receiver.failedAt)),
 			Details: []string{Brief(receiver.failedWith)},
 		})
 	}
@@ -248,7 +252,7 @@ func (r *Report) findBlocked(ctx context.Context, st store.Store) error {
 		}
 		found := problem.Finding{
 			Kind: problem.Blocked, Since: key.Since, Deliveries: w.Blocked,
-			What: receiver.Key + ": " + blockedText(key.Target, key.Delivery, key.Behind),
+			What: receiver.Name + ": " + blockedText(key.Target, key.Delivery, key.Behind),
 		}
 		if len(failed) > 0 {
 			found.Details = []string{Brief(failed[0].LastError)}

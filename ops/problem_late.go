@@ -29,7 +29,7 @@ func (r *Report) findSlotsHeld() {
 		since, deliveries, wait := r.waitSinceDue(receiver)
 		found := problem.Finding{
 			Kind: problem.SlotsHeld, Since: since, Deliveries: deliveries,
-			What:    fmt.Sprintf("%s is slow and holds %d of %d slots: %s", receiver.Key, receiver.Running, slots, wait),
+			What:    fmt.Sprintf("%s is slow and holds %d of %d slots: %s", receiver.Name, receiver.Running, slots, wait),
 			Details: []string{Brief(reason)},
 		}
 		if len(receiver.slowKeys) > 0 {
@@ -140,7 +140,7 @@ func (r *Report) addLate(lane string, receivers []*Receiver) {
 	rates := fmt.Sprintf("%.0f come in and %.0f are done each minute", in, done)
 	r.add(problem.Finding{
 		Kind: problem.Late, Receivers: keys, Lane: lane, Since: since, Deliveries: deliveries,
-		What:    fmt.Sprintf("%s %s late: %s", names(keys), verb, wait),
+		What:    fmt.Sprintf("%s %s late: %s", names(receiverNames(keys)), verb, wait),
 		Details: []string{fmt.Sprintf("%s; %d of %d slots of the lane are busy", rates, busy, slots)},
 		Remedy:  remedy,
 	})
@@ -158,7 +158,7 @@ func (r *Report) findLimited() {
 	for _, receiver := range r.affected(problem.Limited, grows) {
 		found := problem.Finding{
 			Kind: problem.Limited, Since: receiver.waits, Deliveries: receiver.Waits.Limited,
-			What: fmt.Sprintf("the backlog of %s grows: %s", receiver.Key, receiver.Waits.Text),
+			What: fmt.Sprintf("the backlog of %s grows: %s", receiver.Name, receiver.Waits.Text),
 		}
 		if in := receiver.InPerMinute; in != nil {
 			found.Details = []string{fmt.Sprintf("%.0f come in and %.0f are done each minute", *in, receiver.DonePerMinute)}
@@ -186,7 +186,7 @@ func (r *Report) findOldPauses() {
 		if deliveries == 0 {
 			continue
 		}
-		what := cmp.Or(pause.Receiver, "the lane "+pause.Lane)
+		what := cmp.Or(ReceiverName(pause.Receiver), r.laneNames(pause.Lane))
 		r.add(problem.Finding{
 			Kind: problem.Paused, Receivers: []string{pause.Receiver}, Lane: pause.Lane,
 			Since: pause.Since, Deliveries: deliveries,

@@ -50,7 +50,7 @@ func (r *Report) findQuiet(ctx context.Context, st store.Store) error {
 	}
 	r.add(problem.Finding{ // it is one problem, because one program fires their events
 		Kind: problem.Quiet, Receivers: keys, Since: last,
-		What: fmt.Sprintf("no delivery came for %s since %s, unlike in this hour of other days", names(keys), r.clock(last)),
+		What: fmt.Sprintf("no delivery came for %s since %s, unlike in this hour of other days", names(receiverNames(keys)), r.clock(last)),
 	})
 	return nil
 }

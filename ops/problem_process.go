@@ -98,16 +98,16 @@ func (r *Report) addNoProcess(role role, waiting []*Receiver) {
 	remedy := problem.Remedy{Advice: "start one:", Command: command.Worker}
 	switch {
 	case stored.OfOutbox(keys[0]):
-		what = noOutbox + names(keys)
+		what = noOutbox + names(receiverNames(keys))
 		remedy = startOutbox
 	case len(r.Processes) == 0:
 		what = "no relay and no worker runs"
 		remedy.Command = command.Run
 	case len(lanes) > 0:
-		what += " for " + laneNames(lanes)
+		what += " for " + r.laneNames(lanes...)
 		remedy.Command = command.Start(role.name, lanes...)
 	case role == relayRole:
-		what += " for " + names(keys)
+		what += " for " + names(receiverNames(keys))
 		remedy.Command = command.RelayAll
 	}
 	since, deliveries, wait := r.wait(waiting)
@@ -148,10 +148,10 @@ func (r *Report) addUndeclared(role role, waiting []*Receiver) {
 	since, deliveries, wait := r.waitSinceDue(waiting...)
 	found := problem.Finding{
 		Kind: problem.Undeclared, Receivers: keys, Since: since, Deliveries: deliveries,
-		What: fmt.Sprintf("no running %s declares %s: %s", process, names(keys), wait),
+		What: fmt.Sprintf("no running %s declares %s: %s", process, names(receiverNames(keys)), wait),
 	}
 	if stored.OfOutbox(keys[0]) {
-		found.What = noOutbox + names(keys) + ": " + wait
+		found.What = noOutbox + names(receiverNames(keys)) + ": " + wait
 		found.Remedy = startOutbox
 	}
 	r.add(found)
@@ -206,7 +206,7 @@ func (r *Report) findOldRelays() {
 		r.add(problem.Finding{
 			Kind: problem.OldRelay, Receivers: keys, Lane: lane.Name, Since: since, Deliveries: deliveries,
 			What: fmt.Sprintf("a relay of an older release ignores the order and the limits of %s: %s",
-				names(keys), names(old)),
+				names(receiverNames(keys)), names(old)),
 			Details: []string{effect},
 		})
 	}

@@ -38,7 +38,7 @@ func (r *Report) findQueueDown() {
 	since, deliveries, wait := r.wait(r.affected(problem.QueueDown, usesQueue))
 	r.add(problem.Finding{
 		Kind: problem.QueueDown, Lane: single(lanes), Since: since, Deliveries: deliveries,
-		What:    fmt.Sprintf("relays cannot use the queue of %s: %s", laneNames(lanes), wait),
+		What:    fmt.Sprintf("relays cannot use the queue of %s: %s", r.laneNames(lanes...), wait),
 		Details: []string{Brief(reason)},
 	})
 }
@@ -54,7 +54,7 @@ func (r *Report) findFallback() {
 	if len(lanes) > 0 {
 		r.add(problem.Finding{
 			Kind: problem.Fallback, Lane: single(lanes),
-			What:    fmt.Sprintf("the first queue is down or slow, so messages of %s go to the fallback", laneNames(lanes)),
+			What:    fmt.Sprintf("the first queue is down or slow, so messages of %s go to the fallback", r.laneNames(lanes...)),
 			Details: []string{Brief(reason)},
 		})
 	}
@@ -82,7 +82,7 @@ func (r *Report) findLostMessages() {
 	since, deliveries, wait := r.wait(waiting)
 	r.add(problem.Finding{
 		Kind: problem.Late, Receivers: keys, Since: since, Deliveries: deliveries,
-		What: fmt.Sprintf("the queue has probably lost messages for %s: %s", names(keys), wait),
+		What: fmt.Sprintf("the queue has probably lost messages for %s: %s", names(receiverNames(keys)), wait),
 		Remedy: problem.Remedy{
 			Advice:  "no delivery is lost: each is sent again when its queue lease ends; watch them go out:",
 			Command: command.WatchStatus,
@@ -116,8 +116,8 @@ func (r *Report) findShortLeases(ctx context.Context, st store.Store) error {
 		if expired, taken, many := r.expiredIn(lane, begin, changed); many {
 			r.add(problem.Finding{
 				Kind: problem.LeaseTooShort, Lane: lane.Name, Deliveries: expired,
-				What: fmt.Sprintf("%s of %s in the lane %s came after their lease had expired",
-					words.Grouped(expired), words.Count(taken, "message", "messages"), lane.Name),
+				What: fmt.Sprintf("%s of %s in %s came after their lease had expired",
+					words.Grouped(expired), words.Count(taken, "message", "messages"), r.laneNames(lane.Name)),
 			})
 		}
 	}
@@ -196,7 +196,7 @@ func (r *Report) findPolling() {
 		r.add(problem.Finding{
 			Kind: problem.Polling, Lane: single(lanes),
 			What: fmt.Sprintf("relays of %s get no notifications, so deliveries begin up to a second later",
-				laneNames(lanes)),
+				r.laneNames(lanes...)),
 			Details: []string{Brief(reason)},
 		})
 	}

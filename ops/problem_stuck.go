@@ -38,7 +38,7 @@ func (r *Report) findStuck(ctx context.Context, st store.Store) error {
 		r.addFor(receiver, problem.Finding{
 			Kind: problem.Late, Since: receiver.Oldest, Deliveries: max(1, receiver.Waiting+receiver.Retrying),
 			What: fmt.Sprintf("deliveries to %s make no progress, the oldest is due since %s",
-				receiver.Key, r.clock(receiver.Oldest)),
+				receiver.Name, r.clock(receiver.Oldest)),
 			Details: []string{cause},
 			Remedy: problem.Remedy{
 				Advice:  "nothing is lost, and the logs have details; this lists them:",

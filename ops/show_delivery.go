@@ -78,6 +78,9 @@ func List(ctx context.Context, st store.Store, filter store.Filter) (page []stor
 		return []store.Delivery{}, 0, checkNames(ctx, st, filter) // not null in JSON
 	}
 	showNotes(page)
+	if err := showTasks(ctx, st, page); err != nil {
+		return nil, 0, err
+	}
 	if len(page) > limit {
 		page = page[:limit]
 		next = page[limit-1].ID
@@ -268,6 +271,9 @@ func (r *Report) explain(
 		history[attempt.DeliveryID] = append(history[attempt.DeliveryID], attempt)
 	}
 	showNotes(deliveries)
+	if err := showTasks(ctx, st, deliveries); err != nil {
+		return nil, err
+	}
 	details := make([]DeliveryDetails, len(deliveries))
 	waitsRead := 0
 	for i, delivery := range deliveries {

@@ -80,7 +80,7 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 			return running, err
 		}
 	}
-	if depther, ok := queue.(backend.Depther); ok {
+	if depther, ok := queue.(backend.Depther); ok && lane.AsynqQueue == "" { // an Outbox has its own Redis
 		asking, cancel := context.WithTimeout(ctx, queueTimeout)
 		defer cancel()
 		if depth, err := depther.Depth(asking, st.Info().Queue(name)); err == nil {
@@ -103,7 +103,7 @@ func (m *Measurement) removeLimited(receivers []*Receiver, lane string) {
 		if text == "" {
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s; more workers do not help", receiver.Key, text))
+		lines = append(lines, fmt.Sprintf("%s: %s; more workers do not help", receiver.Name, text))
 		for i := range m.Counts {
 			if count := &m.Counts[i]; count.Receiver == receiver.Key && count.Status == waybill.Pending {
 				count.Rows -= receiver.blocked + receiver.Waits.Limited
@@ -180,6 +180,9 @@ func Running(ctx context.Context, st store.Store) (*Slots, error) {
 	}
 	now.addReceivers(counts)
 	if err := now.readWaits(ctx, st); err != nil {
+		return nil, err
+	}
+	if err := showTasks(ctx, st, running); err != nil {
 		return nil, err
 	}
 	slots := &Slots{At: now.At, Receivers: []ReceiverSlots{}, Runs: []Run{}}

@@ -19,7 +19,7 @@ import (
 // describe says in one sentence what happened to a delivery, or why it has not run yet. fix
 // is the command that helps, or empty.
 func (r *Report) describe(d *DeliveryDetails) (text, fix string) {
-	to := d.Receiver
+	to := ReceiverName(d.Receiver)
 	if d.Target != "" {
 		to += fmt.Sprintf(" (%s)", Brief(d.Target))
 	}
@@ -149,7 +149,7 @@ func (r *Report) missing(receiver string) (why, fix string) {
 		switch kind := r.unserved(wanted, role); {
 		case kind == "": // it is served
 		case stored.OfOutbox(receiver):
-			return noOutbox + receiver, command.Processes
+			return noOutbox + ReceiverName(receiver), command.Processes
 		case kind == problem.Undeclared:
 			return fmt.Sprintf("no running %s declares %s", role.name, receiver), command.Processes
 		case lane == "":
@@ -166,7 +166,7 @@ func (r *Report) describePause(pause *store.Pause) (why, fix string) {
 	if !pause.Until.IsZero() {
 		until = " until " + r.utc(pause.Until)
 	}
-	target := "the lane " + pause.Lane
+	target := r.laneNames(pause.Lane)
 	if pause.Receiver != "" {
 		target = "the receiver"
 	}

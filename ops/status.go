@@ -55,6 +55,7 @@ type Report struct {
 // Lane is the state of one lane.
 type Lane struct {
 	Name       string         `json:"lane"`
+	AsynqQueue string         `json:"asynq_queue,omitempty"` // of an Asynq Outbox
 	Receivers  []string       `json:"receivers"`
 	Owed       int64          `json:"owed"`                // deliveries that are not settled
 	QueueLease float64        `json:"queue_lease_seconds"` // 0 if no relay runs, and this program does not declare the lane
@@ -113,6 +114,7 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	if err := r.addWaits(ctx, st, states); err != nil {
 		return nil, err
 	}
+	r.addTaskTypes(ctx)
 	if err := r.forecastBacklogs(ctx, st); err != nil {
 		return nil, err
 	}
@@ -181,7 +183,7 @@ func (r *Report) addLanes() {
 	byName := map[string]*Lane{}
 	lane := func(name string) *Lane {
 		if byName[name] == nil {
-			byName[name] = &Lane{Name: name, Receivers: []string{}}
+			byName[name] = &Lane{Name: name, AsynqQueue: r.asynqQueueOf(name), Receivers: []string{}}
 		}
 		return byName[name]
 	}
@@ -261,6 +263,7 @@ func (r *Report) conclude() {
 		if r.unserved(receiver, relayRole) != "" || receiver.problem.Effect() == problem.StopsClaims {
 			receiver.endWait()
 		}
+		receiver.forecastRetries(r.At)
 		if receiver.State != "" || r.unserved(receiver, workerRole) != "" || r.lostFromQueue(receiver, restartTime) {
 			receiver.DoneIn = 0
 		}
@@ -280,7 +283,7 @@ func askQueues(ctx context.Context, info store.Info, queue backend.TaskBackend, 
 	defer cancel()
 	var asking sync.WaitGroup
 	for _, lane := range lanes {
-		if options := info.Registry.Lanes()[lane.Name]; options.InRelay || options.External {
+		if options := info.Registry.Lanes()[lane.Name]; options.InRelay || options.External || lane.AsynqQueue != "" {
 			continue
 		}
 		asking.Go(func() {

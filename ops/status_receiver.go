@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -17,6 +18,10 @@ import (
 type Receiver struct {
 	Key  string `json:"receiver"`
 	Lane string `json:"lane"` // empty if it is unknown
+	Name string `json:"name"` // for people: see ReceiverName
+	// AsynqQueue is set for a queue of an Asynq Outbox. TaskTypes has its owed and failed tasks, sorted by type.
+	AsynqQueue string     `json:"asynq_queue,omitempty"`
+	TaskTypes  []TaskType `json:"task_types,omitempty"`
 	// RenamedTo is the current key, if deliveries with this former key are still owed or have failed.
 	RenamedTo string `json:"renamed_to,omitempty"`
 	// Declared reports whether this program or a running process declares the receiver.
@@ -43,6 +48,7 @@ type Receiver struct {
 	due          int64         // Ready, with those that wait for order or limits
 	queued       int64         // of those that wait
 	runningSince time.Time     // when the longest run began
+	retriesUntil time.Time     // the latest next attempt
 	failedAt     time.Time     // when the last delivery failed for good
 	failedWith   string
 	settled      float64      // per minute, on average
@@ -66,7 +72,10 @@ func (r *Report) addReceivers(counts []store.Count) {
 	byKey := map[string]*Receiver{}
 	receiver := func(key string) *Receiver {
 		if byKey[key] == nil {
-			byKey[key] = &Receiver{Key: key, Lane: r.laneOf(key), RenamedTo: r.renames[key]}
+			byKey[key] = &Receiver{
+				Key: key, Name: ReceiverName(key), AsynqQueue: stored.AsynqQueue(key),
+				Lane: r.laneOf(key), RenamedTo: r.renames[key],
+			}
 		}
 		return byKey[key]
 	}
@@ -91,8 +100,10 @@ func (r *Receiver) add(count store.Count) {
 	switch count.Status {
 	case waybill.Pending:
 		r.Retrying += count.Retrying
-		r.Scheduled += max(0, count.Later-count.Retrying) // nearly all that retry are due later
-		r.Waiting += count.Rows - max(count.Later, count.Retrying)
+		scheduled := max(0, count.Later-inBackoff(count))
+		r.Scheduled += scheduled
+		r.Waiting += count.Rows - count.Retrying - scheduled
+		r.retriesUntil = count.RetriesUntil
 		r.Ready += count.Rows - count.Later
 		r.LastError = count.LastError
 		r.pendingSince = count.OwedSince
@@ -117,6 +128,9 @@ func (r *Receiver) add(count store.Count) {
 		r.waits = clock.EarliestSet(r.waits, count.Oldest)
 	}
 }
+
+// inBackoff returns how many pending deliveries wait for the time of their next attempt.
+func inBackoff(count store.Count) int64 { return min(count.Later, count.Retrying-count.RetryingDue) }
 
 func keysOf(receivers []*Receiver) (keys []string) {
 	for _, receiver := range receivers {

@@ -88,13 +88,6 @@ func names(all []string) string {
 	return strings.Join(shown, "")
 }
 
-func laneNames(lanes []string) string {
-	if len(lanes) == 1 {
-		return "the lane " + lanes[0]
-	}
-	return "the lanes " + names(lanes)
-}
-
 // single returns the only name, or "".
 func single(names []string) string {
 	if len(names) == 1 {

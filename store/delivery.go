@@ -28,6 +28,10 @@ type Delivery struct {
 	// Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces
 	// the row by the deliveries.
 	Unplanned bool `json:"unplanned,omitempty"`
+	// Package ops sets these three for a task of an Asynq Outbox.
+	AsynqQueue string `json:"asynq_queue,omitempty"`
+	TaskType   string `json:"task_type,omitempty"`
+	TaskID     string `json:"task_id,omitempty"`
 }
 
 // Attempt is one ended attempt of a delivery.

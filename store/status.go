@@ -68,4 +68,7 @@ type Count struct {
 	// LastError is set for Pending and Failed. It is of the newest that failed, or of the
 	// pending one with the latest next attempt.
 	LastError string `json:"last_error,omitempty"`
+	// RetryingDue is how many of Retrying are due, and RetriesUntil is the latest next attempt of Retrying.
+	RetryingDue  int64     `json:"retrying_due,omitempty"`
+	RetriesUntil time.Time `json:"retries_until,omitzero"`
 }

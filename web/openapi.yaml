@@ -481,6 +481,9 @@ components:
               answer:
                   description: of a settled delivery
                   type: string
+              asynq_queue:
+                  description: Package ops sets these three for a task of an Asynq Outbox.
+                  type: string
               attempts:
                   type: integer
               available_at:
@@ -544,6 +547,10 @@ components:
                   type: string
                   format: date-time
               target:
+                  type: string
+              task_id:
+                  type: string
+              task_type:
                   type: string
               text:
                   description: one sentence, for a ticket
@@ -674,6 +681,9 @@ components:
           type: object
           required: [lane, owed, pause, queue, queue_lease_seconds, receivers, relays, workers]
           properties:
+              asynq_queue:
+                  description: of an Asynq Outbox
+                  type: string
               lane:
                   type: string
               owed:
@@ -848,13 +858,16 @@ components:
                   type: string
       ops.Receiver:
           type: object
-          required: [declared, done_in_seconds, done_per_minute, failed, in_per_minute, lane, pause, ready, receiver, retrying, running, scheduled, state, waiting]
+          required: [declared, done_in_seconds, done_per_minute, failed, in_per_minute, lane, name, pause, ready, receiver, retrying, running, scheduled, state, waiting]
           properties:
+              asynq_queue:
+                  description: AsynqQueue is set for a queue of an Asynq Outbox. TaskTypes has its owed and failed tasks, sorted by type.
+                  type: string
               declared:
                   description: Declared reports whether this program or a running process declares the receiver. Deliveries of other receivers stay pending.
                   type: boolean
               done_in_seconds:
-                  description: DoneIn is when nothing will wait at these rates. It is 0 if that is unknown.
+                  description: DoneIn is when nothing will wait at these rates, and each retry has had its next attempt. It is 0 if that is unknown.
                   type: number
               done_per_minute:
                   description: successful deliveries
@@ -873,6 +886,9 @@ components:
                   description: empty if it is unknown
                   type: string
               last_error:
+                  type: string
+              name:
+                  description: 'for people: see ReceiverName'
                   type: string
               oldest:
                   description: Oldest is when the oldest owed delivery was due for the first time, before its attempts.
@@ -905,6 +921,10 @@ components:
               subscribed:
                   description: it also gets the events of programs that do not declare it
                   type: boolean
+              task_types:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.TaskType'
               unplanned:
                   description: 'of those that wait: events that the subscriber''s relay has not planned'
                   type: integer
@@ -944,6 +964,9 @@ components:
           properties:
               answer:
                   description: of a settled delivery
+                  type: string
+              asynq_queue:
+                  description: Package ops sets these three for a task of an Asynq Outbox.
                   type: string
               attempts:
                   type: integer
@@ -989,6 +1012,10 @@ components:
                   format: date-time
               target:
                   type: string
+              task_id:
+                  type: string
+              task_type:
+                  type: string
               unplanned:
                   description: Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces the row by the deliveries.
                   type: boolean
@@ -1026,6 +1053,22 @@ components:
                   description: Last is null if no success is known. It can be rounded to the minute.
               receiver:
                   type: string
+      ops.TaskType:
+          type: object
+          required: [failed, retrying, running, scheduled, task_type, waiting]
+          properties:
+              failed:
+                  type: integer
+              retrying:
+                  type: integer
+              running:
+                  type: integer
+              scheduled:
+                  type: integer
+              task_type:
+                  type: string
+              waiting:
+                  type: integer
       ops.Waits:
           type: object
           required: [blocked, keys, limited]
@@ -1125,6 +1168,9 @@ components:
               answer:
                   description: of a settled delivery
                   type: string
+              asynq_queue:
+                  description: Package ops sets these three for a task of an Asynq Outbox.
+                  type: string
               attempts:
                   type: integer
               available_at:
@@ -1165,6 +1211,10 @@ components:
                   type: string
                   format: date-time
               target:
+                  type: string
+              task_id:
+                  type: string
+              task_type:
                   type: string
               unplanned:
                   description: Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces the row by the deliveries.
@@ -1311,6 +1361,9 @@ components:
               answer:
                   description: of a settled delivery
                   type: string
+              asynq_queue:
+                  description: Package ops sets these three for a task of an Asynq Outbox.
+                  type: string
               at:
                   type: string
                   format: date-time
@@ -1385,6 +1438,10 @@ components:
                   type: string
                   format: date-time
               target:
+                  type: string
+              task_id:
+                  type: string
+              task_type:
                   type: string
               text:
                   description: one sentence, for a ticket

@@ -18,7 +18,7 @@ import (
 )
 
 // optionsHeader is the header of an event that has the options of its task.
-const optionsHeader = "waybill-asynq"
+const optionsHeader = stored.AsynqHeader
 
 // recorded are the options of a task, as its event keeps them.
 type recorded struct {

@@ -129,6 +129,10 @@ func (foreign) ReadQueued(context.Context, []int64) (map[int64]taskrows.Queued, 
 	return nil, nil
 }
 
+func (foreign) TaskTypes(context.Context, []string, []string) ([]taskrows.TypeCount, error) {
+	return nil, nil
+}
+
 // unsupported is errors.ErrUnsupported with a text that says what to do.
 type unsupported string
 

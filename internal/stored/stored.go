@@ -55,6 +55,17 @@ const (
 // AsynqOutbox returns the name of the recorded tasks of an Asynq queue.
 func AsynqOutbox(queue string) string { return OwnPrefix + "asynq." + queue }
 
+// AsynqQueue is the inverse of AsynqOutbox. It returns "" for any other name.
+func AsynqQueue(name string) string {
+	if queue, ok := strings.CutPrefix(name, AsynqOutbox("")); ok {
+		return queue
+	}
+	return ""
+}
+
+// AsynqHeader is the header of an event that has the options of its task as JSON, with "id" and "type".
+const AsynqHeader = "waybill-asynq"
+
 // OfOutbox reports whether a receiver belongs to an outbox. Only the programs that use the outbox declare it.
 func OfOutbox(receiver string) bool {
 	return strings.HasPrefix(receiver, OwnPrefix) && !strings.HasPrefix(receiver, NotePrefix)

@@ -65,3 +65,9 @@ type Queued struct {
 	Attempts int
 	Event    *waybill.Event
 }
+
+// TypeCount is how many tasks of one type a receiver has in each state, with the meanings of ops.Receiver.
+type TypeCount struct {
+	Receiver, Type                                string
+	Waiting, Scheduled, Running, Retrying, Failed int64
+}

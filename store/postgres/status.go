@@ -47,21 +47,25 @@ SELECT receiver, 'pending', rows, later, retrying,
        CASE WHEN retrying = 0 THEN '' ELSE (
             SELECT last_error FROM waybill.delivery AS d
              WHERE status = 'pending' AND last_error <> '' AND d.receiver = pending.receiver
-               AND available_at = last_retry LIMIT 1) END
+               AND available_at = last_retry LIMIT 1) END,
+       retrying_due, retries_until
   FROM (SELECT receiver, count(*) AS rows, min(due_at) AS first_due, min(` + nextAttemptSQL + `) AS next_attempt,
                count(*) FILTER (WHERE ` + nextAttemptSQL + ` > now()) AS later,
                count(*) FILTER (WHERE last_error <> '') AS retrying,
+               count(*) FILTER (WHERE last_error <> '' AND ` + nextAttemptSQL + ` <= now()) AS retrying_due,
+               max(` + nextAttemptSQL + `) FILTER (WHERE last_error <> '') AS retries_until,
                max(available_at) FILTER (WHERE last_error <> '') AS last_retry
           FROM waybill.delivery WHERE status = 'pending' GROUP BY receiver) AS pending
  UNION ALL
-SELECT receiver, ` + owedStatusSQL + `, count(*), 0, 0, min(COALESCE(taken_at, available_at)), NULL, min(due_at), ''
+SELECT receiver, ` + owedStatusSQL + `, count(*), 0, 0, min(COALESCE(taken_at, available_at)), NULL, min(due_at), '',
+       0, NULL
   FROM waybill.delivery WHERE status = 'claimed' GROUP BY 1, 2`
 
 // countFailedSQL uses that the ids of failed attempts are in the order of their times.
 const countFailedSQL = `
 SELECT receiver, 'failed', rows, 0, 0,
        (SELECT ended_at FROM waybill.history WHERE id = first), (SELECT ended_at FROM waybill.history WHERE id = last),
-       NULL::timestamptz, (SELECT error FROM waybill.history WHERE id = last)
+       NULL::timestamptz, (SELECT error FROM waybill.history WHERE id = last), 0, NULL::timestamptz
   FROM (SELECT receiver, count(*) AS rows, min(id) AS first, max(id) AS last
           FROM waybill.history WHERE outcome = 'failed' AND retried_at IS NULL GROUP BY receiver) AS failed`
 

@@ -26,10 +26,13 @@ WITH pending AS MATERIALIZED (
      WHERE (SELECT max(last) FROM pending) > ` + ownKeySQL + `
        AND status = 'pending' AND available_at > ` + ownKeySQL + `
      GROUP BY receiver
+), retrying AS MATERIALIZED (
+    SELECT receiver, count(*) AS failing, count(*) FILTER (WHERE ` + nextAttemptSQL + ` <= @now) AS due,
+           max(` + nextAttemptSQL + `) AS until
+      FROM waybill_delivery INDEXED BY waybill_delivery_retrying
+     WHERE status = 'pending' AND last_error <> '' GROUP BY receiver
 )
-SELECT d.receiver, 'pending' AS status, rows, d.later + COALESCE(held.later, 0),
-       (SELECT count(*) FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
-         WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver),
+SELECT d.receiver, 'pending' AS status, rows, d.later + COALESCE(held.later, 0), COALESCE(retrying.failing, 0),
        (SELECT min(at) FROM (SELECT next_attempt AS at UNION ALL SELECT held.due_at) WHERE at <= @now), NULL,
        (SELECT min(due_at) FROM (
            SELECT * FROM (SELECT due_at FROM waybill_delivery AS r INDEXED BY waybill_delivery_due
@@ -42,18 +45,19 @@ SELECT d.receiver, 'pending' AS status, rows, d.later + COALESCE(held.later, 0),
              ORDER BY available_at DESC LIMIT 100)) WHERE due_at <= @now),
        COALESCE((SELECT last_error FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
          WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver
-         ORDER BY available_at DESC LIMIT 1), '')
-  FROM pending AS d LEFT JOIN held USING (receiver)
+         ORDER BY available_at DESC LIMIT 1), ''),
+       COALESCE(retrying.due, 0), retrying.until
+  FROM pending AS d LEFT JOIN held USING (receiver) LEFT JOIN retrying USING (receiver)
 UNION ALL
-SELECT receiver, 'queued', count(*), 0, 0, min(available_at), NULL, min(due_at), ''
+SELECT receiver, 'queued', count(*), 0, 0, min(available_at), NULL, min(due_at), '', 0, NULL
   FROM waybill_delivery INDEXED BY waybill_delivery_claimed
  WHERE status = 'claimed' AND taken_at IS NULL GROUP BY receiver
 UNION ALL
-SELECT receiver, 'running', count(*), 0, 0, min(taken_at), NULL, min(due_at), ''
+SELECT receiver, 'running', count(*), 0, 0, min(taken_at), NULL, min(due_at), '', 0, NULL
   FROM waybill_delivery INDEXED BY waybill_delivery_claimed
  WHERE status = 'claimed' AND taken_at IS NOT NULL GROUP BY receiver
 UNION ALL
-SELECT failed.receiver, 'failed', rows, 0, 0, first.ended_at, last.ended_at, NULL, last.error
+SELECT failed.receiver, 'failed', rows, 0, 0, first.ended_at, last.ended_at, NULL, last.error, 0, NULL
   FROM (SELECT receiver, count(*) AS rows, min(id) AS first, max(id) AS last
           FROM waybill_history INDEXED BY waybill_history_failed
          WHERE outcome = 'failed' AND retried_at IS NULL GROUP BY receiver) AS failed

@@ -40,3 +40,21 @@ func IsCancelled(ctx context.Context, deliveries waybill.Rows, id int64) (bool, 
 	found, err := deliveries.Lookup(ctx, []int64{id})
 	return len(found) == 1 && found[0].Status == waybill.Cancelled, err
 }
+
+// TaskTypes is port.Driver.TaskTypes. Its statement has @receivers and @keyed, and ends with CountByTypeSQL.
+func TaskTypes(ctx context.Context, db DB, text string, receivers, keyed any) ([]taskrows.TypeCount, error) {
+	read := func(r scan.Row, c *taskrows.TypeCount) error {
+		return r.Scan(&c.Receiver, &c.Type, &c.Waiting, &c.Scheduled, &c.Running, &c.Retrying, &c.Failed)
+	}
+	return Find(ctx, db, "count tasks by type", read, text, named.Args{"receivers": receivers, "keyed": keyed})
+}
+
+// CountByTypeSQL reads a table tasks with the columns receiver, type, status, has_error and later.
+const CountByTypeSQL = `
+SELECT receiver, type,
+       count(*) FILTER (WHERE status = 'queued' OR status = 'pending' AND NOT has_error AND NOT later),
+       count(*) FILTER (WHERE status = 'pending' AND NOT has_error AND later),
+       count(*) FILTER (WHERE status = 'running'),
+       count(*) FILTER (WHERE status = 'pending' AND has_error),
+       count(*) FILTER (WHERE status = 'failed')
+  FROM tasks GROUP BY receiver, type ORDER BY receiver, type`

@@ -125,7 +125,7 @@ func Attempt(r Row, a *store.Attempt) error {
 
 func Count(r Row, c *store.Count) error {
 	return r.Scan(&c.Receiver, &c.Status, &c.Rows, &c.Later, &c.Retrying,
-		shown{&c.Oldest}, shown{&c.Newest}, shown{&c.OwedSince}, &c.LastError)
+		shown{&c.Oldest}, shown{&c.Newest}, shown{&c.OwedSince}, &c.LastError, &c.RetryingDue, shown{&c.RetriesUntil})
 }
 
 func ErrorCount(r Row, c *store.ErrorCount) error {
