@@ -21,7 +21,8 @@ import (
 type Flows map[string]waybill.Flow
 
 // Key is an option that gives a task its key for order and for limits per key. The queue needs an
-// entry in OutboxOptions.Flows. The key of a task without this option is its type.
+// entry in OutboxOptions.Flows. The key of a task without this option is its type. With Flow.Latest,
+// only tasks with this option replace each other.
 //
 // asynq.Client ignores the option, so its tasks have no order and no limits.
 func Key(key string) asynq.Option { return keyOption(key) }
@@ -35,18 +36,19 @@ func (k keyOption) String() string       { return fmt.Sprintf("Key(%q)", string(
 func (keyOption) Type() asynq.OptionType { return keyOptionType }
 func (k keyOption) Value() any           { return string(k) }
 
-// setKey reads the option Key. f is the Flow of the task's queue, or nil.
-func (r *recorded) setKey(f *waybill.Flow, queue string, task *asynq.Task, opts []asynq.Option) error {
+// setKey reads the option Key. receiver is that of the task's queue.
+func (r *recorded) setKey(receiver *waybill.Receiver, queue string, task *asynq.Task, opts []asynq.Option) error {
 	key, found := lastKey(task, opts)
 	switch {
 	case found && key == "":
 		return fmt.Errorf("asynq: task %s has an empty Key: give it a value, or remove the option", r.Type)
-	case found && f == nil:
+	case found && receiver.Flow == nil:
 		return fmt.Errorf("asynq: task %s has a Key, and queue %q has no order or limits: add it to OutboxOptions.Flows",
 			r.Type, queue)
 	}
 	r.Key = key
-	r.Blocks = f != nil && f.Ordered && !f.SkipFailed
+	rules := flow.Declared(receiver)
+	r.Blocks = rules.Ordered && !rules.SkipFailed
 	return nil
 }
 

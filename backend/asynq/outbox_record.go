@@ -102,7 +102,7 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 		Timeout: info.Timeout, Deadline: info.Deadline, Retention: info.Retention,
 	}
 	receiver := o.store.Info().Registry.Receiver(stored.AsynqOutbox(info.Queue))
-	if err := r.setKey(receiver.Flow, info.Queue, task, opts); err != nil {
+	if err := r.setKey(receiver, info.Queue, task, opts); err != nil {
 		return nil, nil, err
 	}
 	if info.State == asynq.TaskStateScheduled {

@@ -29,16 +29,13 @@ const MarkReceiver = ""
 // MarkKey returns the held_at of a key's mark.
 func MarkKey(receiver string, key Key) Key { return KeyOf(fmt.Sprintf("%d %s", key, receiver)) }
 
-// TaskHeader is the header of an event that has the options of its Asynq task, as JSON.
-const TaskHeader = "waybill-asynq"
-
 // HasTaskKey reports whether an Asynq task has the option Key. headers is the column of its event.
 func HasTaskKey(headers []byte) bool {
 	var values map[string]string
 	var options struct {
 		Key string `json:"key"`
 	}
-	if json.Unmarshal(headers, &values) != nil || json.Unmarshal([]byte(values[TaskHeader]), &options) != nil {
+	if json.Unmarshal(headers, &values) != nil || json.Unmarshal([]byte(values[AsynqHeader]), &options) != nil {
 		return false
 	}
 	return options.Key != ""

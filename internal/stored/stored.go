@@ -10,7 +10,7 @@
 //	delivery.receiver       another name with "waybill."           the receiver of an outbox
 //	event.dedupe_key        "asynq:" and 44 digits                 a TaskLabel, which finds a task by its id
 //	event.headers           DeleteHeader                           when a prune deletes the whole event
-//	event.headers           TaskHeader                             the options of an Asynq task
+//	event.headers           AsynqHeader                            the options of an Asynq task
 //	event.keep_seconds      1, beside DeleteHeader                 KeepAtOnce
 //	event.name              begins with "waybill."                 an event of Waybill itself
 //	event.suppressed        Deleting                               a prune has deleted a part of the history

@@ -128,7 +128,7 @@ func relayGrants(table string, privileges ...string) []ready.Grant {
 func (o *operations) checkRole(ctx context.Context, role ready.Role) error {
 	needed := grants
 	if o.hasFlow() {
-		needed = slices.Concat(grants, flowGrants, o.subscriberGrants())
+		needed = slices.Concat(grants, flowGrants, o.subscriberGrants(), o.latestGrants())
 	}
 	missing, err := find(ctx, o, "check the grants", scan.One[string], ready.MissingSQL(needed, role), o.namespace)
 	if err != nil {

@@ -150,7 +150,7 @@ SELECT ctid::text, held_at, noted_at, first_id, until FROM waybill.flow_note
 
 // unheldSQL reads due rows that are not sorted into their keys yet.
 const unheldSQL = `
-SELECT id, target, status, available_at, due_at, enqueued_at FROM waybill.delivery
+SELECT id, event_id, target, status, available_at, due_at, enqueued_at FROM waybill.delivery
  WHERE status = 'pending' AND receiver = @receiver::text
    AND available_at >= @from::timestamptz AND available_at <= now()
  ORDER BY available_at %[1]s, id %[1]s LIMIT @limit::integer`
@@ -175,7 +175,7 @@ func (t *turnTables) Begin(pending, notes, due int) (*turns.Inbox, error) {
 		query(&locked, scan.One, lockTurnSQL, named.Args{"receiver": t.receiver}),
 		query(&marks, readMark, markSQL),
 		query(&in.Rules, turns.ScanRuleRow, ownRulesSQL, named.Args{"receivers": []string{t.receiver}}),
-		t.readStates(&in.Own, []stored.Key{stored.OwnKey}),
+		readStates(&in.Own, t.receiver, []stored.Key{stored.OwnKey}),
 		t.readNotes(&in.Notes, oldestNotesSQL, notes),
 		query(&in.Turns, turns.ScanState, dueTurnsSQL, named.Args{"receiver": t.receiver, "limit": due}),
 	}
@@ -190,8 +190,8 @@ func (t *turnTables) Begin(pending, notes, due int) (*turns.Inbox, error) {
 	return in, nil
 }
 
-func (t *turnTables) readStates(into *[]turns.State, keys []stored.Key) statement {
-	args := named.Args{"receiver": t.receiver, "keys": column(keys, stored.Key.Time)}
+func readStates(into *[]turns.State, receiver string, keys []stored.Key) statement {
+	args := named.Args{"receiver": receiver, "keys": column(keys, stored.Key.Time)}
 	return query(into, turns.ScanState, statesOfKeysSQL, args)
 }
 
@@ -205,11 +205,12 @@ func (t *turnTables) readUnheld(into *[]turns.Row, text string, limit int) state
 
 // turnRowsSQL reads both tables in one statement, because a row can move between two statements.
 const turnRowsSQL = `
-SELECT id, target, CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END,
+SELECT id, event_id, target,
+       CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END,
        available_at, due_at, enqueued_at
   FROM waybill.delivery WHERE id = ANY(@ids::bigint[])
  UNION ALL
-SELECT delivery_id, '', outcome, NULL, NULL, NULL FROM waybill.history
+SELECT delivery_id, 0, '', outcome, NULL, NULL, NULL FROM waybill.history
  WHERE delivery_id = ANY(@ids::bigint[]) AND outcome = 'failed' AND retried_at IS NULL`
 
 // heldOfKeysSQL means available_at = key AND id >= first. With that equality, the planner can read the rows of all
@@ -217,7 +218,7 @@ SELECT delivery_id, '', outcome, NULL, NULL, NULL FROM waybill.history
 const heldOfKeysSQL = `
 SELECT d.* FROM unnest(@keys::timestamptz[], @ids::bigint[]) AS k (key, first)
  CROSS JOIN LATERAL (
-       SELECT id, target, status, available_at, due_at, enqueued_at FROM waybill.delivery
+       SELECT id, event_id, target, status, available_at, due_at, enqueued_at FROM waybill.delivery
         WHERE status = 'pending' AND receiver = @receiver::text
           AND (available_at, id) >= (k.key, k.first) AND available_at <= k.key
         ORDER BY available_at, id LIMIT @per_key::integer) AS d`
@@ -228,7 +229,8 @@ SELECT receiver, scope, held_at, rules::text, changed_at, seen_at FROM waybill.f
 
 // claimedOfReceiverSQL compares the receiver as searchExpiredSQL does.
 const claimedOfReceiverSQL = `
-SELECT id, target, CASE WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END, available_at, due_at, enqueued_at
+SELECT id, event_id, target, CASE WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END,
+       available_at, due_at, enqueued_at
   FROM waybill.delivery
  WHERE status = 'claimed' AND array_position(ARRAY[@receiver::text], receiver) = 1`
 
@@ -238,7 +240,13 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	receiver := named.Args{"receiver": t.receiver}
 	held := keysAndIDs(q.Held)
 	if len(q.States) > 0 {
-		add(t.readStates(&found.States, q.States))
+		add(readStates(&found.States, t.receiver, q.States))
+	}
+	if len(q.Marks) > 0 {
+		add(readStates(&found.Marks, stored.MarkReceiver, q.Marks))
+	}
+	if len(q.Tasks) > 0 {
+		add(query(&found.Tasks, turns.ScanTask, tasksSQL, named.Args{"ids": q.Tasks}))
 	}
 	if len(q.IDs) > 0 {
 		add(query(&found.Rows, turns.ScanRow, turnRowsSQL, named.Args{"ids": q.IDs}))
@@ -344,14 +352,13 @@ func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
 		add(exec(deleteNotesSQL, named.Args{"places": column(c.Notes, func(n turns.Note) string { return n.Place })}))
 	}
 	if len(c.Delete) > 0 {
-		add(exec(deleteStatesSQL, t.versionsOf(c.Delete)))
+		add(exec(deleteStatesSQL, versionsOf(t.receiver, c.Delete)))
 	}
 	if len(c.Insert) > 0 {
-		add(exec(insertStatesSQL, t.versionsOf(c.Insert), named.Args{
-			"turn_at": column(c.Insert, func(s turns.State) time.Time { return s.TurnAt }),
-			"waits":   column(c.Insert, func(s turns.State) string { return string(s.Waits) }),
-			"states":  column(c.Insert, turns.State.JSON),
-		}))
+		add(insertStates(t.receiver, c.Insert))
+	}
+	if len(c.Marks) > 0 {
+		statements = append(statements, writeMarks(c.Marks)...)
 	}
 	if len(c.Forget) > 0 {
 		add(exec(forgetLocksSQL, named.Args{"keys": column(c.Forget, stored.Key.Time)}))
@@ -368,10 +375,18 @@ func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
 	return turns.InOrder(claimedOf(t.claimed), c.Claim), len(held), nil
 }
 
+func insertStates(receiver string, states []turns.State) statement {
+	return exec(insertStatesSQL, versionsOf(receiver, states), named.Args{
+		"turn_at": column(states, func(s turns.State) time.Time { return s.TurnAt }),
+		"waits":   column(states, func(s turns.State) string { return string(s.Waits) }),
+		"states":  column(states, turns.State.JSON),
+	})
+}
+
 // versionsOf returns the primary keys of states.
-func (t *turnTables) versionsOf(states []turns.State) named.Args {
+func versionsOf(receiver string, states []turns.State) named.Args {
 	return named.Args{
-		"receiver":   t.receiver,
+		"receiver":   receiver,
 		"keys":       column(states, func(s turns.State) time.Time { return s.Key.Time() }),
 		"written_at": column(states, func(s turns.State) time.Time { return s.WrittenAt }),
 	}

@@ -23,16 +23,17 @@ func (o *operations) SetLimit(ctx context.Context, setting flow.Setting) error {
 var limitsSQL = rows.LimitsSQL{
 	Now:       `SELECT now()`,
 	AllRules:  selectRulesSQL,
-	OwnStates: `SELECT receiver, waits, state FROM waybill.flow_key WHERE held_at = ` + ownKeySQL,
+	OwnStates: `SELECT receiver, waits, state FROM waybill.flow_key WHERE ` + noMarkSQL + ` AND held_at = ` + ownKeySQL,
 
 	WaitCounts: `
 SELECT receiver, waits, count(*), sum(CASE waits WHEN 'failed' THEN ` + countHeldSQL + ` ELSE 0 END)::bigint
-  FROM waybill.flow_key AS k WHERE held_at > ` + ownKeySQL + ` GROUP BY 1, 2`,
+  FROM waybill.flow_key AS k WHERE ` + noMarkSQL + ` AND held_at > ` + ownKeySQL + ` GROUP BY 1, 2`,
 
 	BlockedKeys: `
 SELECT k.receiver, target, head, ` + countHeldSQL + `, ended_at
   FROM (SELECT receiver, held_at, head, row_number() OVER (PARTITION BY receiver ORDER BY head) AS n
-          FROM waybill.flow_key, LATERAL (SELECT (state->>'head')::bigint) AS s (head) WHERE waits = 'failed') AS k
+          FROM waybill.flow_key, LATERAL (SELECT (state->>'head')::bigint) AS s (head)
+         WHERE ` + noMarkSQL + ` AND waits = 'failed') AS k
  CROSS JOIN LATERAL (
        SELECT target, ended_at FROM waybill.history
         WHERE delivery_id = head AND outcome = 'failed' AND retried_at IS NULL LIMIT 1) AS h

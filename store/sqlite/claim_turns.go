@@ -66,7 +66,8 @@ SELECT CAST(id AS TEXT), held_at, noted_at, first_id, until FROM waybill_flow_no
 
 // unheldSQL reads due rows that are not sorted into their keys yet.
 const unheldSQL = `
-SELECT id, target, status, available_at, due_at, enqueued_at FROM waybill_delivery INDEXED BY waybill_delivery_due
+SELECT id, event_id, target, status, available_at, due_at, enqueued_at
+  FROM waybill_delivery INDEXED BY waybill_delivery_due
  WHERE status = 'pending' AND receiver = @receiver AND available_at <= @now
  ORDER BY available_at %[1]s, id %[1]s LIMIT @limit`
 
@@ -88,15 +89,17 @@ func (t *turnTables) Begin(pending, notes, due int) (*turns.Inbox, error) {
 }
 
 const turnRowSQL = `
-SELECT id, target, CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END,
+SELECT id, event_id, target,
+       CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END,
        available_at, due_at, enqueued_at
   FROM waybill_delivery WHERE id = @id
  UNION ALL
-SELECT delivery_id, '', outcome, NULL, NULL, NULL FROM waybill_history INDEXED BY waybill_history_failed
+SELECT delivery_id, 0, '', outcome, NULL, NULL, NULL FROM waybill_history INDEXED BY waybill_history_failed
  WHERE delivery_id = @id AND outcome = 'failed' AND retried_at IS NULL`
 
 const heldOfKeySQL = `
-SELECT id, target, status, available_at, due_at, enqueued_at FROM waybill_delivery INDEXED BY waybill_delivery_due
+SELECT id, event_id, target, status, available_at, due_at, enqueued_at
+  FROM waybill_delivery INDEXED BY waybill_delivery_due
  WHERE status = 'pending' AND receiver = @receiver AND available_at = @key AND id >= @from_id
  ORDER BY id LIMIT @limit`
 
@@ -105,13 +108,20 @@ SELECT receiver, scope, held_at, rules, changed_at, seen_at FROM waybill_flow
  WHERE receiver = @receiver AND held_at = @key`
 
 const claimedOfReceiverSQL = `
-SELECT id, target, CASE WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END, available_at, due_at, enqueued_at
+SELECT id, event_id, target, CASE WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END,
+       available_at, due_at, enqueued_at
   FROM waybill_delivery INDEXED BY waybill_delivery_claimed
  WHERE status = 'claimed' AND receiver = @receiver`
 
 func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	for _, key := range q.States {
 		readInto(t, &found.States, turns.ScanState, stateOfKeySQL, t.receiver, keyArg(key))
+	}
+	for _, key := range q.Marks {
+		readInto(t, &found.Marks, turns.ScanState, stateOfKeySQL, markReceiver, keyArg(key))
+	}
+	if len(q.Tasks) > 0 {
+		readInto(t, &found.Tasks, turns.ScanTask, tasksSQL, named.Args{"ids": jsonArray(q.Tasks)})
 	}
 	for _, id := range q.IDs {
 		readInto(t, &found.Rows, turns.ScanRow, turnRowSQL, named.Args{"id": id})
@@ -185,13 +195,20 @@ func (t *turnTables) Write(c turns.Changes) (claimed []store.Claimed, held int, 
 		t.do(deleteStateSQL, t.receiver, keyArg(key))
 	}
 	for _, s := range c.Insert {
-		t.do(replaceStateSQL, t.receiver, named.Args{
-			"key": int64(s.Key), "written_at": s.WrittenAt.UnixMicro(), "turn_at": s.TurnAt.UnixMicro(),
-			"waits": string(s.Waits), "state": s.JSON(),
-		})
+		t.writeState(t.receiver, s)
+	}
+	for _, mark := range c.Marks {
+		t.writeState(markReceiver, mark)
 	}
 	if len(c.Wake) > 0 {
 		t.do(wakeSQL, t.receiver, named.Args{"now": t.now, "reasons": jsonArray(c.Wake)})
 	}
 	return claimed, held, t.err
+}
+
+func (t *turnTables) writeState(receiver named.Args, s turns.State) {
+	t.do(replaceStateSQL, receiver, named.Args{
+		"key": int64(s.Key), "written_at": s.WrittenAt.UnixMicro(), "turn_at": s.TurnAt.UnixMicro(),
+		"waits": string(s.Waits), "state": s.JSON(),
+	})
 }

@@ -25,17 +25,17 @@ func (d *database) LockKeys(context.Context, func(func(any) error) error) error 
 var limitsSQL = rows.LimitsSQL{
 	Now:       `SELECT @now`,
 	AllRules:  selectRulesSQL,
-	OwnStates: `SELECT receiver, waits, state FROM waybill_flow_key WHERE held_at = ` + ownKeySQL,
+	OwnStates: `SELECT receiver, waits, state FROM waybill_flow_key WHERE ` + noMarkSQL + ` AND held_at = ` + ownKeySQL,
 
 	WaitCounts: `
 SELECT receiver, waits, count(*), sum(CASE waits WHEN 'failed' THEN ` + countHeldSQL + ` ELSE 0 END)
-  FROM waybill_flow_key AS k WHERE held_at > ` + ownKeySQL + ` GROUP BY 1, 2`,
+  FROM waybill_flow_key AS k WHERE ` + noMarkSQL + ` AND held_at > ` + ownKeySQL + ` GROUP BY 1, 2`,
 
 	BlockedKeys: `
 SELECT k.receiver, target, head, ` + countHeldSQL + `, ended_at
   FROM (SELECT receiver, held_at, state ->> 'head' AS head,
                row_number() OVER (PARTITION BY receiver ORDER BY state ->> 'head') AS n
-          FROM waybill_flow_key WHERE waits = 'failed' AND json_valid(state)) AS k
+          FROM waybill_flow_key WHERE ` + noMarkSQL + ` AND waits = 'failed' AND json_valid(state)) AS k
  CROSS JOIN waybill_history INDEXED BY waybill_history_failed
     ON delivery_id = head AND outcome = 'failed' AND retried_at IS NULL
  WHERE n <= @limit`,

@@ -1,0 +1,230 @@
+package turns
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// This file has the two rules of waybill.Flow.Latest. Both compare the ids of events, because a replay gives an old
+// event a new delivery.
+//
+//   - Among the pending rows of a key, the newest replaces the others. It is claimed only when all of them are gone.
+//     So a relay without these rules finds no older row that it could run later.
+//   - A retry or a replay can bring an old event back after weeks, and no index finds the history of a key. So each
+//     claim of a row leaves a mark with its event, and an ordinary row of an older event is replaced at once.
+
+// A claim reads firstRead rows of each key. It reads longRead rows of longKeys keys that have more. A key with further
+// rows keeps its turn, so the next claims go on with it.
+const (
+	firstRead = 5
+	longRead  = 1000
+	longKeys  = 2
+)
+
+// MarksForgotten is how many marks Store.ForgetMarks deletes at most.
+const MarksForgotten = 20_000
+
+// Replacement cancels pending deliveries in favour of another one.
+type Replacement struct {
+	Old   []int64
+	By    int64
+	DueAt time.Time // the earlier due time of By; zero keeps its own
+}
+
+// Task is the event of an Asynq task.
+type Task struct {
+	event  int64
+	hasKey bool
+}
+
+// ScanTask reads the id and the headers.
+func ScanTask(r scan.Row, t *Task) error {
+	var headers []byte
+	err := r.Scan(&t.event, &headers)
+	t.hasKey = stored.HasTaskKey(headers)
+	return err
+}
+
+// backlog has the pending rows of a key, as far as they were read.
+type backlog struct {
+	key    *key
+	rows   []Row // the newest event is last
+	unread bool  // the key may have further rows
+}
+
+// add ignores the rows that it has already.
+func (b *backlog) add(rows ...Row) {
+	b.rows = append(b.rows, rows...)
+	slices.SortFunc(b.rows, func(x, y Row) int { return cmp.Or(cmp.Compare(x.Event, y.Event), cmp.Compare(x.ID, y.ID)) })
+	b.rows = slices.CompactFunc(b.rows, func(x, y Row) bool { return x.ID == y.ID })
+}
+
+// replaceOlder leaves each key with one pending row. rows has the heads, and held up to perKey rows of each key.
+func (c *claim) replaceOlder(keys []*key, rows map[int64]Row, held map[stored.Key][]Row, perKey int) error {
+	var backlogs []*backlog
+	for _, k := range keys {
+		b := &backlog{key: k, unread: len(held[k.Key]) == perKey}
+		b.add(slices.Concat(held[k.Key], k.pending)...)
+		if head := rows[k.Head]; head.Status == waybill.Pending {
+			b.add(head)
+		}
+		if k.ordered && len(b.rows) > 1 {
+			backlogs = append(backlogs, b)
+		}
+	}
+	backlogs, err := c.readLong(backlogs)
+	if err != nil {
+		return err
+	}
+	if backlogs, err = c.replaceable(backlogs); err != nil {
+		return err
+	}
+	var replacements []Replacement
+	for _, b := range backlogs {
+		replacements = append(replacements, b.replacement())
+	}
+	gone, err := c.cancel(replacements)
+	for i, b := range backlogs {
+		b.goOn(replacements[i], gone)
+	}
+	return err
+}
+
+// readLong reads further rows for the first backlogs that have some.
+func (c *claim) readLong(backlogs []*backlog) ([]*backlog, error) {
+	long := slices.DeleteFunc(slices.Clone(backlogs), func(b *backlog) bool { return !b.unread })
+	long, err := c.replaceable(long)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range long[:min(len(long), longKeys)] {
+		found, err := c.tables.Read(Query{Held: []From{b.key.from()}, PerKey: longRead})
+		if err != nil {
+			return nil, err
+		}
+		b.add(found.Held...)
+		b.unread = len(found.Held) == longRead
+	}
+	return backlogs, nil
+}
+
+// replaceable leaves out the backlogs with an Asynq task that has no Key. Such tasks have only their type in common.
+func (c *claim) replaceable(backlogs []*backlog) ([]*backlog, error) {
+	if !stored.OfOutbox(c.receiver) {
+		return backlogs, nil
+	}
+	var query Query
+	for _, b := range backlogs {
+		for _, row := range b.rows {
+			query.Tasks = append(query.Tasks, row.Event)
+		}
+	}
+	found, err := c.tables.Read(query)
+	hasKey := map[int64]bool{}
+	for _, task := range found.Tasks {
+		hasKey[task.event] = task.hasKey
+	}
+	return slices.DeleteFunc(backlogs, func(b *backlog) bool {
+		return slices.ContainsFunc(b.rows, func(row Row) bool { return !hasKey[row.Event] })
+	}), err
+}
+
+func (b *backlog) newest() Row { return b.rows[len(b.rows)-1] }
+
+// replacement passes on the earliest due time. Otherwise a key that never rests would never run.
+func (b *backlog) replacement() Replacement {
+	r := Replacement{By: b.newest().ID}
+	for _, row := range b.rows[:len(b.rows)-1] {
+		r.Old = append(r.Old, row.ID)
+	}
+	first := slices.MinFunc(b.rows, func(x, y Row) int { return x.At.Compare(y.At) })
+	if first.At.Before(b.newest().At) {
+		r.DueAt = first.At
+	}
+	return r
+}
+
+// goOn sets the row that the key may claim after a replacement.
+func (b *backlog) goOn(r Replacement, gone map[int64]bool) {
+	k := b.key
+	if gone[k.Head] {
+		k.Head = 0
+	}
+	next := b.newest()
+	if !r.DueAt.IsZero() {
+		next.At = r.DueAt
+	}
+	k.behind = b.unread
+	switch {
+	case slices.ContainsFunc(r.Old, func(id int64) bool { return !gone[id] }): // it is locked
+		next.At = k.now.Add(Horizon)
+		k.next = []Row{next}
+	case b.unread:
+		k.next = nil
+	default:
+		k.next = []Row{next}
+	}
+}
+
+// replaceOutdated removes the ordinary rows from the inbox that are older than the mark of their key.
+func (c *claim) replaceOutdated() error {
+	var query Query
+	for _, row := range c.Pending {
+		query.Marks = append(query.Marks, stored.MarkKey(c.receiver, row.Key))
+	}
+	found, err := c.tables.Read(query)
+	if err != nil {
+		return err
+	}
+	marks := map[stored.Key]State{}
+	for _, mark := range found.Marks {
+		marks[mark.Key] = mark
+	}
+	var backlogs []*backlog
+	for i, row := range c.Pending {
+		if mark := marks[query.Marks[i]]; row.Event < mark.Event {
+			backlogs = append(backlogs, &backlog{rows: []Row{row, {ID: mark.Head, Event: mark.Event}}})
+		}
+	}
+	if backlogs, err = c.replaceable(backlogs); err != nil {
+		return err
+	}
+	var replacements []Replacement
+	outdated := map[int64]bool{}
+	for _, b := range backlogs {
+		id := b.rows[0].ID
+		replacements = append(replacements, Replacement{Old: []int64{id}, By: b.newest().ID})
+		outdated[id] = true
+	}
+	c.Pending = slices.DeleteFunc(c.Pending, func(row Row) bool { return outdated[row.ID] })
+	_, err = c.cancel(replacements) // a later claim finds a locked row again
+	return err
+}
+
+// cancel returns the rows that were not locked.
+func (c *claim) cancel(replacements []Replacement) (gone map[int64]bool, err error) {
+	if len(replacements) == 0 {
+		return nil, nil
+	}
+	ids, err := c.tables.Replace(replacements)
+	c.replacements += len(replacements)
+	c.replaced += len(ids)
+	gone = make(map[int64]bool, len(ids))
+	for _, id := range ids {
+		gone[id] = true
+	}
+	return gone, err
+}
+
+// mark records the row that a key claims.
+func (c *claim) mark(row Row) {
+	mark := State{Key: stored.MarkKey(c.receiver, row.Key), WrittenAt: c.Now, TurnAt: c.Now, Waits: idle}
+	mark.Head = row.ID
+	mark.Event = row.Event
+	c.changes.Marks = append(c.changes.Marks, mark)
+}

@@ -1,0 +1,281 @@
+package turns_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store"
+)
+
+func latest(delay time.Duration) *waybill.Registry {
+	return declare(waybill.Options{Delay: delay, Flow: &waybill.Flow{Key: byLetters, Ordered: true, Latest: true}})
+}
+
+func (b *testBundle) delivery(name string) store.Delivery {
+	b.Helper()
+	for _, d := range must(b.store.Deliveries(b.Context(), store.Filter{Limit: -1}))(b.T) {
+		if b.nameOf(d.ID) == name {
+			return d
+		}
+	}
+	b.Fatalf("%s has no delivery", name)
+	return store.Delivery{}
+}
+
+func (b *testBundle) replaced(name, by string) {
+	b.Helper()
+	if d := b.delivery(name); d.Status != waybill.Cancelled || stored.ReplacedBy(d.Answer) != b.delivery(by).ID {
+		b.Fatalf("%s is %s with the answer %q, want it replaced by %s", name, d.Status, d.Answer, by)
+	}
+}
+
+func (b *testBundle) runAgain(name string) {
+	b.Helper()
+	d := b.delivery(name)
+	b.retry(store.Filter{IDs: []int64{d.ID}, Status: d.Status}, 1)
+}
+
+// fireMissed fires events in a program that lacks the receiver.
+func (b *testBundle) fireMissed(names string) {
+	reg := waybill.NewRegistry()
+	waybill.Declare[job](reg, "job")
+	b.process(reg).fire(names)
+}
+
+func TestEventsDuringARunCauseOneMoreRun(t *testing.T) {
+	onBoth(t, latest(0), func(b *testBundle) {
+		b.fire("a1 a2 b1 a3")
+		b.claims("a3 b1")
+		b.replaced("a1", "a3")
+		b.replaced("a2", "a3")
+		b.take("a3")
+		b.fire("a4")
+		b.claims("")
+		b.fire("a5")
+		b.claims("")
+		b.succeed("a3 b1")
+		b.claims("a5")
+		b.succeed("a5")
+		b.claims("")
+		b.replaced("a4", "a5")
+	})
+}
+
+func TestManyEventsWithinTheDelayCauseOneRun(t *testing.T) {
+	const events = 10_000
+	onBoth(t, latest(time.Hour), func(b *testBundle) {
+		b.claims("")
+		b.fire(series("a", 1, events))
+		b.fire("b1 b2")
+		b.advance(time.Hour)
+
+		// One claim does a bounded part of the work, and the other key does not wait for the rest.
+		request := store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 100, Lease: time.Hour}
+		rows := must(b.store.Claim(b.Context(), request))(b.T)
+		if replaced := b.count("history"); len(rows) != 1 || b.nameOf(rows[0].DeliveryID) != "b2" || replaced > 1000 {
+			b.Fatalf("the first claim has %d rows and replaced %d, want b2 and at most 1,000", len(rows), replaced)
+		}
+		b.claims(fmt.Sprint("a", events))
+		if owed := b.count("delivery"); owed != 2 {
+			b.Errorf("%d deliveries are owed, want the two queued ones", owed)
+		}
+	})
+}
+
+func TestKeyThatNeverRestsRunsOnceForEachDelay(t *testing.T) {
+	onBoth(t, latest(time.Hour), func(b *testBundle) {
+		for n := 1; n <= 12; n++ {
+			name := fmt.Sprint("a", n)
+			b.fire(name)
+			b.advance(20 * time.Minute)
+			if n%3 != 0 {
+				b.claims("")
+				continue
+			}
+			b.claims(name)
+			b.succeed(name)
+		}
+	})
+}
+
+func TestBusyKeyRunsBesideOtherBusyKeys(t *testing.T) {
+	onBoth(t, latest(0), func(b *testBundle) {
+		b.claims("")
+		request := store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 100, Lease: time.Hour}
+		claimed := 0
+		for n := 0; n < 30; n += 10 { // each key gets new rows before each claim
+			for _, key := range []string{"a", "b", "c", "d", "e", "f"} {
+				b.fire(series(key, n+1, n+10))
+			}
+			claimed += len(must(b.store.Claim(b.Context(), request))(b.T))
+		}
+		if claimed != 6 {
+			b.Errorf("%d keys have a run, want all 6", claimed)
+		}
+	})
+}
+
+func TestNewerEventReplacesOneThatWaitsForItsRetry(t *testing.T) {
+	onBoth(t, latest(0), func(b *testBundle) {
+		b.fire("a1 b1 c1")
+		b.claims("a1 b1 c1")
+		b.end("a1 b1", store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "refused"})
+		must(b.store.Release(b.Context(), []waybill.Message{b.queued["c1"]}, 0))(b.T)
+		b.fire("a2 c2")
+		b.claims("a2 c2")
+		b.replaced("a1", "a2")
+		b.replaced("c1", "c2")
+		b.advance(time.Hour)
+		b.claims("b1")
+	})
+}
+
+func TestNewerEventWaitsForTheDeferralAndTheRateOfItsKey(t *testing.T) {
+	f := waybill.Flow{Key: byLetters, Ordered: true, Latest: true, PerKey: waybill.Limit{Rate: 1, Per: time.Hour}}
+	onBoth(t, with(f), func(b *testBundle) {
+		b.fire("a1 b1")
+		b.claims("a1 b1")
+		b.succeed("a1")
+		b.end("b1", store.Ack{Status: waybill.Pending, Deferred: true, Wait: 2 * time.Hour, Postpone: 2 * time.Hour})
+		b.fire("a2 a3 b2 b3")
+		b.claims("")
+		b.waits("a", flow.Rate)
+		b.waits("b", flow.Deferred)
+		b.advance(time.Hour)
+		b.claims("a3")
+		b.advance(time.Hour)
+		b.claims("b3")
+	})
+}
+
+func TestFailedDeliveryDoesNotBlockALatestKey(t *testing.T) {
+	onBoth(t, latest(0), func(b *testBundle) {
+		b.fire("a1 b1")
+		b.claims("a1 b1")
+		b.fail("a1 b1")
+		b.fire("a2")
+		b.claims("a2")
+		b.retry(store.Filter{}, 2)
+		b.claims("b1")
+		b.succeed("a2")
+		b.claims("")
+		b.replaced("a1", "a2")
+	})
+}
+
+func TestOldEventNeverRunsAfterANewerOne(t *testing.T) {
+	onBoth(t, latest(0), func(b *testBundle) {
+		b.fireMissed("a1 b1")
+		b.fire("a2")
+		b.claims("a2")
+		b.succeed("a2")
+		b.fire("a3 a4")
+		b.claims("a4")
+		b.succeed("a4")
+		for range 3 { // the state of the key is deleted
+			b.claims("")
+			b.advance(24 * time.Hour)
+		}
+
+		must(b.store.Replay(b.Context(), receiver, store.EventFilter{}))(b.T)
+		b.runAgain("a2")
+		b.runAgain("a3")
+		b.claims("b1")
+		for _, name := range []string{"a1", "a2", "a3"} {
+			b.replaced(name, "a4")
+		}
+		b.runAgain("a4")
+		b.claims("a4")
+	})
+}
+
+func TestReplayedEventReplacesNoNewerOne(t *testing.T) {
+	onBoth(t, latest(0), func(b *testBundle) {
+		b.fireMissed(series("a", 1, 1100))
+		b.fire("a1101")
+		must(b.store.Replay(b.Context(), receiver, store.EventFilter{Limit: -1}))(b.T)
+		b.claims("a1101")
+		b.succeed("a1101")
+		b.claims("")
+	})
+}
+
+func TestCancelOfTheNewestBringsNoOlderOneBack(t *testing.T) {
+	onBoth(t, latest(time.Hour), func(b *testBundle) {
+		b.fire("a1 a2")
+		b.claims("")
+		_, _, err := b.store.Cancel(b.Context(), store.Filter{IDs: []int64{b.delivery("a2").ID}})
+		must(0, err)(b.T)
+		b.advance(time.Hour)
+		b.claims("")
+		b.runAgain("a1")
+		b.claims("a1")
+	})
+}
+
+func TestMarksGoWithTheOldEvents(t *testing.T) {
+	onBoth(t, latest(0), func(b *testBundle) {
+		b.fire("a1")
+		b.claims("a1")
+		b.succeed("a1")
+		b.claims("")
+		b.advance(2 * time.Hour)
+		b.fire("b1")
+		b.claims("b1")
+		b.succeed("b1")
+		b.claims("")
+		for marks := 1; marks >= 0; marks-- {
+			must(b.store.Prune(b.Context(), store.PruneRequest{Keep: time.Hour}))(b.T)
+			b.advance(2 * time.Hour)
+			b.claims("")
+			if got := b.count("flow_key") - 1; got != marks { // one is the receiver's own
+				b.Fatalf("%d marks are left, want %d", got, marks)
+			}
+		}
+	})
+}
+
+func TestNothingIsReplacedBesideARelayThatWantsEveryEvent(t *testing.T) {
+	onBoth(t, with(waybill.Flow{Key: byLetters, Ordered: true, SkipFailed: true}), func(b *testBundle) {
+		b.claims("")
+		b = b.process(latest(0))
+		b.fire("a1 a2 a3")
+		b.claims("a1")
+		b.succeed("a1")
+		b.advance(time.Minute) // the other relay has ended
+		b.claims("a3")
+	})
+}
+
+func TestNewestRowWaitsForALockedOlderOne(t *testing.T) {
+	t.Parallel()
+	b := onPostgres(t, latest(0), pgx.QueryExecModeExec)
+	b.fire("a1 a2 a3 b1 b2")
+	tx := b.begin(pgx.ReadCommitted)
+	must(tx.Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
+	b.claims("b2")
+	b.advance(time.Second)
+	b.claims("")
+	must(0, tx.Rollback(t.Context()))(t)
+	b.advance(time.Second)
+	b.claims("a3")
+	b.replaced("a1", "a3")
+}
+
+func TestEventOfARollbackReplacesNothing(t *testing.T) {
+	t.Parallel()
+	b := onPostgres(t, latest(0), pgx.QueryExecModeCacheStatement)
+	b.fire("a1")
+	tx := b.begin(pgx.ReadCommitted)
+	b.fireIn(tx, "a2")
+	b.claims("a1")
+	must(0, tx.Rollback(t.Context()))(t)
+	b.succeed("a1")
+	b.claims("")
+}

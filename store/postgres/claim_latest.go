@@ -1,0 +1,106 @@
+package postgres
+
+import (
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
+)
+
+// This file has the statements of a claim in turns that only waybill.Flow.Latest needs. They find their rows as those
+// of claim_turns.go do.
+
+// latestGrants are those that a relay needs in addition.
+func (o *operations) latestGrants() []ready.Grant {
+	isLatest := func(r *waybill.Receiver) bool { return flow.Declared(r).Latest }
+	if !slices.ContainsFunc(o.registry.Receivers(""), isLatest) {
+		return nil
+	}
+	return slices.Concat(
+		relayGrants("delivery", "DELETE"),
+		relayGrants("event", "SELECT"),
+		relayGrants("history", "SELECT", "INSERT"),
+	)
+}
+
+const replaceSQL = `
+WITH replaced AS (
+    DELETE FROM waybill.delivery
+     WHERE ctid = ANY(ARRAY(
+           SELECT ctid FROM waybill.delivery
+            WHERE id = ANY(@ids::bigint[]) AND status || '' = 'pending'
+              FOR UPDATE SKIP LOCKED))
+    RETURNING *, (@answers::text[])[array_position(@ids::bigint[], id)] AS answer
+)` + recordSQL + `
+SELECT id, event_id, receiver, target, target_digest, 'cancelled', attempts, starts, max_attempts,
+       due_at, claimed_by, claimed_at, NULL, NULL, now(), answer, '', unique_key_1, unique_key_2
+  FROM replaced
+RETURNING delivery_id`
+
+const dueEarlierSQL = `
+UPDATE waybill.delivery SET due_at = LEAST(due_at, (@due_at::timestamptz[])[array_position(@ids::bigint[], id)])
+ WHERE ctid = ANY(ARRAY(
+       SELECT ctid FROM waybill.delivery
+        WHERE id = ANY(@ids::bigint[]) AND status || '' = 'pending'
+          FOR UPDATE SKIP LOCKED))`
+
+func (t *turnTables) Replace(replacements []turns.Replacement) (replaced []int64, err error) {
+	var old, earlier []int64
+	var answers []string
+	var dueAt []time.Time
+	for _, r := range replacements {
+		for _, id := range r.Old {
+			old = append(old, id)
+			answers = append(answers, stored.ReplacedAnswer(r.By))
+		}
+		if !r.DueAt.IsZero() {
+			earlier = append(earlier, r.By)
+			dueAt = append(dueAt, r.DueAt)
+		}
+	}
+	statements := []statement{query(&replaced, scan.One, replaceSQL, named.Args{"ids": old, "answers": answers})}
+	if len(earlier) > 0 {
+		statements = append(statements, exec(dueEarlierSQL, named.Args{"ids": earlier, "due_at": dueAt}))
+	}
+	err = t.tx.send(statements...)
+	return replaced, err
+}
+
+const tasksSQL = `SELECT id, headers::text FROM waybill.event WHERE id = ANY(@ids::bigint[])`
+
+const deleteMarksSQL = `
+DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(
+       SELECT s.ctid FROM unnest(@keys::timestamptz[]) AS k (key)
+        CROSS JOIN LATERAL (
+              SELECT ctid FROM waybill.flow_key
+               WHERE receiver = @receiver::text AND held_at = k.key ORDER BY written_at DESC LIMIT 1) AS s))`
+
+func writeMarks(marks []turns.State) []statement {
+	keys := column(marks, func(s turns.State) time.Time { return s.Key.Time() })
+	return []statement{
+		exec(deleteMarksSQL, named.Args{"receiver": stored.MarkReceiver, "keys": keys}),
+		insertStates(stored.MarkReceiver, marks),
+	}
+}
+
+// noMarkSQL lets a read of all states skip the marks by an index, because there can be millions.
+const noMarkSQL = `receiver > '` + stored.MarkReceiver + `'`
+
+const forgetMarksSQL = `
+DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(
+       SELECT ctid FROM waybill.flow_key
+        WHERE receiver = @receiver::text AND held_at > ` + ownKeySQL + `
+          AND turn_at < COALESCE((SELECT recorded_at FROM waybill.event ORDER BY id LIMIT 1), now())
+        ORDER BY turn_at LIMIT @limit::integer
+          FOR UPDATE SKIP LOCKED))`
+
+func (c claimer) ForgetMarks() error {
+	args := named.Args{"receiver": stored.MarkReceiver, "limit": turns.MarksForgotten}
+	return c.planned().send(c.ctx, exec(forgetMarksSQL, args))
+}

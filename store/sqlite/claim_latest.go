@@ -1,0 +1,53 @@
+package sqlite
+
+import (
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
+	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
+)
+
+// This file has the statements of a claim in turns that only waybill.Flow.Latest needs.
+
+const recordReplacedSQL = `
+INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts,
+       max_attempts, due_at, claimed_by, claimed_at, ended_at, answer, unique_key_1, unique_key_2)
+SELECT id, event_id, receiver, target, target_digest, 'cancelled', attempts, starts, max_attempts,
+       due_at, claimed_by, claimed_at, @now, @answer, unique_key_1, unique_key_2
+  FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids))`
+
+const deleteReplacedSQL = `DELETE FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)) RETURNING id`
+
+const dueEarlierSQL = `UPDATE waybill_delivery SET due_at = min(due_at, @due_at) WHERE id = @id`
+
+func (t *turnTables) Replace(replacements []turns.Replacement) (replaced []int64, err error) {
+	for _, r := range replacements {
+		old := named.Args{"ids": jsonArray(r.Old)}
+		t.do(recordReplacedSQL, old, named.Args{"now": t.now, "answer": stored.ReplacedAnswer(r.By)})
+		readInto(t, &replaced, scan.One, deleteReplacedSQL, old)
+		if !r.DueAt.IsZero() {
+			t.do(dueEarlierSQL, named.Args{"id": r.By, "due_at": r.DueAt.UnixMicro()})
+		}
+	}
+	return replaced, t.err
+}
+
+const tasksSQL = `SELECT id, headers FROM waybill_event WHERE id IN (SELECT value FROM json_each(@ids))`
+
+var markReceiver = named.Args{"receiver": stored.MarkReceiver}
+
+// noMarkSQL lets a read of all states skip the marks by an index, because there can be millions.
+const noMarkSQL = `receiver > '` + stored.MarkReceiver + `'`
+
+const forgetMarksSQL = `
+DELETE FROM waybill_flow_key WHERE receiver = @receiver AND held_at IN (
+       SELECT held_at FROM waybill_flow_key INDEXED BY waybill_flow_key_turn
+        WHERE receiver = @receiver AND held_at > ` + ownKeySQL + `
+          AND turn_at < COALESCE((SELECT recorded_at FROM waybill_event ORDER BY id LIMIT 1), @now)
+        ORDER BY turn_at LIMIT @limit)`
+
+func (c claimer) ForgetMarks() error {
+	args := named.Args{"receiver": stored.MarkReceiver, "limit": turns.MarksForgotten}
+	return c.Write(c.ctx, rows.Exec(forgetMarksSQL, args))
+}
