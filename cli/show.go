@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -165,7 +166,7 @@ func (a *app) printDelivery(out io.Writer, d *ops.DeliveryDetails) {
 			addDone(table, done[0])
 			done = done[1:]
 		}
-		if waybill.Status(attempt.Outcome) == waybill.Cancelled {
+		if waybill.Status(attempt.Outcome) == waybill.Cancelled && stored.ReplacedBy(attempt.Answer) == 0 {
 			continue // done has it
 		}
 		took, worker := "-", "-"

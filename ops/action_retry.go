@@ -149,6 +149,10 @@ func Attempt(
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	ended, err = nextAttempt(waiting, st, before)
+	if by := replacedBy(ended); by != 0 {
+		return ended, fmt.Errorf("delivery %d is not sent, because a newer event has replaced it: run `%s`",
+			id, command.ShowDelivery(by))
+	}
 	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 		return ended, err
 	}

@@ -227,6 +227,8 @@ func (r *Report) ignoredFlow(receiver string, state *flow.State) string {
 	switch {
 	case own.Ordered && !stored.Ordered:
 		missing = "order"
+	case own.Latest && !stored.Latest:
+		missing = "the option latest"
 	case !own.Limit.None() && stored.Limit.None(), !own.PerKey.None() && stored.PerKey.None():
 		missing = "limits"
 	default:

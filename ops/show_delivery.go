@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
@@ -33,6 +34,8 @@ type DeliveryDetails struct {
 	Payload json.RawMessage `json:"payload,omitempty"`
 	// BlockedBy is the failed delivery that blocks its ordered key. It can be this one.
 	BlockedBy int64 `json:"blocked_by,omitempty"`
+	// ReplacedBy is the delivery of a newer event for which this one was cancelled: see waybill.Flow.Latest.
+	ReplacedBy int64 `json:"replaced_by,omitempty"`
 
 	wait flow.Wait
 }
@@ -281,6 +284,9 @@ func (r *Report) explain(
 		d.Delivery = delivery
 		d.RecordedAt = event.RecordedAt
 		d.History = append([]store.Attempt{}, history[delivery.ID]...) // not null in JSON
+		if n := len(d.History); n > 0 && d.Status.Settled() {
+			d.ReplacedBy = replacedBy(d.History[n-1])
+		}
 		if r.canWaitForKey(delivery) && waitsRead < explainedWaits {
 			waitsRead++
 			if err := r.readWait(ctx, d); err != nil {
@@ -295,6 +301,14 @@ func (r *Report) explain(
 		}
 	}
 	return details, nil
+}
+
+// replacedBy returns 0 unless a claim has written the attempt. A destination could give the same answer.
+func replacedBy(attempt store.Attempt) int64 {
+	if attempt.Outcome != string(waybill.Cancelled) {
+		return 0
+	}
+	return stored.ReplacedBy(attempt.Answer)
 }
 
 // Done is what an operator did to a delivery.
@@ -313,7 +327,7 @@ func (r *Report) doneTo(ctx context.Context, st store.Store, d *DeliveryDetails)
 		return nil, err
 	}
 	for i, attempt := range d.History {
-		if attempt.Outcome == string(waybill.Cancelled) {
+		if attempt.Outcome == string(waybill.Cancelled) && replacedBy(attempt) == 0 {
 			all = append(all, Done{Action: "cancel", At: attempt.EndedAt})
 		}
 		if !waybill.Status(attempt.Outcome).Settled() {

@@ -62,6 +62,7 @@ type Flow struct {
 	SkipFailed bool  `json:"skip_failed,omitempty"`
 	Limit      Limit `json:"limit,omitzero"`
 	PerKey     Limit `json:"per_key,omitzero"`
+	Latest     bool  `json:"latest,omitempty"`
 }
 
 // flowOf returns nil for a receiver without rules.
@@ -70,7 +71,7 @@ func flowOf(rules flow.Rules) *Flow {
 		return nil
 	}
 	return &Flow{
-		Keyed: rules.Keyed, Ordered: rules.Ordered, SkipFailed: rules.SkipFailed,
+		Keyed: rules.Keyed, Ordered: rules.Ordered, SkipFailed: rules.SkipFailed, Latest: rules.Latest,
 		Limit: Limit(rules.Limit), PerKey: Limit(rules.PerKey),
 	}
 }
@@ -79,6 +80,8 @@ func flowOf(rules flow.Rules) *Flow {
 func (f Flow) String() string {
 	var parts []string
 	switch {
+	case f.Latest:
+		parts = append(parts, "ordered, only the latest")
 	case f.SkipFailed:
 		parts = append(parts, "ordered, skips failed")
 	case f.Ordered:

@@ -23,6 +23,11 @@ func (r *Report) describe(d *DeliveryDetails) (text, fix string) {
 	if d.Target != "" {
 		to += fmt.Sprintf(" (%s)", Brief(d.Target))
 	}
+	if d.ReplacedBy != 0 {
+		text = fmt.Sprintf("Not delivered to %s: replaced at %s by delivery %d, which has a newer event of its key",
+			to, r.utc(d.SettledAt), d.ReplacedBy)
+		return text, command.ShowDelivery(d.ReplacedBy)
+	}
 	switch d.Status {
 	case waybill.Succeeded:
 		text = fmt.Sprintf("Delivered to %s at %s, ", to, r.utc(d.SettledAt))
