@@ -30,6 +30,7 @@
 //	      by: customer.id             # the path of the key in the payload
 //	      ordered: true
 //	      skip_failed: false          # true: a failed delivery does not block its key
+//	      latest: false               # true: only the newest waiting event of a key runs
 //	      limit: {concurrency: 20, rate: 100/s}
 //	      per_key: {rate: 5/s, burst: 2}         # both have concurrency, rate and burst
 //

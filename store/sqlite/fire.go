@@ -93,7 +93,7 @@ func (s *step) insert(plans []*waybill.Plan) ([]int64, error) {
 	if err := s.insertNotes(known, plans, ids); err != nil {
 		return nil, err
 	}
-	if _, err := s.insertDeliveries(plans, ids); err != nil {
+	if _, err := s.insertDeliveries(plans, ids, true); err != nil {
 		return nil, err
 	}
 	return ids, nil
@@ -183,8 +183,8 @@ INSERT INTO waybill_delivery (event_id, receiver, target, target_digest, max_att
 VALUES (@event_id, @receiver, @target, @digest, @max_attempts, COALESCE(@held_at, @due_at), @due_at, @key_1, @key_2)
     ON CONFLICT DO NOTHING`
 
-// insertDeliveries returns how many deliveries it has written.
-func (s *step) insertDeliveries(plans []*waybill.Plan, events []int64) (written int, err error) {
+// insertDeliveries returns how many deliveries it has written. Without mayHold, all are ordinary rows.
+func (s *step) insertDeliveries(plans []*waybill.Plan, events []int64, mayHold bool) (written int, err error) {
 	due := map[string]bool{} // receivers
 	var held turns.Fired
 	for i, plan := range plans {
@@ -196,6 +196,10 @@ func (s *step) insertDeliveries(plans []*waybill.Plan, events []int64) (written 
 			if dueAt == s.now {
 				due[planned.Receiver] = true
 			}
+			var heldAt int64
+			if mayHold {
+				heldAt = int64(held.Hold(s.db.registry, planned))
+			}
 			var keys [2]string
 			copy(keys[:], planned.UniqueKeys)
 			inserted, err := s.changeRow(insertDeliverySQL, named.Args{
@@ -204,7 +208,7 @@ func (s *step) insertDeliveries(plans []*waybill.Plan, events []int64) (written 
 				"target":       planned.Target,
 				"digest":       store.TargetDigest(planned.Target),
 				"max_attempts": planned.MaxAttempts,
-				"held_at":      orNull(int64(held.Hold(s.db.registry, planned))),
+				"held_at":      orNull(heldAt),
 				"due_at":       dueAt,
 				"key_1":        orNull(keys[0]),
 				"key_2":        orNull(keys[1]),

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -80,6 +81,7 @@ func (t replayTables) writeRow(row rows.ReplayRow) (changed bool, err error) {
 		return t.oweAgain(row.Reopens, max(t.now, row.DueAt.UnixMicro()))
 	}
 	plan := &waybill.Plan{Deliveries: []waybill.PlannedDelivery{row.PlannedDelivery}}
-	inserted, err := t.insertDeliveries([]*waybill.Plan{plan}, []int64{row.Event})
+	mayHold := !flow.Declared(t.replay.Receiver).Latest // a claim compares only ordinary rows with their marks
+	inserted, err := t.insertDeliveries([]*waybill.Plan{plan}, []int64{row.Event}, mayHold)
 	return inserted > 0, err
 }

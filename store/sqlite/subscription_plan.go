@@ -90,6 +90,6 @@ func (t noteTables) Insert(_ context.Context, batch []rows.ReplayRow) error {
 		plans[i] = &waybill.Plan{Deliveries: []waybill.PlannedDelivery{row.PlannedDelivery}}
 		events[i] = row.Event
 	}
-	_, err := t.insertDeliveries(plans, events)
+	_, err := t.insertDeliveries(plans, events, true)
 	return err
 }
