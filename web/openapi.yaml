@@ -537,6 +537,9 @@ components:
               payload: {}
               receiver:
                   type: string
+              replaced_by:
+                  description: 'ReplacedBy is the delivery of a newer event for which this one was cancelled: see waybill.Flow.Latest.'
+                  type: integer
               settled_at:
                   type: string
                   format: date-time
@@ -627,6 +630,8 @@ components:
           properties:
               keyed:
                   description: its deliveries have keys
+                  type: boolean
+              latest:
                   type: boolean
               limit:
                   $ref: '#/components/schemas/ops.Limit'
@@ -1428,6 +1433,9 @@ components:
               payload: {}
               receiver:
                   type: string
+              replaced_by:
+                  description: 'ReplacedBy is the delivery of a newer event for which this one was cancelled: see waybill.Flow.Latest.'
+                  type: integer
               settled_at:
                   type: string
                   format: date-time
