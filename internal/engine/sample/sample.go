@@ -12,7 +12,9 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-const interval = time.Minute
+// afterMinute is when a sample is taken. The dashboard calculates the arrivals of a minute from the counts at its
+// beginning and at its end. The delay allows for a database with a clock that is a little behind.
+const afterMinute = time.Second
 
 // Sampler writes the figures of a store.
 type Sampler struct {
@@ -25,11 +27,12 @@ func New(st store.Store, log *slog.Logger) *Sampler { return &Sampler{store: st,
 
 var turns perstore.Turns
 
-// Run samples now and then each minute, until ctx ends. Only one Sampler of a store works at a time in a process.
+// Run samples now and then at the beginning of each minute, until ctx ends. Only one Sampler of a store works at
+// a time in a process.
 func (s *Sampler) Run(ctx context.Context) {
 	turns.Run(ctx, s.store, func() {
 		for ctx.Err() == nil {
-			next := time.Now().Add(interval)
+			next := time.Now().Truncate(time.Minute).Add(time.Minute + afterMinute)
 			s.Once(ctx)
 			clock.Sleep(ctx, time.Until(next))
 		}

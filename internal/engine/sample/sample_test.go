@@ -29,6 +29,7 @@ func (s *slowStore) Sample(context.Context) error {
 func TestOneSamplePerMinuteAlsoAfterFailures(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(25 * time.Second)
 		st := &slowStore{}
 		logger, log := logtest.New()
 		ctx, cancel := context.WithTimeout(t.Context(), 150*time.Second)
@@ -38,7 +39,7 @@ func TestOneSamplePerMinuteAlsoAfterFailures(t *testing.T) {
 			running.Go(func() { sample.New(st, logger).Run(ctx) })
 		}
 		running.Wait()
-		if want := []string{"00:00", "01:00", "02:00"}; !slices.Equal(st.began, want) {
+		if want := []string{"00:25", "01:01", "02:01"}; !slices.Equal(st.began, want) {
 			t.Errorf("three samplers began at %v, want %v", st.began, want)
 		}
 		log.Want(t, 3, "the figures of this minute are missing", "a session locks the table")
