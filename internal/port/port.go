@@ -21,6 +21,7 @@ type Driver interface {
 	Incoming
 	Subscriptions
 	Misses
+	Figures
 
 	// Flows returns the receivers that have rules or keys with a turn, sorted. Old tables have none.
 	// It reads all keys that have work.

@@ -1,0 +1,56 @@
+package rows
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/scan"
+)
+
+// MinutesSQL has the statements of Minutes. Both have @begin and @end, and return the fields of port.Minute.
+type MinutesSQL struct {
+	OfAll  string
+	OfSome string // also has @receivers, which includes the empty name of the samples
+}
+
+// Minutes is port.Figures.Minutes.
+func Minutes(
+	ctx context.Context, db DB, sql MinutesSQL, receivers []string, begin, end time.Time,
+) ([]port.Minute, error) {
+	text, args := sql.OfAll, named.Args{"begin": begin, "end": end}
+	if receivers != nil {
+		text = sql.OfSome
+		args["receivers"] = append([]string{""}, receivers...)
+	}
+	read := func(r scan.Row, m *port.Minute) error {
+		return r.Scan(scan.Time(&m.At), &m.Succeeded, &m.Failed, &m.Retried, &m.Sampled, &m.Owed)
+	}
+	return Find(ctx, db, "read the figures since "+begin.UTC().Format(time.DateTime), read, text, args)
+}
+
+// QueuedSince is port.Figures.QueuedSince. Its statement returns the receiver and the time.
+func QueuedSince(ctx context.Context, db DB, text string) (map[string]time.Time, error) {
+	type oldest struct {
+		receiver string
+		enqueued time.Time
+	}
+	read := func(r scan.Row, o *oldest) error { return r.Scan(&o.receiver, scan.Time(&o.enqueued)) }
+	found, err := Find(ctx, db, "find the oldest queued deliveries", read, text)
+	since := map[string]time.Time{}
+	for _, o := range found {
+		since[o.receiver] = o.enqueued
+	}
+	return since, err
+}
+
+// BusyKeys is port.Figures.BusyKeys. Its statement has @receivers and @limit, and returns the fields of
+// port.BusyKey.
+func BusyKeys(ctx context.Context, db DB, text string, receivers []string, limit int) ([]port.BusyKey, error) {
+	read := func(r scan.Row, k *port.BusyKey) error {
+		return r.Scan(&k.Target, &k.Owed, &k.Running, scan.Time(&k.FirstDue))
+	}
+	args := named.Args{"receivers": receivers, "limit": limit}
+	return Find(ctx, db, "count the deliveries of each key", read, text, args)
+}
