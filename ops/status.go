@@ -49,7 +49,8 @@ type Report struct {
 	subscriptions []port.Subscription
 	foreign       []string // lanes in which running workers found foreign messages
 
-	hasTalliesAhead bool // some are in the future
+	samples         []store.Tally // one for each minute in which a relay counted the deliveries
+	hasTalliesAhead bool          // some are in the future
 }
 
 // Lane is the state of one lane.
@@ -240,9 +241,10 @@ func (r *Report) addTallies(tallies []store.Tally) {
 	for _, tally := range tallies {
 		byReceiver[tally.Receiver] = append(byReceiver[tally.Receiver], tally)
 	}
+	r.samples = byReceiver[""]
 	for _, receiver := range r.Receivers {
 		receiver.tallies = byReceiver[receiver.Key]
-		receiver.forecast(r.At, byReceiver[""])
+		receiver.forecast(r.At, r.samples)
 	}
 }
 

@@ -307,12 +307,19 @@ func TestDatabaseGrowth(t *testing.T) {
 func TestLastHour(t *testing.T) {
 	t.Parallel()
 	statusTest(t, func(b *testBundle) {
+		sample := func() { // relays count at the beginning of a minute
+			if err := b.Sample(b.Context()); err != nil {
+				b.Fatal(err)
+			}
+		}
 		b.minutes(3, processes(), b.works)
 		b.minutes(2, processes(), func() {
+			sample()
 			b.fire(5)
 			b.ends("mail", succeeded)
 		})
 		b.minutes(1, processes(), func() {
+			sample()
 			b.fire(5)
 			b.ends("crm", wrong)
 		})
@@ -323,7 +330,7 @@ func TestLastHour(t *testing.T) {
 			minute.At = time.Time{}
 			got = append(got, minute)
 		}
-		want := []ops.Minute{{In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5, Owed: 5}, {In: 5, Owed: 10}, {In: 5, Failed: 15, Errors: 15}, {}}
+		want := []ops.Minute{{In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5}, {In: 5, Owed: 5}, {In: 5, Failed: 15, Errors: 15, Owed: 10}, {}}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("the last 7 minutes (-want +got):\n%s", diff)
 		}

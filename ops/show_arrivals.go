@@ -1,0 +1,96 @@
+package ops
+
+import (
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/port"
+)
+
+// Minute is what a receiver did in one minute.
+type Minute struct {
+	At     time.Time `json:"at"`
+	In     int64     `json:"in"`     // deliveries that arrived
+	Done   int64     `json:"done"`   // deliveries that succeeded
+	Failed int64     `json:"failed"` // deliveries that failed for good
+	Errors int64     `json:"errors"` // failed attempts
+	Owed   int64     `json:"owed"`
+}
+
+// LastHour returns the last 60 minutes of a receiver, oldest first. The last one is not over yet.
+func (r *Report) LastHour(receiver *Receiver) []Minute {
+	current := r.At.Truncate(time.Minute)
+	begin := current.Add(-59 * time.Minute)
+	hour := make([]Minute, 60)
+	for i := range hour {
+		hour[i].At = begin.Add(time.Duration(i) * time.Minute)
+	}
+	minutes := port.SumMinutes(slices.Concat(r.samples, receiver.tallies), begin, current.Add(time.Minute))
+	arrived, _ := arrivals(minutes, current, receiver.Owed()-receiver.Unplanned)
+	var owed int64 // at the last sample
+	for i, minute := range minutes {
+		in := minute.Succeeded + minute.Failed // the best estimate without a sample
+		if minute.Sampled {
+			in, owed = arrived[i], minute.Owed
+		}
+		hour[minute.At.Sub(begin)/time.Minute] = Minute{
+			At: minute.At, In: in, Done: minute.Succeeded, Failed: minute.Failed, Errors: minute.Failed + minute.Retried,
+			Owed: owed,
+		}
+	}
+	return hour
+}
+
+// arrivals returns how many deliveries arrived in each minute with a sample, and in all other minutes together.
+//
+// No table counts arrivals, because that would slow down each transaction that fires. So they are calculated: what
+// was settled, plus the growth of the backlog until the next sample. A cancelled delivery leaves the backlog
+// without an outcome, so the result can be negative. It arrived when the backlog grew, so the difference is
+// subtracted from the last minutes with a growth.
+func arrivals(minutes []port.Minute, current time.Time, owedNow int64) (each []int64, inGaps int64) {
+	type growth struct {
+		of   *int64 // the arrivals that include it
+		left int64
+	}
+	var growths []growth
+	each = make([]int64, len(minutes))
+	for i, minute := range minutes {
+		settled := minute.Succeeded + minute.Failed
+		if !minute.Sampled {
+			inGaps += settled
+			continue
+		}
+		next := port.Minute{At: current, Owed: owedNow}
+		later := slices.IndexFunc(minutes[i+1:], func(m port.Minute) bool { return m.Sampled })
+		if later >= 0 {
+			next = minutes[i+1+later]
+		}
+		grown := next.Owed - minute.Owed
+		each[i] = settled
+		counter := &each[i]
+		if grown > 0 && next.At.Sub(minute.At) > time.Minute {
+			counter = &inGaps
+		}
+		*counter += grown
+		if grown > 0 {
+			growths = append(growths, growth{counter, grown})
+		}
+
+		missing := max(0, -each[i])
+		each[i] += missing
+		if !minute.At.Before(current) { // workers have not written their last outcomes yet
+			break
+		}
+		for missing > 0 && len(growths) > 0 {
+			last := &growths[len(growths)-1]
+			part := min(missing, last.left)
+			*last.of -= part
+			last.left -= part
+			missing -= part
+			if last.left == 0 {
+				growths = growths[:len(growths)-1]
+			}
+		}
+	}
+	return each, inGaps
+}

@@ -1,0 +1,191 @@
+package ops_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// timeline sets the clock of a store to the minutes after a full hour.
+type timeline struct {
+	*storeBundle
+	begin     time.Time
+	histories ops.Histories
+}
+
+func newTimeline(b *storeBundle) *timeline {
+	return &timeline{storeBundle: b, begin: time.Now().Truncate(time.Hour)}
+}
+
+func (l *timeline) at(minute int) {
+	clock := l.Store.(interface{ SetClockOffset(time.Duration) })
+	clock.SetClockOffset(time.Until(l.begin.Add(time.Duration(minute)*time.Minute + time.Second)))
+}
+
+func (l *timeline) sampleAt(minute int) {
+	l.at(minute)
+	l.must(l.Sample(l.Context()))
+}
+
+// succeed runs the due deliveries of a receiver, and counts them as a worker does.
+func (l *timeline) succeed(receiver string) {
+	done := l.end(receiver, store.Ack{Status: waybill.Succeeded})
+	l.must(l.AddTally(l.Context(), []store.Tally{{Receiver: receiver, Succeeded: int64(len(done))}}))
+}
+
+func (l *timeline) read(st store.Store, receiver string, span time.Duration) *ops.History {
+	l.Helper()
+	report, err := ops.Status(l.Context(), st, nil)
+	l.must(err)
+	history, err := l.histories.Read(l.Context(), report, receiver, span)
+	l.must(err)
+	fresh, err := new(ops.Histories).Read(l.Context(), report, receiver, span)
+	l.must(err)
+	equal(l, "the history with kept minutes", history, fresh)
+	return history
+}
+
+// foreignStore has only the methods of store.Store.
+type foreignStore struct{ hiddenStore }
+
+type hiddenStore struct{ storeMethods }
+
+type storeMethods interface{ store.Store }
+
+func (f foreignStore) Info() store.Info {
+	info := f.hiddenStore.Info()
+	info.Origin = nil
+	return info
+}
+
+func TestHistory(t *testing.T) {
+	onBothStores(t, func(b *storeBundle) {
+		b.declare("mail", 0, nil)
+		l := newTimeline(b)
+		l.sampleAt(0)
+		b.fire(3)
+		l.succeed("mail")
+		l.sampleAt(1)
+		b.fire(2)
+		l.succeed("mail")
+		l.succeed("crm")
+		l.sampleAt(2)
+		l.read(b.Store, "crm", time.Hour)
+		l.at(3) // no relay runs for two minutes
+		b.fire(4)
+		l.sampleAt(5)
+		l.succeed("crm")
+		l.sampleAt(6)
+		b.fire(1)
+
+		period := func(minute int, arrived, succeeded, backlog int64, minutes int) ops.Period {
+			return ops.Period{
+				At:      l.begin.Add(time.Duration(minute) * time.Minute),
+				Traffic: ops.Traffic{Arrived: arrived, Succeeded: succeeded},
+				Backlog: backlog, Minutes: minutes, Counted: minutes,
+			}
+		}
+		for name, st := range map[string]store.Store{"own": b.Store, "foreign": foreignStore{hiddenStore{b.Store}}} {
+			hour := l.read(st, "crm", time.Hour)
+			equal(b, name+": the last minutes", hour.Periods[53:], []ops.Period{
+				period(-1, 0, 0, 0, 0), period(0, 3, 0, 0, 1), period(1, 2, 5, 3, 1), period(2, 0, 0, 0, 1),
+				period(3, 0, 0, 0, 0), period(4, 0, 0, 0, 0), period(5, 0, 4, 4, 1),
+			})
+			equal(b, name+": arrivals in the gap", hour.ArrivedInGaps, int64(4))
+			equal(b, name+": total of crm", hour.Total, ops.Traffic{Arrived: 10, Succeeded: 9})
+			for span, periods := range map[time.Duration]int{24 * time.Hour: 96, 7 * 24 * time.Hour: 168} {
+				all := l.read(st, "", span)
+				equal(b, name+": total of all", all.Total, ops.Traffic{Arrived: 20, Succeeded: 14})
+				equal(b, name+": the last period", all.Periods[periods-1:], []ops.Period{period(0, 10, 14, 8, 4)})
+			}
+		}
+
+		l.at(-30) // the clock is set back
+		equal(b, "total before the first sample", l.read(b.Store, "", time.Hour).Total, ops.Traffic{})
+	})
+}
+
+// The receiver mail is the control: none of its deliveries is cancelled.
+func TestCancelledDeliveriesAreNoArrivals(t *testing.T) {
+	onBothStores(t, func(b *storeBundle) {
+		b.declare("mail", 0, nil)
+		l := newTimeline(b)
+		l.sampleAt(0)
+		b.fire(9)
+		l.sampleAt(1)
+		l.sampleAt(2)
+		b.cancels(9, store.Filter{Receiver: "crm"}, byAnn)
+		l.sampleAt(3)
+		b.fire(2)
+		l.succeed("crm")
+		l.succeed("mail")
+		l.sampleAt(4)
+
+		report, err := ops.Status(b.Context(), b.Store, nil)
+		b.must(err)
+		want := map[string][]int64{"crm": {0, 0, 0, 2}, "mail": {9, 0, 0, 2}}
+		for _, receiver := range report.Receivers {
+			var chart, row []int64
+			for _, period := range l.read(b.Store, receiver.Key, time.Hour).Periods[56:] {
+				chart = append(chart, period.Arrived)
+			}
+			for _, minute := range report.LastHour(receiver)[55:59] {
+				row = append(row, minute.In)
+			}
+			equal(b, "arrivals in the history of "+receiver.Key, chart, want[receiver.Key])
+			equal(b, "arrivals in the last hour of "+receiver.Key, row, want[receiver.Key])
+		}
+	})
+}
+
+func TestStagesAndDetails(t *testing.T) {
+	onBothStores(t, func(b *storeBundle) {
+		targets := []waybill.Target{{Name: "acme"}, {Name: "globex"}}
+		b.declare("hook", 0, &targets)
+		l := newTimeline(b)
+		l.at(0)
+		b.fire(1)
+		targets = targets[1:]
+		b.fire(4)
+		l.at(2)
+		claimed, err := b.Claim(b.Context(), store.ClaimRequest{
+			Relay: "relay", Receivers: []string{"crm"}, Limit: 4, Lease: time.Hour,
+		})
+		b.must(err)
+		l.at(5)
+		taken, err := b.Take(b.Context(), "worker", []waybill.Message{claimed[0].Message, claimed[1].Message})
+		b.must(err)
+		l.at(9)
+		_, err = b.Ack(b.Context(), []store.Ack{{Message: taken[0].Claim(), Status: waybill.Succeeded}})
+		b.must(err)
+
+		report, err := ops.Status(b.Context(), b.Store, nil)
+		b.must(err)
+		stages, err := report.Stages(b.Context(), b.Store)
+		b.must(err)
+		lane := stages[0]
+		equal(b, "database, queue, workers", []int64{lane.InDatabase(), lane.Queued, lane.Running}, []int64{7, 2, 1})
+		minutes := func(seconds float64) int { return int(seconds/60 + 0.5) }
+		equal(b, "minutes of the oldest message", minutes(lane.OldestWait), 7)
+
+		crm, err := report.Details(b.Context(), b.Store, "crm")
+		b.must(err)
+		times := []int{minutes(crm.Times.Database.Median), minutes(crm.Times.Queue.Median), minutes(crm.Times.Run.Median)}
+		equal(b, "minutes in the database, in the queue and in the run", times, []int{2, 3, 4})
+		equal(b, "keys of crm", crm.BusyKeys, []ops.BusyKey{})
+
+		hook, err := report.Details(b.Context(), b.Store, "hook")
+		b.must(err)
+		var keys []any
+		for _, key := range hook.BusyKeys {
+			keys = append(keys, key.Target, key.Owed)
+		}
+		equal(b, "busiest keys", keys, []any{"globex", int64(5), "acme", int64(1)})
+
+		_, err = report.Details(b.Context(), b.Store, "cmr")
+		wantError(b, err, `no receiver "cmr"`, "crm, hook")
+	})
+}

@@ -1,0 +1,74 @@
+package ops
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/store"
+)
+
+// ReceiverDetails is a receiver of a report, with what only its own page needs.
+type ReceiverDetails struct {
+	*Receiver
+	Times    Times        `json:"times"`
+	Limits   []LimitState `json:"limits"`       // empty without order and limits
+	BusyKeys []BusyKey    `json:"busiest_keys"` // at most 10, most deliveries first
+}
+
+// BusyKey is a key with owed deliveries.
+type BusyKey struct {
+	Target   string    `json:"target"`
+	Owed     int64     `json:"owed"`
+	Running  int64     `json:"running"`
+	FirstDue time.Time `json:"first_due"`
+	// Reason is why its deliveries wait, with the words of Waits.Keys. It is empty if that is unknown.
+	Reason string `json:"reason,omitempty"`
+}
+
+const shownKeys = 10
+
+// Details returns the details of one of the report's receivers. A former key selects the current one, unless it
+// still has deliveries.
+func (r *Report) Details(ctx context.Context, st store.Store, key string) (*ReceiverDetails, error) {
+	known := keysOf(r.Receivers)
+	if !slices.Contains(known, key) {
+		key = r.renames.current(key)
+	}
+	i := slices.Index(known, key)
+	if i < 0 {
+		return nil, &NotFoundError{unknownReceiver(key, known).Error()}
+	}
+	d := &ReceiverDetails{Receiver: r.Receivers[i], Limits: []LimitState{}, BusyKeys: []BusyKey{}}
+	attempts, err := st.History(ctx, store.HistoryFilter{Receivers: r.renames.keys(key), Limit: timedAttempts})
+	if err != nil {
+		return nil, err
+	}
+	d.Times = r.timesOf(attempts)
+	if d.flow != nil && hasRules(d.flow) {
+		d.Limits = r.limitsOf(d.flow)
+	}
+	declared := r.registry.Receiver(key)
+	if d.flow == nil && (declared == nil || declared.Targets == nil) { // it has no keys, and the count is expensive
+		return d, nil
+	}
+	return d, r.addBusyKeys(ctx, d)
+}
+
+func (r *Report) addBusyKeys(ctx context.Context, d *ReceiverDetails) error {
+	keys, err := r.driver.BusyKeys(ctx, []string{d.Key}, shownKeys)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		var wait flow.Wait
+		if wait, err = r.driver.Wait(ctx, d.Key, key.Target); err != nil {
+			return err
+		}
+		d.BusyKeys = append(d.BusyKeys, BusyKey{
+			Target: key.Target, Owed: key.Owed, Running: key.Running, FirstDue: key.FirstDue, Reason: string(wait.Reason),
+		})
+	}
+	return nil
+}
