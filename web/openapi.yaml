@@ -17,7 +17,8 @@ paths:
       responses: {"200": {description: OpenAPI 3.1, content: {application/yaml: {}}}}
   /api/:
     get:
-      summary: Problems, receivers, lanes and processes
+      summary: Problems, totals, the history, lanes, receivers and processes
+      parameters: [{$ref: "#/components/parameters/range"}]
       responses: {"200": {description: The overview, content: {application/json: {schema: {$ref: "#/components/schemas/web.Overview"}}}}}
   /api/deliveries:
     get:
@@ -70,6 +71,13 @@ paths:
       parameters:
         - {name: quiet_for, in: query, description: "only those without a success in this time, as in 26h", schema: {type: string}}
       responses: {"200": {description: The receivers, content: {application/json: {schema: {$ref: "#/components/schemas/web.successes"}}}}}
+  /api/receiver:
+    get:
+      summary: One receiver with its history, times, errors, limits and busiest keys
+      parameters:
+        - {name: name, in: query, required: true, description: of the receiver, schema: {type: string}}
+        - {$ref: "#/components/parameters/range"}
+      responses: {"200": {description: The receiver, content: {application/json: {schema: {$ref: "#/components/schemas/web.receiverPage"}}}}}
   /api/limits:
     get:
       summary: The limits in force, the declared ones, and those that operators have set
@@ -252,6 +260,7 @@ components:
   securitySchemes:
     login: {type: http, scheme: basic}
   parameters:
+    range: {name: range, in: query, description: of the chart, schema: {enum: [hour, day, week], default: hour}}
     id: {name: id, in: path, required: true, schema: {type: integer}}
     q: {name: q, in: query, description: "as in the search of the pages: status:failed receiver:mail.receipt since:1h", schema: {type: string}}
     ids: {name: id, in: query, description: deliveries, schema: {type: array, items: {type: integer}}}
@@ -425,6 +434,22 @@ components:
               since:
                   type: string
                   format: date-time
+              target:
+                  type: string
+      ops.BusyKey:
+          type: object
+          required: [first_due, owed, running, target]
+          properties:
+              first_due:
+                  type: string
+                  format: date-time
+              owed:
+                  type: integer
+              reason:
+                  description: Reason is why its deliveries wait, with the words of Waits.Keys. It is empty if that is unknown.
+                  type: string
+              running:
+                  type: integer
               target:
                   type: string
       ops.Cause:
@@ -641,6 +666,24 @@ components:
                   $ref: '#/components/schemas/ops.Limit'
               skip_failed:
                   type: boolean
+      ops.History:
+          type: object
+          required: [arrived_in_gaps, periods, step_seconds, total]
+          properties:
+              arrived_in_gaps:
+                  description: ArrivedInGaps are the deliveries that arrived in minutes in which no relay counted the backlog.
+                  type: integer
+              periods:
+                  description: oldest first, without the current minute
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Period'
+              step_seconds:
+                  description: the length of a period
+                  type: number
+              total:
+                  $ref: '#/components/schemas/ops.Traffic'
+                  description: Total is the sum of the periods, the current minute and ArrivedInGaps.
       ops.Incoming:
           type: object
           required: [failed, waiting]
@@ -789,6 +832,34 @@ components:
                   description: deliveries that arrived
                   type: integer
               owed:
+                  type: integer
+      ops.Period:
+          type: object
+          required: [arrived, at, backlog, counted_minutes, failed, failed_attempts, minutes, succeeded]
+          properties:
+              arrived:
+                  description: Arrived includes the deliveries that an operator has retried, and leaves out cancelled and replaced ones.
+                  type: integer
+              at:
+                  description: its beginning
+                  type: string
+                  format: date-time
+              backlog:
+                  description: the highest count of owed deliveries
+                  type: integer
+              counted_minutes:
+                  description: Counted is in how many of its minutes a relay counted the backlog. With 0, Arrived and Backlog are unknown.
+                  type: integer
+              failed:
+                  description: for good
+                  type: integer
+              failed_attempts:
+                  description: with those that failed for good
+                  type: integer
+              minutes:
+                  description: Minutes is how many of its minutes have figures. With 0, the outcomes are unknown.
+                  type: integer
+              succeeded:
                   type: integer
       ops.Problem:
           type: object
@@ -1045,6 +1116,18 @@ components:
                       $ref: '#/components/schemas/ops.Run'
               slots:
                   type: integer
+      ops.Spread:
+          type: object
+          required: [count, longest_seconds, p50_seconds, p99_seconds]
+          properties:
+              count:
+                  type: integer
+              longest_seconds:
+                  type: number
+              p50_seconds:
+                  type: number
+              p99_seconds:
+                  type: number
       ops.Success:
           type: object
           required: [last_success, receiver]
@@ -1073,6 +1156,33 @@ components:
               task_type:
                   type: string
               waiting:
+                  type: integer
+      ops.Times:
+          type: object
+          required: [database, queue, run]
+          properties:
+              database:
+                  $ref: '#/components/schemas/ops.Spread'
+                  description: from due to enqueued; only first attempts, because others have a backoff
+              queue:
+                  $ref: '#/components/schemas/ops.Spread'
+                  description: from enqueued to taken
+              run:
+                  $ref: '#/components/schemas/ops.Spread'
+      ops.Traffic:
+          type: object
+          required: [arrived, failed, failed_attempts, succeeded]
+          properties:
+              arrived:
+                  description: Arrived includes the deliveries that an operator has retried, and leaves out cancelled and replaced ones.
+                  type: integer
+              failed:
+                  description: for good
+                  type: integer
+              failed_attempts:
+                  description: with those that failed for good
+                  type: integer
+              succeeded:
                   type: integer
       ops.Waits:
           type: object
@@ -1524,12 +1634,16 @@ components:
                   type: integer
       web.Overview:
           type: object
-          required: [at, database, failed, incoming, lanes, last_hour, lost_processes, ok, oldest_owed_seconds, owed, pauses, problems, processes, receivers, receivers_left_out, slots]
+          required: [at, chart, database, failed, incoming, lanes, last_hour, lost_processes, ok, oldest_owed_seconds, owed, pauses, problems, processes, receivers, receivers_left_out, slots, stages, totals]
           properties:
               at:
                   description: by the database's clock
                   type: string
                   format: date-time
+              chart:
+                  anyOf:
+                      - $ref: '#/components/schemas/web.chart'
+                      - type: "null"
               database:
                   $ref: '#/components/schemas/ops.Database'
               failed:
@@ -1587,6 +1701,13 @@ components:
                   anyOf:
                       - $ref: '#/components/schemas/ops.Slots'
                       - type: "null"
+              stages:
+                  description: in the order of the lanes
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/web.laneStages'
+              totals:
+                  $ref: '#/components/schemas/web.totals'
               warnings:
                   description: Warnings name what the status leaves out, because the role may not read it.
                   type: array
@@ -1613,6 +1734,20 @@ components:
                   type: number
               workers:
                   type: integer
+      web.chart:
+          type: object
+          required: [history, range]
+          properties:
+              error:
+                  type: string
+              history:
+                  anyOf:
+                      - $ref: '#/components/schemas/ops.History'
+                      - type: "null"
+                  description: History is null if it cannot be read. Error then says why.
+              range:
+                  description: hour, day or week
+                  type: string
       web.incomingList:
           type: object
           required: [at, failed, rows]
@@ -1630,6 +1765,36 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/ops.IncomingRow'
+      web.laneStages:
+          type: object
+          required: [lane, longest_run_seconds, oldest_queue_wait_seconds, queue_lease_seconds, queued, retrying, running, scheduled, slots, times, waiting]
+          properties:
+              lane:
+                  type: string
+              longest_run_seconds:
+                  description: of the deliveries that run now
+                  type: number
+              oldest_queue_wait_seconds:
+                  description: of the deliveries that are queued now
+                  type: number
+              queue_lease_seconds:
+                  type: number
+              queued:
+                  type: integer
+              retrying:
+                  type: integer
+              running:
+                  type: integer
+              scheduled:
+                  type: integer
+              slots:
+                  description: of its workers, which can also serve other lanes
+                  type: integer
+              times:
+                  $ref: '#/components/schemas/ops.Times'
+              waiting:
+                  description: The database has the deliveries that wait for their first run, for another attempt or for their time.
+                  type: integer
       web.limitList:
           type: object
           required: [at, limits]
@@ -1644,6 +1809,112 @@ components:
               receiver:
                   description: if the limits are only those of one
                   type: string
+      web.receiverPage:
+          type: object
+          required: [at, busiest_keys, chart, declared, done_in_seconds, done_per_minute, errors, failed, in_per_minute, lane, limits, name, pause, problems, ready, receiver, retrying, running, scheduled, state, times, waiting]
+          properties:
+              asynq_queue:
+                  description: AsynqQueue is set for a queue of an Asynq Outbox. TaskTypes has its owed and failed tasks, sorted by type.
+                  type: string
+              at:
+                  type: string
+                  format: date-time
+              busiest_keys:
+                  description: at most 10, most deliveries first
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.BusyKey'
+              chart:
+                  anyOf:
+                      - $ref: '#/components/schemas/web.chart'
+                      - type: "null"
+              declared:
+                  description: Declared reports whether this program or a running process declares the receiver. Deliveries of other receivers stay pending.
+                  type: boolean
+              done_in_seconds:
+                  description: DoneIn is when nothing will wait at these rates, and each retry has had its next attempt. It is 0 if that is unknown.
+                  type: number
+              done_per_minute:
+                  description: successful deliveries
+                  type: number
+              errors:
+                  description: the 5 most frequent ones in the range of the chart
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Cause'
+              failed:
+                  type: integer
+              flow:
+                  $ref: '#/components/schemas/ops.Flow'
+                  description: the order and the limits in force
+              in_per_minute:
+                  anyOf:
+                      - type: number
+                      - type: "null"
+                  description: InPerMinute is null until relays have counted the deliveries twice.
+              lane:
+                  description: empty if it is unknown
+                  type: string
+              last_error:
+                  type: string
+              limits:
+                  description: empty without order and limits
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.LimitState'
+              name:
+                  description: 'for people: see ReceiverName'
+                  type: string
+              oldest:
+                  description: Oldest is when the oldest owed delivery was due for the first time, before its attempts.
+                  type: string
+                  format: date-time
+              pause:
+                  anyOf:
+                      - $ref: '#/components/schemas/store.Pause'
+                      - type: "null"
+                  description: null unless the receiver itself is paused
+              problems:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Problem'
+              ready:
+                  description: due for a run, and not paused, blocked or beyond a limit
+                  type: integer
+              receiver:
+                  type: string
+              renamed_to:
+                  description: RenamedTo is the current key, if deliveries with this former key are still owed or have failed.
+                  type: string
+              retrying:
+                  description: for another attempt
+                  type: integer
+              running:
+                  type: integer
+              scheduled:
+                  description: for a later time, without a failed attempt
+                  type: integer
+              state:
+                  description: 'State is why there is no DoneIn: grows, down, paused, blocked or the kind of a problem. It is empty if the receiver works.'
+                  type: string
+              subscribed:
+                  description: it also gets the events of programs that do not declare it
+                  type: boolean
+              task_types:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.TaskType'
+              times:
+                  $ref: '#/components/schemas/ops.Times'
+              unplanned:
+                  description: 'of those that wait: events that the subscriber''s relay has not planned'
+                  type: integer
+              waiting:
+                  description: for their first run, with those in the queue
+                  type: integer
+              waits:
+                  $ref: '#/components/schemas/ops.Waits'
+                  description: only with keys or limits
       web.successes:
           type: object
           required: [at, quiet_for_seconds, receivers]
@@ -1658,3 +1929,24 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/ops.Success'
+      web.totals:
+          type: object
+          required: [done_per_minute, failed, in_per_minute, retrying, running, scheduled, waiting]
+          properties:
+              done_per_minute:
+                  type: number
+              failed:
+                  type: integer
+              in_per_minute:
+                  anyOf:
+                      - type: number
+                      - type: "null"
+                  description: null until relays have counted the deliveries twice
+              retrying:
+                  type: integer
+              running:
+                  type: integer
+              scheduled:
+                  type: integer
+              waiting:
+                  type: integer

@@ -111,6 +111,9 @@ func TestOpenAPI(t *testing.T) {
 				"receiver": {"mail.receipt"}, "reason": {"test"}, "payload": {"1"}, "rate": {"20/s"},
 				"failed": {"true"}, "kind": {"missed"},
 			}
+			if v.name == "receiver" {
+				form.Set("name", "crm.notify")
+			}
 			accepted := slices.Sorted(maps.Keys(v.rules()))
 			maps.DeleteFunc(form, func(name string, _ []string) bool { return !slices.Contains(accepted, name) })
 			if got := described.names(described.Paths[path].Parameters, operations[route].Parameters); !slices.Equal(got, accepted) {

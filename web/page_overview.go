@@ -13,12 +13,92 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Overview is the first page: what is wrong, and how each receiver works.
+// Overview is the first page: what is wrong, how fast work flows, and where it waits. All its counts of
+// deliveries come from one report, so that they agree.
 type Overview struct {
 	*ops.Report
-	More  int                     `json:"receivers_left_out"`
-	Hours map[string][]ops.Minute `json:"last_hour"` // by receiver
-	Slots *ops.Slots              `json:"slots"`
+	More   int                     `json:"receivers_left_out"`
+	Hours  map[string][]ops.Minute `json:"last_hour"` // by receiver
+	Slots  *ops.Slots              `json:"slots"`
+	Totals totals                  `json:"totals"`
+	Chart  *chart                  `json:"chart"`
+	Stages []laneStages            `json:"stages"` // in the order of the lanes
+
+	whole    *ops.Report // with all receivers
+	revealed bool        // it has texts that only users with the right to payloads may see
+}
+
+// totals are the sums of receivers.
+type totals struct {
+	InPerMinute   *float64 `json:"in_per_minute"` // null until relays have counted the deliveries twice
+	DonePerMinute float64  `json:"done_per_minute"`
+	Waiting       int64    `json:"waiting"`
+	Scheduled     int64    `json:"scheduled"`
+	Running       int64    `json:"running"`
+	Retrying      int64    `json:"retrying"`
+	Failed        int64    `json:"failed"`
+}
+
+func totalsOf(receivers ...*ops.Receiver) (sum totals) {
+	for _, receiver := range receivers {
+		if receiver.InPerMinute != nil {
+			sum.InPerMinute = cmp.Or(sum.InPerMinute, new(0.0))
+			*sum.InPerMinute += *receiver.InPerMinute
+		}
+		sum.DonePerMinute += receiver.DonePerMinute
+		sum.Waiting += receiver.Waiting
+		sum.Scheduled += receiver.Scheduled
+		sum.Running += receiver.Running
+		sum.Retrying += receiver.Retrying
+		sum.Failed += receiver.Failed
+	}
+	return sum
+}
+
+// laneStages is the picture of a lane.
+type laneStages struct {
+	ops.Stages
+	State *ops.Lane `json:"-"`
+}
+
+// Wait returns the wait in the queue that the picture compares with the lease.
+func (l laneStages) Wait() float64 { return max(l.OldestWait, l.Times.Queue.P99) }
+
+// gauge compares a wait in the queue with the queue lease. part_chart.html draws it.
+type gauge struct{ Tone, Wait, Lease string }
+
+func newGauge(wait, lease float64) gauge {
+	width := max(wait, lease, 0.001)
+	g := gauge{Tone: "good", Wait: percent(wait / width), Lease: percent(lease / width)}
+	switch {
+	case wait > lease:
+		g.Tone = "bad"
+	case wait > lease/2:
+		g.Tone = "warn"
+	}
+	return g
+}
+
+// SubjectOf returns the name of what a pause stops.
+func (o *Overview) SubjectOf(pause store.Pause) string {
+	if pause.Receiver != "" {
+		return ops.ReceiverName(pause.Receiver)
+	}
+	for _, lane := range o.Lanes {
+		if lane.Name == pause.Lane && lane.AsynqQueue != "" {
+			return "Queue " + lane.AsynqQueue
+		}
+	}
+	return "Lane " + pause.Lane
+}
+
+// WithoutLane returns the number of owed deliveries that are in no picture of a lane.
+func (o *Overview) WithoutLane() int64 {
+	owed := o.Owed
+	for _, lane := range o.Lanes {
+		owed -= lane.Owed
+	}
+	return owed
 }
 
 // sharedOverview is the overview for users who may not see payloads.
@@ -31,13 +111,50 @@ type sharedOverview struct {
 const shownReceivers = 500
 
 func overview(r *request) (any, error) {
+	shown, err := r.chartRange()
+	if err != nil {
+		return nil, err
+	}
+	current, err := r.currentOverview()
+	if err != nil {
+		return nil, err
+	}
+	return r.shared.get(r.Context(), question{address: shown.Name, payloads: current.revealed}, func() (any, error) {
+		return r.withPictures(*current, shown)
+	})
+}
+
+// withPictures adds what only the page needs. Other pages and the live updates read the overview without it.
+func (r *request) withPictures(o Overview, shown chartRange) (*Overview, error) {
+	stages, err := o.whole.Stages(r.Context(), r.dashboard.Store) // they have no errors to conceal
+	if err != nil {
+		return nil, err
+	}
+	o.Stages = []laneStages{}
+	for i, lane := range o.Lanes {
+		o.Stages = append(o.Stages, laneStages{stages[i], lane})
+	}
+	o.Chart = r.readChart(o.whole, "", shown)
+	return &o, nil
+}
+
+// currentOverview returns the overview as the user may see it, without pictures.
+func (r *request) currentOverview() (*Overview, error) {
 	o, err := r.concealedOverview(r.Context())
 	if err != nil || o.complete || !r.User.Payloads {
 		return o.Overview, err
 	}
-	return r.shared.get(r.Context(), question{payloads: true}, func() (any, error) {
-		return r.readOverview(r.Context(), r.Store)
+	data, err := r.shared.get(r.Context(), question{payloads: true}, func() (any, error) {
+		o, err := r.readOverview(r.Context(), r.Store)
+		if err == nil {
+			o.revealed = true
+		}
+		return o, err
 	})
+	if err != nil {
+		return nil, err
+	}
+	return data.(*Overview), nil
 }
 
 func (d *dashboard) concealedOverview(ctx context.Context) (sharedOverview, error) {
@@ -61,13 +178,16 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview
 	if err != nil {
 		return nil, err
 	}
-	o := &Overview{Report: report, Slots: slots, Hours: map[string][]ops.Minute{}}
-	if all := report.Receivers; len(all) > shownReceivers {
+	o := &Overview{
+		Report: new(*report), Slots: slots, Hours: map[string][]ops.Minute{}, Totals: totalsOf(report.Receivers...),
+		whole: report,
+	}
+	if all := slices.Clone(report.Receivers); len(all) > shownReceivers {
 		slices.SortStableFunc(all, func(a, b *ops.Receiver) int { return cmp.Compare(b.Owed()+b.Failed, a.Owed()+a.Failed) })
 		o.More = len(all) - shownReceivers
-		report.Receivers = all[:shownReceivers]
+		o.Receivers = all[:shownReceivers]
 	}
-	for _, receiver := range report.Receivers {
+	for _, receiver := range o.Receivers {
 		o.Hours[receiver.Key] = report.LastHour(receiver)
 	}
 	return o, nil

@@ -81,6 +81,9 @@ func (r *request) measure(name string) (lane *Lane, slots int, err error) {
 	return lane, running.Slots, nil
 }
 
+// Wait returns the wait in the queue that the picture compares with the lease.
+func (l *Lane) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
+
 // Share returns a time as a share of the picture that compares the waits with the lease.
 func (l *Lane) Share(seconds float64) string {
 	return fmt.Sprintf("%.1f", 100*seconds/max(l.QueueLease, l.WaitP99, l.OldestWait))
@@ -212,7 +215,7 @@ func rounded(value float64) string {
 	return plot.Number(value)
 }
 
-// inline draws a chart for a page. Its colours are attributes, which style.css replaces.
+// inline draws a chart for a page. Its colours are attributes, which charts.css replaces.
 func inline(chart plot.Chart) template.HTML {
 	chart.Width = 440 // so that its text can be read on a phone
 	_, svg, _ := strings.Cut(chart.SVG(), "?>")

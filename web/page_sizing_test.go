@@ -87,7 +87,7 @@ func TestSizingMeasured(t *testing.T) {
 		if err := bridge.Run(ctx, b.store, local.New(), bridge.Options{Logger: logger}); err != nil {
 			t.Fatal(err)
 		}
-		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "15 min <b>long enough</b>", "200</td>")
+		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "15 min", ">long enough<", "200</td>")
 		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough.", "the last 200 runs waited", `value="1"`)
 		var lane Lane
 		if err := json.Unmarshal([]byte(b.get(http.StatusOK, "/api/sizing/mail")), &lane); err != nil {
@@ -116,10 +116,11 @@ func TestSizingSliders(t *testing.T) {
 	if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
 		t.Errorf("the page has %q, which its policy forbids", inline)
 	}
-	style := b.get(http.StatusOK, "/static/style.css")
-	for _, color := range regexp.MustCompile(`(fill|stroke)="#[0-9a-f]+"`).FindAllString(page, -1) {
+	style := b.get(http.StatusOK, "/static/charts.css")
+	_, charts, _ := strings.Cut(page, "<main") // the mark has its own colours
+	for _, color := range regexp.MustCompile(`(fill|stroke)="#[0-9a-f]+"`).FindAllString(charts, -1) {
 		if !strings.Contains(style, "["+color+"]") {
-			t.Errorf("%s of a chart is not in style.css, so it stays the same in the dark", color)
+			t.Errorf("%s of a chart is not in charts.css, so it stays the same in the dark", color)
 		}
 	}
 	for _, query := range []string{"backlog=0", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1", "run=0", "backlog=1000000&workers=1&run=3600"} {

@@ -74,6 +74,7 @@ var functions = template.FuncMap{
 	"hidden":   hiddenFields,
 	"checked":  func(text string) (bool, error) { return parse.Bool(cmp.Or(text, "false")) },
 	"curve":    curve,
+	"gauge":    newGauge,
 	"remedies": remedies,
 	"steps":    arithmetic,
 	"length":   advice.Length,

@@ -147,7 +147,8 @@ func (d *dashboard) status(ctx context.Context) string {
 			Key: r.Key, Waiting: r.Waiting, Running: r.Running, Retrying: r.Retrying, Failed: r.Failed, Pause: r.Pause,
 		}
 	}
-	text, _ := json.Marshal([]any{report.Problems, receivers, len(report.Processes)})
+	minute := report.At.Truncate(time.Minute) // each one moves the charts
+	text, _ := json.Marshal([]any{minute, report.Problems, receivers, len(report.Processes)})
 	return string(text)
 }
 

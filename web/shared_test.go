@@ -25,6 +25,12 @@ func (c *counting) Now(ctx context.Context) (time.Time, error) {
 	return c.Store.Now(ctx)
 }
 
+// History is in the reads that only the overview and the page of a receiver add.
+func (c *counting) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
+	c.reads.Add(1)
+	return c.Store.History(ctx, filter)
+}
+
 // serve replaces the dashboard by one of another store.
 func (b *testBundle) serve(st store.Store) {
 	b.t.Helper()
@@ -59,7 +65,10 @@ func TestWatchersShareTheirReads(t *testing.T) {
 			all.Wait()
 			return st.reads.Load()
 		}
-		for _, page := range []string{"", "api/", "deliveries", "errors", "delivery/1", "event/1", "sizing", "receivers"} {
+		for _, page := range []string{
+			"", "api/", "deliveries", "errors", "delivery/1", "event/1", "sizing", "receivers",
+			"?range=week", "receiver?name=crm.notify&range=day",
+		} {
 			if one, many := watch(page, 1), watch(page, 200); one == 0 || many > 2*one {
 				t.Errorf("/%s: 200 browsers cause %d reads, and one causes %d", page, many, one)
 			}

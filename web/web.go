@@ -59,6 +59,8 @@ type dashboard struct {
 	routes http.ServeMux
 	shared shared
 	texts  concealedTexts
+
+	histories ops.Histories
 }
 
 // New returns the dashboard. It works below any path if the path is stripped.
@@ -100,7 +102,7 @@ type view struct {
 // views returns all pages.
 func views() []view {
 	return append(actionViews(),
-		readPage("/{$}", "overview", overview, ""),
+		readPage("/{$}", "overview", overview, "range?"),
 		readPage("/deliveries", "deliveries", sharingPages(deliveries), "q? receiver? lane? before?"),
 		readPage("/delivery/{id}", "delivery", sharingPages(delivery), "payload?"),
 		view{
@@ -111,6 +113,7 @@ func views() []view {
 		readPage("/incoming", "incoming", sharingPages(incoming), "id+ failed? after? payload?"),
 		readPage("/errors", "errors", sharing(failures), "since? receiver? lane?"),
 		readPage("/receivers", "receivers", sharing(lastSuccesses), "quiet_for?"),
+		readPage("/receiver", "receiver", receiver, "name range?"),
 		readPage("/limits", "limits", sharingPages(limits), "receiver?"),
 		readPage("/sizing", "sizing", sharing(lanes), ""),
 		readPage("/sizing/{lane}", "sizing_lane", sharing(lane), "backlog? workers? run?"),

@@ -1,0 +1,187 @@
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func (b *testBundle) history(path string) *ops.History {
+	b.t.Helper()
+	var page struct{ Chart chart }
+	got := b.get("rita", "api/"+path)
+	if err := json.Unmarshal([]byte(got.body), &page); err != nil || page.Chart.History == nil {
+		b.t.Fatalf("%s has no history: %v\n%s", path, err, got.body)
+	}
+	return page.Chart.History
+}
+
+// The receiver counts its runs. mail.receipt is the control: no operator touches its deliveries.
+func TestChartHasWhatReceiversSaw(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		var succeeded, failed atomic.Int64
+		b.store.Info().Registry.Add(waybill.Receiver{
+			Key: "slow", Event: "order.placed", Options: waybill.Options{Lane: "slow", MaxAttempts: 1},
+			Run: func(context.Context, *waybill.Delivery) error {
+				time.Sleep(40 * time.Second)
+				if b.down.Load() {
+					failed.Add(1)
+					return errors.New("down")
+				}
+				succeeded.Add(1)
+				return nil
+			},
+		})
+		time.Sleep(25 * time.Second)
+		b.work()
+		time.Sleep(time.Second)
+		b.down.Store(true)
+		b.fire(3, order)
+		time.Sleep(time.Minute)
+		b.down.Store(false)
+		b.shows(b.post("oscar", "api/retry", "receiver=slow&reason=back"), 200, `"count":3`)
+		time.Sleep(time.Minute)
+		b.post("oscar", "pause", "receiver=slow&reason=import")
+		b.fire(7, order)
+		time.Sleep(time.Minute)
+		b.shows(b.post("oscar", "api/cancel", "receiver=slow&reason=imported"), 200, `"count":7`)
+		b.post("oscar", "resume", "receiver=slow&reason=over")
+		b.fire(2, order)
+		time.Sleep(2 * time.Minute)
+
+		saw := ops.Traffic{Succeeded: succeeded.Load(), Failed: failed.Load(), Errors: failed.Load()}
+		saw.Arrived = saw.Succeeded + saw.Failed
+		if saw.Succeeded != 5 || saw.Failed != 3 {
+			t.Fatalf("the receiver saw %+v, want 5 successes and 3 failures", saw)
+		}
+		for name, want := range map[string]ops.Traffic{"slow": saw, "mail.receipt": {Arrived: 12, Succeeded: 12}} {
+			for _, shown := range chartRanges {
+				if got := b.history("receiver?name=" + name + "&range=" + shown.Name).Total; got != want {
+					t.Errorf("the %s of %s has %+v, want %+v", shown.Name, name, got, want)
+				}
+			}
+		}
+		b.shows(b.get("rita", "receiver?name=slow&range=day"), 200, "Arrived 8 Succeeded 5 Failed attempts 3")
+		b.shows(b.get("rita", "?range=year"), 400, "use hour, day or week")
+	})
+}
+
+func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
+	t.Parallel()
+	steady := func(minutes int) ops.Period {
+		return ops.Period{Traffic: ops.Traffic{Succeeded: int64(4 * minutes)}, Minutes: minutes, Counted: minutes}
+	}
+	c := chart{History: &ops.History{Step: 900, Periods: []ops.Period{steady(15), steady(15), {}, steady(15), steady(2)}}}
+	c.draw(chartRanges[1])
+	if got, want := c.Panels[0].Lines[0].Path, "M0.00,0.0L0.00,0.0L25.00,0.0M75.00,0.0L75.00,0.0L100.00,0.0"; got != want {
+		t.Errorf("the line of the successes is %s, want %s", got, want)
+	}
+	if got := fmt.Sprint(c.Gaps); got != "[{25.00% 50.00%}]" {
+		t.Errorf("the gaps are %s, want one in the middle", got)
+	}
+}
+
+// spiedFigures counts the minutes that the dashboard asks for.
+type spiedFigures struct {
+	store.Store
+	port.Driver
+	minutes atomic.Int64
+	delay   time.Duration
+}
+
+func (s *spiedFigures) Minutes(ctx context.Context, names []string, begin, end time.Time) ([]port.Minute, error) {
+	s.minutes.Add(int64(end.Sub(begin) / time.Minute))
+	time.Sleep(s.delay)
+	return s.Driver.Minutes(ctx, names, begin, end)
+}
+
+func TestAWeekIsReadOnceAndHidesNoProblem(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.incident()
+		st := &spiedFigures{Store: b.store, Driver: port.Of(b.store).Driver, delay: time.Second}
+		b.serve(st)
+		b.shows(b.get("rita", "?range=week"), 200, "1 problem", "not read completely yet")
+		time.Sleep(liveEvery)
+		b.shows(b.get("rita", "?range=week"), 200, "1 problem", "Failed attempts 6")
+		st.minutes.Store(0)
+		time.Sleep(liveEvery)
+		b.shows(b.get("rita", "?range=week"), 200, "Failed attempts 6")
+		if n := st.minutes.Load(); n > 5 {
+			t.Errorf("the page has read %d minutes again, want only the last ones", n)
+		}
+	})
+}
+
+// changingCounts has other counts at each read.
+type changingCounts struct {
+	store.Store
+	reads atomic.Int64
+}
+
+func (l *changingCounts) Counts(context.Context) ([]store.Count, error) {
+	n := 100 * l.reads.Add(1)
+	return []store.Count{
+		{Receiver: "crm.notify", Status: waybill.Pending, Rows: n + 1},
+		{Receiver: "crm.notify", Status: waybill.Queued, Rows: n + 2},
+		{Receiver: "crm.notify", Status: waybill.Running, Rows: n + 3},
+		{Receiver: "crm.notify", Status: waybill.Failed, Rows: n + 4},
+	}, nil
+}
+
+func TestFiguresOfOnePageAgree(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.serve(&changingCounts{Store: b.store})
+		tiles := []string{"Waiting 203", "Running 103", "Failed 104"}
+		b.shows(b.get("rita", ""), 200, append(tiles, "Database 101", "Queue 102", "Workers 103", "203 103 0 104")...)
+		b.shows(b.get("rita", "receiver?name=crm.notify"), 200, tiles...)
+	})
+}
+
+func TestPageOfAReceiver(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		names := []string{hostile, "..", "a/b?c#d", "50%+&x=ü"}
+		for _, name := range names[1:] {
+			b.store.Info().Registry.Add(waybill.Receiver{
+				Key: name, Event: "order.placed", Options: waybill.Options{MaxAttempts: 1},
+				Run: func(_ context.Context, d *waybill.Delivery) error { return fmt.Errorf("refused %s", d.Event.Payload) },
+			})
+		}
+		b.work()
+		b.fire(1, order)
+		time.Sleep(70 * time.Second)
+		for _, name := range names {
+			path := "receiver?name=" + url.QueryEscape(name)
+			page := b.get("oscar", path)
+			b.shows(page, 200, name, "Waits and run times")
+			here, _ := url.Parse("/waybill/" + path)
+			for _, link := range page.links(t, here) {
+				if link.Query().Has("range") && link.Query().Get("name") != name {
+					t.Errorf("the page of %s links to %s", name, link)
+				}
+				b.shows(b.get("oscar", strings.TrimPrefix(link.RequestURI(), "/waybill/")), 200)
+			}
+		}
+		for _, path := range []string{"receiver?name=..", "api/receiver?name=..", "", "api/?range=day"} {
+			for _, user := range []string{"paul", "rita", "paul"} {
+				got := b.get(user, path)
+				b.shows(got, 200, "refused")
+				if sees := strings.Contains(got.body, "4111"); sees != users[user].Payloads {
+					t.Errorf("%s sees the payload on /%s: %v", user, path, sees)
+				}
+			}
+		}
+		b.shows(b.get("rita", "receiver?name=crm"), 404, `there is no receiver "crm"`)
+		b.shows(b.get("rita", "receiver"), 400, "name is missing")
+	})
+}

@@ -1,0 +1,72 @@
+package web
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/ops"
+)
+
+// receiverPage is the page of one receiver. Its name is a parameter, because a path cannot have every name.
+type receiverPage struct {
+	At time.Time `json:"at"`
+	*ops.ReceiverDetails
+	Problems []ops.Problem `json:"problems"`
+	Chart    *chart        `json:"chart"`
+	Errors   []ops.Cause   `json:"errors"` // the 5 most frequent ones in the range of the chart
+	Totals   totals        `json:"-"`
+
+	failedAttempts int64 // with all errors
+}
+
+// ShareOf returns which part of the failed attempts had an error. The page shows no count of them, because the
+// chart has one from another table, which is up to 10 seconds behind.
+func (p *receiverPage) ShareOf(cause ops.Cause) string {
+	return fmt.Sprintf("%.0f %%", max(1, 100*float64(cause.Attempts)/float64(p.failedAttempts)))
+}
+
+const shownErrors = 5
+
+func receiver(r *request) (any, error) {
+	shown, err := r.chartRange()
+	if err != nil {
+		return nil, err
+	}
+	if r.FormValue("name") == "" {
+		return nil, refuse("name is missing: add the name of a receiver")
+	}
+	o, err := r.currentOverview()
+	if err != nil {
+		return nil, err
+	}
+	return sharing(func(r *request) (any, error) { return r.readReceiver(o.whole, shown) })(r)
+}
+
+func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverPage, error) {
+	details, err := report.Details(r.Context(), r.dashboard.Store, r.FormValue("name")) // it has no errors to conceal
+	if err != nil {
+		return nil, err
+	}
+	p := &receiverPage{
+		At: report.At, ReceiverDetails: details, Totals: totalsOf(details.Receiver),
+		Problems: []ops.Problem{}, Errors: []ops.Cause{},
+	}
+	for _, problem := range report.Problems {
+		ofItsLane := problem.Receiver == "" && problem.Lane != "" && problem.Lane == p.Lane
+		if problem.Receiver == p.Key || ofItsLane {
+			p.Problems = append(p.Problems, problem)
+		}
+	}
+	causes, err := r.causes(report.At.Add(-shown.span))
+	if err != nil {
+		return nil, err
+	}
+	causes = slices.DeleteFunc(causes, func(cause ops.Cause) bool { return cause.Receiver != p.Key })
+	for _, cause := range causes {
+		p.failedAttempts += cause.Attempts
+	}
+	p.Errors = append(p.Errors, causes[:min(len(causes), shownErrors)]...)
+	p.Chart = r.readChart(report, p.Key, shown)
+	return p, nil
+}
