@@ -22,6 +22,7 @@ type Action struct {
 	DryRun  bool    // change nothing, and return how much would change
 	Rate    float64 // Retry: how many deliveries a second; 0 is no limit
 	Waiting bool    // Retry without a status: also take pending deliveries that wait for their next attempt
+	Failed  bool    // Cancel without a status: also dismiss failed deliveries
 	Early   bool    // Retry, Replay and Attempt: make scheduled deliveries due now
 	Set     *Set    // optional: change only what a dry run has announced
 }
@@ -36,6 +37,8 @@ type recorded struct {
 	Reopened   int    `json:"reopened,omitempty"` // of the deliveries
 	Early      bool   `json:"early,omitempty"`
 	Events     int64  `json:"events,omitempty"`
+
+	label string // the dedupe key of the event, if relays must find it
 }
 
 const actionEvent = "waybill.action"
@@ -60,7 +63,8 @@ func (a Action) batch(
 		did.By, did.Reason = store.CleanText(a.By), store.CleanText(a.Reason)
 		payload, err := json.Marshal(did)
 		if err == nil {
-			_, err = in.FireAll(ctx, waybill.Event{Name: actionEvent, Payload: payload})
+			event := waybill.Event{Name: actionEvent, Payload: payload}
+			_, err = in.FireAll(ctx, waybill.Envelope{Event: event, DedupeKey: did.label})
 		}
 		if err != nil {
 			return fmt.Errorf("record who did it: %w", err)

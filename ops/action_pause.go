@@ -41,7 +41,7 @@ func Pause(ctx context.Context, st store.Store, request store.PauseRequest) (pau
 }
 
 // Resume ends the pause of a lane, or of one of its receivers. It reports whether there
-// was one.
+// was one. If Asynq's tools have paused the lane's queue, it also lets a relay end that pause.
 func Resume(ctx context.Context, st store.Store, lane, receiver string, action Action) (ended bool, err error) {
 	known, err := readDirectory(ctx, st)
 	if err != nil {
@@ -63,7 +63,11 @@ func Resume(ctx context.Context, st store.Store, lane, receiver string, action A
 		}
 		return &recorded{Action: "resume", Filter: paused{Lane: lane, Receiver: receiver}}, err
 	})
-	return ended, err
+	if err != nil {
+		return ended, err
+	}
+	queueResumed, err := resumeQueue(ctx, st, lane, receiver, action)
+	return ended || queueResumed, err
 }
 
 // paused is the filter that is recorded with a pause.

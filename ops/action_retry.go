@@ -18,6 +18,7 @@ import (
 // pending it ends backoffs. Without a limit it takes all that match now.
 //
 // A due time that is still ahead stays. With action.Early such deliveries are due now, also pending ones.
+// It takes a deleted Asynq task only if the filter has its id.
 //
 // It returns the number also beside an error.
 func Retry(ctx context.Context, st store.Store, filter store.Filter, action Action) (retried int, err error) {
@@ -44,6 +45,8 @@ func Retry(ctx context.Context, st store.Store, filter store.Filter, action Acti
 	}
 	retry.keep = func(d store.Delivery) bool {
 		switch {
+		case isDeletedTask(d):
+			return filter.IDs != nil
 		case d.Status.Settled():
 			return true
 		case d.DueAt.After(now):
@@ -69,6 +72,7 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 	if err := checkFilter(filter); err != nil {
 		return 0, 0, fmt.Errorf("cancel: %w", err)
 	}
+	alsoFailed := filter.Status == "" && action.Failed
 	filter.Status = cmp.Or(filter.Status, waybill.Pending)
 	if filter.Status != waybill.Pending && filter.Status != waybill.Failed {
 		return 0, 0, fmt.Errorf("cancel: %s deliveries cannot be cancelled: only pending and failed ones can", filter.Status)
@@ -80,6 +84,9 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 		}
 	}
 	cancel := change{Action: action, name: "cancel", filter: filter, statuses: []waybill.Status{filter.Status}}
+	if alsoFailed {
+		cancel.statuses = append(cancel.statuses, waybill.Failed)
+	}
 	cancel.step = func(ctx context.Context, in store.Store, batch store.Filter) (int, error) {
 		n, _, err := in.Cancel(ctx, batch)
 		return n, err
@@ -204,7 +211,9 @@ func Oldest(ctx context.Context, st store.Store, filter store.Filter) (id int64,
 	if filter.Status == "" {
 		statuses = []waybill.Status{waybill.Pending, waybill.Failed}
 	}
-	sendable := func(d store.Delivery) bool { return !d.Unplanned && (filter.Early || !d.DueAt.After(now)) }
+	sendable := func(d store.Delivery) bool {
+		return !d.Unplanned && !isDeletedTask(d) && (filter.Early || !d.DueAt.After(now))
+	}
 	for _, status := range statuses {
 		filter.Status = status
 		ids, err := selected(ctx, st, filter, sendable)

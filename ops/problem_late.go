@@ -194,7 +194,7 @@ func (r *Report) findOldPauses() {
 				what, r.clock(pause.Since), Brief(pause.By), Brief(pause.Reason)),
 			Remedy: problem.Remedy{
 				Advice:  wait + "; if the reason is gone:",
-				Command: command.Resume(pause.Lane, pause.Receiver),
+				Command: r.ResumeCommand(pause),
 			},
 		})
 	}

@@ -49,6 +49,9 @@ func (r *Report) describe(d *DeliveryDetails) (text, fix string) {
 		if d.Status == waybill.Cancelled {
 			fix = command.RetryCancelled(d.ID)
 		}
+		if isDeletedTask(d.Delivery) {
+			return fmt.Sprintf("Not delivered to %s: the task was deleted in Asynq at %s", to, r.utc(d.SettledAt)), ""
+		}
 		text += lastError(d)
 		if d.BlockedBy != 0 {
 			text += "; " + describeBlock(d)
@@ -175,7 +178,7 @@ func (r *Report) describePause(pause *store.Pause) (why, fix string) {
 	if pause.Receiver != "" {
 		target = "the receiver"
 	}
-	fix = command.Resume(pause.Lane, pause.Receiver)
+	fix = r.ResumeCommand(*pause)
 	switch pause.Cause {
 	case store.Throttled:
 		return fmt.Sprintf("the destination asked to wait%s: %s", until, Brief(pause.Reason)), fix

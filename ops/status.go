@@ -155,6 +155,7 @@ func readReport(ctx context.Context, st store.Store) (*Report, error) {
 	}
 	r.renames = renamesOf(r.registry, processes)
 	r.followPauses()
+	r.addQueuePauses()
 	return r, nil
 }
 

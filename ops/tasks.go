@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
@@ -55,6 +56,12 @@ func ReceiverKey(ctx context.Context, st store.Store, name string) (string, erro
 		}
 	}
 	return name, nil
+}
+
+// isDeletedTask reports whether Asynq's tools or the Inspector have deleted the task. Asynq cannot bring such a
+// task back, so a retry takes it only by its id.
+func isDeletedTask(d store.Delivery) bool {
+	return d.Status == waybill.Cancelled && d.Answer == stored.DeletedAnswer
 }
 
 // asynqQueueOf returns the queue of an Asynq Outbox's lane, or "".

@@ -127,6 +127,7 @@ type queue struct {
 	depther    backend.Depther
 	switcher   backend.Switcher
 	diverter   diverter
+	pauser     pauser
 }
 
 func newQueue(given backend.TaskBackend, name string, lane waybill.LaneOptions) queue {
@@ -136,6 +137,7 @@ func newQueue(given backend.TaskBackend, name string, lane waybill.LaneOptions) 
 	q.depther, _ = given.(backend.Depther)
 	q.switcher, _ = given.(backend.Switcher)
 	q.diverter, _ = given.(diverter)
+	q.pauser, _ = given.(pauser)
 	return q
 }
 
@@ -313,6 +315,9 @@ func (r *Relay) watch(ctx context.Context) (stop func()) {
 	}
 	if r.queue.switcher != nil {
 		watchers = append(watchers, r.watchSwitches, r.followWorkers)
+	}
+	if r.queue.pauser != nil {
+		watchers = append(watchers, r.watchPause)
 	}
 	stopWatchers := startAll(ctx, watchers...)
 	return func() {

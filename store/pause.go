@@ -19,6 +19,8 @@ type Pause struct {
 	Reason   string        `json:"reason"`
 	Since    time.Time     `json:"since"`
 	Cause    string        `json:"cause,omitempty"`
+	// AsynqQueue is set by package ops for a pause that is not in the store: Asynq's tools have paused this queue.
+	AsynqQueue string `json:"asynq_queue,omitempty"`
 }
 
 // Paused reports whether one of the pauses concerns a receiver.

@@ -35,6 +35,9 @@ type QueueState struct {
 	Polling string  `json:"polling,omitempty"` // why no notifications arrive
 	// Fallback is why messages go to the second queue.
 	Fallback string `json:"fallback,omitempty"`
+	// Paused is the name of the queue while Asynq's tools have paused it in Redis.
+	Paused      string    `json:"paused,omitempty"`
+	PausedSince time.Time `json:"paused_since,omitzero"`
 	// Receivers are those of the relay's lane, because status can run without their declarations.
 	Receivers []string `json:"receivers,omitempty"`
 	// Renamed has the current key for each former key among Receivers.

@@ -1338,6 +1338,9 @@ components:
           type: object
           required: [by, lane, reason, since]
           properties:
+              asynq_queue:
+                  description: 'AsynqQueue is set by package ops for a pause that is not in the store: Asynq''s tools have paused this queue.'
+                  type: string
               by:
                   type: string
               cause:
@@ -1383,6 +1386,12 @@ components:
               lease:
                   description: of its messages, in seconds
                   type: number
+              paused:
+                  description: Paused is the name of the queue while Asynq's tools have paused it in Redis.
+                  type: string
+              paused_since:
+                  type: string
+                  format: date-time
               polling:
                   description: why no notifications arrive
                   type: string

@@ -254,3 +254,20 @@ func (b *Backend) Depth(ctx context.Context, queue string) (backend.Depth, error
 	depth.Foreign, _ = q.IsForeign(ctx, next)
 	return depth, nil
 }
+
+// PausedSince returns when Asynq's tools paused the queue, or the zero time. Relays report it to the status.
+func (b *Backend) PausedSince(ctx context.Context, queue string) (time.Time, error) {
+	since, err := b.queue(queue).PausedSince(ctx)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("asynq: read the pause of queue %s: %w", queue, err)
+	}
+	return since, nil
+}
+
+// Unpause ends the pause of a queue, if it has one. Relays call it when an operator resumes their lane.
+func (b *Backend) Unpause(ctx context.Context, queue string) error {
+	if err := b.queue(queue).Unpause(ctx); err != nil {
+		return fmt.Errorf("asynq: unpause queue %s: %w", queue, err)
+	}
+	return nil
+}

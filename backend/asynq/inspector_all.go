@@ -213,5 +213,11 @@ func (i *Inspector) archiveCopy(ctx context.Context, t *recordedTask) error {
 	if err != nil {
 		return err
 	}
-	return i.redis.queue(t.queue).Archive(ctx, c, t.row.SettledAt)
+	q := i.redis.queue(t.queue)
+	if err := q.Archive(ctx, c, t.row.SettledAt); err != nil {
+		return err
+	}
+	archived := layout.Copy{ID: t.options.ID, Delivery: t.row.ID, Event: t.event.UID}
+	_, err = q.AddNote(ctx, layout.Note{Copy: archived, ClaimedAt: message.ClaimedAt})
+	return err
 }

@@ -18,6 +18,7 @@ import (
 // refused handles a task that could not take its row. A late message or a duplicate does nothing.
 // But Asynq also brings an old claim when its retry is due, or an operator runs the task.
 func (o *Outbox) refused(ctx context.Context, task *asynq.Task, a arrival, next asynq.Handler) error {
+	o.forgetArchive(a)
 	info, err := o.redisCopy(a)
 	if err != nil || info == nil || info.State != asynq.TaskStateActive {
 		return nil

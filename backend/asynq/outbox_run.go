@@ -75,6 +75,10 @@ func (o *Outbox) startServers(ctx context.Context, group *errgroup.Group, queue 
 				if lane := o.lanes[name]; !relayed[lane] {
 					relayed[lane] = true
 					lanes = append(lanes, lane)
+					group.Go(func() error {
+						o.followArchive(ctx, name)
+						return nil
+					})
 				}
 			}
 			// No lane is Worked, because the application's server fetches the tasks from Redis.

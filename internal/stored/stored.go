@@ -8,7 +8,7 @@
 //	delivery.available_at   between the years 5000 and 7283        the row is held, and this is its Key
 //	delivery.receiver       begins with NotePrefix                 the row is a note for a subscriber
 //	delivery.receiver       another name with "waybill."           the receiver of an outbox
-//	event.dedupe_key        "asynq:" and 44 digits                 a TaskLabel, which finds a task by its id
+//	event.dedupe_key        "asynq:" and 44 digits                 a TaskLabel, which finds a task or a ResumeRequest
 //	event.headers           DeleteHeader                           when a prune deletes the whole event
 //	event.headers           AsynqHeader                            the options of an Asynq task
 //	event.keep_seconds      1, beside DeleteHeader                 KeepAtOnce
@@ -17,6 +17,7 @@
 //	flow_key.receiver       MarkReceiver                           the row is the mark of a key
 //	history.answer          ArchivedAnswer                         an operator has archived the task
 //	history.answer          ReplacedAnswer                         a newer delivery has replaced this one
+//	history.answer          DeletedAnswer                          an operator has deleted the task
 //	process.digest          a hash of OptionsText                  the declarations of a process
 //
 // The package imports no other package of Waybill, because the root package needs it.
@@ -71,14 +72,24 @@ func OfOutbox(receiver string) bool {
 	return strings.HasPrefix(receiver, OwnPrefix) && !strings.HasPrefix(receiver, NotePrefix)
 }
 
-// ArchivedAnswer is the answer of a delivery that the Asynq Inspector has archived.
-const ArchivedAnswer = "archived"
+const (
+	// ArchivedAnswer is the answer of a delivery that the Asynq Inspector has archived.
+	ArchivedAnswer = "archived"
+	// DeletedAnswer is the answer of a delivery that is cancelled, because an operator has deleted its task.
+	DeletedAnswer = "deleted"
+)
 
 // TaskLabel returns a new dedupe key for the event of an Asynq task, so that the index of those keys finds it.
 // It has a hash of the id, the time and a random number, because an id can be used again. Each part has
 // a fixed number of digits, which every collation sorts in the same way.
 func TaskLabel(id string) string {
 	return fmt.Sprintf("%s%014d%010d", labelPrefix(id), time.Now().UnixMilli(), rand.Int64N(1e10))
+}
+
+// ResumeRequest returns the id in the TaskLabel of an ActionEvent that asks the relays of a lane to end one
+// pause of their queue in Redis.
+func ResumeRequest(lane string, pausedSince time.Time) string {
+	return fmt.Sprintf("%sresume %s %d", OwnPrefix, lane, pausedSince.Unix())
 }
 
 // TaskLabels returns the first and the last label that an id can have.

@@ -90,7 +90,7 @@ func (s State) Outcome() (outcome, answer string) {
 	case Completed:
 		return string(waybill.Succeeded), ""
 	}
-	return string(waybill.Cancelled), ""
+	return string(waybill.Cancelled), stored.DeletedAnswer
 }
 
 // Retried returns how often a task was retried. Asynq does not count the run that settled it.

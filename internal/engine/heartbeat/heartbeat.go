@@ -64,6 +64,13 @@ func Start(st store.Store, log *slog.Logger, describe func() store.Process, tall
 	})
 }
 
+// Soon writes the rows of a store before their time, for a change that operators must see at once.
+func Soon(st store.Store) {
+	if w, found := writers.Find(st); found {
+		w.added.Send()
+	}
+}
+
 type heartbeat struct {
 	store    store.Store
 	log      *slog.Logger
@@ -117,7 +124,7 @@ type writer struct {
 	store   store.Store
 	port    port.Port
 	stop    func()
-	added   clock.Signal  // of a heartbeat without a row
+	added   clock.Signal  // of a heartbeat without a row, or with an urgent change
 	writing chan struct{} // full while rows are written
 
 	mu         sync.Mutex

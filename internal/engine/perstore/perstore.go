@@ -48,6 +48,16 @@ func (v *Values[T]) Join(st store.Store, create func() T) (value T, leave func()
 	}
 }
 
+// Find returns the value of a store, if it has a user.
+func (v *Values[T]) Find(st store.Store) (value T, found bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !reflect.ValueOf(st).Comparable() || v.byStore[st] == nil {
+		return value, false
+	}
+	return v.byStore[st].value, true
+}
+
 // Turns is for work that a process does only once for each store. The zero value is ready to use.
 type Turns struct{ taken Values[chan struct{}] }
 

@@ -2,6 +2,7 @@ package layout
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -61,6 +62,18 @@ func (q Queue) Known(ctx context.Context) (bool, error) {
 func (q Queue) Announce(ctx context.Context) error {
 	return q.client.SAdd(ctx, queuesKey, q.name).Err()
 }
+
+// PausedSince returns when Asynq's tools paused the queue, in whole seconds, or the zero time.
+func (q Queue) PausedSince(ctx context.Context) (time.Time, error) {
+	seconds, err := q.client.Get(ctx, q.pausedKey()).Int64()
+	if errors.Is(err, redis.Nil) {
+		return time.Time{}, nil
+	}
+	return time.Unix(seconds, 0).UTC(), err
+}
+
+// Unpause does nothing to a queue that is not paused.
+func (q Queue) Unpause(ctx context.Context) error { return q.client.Del(ctx, q.pausedKey()).Err() }
 
 // Count returns the number of tasks in a state.
 func (q Queue) Count(ctx context.Context, state State) (int, error) {

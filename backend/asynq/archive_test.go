@@ -1,0 +1,158 @@
+package asynq_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	hibiken "github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// storeOnly is the store of a tool without the program's declarations.
+type storeOnly struct{ store.Store }
+
+func (s storeOnly) Info() store.Info {
+	info := s.Store.Info()
+	info.Registry = waybill.NewRegistry()
+	return info
+}
+
+func (b *inspectBundle) record(taskType string, ids ...string) {
+	for _, id := range ids {
+		_, err := b.outbox.EnqueueNow(b.Context(), hibiken.NewTask(taskType, nil), hibiken.Queue(b.queue), hibiken.TaskID(id))
+		b.ok(err)
+	}
+}
+
+func (b *inspectBundle) status() *ops.Report {
+	b.Helper()
+	report, err := ops.Status(b.Context(), storeOnly{b.store}, nil)
+	b.ok(err)
+	return report
+}
+
+func (b *inspectBundle) deliveryOf(task string) *ops.DeliveryDetails {
+	b.Helper()
+	id, err := ops.FindTask(b.Context(), b.store, task)
+	b.ok(err)
+	delivery, err := ops.Delivery(b.Context(), b.store, id, false)
+	b.ok(err)
+	return delivery
+}
+
+func (b *inspectBundle) awaitDeleted(task string) {
+	b.Helper()
+	poll.Until(b.T, task+" is cancelled", func() bool { return b.deliveryOf(task).Status == waybill.Cancelled })
+}
+
+// retries checks which tasks the handler gets after a retry.
+func (b *inspectBundle) retries(filter store.Filter, want ...string) {
+	b.Helper()
+	_, err := ops.Retry(b.Context(), storeOnly{b.store}, filter, ops.Action{By: "ann"})
+	b.ok(err)
+	if got := slices.Sorted(slices.Values(b.work())); !slices.Equal(got, want) {
+		b.Errorf("after a retry of %+v, the tasks %v ran, want %v", filter, got, want)
+	}
+}
+
+func TestTaskDeletedFromTheArchiveRunsOnlyByID(t *testing.T) {
+	t.Parallel()
+	inspectStores(t, func(b *inspectBundle) {
+		b.start()
+		b.record("skip", "deleted", "kept", "run")
+		b.work()
+		b.record("skip", "archived")
+		b.awaitCopy("archived")
+		b.ok(b.inspector.ArchiveTask(b.queue, "archived"))
+
+		b.ok(b.plain.RunTask(b.queue, "run")) // it waits in the paused queue, and its row is still failed
+		for _, id := range []string{"deleted", "archived"} {
+			b.ok(b.plain.DeleteTask(b.queue, id))
+		}
+		b.awaitDeleted("deleted")
+		b.awaitDeleted("archived")
+		deleted := b.deliveryOf("deleted")
+		if failed := b.status().Failed; failed != 2 || deleted.Fix != "" || !strings.Contains(deleted.Text, "deleted in Asynq") {
+			b.Errorf("%d have failed, want 2; the deleted task has the text %q and the advice %q", failed, deleted.Text, deleted.Fix)
+		}
+		receiver := stored.AsynqOutbox(b.queue)
+		b.retries(store.Filter{Receiver: receiver}, "kept", "run")
+		b.retries(store.Filter{Receiver: receiver, Status: waybill.Cancelled})
+		b.retries(store.Filter{IDs: []int64{deleted.ID}, Status: waybill.Cancelled}, "deleted")
+	})
+}
+
+func TestTaskThatRedisLosesOrTrimsStaysFailed(t *testing.T) {
+	t.Parallel()
+	b := setupInspect(t, "sqlite")
+	b.start()
+	prefix := "asynq:{" + b.queue + "}:"
+	b.record("skip", "lost")
+	b.work()
+	b.ok(b.redis.Del(t.Context(), b.redis.Keys(t.Context(), prefix+"*").Val()...).Err())
+
+	b.ok(b.inspector.PauseQueue(b.queue))
+	b.record("skip", "trimmed")
+	b.work()
+	filledAt := time.Now().Unix() + 1
+	var plain []redis.Z
+	for i := range 9_998 {
+		plain = append(plain, redis.Z{Score: float64(filledAt), Member: fmt.Sprint("plain-", i)})
+	}
+	b.ok(b.redis.ZAdd(t.Context(), prefix+"archived", plain...).Err())
+	poll.Until(t, "a later second", func() bool { return time.Now().Unix() > filledAt })
+	b.ok(b.inspector.UnpauseQueue(b.queue))
+	b.record("skip", "deleted")
+	poll.Until(t, "the task has its note", func() bool {
+		return b.redis.ZScore(t.Context(), prefix+"waybill:archived", "deleted").Err() == nil
+	})
+	if _, err := b.plain.GetTaskInfo(b.queue, "trimmed"); err == nil {
+		t.Fatal("Asynq has not trimmed its archive")
+	}
+
+	b.ok(b.plain.DeleteTask(b.queue, "deleted"))
+	b.awaitDeleted("deleted")
+	for _, task := range []string{"lost", "trimmed"} {
+		if got := b.deliveryOf(task).Status; got != waybill.Failed {
+			t.Errorf("task %s is %s, want failed", task, got)
+		}
+	}
+}
+
+func TestStatusNamesAsynqsPauseAndResumeEndsIt(t *testing.T) {
+	t.Parallel()
+	inspectStores(t, func(b *inspectBundle) { // its queue is paused
+		b.start()
+		b.record("mail", "first")
+		poll.Until(b.T, "the status has the pause", func() bool { return len(b.status().Pauses) == 1 })
+		report := b.status()
+		pause, queue := report.Pauses[0], report.Receivers[0]
+		if pause.AsynqQueue != b.queue || queue.State != "paused" || queue.DoneIn != 0 || !report.OK {
+			b.Errorf("pause %+v, state %q, done in %v, problems %v", pause, queue.State, queue.DoneIn, report.Problems)
+		}
+		if _, err := ops.Resume(b.Context(), storeOnly{b.store}, "", queue.Key, ops.Action{DryRun: true}); err != nil {
+			b.Fatal(err)
+		}
+		b.wantState("first", "pending")
+
+		ended, err := ops.Resume(b.Context(), storeOnly{b.store}, "", queue.Key, ops.Action{By: "ann"})
+		if !ended || err != nil || len(b.status().Pauses) != 0 {
+			b.Fatalf("resumed: %v, %v; pauses: %v", ended, err, b.status().Pauses)
+		}
+		poll.Until(b.T, "the task has run", func() bool { return b.deliveryOf("first").Status == waybill.Succeeded })
+
+		b.ok(b.plain.PauseQueue(b.queue)) // the earlier request does not end this pause
+		poll.Until(b.T, "the status has the next pause", func() bool { return len(b.status().Pauses) == 1 })
+		b.ok(b.plain.UnpauseQueue(b.queue))
+		poll.Until(b.T, "the status has no pause", func() bool { return len(b.status().Pauses) == 0 })
+	})
+}

@@ -1,0 +1,84 @@
+package relay
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Asynq's tools can pause a queue in Redis. The status and the dashboard often have only the store, and would
+// report a late lane. So the relay reports such a pause in its heartbeat. For the same reason they cannot end
+// it. They record a request as an event, and the relay ends the pause for them.
+
+// pauser is a queue with its own pause.
+type pauser interface {
+	PausedSince(ctx context.Context, queue string) (time.Time, error)
+	Unpause(ctx context.Context, queue string) error
+}
+
+const (
+	pauseCheckEvery   = time.Second
+	pauseCheckTimeout = 5 * time.Second
+)
+
+func (r *Relay) watchPause(ctx context.Context) {
+	for clock.Sleep(ctx, pauseCheckEvery) {
+		state := r.state.get()
+		if !r.queue.mixed && state.Waiting == 0 && state.Paused == "" {
+			continue // an idle lane costs no request, unless the queue has the program's own tasks
+		}
+		if err := r.checkPause(ctx); err != nil {
+			r.log.Debug("cannot check the pause of the queue", "error", err) // polls report a server that fails
+		}
+	}
+}
+
+func (r *Relay) checkPause(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, pauseCheckTimeout)
+	defer cancel()
+	since, err := r.queue.pauser.PausedSince(ctx, r.queue.name)
+	if err != nil {
+		return err
+	}
+	r.reportPause(since)
+	if since.IsZero() {
+		return nil
+	}
+	if requested, err := r.resumeIsRequested(ctx, since); !requested {
+		return err
+	}
+	if err := r.queue.pauser.Unpause(ctx, r.queue.name); err != nil {
+		return err
+	}
+	r.reportPause(time.Time{})
+	return nil
+}
+
+func (r *Relay) resumeIsRequested(ctx context.Context, pausedSince time.Time) (bool, error) {
+	rows, err := r.port.TaskRows(nil)
+	if err != nil {
+		return false, err
+	}
+	id := stored.ResumeRequest(r.config.Lane, pausedSince)
+	requests, err := rows.Find(ctx, taskrows.Search{ID: id, Event: stored.ActionEvent})
+	return len(requests) > 0, err
+}
+
+// reportPause takes the zero time for a queue that is not paused.
+func (r *Relay) reportPause(since time.Time) {
+	if since.Equal(r.state.get().PausedSince) {
+		return
+	}
+	r.state.update(func(state *store.QueueState) {
+		state.Paused, state.PausedSince = "", since
+		if !since.IsZero() {
+			state.Paused = r.queue.name
+		}
+	})
+	heartbeat.Soon(r.store)
+}
