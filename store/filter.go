@@ -13,6 +13,7 @@ type Filter struct {
 	Event    string         `json:"event,omitempty"` // the event's name
 	Receiver string         `json:"receiver,omitempty"`
 	Target   string         `json:"target,omitempty"`
+	TaskType string         `json:"task_type,omitempty"` // of a task that an Asynq Outbox has recorded
 	Status   waybill.Status `json:"status,omitempty"`
 	Error    string         `json:"error,omitempty"` // part of the last error
 	Since    time.Time      `json:"since,omitzero"`

@@ -1,12 +1,14 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -48,6 +50,7 @@ func (o *operations) Deliveries(ctx context.Context, filter store.Filter) ([]sto
 type history struct {
 	newest bool  // the newest deliveries by their id
 	first  int64 // the attempts from this one on
+	above  int64 // the deliveries with larger ids
 }
 
 // endedSince returns the first attempt that ended since a time, or one before it. many reports
@@ -86,6 +89,7 @@ func (o *operations) queriesOf(
 		case part.newest:
 			where.AddValue("delivery_id > (SELECT max(delivery_id) FROM waybill.history) - %s::bigint", searched)
 		}
+		where.AddIf(part.above > 0, "delivery_id > %s::bigint", part.above)
 		table := "waybill.history"
 		if part.first > 0 { // OFFSET keeps PostgreSQL from reading the whole history in the order of the deliveries
 			first := where.Param(part.first)
@@ -109,8 +113,11 @@ SELECT delivery_id AS id, event_id, COALESCE((SELECT name FROM waybill.event WHE
        NULL::timestamptz, claimed_by, NULL::timestamptz, taken_at, ended_at, answer, error`
 
 func (o *operations) Matching(ctx context.Context, filter store.Filter) (int, error) {
-	queries, where := o.queriesOf(filter, history{}, "SELECT count(*)", "SELECT count(*)", "")
-	return rows.Matching(ctx, o.searching(), "SELECT "+strings.Join(queries, " + "), where)
+	hints := hint.From(ctx)
+	end := " LIMIT " + limitSQL(cmp.Or(hints.CountUpTo, -1))
+	queries, where := o.queriesOf(filter, history{above: hints.CountAbove}, "SELECT 1", "SELECT 1", end)
+	text := "SELECT count(*) FROM (" + strings.Join(queries, " UNION ALL ") + ") AS found"
+	return rows.Matching(ctx, o.searching(), text, where)
 }
 
 func (o *operations) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -30,6 +31,7 @@ func (o *operations) addDeliveryConditions(where *rows.Where, filter store.Filte
 		where.AddValue("receiver = ANY(%s::text[])", receivers)
 	}
 	where.AddIf(filter.Target != "", "target = %s::text", filter.Target)
+	where.AddIf(filter.TaskType != "", hasTaskTypeSQL, rows.TaskTypeText(filter))
 	// The first comparison matches the index delivery_retrying.
 	where.AddIf(filter.Error != "", lastError+" <> '' AND strpos("+lastError+", %s::text) > 0", filter.Error)
 	where.AddIf(!filter.Since.IsZero(), "due_at >= %s::timestamptz", filter.Since)
@@ -38,6 +40,10 @@ func (o *operations) addDeliveryConditions(where *rows.Where, filter store.Filte
 
 // OFFSET 0 keeps the planner from a join, which would read all events.
 const hasEventNameSQL = `EXISTS (SELECT FROM waybill.event AS e WHERE e.id = event_id AND e.name = %s::text OFFSET 0)`
+
+const hasTaskTypeSQL = `EXISTS (
+       SELECT FROM waybill.event AS e
+        WHERE e.id = event_id AND strpos(e.headers->>'` + stored.AsynqHeader + `', %s::text) > 0 OFFSET 0)`
 
 // owedConditions select rows of table delivery.
 func (o *operations) owedConditions(filter store.Filter) *rows.Where {

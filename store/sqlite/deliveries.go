@@ -1,11 +1,13 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -85,8 +87,12 @@ func tablesOf(filter store.Filter) (tables []string) {
 
 func (d *database) Matching(ctx context.Context, filter store.Filter) (matching int, err error) {
 	where := d.deliveryConditions(filter)
+	hints := hint.From(ctx)
+	where.AddIf(hints.CountAbove > 0, `id > %s`, hints.CountAbove)
+	limit := where.Param(cmp.Or(hints.CountUpTo, -1))
 	for _, table := range tablesOf(filter) {
-		n, err := rows.Matching(ctx, d.searching(), `SELECT count(*) FROM (`+table+`) WHERE `+where.SQL(), where)
+		text := `SELECT count(*) FROM (SELECT 1 FROM (` + table + `) WHERE ` + where.SQL() + ` LIMIT ` + limit + `)`
+		n, err := rows.Matching(ctx, d.searching(), text, where)
 		if err != nil {
 			return 0, err
 		}

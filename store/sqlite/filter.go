@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -22,6 +23,7 @@ func (d *database) deliveryConditions(filter store.Filter) *rows.Where {
 		where.AddValue(`receiver`+inListSQL, jsonArray(receivers))
 	}
 	where.AddIf(filter.Target != "", `target = %s`, filter.Target)
+	where.AddIf(filter.TaskType != "", hasTaskTypeSQL, rows.TaskTypeText(filter))
 	if filter.Status == waybill.Failed {
 		where.Add(`status = 'failed'`) // the index of failed rows needs the text
 	} else {
@@ -39,6 +41,10 @@ func (d *database) deliveryConditions(filter store.Filter) *rows.Where {
 }
 
 const hasEventNameSQL = `EXISTS (SELECT 1 FROM waybill_event AS e WHERE e.id = event_id AND e.name = %s)`
+
+const hasTaskTypeSQL = `EXISTS (
+SELECT 1 FROM waybill_event AS e
+ WHERE e.id = event_id AND instr(e.headers->>'$."` + stored.AsynqHeader + `"', %s) > 0)`
 
 // hasFreeKeys renames the outer id first, because the inner tables have such a column too.
 const hasFreeKeys = `NOT EXISTS (

@@ -36,6 +36,11 @@ type Hints struct {
 	// AfterRun makes Release leave the rate spent, because the runs of its rows have started.
 	AfterRun bool
 
+	// CountUpTo lets store.Store.Matching stop at this number of owed deliveries, and of settled ones.
+	CountUpTo int
+	// CountAbove lets Matching leave out the deliveries up to this id. It is for a filter with a settled status.
+	CountAbove int64
+
 	// Roles says which rights the Check of a store or queue tries. It is nil if the caller does not say.
 	// See package ready.
 	Roles *Roles

@@ -3,6 +3,7 @@ package rows
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -78,6 +79,13 @@ func FilteredReceivers(reg *waybill.Registry, filter store.Filter) []string {
 		all = append(all, stored.NoteReceiver(name))
 	}
 	return all
+}
+
+// TaskTypeText returns the text that stored.AsynqHeader contains if a task has the type of a filter. The column
+// target does not help, because it has the key of a task with a key.
+func TaskTypeText(filter store.Filter) string {
+	quoted, _ := json.Marshal(filter.TaskType) // cannot fail on text
+	return `,"type":` + string(quoted)
 }
 
 // MatchesOwed reports whether a filter can match rows of table delivery.

@@ -1,0 +1,51 @@
+package ops_test
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func (b *storeBundle) countByStatus(filter store.Filter) map[waybill.Status]ops.StatusCount {
+	b.Helper()
+	counts, err := ops.CountByStatus(b.Context(), b, filter)
+	b.must(err)
+	return counts
+}
+
+func TestCountsAreExactOrALowerBound(t *testing.T) {
+	exactly := func(n int) ops.StatusCount { return ops.StatusCount{Deliveries: n, Exact: true} }
+	atLeast := func(n int) ops.StatusCount { return ops.StatusCount{Deliveries: n} }
+	succeeded := store.Ack{Status: waybill.Succeeded}
+	onBothStores(t, func(b *storeBundle) {
+		b.fire(3)
+		b.end("crm", failed)
+		b.fire(2)
+		b.end("crm", succeeded)
+		b.fire(1)
+		equal(b, "a small outbox", b.countByStatus(store.Filter{}), map[waybill.Status]ops.StatusCount{
+			"": exactly(6), waybill.Failed: exactly(3), waybill.Pending: exactly(1), waybill.Succeeded: exactly(2),
+			waybill.Queued: exactly(0), waybill.Running: exactly(0), waybill.Cancelled: exactly(0),
+		})
+
+		targets := make([]waybill.Target, 25_000)
+		for i := range targets {
+			targets[i].Name = strconv.Itoa(i)
+		}
+		b.declare("hooks", time.Hour, &targets)
+		b.fire(1)
+		targets = nil
+		b.fire(1)
+		b.end("crm", succeeded)
+		all := b.countByStatus(store.Filter{})
+		equal(b, "all", all[""], atLeast(10_000))
+		equal(b, "pending", all[waybill.Pending], atLeast(10_000))
+		equal(b, "old failed ones", all[waybill.Failed], exactly(3))
+		equal(b, "new successes", all[waybill.Succeeded], atLeast(1))
+		equal(b, "pending ones of a key", b.countByStatus(store.Filter{Target: "7"})[waybill.Pending], exactly(1))
+	})
+}
