@@ -18,7 +18,7 @@ func FuzzSearch(f *testing.F) {
 		now := time.Date(2026, 3, 4, 0, 0, 0, 0, time.UTC)
 		q, err := parseQuery(text, now)
 		filter, _ := json.Marshal(q.Filter)
-		if err == nil && strings.TrimSpace(text) != "" && q.id == 0 && q.search == nil && string(filter) == "{}" {
+		if err == nil && strings.TrimSpace(text) != "" && q.id == 0 && q.search == nil && q.plain == "" && string(filter) == "{}" {
 			t.Error("the search selects everything")
 		}
 		if q, err = parseQuery(toReceiver(text), now); text != "" && utf8.ValidString(text) && (err != nil || q.Receiver != text) {

@@ -1,17 +1,15 @@
 package web
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
+	"net/url"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -22,26 +20,46 @@ type Deliveries struct {
 	Deliveries []store.Delivery   `json:"deliveries"`
 	Next       int64              `json:"next,omitempty"`   // before= of the next page
 	Events     []ops.EventDetails `json:"events,omitempty"` // with key=value in the payload
+
+	Tabs    []tab    `json:"-"`
+	Choices []choice `json:"-"` // if a plain word has several meanings
+}
+
+// tab is the same search with another status.
+type tab struct {
+	Status  string // empty for all
+	Query   string
+	Count   string // empty if it is unknown
+	Current bool
+}
+
+// choice is the search for one meaning of a plain word.
+type choice struct {
+	ops.Name
+	Query string
 }
 
 const pageSize = 50
 
-func deliveries(r *request) (any, error) {
+func deliveries(r *request) (any, error) { return r.list(r.search()) }
+
+func (r *request) list(search string) (any, error) {
 	now, err := r.Store.Now(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	q, err := r.query(now)
+	q, err := r.plainQuery(search, now)
 	if err != nil {
 		return nil, err
 	}
-	q.Before = r.given.before
 	page := &Deliveries{At: now, Deliveries: []store.Delivery{}}
 	switch {
 	case r.given.before != 0 && (q.id > 0 || q.search != nil):
 		return nil, refuse("this search has only one page: leave out before")
 	case q.id > 0:
-		return find(r, q.id)
+		return r.findID(q.id)
+	case q.plain != "":
+		return r.findWord(q, page)
 	case q.Events != nil && reflect.DeepEqual(q.Filter, store.Filter{Events: q.Events}):
 		return redirect(fmt.Sprintf("event/%d", q.Events[0])), nil
 	case q.search != nil:
@@ -51,148 +69,122 @@ func deliveries(r *request) (any, error) {
 		page.Events, err = ops.FindEvents(r.Context(), r.Store, *q.search, false)
 		return page, err
 	}
-	q.Limit = pageSize
-	page.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, q.Filter)
+	filter := q.Filter
+	filter.Before = r.given.before
+	filter.Limit = pageSize
+	page.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, filter)
+	if err == nil && !r.api {
+		page.Tabs, err = r.tabs(q)
+	}
 	return page, err
 }
 
-// find leads to the delivery or to the event with an id.
-func find(r *request, id int64) (any, error) {
-	path := strconv.FormatInt(id, 10)
+// findID leads to the delivery or to the event with an id. If there is none, the number can be a key.
+func (r *request) findID(id int64) (any, error) {
+	number := strconv.FormatInt(id, 10)
 	if _, err := ops.Delivery(r.Context(), r.Store, id, false); err == nil {
-		return redirect("delivery/" + path), nil
+		return redirect("delivery/" + number), nil
 	}
-	return redirect("event/" + path), nil
-}
-
-// Delivery is one delivery with all that happened to it.
-type Delivery struct {
-	At time.Time `json:"at"`
-	*ops.DeliveryDetails
-	Caused []ops.EventName `json:"caused,omitempty"` // events that receivers of the same event fired
-	Cause  *ops.EventName  `json:"cause,omitempty"`  // of the event
-}
-
-func delivery(r *request) (any, error) {
-	id, err := r.id()
-	if err != nil {
-		return nil, err
-	}
-	now, err := r.Store.Now(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	details, err := ops.Delivery(r.Context(), r.Store, id, r.given.payload)
-	if err != nil {
-		return nil, err
-	}
-	d := &Delivery{At: now, DeliveryDetails: details}
-	if event, err := ops.Event(r.Context(), r.Store, details.EventID, false); err == nil {
-		d.Caused, d.Cause = event.Effects, event.Cause
-	}
-	return d, nil
-}
-
-// moment is an attempt, or what an operator did.
-type moment struct {
-	At      time.Time
-	Attempt *store.Attempt
-	Said    string // answer or error of the attempt
-	Done    *ops.Done
-}
-
-// moments returns what happened to a delivery, oldest first.
-func moments(d *Delivery) (all []moment) {
-	for i := range d.Done { // before the attempts, because a retry and its attempt can have the same time
-		all = append(all, moment{At: d.Done[i].At, Done: &d.Done[i]})
-	}
-	last := ""
-	for i := range d.History {
-		attempt := &d.History[i]
-		said := ""
-		switch text := cmp.Or(attempt.Error, attempt.Answer); text {
-		case "":
-		case last: // often all attempts fail with the same error
-			said = ", with the same error"
-		default:
-			said = ": " + ops.Brief(text)
-		}
-		last = attempt.Error
-		all = append(all, moment{At: attempt.EndedAt, Attempt: attempt, Said: said})
-	}
-	slices.SortStableFunc(all, func(a, b moment) int { return a.At.Compare(b.At) })
-	return all
-}
-
-// long returns an error of which moments has only a part.
-func long(text string) string {
-	if brief := ops.Brief(text); strings.HasSuffix(brief, "…") {
-		return text
-	}
-	return ""
-}
-
-func event(r *request) (any, error) {
-	id, err := r.id()
-	if err != nil {
-		return nil, err
-	}
-	return ops.Event(r.Context(), r.Store, id, r.given.payload)
-}
-
-func (r *request) id() (int64, error) {
-	id, err := parse.ID(r.PathValue("id"))
-	if err != nil || id < 1 {
-		return 0, fail(http.StatusNotFound, "%s is no id", r.PathValue("id"))
-	}
-	return id, nil
-}
-
-// Errors are the causes of failed attempts.
-type Errors struct {
-	At       time.Time   `json:"at"`
-	Since    time.Time   `json:"since"`
-	Receiver string      `json:"receiver,omitempty"` // if the errors are only those of one
-	Errors   []ops.Cause `json:"errors"`
-}
-
-// errorSpan is a choice on the page.
-type errorSpan struct {
-	Name, Text string
-	Length     time.Duration
-}
-
-var errorSpans = []errorSpan{
-	{"Last hour", "1h", time.Hour}, {"Last day", "24h", 24 * time.Hour}, {"Last week", "7d", 7 * 24 * time.Hour},
-}
-
-func failures(r *request) (any, error) {
-	now, err := r.Store.Now(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	e := &Errors{At: now, Receiver: r.FormValue("receiver"), Errors: []ops.Cause{}}
-	if e.Since, err = r.since(now, now.Add(-time.Hour)); err != nil {
-		return nil, err
-	}
-	if err := r.checkLane(e.Receiver); err != nil {
-		return nil, err
-	}
-	all, err := r.causes(e.Since)
-	for _, one := range all {
-		if e.Receiver == "" || e.Receiver == one.Receiver {
-			e.Errors = append(e.Errors, one)
+	if _, err := ops.Event(r.Context(), r.Store, id, false); err != nil {
+		ofKey, _, err := ops.List(r.Context(), r.Store, store.Filter{Target: number, Limit: 1})
+		if err == nil && len(ofKey) > 0 {
+			return r.searchInstead(searchWord("target", number))
 		}
 	}
-	if err == nil && len(e.Errors) == 0 && e.Receiver != "" { // List refuses a misspelled receiver
-		_, _, err = ops.List(r.Context(), r.Store, store.Filter{Receiver: e.Receiver, Status: waybill.Failed, Limit: 1})
-	}
-	return e, err
+	return redirect("event/" + number), nil
 }
 
-func (r *request) causes(since time.Time) ([]ops.Cause, error) {
-	if c, conceals := r.Store.(*concealed); conceals {
-		return c.causes(r.Context(), since)
+// searchNameOf has the word of the search for each kind of name.
+var searchNameOf = map[ops.NameKind]string{
+	ops.KindStatus:   "status",
+	ops.KindReceiver: "receiver",
+	ops.KindEvent:    "event",
+	ops.KindTaskType: "type",
+	ops.KindKey:      "target",
+}
+
+// findWord leads to the search that a plain word means, or lets the user choose.
+func (r *request) findWord(q query, page *Deliveries) (any, error) {
+	names, err := ops.FindNames(r.Context(), r.Config.Store, q.plain) // all users may see names
+	if err != nil {
+		return nil, err
 	}
-	return ops.Errors(r.Context(), r.Store, since)
+	var searches []string
+	for _, name := range names {
+		search := q.with(searchNameOf[name.Kind], name.Value)
+		searches = append(searches, search)
+		page.Choices = append(page.Choices, choice{Name: name, Query: search})
+	}
+	switch {
+	case len(names) == 1:
+		return r.searchInstead(searches[0])
+	case !r.api:
+		return page, nil
+	case len(names) == 0: // a script must not take a misspelled word for an empty list
+		return nil, meansNothing(q.plain)
+	}
+	return nil, refuse("%q has several meanings: search for one of %s", q.plain, strings.Join(searches, ", "))
+}
+
+// searchInstead answers with another search. A browser gets its address, so that the page's buttons and
+// refreshes keep the meaning.
+func (r *request) searchInstead(search string) (any, error) {
+	if r.api {
+		return r.list(search)
+	}
+	return redirect("deliveries?" + url.Values{"q": {search}}.Encode()), nil
+}
+
+func (r *request) tabs(q query) (all []tab, err error) {
+	var counts map[waybill.Status]ops.StatusCount
+	if q.Error == "" || r.User.Payloads { // otherwise a count would reveal what the errors hide
+		if counts, err = ops.CountByStatus(r.Context(), r.Config.Store, q.Filter); err != nil {
+			return nil, err
+		}
+	}
+	for _, status := range append([]waybill.Status{""}, ops.Statuses()...) {
+		one := tab{Status: string(status), Query: q.with("status", string(status)), Current: status == q.Status}
+		switch count, known := counts[status]; {
+		case known && count.Exact:
+			one.Count = number(count.Deliveries)
+		case count.Deliveries > 0:
+			one.Count = number(count.Deliveries) + "+"
+		}
+		all = append(all, one)
+	}
+	return all, nil
+}
+
+// isRetry reports whether an owed delivery has had an attempt that failed or was deferred.
+func isRetry(d store.Delivery) bool {
+	return !d.Status.Settled() && !d.Unplanned && (d.Attempts > 0 || d.LastError != "")
+}
+
+// stateOf returns the word of a delivery's badge. It divides the status pending as the overview does.
+func stateOf(now time.Time, d store.Delivery) string {
+	switch {
+	case d.Status != waybill.Pending:
+		return string(d.Status)
+	case isRetry(d):
+		return "retrying"
+	case d.AvailableAt.After(now):
+		return "scheduled"
+	}
+	return "pending"
+}
+
+// attemptOf returns the number of the last attempt of a settled delivery, or else of the current or next one.
+func attemptOf(d store.Delivery) int {
+	if d.Status.Settled() {
+		return d.Attempts
+	}
+	return d.Attempts + 1
+}
+
+// keyOf returns the key of a delivery. A task without a key has its type as its target.
+func keyOf(d store.Delivery) string {
+	if d.Target == d.TaskType {
+		return ""
+	}
+	return d.Target
 }

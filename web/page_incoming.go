@@ -14,6 +14,9 @@ type incomingList struct {
 	Failed bool              `json:"failed"` // only the rows that cannot be fired are listed
 	Rows   []ops.IncomingRow `json:"rows"`
 	Next   int64             `json:"next,omitempty"` // after= of the next page
+
+	AllCount    int64 `json:"-"`
+	FailedCount int64 `json:"-"`
 }
 
 func (r *request) incomingFilter() ops.IncomingFilter {
@@ -26,6 +29,11 @@ func incoming(r *request) (_ any, err error) {
 	list := &incomingList{Failed: filter.Failed}
 	if list.Rows, list.Next, err = ops.ListIncoming(r.Context(), r.Store, filter, r.given.payload); err != nil {
 		return nil, err
+	}
+	if !r.api {
+		if list.AllCount, list.FailedCount, err = ops.CountIncoming(r.Context(), r.Config.Store); err != nil {
+			return nil, err
+		}
 	}
 	list.At, err = r.Store.Now(r.Context())
 	return list, err

@@ -81,7 +81,7 @@ func TestIncomingRows(t *testing.T) {
 		b.down.Store(false)
 		b.confirm("oscar", b.link(overview, "retry_incoming"), "2 incoming rows are tried again")
 		time.Sleep(10 * time.Second)
-		b.shows(b.get("rita", "deliveries?q=status:succeeded"), 200, "cards bank")
+		b.shows(b.get("rita", "deliveries?q=status:succeeded"), 200, "cards card.added bank")
 		b.confirm("ada", b.link(list, "delete_incoming?failed"), "1 incoming row is deleted")
 		b.shows(b.get("rita", ""), 200, "OK: everything")
 		if did := b.records(); len(did) != 3 {

@@ -49,7 +49,7 @@ func TestChangeALimit(t *testing.T) {
 		if diff := cmp.Diff([]map[string]any{{"action": "limit", "by": "oscar", "reason": "overload"}}, b.records()); diff != "" {
 			t.Errorf("recorded actions (-want +got):\n%s", diff)
 		}
-		b.shows(b.get("oscar", "limits"), 200, "crm.notify all deliveries rate 1/m none rate 1/m, by oscar at 00:00:00 Change · Reset")
+		b.shows(b.get("oscar", "limits"), 200, "crm.notify all deliveries rate 1/m none rate 1/m, by oscar now Reset Change")
 		if page := b.get("rita", "limits"); strings.Contains(page.text(), "Change") {
 			t.Error("a reader sees links that are refused")
 		}

@@ -60,13 +60,10 @@ var functions = template.FuncMap{
 	"lines":    func(text string) []string { return strings.Split(text, "\n") },
 	"brief":    ops.Brief,
 	"moments":  moments,
-	"long":     long,
 	"to":       toReceiver,
-	"states":   func() []string { return []string{"failed", "pending", "queued", "running", "succeeded", "cancelled"} },
 	"words":    func() []string { return searchWords },
 	"spans":    func() []errorSpan { return errorSpans },
 	"title":    func(word string) string { return strings.ToUpper(word[:1]) + word[1:] },
-	"json":     indented,
 	"process":  ops.ProcessName,
 	"exact":    func(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) },
 	"options":  func(action string) []option { return actions[action].options },
@@ -79,13 +76,26 @@ var functions = template.FuncMap{
 	"steps":    arithmetic,
 	"length":   advice.Length,
 
+	// For lists and for a delivery's page.
+	"word":         searchWord,
+	"receiverName": ops.ReceiverName,
+	"state":        stateOf,
+	"isRetry":      isRetry,
+	"attempt":      attemptOf,
+	"key":          keyOf,
+	"payload":      formatPayload,
+	"row":          func(p page, value any) row { return row{p, value} },
+
 	// The parts of render_parts.go.
-	"ago":    ago,
-	"badge":  badge,
-	"status": statusBadge,
-	"prose":  prose,
-	"icon":   icon,
-	"mark":   func() template.HTML { return mark },
+	"ago":         ago,
+	"badge":       badge,
+	"status":      statusBadge,
+	"prose":       prose,
+	"icon":        icon,
+	"tone":        toneOf,
+	"problemText": problemText,
+	"errorText":   errorText,
+	"mark":        func() template.HTML { return mark },
 }
 
 // page is what a template gets.
@@ -97,7 +107,18 @@ type page struct {
 	Done    string // what an action has done
 	Data    any
 	Error   string
+	Status  int
+	Posted  bool // the request was a form of the dashboard
 	Refresh bool // the page changes by itself
+}
+
+// Operates reports whether the page has the buttons of an operator.
+func (p page) Operates() bool { return p.User.Role >= Operate }
+
+// row is a page with one of its values, because a template takes only one argument.
+type row struct {
+	Page  page
+	Value any
 }
 
 // section is a link of the navigation.
@@ -120,14 +141,6 @@ func (p page) Sections() []section {
 		link("Limits", "limits", "limits"),
 		link("Sizing", "sizing", "sizing", "sizing_lane"),
 	}
-}
-
-// root returns the relative path to the overview, so that links work below any path.
-func root(r *http.Request) string {
-	if depth := strings.Count(r.URL.Path, "/") - 1; depth > 0 {
-		return strings.Repeat("../", depth)
-	}
-	return "./"
 }
 
 // redirect is the page, relative to the overview, that follows.
@@ -159,6 +172,8 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 	if err != nil {
 		name = "error"
 		p.Error = err.Error()
+		p.Status = status
+		p.Posted = r.Method == http.MethodPost
 		p.Refresh = status >= 500
 	}
 	var out bytes.Buffer // a template that fails must not leave half a page
@@ -217,32 +232,4 @@ func rate(value any) string {
 		return fmt.Sprintf("%.1f", perMinute)
 	}
 	return number(int64(perMinute + 0.5))
-}
-
-// A page shows this much of a payload, and indents it to this depth.
-const (
-	shownPayload = 256 << 10
-	shownDepth   = 20
-)
-
-func indented(payload json.RawMessage) string {
-	if len(payload) > shownPayload {
-		return fmt.Sprintf("%s…\n\nThese are the first %d kB of %s.",
-			payload[:shownPayload], shownPayload>>10, ops.Bytes(int64(len(payload))))
-	}
-	depth, deepest := 0, 0
-	for _, c := range payload {
-		switch c {
-		case '{', '[':
-			depth++
-			deepest = max(deepest, depth)
-		case '}', ']':
-			depth--
-		}
-	}
-	var out bytes.Buffer
-	if deepest > shownDepth || json.Indent(&out, payload, "", "  ") != nil {
-		return string(payload)
-	}
-	return out.String()
 }

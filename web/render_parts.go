@@ -15,7 +15,7 @@ import (
 
 // This file has the template functions that return HTML. Each of them escapes the texts that it gets.
 
-// ago writes a time relative to now, as in "3m ago" or "in 2h". The exact time appears on hover.
+// ago writes a time relative to now, as in "3 min ago" or "in 2 h". The exact time appears on hover.
 func ago(now, at time.Time) template.HTML {
 	text := "now"
 	switch passed := now.Sub(at); {
@@ -42,6 +42,8 @@ var tones = map[string]string{
 	"running":   "info",
 	"queued":    "queue",
 	"retrying":  "warn",
+	"retry":     "warn",
+	"deferred":  "warn",
 	"paused":    "warn",
 	"failed":    "bad",
 }
@@ -66,6 +68,37 @@ func prose(sentence string, quoted ...string) template.HTML {
 		return template.HTML(escaped)
 	}
 	return template.HTML(backticks.ReplaceAllString(escaped, "<code>$1</code>"))
+}
+
+// problemText writes what is wrong, and the command that helps. Only the last line is advice of Waybill. The
+// lines before it can quote errors.
+func problemText(p ops.Problem) template.HTML {
+	lines := strings.Split(p.Text, "\n")
+	out := `<p class="what">` + html.EscapeString(lines[0]) + "</p>\n"
+	details, advice := lines[1:], ""
+	if last := len(details) - 1; last >= 0 && strings.HasSuffix(details[last], ":") {
+		details, advice = details[:last], details[last]
+	}
+	for _, line := range details {
+		out += `<p class="detail">` + html.EscapeString(line) + "</p>\n"
+	}
+	out += `<p class="advice">` + string(prose(advice, p.Receiver, p.Lane))
+	if p.Fix != "" {
+		out += " <code>" + html.EscapeString(p.Fix) + "</code>"
+	}
+	return template.HTML(out + "</p>")
+}
+
+var advisedCommand = regexp.MustCompile("[:,] run `[^`]+`$")
+
+// errorText writes the error of a page. The error of an action can end with a command. That of a GET stays
+// plain text, because it can quote a link that another site has made.
+func errorText(p page) template.HTML {
+	advice := ""
+	if p.Posted {
+		advice = advisedCommand.FindString(p.Error)
+	}
+	return template.HTML(html.EscapeString(strings.TrimSuffix(p.Error, advice))) + prose(advice)
 }
 
 // icons are paths in a box of 16 by 16.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -17,8 +18,9 @@ var (
 	statusWords = []string{
 		"status:failed", "status:pending", "status:queued", "status:running", "status:succeeded", "status:cancelled",
 	}
-	otherWords  = []string{"receiver:", "target:", "event:", "error:", "since:1h"}
+	otherWords  = []string{"receiver:", "target:", "event:", "type:", "error:", "since:1h"}
 	searchWords = slices.Concat(statusWords, otherWords)
+	searchNames = []string{"status", "receiver", "target", "event", "type", "error", "since"}
 )
 
 // query is what a user has typed, as in status:failed receiver:crm.notify since:1h.
@@ -26,6 +28,8 @@ type query struct {
 	store.Filter
 	id     int64         // of a delivery or an event
 	search *store.Search // key=value: events by their payload
+	plain  string        // words without a name, as in acme
+	named  []string      // the other words, as in status:failed
 }
 
 // search returns the parameter q, with the parameter receiver as one more word.
@@ -38,9 +42,22 @@ func (r *request) search() string {
 	return text
 }
 
+// query returns what an action selects. It refuses a plain word, because its meaning can change before the action.
 func (r *request) query(now time.Time) (query, error) {
-	q, err := parseQuery(r.search(), now)
+	q, err := r.plainQuery(r.search(), now)
+	if err == nil && q.plain != "" {
+		err = refuse("%q can mean several things: write a word such as %s", q.plain, searchWord("target", q.plain))
+	}
+	return q, err
+}
+
+// plainQuery is query for a list, which allows a plain word.
+func (r *request) plainQuery(text string, now time.Time) (query, error) {
+	q, err := parseQuery(text, now)
 	if err != nil {
+		return q, err
+	}
+	if q.Receiver, err = ops.ReceiverKey(r.Context(), r.Store, q.Receiver); err != nil {
 		return q, err
 	}
 	return q, r.checkLane(q.Receiver)
@@ -52,6 +69,7 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 	}
 	typed := splitWords(text)
 	seen := map[string]string{}
+	var plain []string
 	for _, word := range typed {
 		name, value, named := strings.Cut(word, ":")
 		if key, wanted, found := strings.Cut(word, "="); found && (!named || len(key) < len(name)) {
@@ -61,13 +79,15 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 			q.search = &store.Search{Path: strings.Split(key, "."), Value: wanted}
 			continue
 		}
-		if id, err := parse.ID(word); err == nil && id > 0 {
-			if len(typed) > 1 {
-				return bad("search for the id %d alone, or put a value with spaces in quotes", id)
-			}
+		if id, err := parse.ID(word); err == nil && id > 0 && len(typed) == 1 {
 			q.id = id
 			continue
 		}
+		if !named || !slices.Contains(searchNames, name) { // keys and task types can have a colon too
+			plain = append(plain, word)
+			continue
+		}
+		q.named = append(q.named, searchWord(name, value))
 		if earlier, repeated := seen[name]; repeated && earlier != word {
 			return bad("%s and %s exclude each other: remove one", earlier, word)
 		}
@@ -82,6 +102,8 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 			q.Receiver = value
 		case "target":
 			q.Target = value
+		case "type":
+			q.TaskType = value
 		case "event":
 			if id, err := parse.ID(value); err == nil {
 				q.Events = []int64{id}
@@ -94,30 +116,51 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 			if q.Since, err = parse.Since(value, now); err != nil {
 				return bad("%s: %w", word, err)
 			}
-		default:
-			return bad("%q means nothing here: write an id, a word such as %s, or key=value of a payload",
-				word, strings.Join(otherWords, ", "))
 		}
 		if value == "" {
 			return bad("%s has no value", word)
 		}
 	}
+	q.plain = strings.Join(plain, " ")
+	if id, err := parse.ID(q.plain); err == nil && id > 0 {
+		return bad("search for the id %d alone, or for the key target:%d", id, id)
+	}
+	if plain != nil && strings.TrimSpace(q.plain) == "" {
+		return q, meansNothing(q.plain)
+	}
 	if q.search != nil {
 		q.search.Since = q.Since
 		q.Since = time.Time{}
-		if !reflect.ValueOf(q.Filter).IsZero() {
+		if !reflect.ValueOf(q.Filter).IsZero() || q.plain != "" {
 			return bad("with %s=%s, only since: can limit the search", strings.Join(q.search.Path, "."), q.search.Value)
 		}
 	}
 	return q, nil
 }
 
-// toReceiver returns the word that finds the deliveries to a receiver.
-func toReceiver(key string) string {
-	if strings.ContainsAny(key, ` "`) {
-		return `receiver:"` + strings.ReplaceAll(key, `"`, `""`) + `"`
+func meansNothing(word string) error {
+	return refuse("%q means nothing here: write an id, a word such as %s, or key=value of a payload",
+		word, strings.Join(otherWords, ", "))
+}
+
+// searchWord returns a word such as target:acme, or target:"customer 42".
+func searchWord(name, value string) string {
+	if strings.ContainsAny(value, ` "`) {
+		value = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
 	}
-	return "receiver:" + key
+	return name + ":" + value
+}
+
+// toReceiver returns the word that finds the deliveries to a receiver.
+func toReceiver(key string) string { return searchWord("receiver", key) }
+
+// with returns the named words of a query, with a word in place of the one with its name. An empty value removes it.
+func (q query) with(name, value string) string {
+	all := slices.DeleteFunc(slices.Clone(q.named), func(word string) bool { return strings.HasPrefix(word, name+":") })
+	if value != "" {
+		all = append(all, searchWord(name, value))
+	}
+	return strings.Join(all, " ")
 }
 
 var quotedPart = regexp.MustCompile(`"((?:[^"]|"")*)"?`)

@@ -114,8 +114,9 @@ func sharingPages(answer func(*request) (any, error)) func(*request) (any, error
 }
 
 const (
-	liveEvery   = 2 * time.Second // at least, between two looks at the database
-	liveClients = 100             // the others ask for the page from time to time
+	liveEvery   = 2 * time.Second  // at least, between two looks at the database
+	liveClients = 100              // the others ask for the page from time to time
+	agedAfter   = 15 * time.Second // pages refresh also without a change, for their relative times and charts
 )
 
 // live sends an event to browsers when the status has changed. All of them share one look at the
@@ -133,7 +134,7 @@ func newLive(look func(context.Context) string) *live {
 	return &live{look: look, clients: make(chan struct{}, liveClients)}
 }
 
-// status returns a text that is the same until something changes.
+// status returns a text that is the same until something changes, or the pages have aged.
 func (d *dashboard) status(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -147,8 +148,7 @@ func (d *dashboard) status(ctx context.Context) string {
 			Key: r.Key, Waiting: r.Waiting, Running: r.Running, Retrying: r.Retrying, Failed: r.Failed, Pause: r.Pause,
 		}
 	}
-	minute := report.At.Truncate(time.Minute) // each one moves the charts
-	text, _ := json.Marshal([]any{minute, report.Problems, receivers, len(report.Processes)})
+	text, _ := json.Marshal([]any{report.Problems, receivers, len(report.Processes), report.At.Truncate(agedAfter)})
 	return string(text)
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// counting counts the statement with which each operation begins.
+// counting counts the statement with which each operation begins, and those of the tabs.
 type counting struct {
 	store.Store
 	reads atomic.Int64
@@ -29,6 +29,11 @@ func (c *counting) Now(ctx context.Context) (time.Time, error) {
 func (c *counting) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
 	c.reads.Add(1)
 	return c.Store.History(ctx, filter)
+}
+
+func (c *counting) Matching(ctx context.Context, filter store.Filter) (int, error) {
+	c.reads.Add(1)
+	return c.Store.Matching(ctx, filter)
 }
 
 // serve replaces the dashboard by one of another store.
@@ -66,7 +71,8 @@ func TestWatchersShareTheirReads(t *testing.T) {
 			return st.reads.Load()
 		}
 		for _, page := range []string{
-			"", "api/", "deliveries", "errors", "delivery/1", "event/1", "sizing", "receivers",
+			"", "api/", "deliveries", "deliveries?q=status:pending", "deliveries?q=globex", "errors", "delivery/1", "event/1",
+			"incoming", "limits", "sizing", "sizing/crm", "receivers",
 			"?range=week", "receiver?name=crm.notify&range=day",
 		} {
 			if one, many := watch(page, 1), watch(page, 200); one == 0 || many > 2*one {

@@ -79,6 +79,11 @@ func New(config Config) (http.Handler, error) {
 		w.Header().Set("Content-Type", "application/yaml")
 		_, _ = w.Write(openAPI)
 	})
+	d.routes.HandleFunc("GET /api", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Location", "api/") // the redirect of ServeMux would lose the path to the dashboard
+		w.WriteHeader(http.StatusSeeOther)
+	})
+	d.routes.HandleFunc("GET /{page}", d.unknownPage)
 	changes := newLive(d.status)
 	d.routes.HandleFunc("GET /live", func(w http.ResponseWriter, r *http.Request) {
 		if _, known := d.user(w, r); known {
@@ -86,7 +91,7 @@ func New(config Config) (http.Handler, error) {
 		}
 	})
 	// Browsers say where a request comes from. Forms of other sites are refused.
-	return http.NewCrossOriginProtection().Handler(secure(&d.routes)), nil
+	return http.NewCrossOriginProtection().Handler(secure(cleanPath(&d.routes))), nil
 }
 
 // view is a page, and the same data as JSON.
@@ -123,6 +128,13 @@ func views() []view {
 // readPage returns a view that changes nothing, and that every user may see.
 func readPage(path, name string, answer func(*request) (any, error), accepts string) view {
 	return view{method: "GET", path: path, name: name, role: Read, answer: answer, accepts: accepts}
+}
+
+func (d *dashboard) unknownPage(w http.ResponseWriter, r *http.Request) {
+	if user, known := d.user(w, r); known {
+		err := fail(http.StatusNotFound, "there is no page %s: correct the address", r.PathValue("page"))
+		d.newRequest(r, user, view{}, asPage).write(w, nil, err)
+	}
 }
 
 // request is a request of a known user.

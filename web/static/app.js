@@ -4,30 +4,92 @@ const root = document.querySelector(".brand").href;
 const live = document.getElementById("live");
 
 let refreshing = false;
+let outdated = false; // a change is not shown yet
 
 async function refresh() {
   const main = document.querySelector("main[data-refresh]");
-  if (!main || refreshing || document.hidden || busy(main)) return;
+  if (!main) return;
+  outdated = true;
+  if (refreshing || document.hidden || holds(main)) return;
   refreshing = true;
+  outdated = false;
   try {
     const answer = await fetch(location.href);
     const page = new DOMParser().parseFromString(await answer.text(), "text/html");
     const next = page.querySelector("main");
-    if (!next || busy(main)) return;
-    main.replaceChildren(...next.childNodes);
+    if (!next) throw new Error("the answer is no page");
+    if (holds(main, next)) {
+      outdated = true;
+      return;
+    }
+    const focused = document.activeElement;
+    patchChildren(main, next);
+    // An element that has moved has lost the focus.
+    (focused.isConnected ? focused : counterpart(focused, main))?.focus({ preventScroll: true });
     document.title = page.title;
-    live.textContent = "up to date";
+    show("good", "up to date");
+    document.dispatchEvent(new Event("refreshed"));
   } catch {
-    live.textContent = "the dashboard does not answer";
+    outdated = true;
+    show("bad", "the dashboard does not answer");
   } finally {
     refreshing = false;
   }
 }
 
-// busy reports whether a refresh would disturb the user, who types, marks or selects.
-function busy(main) {
-  return main.contains(document.activeElement) ||
-    main.querySelector("details[open], input:checked") || String(getSelection()) !== "";
+function show(tone, text) {
+  live.className = `badge ${tone}`;
+  live.textContent = text;
+}
+
+// holds reports whether the page must stay as it is, because the user has marked rows or selected text, or
+// has the focus on something that the next page lacks. Without its marked rows, a button would act on all rows.
+function holds(main, next) {
+  const focused = document.activeElement;
+  const losesFocus = next && focused.matches("main :is(a, button, input, summary)") && !counterpart(focused, next);
+  const held = losesFocus || main.querySelector("input[type=checkbox]:checked") || String(getSelection()) !== "";
+  if (held) show("warn", "paused while you select");
+  return held;
+}
+
+// counterpart returns the link, button or field of a page that does the same as one of another page.
+function counterpart(element, main) {
+  const purpose = (e) => e.getAttribute("href") ?? e.ariaLabel ?? (e.id || e.textContent);
+  return [...main.querySelectorAll(element.localName)].find((other) => purpose(other) === purpose(element));
+}
+
+// patchChildren makes the children of a node equal to those of the next page. It keeps all nodes that it can,
+// because the focus, the scroll position and open details belong to them.
+function patchChildren(node, next) {
+  const unused = Map.groupBy(node.childNodes, kindOf);
+  const pairs = [...next.childNodes].map((wanted) => [unused.get(kindOf(wanted))?.shift(), wanted]);
+  for (const child of [...unused.values()].flat()) child.remove();
+  let place = node.firstChild;
+  for (const [kept, wanted] of pairs) {
+    if (kept) patch(kept, wanted);
+    if (kept && kept === place) place = place.nextSibling;
+    else node.insertBefore(kept ?? wanted, place);
+  }
+}
+
+// kindOf is equal for nodes that can stand for each other. A link never becomes another link.
+function kindOf(node) {
+  return [node.nodeName, node.id, node.classList?.[0], node.getAttribute?.("href")].join(" ");
+}
+
+function patch(node, next) {
+  if (node.nodeType !== Node.ELEMENT_NODE) {
+    if (node.data !== next.data) node.data = next.data;
+    return;
+  }
+  if (node.nodeName === "DETAILS") next.open = node.open;
+  for (const name of node.getAttributeNames()) {
+    if (!next.hasAttribute(name)) node.removeAttribute(name);
+  }
+  for (const { name, value } of next.attributes) {
+    if (node.getAttribute(name) !== value) node.setAttribute(name, value);
+  }
+  patchChildren(node, next);
 }
 
 // The server says when something has changed. Without that, the page asks from time to time.
@@ -44,30 +106,43 @@ function listen() {
 
 listen();
 document.addEventListener("visibilitychange", listen);
-setInterval(() => { if (changes?.readyState !== EventSource.OPEN) refresh(); }, 10000);
+setInterval(() => {
+  if (outdated || changes?.readyState !== EventSource.OPEN) refresh();
+}, 10000);
 
 // What an action has done may soon be undone, so the page does not say it for ever.
 setTimeout(() => document.querySelector(".done")?.remove(), 60000);
 
-// A retry waits for its answer, so the button must not look dead.
+function disable(button, text) {
+  if (!button) return;
+  button.disabled = true;
+  button.textContent = text;
+}
+
+// A retry waits for its answer, so the button must not look dead. A refresh would enable it again.
 document.addEventListener("submit", (event) => {
   const button = event.target.querySelector("button[data-waits]");
-  if (button) { button.disabled = true; button.textContent = "Waiting for the answer…"; }
+  if (button) document.querySelector("main").removeAttribute("data-refresh");
+  disable(button, "Waiting for the answer…");
 });
 
 // After a change of the selection, the announced action is not what the user wants.
 document.getElementById("options")?.addEventListener("input", () => {
-  const button = document.querySelector("form[method=post] button");
-  if (button) { button.disabled = true; button.textContent = "Count first"; }
+  disable(document.querySelector("form[method=post] button"), "Count first");
 });
 
 // The search completes the last word. It asks once for the receivers.
-const search = document.getElementById("q"), offers = document.getElementById("words");
+const search = document.getElementById("q");
+const offers = document.getElementById("words");
 const words = [...offers.options].map((offer) => offer.value);
 
 function complete() {
   const typed = search.value.slice(0, search.value.lastIndexOf(" ") + 1);
-  offers.replaceChildren(...words.map((word) => Object.assign(document.createElement("option"), { value: typed + word })));
+  offers.replaceChildren(...words.map((word) => new Option("", typed + word)));
+}
+
+function receiverWord({ receiver }) {
+  return /[ "]/.test(receiver) ? `receiver:"${receiver.replaceAll('"', '""')}"` : `receiver:${receiver}`;
 }
 
 search.addEventListener("input", complete);
@@ -75,6 +150,6 @@ search.addEventListener("focus", async () => {
   const answer = await fetch(root + "api/");
   if (!answer.ok) return;
   const { receivers } = await answer.json();
-  words.push(...receivers.map(({ receiver }) => /[ "]/.test(receiver) ? `receiver:"${receiver.replaceAll('"', '""')}"` : `receiver:${receiver}`));
+  words.push(...receivers.map(receiverWord));
   complete();
 }, { once: true });

@@ -1,0 +1,83 @@
+package web
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Delivery is one delivery with all that happened to it.
+type Delivery struct {
+	At time.Time `json:"at"`
+	*ops.DeliveryDetails
+	Caused []ops.EventName `json:"caused,omitempty"` // events that receivers of the same event fired
+	Cause  *ops.EventName  `json:"cause,omitempty"`  // of the event
+}
+
+func delivery(r *request) (any, error) {
+	id, err := r.id()
+	if err != nil {
+		return nil, err
+	}
+	now, err := r.Store.Now(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	details, err := ops.Delivery(r.Context(), r.Store, id, r.given.payload)
+	if err != nil {
+		return nil, err
+	}
+	d := &Delivery{At: now, DeliveryDetails: details}
+	if event, err := ops.Event(r.Context(), r.Store, details.EventID, false); err == nil {
+		d.Caused, d.Cause = event.Effects, event.Cause
+	}
+	return d, nil
+}
+
+// moment is an attempt, or what an operator did.
+type moment struct {
+	At      time.Time
+	Attempt *store.Attempt
+	Said    string // answer or error of the attempt
+	Same    bool   // the attempt before had the same error
+	Done    *ops.Done
+}
+
+// moments returns what happened to a delivery, oldest first.
+func moments(d *Delivery) (all []moment) {
+	for i := range d.Done { // before the attempts, because a retry and its attempt can have the same time
+		all = append(all, moment{At: d.Done[i].At, Done: &d.Done[i]})
+	}
+	lastError := ""
+	for i := range d.History {
+		attempt := &d.History[i]
+		all = append(all, moment{
+			At: attempt.EndedAt, Attempt: attempt, Said: cmp.Or(attempt.Error, attempt.Answer),
+			Same: attempt.Error != "" && attempt.Error == lastError,
+		})
+		lastError = attempt.Error
+	}
+	slices.SortStableFunc(all, func(a, b moment) int { return a.At.Compare(b.At) })
+	return all
+}
+
+func event(r *request) (any, error) {
+	id, err := r.id()
+	if err != nil {
+		return nil, err
+	}
+	return ops.Event(r.Context(), r.Store, id, r.given.payload)
+}
+
+func (r *request) id() (int64, error) {
+	id, err := parse.ID(r.PathValue("id"))
+	if err != nil || id < 1 {
+		return 0, fail(http.StatusNotFound, "%s is no id", r.PathValue("id"))
+	}
+	return id, nil
+}

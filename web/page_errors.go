@@ -1,0 +1,58 @@
+package web
+
+import (
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Errors are the causes of failed attempts.
+type Errors struct {
+	At       time.Time   `json:"at"`
+	Since    time.Time   `json:"since"`
+	Receiver string      `json:"receiver,omitempty"` // if the errors are only those of one
+	Errors   []ops.Cause `json:"errors"`
+}
+
+// errorSpan is a choice on the page.
+type errorSpan struct {
+	Name, Text string
+	Length     time.Duration
+}
+
+var errorSpans = []errorSpan{
+	{"Last hour", "1h", time.Hour}, {"Last day", "24h", 24 * time.Hour}, {"Last week", "7d", 7 * 24 * time.Hour},
+}
+
+func failures(r *request) (any, error) {
+	now, err := r.Store.Now(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	e := &Errors{At: now, Receiver: r.FormValue("receiver"), Errors: []ops.Cause{}}
+	if e.Since, err = r.since(now, now.Add(-time.Hour)); err != nil {
+		return nil, err
+	}
+	if err := r.checkLane(e.Receiver); err != nil {
+		return nil, err
+	}
+	all, err := r.causes(e.Since)
+	for _, one := range all {
+		if e.Receiver == "" || e.Receiver == one.Receiver {
+			e.Errors = append(e.Errors, one)
+		}
+	}
+	if err == nil && len(e.Errors) == 0 && e.Receiver != "" { // List refuses a misspelled receiver
+		_, _, err = ops.List(r.Context(), r.Store, store.Filter{Receiver: e.Receiver, Status: waybill.Failed, Limit: 1})
+	}
+	return e, err
+}
+
+func (r *request) causes(since time.Time) ([]ops.Cause, error) {
+	if c, conceals := r.Store.(*concealed); conceals {
+		return c.causes(r.Context(), since)
+	}
+	return ops.Errors(r.Context(), r.Store, since)
+}
