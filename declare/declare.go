@@ -22,6 +22,7 @@
 //	      method: POST                # or PUT or PATCH
 //	      headers:
 //	        Authorization: Bearer ${MAIL_TOKEN}
+//	      sign: ['${SECRET}', '${OLD_SECRET}']   # by Standard Webhooks; see docs/webhooks.md
 //
 //	  - key: ledger.post
 //	    event: [order.placed, order.cancelled]
@@ -71,7 +72,7 @@
 //
 // Anchors and << share fields. A field at the top with a name such as x-defaults can hold them.
 //
-// ${NAME} inserts an environment variable in http.url and in the values of http.headers
+// ${NAME} inserts an environment variable in http.url, http.sign and the values of http.headers
 // and exec.env. Write $${ for a plain ${. The arguments of a command are not expanded,
 // because other users of the machine can read them. Errors and logs never contain the inserted
 // values, unless a value has fewer than 6 bytes.
@@ -82,6 +83,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -89,6 +91,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/internal/text/textfile"
 )
 
@@ -172,8 +175,12 @@ func (f *file) fail(line int, format string, args ...any) {
 	if f.hasEnough() {
 		return
 	}
-	f.mistakes = append(f.mistakes, mistake{line, fmt.Sprintf(format, args...)})
+	text := signingSecret.ReplaceAllString(fmt.Sprintf(format, args...), secrets.Hidden)
+	f.mistakes = append(f.mistakes, mistake{line, text})
 }
+
+// signingSecret matches a secret in the wrong place. In {sign: A, B}, for example, B is the name of a field.
+var signingSecret = regexp.MustCompile(`whsec_[-\w+/=]+`)
 
 func (f *file) err() error {
 	slices.SortStableFunc(f.mistakes, func(a, b mistake) int { return cmp.Compare(a.line, b.line) })

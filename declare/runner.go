@@ -34,6 +34,7 @@ func (r *runner) http(s *section) func(context.Context, *waybill.Delivery) error
 		Method:  s.text("method"),
 		Headers: r.variables(s, "headers"),
 		Timeout: r.timeout,
+		Sign:    r.signingSecrets(s),
 	}
 	config.Secrets = r.secrets
 	s.finish()
@@ -46,9 +47,22 @@ func (r *runner) http(s *section) func(context.Context, *waybill.Delivery) error
 	s.warnOfURL(config)
 	run, err := httpreceiver.New(config)
 	if err != nil {
-		s.fail(fieldOf(err, "url", map[string]string{"header": "headers", "method": "method"}), "%s", err)
+		s.fail(fieldOf(err, "url", map[string]string{"header": "headers", "method": "method", "secret": "sign"}), "%s", err)
 	}
 	return run
+}
+
+// signingSecrets reads one secret, or a list of them.
+func (r *runner) signingSecrets(s *section) (values []string) {
+	if s.has("sign") && s.fields["sign"].value.Kind != yaml.ScalarNode {
+		values = s.list("sign")
+	} else if secret, ok := s.scalar("sign"); ok {
+		values = []string{secret}
+	}
+	for i, secret := range values {
+		values[i] = r.expand(s, "sign", secret)
+	}
+	return values
 }
 
 func (r *runner) exec(s *section) func(context.Context, *waybill.Delivery) error {

@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -26,6 +27,7 @@ var secretVariables = map[string]string{
 	"WAYBILL_DECLARE_QUERY":    "zq7query+%26qz8query",
 	"WAYBILL_DECLARE_HEADER":   `zq7header"\/é&qz8header`,
 	"WAYBILL_DECLARE_ENV":      "zq7env $'\"\\ qz8env\n",
+	"WAYBILL_DECLARE_SIGN":     "whsec_zq7SigningSecret+/With24Bytesqz8",
 }
 
 func wantNoSecret(t *testing.T, where, text string) {
@@ -55,7 +57,7 @@ func quoting(w http.ResponseWriter, r *http.Request) {
 		"uri":     {http.StatusNotFound, r.RequestURI},
 		"path":    {http.StatusInternalServerError, "Cannot POST " + html.EscapeString(r.URL.Path)},
 		"query":   {http.StatusForbidden, fmt.Sprintf("%q", r.URL.Query())},
-		"user":    {http.StatusUnauthorized, password + " " + r.Header.Get("Authorization")},
+		"user":    {http.StatusUnauthorized, password + " " + secretVariables["WAYBILL_DECLARE_SIGN"][6:] + " " + r.Header.Get("Authorization")},
 		"headers": {http.StatusGone, string(headers)},
 		"key":     {http.StatusServiceUnavailable, r.Header.Get("X-Key")},
 		"moved":   {http.StatusFound, r.RequestURI},
@@ -101,6 +103,7 @@ func TestNoSecretComesOut(t *testing.T) {
   http:
     url: http://ann:${WAYBILL_DECLARE_PASSWORD}@` + at + "/" + key + `/${WAYBILL_DECLARE_PATH}?key=${WAYBILL_DECLARE_QUERY}
     headers: {X-Key: 'Token ${WAYBILL_DECLARE_HEADER}'}
+    sign: ${WAYBILL_DECLARE_SIGN}
 `
 	}
 	for key, status := range map[string]string{"command": "1", "busy": "75", "done": "0"} {
@@ -154,6 +157,7 @@ func TestNoSecretInErrorsOfTheFile(t *testing.T) {
 			"http: 'http://sink.example:" + value + "'",
 			"http: {url: 'http://sink.example', method: '" + value + "'}",
 			"http: {url: 'http://sink.example', headers: {X: \"" + value + "\\nx\"}}",
+			"http: {url: 'http://sink.example', sign: ['" + value + "!']}",
 			"exec: {command: [sh], env: {X: \"" + value + "\\0\"}}",
 		} {
 			_, err := load(t, "receivers:\n- key: a\n  event: x\n  "+receiver+"\n")
@@ -162,5 +166,30 @@ func TestNoSecretInErrorsOfTheFile(t *testing.T) {
 			}
 			wantNoSecret(t, receiver, err.Error())
 		}
+	}
+}
+
+func TestWrongSigningSecretsAreRefusedAndNotShown(t *testing.T) {
+	t.Parallel()
+	secret := secretVariables["WAYBILL_DECLARE_SIGN"]
+	for sign, want := range map[string]string{
+		"''":                                   "http.sign: secret 1 is empty",
+		"[]":                                   "http.sign: use a list with at least one value",
+		"zq7password":                          "http.sign: secret 1 does not begin with whsec_",
+		"[S, whsec_zq7-_qz8]":                  "http.sign: secret 2 is not valid base64",
+		"'S S'":                                "http.sign: secret 1 is not valid base64",
+		"whsec_zq7short":                       "http.sign: secret 1 has 6 bytes instead of 24 to 64",
+		secret + strings.Repeat("A", 56):       "http.sign: secret 1 has 66 bytes instead of 24 to 64",
+		"[S, '${WAYBILL_DECLARE_NONE}']":       "http.sign: the environment variable WAYBILL_DECLARE_NONE is not set",
+		"S, S":                                 "http.[hidden]: unknown field",
+		"{S: S}":                               "http.sign: use a list",
+		"S, headers: {webhook-signature: own}": "http.headers: header Webhook-Signature cannot be configured",
+	} {
+		written := regexp.MustCompile(`\bS\b`).ReplaceAllString(sign, secret)
+		_, err := load(t, "receivers:\n- key: a\n  event: x\n  http: {url: 'http://sink.example', sign: "+written+"}\n")
+		if err == nil || !strings.Contains(err.Error(), `r.yaml:4: receiver "a": `+want) {
+			t.Errorf("sign: %s: got %v, want %s", sign, err, want)
+		}
+		wantNoSecret(t, sign, fmt.Sprint(err))
 	}
 }

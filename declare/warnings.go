@@ -19,7 +19,7 @@ import (
 const (
 	takenLiterally = "a value is used as it is written"
 	noEffect       = "a setting has no effect"
-	whereVariables = "variables are inserted only in http.url, http.headers and exec.env"
+	whereVariables = "variables are inserted only in http.url, http.headers, http.sign and exec.env"
 )
 
 func (s *section) warn(message, name, reason string) {

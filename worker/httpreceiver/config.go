@@ -17,6 +17,9 @@
 // Config.Headers have precedence. Authorization, Cookie and headers that describe a connection
 // or a body are not sent, nor are values with control characters.
 //
+// With Config.Sign, a request also has Webhook-Id, Webhook-Timestamp and Webhook-Signature. The id is the
+// Idempotency-Key. For URLs that customers enter, use package webhooks instead.
+//
 // Names, keys and targets are percent-encoded where they are not printable ASCII.
 //
 // The answer decides what happens to the delivery:
@@ -36,7 +39,7 @@
 //
 // Errors name only the scheme and the host of the URL, because the path can be a secret, as
 // for Slack and Telegram. They quote the beginning of the answer. In it, "[hidden]" replaces
-// Config.Secrets, passwords, query values, header values and the path of the URL. Values of
+// Config.Secrets, Config.Sign, passwords, query values, header values and the path of the URL. Values of
 // fewer than 6 bytes are not hidden, because they are also parts of ordinary words. If a
 // destination sends more than its answer, net/http writes it to the standard logger of package
 // log. Only the programs of package cli prevent that.
@@ -45,18 +48,12 @@ package httpreceiver
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"regexp"
-	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/text/secrets"
+	"github.com/waybill-go/waybill/worker/internal/post"
 )
 
 // Config configures the requests of a receiver. URL is required.
@@ -75,94 +72,36 @@ type Config struct {
 	// that all receivers share. It looks up the host at least once a minute, also if it always
 	// has a connection.
 	Client *http.Client
+	// Sign has the secrets that sign each request by Standard Webhooks: one, or two during a rotation.
+	// A secret is "whsec_" and then 24 to 64 random bytes in base64.
+	Sign []string
 }
-
-const defaultTimeout = 30 * time.Second
 
 // New returns the Run function of a receiver:
 //
 //	reg.Add(waybill.Receiver{Key: "crm.sync", Event: "order.placed", Run: run})
 //
-// Its errors never contain the URL or header values.
+// Its errors never contain the URL, header values or secrets.
 func New(config Config) (run func(ctx context.Context, d *waybill.Delivery) error, err error) {
-	s := &sender{
-		method:    cmp.Or(strings.ToUpper(config.Method), http.MethodPost),
-		timeout:   cmp.Or(config.Timeout, defaultTimeout),
-		transport: shared,
-	}
-	if s.url, err = parseURL(config.URL); err != nil {
-		return nil, err
-	}
-	methods := []string{http.MethodPost, http.MethodPut, http.MethodPatch}
-	if !slices.Contains(methods, s.method) {
-		return nil, fmt.Errorf("method %q cannot be used: use %s", config.Method, strings.Join(methods, ", "))
-	}
-	if s.headers, err = parseHeaders(config.Headers); err != nil {
-		return nil, err
-	}
-	if s.timeout < 0 {
-		return nil, fmt.Errorf("timeout %s is negative", s.timeout)
-	}
+	var transport http.RoundTripper
 	if config.Client != nil {
-		s.transport = cmp.Or(config.Client.Transport, http.DefaultTransport)
+		transport = cmp.Or(config.Client.Transport, http.DefaultTransport)
 	}
-	if user := s.url.User; user != nil && s.headers.Get("Authorization") == "" {
-		password, _ := user.Password()
-		(&http.Request{Header: s.headers}).SetBasicAuth(user.Username(), password)
+	sender, err := post.New(post.Config{
+		URL: config.URL, Method: config.Method, Headers: config.Headers, Timeout: config.Timeout,
+		Secrets: config.Secrets, Sign: config.Sign, Transport: transport,
+	})
+	if err != nil {
+		return nil, err
 	}
-	s.name = secrets.New(config.Secrets...).Hide(s.method + " " + place(s.url))
-	s.secrets = secrets.New(slices.Concat(config.Secrets, secretsOf(s.url, s.headers))...)
-	return s.run, nil
-}
-
-// parseURL never quotes the text, because a password can be anywhere in a wrong URL.
-func parseURL(text string) (*url.URL, error) {
-	const use = "use http://host/path or https://host/path"
-	u, err := url.Parse(encodeURL(text))
-	switch {
-	case text == "":
-		return nil, errors.New("url is empty: " + use)
-	case strings.ContainsFunc(text, unicode.IsControl):
-		return nil, errors.New("url has a line break or another control character, perhaps at its end: remove it")
-	case err != nil:
-		return nil, errors.New("url is not valid: " + use + ", and percent-encode special characters")
-	case u.Scheme != "http" && u.Scheme != "https":
-		return nil, errors.New("url does not begin with http:// or https://")
-	case u.Hostname() == "":
-		return nil, errors.New("url has no host: " + use)
-	}
-	return u, nil
-}
-
-var (
-	urlParts     = regexp.MustCompile(`^([^/]*//)([^/?#]*@)?([^/?#]*)([^?#]*)(.*)$`) // scheme, user, host, path, query
-	unsafeInUser = regexp.MustCompile(`%[[:xdigit:]]{2}|[^-\w.~!$&'()*+,;=:@]`)
-	unsafeInPath = regexp.MustCompile(`%[[:xdigit:]]{2}|[^-\w.~!$&'()*+,;=:@/\[\]]`)
-)
-
-// encodeURL percent-encodes characters such as ^ and |, and keeps what is already encoded. Package url
-// would refuse them in a password. After one in a path, it would send %2F as a slash.
-func encodeURL(text string) string {
-	parts := urlParts.FindStringSubmatch(text)
-	if parts == nil {
-		return text
-	}
-	encode := func(found string) string {
-		if len(found) == 3 && found[0] == '%' {
-			return found
+	return func(ctx context.Context, d *waybill.Delivery) error {
+		answer, err := sender.Send(ctx, d)
+		switch {
+		case answer.Status == http.StatusGone:
+			return waybill.Permanent(err)
+		case answer.Wait > 0:
+			return fmt.Errorf("%w: %w", err, waybill.Defer(answer.Wait))
 		}
-		return url.PathEscape(found)
-	}
-	scheme, user, host, path, query := parts[1], parts[2], parts[3], parts[4], parts[5]
-	return scheme + unsafeInUser.ReplaceAllStringFunc(user, encode) + host +
-		unsafeInPath.ReplaceAllStringFunc(path, encode) + strings.ReplaceAll(query, " ", "%20")
-}
-
-// place returns a URL for errors, without its secrets.
-func place(u *url.URL) string {
-	text := u.Scheme + "://" + u.Host
-	if len(u.Path) > 1 {
-		text += "/…"
-	}
-	return text
+		return err
+	}, nil
 }

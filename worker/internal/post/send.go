@@ -1,4 +1,4 @@
-package httpreceiver
+package post
 
 import (
 	"bytes"
@@ -17,28 +17,40 @@ import (
 	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
-// sender sends the deliveries of one receiver.
-type sender struct {
+// Sender sends deliveries to one URL.
+type Sender struct {
 	url       *url.URL
 	method    string
 	headers   http.Header
 	timeout   time.Duration
 	transport http.RoundTripper // not a client, because its errors quote URLs
-	name      string            // method and URL, for errors
+	keys      signingKeys
+	outside   bool
+	name      string // method and URL, for errors
 	secrets   *secrets.Secrets
 }
 
-func (s *sender) run(ctx context.Context, d *waybill.Delivery) error {
+// Answer is what a destination has answered. It is zero if there was no answer.
+type Answer struct {
+	Status int
+	Wait   time.Duration // what the Retry-After of a 429 or 503 asks for
+}
+
+// Send sends one request, and sets d.Answer. It returns an error unless the status is 2xx.
+func (s *Sender) Send(ctx context.Context, d *waybill.Delivery) (Answer, error) {
 	ctx, stop := context.WithTimeoutCause(ctx, s.timeout, fmt.Errorf("no answer within %s", s.timeout))
 	defer stop()
 	request, err := http.NewRequestWithContext(ctx, s.method, s.url.String(), bytes.NewReader(d.Event.Payload))
 	if err != nil {
-		return fmt.Errorf("%s: the URL makes no valid request", s.name)
+		return Answer{}, fmt.Errorf("%s: the URL makes no valid request", s.name)
 	}
 	request.Header = s.headers.Clone()
 	request.Host = request.Header.Get("Host") // empty is the URL's
-	passOn(request.Header, d.Event)
-	describe(request.Header, d)
+	if !s.outside {
+		passOn(request.Header, d.Event)
+		describe(request.Header, d)
+	}
+	s.keys.sign(request.Header, d.IdempotencyKey(), time.Now(), d.Event.Payload)
 	if request.Header["Accept"] == nil { // some firewalls refuse requests without it
 		request.Header.Set("Accept", "*/*")
 	}
@@ -46,14 +58,14 @@ func (s *sender) run(ctx context.Context, d *waybill.Delivery) error {
 	response, err := roundTrip(s.transport, request)
 	switch {
 	case err == nil:
-		return s.outcome(d, response, stop)
+		return s.read(d, response, stop)
 	case ctx.Err() != nil:
-		return fmt.Errorf("%s: %w", s.name, context.Cause(ctx))
+		return Answer{}, fmt.Errorf("%s: %w", s.name, context.Cause(ctx))
 	case errors.Is(err, io.EOF):
-		return fmt.Errorf("%s: the destination closed the connection without an answer", s.name)
+		return Answer{}, fmt.Errorf("%s: the destination closed the connection without an answer", s.name)
 	}
 	// The error can quote an answer that is no HTTP.
-	return fmt.Errorf("%s: %s", s.name, s.excerpt(err.Error(), false))
+	return Answer{}, fmt.Errorf("%s: %s", s.name, s.excerpt(err.Error(), false))
 }
 
 // sentWhole delays the answer until the payload is sent. A destination can answer 202 first and read
@@ -83,30 +95,27 @@ const (
 	longest    = 24 * time.Hour         // wait that Retry-After can ask for
 )
 
-// outcome reads the answer. The status decides alone, so that a body without an end
+// read reads the answer. The status decides alone, so that a body without an end
 // delays the outcome by bodyWait and changes nothing.
-func (s *sender) outcome(d *waybill.Delivery, response *http.Response, stop context.CancelFunc) error {
+func (s *Sender) read(d *waybill.Delivery, response *http.Response, stop context.CancelFunc) (Answer, error) {
 	timer := time.AfterFunc(bodyWait, stop)
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxBody))
 	response.Body.Close()
 	timer.Stop()
 
 	status := response.StatusCode
+	answer := Answer{Status: status}
 	d.Answer = strings.TrimSpace(fmt.Sprintf("%d %s", status, http.StatusText(status)))
 	if status >= 200 && status <= 299 {
-		return nil
+		return answer, nil
 	}
 	text := s.name + ": " + d.Answer
 	if excerpt := s.excerpt(string(body), err != nil || len(body) == maxBody); excerpt != "" {
 		text += ": " + excerpt
 	}
 	switch {
-	case status == http.StatusGone:
-		return waybill.Permanent(errors.New(text))
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
-		if wait := retryAfter(response.Header); wait > 0 {
-			return fmt.Errorf("%s: %w", text, waybill.Defer(wait))
-		}
+		answer.Wait = retryAfter(response.Header)
 	case status >= 300 && status <= 399:
 		if location, err := response.Location(); err == nil {
 			to := s.excerpt(place(location), false)
@@ -116,12 +125,12 @@ func (s *sender) outcome(d *waybill.Delivery, response *http.Response, stop cont
 			text += fmt.Sprintf(" (not followed: a redirect to %s)", to)
 		}
 	}
-	return errors.New(text)
+	return answer, errors.New(text)
 }
 
 // excerpt returns the beginning of a text as one line, without the secrets of the request.
 // cut reports whether the end of the text is missing.
-func (s *sender) excerpt(text string, cut bool) string {
+func (s *Sender) excerpt(text string, cut bool) string {
 	longest := s.secrets.Longest()
 	if limit := 8*maxExcerpt + longest; len(text) > limit {
 		text = text[:limit]

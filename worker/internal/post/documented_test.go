@@ -1,4 +1,4 @@
-package httpreceiver
+package post
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package httpreceiver
+package post
 
 import (
 	"context"
@@ -8,8 +8,10 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/url"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -20,12 +22,27 @@ const maxAge = time.Minute
 // dialTimeout is above 5 seconds, because a resolver asks its second name server only after that time.
 const dialTimeout = 10 * time.Second
 
+// keepAlive is the time between two probes of an idle connection.
+const keepAlive = 30 * time.Second
+
 // shared is the default transport of all receivers.
-var shared = &transport{dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}).DialContext}
+var shared http.RoundTripper = &transport{
+	dial:  (&net.Dialer{Timeout: dialTimeout, KeepAlive: keepAlive}).DialContext,
+	proxy: http.ProxyFromEnvironment,
+}
+
+// Guarded returns a transport that passes each address to check, after the lookup of the host and before it
+// connects. So a host cannot have one address for the check and another one for the request. The transport
+// uses no proxy, because check would then get only the proxy's address.
+func Guarded(check func(address string) error) http.RoundTripper {
+	control := func(_, address string, _ syscall.RawConn) error { return check(address) }
+	return &transport{dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: keepAlive, Control: control}).DialContext}
+}
 
 // transport uses a new http.Transport after maxAge, because that has no age limit.
 type transport struct {
-	dial func(ctx context.Context, network, address string) (net.Conn, error)
+	dial  func(ctx context.Context, network, address string) (net.Conn, error)
+	proxy func(*http.Request) (*url.URL, error) // can be nil
 
 	mu      sync.Mutex
 	current *http.Transport
@@ -45,7 +62,7 @@ func (t *transport) latest() *http.Transport {
 		}
 		t.since = time.Now()
 		t.current = &http.Transport{
-			Proxy:                  http.ProxyFromEnvironment,
+			Proxy:                  t.proxy,
 			DialContext:            t.dial,
 			ForceAttemptHTTP2:      true,
 			TLSClientConfig:        &tls.Config{Renegotiation: tls.RenegotiateFreelyAsClient}, // as IIS asks for

@@ -1,4 +1,4 @@
-package httpreceiver
+package post
 
 import (
 	"bufio"
@@ -40,13 +40,13 @@ func TestHostThatMovesToAnotherAddress(t *testing.T) {
 			go answer(far, status)
 			return near, nil
 		}}
-		run, err := New(Config{URL: "http://crm.example/hook", Client: &http.Client{Transport: transport}})
+		sender, err := New(Config{URL: "http://crm.example/hook", Transport: transport})
 		if err != nil {
 			t.Fatal(err)
 		}
 		post := func() string {
 			d := &waybill.Delivery{ID: 1, Event: &waybill.Event{Payload: []byte("{}")}}
-			if err := run(t.Context(), d); err != nil {
+			if _, err := sender.Send(t.Context(), d); err != nil {
 				t.Fatal(err)
 			}
 			return d.Answer
@@ -108,14 +108,26 @@ func TestHostileAnswersGiveShortErrors(t *testing.T) {
 				}()
 				return near, nil
 			}}
-			run, err := New(Config{URL: "http://crm.example/hook", Client: &http.Client{Transport: transport}})
+			sender, err := New(Config{URL: "http://crm.example/hook", Transport: transport})
 			if err != nil {
 				t.Fatal(err)
 			}
 			d := &waybill.Delivery{ID: 1, Event: &waybill.Event{}}
-			if err := run(t.Context(), d); err == nil || len(err.Error()) > 1000 || len(d.Answer) > 100 {
+			if _, err := sender.Send(t.Context(), d); err == nil || len(err.Error()) > 1000 || len(d.Answer) > 100 {
 				t.Errorf("answer %.200q, error %.1200v", d.Answer, err)
 			}
 		})
+	}
+}
+
+// A request cannot show this, because net/http never uses a proxy for a listener on loopback.
+func TestOnlyTheSharedTransportUsesAProxy(t *testing.T) {
+	t.Parallel()
+	guarded := Guarded(func(string) error { return nil }).(*transport)
+	if guarded.latest().Proxy != nil || withNewConnections(guarded).(*http.Transport).Proxy != nil {
+		t.Error("a guarded transport has a proxy")
+	}
+	if shared.(*transport).latest().Proxy == nil {
+		t.Error("the shared transport has no proxy")
 	}
 }
