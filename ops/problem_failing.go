@@ -73,6 +73,9 @@ func (r *Receiver) streak(now time.Time) (s streak) {
 // paused, because that stops the attempts.
 func (r *Report) findFailing() {
 	fails := func(receiver *Receiver) bool {
+		if r.onlyEndpointsFail(receiver) {
+			return false
+		}
 		s := receiver.streak(r.At)
 		goesOn := receiver.Retrying > 0 || s.gaveUp > 0 && r.At.Sub(s.last) < lateAfter
 		return s.failed >= fewAttempts && r.At.Sub(s.since) >= graceTime && goesOn && !r.pausedBy(receiver, "")
@@ -121,7 +124,9 @@ func (r *Receiver) remedyForStreak(s streak) problem.Remedy {
 
 // findRefusals finds receivers that refuse single deliveries again and again. Others arrive.
 func (r *Report) findRefusals() {
-	refuses := func(receiver *Receiver) bool { return r.retriesFor(receiver, persistentAfter) }
+	refuses := func(receiver *Receiver) bool {
+		return r.retriesFor(receiver, persistentAfter) && !r.onlyEndpointsFail(receiver)
+	}
 	for _, receiver := range r.affected(problem.Failing, refuses) {
 		list := command.List(waybill.Pending, receiver.Key)
 		r.addFor(receiver, problem.Finding{
@@ -191,6 +196,9 @@ func (r *Report) retriesFor(receiver *Receiver, length time.Duration) bool {
 // time, but the deferred deliveries can wait longer than the pause.
 func (r *Report) findThrottled() {
 	throttled := func(receiver *Receiver) bool {
+		if r.onlyEndpointsFail(receiver) {
+			return false
+		}
 		asked := strings.Contains(receiver.LastError, "deferred for ") // by waybill.Defer
 		deferred := asked && r.retriesFor(receiver, lateAfter)
 		postponed := receiver.isLimited() && receiver.Waits.Reason == string(flow.Deferred) && r.waitsFor(receiver, lateAfter)

@@ -153,6 +153,9 @@ func (r *Report) hasLongRun(receiver *Receiver) bool {
 // findLimited finds backlogs that grow because of a limit. One that shrinks is the purpose of the limit.
 func (r *Report) findLimited() {
 	grows := func(receiver *Receiver) bool {
+		if r.onlyEndpointsFail(receiver) && receiver.isLimited() && receiver.Waits.Reason == string(flow.Deferred) {
+			return false
+		}
 		return receiver.isLimited() && r.waitsFor(receiver, lateAfter) && receiver.State == "grows" && !receiver.isBlocked()
 	}
 	for _, receiver := range r.affected(problem.Limited, grows) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -94,7 +95,8 @@ func (c *concealed) hide(ctx context.Context, from origin, texts ...*string) {
 }
 
 func withoutCopies(text string, event *waybill.Event) string {
-	for _, mark := range []string{store.NotRun, "deferred for "} { // package ops finds problems by these
+	// Package ops finds problems by these marks.
+	for _, mark := range []string{store.NotRun, "deferred for ", stored.EndpointError} {
 		if before, after, found := strings.Cut(text, mark); found {
 			return withoutCopies(before, event) + mark + withoutCopies(after, event)
 		}
