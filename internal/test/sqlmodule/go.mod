@@ -14,6 +14,7 @@ require (
 	github.com/pressly/goose/v3 v3.24.1
 	github.com/rabbitmq/amqp091-go v1.16.0
 	github.com/rubenv/sql-migrate v1.7.1
+	github.com/standard-webhooks/standard-webhooks/libraries v1.3.0
 	github.com/uptrace/bun v1.2.15
 	github.com/uptrace/bun/dialect/pgdialect v1.2.15
 	github.com/waybill-go/waybill v0.0.0-00010101000000-000000000000
@@ -71,6 +72,7 @@ require (
 	go.uber.org/atomic v1.7.0 // indirect
 	go.uber.org/goleak v1.3.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
+	go.yaml.in/yaml/v4 v4.0.0 // indirect
 	golang.org/x/crypto v0.45.0 // indirect
 	golang.org/x/sync v0.22.0 // indirect
 	golang.org/x/sys v0.42.0 // indirect

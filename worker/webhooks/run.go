@@ -1,0 +1,104 @@
+package webhooks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/worker/internal/post"
+)
+
+const (
+	// longestRetryAfter limits what an endpoint can ask for.
+	longestRetryAfter = time.Hour
+	// giveUpAgainAfter is the wait after an error of Options.GiveUp.
+	giveUpAgainAfter = 5 * time.Minute
+)
+
+// receiver runs the deliveries to all endpoints.
+type receiver struct {
+	lookup    func(ctx context.Context, id string) (Endpoint, error)
+	options   Options
+	transport http.RoundTripper
+	outages   outages
+}
+
+// run sends a delivery, and decides what follows a failure.
+//
+// Retries alone would send the whole backlog of a dead endpoint again and again. So a failure returns
+// waybill.Defer, which postpones all deliveries of the endpoint. But an answer such as 400 or 500 can also be
+// caused by one payload, and that must not stop the others. So such an answer defers only if the endpoint is
+// down, and not twice in a row for a delivery. Its backoff then grows, and later deliveries get their turn.
+func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
+	endpoint, err := r.lookup(ctx, d.Target)
+	if errors.Is(err, ErrDeleted) {
+		r.outages.end(d.Target)
+		d.Answer = "not sent: " + ErrDeleted.Error()
+		return nil
+	}
+	if err != nil {
+		err = fmt.Errorf("look up the endpoint: %w", err)
+		if isLastAttempt(d) || waybill.IsPermanent(err) {
+			return r.giveUp(ctx, d, err)
+		}
+		return err
+	}
+
+	answer, err := r.send(ctx, d, endpoint)
+	if err == nil {
+		r.outages.end(d.Target)
+		return nil
+	}
+	if ctx.Err() != nil { // the worker has ended the run, so the endpoint is not at fault
+		return err
+	}
+	outage := r.outages.add(d.Target)
+	age := d.ClaimedAt.Sub(d.DueAt)
+	switch {
+	case answer.Status == http.StatusGone, isLastAttempt(d), outage.isDown() && age >= r.options.GiveUpAfter:
+		return r.giveUp(ctx, d, err)
+	case isUnavailable(answer.Status), outage.isDown() && d.DeferredAt.IsZero():
+		wait := max(outage.pause(age), min(answer.Wait, longestRetryAfter))
+		return fmt.Errorf("%s%w: %w", stored.EndpointError, err, waybill.Defer(wait))
+	}
+	return fmt.Errorf("%s%w", stored.EndpointError, err)
+}
+
+func (r *receiver) send(ctx context.Context, d *waybill.Delivery, endpoint Endpoint) (post.Answer, error) {
+	if len(endpoint.Secrets) == 0 {
+		return post.Answer{}, errors.New("the secret is missing: create one with webhooks.NewSecret")
+	}
+	sender, err := post.New(post.Config{
+		URL: endpoint.URL, Sign: endpoint.Secrets, Timeout: r.options.Timeout, Transport: r.transport, Outside: true,
+	})
+	if err != nil {
+		return post.Answer{}, err
+	}
+	return sender.Send(ctx, d)
+}
+
+// isUnavailable reports whether a status concerns the whole endpoint. It is 0 if there was no answer.
+func isUnavailable(status int) bool {
+	switch status {
+	case 0, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return true
+	}
+	return false
+}
+
+func isLastAttempt(d *waybill.Delivery) bool { return d.Attempt >= d.MaxAttempts }
+
+// giveUp calls the application before the failure is recorded. So a crash repeats the call, and cannot lose it.
+func (r *receiver) giveUp(ctx context.Context, d *waybill.Delivery, cause error) error {
+	if r.options.GiveUp != nil {
+		if err := r.options.GiveUp(ctx, d.Target, cause); err != nil {
+			// Only the texts, because a Permanent in one of these errors would end the delivery.
+			return fmt.Errorf("%v; GiveUp failed: %v: %w", cause, err, waybill.Defer(giveUpAgainAfter))
+		}
+	}
+	return waybill.Permanent(fmt.Errorf("given up: %w", cause))
+}

@@ -1,0 +1,148 @@
+package webhooks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// countGiveUps sets Options.GiveUp. Each call must be for endpoint "a", with that text in its cause.
+func (b *testBundle) countGiveUps(wantCause string, then func(ctx context.Context, call int64) error) *atomic.Int64 {
+	var calls atomic.Int64
+	b.options.GiveUp = func(ctx context.Context, id string, cause error) error {
+		if id != "a" || !strings.Contains(cause.Error(), wantCause) || ctx.Err() != nil {
+			b.Errorf("GiveUp got %s, %v and %v, want endpoint a and %q", id, cause, ctx.Err(), wantCause)
+		}
+		call := calls.Add(1)
+		if then == nil {
+			return nil
+		}
+		return then(ctx, call)
+	}
+	return &calls
+}
+
+func TestApplicationLearnsOfEachDeliveryThatIsGivenUp(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		status    int
+		lookupErr error
+		options   waybill.Options
+		cause     string
+		notBefore time.Duration
+	}{
+		"gone":         {status: http.StatusGone, cause: "410 Gone"},
+		"too old":      {status: refuses, options: waybill.Options{GiveUpAfter: 2 * time.Minute}, cause: "refused", notBefore: 2 * time.Minute},
+		"hangs":        {status: hangs, options: waybill.Options{GiveUpAfter: 2 * time.Minute}, cause: "within 15s", notBefore: 2 * time.Minute},
+		"last attempt": {status: 400, options: waybill.Options{MaxAttempts: 3}, cause: "400", notBefore: 3 * time.Minute},
+		"lookup fails": {lookupErr: errors.New("no table"), options: waybill.Options{MaxAttempts: 3}, cause: "no table", notBefore: 3 * time.Minute},
+		"permanent":    {lookupErr: waybill.Permanent(errors.New("bad row")), cause: "bad row"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			simulate(t, func(b *testBundle) {
+				b.answer = func(string, int) int { return c.status }
+				b.lookupErr = func(string) error { return c.lookupErr }
+				b.options.Options = c.options
+				calls := b.countGiveUps(c.cause, nil)
+				b.start()
+				b.fire(0, 10, "a")
+				if c.notBefore > 0 {
+					time.Sleep(c.notBefore - time.Second)
+					b.wantDeliveries(waybill.Failed, 0)
+				}
+				time.Sleep(4 * time.Minute)
+				b.wantDeliveries(waybill.Failed, 10)
+				if calls.Load() != 10 {
+					b.Errorf("GiveUp was called %d times, want 10", calls.Load())
+				}
+			})
+		})
+	}
+}
+
+func TestDeliveryStaysOwedUntilGiveUpSucceeds(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(b *testBundle) {
+		b.answer = func(string, int) int { return http.StatusBadRequest }
+		b.options.MaxAttempts = 1
+		calls := b.countGiveUps("400", func(ctx context.Context, call int64) error {
+			switch call {
+			case 1:
+				<-ctx.Done() // the worker stops
+				return ctx.Err()
+			case 2:
+				return waybill.Permanent(errors.New("the mail server is down"))
+			}
+			return nil
+		})
+		stop := b.start()
+		b.fire(0, 1, "a")
+		time.Sleep(time.Second)
+		stop()
+		b.wantDeliveries(waybill.Pending, 1)
+		b.start()
+		time.Sleep(time.Minute)
+		if text := b.wantDeliveries(waybill.Pending, 1)[0].LastError; !strings.Contains(text, "GiveUp failed: the mail") {
+			b.Errorf("the last error is %q", text)
+		}
+		time.Sleep(10 * time.Minute)
+		b.wantDeliveries(waybill.Failed, 1)
+		if calls.Load() != 3 {
+			b.Errorf("GiveUp was called %d times, want 3", calls.Load())
+		}
+	})
+}
+
+func TestDeletedEndpointGetsNoMoreRequests(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(b *testBundle) {
+		b.answer = func(string, int) int { return http.StatusGone }
+		calls := b.countGiveUps("410", nil)
+		b.lookupErr = func(id string) error {
+			if calls.Load() > 0 { // GiveUp has disabled it
+				return fmt.Errorf("endpoint %s: %w", id, ErrDeleted)
+			}
+			return nil
+		}
+		b.start()
+		b.fire(0, 50, "a")
+		time.Sleep(time.Minute)
+		requests := len(b.requestsTo("a"))
+		if requests > defaultConcurrency {
+			b.Errorf("the endpoint got %d requests", requests)
+		}
+		b.wantDeliveries(waybill.Failed, requests)
+		b.wantDeliveries(waybill.Succeeded, 50-requests)
+	})
+}
+
+func TestOptionsKeepTheirOtherDefaults(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		flow *waybill.Flow
+		want waybill.Limit
+	}{
+		{nil, waybill.Limit{Concurrency: 2, Rate: 10, Per: time.Second}},
+		{&waybill.Flow{Ordered: true}, waybill.Limit{Rate: 10, Per: time.Second}},
+		{&waybill.Flow{PerKey: waybill.Limit{Concurrency: 8}}, waybill.Limit{Concurrency: 8, Rate: 10, Per: time.Second}},
+		{&waybill.Flow{PerKey: waybill.Limit{Rate: 5, Per: time.Minute}}, waybill.Limit{Concurrency: 2, Rate: 5, Per: time.Minute}},
+	} {
+		reg := waybill.NewRegistry()
+		waybill.Declare[order](reg, "order.placed")
+		On(reg, "webhooks", endpointsOf, nil, Options{Options: waybill.Options{Flow: c.flow}})
+		if err := reg.Err(); err != nil {
+			t.Fatal(err)
+		}
+		if got := reg.Receiver("webhooks"); got.Flow.PerKey != c.want || got.GiveUpAfter != 3*day {
+			t.Errorf("with %+v: got %+v and %s, want %+v and 3 days", c.flow, got.Flow.PerKey, got.GiveUpAfter, c.want)
+		}
+	}
+}

@@ -1,0 +1,5 @@
+//go:build !soak
+
+package webhooks
+
+const runsWithoutBreaks = false

@@ -1,0 +1,130 @@
+// Package webhooks sends events to URLs that the application's customers have entered. The endpoints stay in
+// the application's tables, and On reads them with two functions.
+//
+// A request is a POST of the payload, byte for byte, with a signature by Standard Webhooks. It has no
+// header of the event, no trace and no id of a row. It goes only to a public address, without a proxy, and
+// redirects are not followed.
+//
+// An endpoint that is down gets few requests. Its deliveries stay owed, and other endpoints do not wait for it.
+// docs/webhooks.md has the rules.
+package webhooks
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"net/netip"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/worker/internal/post"
+)
+
+// Options are optional properties of On.
+type Options struct {
+	// Options are those of every receiver. Four of them differ:
+	//
+	//   - Timeout limits a request with its answer. Defaults to 15s.
+	//   - GiveUpAfter is how long a delivery waits for an endpoint that is down. Defaults to 3 days.
+	//   - Backoff defaults to a minute, doubling up to 6h: 3 days in all.
+	//   - Flow.PerKey limits each endpoint. Defaults to 2 requests at a time, and 10 a second.
+	waybill.Options
+	// GiveUp is called with the last error before a delivery to an endpoint fails for good. It can disable
+	// the endpoint and notify the customer. The delivery stays owed if GiveUp returns an error or the
+	// worker is killed, so it can be called again. waybill.DeliveryFrom returns the delivery.
+	GiveUp func(ctx context.Context, id string, cause error) error
+	// AllowNetworks are exceptions from the rule that addresses must be public. Each customer can send
+	// requests to all ports of these addresses.
+	AllowNetworks []netip.Prefix
+}
+
+// Endpoint is where a customer receives events.
+type Endpoint struct {
+	// URL can have a user and a password. Errors contain only its scheme and host.
+	URL string
+	// Secrets sign each request: one, or two during a rotation. See NewSecret.
+	Secrets []string
+}
+
+// ErrDeleted is the result of a lookup for an endpoint that gets no more requests. Its deliveries then
+// succeed without one.
+var ErrDeleted = errors.New("the endpoint is deleted")
+
+// NewSecret returns a random secret for an endpoint, in the form that the standard's libraries read.
+func NewSecret() string {
+	key := make([]byte, 32)
+	rand.Read(key) // it never fails
+	return post.SecretPrefix + base64.StdEncoding.EncodeToString(key)
+}
+
+const (
+	defaultTimeout     = 15 * time.Second
+	defaultGiveUpAfter = 72 * time.Hour
+	defaultBackoff     = time.Minute
+	defaultConcurrency = 2
+	defaultRate        = 10
+
+	// functionsTime is what a run has for the lookup and GiveUp, beside the timeout of its request.
+	functionsTime = 30 * time.Second
+)
+
+// On registers a receiver that sends each event to its endpoints. T is as in waybill.On.
+//
+// endpoints returns the ids of the endpoints that get an event. Fire calls it inside its transaction, as for
+// waybill.OnEach. An id is the target of its delivery, so logs and the dashboard show it.
+//
+// lookup returns an endpoint, or ErrDeleted if it is deleted or disabled. It is called before each request,
+// so a new URL or secret also applies to deliveries that wait.
+func On[T any](
+	reg *waybill.Registry, key string,
+	endpoints func(ctx context.Context, event T) ([]string, error),
+	lookup func(ctx context.Context, id string) (Endpoint, error),
+	opts ...Options,
+) {
+	var options Options
+	if len(opts) > 0 {
+		options = opts[0]
+	}
+	check := func(address string) error { return checkAddress(address, options.AllowNetworks) }
+	r := &receiver{lookup: lookup, options: options.withDefaults(), transport: post.Guarded(check)}
+	register(reg, key, endpoints, r)
+}
+
+func register[T any](
+	reg *waybill.Registry, key string, endpoints func(context.Context, T) ([]string, error), r *receiver,
+) {
+	targets := func(ctx context.Context, event T) ([]waybill.Target, error) {
+		ids, err := endpoints(ctx, event)
+		found := make([]waybill.Target, len(ids))
+		for i, id := range ids {
+			found[i].Name = id
+		}
+		return found, err
+	}
+	run := func(ctx context.Context, _ T, _ string) error { return r.run(ctx, waybill.DeliveryFrom(ctx)) }
+	options := r.options.Options
+	if options.Timeout > 0 { // the registry refuses a negative one
+		options.Timeout += functionsTime
+	}
+	waybill.OnEach(reg, key, targets, run, options)
+}
+
+func (o Options) withDefaults() Options {
+	o.Timeout = cmp.Or(o.Timeout, defaultTimeout)
+	o.GiveUpAfter = cmp.Or(o.GiveUpAfter, defaultGiveUpAfter)
+	o.Backoff = cmp.Or(o.Backoff, waybill.Backoff{Base: defaultBackoff})
+	var flow waybill.Flow
+	if o.Flow != nil {
+		flow = *o.Flow
+	}
+	if flow.PerKey.Rate == 0 && flow.PerKey.Per == 0 {
+		flow.PerKey.Rate = defaultRate
+	}
+	if flow.PerKey.Concurrency == 0 && !flow.Ordered {
+		flow.PerKey.Concurrency = defaultConcurrency
+	}
+	o.Flow = &flow
+	return o
+}
