@@ -38,8 +38,12 @@ func (r *Relay) process() store.Process {
 	state := r.state.get()
 	state.Lease = r.lease.Seconds()
 	state.Flow = true
+	state.Pauses = true
 	for _, receiver := range r.store.Info().Registry.Receivers(r.config.Lane) {
 		state.Receivers = append(state.Receivers, receiver.Key)
+		if receiver.Targets != nil {
+			state.Keyed = append(state.Keyed, receiver.Key)
+		}
 		if key := receiver.RenamedTo(); key != "" {
 			if state.Renamed == nil {
 				state.Renamed = map[string]string{}

@@ -44,6 +44,10 @@ type QueueState struct {
 	Renamed map[string]string `json:"renamed,omitempty"`
 	// Flow reports that the relay applies order and limits. Earlier releases ignore them.
 	Flow bool `json:"flow,omitempty"`
+	// Pauses reports that the relay obeys the pauses of keys and schedules, and runs a schedule on request.
+	Pauses bool `json:"pauses,omitempty"`
+	// Keyed are those of Receivers whose deliveries have keys. Only a relay with Pauses reports them.
+	Keyed []string `json:"keyed,omitempty"`
 	// Incoming reports that the relay fires the rows of table incoming. Earlier releases and outboxes do not.
 	Incoming bool `json:"incoming,omitempty"`
 	// Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.

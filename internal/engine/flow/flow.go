@@ -65,7 +65,24 @@ type Setting struct {
 
 	Reset bool      `json:"-"` // delete the values of this scope
 	By    string    `json:"by,omitempty"`
-	Since time.Time `json:"-"` // set by the store
+	Since time.Time `json:"since,omitzero"` // set by the store
+
+	// Pause is only for OneKey. A setting with Pause or Resume changes no limit, and other settings keep the pause.
+	Pause  *Pause `json:"pause,omitempty"`
+	Resume bool   `json:"-"`
+}
+
+// Pause stops the claims of one key.
+type Pause struct {
+	By     string    `json:"by"`
+	Reason string    `json:"reason"`
+	Since  time.Time `json:"since"`
+	Until  time.Time `json:"until,omitzero"` // zero: until it is resumed
+}
+
+// Holds reports whether there is a pause that is not over.
+func (p *Pause) Holds(now time.Time) bool {
+	return p != nil && (p.Until.IsZero() || p.Until.After(now))
 }
 
 // Over returns a limit with the setting's values.
@@ -88,6 +105,8 @@ type State struct {
 	Declared Rules     // by the relay that started last
 	Rules    Rules     // in force: Declared with the settings for Receiver and EachKey
 	Settings []Setting // sorted by scope and target
+
+	Pauses map[string]Pause // those in force, by target
 
 	Wait Wait             // of the whole receiver: Concurrency, Rate or none
 	Keys map[Reason]int64 // how many keys with deliveries wait for each reason
@@ -115,6 +134,7 @@ const (
 	Concurrency Reason = "concurrency" // the limit is reached
 	Rate        Reason = "rate"        // the limit is reached
 	Deferred    Reason = "deferred"    // a run has deferred the key
+	Paused      Reason = "paused"      // an operator has paused the key
 	Share       Reason = "share"       // the key holds its part of the slots, or of its receiver's concurrency
 )
 
@@ -125,4 +145,5 @@ type Wait struct {
 	Delivery int64     // Order and Failed: the delivery before
 	Until    time.Time // Rate and Deferred
 	Behind   int64     // held deliveries of the key; only from Store.Wait
+	Pause    *Pause    // of the key, if one is in force, whatever the reason is; only from Store.Wait
 }

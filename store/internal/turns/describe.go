@@ -79,6 +79,7 @@ func (o Overview) States() (all []flow.State) {
 			s.Declared = r.declared
 			s.Rules = r.Rules
 			s.Settings = settings
+			s.Pauses = pausesOf(rows, o.Now)
 		}
 	}
 	for _, count := range o.Waits {
@@ -116,6 +117,19 @@ func settingsOf(rows []RuleRow) (settings []flow.Setting) {
 		return cmp.Or(cmp.Compare(a.Scope, b.Scope), cmp.Compare(a.Target, b.Target))
 	})
 	return settings
+}
+
+// pausesOf returns the pauses of keys that are in force, by target.
+func pausesOf(rows []RuleRow, now time.Time) (pauses map[string]flow.Pause) {
+	for _, row := range rows {
+		if s := row.setting(); s.Pause.Holds(now) {
+			if pauses == nil {
+				pauses = map[string]flow.Pause{}
+			}
+			pauses[s.Target] = *s.Pause
+		}
+	}
+	return pauses
 }
 
 // wholeWait returns the wait of a receiver. A claim renews it as long as rows wait.
@@ -170,5 +184,8 @@ func WaitOf(states []State, rows []RuleRow, held int64, now time.Time) (wait flo
 		wait.Reason = flow.Turn
 	}
 	wait.Behind = held
+	for _, pause := range pausesOf(rows, now) { // rows have only one key
+		wait.Pause = &pause
+	}
 	return wait
 }

@@ -16,6 +16,9 @@ import (
 const (
 	// longestWait is between two turns of a key. It matters only after a change that leaves no note.
 	longestWait = time.Hour
+	// pausedWait is between two turns of a paused key. It matters only if a relay of an earlier release applies the
+	// end of the pause, because that relay does not wake the key.
+	pausedWait = time.Minute
 	// idleFor is how long a key without deliveries keeps its state. Beside an old snapshot, the lookup
 	// of a missing state reads all its deleted versions.
 	idleFor = time.Minute
@@ -140,10 +143,12 @@ func (k *key) limitBy(r rules, slots int) limit.Limit {
 
 func (k *key) isDeferred() bool { return k.Key != unkeyed && k.Deferred.After(k.now) }
 
+func (k *key) isPaused() bool { return k.setting.Pause.Holds(k.now) }
+
 // ready reports whether the first of k.next may be claimed.
 func (k *key) ready() bool {
 	isDue := len(k.next) > 0 && !k.next[0].At.After(k.now)
-	return isDue && !k.blocked && !k.isDeferred() && k.room() > 0 && !k.holdsShare()
+	return isDue && !k.blocked && !k.isPaused() && !k.isDeferred() && k.room() > 0 && !k.holdsShare()
 }
 
 func (k *key) take() int64 {
@@ -172,6 +177,8 @@ func (k *key) plan() bool {
 	case !hasRows:
 		refilled := k.limit.Until(k.bucket(), k.limit.Size())
 		k.Waits, k.TurnAt = idle, clock.Latest(k.Deferred, k.now.Add(max(idleFor, refilled)))
+	case k.isPaused():
+		k.Waits, k.TurnAt = flow.Paused, clock.EarliestSet(k.setting.Pause.Until, k.now.Add(pausedWait))
 	case k.isDeferred():
 		k.Waits, k.TurnAt = flow.Deferred, k.Deferred
 	case k.room() == 0:

@@ -54,7 +54,7 @@ func (row RuleRow) setting() (s flow.Setting) {
 	}
 	s.Receiver = row.Receiver
 	s.Scope = row.Scope
-	s.Since = row.SeenAt
+	s.Since = cmp.Or(s.Since, row.SeenAt) // the JSON has it if a pause has rewritten the row
 	return s
 }
 
@@ -154,22 +154,26 @@ func SettingKey(s flow.Setting) (stored.Key, error) {
 // receiver's own ones and that of the key. The receiver's row is never deleted, because its
 // changed_at shows claims that any limit has changed.
 func Apply(s flow.Setting, receiver *waybill.Receiver, rows []RuleRow) (string, error) {
+	old := flow.Setting{Scope: s.Scope, Target: s.Target}
+	for _, row := range rows {
+		if row.Scope == s.Scope {
+			old = row.setting()
+		}
+	}
 	switch {
+	case s.Pause != nil, s.Resume:
+		old.Target, old.Pause = s.Target, s.Pause
+		return encodeUnlessEmpty(old), nil
 	case s.Reset && s.Scope == flow.Receiver:
 		return "{}", nil
 	case s.Reset:
-		return "", nil
+		return encodeUnlessEmpty(flow.Setting{Scope: s.Scope, Target: s.Target, Pause: old.Pause}), nil
 	}
-	for _, row := range rows {
-		if row.Scope != s.Scope {
-			continue
-		}
-		old := row.setting()
-		s.Concurrency = cmp.Or(s.Concurrency, old.Concurrency)
-		if s.Rate == nil { // a new rate does not keep the old burst
-			s.Rate = old.Rate
-			s.Burst = cmp.Or(s.Burst, old.Burst)
-		}
+	s.Pause = old.Pause
+	s.Concurrency = cmp.Or(s.Concurrency, old.Concurrency)
+	if s.Rate == nil { // a new rate does not keep the old burst
+		s.Rate = old.Rate
+		s.Burst = cmp.Or(s.Burst, old.Burst)
 	}
 	if isEmpty(s) {
 		return "", errors.New("set a concurrency, a rate or a burst")
@@ -187,4 +191,11 @@ func Apply(s flow.Setting, receiver *waybill.Receiver, rows []RuleRow) (string, 
 		return "", err
 	}
 	return encode(s), nil
+}
+
+func encodeUnlessEmpty(s flow.Setting) string {
+	if isEmpty(s) && s.Pause == nil {
+		return ""
+	}
+	return encode(s)
 }
