@@ -49,6 +49,7 @@ func (s services) start(ctx context.Context) (stop func()) {
 
 // notice passes on what a poll has found. It does not block.
 func (s services) notice(work hint.Work) {
+	s.schedules.Notice(work.ScheduleRuns)
 	s.incoming.Notice(work)
 	s.checker.Notice(work.NextEvent)
 	s.planner.Notice(work.Notes)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -108,6 +109,12 @@ func (f foreign) ScheduleRows(context.Context, string) (time.Time, []ScheduleRow
 func (f foreign) WriteSchedule(context.Context, ScheduleRow) (bool, error) {
 	return false, f.noSchedules()
 }
+
+func (f foreign) WriteOrder(context.Context, string, stored.Order, Order) error {
+	return f.noSchedules()
+}
+
+func (f foreign) DeleteSchedule(context.Context, string) error { return f.noSchedules() }
 
 func (f foreign) noSchedules() error {
 	const text = "the store %T has no schedules: use one of package postgres or sqlite, or a type that embeds one"

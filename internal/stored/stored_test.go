@@ -38,6 +38,8 @@ func TestGoldenValues(t *testing.T) {
 		{stored.RabbitMQOutbox, "waybill.rabbitmq"},
 		{stored.AsynqOutbox("mail"), "waybill.asynq.mail"},
 		{stored.NoteReceiver("mail"), "waybill.plan.mail"},
+		{stored.SchedulePause, "waybill.schedule.pause"},
+		{stored.ScheduleRun.Receiver("report"), "waybill.schedule.run.report"},
 		{stored.ArchivedAnswer, "archived"},
 		{stored.ReplacedAnswer(7), "replaced by delivery 7"},
 		{stored.ReplacedBy("replaced by delivery 7"), "7"},

@@ -79,6 +79,9 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 		if err := o.planned().send(ctx, statements...); err != nil {
 			return found, fmt.Errorf("read the state of %s: %w", what, err)
 		}
+		if work := hint.From(ctx).Work; work != nil {
+			work.ScheduleRuns = lanes.ScheduleRuns(found.Pauses)
+		}
 		return found, nil
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
@@ -30,12 +31,36 @@ func (o *operations) ScheduleRows(ctx context.Context, name string) (time.Time, 
 	return now, found, err
 }
 
+func (o *operations) WriteOrder(ctx context.Context, name string, kind stored.Order, order port.Order) error {
+	return rows.WriteOrder(ctx, o, schedulesSQL, name, kind, order)
+}
+
+func (o *operations) DeleteSchedule(ctx context.Context, name string) error {
+	return rows.DeleteSchedule(ctx, o, schedulesSQL, name)
+}
+
 const selectSchedulesSQL = `SELECT now(), ` + rows.ScheduleColumns + `
   FROM (SELECT) AS one LEFT JOIN waybill.schedule`
 
+const selectOrdersSQL = `
+SELECT lane, receiver, until, by, reason, cause, since, now() FROM waybill.pause WHERE lane = ANY(@lanes::text[])`
+
 var schedulesSQL = rows.ScheduleSQL{
-	All: selectSchedulesSQL + ` ON true ORDER BY name COLLATE "C"`,
+	All: selectSchedulesSQL + ` ON true`,
 	One: selectSchedulesSQL + ` ON name = @name::text`,
+
+	AllOrders: selectOrdersSQL,
+	Orders:    selectOrdersSQL + ` AND receiver = ANY(@receivers::text[])`,
+
+	WriteOrder: `
+INSERT INTO waybill.pause (lane, receiver, until, by, reason, since, cause)
+VALUES (@lane::text, @receiver::text, @until::timestamptz, @by::text, @reason::text, @since::timestamptz, @cause::text)
+    ON CONFLICT (lane, receiver) DO UPDATE
+   SET until = excluded.until, by = excluded.by, reason = excluded.reason, since = excluded.since,
+       cause = excluded.cause`,
+
+	Delete:       `DELETE FROM waybill.schedule WHERE name = @name::text`,
+	DeleteOrders: `DELETE FROM waybill.pause WHERE lane = ANY(@lanes::text[]) AND receiver = ANY(@receivers::text[])`,
 }
 
 func (o *operations) WriteSchedule(ctx context.Context, row port.ScheduleRow) (bool, error) {

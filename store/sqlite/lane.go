@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/lanes"
 	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
+	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // laneSQL describes the claimed rows of each receiver, in all lanes. It is the plain statement, except that it leaves
@@ -60,13 +61,16 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 				return found, err
 			}
 		}
+		if found.Pauses, err = find(ctx, d, what, scan.Pause, allPausesSQL); err != nil {
+			return found, err
+		}
 		if work := hint.From(ctx).Work; work != nil {
+			work.ScheduleRuns = lanes.ScheduleRuns(found.Pauses)
 			if err := d.Read(ctx, d.findWork(work)...); err != nil {
 				return found, fmt.Errorf("%s: %w", what, err)
 			}
 		}
-		found.Pauses, err = d.Pauses(ctx)
-		return found, err
+		return found, nil
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -14,12 +15,36 @@ func (d *database) ScheduleRows(ctx context.Context, name string) (time.Time, []
 	return rows.ScheduleRows(ctx, d, schedulesSQL, name)
 }
 
+func (d *database) WriteOrder(ctx context.Context, name string, kind stored.Order, order port.Order) error {
+	return rows.WriteOrder(ctx, d, schedulesSQL, name, kind, order)
+}
+
+func (d *database) DeleteSchedule(ctx context.Context, name string) error {
+	return rows.DeleteSchedule(ctx, d, schedulesSQL, name)
+}
+
 const selectSchedulesSQL = `SELECT @now, ` + rows.ScheduleColumns + `
   FROM (SELECT 1) LEFT JOIN waybill_schedule`
 
+const selectOrdersSQL = `
+SELECT lane, receiver, until, by, reason, cause, since, @now FROM waybill_pause
+ WHERE lane IN (SELECT value FROM json_each(@lanes))`
+
 var schedulesSQL = rows.ScheduleSQL{
-	All: selectSchedulesSQL + ` ON true ORDER BY name`,
+	All: selectSchedulesSQL + ` ON true`,
 	One: selectSchedulesSQL + ` ON name = @name`,
+
+	AllOrders: selectOrdersSQL,
+	Orders:    selectOrdersSQL + ` AND receiver IN (SELECT value FROM json_each(@receivers))`,
+
+	WriteOrder: `
+INSERT OR REPLACE INTO waybill_pause (lane, receiver, until, by, reason, since, cause)
+VALUES (@lane, @receiver, @until, @by, @reason, @since, @cause)`,
+
+	Delete: `DELETE FROM waybill_schedule WHERE name = @name`,
+	DeleteOrders: `
+DELETE FROM waybill_pause
+ WHERE lane IN (SELECT value FROM json_each(@lanes)) AND receiver IN (SELECT value FROM json_each(@receivers))`,
 }
 
 func (d *database) WriteSchedule(ctx context.Context, row port.ScheduleRow) (bool, error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/panics"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
@@ -131,7 +132,7 @@ func (b *batch) fireGood(ctx context.Context, rows []row) error {
 
 // fireAll fires rows, all or none. Of several with the same dedupe key it fires the first.
 func (b *batch) fireAll(ctx context.Context, rows []row) (err error) {
-	defer catch(&err)
+	defer panics.Catch(&err)
 	var events []any
 	seen := map[string]bool{}
 	for _, r := range rows {
@@ -216,7 +217,7 @@ func txOf(handle any) waybill.Tx {
 
 // keysOf returns the keys for which no later row may pass this one.
 func keysOf(ctx context.Context, registry *waybill.Registry, r row) (keys []key, err error) {
-	defer catch(&err)
+	defer panics.Catch(&err)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -233,11 +234,4 @@ func keysOf(ctx context.Context, registry *waybill.Registry, r row) (keys []key,
 		}
 	}
 	return keys, nil
-}
-
-// catch turns a panic into an error. It must be deferred.
-func catch(err *error) {
-	if value := recover(); value != nil {
-		*err = fmt.Errorf("panic in a key or targets function: %v", value)
-	}
 }

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/cronspec"
+	"github.com/waybill-go/waybill/internal/engine/panics"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -40,6 +42,8 @@ type entry struct {
 	next  time.Time     // zero until the row has been read or written
 	calls chan struct{} // full while the schedule's function runs
 
+	requested clock.Signal // a poll has found a request for a run
+
 	stopped bool   // it leaves out times
 	ignored string // the name of its last event, if that has no receiver
 }
@@ -47,28 +51,36 @@ type entry struct {
 func newEntry(st store.Store, log *slog.Logger, declared waybill.Schedule) *entry {
 	return &entry{
 		Schedule: declared, store: st, table: port.Of(st), log: log.With("schedule", declared.Name),
-		calls: make(chan struct{}, 1),
+		calls: make(chan struct{}, 1), requested: clock.NewSignal(),
 	}
 }
 
-// fire fires the latest due time, unless another process has done it. It returns when to call it
-// again, by this machine's clock.
+// fire fires the latest due time and then a requested run, unless another process has done it. It returns when
+// the next time is due, by this machine's clock. With an error that is zero, unless only the requested run has failed.
 func (e *entry) fire(ctx context.Context) (again time.Time, err error) {
+	again, requested, err := e.fireTime(ctx)
+	if err != nil || !requested {
+		return again, err
+	}
+	return again, e.fireRequest(ctx)
+}
+
+func (e *entry) fireTime(ctx context.Context) (again time.Time, requested bool, err error) {
 	spec, err := cronspec.Parse(e.Spec)
 	if err != nil {
-		return again, err
+		return time.Time{}, false, err
 	}
 	for range maxRaces {
 		now, row, err := e.read(ctx)
 		if err != nil {
-			return again, err
+			return time.Time{}, false, err
 		}
 		s := plan(row, spec, e.next, now)
 		again = time.Now().Add(s.next.Sub(now))
 		done := sameRow(s.row, row)
 		if !done {
 			if done, err = e.apply(ctx, s); err != nil {
-				return again, err
+				return time.Time{}, false, err
 			}
 		}
 		if !done {
@@ -79,10 +91,26 @@ func (e *entry) fire(ctx context.Context) (again time.Time, err error) {
 		if e.stopped {
 			again = time.Now().Add(time.Minute) // an operator can delete the row
 		}
-		return again, nil
+		return again, row.Run.IsOpen(), nil
 	}
-	return again, errors.New("other processes keep changing its row")
+	return time.Time{}, false, ErrRaces
 }
+
+func (e *entry) fireRequest(ctx context.Context) error {
+	for range maxRaces {
+		now, row, err := e.read(ctx)
+		if err != nil || !row.Run.IsOpen() || row.Version == 0 {
+			return err
+		}
+		if done, err := e.apply(ctx, planRun(row, now)); done || err != nil {
+			return err
+		}
+	}
+	return ErrRaces
+}
+
+// ErrRaces means that each try to write a schedule found a newer version.
+var ErrRaces = errors.New("other processes keep changing its row")
 
 // checkClock warns once when the schedule begins to leave out times.
 func (e *entry) checkClock(spec *cronspec.Spec, now time.Time) {
@@ -155,16 +183,21 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 			e.checkReceivers(ctx, event)
 			err = fireIn(ctx, tx, in, event, s.at)
 			if errors.Is(err, waybill.ErrDuplicate) {
-				duplicate = err
-				return nil // another try would not help
+				duplicate, err = err, nil // another try would not help
+				s.row.Run.Omitted = "a key of its event is in use"
 			}
-			return err
+			if err != nil || !s.run {
+				return err
+			}
+			return port.Of(in).WriteOrder(ctx, e.Name, stored.ScheduleRun, s.row.Run)
 		})
 	})
 	switch {
 	case err != nil || !written || s.at.IsZero():
 	case duplicate != nil:
 		e.log.Info("schedule fired nothing, because a key of its event is in use", "at", s.at, "reason", duplicate)
+	case s.run:
+		e.log.Info("schedule fired on request", "at", s.at, "by", s.row.Run.By, "reason", s.row.Run.Reason)
 	case !s.skipped.IsZero():
 		e.log.Warn("schedule fired its latest time, and skipped earlier ones", "at", s.at, "first_skipped", s.skipped)
 	default:
@@ -222,7 +255,7 @@ func (e *entry) event(ctx context.Context, at time.Time) (any, error) {
 			<-e.calls
 			done <- err
 		}()
-		defer catch(&err)
+		defer panics.Catch(&err)
 		event = e.Event(at)
 		err = nil
 	}()
@@ -250,23 +283,9 @@ func (e *entry) inSlot(ctx context.Context, f func(context.Context) error) (err 
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	defer catch(&err)
+	defer panics.Catch(&err)
 	return f(ctx)
 }
-
-// catch turns a panic into an error. It must be deferred.
-func catch(err *error) {
-	if value := recover(); value != nil {
-		*err = &panicError{fmt.Sprint(value), debug.Stack()}
-	}
-}
-
-type panicError struct {
-	value string
-	stack []byte
-}
-
-func (p *panicError) Error() string { return "panic: " + p.value }
 
 // FireAt fires what is due at a time, for one schedule after the other. It is for the clock of a test.
 func FireAt(ctx context.Context, st store.Store, log *slog.Logger, now time.Time) error {

@@ -1,6 +1,9 @@
 // Package schedule fires the schedules of a registry. It needs no leader: a process changes the row of
 // a schedule only if no other has changed it, and fires the event in the same transaction.
 //
+// An operator's pause, or request for a run, changes the row's version too. So no time fires after the commit of a
+// pause, and a request fires once.
+//
 // row.go decides what is due, fire.go fires it, and run.go waits for the next time.
 package schedule
 
@@ -44,6 +47,7 @@ type step struct {
 	at      time.Time        // to be fired; zero if no time is due
 	skipped time.Time        // the first time that an outage has cost, or zero
 	next    time.Time
+	run     bool // at is the time of an operator's request, and no time of the spec
 }
 
 // plan returns the step of a process. own is step.next of its last step, and zero at its start.
@@ -65,6 +69,7 @@ func plan(row port.ScheduleRow, spec *cronspec.Spec, own, now time.Time) step {
 		pending = spec.Next(now)
 	}
 	after := clock.Latest(pending.Add(-time.Second), row.FiredFor)
+	after = clock.Latest(after, pausedUntil(row.Pause, now))
 	s := step{at: spec.Latest(after, now), next: spec.Next(clock.Latest(after, now))}
 	if !s.at.IsZero() {
 		row.FiredFor = s.at
@@ -83,6 +88,21 @@ func plan(row port.ScheduleRow, spec *cronspec.Spec, own, now time.Time) step {
 	}
 	s.row = row
 	return s
+}
+
+// pausedUntil returns the last time that a pause has cost so far, or zero. It also counts after the pause, because no
+// relay may have run to skip those times.
+func pausedUntil(pause port.Order, now time.Time) time.Time {
+	if pause.EndsAfter(now) {
+		return now
+	}
+	return pause.Until
+}
+
+// planRun returns the step for an operator's request. It leaves the times in the row as they are.
+func planRun(row port.ScheduleRow, now time.Time) step {
+	row.Run.Until = now
+	return step{row: row, at: row.Run.Since.UTC(), run: true}
 }
 
 func sameRow(a, b port.ScheduleRow) bool {

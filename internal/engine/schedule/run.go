@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/cronspec"
+	"github.com/waybill-go/waybill/internal/engine/panics"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/store"
 )
@@ -26,8 +27,9 @@ type Runner struct {
 	// each try can wait for a lock.
 	working, failing chan struct{}
 
-	mu     sync.Mutex
-	errors map[string]string // by name
+	mu      sync.Mutex
+	errors  map[string]string // by name
+	entries map[string]*entry // that Run follows, by name
 }
 
 // NewRunner does not connect.
@@ -38,13 +40,14 @@ func NewRunner(st store.Store, log *slog.Logger) *Runner {
 		working: make(chan struct{}, 2),
 		failing: make(chan struct{}, 1),
 		errors:  map[string]string{},
+		entries: map[string]*entry{},
 	}
 }
 
 var turns perstore.Turns
 
-// Run fires until ctx ends. It uses the database once for each schedule, and then only when a time is due.
-// Only one Runner of a store works at a time in a process.
+// Run fires until ctx ends. It uses the database once for each schedule, and then only when a time is due
+// or a run is requested. Only one Runner of a store works at a time in a process.
 func (r *Runner) Run(ctx context.Context) {
 	turns.Run(ctx, r.store, func() { r.followAll(ctx) })
 }
@@ -57,10 +60,25 @@ func (r *Runner) followAll(ctx context.Context) {
 	started := 0
 	for ctx.Err() == nil {
 		for _, declared := range r.store.Info().Registry.Schedules()[started:] {
-			running.Go(func() { r.follow(ctx, newEntry(r.store, r.log, declared)) })
+			e := newEntry(r.store, r.log, declared)
+			r.mu.Lock()
+			r.entries[e.Name] = e
+			r.mu.Unlock()
+			running.Go(func() { r.follow(ctx, e) })
 			started++
 		}
 		clock.Sleep(ctx, time.Second)
+	}
+}
+
+// Notice takes the schedules for which a poll has found a request. It does not block.
+func (r *Runner) Notice(names []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, name := range names {
+		if e := r.entries[name]; e != nil {
+			e.requested.Send()
+		}
 	}
 }
 
@@ -93,6 +111,9 @@ func (r *Runner) follow(ctx context.Context, e *entry) {
 			failures++
 			e.slots = r.failing
 			wait := retryWait.Wait(failures, rand.Float64())
+			if !again.IsZero() { // a request that fails must not cost a regular time
+				wait = min(wait, max(time.Until(again), time.Millisecond))
+			}
 			e.logFailure(err, "again_in", wait.Round(time.Millisecond).String())
 			clock.Sleep(ctx, wait)
 			continue
@@ -102,7 +123,7 @@ func (r *Runner) follow(ctx context.Context, e *entry) {
 		}
 		failures = 0
 		e.slots = r.working
-		sleepUntil(ctx, again)
+		e.sleepUntil(ctx, again)
 	}
 }
 
@@ -118,8 +139,8 @@ func (e *entry) logWarnings() {
 }
 
 func (e *entry) logFailure(err error, attributes ...any) {
-	if p, ok := errors.AsType[*panicError](err); ok {
-		attributes = append(attributes, "stack", string(p.stack))
+	if p, ok := errors.AsType[*panics.Error](err); ok {
+		attributes = append(attributes, "stack", string(p.Stack))
 	}
 	e.log.Error("schedule failed", append([]any{"error", err}, attributes...)...)
 }
@@ -150,14 +171,19 @@ func (r *Runner) State() (specs, errors map[string]string) {
 	return specs, maps.Clone(r.errors)
 }
 
-// sleepUntil also looks at the wall clock, because the monotonic one stops while a machine is suspended.
-// An early end is harmless, because the database's clock decides.
-func sleepUntil(ctx context.Context, end time.Time) {
+// sleepUntil ends early at a request. It also looks at the wall clock, because the monotonic one stops while a machine
+// is suspended. An early end is harmless, because the database's clock decides.
+func (e *entry) sleepUntil(ctx context.Context, end time.Time) {
 	for ctx.Err() == nil {
 		left := min(time.Until(end), time.Until(end.Round(0)))
 		if left <= 0 {
 			return
 		}
-		clock.Sleep(ctx, min(max(left, time.Millisecond), time.Minute))
+		select {
+		case <-e.requested:
+			return
+		case <-time.After(min(max(left, time.Millisecond), time.Minute)):
+		case <-ctx.Done():
+		}
 	}
 }

@@ -66,6 +66,8 @@ type Work struct {
 
 	Notes []string // the subscribers of this program for which events wait to be planned
 
+	ScheduleRuns []string // the schedules that operators want to run now
+
 	NextEvent int64 // the id that the next event will get
 }
 

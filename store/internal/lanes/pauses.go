@@ -5,14 +5,18 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
 // Pauses returns what stored pauses mean for the declared receivers, by lane and receiver. The pause
 // of a receiver holds in its current lane and for each of its keys. Of several, the longest holds.
-func Pauses(reg *waybill.Registry, stored []store.Pause) (pauses []store.Pause) {
+func Pauses(reg *waybill.Registry, rows []store.Pause) (pauses []store.Pause) {
 	longest := map[string]store.Pause{} // by receiver
-	for _, pause := range stored {
+	for _, pause := range rows {
+		if _, _, isOrder := stored.OrderOf(pause.Lane, pause.Receiver); isOrder {
+			continue
+		}
 		if pause.Receiver == "" {
 			pauses = append(pauses, pause)
 			continue
@@ -41,12 +45,23 @@ func endsLater(a, b store.Pause) bool {
 }
 
 // PauseFor returns the pause that holds for the lane or receiver of a request.
-func PauseFor(reg *waybill.Registry, stored []store.Pause, request store.PauseRequest) (_ store.Pause, found bool) {
-	for _, pause := range Pauses(reg, stored) {
+func PauseFor(reg *waybill.Registry, rows []store.Pause, request store.PauseRequest) (_ store.Pause, found bool) {
+	for _, pause := range Pauses(reg, rows) {
 		if pause.Receiver == request.Receiver && (pause.Receiver != "" || pause.Lane == request.Lane) {
 			pause.Lane = request.Lane
 			return pause, true
 		}
 	}
 	return store.Pause{}, false
+}
+
+// ScheduleRuns returns the schedules with an open request for a run.
+func ScheduleRuns(rows []store.Pause) (names []string) {
+	for _, row := range rows {
+		order, name, isOrder := stored.OrderOf(row.Lane, row.Receiver)
+		if isOrder && order == stored.ScheduleRun && row.Until.IsZero() {
+			names = append(names, name)
+		}
+	}
+	return names
 }
