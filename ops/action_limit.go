@@ -68,15 +68,23 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 	}
 	change.Changed = true
 	setting.By = store.CleanText(action.By)
-	return change, action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
+	return change, now.writeSetting(ctx, st, setting, action, &recorded{Action: "limit", Filter: request})
+}
+
+// writeSetting writes a setting for all keys of a renamed receiver, and records the action.
+func (r *Report) writeSetting(
+	ctx context.Context, st store.Store, setting flow.Setting, action Action, did *recorded,
+) error {
+	keys := r.renames.keys(setting.Receiver)
+	return action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
 		driver := port.Of(in)
-		for _, key := range now.renames.keys(request.Receiver) {
+		for _, key := range keys {
 			setting.Receiver = key
 			if err := driver.SetLimit(ctx, setting); err != nil {
 				return nil, err
 			}
 		}
-		return &recorded{Action: "limit", Filter: request}, nil
+		return did, nil
 	})
 }
 
@@ -138,16 +146,9 @@ func (r *Report) limitWarnings(
 		warnings = append(warnings, fmt.Sprintf("the limit for all deliveries is lower: %s", Limit(whole)))
 	}
 	switch {
-	case after.Target != "": // only among the owed ones, because a search of the history can take long
-		for _, status := range []waybill.Status{waybill.Running, waybill.Queued, waybill.Pending} {
-			found, err := st.Deliveries(ctx, store.Filter{
-				Receiver: state.Receiver, Target: after.Target, Status: status, Limit: 1,
-			})
-			if err != nil || len(found) > 0 {
-				return warnings, err
-			}
-		}
-		warnings = append(warnings, fmt.Sprintf("no delivery of %s waits or runs now: check its spelling", after.Subject()))
+	case after.Target != "":
+		idle, err := warnIfIdle(ctx, st, state.Receiver, after.Target)
+		return append(warnings, idle...), err
 	case !state.Rules.Keyed && r.registry.Receiver(state.Receiver) == nil:
 		newest, err := st.Deliveries(ctx, store.Filter{Receiver: state.Receiver})
 		if err != nil {
@@ -158,4 +159,16 @@ func (r *Report) limitWarnings(
 		}
 	}
 	return warnings, nil
+}
+
+// warnIfIdle warns of a key without deliveries. It looks only among the owed ones, because a search of the history can
+// take long.
+func warnIfIdle(ctx context.Context, st store.Store, receiver, target string) ([]string, error) {
+	for _, status := range []waybill.Status{waybill.Running, waybill.Queued, waybill.Pending} {
+		found, err := st.Deliveries(ctx, store.Filter{Receiver: receiver, Target: target, Status: status, Limit: 1})
+		if err != nil || len(found) > 0 {
+			return nil, err
+		}
+	}
+	return []string{fmt.Sprintf("no delivery of %s waits or runs now: check its spelling", keyName(target))}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,7 +36,7 @@ func Pause(ctx context.Context, st store.Store, request store.PauseRequest) (pau
 			}
 		}
 		pause.Receiver = request.Receiver
-		return &recorded{Action: "pause", Filter: paused{pause.Lane, pause.Receiver, pause.Until}}, err
+		return &recorded{Action: "pause", Filter: paused{Lane: pause.Lane, Receiver: pause.Receiver, Until: pause.Until}}, err
 	})
 	return pause, err
 }
@@ -70,10 +71,27 @@ func Resume(ctx context.Context, st store.Store, lane, receiver string, action A
 	return ended || queueResumed, err
 }
 
+// LaneOrReceiver returns what a name means for Pause and Resume: a lane, or else a receiver.
+func LaneOrReceiver(ctx context.Context, st store.Store, name string) (lane, receiver string, err error) {
+	known, err := readDirectory(ctx, st)
+	if err != nil || slices.Contains(known.lanes(), name) {
+		return name, "", err
+	}
+	if receiver, err = ReceiverKey(ctx, st, name); err != nil || known.laneOf(receiver) != "" {
+		return "", receiver, err
+	}
+	text := UnknownLane(name, known.lanes()).Error()
+	if receivers := known.receivers(); len(receivers) > 0 {
+		text += ", or one of the receivers " + strings.Join(receivers, ", ")
+	}
+	return "", "", &NotFoundError{text}
+}
+
 // paused is the filter that is recorded with a pause.
 type paused struct {
 	Lane     string    `json:"lane"`
 	Receiver string    `json:"receiver,omitempty"`
+	Target   string    `json:"target,omitempty"`
 	Until    time.Time `json:"until,omitzero"`
 }
 

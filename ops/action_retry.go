@@ -148,6 +148,9 @@ func Attempt(
 	case before.Status != waybill.Running && staysPaused:
 		why, fix := now.describePause(pause)
 		return ended, fmt.Errorf("delivery %d is not sent, because %s: run `%s`", id, why, fix)
+	case before.KeyPause != nil && (before.KeyPause.Until.IsZero() || before.KeyPause.Until.Sub(now.At) > timeout):
+		return ended, fmt.Errorf("delivery %d is not sent, because %s: run `%s`",
+			id, before.KeyPause.Text, before.KeyPause.Fix)
 	case before.Status.Settled(), before.Status == waybill.Pending:
 		if _, err := Retry(ctx, st, store.Filter{IDs: []int64{id}, Status: before.Status}, action); err != nil {
 			return ended, err

@@ -47,6 +47,7 @@ type Problem struct {
 	Deliveries int64     `json:"deliveries"`            // how many wait or failed because of it
 	RetryNow   bool      `json:"-"`                     // Fix ends the wait of pending deliveries
 	Delivery   int64     `json:"delivery_id,omitempty"` // the failed one, if only one key is blocked
+	Target     string    `json:"target,omitempty"`      // the key that is paused
 }
 
 // finder adds the problems of one cause to a report. Package problem has the table of their kinds.
@@ -76,6 +77,7 @@ var finders = []finder{
 	withoutStore((*Report).findFailed),
 	(*Report).findShortLeases,
 	withoutStore((*Report).findOldPauses),
+	withoutStore((*Report).findKeyPauses),
 	withoutStore((*Report).findDifferentReceivers),
 	withoutStore((*Report).findForeignMessages),
 	withoutStore((*Report).findPolling),
@@ -84,7 +86,7 @@ var finders = []finder{
 	withoutStore((*Report).findFailedIncoming),
 	withoutStore((*Report).findUnplanned),
 	withoutStore((*Report).findAbandoned),
-	(*Report).findStoppedSchedules,
+	withoutStore((*Report).findStoppedSchedules),
 	(*Report).findFiredAhead,
 	(*Report).findMissed,
 	(*Report).findQuiet,
@@ -119,7 +121,7 @@ func (r *Report) add(found problem.Finding) {
 	text, fix := found.Describe()
 	r.Problems = append(r.Problems, Problem{
 		Kind: string(found.Kind), Receiver: found.Receiver(), Lane: found.Lane, Since: found.Since, Text: text, Fix: fix,
-		Deliveries: found.Deliveries, RetryNow: found.RetryNow, Delivery: found.Delivery,
+		Deliveries: found.Deliveries, RetryNow: found.RetryNow, Delivery: found.Delivery, Target: found.Target,
 	})
 }
 

@@ -78,6 +78,7 @@ func (r *Report) findFailing() {
 		}
 		s := receiver.streak(r.At)
 		goesOn := receiver.Retrying > 0 || s.gaveUp > 0 && r.At.Sub(s.last) < lateAfter
+		goesOn = goesOn && !receiver.pausedKeyAfter(s.last)
 		return s.failed >= fewAttempts && r.At.Sub(s.since) >= graceTime && goesOn && !r.pausedBy(receiver, "")
 	}
 	for _, receiver := range r.affected(problem.Failing, fails) {
@@ -157,7 +158,9 @@ func (r *Report) readRetries(ctx context.Context, st store.Store) error {
 		if err != nil {
 			return err
 		}
-		rows = slices.DeleteFunc(rows, func(row store.Delivery) bool { return row.LastError == "" })
+		rows = slices.DeleteFunc(rows, func(row store.Delivery) bool {
+			return row.LastError == "" || receiver.isPausedKey(row.Target)
+		})
 		if len(rows) == 0 {
 			continue
 		}

@@ -156,7 +156,8 @@ func (r *Report) findLimited() {
 		if r.onlyEndpointsFail(receiver) && receiver.isLimited() && receiver.Waits.Reason == string(flow.Deferred) {
 			return false
 		}
-		return receiver.isLimited() && r.waitsFor(receiver, lateAfter) && receiver.State == "grows" && !receiver.isBlocked()
+		hasOtherCause := receiver.isBlocked() || receiver.blocked > 0
+		return receiver.isLimited() && r.waitsFor(receiver, lateAfter) && receiver.State == "grows" && !hasOtherCause
 	}
 	for _, receiver := range r.affected(problem.Limited, grows) {
 		found := problem.Finding{
@@ -180,7 +181,7 @@ func (r *Report) findLimited() {
 // operators are no problem.
 func (r *Report) findOldPauses() {
 	for _, pause := range r.Pauses {
-		if pause.Cause != "" || r.At.Sub(pause.Since) < recentTime && !r.isAhead(pause.Since) {
+		if pause.Cause != "" || !r.isForgotten(pause.Since) {
 			continue
 		}
 		_, deliveries, wait := r.wait(slices.DeleteFunc(slices.Clone(r.Receivers), func(receiver *Receiver) bool {

@@ -36,6 +36,8 @@ type DeliveryDetails struct {
 	BlockedBy int64 `json:"blocked_by,omitempty"`
 	// ReplacedBy is the delivery of a newer event for which this one was cancelled: see waybill.Flow.Latest.
 	ReplacedBy int64 `json:"replaced_by,omitempty"`
+	// KeyPause is set while the key of a pending or failed delivery is paused.
+	KeyPause *KeyPause `json:"key_pause,omitempty"`
 
 	wait flow.Wait
 }

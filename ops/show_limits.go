@@ -171,6 +171,7 @@ type LimitState struct {
 	Set      *LimitValues `json:"set"` // null unless an operator has replaced declared values
 	By       string       `json:"by,omitempty"`
 	Since    time.Time    `json:"since,omitzero"`
+	Pause    *KeyPause    `json:"pause,omitempty"` // of the key
 	// Warning is set for the scope receiver if relays do not apply what this program declares.
 	Warning string `json:"warning,omitempty"`
 }
@@ -240,6 +241,14 @@ func (r *Report) limitsOf(state *flow.State) []LimitState {
 		if setting.Scope == flow.OneKey {
 			all = append(all, limitOf(state, flow.OneKey, setting.Target))
 		}
+	}
+	for target, pause := range state.Pauses {
+		i := slices.IndexFunc(all, func(s LimitState) bool { return s.Target == target })
+		if i < 0 { // the key has no limit of its own
+			i = len(all)
+			all = append(all, limitOf(state, flow.OneKey, target))
+		}
+		all[i].Pause = r.keyPause(state.Receiver, target, &pause)
 	}
 	slices.SortStableFunc(all, func(a, b LimitState) int { return cmp.Compare(a.Target, b.Target) })
 	return all

@@ -107,6 +107,9 @@ func (r *Report) describeOwed(d *DeliveryDetails) (why, fix string) {
 	if pause := r.pauseOf(d.Receiver); pause != nil && (pause.Until.IsZero() || pause.Until.After(d.AvailableAt)) {
 		return r.describePause(pause)
 	}
+	if d.KeyPause != nil {
+		return d.KeyPause.Text, d.KeyPause.Fix
+	}
 	retry := command.RetryAndWait(d.ID)
 	switch {
 	case strings.HasPrefix(d.LastError, store.NotRun):
@@ -192,10 +195,10 @@ func (r *Report) describePause(pause *store.Pause) (why, fix string) {
 // explainedWaits is for how many deliveries of an event the wait of their key is read.
 const explainedWaits = 100
 
-// canWaitForKey reports whether a delivery is due, or has failed and can block its key.
+// canWaitForKey reports whether a delivery is due, or has a key that can be paused or blocked.
 func (r *Report) canWaitForKey(d store.Delivery) bool {
 	due := d.Status == waybill.Pending && !d.AvailableAt.After(r.At) && !d.Unplanned
-	return due || d.Status == waybill.Failed && d.Target != ""
+	return due || (d.Status == waybill.Pending || d.Status == waybill.Failed) && d.Target != ""
 }
 
 // readWait finds what the key of a due or failed delivery waits for.
@@ -204,7 +207,10 @@ func (r *Report) readWait(ctx context.Context, d *DeliveryDetails) (err error) {
 	if d.wait, err = r.driver.Wait(ctx, d.Receiver, d.Target); err != nil {
 		return err
 	}
+	d.KeyPause = r.keyPause(d.Receiver, d.Target, d.wait.Pause)
 	switch own := d.wait.Delivery == d.ID; {
+	case due && d.AvailableAt.After(r.At): // it waits for its own time first
+		d.wait = flow.Wait{}
 	case own && due, !own && !due: // it was retried, or it blocks nothing
 		d.wait = flow.Wait{}
 	case d.wait.Reason == flow.Failed:

@@ -39,6 +39,7 @@ type Report struct {
 	Database   Database      `json:"database"`
 	Pauses     []store.Pause `json:"pauses"` // of lanes and receivers
 	Incoming   Incoming      `json:"incoming"`
+	Schedules  []Schedule    `json:"schedules,omitempty"` // by name
 	// Warnings name what the status leaves out, because the role may not read it.
 	Warnings []string `json:"warnings,omitempty"`
 
@@ -120,6 +121,9 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 		return nil, err
 	}
 	r.forecastLimits()
+	if r.Schedules, err = r.schedules(ctx); err != nil {
+		return nil, err
+	}
 	askQueues(ctx, st.Info(), queue, r.Lanes)
 	if err := r.findProblems(ctx, st); err != nil {
 		return nil, err

@@ -61,7 +61,7 @@ type Receiver struct {
 
 	flow          *flow.State // nil without rules and turns
 	slowKeys      []slowKey   // most runs first
-	blocked       int64       // due deliveries behind failed ones
+	blocked       int64       // due deliveries behind failed ones, or with a paused key
 	retryingSince time.Time   // with flow: the first failed attempt of the oldest delivery that retries
 }
 
@@ -145,8 +145,11 @@ func (r *Report) paused(receiver *Receiver) bool {
 }
 
 // pausedBy reports whether the receiver or its lane is paused for a cause. An empty cause is
-// an operator.
+// an operator, who can also have paused all keys that have work.
 func (r *Report) pausedBy(receiver *Receiver, cause string) bool {
+	if cause == "" && receiver.onlyPausedKeysWait() {
+		return true
+	}
 	lane := r.lane(receiver.Lane)
 	hasCause := func(pause *store.Pause) bool { return pause != nil && pause.Cause == cause }
 	return hasCause(receiver.Pause) || lane != nil && hasCause(lane.Pause)

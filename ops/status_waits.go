@@ -25,7 +25,9 @@ type Waits struct {
 	Text        string       `json:"text,omitempty"`         // the reason, as one sentence
 	Blocked     int64        `json:"blocked"`                // deliveries behind failed ones
 	BlockedKeys []BlockedKey `json:"blocked_keys,omitempty"` // at most five, the oldest first
-	// by turn, share, running, order, failed, concurrency, rate and deferred
+	Paused      int64        `json:"paused,omitempty"`       // deliveries of paused keys
+	PausedKeys  []KeyPause   `json:"paused_keys,omitempty"`  // by key
+	// by turn, share, running, order, failed, concurrency, rate, deferred and paused
 	Keys map[string]int64 `json:"keys"`
 }
 
@@ -72,6 +74,9 @@ func (r *Report) addWaits(ctx context.Context, st store.Store, states map[string
 		for reason, keys := range state.Keys {
 			receiver.Waits.Keys[string(reason)] = keys
 		}
+		if err := r.addPausedKeys(ctx, receiver); err != nil {
+			return err
+		}
 		if err := r.addBlocked(ctx, st, receiver); err != nil {
 			return err
 		}
@@ -104,19 +109,18 @@ func (r *Report) addSlowKeys(ctx context.Context, st store.Store, receiver *Rece
 	return err
 }
 
-// addBlocked takes the deliveries behind failed ones out of the backlog.
+// addBlocked takes the deliveries behind failed ones, and those of paused keys, out of the backlog.
 func (r *Report) addBlocked(ctx context.Context, st store.Store, receiver *Receiver) error {
-	// The next claim removes the block of a retried or cancelled one.
-	if receiver.Failed == 0 || len(receiver.flow.Blocked) == 0 {
-		return nil
-	}
 	w := receiver.Waits
-	due := receiver.Ready - receiver.queued
-	for _, key := range receiver.flow.Blocked {
-		w.BlockedKeys = append(w.BlockedKeys, BlockedKey(key))
+	// The next claim removes the block of a retried or cancelled one.
+	if receiver.Failed > 0 && len(receiver.flow.Blocked) > 0 {
+		for _, key := range receiver.flow.Blocked {
+			w.BlockedKeys = append(w.BlockedKeys, BlockedKey(key))
+		}
+		w.Blocked = receiver.flow.BlockedRows
 	}
-	w.Blocked = receiver.flow.BlockedRows
-	receiver.blocked = min(w.Blocked, due)
+	due := receiver.Ready - receiver.queued
+	receiver.blocked = min(w.Blocked+w.Paused, due)
 	receiver.Ready -= receiver.blocked
 	if receiver.blocked == 0 {
 		return nil
@@ -229,7 +233,7 @@ func (r *Receiver) ceiling() (runs, rate float64) {
 	rules := r.flow.Rules
 	keys := 0.0
 	for reason, n := range r.flow.Keys {
-		if reason != flow.Failed && reason != flow.Deferred {
+		if reason != flow.Failed && reason != flow.Deferred && reason != flow.Paused {
 			keys += float64(n)
 		}
 	}
@@ -306,9 +310,12 @@ func (r *Receiver) withoutSlots() string {
 	if r.isLimited() {
 		parts = append(parts, r.Waits.Text)
 	}
-	if r.blocked > 0 {
-		parts = append(parts, words.Count(r.blocked, "delivery waits behind a failed one",
+	if r.blocked > 0 && r.Waits.Blocked > 0 {
+		parts = append(parts, words.Count(min(r.blocked, r.Waits.Blocked), "delivery waits behind a failed one",
 			"deliveries wait behind failed ones"))
+	}
+	if r.blocked > 0 && r.Waits.Paused > 0 {
+		parts = append(parts, words.Count(r.Waits.Paused, "delivery has a paused key", "deliveries have a paused key"))
 	}
 	return strings.Join(parts, "; ")
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -43,6 +44,23 @@ func TestRunEnqueuesPeriodicTasks(t *testing.T) {
 	}
 	b.must(b.store.Info().Registry.Err())
 	poll.Until(t, "the task runs", func() bool { return runs.Load() > 0 })
+}
+
+func TestPausedPeriodicTaskRunsOnRequest(t *testing.T) {
+	t.Parallel()
+	b := setupOutbox(t)
+	var runs atomic.Int64
+	b.mux.HandleFunc("report", func(context.Context, *hibiken.Task) error { runs.Add(1); return nil })
+	b.start()
+	b.must(b.outbox.Every("report", "@yearly", hibiken.NewTask("report", nil), hibiken.Queue(b.queue)))
+	action := ops.Action{By: "ann", Reason: "a test"}
+	_, err := ops.PauseSchedule(t.Context(), b.store, "report", 0, action)
+	b.must(err)
+	poll.Until(t, "the request is stored", func() bool {
+		effect, _ := ops.RunSchedule(t.Context(), b.store, "report", action) // it is refused until a relay has started
+		return effect.Changed
+	})
+	poll.Until(t, "the task runs once", func() bool { return runs.Load() == 1 })
 }
 
 func TestPeriodicTasksNeedNewTables(t *testing.T) {

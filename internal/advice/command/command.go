@@ -146,6 +146,14 @@ func Resume(lane, receiver string) string {
 	return "bridge resume " + escape.Shell(lane)
 }
 
+// ResumeKey ends the pause of one key.
+func ResumeKey(receiver, target string) string {
+	return Resume("", receiver) + " --target " + escape.Shell(target)
+}
+
+// ResumeSchedule ends the pause of a schedule.
+func ResumeSchedule(name string) string { return Schedules + " resume" + lastArgument(name) }
+
 // TryUnsubscribe says how many events the end of a subscription would drop.
 func TryUnsubscribe(receiver string) string {
 	return "bridge unsubscribe --dry-run" + lastArgument(receiver)

@@ -36,6 +36,8 @@ func showLimits(f Finding) []Button {
 
 func showIncoming(Finding) []Button { return []Button{{"Show the rows", "incoming", Everyone}} }
 
+func showSchedules(Finding) []Button { return []Button{{"Show the schedules", "schedules", Everyone}} }
+
 func failedIncomingButtons(Finding) []Button {
 	return []Button{{"Show the rows", "incoming?failed=true", Everyone}, {"Retry them now", "retry_incoming", Operators}}
 }
@@ -85,6 +87,9 @@ func resumeButton(f Finding) []Button {
 	form := f.form()
 	if f.Receiver() == "" {
 		form.Set("lane", f.Lane)
+	}
+	if f.Target != "" {
+		form.Set("target", f.Target)
 	}
 	return []Button{{"Resume", "resume?" + form.Encode(), Operators}}
 }

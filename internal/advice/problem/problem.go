@@ -53,9 +53,10 @@ type Finding struct {
 	Receivers  []string // can be empty
 	Lane       string   // empty if it concerns several
 	Since      time.Time
-	Deliveries int64 // how many wait or failed because of it
-	Delivery   int64 // the failed one, if only one key is blocked
-	RetryNow   bool  // the command ends the wait of pending deliveries
+	Deliveries int64  // how many wait or failed because of it
+	Delivery   int64  // the failed one, if only one key is blocked
+	Target     string // the key that is paused
+	RetryNow   bool   // the command ends the wait of pending deliveries
 
 	What    string   // the first line of its text
 	Details []string // further lines; empty ones are left out

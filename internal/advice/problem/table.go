@@ -102,8 +102,9 @@ var table = []Row{{
 	Remedy:  forReceiver("nothing is lost, and the relay tries again; this lists them:", listPending),
 	Buttons: showDeliveries,
 }, {
-	Kind:    OldRelay,
-	Meaning: "A relay of an older release serves a lane with order, limits or turns.",
+	Kind: OldRelay,
+	Meaning: "A relay of an older release serves a lane with order, limits or turns. Or it ignores the pause of a " +
+		"key or a schedule.",
 	Effect:  StopsClaims,
 	Remedy:  always("upgrade it; this lists the versions:", command.Processes),
 	Buttons: showDeliveries,
@@ -182,7 +183,7 @@ var table = []Row{{
 		"2 minutes. Or its event has no receiver.",
 	Effect:  KeepsState,
 	Remedy:  always("remove the cause, and the latest time fires within about a minute:", command.Schedules),
-	Buttons: noButtons,
+	Buttons: showSchedules,
 }, {
 	Kind:    Missed,
 	Meaning: "Events have no delivery for a receiver, because the program that fired them does not declare it.",

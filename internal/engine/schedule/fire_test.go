@@ -139,6 +139,8 @@ func TestOnBothStores(t *testing.T) {
 	for name, test := range map[string]func(*testBundle){
 		"competitors": competitors, "outage": outage, "summer_time": summerTime, "change": change, "two_releases": twoReleases,
 		"alternating_starts": alternatingStarts, "clock_goes_back": clockGoesBack, "refused_event": refusedEvent, "duplicate": duplicate,
+		"pause": pause, "pause_without_a_relay": pauseWithoutARelay, "pause_while_firing": pauseWhileFiring,
+		"run_now": runNow, "remove": remove, "older_relay": olderRelay,
 	} {
 		t.Run(name+"/SQLite", func(t *testing.T) {
 			t.Parallel()

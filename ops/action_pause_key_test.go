@@ -1,0 +1,155 @@
+package ops_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// keyedProgram has an ordered receiver crm, and a receiver mail without keys. Its tool has no declarations.
+type keyedProgram struct {
+	*testing.T
+	store, tool store.Store
+
+	mu      sync.Mutex
+	seen    []string
+	failing bool // the key a
+}
+
+type customerEvent struct{ Name string }
+
+func withKeyedProgram(t *testing.T, test func(*keyedProgram)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := &keyedProgram{T: t}
+		reg := waybill.NewRegistry()
+		waybill.Declare[customerEvent](reg, "changed")
+		key := waybill.KeyOf(func(e customerEvent) string { return e.Name[:1] })
+		waybill.On(reg, "crm", func(_ context.Context, e customerEvent) error {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			if p.failing && e.Name[0] == 'a' {
+				return errors.New("refused")
+			}
+			p.seen = append(p.seen, e.Name)
+			return nil
+		}, waybill.Options{Flow: &waybill.Flow{Key: key, Ordered: true}})
+		waybill.On(reg, "mail", func(context.Context, customerEvent) error { return nil })
+		path := filepath.Join(t.TempDir(), "test.db")
+		p.store, p.tool = sqlitetest.File(t, path, reg), sqlitetest.File(t, path, waybill.NewRegistry())
+		logger, _ := logtest.New()
+		var running sync.WaitGroup
+		options := bridge.Options{Logger: logger, Poll: 5 * time.Second}
+		running.Go(func() { _ = bridge.Run(t.Context(), p.store, local.New(), options) }) // it logs its error
+		t.Cleanup(running.Wait)
+		time.Sleep(time.Second)
+		test(p)
+	})
+}
+
+func (p *keyedProgram) must(_ any, err error) {
+	p.Helper()
+	if err != nil {
+		p.Fatal(err)
+	}
+}
+
+func (p *keyedProgram) fire(names ...string) {
+	p.Helper()
+	for _, name := range names {
+		p.must(p.store.FireAll(p.Context(), customerEvent{name}))
+	}
+}
+
+func (p *keyedProgram) sawAfter(wait time.Duration, want string) {
+	p.Helper()
+	time.Sleep(wait)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if got := strings.Join(p.seen, " "); got != want {
+		p.Fatalf("the receiver saw %q, want %q", got, want)
+	}
+}
+
+func (p *keyedProgram) setFailing(failing bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.failing = failing
+}
+
+var forAMove = ops.Action{By: "ann", Reason: "a move"}
+
+func TestPausedKeyIsNoProblem(t *testing.T) {
+	withKeyedProgram(t, func(p *keyedProgram) {
+		p.setFailing(true) // the usual reason for a pause
+		p.fire("a1", "a2")
+		time.Sleep(time.Minute)
+		p.must(ops.PauseKey(p.Context(), p.tool, "crm", "a", 0, forAMove))
+		time.Sleep(5 * time.Second)
+		p.setFailing(false)
+		p.fire("a3")
+		noProblem := func() *ops.Waits {
+			t.Helper()
+			report, err := ops.Status(p.Context(), p.tool, nil)
+			p.must(nil, err)
+			if !report.OK {
+				t.Fatalf("the problems are %+v", report.Problems)
+			}
+			return report.Receivers[0].Waits
+		}
+		p.sawAfter(11*time.Minute, "")
+		if waits := noProblem(); waits.Paused != 3 || waits.Limited != 0 || waits.PausedKeys[0].Reason != "a move" {
+			t.Errorf("the waits are %+v", waits)
+		}
+		p.fire("b1", "b2")
+		noProblem() // also while another key has work
+		first, err := p.tool.Deliveries(p.Context(), store.Filter{Receiver: "crm", Target: "a"})
+		p.must(nil, err)
+		shown, err := ops.Delivery(p.Context(), p.tool, first[0].ID, false)
+		p.must(nil, err)
+		if !strings.Contains(shown.Text, "by ann: a move") || shown.Fix != "bridge resume --receiver crm --target a" {
+			t.Errorf("the delivery says %q and %q", shown.Text, shown.Fix)
+		}
+		if _, err := ops.Attempt(p.Context(), p.tool, shown.ID, "", time.Hour, forAMove); !strings.Contains(fmt.Sprint(err), "is not sent") {
+			t.Errorf("an attempt ends with %v", err)
+		}
+		p.sawAfter(time.Second, "b1 b2")
+		p.must(ops.ResumeKey(p.Context(), p.tool, "crm", "a", forAMove))
+		p.sawAfter(6*time.Second, "b1 b2 a1 a2 a3")
+	})
+}
+
+func TestPauseOfAKeySaysWhenItCannotHold(t *testing.T) {
+	withKeyedProgram(t, func(p *keyedProgram) {
+		if _, err := ops.PauseKey(p.Context(), p.tool, "mail", "a", 0, forAMove); !strings.Contains(fmt.Sprint(err), "have no keys") {
+			t.Errorf("a receiver without keys gives %v", err)
+		}
+		p.must(nil, p.tool.Heartbeat(p.Context(), store.Process{
+			ID: "old:1:abc", Kind: "relay", Lanes: []string{"default"}, Queue: &store.QueueState{Flow: true},
+		}))
+		effect, err := ops.PauseKey(p.Context(), p.tool, "crm", "a", 0, forAMove)
+		p.must(nil, err)
+		report, err := ops.Status(p.Context(), p.tool, nil)
+		p.must(nil, err)
+		if !strings.Contains(effect.Text, "does not hold") || !strings.HasSuffix(effect.Text, "upgrade old:1") {
+			t.Errorf("the pause says %q", effect.Text)
+		}
+		if got := fmt.Sprint(report.Problems); !strings.Contains(got, "ignores the pause of key a of crm: old:1") {
+			t.Errorf("the problems are %s", got)
+		}
+	})
+}
