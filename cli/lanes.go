@@ -25,11 +25,11 @@ func (a *app) lanesCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printAs(cmd, legacy.LanesJSON(report.Lanes), func(out io.Writer) { printLanes(out, report) })
+		return printAs(cmd, legacy.LanesJSON(report.Lanes), func(out io.Writer) { a.printLanes(out, report) })
 	})
 }
 
-func printLanes(out io.Writer, report *ops.Report) {
+func (a *app) printLanes(out io.Writer, report *ops.Report) {
 	lanes := newTable(1, "LANE", "OWED", "RELAYS", "WORKERS", "QUEUE LEASE", "RECEIVERS")
 	for _, lane := range report.Lanes {
 		lanes.add(lane.Name, lane.Owed, lane.Relays, lane.Workers, advice.Span(lane.QueueLease),
@@ -37,11 +37,11 @@ func printLanes(out io.Writer, report *ops.Report) {
 	}
 	lanes.lastLeft = true
 	lanes.print(out)
-	printPauses(out, report)
+	a.printPauses(out, report)
 }
 
 // printPauses prints the pauses in force, except those that a problem explains.
-func printPauses(out io.Writer, report *ops.Report) {
+func (a *app) printPauses(out io.Writer, report *ops.Report) {
 	var pauses []*store.Pause
 	for _, lane := range report.Lanes {
 		pauses = append(pauses, lane.Pause)
@@ -57,6 +57,7 @@ func printPauses(out io.Writer, report *ops.Report) {
 		fmt.Fprint(out, separator, pauseText(*pause, report.At), "\n")
 		separator = ""
 	}
+	a.printOtherPauses(out, report, separator)
 }
 
 func explains(p ops.Problem, pause store.Pause) bool {

@@ -56,7 +56,7 @@ for one key in place of that. --reset deletes only the values of the selected on
 						return err
 					}
 				}
-				return printLimits(cmd, st, request.Receiver)
+				return a.printLimits(cmd, st, request.Receiver)
 			})
 		},
 	})
@@ -93,7 +93,7 @@ func (a *app) setLimit(cmd *cobra.Command, st store.Store, request ops.LimitRequ
 	return nil
 }
 
-func printLimits(cmd *cobra.Command, st store.Store, receiver string) error {
+func (a *app) printLimits(cmd *cobra.Command, st store.Store, receiver string) error {
 	limits, err := ops.Limits(cmd.Context(), st, receiver)
 	if err != nil {
 		return err
@@ -117,6 +117,9 @@ func printLimits(cmd *cobra.Command, st store.Store, receiver string) error {
 		}
 		table.print(out)
 		for _, l := range limits {
+			if l.Pause != nil {
+				a.printPause(out, l.Pause.Text, l.Pause.Fix)
+			}
 			if l.Warning != "" {
 				fmt.Fprintln(out, "warning:", printable(l.Warning))
 			}

@@ -1,63 +1,114 @@
 package cli
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 func (a *app) pauseCommand() *cobra.Command {
-	request := store.PauseRequest{By: operator()}
+	var subject pauseSubject
+	var length time.Duration
+	action := ops.Action{By: operator()}
 	cmd := &cobra.Command{
-		Use:   "pause LANE | pause --receiver KEY",
-		Short: "Stop a lane or one receiver for a while",
+		Use:   "pause LANE | pause RECEIVER [--target KEY]",
+		Short: "Stop a lane, a receiver or one of its keys for a while",
 		Long: `Stop a lane or one receiver: relays claim none of its deliveries, and workers begin none.
+A name that is both means the lane, and --receiver then selects the receiver.
+
+With --target, only one key of a receiver stops, within 2 seconds. Its deliveries keep their order.
 
 Running receivers finish. The pause ends after --for, or with "bridge resume". A new pause
 replaces an earlier one.`,
 		Example: `  bridge pause mail --for 10m --reason 'provider is in maintenance'
-  bridge pause --receiver crm.sync --reason 'wrong token, see ticket 4711'`,
+  bridge pause --receiver crm.sync --reason 'wrong token, see ticket 4711'
+  bridge pause crm.sync --target acme --reason 'acme moves to a new CRM'`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("for") && request.For <= 0 {
-				return usagef("--for %s: use a time above 0", request.For)
-			}
-			return a.withTarget(cmd, args, request.Receiver, func(st store.Store, lane string) error {
-				request.Lane = lane
-				now, err := st.Now(cmd.Context())
+			return a.withSubject(cmd, args, &subject, func(st store.Store) error {
+				effect, err := subject.pause(cmd.Context(), st, length, action)
 				if err != nil {
 					return err
 				}
-				pause, err := ops.Pause(cmd.Context(), st, request)
-				if err == nil {
-					fmt.Fprintln(cmd.OutOrStdout(), pauseText(pause, now))
-				}
-				return err
+				return a.printEffect(cmd, effect)
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&request.For, "for", 0, "length of the pause (default until it is resumed)")
-	cmd.Flags().StringVar(&request.Reason, "reason", "", "reason of the pause, which the status command shows; required")
-	cmd.Flags().StringVar(&request.Receiver, "receiver", "", "`key` of the receiver to pause, instead of a lane")
+	subject.addFlags(cmd)
+	addPauseFlags(cmd, &length, &action)
+	addEffectFlags(cmd, &action)
 	return cmd
 }
 
-// withTarget opens the store for a command on a lane or on a receiver.
-func (a *app) withTarget(
-	cmd *cobra.Command, args []string, receiver string, f func(st store.Store, lane string) error,
-) error {
-	if len(args) == 0 && receiver == "" {
+// pauseSubject is what a pause concerns: a lane, a receiver, or a key of a receiver.
+type pauseSubject struct{ lane, receiver, target string }
+
+func (s *pauseSubject) addFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&s.receiver, "receiver", "", "`name` of the receiver, also if a lane has the same")
+	cmd.Flags().Func("target", "only this `key` of the receiver", once(&s.target))
+}
+
+// withSubject opens the store, and completes the subject from the command's argument.
+func (a *app) withSubject(cmd *cobra.Command, args []string, s *pauseSubject, f func(st store.Store) error) error {
+	name := strings.Join(args, "")
+	if len(args) == 0 && s.receiver == "" {
 		return usagef("name a lane, or a receiver with --receiver")
 	}
-	return a.withStore(cmd, func(st store.Store) error { return f(st, strings.Join(args, "")) })
+	if s.target != "" && name != "" && s.receiver != "" && name != s.receiver {
+		return usagef("--target needs one receiver, and no lane: remove %q or --receiver", name)
+	}
+	return a.withStore(cmd, func(st store.Store) (err error) {
+		switch {
+		case s.target != "": // only receivers have keys
+			s.receiver, err = ops.ReceiverKey(cmd.Context(), st, cmp.Or(s.receiver, name))
+		case s.receiver != "":
+			s.lane = name
+			s.receiver, err = ops.ReceiverKey(cmd.Context(), st, s.receiver)
+		default:
+			s.lane, s.receiver, err = ops.LaneOrReceiver(cmd.Context(), st, name)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", cmd.Name(), err)
+		}
+		return f(st)
+	})
+}
+
+func (s pauseSubject) pause(
+	ctx context.Context, st store.Store, length time.Duration, action ops.Action,
+) (ops.Effect, error) {
+	if s.target != "" {
+		return ops.PauseKey(ctx, st, s.receiver, s.target, length, action)
+	}
+	if action.DryRun { // a resume checks the same names, and has a dry run
+		_, err := ops.Resume(ctx, st, s.lane, s.receiver, action)
+		effect := ops.Effect{Changed: true, DryRun: true, Text: targetText(s.lane, s.receiver) + " would be paused"}
+		return effect, cmp.Or(errors.Unwrap(err), err)
+	}
+	now, err := st.Now(ctx)
+	if err != nil {
+		return ops.Effect{}, err
+	}
+	request := store.PauseRequest{Lane: s.lane, Receiver: s.receiver, For: length, By: action.By, Reason: action.Reason}
+	pause, err := ops.Pause(ctx, st, request)
+	return ops.Effect{Changed: true, Text: pauseText(pause, now)}, err
 }
 
 func targetText(lane, receiver string) string {
+	if name := ops.ReceiverName(receiver); name != receiver { // as in "queue bulk"
+		return printable(name)
+	}
 	if receiver != "" {
 		return "receiver " + printable(receiver)
 	}
@@ -77,4 +128,61 @@ func pauseText(pause store.Pause, now time.Time) string {
 		paused, why = " is paused automatically ", "because it held the slots of others"
 	}
 	return targetText(pause.Lane, pause.Receiver) + paused + end + ", " + why + ": " + printable(pause.Reason)
+}
+
+// printOtherPauses prints the pauses of keys and schedules that no problem names. separator goes before the first.
+func (a *app) printOtherPauses(out io.Writer, report *ops.Report, separator string) {
+	printOne := func(text, fix string) {
+		fmt.Fprint(out, separator)
+		a.printPause(out, text, fix)
+		separator = ""
+	}
+	for _, receiver := range report.Receivers {
+		if receiver.Waits == nil {
+			continue
+		}
+		for _, pause := range receiver.Waits.PausedKeys {
+			names := func(p ops.Problem) bool { return p.Receiver == pause.Receiver && p.Target == pause.Target }
+			if !slices.ContainsFunc(report.Problems, names) {
+				printOne(pause.Text+"; "+words.Count(pause.Waiting, "delivery waits", "deliveries wait"), pause.Fix)
+			}
+		}
+	}
+	for _, schedule := range report.Schedules {
+		if schedule.Pause != nil {
+			printOne(schedule.Pause.Text, schedule.Pause.Fix)
+		}
+	}
+}
+
+func (a *app) printPause(out io.Writer, text, fix string) {
+	fmt.Fprintln(out, printable(text))
+	a.printFix(out, fix)
+}
+
+// addEffectFlags adds the flags of a command that prints an ops.Effect.
+func addEffectFlags(cmd *cobra.Command, action *ops.Action) {
+	withJSON(cmd).Flags().BoolVar(&action.DryRun, "dry-run", false, "change nothing, and print what would happen")
+}
+
+// addPauseFlags adds the length and the reason of a pause to a command that has its RunE.
+func addPauseFlags(cmd *cobra.Command, length *time.Duration, action *ops.Action) {
+	cmd.Flags().DurationVar(length, "for", 0, "length of the pause (default until it is resumed)")
+	cmd.Flags().StringVar(&action.Reason, "reason", "", "reason of the pause, which the status command shows; required")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("for") && *length <= 0 {
+			return usagef("--for %s: use a time above 0", *length)
+		}
+		return run(cmd, args)
+	}
+}
+
+func (a *app) printEffect(cmd *cobra.Command, effect ops.Effect) error {
+	return printAs(cmd, effect, func(out io.Writer) {
+		fmt.Fprintln(out, printable(effect.Text))
+		for _, warning := range effect.Warnings {
+			fmt.Fprintln(out, "warning:", printable(a.named(warning)))
+		}
+	})
 }

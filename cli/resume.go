@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -10,31 +11,62 @@ import (
 )
 
 func (a *app) resumeCommand() *cobra.Command {
-	var receiver string
+	var subject pauseSubject
 	action := ops.Action{By: operator()}
 	cmd := &cobra.Command{
-		Use:     "resume LANE | resume --receiver KEY",
-		Short:   "End the pause of a lane or a receiver",
-		Example: "  bridge resume mail",
+		Use:     "resume LANE | resume RECEIVER [--target KEY]",
+		Short:   "End the pause of a lane, a receiver or one of its keys",
+		Example: "  bridge resume mail\n  bridge resume crm.sync --target acme",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withTarget(cmd, args, receiver, func(st store.Store, lane string) error {
-				ended, err := ops.Resume(cmd.Context(), st, lane, receiver, action)
+			return a.withSubject(cmd, args, &subject, func(st store.Store) error {
+				effect, err := subject.resume(cmd.Context(), st, action)
 				if err != nil {
 					return err
 				}
-				state := "was not paused"
-				if ended {
-					state = "is resumed"
+				if err := a.printEffect(cmd, effect); err != nil || wantsJSON(cmd) || subject.target != "" {
+					return err
 				}
-				fmt.Fprintln(cmd.OutOrStdout(), targetText(lane, receiver), state)
-				return a.printBackoffs(cmd, st, lane, receiver)
+				if err := a.printPausedKeys(cmd, st, subject.receiver); err != nil {
+					return err
+				}
+				return a.printBackoffs(cmd, st, subject.lane, subject.receiver)
 			})
 		},
 	}
-	cmd.Flags().StringVar(&receiver, "receiver", "", "`key` of the receiver to resume, instead of a lane")
+	subject.addFlags(cmd)
+	addEffectFlags(cmd, &action)
 	cmd.Flags().StringVar(&action.Reason, "reason", "", "why you do it, for other operators: \"bridge show\" prints it")
 	return cmd
+}
+
+func (s pauseSubject) resume(ctx context.Context, st store.Store, action ops.Action) (ops.Effect, error) {
+	if s.target != "" {
+		return ops.ResumeKey(ctx, st, s.receiver, s.target, action)
+	}
+	ended, err := ops.Resume(ctx, st, s.lane, s.receiver, action)
+	state := " is resumed"
+	switch {
+	case !ended:
+		state = " was not paused"
+	case action.DryRun:
+		state = " would be resumed"
+	}
+	return ops.Effect{Changed: ended, DryRun: action.DryRun, Text: targetText(s.lane, s.receiver) + state}, err
+}
+
+// printPausedKeys names the keys that stay paused after their receiver is resumed.
+func (a *app) printPausedKeys(cmd *cobra.Command, st store.Store, receiver string) error {
+	if receiver == "" {
+		return nil
+	}
+	limits, err := ops.Limits(cmd.Context(), st, "") // with a name, it would refuse a former receiver
+	for _, limit := range limits {
+		if limit.Receiver == receiver && limit.Pause != nil {
+			a.printPause(cmd.OutOrStdout(), limit.Pause.Text, limit.Pause.Fix)
+		}
+	}
+	return err
 }
 
 // printBackoffs says what still waits after a pause has ended.

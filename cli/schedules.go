@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -13,9 +14,9 @@ import (
 )
 
 func (a *app) schedulesCommand() *cobra.Command {
-	return a.look(&cobra.Command{
+	cmd := a.look(&cobra.Command{
 		Use:   "schedules",
-		Short: "List the schedules with their last and next times",
+		Short: "List the schedules, or run, pause, resume or remove one",
 		Long: `List the schedules with their last and next times, in UTC.
 
 The command reads them from the store, so it needs no file of receivers. RELAYS is the number
@@ -26,11 +27,90 @@ of running processes that fire a schedule. It does not count 'relay --once'.`,
 		if err != nil {
 			return err
 		}
-		return printAs(cmd, schedules, func(out io.Writer) { printSchedules(out, schedules) })
+		return printAs(cmd, schedules, func(out io.Writer) { a.printSchedules(out, schedules) })
 	})
+	cmd.AddCommand(a.runScheduleCommand(), a.pauseScheduleCommand(), a.resumeScheduleCommand(), a.removeScheduleCommand())
+	return cmd
 }
 
-func printSchedules(out io.Writer, schedules []ops.Schedule) {
+func (a *app) runScheduleCommand() *cobra.Command {
+	return a.scheduleAction(&cobra.Command{
+		Use:   "run NAME",
+		Short: "Fire the event of a schedule once, now",
+		Long: `Fire the event of a schedule once, now, also if it is paused. Its regular times stay.
+
+The command stores a request. A running relay that declares the schedule fires it at its next
+poll, by default within a second. "bridge schedules" shows whether it has fired.`,
+		Example: "  bridge schedules run report.daily --reason 'the morning run had wrong prices'",
+	}, ops.RunSchedule)
+}
+
+func (a *app) pauseScheduleCommand() *cobra.Command {
+	var length time.Duration
+	action := ops.Action{By: operator()}
+	cmd := &cobra.Command{
+		Use:   "pause NAME",
+		Short: "Skip the times of a schedule for a while",
+		Long: `Skip the times of a schedule. They do not fire later. Events that have fired are delivered.
+
+The pause ends after --for, or with "bridge schedules resume". A new pause replaces an earlier one.`,
+		Example: "  bridge schedules pause stock.sync --for 2h --reason 'stocktaking'",
+	}
+	a.withScheduleChange(cmd, &action,
+		func(ctx context.Context, st store.Store, name string, action ops.Action) (ops.Effect, error) {
+			return ops.PauseSchedule(ctx, st, name, length, action)
+		})
+	addPauseFlags(cmd, &length, &action)
+	return cmd
+}
+
+func (a *app) resumeScheduleCommand() *cobra.Command {
+	return a.scheduleAction(&cobra.Command{
+		Use:     "resume NAME",
+		Short:   "End the pause of a schedule",
+		Example: "  bridge schedules resume stock.sync",
+	}, ops.ResumeSchedule)
+}
+
+func (a *app) removeScheduleCommand() *cobra.Command {
+	return a.scheduleAction(&cobra.Command{
+		Use:     "remove NAME",
+		Short:   "Forget a schedule that no running relay declares",
+		Example: "  bridge schedules remove report.weekly",
+	}, ops.RemoveSchedule)
+}
+
+// scheduleChange is a function of package ops, such as RunSchedule.
+type scheduleChange func(ctx context.Context, st store.Store, name string, action ops.Action) (ops.Effect, error)
+
+// scheduleAction completes a command whose reason is optional.
+func (a *app) scheduleAction(cmd *cobra.Command, change scheduleChange) *cobra.Command {
+	action := ops.Action{By: operator()}
+	cmd.Flags().StringVar(&action.Reason, "reason", "", "why you do it, for other operators: \"bridge show\" prints it")
+	return a.withScheduleChange(cmd, &action, change)
+}
+
+func (a *app) withScheduleChange(cmd *cobra.Command, action *ops.Action, change scheduleChange) *cobra.Command {
+	addEffectFlags(cmd, action)
+	cmd.Args = func(_ *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return usagef("name one schedule, as `bridge schedules` lists it")
+		}
+		return nil
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return a.withStore(cmd, func(st store.Store) error {
+			effect, err := change(cmd.Context(), st, args[0], *action)
+			if err != nil {
+				return err
+			}
+			return a.printEffect(cmd, effect)
+		})
+	}
+	return cmd
+}
+
+func (a *app) printSchedules(out io.Writer, schedules []ops.Schedule) {
 	if len(schedules) == 0 {
 		fmt.Fprintln(out, "there are no schedules")
 		return
@@ -47,13 +127,21 @@ func printSchedules(out io.Writer, schedules []ops.Schedule) {
 		table.add(s.Name, s.Spec, clock(s.Last), clock(s.Next), s.Relays, scheduleNote(s))
 	}
 	table.print(out)
+	for _, s := range schedules {
+		if s.Pause != nil {
+			fmt.Fprintln(out)
+			a.printPause(out, s.Pause.Text, s.Pause.Fix)
+		}
+	}
 }
 
-// scheduleNote says what is wrong with a schedule.
+// scheduleNote says what is special about a schedule.
 func scheduleNote(s ops.Schedule) string {
 	var notes []string
 	overdue := "OVERDUE by " + ops.Span(time.Duration(s.Overdue*float64(time.Second)))
 	switch {
+	case s.State == "paused":
+		notes = append(notes, "PAUSED")
 	case s.Overdue > 0 && s.Relays == 0:
 		notes = append(notes, overdue+": no running relay declares it")
 	case s.Overdue > 0:
@@ -67,5 +155,19 @@ func scheduleNote(s ops.Schedule) string {
 	if s.OtherSpec != "" {
 		notes = append(notes, "DIFFERS: some relays have "+s.OtherSpec)
 	}
+	if s.Run != nil {
+		notes = append(notes, runNote(*s.Run))
+	}
 	return strings.Join(notes, "; ")
+}
+
+func runNote(run ops.ScheduleRun) string {
+	request := fmt.Sprintf("the run that %s requested at %s", ops.Brief(run.By), run.At.UTC().Format(time.DateTime))
+	switch {
+	case run.DoneAt.IsZero():
+		return request + " waits"
+	case run.Omitted != "":
+		return request + " fired nothing, because " + run.Omitted
+	}
+	return request + " has fired"
 }

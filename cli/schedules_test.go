@@ -55,7 +55,7 @@ yearly +@yearly +\d{4}-01-01 00:00:00 +\d{4}-01-01 00:00:00 +0
 func TestScheduleErrorsStayText(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	printSchedules(&out, []ops.Schedule{{Name: "a", Spec: "@daily", OtherSpec: "@hourly", Relays: 2, Error: "panic: \x1b[2J"}})
+	new(app).printSchedules(&out, []ops.Schedule{{Name: "a", Spec: "@daily", OtherSpec: "@hourly", Relays: 2, Error: "panic: \x1b[2J"}})
 	if got := out.String(); !strings.Contains(got, `FAILS: panic: \x1b[2J; DIFFERS: some relays have @hourly`) {
 		t.Errorf("got %q", got)
 	}

@@ -138,7 +138,7 @@ func (a *app) printReport(out io.Writer, report *ops.Report) {
 	for _, warning := range report.Warnings {
 		fmt.Fprintf(out, "\nwarning: %s\n", printable(a.named(warning)))
 	}
-	printPauses(out, report)
+	a.printPauses(out, report)
 	printWaits(out, report)
 	if len(report.Receivers) > 0 {
 		fmt.Fprintln(out)

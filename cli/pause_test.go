@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+const pausable = `receivers:
+- {key: crm, event: changed, lane: sync, exec: ['true'], flow: {by: customer, ordered: true}}
+- {key: mail, event: changed, lane: sync, exec: ['true']}
+- {key: sync, event: other, lane: other, exec: ['true']}
+schedules:
+- {name: report, cron: '@yearly', event: other}
+`
+
+func TestPauseAndResumeByName(t *testing.T) {
+	t.Parallel()
+	b := setup(t, pausable)
+	for _, step := range []struct{ command, want string }{
+		{"pause mail --dry-run", "receiver mail would be paused"},
+		{"resume mail", "receiver mail was not paused"},
+		{"pause mail --reason r", "receiver mail is paused until it is resumed"},
+		{"resume mail --json", `"changed": true`},
+		{"pause sync --reason r", "lane sync is paused"}, // it is also a receiver
+		{"resume sync", "lane sync is resumed"},
+
+		{"pause crm --target acme --for 2h --reason moves", "key acme of crm is paused until "},
+		{"limit crm --target acme --rate 1/s", "moves\nnext: bridge resume --receiver crm --target acme"},
+		{"status", ": moves; 0 deliveries wait\nnext: bridge resume --receiver crm --target acme"},
+		{"resume crm", "receiver crm was not paused\nkey acme of crm is paused"},
+		{"resume --receiver crm --target acme --dry-run", "key acme of crm would be resumed"},
+		{"resume --receiver crm --target acme", "key acme of crm is resumed"},
+		{"limit crm", "rate 1/s, by "},
+
+		{"schedules pause report --reason stocktaking", "schedule report is paused until it is resumed"},
+		{"schedules", "stocktaking\nnext: bridge schedules resume report"},
+		{"status", "stocktaking\nnext: bridge schedules resume report"},
+		{"schedules resume report --dry-run --json", `"text": "schedule report would be resumed`},
+		{"schedules resume report", "schedule report is resumed"},
+	} {
+		if got := b.succeeds(strings.Fields(step.command)...).out; !strings.Contains(got, step.want) {
+			t.Errorf("%s:\n%s\nwant %s", step.command, got, step.want)
+		}
+	}
+}
