@@ -78,6 +78,10 @@ paths:
         - {name: name, in: query, required: true, description: of the receiver, schema: {type: string}}
         - {$ref: "#/components/parameters/range"}
       responses: {"200": {description: The receiver, content: {application/json: {schema: {$ref: "#/components/schemas/web.receiverPage"}}}}}
+  /api/schedules:
+    get:
+      summary: The schedules, with their times, pauses and requested runs
+      responses: {"200": {description: The schedules, content: {application/json: {schema: {$ref: "#/components/schemas/web.scheduleList"}}}}}
   /api/limits:
     get:
       summary: The limits in force, the declared ones, and those that operators have set
@@ -163,6 +167,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/lane"}
       - {$ref: "#/components/parameters/receiver"}
+      - {name: target, in: query, description: only this key of the receiver, schema: {type: string}}
       - {$ref: "#/components/parameters/for"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
@@ -170,19 +175,65 @@ paths:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
-      summary: Pause a lane or a receiver
+      summary: Pause a lane, a receiver or a key
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/resume:
     parameters:
       - {$ref: "#/components/parameters/lane"}
       - {$ref: "#/components/parameters/receiver"}
+      - {name: target, in: query, description: only this key of the receiver, schema: {type: string}}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
-      summary: Resume a lane or a receiver
+      summary: Resume a lane, a receiver or a key
+      responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+  /api/run_schedule:
+    parameters:
+      - {name: schedule, in: query, required: true, schema: {type: string}}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
+    get:
+      summary: Say what this would change
+      responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+    post:
+      summary: Ask a relay to fire the event of a schedule once
+      responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+  /api/pause_schedule:
+    parameters:
+      - {name: schedule, in: query, required: true, schema: {type: string}}
+      - {$ref: "#/components/parameters/for"}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
+    get:
+      summary: Say what this would change
+      responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+    post:
+      summary: Skip the times of a schedule
+      responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+  /api/resume_schedule:
+    parameters:
+      - {name: schedule, in: query, required: true, schema: {type: string}}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
+    get:
+      summary: Say what this would change
+      responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+    post:
+      summary: End the pause of a schedule
+      responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+  /api/remove_schedule:
+    parameters:
+      - {name: schedule, in: query, required: true, schema: {type: string}}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
+    get:
+      summary: Say what this would change
+      responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+    post:
+      summary: Forget a schedule that no running relay declares
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/limit:
     parameters:
@@ -545,6 +596,9 @@ components:
                       $ref: '#/components/schemas/store.Attempt'
               id:
                   type: integer
+              key_pause:
+                  $ref: '#/components/schemas/ops.KeyPause'
+                  description: KeyPause is set while the key of a pending or failed delivery is paused.
               last_error:
                   type: string
               lease_ends_at:
@@ -725,6 +779,40 @@ components:
                   description: of a row with an error
                   type: string
                   format: date-time
+      ops.KeyPause:
+          type: object
+          required: [by, fix, reason, receiver, since, target, text]
+          properties:
+              by:
+                  type: string
+              fix:
+                  description: the command that ends it
+                  type: string
+              ignored_by:
+                  description: IgnoredBy are the running relays of an older release. The pause does not hold while there is one.
+                  type: array
+                  items:
+                      type: string
+              reason:
+                  type: string
+              receiver:
+                  type: string
+              since:
+                  type: string
+                  format: date-time
+              target:
+                  description: the key
+                  type: string
+              text:
+                  description: all this as one sentence
+                  type: string
+              until:
+                  description: 'zero: until it is resumed'
+                  type: string
+                  format: date-time
+              waiting:
+                  description: deliveries; only the status counts them
+                  type: integer
       ops.Lane:
           type: object
           required: [lane, owed, pause, queue, queue_lease_seconds, receivers, relays, workers]
@@ -784,6 +872,9 @@ components:
               ordered:
                   description: a key runs one delivery at a time
                   type: boolean
+              pause:
+                  $ref: '#/components/schemas/ops.KeyPause'
+                  description: of the key
               receiver:
                   type: string
               scope:
@@ -885,6 +976,9 @@ components:
               since:
                   type: string
                   format: date-time
+              target:
+                  description: the key that is paused
+                  type: string
               text:
                   description: what is wrong, in up to three lines
                   type: string
@@ -1095,6 +1189,90 @@ components:
               unplanned:
                   description: Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces the row by the deliveries.
                   type: boolean
+      ops.Schedule:
+          type: object
+          required: [declared, name, relays, spec, state]
+          properties:
+              declared:
+                  description: by this program or by a running relay
+                  type: boolean
+              error:
+                  description: why one of them fails to
+                  type: string
+              last:
+                  description: the latest time that has fired
+                  type: string
+                  format: date-time
+              name:
+                  type: string
+              next:
+                  description: Next is the first time that has not fired. It is zero until a relay has started the schedule, and during a pause without an end.
+                  type: string
+                  format: date-time
+              other_spec:
+                  description: OtherSpec is set while running relays declare two specs. The times of both fire.
+                  type: string
+              overdue_seconds:
+                  description: since Next or a waiting Run, from 30 seconds on
+                  type: number
+              pause:
+                  $ref: '#/components/schemas/ops.SchedulePause'
+              relays:
+                  description: running processes that fire it
+                  type: integer
+              run:
+                  $ref: '#/components/schemas/ops.ScheduleRun'
+                  description: the last one that an operator has requested
+              spec:
+                  type: string
+              state:
+                  description: State is active, paused, failing or undeclared. Failing means the problem schedule_failing.
+                  type: string
+      ops.SchedulePause:
+          type: object
+          required: [by, fix, reason, since, text]
+          properties:
+              by:
+                  type: string
+              fix:
+                  description: the command that ends it
+                  type: string
+              ignored_by:
+                  description: IgnoredBy are the running relays of an older release. The pause does not hold while there is one.
+                  type: array
+                  items:
+                      type: string
+              reason:
+                  type: string
+              since:
+                  type: string
+                  format: date-time
+              text:
+                  description: all this as one sentence
+                  type: string
+              until:
+                  description: 'zero: until it is resumed'
+                  type: string
+                  format: date-time
+      ops.ScheduleRun:
+          type: object
+          required: [at, by]
+          properties:
+              at:
+                  description: of the request; the schedule's function gets this time
+                  type: string
+                  format: date-time
+              by:
+                  type: string
+              done_at:
+                  description: zero while it waits for a relay
+                  type: string
+                  format: date-time
+              omitted:
+                  description: why no event was fired
+                  type: string
+              reason:
+                  type: string
       ops.Slots:
           type: object
           required: [at, busy, receivers, runs, slots]
@@ -1197,13 +1375,21 @@ components:
                   items:
                       $ref: '#/components/schemas/ops.BlockedKey'
               keys:
-                  description: by turn, share, running, order, failed, concurrency, rate and deferred
+                  description: by turn, share, running, order, failed, concurrency, rate, deferred and paused
                   type: object
                   additionalProperties:
                       type: integer
               limited:
                   description: deliveries that wait for this reason
                   type: integer
+              paused:
+                  description: deliveries of paused keys
+                  type: integer
+              paused_keys:
+                  description: by key
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.KeyPause'
               reason:
                   description: Reason is rate, concurrency, order or deferred. It is empty if more workers would help.
                   type: string
@@ -1383,6 +1569,11 @@ components:
               incoming:
                   description: Incoming reports that the relay fires the rows of table incoming. Earlier releases and outboxes do not.
                   type: boolean
+              keyed:
+                  description: Keyed are those of Receivers whose deliveries have keys. Only a relay with Pauses reports them.
+                  type: array
+                  items:
+                      type: string
               lease:
                   description: of its messages, in seconds
                   type: number
@@ -1392,6 +1583,9 @@ components:
               paused_since:
                   type: string
                   format: date-time
+              pauses:
+                  description: Pauses reports that the relay obeys the pauses of keys and schedules, and runs a schedule on request.
+                  type: boolean
               polling:
                   description: why no notifications arrive
                   type: string
@@ -1535,6 +1729,9 @@ components:
                       $ref: '#/components/schemas/store.Attempt'
               id:
                   type: integer
+              key_pause:
+                  $ref: '#/components/schemas/ops.KeyPause'
+                  description: KeyPause is set while the key of a pending or failed delivery is paused.
               last_error:
                   type: string
               lease_ends_at:
@@ -1706,6 +1903,11 @@ components:
                       $ref: '#/components/schemas/ops.Receiver'
               receivers_left_out:
                   type: integer
+              schedules:
+                  description: by name
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Schedule'
               slots:
                   anyOf:
                       - $ref: '#/components/schemas/ops.Slots'
@@ -1924,6 +2126,17 @@ components:
               waits:
                   $ref: '#/components/schemas/ops.Waits'
                   description: only with keys or limits
+      web.scheduleList:
+          type: object
+          required: [at, schedules]
+          properties:
+              at:
+                  type: string
+                  format: date-time
+              schedules:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Schedule'
       web.successes:
           type: object
           required: [at, quiet_for_seconds, receivers]

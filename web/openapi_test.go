@@ -86,6 +86,7 @@ const generated = "  # The rest comes from the Go types: go test ./web -run Open
 func TestOpenAPI(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.insert("order.placed", "{")
+		b.declareReport()
 		failed := b.incident()
 		if got := b.get("rita", "api/openapi.yaml"); got.status != 200 || got.body != string(openAPI) {
 			t.Errorf("api/openapi.yaml has the status %d, and is not the file", got.status)
@@ -113,6 +114,10 @@ func TestOpenAPI(t *testing.T) {
 			}
 			if v.name == "receiver" {
 				form.Set("name", "crm.notify")
+			}
+			form.Set("schedule", "report")
+			if v.path == "/remove_schedule" {
+				form.Set("schedule", b.formerSchedule(v.method))
 			}
 			accepted := slices.Sorted(maps.Keys(v.rules()))
 			maps.DeleteFunc(form, func(name string, _ []string) bool { return !slices.Contains(accepted, name) })

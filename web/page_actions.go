@@ -55,8 +55,8 @@ var actions = map[string]action{
 		},
 	},
 	"dismiss": {role: Operate, do: dismiss, accepts: "kind receiver"},
-	"pause":   {role: Operate, do: pause, accepts: "lane? receiver? for?"},
-	"resume":  {role: Operate, do: resume, accepts: "lane? receiver?"},
+	"pause":   {role: Operate, do: pause, accepts: "lane? receiver? target for?"},
+	"resume":  {role: Operate, do: resume, accepts: "lane? receiver? target"},
 	"limit": {
 		role: Operate, do: setLimit, accepts: "receiver target per_key rate burst concurrency reset",
 		options: []option{
@@ -68,6 +68,10 @@ var actions = map[string]action{
 			checkbox("reset", "Reset to the declared values"),
 		},
 	},
+	"run_schedule":    {title: "Run now", role: Operate, do: onSchedule(ops.RunSchedule), accepts: "schedule"},
+	"pause_schedule":  {title: "Pause", role: Operate, do: pauseSchedule, accepts: "schedule for?"},
+	"resume_schedule": {title: "Resume", role: Operate, do: onSchedule(ops.ResumeSchedule), accepts: "schedule"},
+	"remove_schedule": {title: "Remove", role: Operate, do: onSchedule(ops.RemoveSchedule), accepts: "schedule"},
 	"retry_incoming": {
 		title: "Retry", role: Operate, do: retryIncoming, accepts: "id+ limit set", options: []option{limitOption},
 	},
@@ -222,7 +226,19 @@ func (r *request) paused() (lane, receiver, text string, err error) {
 	if lane == "" && receiver == "" {
 		err = refuse("name a lane or a receiver")
 	}
+	if err == nil && r.Form.Has("target") && receiver != "" {
+		err = r.checkLane(receiver)
+	}
 	return lane, receiver, cmp.Or(receiver, "lane "+lane), err
+}
+
+// changeOf returns the answer for an action on a key or a schedule.
+func changeOf(effect ops.Effect, err error) (Change, error) {
+	c := Change{Text: strings.Join(append([]string{effect.Text}, effect.Warnings...), "; ")}
+	if effect.Changed {
+		c.Count = 1
+	}
+	return c, err
 }
 
 func pause(ctx context.Context, r *request, a ops.Action) (Change, error) {
@@ -230,6 +246,9 @@ func pause(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	c := Change{Text: text + " is paused"}
 	if err != nil {
 		return c, err
+	}
+	if r.Form.Has("target") {
+		return changeOf(ops.PauseKey(ctx, r.Store, receiver, r.FormValue("target"), r.given.pauseFor, a))
 	}
 	if a.DryRun { // a resume checks the same names, and has a dry run
 		_, err = ops.Resume(ctx, r.Store, lane, receiver, a)
@@ -247,6 +266,9 @@ func resume(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	c := Change{Text: text + " is resumed"}
 	if err != nil {
 		return c, err
+	}
+	if r.Form.Has("target") {
+		return changeOf(ops.ResumeKey(ctx, r.Store, receiver, r.FormValue("target"), a))
 	}
 	ended, err := ops.Resume(ctx, r.Store, lane, receiver, a)
 	if !ended {

@@ -89,7 +89,7 @@ func (r *request) pageAfter(c Change) redirect {
 	switch back {
 	case "deliveries":
 		next.Set("q", r.search())
-	case "errors", "limits", "incoming":
+	case "errors", "limits", "incoming", "schedules":
 	default: // the overview, and never another site
 		back = ""
 	}

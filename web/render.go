@@ -137,6 +137,7 @@ func (p page) Sections() []section {
 		link("Deliveries", "deliveries", "deliveries", "delivery", "event"),
 		link("Errors", "errors", "errors"),
 		link("Receivers", "receivers", "receivers", "receiver"),
+		link("Schedules", "schedules", "schedules"),
 		link("Incoming", "incoming", "incoming"),
 		link("Limits", "limits", "limits"),
 		link("Sizing", "sizing", "sizing", "sizing_lane"),

@@ -46,6 +46,8 @@ var tones = map[string]string{
 	"deferred":  "warn",
 	"paused":    "warn",
 	"failed":    "bad",
+	"active":    "good",
+	"failing":   "bad",
 }
 
 func toneOf(state string) string { return cmp.Or(tones[state], "idle") }

@@ -44,7 +44,7 @@ type Role int
 
 const (
 	Read       Role = iota // look at everything except payloads
-	Operate                // retry, cancel, replay, dismiss, pause, resume and limit
+	Operate                // retry, cancel, replay, dismiss, pause, resume, limit, and change schedules
 	Administer             // delete old events and incoming rows
 )
 
@@ -119,6 +119,7 @@ func views() []view {
 		readPage("/errors", "errors", sharing(failures), "since? receiver? lane?"),
 		readPage("/receivers", "receivers", sharing(lastSuccesses), "quiet_for?"),
 		readPage("/receiver", "receiver", receiver, "name range?"),
+		readPage("/schedules", "schedules", sharingPages(schedules), ""),
 		readPage("/limits", "limits", sharingPages(limits), "receiver?"),
 		readPage("/sizing", "sizing", sharing(lanes), ""),
 		readPage("/sizing/{lane}", "sizing_lane", sharing(lane), "backlog? workers? run?"),

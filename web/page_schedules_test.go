@@ -1,0 +1,133 @@
+package web
+
+import (
+	"context"
+	"html"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+)
+
+// declareReport declares a schedule, and returns how often its receiver has run.
+func (b *testBundle) declareReport() *atomic.Int64 {
+	runs := new(atomic.Int64)
+	reg := b.store.Info().Registry
+	reg.Add(waybill.Receiver{Key: "report.mail", Event: "report.due", Run: func(context.Context, *waybill.Delivery) error {
+		runs.Add(1)
+		return nil
+	}})
+	waybill.Every(reg, "report", "@hourly", func(time.Time) waybill.Event {
+		return waybill.Event{Name: "report.due", Payload: []byte("{}")}
+	})
+	return runs
+}
+
+// formerSchedule stores a schedule that no program declares, and returns its name.
+func (b *testBundle) formerSchedule(name string) string {
+	b.t.Helper()
+	row := port.ScheduleRow{Name: name, Current: port.ScheduleLine{Spec: "@daily", Next: time.Now()}}
+	if _, err := port.Of(b.store).WriteSchedule(b.t.Context(), row); err != nil {
+		b.t.Fatal(err)
+	}
+	return name
+}
+
+func (b *testBundle) postForm(user, path string, form url.Values) answer {
+	r := httptest.NewRequest(http.MethodPost, "/waybill/"+path, strings.NewReader(form.Encode()))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	return b.send(user, r)
+}
+
+// pressFirst follows the first link of a page to an action, and sends the form there with a reason.
+func (b *testBundle) pressFirst(page, action string) {
+	b.t.Helper()
+	link := regexp.MustCompile(`href="\./(` + action + `\?[^"]*)"`).FindStringSubmatch(b.get("oscar", page).body)
+	if link == nil {
+		b.t.Fatalf("the page %q has no link to %s", page, action)
+	}
+	form := url.Values{"reason": {"a test"}}
+	question := b.get("oscar", html.UnescapeString(link[1])).body
+	for _, input := range regexp.MustCompile(`type="hidden" name="([^"]*)" value="([^"]*)"`).FindAllStringSubmatch(question, -1) {
+		form.Add(input[1], html.UnescapeString(input[2]))
+	}
+	if got := b.postForm("rita", action, form); got.status != http.StatusForbidden {
+		b.t.Errorf("%s has the status %d for a reader", action, got.status)
+	}
+	if got := b.postForm("oscar", action, form); got.status != http.StatusSeeOther {
+		b.t.Fatalf("%s has the status %d:\n%s", action, got.status, got.body)
+	}
+}
+
+func TestScheduleButtons(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		runs := b.declareReport()
+		after := func(wait time.Duration, want int64) {
+			t.Helper()
+			time.Sleep(wait)
+			if got := runs.Load(); got != want {
+				t.Fatalf("the receiver ran %d times, want %d", got, want)
+			}
+		}
+		time.Sleep(59 * time.Minute)
+		b.work()
+		after(10*time.Second, 0)
+		b.pressFirst("schedules", "run_schedule")
+		after(10*time.Second, 1)
+		b.pressFirst("schedules", "pause_schedule")
+		after(time.Minute, 1)
+		if page := b.get("rita", "schedules").body; !strings.Contains(page, "by oscar: a test") || strings.Contains(page, "_schedule?") {
+			t.Errorf("a reader must see the pause, and no button:\n%s", page)
+		}
+		b.pressFirst("schedules", "resume_schedule")
+		after(10*time.Second, 1)
+
+		b.formerSchedule(hostile)
+		time.Sleep(10 * time.Second)
+		if page := b.get("rita", "schedules").body; strings.Contains(page, hostile) || !strings.Contains(page, "undeclared") {
+			t.Errorf("the former schedule is missing, or is not shown as text:\n%s", page)
+		}
+		b.pressFirst("schedules", "remove_schedule")
+		if got := b.get("rita", "api/schedules").body; strings.Count(got, `"name"`) != 1 || !strings.Contains(got, `"active"`) {
+			t.Errorf("want one active schedule:\n%s", got)
+		}
+	})
+}
+
+func TestForgottenPauseOfAKeyHasItsButton(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		var runs atomic.Int64
+		b.store.Info().Registry.Add(waybill.Receiver{
+			Key: "hook", Event: "hook",
+			Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
+				return []waybill.Target{{Name: hostile}, {Name: "other"}}, nil
+			},
+			Run: func(context.Context, *waybill.Delivery) error { runs.Add(1); return nil },
+		})
+		form := url.Values{"receiver": {"hook"}, "target": {""}, "reason": {"a move"}}
+		if got := b.postForm("oscar", "api/pause", form); got.status != http.StatusBadRequest {
+			t.Fatalf("an empty key has the status %d, but must not pause the whole receiver", got.status)
+		}
+		form.Set("target", hostile)
+		if got := b.postForm("oscar", "api/pause", form); got.status != http.StatusOK {
+			t.Fatal(got.body)
+		}
+		time.Sleep(25 * time.Hour)
+		b.fire(2, waybill.Event{Name: "hook", Payload: []byte("{}")})
+		b.work()
+		time.Sleep(10 * time.Second)
+		before := runs.Load()
+		b.pressFirst("", "resume")
+		time.Sleep(10 * time.Second)
+		if after := runs.Load(); before != 2 || after != 4 {
+			t.Errorf("%d runs before the resume and %d after it, want 2 and 4", before, after)
+		}
+	})
+}
