@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -173,6 +174,21 @@ func TestAlerts(t *testing.T) {
 			s.worker(10)
 			s.pass(17*time.Minute, 1)
 		}, []firing{{"WaybillKeyBlocked", "crm", "crm.notify"}}},
+		{"schedule fails", func(s *site) {
+			waybill.Every(s.store.Info().Registry, "report", "* * * * *", func(time.Time) waybill.Event { panic("boom") })
+			s.relay()
+			s.pass(13*time.Minute, 0)
+			s.wantLast(`waybill_schedule_state{schedule="report",state="failing",instance="relay-1"}`, "1")
+		}, []firing{{"WaybillScheduleFailing", "", ""}}},
+		{"paused schedule", func(s *site) {
+			waybill.Every(s.store.Info().Registry, "report", "* * * * *", func(time.Time) waybill.Event { panic("boom") })
+			s.relay()
+			if _, err := ops.PauseSchedule(s.Context(), s.store, "report", 0, ops.Action{Reason: "a bug"}); err != nil {
+				s.Fatal(err)
+			}
+			s.pass(8*time.Minute, 0)
+			s.wantLast(`waybill_schedule_overdue_seconds{schedule="report",instance="relay-1"}`, "0")
+		}, nil},
 		{"old relay", func(s *site) {
 			s.declare(waybill.Flow{Ordered: true})
 			s.relay()

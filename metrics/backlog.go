@@ -32,6 +32,7 @@ type backlog struct {
 	databaseUp, problems, deliveries, ready, oldest, in, done, paused *prometheus.GaugeVec
 	incoming, unplanned                                               *prometheus.GaugeVec
 	limited, keys, limits                                             *prometheus.GaugeVec
+	schedules, overdue, fired                                         *prometheus.GaugeVec
 	processes, slots, lease, messages, wait                           *prometheus.GaugeVec
 }
 
@@ -53,10 +54,10 @@ func newBacklog(c *Collector, config Config) *backlog {
 		"Due deliveries that wait for a free slot. Without those that are paused, blocked or beyond a limit.",
 		"lane", "receiver")
 	b.limited = gauge("limited",
-		"Deliveries that more workers would not start, by reason: blocked, rate, concurrency, order or deferred.",
+		"Deliveries that more workers would not start, by reason: blocked, paused, rate, concurrency, order or deferred.",
 		"lane", "receiver", "reason")
 	b.keys = gauge("keys",
-		"Keys with deliveries, by state: turn, share, running, order, failed, concurrency, rate or deferred.",
+		"Keys with deliveries, by state: turn, share, running, order, failed, concurrency, rate, deferred or paused.",
 		"lane", "receiver", "state")
 	b.limits = gauge("limit",
 		"Limits in force: rate and key_rate per second, concurrency and key_concurrency.",
@@ -71,6 +72,11 @@ func newBacklog(c *Collector, config Config) *backlog {
 	b.unplanned = gauge("unplanned",
 		"Events for which the relay of a subscriber has not created the deliveries yet. They count as waiting.",
 		"lane", "receiver")
+	b.schedules = gauge("schedule_state",
+		"1 for the state of each schedule: active, paused, failing or undeclared.", "schedule", "state")
+	b.overdue = gauge("schedule_overdue_seconds",
+		"Time since a schedule had to fire. 0 for the first 30 seconds, and during a pause.", "schedule")
+	b.fired = gauge("schedule_last_timestamp_seconds", "Latest regular time of a schedule that has fired.", "schedule")
 	b.processes = gauge("processes", "Running relays and workers. A process has a relay for each of its lanes.", "kind")
 	b.slots = gauge("slots", "Slots of all workers: busy and free.", "state")
 	b.lease = gauge("queue_lease_seconds", "Longest time that a message should wait in the queue.", "lane")
@@ -157,6 +163,7 @@ func (b *backlog) set(report *ops.Report) {
 	b.setReceivers(report)
 	b.setProcesses(report.Processes)
 	b.setLanes(report.Lanes)
+	b.setSchedules(report.Schedules)
 }
 
 // setReceivers combines all undeclared receivers in one series. Declared receivers and subscribers
@@ -210,6 +217,10 @@ func (b *backlog) setFlow(receiver *ops.Receiver) {
 		}
 	}
 	b.limited.WithLabelValues(lane, key, "blocked").Set(float64(waits.Blocked))
+	if len(waits.PausedKeys) > 0 {
+		b.limited.WithLabelValues(lane, key, "paused").Set(float64(waits.Paused))
+		b.keys.WithLabelValues(lane, key, "paused").Set(float64(waits.Keys["paused"]))
+	}
 	for _, state := range []string{"turn", "share", "running", "order", "failed", "concurrency", "rate", "deferred"} {
 		b.keys.WithLabelValues(lane, key, state).Set(float64(waits.Keys[state]))
 	}
@@ -258,6 +269,16 @@ func (b *backlog) setLanes(lanes []*ops.Lane) {
 		}
 		if oldest := lane.Queue.Oldest; oldest != nil {
 			b.wait.WithLabelValues(lane.Name).Set(oldest.Seconds())
+		}
+	}
+}
+
+func (b *backlog) setSchedules(schedules []ops.Schedule) {
+	for _, s := range schedules {
+		b.schedules.WithLabelValues(s.Name, s.State).Set(1)
+		b.overdue.WithLabelValues(s.Name).Set(s.Overdue)
+		if !s.Last.IsZero() {
+			b.fired.WithLabelValues(s.Name).Set(float64(s.Last.Unix()))
 		}
 	}
 }

@@ -102,8 +102,8 @@ groups:
         keep_firing_for: 5m
         labels: {severity: critical}
         annotations:
-          summary: A relay of an older release ignores the order and the limits in {{ $labels.lane }}
-          description: It can exceed limits, and never claims deliveries that wait for their turn. Upgrade it.
+          summary: A relay of an older release ignores order, limits or pauses in {{ or $labels.lane "a schedule" }}
+          description: It can exceed limits, or run what is paused. `bridge status` names it. Upgrade it.
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-relay-is-too-old
 
       - alert: WaybillKeyBlocked
@@ -115,6 +115,17 @@ groups:
           summary: A failed delivery to {{ $labels.receiver }} blocks its key
           description: "{{ $value }} deliveries wait until it is retried or cancelled. `bridge status` names it."
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-key-is-blocked
+
+      # A schedule that an operator has paused, or that was removed from the program, has another state.
+      - alert: WaybillScheduleFailing
+        expr: max by (job, schedule) (waybill_schedule_state{state="failing"})
+        for: 5m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The schedule {{ $labels.schedule }} does not fire, or its event has no receiver
+          description: "`bridge schedules` says why. After the repair, only its latest time fires."
+          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-schedule-does-not-fire
 
       - alert: WaybillReceiverFailing
         expr: max by (job, lane, receiver) (waybill_problems{kind="failing"})
@@ -145,7 +156,7 @@ groups:
       - alert: WaybillProblem
         expr: |
           max by (job, kind, lane, receiver) (waybill_problems{
-            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked|unplanned|incoming_late|incoming_failed"})
+            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked|unplanned|incoming_late|incoming_failed|schedule_failing"})
         for: 10m
         keep_firing_for: 5m
         labels: {severity: warning}
