@@ -48,11 +48,7 @@ func (r *Report) LastHour(receiver *Receiver) []Minute {
 // without an outcome, so the result can be negative. It arrived when the backlog grew, so the difference is
 // subtracted from the last minutes with a growth.
 func arrivals(minutes []port.Minute, current time.Time, owedNow int64) (each []int64, inGaps int64) {
-	type growth struct {
-		of   *int64 // the arrivals that include it
-		left int64
-	}
-	var growths []growth
+	var backlog layers
 	each = make([]int64, len(minutes))
 	for i, minute := range minutes {
 		settled := minute.Succeeded + minute.Failed
@@ -61,36 +57,49 @@ func arrivals(minutes []port.Minute, current time.Time, owedNow int64) (each []i
 			continue
 		}
 		next := port.Minute{At: current, Owed: owedNow}
-		later := slices.IndexFunc(minutes[i+1:], func(m port.Minute) bool { return m.Sampled })
-		if later >= 0 {
+		if later := slices.IndexFunc(minutes[i+1:], func(m port.Minute) bool { return m.Sampled }); later >= 0 {
 			next = minutes[i+1+later]
 		}
-		grown := next.Owed - minute.Owed
 		each[i] = settled
-		counter := &each[i]
-		if grown > 0 && next.At.Sub(minute.At) > time.Minute {
-			counter = &inGaps
-		}
-		*counter += grown
-		if grown > 0 {
-			growths = append(growths, growth{counter, grown})
-		}
-
-		missing := max(0, -each[i])
-		each[i] += missing
-		if !minute.At.Before(current) { // workers have not written their last outcomes yet
-			break
-		}
-		for missing > 0 && len(growths) > 0 {
-			last := &growths[len(growths)-1]
-			part := min(missing, last.left)
-			*last.of -= part
-			last.left -= part
-			missing -= part
-			if last.left == 0 {
-				growths = growths[:len(growths)-1]
+		switch grown := next.Owed - minute.Owed; {
+		case grown > 0 && next.At.Sub(minute.At) > time.Minute:
+			backlog.add(grown, &inGaps)
+		case grown > 0:
+			backlog.add(grown, &each[i])
+		default:
+			each[i] = max(0, settled+grown)
+			if minute.At.Before(current) { // in the current one, workers have not written all outcomes yet
+				backlog.remove(-grown, max(0, -grown-settled))
 			}
 		}
 	}
 	return each, inGaps
+}
+
+// layers are the growths of a backlog that are still in it, oldest first.
+type layers []layer
+
+type layer struct {
+	deliveries int64
+	arrivals   *int64 // the count that includes them
+}
+
+func (l *layers) add(deliveries int64, arrivals *int64) {
+	*arrivals += deliveries
+	*l = append(*l, layer{deliveries, arrivals})
+}
+
+// remove removes deliveries from the newest layers. The cancelled ones among them are no arrivals any more.
+func (l *layers) remove(deliveries, cancelled int64) {
+	for deliveries > 0 && len(*l) > 0 {
+		newest := &(*l)[len(*l)-1]
+		part := min(deliveries, newest.deliveries)
+		*newest.arrivals -= min(part, cancelled)
+		cancelled -= min(part, cancelled)
+		deliveries -= part
+		newest.deliveries -= part
+		if newest.deliveries == 0 {
+			*l = (*l)[:len(*l)-1]
+		}
+	}
 }

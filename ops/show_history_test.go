@@ -141,6 +141,23 @@ func TestCancelledDeliveriesAreNoArrivals(t *testing.T) {
 	})
 }
 
+func TestCancelOfAnOldBacklogKeepsLaterArrivals(t *testing.T) {
+	onBothStores(t, func(b *storeBundle) {
+		l := newTimeline(b)
+		l.at(-70)
+		b.fire(20)
+		b.end("crm", store.Ack{Status: waybill.Pending, Error: "down", Wait: 24 * time.Hour})
+		l.sampleAt(0)
+		b.fire(3)
+		l.sampleAt(1)
+		l.succeed("crm")
+		l.sampleAt(2)
+		b.cancels(20, store.Filter{Receiver: "crm"}, byAnn)
+		l.sampleAt(3)
+		equal(b, "total", l.read(b.Store, "crm", time.Hour).Total, ops.Traffic{Arrived: 3, Succeeded: 3})
+	})
+}
+
 func TestStagesAndDetails(t *testing.T) {
 	onBothStores(t, func(b *storeBundle) {
 		targets := []waybill.Target{{Name: "acme"}, {Name: "globex"}}
