@@ -77,6 +77,34 @@ func TestChartHasWhatReceiversSaw(t *testing.T) {
 	})
 }
 
+// The receiver all is the control: it runs each event.
+func TestChartLeavesOutReplacedDeliveries(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		runs := map[string]*atomic.Int64{"all": {}, "latest": {}}
+		for name, count := range runs {
+			flow := &waybill.Flow{Key: waybill.KeyOf(func(struct{}) string { return "acme" }), Ordered: true}
+			flow.Latest = name == "latest"
+			b.store.Info().Registry.Add(waybill.Receiver{
+				Key: name, Event: "order.placed", Options: waybill.Options{Flow: flow, Delay: 90 * time.Second},
+				Run: func(context.Context, *waybill.Delivery) error {
+					count.Add(1)
+					return nil
+				},
+			})
+		}
+		b.work()
+		time.Sleep(5 * time.Second)
+		b.fire(4, order)
+		time.Sleep(3*time.Minute + 10*time.Second)
+		for name, want := range map[string]int64{"all": 4, "latest": 1} {
+			got := b.history("receiver?name=" + name).Total
+			if saw := runs[name].Load(); saw != want || got != (ops.Traffic{Arrived: saw, Succeeded: saw}) {
+				t.Errorf("%s has run %d times, want %d; its chart has %+v", name, saw, want, got)
+			}
+		}
+	})
+}
+
 func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
 	t.Parallel()
 	steady := func(minutes int) ops.Period {

@@ -40,6 +40,7 @@ function point(event) {
 
 document.addEventListener("pointermove", point);
 document.addEventListener("pointerdown", point);
+document.documentElement.addEventListener("mouseleave", point);
 document.addEventListener("refreshed", () => showPeriod(shownPeriod));
 document.addEventListener("focusin", (event) => {
   if (event.target.matches("[data-chart]")) showPeriod(shownPeriod ?? Infinity);
