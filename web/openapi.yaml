@@ -256,6 +256,7 @@ paths:
     parameters:
       - {name: kind, in: query, required: true, description: of the problem, schema: {type: string, enum: [missed, missed_pruned, unordered]}}
       - {$ref: "#/components/parameters/receiver"}
+      - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
     get:

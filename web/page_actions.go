@@ -54,7 +54,7 @@ var actions = map[string]action{
 			limitOption,
 		},
 	},
-	"dismiss": {role: Operate, do: dismiss, accepts: "kind receiver"},
+	"dismiss": {role: Operate, do: dismiss, accepts: "kind receiver set"},
 	"pause":   {role: Operate, do: pause, accepts: "lane? receiver? target for?"},
 	"resume":  {role: Operate, do: resume, accepts: "lane? receiver? target"},
 	"limit": {

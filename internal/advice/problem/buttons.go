@@ -77,7 +77,7 @@ func blockedButtons(f Finding) []Button {
 	id := strconv.FormatInt(f.Delivery, 10)
 	return []Button{
 		{"Retry delivery " + id, "retry?id=" + id, Operators},
-		{"Skip it", "cancel?q=status:failed&id=" + id, Operators},
+		{"Skip it", "cancel?q=status%3Afailed&id=" + id, Operators},
 		{"Show it", "delivery/" + id, Operators},
 		{"Show delivery " + id, "delivery/" + id, Readers},
 	}

@@ -82,7 +82,7 @@ var table = []Row{{
 	Meaning: "At least three workers in 5 minutes have ended soon after their start.",
 	Effect:  KeepsState,
 	Remedy:  always("go back to the release before, or give them more memory; this lists them:", command.Processes),
-	Buttons: failingButtons,
+	Buttons: showDeliveries,
 }, {
 	Kind:    Undeclared,
 	Meaning: "Deliveries wait for 2 minutes, and no process declares their receiver.",
