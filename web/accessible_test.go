@@ -167,6 +167,8 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"delivery", busy, "delivery/" + path(failed[0].ID) + "?payload=1"},
 		{"event", busy, "event/" + path(failed[0].EventID)},
 		{"receivers", busy, "receivers"},
+		{"receiver", busy, "receiver?name=crm.notify&range=day"},
+		{"receiver-keys", limited, "receiver?name=ledger.book"},
 		{"errors", busy, "errors"},
 		{"retry", busy, "retry?receiver=search.index"},
 		{"replay", busy, "replay?reopen=1&event=" + path(failed[0].EventID)},

@@ -89,6 +89,8 @@ func (r *request) pageAfter(c Change) redirect {
 	switch back {
 	case "deliveries":
 		next.Set("q", r.search())
+	case "receiver":
+		next.Set("name", r.FormValue("receiver"))
 	case "errors", "limits", "incoming", "schedules":
 	default: // the overview, and never another site
 		back = ""
