@@ -62,9 +62,13 @@ func (r *Report) addBusyKeys(ctx context.Context, d *ReceiverDetails) error {
 		return err
 	}
 	for _, key := range keys {
-		var wait flow.Wait
-		if wait, err = r.driver.Wait(ctx, d.Key, key.Target); err != nil {
+		wait, err := r.driver.Wait(ctx, d.Key, key.Target)
+		if err != nil {
 			return err
+		}
+		isItsPause := func(pause KeyPause) bool { return pause.Target == key.Target }
+		if d.Waits != nil && slices.ContainsFunc(d.Waits.PausedKeys, isItsPause) { // also before the next claim
+			wait.Reason = flow.Paused
 		}
 		d.BusyKeys = append(d.BusyKeys, BusyKey{
 			Target: key.Target, Owed: key.Owed, Running: key.Running, FirstDue: key.FirstDue, Reason: string(wait.Reason),

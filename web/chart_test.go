@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -173,6 +174,42 @@ func TestFiguresOfOnePageAgree(t *testing.T) {
 		tiles := []string{"Waiting 203", "Running 103", "Failed 104"}
 		b.shows(b.get("rita", ""), 200, append(tiles, "Database 101", "Queue 102", "Workers 103", "203 103 0 104")...)
 		b.shows(b.get("rita", "receiver?name=crm.notify"), 200, tiles...)
+	})
+}
+
+func TestPauseAKeyFromThePageOfItsReceiver(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		addOrdered(b.store.Info().Registry, "a&b c")
+		b.work()
+		b.fire(1, payment("false"))
+		b.fire(2, payment("true"))
+		time.Sleep(10 * time.Second)
+		here, _ := url.Parse("/waybill/receiver?name=ledger.book")
+		page := b.get("oscar", "receiver?name=ledger.book")
+		b.shows(page, 200, "Busiest keys", "a&b c 2 0", "a failed delivery", "concurrency 20")
+		for _, action := range []string{"pause", "resume"} {
+			links := page.links(t, here)
+			i := slices.IndexFunc(links, func(link *url.URL) bool {
+				return link.Path == "/waybill/"+action && link.Query().Get("target") == "a&b c"
+			})
+			if i < 0 {
+				t.Fatalf("the page has no link to %s the key:\n%s", action, page.text())
+			}
+			done := b.post("oscar", action, links[i].RawQuery+"&reason=audit")
+			time.Sleep(10 * time.Second)
+			page = b.get("oscar", strings.TrimPrefix(done.header.Get("Location"), "./"))
+			b.shows(page, 200, "Busiest keys")
+			if paused := strings.Contains(b.get("rita", "").text(), "audit"); paused != (action == "pause") {
+				t.Errorf("after %s, the overview shows the pause: %v", action, paused)
+			}
+		}
+	})
+}
+
+func TestSizingBeginsWithTheBacklogOfItsLane(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.fire(120, order)
+		b.shows(b.get("rita", "sizing/crm"), 200, "Backlog: 120 rows")
 	})
 }
 

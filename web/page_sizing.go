@@ -133,11 +133,17 @@ const (
 	typicalRun     = 1.0
 )
 
+// smallBacklog is the number of deliveries below which a backlog is no example worth a plan.
+const smallBacklog = 100
+
 // plan reads the sliders. They begin with the measured values.
 func (r *request) plan(lane *Lane, slots int) (*Plan, error) {
-	backlog := max(typicalBacklog, float64(lane.Queued))
 	workers := float64(cmp.Or(slots, lane.Load.Workers, typicalWorkers))
 	run := cmp.Or(lane.Load.Run.Seconds(), typicalRun)
+	backlog := float64(typicalBacklog)
+	if measured := lane.Queued + lane.Due; measured >= smallBacklog {
+		backlog = min(float64(measured), workers/run*(24*time.Hour).Seconds()) // the model refuses very long waits
+	}
 	p := &Plan{Sliders: []slider{
 		{Name: "backlog", Label: "Backlog", Unit: "rows", Value: backlog, Max: 1e6, Step: 1},
 		{Name: "workers", Label: "Workers", Unit: "runs at the same time", Value: workers, Max: 1e4, Step: 1},
