@@ -145,3 +145,36 @@ func ExampleDeclare_upgrade() {
 	fmt.Printf("%+v %v\n", order, err)
 	// Output: {ID:7 Email:unknown} <nil>
 }
+
+// Three changes of one order within the delay cause one run, with the newest event.
+func ExampleFlow_latest() {
+	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
+	defer stop()
+
+	reg := waybill.NewRegistry()
+	waybill.Declare[OrderPlaced](reg, "order.placed")
+	waybill.On(reg, "search.index", func(_ context.Context, order OrderPlaced) error {
+		defer stop() // only because the example ends here
+		fmt.Printf("order %d has the address %s\n", order.ID, order.Email)
+		return nil
+	}, waybill.Options{Delay: 100 * time.Millisecond, Flow: &waybill.Flow{
+		Key:     waybill.KeyOf(func(order OrderPlaced) string { return fmt.Sprint("order-", order.ID) }),
+		Ordered: true,
+		Latest:  true,
+	}})
+	store, err := sqlite.Open(ctx, ":memory:", reg)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer store.Close()
+
+	for _, email := range []string{"a@example.org", "ad@example.org", "ada@example.org"} {
+		if _, err := store.FireNow(ctx, OrderPlaced{ID: 7, Email: email}); err != nil {
+			log.Fatal(err)
+		}
+	}
+	if err := bridge.Run(ctx, store, local.New(), bridge.Options{Logger: slog.New(slog.DiscardHandler)}); err != nil {
+		log.Fatal(err)
+	}
+	// Output: order 7 has the address ada@example.org
+}
