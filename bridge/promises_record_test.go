@@ -59,6 +59,17 @@ type change struct {
 // changeTime is the documented time in which a change of a limit takes effect.
 const changeTime = 2 * time.Second
 
+// mustRun returns the deliveries that nothing may replace.
+func (r *record) mustRun() []*delivery {
+	last := map[party]*delivery{}
+	for _, d := range r.deliveries {
+		last[d.party] = d
+	}
+	return slices.DeleteFunc(slices.Clone(r.deliveries), func(d *delivery) bool {
+		return r.receiver(d.receiver).latest && d != last[d.party]
+	})
+}
+
 // callsByParty has the calls of each key, and also all calls of each receiver.
 func (r *record) callsByParty() map[party][]*seenCall {
 	calls := map[party][]*seenCall{}

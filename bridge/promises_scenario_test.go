@@ -29,6 +29,7 @@ type receiver struct {
 	name, lane    string
 	keys          keying
 	ordered       bool
+	latest        bool
 	limit, perKey limit
 }
 
@@ -67,21 +68,22 @@ type step struct {
 	do   func(*world)
 }
 
-// incidents add steps that begin at a time and concern a receiver.
-var incidents = []func(*scenario, time.Duration, *receiver){
+// incident adds steps that begin at a time and concern a receiver.
+type incident func(*scenario, time.Duration, *receiver)
+
+var incidents = []incident{
 	(*scenario).hang, (*scenario).slowDown, (*scenario).deferral, (*scenario).dailyRate, (*scenario).failures,
 	(*scenario).manyHang, (*scenario).recovery, (*scenario).changeLimits, (*scenario).pause, (*scenario).interruption,
 }
 
-func newScenario(seed int) *scenario {
+func newScenario(seed int, first incident) *scenario {
 	s := &scenario{random: rand.New(rand.NewPCG(uint64(seed), 0))}
 	s.processes, s.slots, s.sharedQueue = pick(s, 1, 1, 2), pick(s, 8, 10, 10, 16), pick(s, true, false)
 	s.addReceiver("a", waybill.DefaultLane, pick(s, flowKeys, targets))
 	for _, name := range []string{"b", "c"}[:pick(s, 0, 1, 2)] {
 		s.addReceiver(name, pick(s, waybill.DefaultLane, "other"), pick(s, flowKeys, targets, noKeys))
 	}
-	// Consecutive seeds begin with different incidents, so that a few seeds have them all.
-	incidents[seed%len(incidents)](s, s.between(0, 3*time.Second), &s.receivers[0])
+	first(s, s.between(0, 3*time.Second), &s.receivers[0])
 	for range pick(s, 1, 2, 3) {
 		r := &s.receivers[s.random.IntN(len(s.receivers))]
 		pick(s, incidents...)(s, s.between(0, troubleTime/2), r)
@@ -177,7 +179,7 @@ func (s *scenario) slowDown(at time.Duration, r *receiver) {
 func (s *scenario) deferral(at time.Duration, r *receiver) {
 	p := s.newParty(r, "defers")
 	if pick(s, true, false) { // a limit also keeps the queue short
-		r.limit, r.perKey, r.ordered = limit{}, limit{}, false
+		r.limit, r.perKey, r.ordered, r.latest = limit{}, limit{}, false, false
 	}
 	s.behave(at, p, behavior{lasts: 20 * time.Millisecond})
 	s.fire(at, p, 300)
@@ -228,6 +230,30 @@ func (s *scenario) failures(at time.Duration, r *receiver) {
 		} else {
 			s.add(at, fmt.Sprint("cancel the oldest unfinished delivery of ", p), func(w *world) { w.cancelOldest(p) })
 		}
+	}
+}
+
+// restlessKey lets only the latest event run. One key gets events all the time, while its runs fail, a process
+// restarts, and an operator sends old events again.
+func (s *scenario) restlessKey(at time.Duration, r *receiver) {
+	r.ordered, r.latest = true, true
+	r.perKey = r.allowed(r.perKey)
+	p, end := s.newParty(r, "restless"), at+6*time.Second
+	healthy := behavior{lasts: pick(s, 20*time.Millisecond, 300*time.Millisecond)}
+	s.behave(at, p, healthy)
+	for next := at; next < end; next += s.between(10*time.Millisecond, 300*time.Millisecond) {
+		n := pick(s, 1, 1, 3, 12)
+		s.steps = append(s.steps, step{at: next, do: func(w *world) { w.fire(p, n) }})
+	}
+	for range 2 {
+		from := s.between(at, end)
+		err := pick(s, errors.New("503"), waybill.Permanent(errors.New("400")), waybill.Defer(deferTime))
+		s.behave(from, p, behavior{err: err})
+		s.behave(from+500*time.Millisecond, p, healthy)
+	}
+	s.interruption(s.between(at, end), r)
+	for _, when := range []time.Duration{s.between(at, end), end + deferTime + 2*time.Second} {
+		s.add(when, fmt.Sprint("retry the oldest settled deliveries of ", p), func(w *world) { w.retryOldest(p) })
 	}
 }
 

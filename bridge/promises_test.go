@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,7 @@ import (
 // promises are those of docs/order.md and docs/flow-limits.md. Each returns the first violation in a record.
 var promises = map[string]func(*record) error{
 	"order":       orderedKeysRunInOrder,
+	"latest":      onlyTheLatestEventRuns,
 	"concurrency": concurrencyHolds,
 	"rate":        rateBoundHolds,
 	"allowance":   noAllowanceIsLost,
@@ -32,28 +34,36 @@ var seeds = len(incidents)
 func TestPromises(t *testing.T) {
 	t.Parallel()
 	for seed := range soak.Longer(seeds) {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Parallel()
-			s := newScenario(seed)
-			defer func() {
-				if t.Failed() {
-					t.Log(s)
-				}
-			}()
-			synctest.Test(t, func(t *testing.T) {
-				r := play(t, s)
-				for name, check := range promises {
-					if err := check(r); err != nil {
-						t.Errorf("%s: %v", name, err)
-					}
-				}
-			})
-		})
+		first := incidents[seed%len(incidents)] // so a few seeds have them all
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { checkPromises(t, newScenario(seed, first)) })
+	}
+	for seed := range soak.Longer(latestSeeds) {
+		t.Run(fmt.Sprint("latest=", seed), func(t *testing.T) { checkPromises(t, newScenario(seed, (*scenario).restlessKey)) })
 	}
 }
 
+// latestSeeds is the number of further scenarios with Flow.Latest.
+const latestSeeds = 2
+
+func checkPromises(t *testing.T, s *scenario) {
+	t.Parallel()
+	defer func() {
+		if t.Failed() {
+			t.Log(s)
+		}
+	}()
+	synctest.Test(t, func(t *testing.T) {
+		r := play(t, s)
+		for name, check := range promises {
+			if err := check(r); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
+}
+
 // A run of an ordered key starts after the previous one has ended, and after each earlier delivery has
-// succeeded or was cancelled.
+// succeeded, was cancelled or can be replaced.
 func orderedKeysRunInOrder(r *record) error {
 	for p, calls := range r.callsByParty() {
 		if p.key == "" || !r.receiver(p.receiver).ordered {
@@ -65,7 +75,7 @@ func orderedKeysRunInOrder(r *record) error {
 				return fmt.Errorf("two runs of %s overlap at %s", p, c.start)
 			}
 			for _, earlier := range r.deliveries[:c.number] {
-				if earlier.party == p && !done[earlier] && !earlier.cancelled {
+				if earlier.party == p && !done[earlier] && !earlier.cancelled && !r.receiver(p.receiver).latest {
 					return fmt.Errorf("delivery %d of %s overtook delivery %d at %s", c.number, p, earlier.number, c.start)
 				}
 			}
@@ -73,6 +83,47 @@ func orderedKeysRunInOrder(r *record) error {
 		}
 	}
 	return nil
+}
+
+// With Flow.Latest, a key never goes back to an older event. Its next event is the newest of those that were fired
+// before its previous run ended, or a later one.
+func onlyTheLatestEventRuns(r *record) error {
+	for p, calls := range r.callsByParty() {
+		if p.key == "" || !r.receiver(p.receiver).latest {
+			continue
+		}
+		for i, c := range calls[1:] {
+			previous := calls[i]
+			if c.number < previous.number {
+				return fmt.Errorf("%s went back from delivery %d to %d at %s", p, previous.number, c.number, c.start)
+			}
+			for _, newer := range r.deliveries[c.number+1:] {
+				if newer.party == p && newer.fired < previous.end && !newer.cancelled {
+					return fmt.Errorf("delivery %d of %s ran at %s instead of %d", c.number, p, c.start, newer.number)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func TestPromisesOfLatestFindEachFault(t *testing.T) {
+	t.Parallel()
+	for want, numbers := range map[string][]int{"": {0, 2}, "went back": {2, 1}, "instead of 2": {0, 1, 2}, "succeeded is false": {1}} {
+		r := &record{scenario: &scenario{receivers: []receiver{{name: "a", ordered: true, latest: true}}}}
+		for number := range 3 {
+			r.deliveries = append(r.deliveries, &delivery{party: party{"a", "key"}, number: number})
+		}
+		for i, number := range numbers {
+			at := time.Duration(i) * time.Minute
+			r.calls = append(r.calls, &seenCall{delivery: r.deliveries[number], start: at, end: at + time.Second})
+			r.deliveries[number].succeeded = true
+		}
+		err := errors.Join(onlyTheLatestEventRuns(r), everythingIsDelivered(r))
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("runs of %v: got %v, want %q", numbers, err, want)
+		}
+	}
 }
 
 // No run starts while its key or its receiver has as many runs as its concurrency.
@@ -113,7 +164,7 @@ func rateBoundHolds(r *record) error {
 // Only a run spends a rate. So a party can use its whole burst, even if its rate is one a day.
 func noAllowanceIsLost(r *record) error {
 	owed, starts := map[party]int{}, map[party]int{}
-	for _, d := range r.deliveries {
+	for _, d := range r.mustRun() {
 		if !d.cancelled {
 			owed[d.party]++
 		}
@@ -213,9 +264,9 @@ func probesStart(r *record, within time.Duration, applies func(probe party, slow
 	return nil
 }
 
-// In the end, each delivery has succeeded, unless an operator has cancelled it.
+// In the end, each delivery has succeeded, unless an operator has cancelled it or a newer one can replace it.
 func everythingIsDelivered(r *record) error {
-	for _, d := range r.deliveries {
+	for _, d := range r.mustRun() {
 		if d.succeeded == d.cancelled {
 			return fmt.Errorf("delivery %d of %s: succeeded is %t, and cancelled is %t", d.number, d.party, d.succeeded, d.cancelled)
 		}

@@ -109,7 +109,7 @@ func (w *world) registry() *waybill.Registry {
 	for _, r := range w.receivers {
 		added := waybill.Receiver{Key: r.name, Event: r.name, Run: w.receive, Options: waybill.Options{Lane: r.lane}}
 		if r.keys == flowKeys || r.ordered || r.limit != (limit{}) || r.perKey != (limit{}) {
-			added.Flow = &waybill.Flow{Ordered: r.ordered, Limit: declared(r.limit), PerKey: declared(r.perKey)}
+			added.Flow = &waybill.Flow{Ordered: r.ordered, Latest: r.latest, Limit: declared(r.limit), PerKey: declared(r.perKey)}
 		}
 		switch r.keys {
 		case flowKeys:
@@ -240,6 +240,18 @@ func (w *world) retry(p party) {
 	filter := store.Filter{Receiver: p.receiver, Target: p.key, Status: waybill.Failed, Limit: 1000}
 	_, err := ops.Retry(w.t.Context(), w.store, filter, operator)
 	w.must(err)
+}
+
+// retryOldest retries a delivery that has succeeded, and one that was replaced. It does nothing without Flow.Latest.
+func (w *world) retryOldest(p party) {
+	if !w.receiver(p.receiver).latest { // a later incident has removed it
+		return
+	}
+	for _, status := range []waybill.Status{waybill.Succeeded, waybill.Cancelled} {
+		filter := store.Filter{Receiver: p.receiver, Target: p.key, Status: status, Limit: 1}
+		_, err := w.store.Retry(w.t.Context(), filter)
+		w.must(err)
+	}
 }
 
 // cancelOldest does nothing if that delivery is queued or running.

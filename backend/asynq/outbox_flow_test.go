@@ -114,12 +114,16 @@ func TestPlainClientIgnoresKey(t *testing.T) {
 
 // orderedStores runs a test with an ordered queue. Its retries wait for RunTask.
 func orderedStores(t *testing.T, test func(*inspectBundle)) {
+	flowStores(t, waybill.Flow{Ordered: true}, test)
+}
+
+func flowStores(t *testing.T, f waybill.Flow, test func(*inspectBundle)) {
 	t.Parallel()
 	inspectStores(t, func(b *inspectBundle) {
 		b.ok(b.inspector.UnpauseQueue(b.queue))
 		b.queue = uniqueQueue(b.T)
 		b.config.Queues = map[string]int{b.queue: 1}
-		b.ok(b.openWith(b.store, map[string]waybill.Flow{b.queue: {Ordered: true}}))
+		b.ok(b.openWith(b.store, map[string]waybill.Flow{b.queue: f}))
 		test(b)
 	})
 }

@@ -31,6 +31,7 @@ func (e withdrawn) account() string { return e.Account }
 var bankRules = map[string]waybill.Flow{
 	"ledger": {Ordered: true, Limit: waybill.Limit{Concurrency: 500}},
 	"feed":   {Ordered: true, SkipFailed: true},
+	"cache":  {Ordered: true, Latest: true},
 	"export": {Limit: waybill.Limit{Concurrency: 3}, PerKey: waybill.Limit{Concurrency: 2}},
 	"mail":   {Limit: waybill.Limit{Rate: 50, Burst: 4}, PerKey: waybill.Limit{Rate: 30, Burst: 2}},
 }
@@ -45,6 +46,7 @@ func bank(path string) *waybill.Registry {
 	to := openRecord(path)
 	onAccount(reg, to, "ledger", booking.account, 0)
 	onAccount(reg, to, "feed", withdrawn.account, 0)
+	onAccount(reg, to, "cache", booking.account, 5*time.Millisecond)
 	onAccount(reg, to, "export", func(e requested) string { return e.Account }, 15*time.Millisecond)
 	onAccount(reg, to, "mail", func(e requested) string { return e.Account }, 0)
 	return reg

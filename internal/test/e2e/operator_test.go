@@ -95,7 +95,7 @@ func (b *bankBundle) retryPending(ctx context.Context) error {
 
 // pause makes workers release the queued rows.
 func (b *bankBundle) pause(ctx context.Context) error {
-	receiver := []string{"ledger", "feed", "export", "mail"}[rand.IntN(4)]
+	receiver := []string{"ledger", "feed", "cache", "export", "mail"}[rand.IntN(5)]
 	b.note("pauses", 1)
 	_, err := b.st.Pause(ctx, store.PauseRequest{Lane: waybill.DefaultLane, Receiver: receiver, For: operatorGap, By: "test"})
 	return err

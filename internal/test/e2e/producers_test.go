@@ -168,7 +168,7 @@ func (b *bankBundle) remember(ids []int64, events []any, places map[string]int) 
 		keys := keysOf(event)
 		b.commits = append(b.commits, commit{ids[i], event, places[keys[0].key]})
 		if places != nil {
-			b.fired.Add(int64(len(keys)))
+			b.fired.Add(int64(len(keys) - 1)) // the cache's delivery can be replaced
 		}
 	}
 }
@@ -177,9 +177,9 @@ func (b *bankBundle) remember(ids []int64, events []any, places map[string]int) 
 func keysOf(event any) []keyOf {
 	switch e := event.(type) {
 	case deposited:
-		return []keyOf{{"ledger", e.Account}}
+		return []keyOf{{"ledger", e.Account}, {"cache", e.Account}}
 	case withdrawn:
-		return []keyOf{{"ledger", e.Account}, {"feed", e.Account}}
+		return []keyOf{{"ledger", e.Account}, {"feed", e.Account}, {"cache", e.Account}}
 	}
 	account := event.(requested).Account
 	return []keyOf{{"export", account}, {"mail", account}}

@@ -124,7 +124,8 @@ func (a audit) expired() map[runOf]bool {
 }
 
 // checkOrder allows a start only if all earlier deliveries of its key are done, and no later one has
-// started. With SkipFailed a failed delivery is done, and an operator's retry runs it late.
+// started. With SkipFailed a failed delivery is done, and an operator's retry runs it late. With Latest, only
+// the last delivery of a key must be done.
 func (a audit) checkOrder() {
 	places := map[deliveryOf]int{}
 	for key, events := range a.committed {
@@ -147,6 +148,8 @@ func (a audit) checkOrder() {
 		case !rules.Ordered || late[d] || expired[e.run()]:
 		case place < reached[key]:
 			a.report(outOfOrder, "%v: event %d started after event %d", key, e.Event, a.committed[key][reached[key]])
+		case rules.Latest:
+			reached[key] = place
 		default:
 			for _, before := range a.committed[key][reached[key]:place] {
 				if !done[deliveryOf{e.Receiver, before}] {
@@ -157,6 +160,9 @@ func (a audit) checkOrder() {
 		}
 	}
 	for key, events := range a.committed {
+		if a.rules[key.receiver].Latest {
+			events = events[len(events)-1:]
+		}
 		if i := slices.IndexFunc(events, func(event int64) bool { return !done[deliveryOf{key.receiver, event}] }); i >= 0 {
 			a.report(strandedKeys, "%v: event %d is not done", key, events[i])
 		}
@@ -239,6 +245,7 @@ func TestAuditFindsEachFault(t *testing.T) {
 	together := []entry{at(started, 1), at(started, 2), at(succeeded, 1), at(succeeded, 2)}
 	cancel, retry := []entry{at(cancelling, 2)}, []entry{at(retrying, 1)}
 	ordered, skipping := waybill.Flow{Ordered: true}, waybill.Flow{Ordered: true, SkipFailed: true}
+	latest := waybill.Flow{Ordered: true, Latest: true}
 	for name, test := range map[string]struct {
 		rules   waybill.Flow
 		entries [][]entry
@@ -249,6 +256,9 @@ func TestAuditFindsEachFault(t *testing.T) {
 		"repeated late":       {ordered, [][]entry{ok1, ok2, ok1, ok3}, []string{outOfOrder}},
 		"before the cancel":   {ordered, [][]entry{ok1, run(2, failed), ok3, cancel}, []string{outOfOrder}},
 		"skipped and retried": {skipping, [][]entry{run(1, failed), ok2, retry, ok1, ok3}, nil},
+		"replaced":            {latest, [][]entry{run(1, failed), retry, ok3}, nil},
+		"stale after a retry": {latest, [][]entry{run(1, failed), ok3, retry, ok1}, []string{outOfOrder}},
+		"last event lost":     {latest, [][]entry{ok2, run(3, failed)}, []string{strandedKeys}},
 		"overlap":             {ordered, [][]entry{together, ok3}, []string{outOfOrder, overlaps}},
 		"stranded":            {ordered, [][]entry{ok1, ok2}, []string{strandedKeys}},
 		"rolled back":         {ordered, [][]entry{ok1, ok2, ok3, run(4, succeeded)}, []string{notCommitted}},

@@ -1,7 +1,10 @@
 package turns_test
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -9,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
@@ -41,11 +45,10 @@ func (b *testBundle) runAgain(name string) {
 	b.retry(store.Filter{IDs: []int64{d.ID}, Status: d.Status}, 1)
 }
 
-// fireMissed fires events in a program that lacks the receiver.
-func (b *testBundle) fireMissed(names string) {
+func (b *testBundle) withoutReceiver() *testBundle {
 	reg := waybill.NewRegistry()
 	waybill.Declare[job](reg, "job")
-	b.process(reg).fire(names)
+	return b.process(reg)
 }
 
 func TestEventsDuringARunCauseOneMoreRun(t *testing.T) {
@@ -171,7 +174,7 @@ func TestFailedDeliveryDoesNotBlockALatestKey(t *testing.T) {
 
 func TestOldEventNeverRunsAfterANewerOne(t *testing.T) {
 	onBoth(t, latest(0), func(b *testBundle) {
-		b.fireMissed("a1 b1")
+		b.withoutReceiver().fire("a1 b1")
 		b.fire("a2")
 		b.claims("a2")
 		b.succeed("a2")
@@ -197,7 +200,7 @@ func TestOldEventNeverRunsAfterANewerOne(t *testing.T) {
 
 func TestReplayedEventReplacesNoNewerOne(t *testing.T) {
 	onBoth(t, latest(0), func(b *testBundle) {
-		b.fireMissed(series("a", 1, 1100))
+		b.withoutReceiver().fire(series("a", 1, 1100))
 		b.fire("a1101")
 		must(b.store.Replay(b.Context(), receiver, store.EventFilter{Limit: -1}))(b.T)
 		b.claims("a1101")
@@ -278,4 +281,65 @@ func TestEventOfARollbackReplacesNothing(t *testing.T) {
 	must(0, tx.Rollback(t.Context()))(t)
 	b.succeed("a1")
 	b.claims("")
+}
+
+// A subscriber's rows are written without the lock of their key, so the event of the last commit can have a lower id.
+func TestLateCommitStillRuns(t *testing.T) {
+	t.Parallel()
+	f := waybill.Flow{Key: byLetters, Ordered: true, Latest: true}
+	b := onPostgres(t, declare(waybill.Options{Subscribe: true, Flow: &f}), pgx.QueryExecModeCacheStatement)
+	planner := subscription.New(b.store, waybill.DefaultLane, slog.New(slog.DiscardHandler), nil)
+	planner.Once(t.Context())
+	producer := b.withoutReceiver()
+	tx := b.begin(pgx.ReadCommitted)
+	producer.fireIn(tx, "a1")
+	producer.fire("a2 a3")
+	planner.Once(t.Context())
+	b.claims("a3")
+	b.succeed("a3")
+	must(0, tx.Commit(t.Context()))(t)
+	planner.Once(t.Context())
+	b.claims("a1")
+}
+
+// statementLog has the text of each statement that its connections send.
+type statementLog struct{ texts []string }
+
+func (l *statementLog) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
+	l.texts = append(l.texts, q.SQL)
+	return ctx
+}
+
+func (l *statementLog) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
+	l.texts = append(l.texts, "a batch")
+	return ctx
+}
+
+func (l *statementLog) TraceBatchQuery(_ context.Context, _ *pgx.Conn, q pgx.TraceBatchQueryData) {
+	l.texts = append(l.texts, q.SQL)
+}
+
+func (*statementLog) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+func (*statementLog) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
+
+func TestFireSendsTheStatementsOfOrderAlone(t *testing.T) {
+	t.Parallel()
+	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+	b.fire(series("a", 1, 10))
+	statementsOf := func(reg *waybill.Registry) []string {
+		log := &statementLog{}
+		config := b.pool.Config().ConnConfig
+		config.Tracer = log
+		conn := must(pgx.ConnectConfig(t.Context(), config))(t)
+		defer conn.Close(t.Context())
+		b.process(reg).fireIn(must(conn.Begin(t.Context()))(t), "a11")
+		return log.texts
+	}
+	want := statementsOf(ordered())
+	if got := statementsOf(latest(0)); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if slices.Equal(statementsOf(declare(waybill.Options{})), want) {
+		t.Error("the control without a flow sends the same statements")
+	}
 }
