@@ -127,7 +127,11 @@ func pauseText(pause store.Pause, now time.Time) string {
 	case store.SlotsHeld:
 		paused, why = " is paused automatically ", "because it held the slots of others"
 	}
-	return targetText(pause.Lane, pause.Receiver) + paused + end + ", " + why + ": " + printable(pause.Reason)
+	subject := targetText(pause.Lane, pause.Receiver)
+	if pause.AsynqQueue != "" {
+		subject = "queue " + printable(pause.AsynqQueue)
+	}
+	return subject + paused + end + ", " + why + ": " + printable(pause.Reason)
 }
 
 // printOtherPauses prints the pauses of keys and schedules that no problem names. separator goes before the first.

@@ -45,8 +45,8 @@ func (r *Report) findIgnoredSchedulePauses() {
 	}
 }
 
-// whyFailing returns why a schedule has not fired or started, or "". The row of a removed schedule
-// stays. So a schedule counts as removed if relays run, and neither they nor this program declare it.
+// whyFailing returns why a schedule has not fired or started, or "". A paused one never fails. The row of a former
+// schedule stays. So a schedule counts as former if relays run, and neither they nor this program declare it.
 func (r *Report) whyFailing(s Schedule) string {
 	const undeclared = "no running relay declares it"
 	var relays time.Time // since when one runs
