@@ -46,6 +46,8 @@ type Measurement struct {
 	Limits string
 	// AtLimit reports that the lane has no other backlog.
 	AtLimit bool
+	// AsynqQueue is set for the lane of an Asynq Outbox.
+	AsynqQueue string
 }
 
 // Measure measures a running lane. The queue may be nil. If it does not answer, package sizing
@@ -69,6 +71,7 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 	}
 	lane := now.lane(name)
 	running.Lease = lane.lease()
+	running.AsynqQueue = lane.AsynqQueue
 	running.Slots, _ = now.slots(name)
 	running.Counts = slices.DeleteFunc(counts, func(count store.Count) bool {
 		return !slices.Contains(lane.Receivers, count.Receiver)

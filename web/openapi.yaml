@@ -1800,6 +1800,8 @@ components:
                       - $ref: '#/components/schemas/advice.Report'
                       - type: "null"
                   description: null if Missing says why
+              asynq_queue:
+                  type: string
               at_limit:
                   description: the lane has no other backlog, so more workers do not help
                   type: boolean

@@ -23,6 +23,7 @@ import (
 // Lane compares how long messages of a lane wait in the queue with its queue lease.
 type Lane struct {
 	advice.Lane
+	AsynqQueue string         `json:"asynq_queue,omitempty"`
 	QueueLease float64        `json:"queue_lease_seconds"`
 	Advice     *advice.Report `json:"advice"`            // null if Missing says why
 	Missing    string         `json:"missing,omitempty"` // what the advice lacks
@@ -63,7 +64,7 @@ func (r *request) measure(name string) (lane *Lane, slots int, err error) {
 	measured := advice.Lane{
 		Lane: name, Observed: sizing.Observe(running.Running), Limits: running.Limits, AtLimit: running.AtLimit,
 	}
-	lane = &Lane{Lane: measured, QueueLease: running.Lease.Seconds()}
+	lane = &Lane{Lane: measured, AsynqQueue: running.AsynqQueue, QueueLease: running.Lease.Seconds()}
 	load := lane.Load
 	load.Lease = running.Lease
 	lane.Advice, err = advice.New(load, &lane.Lane)
