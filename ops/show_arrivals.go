@@ -15,6 +15,8 @@ type Minute struct {
 	Failed int64     `json:"failed"` // deliveries that failed for good
 	Errors int64     `json:"errors"` // failed attempts
 	Owed   int64     `json:"owed"`
+	// Unknown reports that the minute has no figures, as when no relay ran.
+	Unknown bool `json:"unknown,omitempty"`
 }
 
 // LastHour returns the last 60 minutes of a receiver, oldest first. The last one is not over yet.
@@ -23,7 +25,7 @@ func (r *Report) LastHour(receiver *Receiver) []Minute {
 	begin := current.Add(-59 * time.Minute)
 	hour := make([]Minute, 60)
 	for i := range hour {
-		hour[i].At = begin.Add(time.Duration(i) * time.Minute)
+		hour[i] = Minute{At: begin.Add(time.Duration(i) * time.Minute), Unknown: true}
 	}
 	minutes := port.SumMinutes(slices.Concat(r.samples, receiver.tallies), begin, current.Add(time.Minute))
 	arrived, _ := arrivals(minutes, current, receiver.Owed()-receiver.Unplanned)

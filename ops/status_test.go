@@ -330,7 +330,7 @@ func TestLastHour(t *testing.T) {
 			minute.At = time.Time{}
 			got = append(got, minute)
 		}
-		want := []ops.Minute{{In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5}, {In: 5, Owed: 5}, {In: 5, Failed: 15, Errors: 15, Owed: 10}, {}}
+		want := []ops.Minute{{In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5}, {In: 5, Owed: 5}, {In: 5, Failed: 15, Errors: 15, Owed: 10}, {Unknown: true}}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("the last 7 minutes (-want +got):\n%s", diff)
 		}

@@ -129,6 +129,22 @@ func (c *chart) draw(shown chartRange) {
 	c.addValues(arrived, succeeded, failed, backlog)
 }
 
+// curve returns the lines of the small chart in the row of a receiver. It leaves out the current minute.
+func curve(hour []ops.Minute) []line {
+	succeeded, arrived := series{name: "succeeded"}, series{name: "arrived"}
+	top := 1.0
+	for _, minute := range hour[:len(hour)-1] {
+		done, in := float64(minute.Done), float64(minute.In)
+		top = max(top, done, in)
+		if minute.Unknown {
+			done, in = math.NaN(), math.NaN()
+		}
+		succeeded.values = append(succeeded.values, done)
+		arrived.values = append(arrived.values, in)
+	}
+	return []line{succeeded.line(top), arrived.line(top)}
+}
+
 func perMinute(count int64, minutes int) float64 {
 	if minutes == 0 {
 		return math.NaN()

@@ -119,6 +119,10 @@ func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
 	if got := fmt.Sprint(c.Gaps); got != "[{25.00% 50.00%}]" {
 		t.Errorf("the gaps are %s, want one in the middle", got)
 	}
+	row := curve([]ops.Minute{{Done: 4}, {Unknown: true}, {Done: 4}, {Done: 1}})
+	if got, want := row[0].Path, "M0.00,0.0L0.00,0.0M100.00,0.0L100.00,0.0"; got != want {
+		t.Errorf("the line in the row of a receiver is %s, want %s", got, want)
+	}
 }
 
 // spiedFigures counts the minutes that the dashboard asks for.

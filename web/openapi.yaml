@@ -925,6 +925,9 @@ components:
                   type: integer
               owed:
                   type: integer
+              unknown:
+                  description: Unknown reports that the minute has no figures, as when no relay ran.
+                  type: boolean
       ops.Period:
           type: object
           required: [arrived, at, backlog, counted_minutes, failed, failed_attempts, minutes, succeeded]

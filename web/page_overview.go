@@ -3,10 +3,8 @@ package web
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/ops"
@@ -90,6 +88,12 @@ func (o *Overview) SubjectOf(pause store.Pause) string {
 		}
 	}
 	return "Lane " + pause.Lane
+}
+
+// HasPauses reports whether a lane, a receiver or a key is paused.
+func (o *Overview) HasPauses() bool {
+	hasPausedKeys := func(r *ops.Receiver) bool { return r.Waits != nil && len(r.Waits.PausedKeys) > 0 }
+	return len(o.Pauses) > 0 || slices.ContainsFunc(o.Receivers, hasPausedKeys)
 }
 
 // WithoutLane returns the number of owed deliveries that are in no picture of a lane.
@@ -191,25 +195,6 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview
 		o.Hours[receiver.Key] = report.LastHour(receiver)
 	}
 	return o, nil
-}
-
-// curve returns the points of a line through the last hour, for a box of 120 by 24. Both lines
-// of a receiver have the same scale. It leaves out the current minute, which is not over.
-func curve(hour []ops.Minute, of string) string {
-	hour = hour[:len(hour)-1]
-	most := int64(1)
-	for _, minute := range hour {
-		most = max(most, minute.In, minute.Done)
-	}
-	var points strings.Builder
-	for i, minute := range hour {
-		value := minute.In
-		if of == "done" {
-			value = minute.Done
-		}
-		fmt.Fprintf(&points, "%.1f,%.1f ", float64(i)*120/58, 23-22*float64(value)/float64(most))
-	}
-	return points.String()
 }
 
 // Button leads to a page that helps.
