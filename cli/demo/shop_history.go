@@ -40,16 +40,20 @@ func (s *shop) writeHistory(ctx context.Context, now time.Time) error {
 		{receiver: partnerWebhook, perOrder: 1},
 		{receiver: stored.AsynqOutbox(taskQueue), perOrder: 1},
 	}
+	passed := now.Sub(now.Truncate(time.Minute)).Minutes() // of the current minute
 	now = now.Truncate(time.Minute)
 	var rows []string
 	backlogs := make([]int64, len(pasts))
-	for age := historyLength; age > 0; age -= time.Minute {
+	for age := historyLength; age >= 0; age -= time.Minute {
 		minute := now.Add(-age)
 		orders := ordersPerMinute(minute) * (0.8 + 0.4*rand.Float64())
 		rows = append(rows, fmt.Sprintf("(%d, '', 0, 0, 0, NULL)", minute.UnixMicro())) // marks a minute with a sample
 		for i, p := range pasts {
 			var tally store.Tally
 			tally, backlogs[i] = p.minute(now, age, orders, backlogs[i])
+			if age == 0 { // the workers add the rest
+				tally = store.Tally{Succeeded: about(float64(tally.Succeeded) * passed), Owed: tally.Owed}
+			}
 			rows = append(rows, fmt.Sprintf("(%d, '%s', %d, %d, %d, %d)",
 				minute.UnixMicro(), p.receiver, tally.Succeeded, tally.Failed, tally.Retried, tally.Owed))
 		}
