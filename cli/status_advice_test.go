@@ -1,202 +1,280 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
+
+	"github.com/alicebob/miniredis/v2"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
-	"github.com/waybill-go/waybill/ops"
-	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/internal/test/incidents"
+	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
-// troubledShop has a store with the receiver crm, and the heartbeats of a relay and a worker.
-type troubledShop struct {
-	*testing.T
-	store   store.Store
-	reg     *waybill.Registry
-	running []store.Process
-}
+// allSetups repeats the incidents with all names, on ordinary lanes and on those of an Outbox. The tag soak sets it.
+var allSetups bool
 
-func newTroubledShop(t *testing.T) *troubledShop {
-	s := &troubledShop{T: t, reg: waybill.NewRegistry()}
-	s.declare("crm", nil)
-	s.store = sqlitetest.Memory(t, s.reg)
-	lanes, receivers := []string{waybill.DefaultLane}, []string{"crm"}
-	s.running = []store.Process{
-		{ID: "host:1:aa", Kind: "relay", Lanes: lanes, Receivers: receivers, Queue: &store.QueueState{Receivers: receivers}},
-		{ID: "host:2:bb", Kind: "worker", Lanes: lanes, Receivers: receivers, Slots: 10, Running: 3},
-	}
-	return s
-}
-
-func (s *troubledShop) declare(receiver string, flow *waybill.Flow) {
-	run := func(context.Context, *waybill.Delivery) error { return nil }
-	s.reg.Add(waybill.Receiver{Key: receiver, Event: "order", Run: run, Options: waybill.Options{Flow: flow}})
-}
-
-func (s *troubledShop) must(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
-}
-
-func (s *troubledShop) fire() {
-	_, err := s.store.FireAll(s.Context(), waybill.Event{Name: "order", Payload: []byte("{}")})
-	s.must(err)
-}
-
-// end ends the runs of a receiver's due deliveries.
-func (s *troubledShop) end(receiver string, ack store.Ack) {
-	request := store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 100, Lease: time.Hour}
-	rows, err := s.store.Claim(s.Context(), request)
-	s.must(err)
-	for _, row := range rows {
-		taken, err := s.store.Take(s.Context(), "worker", []waybill.Message{row.Message})
-		s.must(err)
-		ack.Message = taken[0].Claim()
-		_, err = s.store.Ack(s.Context(), []store.Ack{ack})
-		s.must(err)
-	}
-}
-
-// pass lets steps of time pass. In each one, the shop fires an event and crm ends its runs with the acks.
-func (s *troubledShop) pass(steps int, length time.Duration, did store.Tally, acks ...store.Ack) {
-	for range steps {
-		s.fire()
-		for _, ack := range acks {
-			s.end("crm", ack)
-		}
-		did.Receiver = "crm"
-		s.must(s.store.AddTally(s.Context(), []store.Tally{did}))
-		s.must(s.store.Sample(s.Context()))
-		time.Sleep(length)
-		s.beat()
-	}
-}
-
-func (s *troubledShop) beat() {
-	for _, process := range s.running {
-		s.must(s.store.Heartbeat(s.Context(), process))
-	}
-}
-
-func (s *troubledShop) tenMinutes(did store.Tally, acks ...store.Ack) {
-	s.pass(10, time.Minute, did, acks...)
-}
-
-func (s *troubledShop) pause(request store.PauseRequest) {
-	request.Lane, request.By, request.Reason = waybill.DefaultLane, "ann", "a reason"
-	_, err := s.store.Pause(s.Context(), request)
-	s.must(err)
-}
-
-// Operators copy the commands of problems. Each incident makes the status advise another one.
-func TestCommandsOfProblemsExist(t *testing.T) {
+// Operators paste the commands that Waybill prints into a shell. Each must succeed and do what the text promises.
+func TestAdvisedCommandsWork(t *testing.T) {
 	t.Parallel()
-	var (
-		idle      store.Tally
-		succeeded = store.Ack{Status: waybill.Succeeded}
-		refused   = store.Ack{Status: waybill.Pending, Error: "connection refused"}
-		failed    = store.Ack{Status: waybill.Failed, Error: "400 Bad Request"}
-	)
-	for want, incident := range map[string]func(s *troubledShop){
-		"bridge run":           func(s *troubledShop) { s.running = nil; s.tenMinutes(idle) },
-		"bridge relay":         func(s *troubledShop) { s.running = s.running[1:]; s.tenMinutes(idle) },
-		"bridge worker":        func(s *troubledShop) { s.running = s.running[:1]; s.tenMinutes(idle) },
-		"bridge status":        func(s *troubledShop) { s.running[0].Queue.Down = "refused"; s.tenMinutes(idle) },
-		"bridge retry --now":   func(s *troubledShop) { s.tenMinutes(store.Tally{Retried: 5}, refused) },
-		"bridge pause":         func(s *troubledShop) { s.tenMinutes(store.Tally{Failed: 5}, failed) },
-		"bridge size":          func(s *troubledShop) { s.tenMinutes(store.Tally{Succeeded: 5, Expired: 5}, succeeded) },
-		"bridge list --status": func(s *troubledShop) { s.pass(12, time.Minute, store.Tally{Succeeded: 50}, refused) },
-		"bridge retry --receiver": func(s *troubledShop) {
-			s.pass(1, time.Minute, idle, failed)
-			s.tenMinutes(store.Tally{Succeeded: 1}, succeeded)
-		},
-		"bridge processes": func(s *troubledShop) {
-			s.running[0].Queue.Polling = "too many connections"
-			s.tenMinutes(store.Tally{Succeeded: 1}, succeeded)
-		},
-		"bridge running": func(s *troubledShop) {
-			s.pause(store.PauseRequest{Receiver: "crm", For: time.Hour, Cause: store.SlotsHeld})
-			s.tenMinutes(idle)
-		},
-		"bridge replay": func(s *troubledShop) {
-			s.running[1].Receivers = []string{"crm", "new"}
-			s.tenMinutes(store.Tally{Succeeded: 1}, succeeded)
-			s.declare("new", nil)
-		},
-		"bridge cancel": func(s *troubledShop) {
-			s.declare("ledger", &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(struct{}) string { return "acme" })})
-			s.fire()
-			s.fire()
-			for range 5 { // one claim gets the first delivery, and a later one finds the key blocked
-				s.end("ledger", failed)
-				time.Sleep(time.Second)
+	for _, each := range incidents.All(t) {
+		for _, setup := range each.Setups() {
+			if setup.Plain && !allSetups {
+				continue
 			}
-		},
-		"bridge resume default": func(s *troubledShop) {
-			s.pause(store.PauseRequest{})
-			s.pass(1, 25*time.Hour, idle)
-		},
-		"bridge resume --receiver": func(s *troubledShop) {
-			s.pause(store.PauseRequest{Receiver: "crm", For: time.Hour, Cause: store.Throttled})
-			s.tenMinutes(idle)
-		},
-		"bridge list --limit": func(s *troubledShop) {
-			s.pass(8*24, time.Hour, store.Tally{Succeeded: 10}, succeeded)
-			time.Sleep(5 * time.Minute)
-			s.beat()
-		},
-	} {
-		t.Run(want, func(t *testing.T) {
-			t.Parallel()
-			var commands []string
-			synctest.Test(t, func(t *testing.T) {
-				s := newTroubledShop(t)
-				incident(s)
-				commands = s.advice()
-			})
-			if !slices.ContainsFunc(commands, func(command string) bool { return strings.HasPrefix(command, want) }) {
-				t.Errorf("the status advises only %q", commands)
-			}
-			for _, command := range commands {
-				if err := parseCommand(command); err != nil {
-					t.Errorf("%s: %v", command, err)
+			t.Run(each.Title()+"/"+setup.Title, func(t *testing.T) {
+				t.Parallel()
+				begin := func() *shell { return &shell{T: t, incident: each, shop: each.Begin(t, setup)} }
+				var reading []incidents.Advice // these share one shop
+				for _, advice := range each.Advice {
+					if advice.Shows != "" {
+						reading = append(reading, advice)
+						continue
+					}
+					sh := begin()
+					sh.change(sh.advised(advice), advice)
 				}
-			}
-		})
-	}
-}
-
-// advice returns the commands of all problems, also those inside their texts.
-func (s *troubledShop) advice() (commands []string) {
-	report, err := ops.Status(s.Context(), s.store, nil)
-	s.must(err)
-	for _, problem := range report.Problems {
-		commands = append(commands, strings.Split(problem.Fix, " && ")...)
-		for _, quoted := range regexp.MustCompile("`(bridge [^`]*)`").FindAllStringSubmatch(problem.Text, -1) {
-			commands = append(commands, quoted[1])
+				if len(reading) == 0 {
+					return
+				}
+				sh := begin()
+				for _, advice := range reading {
+					sh.read(sh.advised(advice), advice)
+				}
+				if !slices.ContainsFunc(each.Advice, changesByStatus) && each.Kind != "" {
+					sh.repair()
+				}
+			})
 		}
 	}
-	return commands
 }
 
-// parseCommand returns the error of a command line with an unknown command, flag or argument.
-func parseCommand(line string) error {
-	args := regexp.MustCompile(`'[^']*'|\S+`).FindAllString(line, -1)[1:]
-	cmd, rest, err := newApp("bridge", waybill.NewRegistry()).root.Find(args)
-	if err != nil {
-		return err
+// changesByStatus reports whether status advises a command that ends the problem.
+func changesByStatus(advice incidents.Advice) bool {
+	return advice.From == "" && advice.Shows == "" && advice.Edit[0] == ""
+}
+
+// shell is the terminal of an operator during an incident.
+type shell struct {
+	*testing.T
+	incident incidents.Incident
+	shop     *incidents.Shop
+}
+
+// printedCommand matches a command in a sentence, and one that ends a line.
+var printedCommand = regexp.MustCompile("(?m)`(bridge [^`]*)`|(?:^ +|: | with )((?:bridge|psql|DELETE) .*)$")
+
+// advised runs the command that prints an advice, and returns the advised line. It checks that the incident has
+// a case for each printed command.
+func (sh *shell) advised(advice incidents.Advice) string {
+	sh.Helper()
+	from := strings.Fields(cmp.Or(advice.From, "status"))
+	for i := range from {
+		from[i] = strings.ReplaceAll(from[i], "RECEIVER", sh.shop.Receiver)
 	}
-	if err := cmd.ParseFlags(rest); err != nil {
-		return err
+	printed, _ := sh.bridge(from...) // a refusal gives advice too
+	var lines []string
+	for _, found := range printedCommand.FindAllStringSubmatch(printed, -1) {
+		lines = append(lines, found[1]+found[2])
 	}
-	return cmd.ValidateArgs(cmd.Flags().Args())
+	if advice.From == "" {
+		own := sh.shop.Problem()
+		lines = slices.DeleteFunc(lines, func(line string) bool { return !strings.Contains(own.Text+own.Fix, line) })
+		if own.RetryNow != strings.Contains(own.Fix, " --now") {
+			sh.Errorf("the advice is %s, and RetryNow is %t", own.Fix, own.RetryNow)
+		}
+	}
+	for _, line := range lines {
+		isCase := func(other incidents.Advice) bool { return other.From == advice.From && begins(line, other) }
+		if !slices.ContainsFunc(sh.incident.Advice, isCase) {
+			sh.Errorf("%v advises a command without a case: %s", from, line)
+		}
+	}
+	i := slices.IndexFunc(lines, func(line string) bool { return begins(line, advice) })
+	if i < 0 {
+		sh.Fatalf("%v does not advise %q:\n%s", from, advice.Command, printed)
+	}
+	return lines[i]
+}
+
+func begins(line string, advice incidents.Advice) bool {
+	return strings.HasPrefix(strings.TrimPrefix(line, "bridge "), advice.Command)
+}
+
+// read runs a command that changes nothing.
+func (sh *shell) read(line string, advice incidents.Advice) {
+	sh.Helper()
+	want := strings.ReplaceAll(advice.Shows, "NAME", sh.shop.Name)
+	if printed := sh.paste(line, advice); !strings.Contains(printed, want) {
+		sh.Errorf("%s does not show %q:\n%s", line, want, printed)
+	}
+}
+
+// repair removes a cause outside of Waybill, which must end the problem.
+func (sh *shell) repair() {
+	sh.Helper()
+	sh.shop.Problem()
+	sh.shop.Repair()
+	sh.shop.Work()
+	sh.wantNoProblem("the repair")
+}
+
+// change runs a command that must end the problem.
+func (sh *shell) change(line string, advice incidents.Advice) {
+	sh.Helper()
+	if startsProcess(line) {
+		sh.serve(line, advice.Delivers)
+		return
+	}
+	if advice.Edit[0] != "--dry-run" { // a relay would serve the subscription
+		sh.wantNoHelpFromWork()
+	}
+	sh.paste(line, advice)
+	if advice.Then != nil {
+		advice.Then(sh.shop)
+	}
+	if advice.Edit[0] != "--dry-run" {
+		sh.shop.Work()
+	}
+	if got := sh.shop.Delivered(); got != advice.Delivers {
+		sh.Errorf("%d deliveries have succeeded after %s, want %d", got, line, advice.Delivers)
+	}
+	sh.wantNoProblem(line)
+}
+
+// wantNoHelpFromWork is the control: without the remedy, the problem stays and nothing is delivered.
+func (sh *shell) wantNoHelpFromWork() {
+	sh.Helper()
+	sh.shop.Work()
+	if got := sh.shop.Delivered(); got > 0 {
+		sh.Errorf("%d deliveries succeed without a remedy", got)
+	}
+	if sh.incident.Kind != "" {
+		sh.shop.Problem()
+	}
+}
+
+func (sh *shell) wantNoProblem(after string) {
+	sh.Helper()
+	if left := sh.shop.Remaining(); len(left) > 0 {
+		sh.Errorf("after %s the problems are %+v", after, left)
+	}
+}
+
+var startsProcess = regexp.MustCompile(`^bridge (run|relay|worker)\b`).MatchString
+
+// serve starts a real process. The shop's relay and worker are only rows, so it also starts a real counterpart.
+func (sh *shell) serve(line string, delivers int) {
+	sh.Helper()
+	commands := shellCommands(sh.T, line)
+	switch commands[0][1] {
+	case "relay":
+		commands = append(commands, []string{"bridge", "worker", "--lane", sh.shop.Lane})
+	case "worker":
+		commands = append(commands, []string{"bridge", "relay", "--lane", sh.shop.Lane})
+	}
+	backend := "--backend=redis://" + miniredis.RunT(sh.T).Addr() + "?read_timeout=10s"
+	var running []*started
+	for _, args := range commands {
+		process := sh.start(sh.shop.Registry(), append(args[1:], backend))
+		defer process.stop()
+		running = append(running, process)
+	}
+	poll.Until(sh.T, "the deliveries after "+line, func() bool {
+		if slices.ContainsFunc(running, (*started).ended) {
+			sh.Fatalf("%s has ended: %s", line, &running[0].printed)
+		}
+		return sh.shop.Delivered() == delivers && len(sh.shop.Remaining()) == 0
+	})
+	if status := running[0].stop(); status != 0 {
+		sh.Errorf("%s: exit status %d: %s", line, status, &running[0].printed)
+	}
+}
+
+// paste runs a line as a shell does, and returns what it prints.
+func (sh *shell) paste(line string, advice incidents.Advice) (printed string) {
+	sh.Helper()
+	switch {
+	case strings.HasPrefix(line, "DELETE "):
+		sh.shop.Exec(line)
+		return ""
+	case strings.HasPrefix(line, "psql "):
+		psql := exec.CommandContext(sh.Context(), "sh", "-c", line)
+		psql.Env = append(os.Environ(), "WAYBILL_STORE="+sh.shop.URL)
+		out, err := psql.CombinedOutput()
+		if err != nil {
+			sh.Fatalf("%s: %v: %s", line, err, out)
+		}
+		return string(out)
+	}
+	for _, args := range shellCommands(sh.T, line) {
+		if i := slices.Index(args, advice.Edit[0]); i > 0 {
+			args[i] = strings.ReplaceAll(advice.Edit[1], "RECEIVER", sh.shop.Receiver)
+			args = slices.DeleteFunc(args, func(arg string) bool { return arg == "" })
+		}
+		out, status := sh.bridge(args[1:]...)
+		if status != 0 {
+			sh.Fatalf("%s: exit status %d: %s", line, status, out)
+		}
+		printed += out
+	}
+	return printed
+}
+
+// bridge runs a command of the operator.
+func (sh *shell) bridge(args ...string) (printed string, status int) {
+	sh.Helper()
+	command := sh.start(sh.shop.OperatorRegistry(), args)
+	defer command.stop()
+	poll.Until(sh.T, "the end of "+strings.Join(args, " "), func() bool {
+		if slices.Contains(args, "--wait") {
+			sh.shop.Work()
+		}
+		return command.ended() || slices.Contains(args, "--watch") && command.printed.String() != ""
+	})
+	status = command.stop()
+	return command.printed.String(), status
+}
+
+// started is a command in the background.
+type started struct {
+	printed output
+	done    chan struct{}
+	stop    func() (status int)
+}
+
+func (s *started) ended() bool {
+	select {
+	case <-s.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (sh *shell) start(reg *waybill.Registry, args []string) *started {
+	command := &started{done: make(chan struct{})}
+	a := newApp("bridge", reg)
+	a.root.SetIn(strings.NewReader(""))
+	a.root.SetOut(&command.printed)
+	a.root.SetErr(&command.printed)
+	ctx, cancel := context.WithCancel(context.Background())
+	var status int
+	go func() {
+		defer close(command.done)
+		status = a.execute(ctx, slices.Concat([]string{"--store=" + sh.shop.URL, "--log-level=warn"}, args))
+	}()
+	command.stop = sync.OnceValue(func() int {
+		cancel()
+		<-command.done
+		return status
+	})
+	return command
 }

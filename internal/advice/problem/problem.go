@@ -7,7 +7,7 @@
 //  2. Write the function that finds it in package ops, and add that to ops.finders.
 //  3. Run go test ./internal/advice/problem -update, which writes docs/operate/problems.md.
 //
-// TestRecommendedCommands in package cli then asks for a case that causes the problem.
+// The tests of package cli then ask for an incident that causes the problem, in package internal/test/incidents.
 package problem
 
 import (

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"testing"
 
 	"github.com/waybill-go/waybill/internal/test/poll"
 )
@@ -34,6 +35,14 @@ func (b *Browser) NewPage(o Options) *Page {
 	p.call("Runtime.enable", nil, nil)
 	p.call("Log.enable", nil, nil)
 	p.Emulate(o)
+	return p
+}
+
+// For makes failures end a subtest, until its end. Such subtests must not run in parallel.
+func (p *Page) For(t testing.TB) *Page {
+	parent := p.t
+	p.t = t
+	t.Cleanup(func() { p.t = parent })
 	return p
 }
 
@@ -132,10 +141,15 @@ func (p *Page) WaitFor(text string) {
 // element can be seen, and nothing covers it.
 func (p *Page) Click(text string) {
 	p.t.Helper()
+	p.click(text, fmt.Sprintf(`(e.innerText || e.ariaLabel || e.labels?.[0]?.innerText || "").trim().startsWith(%q)`, text))
+}
+
+// click clicks on the first element e that fulfils a JavaScript condition.
+func (p *Page) click(text, condition string) {
+	p.t.Helper()
 	poll.Until(p.t, fmt.Sprintf("a link or button %q", text), func() bool {
 		return p.try(fmt.Sprintf(`(() => {
-			const found = [...document.querySelectorAll("a, button, input, select, summary")].find(e =>
-				(e.innerText || e.ariaLabel || e.labels?.[0]?.innerText || "").trim().startsWith(%q));
+			const found = [...document.querySelectorAll("a, button, input, select, summary")].find(e => %s);
 			if (!found || document.readyState !== "complete") return false;
 			found.scrollIntoView({block: "center"});
 			const box = found.getClientRects()[0];
@@ -143,8 +157,48 @@ func (p *Page) Click(text string) {
 			found.focus();
 			found.click();
 			return true;
-		})()`, text)) == true
+		})()`, condition)) == true
 	})
+}
+
+// Text returns what the page shows.
+func (p *Page) Text() string { return p.Eval("document.body.innerText").(string) }
+
+// leave does something that loads another page, and waits until that page is complete.
+func (p *Page) leave(what string, do func()) {
+	p.t.Helper()
+	p.Eval("window.isOld = true")
+	do()
+	poll.Until(p.t, "the page after "+what, func() bool {
+		return p.try(`!window.isOld && document.readyState === "complete"`) == true
+	})
+}
+
+// Submit presses Enter in the field that has the focus, and waits for the next page.
+func (p *Page) Submit() {
+	p.t.Helper()
+	p.leave("Enter", func() { p.Press("Enter") })
+}
+
+// Link is an element a.
+type Link struct{ Text, URL string }
+
+// Links returns the links in the element that a JavaScript expression returns.
+func (p *Page) Links(element string) (links []Link) {
+	p.t.Helper()
+	text := p.Eval(`JSON.stringify([...(` + element + `).querySelectorAll("a[href]")].map(a =>
+		({Text: a.textContent.trim(), URL: a.href})))`)
+	if err := json.Unmarshal([]byte(text.(string)), &links); err != nil {
+		p.t.Fatal(err)
+	}
+	return links
+}
+
+// Follow clicks on a link to another page, and waits until that page is complete.
+func (p *Page) Follow(link Link) {
+	p.t.Helper()
+	isLink := fmt.Sprintf(`e.href === %q && e.textContent.trim() === %q`, link.URL, link.Text)
+	p.leave(link.Text, func() { p.click(link.Text, isLink) })
 }
 
 // Type types a text into the field that has the focus.

@@ -1,0 +1,5 @@
+//go:build soak
+
+package cli
+
+func init() { allSetups = true }

@@ -1,0 +1,137 @@
+package incidents
+
+import (
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// miss fires two events without a delivery, and lets a relay find them.
+func miss(s *Shop) {
+	s.ago(time.Minute)
+	s.checkEvents()
+	s.fireUndeclared(2)
+	s.checkEvents()
+}
+
+// subscribeAgo returns the begin of an incident in which two events wait for the relay of a subscriber.
+func subscribeAgo(age time.Duration, change func(s *Shop)) func(*Shop) {
+	return func(s *Shop) {
+		s.ago(age)
+		s.plan()
+		s.fireUndeclared(2)
+		change(s)
+	}
+}
+
+// insert adds a row to table incoming that has waited for two minutes.
+func insert(s *Shop) {
+	s.ago(2 * time.Minute)
+	s.Exec(`INSERT INTO waybill_incoming (name, payload, inserted_at) VALUES (?, '"acme"', ?)`,
+		eventName, s.now().UnixMicro())
+}
+
+var ofEvents = []Incident{{
+	Kind: problem.Missed, Cause: "another program", setups: ordinary,
+	begin:  miss,
+	Advice: []Advice{{Command: "replay", Delivers: 2}},
+}, {
+	Kind: problem.Missed, Cause: "a removed receiver", setups: ordinary,
+	begin: func(s *Shop) {
+		miss(s)
+		stopAll(s)
+	},
+	Advice: []Advice{{Command: "dismiss missed"}, {Command: "replay", Delivers: 2}},
+}, {
+	Cause: "an event without deliveries", setups: ordinary,
+	begin: func(s *Shop) { s.fireUndeclared(1) },
+	Advice: []Advice{
+		{From: "show event 1", Command: "replay", Edit: [2]string{"KEY", "RECEIVER"}, Delivers: 1},
+		{From: "show --payload id=7", Command: "show event", Edit: [2]string{"ID", "1"}, Shows: "payload"},
+	},
+}, {
+	Kind: problem.MissedPruned, Cause: "a prune", setups: ordinary,
+	begin: func(s *Shop) {
+		miss(s)
+		after(time.Second)(s)
+		_, err := ops.Prune(s.t.Context(), s.program, time.Microsecond, 0, byAnn)
+		s.must(err)
+	},
+	Advice: []Advice{{Command: "dismiss missed_pruned"}},
+}, {
+	Kind: problem.Unordered, Cause: "another program", setups: ordinary, flow: &waybill.Flow{Ordered: true},
+	begin: func(s *Shop) {
+		s.checkEvents()
+		s.fireIn(s.open(s.registryWith(nil)), s.Key, 1)
+		s.checkEvents()
+		s.Work()
+	},
+	Advice: []Advice{{Command: "dismiss unordered"}},
+}, {
+	Kind: problem.Quiet, Cause: "no events",
+	begin: func(s *Shop) {
+		for _, days := range []time.Duration{7, 3, 2, 1} {
+			s.ago(days*day + 30*time.Minute)
+			s.count(store.Tally{Succeeded: 10})
+		}
+		s.fire(1)
+		s.run(succeeded)
+	},
+	repair: func(s *Shop) { s.fire(1) },
+	Advice: []Advice{{Command: "list --limit", Shows: "succeeded"}},
+}, {
+	Kind: problem.NoRelay, Cause: "a subscriber", setups: ordinary, subscribe: true,
+	begin: subscribeAgo(time.Minute, stopAll), repair: redeploy,
+	Advice: []Advice{{Command: "subscriptions", Shows: "NAME"}, {From: showFirst, Command: "subscriptions", Shows: "NAME"}},
+}, {
+	Kind: problem.Unplanned, Cause: "a slow relay", setups: ordinary, subscribe: true,
+	begin:  subscribeAgo(3*time.Minute, func(*Shop) {}),
+	Advice: []Advice{{Command: "list --status pending", Shows: "NAME"}, {From: showFirst, Command: "status", Shows: "NAME"}},
+}, {
+	Kind: problem.Abandoned, Cause: "a removed program", setups: ordinary, subscribe: true,
+	begin: subscribeAgo(25*time.Hour, stopAll), repair: redeploy,
+	Advice: []Advice{
+		{Command: "unsubscribe --dry-run", Shows: "2"},
+		{Command: "unsubscribe --dry-run", Edit: [2]string{"--dry-run", ""}},
+	},
+}, {
+	Kind: problem.IncomingLate, Cause: "no relay", setups: nameless,
+	begin: func(s *Shop) {
+		insert(s)
+		stopAll(s)
+	},
+	Advice: []Advice{{Command: "relay --all-lanes", Delivers: 1}},
+}, {
+	Kind: problem.IncomingLate, Cause: "an old relay", setups: nameless,
+	begin: func(s *Shop) {
+		insert(s)
+		s.relay.Queue.Incoming = false
+	},
+	repair: redeploy,
+	Advice: []Advice{{Command: "processes", Shows: "host:1"}},
+}, {
+	Kind: problem.IncomingLate, Cause: "a slow relay", setups: nameless,
+	begin:  insert,
+	Advice: []Advice{{Command: "incoming", Shows: eventName}},
+}, {
+	Kind: problem.IncomingFailed, Cause: "a missing table", setups: nameless,
+	begin: func(s *Shop) {
+		insert(s)
+		s.Exec(`UPDATE waybill_incoming SET error = 'no such table', retry_at = ?`, time.Now().Add(time.Hour).UnixMicro())
+	},
+	repair: after(time.Hour),
+	Advice: []Advice{{Command: "incoming --failed", Shows: "no such table"}},
+}, {
+	Kind: problem.Clock, Cause: "deliveries",
+	begin:  fireAgo(-day, func(s *Shop) { s.must(s.program.Sample(s.t.Context())) }),
+	Advice: []Advice{{Command: "retry --early --", Delivers: 2}},
+}, {
+	Kind: problem.Clock, Cause: "beside a scheduled delivery", setups: nameless,
+	begin: fireAgo(-day, func(s *Shop) {
+		s.Exec(`UPDATE waybill_delivery SET due_at = ?1, available_at = ?1 WHERE id = 2`, s.now().Add(day).UnixMicro())
+	}),
+	Advice: []Advice{{Command: "retry --early 1", Delivers: 1}},
+}}

@@ -1,0 +1,85 @@
+package incidents
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/ops"
+)
+
+func (s *Shop) declareSchedule(reg *waybill.Registry) {
+	if s.schedule != "" {
+		waybill.Every(reg, s.Schedule, s.schedule, func(time.Time) waybill.Event { return eventOf(s.Key) })
+	}
+}
+
+// startSchedule deploys a release with a schedule, at a time relative to the present.
+func (s *Shop) startSchedule(offset time.Duration) {
+	due := time.Now().UTC().Add(30 * time.Minute) // so that no time of it falls into a test
+	s.schedule = fmt.Sprintf("%d * * * *", due.Minute())
+	s.declareSchedule(s.program.Info().Registry)
+	s.startProcesses()
+	s.at(offset)
+	s.fireSchedules()
+}
+
+func (s *Shop) fireSchedules() { s.must(schedule.FireAt(s.t.Context(), s.program, quiet, s.now())) }
+
+func pauseSchedule(s *Shop) {
+	s.startSchedule(-time.Minute)
+	_, err := ops.PauseSchedule(s.t.Context(), s.program, s.Schedule, 0, byAnn)
+	s.must(err)
+}
+
+var ofSchedules = []Incident{{
+	Kind: problem.ScheduleFailing, Cause: "an error", setups: ordinary,
+	begin: func(s *Shop) {
+		s.startSchedule(-3 * time.Hour)
+		s.relay.Queue.ScheduleErrors = map[string]string{s.Schedule: "permission denied"}
+	},
+	repair: redeploy,
+	Advice: []Advice{{Command: "schedules", Shows: "permission denied"}},
+}, {
+	Kind: problem.ScheduleFailing, Cause: "no relay", setups: ordinary,
+	begin: func(s *Shop) {
+		s.startSchedule(-3 * time.Hour)
+		s.relay.Queue.Schedules = nil
+	},
+	repair: redeploy,
+	Advice: []Advice{{Command: "schedules", Shows: "no running relay declares it"}},
+}, {
+	Kind: problem.ScheduleFailing, Cause: "no receiver", setups: ordinary,
+	begin: func(s *Shop) {
+		s.startSchedule(0)
+		s.relay.Queue.ScheduleErrors = map[string]string{s.Schedule: schedule.NoReceiver}
+	},
+	repair: redeploy,
+	Advice: []Advice{{Command: "receivers", Shows: "NAME"}},
+}, {
+	Kind: problem.Clock, Cause: "a schedule", setups: ordinary,
+	begin: func(s *Shop) {
+		s.startSchedule(day)
+		after(2 * time.Hour)(s)
+		s.Work()
+	},
+	Advice: []Advice{{Command: "DELETE"}},
+}, {
+	Kind: problem.OldRelay, Cause: "a paused schedule", setups: nameless,
+	begin: func(s *Shop) {
+		pauseSchedule(s)
+		s.fire(1)
+		s.relay.Queue.Pauses = false
+	},
+	repair: redeploy,
+	Advice: []Advice{{Command: "processes", Shows: "host:1"}},
+}, {
+	Cause: "a paused schedule", setups: ordinary,
+	begin: pauseSchedule,
+	Advice: []Advice{
+		{From: "schedules", Command: "schedules resume", Delivers: 1, Then: after(time.Hour)},
+		{From: "lanes", Command: "schedules resume", Delivers: 1, Then: after(time.Hour)},
+	},
+}}
