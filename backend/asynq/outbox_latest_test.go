@@ -2,6 +2,7 @@ package asynq_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,11 +64,14 @@ func TestNewerTaskPassesRetriedAndArchivedOnes(t *testing.T) {
 		b.awaitReplaced("a1")
 		b.enqueueKeyed("a3")
 		b.wantRuns("a3")
+		pruneSQL := `DELETE FROM #event WHERE id IN (SELECT event_id FROM #history WHERE outcome = 'succeeded')`
+		_, err := b.db.ExecContext(b.Context(), strings.ReplaceAll(pruneSQL, "#", b.tables))
+		b.ok(err)
 
 		b.ok(b.inspector.RunTask(b.queue, "a2"))
 		poll.Until(b.T, "Asynq retries its copy of a1", func() bool { return b.plain.RunTask(b.queue, "a1") == nil })
-		b.awaitReplaced("a2")
 		b.wantRuns("")
+		b.awaitReplaced("a2")
 		replaced, err := b.store.Deliveries(b.Context(), store.Filter{Status: waybill.Cancelled})
 		if b.ok(err); len(replaced) != 2 {
 			b.Errorf("%d tasks are replaced, want a1 and a2", len(replaced))

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/waybill-go/waybill"
@@ -104,5 +105,23 @@ func TestCopyWithoutTheKeysStrandsNoRow(t *testing.T) {
 	migrate(t, b.pool)
 	if n := len(claimIn(t, s, 9, "crm")) + len(claimIn(t, s, 9, "crm")); n != 1 {
 		t.Errorf("claimed %d rows, want the held one", n)
+	}
+}
+
+func TestRelayWithLatestNeedsFurtherGrants(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 4)
+	role, url := services.PostgresRole(t, b.pool.Config().ConnString())
+	run(t, b.pool, `GRANT USAGE ON SCHEMA waybill TO `+role+`;
+		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA waybill TO `+role+`;
+		REVOKE INSERT ON waybill.history FROM `+role)
+	asRelay := ready.As(t.Context(), ready.Relay)
+	if _, err := Open(asRelay, newPool(t, url, 2), orderedOrders()); err != nil {
+		t.Fatal(err)
+	}
+	latest := orderedOrders()
+	latest.Receiver("crm").Flow.Latest = true
+	if _, err := Open(asRelay, newPool(t, url, 2), latest); err == nil || !strings.Contains(err.Error(), "history") {
+		t.Errorf("got %v, want the missing grant", err)
 	}
 }

@@ -77,11 +77,11 @@ func (c *claim) replaceOlder(keys []*key, rows map[int64]Row, held map[stored.Ke
 			backlogs = append(backlogs, b)
 		}
 	}
-	backlogs, err := c.readLong(backlogs)
-	if err != nil {
+	if err := c.readLong(backlogs); err != nil {
 		return err
 	}
-	if backlogs, err = c.replaceable(backlogs); err != nil {
+	backlogs, err := c.replaceable(backlogs)
+	if err != nil {
 		return err
 	}
 	var replacements []Replacement
@@ -96,21 +96,21 @@ func (c *claim) replaceOlder(keys []*key, rows map[int64]Row, held map[stored.Ke
 }
 
 // readLong reads further rows for the first backlogs that have some.
-func (c *claim) readLong(backlogs []*backlog) ([]*backlog, error) {
+func (c *claim) readLong(backlogs []*backlog) error {
 	long := slices.DeleteFunc(slices.Clone(backlogs), func(b *backlog) bool { return !b.unread })
 	long, err := c.replaceable(long)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, b := range long[:min(len(long), longKeys)] {
 		found, err := c.tables.Read(Query{Held: []From{b.key.from()}, PerKey: longRead})
 		if err != nil {
-			return nil, err
+			return err
 		}
 		b.add(found.Held...)
 		b.unread = len(found.Held) == longRead
 	}
-	return backlogs, nil
+	return nil
 }
 
 // replaceable leaves out the backlogs with an Asynq task that has no Key. Such tasks have only their type in common.
@@ -185,10 +185,11 @@ func (c *claim) replaceOutdated() error {
 	for _, mark := range found.Marks {
 		marks[mark.Key] = mark
 	}
+	markOf := func(row Row) State { return marks[stored.MarkKey(c.receiver, row.Key)] }
 	var backlogs []*backlog
-	for i, row := range c.Pending {
-		if mark := marks[query.Marks[i]]; row.Event < mark.Event {
-			backlogs = append(backlogs, &backlog{rows: []Row{row, {ID: mark.Head, Event: mark.Event}}})
+	for _, row := range c.Pending {
+		if row.Event < markOf(row).Event {
+			backlogs = append(backlogs, &backlog{rows: []Row{row}})
 		}
 	}
 	if backlogs, err = c.replaceable(backlogs); err != nil {
@@ -197,9 +198,9 @@ func (c *claim) replaceOutdated() error {
 	var replacements []Replacement
 	outdated := map[int64]bool{}
 	for _, b := range backlogs {
-		id := b.rows[0].ID
-		replacements = append(replacements, Replacement{Old: []int64{id}, By: b.newest().ID})
-		outdated[id] = true
+		row := b.rows[0]
+		replacements = append(replacements, Replacement{Old: []int64{row.ID}, By: markOf(row).Head})
+		outdated[row.ID] = true
 	}
 	c.Pending = slices.DeleteFunc(c.Pending, func(row Row) bool { return outdated[row.ID] })
 	_, err = c.cancel(replacements) // a later claim finds a locked row again
