@@ -182,12 +182,13 @@ func TestWrongSigningSecretsAreRefusedAndNotShown(t *testing.T) {
 		secret + strings.Repeat("A", 56):       "http.sign: secret 1 has 66 bytes instead of 24 to 64",
 		"[S, '${WAYBILL_DECLARE_NONE}']":       "http.sign: the environment variable WAYBILL_DECLARE_NONE is not set",
 		"S, S":                                 "http.[hidden]: unknown field",
+		"[${WAYBILL_DECLARE_SIGN}]":            "a value with ${NAME} needs quotes",
 		"{S: S}":                               "http.sign: use a list",
 		"S, headers: {webhook-signature: own}": "http.headers: header Webhook-Signature cannot be configured",
 	} {
 		written := regexp.MustCompile(`\bS\b`).ReplaceAllString(sign, secret)
 		_, err := load(t, "receivers:\n- key: a\n  event: x\n  http: {url: 'http://sink.example', sign: "+written+"}\n")
-		if err == nil || !strings.Contains(err.Error(), `r.yaml:4: receiver "a": `+want) {
+		if err == nil || !strings.HasPrefix(err.Error(), "r.yaml:4: ") || !strings.Contains(err.Error(), want) {
 			t.Errorf("sign: %s: got %v, want %s", sign, err, want)
 		}
 		wantNoSecret(t, sign, fmt.Sprint(err))

@@ -66,8 +66,14 @@ var causes = []struct {
 	{regexp.MustCompile(`^ *\t\s*[^\s#]`), "the line begins with a tab: indent with spaces"},
 	{regexp.MustCompile(`^[-\w :]*\x{A0}`), "the line has a no-break space: replace it by a plain one"},
 	{regexp.MustCompile("^```"), "the line is Markdown: remove it"},
-	{regexp.MustCompile(`^[^'"#]* [{\[][^'"#]*\$\{`), "between braces or brackets, a value with ${NAME} needs quotes"},
+	{
+		regexp.MustCompile(`^` + closedQuotes + ` [{\[]` + closedQuotes + `\$\{`),
+		"between braces or brackets, a value with ${NAME} needs quotes",
+	},
 }
+
+// closedQuotes matches a part of a line that does not end inside quotes or a comment.
+const closedQuotes = `([^'"#]|'[^']*'|"[^"]*")*`
 
 // likelyCause also looks at the line before the failed one, because the parser can notice a mistake late.
 func likelyCause(data []byte, failed int) (number int, text string) {
