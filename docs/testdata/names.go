@@ -40,6 +40,7 @@ import (
 	"github.com/waybill-go/waybill/waybilltest/asynqtest"
 	"github.com/waybill-go/waybill/web"
 	"github.com/waybill-go/waybill/worker"
+	"github.com/waybill-go/waybill/worker/webhooks"
 )
 
 type OrderPlaced struct {
