@@ -9,7 +9,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -31,8 +30,8 @@ var (
 	axe         = flag.String("axe", "", "`file` axe.min.js of the npm package axe-core, to check the pages also with it")
 )
 
-// inDocs are the pages whose screenshots are in docs/operate/dashboard.md. The flag -update writes them.
-var inDocs = []string{"overview", "deliveries", "delivery", "event", "errors", "limits", "sizing", "sizing-lane"}
+// inDocs has the heights of the screenshots in docs/operate/dashboard.md. The flag -update writes them.
+var inDocs = map[string]int{"overview": 1280, "deliveries": 800, "delivery": 720, "receiver": 1200, "sizing-lane": 800}
 
 func save(t *testing.T, path string, page *browser.Page) {
 	t.Helper()
@@ -71,7 +70,13 @@ func shop(t *testing.T) *sqlite.Store {
 			}
 			return nil
 		})
-		add("warehouse.pack", "order.paid", "", 20, func(*waybill.Delivery) error { return nil })
+		reg.Add(waybill.Receiver{
+			Key: "warehouse.pack", Event: "order.paid",
+			Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
+				return []waybill.Target{{Name: []string{"hamburg", "lyon", "porto"}[time.Now().Second()%3]}}, nil
+			},
+			Run: func(context.Context, *waybill.Delivery) error { return nil },
+		})
 		st := sqlitetest.FewPolls(sqlitetest.File(t, file, reg), 5*time.Second)
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error, 1)
@@ -115,6 +120,7 @@ func limitedShop(t *testing.T) *sqlite.Store {
 	b := setup(t)
 	addOrdered(b.store.Info().Registry, "customer 42")
 	b.post("ada", "limit", "receiver=crm.notify&rate=1/h&reason=overload")
+	b.declareReport()
 	b.fire(1, payment("false"))
 	b.fire(17, payment("true"))
 	b.fire(5, order)
@@ -135,12 +141,31 @@ func shopWithBadRows(t *testing.T) *sqlite.Store {
 	return b.store
 }
 
+var longName = strings.Repeat("Warehouse", 10)
+
+// shopWithLongNames returns an outbox in which names, keys and errors are long, and have no spaces.
+func shopWithLongNames(t *testing.T) *sqlite.Store {
+	t.Helper()
+	b := setup(t)
+	b.store.Info().Registry.Add(waybill.Receiver{
+		Key: longName, Event: longName, Options: waybill.Options{MaxAttempts: 1, Flow: &waybill.Flow{Ordered: true}},
+		Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
+			return []waybill.Target{{Name: longName}}, nil
+		},
+		Run: func(context.Context, *waybill.Delivery) error { return errors.New(longName + longName) },
+	})
+	b.fire(2, waybill.Event{Name: longName, Payload: fmt.Appendf(nil, `{%q:%[1]q}`, longName)})
+	b.work()
+	poll.Until(t, "a blocked key", func() bool { return strings.Contains(b.get("ada", "api/delivery/2").body, "blocked_by") })
+	return b.store
+}
+
 // Every page can be read in the dark, on a phone and without JavaScript, and by a screen reader.
 func TestPagesAreAccessible(t *testing.T) {
 	t.Parallel()
 	busy, empty, broken := shop(t), setup(t).store, setup(t).store
 	sqlitetest.Break(t, broken)
-	limited, incoming := limitedShop(t), shopWithBadRows(t)
+	limited, incoming, long := limitedShop(t), shopWithBadRows(t), shopWithLongNames(t)
 	failed, err := busy.Deliveries(t.Context(), store.Filter{Status: waybill.Failed, Receiver: "search.index"})
 	if err != nil || len(failed) == 0 {
 		t.Fatalf("%d deliveries have failed, %v", len(failed), err)
@@ -165,9 +190,13 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"failed", busy, "deliveries?q=status:failed"},
 		{"found", busy, "deliveries?q=customer.id=7"},
 		{"delivery", busy, "delivery/" + path(failed[0].ID) + "?payload=1"},
+		{"names", busy, "deliveries?q=order"},
+		{"nothing", busy, "deliveries?q=globex"},
+		{"unknown", busy, "other"},
 		{"event", busy, "event/" + path(failed[0].EventID)},
 		{"receivers", busy, "receivers"},
-		{"receiver", busy, "receiver?name=crm.notify&range=day"},
+		{"receiver", busy, "receiver?name=crm.notify"},
+		{"receiver-day", busy, "receiver?name=crm.notify&range=day"},
 		{"receiver-keys", limited, "receiver?name=ledger.book"},
 		{"errors", busy, "errors"},
 		{"retry", busy, "retry?receiver=search.index"},
@@ -177,12 +206,22 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"sizing", busy, "sizing"},
 		{"sizing-lane", busy, "sizing/mail"},
 		{"limits", limited, "limits"},
+		{"schedules", limited, "schedules"},
 		{"limit", limited, "limit?receiver=crm.notify&rate=20/s"},
 		{"blocked", limited, ""},
 		{"blocked-delivery", limited, "delivery/2"},
 		{"incoming-problem", incoming, ""},
 		{"incoming", incoming, "incoming"},
 		{"delete-incoming", incoming, "delete_incoming?failed=true"},
+		{"long", long, ""},
+		{"long-deliveries", long, "deliveries"},
+		{"long-delivery", long, "delivery/1?payload=show"},
+		{"long-event", long, "event/1"},
+		{"long-errors", long, "errors"},
+		{"long-limits", long, "limits"},
+		{"long-receiver", long, "receiver?name=" + longName},
+		{"empty-incoming", empty, "incoming"},
+		{"empty-schedules", empty, "schedules"},
 		{"empty", empty, ""},
 		{"empty-deliveries", empty, "deliveries"},
 		{"empty-errors", empty, "errors"},
@@ -210,9 +249,10 @@ func TestPagesAreAccessible(t *testing.T) {
 			if *screenshots != "" {
 				save(t, filepath.Join(*screenshots, c.name+look+".webp"), tab)
 			}
-			if *update && look == "" && slices.Contains(inDocs, c.name) {
-				save(t, "../docs/operate/dashboard-"+c.name+".webp", tab)
-			}
+		}
+		if height := inDocs[c.name]; *update && height > 0 {
+			tab.Emulate(browser.Options{Height: height})
+			save(t, "../docs/operate/dashboard-"+c.name+".webp", tab)
 		}
 		server.Listener.Close()         // otherwise pages connect again, and Close waits for them
 		server.CloseClientConnections() // pages wait for changes

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -83,17 +84,20 @@ func (r *request) change(name string) (any, error) {
 	return r.pageAfter(c), nil
 }
 
+// returnPage matches the pages that can follow an action.
+var returnPage = regexp.MustCompile(`^(deliveries|delivery/\d+|errors|limits|incoming|receiver|schedules)$`)
+
 func (r *request) pageAfter(c Change) redirect {
 	next := url.Values{"done": {c.Text}}
 	back := r.FormValue("back")
+	if !returnPage.MatchString(back) {
+		back = "" // the overview, and never another site
+	}
 	switch back {
 	case "deliveries":
 		next.Set("q", r.search())
 	case "receiver":
 		next.Set("name", r.FormValue("receiver"))
-	case "errors", "limits", "incoming", "schedules":
-	default: // the overview, and never another site
-		back = ""
 	}
 	return redirect(back + "?" + next.Encode())
 }

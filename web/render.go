@@ -94,7 +94,6 @@ var functions = template.FuncMap{
 	"icon":        icon,
 	"tone":        toneOf,
 	"problemText": problemText,
-	"errorText":   errorText,
 	"mark":        func() template.HTML { return mark },
 }
 
@@ -106,9 +105,8 @@ type page struct {
 	Query   string
 	Done    string // what an action has done
 	Data    any
-	Error   string
+	Error   template.HTML
 	Status  int
-	Posted  bool // the request was a form of the dashboard
 	Refresh bool // the page changes by itself
 }
 
@@ -172,9 +170,8 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 	status := statusOf(err)
 	if err != nil {
 		name = "error"
-		p.Error = err.Error()
+		p.Error = errorText(err.Error(), r.typed())
 		p.Status = status
-		p.Posted = r.Method == http.MethodPost
 		p.Refresh = status >= 500
 	}
 	var out bytes.Buffer // a template that fails must not leave half a page
@@ -186,6 +183,16 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = out.WriteTo(w)
+}
+
+// typed returns the texts of a request that an error can quote.
+func (r *request) typed() []string {
+	texts := []string{r.URL.Path}
+	for name, values := range r.Form {
+		texts = append(texts, name)
+		texts = append(texts, values...)
+	}
+	return texts
 }
 
 func (r *request) writeJSON(w http.ResponseWriter, data any, err error) {

@@ -91,16 +91,13 @@ func problemText(p ops.Problem) template.HTML {
 	return template.HTML(out + "</p>")
 }
 
-var advisedCommand = regexp.MustCompile("[:,] run `[^`]+`$")
+var advisedCommand = regexp.MustCompile(" (run|see) `[^`]+`$")
 
-// errorText writes the error of a page. The error of an action can end with a command. That of a GET stays
-// plain text, because it can quote a link that another site has made.
-func errorText(p page) template.HTML {
-	advice := ""
-	if p.Posted {
-		advice = advisedCommand.FindString(p.Error)
-	}
-	return template.HTML(html.EscapeString(strings.TrimSuffix(p.Error, advice))) + prose(advice)
+// errorText writes an error, which can end with a command. It gets the texts of the request, because a link on
+// another site could bring its own command.
+func errorText(text string, typed []string) template.HTML {
+	advice := advisedCommand.FindString(text)
+	return template.HTML(html.EscapeString(strings.TrimSuffix(text, advice))) + prose(advice, typed...)
 }
 
 // icons are paths in a box of 16 by 16.

@@ -23,8 +23,8 @@ func TestOnlyAdviceBecomesCode(t *testing.T) {
 		"a command":            {prose("`a <b>` skips it", "acme"), "<code>a &lt;b&gt;</code> skips it"},
 		"a quoted error":       {prose("failed: "+forged, forged), "failed: " + escaped},
 		"a lone backtick":      {prose("key `x; `a` skips it", "`x"), "key `x; `a` skips it"},
-		"the error of a link":  {errorText(page{Error: "no key: run `a`"}), "no key: run `a`"},
-		"the error of a form":  {errorText(page{Error: forged + ": run `a`", Posted: true}), escaped + ": run <code>a</code>"},
+		"the error of a link":  {errorText("no key: run `a`", []string{"run `a`"}), "no key: run `a`"},
+		"the error of a form":  {errorText(forged+": run `a`", nil), escaped + ": run <code>a</code>"},
 		"the error in a cause": {problemText(ops.Problem{Text: "failed\n" + forged + ":\nskip it with `a`, or:", Fix: "b"}), `<p class="what">failed</p>` + "\n" + `<p class="detail">` + escaped + ":</p>\n" + `<p class="advice">skip it with <code>a</code>, or: <code>b</code></p>`},
 	} {
 		if got := fmt.Sprint(c.got); got != c.want {

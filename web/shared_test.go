@@ -71,12 +71,13 @@ func TestWatchersShareTheirReads(t *testing.T) {
 			return st.reads.Load()
 		}
 		for _, page := range []string{
-			"", "api/", "deliveries", "deliveries?q=status:pending", "deliveries?q=globex", "errors", "delivery/1", "event/1",
-			"incoming", "limits", "sizing", "sizing/crm", "receivers",
+			"", "api/", "deliveries", "deliveries?q=globex", "errors", "delivery/1", "event/1",
+			"incoming", "limits", "sizing", "sizing/crm", "receivers", "schedules",
 			"?range=week", "receiver?name=crm.notify&range=day",
 		} {
-			if one, many := watch(page, 1), watch(page, 200); one == 0 || many > 2*one {
-				t.Errorf("/%s: 200 browsers cause %d reads, and one causes %d", page, many, one)
+			// One of the two users may see payloads, so they share no page.
+			if few, many := watch(page, 2), watch(page, 200); few == 0 || many > few {
+				t.Errorf("/%s: 200 browsers cause %d reads, and one of each user causes %d", page, many, few)
 			}
 		}
 	})

@@ -1,0 +1,64 @@
+package web
+
+import (
+	"context"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// addSync adds a receiver whose deliveries all have the key "a&b c".
+func (b *testBundle) addSync(flow waybill.Flow) (event waybill.Event) {
+	b.store.Info().Registry.Add(waybill.Receiver{
+		Key: "sync", Event: "changed", Options: waybill.Options{Flow: &flow},
+		Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
+			return []waybill.Target{{Name: "a&b c"}}, nil
+		},
+		Run: func(context.Context, *waybill.Delivery) error { return nil },
+	})
+	return waybill.Event{Name: "changed", Payload: []byte("{}")}
+}
+
+// confirmLink follows the link of a page to an action, confirms it, and returns the address of the next page.
+func (b *testBundle) confirmLink(page, action string) string {
+	b.t.Helper()
+	for _, link := range b.get("oscar", page).links(b.t, &url.URL{Path: "/" + page}) {
+		if link.Path == "/"+action {
+			question := b.get("oscar", link.String()[1:])
+			return b.post("oscar", action, question.confirmation()).header.Get("Location")
+		}
+	}
+	b.t.Fatalf("%s has no link to %s", page, action)
+	return ""
+}
+
+func TestPauseTheKeyOfADelivery(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.fire(1, b.addSync(waybill.Flow{Ordered: true}))
+		if next := b.confirmLink("delivery/1", "pause"); !strings.HasPrefix(next, "./delivery/1?") {
+			t.Errorf("the pause leads to %q, want the delivery", next)
+		}
+		b.work()
+		time.Sleep(time.Minute)
+		b.shows(b.get("oscar", "delivery/1"), 200, "Not delivered", "by oscar: test", "Resume its key")
+		b.shows(b.get("oscar", "limits"), 200, "by oscar: test", "Resume")
+		b.confirmLink("delivery/1", "resume")
+		time.Sleep(time.Minute)
+		b.shows(b.get("oscar", "delivery/1"), 200, "Delivered to sync")
+	})
+}
+
+func TestAReplacedDeliveryLinksToTheNewerOne(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.fire(2, b.addSync(waybill.Flow{Ordered: true, Latest: true}))
+		b.work()
+		time.Sleep(time.Minute)
+		got := b.get("oscar", "delivery/1")
+		if !strings.Contains(got.body, `href="../delivery/2"`) || strings.Contains(got.body, "Send it again") {
+			t.Errorf("the page has no link to delivery 2, or offers to send the old one:\n%s", got.body)
+		}
+	})
+}
