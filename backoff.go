@@ -53,7 +53,7 @@ func (b Backoff) check() error {
 		return fmt.Errorf("backoff base %s and maximum %s must be positive", b.Base, b.Max)
 	}
 	if b.Max > 365*24*time.Hour {
-		return fmt.Errorf("backoff maximum %s is longer than a year", b.Max)
+		return fmt.Errorf("backoff maximum of %d days is longer than a year: use at most 365 days", b.Max/(24*time.Hour))
 	}
 	if b.Max < b.Base {
 		return fmt.Errorf("backoff maximum %s is below the base %s", b.Max, b.Base)

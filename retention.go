@@ -50,8 +50,13 @@ type retention struct {
 const maxKeep = math.MaxInt32 * time.Second // the column has 32 bits: 68 years
 
 func (r retention) check() error {
-	if r.keep < 0 || r.keep > maxKeep {
-		return fmt.Errorf("keep %s is not between 0 and %s", r.keep, maxKeep)
+	if r.keep < 0 {
+		return fmt.Errorf("keep %s is negative: use a time above 0, or remove it", r.keep)
+	}
+	if r.keep > maxKeep {
+		const day = 24 * time.Hour
+		return fmt.Errorf("keep is %d days, and the limit is %d days (68 years): shorten it, or remove it",
+			r.keep/day, maxKeep/day)
 	}
 	if r.when != "" && r.when != WhenSucceeded && r.when != WhenSettled {
 		return fmt.Errorf("%.60q is no time to delete an event: use %s or %s", r.when, WhenSucceeded, WhenSettled)

@@ -16,7 +16,7 @@ func checkName(what, name string) error {
 	case name == "":
 		return fmt.Errorf("the %s is empty", what)
 	case len(name) > maxNameLength:
-		return fmt.Errorf("the %s %.40q… has %d bytes: the limit is %d", what, name, len(name), maxNameLength)
+		return fmt.Errorf("the %s %.40q… has %d bytes: the limit is %d, so shorten it", what, name, len(name), maxNameLength)
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
 		return fmt.Errorf("the %s %q has control characters or is not UTF-8", what, name)
 	case strings.TrimSpace(name) != name:

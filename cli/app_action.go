@@ -63,22 +63,27 @@ func (a *action) addQuestionFlags(cmd *cobra.Command, rows string) {
 
 // run asks if it must, changes the rows and prints how many.
 func (a *action) run(cmd *cobra.Command) (changed int, err error) {
-	done := a.done
-	if a.DryRun {
-		done = "would be " + done
-	} else if !a.yes && onTerminal(cmd) {
+	if !a.DryRun && !a.yes && onTerminal(cmd) {
 		if err := a.ask(cmd); err != nil {
 			return 0, err
 		}
 	}
 	changed, err = a.change(cmd.Context(), a.limit, a.Action)
 	if err == nil || changed > 0 {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s: %d\n", done, changed)
+		fmt.Fprintf(cmd.OutOrStdout(), "%s: %d\n", a.would(a.done), changed)
 	}
 	if others := a.Set.Len() - changed; others > 0 && err == nil {
 		fmt.Fprintf(cmd.OutOrStdout(), "left alone, because they changed after they were counted: %d\n", others)
 	}
 	return changed, cmp.Or(err, a.omitted)
+}
+
+// would returns a result such as "retried", or "would be retried" in a dry run.
+func (a *action) would(done string) string {
+	if a.DryRun {
+		return "would be " + done
+	}
+	return done
 }
 
 // alsoEarly ends a question.
@@ -165,18 +170,6 @@ func onTerminal(cmd *cobra.Command) bool {
 	return ok && isTerminal(in) && isTerminal(cmd.ErrOrStderr())
 }
 
-// parseIDs reads the ids of deliveries or events.
-func parseIDs(args []string) (ids []int64, err error) {
-	for _, arg := range args {
-		id, err := parse.ID(arg)
-		if err != nil || id < 1 {
-			return nil, usagef("%q is not an id: use a number, as `bridge list` prints it", arg)
-		}
-		ids = append(ids, id)
-	}
-	return ids, nil
-}
-
 // operator returns user@host.
 func operator() string {
 	name := "unknown"
@@ -194,7 +187,7 @@ func ofReceiver(receiver string) string {
 	if receiver == "" {
 		return ""
 	}
-	return " of " + printable(receiver)
+	return " of " + printable(ops.ReceiverName(receiver))
 }
 
 var statuses = []string{"pending", "queued", "running", "succeeded", "failed", "cancelled"}
@@ -212,8 +205,9 @@ func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter) {
 		filter.Status = waybill.Status(text)
 		return nil
 	})
-	flags.Func("receiver", "only deliveries to the receiver with this `key`", once(&filter.Receiver))
-	flags.Func("target", "only deliveries to this `target` of a receiver", once(&filter.Target))
+	flags.Func("receiver", "only deliveries to the receiver with this `name`", once(&filter.Receiver))
+	const targetUsage = "only deliveries with this `target`: a destination, a key, or the type of a task without a key"
+	flags.Func("target", targetUsage, once(&filter.Target))
 	event := ""
 	const eventUsage = "only deliveries of the event with this `id or name`, or of several, as in 41,42"
 	flags.Func("event", eventUsage, func(text string) error {
@@ -232,12 +226,14 @@ func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter) {
 		sinceTime(&filter.Since))
 }
 
+var errEmpty = errors.New("the value is empty")
+
 // once sets a text. It refuses an empty value, because with an unset variable of the shell, the
 // filter would select everything. It also refuses a second value, which would replace the first.
 func once(into *string) func(string) error {
 	return func(text string) error {
 		if text == "" {
-			return errors.New("the value is empty")
+			return errEmpty
 		}
 		if *into != "" {
 			return errors.New("use the flag once, and repeat the command for other values")

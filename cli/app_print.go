@@ -131,14 +131,6 @@ func jsonText(value any) (string, error) {
 	return string(escape.JSON(text.Bytes())), nil
 }
 
-// plural is words.Count without commas, because scripts read the numbers of these lines.
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}
-
 func (a *app) printFix(out io.Writer, fix string) {
 	if fix != "" {
 		fmt.Fprintf(out, "next: %s\n", printable(a.named(fix)))

@@ -21,29 +21,30 @@ func (a *app) cancelCommand() *cobra.Command {
 		Short: "Cancel pending deliveries, or dismiss failed ones",
 		Long: `Cancel pending deliveries: they are not sent. Queued and running ones go on.
 
-With --status failed, dismiss failed deliveries: "bridge status" reports them no more.
+A failed delivery is dismissed if you give its id, or with --status failed: "bridge status"
+reports it no more, and its key goes on. IDs are those of "bridge retry".
 
 "bridge retry --status cancelled" undoes it.`,
 		Example: `  bridge cancel --event 4711
   bridge cancel --all --receiver crm.notify --reason 'the CRM was imported by hand'
   bridge cancel --status failed --receiver search.index`,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if filter.IDs, err = parseIDs(args); err != nil {
-				return err
-			}
-			filter.Status = cmp.Or(filter.Status, waybill.Pending)
-			if filter.Status != waybill.Pending && filter.Status != waybill.Failed {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			status := cmp.Or(filter.Status, waybill.Pending)
+			if status != waybill.Pending && status != waybill.Failed {
 				return usagef("--status %s: only pending and failed deliveries can be cancelled", filter.Status)
 			}
-			if !all && filter.Status == waybill.Pending && filter.IDs == nil && filter.Events == nil && filter.Event == "" {
+			if !all && status == waybill.Pending && len(args) == 0 && filter.Events == nil && filter.Event == "" {
 				return usagef("name deliveries, or use --event or --all; the other flags select some of these")
 			}
-			return a.withStore(cmd, func(st store.Store) error {
+			return a.withSelection(cmd, args, &filter, func(st store.Store) error {
 				busy := 0
 				c.done = "cancelled"
+				c.Failed = filter.IDs != nil
 				c.question = func(rows string) string {
-					return fmt.Sprintf("%s %s deliveries%s will not be sent",
-						rows, filter.Status, ofReceiver(filter.Receiver))
+					if filter.Status != "" || !c.Failed {
+						rows += " " + string(status)
+					}
+					return rows + " deliveries" + ofReceiver(filter.Receiver) + " will not be sent"
 				}
 				c.change = func(ctx context.Context, limit int, action ops.Action) (cancelled int, err error) {
 					filter.Limit = limit
@@ -54,7 +55,9 @@ With --status failed, dismiss failed deliveries: "bridge status" reports them no
 				if err != nil {
 					return err
 				}
-				if busy > 0 {
+				if busy > 0 && c.DryRun {
+					fmt.Fprintf(cmd.OutOrStdout(), "queued or running, and would not be cancelled: %d\n", busy)
+				} else if busy > 0 {
 					fmt.Fprintf(cmd.OutOrStdout(), "queued or running, and not cancelled: %d\n", busy)
 				}
 				return explainDeliveries(cmd, st, filter.IDs, cancelled)

@@ -76,20 +76,35 @@ type app struct {
 // onExit registers what to do after the command. The last one comes first.
 func (a *app) onExit(end func()) { a.exits = append(a.exits, end) }
 
-// commands returns all commands. Each has the file of its name, and the files app_*.go have what they share.
-// A command parses its flags, calls a function of package ops and prints the result.
-func (a *app) commands() []*cobra.Command {
-	return []*cobra.Command{
-		a.migrateCommand(), a.runCommand(), a.relayCommand(), a.workerCommand(), a.uiCommand(),
+// group is a heading of the help, with its commands.
+type group struct {
+	title    string
+	commands []*cobra.Command
+}
 
-		a.statusCommand(), a.runningCommand(), a.processesCommand(), a.lanesCommand(), a.receiversCommand(),
-		a.schedulesCommand(), a.subscriptionsCommand(), a.errorsCommand(), a.listCommand(), a.showCommand(),
-		a.incomingCommand(),
+const otherCommands = "Other:"
 
-		a.retryCommand(), a.replayCommand(), a.cancelCommand(), a.dismissCommand(), a.pruneCommand(),
-		a.pauseCommand(), a.resumeCommand(), a.limitCommand(), a.unsubscribeCommand(),
-
-		a.fireCommand(), a.sizeCommand(), a.simulateCommand(), a.demoCommand(), healthCommand(), versionCommand(),
+// commands returns all commands, the daily ones first. Each has the file of its name, and the files app_*.go have
+// what they share. A command parses its flags, calls a function of package ops and prints the result.
+func (a *app) commands(own []*cobra.Command) []group {
+	return []group{
+		{"See what happens:", []*cobra.Command{
+			a.statusCommand(), a.listCommand(), a.showCommand(), a.errorsCommand(), a.runningCommand(), a.uiCommand(),
+		}},
+		{"Repair and control:", []*cobra.Command{
+			a.retryCommand(), a.cancelCommand(), a.pauseCommand(), a.resumeCommand(), a.limitCommand(),
+			a.replayCommand(), a.dismissCommand(),
+		}},
+		{"Commands of this application:", own},
+		{"Set up and deliver:", []*cobra.Command{
+			a.migrateCommand(), a.runCommand(), a.relayCommand(), a.workerCommand(), a.fireCommand(), a.demoCommand(),
+		}},
+		{"Inspect and maintain:", []*cobra.Command{
+			a.receiversCommand(), a.lanesCommand(), a.processesCommand(), a.schedulesCommand(), a.incomingCommand(),
+			a.subscriptionsCommand(), a.unsubscribeCommand(), a.pruneCommand(), healthCommand(),
+		}},
+		{"Plan capacity:", []*cobra.Command{a.sizeCommand(), a.simulateCommand()}},
+		{otherCommands, []*cobra.Command{versionCommand()}},
 	}
 }
 
@@ -104,15 +119,31 @@ func newApp(name string, reg *waybill.Registry, own ...Command) *app {
   bridge fire order.placed --payload '{"id": 1}'
   bridge run`,
 	}}
-	a.root.AddCommand(a.commands()...)
-	for _, cmd := range a.root.Commands() {
-		a.addOldFlags(cmd.Name(), cmd)
-	}
+	var ownCommands []*cobra.Command
 	for _, c := range own {
-		a.root.AddCommand(a.ownCommand(c))
+		ownCommands = append(ownCommands, a.ownCommand(c))
 	}
+	for _, g := range a.commands(ownCommands) {
+		a.addGroup(g)
+	}
+	a.root.SetHelpCommandGroupID(otherCommands)
+	a.root.SetCompletionCommandGroupID(otherCommands)
 	a.finish()
 	return a
+}
+
+func (a *app) addGroup(g group) {
+	if len(g.commands) > 0 {
+		a.root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
+	}
+	for _, cmd := range g.commands {
+		cmd.GroupID = g.title
+		a.root.AddCommand(cmd)
+		if cmd.Annotations[ofApplication] == "" {
+			a.addOldFlags(cmd.Name(), cmd)
+			addOtherFlagNames(cmd)
+		}
+	}
 }
 
 func newWorker(name string, reg *waybill.Registry) *app {

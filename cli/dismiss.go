@@ -41,7 +41,7 @@ later. To deliver missed events, use "bridge replay". To dismiss failed deliveri
 			})
 		},
 	}
-	cmd.Flags().Func("receiver", "only the events of the receiver with this `key`", once(&receiver))
+	cmd.Flags().Func("receiver", "only the events of the receiver with this `name`", once(&receiver))
 	c.addQuestionFlags(cmd, "events")
 	return cmd
 }

@@ -3,16 +3,19 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 func (a *app) errorsCommand() *cobra.Command {
 	var since time.Time
+	var receiver string
 	cmd := a.look(&cobra.Command{
 		Use:   "errors",
 		Short: "Show why attempts failed, most frequent cause first",
@@ -35,10 +38,23 @@ ATTEMPTS counts failed attempts, and FAILED the deliveries that have no further 
 		if err != nil {
 			return err
 		}
+		if receiver != "" {
+			key, err := ops.ReceiverKey(cmd.Context(), st, receiver)
+			if err != nil {
+				return err
+			}
+			causes = slices.DeleteFunc(causes, func(cause ops.Cause) bool { return cause.Receiver != key })
+			if len(causes) == 0 { // the name can be misspelled
+				if _, _, err := ops.List(cmd.Context(), st, store.Filter{Receiver: key, Status: waybill.Failed}); err != nil {
+					return err
+				}
+			}
+		}
 		return printAs(cmd, causes, func(out io.Writer) { printCauses(out, causes, since, now) })
 	})
 	cmd.Flags().Func("since", "only attempts that ended since this `time`, as in 90m, 2d or 06:33 (UTC) (default 1h)",
 		sinceTime(&since))
+	cmd.Flags().Func("receiver", "only attempts of the receiver with this `name`", once(&receiver))
 	return cmd
 }
 
@@ -50,8 +66,8 @@ func printCauses(out io.Writer, causes []ops.Cause, since, now time.Time) {
 	table := newTable(1, "RECEIVER", "ATTEMPTS", "FAILED", "FIRST (UTC)", "LAST (UTC)", "DELIVERY", "ERROR")
 	table.lastLeft = true
 	for _, cause := range causes {
-		table.add(cause.Receiver, cause.Attempts, cause.Failed, ops.Clock(cause.First, now), ops.Clock(cause.Last, now),
-			cause.Delivery, ops.Brief(cause.Error))
+		table.add(ops.ReceiverName(cause.Receiver), cause.Attempts, cause.Failed,
+			ops.Clock(cause.First, now), ops.Clock(cause.Last, now), cause.Delivery, ops.Brief(cause.Error))
 	}
 	table.print(out)
 }

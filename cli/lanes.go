@@ -32,8 +32,12 @@ func (a *app) lanesCommand() *cobra.Command {
 func (a *app) printLanes(out io.Writer, report *ops.Report) {
 	lanes := newTable(1, "LANE", "OWED", "RELAYS", "WORKERS", "QUEUE LEASE", "RECEIVERS")
 	for _, lane := range report.Lanes {
+		var receivers []string
+		for _, key := range lane.Receivers {
+			receivers = append(receivers, ops.ReceiverName(key))
+		}
 		lanes.add(lane.Name, lane.Owed, lane.Relays, lane.Workers, advice.Span(lane.QueueLease),
-			strings.Join(lane.Receivers, ", "))
+			strings.Join(receivers, ", "))
 	}
 	lanes.lastLeft = true
 	lanes.print(out)
@@ -55,6 +59,9 @@ func (a *app) printPauses(out io.Writer, report *ops.Report) {
 			continue
 		}
 		fmt.Fprint(out, separator, pauseText(*pause, report.At), "\n")
+		if pause.AsynqQueue != "" { // its operator may not know this way
+			a.printFix(out, report.ResumeCommand(*pause))
+		}
 		separator = ""
 	}
 	a.printOtherPauses(out, report, separator)

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,10 +37,12 @@ for one key in place of that. --reset deletes only the values of the selected on
   bridge limit crm.sync --reset`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request.Receiver = strings.Join(args, "")
+			if err := receiverArgument(args, &request.Receiver); err != nil {
+				return err
+			}
 			given := request.LimitValues != ops.LimitValues{}
 			switch {
-			case request.Receiver == "" && (given || request.Reset || len(args) > 0):
+			case request.Receiver == "" && (given || request.Reset):
 				return usagef("name a receiver")
 			case request.PerKey && request.Target != "":
 				return usagef("--per-key and --target exclude each other: remove one")
@@ -50,7 +51,7 @@ for one key in place of that. --reset deletes only the values of the selected on
 			}
 			changes := given || request.Reset
 			a.unusedIf(!changes, cmd, "it needs a value or --reset", "per-key", "target", "reason")
-			return a.withStore(cmd, func(st store.Store) error {
+			return a.withReceiver(cmd, &request.Receiver, func(st store.Store) error {
 				if changes {
 					if err := a.setLimit(cmd, st, request, action); err != nil {
 						return err
@@ -61,6 +62,7 @@ for one key in place of that. --reset deletes only the values of the selected on
 		},
 	})
 	flags := cmd.Flags()
+	flags.Func("receiver", "`name` of the receiver, instead of the argument", once(&request.Receiver))
 	flags.Func("rate", "`runs` that may start, as in 20/s or 100/m, or none", limitValue(&request.Rate, parse.Rate))
 	flags.Func("burst", "`N` runs of the rate may start together (default one second of the rate)",
 		limitValue(&request.Burst, parse.Int))
@@ -113,7 +115,7 @@ func (a *app) printLimits(cmd *cobra.Command, st store.Store, receiver string) e
 			if l.Set != nil {
 				set = fmt.Sprintf("%s, by %s at %s UTC", l.Set, l.By, l.Since.UTC().Format(time.DateTime))
 			}
-			table.add(l.Receiver, subject, l.InForce, l.Declared, set)
+			table.add(ops.ReceiverName(l.Receiver), subject, l.InForce, l.Declared, set)
 		}
 		table.print(out)
 		for _, l := range limits {

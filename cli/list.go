@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,10 @@ func (a *app) listCommand() *cobra.Command {
 	}, func(cmd *cobra.Command, st store.Store) error {
 		if filter.Limit < 1 || cmd.Flags().Changed("after") && filter.Before < 1 {
 			return usagef("--limit and --after must be 1 or more")
+		}
+		var err error
+		if filter.Receiver, err = ops.ReceiverKey(cmd.Context(), st, filter.Receiver); err != nil {
+			return err
 		}
 		page, next, err := ops.List(cmd.Context(), st, filter)
 		if err != nil {
@@ -51,20 +56,34 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 		fmt.Fprintln(out, "no deliveries")
 		return
 	}
-	table := newTable(7, "DELIVERY", "EVENT", "NAME", "RECEIVER", "ATTEMPTS", "STATUS (UTC)", "ERROR")
+	heading := []string{"DELIVERY", "EVENT", "NAME", "RECEIVER", "ATTEMPTS", "STATUS (UTC)", "ERROR"}
+	hasTasks := slices.ContainsFunc(deliveries, func(d store.Delivery) bool { return d.TaskID != "" })
+	if hasTasks {
+		heading = slices.Insert(heading, 2, "TASK")
+	}
+	table := newTable(len(heading), heading...)
 	for _, d := range deliveries {
 		attempts := fmt.Sprintf("%d of %d", d.Attempts, d.MaxAttempts)
 		if d.Unplanned {
 			attempts = "unplanned"
 		}
-		table.add(d.ID, d.EventID, cmp.Or(d.Event, "(deleted)"), receiverText(d.Receiver, d.Target), attempts,
-			statusText(d, now), ops.Brief(d.LastError))
+		if d.Target == d.TaskType { // the name has it
+			d.Target = ""
+		}
+		cells := []any{
+			d.ID, d.EventID, cmp.Or(d.TaskType, d.Event, "(deleted)"), receiverText(d.Receiver, d.Target), attempts,
+			statusText(d, now), ops.Brief(d.LastError),
+		}
+		if hasTasks {
+			cells = slices.Insert(cells, 2, any(cmp.Or(ops.Brief(d.TaskID), "-")))
+		}
+		table.add(cells...)
 	}
 	table.print(out)
 }
 
 func receiverText(receiver, target string) string {
-	return strings.TrimSpace(receiver + " " + ops.Brief(target))
+	return strings.TrimSpace(ops.ReceiverName(receiver) + " " + ops.Brief(target))
 }
 
 // statusText is the status of a delivery with its time.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -62,7 +63,9 @@ The files of the database do not shrink, because the database uses the free spac
 				if err != nil {
 					return err
 				}
-				if pruned.Payloads > 0 {
+				if pruned.Payloads > 0 && p.DryRun {
+					fmt.Fprintf(cmd.OutOrStdout(), "would also delete payloads of other events: %d\n", pruned.Payloads)
+				} else if pruned.Payloads > 0 {
 					fmt.Fprintf(cmd.OutOrStdout(), "payloads of other events: %d\n", pruned.Payloads)
 				}
 				if events > 0 && !p.DryRun {
@@ -104,7 +107,7 @@ func addPruneBatchFlag(flags *pflag.FlagSet, name string, rows *int) {
 	flags.Func(name, usage, func(text string) (err error) {
 		*rows, err = parse.Int(text)
 		if err == nil && (*rows < 1 || *rows > math.MaxInt32) {
-			return fmt.Errorf("use 1 to %d", math.MaxInt32)
+			return fmt.Errorf("use 1 to %s", words.Grouped(math.MaxInt32))
 		}
 		return err
 	})

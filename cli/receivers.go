@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -69,7 +70,7 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 	table := newTable(3, "RECEIVER", "EVENT", "LANE", "LEASE", "TIMEOUT", "ATTEMPTS")
 	table.lastLeft = true
 	for _, d := range declarations {
-		attempts := plural(d.MaxAttempts, "attempt", "attempts")
+		attempts := words.Count(d.MaxAttempts, "attempt", "attempts")
 		if d.AttemptsSpan > 0 {
 			attempts += " in " + daysAndHours(d.AttemptsSpan)
 		}
@@ -77,7 +78,8 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 		if d.Events != nil {
 			events = strings.Join(*d.Events, ", ")
 		}
-		table.add(d.Receiver, events, d.Lane, advice.Span(d.Lease), advice.Span(d.Timeout), attempts)
+		table.add(ops.ReceiverName(d.Receiver), events, d.Lane,
+			advice.Span(d.Lease), advice.Span(d.Timeout), attempts)
 	}
 	table.print(out)
 	printFlows(out, declarations)
@@ -87,7 +89,7 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 func printReported(out io.Writer, reported []ops.Declaration) {
 	table := newTable(2, "RECEIVER", "LANE")
 	for _, d := range reported {
-		table.add(d.Receiver, cmp.Or(d.Lane, "-"))
+		table.add(ops.ReceiverName(d.Receiver), cmp.Or(d.Lane, "-"))
 	}
 	table.print(out)
 	printFlows(out, reported)
@@ -99,7 +101,7 @@ func printFlows(out io.Writer, declarations []ops.Declaration) {
 	table := newTable(2, "RECEIVER", "FLOW")
 	for _, d := range declarations {
 		if d.Flow != nil {
-			table.add(d.Receiver, d.Flow)
+			table.add(ops.ReceiverName(d.Receiver), d.Flow)
 		}
 	}
 	if len(table.rows) > 1 {
@@ -151,7 +153,7 @@ func printSuccesses(cmd *cobra.Command, st store.Store, quietFor time.Duration) 
 			if last := success.Last; last != nil {
 				at, ago = last.Format("2006-01-02 15:04"), ops.Span(now.Sub(*last))
 			}
-			table.add(success.Receiver, cmp.Or(success.Lane, "-"), at, ago)
+			table.add(ops.ReceiverName(success.Receiver), cmp.Or(success.Lane, "-"), at, ago)
 		}
 		table.print(out)
 	})

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -31,6 +30,9 @@ Receivers that are declared in Go need the program that declares them.`,
   bridge replay --receiver audit.log --event-name order.placed --dry-run
   bridge replay --reopen 41 42`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if kind, ids := cutKind(args); kind == ofEvent {
+				args = ids
+			}
 			if r.Events.IDs, err = parseIDs(args); err != nil {
 				return err
 			}
@@ -41,9 +43,9 @@ Receivers that are declared in Go need the program that declares them.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.Func("receiver", "`key` of a receiver; repeat the flag for several", func(key string) error {
+	flags.Func("receiver", "`name` of a receiver; repeat the flag for several", func(key string) error {
 		if key == "" {
-			return errors.New("the value is empty")
+			return errEmpty
 		}
 		r.Receivers = append(r.Receivers, key)
 		return nil
@@ -99,7 +101,7 @@ func (r *replay) run(cmd *cobra.Command, st store.Store) error {
 	}
 	changed, err := r.action.run(cmd)
 	if r.Reopen && (err == nil || changed > 0) {
-		fmt.Fprintf(cmd.OutOrStdout(), "added: %d\nreopened: %d\n", did.Added, did.Reopened)
+		fmt.Fprintf(cmd.OutOrStdout(), "%s: %d\n%s: %d\n", r.would("added"), did.Added, r.would("reopened"), did.Reopened)
 	}
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -74,7 +75,7 @@ func (a *app) printBackoffs(cmd *cobra.Command, st store.Store, lane, receiver s
 	waiting, err := ops.Backoffs(cmd.Context(), st, lane, receiver)
 	for _, backoff := range waiting {
 		to := " to " + printable(backoff.Receiver)
-		text := plural(int(backoff.Rows), "delivery"+to+" waits for its next attempt",
+		text := words.Count(backoff.Rows, "delivery"+to+" waits for its next attempt",
 			"deliveries"+to+" wait for their next attempt")
 		fmt.Fprintln(cmd.OutOrStdout(), text)
 		a.printFix(cmd.OutOrStdout(), backoff.Fix)

@@ -22,8 +22,10 @@ func (a *app) retryCommand() *cobra.Command {
 		Short: "Send failed deliveries again",
 		Long: `Send failed deliveries again, the oldest first. They get all their attempts again.
 
-Select them by id or with flags. With --now, the command also takes the pending deliveries
-that wait for their next attempt. With --status it takes only that status.
+Select them by id or with flags. An ID is the number of a delivery, or the id of an Asynq
+task. "event 4711" and "task 4711" say what a number is. With --now, the command also takes
+the pending deliveries that wait for their next attempt. With --status it takes only that
+status. It takes a task that was deleted in Asynq only by its id.
 
 A delivery that is scheduled for later keeps its time, also if it was cancelled. With
 --early it is due now.
@@ -32,16 +34,13 @@ With --wait it sends only one delivery, the oldest that waits or has failed, and
 answer. This shows whether a destination works again.`,
 		Example: `  bridge retry --receiver crm.notify --since 06:33 --rate 20/s
   bridge retry --wait --receiver crm.notify`,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if r.filter.IDs, err = parseIDs(args); err != nil {
-				return err
-			}
-			if err := r.check(); err != nil {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := r.check(args); err != nil {
 				return err
 			}
 			a.unusedIf(!r.wait, cmd, "it needs --wait", "timeout")
 			a.unusedIf(r.wait, cmd, "--wait sends one delivery", "rate", "limit")
-			return a.withStore(cmd, func(st store.Store) error {
+			return a.withSelection(cmd, args, &r.filter, func(st store.Store) error {
 				r.store = st
 				if r.wait {
 					return r.attempt(cmd)
@@ -74,13 +73,14 @@ type retry struct {
 	timeout time.Duration
 }
 
-func (r *retry) check() error {
+func (r *retry) check(args []string) error {
+	_, ids := cutKind(args)
 	switch {
-	case r.wait && (len(r.filter.IDs) > 1 || r.DryRun):
+	case r.wait && (len(ids) > 1 || r.DryRun):
 		return usagef("--wait sends one delivery: omit the other ids and --dry-run")
 	case r.timeout <= 0:
 		return usagef("--timeout %s: use a time above 0", r.timeout)
-	case reflect.ValueOf(r.filter).IsZero():
+	case len(ids) == 0 && reflect.ValueOf(r.filter).IsZero():
 		return usagef("name deliveries, or select them with --receiver, --event, --error, --since, --target or --status")
 	}
 	return nil
@@ -101,7 +101,7 @@ func (r *retry) run(cmd *cobra.Command) error {
 		if err := explainDeliveries(cmd, r.store, r.filter.IDs, retried); err != nil || retried >= len(r.filter.IDs) {
 			return err
 		}
-		return r.suggestEarly(cmd)
+		return cmp.Or(r.suggestStatus(cmd), r.suggestEarly(cmd))
 	case retried == 0:
 		return r.explainNone(cmd)
 	}
@@ -125,6 +125,23 @@ func (r *retry) explainNone(cmd *cobra.Command) error {
 	return r.suggestEarly(cmd)
 }
 
+// suggestStatus names the flag for deliveries that a retry takes only if it is asked to.
+func (r *retry) suggestStatus(cmd *cobra.Command) error {
+	if r.filter.Status != "" {
+		return nil
+	}
+	for _, status := range []waybill.Status{waybill.Cancelled, waybill.Succeeded} {
+		found, err := r.store.Deliveries(cmd.Context(), store.Filter{IDs: r.filter.IDs, Status: status, Limit: 1})
+		if err != nil {
+			return err
+		}
+		if len(found) > 0 {
+			fmt.Fprintf(cmd.OutOrStdout(), "a %s delivery is sent only with --status %[1]s\n", status)
+		}
+	}
+	return nil
+}
+
 // suggestEarly names --early if the filter has scheduled deliveries that it would send.
 func (r *retry) suggestEarly(cmd *cobra.Command) error {
 	if r.Early || r.filter.Status.Settled() {
@@ -146,7 +163,11 @@ func (r *retry) explainPause(cmd *cobra.Command) error {
 	}
 	why, fix, err := ops.Paused(cmd.Context(), r.store, r.filter.Receiver)
 	if err == nil && why != "" {
-		fmt.Fprintf(cmd.OutOrStdout(), "they wait, because %s\n", printable(why))
+		wait := "they wait"
+		if r.DryRun {
+			wait = "they would wait"
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "%s, because %s\n", wait, printable(why))
 		r.app.printFix(cmd.OutOrStdout(), fix)
 	}
 	return err
@@ -172,7 +193,7 @@ func (r *retry) attempt(cmd *cobra.Command) (err error) {
 	answer := cmp.Or(ended.Error, ended.Answer, ended.Outcome)
 	took := ops.Span(ended.EndedAt.Sub(ended.TakenAt))
 	fmt.Fprintf(cmd.OutOrStdout(), "delivery %d to %s: %s in %s\n",
-		ended.DeliveryID, printable(ended.Receiver), printable(ops.Brief(answer)), took)
+		ended.DeliveryID, printable(ops.ReceiverName(ended.Receiver)), printable(ops.Brief(answer)), took)
 	if waybill.Status(ended.Outcome) == waybill.Succeeded {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -34,15 +35,16 @@ type showFlags struct {
 func (a *app) showCommand() *cobra.Command {
 	var f showFlags
 	cmd := withJSON(&cobra.Command{
-		Use:   "show delivery ID | show event ID | show TASK | show --payload KEY=VALUE",
+		Use:   "show ID | show event ID | show --payload KEY=VALUE",
 		Short: "Show what happened to a delivery or an event",
 		Long: `Show what happened to a delivery or an event.
 
 The first line about a delivery says in one sentence whether it has arrived, or why it has
 not and what happens next.
 
-TASK is the id of an Asynq task, as asynqmon shows it. The command finds it if it was recorded
-with asynq.Outbox. A task of an earlier release must be in the newest 100,000 events.
+ID is the number of a delivery, or the id of an Asynq task as asynqmon shows it. If the ids of
+your tasks are numbers, write "delivery 4711" or "task 4711". The command finds a task that
+asynq.Outbox has recorded. One of an earlier release must be in the newest 100,000 events.
 
 With --payload, the command searches the newest 100,000 events, or all since --since, for
 a value in their payload. KEY is a name in the payload, and customer.email one inside
@@ -52,7 +54,7 @@ customer. It prints the newest 20 events that match. No payload is printed witho
 The table about a delivery also says who retried or cancelled it, when and why. All that
 operators did is in events: search for action=retry, or for replay, cancel, prune, pause,
 resume, limit, dismiss, unsubscribe, retry_incoming or delete_incoming.`,
-		Example: `  bridge show delivery 18012
+		Example: `  bridge show 18012
   bridge show event 4711 --show-payload
   bridge show 1f0c2a4e-7e1d-4b0e-9d5a-2f5f8f6f4a01
   bridge show --payload customer.email=ann@example.org --since 2d
@@ -72,34 +74,31 @@ resume, limit, dismiss, unsubscribe, retry_incoming or delete_incoming.`,
 
 func (a *app) show(cmd *cobra.Command, args []string, f showFlags) error {
 	search := cmd.Flags().Changed("payload")
-	named := len(args) > 0 && (args[0] == "delivery" || args[0] == "event")
+	kind, ids := cutKind(args)
 	switch {
 	case search && len(args) > 0:
 		return usagef("--payload excludes %s: remove one", args[0])
 	case search:
 		return a.showFound(cmd, f)
-	case len(args) == 0, named != (len(args) == 2):
+	case len(ids) != 1, kind == "" && (ids[0] == ofDelivery || ids[0] == ofEvent):
 		return usagef("write delivery ID, event ID, the id of an Asynq task, or --payload KEY=VALUE")
 	case !f.since.IsZero():
 		return usagef("--since needs --payload")
 	}
-	id := int64(0)
-	if named {
-		var err error
-		if id, err = parse.ID(args[1]); err != nil {
-			return usagef("the id of %s %q is not a number", args[0], args[1])
-		}
+	id, err := parse.ID(ids[0])
+	if err != nil && (kind == ofDelivery || kind == ofEvent) {
+		return usagef("the id of %s %q is not a number", kind, ids[0])
 	}
 	return a.withStore(cmd, func(st store.Store) (err error) {
-		if args[0] == "event" {
+		if kind == ofEvent {
 			event, err := ops.Event(cmd.Context(), st, id, f.showPayload)
 			if err != nil {
 				return err
 			}
 			return printAs(cmd, event, func(out io.Writer) { a.printEvent(out, event) })
 		}
-		if !named {
-			if id, err = ops.FindTask(cmd.Context(), st, args[0]); err != nil {
+		if kind != ofDelivery {
+			if id, err = a.shownID(cmd.Context(), st, kind, ids[0]); err != nil {
 				return err
 			}
 		}
@@ -129,7 +128,7 @@ func (a *app) showFound(cmd *cobra.Command, f showFlags) error {
 		if err != nil {
 			return err
 		}
-		found := plural(len(events), "event", "events")
+		found := words.Count(len(events), "event", "events")
 		if len(events) == 0 {
 			found = "none; this shows the keys of a payload: " + a.named(command.ShowPayload)
 		} else if len(events) > shownEvents {

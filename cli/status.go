@@ -32,7 +32,8 @@ func (a *app) statusCommand() *cobra.Command {
 		Short: "Say what is wrong and which command helps, and show all receivers",
 		Long: `Say what is wrong and which command helps, and show all receivers.
 
-The first line is OK or the number of problems. The table has a row for each receiver.
+The first line is OK or the number of problems. The table has a row for each receiver, and
+below an Asynq queue a row for each task type.
 IN/MIN and DONE/MIN are the deliveries that arrived and that succeeded, on average over 5
 minutes. DONE IN is when nothing will wait at the present rates, or why that is unknown.
 
@@ -121,7 +122,7 @@ func (a *app) printStatus(cmd *cobra.Command, st store.Store, report *ops.Report
 func (a *app) printReport(out io.Writer, report *ops.Report) {
 	heading := "OK"
 	if n := len(report.Problems); n > 0 {
-		heading = strings.ToUpper(plural(n, "problem", "problems"))
+		heading = strings.ToUpper(words.Count(n, "problem", "problems"))
 	}
 	fmt.Fprintf(out, "%s  %s UTC\n", heading, report.At.Format(time.DateTime))
 	for i, p := range report.Problems {
@@ -156,6 +157,12 @@ func printReceivers(out io.Writer, report *ops.Report) {
 		heading = slices.Insert(heading, 3, "SCHEDULED")
 	}
 	table := newTable(2, heading...)
+	addRow := func(later int64, cells ...any) {
+		if scheduled {
+			cells = slices.Insert(cells, 3, any(words.Grouped(later)))
+		}
+		table.add(cells...)
+	}
 	for _, r := range report.Receivers {
 		in := "-"
 		if r.InPerMinute != nil {
@@ -167,16 +174,40 @@ func printReceivers(out io.Writer, report *ops.Report) {
 		}
 		done = strings.ReplaceAll(cmp.Or(r.State, done), "_", " ")
 		cells := []any{
-			r.Key, cmp.Or(r.Lane, "-"),
+			r.Name, cmp.Or(r.Lane, "-"),
 			words.Grouped(r.Waiting), words.Grouped(r.Running), words.Grouped(r.Retrying), words.Grouped(r.Failed),
 			in, rate(r.DonePerMinute), since(r.Oldest, report.At), done,
 		}
-		if scheduled {
-			cells = slices.Insert(cells, 3, any(words.Grouped(r.Scheduled)))
+		addRow(r.Scheduled, cells...)
+		for _, t := range busiestTypes(r.TaskTypes) {
+			addRow(t.Scheduled, "  "+ops.Brief(t.Type), "",
+				words.Grouped(t.Waiting), words.Grouped(t.Running), words.Grouped(t.Retrying), words.Grouped(t.Failed))
 		}
-		table.add(cells...)
 	}
 	table.print(out)
+}
+
+// shownTypes is how many rows of task types a queue has without --json.
+const shownTypes = 10
+
+// busiestTypes adds up the types with the fewest tasks in the last row.
+func busiestTypes(types []ops.TaskType) []ops.TaskType {
+	if len(types) <= shownTypes {
+		return types
+	}
+	tasks := func(t ops.TaskType) int64 { return t.Waiting + t.Scheduled + t.Running + t.Retrying + t.Failed }
+	types = slices.Clone(types)
+	slices.SortStableFunc(types, func(a, b ops.TaskType) int { return cmp.Compare(tasks(b), tasks(a)) })
+	shown, others := types[:shownTypes-1], types[shownTypes-1:]
+	rest := ops.TaskType{Type: words.Grouped(len(others)) + " other types"}
+	for _, t := range others {
+		rest.Waiting += t.Waiting
+		rest.Scheduled += t.Scheduled
+		rest.Running += t.Running
+		rest.Retrying += t.Retrying
+		rest.Failed += t.Failed
+	}
+	return append(shown, rest)
 }
 
 // rate formats a number per minute. Below 10 it keeps a digit after the point.
@@ -207,7 +238,7 @@ func footer(report *ops.Report) string {
 	}
 	slices.Sort(digests)
 	digests = slices.Compact(digests)
-	parts := []string{plural(len(relays), "relay", "relays") + ", " + plural(workers, "worker", "workers")}
+	parts := []string{words.Count(len(relays), "relay", "relays") + ", " + words.Count(workers, "worker", "workers")}
 	switch {
 	case len(digests) == 1:
 		parts[0] += ", same receivers (" + printable(digests[0]) + ")"
@@ -215,7 +246,7 @@ func footer(report *ops.Report) string {
 		parts[0] += ", DIFFERENT RECEIVERS"
 	}
 	if slots > 0 {
-		parts = append(parts, fmt.Sprintf("%s, %d busy", plural(slots, "slot", "slots"), min(busy, int64(slots))))
+		parts = append(parts, fmt.Sprintf("%s, %d busy", words.Count(slots, "slot", "slots"), min(busy, int64(slots))))
 	}
 	if queues := queuesText(report); queues != "" {
 		parts = append(parts, queues)
@@ -248,7 +279,7 @@ func queuesText(report *ops.Report) string {
 	if asked == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s, %s waiting", plural(asked, "queue", "queues"), plural(waiting, "message", "messages"))
+	return fmt.Sprintf("%s, %s waiting", words.Count(asked, "queue", "queues"), words.Count(waiting, "message", "messages"))
 }
 
 func isKind(p ops.Problem, kind problem.Kind) bool { return p.Kind == string(kind) }
@@ -261,7 +292,7 @@ func printWaits(out io.Writer, report *ops.Report) {
 		if r.Waits == nil || r.Waits.Text == "" || slices.ContainsFunc(report.Problems, explains) {
 			continue
 		}
-		text := r.Key + ": " + r.Waits.Text
+		text := r.Name + ": " + r.Waits.Text
 		if r.Waits.Reason != "" {
 			text += "; more workers do not help"
 		}

@@ -13,6 +13,7 @@ import (
 
 func (a *app) unsubscribeCommand() *cobra.Command {
 	c := action{done: "dropped"}
+	var receiver string
 	cmd := &cobra.Command{
 		Use:   "unsubscribe RECEIVER",
 		Short: "End the subscription of a receiver",
@@ -26,12 +27,13 @@ Also remove the receiver or its Subscribe. Otherwise its relay subscribes again 
 		Example: `  bridge unsubscribe billing.invoice --dry-run
   bridge unsubscribe billing.invoice --reason 'the service is removed'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) != 1 {
+			if receiverArgument(args, &receiver) != nil || receiver == "" {
 				return usagef("name one receiver, as `bridge subscriptions` prints it")
 			}
-			return a.withStore(cmd, func(st store.Store) error { return unsubscribe(cmd, st, args[0], &c) })
+			return a.withStore(cmd, func(st store.Store) error { return unsubscribe(cmd, st, receiver, &c) })
 		},
 	}
+	cmd.Flags().Func("receiver", "`name` of the receiver, instead of the argument", once(&receiver))
 	c.addQuestionFlags(cmd, "events")
 	return cmd
 }

@@ -123,6 +123,8 @@ func LoadWith(reg *waybill.Registry, path string, opts Options) error {
 	data, err := textfile.Read(path, maxFile)
 	if _, inText := errors.AsType[*textfile.Error](err); inText {
 		return err
+	} else if errors.Is(err, textfile.ErrTooLong) {
+		return fmt.Errorf("read receivers: %w: split the file, and repeat --receivers", err)
 	} else if err != nil {
 		return fmt.Errorf("read receivers: %w: correct the path of the file", err)
 	}

@@ -50,12 +50,17 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 	setting.Receiver = request.Receiver
 	state := states[request.Receiver]
 	after := limitAfter(state, setting)
-	change.Text = fmt.Sprintf("the limit for %s of %s is %s", after.Subject(), after.Receiver, after.InForce)
+	is := "is"
+	if action.DryRun {
+		is = "would be"
+	}
+	subject := after.Subject() + " of " + ReceiverName(after.Receiver)
+	change.Text = fmt.Sprintf("the limit for %s %s %s", subject, is, after.InForce)
 	if after.InForce.Concurrency == 0 && after.InForce.Rate == 0 {
-		change.Text = fmt.Sprintf("there is no limit for %s of %s", after.Subject(), after.Receiver)
+		change.Text = fmt.Sprintf("there %s no limit for %s", is, subject)
 	}
 	if request.Reset && after.Set == nil {
-		change.Text = "nothing is reset, because no operator has set a value: " + change.Text
+		change.Text = "nothing " + is + " reset, because no operator has set a value: " + change.Text
 		return change, nil
 	}
 	if !request.Reset {

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -162,7 +163,8 @@ func readSet(text string, visit func(member)) (*Set, error) {
 		visit(next)
 		last = next
 	}
-	return nil, fmt.Errorf("the set has more than %d deliveries: select fewer, or use the command line", maxParsedSet)
+	return nil, fmt.Errorf("the set has more than %s deliveries: select fewer, or use the command line",
+		words.Grouped(maxParsedSet))
 }
 
 func readTagged(r io.ByteReader) (int64, uint32, error) {

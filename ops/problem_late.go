@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/share"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -133,8 +134,7 @@ func (r *Report) addLate(lane string, receivers []*Receiver) {
 	// A key that has its share of the slots waits although some are free.
 	hasShare := func(receiver *Receiver) bool { return receiver.flow != nil && receiver.flow.Keys[flow.Share] > 0 }
 	if (busy >= slots || slices.ContainsFunc(receivers, hasShare)) && !slices.ContainsFunc(receivers, r.hasLongRun) {
-		remedy.Advice = "all runs are short, so another worker helps, unless the destination is at its limit:"
-		remedy.Command = command.Start("worker", lane)
+		remedy = r.moreWorkers(lane, receivers[0])
 	}
 	since, deliveries, wait := r.wait(receivers)
 	rates := fmt.Sprintf("%.0f come in and %.0f are done each minute", in, done)
@@ -144,6 +144,32 @@ func (r *Report) addLate(lane string, receivers []*Receiver) {
 		Details: []string{fmt.Sprintf("%s; %d of %d slots of the lane are busy", rates, busy, slots)},
 		Remedy:  remedy,
 	})
+}
+
+// moreWorkers advises "bridge worker" only if the lane has such a process. That command cannot serve an outbox,
+// a queue inside one process, or a lane that runs in its relay.
+func (r *Report) moreWorkers(lane string, receiver *Receiver) problem.Remedy {
+	const advice = "all runs are short, so %s helps, unless the destination is at its limit"
+	if stored.OfOutbox(receiver.Key) {
+		more := "another process of your program"
+		if receiver.AsynqQueue != "" {
+			more = "another Asynq server or a higher Concurrency"
+		}
+		return problem.Remedy{Advice: fmt.Sprintf(advice, more) + "; this shows the slots:", Command: command.Processes}
+	}
+	relays := map[string]bool{}
+	for _, process := range r.Processes {
+		if process.Kind == "relay" && slices.Contains(process.Lanes, lane) {
+			relays[ProcessName(process.ID)] = true
+		}
+	}
+	isAlone := func(p Process) bool {
+		return p.Kind == "worker" && slices.Contains(p.Lanes, lane) && !relays[ProcessName(p.ID)]
+	}
+	if slices.ContainsFunc(r.Processes, isAlone) {
+		return problem.Remedy{Advice: fmt.Sprintf(advice, "another worker") + ":", Command: command.Start("worker", lane)}
+	}
+	return problem.Remedy{Advice: fmt.Sprintf(advice, "another process") + ":", Command: command.Run}
 }
 
 func (r *Report) hasLongRun(receiver *Receiver) bool {

@@ -218,6 +218,7 @@ func (r *Report) addMisses(kind port.MissKind, group *missGroup) {
 	}
 	got := "no delivery"
 	var details []string
+	var otherwise string
 	switch kind {
 	case port.Unordered:
 		got = "a delivery without a key, and so without order,"
@@ -225,15 +226,15 @@ func (r *Report) addMisses(kind port.MissKind, group *missGroup) {
 		details = append(details, "a prune has deleted them or their payloads")
 	case port.Missed:
 		if absent := slices.DeleteFunc(slices.Clone(group.receivers), r.isServed); len(absent) > 0 {
-			details = append(details, fmt.Sprintf("no running process declares %s; if it is removed, use `%s`",
-				absent[0], command.DismissEvents(string(kind), absent[0])))
+			details = append(details, "no running process declares "+absent[0])
+			otherwise = "if it is removed, use `" + command.DismissEvents(string(kind), absent[0]) + "`"
 		}
 	}
 	r.add(problem.Finding{
 		Kind: problem.Kind(kind), Receivers: group.receivers, Since: group.since, Deliveries: int64(len(group.events)),
 		What: fmt.Sprintf("%s got %s for %s since %s, the last one is %s %d",
 			names(group.receivers), got, count, r.clock(group.since), newest.Event, newest.EventID),
-		Details: details,
+		Details: details, Otherwise: otherwise,
 	})
 }
 

@@ -180,8 +180,9 @@ func FindTask(ctx context.Context, st store.Store, id string) (delivery int64, e
 	if _, err := strconv.ParseInt(id, 10, 64); err == nil {
 		number = id
 	}
-	return 0, fmt.Errorf("the newest 100,000 events have no Asynq task with the id %q: correct it, or use `%s`, `%s` or `%s`",
-		id, command.ShowDelivery(number), command.ShowEvent(number), command.ShowByValue)
+	const text = "the newest 100,000 events have no Asynq task with the id %q: correct it, or use `%s`, `%s` or `%s`"
+	return 0, &NotFoundError{fmt.Sprintf(text,
+		id, command.ShowDelivery(number), command.ShowEvent(number), command.ShowByValue)}
 }
 
 // eventsOfTask looks into the index first. Tasks of earlier releases are not in it.

@@ -50,6 +50,9 @@ func FromHeader(header string, role Role, payloads bool) func(*http.Request) (Us
 // program htpasswd -nB makes hashes.
 func FromFile(path string) (func(*http.Request) (User, bool), error) {
 	text, err := textfile.ReadLoose(path, maxUsersFile)
+	if errors.Is(err, textfile.ErrTooLong) {
+		return nil, fmt.Errorf("%w: remove users, or correct the path", err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -41,7 +41,7 @@ func readForm(w http.ResponseWriter, r *http.Request) (err error) {
 	defer client.SetReadDeadline(time.Time{})
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxForm))
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return fmt.Errorf("it has more than %s bytes", number(maxForm))
+		return fmt.Errorf("it has more than %d MiB: select fewer deliveries, or use the command line", maxForm>>20)
 	}
 	if err != nil || len(body) == 0 {
 		return err

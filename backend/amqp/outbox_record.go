@@ -139,7 +139,7 @@ func (m *publishing) check() error {
 	}
 	const limit = maxFrame - 10*maxText // the rest is for the other properties
 	if size := wireSize(m.Headers); size > limit {
-		return fmt.Errorf("the headers have %d bytes: the limit is %d", size, limit)
+		return fmt.Errorf("the headers have %d bytes: the limit is %d, so move data to the body", size, limit)
 	}
 	return nil
 }

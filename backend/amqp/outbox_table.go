@@ -26,7 +26,8 @@ func encodeTable(table amqp.Table) (string, error) {
 		return "", fmt.Errorf("the headers: %w", err)
 	}
 	if len(text) > maxHeaders {
-		return "", fmt.Errorf("the headers have %d bytes: the limit is %d", len(text), maxHeaders)
+		return "", fmt.Errorf("the headers have %d bytes: the limit is %d, so move data to the body",
+			len(text), maxHeaders)
 	}
 	return string(text), nil
 }

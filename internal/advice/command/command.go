@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/escape"
 )
 
@@ -45,7 +46,20 @@ func Rename(text, program string) string {
 // All runs each command if the one before it has succeeded.
 func All(commands ...string) string { return strings.Join(commands, " && ") }
 
-func receiverFlag(key string) string { return " --receiver " + escape.Shell(key) }
+func receiverFlag(key string) string {
+	if queue := stored.AsynqQueue(key); queue != "" {
+		return " --queue " + escape.Shell(queue)
+	}
+	return " --receiver " + escape.Shell(key)
+}
+
+// targetFlag is empty for deliveries without a key, because the flag refuses an empty value.
+func targetFlag(target string) string {
+	if target == "" {
+		return ""
+	}
+	return " --target " + escape.Shell(target)
+}
 
 func sinceFlag(since time.Time) string { return " --since " + since.UTC().Format(time.RFC3339) }
 
@@ -64,7 +78,7 @@ func ListNewest(receiver string) string { return "bridge list --limit 5" + recei
 
 // ListKey lists the deliveries of one key.
 func ListKey(receiver, target string) string {
-	return "bridge list" + receiverFlag(receiver) + " --target " + escape.Shell(target)
+	return "bridge list" + receiverFlag(receiver) + targetFlag(target)
 }
 
 // ShowDelivery shows a delivery. The id can be a placeholder.
@@ -95,7 +109,7 @@ func RetryNow(receiver string) string { return "bridge retry --now" + receiverFl
 
 // RetryKeyNow ends the backoffs of one key.
 func RetryKeyNow(receiver, target string) string {
-	return RetryNow(receiver) + " --target " + escape.Shell(target)
+	return RetryNow(receiver) + targetFlag(target)
 }
 
 // RetryEarly runs deliveries before they are due.
@@ -167,8 +181,11 @@ func LimitEachKey(receiver string, concurrency int) string {
 	return fmt.Sprint("bridge limit --per-key --concurrency ", concurrency) + lastArgument(receiver)
 }
 
-// lastArgument also works for a name that looks like a flag.
+// lastArgument names a receiver. It also works for a name that looks like a flag.
 func lastArgument(name string) string {
+	if stored.AsynqQueue(name) != "" {
+		return receiverFlag(name)
+	}
 	if strings.HasPrefix(name, "-") {
 		return " -- " + escape.Shell(name)
 	}

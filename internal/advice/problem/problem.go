@@ -61,6 +61,8 @@ type Finding struct {
 	What    string   // the first line of its text
 	Details []string // further lines; empty ones are left out
 	Remedy  Remedy   // only if the cause needs another remedy than that of the table
+	// Otherwise is a command for a special case, with its sentence. It comes before the remedy.
+	Otherwise string
 }
 
 // Receiver returns the receiver, or "" unless the problem concerns exactly one.
@@ -76,6 +78,9 @@ func (f Finding) Describe() (text, command string) {
 	remedy := f.Remedy
 	if remedy.Command == "" {
 		remedy = f.Kind.row().Remedy(f)
+	}
+	if f.Otherwise != "" { // only the last line may have commands, because the others quote errors
+		remedy.Advice = f.Otherwise + "; otherwise " + remedy.Advice
 	}
 	lines := slices.Concat([]string{f.What}, f.Details, []string{remedy.Advice})
 	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })

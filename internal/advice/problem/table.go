@@ -246,7 +246,7 @@ var table = []Row{{
 	Kind:    Polling,
 	Meaning: "A relay gets no notifications, and a pooler is not the reason.",
 	Effect:  KeepsState,
-	Remedy:  always("", command.Processes),
+	Remedy:  always("nothing is lost: remove the cause; this lists the relays:", command.Processes),
 	Buttons: noButtons,
 }, {
 	Kind:    OldTransaction,

@@ -16,7 +16,7 @@ var (
 	ungroup      = strings.NewReplacer(",", "", " ", "", "_", "")
 
 	errComma    = errors.New("write a decimal point instead of the comma, as in 1.5")
-	errTooLarge = errors.New("the number is too large")
+	errTooLarge = errors.New("the number is too large: write at most 18 digits")
 )
 
 // digits returns a decimal number without the separators of its thousands.
@@ -50,8 +50,8 @@ func Int64(text string) (int64, error) {
 // Int is Int64 for an int.
 func Int(text string) (int, error) {
 	n, err := Int64(text)
-	if int64(int(n)) != n {
-		return 0, errTooLarge
+	if int64(int(n)) != n { // on a platform with 32 bits
+		return 0, errors.New("the number is too large: write at most 2,147,483,647")
 	}
 	return int(n), err
 }
@@ -110,7 +110,7 @@ func Rate(text string) (float64, error) {
 	case err != nil || wrongUnit != nil || n < 0:
 		return 0, errors.New("write it like 20/s or 100/m")
 	case n/period.Seconds() > most:
-		return 0, errTooLarge
+		return 0, errors.New("the rate is too large: write at most 1,000,000,000/s")
 	}
 	return n / period.Seconds(), nil
 }

@@ -18,6 +18,7 @@ var (
 		`|(?:UTC?|GMT|Z)\b\)?)`)
 	zoneName = regexp.MustCompile(`^ ?\(?[A-Z]{2}`)
 	weekday  = regexp.MustCompile(`^(MON|TUE|WED|THU|FRI|SAT|SUN)[A-Z]* `)
+	longYear = regexp.MustCompile(`^\+?\d{5,}[-/]\d\d?[-/]\d\d?$|^(\d\d?[- ][A-Z]+|[A-Z]+ \d\d?)[- ]\d{5,}$`)
 	yearLast = regexp.MustCompile(`^\d\d?[-./]\d\d?[-./]\d+$`)
 
 	dateLayouts = []string{
@@ -49,6 +50,9 @@ func Time(text string) (time.Time, error) {
 		if wrong, ok := errors.AsType[*time.ParseError](err); ok && wrong.Message == ": day out of range" {
 			return time.Time{}, errors.New("the month has no such day")
 		}
+	}
+	if longYear.MatchString(date) {
+		return time.Time{}, errors.New("the year is too large: the limit is 9999, so write an earlier time")
 	}
 	if yearLast.MatchString(date) {
 		return time.Time{}, errors.New("the order of day and month is not clear: begin with the year, as in 2026-12-01")

@@ -1,0 +1,173 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// An id, a receiver or a key must mean the same in every command. So all commands read them with this file.
+
+// addOtherFlagNames adds --key beside --target, and --queue beside --receiver.
+func addOtherFlagNames(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	set := func(name, value string) error {
+		flag := flags.Lookup(name)
+		flag.Changed = true
+		return flag.Value.Set(value)
+	}
+	if flags.Lookup("target") != nil {
+		flags.Func("key", "the same as --target, for the `key` of an order or a limit", func(key string) error {
+			return set("target", key)
+		})
+	}
+	aboutEvents := slices.Contains([]string{"replay", "dismiss", "unsubscribe"}, cmd.Name()) // tasks are never missed
+	if flags.Lookup("receiver") != nil && !aboutEvents {
+		flags.Func("queue", "the same as --receiver, for the Asynq queue with this `name`", func(queue string) error {
+			if queue == "" {
+				return errEmpty
+			}
+			return set("receiver", stored.AsynqOutbox(queue))
+		})
+	}
+}
+
+// receiverArgument sets the receiver of a command that takes it as its argument or with --receiver.
+func receiverArgument(args []string, receiver *string) error {
+	switch {
+	case len(args) == 0:
+		return nil
+	case len(args) > 1 || *receiver != "":
+		return usagef("name only one receiver")
+	case args[0] == "":
+		return usagef("name a receiver")
+	}
+	*receiver = args[0]
+	return nil
+}
+
+// withReceiver is withStore that first replaces the name of a receiver by its key.
+func (a *app) withReceiver(cmd *cobra.Command, receiver *string, f func(st store.Store) error) error {
+	return a.withStore(cmd, func(st store.Store) (err error) {
+		*receiver, err = ops.ReceiverKey(cmd.Context(), st, *receiver)
+		if err != nil {
+			return err
+		}
+		return f(st)
+	})
+}
+
+// The words that can come before ids, as in "retry task 4711".
+const (
+	ofDelivery = "delivery"
+	ofEvent    = "event"
+	ofTask     = "task"
+)
+
+// cutKind removes such a word. One that no id follows is itself an id.
+func cutKind(args []string) (kind string, ids []string) {
+	if len(args) > 1 && slices.Contains([]string{ofDelivery, ofEvent, ofTask}, args[0]) {
+		return args[0], args[1:]
+	}
+	return "", args
+}
+
+// withSelection is withReceiver for a filter. It also adds the ids in the arguments to the filter.
+func (a *app) withSelection(cmd *cobra.Command, args []string, filter *store.Filter, f func(st store.Store) error) error {
+	return a.withReceiver(cmd, &filter.Receiver, func(st store.Store) error {
+		if err := selectIDs(cmd.Context(), st, args, filter); err != nil {
+			return err
+		}
+		return f(st)
+	})
+}
+
+// selectIDs reads a number as a delivery and any other id as an Asynq task, unless a word says what they are.
+func selectIDs(ctx context.Context, st store.Store, args []string, filter *store.Filter) (err error) {
+	kind, args := cutKind(args)
+	if kind == ofEvent {
+		if filter.Events != nil || filter.Event != "" {
+			return usagef("name events as arguments or with --event, not both")
+		}
+		filter.Events, err = parseIDs(args)
+		return err
+	}
+	for _, arg := range args {
+		id, err := deliveryID(ctx, st, kind, arg)
+		if err != nil {
+			return err
+		}
+		filter.IDs = append(filter.IDs, id)
+	}
+	return nil
+}
+
+func deliveryID(ctx context.Context, st store.Store, kind, arg string) (int64, error) {
+	if kind == ofTask {
+		return ops.FindTask(ctx, st, arg)
+	}
+	if kind == ofDelivery || isNumber(arg) {
+		return parseID(arg)
+	}
+	id, err := ops.FindTask(ctx, st, arg)
+	if isNotFound(err) {
+		return 0, usagef("%q is not an id: use a number, as `bridge list` prints it, or the id of an Asynq task", arg)
+	}
+	return id, err
+}
+
+// shownID is deliveryID for the command show. Scripts use it with the ids of tasks, which can be numbers. So a
+// number without a word stays a task if there is such a one, and a warning names the exact forms.
+func (a *app) shownID(ctx context.Context, st store.Store, kind, arg string) (int64, error) {
+	if kind != "" {
+		return deliveryID(ctx, st, kind, arg)
+	}
+	id, err := ops.FindTask(ctx, st, arg)
+	switch {
+	case !isNumber(arg):
+		return id, err
+	case isNotFound(err):
+		return parseID(arg)
+	case err == nil:
+		a.log.Warn("this shows an Asynq task, but other commands read a number as a delivery",
+			"for_the_task_write", ofTask+" "+arg, "for_the_delivery_write", ofDelivery+" "+arg)
+	}
+	return id, err
+}
+
+func isNumber(arg string) bool {
+	_, err := parse.ID(arg)
+	return err == nil
+}
+
+func isNotFound(err error) bool {
+	_, notFound := errors.AsType[*ops.NotFoundError](err)
+	return notFound
+}
+
+// parseIDs reads the ids of deliveries or events.
+func parseIDs(args []string) (ids []int64, err error) {
+	for _, arg := range args {
+		id, err := parseID(arg)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
+}
+
+func parseID(arg string) (int64, error) {
+	id, err := parse.ID(arg)
+	if err != nil || id < 1 {
+		return 0, usagef("%q is not an id: use a number, as `bridge list` prints it", arg)
+	}
+	return id, nil
+}

@@ -1,0 +1,209 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/store"
+)
+
+// setupTasks has a queue of an Asynq Outbox with two failed tasks, and commands with only the store.
+// Delivery 1 is the task "first" of type mail, and delivery 2 the task with the given id of type resize.
+func setupTasks(t *testing.T, queue, secondID string) *testBundle {
+	b := setup(t, "")
+	b.receivers, b.backend = "", ""
+	key := stored.AsynqOutbox(queue)
+	s := &troubledShop{T: t, reg: waybill.NewRegistry()}
+	s.reg.Add(waybill.Receiver{
+		Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil },
+		Targets: func(_ context.Context, event *waybill.Event) ([]waybill.Target, error) {
+			return []waybill.Target{{Name: event.Headers["type"]}}, nil
+		},
+	})
+	s.store = sqlitetest.File(t, strings.TrimPrefix(b.store, "sqlite:"), s.reg)
+	for _, task := range [][2]string{{"first", "mail"}, {secondID, "resize"}} {
+		headers := map[string]string{"type": task[1], stored.AsynqHeader: fmt.Sprintf(`{"id":%q,"type":%q}`, task[0], task[1])}
+		event := waybill.Event{Name: key, Payload: []byte("{}"), Headers: headers}
+		_, err := s.store.FireAll(t.Context(), waybill.Envelope{Event: event, DedupeKey: stored.TaskLabel(task[0])})
+		s.must(err)
+	}
+	s.end(key, store.Ack{Status: waybill.Failed, Error: "no answer"})
+	s.must(s.store.Heartbeat(t.Context(), store.Process{
+		ID: "host:1:aa", Kind: "relay", Lanes: []string{"asynq-bulk"}, Receivers: []string{key},
+		Queue: &store.QueueState{Receivers: []string{key}, Flow: true},
+	}))
+	return b
+}
+
+func (b *testBundle) prints(want string, args ...string) {
+	b.t.Helper()
+	if got := b.succeeds(args...); !strings.Contains(got.out, want) {
+		b.t.Errorf("%q prints\n%s\nwant %q in it", args, got.out, want)
+	}
+}
+
+func TestNamesMeanTheSameInEveryCommand(t *testing.T) {
+	t.Parallel()
+	b := setupTasks(t, "bulk", "second")
+	for _, kind := range []struct {
+		spellings []string
+		commands  map[string]string // with a part of the output
+	}{{
+		[]string{"2", "delivery 2", "second", "task second"},
+		map[string]string{
+			"show":             "queue bulk (resize)",
+			"retry --dry-run":  "would be retried: 1\n",
+			"cancel --dry-run": "would be cancelled: 1\n",
+		},
+	}, {
+		[]string{"event 2"},
+		map[string]string{
+			"show":                             "queue bulk (resize)",
+			"retry --dry-run":                  "would be retried: 1\n",
+			"cancel --dry-run --status failed": "would be cancelled: 1\n",
+		},
+	}, {
+		[]string{"--queue bulk", "--receiver bulk", "--receiver waybill.asynq.bulk"},
+		map[string]string{
+			"list":                             "second  resize  queue bulk",
+			"errors":                           "queue bulk",
+			"retry --dry-run":                  "would be retried: 2\n",
+			"cancel --dry-run --status failed": "would be cancelled: 2\n",
+			"limit --concurrency 3":            "of queue bulk is",
+			"pause --reason test":              "queue bulk is paused",
+			"resume":                           "queue bulk ",
+		},
+	}, {
+		[]string{"bulk", "waybill.asynq.bulk"},
+		map[string]string{
+			"limit --concurrency 3": "of queue bulk is", "pause --reason test": "queue bulk is paused", "resume": "queue bulk ",
+		},
+	}, {
+		[]string{"--target resize", "--key resize"},
+		map[string]string{
+			"list":                               "second",
+			"retry --dry-run":                    "would be retried: 1\n",
+			"cancel --dry-run --status failed":   "would be cancelled: 1\n",
+			"limit --queue bulk --concurrency 3": "key resize of queue bulk",
+		},
+	}} {
+		for line, want := range kind.commands {
+			for _, spelling := range kind.spellings {
+				b.prints(want, strings.Fields(line+" "+spelling)...)
+			}
+		}
+	}
+	for _, name := range []string{"list", "errors", "retry", "limit", "resume", "unsubscribe", "replay"} {
+		b.fails(1, []string{`"bluk"`}, name, "--receiver", "bluk")
+	}
+	b.fails(2, []string{"name only one receiver"}, "limit", "bulk", "--receiver", "bulk")
+	b.fails(2, []string{`"third" is not an id`}, "retry", "third")
+}
+
+func TestCancelDismissesAFailedDeliveryByItsID(t *testing.T) {
+	t.Parallel()
+	b := setupTasks(t, "bulk", "second")
+	b.prints("cancelled: 0\n", "cancel", "--all")
+	b.prints("cancelled: 1\n", "cancel", "2")
+	b.prints("cancelled: 0\ndelivery 2: Not delivered", "cancel", "2")
+	b.prints("only with --status cancelled", "retry", "2")
+	b.prints("would be retried: 1\n", "retry", "--queue", "bulk", "--dry-run")
+}
+
+func TestShowWarnsOfATaskWhoseIDIsANumber(t *testing.T) {
+	t.Parallel()
+	b := setupTasks(t, "bulk", "1")
+	if got := b.succeeds("show", "1"); !strings.Contains(got.out, "(resize)") || !strings.Contains(got.err, "delivery 1") {
+		t.Errorf("output %q, log %q", got.out, got.err)
+	}
+	b.prints("(mail)", "show", "delivery", "1")
+	b.prints("cancelled: 1\n", "cancel", "task", "1")
+	b.prints("cancelled at", "show", "2")
+}
+
+func TestAdviceWorksInAShellForAnyQueueName(t *testing.T) {
+	t.Parallel()
+	for _, queue := range []string{"-low", "two words", `it's "$HOME"`} {
+		b := setupTasks(t, queue, "second")
+		key := stored.AsynqOutbox(queue)
+		status := b.succeeds("status").out
+		if !strings.Contains(status, command.RetryFailed(key)) || !regexp.MustCompile(`\n  resize +0 +0 +0 +1\n`).MatchString(status) {
+			t.Errorf("the status lacks the advice or the task type:\n%s", status)
+		}
+		for _, line := range []string{
+			command.List(waybill.Failed, key), command.ListKey(key, ""), command.ListKey(key, queue), command.Limits(key),
+			command.LimitEachKey(key, 2), command.PauseWhileDown(key), command.Resume("asynq-bulk", key),
+			command.RetryKeyNow(key, queue), command.RetryFailed(key), command.DismissAll(key),
+		} {
+			words, err := exec.Command("sh", "-c", `bridge() { printf '%s\n' "$@"; }; `+line).Output()
+			if err != nil {
+				t.Fatal(err)
+			}
+			b.succeeds(strings.Split(strings.TrimSuffix(string(words), "\n"), "\n")...)
+		}
+	}
+}
+
+func TestLateLaneGetsAdviceThatCanServeIt(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ receiver, worker, want string }{
+		{"mail", "host:2:bb", "bridge worker --lane default"},
+		{"mail", "host:1:bb", "bridge run"}, // the queue can be local:
+		{stored.AsynqOutbox("bulk"), "host:1:bb", "bridge processes"},
+		{stored.RabbitMQOutbox, "host:1:bb", "bridge processes"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &troubledShop{T: t, reg: waybill.NewRegistry()}
+			s.declare(test.receiver, nil)
+			s.store = sqlitetest.Memory(t, s.reg)
+			lanes, receivers := []string{waybill.DefaultLane}, []string{test.receiver}
+			s.running = []store.Process{
+				{ID: "host:1:aa", Kind: "relay", Lanes: lanes, Receivers: receivers, Queue: &store.QueueState{Receivers: receivers}},
+				{ID: test.worker, Kind: "worker", Lanes: lanes, Receivers: receivers, Slots: 10, Running: 10},
+			}
+			s.pass(6, time.Minute, store.Tally{})
+			if got := s.advice(); !slices.Equal(got, []string{test.want}) {
+				t.Errorf("%s: the status advises %q, want %q", test.receiver, got, test.want)
+			}
+		})
+	}
+}
+
+func TestHelpGroupsTheCommands(t *testing.T) {
+	t.Parallel()
+	b := setup(t, "")
+	if help := b.succeeds("--help").out; strings.Contains(help, "application:") || strings.Contains(help, "Additional Commands") {
+		t.Errorf("the help has an empty group, or a command without one:\n%s", help)
+	}
+	b.program = func(reg *waybill.Registry) *app { return newApp("bridge", reg, ownCommand()) }
+	inOrder := regexp.MustCompile(`(?s)See what happens:.*  status .*  retry .*application:\n  count .*  migrate .*  simulate `)
+	if help := b.succeeds("--help").out; !inOrder.MatchString(help) {
+		t.Errorf("the help has another order:\n%s", help)
+	}
+}
+
+func TestErrorsNameTheirLimitAndARemedy(t *testing.T) {
+	t.Parallel()
+	b := setup(t, oneReceiver)
+	large := b.file("large.yaml", oneReceiver+strings.Repeat("# a comment\n", 400_000))
+	b.fails(1, []string{"longer than 4 MiB: split the file"}, "receivers", "--receivers", large)
+	keep := b.file("keep.yaml", "events:\n  order: {keep: 30000d}\n")
+	b.fails(1, []string{"the limit is 24855 days (68 years): shorten it"}, "receivers", "--receivers", keep)
+	for _, at := range []string{"10000-01-01T00:00:00Z", "10000-01-01", "1 Jan 10000"} {
+		b.fails(2, []string{"the limit is 9999"}, "fire", "a", "--payload", "1", "--occurred-at", at)
+		b.fails(2, []string{"the limit is 9999"}, "list", "--since", at)
+	}
+	b.fails(2, []string{"at most 1,000,000,000/s"}, "retry", "1", "--rate", "1e10/s")
+	b.fails(2, []string{"at most 18 digits"}, "retry", "1", "--limit", "1e30")
+}
