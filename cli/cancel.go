@@ -39,9 +39,12 @@ reports it no more, and its key goes on. IDs are those of "bridge retry".
 			return a.withSelection(cmd, args, &filter, func(st store.Store) error {
 				busy := 0
 				c.done = "cancelled"
-				c.Failed = filter.IDs != nil
+				c.Failed = filter.IDs != nil && filter.Status == ""
+				if !c.Failed {
+					filter.Status = status
+				}
 				c.question = func(rows string) string {
-					if filter.Status != "" || !c.Failed {
+					if !c.Failed {
 						rows += " " + string(status)
 					}
 					return rows + " deliveries" + ofReceiver(filter.Receiver) + " will not be sent"

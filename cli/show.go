@@ -153,6 +153,9 @@ func (a *app) printDelivery(out io.Writer, d *ops.DeliveryDetails) {
 		event = fmt.Sprintf("(%s), recorded at %s UTC", printable(d.Event), d.RecordedAt.Format(time.DateTime))
 	}
 	fmt.Fprintf(out, "\ndelivery %d of event %d %s\n", d.ID, d.EventID, event)
+	if d.TaskID != "" {
+		fmt.Fprintln(out, printable(fmt.Sprintf("task %s of type %s in queue %s", d.TaskID, d.TaskType, d.AsynqQueue)))
+	}
 	printPayload(out, d.Payload)
 	if len(d.History) == 0 {
 		return

@@ -97,7 +97,7 @@ func TestKeyboardWithoutJavaScript(t *testing.T) {
 	page.WaitFor("Retry the marked, or all that match")
 	moveTo("Retry the marked")
 	page.Press("Enter")
-	page.WaitFor("This will happen: 2 deliveries are sent again")
+	page.WaitFor("Nothing has changed yet: 2 deliveries would be sent again")
 	moveTo("Reason")
 	page.Type("the CRM is back")
 	page.Press("Enter")

@@ -143,7 +143,7 @@ func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) 
 		return c, refuse("now adds pending deliveries, but only %s ones are selected: remove one", filter.Status)
 	}
 	c.Count, err = ops.Retry(ctx, st, filter, a)
-	c.Text = subject(c.Count, "", filter.Receiver) + " sent again"
+	c.Text = subject(a, c.Count, "", filter.Receiver) + " sent again"
 	if filter.Receiver != "" && c.Count > 0 && err == nil {
 		if why, _, err := ops.Paused(ctx, r.Store, filter.Receiver); err == nil && why != "" {
 			c.Text += " later, because " + why
@@ -155,7 +155,7 @@ func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) 
 
 func earlyText(a ops.Action) string {
 	if a.Early {
-		return "; scheduled deliveries run before they are due"
+		return "; scheduled deliveries " + tense(a, "run", "would run") + " before they are due"
 	}
 	return ""
 }
@@ -166,9 +166,9 @@ func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
 		return Change{}, err
 	}
 	n, busy, err := ops.Cancel(ctx, st, filter, a)
-	text := subject(n, "", filter.Receiver) + " cancelled"
+	text := subject(a, n, "", filter.Receiver) + " cancelled"
 	if busy > 0 {
-		text += fmt.Sprintf("; %d are in a queue or running, and go on", busy)
+		text += fmt.Sprintf("; %d are in a queue or running, and %s", busy, tense(a, "go on", "would go on"))
 	}
 	return Change{Count: n, Text: text}, err
 }
@@ -206,9 +206,9 @@ func replay(ctx context.Context, r *request, a ops.Action) (Change, error) {
 		c.hide(ctx, origin{event: skipped.Events[0]}, &reason)
 		err = errors.New(strings.ReplaceAll(err.Error(), skipped.Err.Error(), reason))
 	}
-	text := subject(did.Added, "missed ", strings.Join(request.Receivers, ", ")) + " created"
+	text := subject(a, did.Added, "missed ", strings.Join(request.Receivers, ", ")) + " created"
 	if request.Reopen {
-		text += ", and " + words.Count(did.Reopened, "settled one is", "settled ones are") + " sent again"
+		text += ", and " + counted(a, did.Reopened, "settled one", "settled ones") + " sent again"
 	}
 	return Change{Count: did.Added + did.Reopened, Added: did.Added, Reopened: did.Reopened, Text: text + earlyText(a)}, err
 }
@@ -217,7 +217,9 @@ func dismiss(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	receiver := r.FormValue("receiver")
 	n, err := ops.Dismiss(ctx, r.Config.Store, r.FormValue("kind"), receiver, a)
 	events := words.Count(n, "event", "events") + " of " + cmp.Or(receiver, "all receivers")
-	return Change{Count: n, Text: "the status stops reporting " + events + ", and no delivery is created"}, err
+	text := fmt.Sprintf("the status %s reporting %s, and no delivery %s created",
+		tense(a, "stops", "would stop"), events, tense(a, "is", "would be"))
+	return Change{Count: n, Text: text}, err
 }
 
 // paused returns what a pause concerns: a receiver, or a whole lane.
@@ -229,7 +231,7 @@ func (r *request) paused() (lane, receiver, text string, err error) {
 	if err == nil && r.Form.Has("target") && receiver != "" {
 		err = r.checkLane(receiver)
 	}
-	return lane, receiver, cmp.Or(receiver, "lane "+lane), err
+	return lane, receiver, cmp.Or(ops.ReceiverName(receiver), "lane "+lane), err
 }
 
 // changeOf returns the answer for an action on a key or a schedule.
@@ -243,7 +245,7 @@ func changeOf(effect ops.Effect, err error) (Change, error) {
 
 func pause(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	lane, receiver, text, err := r.paused()
-	c := Change{Text: text + " is paused"}
+	c := Change{Text: text + tense(a, " is paused", " would be paused")}
 	if err != nil {
 		return c, err
 	}
@@ -263,7 +265,7 @@ func pause(ctx context.Context, r *request, a ops.Action) (Change, error) {
 
 func resume(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	lane, receiver, text, err := r.paused()
-	c := Change{Text: text + " is resumed"}
+	c := Change{Text: text + tense(a, " is resumed", " would be resumed")}
 	if err != nil {
 		return c, err
 	}
@@ -272,7 +274,7 @@ func resume(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	}
 	ended, err := ops.Resume(ctx, r.Store, lane, receiver, a)
 	if !ended {
-		c.Text = "nothing changes, because " + text + " has no pause of its own"
+		c.Text = tense(a, "nothing changes", "nothing would change") + ", because " + text + " has no pause of its own"
 	} else if err == nil && !a.DryRun {
 		c.Count = 1
 	}
@@ -289,7 +291,7 @@ func prune(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	}
 	keep := cmp.Or(r.given.keep, max(r.Store.Info().Keep, 0), store.DefaultKeep)
 	pruned, err := ops.PruneInBatches(ctx, r.Config.Store, keep, r.given.limit, r.given.batchSize, a)
-	c := Change{Count: int(pruned.Events), Text: words.Count(pruned.Events, "event is", "events are") + " deleted"}
+	c := Change{Count: int(pruned.Events), Text: counted(a, pruned.Events, "event", "events") + " deleted"}
 	if pruned.Payloads > 0 {
 		c.Text += ", and the payload of " + words.Count(pruned.Payloads, "other event", "other events")
 	}
@@ -297,14 +299,6 @@ func prune(ctx context.Context, r *request, a ops.Action) (Change, error) {
 		c.Text += fmt.Sprintf("; %s means minutes: write %s for months", parse.Trim(keep), parse.AsMonths(keep))
 	}
 	return c, err
-}
-
-// subject begins a sentence about deliveries, as in "2 missed deliveries to crm are".
-func subject(n int, adjective, to string) string {
-	if to != "" {
-		to = " to " + to
-	}
-	return words.Count(n, adjective+"delivery"+to+" is", adjective+"deliveries"+to+" are")
 }
 
 // attempt sends a delivery that is owed or has failed again, and waits for the answer.

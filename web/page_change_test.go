@@ -64,10 +64,10 @@ func TestListQuestionAndActionHaveOneSet(t *testing.T) {
 		}
 		fail(1, "timeout")
 		for _, c := range []struct{ action, page, want string }{
-			{"retry", button, "3 deliveries to crm are sent again"},
-			{"retry", "retry?receiver=crm&dry_run=1&limit=", "11 deliveries to crm are sent again"},
-			{"replay", "replay?all_receivers=1&event_name=timeout&reopen=1", "6 settled ones are sent again"},
-			{"cancel", "cancel?q=status:failed", "13 deliveries are cancelled"},
+			{"retry", button, "3 deliveries to crm would be sent again"},
+			{"retry", "retry?receiver=crm&dry_run=1&limit=", "11 deliveries to crm would be sent again"},
+			{"replay", "replay?all_receivers=1&event_name=timeout&reopen=1", "6 settled ones would be sent again"},
+			{"cancel", "cancel?q=status:failed", "13 deliveries would be cancelled"},
 		} {
 			question := b.get("oscar", c.page)
 			b.shows(question, 200, c.want)
@@ -91,7 +91,7 @@ func TestPruneDeletesWhatItAnnounced(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		b.fire(2, unheard)
 		question := b.get("ada", "prune?older_than=1h&batch_size=1")
-		b.shows(question, 200, "3 events are deleted")
+		b.shows(question, 200, "3 events would be deleted")
 		time.Sleep(2 * time.Hour)
 		b.shows(b.post("ada", "api/prune", question.confirmation()), 200, "3 events are deleted")
 		if batches := len(b.records()); batches != 3 {
@@ -108,7 +108,7 @@ func TestPruneNamesMinutesThatCanBeMonths(t *testing.T) {
 		if got := b.get("ada", "prune?keep=6min").body; strings.Contains(got, "180d") {
 			t.Errorf("6min has a warning: %s", got)
 		}
-		b.shows(b.get("ada", "prune?keep=6m"), 200, "3 events are deleted; 6m means minutes: write 180d for months")
+		b.shows(b.get("ada", "prune?keep=6m"), 200, "3 events would be deleted; 6m means minutes: write 180d for months")
 		b.shows(b.post("ada", "api/prune", "older_than=6m&reason=x"), 200, "3 events are deleted; 6m means minutes: write 180d for months")
 	})
 }
@@ -133,7 +133,7 @@ func TestScheduledDeliveryInABrowser(t *testing.T) {
 	page.Click("Replay")
 	page.Click("Also send settled")
 	page.Click("Count again")
-	page.WaitFor("1 settled one is sent again")
+	page.WaitFor("1 settled one would be sent again")
 	confirm(page, "no mistake", "Replay 1")
 	page.WaitFor("OK: everything")
 
@@ -160,7 +160,7 @@ func TestPruneKeepsWhatTheStoreKeeps(t *testing.T) {
 		b.handler = http.StripPrefix("/waybill", dashboard)
 		time.Sleep(89 * day)
 		b.shows(b.post("ada", "api/prune", "reason=x"), 200, "0 events are deleted")
-		b.shows(b.get("ada", "api/prune?keep=30d"), 200, "1 event is deleted")
+		b.shows(b.get("ada", "api/prune?keep=30d"), 200, "1 event would be deleted")
 		time.Sleep(2 * day)
 		b.shows(b.post("ada", "api/prune", "reason=x"), 200, "1 event is deleted")
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -43,11 +42,15 @@ func incoming(r *request) (_ any, err error) {
 
 func retryIncoming(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	n, err := ops.RetryIncoming(ctx, r.Config.Store, r.incomingFilter(), a)
-	return Change{Count: n, Text: words.Count(n, "incoming row is", "incoming rows are") + " tried again"}, err
+	return Change{Count: n, Text: counted(a, n, "incoming row", "incoming rows") + " tried again"}, err
 }
 
 func deleteIncoming(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	n, err := ops.DeleteIncoming(ctx, r.Config.Store, r.incomingFilter(), a)
-	text := words.Count(n, "incoming row is deleted, and its event is", "incoming rows are deleted, and their events are")
+	deleted := counted(a, n, "incoming row", "incoming rows") + " deleted"
+	text := deleted + ", and their events " + tense(a, "are", "would be")
+	if n == 1 {
+		text = deleted + ", and its event " + tense(a, "is", "would be")
+	}
 	return Change{Count: n, Text: text + " lost"}, err
 }

@@ -77,12 +77,12 @@ func TestIncomingRows(t *testing.T) {
 		}
 
 		b.shows(b.post("ada", "delete_incoming", "reason=test"), 400, "no incoming row is selected")
-		b.confirm("ada", b.link(list, "delete_incoming")+"?id=2", "1 incoming row is deleted, and its event is lost")
+		b.confirm("ada", b.link(list, "delete_incoming")+"?id=2", "1 incoming row would be deleted, and its event would be lost")
 		b.down.Store(false)
-		b.confirm("oscar", b.link(overview, "retry_incoming"), "2 incoming rows are tried again")
+		b.confirm("oscar", b.link(overview, "retry_incoming"), "2 incoming rows would be tried again")
 		time.Sleep(10 * time.Second)
 		b.shows(b.get("rita", "deliveries?q=status:succeeded"), 200, "cards card.added bank")
-		b.confirm("ada", b.link(list, "delete_incoming?failed"), "1 incoming row is deleted")
+		b.confirm("ada", b.link(list, "delete_incoming?failed"), "1 incoming row would be deleted")
 		b.shows(b.get("rita", ""), 200, "OK: everything")
 		if did := b.records(); len(did) != 3 {
 			t.Errorf("the records are %v, want three", did)

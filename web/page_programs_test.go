@@ -29,9 +29,9 @@ func TestButtonsOfMissedEvents(t *testing.T) {
 			b.shows(page, 200, "mail.receipt got no delivery for 1 event")
 			return page
 		}
-		b.confirm("oscar", b.link(miss(), "dismiss"), "stops reporting 1 event of mail.receipt")
+		b.confirm("oscar", b.link(miss(), "dismiss"), "would stop reporting 1 event of mail.receipt")
 		b.shows(b.get("rita", ""), 200, "OK: everything")
-		b.confirm("oscar", b.link(miss(), "replay"), "1 missed delivery to mail.receipt is created")
+		b.confirm("oscar", b.link(miss(), "replay"), "1 missed delivery to mail.receipt would be created")
 		b.shows(b.get("rita", ""), 200, "OK: everything")
 	})
 }
@@ -55,7 +55,7 @@ func TestPagesOfAnUnplannedEvent(t *testing.T) {
 				t.Errorf("the page shows the name of the note, or a part of the payload:\n%s", page.text())
 			}
 		}
-		b.confirm("oscar", b.link(delivery, "cancel"), "1 delivery is cancelled")
+		b.confirm("oscar", b.link(delivery, "cancel"), "1 delivery would be cancelled")
 		b.shows(b.get("rita", ""), 200, "OK: everything")
 	})
 }

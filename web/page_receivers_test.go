@@ -31,7 +31,7 @@ func TestChangeALimit(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.shows(b.get("rita", "limits"), 200, "No receiver has order or limits")
 		b.shows(b.get("oscar", "limit?receiver=crm.notify&rate=&target="), 200, "The limits of crm.notify are now: none for all deliveries", "New values")
-		b.shows(b.get("oscar", "limit?receiver=crm.notify&rate=1/m"), 200, "This will happen: the limit for all deliveries of crm.notify is rate 1/m", "Change the limit")
+		b.shows(b.get("oscar", "limit?receiver=crm.notify&rate=1/m"), 200, "Nothing has changed yet: the limit for all deliveries of crm.notify would be rate 1/m", "Change the limit")
 		for form, want := range map[string]string{
 			"receiver=crm.notify":                     "there is nothing to change",
 			"receiver=crm.notify&rate=0":              "none to lift the limit",

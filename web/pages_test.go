@@ -45,7 +45,7 @@ func TestDismissFailures(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.incident()
 		b.shows(b.get("oscar", ""), 200, `Dismiss`)
-		b.shows(b.get("oscar", "cancel?receiver=crm.notify&q=status:failed"), 200, "3 deliveries to crm.notify are cancelled")
+		b.shows(b.get("oscar", "cancel?receiver=crm.notify&q=status:failed"), 200, "3 deliveries to crm.notify would be cancelled")
 		b.post("oscar", "cancel", "receiver=crm.notify&q=status:failed&reason=imported+by+hand")
 		b.shows(b.get("rita", ""), 200, "OK: everything is delivered in time")
 	})
@@ -80,7 +80,7 @@ func TestPauses(t *testing.T) {
 				b.t.Errorf("%s has the button %s for a paused receiver", page, offer)
 			}
 		}
-		b.shows(b.get("oscar", "retry?receiver=crm.notify"), 200, "3 deliveries to crm.notify are sent again later, because the receiver is paused by oscar: the CRM moves")
+		b.shows(b.get("oscar", "retry?receiver=crm.notify"), 200, "3 deliveries to crm.notify would be sent again later, because the receiver is paused by oscar: the CRM moves")
 		b.post("oscar", "retry", "receiver=crm.notify&reason=x")
 		b.shows(b.get("rita", ""), 200, "OK: everything that is not paused is delivered in time")
 	})

@@ -99,7 +99,7 @@ func TestActionsAreRecorded(t *testing.T) {
 		page := b.get("oscar", "delivery/"+path(failed.ID))
 		b.shows(page, 200, "with the same error 9 min ago retry by oscar: retry now", "s ago succeeded", "Send it again")
 		b.shows(b.post("oscar", "delivery/"+path(failed.ID)+"/attempt", ""), 400, "has succeeded") // not twice by one click
-		b.shows(b.get("oscar", "retry?q=status:succeeded&id="+path(failed.ID)), 200, "1 delivery is sent again")
+		b.shows(b.get("oscar", "retry?q=status:succeeded&id="+path(failed.ID)), 200, "1 delivery would be sent again")
 	})
 }
 

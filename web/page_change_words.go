@@ -1,0 +1,29 @@
+package web
+
+import (
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/ops"
+)
+
+// The text of a dry run says "would", because it must not read like a result.
+
+// tense chooses the words for a change that is done, or those for a dry run.
+func tense(a ops.Action, done, dryRun string) string {
+	if a.DryRun {
+		return dryRun
+	}
+	return done
+}
+
+// counted begins a sentence, as in "1 event is" or "2 events would be".
+func counted[N int | int64](a ops.Action, n N, one, many string) string {
+	return words.Count(n, one+tense(a, " is", " would be"), many+tense(a, " are", " would be"))
+}
+
+// subject is counted for deliveries, as in "2 missed deliveries to crm are".
+func subject(a ops.Action, n int, adjective, to string) string {
+	if to != "" {
+		to = " to " + ops.ReceiverName(to)
+	}
+	return counted(a, n, adjective+"delivery"+to, adjective+"deliveries"+to)
+}
