@@ -61,12 +61,12 @@ would be cancelled: 1
 $ bridge cancel --event 1
 cancelled: 1
 $ bridge cancel 1 2 4 99
-cancelled: 1
+cancelled: 2
 bridge: there is no delivery 99: correct the id; by default, events are deleted 30 days after their last delivery has settled
 exit status 1
 $ bridge cancel 1 2
 cancelled: 0
-delivery 1: Not delivered to crm: failed at 11:47:55 UTC after 1 of 1 attempts: false exited with code 1
+delivery 1: Not delivered to crm: cancelled at 11:47:55 UTC after 1 of 1 attempts: false exited with code 1
 delivery 2: Not delivered to mail: cancelled at 11:47:55 UTC after 0 of 20 attempts
 $ bridge cancel --all --event order.plcaed
 bridge: cancel: no receiver and no new event has the name "order.plcaed": correct it, or search with since for older events; known names: order.placed
@@ -80,7 +80,7 @@ cancelled: 1
 $ bridge cancel --status failed --receiver crm --event 3
 cancelled: 1
 $ bridge cancel --status failed --receiver crm
-cancelled: 4
+cancelled: 3
 $ bridge retry --receiver crm
 retried: 0
 $ bridge retry --status cancelled

@@ -208,7 +208,7 @@ func readerOf(flag *pflag.Flag) parse.Translator {
 		return parse.ToGo(parse.Duration)
 	case "bool":
 		return parse.ToGo(parse.Bool)
-	case "int", "int64", "uint64":
+	case "int", "int64", "uint16", "uint64":
 		return parse.ToGo(parse.Int64)
 	case "float64":
 		switch flag.Name {

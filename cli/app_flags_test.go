@@ -88,7 +88,7 @@ func spellFlag(t *testing.T, name string, flag *pflag.Flag, set func(string) err
 		spell(t, name, spellings.Shares, read)
 	case kind == "bool":
 		spell(t, name, spellings.Booleans, read)
-	case strings.HasPrefix(kind, "string"), is("status", "receiver", "target", "event", "event-name", "error"):
+	case strings.HasPrefix(kind, "string"), is("status", "receiver", "queue", "target", "key", "event", "event-name", "error"):
 	default:
 		t.Errorf("%s: add the flag to one of the cases above", name)
 	}

@@ -183,12 +183,12 @@ func TestLateLaneGetsAdviceThatCanServeIt(t *testing.T) {
 func TestHelpGroupsTheCommands(t *testing.T) {
 	t.Parallel()
 	b := setup(t, "")
-	if help := b.succeeds("--help").out; strings.Contains(help, "application:") || strings.Contains(help, "Additional Commands") {
+	if help := b.succeeds("help").out; strings.Contains(help, "application:") || strings.Contains(help, "Additional Commands") {
 		t.Errorf("the help has an empty group, or a command without one:\n%s", help)
 	}
 	b.program = func(reg *waybill.Registry) *app { return newApp("bridge", reg, ownCommand()) }
 	inOrder := regexp.MustCompile(`(?s)See what happens:.*  status .*  retry .*application:\n  count .*  migrate .*  simulate `)
-	if help := b.succeeds("--help").out; !inOrder.MatchString(help) {
+	if help := b.succeeds("help").out; !inOrder.MatchString(help) {
 		t.Errorf("the help has another order:\n%s", help)
 	}
 }

@@ -174,7 +174,7 @@ func printReceivers(out io.Writer, report *ops.Report) {
 		}
 		done = strings.ReplaceAll(cmp.Or(r.State, done), "_", " ")
 		cells := []any{
-			r.Name, cmp.Or(r.Lane, "-"),
+			ops.ReceiverName(r.Key), cmp.Or(r.Lane, "-"),
 			words.Grouped(r.Waiting), words.Grouped(r.Running), words.Grouped(r.Retrying), words.Grouped(r.Failed),
 			in, rate(r.DonePerMinute), since(r.Oldest, report.At), done,
 		}
@@ -292,7 +292,7 @@ func printWaits(out io.Writer, report *ops.Report) {
 		if r.Waits == nil || r.Waits.Text == "" || slices.ContainsFunc(report.Problems, explains) {
 			continue
 		}
-		text := r.Name + ": " + r.Waits.Text
+		text := ops.ReceiverName(r.Key) + ": " + r.Waits.Text
 		if r.Waits.Reason != "" {
 			text += "; more workers do not help"
 		}

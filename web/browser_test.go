@@ -55,7 +55,7 @@ func TestIncidentInABrowser(t *testing.T) {
 	page.Click("Waybill")
 	page.WaitFor("1 problem")
 	page.Click("Retry 3 failed")
-	page.WaitFor("3 deliveries to crm.notify are sent again")
+	page.WaitFor("3 deliveries to crm.notify would be sent again")
 	confirm(page, "the CRM is back", "Retry 3")
 	page.WaitFor("OK: everything is delivered in time")
 	if failed := b.deliveries(store.Filter{Status: waybill.Failed}); len(failed) > 0 {

@@ -64,13 +64,13 @@ func TestListQuestionAndActionHaveOneSet(t *testing.T) {
 		}
 		fail(1, "timeout")
 		for _, c := range []struct{ action, page, want string }{
-			{"retry", button, "3 deliveries to crm would be sent again"},
-			{"retry", "retry?receiver=crm&dry_run=1&limit=", "11 deliveries to crm would be sent again"},
-			{"replay", "replay?all_receivers=1&event_name=timeout&reopen=1", "6 settled ones would be sent again"},
-			{"cancel", "cancel?q=status:failed", "13 deliveries would be cancelled"},
+			{"retry", button, "3 deliveries to crm are sent again"},
+			{"retry", "retry?receiver=crm&dry_run=1&limit=", "11 deliveries to crm are sent again"},
+			{"replay", "replay?all_receivers=1&event_name=timeout&reopen=1", "6 settled ones are sent again"},
+			{"cancel", "cancel?q=status:failed", "13 deliveries are cancelled"},
 		} {
 			question := b.get("oscar", c.page)
-			b.shows(question, 200, c.want)
+			b.shows(question, 200, strings.ReplaceAll(c.want, " are ", " would be "))
 			fail(1, "timeout")
 			b.serve(st) // another process gets the confirmation
 			b.shows(b.post("oscar", "api/"+c.action, question.confirmation()), 200, c.want, `"dry_run":false`)
