@@ -129,7 +129,7 @@ func TestPlanRefusesWrongEvents(t *testing.T) {
 		{"dedupe key with white space", waybill.Envelope{Event: order, DedupeKey: "a "}, `the dedupe key "a " begins or ends with white space`},
 		{"long correlation id", waybill.Envelope{Event: order, CorrelationID: long}, "has 256 bytes: the limit is 255"},
 		{"correlation id with a line break", waybill.Envelope{Event: order, CorrelationID: "a\nb"}, "has control characters"},
-		{"negative keep", waybill.Envelope{Event: order, Keep: -1}, "keep -1ns is not between"},
+		{"negative keep", waybill.Envelope{Event: order, Keep: -1}, "keep -1ns is negative"},
 		{"year 10000", waybill.Envelope{Event: order, OccurredAt: time.Date(9999, 12, 31, 23, 0, 0, 0, time.FixedZone("", -2*3600))}, "OccurredAt: "},
 		{"year 0", waybill.Envelope{Event: order, OccurredAt: time.Date(1, 1, 1, 0, 30, 0, 0, time.FixedZone("", 3600))}, "is not between the years 1 and 9999"},
 	} {

@@ -55,8 +55,7 @@ func (r retention) check() error {
 	}
 	if r.keep > maxKeep {
 		const day = 24 * time.Hour
-		return fmt.Errorf("keep is %d days, and the limit is %d days (68 years): shorten it, or remove it",
-			r.keep/day, maxKeep/day)
+		return fmt.Errorf("keep is too long: the limit is %d days (68 years): shorten it, or remove it", maxKeep/day)
 	}
 	if r.when != "" && r.when != WhenSucceeded && r.when != WhenSettled {
 		return fmt.Errorf("%.60q is no time to delete an event: use %s or %s", r.when, WhenSucceeded, WhenSettled)

@@ -124,7 +124,7 @@ func LoadWith(reg *waybill.Registry, path string, opts Options) error {
 	if _, inText := errors.AsType[*textfile.Error](err); inText {
 		return err
 	} else if errors.Is(err, textfile.ErrTooLong) {
-		return fmt.Errorf("read receivers: %w: split the file, and repeat --receivers", err)
+		return fmt.Errorf("read receivers: %w: split the file and repeat --receivers, or correct the path", err)
 	} else if err != nil {
 		return fmt.Errorf("read receivers: %w: correct the path of the file", err)
 	}

@@ -220,7 +220,7 @@ func TestWrongPath(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]string{
 		filepath.Join(t.TempDir(), "none"): "no such file or directory: correct the path of the file",
-		"/dev/zero":                        "/dev/zero is longer than 4 MiB: correct the path of the file",
+		"/dev/zero":                        "/dev/zero is longer than 4 MiB: split the file and repeat --receivers, or correct the path",
 	} {
 		if err := declare.Load(waybill.NewRegistry(), path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("load %s: %v, want %s", path, err, want)

@@ -44,7 +44,7 @@ func TestSetLimit(t *testing.T) {
 		set := func(values ops.LimitValues, action ops.Action) string {
 			return setLimit(b.Context(), b, ops.LimitRequest{LimitValues: values}, action)
 		}
-		equal(b, "dry run", set(ops.LimitValues{Rate: new(5.0)}, ops.Action{DryRun: true}), "the limit for all deliveries of crm is rate 5/s")
+		equal(b, "dry run", set(ops.LimitValues{Rate: new(5.0)}, ops.Action{DryRun: true}), "the limit for all deliveries of crm would be rate 5/s")
 		equal(b, "limits", limitsText(b.T, b, ""), []string(nil))
 		equal(b, "limits", limitsText(b.T, b, "crm"), []string{"crm | all deliveries | none | none | <nil> "})
 

@@ -82,7 +82,7 @@ func LaneOrReceiver(ctx context.Context, st store.Store, name string) (lane, rec
 	}
 	text := UnknownLane(name, known.lanes()).Error()
 	if receivers := known.receivers(); len(receivers) > 0 {
-		text += ", or one of the receivers " + strings.Join(receivers, ", ")
+		text += ", or one of the receivers " + strings.Join(receiverNames(receivers), ", ")
 	}
 	return "", "", &NotFoundError{text}
 }

@@ -458,6 +458,7 @@ $ bridge processes
 		}, `polling crm-lane 0
 relays of the lane crm-lane get no notifications, so deliveries begin up to a second later
 listen for notifications: too many connections
+nothing is lost: remove the cause; this lists the relays:
 $ bridge processes
 `},
 		{"quiet", func(b *testBundle) {
