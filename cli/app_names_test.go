@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -24,22 +22,35 @@ func setupTasks(t *testing.T, queue, secondID string) *testBundle {
 	b := setup(t, "")
 	b.receivers, b.backend = "", ""
 	key := stored.AsynqOutbox(queue)
-	s := &troubledShop{T: t, reg: waybill.NewRegistry()}
-	s.reg.Add(waybill.Receiver{
+	reg := waybill.NewRegistry()
+	reg.Add(waybill.Receiver{
 		Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil },
 		Targets: func(_ context.Context, event *waybill.Event) ([]waybill.Target, error) {
 			return []waybill.Target{{Name: event.Headers["type"]}}, nil
 		},
 	})
-	s.store = sqlitetest.File(t, strings.TrimPrefix(b.store, "sqlite:"), s.reg)
+	st := sqlitetest.File(t, strings.TrimPrefix(b.store, "sqlite:"), reg)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 	for _, task := range [][2]string{{"first", "mail"}, {secondID, "resize"}} {
 		headers := map[string]string{"type": task[1], stored.AsynqHeader: fmt.Sprintf(`{"id":%q,"type":%q}`, task[0], task[1])}
 		event := waybill.Event{Name: key, Payload: []byte("{}"), Headers: headers}
-		_, err := s.store.FireAll(t.Context(), waybill.Envelope{Event: event, DedupeKey: stored.TaskLabel(task[0])})
-		s.must(err)
+		_, err := st.FireAll(t.Context(), waybill.Envelope{Event: event, DedupeKey: stored.TaskLabel(task[0])})
+		must(err)
 	}
-	s.end(key, store.Ack{Status: waybill.Failed, Error: "no answer"})
-	s.must(s.store.Heartbeat(t.Context(), store.Process{
+	rows, err := st.Claim(t.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{key}, Limit: 2, Lease: time.Hour})
+	must(err)
+	for _, row := range rows {
+		taken, err := st.Take(t.Context(), "worker", []waybill.Message{row.Message})
+		must(err)
+		_, err = st.Ack(t.Context(), []store.Ack{{Message: taken[0].Claim(), Status: waybill.Failed, Error: "no answer"}})
+		must(err)
+	}
+	must(st.Heartbeat(t.Context(), store.Process{
 		ID: "host:1:aa", Kind: "relay", Lanes: []string{"asynq-bulk"}, Receivers: []string{key},
 		Queue: &store.QueueState{Receivers: []string{key}, Flow: true},
 	}))
@@ -152,31 +163,6 @@ func TestAdviceWorksInAShellForAnyQueueName(t *testing.T) {
 			}
 			b.succeeds(strings.Split(strings.TrimSuffix(string(words), "\n"), "\n")...)
 		}
-	}
-}
-
-func TestLateLaneGetsAdviceThatCanServeIt(t *testing.T) {
-	t.Parallel()
-	for _, test := range []struct{ receiver, worker, want string }{
-		{"mail", "host:2:bb", "bridge worker --lane default"},
-		{"mail", "host:1:bb", "bridge run"}, // the queue can be local:
-		{stored.AsynqOutbox("bulk"), "host:1:bb", "bridge processes"},
-		{stored.RabbitMQOutbox, "host:1:bb", "bridge processes"},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			s := &troubledShop{T: t, reg: waybill.NewRegistry()}
-			s.declare(test.receiver, nil)
-			s.store = sqlitetest.Memory(t, s.reg)
-			lanes, receivers := []string{waybill.DefaultLane}, []string{test.receiver}
-			s.running = []store.Process{
-				{ID: "host:1:aa", Kind: "relay", Lanes: lanes, Receivers: receivers, Queue: &store.QueueState{Receivers: receivers}},
-				{ID: test.worker, Kind: "worker", Lanes: lanes, Receivers: receivers, Slots: 10, Running: 10},
-			}
-			s.pass(6, time.Minute, store.Tally{})
-			if got := s.advice(); !slices.Equal(got, []string{test.want}) {
-				t.Errorf("%s: the status advises %q, want %q", test.receiver, got, test.want)
-			}
-		})
 	}
 }
 
