@@ -133,16 +133,12 @@ func (sh *shell) change(line string, advice incidents.Advice) {
 		sh.serve(line, advice.Delivers)
 		return
 	}
-	if advice.Edit[0] != "--dry-run" { // a relay would serve the subscription
-		sh.wantNoHelpFromWork()
-	}
+	sh.wantNoHelpFromWork()
 	sh.paste(line, advice)
 	if advice.Then != nil {
 		advice.Then(sh.shop)
 	}
-	if advice.Edit[0] != "--dry-run" {
-		sh.shop.Work()
-	}
+	sh.shop.Work()
 	if got := sh.shop.Delivered(); got != advice.Delivers {
 		sh.Errorf("%d deliveries have succeeded after %s, want %d", got, line, advice.Delivers)
 	}

@@ -2,6 +2,7 @@ package incidents
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/hibiken/asynq"
@@ -33,7 +34,7 @@ func (s *Shop) Work() {
 		return
 	}
 	ctx := s.t.Context()
-	if !s.Setup.outbox {
+	if !s.Setup.outbox && slices.Contains(s.running, &s.relay) {
 		schedule.NewRunner(s.program, quiet).Once(ctx)
 		incoming.New(s.program, s.Lane, quiet).Once(ctx)
 		s.plan()
