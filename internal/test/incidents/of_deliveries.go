@@ -189,8 +189,11 @@ var ofWaits = []Incident{{
 	}}},
 }, {
 	Kind: problem.Late, Cause: "no relay claims",
-	begin:  fireAgo(15*time.Minute, nil),
-	Advice: []Advice{{Command: "list --status pending", Shows: "NAME"}, {From: showFirst, Command: "status", Shows: "NAME"}},
+	begin: fireAgo(15*time.Minute, nil),
+	Advice: []Advice{
+		{Command: "list --status pending", Shows: "NAME"},
+		{From: showFirst, Command: "status", Shows: "NAME"},
+	},
 }, {
 	Kind: problem.Late, Cause: "with free slots",
 	begin:  fireAgo(6*time.Minute, nil),
@@ -199,6 +202,29 @@ var ofWaits = []Incident{{
 	Kind: problem.Late, Cause: "too few workers", setups: ordinary,
 	begin:  fireAgo(6*time.Minute, fillSlots),
 	Advice: []Advice{{Command: "worker --lane", Delivers: 2}},
+}, {
+	Kind: problem.Late, Cause: "too few processes", setups: nameless,
+	begin: fireAgo(6*time.Minute, func(s *Shop) {
+		fillSlots(s)
+		s.worker.ID = "host:1:bb" // the process of the relay
+	}),
+	Advice: []Advice{{Command: "run", Delivers: 2}},
+}, {
+	Kind: problem.Late, Cause: "too few servers", setups: outboxes,
+	begin: fireAgo(6*time.Minute, fillSlots), repair: redeploy,
+	Advice: []Advice{{Command: "processes", Shows: "host:2"}},
+}, {
+	Kind: problem.Late, Cause: "workers cannot run it",
+	begin: fireAgo(15*time.Minute, func(s *Shop) {
+		notRun := refused
+		notRun.Error = store.NotRun + "the event is of a newer release"
+		s.run(notRun)
+	}),
+	repair: after(time.Hour),
+	Advice: []Advice{
+		{Command: "list --status pending", Shows: "not run"},
+		{From: showFirst, Command: "processes", Shows: "host:2"},
+	},
 }, {
 	Kind: problem.Limited, Cause: "a rate", flow: &waybill.Flow{Limit: waybill.Limit{Rate: 1, Per: time.Minute}},
 	begin: growBacklog,

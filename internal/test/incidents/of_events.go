@@ -88,8 +88,11 @@ var ofEvents = []Incident{{
 	Advice: []Advice{{Command: "subscriptions", Shows: "NAME"}, {From: showFirst, Command: "subscriptions", Shows: "NAME"}},
 }, {
 	Kind: problem.Unplanned, Cause: "a slow relay", setups: ordinary, subscribe: true,
-	begin:  subscribeAgo(3*time.Minute, func(*Shop) {}),
-	Advice: []Advice{{Command: "list --status pending", Shows: "NAME"}, {From: showFirst, Command: "status", Shows: "NAME"}},
+	begin: subscribeAgo(3*time.Minute, func(*Shop) {}),
+	Advice: []Advice{
+		{Command: "list --status pending", Shows: "NAME"},
+		{From: showFirst, Command: "status", Shows: "NAME"},
+	},
 }, {
 	Kind: problem.Abandoned, Cause: "a removed program", setups: ordinary, subscribe: true,
 	begin: subscribeAgo(25*time.Hour, stopAll), repair: redeploy,

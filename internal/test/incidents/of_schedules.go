@@ -51,6 +51,10 @@ var ofSchedules = []Incident{{
 	repair: redeploy,
 	Advice: []Advice{{Command: "schedules", Shows: "no running relay declares it"}},
 }, {
+	Kind: problem.ScheduleFailing, Cause: "a relay that hangs", setups: nameless,
+	begin:  func(s *Shop) { s.startSchedule(-3 * time.Hour) },
+	Advice: []Advice{{Command: "schedules", Shows: "OVERDUE"}},
+}, {
 	Kind: problem.ScheduleFailing, Cause: "no receiver", setups: ordinary,
 	begin: func(s *Shop) {
 		s.startSchedule(0)
