@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"runtime/pprof"
 	"syscall"
@@ -14,10 +15,11 @@ type Sample map[Figure]float64
 // Figure is a measured quantity. Its text is the key in JSON.
 type Figure string
 
-// CPU counts only this process. WAL and RedisCommands count the whole server.
+// CPU counts only this process, and MachineCPU all processes. WAL and RedisCommands count the whole server.
 const (
 	Rate          Figure = "jobs_per_second"
 	CPU           Figure = "cpu_us_per_job"
+	MachineCPU    Figure = "machine_cpu_us_per_job"
 	WAL           Figure = "wal_bytes_per_job"
 	P50           Figure = "p50_ms"
 	P99           Figure = "p99_ms"
@@ -60,7 +62,23 @@ func (r *run) costs(ctx context.Context) (Sample, error) {
 	}
 	var wal float64
 	err := r.env.Pool.QueryRow(ctx, "SELECT (pg_current_wal_insert_lsn() - '0/0')::float8").Scan(&wal)
-	return Sample{WAL: wal, CPU: float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1000}, err
+	costs := Sample{WAL: wal, CPU: float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1000}
+	if busy, known := machineBusy(); known {
+		costs[MachineCPU] = float64(busy.Microseconds())
+	}
+	return costs, err
+}
+
+// machineBusy returns how long all processors together have worked. Only Linux reports that.
+func machineBusy() (busy time.Duration, known bool) {
+	stat, err := os.ReadFile("/proc/stat")
+	if err != nil {
+		return 0, false
+	}
+	const tick = 10 * time.Millisecond
+	var user, nice, system, idle, diskWait, irq, softIRQ int64
+	_, err = fmt.Sscanf(string(stat), "cpu %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &diskWait, &irq, &softIRQ)
+	return time.Duration(user+nice+system+irq+softIRQ) * tick, err == nil
 }
 
 // growth returns the differences of totals, divided by per.

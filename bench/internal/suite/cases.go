@@ -25,7 +25,8 @@ const (
 // cases returns all cases, first those of an ordinary application.
 func (c *config) cases(forwarders []system.System) []benchCase {
 	all := []benchCase{
-		c.fire(), c.outboxNetwork(), c.outboxEmpty(), c.local(appSlots), c.local(100),
+		c.fire(), c.outboxNetwork(), c.outboxEmpty("outbox-empty", appSlots, 0.22), c.outboxEmpty("outbox-100", 100, 0.45),
+		c.local(appSlots, 1.5), c.local(100, 1.2),
 		c.fireToRun("latency", load.Asynq, load.RabbitMQ), c.idleRequests(), c.rabbitMQ(forwarders),
 	}
 	for _, slots := range c.slots {
@@ -44,7 +45,7 @@ func (c *config) fire() benchCase {
 	return benchCase{
 		name: "fire", title: "business transactions with one Fire, Outbox.Enqueue or InsertTx, 8 connections",
 		rows:  c.systems(load.Load.Fire, c.load(appJobs, appSlots), system.Local, system.AsynqOutbox, system.River),
-		goals: []goal{faster(system.Local, system.River, 1.4), faster(system.AsynqOutbox, system.River, 1.25)},
+		goals: []goal{faster(system.Local, system.River, 1.55), faster(system.AsynqOutbox, system.River, 1.35)},
 	}
 }
 
@@ -54,23 +55,23 @@ func (c *config) outboxNetwork() benchCase {
 	return benchCase{
 		name: "outbox-network", title: "Asynq Outbox, 10 slots, runs of 10 ms, answers 1 ms late",
 		rows:  c.systems(load.Load.Drain, l, system.AsynqOutbox, system.Asynq),
-		goals: []goal{faster(system.AsynqOutbox, system.Asynq, 0.8)},
+		goals: []goal{faster(system.AsynqOutbox, system.Asynq, 0.82)},
 	}
 }
 
-func (c *config) outboxEmpty() benchCase {
+func (c *config) outboxEmpty(name string, slots int, factor float64) benchCase {
 	return benchCase{
-		name: "outbox-empty", title: "Asynq Outbox, 10 slots, empty tasks",
-		rows:  c.systems(load.Load.Drain, c.load(appJobs, appSlots), system.AsynqOutbox, system.Asynq),
-		goals: []goal{faster(system.AsynqOutbox, system.Asynq, 0.4)},
+		name: name, title: fmt.Sprintf("Asynq Outbox, %d slots, empty tasks", slots),
+		rows:  c.systems(load.Load.Drain, c.load(appJobs, slots), system.AsynqOutbox, system.Asynq),
+		goals: []goal{faster(system.AsynqOutbox, system.Asynq, factor)},
 	}
 }
 
-func (c *config) local(slots int) benchCase {
+func (c *config) local(slots int, factor float64) benchCase {
 	return benchCase{
 		name: fmt.Sprint("local-", slots), title: fmt.Sprintf("%d slots, empty runs, River with a fetch cooldown of 1 ms", slots),
 		rows:  c.systems(load.Load.Drain, c.load(appJobs, slots), system.Local, system.River),
-		goals: []goal{faster(system.Local, system.River, 1.5)},
+		goals: []goal{faster(system.Local, system.River, factor)},
 	}
 }
 

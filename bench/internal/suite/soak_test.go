@@ -26,7 +26,7 @@ func TestShortRuns(t *testing.T) {
 		args, cases string
 		comparisons int
 	}{
-		{"-slots 4 -no-window", "fire outbox-network outbox-empty local-10 local-100 latency idle rabbitmq ideal-4", 16},
+		{"-slots 4 -no-window", "fire outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4", 17},
 		{"-backends", "backends-rate backends-latency", 1},
 		{"-cases local-10,latency -only river,waybill-asynq -payloads " + file(t, "{}\r\n\n[1]"), "local-10 latency", 0},
 	} {
