@@ -37,7 +37,7 @@ type batcher[In, Out any] struct {
 	waiting  []request[In, Out]
 	flushing bool
 	sent     time.Time
-	added    clock.Signal
+	filled   clock.Signal  // a request has made the batch ready
 	turns    chan struct{} // one element for each statement that runs
 }
 
@@ -58,7 +58,7 @@ func newBatcher[In, Out any](flush func([]In) ([]Out, error), divide func() bool
 		complete: func(int) bool { return false },
 		pace:     func(time.Time) (time.Duration, bool) { return batchWait, false },
 		failed:   func(int, error) {},
-		added:    clock.NewSignal(),
+		filled:   clock.NewSignal(),
 		turns:    make(chan struct{}, maxOverlap),
 	}
 }
@@ -72,8 +72,10 @@ func (b *batcher[In, Out]) do(in In) (Out, error) {
 		b.flushing = true
 		go b.run()
 	}
+	if b.ready() {
+		b.filled.Send()
+	}
 	b.mu.Unlock()
-	b.added.Send()
 	a := <-r.answer
 	return a.out, a.err
 }
@@ -109,7 +111,7 @@ func (b *batcher[In, Out]) next(wait time.Duration) []request[In, Out] {
 	for {
 		b.mu.Lock()
 		n := min(len(b.waiting), batchRows)
-		if n == 0 || n == batchRows || over || b.complete(n) {
+		if n == 0 || over || b.ready() {
 			batch := b.waiting[:n:n]
 			b.waiting = b.waiting[n:]
 			b.flushing = n > 0
@@ -121,11 +123,16 @@ func (b *batcher[In, Out]) next(wait time.Duration) []request[In, Out] {
 		}
 		b.mu.Unlock()
 		select {
-		case <-b.added:
+		case <-b.filled:
 		case <-waited:
 			over = true
 		}
 	}
+}
+
+// ready reports whether the waiting requests fill a batch, or no other can join. The caller holds the lock.
+func (b *batcher[In, Out]) ready() bool {
+	return len(b.waiting) >= batchRows || b.complete(len(b.waiting))
 }
 
 // answer flushes a batch, and answers its requests unless that fails.

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -69,14 +70,18 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 	ctx, endSpan := tracing.Run(ctx, r.receiver.Lane, taken)
 	ctx, stop := taken.Lease.Context(ctx)
 	defer stop()
-	if timeout := r.receiver.Timeout; timeout != d.Lease { // a run ends before its lease anyway
+	// A run ends before its lease anyway, and the tasks of an Outbox have their own timeouts.
+	if timeout := r.receiver.Timeout; timeout != d.Lease && timeout != stored.Forever {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, waybill.ErrTimeout)
 		defer cancel()
 	}
 	if r.receiver.Timeout > d.Lease {
-		stopExtending := w.extend(ctx, taken)
-		defer stopExtending()
+		awaitExtensions := w.extend(ctx, taken)
+		defer func() {
+			stop()
+			awaitExtensions()
+		}()
 	}
 
 	began := time.Now()
@@ -110,9 +115,8 @@ func (w *Worker) logOf(d *waybill.Delivery) *slog.Logger {
 	return waybill.LoggerFrom(d.Context(context.Background(), w.log))
 }
 
-// extend keeps the lease of a run until the returned function is called.
-func (w *Worker) extend(ctx context.Context, taken waybill.Taken) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
+// extend keeps the lease of a run until ctx ends. Call wait after that.
+func (w *Worker) extend(ctx context.Context, taken waybill.Taken) (wait func()) {
 	kept := make(chan struct{})
 	// Most runs end long before their first extension, and need no goroutine.
 	keeping := time.AfterFunc(time.Until(taken.Lease.Deadline())-taken.Delivery.Lease/3*2, func() {
@@ -127,7 +131,6 @@ func (w *Worker) extend(ctx context.Context, taken waybill.Taken) (stop func()) 
 		})
 	})
 	return func() {
-		cancel()
 		if !keeping.Stop() {
 			<-kept
 		}
@@ -144,16 +147,6 @@ func (w *Worker) call(ctx context.Context, d *waybill.Delivery, receiver handler
 	w.running.Add(1)
 	defer w.running.Add(-1)
 	ctx = d.Context(ctx, w.log)
-	returned := make(chan struct{})
-	defer close(returned)
-	stopWatching := context.AfterFunc(ctx, func() {
-		select {
-		case <-returned:
-		case <-time.After(lateAfter):
-			w.logOf(d).Warn("receiver goes on after its context has ended, and keeps its slot", "error", context.Cause(ctx))
-		}
-	})
-	defer stopWatching()
 	run := protect(func(ctx context.Context, d *waybill.Delivery) error {
 		run := protect(receiver)
 		for _, middleware := range slices.Backward(w.config.Middleware) {
@@ -161,8 +154,23 @@ func (w *Worker) call(ctx context.Context, d *waybill.Delivery, receiver handler
 		}
 		return run(ctx, d)
 	})
-	if err := guard("receiver", func() { failed = failureOf(ctx, run(ctx, d)) }); err != nil {
+	ended := guard("receiver", func() { failed = failureOf(ctx, run(ctx, d)) })
+	if err := w.awaitReceiver(ctx, d, ended); err != nil {
 		return failureOf(ctx, err)
 	}
 	return failed
+}
+
+// awaitReceiver returns the result of a guard, and logs a receiver that ignores the end of its context.
+func (w *Worker) awaitReceiver(ctx context.Context, d *waybill.Delivery, ended <-chan error) error {
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+	if err, returned := receive(ended, lateAfter); returned {
+		return err
+	}
+	w.logOf(d).Warn("receiver goes on after its context has ended, and keeps its slot", "error", context.Cause(ctx))
+	return <-ended
 }

@@ -14,14 +14,16 @@ import (
 var errGoexit = errors.New("ended its goroutine with runtime.Goexit: return an error instead")
 
 // guard calls code of the application in its own goroutine, because runtime.Goexit cannot be
-// recovered. It returns an error if f did not return.
-func guard(what string, f func()) error {
+// recovered. The channel gets nil when f has returned, and an error if f has ended in another way.
+func guard(what string, f func()) <-chan error {
 	ended := make(chan error, 1)
 	go func() {
 		err := errGoexit
 		defer func() {
 			if value := recover(); value != nil { // printing the first value has panicked too
 				err = fmt.Errorf("panic: a value of type %T", value)
+			} else if err == errGoexit {
+				err = fmt.Errorf("the %s %w", what, err)
 			}
 			ended <- err
 		}()
@@ -33,16 +35,12 @@ func guard(what string, f func()) error {
 		f()
 		err = nil
 	}()
-	err := <-ended
-	if err == errGoexit {
-		return fmt.Errorf("the %s %w", what, err)
-	}
-	return err
+	return ended
 }
 
 // hook calls a hook. Its failure does not change the outcome.
 func (w *Worker) hook(name string, f func()) {
-	if err := guard("hook", f); err != nil {
+	if err := <-guard("hook", f); err != nil {
 		w.failures.Warn("hook failed", "hook", name, "error", err)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
@@ -27,8 +26,9 @@ const pipelineSize = 100
 // enqueued, because an earlier request may have lost only its answer.
 func (b *Backend) Enqueue(ctx context.Context, queue string, messages []waybill.Message) error {
 	return inBatches(messages, pipelineSize, func(batch []waybill.Message, result *backend.EnqueueError) {
+		encoder := b.queue(queue).NewEncoder()
 		b.enqueue(ctx, queue, batch, result, func(message waybill.Message) (layout.Command, error) {
-			return b.encodeMessage(queue, message)
+			return encodeMessage(encoder, message)
 		})
 	})
 }
@@ -105,31 +105,22 @@ func concernsQueue(answer redis.Error) bool {
 }
 
 // encodeMessage returns the command that enqueues a message.
-func (b *Backend) encodeMessage(queue string, message waybill.Message) (layout.Command, error) {
+func encodeMessage(encoder *layout.Encoder, message waybill.Message) (layout.Command, error) {
 	body, err := json.Marshal(message)
 	if err != nil {
 		return layout.Command{}, err
 	}
-	_, c, err := layout.Encode(b.client, asynq.NewTask(layout.MessageType, body), taskOptions(queue, message)...)
+	c, err := encoder.Encode(layout.Kind{Type: layout.MessageType, Timeout: longTimeout}, taskID(message), body, nil)
 	if err != nil {
 		return layout.Command{}, err
 	}
-	return b.queue(queue).AsMessage(c), nil
+	return encoder.AsMessage(c), nil
 }
 
 // longTimeout is the Timeout of a task in Asynq. The default would cancel a run after 30 minutes.
 const longTimeout = 24 * time.Hour
 
-func taskOptions(queue string, message waybill.Message) []asynq.Option {
-	return []asynq.Option{
-		asynq.Queue(queue),
-		// The id has the claim, because a task that Asynq has archived blocks its id.
-		asynq.TaskID(taskID(message)),
-		asynq.MaxRetry(0),
-		asynq.Timeout(longTimeout),
-	}
-}
-
+// taskID includes the claim, because a task that Asynq has archived blocks its id.
 func taskID(m waybill.Message) string {
 	return strconv.FormatInt(m.DeliveryID, 10) + ":" + m.ClaimedBy + ":" + claimedAt(m)
 }

@@ -29,7 +29,9 @@ func TestEnqueueLikeAsynqsClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	body := `{"delivery_id":42,"claimed_by":"relay:{1}:ab","claimed_at":"2025-11-30T10:53:20.000001Z"}`
-	if _, err := client.Enqueue(asynq.NewTask("waybill:deliver", []byte(body)), taskOptions("mail", message)...); err != nil {
+	_, err = client.Enqueue(asynq.NewTask("waybill:deliver", []byte(body)),
+		asynq.Queue("mail"), asynq.TaskID(taskID(message)), asynq.MaxRetry(0), asynq.Timeout(longTimeout))
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, server := range []*miniredis.Miniredis{ours, theirs} {

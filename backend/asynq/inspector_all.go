@@ -209,7 +209,7 @@ func (i *Inspector) archiveCopy(ctx context.Context, t *recordedTask) error {
 	}
 	message := waybill.Message{DeliveryID: t.row.ID, ClaimedBy: archivedBy, ClaimedAt: t.row.SettledAt}
 	task := taskrows.Queued{Attempts: t.row.Attempts, Event: events[0]}
-	c, err := i.redis.encodeCopy(t.queue, message, task, keepActive)
+	c, err := encodeCopy(i.redis.queue(t.queue).NewEncoder(), message, task, keepActive)
 	if err != nil {
 		return err
 	}

@@ -132,9 +132,6 @@ func (o *Outbox) checkQueue(queue string) error {
 // defaultLease lets handlers survive a switchover of the database.
 const defaultLease = 5 * time.Minute
 
-// forever makes the task's own options the only limits.
-const forever = 100 * 365 * 24 * time.Hour
-
 // declareQueues declares the lane and the receiver of each queue, unless another Outbox has done
 // it. It returns the lanes by queue.
 func declareQueues(reg *waybill.Registry, queues []string, options OutboxOptions) (map[string]string, error) {
@@ -164,7 +161,8 @@ func declareQueues(reg *waybill.Registry, queues []string, options OutboxOptions
 			reg.Add(waybill.Receiver{
 				Key: name, Event: name, Targets: targetOf, Run: runCall,
 				Options: waybill.Options{
-					Lane: lane, Lease: cmp.Or(lease, defaultLease), Timeout: forever, GiveUpAfter: forever, Flow: flow,
+					Lane: lane, Lease: cmp.Or(lease, defaultLease), Flow: flow,
+					Timeout: stored.Forever, GiveUpAfter: stored.Forever,
 				},
 			})
 		case lease != 0 && lease != declared.Lease:

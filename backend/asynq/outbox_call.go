@@ -75,42 +75,55 @@ func (c *call) receive(ctx context.Context, d *waybill.Delivery) error {
 // and the handler's result is ignored. Then run also returns that cause. A lost lease ends only
 // the handler's context, because the row may still accept the result.
 //
-// So there are two contexts. The end of limit ends the run. The handler gets its child ctx, which also
-// ends with the lease. Asynq's own context is not their parent, because it also ends in an outage of Redis.
+// Asynq's own context is not the parent of the handler's, because it also ends in an outage of Redis.
 func (c *call) run(lease context.Context, end time.Time) (cause, err error) {
 	if base, ok := c.ctx.Deadline(); ok && base.Before(end) {
 		end = base
 	}
-	limit, stop := context.WithDeadline(context.WithoutCancel(lease), end)
+	ctx, stop := context.WithDeadline(lease, end)
 	defer stop()
-	limit, abandon := context.WithCancelCause(limit)
-	defer abandon(nil)
-	ctx, cancel := context.WithCancelCause(limit)
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stopWatchingAsynq := context.AfterFunc(c.ctx, func() { c.giveUp(abandon) })
-	defer stopWatchingAsynq()
-	leaseEnded := func() {
-		if cause := context.Cause(lease); errors.Is(cause, waybill.ErrStopping) {
-			abandon(cause)
-		} else if cause != nil {
-			cancel(cause)
-		}
+	if ctx.Err() != nil { // as in Asynq, a task does not run after its Deadline
+		return context.Cause(ctx), ctx.Err()
 	}
-	stopWatchingLease := context.AfterFunc(lease, leaseEnded)
-	defer stopWatchingLease()
 
-	leaseEnded()
-	err = ctx.Err()
-	if err == nil { // as in Asynq, a task does not run after its Deadline
+	result := c.start(ctx)
+	err, returned := c.await(ctx, cancel, result)
+	if ctx.Err() != nil && !errors.Is(context.Cause(ctx), waybill.ErrLeaseLost) {
+		return context.Cause(ctx), ctx.Err()
+	}
+	if returned {
+		return nil, err
+	}
+
+	// The lease is lost, so only the task's own limits end the wait.
+	limit, stop := context.WithDeadline(context.Background(), end)
+	defer stop()
+	limit, cancel = context.WithCancelCause(limit)
+	defer cancel(nil)
+	if err, returned := c.await(limit, cancel, result); returned {
+		return nil, err
+	}
+	return context.Cause(limit), limit.Err()
+}
+
+// await waits for the handler until ctx ends. It ends ctx if Asynq gives up the task.
+func (c *call) await(
+	ctx context.Context, cancel context.CancelCauseFunc, result <-chan error,
+) (err error, returned bool) {
+	endedInAsynq := c.ctx.Done()
+	for {
 		select {
-		case err = <-c.start(ctx):
-		case <-limit.Done():
+		case err := <-result:
+			return err, true
+		case <-ctx.Done():
+			return nil, false
+		case <-endedInAsynq:
+			endedInAsynq = nil
+			go c.giveUp(cancel) // it asks Redis, which must not delay the result
 		}
 	}
-	if limit.Err() != nil {
-		return context.Cause(limit), limit.Err()
-	}
-	return nil, err
 }
 
 // start runs the handler in its own goroutine.

@@ -102,7 +102,7 @@ func TestRepeatedMessageKeepsItsPlace(t *testing.T) {
 	for _, id := range []string{"first", "second", "first"} {
 		event := &waybill.Event{UID: id, Payload: []byte("{}"), Headers: map[string]string{optionsHeader: `{"id":"` + id + `","type":"a","encoding":"json"}`}}
 		b.enqueue(t.Context(), queue, []waybill.Message{{DeliveryID: 1}}, result, func(m waybill.Message) (layout.Command, error) {
-			return b.encodeCopy(queue, m, taskrows.Queued{Event: event}, keepActive)
+			return encodeCopy(b.queue(queue).NewEncoder(), m, taskrows.Queued{Event: event}, keepActive)
 		})
 	}
 	tasks, err := asynq.NewInspectorFromRedisClient(b.client).ListPendingTasks(queue)

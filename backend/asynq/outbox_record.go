@@ -111,8 +111,7 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 	if err := r.setUnique(c); err != nil {
 		return nil, nil, err
 	}
-	// A random id cannot be in use. A second client makes another one.
-	if again, _, err := layout.Encode(o.redis.client, task, opts...); err == nil && again.ID == info.ID {
+	if layout.HasTaskID(task, opts) { // a random id cannot be in use
 		r.IDKey = digest("id", info.Queue, info.ID)
 	}
 	return info, r, nil

@@ -8,13 +8,12 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hibiken/asynq"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -85,8 +84,9 @@ func (s sender) sendTasks(
 		_, ok := tasks[message.DeliveryID]
 		return !ok
 	})
+	encoder := s.queue(queue).NewEncoder()
 	s.enqueue(ctx, queue, queued, result, func(message waybill.Message) (layout.Command, error) {
-		return s.encodeCopy(queue, message, tasks[message.DeliveryID], rule)
+		return encodeCopy(encoder, message, tasks[message.DeliveryID], rule)
 	})
 }
 
@@ -136,8 +136,8 @@ func (s sender) read(ctx context.Context, ids []int64) (map[int64]taskrows.Queue
 }
 
 // encodeCopy returns the command that enqueues a task in place of any earlier copy.
-func (b *Backend) encodeCopy(
-	queue string, message waybill.Message, task taskrows.Queued, rule activeRule,
+func encodeCopy(
+	encoder *layout.Encoder, message waybill.Message, task taskrows.Queued, rule activeRule,
 ) (layout.Command, error) {
 	if task.Event == nil {
 		return layout.Command{}, errors.New("the delivery has no event: it may have been changed by hand")
@@ -151,20 +151,19 @@ func (b *Backend) encodeCopy(
 		return layout.Command{}, err
 	}
 	stamp := layout.Stamp{
-		ClaimedAt: claimedAt(message), Queue: fingerprint(queue), ID: fingerprint(r.ID), Event: task.Event.UID,
+		ClaimedAt: claimedAt(message), Queue: fingerprint(encoder.Name()), ID: fingerprint(r.ID), Event: task.Event.UID,
 	}
 	headers := r.taskHeaders(task.Event)
 	headers[layout.DeliveryHeader] = strconv.FormatInt(message.DeliveryID, 10)
 	headers[layout.ClaimedByHeader] = message.ClaimedBy
 	headers[layout.ClaimedAtHeader] = stamp.ClaimedAt
 	headers[layout.StampHeader] = stamp.String()
-	_, c, err := layout.Encode(b.client, asynq.NewTaskWithHeaders(r.Type, payload, headers),
-		asynq.Queue(queue), asynq.TaskID(r.ID), asynq.MaxRetry(r.MaxRetry), asynq.Retention(r.Retention),
-		asynq.Timeout(r.outerTimeout()))
+	kind := layout.Kind{Type: r.Type, MaxRetry: r.MaxRetry, Retention: r.Retention, Timeout: r.outerTimeout()}
+	c, err := encoder.Encode(kind, r.ID, payload, headers)
 	if err != nil {
 		return layout.Command{}, err
 	}
-	return b.queue(queue).AsCopy(c, layout.CopyOptions{
+	return encoder.AsCopy(c, layout.CopyOptions{
 		Stamp: stamp, Retried: task.Attempts, Lock: r.Lock, LockUntil: r.UniqueUntil, KeepActive: rule == keepActive,
 	}), nil
 }
@@ -172,7 +171,7 @@ func (b *Backend) encodeCopy(
 // outerTimeout returns the Timeout for Asynq: whole days, well after the task's own limits. runCall
 // applies those, because the wait for the database must not count.
 func (r *recorded) outerTimeout() time.Duration {
-	own := min(max(time.Until(r.end()), 0), forever)
+	own := min(max(time.Until(r.end()), 0), stored.Forever)
 	return own.Round(longTimeout) + longTimeout
 }
 

@@ -113,7 +113,7 @@ func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Me
 // create the context and the ResultWriter of a task.
 func (q servedQueue) serveOne(ctx context.Context, handler asynq.Handler) (id string, err error) {
 	q.config.TaskCheckInterval = time.Millisecond
-	q.config.DelayedTaskCheckInterval = forever
+	q.config.DelayedTaskCheckInterval = stored.Forever
 	q.config.LogLevel = asynq.FatalLevel
 	q.config.HealthCheckFunc = nil
 	server := asynq.NewServer(q.redis, q.config)

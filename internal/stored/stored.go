@@ -54,6 +54,10 @@ const (
 	RabbitMQOutbox = OwnPrefix + "rabbitmq"
 )
 
+// Forever is the Timeout and the GiveUpAfter of an Asynq Outbox's receiver, so that a task's own options are the
+// only limits. It is part of the digest of a process.
+const Forever = 100 * 365 * 24 * time.Hour
+
 // AsynqOutbox returns the name of the recorded tasks of an Asynq queue.
 func AsynqOutbox(queue string) string { return OwnPrefix + "asynq." + queue }
 

@@ -2,9 +2,12 @@ package layout
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
@@ -40,6 +43,71 @@ func Encode(client redis.UniversalClient, task *asynq.Task, opts ...asynq.Option
 		return nil, Command{}, unsupported(errNotOneScript)
 	}
 	return info, commands[0], nil
+}
+
+// Kind is what many tasks of a queue have in common.
+type Kind struct {
+	Type      string
+	MaxRetry  int
+	Retention time.Duration
+	Timeout   time.Duration
+}
+
+// Encoder encodes the pending tasks of one pipeline. It calls Asynq's client once for each Kind, and takes
+// the script and the common fields from that result. A task then needs a seventh of the time: see BenchmarkEncode.
+type Encoder struct {
+	Queue
+	models map[Kind]model
+}
+
+// model is the command for a task without payload and headers.
+type model struct {
+	Command
+	afterID encoded // the fields that follow the task's id
+}
+
+// NewEncoder returns an Encoder. Tasks of a Kind count as pending since the first one was encoded.
+func (q Queue) NewEncoder() *Encoder { return &Encoder{Queue: q, models: map[Kind]model{}} }
+
+// usualFields is enough room for all fields of most copies, except the payload.
+const usualFields = 512
+
+// Encode returns the command that enqueues a task. It sends nothing to Redis.
+func (e *Encoder) Encode(kind Kind, id string, payload []byte, headers map[string]string) (Command, error) {
+	m, err := e.modelOf(kind)
+	if err != nil {
+		return Command{}, err
+	}
+	task := make(encoded, 0, len(payload)+usualFields).withStart(kind.Type, payload, id)
+	task = append(task, m.afterID...)
+	decodable := utf8.ValidString(id)
+	for name, value := range headers {
+		task = task.withHeader(name, value)
+		decodable = decodable && utf8.ValidString(name) && utf8.ValidString(value)
+	}
+	if !decodable {
+		return Command{}, errors.New("its id or a header is not valid UTF-8, so Asynq could not read the task")
+	}
+	c := Command{source: m.source, keys: slices.Clone(m.keys), args: slices.Clone(m.args)}
+	c.keys[0] = e.taskKey(id)
+	c.args[0] = []byte(task)
+	c.args[1] = id
+	return c, nil
+}
+
+func (e *Encoder) modelOf(kind Kind) (model, error) {
+	if m, known := e.models[kind]; known {
+		return m, nil
+	}
+	const id = "model"
+	_, c, err := Encode(e.client, asynq.NewTask(kind.Type, nil), asynq.Queue(e.name), asynq.TaskID(id),
+		asynq.MaxRetry(kind.MaxRetry), asynq.Retention(kind.Retention), asynq.Timeout(kind.Timeout))
+	if err != nil {
+		return model{}, err
+	}
+	start := encoded{}.withStart(kind.Type, nil, id) // Verify has checked that a task begins like this
+	e.models[kind] = model{Command: c, afterID: c.task()[len(start):]}
+	return e.models[kind], nil
 }
 
 // Unique returns the lock of a task with that option, or "". The TTL includes the time until a

@@ -3,21 +3,35 @@ package layout
 import (
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/hibiken/asynq"
 )
 
-// LastOption returns the last option of type T that asynq.NewTask has got. They are in the private field
-// Task.opts. T must be a string, because reflection can read only plain values from a private field.
+// LastOption returns the last option of type T that asynq.NewTask has got.
 func LastOption[T ~string](task *asynq.Task) (last T, found bool) {
+	text, found := lastOption(task, reflect.TypeFor[T]())
+	return T(text), found
+}
+
+// HasTaskID reports whether a task or its further options include asynq.TaskID.
+func HasTaskID(task *asynq.Task, opts []asynq.Option) bool {
+	kind := reflect.TypeOf(asynq.TaskID(""))
+	_, inTask := lastOption(task, kind)
+	return inTask || slices.ContainsFunc(opts, func(opt asynq.Option) bool { return reflect.TypeOf(opt) == kind })
+}
+
+// lastOption reads the private field Task.opts. The option must be a string, because reflection can read only
+// plain values from a private field.
+func lastOption(task *asynq.Task, kind reflect.Type) (last string, found bool) {
 	opts := reflect.ValueOf(task).Elem().FieldByName("opts")
 	if opts.Kind() != reflect.Slice {
 		return "", false
 	}
 	for i := range opts.Len() {
-		if opt := opts.Index(i).Elem(); opt.IsValid() && opt.Type() == reflect.TypeFor[T]() {
-			last, found = T(opt.String()), true
+		if opt := opts.Index(i).Elem(); opt.IsValid() && opt.Type() == kind {
+			last, found = opt.String(), true
 		}
 	}
 	return last, found

@@ -11,6 +11,7 @@ import (
 const (
 	taskType    protowire.Number = 1
 	taskPayload protowire.Number = 2
+	taskID      protowire.Number = 3
 	taskRetried protowire.Number = 6
 	taskLock    protowire.Number = 10 // the key that a server deletes when the task has succeeded
 	taskHeaders protowire.Number = 15
@@ -38,6 +39,7 @@ const (
 var fieldNumbers = map[string]protowire.Number{
 	"TaskMessage.type":       taskType,
 	"TaskMessage.payload":    taskPayload,
+	"TaskMessage.id":         taskID,
 	"TaskMessage.retried":    taskRetried,
 	"TaskMessage.unique_key": taskLock,
 	"TaskMessage.headers":    taskHeaders,
@@ -96,6 +98,23 @@ func (m encoded) withBytes(number protowire.Number, value []byte) encoded {
 
 func (m encoded) withText(number protowire.Number, value string) encoded {
 	return protowire.AppendString(protowire.AppendTag(m, number, protowire.BytesType), value)
+}
+
+// withStart adds the first fields of a task, in Asynq's order.
+func (m encoded) withStart(kind string, payload []byte, id string) encoded {
+	m = m.withText(taskType, kind)
+	if len(payload) > 0 {
+		m = m.withBytes(taskPayload, payload)
+	}
+	return m.withText(taskID, id)
+}
+
+// withHeader adds an entry to the headers of a task.
+func (m encoded) withHeader(name, value string) encoded {
+	size := protowire.SizeTag(entryKey) + protowire.SizeBytes(len(name)) +
+		protowire.SizeTag(entryValue) + protowire.SizeBytes(len(value))
+	m = protowire.AppendVarint(protowire.AppendTag(m, taskHeaders, protowire.BytesType), uint64(size))
+	return m.withText(entryKey, name).withText(entryValue, value)
 }
 
 func (m encoded) withInteger(number protowire.Number, value int64) encoded {

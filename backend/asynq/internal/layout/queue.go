@@ -39,6 +39,9 @@ func NewQueue(client redis.UniversalClient, name string) Queue {
 	return Queue{client: client, name: name}
 }
 
+// Name returns the name of the queue.
+func (q Queue) Name() string { return q.name }
+
 // key returns the name of a key. The braces keep all keys of a queue on one node of a Redis cluster.
 func (q Queue) key(name string) string { return "asynq:{" + q.name + "}:" + name }
 

@@ -89,11 +89,15 @@ func (b *testBundle) send(commands ...Command) (err error) {
 	return err
 }
 
+// defaultKind has the defaults of Asynq's client.
+func defaultKind(name string) Kind { return Kind{Type: name, MaxRetry: 25, Timeout: 30 * time.Minute} }
+
 func (b *testBundle) sendMessages(ids ...string) {
 	b.Helper()
+	encoder := b.queue.NewEncoder()
 	var commands []Command
 	for _, id := range ids {
-		_, c, err := Encode(b.redis, asynq.NewTask(MessageType, []byte("payload")), asynq.Queue(b.name), asynq.TaskID(id))
+		c, err := encoder.Encode(defaultKind(MessageType), id, []byte("payload"), nil)
 		b.must(err)
 		commands = append(commands, b.queue.AsMessage(c))
 	}
@@ -115,8 +119,9 @@ func newCopy(kind, id, claimedAt string) *asynq.Task {
 
 func (b *testBundle) copyOf(kind, id, claimedAt string, o CopyOptions) Command {
 	b.Helper()
-	_, c, err := Encode(b.redis, newCopy(kind, id, claimedAt),
-		asynq.Queue(b.name), asynq.TaskID(id), asynq.Retention(time.Hour))
+	task, retained := newCopy(kind, id, claimedAt), defaultKind(kind)
+	retained.Retention = time.Hour
+	c, err := b.queue.NewEncoder().Encode(retained, id, task.Payload(), task.Headers())
 	b.must(err)
 	o.Stamp = stampOf(id, claimedAt)
 	return b.queue.AsCopy(c, o)

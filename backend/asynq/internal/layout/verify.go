@@ -122,7 +122,8 @@ func observe() (*observation, error) {
 	o.inspected = sent.words
 
 	option, _ := LastOption[probeOption](asynq.NewTask(MessageType, nil, probeOption("value")))
-	o.readsOption = option == "value"
+	plain, withID := asynq.NewTask(MessageType, nil, asynq.Queue(probeQueue)), []asynq.Option{asynq.TaskID(probeID)}
+	o.readsOption = option == "value" && HasTaskID(plain, withID) && !HasTaskID(plain, nil)
 	o.seesPanic = asynq.IsPanicError(probePanic{})
 	size, number := Page([]asynq.ListOption{asynq.PageSize(7), asynq.Page(3)})
 	o.readsPage = size == 7 && number == 3
@@ -181,11 +182,9 @@ func (o *observation) checkPending() error {
 	if !ok || c.args[1] != probeID {
 		return errors.New("the arguments of its enqueue script do not begin with the task and its id")
 	}
-	header := encoded{}.withText(entryKey, StampHeader).withText(entryValue, probeID)
-	if !bytes.HasPrefix(task, encoded{}.withText(taskType, MessageType)) ||
-		!bytes.Contains(task, encoded{}.withText(taskPayload, probePayload)) ||
-		!bytes.Contains(task, encoded{}.withBytes(taskHeaders, header)) {
-		return errors.New("it encodes the type, the payload or the headers of a task in another way")
+	if !bytes.HasPrefix(task, encoded{}.withStart(MessageType, []byte(probePayload), probeID)) ||
+		!bytes.Contains(task, encoded{}.withHeader(StampHeader, probeID)) {
+		return errors.New("it encodes the type, the id, the payload or the headers of a task in another way")
 	}
 	for _, word := range []string{"LPUSH", "msg", "state", string(Pending), "pending_since"} {
 		if !quotes(c.source, word) {
