@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/internal/engine/window"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
@@ -206,30 +206,60 @@ type reading struct {
 }
 
 // survey is a reading that includes the claimed rows. The more they are, the longer it is used.
+//
+// Reading 200,000 claimed rows takes about 100 ms, and new deliveries must not wait for that. So a survey
+// of many rows is renewed beside the loop, and is used until its successor is ready.
 type survey struct {
-	lanes map[string]store.Lane
-	until time.Time
+	lanes     map[string]store.Lane
+	manyRows  bool
+	until     time.Time
+	renewing  sync.Once
+	successor atomic.Pointer[survey]
+}
+
+func newSurvey(lanes map[string]store.Lane, names []string, began time.Time) *survey {
+	lasts := lanes[names[0]].RereadIn
+	return &survey{lanes: lanes, manyRows: lasts > 0, until: began.Add(lasts)}
 }
 
 func (s *survey) covers(names []string) bool {
-	return s != nil && time.Now().Before(s.until) && !slices.ContainsFunc(names, func(name string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool {
 		_, has := s.lanes[name]
 		return !has
 	})
 }
 
-// ask reads lanes. It leaves out their claimed rows while the last survey covers them.
-func ask(ctx context.Context, from port.Port, names []string, last *survey) reading {
-	next := reading{began: time.Now()}
-	if last.covers(names) {
-		next.survey = last
-		ctx = hint.With(ctx, func(h *hint.Hints) { h.Brief = true })
+// usableSurvey returns the last survey or its successor. It returns nil if the next reading has to be a survey.
+func (r *Relay) usableSurvey(ctx context.Context, names []string, last *survey) *survey {
+	if last == nil || !last.manyRows || !last.covers(names) {
+		return nil
 	}
-	ctx = hint.With(ctx, func(h *hint.Hints) { h.Work = &next.work })
-	next.lanes, next.err = from.Lanes(ctx, names)
+	if next := last.successor.Load(); next != nil {
+		return r.usableSurvey(ctx, names, next)
+	}
+	if time.Until(last.until) < r.readInterval() { // the next reading needs the successor
+		last.renewing.Do(func() {
+			r.surveys.Go(func() {
+				began := time.Now()
+				lanes, _ := r.port.Lanes(ctx, names) // after an error the loop makes the survey, and reports its own
+				last.successor.Store(newSurvey(lanes, names, began))
+			})
+		})
+	}
+	return last
+}
+
+// ask reads lanes. It leaves out their claimed rows while a survey covers them.
+func (r *Relay) ask(ctx context.Context, names []string, last *survey) reading {
+	next := reading{began: time.Now(), survey: r.usableSurvey(ctx, names, last)}
+	ctx = hint.With(ctx, func(h *hint.Hints) {
+		h.Brief = next.survey != nil
+		h.Work = &next.work
+	})
+	next.lanes, next.err = r.port.Lanes(ctx, names)
 	next.ended = time.Now()
 	if next.survey == nil {
-		next.survey = &survey{lanes: next.lanes, until: next.began.Add(next.lanes[names[0]].RereadIn)}
+		next.survey = newSurvey(next.lanes, names, next.began)
 	}
 	return next
 }
@@ -239,7 +269,7 @@ func ask(ctx context.Context, from port.Port, names []string, last *survey) read
 func (r *Relay) read(ctx context.Context, since time.Time) reading {
 	asked := time.Now()
 	if !r.port.Batches() || r.shared == nil || len(r.shared.names()) == 1 {
-		return ask(ctx, r.port, []string{r.config.Lane}, r.lane.survey)
+		return r.ask(ctx, []string{r.config.Lane}, r.lane.survey)
 	}
 	select {
 	case r.shared.reading <- struct{}{}:
@@ -253,7 +283,7 @@ func (r *Relay) read(ctx context.Context, since time.Time) reading {
 	if hasLane && last.began.After(since) || justFailed {
 		return last
 	}
-	next := ask(ctx, r.port, r.shared.names(), last.survey)
+	next := r.ask(ctx, r.shared.names(), last.survey)
 	if ctx.Err() == nil {
 		r.shared.last = next
 	}

@@ -128,6 +128,7 @@ type crowdedStore struct {
 func (s *crowdedStore) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
 	if !hint.From(ctx).Brief {
 		s.scans.Add(1)
+		time.Sleep(100 * time.Millisecond)
 	}
 	lanes, err := s.batchingStore.Lanes(ctx, names)
 	for name, lane := range lanes {
@@ -161,6 +162,20 @@ func TestBesideManyClaimedRows(t *testing.T) {
 			b.sleep(time.Minute)
 			if n := s.scans.Load() - before; n < 5 || n > 7 {
 				b.Errorf("they were read %d times in a minute, want about 6", n)
+			}
+		},
+		"new deliveries do not wait while they are read": func(b *testBundle, _ *crowdedStore) {
+			for range 500 {
+				b.fire("a", 1)
+				began := time.Now()
+				message, _ := b.queue.next(b.Context())
+				if waited := time.Since(began); waited > 20*time.Millisecond {
+					b.Fatalf("a delivery waited %s for its relay", waited)
+				}
+				if _, err := b.store.Take(b.Context(), "worker", []waybill.Message{message}); err != nil {
+					b.Fatal(err)
+				}
+				b.sleep(50 * time.Millisecond)
 			}
 		},
 		"a pause begins within a second": func(b *testBundle, _ *crowdedStore) {

@@ -106,7 +106,8 @@ type Relay struct {
 	expecting time.Time      // the last notification or claimed row; zero when that is long ago
 
 	// These connect the loop with other goroutines.
-	shared    *shared // nil outside Run
+	shared    *shared        // nil outside Run
+	surveys   sync.WaitGroup // that run beside the loop
 	workers   laneSlots
 	state     queueState
 	tally     heartbeat.Tally
@@ -252,6 +253,7 @@ func (r *Relay) pollAndWait(ctx context.Context) {
 // pollAll is the loop of Once. It has finished when no row is due or limit rows are claimed.
 func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err error) {
 	r.lane = laneState{}
+	defer r.surveys.Wait()
 	for total := 0; ctx.Err() == nil; {
 		batch := r.config.BatchSize
 		if limit > 0 {
@@ -322,6 +324,7 @@ func (r *Relay) watch(ctx context.Context) (stop func()) {
 	stopWatchers := startAll(ctx, watchers...)
 	return func() {
 		stopWatchers()
+		r.surveys.Wait()
 		stopSharing()
 		r.window = nil
 		r.workers.asked = nil
