@@ -141,6 +141,8 @@ func TestCompatibleJSON(t *testing.T) {
 		{"simulate", "--backlog 100 --no-window", sizing.Result{}},
 		{"demo", "--store= --backend local --file -", demo.Summary{}},
 		{"version", "", buildinfo.Info{}},
+		{"pause", "waits --reason test", ops.Effect{}},
+		{"resume", "waits", ops.Effect{}},
 	} {
 		args := strings.Fields(test.name + " " + test.flags)
 		facts = append(facts, compat.Keys(t, test.name+" $", b.runJSON(args...).out, test.like)...)

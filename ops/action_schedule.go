@@ -22,12 +22,12 @@ import (
 // relay can fire it. While it waits, another one changes nothing.
 func RunSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
 	return changeSchedule(ctx, st, "run", name, action, func(c *scheduleChange) (Effect, error) {
+		old := c.oldRelaysOfSchedule(name)
 		switch s := c.schedule; {
 		case s.Relays == 0:
 			return Effect{}, errors.New("no running relay declares it: start one with the schedule")
-		case s.Relays == len(s.oldRelays):
-			return Effect{}, fmt.Errorf("relays of an older release cannot run it on request: upgrade %s",
-				names(s.oldRelays))
+		case s.Relays == len(old):
+			return Effect{}, fmt.Errorf("relays of an older release cannot run it on request: upgrade %s", names(old))
 		case c.row.Version == 0:
 			return Effect{}, errors.New("no relay has started it yet: try again, and see `bridge schedules`")
 		case s.Run.waits():
@@ -55,7 +55,7 @@ func PauseSchedule(
 			c.order.Since = earlier.Since
 		}
 		effect := action.effect(c.subject(), "paused "+c.untilText(c.order.Until))
-		if old := c.schedule.oldRelays; len(old) > 0 {
+		if old := c.oldRelaysOfSchedule(name); len(old) > 0 {
 			effect.Text += ", but " + ignoredText(old)
 		} else {
 			effect.Text += ", which skips its times"

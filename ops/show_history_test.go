@@ -181,7 +181,7 @@ func TestStagesAndDetails(t *testing.T) {
 
 		report, err := ops.Status(b.Context(), b.Store, nil)
 		b.must(err)
-		stages, err := report.Stages(b.Context(), b.Store)
+		stages, err := report.LaneStages(b.Context(), b.Store)
 		b.must(err)
 		lane := stages[0]
 		equal(b, "database, queue, workers", []int64{lane.InDatabase(), lane.Queued, lane.Running}, []int64{7, 2, 1})

@@ -35,8 +35,6 @@ type Schedule struct {
 	Declared bool           `json:"declared"` // by this program or by a running relay
 	Pause    *SchedulePause `json:"pause,omitempty"`
 	Run      *ScheduleRun   `json:"run,omitempty"` // the last one that an operator has requested
-
-	oldRelays []string // those of Relays that ignore pauses and requests
 }
 
 // SchedulePause is an operator's pause of a schedule. Its times are skipped.
@@ -156,13 +154,20 @@ func (r *Report) declaredSchedule(name string) (s Schedule, running map[string]b
 		s.Error = cmp.Or(s.Error, process.Queue.ScheduleErrors[name])
 		running[s.Spec] = true
 		relays = append(relays, ProcessName(process.ID))
-		if !obeysPauses(process) {
-			s.oldRelays = append(s.oldRelays, ProcessName(process.ID))
-		}
 	}
 	s.Relays = len(sortedSet(relays)) // a process has a row for each lane
-	s.oldRelays = sortedSet(s.oldRelays)
 	return s, running
+}
+
+// oldRelaysOfSchedule returns the running relays that fire a schedule, and ignore its pauses and requests.
+func (r *Report) oldRelaysOfSchedule(name string) []string {
+	var old []string
+	for _, process := range r.Processes {
+		if process.Queue != nil && process.Queue.Schedules[name] != "" && !obeysPauses(process) {
+			old = append(old, ProcessName(process.ID))
+		}
+	}
+	return sortedSet(old)
 }
 
 // addOrders adds what operators have ordered, and moves Next behind a pause.
@@ -171,15 +176,16 @@ func (r *Report) addOrders(s *Schedule, row port.ScheduleRow) {
 		s.Run = &ScheduleRun{By: run.By, Reason: run.Reason, At: run.Since, DoneAt: run.Until, Omitted: run.Omitted}
 	}
 	pause := row.Pause
+	oldRelays := r.oldRelaysOfSchedule(s.Name)
 	if pause.EndsAfter(r.At) {
 		described := flow.Pause{By: pause.By, Reason: pause.Reason, Since: pause.Since, Until: pause.Until}
 		s.Pause = &SchedulePause{
-			By: pause.By, Reason: pause.Reason, Since: pause.Since, Until: pause.Until, IgnoredBy: s.oldRelays,
-			Text: r.pauseText("schedule "+s.Name, described, s.oldRelays), Fix: command.ResumeSchedule(s.Name),
+			By: pause.By, Reason: pause.Reason, Since: pause.Since, Until: pause.Until, IgnoredBy: oldRelays,
+			Text: r.pauseText("schedule "+s.Name, described, oldRelays), Fix: command.ResumeSchedule(s.Name),
 		}
 	}
 	switch spec, err := cronspec.Parse(s.Spec); {
-	case len(s.oldRelays) > 0 || s.Next.IsZero() || err != nil:
+	case len(oldRelays) > 0 || s.Next.IsZero() || err != nil:
 	case pause.IsOpen():
 		s.Next = time.Time{}
 	case !pause.Until.Before(s.Next):

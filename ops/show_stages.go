@@ -50,9 +50,9 @@ type Spread struct {
 // timedAttempts is how many attempts are read for Times.
 const timedAttempts = 1000
 
-// Stages returns the stages of each lane, in the order of Lanes. The counts are those of the report, so that
+// LaneStages returns the stages of each lane, in the order of Lanes. The counts are those of the report, so that
 // they agree with its other figures.
-func (r *Report) Stages(ctx context.Context, st store.Store) ([]Stages, error) {
+func (r *Report) LaneStages(ctx context.Context, st store.Store) ([]Stages, error) {
 	queuedSince, err := r.driver.QueuedSince(ctx)
 	if err != nil {
 		return nil, err

@@ -130,7 +130,7 @@ func overview(r *request) (any, error) {
 
 // withPictures adds what only the page needs. Other pages and the live updates read the overview without it.
 func (r *request) withPictures(o Overview, shown chartRange) (*Overview, error) {
-	stages, err := o.whole.Stages(r.Context(), r.dashboard.Store) // they have no errors to conceal
+	stages, err := o.whole.LaneStages(r.Context(), r.dashboard.Store) // they have no errors to conceal
 	if err != nil {
 		return nil, err
 	}
