@@ -83,7 +83,7 @@ test race race-all test-newest: SHELL = bash -o pipefail
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
 
-demo: ## deliver example events, and kill their Redis with messages in it (BACKEND=asynq or local)
+demo: ## deliver example events, and kill their Redis with messages in it (BACKEND=local, ARGS=--dashboard)
 	@$(GO) run ./cmd/bridge demo --backend '$(BACKEND)' $(ARGS)
 
 build: ## build bin/bridge and bin/worker
@@ -111,7 +111,7 @@ race-all: ## run all tests with the race detector
 race-build:
 	@$(GO) list -export -test -race $(RACEFLAGS) $(CONCURRENT) ./backend/... $(SOME_PACKAGES) >/dev/null 2>&1 || true
 
-sqlmodule: ## test only with other SQL libraries and migration tools
+sqlmodule: ## test only with other libraries: SQL, migration tools, NATS and Standard Webhooks
 	@$(WITH_SERVICES); cd $(SQLMODULE) && $(TEST) $(ARGS) ./...
 
 lint: ## run gofmt, go vet and staticcheck

@@ -1,5 +1,5 @@
-// Package sqlmodule_test fires events in transactions of GORM, sqlc and bun, and runs migration
-// tools. It is a separate module, so that users of Waybill do not depend on these libraries:
+// Package sqlmodule_test fires events in transactions of GORM, sqlc and bun, runs migration tools, and
+// verifies webhooks. It is a separate module, so that users of Waybill do not depend on these libraries:
 //
 //	eval "$(make -s services)"; cd internal/test/sqlmodule && go test ./...
 package sqlmodule_test
