@@ -50,7 +50,8 @@ func (r *Report) Details(ctx context.Context, st store.Store, key string) (*Rece
 		d.Limits = r.limitsOf(d.flow)
 	}
 	declared := r.registry.Receiver(key)
-	if d.flow == nil && (declared == nil || declared.Targets == nil) { // it has no keys, and the count is expensive
+	hasTargets := declared != nil && declared.Targets != nil && d.AsynqQueue == "" // those of a queue are task types
+	if d.flow == nil && !hasTargets {                                              // it has no keys, and the count is expensive
 		return d, nil
 	}
 	return d, r.addBusyKeys(ctx, d)

@@ -250,7 +250,9 @@ func TestPageOfAReceiver(t *testing.T) {
 				}
 			}
 		}
-		b.shows(b.get("rita", "receiver?name=crm"), 404, `there is no receiver "crm"`)
+		b.shows(b.get("rita", "api/receiver?name=crm"), 404, `there is no receiver \"crm\"`)
+		misspelled, _ := b.visit(&url.URL{Path: "/waybill/receiver", RawQuery: "name=crm"})
+		b.shows(misspelled, 400, `there is no receiver "crm"`)
 		b.shows(b.get("rita", "receiver"), 400, "name is missing")
 	})
 }

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -266,14 +267,30 @@ var searchedError = regexp.MustCompile(`"error":"(?:[^"\\]|\\.)*"`)
 func (c *concealed) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
 	all, err := c.Store.Events(ctx, filter)
 	for _, event := range all {
-		for name := range event.Headers {
-			if name != "traceparent" {
-				event.Headers[name] = secrets.Hidden
-			}
+		for name, value := range event.Headers {
+			event.Headers[name] = shownHeader(name, value)
 		}
 		if event.Name == "waybill.action" {
 			event.Payload = searchedError.ReplaceAll(event.Payload, []byte(`"error":"`+secrets.Hidden+`"`))
 		}
 	}
 	return all, err
+}
+
+// shownHeader returns what all users may see of a header.
+func shownHeader(name, value string) string {
+	switch name {
+	case "traceparent":
+		return value
+	case stored.AsynqHeader: // package ops names a task by these two; the rest has the task's own headers
+		var task struct {
+			ID   string `json:"id"`
+			Type string `json:"type"`
+		}
+		if json.Unmarshal([]byte(value), &task) == nil {
+			shown, _ := json.Marshal(task) // cannot fail on text
+			return string(shown)
+		}
+	}
+	return secrets.Hidden
 }

@@ -166,6 +166,11 @@ type schemas struct {
 	comments map[string]string // of fields, by names such as ops.Report.OK
 }
 
+// schemaNames has the pages whose schema is named after the exported type that they embed.
+var schemaNames = map[string]string{
+	"web.overviewPage": "web.Overview", "web.deliveriesPage": "web.Deliveries", "web.lanePage": "web.Lane",
+}
+
 func (s schemas) of(t reflect.Type) *schema {
 	switch {
 	case t == reflect.TypeFor[time.Time]():
@@ -177,13 +182,14 @@ func (s schemas) of(t reflect.Type) *schema {
 	case reflect.Pointer:
 		return s.of(t.Elem())
 	case reflect.Struct:
-		if s.all[t.String()] == nil {
+		name := cmp.Or(schemaNames[t.String()], t.String())
+		if s.all[name] == nil {
 			described := &schema{Type: "object", Properties: map[string]*schema{}}
-			s.all[t.String()] = described
+			s.all[name] = described
 			s.addFields(described, t)
 			slices.Sort(described.Required)
 		}
-		return &schema{Ref: "#/components/schemas/" + t.String()}
+		return &schema{Ref: "#/components/schemas/" + name}
 	case reflect.Slice:
 		return &schema{Type: "array", Items: s.of(t.Elem())}
 	case reflect.Map:

@@ -165,6 +165,7 @@ func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	if err != nil {
 		return Change{}, err
 	}
+	a.Failed = filter.IDs != nil // as in the command: an id also names a failed delivery
 	n, busy, err := ops.Cancel(ctx, st, filter, a)
 	text := subject(a, n, "", filter.Receiver) + " cancelled"
 	if busy > 0 {

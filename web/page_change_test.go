@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"errors"
+	"fmt"
 	"html"
 	"net/http"
 	"net/url"
@@ -163,5 +164,19 @@ func TestPruneKeepsWhatTheStoreKeeps(t *testing.T) {
 		b.shows(b.get("ada", "api/prune?keep=30d"), 200, "1 event would be deleted")
 		time.Sleep(2 * day)
 		b.shows(b.post("ada", "api/prune", "reason=x"), 200, "1 event is deleted")
+	})
+}
+
+func TestCancelTakesAFailedDeliveryByItsID(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		id := fmt.Sprint(b.incident().ID)
+		b.shows(b.get("oscar", "cancel?receiver=crm.notify"), 200, "Nothing matches")
+		b.shows(b.get("oscar", "cancel?q=status:pending&id="+id), 200, "Nothing matches")
+		question := b.get("oscar", "cancel?id="+id)
+		b.shows(question, 200, "1 delivery would be cancelled")
+		b.shows(b.post("oscar", "api/cancel", question.confirmation()), 200, "1 delivery is cancelled")
+		if left := b.deliveries(store.Filter{Status: waybill.Failed}); len(left) != 2 {
+			t.Errorf("%d deliveries are still failed, want 2", len(left))
+		}
 	})
 }

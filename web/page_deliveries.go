@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,10 +21,17 @@ type Deliveries struct {
 	Deliveries []store.Delivery   `json:"deliveries"`
 	Next       int64              `json:"next,omitempty"`   // before= of the next page
 	Events     []ops.EventDetails `json:"events,omitempty"` // with key=value in the payload
+}
 
+// deliveriesPage adds what only a browser shows.
+type deliveriesPage struct {
+	Deliveries
 	Tabs    []tab    `json:"-"`
 	Choices []choice `json:"-"` // if a plain word has several meanings
 }
+
+// Rows returns the deliveries that the search has found.
+func (p *deliveriesPage) Rows() []store.Delivery { return p.Deliveries.Deliveries }
 
 // tab is the same search with another status.
 type tab struct {
@@ -52,7 +60,7 @@ func (r *request) list(search string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := &Deliveries{At: now, Deliveries: []store.Delivery{}}
+	page := &deliveriesPage{Deliveries: Deliveries{At: now, Deliveries: []store.Delivery{}}}
 	switch {
 	case r.given.before != 0 && (q.id > 0 || q.search != nil):
 		return nil, refuse("this search has only one page: leave out before")
@@ -72,7 +80,7 @@ func (r *request) list(search string) (any, error) {
 	filter := q.Filter
 	filter.Before = r.given.before
 	filter.Limit = pageSize
-	page.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, filter)
+	page.Deliveries.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, filter)
 	if err == nil && !r.api {
 		page.Tabs, err = r.tabs(q)
 	}
@@ -103,12 +111,13 @@ var searchNameOf = map[ops.NameKind]string{
 	ops.KindKey:      "target",
 }
 
-// findWord leads to the search that a plain word means, or lets the user choose.
-func (r *request) findWord(q query, page *Deliveries) (any, error) {
+// findWord leads to the search that a plain word means, or lets the user choose. It never replaces a typed word.
+func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 	names, err := ops.FindNames(r.Context(), r.Config.Store, q.plain) // all users may see names
 	if err != nil {
 		return nil, err
 	}
+	names = slices.DeleteFunc(names, func(name ops.Name) bool { return q.has(searchNameOf[name.Kind]) })
 	var searches []string
 	for _, name := range names {
 		search := q.with(searchNameOf[name.Kind], name.Value)

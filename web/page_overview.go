@@ -15,15 +15,20 @@ import (
 // deliveries come from one report, so that they agree.
 type Overview struct {
 	*ops.Report
-	More   int                     `json:"receivers_left_out"`
-	Hours  map[string][]ops.Minute `json:"last_hour"` // by receiver
-	Slots  *ops.Slots              `json:"slots"`
-	Totals totals                  `json:"totals"`
-	Chart  *chart                  `json:"chart"`
-	Stages []laneStages            `json:"stages"` // in the order of the lanes
+	More  int                     `json:"receivers_left_out"`
+	Hours map[string][]ops.Minute `json:"last_hour"` // by receiver
+	Slots *ops.Slots              `json:"slots"`
 
 	whole    *ops.Report // with all receivers
 	revealed bool        // it has texts that only users with the right to payloads may see
+}
+
+// overviewPage adds what only the page needs. Other pages and the live updates read the Overview without it.
+type overviewPage struct {
+	*Overview
+	Totals totals       `json:"totals"`
+	Chart  *chart       `json:"chart"`
+	Stages []laneStages `json:"stages"` // in the order of the lanes
 }
 
 // totals are the sums of receivers.
@@ -78,7 +83,7 @@ func newGauge(wait, lease float64) gauge {
 }
 
 // SubjectOf returns the name of what a pause stops.
-func (o *Overview) SubjectOf(pause store.Pause) string {
+func (o *overviewPage) SubjectOf(pause store.Pause) string {
 	if pause.Receiver != "" {
 		return ops.ReceiverName(pause.Receiver)
 	}
@@ -91,13 +96,13 @@ func (o *Overview) SubjectOf(pause store.Pause) string {
 }
 
 // HasPauses reports whether a lane, a receiver or a key is paused.
-func (o *Overview) HasPauses() bool {
+func (o *overviewPage) HasPauses() bool {
 	hasPausedKeys := func(r *ops.Receiver) bool { return r.Waits != nil && len(r.Waits.PausedKeys) > 0 }
 	return len(o.Pauses) > 0 || slices.ContainsFunc(o.Receivers, hasPausedKeys)
 }
 
 // WithoutLane returns the number of owed deliveries that are in no picture of a lane.
-func (o *Overview) WithoutLane() int64 {
+func (o *overviewPage) WithoutLane() int64 {
 	owed := o.Owed
 	for _, lane := range o.Lanes {
 		owed -= lane.Owed
@@ -124,22 +129,21 @@ func overview(r *request) (any, error) {
 		return nil, err
 	}
 	return r.shared.get(r.Context(), question{address: shown.Name, payloads: current.revealed}, func() (any, error) {
-		return r.withPictures(*current, shown)
+		return r.withPictures(current, shown)
 	})
 }
 
-// withPictures adds what only the page needs. Other pages and the live updates read the overview without it.
-func (r *request) withPictures(o Overview, shown chartRange) (*Overview, error) {
+func (r *request) withPictures(o *Overview, shown chartRange) (*overviewPage, error) {
 	stages, err := o.whole.LaneStages(r.Context(), r.dashboard.Store) // they have no errors to conceal
 	if err != nil {
 		return nil, err
 	}
-	o.Stages = []laneStages{}
+	p := &overviewPage{Overview: o, Totals: totalsOf(o.whole.Receivers...), Stages: []laneStages{}}
 	for i, lane := range o.Lanes {
-		o.Stages = append(o.Stages, laneStages{stages[i], lane})
+		p.Stages = append(p.Stages, laneStages{stages[i], lane})
 	}
-	o.Chart = r.readChart(o.whole, "", shown)
-	return &o, nil
+	p.Chart = r.readChart(o.whole, "", shown)
+	return p, nil
 }
 
 // currentOverview returns the overview as the user may see it, without pictures.
@@ -182,10 +186,7 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview
 	if err != nil {
 		return nil, err
 	}
-	o := &Overview{
-		Report: new(*report), Slots: slots, Hours: map[string][]ops.Minute{}, Totals: totalsOf(report.Receivers...),
-		whole: report,
-	}
+	o := &Overview{Report: new(*report), Slots: slots, Hours: map[string][]ops.Minute{}, whole: report}
 	if all := slices.Clone(report.Receivers); len(all) > shownReceivers {
 		slices.SortStableFunc(all, func(a, b *ops.Receiver) int { return cmp.Compare(b.Owed()+b.Failed, a.Owed()+a.Failed) })
 		o.More = len(all) - shownReceivers

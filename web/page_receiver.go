@@ -2,10 +2,12 @@ package web
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
 // receiverPage is the page of one receiver. Its name is a parameter, because a path cannot have every name.
@@ -16,6 +18,7 @@ type receiverPage struct {
 	Chart    *chart        `json:"chart"`
 	Errors   []ops.Cause   `json:"errors"` // the 5 most frequent ones in the range of the chart
 	Totals   totals        `json:"-"`
+	Pauses   []store.Pause `json:"-"` // its own, and that of its lane
 
 	failedAttempts int64 // with all errors
 }
@@ -40,7 +43,11 @@ func receiver(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sharing(func(r *request) (any, error) { return r.readReceiver(o.whole, shown) })(r)
+	page, err := sharing(func(r *request) (any, error) { return r.readReceiver(o.whole, shown) })(r)
+	if statusOf(err) == http.StatusNotFound && !r.api { // lists also link to removed receivers, which no report has
+		return r.searchInstead(toReceiver(r.FormValue("name")))
+	}
+	return page, err
 }
 
 func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverPage, error) {
@@ -56,6 +63,12 @@ func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverP
 		ofItsLane := problem.Receiver == "" && problem.Lane != "" && problem.Lane == p.Lane
 		if problem.Receiver == p.Key || ofItsLane {
 			p.Problems = append(p.Problems, problem)
+		}
+	}
+	for _, pause := range report.Pauses {
+		ofItsLane := pause.Receiver == "" && pause.Lane == p.Lane
+		if pause.Receiver == p.Key || ofItsLane {
+			p.Pauses = append(p.Pauses, pause)
 		}
 	}
 	causes, err := r.causes(report.At.Add(-shown.span))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 func TestQuietReceivers(t *testing.T) {
@@ -117,5 +118,39 @@ func TestSkipABlockingDelivery(t *testing.T) {
 		b.shows(b.post("oscar", "api/cancel", "id=1&q=status:failed&reason=booked+by+hand"), 200, `"count":1`)
 		time.Sleep(10 * time.Second)
 		b.shows(b.get("rita", ""), 200, "OK")
+	})
+}
+
+func TestARemovedReceiverLeadsToItsDeliveries(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.fire(1, order)
+		end := b.work()
+		time.Sleep(10 * time.Second)
+		end()
+		time.Sleep(48 * time.Hour)
+		b.serve(withoutReceivers{b.store})
+		got, address := b.visit(&url.URL{Path: "/waybill/receiver", RawQuery: "name=crm.notify"})
+		b.shows(got, 200, "succeeded crm.notify")
+		if search := address.Query().Get("q"); search != "receiver:crm.notify" {
+			t.Errorf("the link leads to %s", address)
+		}
+		b.shows(b.get("rita", "api/receiver?name=crm.notify"), 404, "there is no receiver")
+	})
+}
+
+// withoutReceivers is the store of a later version of the program, which declares none.
+type withoutReceivers struct{ *sqlite.Store }
+
+func (s withoutReceivers) Info() store.Info {
+	info := s.Store.Info()
+	info.Registry = waybill.NewRegistry()
+	return info
+}
+
+func TestListsOfErrorsStateTheirLimit(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		for _, page := range []string{"receiver?name=crm.notify&range=week", "errors?since=7d"} {
+			b.shows(b.get("rita", page), 200, "the newest 100,000 attempts of all receivers")
+		}
 	})
 }

@@ -23,19 +23,30 @@ import (
 // Lane compares how long messages of a lane wait in the queue with its queue lease.
 type Lane struct {
 	advice.Lane
-	AsynqQueue string         `json:"asynq_queue,omitempty"`
 	QueueLease float64        `json:"queue_lease_seconds"`
 	Advice     *advice.Report `json:"advice"`            // null if Missing says why
 	Missing    string         `json:"missing,omitempty"` // what the advice lacks
 	Plan       *Plan          `json:"plan,omitempty"`
 }
 
+// lanePage is a Lane as the pages and the API show it.
+type lanePage struct {
+	*Lane
+	AsynqQueue string `json:"asynq_queue,omitempty"`
+}
+
+// Name returns the name of the lane.
+func (l *lanePage) Name() string { return l.Lane.Lane.Lane }
+
+// Wait returns the wait in the queue that the picture compares with the lease.
+func (l *lanePage) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
+
 func lanes(r *request) (any, error) {
 	names, err := ops.Lanes(r.Context(), r.Store)
 	if err != nil {
 		return nil, err
 	}
-	var all []*Lane
+	var all []*lanePage
 	for _, name := range names {
 		lane, _, err := r.measure(name)
 		if err != nil {
@@ -51,12 +62,12 @@ func lane(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	lane.Plan, err = r.plan(lane, slots)
+	lane.Plan, err = r.plan(lane.Lane, slots)
 	return lane, err
 }
 
 // measure does what the command size --live does. It also returns the slots of the workers.
-func (r *request) measure(name string) (lane *Lane, slots int, err error) {
+func (r *request) measure(name string) (page *lanePage, slots int, err error) {
 	running, err := ops.Measure(r.Context(), r.Store, r.Queue, name)
 	if err != nil {
 		return nil, 0, err
@@ -64,7 +75,7 @@ func (r *request) measure(name string) (lane *Lane, slots int, err error) {
 	measured := advice.Lane{
 		Lane: name, Observed: sizing.Observe(running.Running), Limits: running.Limits, AtLimit: running.AtLimit,
 	}
-	lane = &Lane{Lane: measured, AsynqQueue: running.AsynqQueue, QueueLease: running.Lease.Seconds()}
+	lane := &Lane{Lane: measured, QueueLease: running.Lease.Seconds()}
 	load := lane.Load
 	load.Lease = running.Lease
 	lane.Advice, err = advice.New(load, &lane.Lane)
@@ -79,11 +90,8 @@ func (r *request) measure(name string) (lane *Lane, slots int, err error) {
 	default:
 		lane.Missing = err.Error()
 	}
-	return lane, running.Slots, nil
+	return &lanePage{Lane: lane, AsynqQueue: running.AsynqQueue}, running.Slots, nil
 }
-
-// Wait returns the wait in the queue that the picture compares with the lease.
-func (l *Lane) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
 
 // Share returns a time as a share of the picture that compares the waits with the lease.
 func (l *Lane) Share(seconds float64) string {

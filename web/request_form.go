@@ -280,6 +280,35 @@ func (r *request) since(now, otherwise time.Time) (time.Time, error) {
 	return since, nil
 }
 
+// resolveReceivers replaces the names of receivers in the form by their keys, so that "bulk" can mean an Asynq queue.
+func (r *request) resolveReceivers() (err error) {
+	if _, searches := r.view.rules()["q"]; searches { // the receiver becomes a word of the search, which resolves it
+		return nil
+	}
+	for _, names := range [][]string{r.Form["receiver"], r.Form["name"]} {
+		for i, name := range names {
+			if names[i], err = r.receiverKey(name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// receiverKey is ops.ReceiverKey. Requests that only read share its answer.
+func (r *request) receiverKey(name string) (string, error) {
+	if r.Method == http.MethodPost {
+		return ops.ReceiverKey(r.Context(), r.Config.Store, name)
+	}
+	key, err := r.shared.get(r.Context(), question{address: "key of " + name}, func() (any, error) {
+		return ops.ReceiverKey(r.Context(), r.Config.Store, name)
+	})
+	if err != nil {
+		return "", err
+	}
+	return key.(string), nil
+}
+
 // checkLane accepts a lane that only repeats the lane of the receiver, as in older links.
 func (r *request) checkLane(receiver string) error {
 	lane := r.FormValue("lane")

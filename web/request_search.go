@@ -154,6 +154,11 @@ func searchWord(name, value string) string {
 // toReceiver returns the word that finds the deliveries to a receiver.
 func toReceiver(key string) string { return searchWord("receiver", key) }
 
+// has reports whether a query has a word with a name.
+func (q query) has(name string) bool {
+	return slices.ContainsFunc(q.named, func(word string) bool { return strings.HasPrefix(word, name+":") })
+}
+
 // with returns the named words of a query, with a word in place of the one with its name. An empty value removes it.
 func (q query) with(name, value string) string {
 	all := slices.DeleteFunc(slices.Clone(q.named), func(word string) bool { return strings.HasPrefix(word, name+":") })

@@ -51,6 +51,8 @@ func TestAPlainWordFindsWhatItNames(t *testing.T) {
 			}
 		}
 		b.shows(b.searchFor("acm"), 200, "Key acme ", "Key acme-eu")
+		b.shows(b.searchFor("receiver:crm.notify hooks.send"), 200, "Nothing matches receiver:crm.notify hooks.send")
+		b.shows(b.get("rita", "api/deliveries?q=status:failed+succeeded"), 400, "means nothing here")
 		b.shows(b.searchFor("globex"), 200, "Nothing matches globex")
 		b.shows(b.get("rita", "api/deliveries?q=acme"), 200, `"target":"acme"`)
 		b.shows(b.get("rita", "api/deliveries?q=acm"), 400, "target:acme, target:acme-eu")

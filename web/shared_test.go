@@ -31,6 +31,12 @@ func (c *counting) History(ctx context.Context, filter store.HistoryFilter) ([]s
 	return c.Store.History(ctx, filter)
 }
 
+// Processes is in the search for the key of a receiver.
+func (c *counting) Processes(ctx context.Context) ([]store.Process, error) {
+	c.reads.Add(1)
+	return c.Store.Processes(ctx)
+}
+
 func (c *counting) Matching(ctx context.Context, filter store.Filter) (int, error) {
 	c.reads.Add(1)
 	return c.Store.Matching(ctx, filter)
@@ -73,7 +79,7 @@ func TestWatchersShareTheirReads(t *testing.T) {
 		for _, page := range []string{
 			"", "api/", "deliveries", "deliveries?q=globex", "errors", "delivery/1", "event/1",
 			"incoming", "limits", "sizing", "sizing/crm", "receivers", "schedules",
-			"?range=week", "receiver?name=crm.notify&range=day",
+			"?range=week", "receiver?name=crm.notify&range=day", "errors?receiver=crm.notify",
 		} {
 			// One of the two users may see payloads, so they share no page.
 			if few, many := watch(page, 2), watch(page, 200); few == 0 || many > few {

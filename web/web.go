@@ -227,6 +227,9 @@ func (r *request) answer(w http.ResponseWriter) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
 	r.Request = r.WithContext(ctx)
+	if err := r.resolveReceivers(); err != nil {
+		return nil, r.explain(err)
+	}
 	data, err := r.view.answer(r)
 	return data, r.explain(err)
 }
