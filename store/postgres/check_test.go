@@ -239,6 +239,7 @@ func TestRowSecurityIsNamed(t *testing.T) {
 		{"event", `CREATE POLICY p ON T USING (name = current_setting('app.tenant', true))`, conditional},
 		{"delivery", `CREATE POLICY p ON T USING (true) WITH CHECK (false)`, conditional},
 		{"event", `CREATE POLICY q ON T USING (true); CREATE POLICY p ON T AS RESTRICTIVE USING (false)`, conditional},
+		{"event", `CREATE POLICY p ON T AS RESTRICTIVE FOR SELECT USING (false)`, none},
 		{"event", `CREATE POLICY p ON T USING (true)`, ""},
 		{"delivery", `CREATE POLICY p ON T USING (false); CREATE POLICY q ON T TO ` + name + ` USING (true)`, ""},
 		{"event", `ALTER TABLE T OWNER TO ` + name, ""},

@@ -54,23 +54,21 @@ type Hidden struct {
 
 // HiddenSQL returns the fields of Hidden for the tables $2 in the schema $1. It looks at the current
 // user, and at each role that can log in and may update the table $3, unless that is empty.
+// Each cause has a row, so that the remedies together end the problem.
 const HiddenSQL = `
 WITH secured AS MATERIALIZED (
     SELECT c.oid, relname, relowner, relforcerowsecurity, relnamespace
       FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = relnamespace
      WHERE nspname = $1::text AND relname = ANY($2::text[]) AND relrowsecurity
 )
-SELECT rolname::text, relname::text, privilege, COALESCE(restricting, conditional, ''),
-       CASE WHEN restricting IS NOT NULL THEN format('DROP POLICY %I ON %I.%I;', restricting, $1::text, relname)
-            ELSE format('CREATE POLICY %I ON %I.%I TO %I USING (true);',
-                        'waybill_' || rolname, $1::text, relname, rolname) END
+SELECT rolname::text, relname::text, privilege, policy, remedy
   FROM secured AS t
  CROSS JOIN pg_roles AS r
  CROSS JOIN (VALUES ('SELECT', 'r'), ('INSERT', 'a'), ('UPDATE', 'w'), ('DELETE', 'd')) AS v (privilege, command)
  CROSS JOIN LATERAL (
        SELECT bool_or(passes) FILTER (WHERE polpermissive) AS open,
               min(polname::text) FILTER (WHERE polpermissive AND NOT passes) AS conditional,
-              min(polname::text) FILTER (WHERE NOT polpermissive AND NOT passes) AS restricting
+              array_agg(polname::text) FILTER (WHERE NOT polpermissive AND NOT passes) AS restricting
          FROM pg_policy, pg_get_expr(polqual, polrelid) AS reads, pg_get_expr(polwithcheck, polrelid) AS writes,
               LATERAL (SELECT CASE privilege WHEN 'INSERT' THEN COALESCE(writes, reads) = 'true'
                                              WHEN 'UPDATE' THEN reads = 'true' AND COALESCE(writes, reads) = 'true'
@@ -78,13 +76,18 @@ SELECT rolname::text, relname::text, privilege, COALESCE(restricting, conditiona
         WHERE polrelid = t.oid AND polcmd::text IN ('*', command)
           AND EXISTS (SELECT FROM unnest(polroles) AS member_of
                        WHERE CASE member_of WHEN 0 THEN true ELSE pg_has_role(r.oid, member_of, 'USAGE') END)) AS policies
+ CROSS JOIN LATERAL (
+       SELECT name, format('DROP POLICY %I ON %I.%I;', name, $1::text, relname) FROM unnest(restricting) AS name
+        UNION ALL
+       SELECT COALESCE(conditional, ''),
+              format('CREATE POLICY %I ON %I.%I TO %I USING (true);', 'waybill_' || rolname, $1::text, relname, rolname)
+        WHERE open IS NOT TRUE) AS causes (policy, remedy)
  WHERE (rolname = current_user OR rolcanlogin AND has_table_privilege(r.oid,
            (SELECT oid FROM pg_class WHERE relnamespace = t.relnamespace AND relname = $3::text), 'UPDATE'))
    AND NOT rolsuper AND NOT rolbypassrls AND (relforcerowsecurity OR NOT pg_has_role(r.oid, relowner, 'USAGE'))
    AND CASE privilege WHEN 'DELETE' THEN has_table_privilege(r.oid, t.oid, privilege)
                       ELSE has_any_column_privilege(r.oid, t.oid, privilege) END
-   AND (open IS NOT TRUE OR restricting IS NOT NULL)
- ORDER BY 1, 2, 3`
+ ORDER BY 1, 2, 3, 4`
 
 // Tables returns the tables of grants.
 func Tables(grants []Grant) (tables []string) {

@@ -59,7 +59,7 @@ var ofDatabases = []Incident{{
 		role, _ := services.PostgresRole(s.t, s.URL)
 		s.psql(`GRANT USAGE ON SCHEMA waybill TO ` + role + `; GRANT ALL ON ALL TABLES IN SCHEMA waybill TO ` + role + `;
 			ALTER TABLE waybill.event ENABLE ROW LEVEL SECURITY;
-			CREATE POLICY everything ON waybill.event USING (true);
+			CREATE POLICY tenant ON waybill.event AS RESTRICTIVE USING (false);
 			CREATE POLICY "ann's $policy" ON waybill.event AS RESTRICTIVE TO ` + role + ` USING (false)`)
 	},
 	Advice: []Advice{{Command: "psql"}},
