@@ -115,10 +115,25 @@ func (b *testBundle) runJSON(args ...string) (got result) {
 	return got
 }
 
+// withoutProgram returns a name such as "schedules pause". The programs share the commands that both have.
+func withoutProgram(cmd *cobra.Command) string {
+	_, name, _ := strings.Cut(cmd.CommandPath(), " ")
+	return name
+}
+
 func TestCompatibleJSON(t *testing.T) {
 	t.Parallel()
 	b := setupFilled(t)
 	var facts, covered []string
+	check := func(name, flags string, like any) {
+		args := strings.Fields(name + " " + flags)
+		facts = append(facts, compat.Keys(t, name+" $", b.runJSON(args...).out, like)...)
+		cmd, _, err := allCommands()[0].Find(strings.Fields(name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		covered = append(covered, withoutProgram(cmd))
+	}
 	for _, test := range []struct {
 		name, flags string
 		like        any
@@ -143,13 +158,25 @@ func TestCompatibleJSON(t *testing.T) {
 		{"version", "", buildinfo.Info{}},
 		{"pause", "waits --reason test", ops.Effect{}},
 		{"resume", "waits", ops.Effect{}},
+		{"schedules pause", "rare --reason test", ops.Effect{}},
+		{"schedules resume", "rare", ops.Effect{}},
 	} {
-		args := strings.Fields(test.name + " " + test.flags)
-		facts = append(facts, compat.Keys(t, test.name+" $", b.runJSON(args...).out, test.like)...)
-		covered = append(covered, args[0])
+		check(test.name, test.flags, test.like)
 	}
+
+	declared := b.receivers
+	b.receivers = "" // a declared schedule cannot be removed
+	check("schedules remove", "rare --dry-run", ops.Effect{})
+
+	b.receivers = declared
+	b.start("relay", "--backend", "local:")
+	poll.Until(t, "a relay declares the schedule", func() bool {
+		return b.run("schedules", "run", "rare", "--dry-run").out != ""
+	})
+	check("schedules run", "rare", ops.Effect{})
+
 	for _, cmd := range allCommands() {
-		if cmd.Flags().Lookup("json") != nil && !slices.Contains(covered, cmd.Name()) {
+		if cmd.Flags().Lookup("json") != nil && !slices.Contains(covered, withoutProgram(cmd)) {
 			t.Errorf("%s prints JSON: add it to this test", cmd.CommandPath())
 		}
 	}
