@@ -85,10 +85,10 @@ func TestNamesMeanTheSameInEveryCommand(t *testing.T) {
 			"cancel --dry-run --status failed": "would be cancelled: 1\n",
 		},
 	}, {
-		[]string{"--queue bulk", "--receiver bulk", "--receiver waybill.asynq.bulk"},
+		[]string{"--queue bulk", "--receiver bulk", "--receiver queue:bulk", "--receiver waybill.asynq.bulk"},
 		map[string]string{
-			"list":                             "second  resize  queue bulk",
-			"errors":                           "queue bulk",
+			"list":                             "resize  queue:bulk",
+			"errors":                           "queue:bulk",
 			"retry --dry-run":                  "would be retried: 2\n",
 			"cancel --dry-run --status failed": "would be cancelled: 2\n",
 			"limit --concurrency 3":            "of queue bulk is",
@@ -96,7 +96,7 @@ func TestNamesMeanTheSameInEveryCommand(t *testing.T) {
 			"resume":                           "queue bulk ",
 		},
 	}, {
-		[]string{"bulk", "waybill.asynq.bulk"},
+		[]string{"bulk", "queue:bulk", "waybill.asynq.bulk"},
 		map[string]string{
 			"limit --concurrency 3": "of queue bulk is", "pause --reason test": "queue bulk is paused", "resume": "queue bulk ",
 		},
@@ -120,6 +120,52 @@ func TestNamesMeanTheSameInEveryCommand(t *testing.T) {
 	}
 	b.fails(2, []string{"name only one receiver"}, "limit", "bulk", "--receiver", "bulk")
 	b.fails(2, []string{`"third" is not an id`}, "retry", "third")
+}
+
+func TestTablesKeepTheirFieldsForAQueue(t *testing.T) {
+	t.Parallel()
+	b := setupTasks(t, "bulk", "second")
+	for name, row := range map[string]string{
+		"list":      `2 +2 +resize +queue:bulk resize +1 of \d+ +failed at \S+ +second +no answer`,
+		"status":    `queue:bulk +asynq-bulk +0 +0 +0 +2 .*`,
+		"lanes":     `asynq-bulk .* queue:bulk`,
+		"receivers": `queue:bulk +asynq-bulk`,
+	} {
+		if got := b.succeeds(name).out; !regexp.MustCompile(`(?m)^` + row + `$`).MatchString(got) {
+			t.Errorf("%s prints\n%s\nwant the row %s", name, got, row)
+		}
+	}
+}
+
+func TestTextsHideTheKeyOfAQueue(t *testing.T) {
+	t.Parallel()
+	b := setupTasks(t, "bulk", "second")
+	b.succeeds("retry", "1")
+	key, reg := stored.AsynqOutbox("bulk"), waybill.NewRegistry()
+	reg.Add(waybill.Receiver{Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil }})
+	st := b.openSQLite(reg)
+	claim := store.ClaimRequest{Relay: "relay", Receivers: []string{key}, Limit: 1, Lease: time.Hour}
+	rows, err := st.Claim(t.Context(), claim)
+	if err != nil || len(rows) != 1 {
+		t.Fatal(rows, err)
+	}
+	taken, err := st.Take(t.Context(), "worker", []waybill.Message{rows[0].Message})
+	if err != nil || len(taken) != 1 {
+		t.Fatal(taken, err)
+	}
+	backoff := store.Ack{Message: taken[0].Claim(), Status: waybill.Pending, Error: "busy", Wait: time.Hour}
+	if _, err := st.Ack(t.Context(), []store.Ack{backoff}); err != nil {
+		t.Fatal(err)
+	}
+	b.prints("1 delivery to queue bulk waits", "resume", "bulk")
+	for _, line := range []string{
+		"status", "running", "limit bulk", "list --queue bluk", "resume --queue bluk", "resume default --queue bulk",
+		"limit --queue bluk", "pause bulk --key acme --reason test",
+	} {
+		if got := b.run(strings.Fields(line)...); strings.Contains(got.out+got.err, stored.AsynqOutbox("")) {
+			t.Errorf("%s prints\n%s%s", line, got.out, got.err)
+		}
+	}
 }
 
 func TestCancelDismissesAFailedDeliveryByItsID(t *testing.T) {
@@ -149,7 +195,7 @@ func TestAdviceWorksInAShellForAnyQueueName(t *testing.T) {
 		b := setupTasks(t, queue, "second")
 		key := stored.AsynqOutbox(queue)
 		status := b.succeeds("status").out
-		if !strings.Contains(status, command.RetryFailed(key)) || !regexp.MustCompile(`\n  resize +0 +0 +0 +1\n`).MatchString(status) {
+		if !strings.Contains(status, command.RetryFailed(key)) || !regexp.MustCompile(`\n  resize +- +0 +0 +0 +1\n`).MatchString(status) {
 			t.Errorf("the status lacks the advice or the task type:\n%s", status)
 		}
 		for _, line := range []string{

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -129,6 +130,22 @@ func jsonText(value any) (string, error) {
 		return "", err
 	}
 	return string(escape.JSON(text.Bytes())), nil
+}
+
+// plural is words.Count without commas, because scripts read the numbers of these lines.
+func plural[N int | int64](n N, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
+
+// receiverCell is ops.ReceiverName for a table. It has "queue:bulk" as one word, because scripts count the fields.
+func receiverCell(key string) string {
+	if queue := stored.AsynqQueue(key); queue != "" {
+		return "queue:" + queue
+	}
+	return key
 }
 
 func (a *app) printFix(out io.Writer, fix string) {

@@ -66,7 +66,7 @@ func printCauses(out io.Writer, causes []ops.Cause, since, now time.Time) {
 	table := newTable(1, "RECEIVER", "ATTEMPTS", "FAILED", "FIRST (UTC)", "LAST (UTC)", "DELIVERY", "ERROR")
 	table.lastLeft = true
 	for _, cause := range causes {
-		table.add(ops.ReceiverName(cause.Receiver), cause.Attempts, cause.Failed,
+		table.add(receiverCell(cause.Receiver), cause.Attempts, cause.Failed,
 			ops.Clock(cause.First, now), ops.Clock(cause.Last, now), cause.Delivery, ops.Brief(cause.Error))
 	}
 	table.print(out)

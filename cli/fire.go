@@ -15,7 +15,6 @@ import (
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/textfile"
-	"github.com/waybill-go/waybill/internal/text/words"
 )
 
 // maxEventMiB is the largest value of --max-mib, because both stores refuse values of 1 GiB.
@@ -120,7 +119,7 @@ func (a *app) fire(cmd *cobra.Command, events *fire.Events) error {
 		return errNoReceivers
 	}
 	written, err := events.Write(cmd.Context(), st, subscribed, progressOutput(cmd))
-	fired := withoutCommas(words.Count(events.Total, "event", "events"))
+	fired := plural(events.Total, "event", "events")
 	if errors.Is(err, waybill.ErrDuplicate) {
 		return fmt.Errorf("nothing was written: %w", err)
 	}
@@ -131,7 +130,7 @@ func (a *app) fire(cmd *cobra.Command, events *fire.Events) error {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%s: warning: no receiver is declared for %s\n", a.root.Name(), written.Ignored)
 	}
 	if !written.Uncounted {
-		fired += ", " + withoutCommas(words.Count(written.Deliveries, "delivery", "deliveries"))
+		fired += ", " + plural(written.Deliveries, "delivery", "deliveries")
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), "fired", fired)
 	return nil
@@ -162,9 +161,6 @@ func (f *fireFlags) readPayload(stdin io.Reader) ([]byte, error) {
 	}
 	return bytes.TrimSpace(payload), fire.CheckPayload(in.name, payload)
 }
-
-// withoutCommas is for the result of fire, because scripts read its numbers.
-func withoutCommas(count string) string { return strings.ReplaceAll(count, ",", "") }
 
 // headerFlag has the headers of each --header.
 type headerFlag [][]parse.Pair

@@ -34,7 +34,7 @@ func (a *app) printLanes(out io.Writer, report *ops.Report) {
 	for _, lane := range report.Lanes {
 		var receivers []string
 		for _, key := range lane.Receivers {
-			receivers = append(receivers, ops.ReceiverName(key))
+			receivers = append(receivers, receiverCell(key))
 		}
 		lanes.add(lane.Name, lane.Owed, lane.Relays, lane.Workers, advice.Span(lane.QueueLease),
 			strings.Join(receivers, ", "))

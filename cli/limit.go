@@ -115,7 +115,7 @@ func (a *app) printLimits(cmd *cobra.Command, st store.Store, receiver string) e
 			if l.Set != nil {
 				set = fmt.Sprintf("%s, by %s at %s UTC", l.Set, l.By, l.Since.UTC().Format(time.DateTime))
 			}
-			table.add(ops.ReceiverName(l.Receiver), subject, l.InForce, l.Declared, set)
+			table.add(receiverCell(l.Receiver), subject, l.InForce, l.Declared, set)
 		}
 		table.print(out)
 		for _, l := range limits {

@@ -58,8 +58,9 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 	}
 	heading := []string{"DELIVERY", "EVENT", "NAME", "RECEIVER", "ATTEMPTS", "STATUS (UTC)", "ERROR"}
 	hasTasks := slices.ContainsFunc(deliveries, func(d store.Delivery) bool { return d.TaskID != "" })
+	taskColumn := len(heading) - 1 // there it moves only the free text of the error, and scripts count the fields
 	if hasTasks {
-		heading = slices.Insert(heading, 2, "TASK")
+		heading = slices.Insert(heading, taskColumn, "TASK")
 	}
 	table := newTable(len(heading), heading...)
 	for _, d := range deliveries {
@@ -67,15 +68,12 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 		if d.Unplanned {
 			attempts = "unplanned"
 		}
-		if d.Target == d.TaskType { // the name has it
-			d.Target = ""
-		}
 		cells := []any{
 			d.ID, d.EventID, cmp.Or(d.TaskType, d.Event, "(deleted)"), receiverText(d.Receiver, d.Target), attempts,
 			statusText(d, now), ops.Brief(d.LastError),
 		}
 		if hasTasks {
-			cells = slices.Insert(cells, 2, any(cmp.Or(ops.Brief(d.TaskID), "-")))
+			cells = slices.Insert(cells, taskColumn, any(cmp.Or(ops.Brief(d.TaskID), "-")))
 		}
 		table.add(cells...)
 	}
@@ -83,7 +81,7 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 }
 
 func receiverText(receiver, target string) string {
-	return strings.TrimSpace(ops.ReceiverName(receiver) + " " + ops.Brief(target))
+	return strings.TrimSpace(receiverCell(receiver) + " " + ops.Brief(target))
 }
 
 // statusText is the status of a delivery with its time.

@@ -12,7 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -25,7 +26,8 @@ func (a *app) pauseCommand() *cobra.Command {
 		Use:   "pause LANE | pause RECEIVER [--target KEY]",
 		Short: "Stop a lane, a receiver or one of its keys for a while",
 		Long: `Stop a lane or one receiver: relays claim none of its deliveries, and workers begin none.
-A name that is both means the lane, and --receiver then selects the receiver.
+A name that is both means the lane, and --receiver then selects the receiver. An Asynq queue
+comes before a lane without receivers, and --queue always selects it.
 
 With --target, only one key of a receiver stops, within 2 seconds. Its deliveries keep their order.
 
@@ -41,6 +43,7 @@ replaces an earlier one.`,
 				if err != nil {
 					return err
 				}
+				effect.Warnings = append(effect.Warnings, subject.warnings...)
 				return a.printEffect(cmd, effect)
 			})
 		},
@@ -52,7 +55,10 @@ replaces an earlier one.`,
 }
 
 // pauseSubject is what a pause concerns: a lane, a receiver, or a key of a receiver.
-type pauseSubject struct{ lane, receiver, target string }
+type pauseSubject struct {
+	lane, receiver, target string
+	warnings               []string // about another meaning of the name
+}
 
 func (s *pauseSubject) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.receiver, "receiver", "", "`name` of the receiver, also if a lane has the same")
@@ -76,13 +82,36 @@ func (a *app) withSubject(cmd *cobra.Command, args []string, s *pauseSubject, f 
 			s.lane = name
 			s.receiver, err = ops.ReceiverKey(cmd.Context(), st, s.receiver)
 		default:
-			s.lane, s.receiver, err = ops.LaneOrReceiver(cmd.Context(), st, name)
+			err = s.setName(cmd, st, name)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", cmd.Name(), err)
 		}
 		return f(st)
 	})
+}
+
+// setName reads a name without a flag. It warns if an Asynq queue has the name too, and is not meant.
+func (s *pauseSubject) setName(cmd *cobra.Command, st store.Store, name string) (err error) {
+	ctx, queue := cmd.Context(), stored.AsynqOutbox(name)
+	s.lane, s.receiver, err = ops.LaneOrReceiver(ctx, st, name)
+	if err != nil {
+		return err
+	}
+	if s.receiver == queue && cmd.Name() == "resume" { // no other form ends the pause of a lane without receivers
+		pauses, err := st.Pauses(ctx)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(pauses, func(p store.Pause) bool { return p.Lane == name && p.Receiver == "" }) {
+			s.lane, s.receiver = name, ""
+		}
+	}
+	found, err := ops.ReceiverKey(ctx, st, ops.ReceiverName(queue))
+	if found == queue && s.receiver != queue {
+		s.warnings = []string{"this does not concern queue " + name + ": for that, write --queue " + escape.Shell(name)}
+	}
+	return err
 }
 
 func (s pauseSubject) pause(
@@ -148,7 +177,7 @@ func (a *app) printOtherPauses(out io.Writer, report *ops.Report, separator stri
 		for _, pause := range receiver.Waits.PausedKeys {
 			names := func(p ops.Problem) bool { return p.Receiver == pause.Receiver && p.Target == pause.Target }
 			if !slices.ContainsFunc(report.Problems, names) {
-				printOne(pause.Text+"; "+words.Count(pause.Waiting, "delivery waits", "deliveries wait"), pause.Fix)
+				printOne(pause.Text+"; "+plural(pause.Waiting, "delivery waits", "deliveries wait"), pause.Fix)
 			}
 		}
 	}

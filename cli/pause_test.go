@@ -43,3 +43,25 @@ func TestPauseAndResumeByName(t *testing.T) {
 		}
 	}
 }
+
+// The lane default always exists, and Asynq's usual queue has the same name.
+func TestPauseOfAQueueWithTheNameOfALane(t *testing.T) {
+	t.Parallel()
+	const warning = "\nwarning: this does not concern queue default: for that, write --queue default\n"
+	b := setupTasks(t, "default", "second")
+	b.prints("queue default is paused", "pause", "default", "--reason", "r")
+	b.prints("queue default is resumed\n", "resume", "default")
+
+	b.receivers = b.file("mail.yaml", "receivers:\n- {key: mail, event: changed, exec: ['true']}\n")
+	b.prints("lane default would be paused"+warning, "pause", "default", "--dry-run")
+	b.prints("lane default is paused", "pause", "default", "--reason", "r")
+
+	b.receivers = "" // the lane has only its pause now
+	b.prints("queue default is paused", "pause", "default", "--reason", "r")
+	b.prints("lane default is resumed"+warning, "resume", "default")
+	b.prints("queue default is resumed\n", "resume", "default")
+
+	if got := setupTasks(t, "bulk", "second").succeeds("resume", "default").out; got != "lane default was not paused\n" {
+		t.Errorf("without such a queue, resume prints %q", got)
+	}
+}

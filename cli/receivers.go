@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -70,7 +69,7 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 	table := newTable(3, "RECEIVER", "EVENT", "LANE", "LEASE", "TIMEOUT", "ATTEMPTS")
 	table.lastLeft = true
 	for _, d := range declarations {
-		attempts := words.Count(d.MaxAttempts, "attempt", "attempts")
+		attempts := plural(d.MaxAttempts, "attempt", "attempts")
 		if d.AttemptsSpan > 0 {
 			attempts += " in " + daysAndHours(d.AttemptsSpan)
 		}
@@ -78,7 +77,7 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 		if d.Events != nil {
 			events = strings.Join(*d.Events, ", ")
 		}
-		table.add(ops.ReceiverName(d.Receiver), events, d.Lane,
+		table.add(receiverCell(d.Receiver), events, d.Lane,
 			advice.Span(d.Lease), advice.Span(d.Timeout), attempts)
 	}
 	table.print(out)
@@ -89,7 +88,7 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 func printReported(out io.Writer, reported []ops.Declaration) {
 	table := newTable(2, "RECEIVER", "LANE")
 	for _, d := range reported {
-		table.add(ops.ReceiverName(d.Receiver), cmp.Or(d.Lane, "-"))
+		table.add(receiverCell(d.Receiver), cmp.Or(d.Lane, "-"))
 	}
 	table.print(out)
 	printFlows(out, reported)
@@ -101,7 +100,7 @@ func printFlows(out io.Writer, declarations []ops.Declaration) {
 	table := newTable(2, "RECEIVER", "FLOW")
 	for _, d := range declarations {
 		if d.Flow != nil {
-			table.add(ops.ReceiverName(d.Receiver), d.Flow)
+			table.add(receiverCell(d.Receiver), d.Flow)
 		}
 	}
 	if len(table.rows) > 1 {
@@ -153,7 +152,7 @@ func printSuccesses(cmd *cobra.Command, st store.Store, quietFor time.Duration) 
 			if last := success.Last; last != nil {
 				at, ago = last.Format("2006-01-02 15:04"), ops.Span(now.Sub(*last))
 			}
-			table.add(ops.ReceiverName(success.Receiver), cmp.Or(success.Lane, "-"), at, ago)
+			table.add(receiverCell(success.Receiver), cmp.Or(success.Lane, "-"), at, ago)
 		}
 		table.print(out)
 	})

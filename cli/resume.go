@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -25,6 +24,7 @@ func (a *app) resumeCommand() *cobra.Command {
 				if err != nil {
 					return err
 				}
+				effect.Warnings = append(effect.Warnings, subject.warnings...)
 				if err := a.printEffect(cmd, effect); err != nil || wantsJSON(cmd) || subject.target != "" {
 					return err
 				}
@@ -74,8 +74,8 @@ func (a *app) printPausedKeys(cmd *cobra.Command, st store.Store, receiver strin
 func (a *app) printBackoffs(cmd *cobra.Command, st store.Store, lane, receiver string) error {
 	waiting, err := ops.Backoffs(cmd.Context(), st, lane, receiver)
 	for _, backoff := range waiting {
-		to := " to " + printable(backoff.Receiver)
-		text := words.Count(backoff.Rows, "delivery"+to+" waits for its next attempt",
+		to := " to " + printable(ops.ReceiverName(backoff.Receiver))
+		text := plural(backoff.Rows, "delivery"+to+" waits for its next attempt",
 			"deliveries"+to+" wait for their next attempt")
 		fmt.Fprintln(cmd.OutOrStdout(), text)
 		a.printFix(cmd.OutOrStdout(), backoff.Fix)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -37,7 +36,7 @@ func printSlots(out io.Writer, slots *ops.Slots) {
 	if slots.Slots == 0 {
 		fmt.Fprintln(out, "no worker is running")
 	} else {
-		fmt.Fprintf(out, "%s, %d busy\n", words.Count(slots.Slots, "slot", "slots"), slots.Busy)
+		fmt.Fprintf(out, "%s, %d busy\n", plural(slots.Slots, "slot", "slots"), slots.Busy)
 	}
 	if len(slots.Receivers) > 0 {
 		fmt.Fprintln(out)
@@ -51,7 +50,7 @@ func printSlots(out io.Writer, slots *ops.Slots) {
 					note = strings.ReplaceAll(r.Pause.Cause, "_", " ") + ": " + ops.Brief(r.Pause.Reason)
 				}
 			}
-			table.add(ops.ReceiverName(r.Receiver), r.Running, since(r.RunningSince, slots.At),
+			table.add(receiverCell(r.Receiver), r.Running, since(r.RunningSince, slots.At),
 				r.Waiting, since(r.WaitingSince, slots.At), note)
 		}
 		table.print(out)

@@ -16,7 +16,6 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
-	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -128,7 +127,7 @@ func (a *app) showFound(cmd *cobra.Command, f showFlags) error {
 		if err != nil {
 			return err
 		}
-		found := words.Count(len(events), "event", "events")
+		found := plural(len(events), "event", "events")
 		if len(events) == 0 {
 			found = "none; this shows the keys of a payload: " + a.named(command.ShowPayload)
 		} else if len(events) > shownEvents {

@@ -122,7 +122,7 @@ func (a *app) printStatus(cmd *cobra.Command, st store.Store, report *ops.Report
 func (a *app) printReport(out io.Writer, report *ops.Report) {
 	heading := "OK"
 	if n := len(report.Problems); n > 0 {
-		heading = strings.ToUpper(words.Count(n, "problem", "problems"))
+		heading = strings.ToUpper(plural(n, "problem", "problems"))
 	}
 	fmt.Fprintf(out, "%s  %s UTC\n", heading, report.At.Format(time.DateTime))
 	for i, p := range report.Problems {
@@ -174,13 +174,13 @@ func printReceivers(out io.Writer, report *ops.Report) {
 		}
 		done = strings.ReplaceAll(cmp.Or(r.State, done), "_", " ")
 		cells := []any{
-			ops.ReceiverName(r.Key), cmp.Or(r.Lane, "-"),
+			receiverCell(r.Key), cmp.Or(r.Lane, "-"),
 			words.Grouped(r.Waiting), words.Grouped(r.Running), words.Grouped(r.Retrying), words.Grouped(r.Failed),
 			in, rate(r.DonePerMinute), since(r.Oldest, report.At), done,
 		}
 		addRow(r.Scheduled, cells...)
 		for _, t := range busiestTypes(r.TaskTypes) {
-			addRow(t.Scheduled, "  "+ops.Brief(t.Type), "",
+			addRow(t.Scheduled, "  "+ops.Brief(t.Type), "-",
 				words.Grouped(t.Waiting), words.Grouped(t.Running), words.Grouped(t.Retrying), words.Grouped(t.Failed))
 		}
 	}
@@ -199,7 +199,7 @@ func busiestTypes(types []ops.TaskType) []ops.TaskType {
 	types = slices.Clone(types)
 	slices.SortStableFunc(types, func(a, b ops.TaskType) int { return cmp.Compare(tasks(b), tasks(a)) })
 	shown, others := types[:shownTypes-1], types[shownTypes-1:]
-	rest := ops.TaskType{Type: words.Grouped(len(others)) + " other types"}
+	rest := ops.TaskType{Type: "(others)"}
 	for _, t := range others {
 		rest.Waiting += t.Waiting
 		rest.Scheduled += t.Scheduled
@@ -238,7 +238,7 @@ func footer(report *ops.Report) string {
 	}
 	slices.Sort(digests)
 	digests = slices.Compact(digests)
-	parts := []string{words.Count(len(relays), "relay", "relays") + ", " + words.Count(workers, "worker", "workers")}
+	parts := []string{plural(len(relays), "relay", "relays") + ", " + plural(workers, "worker", "workers")}
 	switch {
 	case len(digests) == 1:
 		parts[0] += ", same receivers (" + printable(digests[0]) + ")"
@@ -246,7 +246,7 @@ func footer(report *ops.Report) string {
 		parts[0] += ", DIFFERENT RECEIVERS"
 	}
 	if slots > 0 {
-		parts = append(parts, fmt.Sprintf("%s, %d busy", words.Count(slots, "slot", "slots"), min(busy, int64(slots))))
+		parts = append(parts, fmt.Sprintf("%s, %d busy", plural(slots, "slot", "slots"), min(busy, int64(slots))))
 	}
 	if queues := queuesText(report); queues != "" {
 		parts = append(parts, queues)
@@ -279,7 +279,7 @@ func queuesText(report *ops.Report) string {
 	if asked == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s, %s waiting", words.Count(asked, "queue", "queues"), words.Count(waiting, "message", "messages"))
+	return fmt.Sprintf("%s, %s waiting", plural(asked, "queue", "queues"), plural(waiting, "message", "messages"))
 }
 
 func isKind(p ops.Problem, kind problem.Kind) bool { return p.Kind == string(kind) }

@@ -132,7 +132,8 @@ func limitAfter(state *flow.State, setting flow.Setting) LimitState {
 func (r *Report) checkSetting(setting flow.Setting, after LimitState) error {
 	declared := r.registry.Receiver(setting.Receiver)
 	if setting.Scope != flow.Receiver && declared != nil && declared.Targets == nil {
-		return fmt.Errorf("the deliveries of %s have no keys: limit all of them together, or declare a key", setting.Receiver)
+		return fmt.Errorf("the deliveries of %s have no keys: limit all of them together, or declare a key",
+			ReceiverName(setting.Receiver))
 	}
 	return setting.Check(after.Ordered, limit.Limit(after.InForce))
 }

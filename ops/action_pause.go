@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -71,11 +72,19 @@ func Resume(ctx context.Context, st store.Store, lane, receiver string, action A
 	return ended || queueResumed, err
 }
 
-// LaneOrReceiver returns what a name means for Pause and Resume: a lane, or else a receiver.
+// LaneOrReceiver returns what a name means for Pause and Resume: a lane, or else a receiver. But a lane
+// without receivers gives way to an Asynq queue with its name, because the lane "default" always exists.
 func LaneOrReceiver(ctx context.Context, st store.Store, name string) (lane, receiver string, err error) {
 	known, err := readDirectory(ctx, st)
-	if err != nil || slices.Contains(known.lanes(), name) {
+	if err != nil {
 		return name, "", err
+	}
+	if slices.Contains(known.lanes(), name) {
+		inUse := slices.ContainsFunc(known.receivers(), func(key string) bool { return known.laneOf(key) == name })
+		if queue := stored.AsynqOutbox(name); !inUse && known.laneOf(queue) != "" {
+			return "", queue, nil
+		}
+		return name, "", nil
 	}
 	if receiver, err = ReceiverKey(ctx, st, name); err != nil || known.laneOf(receiver) != "" {
 		return "", receiver, err

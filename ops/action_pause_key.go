@@ -167,7 +167,8 @@ func (r *Report) checkHasKeys(ctx context.Context, st store.Store, state *flow.S
 		hasKeys = len(newest) == 0 || slices.ContainsFunc(newest, func(d store.Delivery) bool { return d.Target != "" })
 	}
 	if !hasKeys {
-		return fmt.Errorf("the deliveries of %s have no keys: pause the whole receiver, or declare a key", state.Receiver)
+		return fmt.Errorf("the deliveries of %s have no keys: pause the whole receiver, or declare a key",
+			ReceiverName(state.Receiver))
 	}
 	return nil
 }

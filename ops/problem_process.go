@@ -241,7 +241,8 @@ func (r *Report) ignoredFlow(receiver string, state *flow.State) string {
 	if !claims || r.pauseOf(receiver) != nil {
 		return ""
 	}
-	return fmt.Sprintf("this program declares %s for %s, and no running relay applies that", missing, receiver)
+	return fmt.Sprintf("this program declares %s for %s, and no running relay applies that",
+		missing, ReceiverName(receiver))
 }
 
 // findIgnoredFlows leaves the receiver to the other rules, because its deliveries go on.

@@ -14,16 +14,9 @@ import (
 // An Asynq Outbox stores each queue as a receiver with its own lane, and each task as a delivery. Its users know
 // neither of these names, so this file translates them to queues, task types and task ids.
 
-const queueWord = "queue "
-
 // ReceiverName returns what people read for the key of a receiver. That is "queue bulk" for the queue bulk of an
 // Asynq Outbox, and otherwise the key.
-func ReceiverName(key string) string {
-	if queue := stored.AsynqQueue(key); queue != "" {
-		return queueWord + queue
-	}
-	return key
-}
+func ReceiverName(key string) string { return stored.ShownName(key) }
 
 func receiverNames(keys []string) (shown []string) {
 	for _, key := range keys {
@@ -33,7 +26,7 @@ func receiverNames(keys []string) (shown []string) {
 }
 
 // ReceiverKey returns the key for a name that an operator has typed. For the queue bulk of an Asynq Outbox that
-// can be "bulk" or "queue bulk", unless a receiver has this key. It returns any other name unchanged.
+// can be "bulk", "queue bulk" or "queue:bulk", unless a receiver has this key. Any other name stays unchanged.
 func ReceiverKey(ctx context.Context, st store.Store, name string) (string, error) {
 	if name == "" || stored.OfOutbox(name) {
 		return name, nil
@@ -50,7 +43,12 @@ func ReceiverKey(ctx context.Context, st store.Store, name string) (string, erro
 	for _, count := range counts {
 		keys = append(keys, count.Receiver)
 	}
-	for _, key := range []string{name, stored.AsynqOutbox(name), stored.AsynqOutbox(strings.TrimPrefix(name, queueWord))} {
+	for _, key := range []string{
+		name,
+		stored.AsynqOutbox(name),
+		stored.AsynqOutbox(strings.TrimPrefix(name, "queue ")),
+		stored.AsynqOutbox(strings.TrimPrefix(name, "queue:")),
+	} {
 		if slices.Contains(keys, key) {
 			return key, nil
 		}
@@ -79,7 +77,7 @@ func (r *Report) laneNames(lanes ...string) string {
 	var own, queues []string
 	for _, lane := range lanes {
 		if queue := r.asynqQueueOf(lane); queue != "" {
-			queues = append(queues, queueWord+queue)
+			queues = append(queues, "queue "+queue)
 		} else {
 			own = append(own, lane)
 		}

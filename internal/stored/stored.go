@@ -69,6 +69,14 @@ func AsynqQueue(name string) string {
 	return ""
 }
 
+// ShownName returns what people read for the key of a receiver: "queue bulk" for AsynqOutbox("bulk"), or else the key.
+func ShownName(key string) string {
+	if queue := AsynqQueue(key); queue != "" {
+		return "queue " + queue
+	}
+	return key
+}
+
 // AsynqHeader is the header of an event that has the options of its task as JSON, with "id" and "type".
 const AsynqHeader = "waybill-asynq"
 

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/words"
 )
 
@@ -63,7 +64,7 @@ func failingButtons(f Finding) []Button {
 	if f.RetryNow {
 		retry = Button{"Send the waiting now", f.page("retry", "status:pending"), Operators}
 	}
-	return []Button{errors, {"Pause " + f.Receiver(), f.page("pause", ""), Operators}, retry}
+	return []Button{errors, {"Pause " + stored.ShownName(f.Receiver()), f.page("pause", ""), Operators}, retry}
 }
 
 func blockedButtons(f Finding) []Button {
