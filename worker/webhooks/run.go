@@ -15,7 +15,7 @@ import (
 const (
 	// longestRetryAfter limits what an endpoint can ask for.
 	longestRetryAfter = time.Hour
-	// giveUpAgainAfter is the wait after an error of Options.GiveUp.
+	// giveUpAgainAfter is the wait if Options.GiveUp has failed, or a run had no time left for it.
 	giveUpAgainAfter = 5 * time.Minute
 )
 
@@ -54,6 +54,9 @@ func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
 		return nil
 	}
 	if ctx.Err() != nil { // the worker has ended the run, so the endpoint is not at fault
+		if isLastAttempt(d) { // GiveUp has no time left, so the delivery must stay owed
+			return fmt.Errorf("%w: %w", err, waybill.Defer(giveUpAgainAfter))
+		}
 		return err
 	}
 	outage := r.outages.add(d.Target)

@@ -101,6 +101,29 @@ func TestDeliveryStaysOwedUntilGiveUpSucceeds(t *testing.T) {
 	})
 }
 
+func TestLastAttemptThatRunsOutOfTimeStaysOwed(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(b *testBundle) {
+		b.answer = func(string, int) int { return hangs }
+		b.options.MaxAttempts = 1
+		var lookups atomic.Int64
+		b.lookupErr = func(string) error {
+			if lookups.Add(1) == 1 {
+				time.Sleep(functionsTime + time.Second)
+			}
+			return nil
+		}
+		calls := b.countGiveUps("within 15s", nil)
+		b.start()
+		b.fire(0, 1, "a")
+		time.Sleep(10 * time.Minute)
+		b.wantDeliveries(waybill.Failed, 1)
+		if calls.Load() != 1 {
+			b.Errorf("GiveUp was called %d times, want 1", calls.Load())
+		}
+	})
+}
+
 func TestDeletedEndpointGetsNoMoreRequests(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(b *testBundle) {
