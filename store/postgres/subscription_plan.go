@@ -65,9 +65,9 @@ SELECT bool_and(pg_try_advisory_xact_lock('waybill.subscription'::regclass::oid:
 const nextNotesSQL = `
 SELECT note.* FROM unnest(@note_receivers::text[]) AS r (name)
  CROSS JOIN LATERAL (
-       (SELECT id, event_id, attempts ` + newNotesSQL + ` LIMIT @limit::integer)
+       (SELECT id, event_id, attempts, false AS late ` + newNotesSQL + ` LIMIT @limit::integer)
         UNION ALL
-       (SELECT id, event_id, attempts ` + dueNotesSQL + ` LIMIT @limit::integer)) AS note`
+       (SELECT id, event_id, attempts, true AS late ` + dueNotesSQL + ` LIMIT @limit::integer)) AS note`
 
 func (t noteTables) Next(
 	ctx context.Context, noteReceivers []string, limit int,
@@ -123,8 +123,11 @@ SELECT event, receiver, target, digest, max_attempts,
 func (t noteTables) Insert(ctx context.Context, batch []rows.ReplayRow) error {
 	var held turns.Fired
 	planned := column(batch, func(row rows.ReplayRow) plannedRow {
-		key := held.Hold(t.registry, row.PlannedDelivery)
-		return plannedRow{PlannedDelivery: row.PlannedDelivery, event: row.Event, key: key}
+		planned := plannedRow{PlannedDelivery: row.PlannedDelivery, event: row.Event}
+		if !row.Ordinary {
+			planned.key = held.Hold(t.registry, row.PlannedDelivery)
+		}
+		return planned
 	})
 	statements := []statement{exec(yieldSQL)}
 	if len(held) > 0 {

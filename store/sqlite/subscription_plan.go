@@ -43,7 +43,7 @@ type noteTables struct{ replayTables }
 
 const (
 	subscriberNotesSQL = `
-SELECT id, event_id, attempts FROM ` + dueIndexSQL + `
+SELECT id, event_id, attempts, available_at <= @now AS late FROM ` + dueIndexSQL + `
  WHERE receiver = @note_receiver AND status = 'pending' AND available_at`
 	newNotesSQL = subscriberNotesSQL + ` = ` + stored.SQLiteOwnKey + ` ORDER BY id LIMIT @limit`
 	// An operator's retry also makes a note due.
@@ -54,11 +54,11 @@ func (t noteTables) Next(
 	_ context.Context, noteReceivers []string, limit int,
 ) (notes []rows.OwedNote, subscriptions []rows.Subscription, err error) {
 	for _, receiver := range noteReceivers {
-		args := named.Args{"note_receiver": receiver, "limit": limit}
+		args := named.Args{"note_receiver": receiver, "limit": limit, "now": t.now}
 		if err := readRows(t.step, &notes, rows.ScanOwedNote, newNotesSQL, args); err != nil {
 			return nil, nil, err
 		}
-		if err := readRows(t.step, &notes, rows.ScanOwedNote, dueNotesSQL, args, named.Args{"now": t.now}); err != nil {
+		if err := readRows(t.step, &notes, rows.ScanOwedNote, dueNotesSQL, args); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -84,11 +84,18 @@ func (t noteTables) Remove(_ context.Context, notes []int64) (events []int64, er
 }
 
 func (t noteTables) Insert(_ context.Context, batch []rows.ReplayRow) error {
-	plans := make([]*waybill.Plan, len(batch))
-	events := make([]int64, len(batch))
-	for i, row := range batch {
-		plans[i] = &waybill.Plan{Deliveries: []waybill.PlannedDelivery{row.PlannedDelivery}}
-		events[i] = row.Event
+	var plans []*waybill.Plan
+	var events []int64
+	for _, row := range batch {
+		plan := &waybill.Plan{Deliveries: []waybill.PlannedDelivery{row.PlannedDelivery}}
+		if row.Ordinary {
+			if _, err := t.insertDeliveries([]*waybill.Plan{plan}, []int64{row.Event}, false); err != nil {
+				return err
+			}
+			continue
+		}
+		plans = append(plans, plan)
+		events = append(events, row.Event)
 	}
 	_, err := t.insertDeliveries(plans, events, true)
 	return err

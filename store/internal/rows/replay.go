@@ -62,6 +62,9 @@ type ReplayRow struct {
 	waybill.PlannedDelivery
 	Event   int64
 	Reopens int64 // the id of a settled delivery, or 0 for a new one
+	// Ordinary keeps the row of a note from being held, because a claim compares only ordinary rows with the mark
+	// of their key. See waybill.Flow.Latest in package turns.
+	Ordinary bool
 }
 
 // Replay is one call of store.Store.Replay. It decides which deliveries are added or reopened. A store calls

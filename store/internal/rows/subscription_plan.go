@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -47,10 +48,13 @@ type NoteTables interface {
 type OwedNote struct {
 	id, event int64
 	attempts  int
+	late      bool // it was postponed or retried, so later notes can have passed it
 }
 
-// ScanOwedNote reads the id, the event's id and the attempts.
-func ScanOwedNote(r scan.Row, n *OwedNote) error { return r.Scan(&n.id, &n.event, &n.attempts) }
+// ScanOwedNote reads the id, the event's id, the attempts, and whether the note is due again.
+func ScanOwedNote(r scan.Row, n *OwedNote) error {
+	return r.Scan(&n.id, &n.event, &n.attempts, &n.late)
+}
 
 // Planning is one call of PlanNotes of port.Subscriptions.
 type Planning struct {
@@ -165,7 +169,7 @@ func (b *noteBatch) plan(ctx context.Context, tables NoteTables, notes []OwedNot
 		case event == nil:
 			err = errors.New("the event does not exist: cancel its note")
 		case !done[event.ID] && b.wants(event, subscriptions):
-			err = b.planEvent(ctx, tables, event)
+			err = b.planEvent(ctx, tables, event, note.late)
 		}
 		if err != nil {
 			b.failed = append(b.failed, failedNote{note, err})
@@ -188,7 +192,7 @@ func (b *noteBatch) wants(event *waybill.Event, subscriptions []Subscription) bo
 	})
 }
 
-func (b *noteBatch) planEvent(ctx context.Context, tables NoteTables, event *waybill.Event) (err error) {
+func (b *noteBatch) planEvent(ctx context.Context, tables NoteTables, event *waybill.Event, late bool) (err error) {
 	if err := b.replay.Receiver.Accepts(event); err != nil {
 		return err
 	}
@@ -203,9 +207,10 @@ func (b *noteBatch) planEvent(ctx context.Context, tables NoteTables, event *way
 	if err != nil {
 		return err
 	}
+	ordinary := late && flow.Declared(b.replay.Receiver).Latest
 	for _, planned := range plan.Deliveries {
 		planned.DueAt = b.replay.dueAt(event, planned)
-		b.rows = append(b.rows, ReplayRow{PlannedDelivery: planned, Event: event.ID})
+		b.rows = append(b.rows, ReplayRow{PlannedDelivery: planned, Event: event.ID, Ordinary: ordinary})
 	}
 	return nil
 }

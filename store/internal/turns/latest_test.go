@@ -343,3 +343,50 @@ func TestFireSendsTheStatementsOfOrderAlone(t *testing.T) {
 		t.Error("the control without a flow sends the same statements")
 	}
 }
+
+func TestNoteThatIsPlannedLateIsReplaced(t *testing.T) {
+	t.Parallel()
+	for name, delay := range map[string]func(b *testBundle, plan func()) (makeDue func()){
+		"after a failure": func(b *testBundle, plan func()) func() {
+			plan()
+			return func() { b.advance(time.Minute) }
+		},
+		"after a cancel and a retry": func(b *testBundle, _ func()) func() {
+			notes := store.Filter{IDs: []int64{b.delivery("a1").ID, b.delivery("b1").ID}}
+			n, _, err := b.store.Cancel(b.Context(), notes)
+			must(n, err)(b.T)
+			notes.Status = waybill.Cancelled
+			return func() { b.retry(notes, 2) }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBoth(t, waybill.NewRegistry(), func(b *testBundle) {
+				broken := true
+				key := waybill.KeyOf(func(j job) string {
+					if broken && j.Name != "a2" {
+						return ""
+					}
+					return j.Name[:1]
+				})
+				b = b.process(declare(waybill.Options{Subscribe: true, Flow: &waybill.Flow{Key: key, Ordered: true, Latest: true}}))
+				planner := subscription.New(b.store, waybill.DefaultLane, slog.New(slog.DiscardHandler), nil)
+				plan := func() { planner.Once(b.Context()) }
+				plan()
+				producer := b.withoutReceiver()
+				producer.fire("a1 b1")
+				makeDue := delay(b, plan)
+				producer.fire("a2")
+				plan()
+				b.claims("a2")
+				b.succeed("a2")
+				broken = false
+				makeDue()
+				plan()
+				b.claims("b1") // its key has no newer event
+				if owed := b.count("delivery"); owed != 1 {
+					b.Errorf("%d deliveries are owed, want only b1", owed)
+				}
+			})
+		})
+	}
+}
