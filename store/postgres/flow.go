@@ -110,6 +110,17 @@ func (c claimer) Declare(receiver, rules string) error {
 	return nil
 }
 
+const forgetPausesSQL = `
+DELETE FROM waybill.flow WHERE ctid = ANY(ARRAY(
+       SELECT ctid FROM waybill.flow
+        WHERE receiver = @receiver::text AND scope = 'key' AND (rules->'pause'->>'until')::timestamptz < now()
+          AND COALESCE(rules->>'concurrency', rules->>'rate', rules->>'burst') IS NULL
+          FOR UPDATE SKIP LOCKED))`
+
+func (c claimer) ForgetPauses(receiver string) error {
+	return c.planned().send(c.ctx, exec(forgetPausesSQL, named.Args{"receiver": receiver}))
+}
+
 // blockingReceivers returns those for which a failed delivery blocks its key.
 func (o *operations) blockingReceivers(ctx context.Context) ([]string, error) {
 	if !o.hasFlow() {

@@ -90,6 +90,17 @@ func (c claimer) Declare(receiver, rules string) error {
 		rows.Exec(noteFreedSQL, freed))
 }
 
+// forgetPausesSQL compares whole seconds.
+const forgetPausesSQL = `
+DELETE FROM waybill_flow
+ WHERE receiver = @receiver AND scope = 'key' AND json_valid(rules)
+   AND unixepoch(rules ->> '$.pause.until') < @now / 1000000
+   AND COALESCE(rules ->> 'concurrency', rules ->> 'rate', rules ->> 'burst') IS NULL`
+
+func (c claimer) ForgetPauses(receiver string) error {
+	return c.Write(c.ctx, rows.Exec(forgetPausesSQL, named.Args{"receiver": receiver}))
+}
+
 // noteSQL leaves out a key without a state. With @if_share, the key must wait for its share.
 const noteSQL = `
 INSERT INTO waybill_flow_note (receiver, held_at, noted_at, until)

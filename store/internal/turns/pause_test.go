@@ -77,3 +77,27 @@ func TestPauseOfAKeyEnds(t *testing.T) {
 		b.claims("a1 a2")
 	})
 }
+
+func TestExpiredPauseLeavesNothing(t *testing.T) {
+	onBoth(t, withTargets(), func(b *testBundle) {
+		b.fire("a1 a2 b1")
+		b = b.process(declare(waybill.Options{})) // as for an Outbox, only the pause makes keys take turns
+		b.pause("a", time.Hour)
+		b.pause("b", 2*time.Hour)
+		b.pause("c", time.Hour)
+		b.limit(flow.Setting{Scope: flow.OneKey, Target: "c", Concurrency: new(0)})
+		b.claims("")
+		b.advance(time.Hour + time.Minute)
+		b.claims("a1 a2")
+		b.succeed("a1 a2")
+		if n := b.count("flow WHERE scope = 'key'"); n != 2 {
+			b.Errorf("%d keys have a row, want the paused one and the one with a limit", n)
+		}
+		b.limit(flow.Setting{Scope: flow.OneKey, Target: "c", Reset: true})
+		b.advance(time.Hour)
+		b.claims("b1")
+		if n := b.count("flow WHERE scope = 'key'"); n != 0 {
+			b.Errorf("%d keys have a row after all pauses have expired", n)
+		}
+	})
+}
