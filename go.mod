@@ -2,7 +2,7 @@ module github.com/waybill-go/waybill
 
 go 1.26.0
 
-// These are minimums, and old on purpose: see docs/dependencies.md.
+// These are minimums, and old on purpose: see docs/operate/upgrade.md.
 require (
 	github.com/alicebob/miniredis/v2 v2.33.0
 	github.com/google/go-cmp v0.7.0

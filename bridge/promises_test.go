@@ -13,7 +13,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/soak"
 )
 
-// promises are those of docs/order.md and docs/flow-limits.md. Each returns the first violation in a record.
+// promises are those of docs/order.md and docs/concurrency-and-rates.md. Each returns the first violation in a record.
 var promises = map[string]func(*record) error{
 	"order":       orderedKeysRunInOrder,
 	"latest":      onlyTheLatestEventRuns,

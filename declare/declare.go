@@ -59,7 +59,7 @@
 //	    delete: succeeded             # or settled; without it, keep deletes only the payload
 //	    keep: 1h
 //
-//	schedules:                        # optional; see docs/schedules.md
+//	schedules:                        # optional; see docs/later-and-periodic.md
 //	  - name: stock.nightly
 //	    cron: CRON_TZ=Europe/Berlin 30 2 * * *   # or every: 15m
 //	    event: stock.counted
@@ -67,7 +67,7 @@
 //	    version: 1                    # of the payload
 //
 // The fields are described in waybill.Options, waybill.Flow, waybill.LaneOptions, waybill.EventOptions,
-// httpreceiver.Config and execreceiver.Config. docs/values.md has the forms of durations, rates, numbers and
+// httpreceiver.Config and execreceiver.Config. docs/configuration.md has the forms of durations, rates, numbers and
 // booleans.
 //
 // Anchors and << share fields. A field at the top with a name such as x-defaults can hold them.

@@ -15,7 +15,7 @@ import (
 // recorded in one store, together with the plain tasks in Redis. It is safe for use by many goroutines.
 //
 // The row of a recorded task decides its state, not the copy in Redis. Only Redis has results, and
-// keeps completed tasks for their Retention. See docs/asynq-inspector.md.
+// keeps completed tasks for their Retention. See docs/asynq-outbox.md.
 type Inspector struct {
 	port    port.Port
 	rows    taskrows.Store

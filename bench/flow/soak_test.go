@@ -26,7 +26,7 @@ func TestAllCases(t *testing.T) {
 		if r.Value <= 0 || r.Base <= 0 {
 			t.Errorf("a figure is missing: %+v", r)
 		}
-		// docs/flow-limits.md states the one limit of that promise.
+		// docs/concurrency-and-rates.md states the one limit of that promise.
 		isStatedLimit := strings.HasPrefix(r.What, asynqOutbox) && strings.HasSuffix(r.What, "with a concurrency of 5")
 		if r.Case == "hang" && r.Missed && !isStatedLimit {
 			t.Errorf("hanging keys have stopped healthy ones: %+v", r)

@@ -18,7 +18,7 @@ import (
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
-// This is the advice of docs/capacity.md. The deliveries of all databases have the same ids.
+// This is the advice of docs/performance.md. The deliveries of all databases have the same ids.
 func TestSeveralDatabasesShareARedisCluster(t *testing.T) {
 	t.Parallel()
 	const databases, events = 3, 20

@@ -51,7 +51,7 @@ func TestPython(t *testing.T) {
 // The role has only the grants of the page.
 func TestStatementsOfTheManual(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/sql.md")
+	page, err := os.ReadFile("../../docs/other-languages.md")
 	if err != nil {
 		t.Fatal(err)
 	}

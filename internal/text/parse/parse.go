@@ -1,5 +1,5 @@
 // Package parse has one reader for each kind of value that people and other programs write.
-// Flags, variables, files, the API and the dashboard share them. docs/values.md lists the forms.
+// Flags, variables, files, the API and the dashboard share them. docs/configuration.md lists the forms.
 //
 // A reader refuses a text with two possible meanings. Its error has the cause and a valid
 // example. It never quotes the text, because a variable can hold a secret by mistake.
