@@ -15,9 +15,9 @@ func RetryAfter(wait time.Duration) error {
 	return &retryError{wait: wait}
 }
 
-// Defer makes the next attempt after wait without counting this one. It also pauses
-// the receiver for that time, unless the delivery has a target. It is meant for a
-// destination that limits its callers.
+// Defer makes the next attempt after wait, at most 24 hours, without counting this one. It also pauses
+// the receiver for that time, but for at most 15 minutes. If the delivery has a target, only that target
+// is paused. Defer is meant for a destination that limits its callers.
 func Defer(wait time.Duration) error {
 	if wait <= 0 {
 		return fmt.Errorf("defer for %s: the wait must be positive", wait)

@@ -11,6 +11,9 @@ import (
 // New deliveries get the new key. Existing ones keep the former key, and so their idempotency keys.
 // The receiver runs both kinds, and pauses, filters and replays cover both. Receiver and Receivers
 // return a copy of the receiver for each former key.
+//
+// Logs, metrics and the header Waybill-Receiver show the former key for the existing deliveries. In a rolling
+// deployment, old processes fire and run only the former key. To go back, swap the two keys in the declaration.
 func (r *Registry) Rename(former, key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

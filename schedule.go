@@ -20,6 +20,16 @@ import (
 //
 // The function event returns what Fire accepts. It gets the scheduled time in UTC, which is also the
 // default of OccurredAt. It must have no side effects, because several processes can call it for one time.
+//
+// An interval is whole seconds, and 1d is 24 hours. These cron lines differ from Debian's cron:
+//
+//	"0 0 */2 * 1"   fires on all Mondays and on all odd dates, as in Asynq; cron requires both
+//	"0 22-2 * * *"  continues after midnight; cron never fires for such a range
+//	"0 */2 * * *"   fires once for a 02:00 that a time zone skips or repeats; cron fires never or twice
+//
+// "*/90 * * * *" fires each hour, as in cron, and relays log a warning. Write "@every 90m" for that interval.
+//
+// The relays of all lanes fire schedules. A relay with --once fires what is due, and only logs a failure.
 func Every[T any](reg *Registry, name, spec string, event func(at time.Time) T) {
 	schedule := Schedule{Name: name, Spec: spec}
 	if event != nil {

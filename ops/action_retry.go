@@ -65,7 +65,8 @@ func Retry(ctx context.Context, st store.Store, filter store.Filter, action Acti
 // all that match now. To cancel everything, set the filter's status to pending. With status
 // failed it dismisses failed deliveries, so that Status reports them no more.
 //
-// It first waits for open replays and retries, so that it also cancels their deliveries.
+// It first waits for open replays and retries, so that it also cancels their deliveries. In the
+// caller's own transaction, that needs the isolation level READ COMMITTED.
 //
 // It returns the number of cancelled ones also beside an error.
 func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Action) (cancelled, busy int, err error) {

@@ -18,11 +18,21 @@ import (
 
 // Flows has the order and the limits of queues, by their names. They apply to recorded tasks, whose
 // keys come from the option Key.
+//
+// In an ordered queue without SkipFailed, the Inspector refuses to archive a task before its turn, because later
+// tasks would overtake it. With Latest, the newest task runs at the earliest ProcessAt of those that it replaces.
+// A replaced task counts as deleted: it is neither archived nor retained, and its TaskID is free again.
+//
+// In a queue without order, an error delays only its own task. waybill.Defer is an ordinary error there, and
+// postpones no key.
 type Flows map[string]waybill.Flow
 
 // Key is an option that gives a task its key for order and for limits per key. The queue needs an
 // entry in OutboxOptions.Flows. The key of a task without this option is its type. With Flow.Latest,
 // only tasks with this option replace each other.
+//
+// Key also works as an option of asynq.NewTask. The key replaces the type as the target of the delivery, as in
+// "bridge list --target user-7". TaskID and Unique do not depend on it.
 //
 // asynq.Client ignores the option, so its tasks have no order and no limits.
 func Key(key string) asynq.Option { return keyOption(key) }

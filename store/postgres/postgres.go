@@ -91,6 +91,8 @@ func New(pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Store, er
 // NewFromURL is New for a program without a pgxpool.Pool. Pass the URL or the key=value string of
 // sql.Open. The store has its own pool, which Close closes. Fire still writes in the caller's
 // transaction, with any driver: see waybill.FromSQL.
+//
+// NewFromURL ignores the parameters of other drivers, such as binary_parameters, and detects PgBouncer.
 func NewFromURL(url string, reg *waybill.Registry, opts ...Options) (*Store, error) {
 	own, err := newOwnPool(url, reg)
 	if err != nil {

@@ -35,6 +35,18 @@
 // If a connection of earlier requests ends without an answer, the request is repeated once on a new
 // connection, in the same attempt.
 //
+// If the answer comes before the whole payload is sent, the worker goes on sending for up to half of the
+// timeout. With HTTP/2 it cannot, so such a destination must read the payload before it answers.
+//
+// If curl reaches a destination and the worker does not, look for these differences:
+//
+//   - ALL_PROXY is ignored. Set HTTPS_PROXY or HTTP_PROXY. NO_PROXY also applies.
+//   - CURL_CA_BUNDLE is ignored. Set SSL_CERT_FILE for a private certificate authority.
+//   - The certificate must have the host as a subject alternative name, not only as its common name.
+//   - A client certificate needs Config.Client, or a proxy.
+//   - An answer with broken HTTP, such as "Transfer-Encoding: identity", is refused. Correct it, or use a proxy.
+//   - "/../" in the URL is not resolved. Write the final path.
+//
 // A request can arrive twice, so the destination should remember the Idempotency-Key.
 //
 // Errors name only the scheme and the host of the URL, because the path can be a secret, as

@@ -34,6 +34,14 @@ type Options struct {
 	// GiveUp is called with the last error before a delivery to an endpoint fails for good. It can disable
 	// the endpoint and notify the customer. The delivery stays owed if GiveUp returns an error or the
 	// worker is killed, so it can be called again. waybill.DeliveryFrom returns the delivery.
+	//
+	// After an error, the request and the call are repeated in 5 minutes. A delivery can fail without a
+	// successful call only in these cases:
+	//
+	//   - GiveUp fails in all attempts of a delivery that is older than GiveUpAfter.
+	//   - One of the application's functions panics in the last attempt.
+	//   - The lookup takes more than 30s in the last attempt, and the delivery has been postponed for GiveUpAfter.
+	//   - The payload cannot be decoded, or the delivery crashes its workers again and again.
 	GiveUp func(ctx context.Context, id string, cause error) error
 	// AllowNetworks are exceptions from the rule that addresses must be public. Each customer can send
 	// requests to all ports of these addresses.
