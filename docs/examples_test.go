@@ -98,13 +98,22 @@ func sqliteExample(ctx context.Context, path string, sendReceipt func(context.Co
 	return bridge.Run(ctx, st, local.New()) // delivers until ctx ends
 }
 
-// checkExample fails unless this file has the first block of a page.
-func checkExample(t *testing.T, page string) {
+// checkExample fails unless a test file has the first Go block after a heading of a page, as declarations
+// or as the body of a function. An empty heading selects the first block of the page.
+func checkExample(t *testing.T, file, page, heading string) {
 	t.Helper()
-	source, err := os.ReadFile("examples_test.go")
-	block := goBlock.FindStringSubmatch(pages(t)[page])[1]
-	if err != nil || !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), block) {
-		t.Fatalf("the example of %s differs from the one that runs here: %v", page, err)
+	source, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(pages(t)[page], heading)
+	block := goBlock.FindStringSubmatch(section)
+	if block == nil {
+		t.Fatalf("%s has no example after %q", page, heading)
+	}
+	unindented := strings.ReplaceAll(string(source), "\n\t", "\n")
+	if !strings.Contains(string(source), block[1]) && !strings.Contains(unindented, block[1]) {
+		t.Fatalf("the example of %s differs from the one that runs in %s:\n%s", page, file, block[1])
 	}
 }
 
@@ -116,11 +125,11 @@ func TestExamplesOnPostgres(t *testing.T) {
 		want string
 	}{
 		{"firing.md", firingExample, "orders: 3, mail.receipt pending"},
-		{"scheduling.md", schedulingExample, "orders: 1, mail.reminder cancelled, mail.receipt pending"},
+		{"later-and-periodic.md", schedulingExample, "orders: 1, mail.reminder cancelled, mail.receipt pending"},
 	} {
 		t.Run(c.page, func(t *testing.T) {
 			t.Parallel()
-			checkExample(t, c.page)
+			checkExample(t, "examples_test.go", c.page, "")
 			ctx := t.Context()
 			must := func(err error) {
 				t.Helper()
@@ -154,7 +163,7 @@ func TestExamplesOnPostgres(t *testing.T) {
 
 func TestExampleOnSQLite(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "sqlite.md")
+	checkExample(t, "examples_test.go", "sqlite.md", "")
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	var got OrderPlaced

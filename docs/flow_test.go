@@ -59,15 +59,6 @@ func enqueueFor(ctx context.Context, tasks waybillasynq.Client, user string, tas
 	return err
 }
 
-// checkDeclarations fails unless this file has the first block of a page.
-func checkDeclarations(t *testing.T, page string) {
-	t.Helper()
-	source, err := os.ReadFile("flow_test.go")
-	if err != nil || !strings.Contains(string(source), goBlock.FindStringSubmatch(pages(t)[page])[1]) {
-		t.Fatalf("the example of %s differs from the one that runs here: %v", page, err)
-	}
-}
-
 // runs records what ran. The first run fails.
 type runs []string
 
@@ -92,7 +83,7 @@ func (r *runs) deliver(t *testing.T, st store.Store, want string) {
 
 func TestExampleOfOrder(t *testing.T) {
 	t.Parallel()
-	checkDeclarations(t, "order.md")
+	checkExample(t, "flow_test.go", "order.md", "")
 	var ran runs
 	reg := waybill.NewRegistry()
 	declareLedger(reg, func(_ context.Context, event AccountEvent) error { return ran.add(fmt.Sprintf("%+v", event)) })
@@ -105,7 +96,8 @@ func TestExampleOfOrder(t *testing.T) {
 
 func TestExampleOfLimits(t *testing.T) {
 	t.Parallel()
-	checkDeclarations(t, "flow-limits.md")
+	const page = "concurrency-and-rates.md"
+	checkExample(t, "flow_test.go", page, "")
 	var ran runs
 	reg := waybill.NewRegistry()
 	waybill.Declare[OrderPlaced](reg, "order.placed")
@@ -117,7 +109,7 @@ func TestExampleOfLimits(t *testing.T) {
 	ran.deliver(t, st, "ada ada later ada ada")
 
 	file, fromFile := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry()
-	err := os.WriteFile(file, []byte(yamlBlock.FindStringSubmatch(pages(t)["flow-limits.md"])[1]), 0o600)
+	err := os.WriteFile(file, []byte(yamlBlock.FindStringSubmatch(pages(t)[page])[1]), 0o600)
 	if err := errors.Join(err, declare.Load(fromFile, file)); err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +120,7 @@ func TestExampleOfLimits(t *testing.T) {
 
 func TestExampleOfOrderedTasks(t *testing.T) {
 	t.Parallel()
-	checkDeclarations(t, "asynq-order.md")
+	checkExample(t, "flow_test.go", "order.md", "## Order and limits for Asynq tasks")
 	var ran runs
 	st := waybilltest.SQLite(t, waybill.NewRegistry())
 	outbox, err := newOutbox(st, asynqtest.Redis(t))

@@ -2,8 +2,6 @@ package docs_test
 
 import (
 	"context"
-	"os"
-	"strings"
 	"testing"
 	"time"
 	_ "time/tzdata"
@@ -28,11 +26,7 @@ func schedulesExample(sendReport func(context.Context, time.Time) error) *waybil
 
 func TestExampleOfSchedules(t *testing.T) {
 	t.Parallel()
-	source, err := os.ReadFile("schedules_test.go")
-	block := goBlock.FindStringSubmatch(pages(t)["schedules.md"])[1]
-	if err != nil || !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), block) {
-		t.Fatalf("the example of schedules.md differs from the one that runs here: %v", err)
-	}
+	checkExample(t, "schedules_test.go", "later-and-periodic.md", "## Fire events on a schedule")
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)
