@@ -15,7 +15,21 @@ import (
 // recorded in one store, together with the plain tasks in Redis. It is safe for use by many goroutines.
 //
 // The row of a recorded task decides its state, not the copy in Redis. Only Redis has results, and
-// keeps completed tasks for their Retention. See docs/asynq-outbox.md.
+// keeps completed tasks for their Retention. See docs/asynq-outbox.md for the main differences from
+// asynq.Inspector. The rarer ones are:
+//
+//   - If a recorded and a plain task have the same id, a call by id takes the recorded one.
+//   - While Redis is down, an id without an owed or archived row returns the error of Redis, because a
+//     plain task may have that id.
+//   - The methods with All in their names work in batches of 500. After an error they return how many
+//     tasks they have changed.
+//   - Tasks within the same second, and plain tasks after RunTask, can have another place in a list.
+//   - MemoryUsage, Processed, Failed and History come from Redis, and include copies that were skipped.
+//   - An archived task has no copy in Asynq's archive if Redis was down, the archive was full, or the task
+//     was just being sent or fetched. Its TaskID and Unique are free then.
+//   - Tasks that release 0.2.0 recorded are not in the index of ids. For an unknown id, the Inspector reads
+//     all owed and archived rows, at most once a minute. While that release still runs, a task from a long
+//     transaction can take that minute to be found.
 type Inspector struct {
 	port    port.Port
 	rows    taskrows.Store
@@ -115,6 +129,9 @@ var (
 // These methods need only Redis. Recorded tasks have no group, and run in the same servers as plain ones.
 
 // CancelProcessing cancels the context of an active task.
+//
+// As in Asynq, the cancel can get lost if a retry began in a server where the previous attempt had not quite
+// ended, because Asynq finds a run by the task's id. That needs a retry delay of milliseconds.
 func (i *Inspector) CancelProcessing(id string) error {
 	return i.plain.CancelProcessing(id)
 }

@@ -6,6 +6,9 @@ import (
 	"github.com/hibiken/asynq"
 )
 
+// Asynq 0.25 and earlier remove the headers of a task when they retry, archive or retain it. A relay replaces
+// such a copy. If an operator runs the copy with Asynq's tools before that, the task can run one more time.
+
 // isStrippedRetry reports whether Asynq retries a copy that has lost its headers in a server of Asynq 0.25,
 // as after a rollback. The copy would run as a plain task, and again when a relay sends it.
 // Only the retries of tasks without headers cost a request.
