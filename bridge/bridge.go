@@ -77,7 +77,8 @@ func run(ctx context.Context, st store.Store, queue backend.TaskBackend, options
 }
 
 // Check returns why Run cannot deliver now, as /readyz does for the commands. It checks the
-// permissions in the store and the queue, and that both accept writes.
+// permissions in the store and the queue, and that both accept writes. It accepts a locked SQLite
+// file if transactional receivers are declared, because one of them can hold the lock.
 func Check(ctx context.Context, st store.Store, queue backend.TaskBackend) error {
 	process, err := processOf(st, queue)
 	if err != nil {

@@ -108,6 +108,9 @@ const newestAttempts = 2000
 //
 // The receivers are the subscribers, and those that this program or a running process declares. If there are
 // none, they are all that ever succeeded.
+//
+// The time is exact to a minute. Workers record it every 10 seconds. Until then, or if the worker is killed, a
+// success is missing if its event is deleted or if 2,000 later attempts have ended.
 func LastSuccesses(ctx context.Context, st store.Store, quietFor time.Duration) ([]Success, error) {
 	if quietFor < 0 {
 		return nil, fmt.Errorf("list the receivers that are quiet for %s: the time is negative", quietFor)

@@ -14,7 +14,9 @@ import (
 
 // An archived task is a failed row and a copy in Asynq's archive. If an operator deletes the copy with Asynq's
 // tools, the status would still advise a retry of the row. So the Outbox finds such deletes, and cancels their rows.
-// Package layout explains the notes that distinguish a delete from a loss of Redis.
+// Package layout explains the notes that distinguish a delete from a loss of Redis. Two rare cases also count as a
+// delete: Redis fails while a task is run from the archive, or a full archive is trimmed and then emptied within
+// seconds. A task that an earlier release has archived has no note, so its row stays failed.
 
 func (a arrival) note() layout.Note {
 	return layout.Note{
