@@ -19,7 +19,7 @@ import (
 
 // Migrate creates, updates or repairs the tables, and reports whether it changed anything.
 // Several processes may call it at once, and it can be repeated after any failure. Programs of
-// earlier releases can keep running, except those of format 1: see docs/operate/upgrade.md.
+// earlier releases can keep running, except those of format 1: see docs/operate/upgrade-format-1.md.
 //
 // If the schema exists, the role needs the right to create tables in it, and none to create
 // schemas. If the role may not update tables that this release can use, Migrate only logs a warning.

@@ -1,7 +1,3 @@
-// Package legacy keeps the URLs, values and JSON keys of format 1 (commit e0858d5) working. Package cli has
-// the flags and commands of that release in legacy.go.
-//
-// The help shows none of them. A name that exists in both releases has today's meaning.
 package legacy
 
 import (
