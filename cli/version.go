@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,15 +15,17 @@ func versionCommand() *cobra.Command {
 		Short: "Show the version and the commit of this program",
 		Long: `Show the version and the commit of this program.
 
-There is no commit after 'go install' of a release. It is the commit of the release's tag.`,
-		Example: "  bridge version\n  bridge version --json | jq -r .version",
+The version of Waybill's own commands is a release of CHANGELOG.md, followed by the commit
+if Go has recorded it. An application that has these commands shows its own version and
+commit, and Waybill's release in the line "waybill". In JSON, "release" is always Waybill's.`,
+		Example: "  bridge version\n  bridge version --json | jq -r .release",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			info := buildinfo.Read()
 			return printAs(cmd, info, func(out io.Writer) {
 				lines := newTable(2)
 				for _, line := range [][2]string{
-					{"version", info.Version}, {"waybill", info.Waybill}, {"commit", info.Commit},
+					{"version", info.Version}, {"waybill", libraryVersion(info)}, {"commit", info.Commit},
 					{"date", info.Date}, {"go", info.Go}, {"platform", info.Platform},
 				} {
 					if line[1] != "" {
@@ -33,4 +36,18 @@ There is no commit after 'go install' of a release. It is the commit of the rele
 			})
 		},
 	})
+}
+
+// libraryVersion describes the Waybill in an application. It is empty if the program's version says the same.
+func libraryVersion(info buildinfo.Info) string {
+	release := "v" + info.Release
+	switch {
+	case info.Waybill == release:
+		return release
+	case info.Waybill != "":
+		return release + " (module " + info.Waybill + ")"
+	case strings.HasPrefix(info.Version, release):
+		return ""
+	}
+	return release
 }

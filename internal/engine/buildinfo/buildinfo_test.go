@@ -1,6 +1,8 @@
 package buildinfo
 
 import (
+	"os"
+	"regexp"
 	"runtime/debug"
 	"testing"
 
@@ -20,7 +22,7 @@ func TestInfo(t *testing.T) {
 		},
 		"go install of a commit": {
 			debug.BuildInfo{Main: debug.Module{Path: module, Version: "v0.2.1-0.20261217142301-bd67d2dce6d2"}},
-			Info{Version: "v0.2.1-0.20261217142301-bd67d2dce6d2", Commit: commit[:12], Date: date},
+			Info{Version: "v" + Release + "+bd67d2dce6d2", Commit: commit[:12], Date: date},
 		},
 		"go build at a tag": {
 			debug.BuildInfo{Main: debug.Module{Path: module, Version: "v0.2.0"}, Settings: checkout},
@@ -28,9 +30,14 @@ func TestInfo(t *testing.T) {
 		},
 		"go build with changed files": {
 			debug.BuildInfo{Main: debug.Module{Path: module, Version: "v0.2.1-0.20261217142301-bd67d2dce6d2+dirty"}, Settings: checkout},
-			Info{Version: "v0.2.1-0.20261217142301-bd67d2dce6d2+dirty", Commit: commit, Date: date},
+			Info{Version: "v" + Release + "+bd67d2dce6d2.dirty", Commit: commit, Date: date},
 		},
-		"go run": {debug.BuildInfo{}, Info{Version: "(devel)"}},
+		"go run":               {debug.BuildInfo{Main: debug.Module{Path: module, Version: "(devel)"}}, Info{Version: "v" + Release}},
+		"no build information": {debug.BuildInfo{}, Info{Version: "(devel)"}},
+		"commit of another module": {
+			debug.BuildInfo{Main: debug.Module{Path: "shop", Version: "v0.0.0-20261217142301-bd67d2dce6d2"}},
+			Info{Version: "v0.0.0-20261217142301-bd67d2dce6d2", Commit: commit[:12], Date: date},
+		},
 		"program of another module": {
 			debug.BuildInfo{Main: debug.Module{Path: "shop", Version: "v3.1.0"}, Deps: []*debug.Module{{Path: module, Version: "v0.2.0"}}},
 			Info{Version: "v3.1.0", Waybill: "v0.2.0"},
@@ -38,8 +45,20 @@ func TestInfo(t *testing.T) {
 	} {
 		got := infoOf(&test.build)
 		got.Go, got.Platform = "", ""
+		test.want.Release = Release
 		if diff := cmp.Diff(test.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
+	}
+}
+
+func TestReleaseIsTheNewestOfTheChangelog(t *testing.T) {
+	t.Parallel()
+	changelog, err := os.ReadFile("../../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := string(regexp.MustCompile(`(?m)^## \d\S*`).Find(changelog)); got != "## "+Release {
+		t.Errorf("the first release in CHANGELOG.md has the heading %q, and the constant Release is %s", got, Release)
 	}
 }
