@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds dist/waybill-VERSION-OS-ARCH.tar.gz for each platform in the arguments, such as
+# Builds dist/waybill-vRELEASE-OS-ARCH.tar.gz for each platform in the arguments, such as
 # linux/amd64, and dist/SHA256SUMS. The same commit gives the same bytes, if the versions of
 # Go and git are the same too.
 set -eu
@@ -19,30 +19,35 @@ licences() {
 	done
 }
 
-# The archive has no other pages, so links to files lead to this commit in the repository.
-readme() {
-	repository=https://$(go list -m)
-	commit=$(git rev-parse HEAD)
-	file='([^#):][^):]*)'
-	git show HEAD:README.md | sed -E \
-		-e "s|(!\[[^]]*\])\($file\)|\1($repository/raw/$commit/\2)|g" \
-		-e "s|\]\($file\)|]($repository/blob/$commit/\1)|g"
+# The manual links to examples and code, so the archive has the whole commit. That is in the folder source,
+# because the repository has folders with the names of both programs. page prints a page for the top of the
+# archive: its relative links, outside blocks of code, lead into that folder.
+page() {
+	git show "HEAD:$1" | sed -E \
+		-e '/^```/,/^```/b' \
+		-e 's|\]\(([^#): ][^): ]*)\)|](source/\1)|g' \
+		-e 's|(src(set)?=")([^":]*")|\1source/\3|g'
 }
+
+release=$(sed -n 's/^const Release = "\(.*\)"$/\1/p' internal/engine/buildinfo/buildinfo.go)
 
 for platform in "$@"; do
 	export GOOS="${platform%/*}" GOARCH="${platform#*/}"
 	go build -trimpath -buildvcs=true -ldflags='-s -w' -o dist/files/ ./cmd/bridge ./cmd/worker
-	version=$(go version -m dist/files/bridge | awk '$1 == "mod" { print $3 }')
-	if [ "$version" = '(devel)' ]; then
+	case $(go version -m dist/files/bridge | awk '$1 == "mod" { print $3 }') in
+	'(devel)')
 		echo 'dist: Go found no commit: run make dist in a clone of the repository' >&2
 		exit 1
-	fi
+		;;
+	*+dirty) name=waybill-v$release+dirty-$GOOS-$GOARCH ;;
+	*) name=waybill-v$release-$GOOS-$GOARCH ;;
+	esac
 	licences >dist/files/LICENSES
-	readme >dist/files/README.md
-	name=waybill-$version-$GOOS-$GOARCH
-	git archive --format=tar.gz --prefix="$name/" -o "dist/$name.tar.gz" \
-		--add-file=dist/files/bridge --add-file=dist/files/worker \
-		--add-file=dist/files/LICENSES --add-file=dist/files/README.md HEAD LICENSE
+	page README.md >dist/files/README.md
+	page CHANGELOG.md >dist/files/CHANGELOG.md
+	git archive --format=tar.gz -o "dist/$name.tar.gz" --prefix="$name/" \
+		--add-file=dist/files/bridge --add-file=dist/files/worker --add-file=LICENSE --add-file=dist/files/LICENSES \
+		--add-file=dist/files/README.md --add-file=dist/files/CHANGELOG.md --prefix="$name/source/" HEAD
 	echo "dist/$name.tar.gz"
 	rm -r dist/files
 done

@@ -5,10 +5,12 @@ package main
 import (
 	"debug/elf"
 	"encoding/json"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,6 +46,9 @@ func TestDist(t *testing.T) {
 		clone := t.TempDir()
 		output(t, "", nil, "git", "clone", "--quiet", "file://"+root, clone)
 		archive := output(t, clone, nil, "make", "--silent", "dist", "PLATFORMS=linux/"+runtime.GOARCH)
+		if want := "dist/waybill-v" + buildinfo.Release + "-linux-" + runtime.GOARCH + ".tar.gz"; archive != want {
+			t.Errorf("the archive is %s, want %s", archive, want)
+		}
 		sums = append(sums, read(t, clone, "dist/SHA256SUMS"))
 		folder := t.TempDir()
 		output(t, folder, nil, "tar", "-xzf", filepath.Join(clone, archive), "--strip-components=1")
@@ -56,12 +61,13 @@ func TestDist(t *testing.T) {
 			if libraries, err := program.ImportedLibraries(); err != nil || len(libraries) > 0 {
 				t.Errorf("%s needs %v, %v", name, libraries, err)
 			}
-			if got := version(t, filepath.Join(folder, name)); got.Commit != head || got.Version == "(devel)" {
-				t.Errorf("%s prints %+v, want commit %s", name, got, head)
+			got := version(t, filepath.Join(folder, name))
+			if got.Commit != head || !strings.HasPrefix(got.Version, "v"+buildinfo.Release) {
+				t.Errorf("%s prints %+v, want release %s and commit %s", name, got, buildinfo.Release, head)
 			}
 			checkModules(t, clone, folder, name)
 		}
-		checkLinks(t, folder, head)
+		checkPages(t, folder)
 	}
 	if sums[0] != sums[1] {
 		t.Errorf("two clones have different checksums:\n%s%s", sums[0], sums[1])
@@ -98,16 +104,62 @@ func checkModules(t *testing.T, clone, folder, program string) {
 	}
 }
 
-// checkLinks checks that the README has no links to files beside it, and links to the pages of its commit.
-func checkLinks(t *testing.T, folder, commit string) {
+var (
+	codeBlock  = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
+	inlineCode = regexp.MustCompile("`[^`\n]*`")
+	link       = regexp.MustCompile(`(?:\]\(|src(?:set)?=")([^)"#\s]*)#?([^)"\s]*)[)"]`)
+	heading    = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	notInSlug  = regexp.MustCompile(`[^a-z0-9 _-]`)
+)
+
+// checkPages checks each link of each page in an unpacked archive.
+func checkPages(t *testing.T, folder string) {
 	t.Helper()
-	readme := read(t, folder, "README.md")
-	for _, link := range regexp.MustCompile(`\]\(([^#)][^)]*)\)`).FindAllStringSubmatch(readme, -1) {
-		if !strings.HasPrefix(link[1], "https://") {
-			t.Errorf("the README links to %s, which is not in the archive", link[1])
+	for _, name := range []string{"README.md", "CHANGELOG.md"} {
+		top, original := read(t, folder, name), read(t, folder, "source/"+name)
+		if !slices.Equal(codeBlock.FindAllString(top, -1), codeBlock.FindAllString(original, -1)) {
+			t.Errorf("the archive has changed code in %s", name)
 		}
 	}
-	if want := "(https://" + module + "/blob/" + commit + "/docs/"; !strings.Contains(readme, want) {
-		t.Errorf("the README has no link that begins with %s", want)
+	links := 0
+	err := fs.WalkDir(os.DirFS(folder), ".", func(page string, _ fs.DirEntry, err error) error {
+		if err == nil && strings.HasSuffix(page, ".md") {
+			links += checkLinks(t, folder, page)
+		}
+		return err
+	})
+	if err != nil || links < 100 {
+		t.Errorf("the pages of the archive have %d links, want those of the whole manual: %v", links, err)
 	}
+}
+
+// checkLinks checks that the links of a page work without a published repository, and returns their number.
+func checkLinks(t *testing.T, folder, page string) int {
+	t.Helper()
+	prose := inlineCode.ReplaceAllString(codeBlock.ReplaceAllString(read(t, folder, page), ""), "")
+	links := link.FindAllStringSubmatch(prose, -1)
+	for _, found := range links {
+		target, anchor, file := found[1], found[2], page
+		if strings.Contains(target, "://") {
+			if strings.Contains(target, module) {
+				t.Errorf("%s links to %s: link to a file of the repository instead", page, target)
+			}
+			continue
+		}
+		if target != "" {
+			file = filepath.Join(filepath.Dir(page), target)
+		}
+		if _, err := os.Stat(filepath.Join(folder, file)); err != nil || !filepath.IsLocal(file) {
+			t.Errorf("%s links to %s, which is not in the archive", page, target)
+		} else if anchor != "" && !hasHeading(read(t, folder, file), anchor) {
+			t.Errorf("%s links to %s, which has no heading #%s", page, file, anchor)
+		}
+	}
+	return len(links)
+}
+
+func hasHeading(page, anchor string) bool {
+	return slices.ContainsFunc(heading.FindAllStringSubmatch(page, -1), func(found []string) bool {
+		return strings.ReplaceAll(notInSlug.ReplaceAllString(strings.ToLower(found[1]), ""), " ", "-") == anchor
+	})
 }
