@@ -12,7 +12,7 @@ import (
 
 func TestExamplesOfValues(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("values.md")
+	page, err := os.ReadFile("configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
