@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log"
-	"slices"
-	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/examplet"
 	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/waybilltest"
 )
@@ -23,8 +20,8 @@ func placeOrder(ctx context.Context, st *sqlite.Store, id int, email string) err
 
 // A test of an order and its receipt, without a server.
 func Example() {
-	t := newExampleT() // in a real test, t is the parameter
-	defer t.end()
+	t := examplet.New() // in a real test, t is the parameter
+	defer t.End()
 
 	var sent []string
 	reg := waybill.NewRegistry()
@@ -48,8 +45,8 @@ func Example() {
 
 // Run needs no database.
 func ExampleRun() {
-	t := newExampleT() // in a real test, t is the parameter
-	defer t.end()
+	t := examplet.New() // in a real test, t is the parameter
+	defer t.End()
 
 	reg := waybill.NewRegistry()
 	waybill.Declare[orderPlaced](reg, "order.placed")
@@ -70,8 +67,8 @@ func ExampleRun() {
 
 // A failed receiver runs again after its backoff.
 func ExampleAdvance() {
-	t := newExampleT() // in a real test, t is the parameter
-	defer t.end()
+	t := examplet.New() // in a real test, t is the parameter
+	defer t.End()
 
 	reg := waybill.NewRegistry()
 	waybill.Declare[orderPlaced](reg, "order.placed")
@@ -95,31 +92,3 @@ func ExampleAdvance() {
 	// {Succeeded:0 Failed:0 Retried:0}
 	// {Succeeded:1 Failed:0 Retried:0}
 }
-
-// exampleT replaces *testing.T, which examples do not have.
-type exampleT struct {
-	testing.TB
-	ctx      context.Context
-	cancel   context.CancelFunc
-	cleanups []func()
-}
-
-func newExampleT() *exampleT {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &exampleT{ctx: ctx, cancel: cancel}
-}
-
-func (t *exampleT) end() {
-	t.cancel()
-	for _, cleanup := range slices.Backward(t.cleanups) {
-		cleanup()
-	}
-}
-
-func (t *exampleT) Cleanup(f func())                  { t.cleanups = append(t.cleanups, f) }
-func (t *exampleT) Context() context.Context          { return t.ctx }
-func (t *exampleT) Error(args ...any)                 { log.Print(args...) }
-func (t *exampleT) Fatal(args ...any)                 { log.Panic(args...) }
-func (t *exampleT) Fatalf(format string, args ...any) { log.Panicf(format, args...) }
-func (t *exampleT) Helper()                           {}
-func (t *exampleT) Output() io.Writer                 { return io.Discard }
