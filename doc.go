@@ -1,22 +1,26 @@
-// Package waybill records work in your database transaction and has the task
-// queue that you already run deliver it.
+// Package waybill is a transactional outbox. It records work in your database transaction, and delivers that work
+// through the task queue that you already run. So work is never lost after a commit, and never done after a
+// rollback.
 //
-// There are four things to know:
+// Use this package to declare events and their receivers. If your program already has Asynq tasks or publishes to
+// RabbitMQ, start with [asynq.Outbox] or [amqp.Outbox] instead, because they keep your handlers and consumers.
+//
+// Four terms occur everywhere:
 //
 //   - An event is a Go value that you fire inside a transaction.
-//   - A receiver is a function that handles one kind of event.
-//   - The store is your database. It keeps one row for each event and receiver
-//     until the receiver has succeeded.
-//   - The queue is Asynq, River or RabbitMQ. It carries row ids only, so losing
-//     the queue loses no work.
+//   - A receiver is a function, URL or command that handles one kind of event. One event for one receiver is a
+//     delivery.
+//   - The store is your database, through package [postgres] or [sqlite]. It keeps a row for each delivery.
+//   - The queue carries the ids of these rows to workers, so losing the queue loses no work. It comes from package
+//     [asynq], [river], [amqp] or [local].
 //
-// Declare events and receivers once, at start:
+// Declare events and receivers once, at the start of the program:
 //
 //	reg := waybill.NewRegistry()
 //	waybill.Declare[OrderPlaced](reg, "order.placed")
 //	waybill.On(reg, "mail.receipt", sendReceipt) // func(ctx, OrderPlaced) error
 //
-// Open the store and the queue, and run everything in this process:
+// Open the store and the queue, and let [bridge.Run] deliver in this process:
 //
 //	store, err := postgres.Open(ctx, pool, reg)
 //	queue, err := asynq.Open(redisURL)
@@ -30,22 +34,48 @@
 //		return err
 //	})
 //
-// A receiver that returns nil is done. Any other error is retried with a
-// backoff. [RetryAfter], [Defer] and [Permanent] say more.
+// A delivery has succeeded when its receiver returns nil. After an error it is retried with a [Backoff], unless the
+// error comes from [RetryAfter], [Defer] or [Permanent].
 //
 // # Guarantees
 //
-// An event exists if and only if its transaction committed. Every receiver runs
-// at least once for it. A receiver declared with [OnTx] writes in the
-// transaction that records its success, so its writes happen once.
+// An event exists if and only if its transaction committed. Every receiver runs at least once for it. A receiver
+// declared with [OnTx] writes in the transaction that records its success, so its writes happen once.
 //
-// A side effect outside the database can happen twice, because a worker can die
-// before it records the success. Send Delivery.IdempotencyKey to destinations that
-// can ignore repeated requests.
+// A side effect outside the database can happen twice, because a worker can die before it records the success. Send
+// [Delivery.IdempotencyKey] to destinations that can ignore repeated requests.
 //
-// # The rest of this package
+// # Where to find what
 //
-// [Take] and [Lease] are the core of the protocol. Workers use them, and
-// applications do not. Package store is the port for databases, package backend
-// the port for queues, and package ops has what operators need.
+//   - Order per customer, concurrency and rates: [Flow] and [Limit].
+//   - Later and periodic work: [Options.Delay] and [Every].
+//   - Events of programs that do not declare the receiver: [Options.Subscribe].
+//   - One delivery for each of several destinations: [OnEach], and package [webhooks] for your customers' URLs.
+//   - Receivers that are URLs or commands, in a YAML file: package [declare].
+//   - Tests of your receivers: package [waybilltest].
+//   - Operations: the commands in [cli], the dashboard in [web], Prometheus in [metrics], and Go functions in [ops].
+//
+// The manual begins at docs/README.md in this module.
+//
+// # Plumbing
+//
+// [Take], [Taken], [Refusal], [Rows], [Row], [Lease], [Plan] and [PlannedDelivery] are exported for the workers and
+// stores of this module. Applications do not need them. Only an adapter for a queue needs [Message].
+//
+// [amqp]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp
+// [amqp.Outbox]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp#Outbox
+// [asynq]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq
+// [asynq.Outbox]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq#Outbox
+// [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
+// [cli]: https://pkg.go.dev/github.com/waybill-go/waybill/cli
+// [declare]: https://pkg.go.dev/github.com/waybill-go/waybill/declare
+// [local]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/local
+// [metrics]: https://pkg.go.dev/github.com/waybill-go/waybill/metrics
+// [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops
+// [postgres]: https://pkg.go.dev/github.com/waybill-go/waybill/store/postgres
+// [river]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/river
+// [sqlite]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqlite
+// [waybilltest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest
+// [web]: https://pkg.go.dev/github.com/waybill-go/waybill/web
+// [webhooks]: https://pkg.go.dev/github.com/waybill-go/waybill/worker/webhooks
 package waybill

@@ -16,7 +16,8 @@ var (
 	ErrStopping  = errors.New("the worker is stopping")
 )
 
-// Lease is a worker's temporary hold on one row.
+// Lease is plumbing for package worker: a worker's temporary hold on one row. Applications set its length with
+// [Options.Lease].
 //
 // The database judges leases by its own clock. The worker keeps an earlier deadline
 // on its own monotonic clock: it starts before the request was sent and is shorter

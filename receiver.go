@@ -30,8 +30,9 @@ func On[T any](reg *Registry, key string, run func(ctx context.Context, event T)
 	})
 }
 
-// OnEach registers a receiver with one delivery for each target. Fire calls targets
-// inside its transaction; an error fails the transaction. No target is fine.
+// OnEach registers a receiver with one delivery for each target, such as each device of a user. So a target that
+// fails is retried alone. Fire calls targets inside its transaction, and fails if targets returns an error. An event
+// can have no targets.
 func OnEach[T any](
 	reg *Registry, key string,
 	targets func(ctx context.Context, event T) ([]Target, error),
@@ -73,7 +74,8 @@ func OnTx[Tx, T any](reg *Registry, key string, run func(ctx context.Context, tx
 	})
 }
 
-// Target plans one delivery. Only Name is required.
+// Target is one destination of an event, for a receiver of [OnEach]. It gets its own delivery. Only Name is
+// required.
 type Target struct {
 	Name        string    // a URL or a tenant, for example
 	DueAt       time.Time // defaults to now

@@ -15,10 +15,9 @@ import (
 // DefaultLane is the lane of receivers that name none.
 const DefaultLane = "default"
 
-// Registry lists the events, receivers and lanes of a program. Fire creates rows
-// for the receivers in this list, so every program that fires needs all of them, except those
-// with Options.Subscribe.
-// Declare everything before a store is opened with the registry.
+// Registry lists the events, receivers and lanes of a program. Fire creates deliveries only for the receivers in
+// this list. So every program that fires must declare all receivers, except those with [Options.Subscribe]. Declare
+// everything before you open a store with the registry.
 type Registry struct {
 	mu         sync.RWMutex
 	types      map[reflect.Type]eventType

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Take exchanges messages for work. It is the only way from a message to a run.
+// Take is plumbing for package worker, and applications do not call it. It exchanges messages for deliveries that
+// may run, and is the only way from a message to a run.
 //
 // Each message is compared with its row in one conditional statement. If the claims
 // are equal, the row gets a new claim of this worker, and the delivery may run. If
@@ -45,7 +46,8 @@ func Take(ctx context.Context, rows Rows, worker string, messages []Message) ([]
 	return answers, nil
 }
 
-// Taken is the answer to one message: a delivery with a lease, or a refusal.
+// Taken is the answer of [Take] to one message: a delivery with a lease, or a refusal. Applications see it only in
+// the hooks of a worker.
 type Taken struct {
 	Message  Message
 	Delivery *Delivery // nil if refused
@@ -54,8 +56,8 @@ type Taken struct {
 	Row      Row     // the row that refused, as far as it is known
 }
 
-// Refusal is why a row refused a message. It is not an error: it is how a late
-// message or a copy does no harm.
+// Refusal is why [Take] refused a message. It is not an error, because a refusal is what makes a late or repeated
+// message harmless.
 type Refusal string
 
 const (
@@ -67,7 +69,7 @@ const (
 	RefusedUnexplained Refusal = "unexplained" // the database did not answer
 )
 
-// Rows is the part of a store that Take and Lease need. Its errors say what failed.
+// Rows is plumbing: the part of a store that [Take] and [Lease] need. Its errors say what failed.
 type Rows interface {
 	// Take gives the worker a new claim on each row that the message's claim holds. It
 	// leaves out undeclared and paused receivers, and rows with more lost runs than
@@ -81,7 +83,7 @@ type Rows interface {
 	Lookup(ctx context.Context, ids []int64) ([]Row, error)
 }
 
-// Row is the current state of a delivery's row.
+// Row is plumbing for [Take]: the current state of a delivery's row.
 type Row struct {
 	Message    // the claim that holds or last held it
 	Receiver   string

@@ -6,11 +6,10 @@ import (
 	"errors"
 )
 
-// Tx is the caller's transaction. A pgx.Tx is one as it is; FromSQL makes one from
-// a transaction of database/sql.
+// Tx is the caller's transaction. A pgx.Tx already is a Tx. For a transaction of database/sql, use [FromSQL].
 //
-// Waybill never calls these methods. They keep a connection pool from fitting here,
-// because an event fired on a pool would survive the rollback of the caller's transaction.
+// Waybill never calls these methods. They make the compiler refuse a connection pool, because an event that is fired
+// on a pool would survive the rollback of the caller's transaction.
 type Tx interface {
 	Commit(ctx context.Context) error
 	Rollback(ctx context.Context) error

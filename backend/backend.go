@@ -1,9 +1,18 @@
-// Package backend is the port for task queues. An adapter for a new queue needs the
-// two methods of TaskBackend; examples/redislist is a complete one. Its test runs
-// package backendtest.
+// Package backend defines what Waybill needs from a task queue. Use it to write an adapter for your own queue, or to
+// combine two queues with [Failover]. Packages [asynq], [river], [amqp] and [local] are the adapters that Waybill
+// has.
 //
-// A queue may lose, repeat, delay or reorder messages. That changes when a receiver
-// runs and never whether it runs, because the row decides.
+// An adapter needs only the two methods of [TaskBackend]. The other interfaces are optional. The folder
+// examples/redislist has a complete adapter, and package [backendtest] tests yours.
+//
+// A queue may lose, repeat, delay or reorder messages. That changes when a receiver runs, but never whether it runs,
+// because a worker compares each message with the delivery's row in the database.
+//
+// [amqp]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp
+// [asynq]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq
+// [backendtest]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/backendtest
+// [local]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/local
+// [river]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/river
 package backend
 
 import (

@@ -1,5 +1,14 @@
-// Package bridge runs relays and a worker in one process. Programs that want separate
-// processes use packages relay and worker, which is all that Run does.
+// Package bridge delivers events inside your own program. Start [Run] once in each process that is to run receivers:
+//
+//	go bridge.Run(ctx, store, queue)
+//
+// Run starts relays, which move due deliveries from the database to the queue, and a worker, which runs the
+// receivers. A program that only fires events does not need this package.
+//
+// To run relays and workers in separate processes, use the commands of [cli.Main], or packages [relay] and [worker],
+// on which Run is built.
+//
+// [cli.Main]: https://pkg.go.dev/github.com/waybill-go/waybill/cli#Main
 package bridge
 
 import (
@@ -33,12 +42,12 @@ type Options struct {
 	PruneBatchSize int
 }
 
-// Run serves all declared lanes, except External ones, until ctx ends: one relay for each, and one worker for
-// all of them. It may run in any number of processes. Use local.New for queue to work
-// without a task queue. Run also logs the error that it returns, because programs often
-// start it with go.
+// Run delivers events until ctx ends. It starts one relay for each declared lane, except External ones, and one
+// worker for all of these lanes. It may run in any number of processes. To work without a task queue, pass the
+// result of [local.New] as queue. Run also logs the error that it returns, because programs often start it in a
+// goroutine.
 //
-// Run logs the errors of Check once. While the store's role lacks a grant, Run waits for it.
+// Run logs the errors of [Check] once. While the store's role lacks a grant, Run waits for that grant.
 func Run(ctx context.Context, st store.Store, queue backend.TaskBackend, opts ...Options) error {
 	var options Options
 	if len(opts) > 0 {

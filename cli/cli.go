@@ -1,9 +1,13 @@
-// Package cli provides the commands of Waybill. They create the tables, deliver, show what is wrong, and retry,
-// replay, cancel or pause deliveries. "bridge --help" lists them.
+// Package cli gives your program the commands of Waybill. They create the tables, deliver, show what is wrong, and
+// retry, replay, cancel or pause deliveries. "bridge --help" lists them.
 //
-// An application gets them with its own receivers:
+// Use [Main] if your receivers are Go functions, because the ready-made program cmd/bridge can run only the
+// receivers of YAML files:
 //
 //	func main() { os.Exit(cli.Main(registry())) }
+//
+// To deliver inside a program that has its own command line, use [bridge.Run] instead. Package [ops] has the
+// operators' commands as Go functions.
 //
 // The commands serve the receivers of the registry and of the files in --receivers.
 // docs/configuration.md lists all flags and their environment variables.
@@ -55,7 +59,8 @@ func Main(reg *waybill.Registry, own ...Command) int {
 	return newApp(programName(), reg, own...).main()
 }
 
-// Worker is Main with the worker command only.
+// Worker is [Main] for a program that is only a worker. It runs the command "worker" without that word on the
+// command line.
 func Worker(reg *waybill.Registry) int { return newWorker(programName(), reg).main() }
 
 func programName() string { return strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe") }

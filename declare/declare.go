@@ -1,5 +1,9 @@
-// Package declare reads receivers and lanes from a YAML file. Receivers from a file and
-// receivers in Go can be used together.
+// Package declare reads receivers, lanes and schedules from a YAML file. Use it for receivers that are URLs or
+// commands, so that operators can change them without a build. [Load] adds the file to a [waybill.Registry], which
+// can also have receivers in Go. The commands read the same files with --receivers, so they need no call of this
+// package.
+//
+// A file has this form:
 //
 //	receivers:
 //	  - key: crm.sync                 # required: names the receiver in the database

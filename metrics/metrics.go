@@ -1,15 +1,19 @@
-// Package metrics measures relays, workers and the backlog for Prometheus:
+// Package metrics measures relays, workers and the backlog for Prometheus. Use it if your program calls
+// [bridge.Run], or starts relays and workers itself. The commands of package [cli] serve the same metrics with
+// --admin.
 //
 //	m := metrics.New(metrics.Config{Store: store, Queue: queue, Backlog: true})
 //	prometheus.MustRegister(m)
 //	bridge.Run(ctx, store, queue, bridge.Options{RelayHooks: m.RelayHooks(), WorkerHooks: m.WorkerHooks()})
 //
-// Counters and histograms come from the hooks of relays and workers. Gauges come from
-// ops.Status, which a scrape calls at most every 10 seconds. While that call runs or fails, the
-// gauges keep their last values. Unknown values have no sample.
+// Counters and histograms come from the hooks of relays and workers. Gauges come from [ops.Status], which a scrape
+// calls at most every 10 seconds. While that call runs or fails, the gauges keep their last values. Unknown values
+// have no sample. docs/operate/metrics.md lists all metrics.
 //
-// Labels are lanes, receivers and states, never ids. So only the declarations determine
-// the number of series.
+// Labels are lanes, receivers and states, never ids. So only the declarations determine the number of series.
+//
+// [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
+// [cli]: https://pkg.go.dev/github.com/waybill-go/waybill/cli
 package metrics
 
 import (

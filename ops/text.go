@@ -8,7 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// Clock formats a time for people. It has the date unless that is today's.
+// Clock is plumbing for the commands and the dashboard. It formats a time for people, with the date unless that is
+// today.
 func Clock(at, now time.Time) string {
 	at, now = at.UTC(), now.UTC()
 	if at.Format(time.DateOnly) == now.Format(time.DateOnly) {
@@ -17,7 +18,7 @@ func Clock(at, now time.Time) string {
 	return at.Format(time.DateTime)
 }
 
-// Span formats a length of time for people, as in "232 ms", "68 s" or "3 days".
+// Span is plumbing for the commands and the dashboard. It formats a duration for people, as in "232 ms" or "3 days".
 func Span(d time.Duration) string {
 	d = max(d, 0)
 	switch {
@@ -33,7 +34,7 @@ func Span(d time.Duration) string {
 	return fmt.Sprintf("%d days", d/(24*time.Hour))
 }
 
-// Bytes formats a number of bytes for people, as in "4.2 MB".
+// Bytes is plumbing for the commands and the dashboard. It formats a number of bytes for people, as in "4.2 MB".
 func Bytes(n int64) string {
 	value, units := float64(n), []string{"B", "kB", "MB", "GB", "TB"}
 	for value >= 1000 && len(units) > 1 {
@@ -47,7 +48,7 @@ func Bytes(n int64) string {
 
 const briefLength = 200
 
-// Brief returns the beginning of a text as one line.
+// Brief is plumbing for the commands and the dashboard. It returns the beginning of a text as one line.
 func Brief(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	if utf8.RuneCountInString(text) <= briefLength {
@@ -56,7 +57,8 @@ func Brief(text string) string {
 	return string([]rune(text)[:briefLength-1]) + "…"
 }
 
-// ProcessName returns the id of a process without its random part.
+// ProcessName is plumbing for the commands and the dashboard. It returns the id of a process without its random
+// part.
 func ProcessName(id string) string {
 	if i := strings.LastIndexByte(id, ':'); i > 0 {
 		return id[:i]

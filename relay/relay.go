@@ -1,12 +1,20 @@
-// Package relay moves due deliveries from the database to the queue.
+// Package relay moves due deliveries from the database to the queue, from which package [worker] takes them. Most
+// programs call [bridge.Run], which starts both. Use this package to run a relay without a worker, to set options
+// that bridge.Run lacks, or to move deliveries from a cron job with [Relay.Once].
 //
-// One relay serves one lane, and one lane has one queue. Several relays may serve the same lane.
+// A lane is a group of receivers that share a queue. One relay serves one lane, and several relays may serve the
+// same lane. Relays also fire schedules and the events that programs insert with SQL, and they delete old events.
+//
+// # Source files
 //
 // The files follow a row. lane.go reads the pauses and what is due, window.go decides how many rows may
 // wait in the queue, and claim.go and enqueue.go move them. transaction.go combines these two steps for a
 // queue in the store's database. wait.go decides when to look again. processes.go describes the relay in
 // the process table, and reads the rows of the workers. services.go starts what runs beside a relay:
 // schedules, incoming rows, the figures for the status, and the deletion of old events.
+//
+// [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
+// [worker]: https://pkg.go.dev/github.com/waybill-go/waybill/worker
 package relay
 
 import (

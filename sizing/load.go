@@ -1,12 +1,15 @@
-// Package sizing calculates the queue lease that a backlog needs.
+// Package sizing calculates the queue lease that a backlog needs. The queue lease is how long a message may wait in
+// the queue before a relay sends it again. The commands "bridge size" and "bridge simulate" print the same answers,
+// so use this package only to get them in Go, for example in a test of your settings. docs/lease-sizing.md explains
+// the model.
 //
 //	load := sizing.NewLoad(28_000)
 //	load.Workers, load.Run = 20, time.Second
 //	answer, err := sizing.Size(load)
 //	answer.Lease // 1590 seconds
 //
-// Predict calculates the effects of a lease that is too short. Simulate simulates a lane,
-// also with failures. Observe evaluates measurements of a running lane.
+// [Predict] calculates the effects of a lease that is too short. [Simulate] simulates a lane, also with failures.
+// [Observe] evaluates measurements of a running lane.
 package sizing
 
 import (

@@ -139,7 +139,7 @@ const (
 	mostRelays    = 1000
 )
 
-// Simulate runs a simulation. Its relays use package window, like real relays.
+// Simulate runs a simulation. Its relays size their window with the same code as real relays.
 func Simulate(s Simulation) (Result, error) {
 	if err := s.check(); err != nil {
 		return Result{}, err

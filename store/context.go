@@ -7,7 +7,7 @@ import (
 
 type contextKey struct{}
 
-// WithStore returns the context for a run. From reads it.
+// WithStore is plumbing for workers. It returns the context for a run. From reads it.
 func WithStore(ctx context.Context, st Store) context.Context {
 	return context.WithValue(ctx, contextKey{}, st)
 }
@@ -29,7 +29,7 @@ func As[T any](ctx context.Context) (found T) {
 	return found
 }
 
-// Embedded returns what a struct embeds, if that has the type T.
+// Embedded is plumbing for this module. It returns what a struct embeds, if that has the type T.
 func Embedded[T any](wrapper any) any {
 	value := reflect.Indirect(reflect.ValueOf(wrapper))
 	if value.Kind() != reflect.Struct {

@@ -12,8 +12,8 @@ import (
 var ErrNoTx = errors.New("there is no transaction: pass the one that writes your data, or add it to the context " +
 	"with waybill.WithTx and pass waybill.TxFrom(ctx); FireNow fires without one")
 
-// EventNames describes planned events in errors: by its name, or by their number and the
-// first name.
+// EventNames is plumbing for stores. It describes planned events in an error: one event by its name, and several by
+// their number and the first name.
 func EventNames(plans []*waybill.Plan) string {
 	if len(plans) == 1 {
 		return plans[0].Event.Name
@@ -21,7 +21,7 @@ func EventNames(plans []*waybill.Plan) string {
 	return fmt.Sprintf("%d events, the first %s", len(plans), plans[0].Event.Name)
 }
 
-// FirstID returns the id of a single event, also that of the earlier event if err is a
+// FirstID is plumbing for stores. It returns the id of a single event, also that of the earlier event if err is a
 // *waybill.DuplicateError.
 func FirstID(ids []int64, err error) (int64, error) {
 	if len(ids) == 0 {
@@ -30,6 +30,6 @@ func FirstID(ids []int64, err error) (int64, error) {
 	return ids[0], err
 }
 
-// TargetDigest stands for a target in the unique key of a delivery, because a target
-// can be longer than an index entry.
+// TargetDigest is plumbing for stores. It stands for a target in the unique key of a delivery, because a target can
+// be longer than an index entry.
 func TargetDigest(target string) []byte { return stored.TargetDigest(target) }

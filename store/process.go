@@ -57,8 +57,8 @@ type QueueState struct {
 	Foreign []string `json:"foreign,omitempty"`
 }
 
-// NewProcessID returns the id of a relay or worker: name, or host:pid if that is empty,
-// and a random part. So a restarted process never matches the claims of its predecessor.
+// NewProcessID is plumbing for this module. It returns the id of a relay or worker: name, or host:pid if that is
+// empty, and a random part. So a restarted process never matches the claims of its predecessor.
 func NewProcessID(name string) string {
 	if name == "" {
 		host, err := os.Hostname()

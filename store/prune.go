@@ -45,8 +45,8 @@ type Pruned struct {
 	Next     int64 `json:"-"`        // After for the next batch; 0 if no old event is left
 }
 
-// OldEvent is one that a prune looks at. A store reads the oldest events, and the oldest of each
-// own Keep, at most the limit of each.
+// OldEvent is plumbing for stores: an event that a prune may delete. A store reads the oldest events, and also the
+// oldest ones for each Keep that events have set. Each of these lists has at most the limit of the request.
 type OldEvent struct {
 	ID   int64
 	Keep int64 // its own in seconds, or 0 for that of the request

@@ -57,8 +57,8 @@ func (e *SkippedError) OrNil() error {
 	return e
 }
 
-// ForReplay returns a declared receiver, and a registry that plans deliveries for it alone. They
-// have no delay, because that counts from the time of the event.
+// ForReplay is plumbing for stores. It returns a declared receiver, and a registry that plans deliveries for it
+// alone. They have no delay, because that counts from the time of the event.
 func ForReplay(reg *waybill.Registry, receiver string) (*waybill.Receiver, *waybill.Registry, error) {
 	declared := reg.Receiver(reg.Keys(receiver)[0])
 	if declared == nil {

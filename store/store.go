@@ -1,8 +1,16 @@
-// Package store is the port for databases: one interface that postgres and sqlite
-// implement, and that relays, workers and package ops use.
+// Package store is mostly plumbing: it defines what relays, workers and package [ops] need from a database.
+// Applications open their store with package [postgres] or [sqlite].
 //
-// The interface is not stable, because it grows with the protocol. Applications use
-// the Store of package postgres or sqlite. Authors of a store run storetest on it.
+// An application needs only a few names from here. [Store] is the type of a parameter that accepts either store.
+// [Filter], [EventFilter] and [PauseRequest] are arguments of package ops, and [Delivery], [Attempt] and [Pause] are
+// its results. Most other names are exported for the packages of this module, and stay for compatibility.
+//
+// Store gains no methods, because programs implement and wrap it. Package [storetest] tests an implementation.
+//
+// [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops
+// [postgres]: https://pkg.go.dev/github.com/waybill-go/waybill/store/postgres
+// [sqlite]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqlite
+// [storetest]: https://pkg.go.dev/github.com/waybill-go/waybill/store/storetest
 package store
 
 import (
@@ -14,9 +22,9 @@ import (
 
 // Store keeps events and deliveries. It is safe for use by many goroutines.
 //
-// Every step of the protocol is one conditional statement that commits alone. Every
-// method bounds its own time. The clock is always the database's. All times are in UTC
-// and have microseconds.
+// Each step of the protocol is atomic and commits alone. A step after a claim changes a row only if the row still
+// has that claim. Every method bounds its own time. The clock is always the database's. All times are in UTC and
+// have microseconds.
 type Store interface {
 	// Info returns what does not change while the store is open.
 	Info() Info

@@ -17,13 +17,13 @@ var ErrTooLarge = errors.New("too large for one batch: take fewer deliveries at 
 // is lost as well, a relay fails the row.
 const AloneAfter = 3
 
-// Beside returns the context for the takes of a worker that runs several receivers at a
+// Beside is plumbing for workers. It returns the context for the takes of a worker that runs several receivers at a
 // time. These takes leave out rows that have to run alone.
 func Beside(ctx context.Context) context.Context {
 	return hint.With(ctx, func(h *hint.Hints) { h.Beside = true })
 }
 
-// MaxLostRuns returns how many lost runs a row may have to be taken.
+// MaxLostRuns is plumbing for stores. It returns how many lost runs a row may have to be taken.
 func MaxLostRuns(ctx context.Context) int {
 	if hint.From(ctx).Beside {
 		return AloneAfter - 1

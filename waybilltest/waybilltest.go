@@ -1,5 +1,5 @@
-// Package waybilltest tests receivers and code that fires events. It needs no queue and does
-// not wait for retries.
+// Package waybilltest tests receivers and code that fires events. Use it in your tests in place of [bridge.Run],
+// because it needs no queue, and a test does not have to wait for a delivery or a retry.
 //
 //	func TestReceipt(t *testing.T) {
 //		store := waybilltest.SQLite(t, receivers(mailer))
@@ -10,11 +10,15 @@
 //		}
 //	}
 //
-// Each store has its own tables, so a test sees only its own events. Packages asynqtest and
-// amqptest add the tasks and messages of outboxes.
+// Each store of [SQLite] and [Postgres] has its own tables, so a test sees only its own events. [Advance] moves the
+// store's clock to a retry or a scheduled time. Packages [asynqtest] and [amqptest] add the tasks and messages of
+// outboxes.
 //
-// Run returns the errors of receivers, and Deliver counts them. Any other failure ends the
-// test with t.Fatal.
+// [Run] returns the errors of receivers, and [Deliver] counts them. Any other failure ends the test with t.Fatal.
+//
+// [amqptest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest/amqptest
+// [asynqtest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest/asynqtest
+// [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 package waybilltest
 
 import (

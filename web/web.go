@@ -1,12 +1,21 @@
-// Package web is a dashboard for operators. It shows what is wrong, and has the buttons that
-// help. Everything on a page is also JSON, below /api, which openapi.yaml describes.
+// Package web is a dashboard for operators. It shows what is wrong, with a button for each remedy. Use [New] to
+// serve it inside your own HTTP server, behind your own login. The command "bridge ui" serves it without Go code.
 //
 //	dashboard, err := web.New(web.Config{Store: store, Queue: queue, Who: currentUser})
 //	mux.Handle("/waybill/", http.StripPrefix("/waybill", dashboard))
 //
-// Pages work without JavaScript, and get all data from package ops. The files follow a request:
-// web.go finds the user and the view, request_*.go read the input, page_*.go get the data or do an
-// action, and render.go writes the answer.
+// Pages work without JavaScript. Everything on a page is also JSON, below /api, which openapi.yaml describes. In Go,
+// get the same data from package [ops].
+//
+// # Plumbing
+//
+// Applications need only [New], [Config], [User], [Role], [Anyone], [FromHeader] and [FromFile]. The other types,
+// such as [Overview], are the data of the pages and of their JSON.
+//
+// # Source files
+//
+// The files follow a request: web.go finds the user and the view, request_*.go read the input, page_*.go get the
+// data or do an action, and render.go writes the answer.
 package web
 
 import (

@@ -1,14 +1,22 @@
-// Package amqp uses RabbitMQ as the queue.
+// Package amqp connects Waybill with RabbitMQ, in two ways:
 //
-// Messages are persistent, queues are durable, and RabbitMQ confirms each message. Queues
-// are declared only with their type, so that operators can set everything else by policy.
+//   - Use an [Outbox] if your program publishes its own messages to its own exchanges. The Outbox makes publishing
+//     part of a database transaction, and your consumers stay as they are. See docs/from-rabbitmq.md.
+//   - Use a [Backend], from [Open], if your program fires events to Waybill's receivers. Pass it to [bridge.Run],
+//     and RabbitMQ carries the ids of the deliveries to the workers. See docs/backends/rabbitmq.md.
 //
-// After any failure the package closes the connection and opens a new one. It does not use
-// the recovery of the client library, because an acknowledgement could then settle another
-// message.
+// The Backend's messages are persistent, its queues are durable, and RabbitMQ confirms each message. Queues are
+// declared only with their type, so that operators can set everything else by policy.
+//
+// After any failure the package closes the connection and opens another one. It does not use the recovery of the
+// client library, because an acknowledgement could then settle another message.
+//
+// # Source files
 //
 // The files backend_*.go are the queue for Waybill's own messages, and outbox_*.go publish the messages of
 // an application. Both use the connections of connection_*.go.
+//
+// [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 package amqp
 
 import (

@@ -9,9 +9,9 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
-// On registers an existing Asynq handler as the receiver of an event. The handler gets a task
-// of type key with the payload and the headers of the event. SkipRetry and RevokeTask keep
-// their meaning. Asynq's functions for a context know nothing of it: use waybill.DeliveryFrom.
+// On registers an existing Asynq handler as the receiver of an event. The handler gets a task with the payload and
+// the headers of the event, and key is the type of that task. SkipRetry and RevokeTask keep their meaning. Functions
+// such as asynq.GetRetryCount find nothing in the handler's context, so use [waybill.DeliveryFrom].
 func On(
 	reg *waybill.Registry, event, key string, handler func(context.Context, *asynq.Task) error, opts ...waybill.Options,
 ) {

@@ -1,11 +1,14 @@
-// Package backendtest tests a queue. An adapter's own test calls Run:
+// Package backendtest tests an adapter for a task queue. Use it if you implement [backend.TaskBackend]. To test an
+// application's receivers, use package [waybilltest] instead. The adapter's own test calls [Run]:
 //
 //	backendtest.Run(t, func(t *testing.T, setup backendtest.Setup) backendtest.Harness {
 //		return backendtest.Harness{Backend: open(t)}
 //	})
 //
-// Some cases need an optional interface of package backend or a field of Harness. Run
-// skips them for queues without it.
+// Some cases need an optional interface of package [backend] or a field of [Harness]. Run skips these cases for a
+// queue that lacks it.
+//
+// [waybilltest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest
 package backendtest
 
 import (

@@ -1,4 +1,15 @@
-// Package local is a queue in memory, for programs without a task queue.
+// Package local is a queue in memory. Use it if you do not want to run a server for a task queue:
+//
+//	go bridge.Run(ctx, store, local.New())
+//
+// A crash loses no delivery, because deliveries are rows in the database. Several processes can share a database,
+// each with its own queue. But a relay and its worker must be in one process, as they are with [bridge.Run]. To
+// separate them, use package [asynq], [river] or [amqp].
+//
+// [amqp]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp
+// [asynq]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq
+// [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
+// [river]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/river
 package local
 
 import (

@@ -1,12 +1,18 @@
-// Package river uses River as the queue. If River keeps its jobs in the store's
-// database, a relay claims and enqueues in one transaction.
+// Package river uses River as Waybill's queue. Choose it if relays and workers are separate processes and PostgreSQL
+// is to be your only server, or if you already run River. Pass the result of [Open] to [bridge.Run]. [Migrate]
+// creates River's tables. If relays and workers share a process, package [local] needs no tables.
 //
-// A message is a job that runs once. Retries and outcomes are in the delivery's row, so
-// finished jobs are deleted after minutes.
+// A message is a job that runs once. Retries and outcomes are in the delivery's row, so finished jobs are deleted
+// after minutes. If River keeps its jobs in the store's database, a relay claims and enqueues in one transaction.
+//
+// # Source files
 //
 // River's client inserts the jobs (backend_enqueue.go). Workers use River's tables directly
 // (backend_consume.go, backend_maintain.go). Before River 0.48, a started client always tries to become
 // the leader and fetches jobs of all kinds. Both would harm the jobs of other programs.
+//
+// [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
+// [local]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/local
 package river
 
 import (

@@ -1,10 +1,13 @@
-// Package demo delivers example events through a task queue to workers in this process.
-// Some deliveries fail on purpose. A summary at the end counts the outcomes.
+// Package demo is plumbing for the command "bridge demo". It is exported for package [cli] and for compatibility,
+// and applications do not need it.
 //
-// By default the demo needs no server, and it kills its Redis with the messages in it. On a
-// server it uses its own namespace and deletes it at the end.
+// [Run] delivers example events through a task queue to workers in this process. Some deliveries fail on purpose,
+// and a summary at the end counts the outcomes. By default the demo needs no server, and it kills its Redis with the
+// messages in it. On a server it uses its own namespace and deletes it at the end.
 //
-// RunShop is a second demo, for the dashboard. It runs until it is stopped.
+// [RunShop] is a second demo, for the dashboard. It runs until it is stopped.
+//
+// [cli]: https://pkg.go.dev/github.com/waybill-go/waybill/cli
 package demo
 
 import (

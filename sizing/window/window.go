@@ -1,7 +1,7 @@
-// Package window decides how many messages a relay lets wait in its queue: as many as
-// workers start within a few seconds. The backlog waits in the database.
+// Package window stays only for programs that were written against release 0.2.0. Waybill itself does not use it.
 //
-// It has no clock, no store and no queue. A relay does this:
+// It decides how many messages a relay lets wait in its queue: as many as workers start within a few seconds. It has
+// no clock, no store and no queue. Its caller does this:
 //
 //	if !now.Before(w.LookAt(now)) {
 //		w.Look(now, rows) // the current rows with the ids w.Ask()
@@ -9,10 +9,11 @@
 //	// claim and enqueue at most w.Room(now) rows
 //	w.Sent(now, messages)
 //
-// Waybill itself does not use this package. It stays for programs that were written against commit 95ea729.
+// Deprecated: Use package [relay], or [sizing.Simulate]. They size the window in the same way, and send lost
+// messages again before their leases have expired.
 //
-// Deprecated: Use package relay, or sizing.Simulate. They size the window in the same way, and
-// send lost messages again before their leases have expired.
+// [relay]: https://pkg.go.dev/github.com/waybill-go/waybill/relay
+// [sizing.Simulate]: https://pkg.go.dev/github.com/waybill-go/waybill/sizing#Simulate
 package window
 
 import (

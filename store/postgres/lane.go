@@ -46,7 +46,7 @@ SELECT lane, receiver, until, by, reason, cause, since, now() FROM waybill.pause
  WHERE (until IS NULL OR until > now()) AND (lane = ANY(@lanes::text[]) OR receiver <> '')
  ORDER BY lane, receiver`
 
-// Lanes is Lane for several lanes in one transaction. Relays call it.
+// Lanes is plumbing for relays: Lane for several lanes in one transaction.
 func (s *Store) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
 	return s.operations.lanes(ctx, fmt.Sprintf("%d lanes", len(names)), names)
 }

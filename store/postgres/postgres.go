@@ -1,5 +1,24 @@
-// Package postgres keeps the outbox in PostgreSQL 13 or later, beside the application's
-// tables. Each step of a delivery is one statement in a file of its own.
+// Package postgres keeps events and deliveries in PostgreSQL, in a schema beside the application's tables. Use it if
+// your data is in PostgreSQL, because an event must commit in the same transaction as that data. For SQLite, use
+// package [sqlite].
+//
+// [Migrate] creates the tables, as the command "bridge migrate" does. Then open the store, and pass it to
+// [bridge.Run]:
+//
+//	store, err := postgres.Open(ctx, pool, reg)
+//	_, err = store.Fire(ctx, tx, OrderPlaced{ID: 7}) // in your pgx.Tx
+//
+// A program on database/sql, GORM or bun opens the store with [NewFromURL], and wraps its transactions with
+// [waybill.FromSQL]. docs/operate/postgres.md describes permissions and connections.
+//
+// # Plumbing
+//
+// Applications fire with [Store.Fire], [Store.FireNow] and FireAll, and join a transaction with [Store.WithTx]. Most
+// other methods of [Store], such as Claim, Take and Ack, are exported for relays, workers and package [ops].
+//
+// [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
+// [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops
+// [sqlite]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqlite
 package postgres
 
 import (
@@ -64,7 +83,8 @@ func optionsOf(given []Options) (Options, error) {
 	return options, err
 }
 
-// Open returns the store, after a look at the schema.
+// Open returns the store, after it has checked that the tables exist and have a format that it can use. See
+// [Migrate].
 func Open(ctx context.Context, pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Store, error) {
 	s, err := newStore(pool, reg, opts...)
 	if err == nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// Heartbeats is Heartbeat for several relays and workers in one transaction. They call it.
+// Heartbeats is plumbing for relays and workers: Heartbeat for several of them in one transaction.
 func (s *Store) Heartbeats(ctx context.Context, processes []store.Process) error {
 	return rows.Heartbeats(ctx, s.operations, s.operations.heartbeatStatements, processes)
 }

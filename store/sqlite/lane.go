@@ -35,7 +35,7 @@ SELECT value,
        @now
   FROM json_each(@receivers) WHERE first IS NOT NULL`
 
-// Lanes is Lane for several lanes at once. Relays call it.
+// Lanes is plumbing for relays: Lane for several lanes at once.
 func (s *Store) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
 	return s.db.lanes(ctx, fmt.Sprintf("read %d lanes", len(names)), names)
 }

@@ -1,17 +1,26 @@
-// Package sqlite keeps the outbox in an SQLite file, beside the application's tables.
+// Package sqlite keeps events and deliveries in an SQLite file, beside the application's tables. Use it if your data
+// is in SQLite, or to try Waybill without a server. For processes on several machines, use package [postgres].
 //
-// Any number of processes on one machine can use one file. A file on a network file
-// system is refused, because SQLite's locks do not work between machines.
+// [Open] also creates the tables. Pass the store to [bridge.Run], and begin your transactions on [Store.DB]. No
+// other SQLite library in the process, such as mattn/go-sqlite3, may open the file, because commits would be lost.
+// So use Store.DB also for GORM and for your migrations.
 //
-// SQLite lets one transaction write at a time. Transactions that begin on Store.DB wait
-// for their turn, at most Options.Timeout. Keep them short, and do nothing slow in a
-// receiver of waybill.OnTx: no event is fired, taken or acknowledged until they end. For the
-// same reason, call only Fire and the store of WithTx inside them.
+// Any number of processes on one machine can use one file. A file on a network file system is refused, because
+// SQLite's locks do not work between machines. A commit is on the disk when it returns, so an event survives a power
+// cut.
 //
-// No other SQLite library in the process, such as mattn/go-sqlite3, may open the file, because
-// commits would be lost. Use Store.DB, also for GORM and for migrations.
+// SQLite lets one transaction write at a time, and the others wait for at most [Options.Timeout]. No event is fired
+// or delivered during that wait. So keep transactions short, and do nothing slow in a receiver of [waybill.OnTx].
+// Inside a transaction, call only [Store.Fire] and the store of [Store.WithTx], because other calls would wait for
+// that transaction.
 //
-// A commit is on the disk when it returns, so an event survives a power cut.
+// # Plumbing
+//
+// Most other methods of [Store], such as Claim, Take and Ack, are exported for relays, workers and package [ops].
+//
+// [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
+// [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops
+// [postgres]: https://pkg.go.dev/github.com/waybill-go/waybill/store/postgres
 package sqlite
 
 import (

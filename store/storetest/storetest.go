@@ -1,9 +1,11 @@
-// Package storetest is the test suite that every store.Store must pass.
+// Package storetest is plumbing for authors of a store: it is the test suite that every [store.Store] must pass. To
+// test an application, use package [waybilltest] instead.
 //
-// The test of a store calls Run with a function that opens the store on an empty
-// database. The suite uses no SQL: an application's transaction is Store.Transaction,
-// and it fires with the store inside it. States that only SQL can create belong in
-// the tests of the SQL stores.
+// The test of a store calls [Run] with a function that opens the store on an empty database. The suite uses no SQL.
+// In place of an application's transaction, it calls [store.Store.Transaction]. States that only SQL can create
+// belong in the tests of the SQL stores.
+//
+// [waybilltest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest
 package storetest
 
 import (

@@ -1,7 +1,10 @@
-// Package amqptest lists the messages that a RabbitMQ Outbox has recorded. It needs no RabbitMQ,
-// because only Outbox.Run connects.
+// Package amqptest lists the messages that an [amqp.Outbox] has recorded. Use [Messages] in a test of code that
+// publishes through the Outbox. The test needs no RabbitMQ, because it does not call the Outbox's Run.
 //
-// It is separate from waybilltest, so that other tests do not depend on amqp091-go.
+// The package is separate from [waybilltest], so that other tests do not depend on amqp091-go.
+//
+// [amqp.Outbox]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp#Outbox
+// [waybilltest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest
 package amqptest
 
 import (

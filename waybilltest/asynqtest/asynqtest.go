@@ -1,4 +1,5 @@
-// Package asynqtest lists and runs the tasks that an Asynq Outbox has recorded. It needs no Redis server.
+// Package asynqtest lists and runs the tasks that an Asynq Outbox has recorded. Use it in a test of code that
+// enqueues through the Outbox. The test needs no Redis server.
 //
 //	store := waybilltest.SQLite(t, waybill.NewRegistry())
 //	outbox, err := waybillasynq.NewOutbox(store, asynqtest.Redis(t), config)
@@ -7,7 +8,9 @@
 //	waybilltest.Deliver(t, store)
 //	tasks := asynqtest.Tasks(t, store)
 //
-// It is separate from waybilltest, so that other tests do not depend on Asynq.
+// The package is separate from [waybilltest], so that other tests do not depend on Asynq.
+//
+// [waybilltest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest
 package asynqtest
 
 import (

@@ -1,5 +1,6 @@
-// Package execreceiver delivers events to a command. New returns the Run function of a
-// receiver that starts a program for each delivery.
+// Package execreceiver delivers events to a command. Use it if the work is a script or a program in another
+// language. [New] returns a function for [waybill.Receiver.Run] that starts the program for each delivery. In a YAML
+// file of package [declare], the field exec does the same without Go code.
 //
 // The program reads the payload from standard input. These variables describe the delivery:
 //
@@ -42,6 +43,8 @@
 // arguments, and other processes of the user. If the worker is root, it can read everything.
 //
 // A delivery can run twice, so the program should remember the WAYBILL_IDEMPOTENCY_KEY.
+//
+// [declare]: https://pkg.go.dev/github.com/waybill-go/waybill/declare
 package execreceiver
 
 import (

@@ -1,5 +1,9 @@
-// Package httpreceiver delivers events to a URL. New returns the Run function of a
-// receiver that sends the payload by HTTP.
+// Package httpreceiver delivers events to a URL that you configure, such as that of another service. For URLs that
+// your customers enter, use package [webhooks] instead, because it refuses private addresses and sends no internal
+// headers.
+//
+// [New] returns a function for [waybill.Receiver.Run] that sends the payload by HTTP. In a YAML file of package
+// [declare], the field http does the same without Go code.
 //
 // The body is the payload, byte for byte. These headers describe the delivery:
 //
@@ -18,7 +22,7 @@
 // or a body are not sent, nor are values with control characters.
 //
 // With Config.Sign, a request also has Webhook-Id, Webhook-Timestamp and Webhook-Signature. The id is the
-// Idempotency-Key. For URLs that customers enter, use package webhooks instead.
+// Idempotency-Key.
 //
 // Names, keys and targets are percent-encoded where they are not printable ASCII.
 //
@@ -55,6 +59,9 @@
 // fewer than 6 bytes are not hidden, because they are also parts of ordinary words. If a
 // destination sends more than its answer, net/http writes it to the standard logger of package
 // log. Only the programs of package cli prevent that.
+//
+// [declare]: https://pkg.go.dev/github.com/waybill-go/waybill/declare
+// [webhooks]: https://pkg.go.dev/github.com/waybill-go/waybill/worker/webhooks
 package httpreceiver
 
 import (

@@ -1,12 +1,16 @@
-// Package webhooks sends events to URLs that the application's customers have entered. The endpoints stay in
-// the application's tables, and On reads them with two functions.
+// Package webhooks sends events to URLs that your customers have entered. Use it if you do not trust the
+// destinations. For the fixed URL of one of your own services, use package [httpreceiver] instead.
 //
-// A request is a POST of the payload, byte for byte, with a signature by Standard Webhooks. It has no
-// header of the event, no trace and no id of a row. It goes only to a public address, without a proxy, and
-// redirects are not followed.
+// The endpoints stay in your own tables, and [On] reads them with two functions that you provide.
 //
-// An endpoint that is down gets few requests. Its deliveries stay owed, and other endpoints do not wait for it.
-// docs/webhooks.md has the rules.
+// A request is a POST of the payload, byte for byte, with a signature by Standard Webhooks. It has no header of the
+// event, no trace and no id of a row. So that a customer cannot reach your internal network, a request goes only to
+// a public address, without a proxy, and redirects are not followed.
+//
+// An endpoint that is down gets few requests. Its deliveries wait in the database, and other endpoints do not wait
+// for it. docs/webhooks.md has the rules.
+//
+// [httpreceiver]: https://pkg.go.dev/github.com/waybill-go/waybill/worker/httpreceiver
 package webhooks
 
 import (
