@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -27,6 +28,7 @@ type simulateFlags struct {
 	staleCost    string
 	arrivalsFrom string
 	lane         string
+	plot         string
 	newest       int // rows to read from the store
 }
 
@@ -52,7 +54,7 @@ seconds per line.
 
 The exit status is 0 if every row was settled, 5 if the backlog never ends, and 6 if the
 simulation became too long.`,
-		Example: `  bridge simulate --scenario incident
+		Example: `  bridge simulate --scenario incident --plot incident.svg
   bridge simulate --scenario workers-down --lease 1m --no-window
   bridge simulate --arrivals-from store --lane mail --workers 20 --run 1s`,
 		Args: cobra.NoArgs,
@@ -77,6 +79,7 @@ simulation became too long.`,
 	flags.StringVar(&f.arrivalsFrom, "arrivals-from", "", "store, or a `file` with times; - is standard input")
 	flags.StringVar(&f.lane, "lane", waybill.DefaultLane, "`lane` with the rows for --arrivals-from store")
 	flags.Uint64Var(&s.Seed, "seed", 0, "seed of the random numbers")
+	flags.StringVar(&f.plot, "plot", "", "write a chart to this SVG `file`, with and without the window")
 	return cmd
 }
 
@@ -86,7 +89,7 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 	}
 	a.unusedIf(f.fault.Kind != sizing.SlowRuns, cmd, "it is for the scenario slow", "slowdown")
 	a.unusedIf(f.fault.Kind == sizing.SlowRuns, cmd, "all runs are slow in this scenario", "fault-share")
-	a.unusedIf(f.simulation.NoWindow, cmd, "there is no window", "max-wait")
+	a.unusedIf(f.simulation.NoWindow && f.plot == "", cmd, "there is no window", "max-wait")
 	a.unusedIf(f.arrivalsFrom != "", cmd, "--arrivals-from has the rows", "backlog", "arrivals")
 	a.unusedIf(f.arrivalsFrom != "store", cmd, "it needs --arrivals-from store", "newest")
 	if f.arrivalsFrom != "" {
@@ -101,6 +104,11 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 	}
 	if err != nil {
 		return err
+	}
+	if f.plot != "" {
+		if err := drawSimulation(cmd.Context(), f, result.Rows); err != nil {
+			return err
+		}
 	}
 	asJSON := legacy.SimulationJSON(cmd.Flags(), f.scenario, f.simulation, result)
 	err = printAs(cmd, asJSON, func(out io.Writer) { printSimulation(out, f.scenario, f.simulation, result) })
@@ -132,6 +140,23 @@ func simulateUntil(ctx context.Context, s sizing.Simulation) (sizing.Result, err
 	}
 }
 
+// drawSimulation runs the simulation without and with the window, and writes the chart of both.
+func drawSimulation(ctx context.Context, f *simulateFlags, rows int) error {
+	var without, with advice.Timeline
+	for _, timeline := range []*advice.Timeline{&without, &with} {
+		s := f.simulation
+		s.NoWindow, s.Watch = timeline == &without, timeline.Watch
+		if _, err := simulateUntil(ctx, s); err != nil {
+			return err
+		}
+	}
+	chart := advice.WindowChart(simulationTitle(f.scenario, f.simulation, rows), f.simulation, &without, &with)
+	if err := os.WriteFile(f.plot, []byte(chart.SVG()), 0o644); err != nil {
+		return fmt.Errorf("--plot: %w", err)
+	}
+	return nil
+}
+
 // complete adds the values of the scenario.
 func (f *simulateFlags) complete(cmd *cobra.Command) (err error) {
 	s := &f.simulation
@@ -157,10 +182,19 @@ func (f *simulateFlags) complete(cmd *cobra.Command) (err error) {
 	if given("lane") && f.arrivalsFrom != "store" {
 		return usagef("--lane needs --arrivals-from store")
 	}
+	if err := checkPlotPath(f.plot); err != nil {
+		return err
+	}
 	if s.StaleCost, err = parseStaleCost(f.staleCost); err != nil {
 		return err
 	}
 	return f.applyOldFlags(cmd.Flags())
+}
+
+func simulationTitle(scenario string, s sizing.Simulation, rows int) string {
+	return fmt.Sprintf("%s: %s rows, %s workers, runs of %s, a queue lease of %s",
+		scenario, words.Grouped(rows), words.Grouped(s.Workers), advice.Short(s.Run.Seconds()),
+		advice.Span(s.Lease.Seconds()))
 }
 
 func printSimulation(out io.Writer, scenario string, s sizing.Simulation, result sizing.Result) {
@@ -168,9 +202,7 @@ func printSimulation(out io.Writer, scenario string, s sizing.Simulation, result
 	if s.NoWindow {
 		window = "no window"
 	}
-	fmt.Fprintf(out, "%s: %s rows, %s workers, runs of %s, a queue lease of %s, %s\n\n",
-		scenario, words.Grouped(result.Rows), words.Grouped(s.Workers), advice.Short(s.Run.Seconds()),
-		advice.Span(s.Lease.Seconds()), window)
+	fmt.Fprintf(out, "%s, %s\n\n", simulationTitle(scenario, s, result.Rows), window)
 	lines := newTable(2)
 	switch result.End {
 	case sizing.EndSettled:

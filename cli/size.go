@@ -136,11 +136,19 @@ func (f *sizeFlags) complete(flags *pflag.FlagSet) (err error) {
 		return usagef("--check needs --lease")
 	case given("lane") && !f.live:
 		return usagef("--lane needs --live")
-	case f.plot != "" && !strings.HasSuffix(strings.ToLower(f.plot), ".svg"):
-		return usagef("--plot %s: the name must end with .svg", f.plot)
+	}
+	if err := checkPlotPath(f.plot); err != nil {
+		return err
 	}
 	f.load.StaleCost, err = parseStaleCost(f.staleCost)
 	return err
+}
+
+func checkPlotPath(path string) error {
+	if path != "" && !strings.HasSuffix(strings.ToLower(path), ".svg") {
+		return usagef("--plot %s: the name must end with .svg", path)
+	}
+	return nil
 }
 
 func parseStaleCost(text string) (time.Duration, error) {

@@ -83,6 +83,7 @@ func TestSizeExitStatus(t *testing.T) {
 		"size --backlog 1 --rate 1 --stale-cost": "flag needs an argument",
 		"simulate --scenario x":                  "--scenario x: use one of burst, steady",
 		"simulate --slowdown 3":                  "the scenario burst has no failure",
+		"simulate --plot a":                      "the name must end with .svg",
 		"simulate --workers 0":                   "the value is out of range",
 		"simulate --lane mail":                   "--lane needs --arrivals-from store",
 	} {
@@ -137,6 +138,33 @@ writes per row              3.36
 	if diff := cmp.Diff(want, b.succeeds("simulate", "--scenario", "incident").out); diff != "" {
 		t.Errorf("simulate (-want +got):\n%s", diff)
 	}
+}
+
+func TestSimulatePlot(t *testing.T) {
+	t.Parallel()
+	b := setup(t, oneReceiver)
+	path := filepath.Join(b.folder, "chart.svg")
+	for _, test := range []struct {
+		args   string
+		status int
+		want   string
+	}{
+		{"--scenario incident", 0, "without the window: 28,000 rows after 23m23s. With the window: 28,000 rows"},
+		{"--scenario incident --backlog 40000 --stale-cost full", 5, "With the window: 40,000 rows"},
+		{"--backlog 1", 0, "time (seconds)"},
+		{"--backlog 0", 0, "</svg>"},
+	} {
+		got := b.run(append([]string{"simulate", "--plot", path}, strings.Fields(test.args)...)...)
+		data, err := os.ReadFile(path)
+		if got.status != test.status || err != nil {
+			t.Fatalf("%s: exit status %d, want %d: %s, %v", test.args, got.status, test.status, got.err, err)
+		}
+		chart := string(data)
+		if !strings.Contains(chart, test.want) || strings.Contains(chart, "NaN") || len(chart) > 50_000 {
+			t.Errorf("%s: want a small chart with %q, got %d bytes: %.500s", test.args, test.want, len(chart), chart)
+		}
+	}
+	b.fails(1, []string{"--plot"}, "simulate", "--backlog", "1", "--plot", filepath.Join(b.folder, "missing", "a.svg"))
 }
 
 func TestSimulateArrivals(t *testing.T) {
