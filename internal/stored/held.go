@@ -13,7 +13,7 @@ import (
 // but would make each write of a delivery dearer, and earlier releases would claim held rows. With a time
 // in the far future, the index of due rows has each key's rows together and in order.
 //
-// Two targets with the same Key share their order and their limits.
+// Two targets with the same Key share their order and their limits. With Flow.Latest they replace each other's rows.
 type Key int64
 
 const (

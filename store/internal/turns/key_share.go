@@ -12,6 +12,7 @@ import (
 // but a new key waits behind all queued messages. A short queue alone would solve that. But then workers would
 // release the rows of a slow key without end, at 20 to 330 messages for each run. So a claim sends only about as
 // many rows of a key as workers can start: enough for most slots, or half a second of work if its runs are short.
+// In simulated time, that costs 1 to 5 messages for each run.
 
 const (
 	// shareTime is the work that a key with short runs may have, up to largestShare rows.
