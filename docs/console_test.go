@@ -15,7 +15,7 @@ import (
 	"github.com/waybill-go/waybill/cli"
 )
 
-var update = flag.Bool("update", false, "update the outputs of commands in the pages about leases")
+var update = flag.Bool("update", false, "update the outputs of commands and the charts in lease-sizing.md")
 
 // asBridge is a variable that makes the test binary run a command instead of tests.
 const asBridge = "WAYBILL_DOCS_AS_BRIDGE"
@@ -29,32 +29,30 @@ func TestMain(m *testing.M) {
 
 var console = regexp.MustCompile("(?ms)^```console\n\\$ bridge ((?:size|simulate) [^\n]*)\n(.*?)^```$")
 
-// The pages about leases show the output of commands. Run the test with -update to change the
-// pages and the chart.
-func TestLeasePages(t *testing.T) {
+// The page about leases shows the output of commands, and the charts that they draw. Run the test with -update to
+// change the page and the charts.
+func TestLeaseSizing(t *testing.T) {
 	t.Parallel()
+	const path = "lease-sizing.md"
 	dir := t.TempDir()
-	for _, path := range []string{"lease-sizing.md", "lease-model.md"} {
-		page, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		printed := console.ReplaceAllStringFunc(string(page), func(block string) string {
-			args := console.FindStringSubmatch(block)[1]
-			return "```console\n$ bridge " + args + "\n" + outputOf(t, dir, args) + "```"
-		})
-		check(t, path, string(page), printed)
+	page := textOf(t, path)
+	printed := console.ReplaceAllStringFunc(page, func(block string) string {
+		args := console.FindStringSubmatch(block)[1]
+		return "```console\n$ bridge " + args + "\n" + outputOf(t, dir, args) + "```"
+	})
+	check(t, path, page, printed)
+	for _, chart := range []string{"lease-sizing.svg", "lease-collapse.svg"} {
+		check(t, chart, textOf(t, chart), textOf(t, filepath.Join(dir, chart)))
 	}
-	const chart = "lease-sizing.svg"
-	drawn, err := os.ReadFile(filepath.Join(dir, chart))
+}
+
+func textOf(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	kept, err := os.ReadFile(chart)
-	if err != nil {
-		t.Fatal(err)
-	}
-	check(t, chart, string(kept), string(drawn))
+	return string(text)
 }
 
 // outputOf returns the output of a command. It ignores the exit status, which can be a result.
