@@ -19,9 +19,9 @@ licences() {
 	done
 }
 
-# The manual links to examples and code, so the archive has the whole commit. That is in the folder source,
-# because the repository has folders with the names of both programs. page prints a page for the top of the
-# archive: its relative links, outside blocks of code, lead into that folder.
+# The manual links to examples and code, so the archive has all files of the commit. They are in the folder source,
+# because the repository's folders bridge and worker would collide with the two programs. page prints a page for the
+# top of the archive, and changes its relative links (outside blocks of code) so that they lead into that folder.
 page() {
 	git show "HEAD:$1" | sed -E \
 		-e '/^```/,/^```/b' \

@@ -2,7 +2,7 @@
 // is to be your only server, or if you already run River. Pass the result of [Open] to [bridge.Run]. [Migrate]
 // creates River's tables. If relays and workers share a process, package [local] needs no tables.
 //
-// A message is a job that runs once. Retries and outcomes are in the delivery's row, so finished jobs are deleted
+// A message is a job that runs once. Retries and outcomes are in the delivery's row, so completed jobs are deleted
 // after minutes. If River keeps its jobs in the store's database, a relay claims and enqueues in one transaction.
 //
 // # Source files
