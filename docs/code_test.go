@@ -178,7 +178,7 @@ func TestLinks(t *testing.T) {
 			}
 			file := path
 			if target != "" {
-				file = filepath.Join(filepath.Dir(path), target)
+				file = strings.TrimPrefix(filepath.Join(filepath.Dir(path), target), "../docs/")
 			}
 			if _, err := os.Stat(file); err != nil {
 				t.Errorf("%s: the link %s has no target", path, target)
