@@ -24,6 +24,7 @@ import (
 type keyedProgram struct {
 	*testing.T
 	store, tool store.Store
+	producer    store.Store // another program with the same declarations
 
 	mu      sync.Mutex
 	seen    []string
@@ -51,6 +52,7 @@ func withKeyedProgram(t *testing.T, test func(*keyedProgram)) {
 		waybill.On(reg, "mail", func(context.Context, customerEvent) error { return nil })
 		path := filepath.Join(t.TempDir(), "test.db")
 		p.store, p.tool = sqlitetest.File(t, path, reg), sqlitetest.File(t, path, waybill.NewRegistry())
+		p.producer = sqlitetest.File(t, path, reg)
 		logger, _ := logtest.New()
 		var running sync.WaitGroup
 		options := bridge.Options{Logger: logger, Poll: 5 * time.Second}
@@ -130,6 +132,30 @@ func TestPausedKeyIsNoProblem(t *testing.T) {
 		p.sawAfter(time.Second, "b1 b2")
 		p.must(ops.ResumeKey(p.Context(), p.tool, "crm", "a", forAMove))
 		p.sawAfter(6*time.Second, "b1 b2 a1 a2 a3")
+	})
+}
+
+// slowCounter lets relays and workers go on between the reads of one status.
+type slowCounter struct{ store.Store }
+
+func (s slowCounter) Matching(ctx context.Context, filter store.Filter) (int, error) {
+	time.Sleep(10 * time.Second)
+	return s.Store.Matching(ctx, filter)
+}
+
+func TestDeliveriesThatRunDuringAStatusAreNotLate(t *testing.T) {
+	withKeyedProgram(t, func(p *keyedProgram) {
+		p.must(ops.PauseKey(p.Context(), p.tool, "crm", "a", 0, forAMove))
+		p.fire("a1", "a2")
+		p.sawAfter(11*time.Minute, "")
+		time.Sleep(time.Millisecond) // the relay does not look for the events of other programs at this time
+		p.must(p.producer.FireAll(p.Context(), customerEvent{"b1"}, customerEvent{"b2"}))
+		report, err := ops.Status(p.Context(), slowCounter{p.tool}, nil)
+		p.must(nil, err)
+		if !report.OK {
+			t.Errorf("the problems are %+v", report.Problems)
+		}
+		p.sawAfter(time.Second, "b1 b2")
 	})
 }
 

@@ -47,6 +47,7 @@ type Receiver struct {
 	waits        time.Time     // since when the oldest due delivery waits for a run, without its backoffs
 	due          int64         // Ready, with those that wait for order or limits
 	queued       int64         // of those that wait
+	inBackoff    int64         // pending ones that wait for the time of their next attempt
 	runningSince time.Time     // when the longest run began
 	retriesUntil time.Time     // the latest next attempt
 	failedAt     time.Time     // when the last delivery failed for good
@@ -100,6 +101,7 @@ func (r *Receiver) add(count store.Count) {
 	switch count.Status {
 	case waybill.Pending:
 		r.Retrying += count.Retrying
+		r.inBackoff += inBackoff(count)
 		scheduled := max(0, count.Later-inBackoff(count))
 		r.Scheduled += scheduled
 		r.Waiting += count.Rows - count.Retrying - scheduled

@@ -127,10 +127,11 @@ func (r *Report) addBlocked(ctx context.Context, st store.Store, receiver *Recei
 	}
 	receiver.forecastEnd()
 	if due > receiver.blocked {
-		recent, err := st.Matching(ctx, store.Filter{
-			Receiver: receiver.Key, Status: waybill.Pending, Since: r.At.Add(-restartTime),
+		// This counts the old deliveries, because new ones come and go between two reads.
+		old, err := st.Matching(ctx, store.Filter{
+			Receiver: receiver.Key, Status: waybill.Pending, DueBefore: r.At.Add(-restartTime),
 		})
-		if err != nil || due-max(0, int64(recent)-receiver.Scheduled) > receiver.blocked {
+		if err != nil || int64(old)-receiver.inBackoff > receiver.blocked {
 			return err
 		}
 	}

@@ -20,6 +20,8 @@ type Filter struct {
 	Before   int64          `json:"before,omitempty"` // only smaller ids, to read the next page
 	Limit    int            `json:"limit,omitempty"`  // defaults to 100
 
+	DueBefore time.Time `json:"-"` // only those that were first due before this time
+
 	// These three restrict only settled deliveries. Both times are included.
 	SettledSince time.Time `json:"-"`
 	SettledUntil time.Time `json:"-"`

@@ -83,6 +83,8 @@ func TestReadsBesideAHistory(t *testing.T) {
 		{"failed deliveries of a receiver", list(store.Filter{Status: waybill.Failed, Receiver: planLane[1]}), 1},
 		{"pending deliveries of a receiver", list(store.Filter{Status: waybill.Pending, Receiver: planLane[1]}), 100},
 		{"running deliveries", list(store.Filter{Status: waybill.Running}), 0},
+		{"failed deliveries that were due", list(store.Filter{Status: waybill.Failed, DueBefore: time.Now().Add(time.Hour)}), 3},
+		{"failed deliveries that were due long ago", list(store.Filter{Status: waybill.Failed, DueBefore: time.Unix(1, 0)}), 0},
 		{"attempts of a delivery", attempts(store.HistoryFilter{Delivery: 7}), 1},
 		{"attempts of an event", attempts(store.HistoryFilter{Event: 7}), 1},
 		{"failed deliveries that match", func() (int, error) {

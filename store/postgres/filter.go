@@ -35,6 +35,7 @@ func (o *operations) addDeliveryConditions(where *rows.Where, filter store.Filte
 	// The first comparison matches the index delivery_retrying.
 	where.AddIf(filter.Error != "", lastError+" <> '' AND strpos("+lastError+", %s::text) > 0", filter.Error)
 	where.AddIf(!filter.Since.IsZero(), "due_at >= %s::timestamptz", filter.Since)
+	where.AddIf(!filter.DueBefore.IsZero(), "due_at < %s::timestamptz", filter.DueBefore)
 	where.AddIf(filter.Before != 0, id+" < %s::bigint", filter.Before)
 }
 
