@@ -14,14 +14,18 @@ import (
 )
 
 // A search and replace can change the program and its list together, and no other test would fail.
-// So an archive has the lists of commit 6de434f, and never changes. api.sh checks its folder api.
+// So each archive has the lists of one commit, and never changes. api.sh checks its folder api.
 func TestListsKeepTheArchivedFacts(t *testing.T) {
 	t.Parallel()
-	const checksum = "582e1afaa4c0592b4b1b9c5e78b239f6dae8bb2245ea57e022fc9ed85b713e4f"
-	packed, err := os.ReadFile("testdata/6de434f.tar.gz")
+	checkArchive(t, "6de434f", "582e1afaa4c0592b4b1b9c5e78b239f6dae8bb2245ea57e022fc9ed85b713e4f")
+	checkArchive(t, "2994695", "dd486c797805b9571fb122c25ed7c423e4232b0aa798d480ee9c046abd552628")
+}
+
+func checkArchive(t *testing.T, commit, checksum string) {
+	packed, err := os.ReadFile("testdata/" + commit + ".tar.gz")
 	check(t, err)
 	if fmt.Sprintf("%x", sha256.Sum256(packed)) != checksum {
-		t.Fatal("testdata/6de434f.tar.gz has changed: restore it")
+		t.Fatalf("testdata/%s.tar.gz has changed: restore it", commit)
 	}
 	unpacked, err := gzip.NewReader(bytes.NewReader(packed))
 	check(t, err)
@@ -38,7 +42,7 @@ func TestListsKeepTheArchivedFacts(t *testing.T) {
 		check(t, err)
 		current, err := os.ReadFile("testdata/" + file.Name)
 		check(t, err)
-		if err := describe(file.Name, "commit 6de434f has it: restore it", lines(archived), lines(current)); err != nil {
+		if err := describe(file.Name, "commit "+commit+" has it: restore it", lines(archived), lines(current)); err != nil {
 			t.Error(err)
 		}
 	}
