@@ -69,6 +69,9 @@ func (p *flowProgram) receive(_ context.Context, d *waybill.Delivery) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	name := d.Receiver + " " + e.Key
+	if d.Target != "" && d.Target != e.Key {
+		name += " to " + d.Target
+	}
 	p.got[name] = strings.TrimSpace(p.got[name] + " " + e.N.String())
 	return nil
 }

@@ -128,9 +128,10 @@ func (b *testBundle) exec(text string) {
 	b.must(err)
 }
 
-func (b *testBundle) load(format int) *testBundle {
+// load reads a recording. Its format is a number, or the rest of its folder's name.
+func (b *testBundle) load(format any) *testBundle {
 	b.Helper()
-	dump, err := os.ReadFile(fmt.Sprintf("testdata/format%d/%s.sql", format, b.kind))
+	dump, err := os.ReadFile(fmt.Sprintf("testdata/format%v/%s.sql", format, b.kind))
 	b.must(err)
 	_, err = b.db.Exec(string(dump))
 	b.must(err)

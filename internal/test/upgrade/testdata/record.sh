@@ -7,6 +7,7 @@
 #   ./record.sh format3 45e7bb2 format2/main.go format3/outboxes.go
 #   ./record.sh format4 6de434f format2/main.go format3/outboxes.go format4/flows.go
 #   ./record.sh format5 e2954b6 format2/main.go format5/subscriptions.go
+#   ./record.sh format5-2994695 2994695 format2/main.go format5-2994695/services.go
 set -euo pipefail
 folder=$(cd "$(dirname "${BASH_SOURCE[0]}")/$1" && pwd)
 tree=$(mktemp -d)
