@@ -109,10 +109,11 @@ type subscriber struct {
 }
 
 // channel is shared by several slots. They may acknowledge at the same time. Other requests
-// need the lock, because the library assigns an answer to any request that waits.
+// need the lock, because the library assigns an answer to any request that waits. Cancels share the
+// lock, because the library ends the subscription that the answer names. So a stop takes one round trip.
 type channel struct {
 	*amqp.Channel
-	requests sync.Mutex
+	requests sync.RWMutex
 }
 
 func (c *consumer) connect(ctx context.Context) (*subscriber, error) {

@@ -34,7 +34,6 @@ func (c *consumer) slot(ctx context.Context, s *subscriber, on *channel) {
 	for ctx.Err() == nil && s.alive() {
 		subscribed, err := s.subscribe(ctx, on, c.queue)
 		if err != nil {
-			s.fail(err)
 			return
 		}
 		c.receive(ctx, subscribed)
@@ -52,18 +51,22 @@ type subscription struct {
 // tags numbers the subscriptions. RabbitMQ 3.10 closes the connection if a tag is reused.
 var tags atomic.Uint64
 
+// subscribe returns an error if the slot has to end.
 func (s *subscriber) subscribe(ctx context.Context, on *channel, queue string) (*subscription, error) {
 	n := &subscription{subscriber: s, channel: on, tag: "waybill-" + strconv.FormatUint(tags.Add(1), 10)}
 	on.requests.Lock()
 	defer on.requests.Unlock()
-	if !s.alive() {
-		return nil, s.cause
+	if ctx.Err() != nil || !s.alive() {
+		return nil, errClosed
 	}
 	// The end of ctx must not end the session; see watchDeliveries.
 	err := s.call(context.WithoutCancel(ctx), "subscribe to queue "+queue, func() (err error) {
 		n.deliveries, err = subscribeOn(on.Channel, queue, n.tag)
 		return err
 	})
+	if err != nil {
+		s.fail(err)
+	}
 	return n, err
 }
 
@@ -86,20 +89,24 @@ func requeue(d amqp.Delivery) {
 // cancel ends the subscription and returns unhandled messages to the queue.
 func (s *subscription) cancel() {
 	s.waiting.remove(s)
-	s.channel.requests.Lock()
-	defer s.channel.requests.Unlock()
+	s.channel.requests.RLock()
+	defer s.channel.requests.RUnlock()
 	if !s.alive() {
 		return
 	}
-	ctx, stop := context.WithTimeout(context.Background(), cancelTimeout)
+	ctx, stop := withTimeout(context.Background(), cancelTimeout)
 	defer stop()
-	err := s.call(ctx, "cancel a subscription", func() error { return s.channel.Cancel(s.tag, noWait) })
+	err := s.call(ctx, "cancel a subscription", func() error {
+		if err := s.channel.Cancel(s.tag, noWait); err != nil {
+			return err
+		}
+		for d := range s.deliveries {
+			requeue(d)
+		}
+		return nil
+	})
 	if err != nil {
 		s.fail(err)
-		return
-	}
-	for d := range s.deliveries {
-		requeue(d)
 	}
 }
 
@@ -184,7 +191,7 @@ func (s *subscription) ack(d amqp.Delivery) {
 	acknowledge(d)
 	runtime.Gosched()
 	if err := s.socket.flush(); err != nil {
-		s.fail(fmt.Errorf("acknowledge a message of RabbitMQ at %s: %w", s.place, err))
+		_ = s.failAfter(fmt.Errorf("acknowledge a message of RabbitMQ at %s: %w", s.place, err))
 	}
 }
 

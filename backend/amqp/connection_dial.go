@@ -98,7 +98,7 @@ func (n node) dial(ctx context.Context, purpose string) (*session, error) {
 		Heartbeat:  heartbeatGap,
 		Properties: properties,
 		Dial: func(network, address string) (net.Conn, error) {
-			conn, err := new(net.Dialer).DialContext(ctx, network, address)
+			conn, err := n.connect(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}
@@ -112,7 +112,7 @@ func (n node) dial(ctx context.Context, purpose string) (*session, error) {
 	}
 	if err != nil {
 		if raw != nil {
-			raw.kill() // a failed login can leave the connection open
+			interrupt(conn, raw) // a failed login can leave the connection open
 		}
 		return nil, fmt.Errorf("connect to RabbitMQ at %s: %w", n.place, err)
 	}
@@ -124,6 +124,7 @@ type node struct {
 	url     string
 	place   string        // host, port and vhost, for errors
 	timeout time.Duration // for connecting
+	connect func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // errURL does not quote the URL, because it may contain a password.
@@ -187,7 +188,7 @@ func parseNode(text string) (node, error) {
 		return node{}, errURL
 	}
 	place := net.JoinHostPort(uri.Host, strconv.Itoa(uri.Port)) + ", vhost " + uri.Vhost
-	n := node{url: text, place: place, timeout: dialTimeout}
+	n := node{url: text, place: place, timeout: dialTimeout, connect: new(net.Dialer).DialContext}
 	if uri.ConnectionTimeout > 0 {
 		n.timeout = time.Duration(uri.ConnectionTimeout) * time.Millisecond
 	}

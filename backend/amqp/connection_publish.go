@@ -121,7 +121,10 @@ func (p *publisher) publishOnce(batch []*publishing) error {
 
 var errSilent = errors.New("RabbitMQ did not confirm the message")
 
-// publishWithin publishes each message once. It returns errSilent if confirms are missing after wait.
+const pingTimeout = 2 * time.Second
+
+// publishWithin publishes each message once. It returns errSilent if confirms are missing after wait, although
+// RabbitMQ answers a later request. If the whole connection is late, the confirms arrive before that answer.
 func (p *publisher) publishWithin(batch []*publishing, wait time.Duration) (err error) {
 	p.readReturns() // discards those of earlier batches
 	for _, m := range batch {
@@ -129,10 +132,12 @@ func (p *publisher) publishWithin(batch []*publishing, wait time.Duration) (err 
 	}
 	err = p.sendAll(batch)
 	late := p.awaitConfirms(batch, time.After(wait))
-	if failure := p.setOutcomes(batch, late); failure != nil {
-		return failure
+	if late {
+		ctx, cancel := withTimeout(context.Background(), pingTimeout)
+		defer cancel()
+		_ = p.callAside(ctx, "wait for confirms", func(*amqp.Channel) error { return nil })
 	}
-	return err
+	return cmp.Or(p.setOutcomes(batch, late && p.alive()), err)
 }
 
 func (p *publisher) sendAll(batch []*publishing) (err error) {
@@ -147,7 +152,7 @@ func (p *publisher) sendAll(batch []*publishing) (err error) {
 		<-p.dead // the library reports it with the reason
 		return p.cause
 	}
-	return cmp.Or(err, p.failAfter(flushErr))
+	return cmp.Or(err, p.written(flushErr))
 }
 
 func (p *publisher) send(m *publishing) (err error) {
@@ -161,16 +166,15 @@ func (p *publisher) send(m *publishing) (err error) {
 		return err
 	}
 	m.outcome = unknown
-	return p.failAfter(err)
+	return p.written(err)
 }
 
-// failAfter ends the session if a write has failed.
-func (p *publisher) failAfter(err error) error {
-	if err != nil {
-		err = fmt.Errorf("publish to RabbitMQ at %s: %w", p.place, err)
-		p.fail(err)
+// written ends the session if a write has failed.
+func (p *publisher) written(err error) error {
+	if err == nil {
+		return nil
 	}
-	return err
+	return p.failAfter(fmt.Errorf("publish to RabbitMQ at %s: %w", p.place, err))
 }
 
 // awaitConfirms returns when all messages are confirmed, the session is dead, the time is over, or

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -58,10 +59,29 @@ func (s *session) fail(cause error) {
 	})
 }
 
+// failAfter fails the session after an error of the library or the socket, and returns the first cause. The error
+// itself often says only that the connection is closed.
+func (s *session) failAfter(err error) error {
+	if s.conn.IsClosed() {
+		<-s.dead // the library reports it with the reason
+	}
+	s.fail(err)
+	return s.cause
+}
+
 // abandon fails the session and interrupts all calls that wait for the server.
 func (s *session) abandon(cause error) {
 	s.fail(cause)
-	s.socket.kill()
+	interrupt(s.conn, s.socket)
+}
+
+// interrupt ends a connection at once. Closing the socket is not enough, because the library stops reading while it
+// holds an answer that no request expects. It does notice a failed write, so a request follows that cannot be sent.
+func interrupt(conn *amqp.Connection, socket *socket) {
+	socket.kill()
+	if conn != nil {
+		_ = conn.UpdateSecret("", "")
+	}
 }
 
 func (s *session) alive() bool {
@@ -77,7 +97,7 @@ func (s *session) alive() bool {
 func (s *session) close() {
 	s.fail(errClosed)
 	// The library resets the deadline of the socket, so closing needs its own timer.
-	timer := time.AfterFunc(closeTimeout, s.socket.kill)
+	timer := time.AfterFunc(closeTimeout, func() { s.abandon(errClosed) })
 	_ = s.conn.CloseDeadline(time.Now().Add(closeTimeout))
 	timer.Stop()
 	s.socket.kill()
@@ -89,17 +109,21 @@ func (s *session) close() {
 func (s *session) call(ctx context.Context, what string, request func() error) error {
 	ctx, cancel := withTimeout(ctx, callTimeout)
 	defer cancel()
-	release := context.AfterFunc(ctx, func() {
-		s.abandon(fmt.Errorf("%s at %s: %w", what, s.place, context.Cause(ctx)))
-	})
+	expire := func() { s.abandon(fmt.Errorf("%s at %s: %w", what, s.place, context.Cause(ctx))) }
+	release := context.AfterFunc(ctx, expire)
 	err := request()
 	if !release() {
-		err = context.Cause(ctx)
+		expire() // its goroutine may not have run yet
+		return s.cause
 	}
-	if err != nil {
-		return fmt.Errorf("%s at %s: %w", what, s.place, err)
+	if err == nil {
+		return nil
 	}
-	return nil
+	err = fmt.Errorf("%s at %s: %w", what, s.place, err)
+	if code(err) == 0 || !s.alive() || s.conn.IsClosed() { // it is more than the refusal of one request
+		return s.failAfter(err)
+	}
+	return err
 }
 
 // callAside runs a request on its own channel, because the server closes the channel after
@@ -140,6 +164,7 @@ const (
 // kill closes the socket directly.
 type socket struct {
 	net.Conn
+	killed atomic.Bool
 
 	mu        sync.Mutex
 	buffer    *bufio.Writer
@@ -151,6 +176,9 @@ func newSocket(conn net.Conn) *socket {
 }
 
 func (s *socket) Write(data []byte) (int, error) {
+	if s.killed.Load() { // the buffer would accept the data
+		return 0, net.ErrClosed
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n, err := s.buffer.Write(data)
@@ -174,7 +202,10 @@ func (s *socket) flush() error {
 	return s.buffer.Flush()
 }
 
-func (s *socket) kill() { _ = s.Conn.Close() }
+func (s *socket) kill() {
+	s.killed.Store(true)
+	_ = s.Conn.Close()
+}
 
 type timedWriter struct{ conn net.Conn }
 

@@ -162,7 +162,7 @@ func (rs *routes) patience(d *delivery) time.Duration {
 	case time.Since(rs.silentAt) < carefulFor:
 		return patience
 	}
-	return confirmTimeout
+	return confirmTimeout + pingTimeout
 }
 
 // suspectAll is for a batch that an unknown message has blocked or ended.

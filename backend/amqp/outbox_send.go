@@ -122,27 +122,36 @@ func (s *sender) sendBatch(ctx context.Context, batch []*delivery) (err error) {
 	for i, d := range batch {
 		publishings[i] = d.publishing
 	}
-	connectErr := s.publishers.use(ctx, func(p *publisher) {
-		defer p.abandonWith(ctx)()
-		err = p.publishWithin(publishings, confirmTimeout)
-		if errors.Is(err, errSilent) {
-			p.abandon(err)
-			s.routes.silentAt = time.Now()
-		}
-	})
+	connectErr := s.publishers.use(ctx, func(p *publisher) { err = s.publish(p, publishings, confirmTimeout) })
 	if connectErr != nil {
 		return connectErr
 	}
-	harmed := errors.Is(err, errSilent) || isRefusal(err)
+	// A blocked channel can also block the whole connection.
+	silent := errors.Is(err, errSilent) || errors.Is(err, context.DeadlineExceeded)
+	if silent {
+		s.routes.silentAt = time.Now()
+	}
+	harmed := silent || isRefusal(err)
 	for _, d := range batch {
 		s.noteAnswer(d)
 		d.suspect = harmed
 	}
-	if harmed || ctx.Err() != nil { // a blocked channel can also block the writes
-		s.routes.suspectAll()
-	}
 	if harmed {
+		s.routes.suspectAll()
 		return nil
+	}
+	return err
+}
+
+// publish has its own time, and not the rest of the relay's. RabbitMQ probably has a message that was written,
+// so giving up early would make it arrive twice.
+func (s *sender) publish(p *publisher, batch []*publishing, wait time.Duration) error {
+	ctx, cancel := withTimeout(s.running, wait+confirmTimeout) // the second part is for the writes
+	defer cancel()
+	defer p.abandonWith(ctx)()
+	err := p.publishWithin(batch, wait)
+	if errors.Is(err, errSilent) {
+		p.abandon(err)
 	}
 	return err
 }
@@ -203,7 +212,6 @@ const (
 	patience = time.Second
 	// shortPatience replaces it if the route has blocked a channel before.
 	shortPatience = 100 * time.Millisecond
-	pingTimeout   = 2 * time.Second
 )
 
 // sendAlone publishes one message, so that a failure is known to be its own. A slow message keeps
@@ -213,13 +221,13 @@ func (s *sender) sendAlone(ctx context.Context, d *delivery) error {
 	if err != nil {
 		return err
 	}
-	deadline, _ := ctx.Deadline()
-	wait := max(time.Until(deadline), patience)
-	if d.Attempt == 1 { // a channel can keep waiting for a lost leader, while a new one works
-		wait = min(wait, confirmTimeout)
+	wait := confirmTimeout
+	// A first attempt ends sooner, because a channel can keep waiting for a lost leader while a new one works.
+	if deadline, _ := ctx.Deadline(); d.Attempt > 1 {
+		wait = max(wait, time.Until(deadline))
 	}
 	done := make(chan error, 1)
-	go func() { done <- p.publishAlone(s.running, d.publishing, wait) }()
+	go func() { done <- s.publish(p, []*publishing{d.publishing}, wait) }()
 	select {
 	case err := <-done:
 		s.publishers.putBack(p)
@@ -240,21 +248,6 @@ func (s *sender) sendAlone(ctx context.Context, d *delivery) error {
 		_ = s.finish(ctx) // Room tries again
 	})
 	return nil
-}
-
-// publishAlone returns errSilent only if RabbitMQ still answers other requests.
-func (p *publisher) publishAlone(ctx context.Context, m *publishing, wait time.Duration) error {
-	ctx, cancel := withTimeout(ctx, wait+pingTimeout)
-	defer cancel()
-	defer p.abandonWith(ctx)()
-	err := p.publishWithin([]*publishing{m}, wait)
-	if errors.Is(err, errSilent) {
-		defer p.abandon(err)
-		if err := p.callAside(ctx, "open a channel", func(*amqp.Channel) error { return nil }); err != nil {
-			return err
-		}
-	}
-	return err
 }
 
 // sentAlone returns err unless the message is at fault.
