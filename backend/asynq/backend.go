@@ -98,9 +98,6 @@ func newBackend(c redisClient, opts []Options) (*Backend, error) {
 		checkInterval: options.CheckInterval,
 		log:           cmp.Or(options.Logger, slog.Default()).With("backend", "asynq"),
 	}
-	if b.opened {
-		followContexts(b.client)
-	}
 	if err := errors.Join(checkTimeouts(b.client), layout.Verify()); err != nil {
 		b.Close()
 		return nil, fmt.Errorf("asynq: %w", err)
@@ -155,17 +152,8 @@ func clientOf(connection asynq.RedisConnOpt) (redisClient, error) {
 	if isNil(connection) {
 		return redisClient{}, errors.New("the options of the Redis connection are nil: pass an asynq.RedisClientOpt")
 	}
-	switch o := connection.(type) {
-	case asynq.RedisClientOpt, *asynq.RedisClientOpt:
-		return redisClient{client: o.MakeRedisClient().(*redis.Client), opened: true}, nil
-	case asynq.RedisClusterClientOpt, *asynq.RedisClusterClientOpt:
-		cluster := o.MakeRedisClient().(*redis.ClusterClient)
-		redisconn.FollowCluster(cluster)
-		return redisClient{client: cluster, opened: true}, nil
-	case asynq.RedisFailoverClientOpt:
-		return redisClient{client: sentinelClient(o), opened: true}, nil
-	case *asynq.RedisFailoverClientOpt:
-		return redisClient{client: sentinelClient(*o), opened: true}, nil
+	if client := ownClient(connection); client != nil {
+		return redisClient{client: client, opened: true}, nil
 	}
 	made := connection.MakeRedisClient()
 	if isNil(made) {
@@ -183,25 +171,37 @@ func isNil(value any) bool {
 	return value == nil || v.Kind() == reflect.Pointer && v.IsNil()
 }
 
-func sentinelClient(o asynq.RedisFailoverClientOpt) redis.UniversalClient {
-	// Without a timeout, go-redis waits forever for the TLS handshake of a silent primary.
-	o.DialTimeout = cmp.Or(o.DialTimeout, requestTimeout)
-	client := o.MakeRedisClient().(redis.UniversalClient)
-	redisconn.FollowSentinels(client, &redis.FailoverOptions{
-		MasterName: o.MasterName, SentinelAddrs: o.SentinelAddrs, SentinelUsername: o.SentinelUsername,
-		SentinelPassword: o.SentinelPassword, DialTimeout: o.DialTimeout, TLSConfig: o.TLSConfig,
-	})
-	return client
-}
-
-// followContexts makes requests end with their contexts, which Asynq's connection options do not allow.
-func followContexts(client redis.UniversalClient) {
-	switch c := client.(type) {
-	case *redis.Client:
-		c.Options().ContextTimeoutEnabled = true
-	case *redis.ClusterClient:
-		c.Options().ContextTimeoutEnabled = true
+// ownClient returns a new client for one of Asynq's own types, and otherwise nil. It replaces their MakeRedisClient,
+// which returns a client that ignores deadlines.
+func ownClient(connection asynq.RedisConnOpt) redis.UniversalClient {
+	switch o := connection.(type) {
+	case *asynq.RedisClientOpt:
+		return ownClient(*o)
+	case *asynq.RedisClusterClientOpt:
+		return ownClient(*o)
+	case *asynq.RedisFailoverClientOpt:
+		return ownClient(*o)
+	case asynq.RedisClientOpt:
+		return redis.NewClient(&redis.Options{
+			Network: o.Network, Addr: o.Addr, Username: o.Username, Password: o.Password, DB: o.DB,
+			DialTimeout: o.DialTimeout, ReadTimeout: o.ReadTimeout, WriteTimeout: o.WriteTimeout,
+			PoolSize: o.PoolSize, TLSConfig: o.TLSConfig, ContextTimeoutEnabled: true,
+		})
+	case asynq.RedisClusterClientOpt:
+		return redisconn.NewCluster(&redis.ClusterOptions{
+			Addrs: o.Addrs, MaxRedirects: o.MaxRedirects, Username: o.Username, Password: o.Password,
+			DialTimeout: o.DialTimeout, ReadTimeout: o.ReadTimeout, WriteTimeout: o.WriteTimeout, TLSConfig: o.TLSConfig,
+		})
+	case asynq.RedisFailoverClientOpt:
+		return redisconn.NewFailover(&redis.FailoverOptions{
+			MasterName: o.MasterName, SentinelAddrs: o.SentinelAddrs, SentinelUsername: o.SentinelUsername,
+			SentinelPassword: o.SentinelPassword, Username: o.Username, Password: o.Password, DB: o.DB,
+			// Without a timeout, go-redis waits forever for the TLS handshake of a silent primary.
+			DialTimeout: cmp.Or(o.DialTimeout, requestTimeout), ReadTimeout: o.ReadTimeout, WriteTimeout: o.WriteTimeout,
+			PoolSize: o.PoolSize, TLSConfig: o.TLSConfig,
+		})
 	}
+	return nil
 }
 
 // checkTimeouts requires timeouts, because polls and heartbeats set no deadline. They also limit all

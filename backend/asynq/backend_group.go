@@ -55,10 +55,21 @@ func (b *Backend) join(c *consumer) (leave func()) {
 		g.set(slices.DeleteFunc(slices.Clone(g.consumers()), func(other *consumer) bool { return other == c }))
 		if len(g.consumers()) == 0 {
 			b.group = nil
-			g.stop()
-			g.loops.Wait()
+			g.end()
 		}
 	}
+}
+
+// end stops the loops. go-redis does not interrupt a request when its context is cancelled. So after requestTimeout,
+// a loop is left to end at the client's own timeout, or when the client is closed.
+func (g *group) end() {
+	g.stop()
+	limit, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	go func() {
+		defer cancel()
+		g.loops.Wait()
+	}()
+	<-limit.Done()
 }
 
 func (g *group) consumers() []*consumer {

@@ -2,6 +2,7 @@ package asynq
 
 import (
 	"log/slog"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -117,5 +118,18 @@ func TestURLWithOptionsOfNewerGoRedis(t *testing.T) {
 	o, err := optionsOf("redis://127.0.0.1/0?pool_size=7&conn_max_lifetime_jitter=1s&pipeline_pool_size=2&pipeline_read_buffer_size=4096&pipeline_write_buffer_size=4096")
 	if err != nil || o.PoolSize != 7 {
 		t.Errorf("got %+v, %v", o, err)
+	}
+}
+
+func TestOwnClientHasAllOptions(t *testing.T) {
+	t.Parallel()
+	for options, known := range map[reflect.Type]int{
+		reflect.TypeFor[asynq.RedisClientOpt]():         10,
+		reflect.TypeFor[asynq.RedisClusterClientOpt]():  8,
+		reflect.TypeFor[asynq.RedisFailoverClientOpt](): 12,
+	} {
+		if options.NumField() != known {
+			t.Errorf("%s has %d fields, want %d: add the new ones to ownClient", options, options.NumField(), known)
+		}
 	}
 }

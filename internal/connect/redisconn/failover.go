@@ -9,10 +9,13 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// FollowSentinels makes a client ask all Sentinels when it cannot connect. go-redis keeps asking
+// NewFailover returns a client that asks all Sentinels when it cannot connect. go-redis keeps asking
 // the same one after a timeout, so one silent Sentinel would prevent every new connection.
-func FollowSentinels(client redis.UniversalClient, o *redis.FailoverOptions) {
+func NewFailover(o *redis.FailoverOptions) *redis.Client {
+	o.ContextTimeoutEnabled = true
+	client := redis.NewFailoverClient(o)
 	client.AddHook(sentinels{o})
+	return client
 }
 
 type sentinels struct{ *redis.FailoverOptions }
@@ -56,7 +59,7 @@ func (s sentinels) primary(ctx context.Context) (address string, err error) {
 	for _, sentinel := range s.SentinelAddrs {
 		client := newNode(&redis.Options{
 			Addr: sentinel, Username: s.SentinelUsername, Password: s.SentinelPassword, Dialer: s.dial,
-			DialTimeout: s.DialTimeout, MaxRetries: -1, ContextTimeoutEnabled: true,
+			DialTimeout: s.DialTimeout, MaxRetries: -1,
 		})
 		defer client.Close()
 		go func() {
@@ -92,10 +95,13 @@ type sentinelError struct {
 func (e *sentinelError) Error() string { return "ask Sentinel at " + e.address + ": " + e.err.Error() }
 func (e *sentinelError) Unwrap() error { return e.err }
 
-// FollowCluster makes a new client read the cluster's slots again when a node fails. Otherwise
+// NewCluster returns a client that reads the cluster's slots again when a node fails. Otherwise
 // go-redis keeps using a dead primary for up to a minute.
-func FollowCluster(client *redis.ClusterClient) {
+func NewCluster(o *redis.ClusterOptions) *redis.ClusterClient {
+	o.ContextTimeoutEnabled = true
+	client := redis.NewClusterClient(o)
 	client.OnNewNode(func(node *redis.Client) { node.AddHook(reload{client}) })
+	return client
 }
 
 type reload struct{ client *redis.ClusterClient }

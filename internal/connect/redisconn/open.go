@@ -42,18 +42,14 @@ func Open(rawURL string) (redis.UniversalClient, error) {
 			return nil, err
 		}
 		o.Dialer = secure(o.TLSConfig, o.DialTimeout)
-		client := redis.NewFailoverClient(o)
-		FollowSentinels(client, o)
-		return client, nil
+		return NewFailover(o), nil
 	case cluster:
 		o, err := clusterOptions(a)
 		if err != nil {
 			return nil, err
 		}
 		o.Dialer = secure(o.TLSConfig, o.DialTimeout)
-		client := redis.NewClusterClient(o)
-		FollowCluster(client)
-		return client, nil
+		return NewCluster(o), nil
 	}
 	o, err := options(a, redis.ParseURL)
 	if err != nil {
@@ -68,6 +64,7 @@ func Open(rawURL string) (redis.UniversalClient, error) {
 
 // newNode returns the client of one server.
 func newNode(o *redis.Options) *redis.Client {
+	o.ContextTimeoutEnabled = true
 	o.DialerRetries = 1
 	o.DisableIdentity = true // some proxies refuse the command
 	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
@@ -97,7 +94,6 @@ func sentinelOptions(a *address) (*redis.FailoverOptions, error) {
 	o.PoolSize = cmp.Or(o.PoolSize, poolSize)
 	o.MaxRetries = cmp.Or(o.MaxRetries, maxRetries)
 	o.DisableIdentity = true
-	o.ContextTimeoutEnabled = true
 	return o, nil
 }
 

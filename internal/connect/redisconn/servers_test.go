@@ -171,7 +171,7 @@ func TestFailedNodeCausesReload(t *testing.T) {
 		},
 	} {
 		var loads atomic.Int64
-		client := redis.NewClusterClient(&redis.ClusterOptions{
+		client := NewCluster(&redis.ClusterOptions{
 			NewClient: newNode, MaxRedirects: -1, DialTimeout: time.Second,
 			ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) {
 				loads.Add(1)
@@ -179,7 +179,6 @@ func TestFailedNodeCausesReload(t *testing.T) {
 			},
 		})
 		defer client.Close()
-		FollowCluster(client)
 		if request(client) == nil {
 			t.Fatalf("a %s succeeded without a server", name)
 		}

@@ -94,6 +94,9 @@ func (q Queue) Deleted(ctx context.Context, now time.Time) (deleted []Note, err 
 	keys := []string{q.notedKey(), q.notesKey(), q.stateKey(Archived)}
 	args := []any{q.taskPrefix(), now.Add(-archiveAge).Unix(), nearlyFull}
 	answer, err := deletedScript.Run(ctx, q.client, keys, args...).StringSlice()
+	if err := checkAnswer(err, len(answer)%2 == 0); err != nil {
+		return nil, err
+	}
 	for pair := range slices.Chunk(answer, 2) {
 		n := Note{Copy: Copy{ID: pair[0]}}
 		var claimedAt int64
@@ -102,7 +105,7 @@ func (q Queue) Deleted(ctx context.Context, now time.Time) (deleted []Note, err 
 			deleted = append(deleted, n)
 		}
 	}
-	return deleted, err
+	return deleted, nil
 }
 
 // deletedScript returns an id and a text for each note. An operator has run a copy that exists outside the archive.

@@ -96,7 +96,7 @@ func (q Queue) Entries(ctx context.Context, ids ...string) (entries []Entry, err
 			keys[i] = q.taskKey(id)
 		}
 		answer, err := entriesScript.Run(ctx, q.client, keys).StringSlice()
-		if err != nil {
+		if err := checkAnswer(err, len(answer) == 4*len(batch)); err != nil {
 			return nil, err
 		}
 		for i, id := range batch {
@@ -212,7 +212,7 @@ func (q Queue) Holders(ctx context.Context, id, lock string) (Holders, error) {
 		keys = append(keys, lock)
 	}
 	found, err := holdersScript.Run(ctx, q.client, keys, q.taskPrefix()).Int64Slice()
-	if err != nil {
+	if err := checkAnswer(err, len(found) == 2); err != nil {
 		return Holders{}, err
 	}
 	return Holders{ID: Holder(found[0]), Lock: Holder(found[1])}, nil

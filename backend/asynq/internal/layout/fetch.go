@@ -72,7 +72,7 @@ func (f *Fetcher) Fetch(ctx context.Context, r Request) (Fetched, error) {
 		args = append(args, id)
 	}
 	answer, err := fetchScript.Run(ctx, q.client, keys, args...).StringSlice()
-	if err != nil {
+	if err := checkAnswer(err, len(answer) >= 2 && len(answer)%2 == 0); err != nil {
 		return Fetched{}, err
 	}
 	fetched := Fetched{Left: answer[0] != "0", Skipped: answer[1]}

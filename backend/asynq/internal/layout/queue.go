@@ -109,7 +109,7 @@ func (q Queue) LeaseEnd(ctx context.Context, id string) (time.Time, error) {
 // Result returns what the ResultWriter of a task has written, or nil.
 func (q Queue) Result(ctx context.Context, id string) ([]byte, error) {
 	fields, err := q.client.HMGet(ctx, q.taskKey(id), "result").Result()
-	if err != nil {
+	if err := checkAnswer(err, len(fields) == 1); err != nil {
 		return nil, err
 	}
 	if result, _ := fields[0].(string); result != "" {
@@ -196,3 +196,11 @@ for _, line in ipairs({unpack(ARGV, 2)}) do
 	redis.call("DEL", key)
 end
 return ""`)
+
+// checkAnswer returns the error of a request, or an error for a list with the wrong length.
+func checkAnswer(err error, rightLength bool) error {
+	if err == nil && !rightLength {
+		return errors.New("the answer of Redis has the wrong length: check any proxy in front of it")
+	}
+	return err
+}
