@@ -122,6 +122,8 @@ func connect(t testing.TB, redisURL string) *redis.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The defaults of 3 and 5 seconds are too short for a busy machine.
+	options.DialTimeout, options.ReadTimeout = time.Minute, cmp.Or(options.ReadTimeout, time.Minute)
 	options.MaxRetries = 1
 	options.DialerRetries = 1
 	options.ContextTimeoutEnabled = true

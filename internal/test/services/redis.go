@@ -48,6 +48,7 @@ func deleteQueues(t testing.TB, lane string) {
 	if err != nil {
 		t.Fatalf("WAYBILL_TEST_REDIS: %v", err)
 	}
+	options.DialTimeout, options.ReadTimeout = timeout, timeout
 	client := redis.NewClient(options)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
