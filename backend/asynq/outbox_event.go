@@ -33,8 +33,10 @@ type recorded struct {
 	UniqueKey string        `json:"unique_key,omitempty"`
 	Encoding  string        `json:"encoding"` // of the payload: see store.EncodeBytes
 
-	Key    string `json:"key,omitempty"`    // stored.HasTaskKey reads it too
-	Blocks bool   `json:"blocks,omitempty"` // its queue is ordered, without SkipFailed
+	// stored.TaskOptions has Key and Delayed too.
+	Key     string `json:"key,omitempty"`
+	Delayed bool   `json:"delayed,omitempty"`
+	Blocks  bool   `json:"blocks,omitempty"` // its queue is ordered, without SkipFailed
 
 	// Trace has the task's own trace headers, because a store changes those of an event.
 	Trace map[string]string `json:"trace,omitempty"`

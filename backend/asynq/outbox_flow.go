@@ -20,7 +20,8 @@ import (
 // keys come from the option Key.
 //
 // In an ordered queue without SkipFailed, the Inspector refuses to archive a task before its turn, because later
-// tasks would overtake it. With Latest, the newest task runs at the earliest ProcessAt of those that it replaces.
+// tasks would overtake it. With Latest, a task with ProcessIn runs at the earliest time of those that it replaces,
+// and a task with ProcessAt keeps its time.
 // A replaced task counts as deleted: it is neither archived nor retained, and its TaskID is free again.
 //
 // In a queue without order, an error delays only its own task. waybill.Defer is an ordinary error there, and

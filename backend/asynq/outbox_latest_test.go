@@ -54,6 +54,20 @@ func TestNewestTaskRunsAtTheEarliestTime(t *testing.T) {
 	})
 }
 
+func TestNewestTaskKeepsItsProcessAt(t *testing.T) {
+	latestStores(t, func(b *inspectBundle) {
+		tomorrow := time.Now().Add(24 * time.Hour).Truncate(time.Second)
+		b.enqueueKeyed("a1", hibiken.ProcessIn(time.Hour))
+		b.enqueueKeyed("a2", hibiken.ProcessAt(tomorrow))
+		b.start()
+		b.awaitReplaced("a1")
+		info, err := b.inspector.GetTaskInfo(b.queue, "a2")
+		if b.ok(err); !info.NextProcessAt.Equal(tomorrow) {
+			b.Errorf("a2 is due at %s, want %s", info.NextProcessAt, tomorrow)
+		}
+	})
+}
+
 func TestNewerTaskPassesRetriedAndArchivedOnes(t *testing.T) {
 	latestStores(t, func(b *inspectBundle) {
 		b.start()

@@ -107,6 +107,7 @@ func (o *Outbox) compose(task *asynq.Task, opts []asynq.Option) (*asynq.TaskInfo
 	}
 	if info.State == asynq.TaskStateScheduled {
 		r.ProcessAt = o.processAt(info, task, opts)
+		r.Delayed = r.Key != "" && layout.HasDelay(task, opts)
 	}
 	if err := r.setUnique(c); err != nil {
 		return nil, nil, err

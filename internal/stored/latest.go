@@ -29,14 +29,18 @@ const MarkReceiver = ""
 // MarkKey returns the held_at of a key's mark.
 func MarkKey(receiver string, key Key) Key { return KeyOf(fmt.Sprintf("%d %s", key, receiver)) }
 
-// HasTaskKey reports whether an Asynq task has the option Key. headers is the column of its event.
-func HasTaskKey(headers []byte) bool {
+// TaskOptions are the options of an Asynq task that Flow.Latest needs.
+type TaskOptions struct {
+	Key     string `json:"key"`
+	Delayed bool   `json:"delayed"` // it has a Key, and its time comes from ProcessIn
+}
+
+// TaskOptionsOf reads the column headers of an event. It returns the zero value if the event is not a task.
+func TaskOptionsOf(headers []byte) TaskOptions {
 	var values map[string]string
-	var options struct {
-		Key string `json:"key"`
-	}
+	var options TaskOptions
 	if json.Unmarshal(headers, &values) != nil || json.Unmarshal([]byte(values[AsynqHeader]), &options) != nil {
-		return false
+		return TaskOptions{}
 	}
-	return options.Key != ""
+	return options
 }

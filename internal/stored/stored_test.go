@@ -46,8 +46,8 @@ func TestGoldenValues(t *testing.T) {
 		{stored.ReplacedBy("200"), "0"},
 		{stored.MarkReceiver, ""},
 		{stored.MarkKey("crm", stored.KeyOf("acme")), fmt.Sprint(stored.KeyOf("132256831927066953 crm"))},
-		{stored.HasTaskKey([]byte(`{"waybill-asynq":"{\"key\":\"user-7\"}"}`)), "true"},
-		{stored.HasTaskKey([]byte(`{"waybill-asynq":"{\"id_key\":\"7\"}","key":"7"}`)), "false"},
+		{stored.TaskOptionsOf([]byte(`{"waybill-asynq":"{\"key\":\"user-7\",\"delayed\":true}"}`)), "{user-7 true}"},
+		{stored.TaskOptionsOf([]byte(`{"waybill-asynq":"{\"id_key\":\"7\"}","key":"7"}`)), "{ false}"},
 		{
 			stored.OptionsText(flow.Rules{Keyed: true, Ordered: true}),
 			"{Keyed:true Ordered:true SkipFailed:false Limit:{Concurrency:0 Rate:0 Burst:0} PerKey:{Concurrency:0 Rate:0 Burst:0}}",

@@ -72,7 +72,8 @@ func (t *turnTables) Replace(replacements []turns.Replacement) (replaced []int64
 	return replaced, err
 }
 
-const tasksSQL = `SELECT id, headers::text FROM waybill.event WHERE id = ANY(@ids::bigint[])`
+const latestEventsSQL = `
+SELECT id, recorded_at, headers::text FROM waybill.event WHERE id = ANY(@ids::bigint[])`
 
 const deleteMarksSQL = `
 DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(

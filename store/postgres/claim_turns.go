@@ -245,8 +245,8 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	if len(q.Marks) > 0 {
 		add(readStates(&found.Marks, stored.MarkReceiver, q.Marks))
 	}
-	if len(q.Tasks) > 0 {
-		add(query(&found.Tasks, turns.ScanTask, tasksSQL, named.Args{"ids": q.Tasks}))
+	if len(q.Events) > 0 {
+		add(query(&found.Events, turns.ScanEvent, latestEventsSQL, named.Args{"ids": q.Events}))
 	}
 	if len(q.IDs) > 0 {
 		add(query(&found.Rows, turns.ScanRow, turnRowsSQL, named.Args{"ids": q.IDs}))

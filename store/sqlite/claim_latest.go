@@ -33,7 +33,8 @@ func (t *turnTables) Replace(replacements []turns.Replacement) (replaced []int64
 	return replaced, t.err
 }
 
-const tasksSQL = `SELECT id, headers FROM waybill_event WHERE id IN (SELECT value FROM json_each(@ids))`
+const latestEventsSQL = `
+SELECT id, recorded_at, headers FROM waybill_event WHERE id IN (SELECT value FROM json_each(@ids))`
 
 var markReceiver = named.Args{"receiver": stored.MarkReceiver}
 

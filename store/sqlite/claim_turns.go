@@ -120,8 +120,8 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	for _, key := range q.Marks {
 		readInto(t, &found.Marks, turns.ScanState, stateOfKeySQL, markReceiver, keyArg(key))
 	}
-	if len(q.Tasks) > 0 {
-		readInto(t, &found.Tasks, turns.ScanTask, tasksSQL, named.Args{"ids": jsonArray(q.Tasks)})
+	if len(q.Events) > 0 {
+		readInto(t, &found.Events, turns.ScanEvent, latestEventsSQL, named.Args{"ids": jsonArray(q.Events)})
 	}
 	for _, id := range q.IDs {
 		readInto(t, &found.Rows, turns.ScanRow, turnRowSQL, named.Args{"id": id})

@@ -37,17 +37,18 @@ type Replacement struct {
 	DueAt time.Time // the earlier due time of By; zero keeps its own
 }
 
-// Task is the event of an Asynq task.
-type Task struct {
-	event  int64
-	hasKey bool
+// Event has what the rules need of a row's event.
+type Event struct {
+	id         int64
+	recordedAt time.Time
+	task       stored.TaskOptions
 }
 
-// ScanTask reads the id and the headers.
-func ScanTask(r scan.Row, t *Task) error {
+// ScanEvent reads the id, recorded_at and the headers.
+func ScanEvent(r scan.Row, e *Event) error {
 	var headers []byte
-	err := r.Scan(&t.event, &headers)
-	t.hasKey = stored.HasTaskKey(headers)
+	err := r.Scan(&e.id, scan.Time(&e.recordedAt), &headers)
+	e.task = stored.TaskOptionsOf(headers)
 	return err
 }
 
@@ -81,13 +82,14 @@ func (c *claim) replaceOlder(keys []*key, rows map[int64]Row, held map[stored.Ke
 	if err := c.readLong(backlogs); err != nil {
 		return err
 	}
-	backlogs, err := c.replaceable(backlogs)
+	events, err := c.readEvents(backlogs)
 	if err != nil {
 		return err
 	}
+	backlogs = c.replaceable(backlogs, events)
 	var replacements []Replacement
 	for _, b := range backlogs {
-		replacements = append(replacements, b.replacement())
+		replacements = append(replacements, b.replacement(c.hasExplicitTime(b.newest(), events)))
 	}
 	gone, err := c.cancel(replacements)
 	for i, b := range backlogs {
@@ -99,10 +101,11 @@ func (c *claim) replaceOlder(keys []*key, rows map[int64]Row, held map[stored.Ke
 // readLong reads further rows for the first backlogs that have some.
 func (c *claim) readLong(backlogs []*backlog) error {
 	long := slices.DeleteFunc(slices.Clone(backlogs), func(b *backlog) bool { return !b.unread })
-	long, err := c.replaceable(long)
+	events, err := c.readEvents(long)
 	if err != nil {
 		return err
 	}
+	long = c.replaceable(long, events)
 	for _, b := range long[:min(len(long), longKeys)] {
 		found, err := c.tables.Read(Query{Held: []From{b.key.from()}, PerKey: longRead})
 		if err != nil {
@@ -114,37 +117,61 @@ func (c *claim) readLong(backlogs []*backlog) error {
 	return nil
 }
 
-// replaceable leaves out the backlogs with an Asynq task that has no Key. Such tasks have only their type in common.
-func (c *claim) replaceable(backlogs []*backlog) ([]*backlog, error) {
-	if !stored.OfOutbox(c.receiver) {
-		return backlogs, nil
+// readEvents returns the events of the rows by id. It reads none for a receiver with Flow.Key, because its rows are
+// not tasks and have no explicit times.
+func (c *claim) readEvents(backlogs []*backlog) (map[int64]Event, error) {
+	if c.hasKeyFunction() {
+		return nil, nil
 	}
 	var query Query
 	for _, b := range backlogs {
 		for _, row := range b.rows {
-			query.Tasks = append(query.Tasks, row.Event)
+			query.Events = append(query.Events, row.Event)
 		}
 	}
 	found, err := c.tables.Read(query)
-	hasKey := map[int64]bool{}
-	for _, task := range found.Tasks {
-		hasKey[task.event] = task.hasKey
+	events := map[int64]Event{}
+	for _, event := range found.Events {
+		events[event.id] = event
+	}
+	return events, err
+}
+
+func (c *claim) hasKeyFunction() bool { return c.declared.Flow != nil && c.declared.Flow.Key != nil }
+
+// replaceable leaves out the backlogs with an Asynq task that has no Key. Such tasks have only their type in common.
+func (c *claim) replaceable(backlogs []*backlog, events map[int64]Event) []*backlog {
+	if !stored.OfOutbox(c.receiver) {
+		return backlogs
 	}
 	return slices.DeleteFunc(backlogs, func(b *backlog) bool {
-		return slices.ContainsFunc(b.rows, func(row Row) bool { return !hasKey[row.Event] })
-	}), err
+		return slices.ContainsFunc(b.rows, func(row Row) bool { return events[row.Event].task.Key == "" })
+	})
+}
+
+// hasExplicitTime reports whether the due time of a row comes from Target.DueAt or ProcessAt, and not from a delay.
+func (c *claim) hasExplicitTime(row Row, events map[int64]Event) bool {
+	switch event := events[row.Event]; {
+	case c.hasKeyFunction():
+		return false
+	case stored.OfOutbox(c.receiver):
+		return !event.task.Delayed
+	default:
+		return !row.At.Equal(event.recordedAt.Add(c.declared.Delay.Truncate(time.Microsecond)))
+	}
 }
 
 func (b *backlog) newest() Row { return b.rows[len(b.rows)-1] }
 
-// replacement passes on the earliest due time. Otherwise a key that never rests would never run.
-func (b *backlog) replacement() Replacement {
+// replacement passes on the earliest due time, unless the newest row keeps its own. Otherwise a delay would prevent all
+// runs of a key that never rests.
+func (b *backlog) replacement(keepTime bool) Replacement {
 	r := Replacement{By: b.newest().ID}
 	for _, row := range b.rows[:len(b.rows)-1] {
 		r.Old = append(r.Old, row.ID)
 	}
 	first := slices.MinFunc(b.rows, func(x, y Row) int { return x.At.Compare(y.At) })
-	if first.At.Before(b.newest().At) {
+	if !keepTime && first.At.Before(b.newest().At) {
 		r.DueAt = first.At
 	}
 	return r
@@ -193,9 +220,11 @@ func (c *claim) replaceOutdated() error {
 			backlogs = append(backlogs, &backlog{rows: []Row{row}})
 		}
 	}
-	if backlogs, err = c.replaceable(backlogs); err != nil {
+	events, err := c.readEvents(backlogs)
+	if err != nil {
 		return err
 	}
+	backlogs = c.replaceable(backlogs, events)
 	var replacements []Replacement
 	outdated := map[int64]bool{}
 	for _, b := range backlogs {

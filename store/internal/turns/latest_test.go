@@ -390,3 +390,25 @@ func TestNoteThatIsPlannedLateIsReplaced(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyADelayIsInherited(t *testing.T) {
+	tomorrow := time.Now().Add(24 * time.Hour)
+	reg := waybill.NewRegistry()
+	waybill.Declare[job](reg, "job")
+	waybill.OnEach(reg, receiver, func(_ context.Context, j job) ([]waybill.Target, error) {
+		dueAt := map[string]time.Time{"a2": tomorrow}
+		return []waybill.Target{{Name: j.Name[:1], DueAt: dueAt[j.Name]}}, nil
+	}, func(context.Context, job, string) error { return nil },
+		waybill.Options{Delay: 2 * time.Hour, Flow: &waybill.Flow{Ordered: true, Latest: true}})
+	onBoth(t, reg, func(b *testBundle) {
+		b.fire("a1 c1")
+		b.advance(time.Hour)
+		b.fire("a2 c2")
+		b.advance(time.Hour)
+		b.claims("c2")
+		b.succeed("c2")
+		b.replaced("a1", "a2")
+		b.advance(22 * time.Hour)
+		b.claims("a2")
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hibiken/asynq"
 )
@@ -17,13 +18,22 @@ func LastOption[T ~string](task *asynq.Task) (last T, found bool) {
 
 // HasTaskID reports whether a task or its further options include asynq.TaskID.
 func HasTaskID(task *asynq.Task, opts []asynq.Option) bool {
-	kind := reflect.TypeOf(asynq.TaskID(""))
+	return hasOption(task, opts, asynq.TaskID(""))
+}
+
+// HasDelay reports whether the time of a task comes from asynq.ProcessIn. It is false if the task also has ProcessAt.
+func HasDelay(task *asynq.Task, opts []asynq.Option) bool {
+	return hasOption(task, opts, asynq.ProcessIn(0)) && !hasOption(task, opts, asynq.ProcessAt(time.Time{}))
+}
+
+func hasOption(task *asynq.Task, opts []asynq.Option, example asynq.Option) bool {
+	kind := reflect.TypeOf(example)
 	_, inTask := lastOption(task, kind)
 	return inTask || slices.ContainsFunc(opts, func(opt asynq.Option) bool { return reflect.TypeOf(opt) == kind })
 }
 
-// lastOption reads the private field Task.opts. The option must be a string, because reflection can read only
-// plain values from a private field.
+// lastOption reads the private field Task.opts. It returns the value only of an option that is a string, because
+// reflection can read only plain values from a private field.
 func lastOption(task *asynq.Task, kind reflect.Type) (last string, found bool) {
 	opts := reflect.ValueOf(task).Elem().FieldByName("opts")
 	if opts.Kind() != reflect.Slice {
