@@ -1,21 +1,25 @@
 package web
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/secrets"
@@ -23,21 +27,58 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// concealed is the store of one request of a user who may not see payloads. It hides headers, and
+// concealed is the store of one request of a user who may not see payloads. It hides payloads, headers, and
 // what errors and answers quote of their event. Use causes in place of Errors.
 //
 // Hiding the payload alone is not enough, because a destination often quotes the request in its error.
 // Package ops puts errors into many sentences, and shortens them, so the finished page cannot be cleaned.
-// So the store that ops reads from compares each text with its event, and hides the parts that they share.
+// So the store that ops reads from hides each text that is not known to be a name: see hideRest. Where it finds the
+// event of a text, it hides only the parts that the two share. A test finds the methods that it must wrap.
 type concealed struct {
 	store.Store
-	port.Driver // otherwise package ops would use that of the inner store
-	texts       *concealedTexts
-	hid         bool // a text has changed
+	port.Driver                 // otherwise package ops would use that of the inner store
+	texts       *concealedTexts // if it is nil, no payload is read, and texts are hidden whole
+	hid         atomic.Bool     // a text has changed
 }
 
-func (d *dashboard) conceal() *concealed {
-	return &concealed{Store: d.Store, Driver: port.Of(d.Store).Driver, texts: &d.texts}
+func conceal(st store.Store, texts *concealedTexts) *concealed {
+	return &concealed{Store: st, Driver: port.Of(st).Driver, texts: texts}
+}
+
+// names are the fields in the results of a store that no payload or header gets into. Keys of maps are names too.
+var names = strings.Fields(`
+	Receiver Receivers Renamed Keyed Idle Lane Lanes Foreign Target Event Events Name UID CorrelationID
+	Status Outcome Cause Kind Scope By Reason Omitted Spec Schedules AsynqQueue TaskType TaskID Type
+	ID Worker ClaimedBy Version Digest Down Polling Fallback Paused Transaction MissingStandby RowSecurity RowSecurityFix`)
+
+// hideRest hides all texts in a result, except in names and in the fields that its caller conceals. So a new field
+// is hidden until it is known to be a name.
+func (c *concealed) hideRest(result any, except ...string) {
+	var walk func(reflect.Value)
+	walk = func(v reflect.Value) {
+		switch kind := v.Kind(); {
+		case kind == reflect.Pointer:
+			walk(v.Elem())
+		case kind == reflect.Struct:
+			for i := range v.NumField() {
+				field := v.Type().Field(i)
+				if field.IsExported() && !slices.Contains(names, field.Name) && !slices.Contains(except, field.Name) {
+					walk(v.Field(i))
+				}
+			}
+		case kind == reflect.String && v.Len() > 0:
+			v.SetString(secrets.Hidden)
+			c.hid.Store(true)
+		case kind == reflect.Slice && v.Type().Elem().Kind() != reflect.Uint8:
+			for i := range v.Len() {
+				walk(v.Index(i))
+			}
+		case (kind == reflect.Slice || kind == reflect.Map || kind == reflect.Interface) && !v.IsNil():
+			v.SetZero()
+			c.hid.Store(true)
+		}
+	}
+	walk(reflect.ValueOf(result))
 }
 
 // concealedTexts remembers results, so that a repeated error costs one read of a payload.
@@ -80,18 +121,34 @@ func (c *concealed) hide(ctx context.Context, from origin, texts ...*string) {
 		if *text == status {
 			continue
 		}
-		shown, known := c.texts.get(*text)
-		if !known {
-			shown = strings.TrimSpace(status + " " + secrets.Hidden)
-			if event := c.eventOf(ctx, from); event != nil && event.Payload != nil {
-				if len(event.Payload) <= comparedPayload {
-					shown = withoutCopies(*text, event)
-				}
-				c.texts.put(*text, shown)
-			}
+		shown := strings.TrimSpace(status + " " + secrets.Hidden)
+		if c.texts != nil {
+			shown = c.compared(ctx, from, *text, shown)
 		}
-		c.hid = c.hid || shown != *text
+		c.replace(text, shown)
+	}
+}
+
+// compared returns a text without its copies of an event, or else the fallback.
+func (c *concealed) compared(ctx context.Context, from origin, text, fallback string) string {
+	shown, known := c.texts.get(text)
+	if known {
+		return shown
+	}
+	shown = fallback
+	if event := c.eventOf(ctx, from); event != nil && event.Payload != nil {
+		if len(event.Payload) <= comparedPayload {
+			shown = withoutCopies(text, event)
+		}
+		c.texts.put(text, shown)
+	}
+	return shown
+}
+
+func (c *concealed) replace(text *string, shown string) {
+	if shown != *text {
 		*text = shown
+		c.hid.Store(true)
 	}
 }
 
@@ -142,6 +199,7 @@ func (c *concealed) Deliveries(ctx context.Context, filter store.Filter) (found 
 		if err != nil {
 			return nil, err
 		}
+		c.hideRest(page, "LastError", "Answer")
 		for _, d := range page {
 			whole := d.LastError
 			c.hide(ctx, origin{event: d.EventID}, &d.LastError, &d.Answer)
@@ -170,15 +228,23 @@ func (c *concealed) Matching(ctx context.Context, filter store.Filter) (int, err
 
 func (c *concealed) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
 	all, err := c.Store.History(ctx, filter)
+	c.hideRest(all, "Error", "Answer")
 	for i := range all {
 		c.hide(ctx, origin{event: all[i].EventID}, &all[i].Error, &all[i].Answer)
 	}
 	return all, err
 }
 
+func (c *concealed) Errors(ctx context.Context, since time.Time) ([]store.ErrorCount, error) {
+	all, err := c.Store.Errors(ctx, since)
+	c.hideRest(all)
+	return all, err
+}
+
 // causes is ops.Errors. It groups the whole texts, so that it reads one payload for each cause.
 func (c *concealed) causes(ctx context.Context, since time.Time) ([]ops.Cause, error) {
 	all, err := ops.Errors(ctx, c.Store, since)
+	c.hideRest(all, "Error")
 	for i, cause := range all {
 		c.hide(ctx, origin{delivery: store.Filter{IDs: []int64{cause.Delivery}}}, &all[i].Error)
 		if cause.Pause != nil {
@@ -203,6 +269,7 @@ func (c *concealed) wholeError(ctx context.Context, delivery int64, shown string
 
 func (c *concealed) Counts(ctx context.Context) ([]store.Count, error) {
 	all, err := c.Store.Counts(ctx)
+	c.hideRest(all, "LastError")
 	for i, count := range all {
 		filter := store.Filter{Receiver: count.Receiver, Status: count.Status, Error: count.LastError}
 		c.hide(ctx, origin{delivery: filter}, &all[i].LastError)
@@ -218,8 +285,14 @@ func (c *concealed) Pauses(ctx context.Context) ([]store.Pause, error) {
 	return all, err
 }
 
+func (c *concealed) Pause(ctx context.Context, request store.PauseRequest) (store.Pause, error) {
+	inForce, err := c.Store.Pause(ctx, request)
+	return c.pause(ctx, inForce), err
+}
+
 // pause conceals the error that a worker gives as its reason.
 func (c *concealed) pause(ctx context.Context, pause store.Pause) store.Pause {
+	c.hideRest(&pause)
 	if pause.Cause == store.Throttled {
 		var id int64
 		_, _ = fmt.Sscanf(pause.Reason, "delivery %d:", &id) // without it, the whole reason is hidden
@@ -228,17 +301,37 @@ func (c *concealed) pause(ctx context.Context, pause store.Pause) store.Pause {
 	return pause
 }
 
+// Processes hides the errors of schedules whole, because their events were not recorded.
+func (c *concealed) Processes(ctx context.Context) ([]store.Process, error) {
+	all, err := c.Store.Processes(ctx)
+	c.hideRest(all, "ScheduleErrors")
+	for _, process := range all {
+		if process.Queue == nil {
+			continue
+		}
+		for name, text := range process.Queue.ScheduleErrors {
+			if !strings.HasPrefix(text, schedule.NoReceiver) {
+				c.replace(&text, secrets.Hidden)
+				process.Queue.ScheduleErrors[name] = text
+			}
+		}
+	}
+	return all, err
+}
+
+func (c *concealed) Subscriptions(ctx context.Context) ([]port.Subscription, error) {
+	all, err := c.Driver.Subscriptions(ctx)
+	c.hideRest(all)
+	return all, err
+}
+
 func (c *concealed) IncomingRows(ctx context.Context, filter port.IncomingFilter) ([]port.IncomingRow, error) {
 	all, err := c.Driver.IncomingRows(ctx, filter)
 	for i, row := range all {
-		switch {
-		case row.Error == "":
-		case max(len(row.Payload), len(row.Headers)) >= wholeIncoming:
-			all[i].Error = secrets.Hidden
-		default:
+		c.hideRest(&all[i])
+		if max(len(row.Payload), len(row.Headers)) < wholeIncoming {
 			all[i].Error = secrets.HideCopies(row.Error, row.Payload, row.Headers)
 		}
-		c.hid = c.hid || all[i].Error != row.Error
 	}
 	return all, err
 }
@@ -250,6 +343,7 @@ const wholeIncoming = 2000 - utf8.UTFMax
 // IncomingState takes the error from its row, because only that has the payload.
 func (c *concealed) IncomingState(ctx context.Context) (port.IncomingState, error) {
 	state, err := c.Driver.IncomingState(ctx)
+	c.hideRest(&state)
 	if state.Error == "" {
 		return state, err
 	}
@@ -264,16 +358,26 @@ func (c *concealed) IncomingState(ctx context.Context) (port.IncomingState, erro
 // searchedError is in the filter of a recorded action, which all users see.
 var searchedError = regexp.MustCompile(`"error":"(?:[^"\\]|\\.)*"`)
 
+// Events replaces payloads by spaces, because their sizes are shown.
 func (c *concealed) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
 	all, err := c.Store.Events(ctx, filter)
+	c.hideRest(all, "Headers", "Payload")
 	for _, event := range all {
 		for name, value := range event.Headers {
 			event.Headers[name] = shownHeader(name, value)
 		}
 		if event.Name == "waybill.action" {
 			event.Payload = searchedError.ReplaceAll(event.Payload, []byte(`"error":"`+secrets.Hidden+`"`))
+		} else if event.Payload != nil {
+			event.Payload = bytes.Repeat([]byte(" "), len(event.Payload))
 		}
 	}
+	return all, err
+}
+
+func (c *concealed) FindEvents(ctx context.Context, search store.Search) ([]*waybill.Event, error) {
+	all, err := c.Store.FindEvents(ctx, search)
+	c.hideRest(all)
 	return all, err
 }
 

@@ -130,7 +130,7 @@ func TestOpenAPI(t *testing.T) {
 			var handler http.ServeMux // it finds the id in the path
 			handler.HandleFunc(v.method+" /api"+v.path, func(w http.ResponseWriter, r *http.Request) {
 				var err error
-				if answer, err = (&dashboard{Config: b.config}).newRequest(r, users["ada"], v, true).answer(w); err != nil {
+				if answer, err = newDashboard(b.config).newRequest(r, users["ada"], v, true).answer(w); err != nil {
 					t.Errorf("%s: %v", path, err)
 				}
 			})

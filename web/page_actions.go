@@ -111,10 +111,15 @@ func (r *request) filter(ctx context.Context) (st store.Store, filter store.Filt
 	case slices.ContainsFunc([]string{"first", "last", "example"}, r.Form.Has):
 		err = refuse("first, last and example need cause")
 	}
-	if q.Error == "" { // a count reveals nothing, and concealing would read each payload
-		return r.Config.Store, q.Filter, err
+	return r.storeToSelect(q), q.Filter, err
+}
+
+// storeToSelect returns a store that reads payloads only if it must compare errors with a search.
+func (r *request) storeToSelect(q query) store.Store {
+	if q.Error == "" {
+		return r.Config.Store
 	}
-	return r.Store, q.Filter, err
+	return r.Store
 }
 
 // failedWith returns the deliveries of a row on the page of errors.

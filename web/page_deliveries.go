@@ -113,7 +113,7 @@ var searchNameOf = map[ops.NameKind]string{
 
 // findWord leads to the search that a plain word means, or lets the user choose. It never replaces a typed word.
 func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
-	names, err := ops.FindNames(r.Context(), r.Config.Store, q.plain) // all users may see names
+	names, err := ops.FindNames(r.Context(), r.Config.Store, q.plain)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ func (r *request) searchInstead(search string) (any, error) {
 func (r *request) tabs(q query) (all []tab, err error) {
 	var counts map[waybill.Status]ops.StatusCount
 	if q.Error == "" || r.User.Payloads { // otherwise a count would reveal what the errors hide
-		if counts, err = ops.CountByStatus(r.Context(), r.Config.Store, q.Filter); err != nil {
+		if counts, err = ops.CountByStatus(r.Context(), r.storeToSelect(q), q.Filter); err != nil {
 			return nil, err
 		}
 	}

@@ -38,8 +38,6 @@ func incoming(r *request) (_ any, err error) {
 	return list, err
 }
 
-// The two changes only count rows, so they need no concealed store.
-
 func retryIncoming(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	n, err := ops.RetryIncoming(ctx, r.Config.Store, r.incomingFilter(), a)
 	return Change{Count: n, Text: counted(a, n, "incoming row", "incoming rows") + " tried again"}, err

@@ -134,7 +134,7 @@ func overview(r *request) (any, error) {
 }
 
 func (r *request) withPictures(o *Overview, shown chartRange) (*overviewPage, error) {
-	stages, err := o.whole.LaneStages(r.Context(), r.dashboard.Store) // they have no errors to conceal
+	stages, err := o.whole.LaneStages(r.Context(), r.dashboard.Store)
 	if err != nil {
 		return nil, err
 	}
@@ -167,9 +167,9 @@ func (r *request) currentOverview() (*Overview, error) {
 
 func (d *dashboard) concealedOverview(ctx context.Context) (sharedOverview, error) {
 	data, err := d.shared.get(ctx, question{}, func() (any, error) {
-		st := d.conceal()
+		st := d.storeFor(User{}).(*concealed)
 		o, err := d.readOverview(ctx, st)
-		return sharedOverview{o, !st.hid}, err
+		return sharedOverview{o, !st.hid.Load()}, err
 	})
 	if err != nil {
 		return sharedOverview{}, failure{http.StatusServiceUnavailable, err}

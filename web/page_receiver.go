@@ -51,7 +51,7 @@ func receiver(r *request) (any, error) {
 }
 
 func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverPage, error) {
-	details, err := report.Details(r.Context(), r.dashboard.Store, r.FormValue("name")) // it has no errors to conceal
+	details, err := report.Details(r.Context(), r.dashboard.Store, r.FormValue("name"))
 	if err != nil {
 		return nil, err
 	}

@@ -64,10 +64,10 @@ const timeout = 15 * time.Second
 
 // dashboard is the handler.
 type dashboard struct {
-	Config
-	routes http.ServeMux
-	shared shared
-	texts  concealedTexts
+	Config                  // its Store hides all texts whole, which is cheap: use it to count and to change
+	unconcealed store.Store // the application's store; pages get it only from storeFor
+	shared      shared
+	texts       concealedTexts
 
 	histories ops.Histories
 }
@@ -77,30 +77,46 @@ func New(config Config) (http.Handler, error) {
 	if config.Store == nil || config.Who == nil {
 		return nil, errors.New("web: Config.Store and Config.Who are required")
 	}
-	d := &dashboard{Config: config}
-	d.Logger = cmp.Or(d.Logger, slog.Default())
-	for _, v := range views() {
-		d.routes.Handle(v.method+" "+v.path, d.serve(v, asPage))
-		d.routes.Handle(v.method+" /api"+v.path, d.serve(v, asJSON))
+	var router http.ServeMux
+	for pattern, handler := range newDashboard(config).routes() {
+		router.Handle(pattern, handler)
 	}
-	d.routes.Handle("GET /static/", http.FileServerFS(files))
-	d.routes.HandleFunc("GET /api/openapi.yaml", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/yaml")
-		_, _ = w.Write(openAPI)
-	})
-	d.routes.HandleFunc("GET /api", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Location", "api/") // the redirect of ServeMux would lose the path to the dashboard
-		w.WriteHeader(http.StatusSeeOther)
-	})
-	d.routes.HandleFunc("GET /{page}", d.unknownPage)
-	changes := newLive(d.status)
-	d.routes.HandleFunc("GET /live", func(w http.ResponseWriter, r *http.Request) {
-		if _, known := d.user(w, r); known {
-			changes.ServeHTTP(w, r)
-		}
-	})
 	// Browsers say where a request comes from. Forms of other sites are refused.
-	return http.NewCrossOriginProtection().Handler(secure(cleanPath(&d.routes))), nil
+	return http.NewCrossOriginProtection().Handler(secure(cleanPath(&router))), nil
+}
+
+func newDashboard(config Config) *dashboard {
+	d := &dashboard{Config: config, unconcealed: config.Store}
+	d.Store = conceal(d.unconcealed, nil)
+	d.Logger = cmp.Or(d.Logger, slog.Default())
+	return d
+}
+
+// routes returns all handlers by their patterns.
+func (d *dashboard) routes() map[string]http.HandlerFunc {
+	changes := newLive(d.status)
+	all := map[string]http.HandlerFunc{
+		"GET /static/": http.FileServerFS(files).ServeHTTP,
+		"GET /api/openapi.yaml": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/yaml")
+			_, _ = w.Write(openAPI)
+		},
+		"GET /api": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Location", "api/") // the redirect of ServeMux would lose the path to the dashboard
+			w.WriteHeader(http.StatusSeeOther)
+		},
+		"GET /{page}": d.unknownPage,
+		"GET /live": func(w http.ResponseWriter, r *http.Request) {
+			if _, known := d.user(w, r); known {
+				changes.ServeHTTP(w, r)
+			}
+		},
+	}
+	for _, v := range views() {
+		all[v.method+" "+v.path] = d.serve(v, asPage)
+		all[v.method+" /api"+v.path] = d.serve(v, asJSON)
+	}
+	return all
 }
 
 // view is a page, and the same data as JSON.
@@ -159,11 +175,15 @@ type request struct {
 }
 
 func (d *dashboard) newRequest(r *http.Request, user User, v view, api bool) *request {
-	in := &request{Request: r, dashboard: d, User: user, view: v, api: api, Store: d.Store}
-	if !user.Payloads {
-		in.Store = d.conceal()
+	return &request{Request: r, dashboard: d, User: user, view: v, api: api, Store: d.storeFor(user)}
+}
+
+// storeFor returns the store as a user may see it.
+func (d *dashboard) storeFor(user User) store.Store {
+	if user.Payloads {
+		return d.unconcealed
 	}
-	return in
+	return conceal(d.unconcealed, &d.texts)
 }
 
 // failure is an error with the status that it has for a client.
@@ -193,8 +213,8 @@ const (
 	asJSON = true
 )
 
-func (d *dashboard) serve(v view, api bool) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+func (d *dashboard) serve(v view, api bool) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
 		user, known := d.user(w, r)
 		if !known {
 			return
@@ -208,7 +228,7 @@ func (d *dashboard) serve(v view, api bool) http.Handler {
 		_ = client.SetWriteDeadline(time.Now().Add(timeout)) // not every server has deadlines
 		defer client.SetWriteDeadline(time.Time{})           // the connection may serve another request
 		in.write(w, data, err)
-	})
+	}
 }
 
 // answer checks the request, and returns the data of its view.
