@@ -152,6 +152,28 @@ func (o *operations) reconnectAfter(err error) {
 	}
 }
 
+// reconnectAfterTx is reconnectAfter for a transaction that the application can have made read-only itself.
+func (o *operations) reconnectAfterTx(ctx context.Context, tx session, err error) {
+	if o.pool != nil && (sqlState(err) != "25006" || !o.acceptsWrites(ctx, tx)) {
+		o.reconnectAfter(err)
+	}
+}
+
+// acceptsWrites reports whether the server of a failed transaction accepts writes. That transaction can run no query.
+// From version 14 on, the server reports the two settings by itself. Otherwise another connection has to ask.
+func (o *operations) acceptsWrites(ctx context.Context, tx session) bool {
+	own, _ := tx.(pgxSession)
+	if tx, ok := own.conn.(pgx.Tx); ok && tx.Conn() != nil {
+		reported := tx.Conn().PgConn().ParameterStatus
+		if standby := reported("in_hot_standby"); standby != "" {
+			return standby == "off" && reported("default_transaction_read_only") == "off"
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // the pool can be full
+	defer cancel()
+	return holds(ctx, pgxSession{o.pool}, writableSQL)
+}
+
 // isUnusable reports whether the server accepts no writes, or no connections. The end of one
 // session (57P01) says nothing about the others.
 func isUnusable(err error) bool {

@@ -1,10 +1,12 @@
 package postgres
 
 import (
+	"database/sql"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -82,6 +84,40 @@ func TestReadOnlyDatabase(t *testing.T) {
 	b.alter("RESET default_transaction_read_only")
 	for name, fire := range fires {
 		b.until(name+" to work again", func() bool { return fire(stores[name]) == nil })
+	}
+}
+
+// The server accepts writes, so new connections would not help.
+func TestReadOnlyTransactionLeavesThePoolOpen(t *testing.T) {
+	t.Parallel()
+	b, ctx := setup(t, 1), t.Context()
+	for name, fire := range map[string]func(*Store, pgx.Tx) error{
+		"Fire":   func(s *Store, tx pgx.Tx) error { _, err := s.Fire(ctx, tx, orderPlaced{1}); return err },
+		"WithTx": func(s *Store, tx pgx.Tx) error { _, err := s.WithTx(tx).FireAll(ctx, orderPlaced{1}); return err },
+		"database/sql": func(s *Store, _ pgx.Tx) error {
+			tx := must(b.openSQL("pq").BeginTx(ctx, &sql.TxOptions{ReadOnly: true}))(t)
+			defer tx.Rollback()
+			_, err := s.Fire(ctx, waybill.FromSQL(tx), orderPlaced{1})
+			return err
+		},
+	} {
+		config := b.pool.Config()
+		config.MaxConns = 2
+		pool := newPoolOf(t, config)
+		s := b.open(pool, Options{})
+		var conn *pgx.Conn
+		err := pgx.BeginTxFunc(ctx, pool, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+			conn = tx.Conn()
+			return fire(s, tx)
+		})
+		idle := pool.AcquireAllIdle(ctx)
+		kept := slices.ContainsFunc(idle, func(c *pgxpool.Conn) bool { return c.Conn() == conn })
+		if sqlState(err) != "25006" || !kept {
+			t.Errorf("%s: %v, and the pool has kept its connection: %t", name, err, kept)
+		}
+		for _, c := range idle {
+			c.Release()
+		}
 	}
 }
 
