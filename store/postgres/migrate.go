@@ -28,10 +28,14 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 	if err != nil {
 		return false, fmt.Errorf("migrate: %w", err)
 	}
+	stepped := false
 	for range maxChanges {
 		var before schema.State
 		err := change(ctx, pool, options, func(tx changeTx) (err error) {
 			before, err = migrateOnce(ctx, tx, schema.Postgres(options.Namespace))
+			if err == nil && stepped && before.Current() {
+				err = warnOfReplicas(ctx, tx, options)
+			}
 			return err
 		})
 		switch {
@@ -44,11 +48,23 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 		case before.Current():
 			return changed, nil
 		}
-		changed = true
+		changed, stepped = true, stepped || before.Format < before.Newest
 		before.LogMigrated(options.Logger.With("schema", options.Namespace))
 	}
 	return changed, fmt.Errorf("migrate schema %q: the tables keep needing repairs: "+
 		"migrate again when their restore or replication has ended", options.Namespace)
+}
+
+// warnOfReplicas follows the last step, because only then do the publications list the new tables.
+func warnOfReplicas(ctx context.Context, tx changeTx, options Options) error {
+	const publicationsSQL = `SELECT DISTINCT pubname::text FROM pg_publication_tables WHERE schemaname = $1::text`
+	var publications []string
+	err := tx.run(ctx, query(&publications, scan.One, publicationsSQL, options.Namespace))
+	if len(publications) > 0 {
+		options.Logger.WarnContext(ctx, "logical replicas stop if they lack the new tables: "+
+			"migrate them and refresh their subscriptions, as in docs/operate/upgrade.md", "publications", publications)
+	}
+	return err
 }
 
 // Migrate calls the function Migrate with the store's pool and options.
