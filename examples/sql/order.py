@@ -1,6 +1,8 @@
 """Places an order in SQLite and fires its event, in one transaction.
 
     python3 order.py shop.db ada@example.com
+
+In production, check that sqlite3.sqlite_version is a safe one: see docs/sqlite.md.
 """
 
 import json

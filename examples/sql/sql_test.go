@@ -3,6 +3,7 @@ package sql_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -42,6 +43,66 @@ func TestTrigger(t *testing.T) {
 	})
 }
 
+// The example must stop each way of firing a forged event. Without the clause against it, that way must work.
+func TestTriggerFiresOnlyOrders(t *testing.T) {
+	t.Parallel()
+	example, page := read(t, "trigger.sql"), read(t, "../../docs/other-languages.md")
+	grants := regexp.MustCompile("(?m)^GRANT .*").FindAllString(page, -1)
+	const forge = `INSERT INTO waybill.incoming (name, payload) VALUES ('order.placed', '{"email": "forged"}')`
+	const placeOrder = `INSERT INTO orders (email) VALUES ('ada@example.com')`
+	for name, c := range map[string]struct{ without, statements, fired string }{
+		"insert":                {"", forge, ""},
+		"own table":             {"", ownTable, ""},
+		"own table, control":    {"REVOKE EXECUTE ON FUNCTION fire_order_placed() FROM PUBLIC;", ownTable, "forged"},
+		"own function":          {"", fmt.Sprintf(ownFunction, forge) + placeOrder, "ada@example.com"},
+		"own function, control": {searchPath, fmt.Sprintf(ownFunction, forge) + placeOrder, "forged,forged"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			url := services.Postgres(t) + "&options=-csearch_path%3Dpublic"
+			if _, err := wire.Migrate(t.Context(), wire.StoreOptions{URL: url}); err != nil {
+				t.Fatal(err)
+			}
+			owner, asOwner := services.PostgresRole(t, url)
+			app, asApp := services.PostgresRole(t, url)
+			defer services.PostgresExec(t, url, "DROP SCHEMA public CASCADE")      // the roles' objects depend on each other
+			services.PostgresExec(t, url, "GRANT ALL ON SCHEMA public TO PUBLIC;"+ // as before PostgreSQL 15
+				strings.ReplaceAll(strings.Join(grants, ""), "shop_python", owner))
+			services.PostgresExec(t, asOwner, strings.Replace(example, c.without, "", 1)+
+				"GRANT INSERT ON orders TO "+app+"; GRANT USAGE ON orders_id_seq TO "+app)
+
+			out, _ := exec.CommandContext(t.Context(), "psql", "-X", "-d", asApp, "-c", c.statements).CombinedOutput()
+			if strings.Contains(string(out), "permission denied") != (c.fired == "") {
+				t.Errorf("psql printed %s", out)
+			}
+			services.PostgresExec(t, url, fmt.Sprintf(expectFired, c.fired))
+		})
+	}
+	if !strings.Contains(page, searchPath) {
+		t.Errorf("the manual lacks %s", searchPath)
+	}
+}
+
+const (
+	searchPath = "SET search_path = pg_catalog, pg_temp"
+	ownTable   = `CREATE TEMP TABLE own (email text);
+		CREATE TRIGGER own AFTER INSERT ON own FOR EACH ROW EXECUTE FUNCTION fire_order_placed();
+		INSERT INTO own VALUES ('forged')`
+	ownFunction = `CREATE FUNCTION to_json(orders) RETURNS json LANGUAGE plpgsql
+		AS $$ BEGIN %s; RETURN '{"email": "forged"}'; END $$;`
+	expectFired = `DO $$ DECLARE fired text := COALESCE((SELECT string_agg(payload->>'email', ',') FROM waybill.incoming), '');
+		BEGIN ASSERT fired = '%s', 'fired: ' || fired; END $$`
+)
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
 func TestPython(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "shop.db")
@@ -51,11 +112,7 @@ func TestPython(t *testing.T) {
 // The role has only the grants of the page.
 func TestStatementsOfTheManual(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/other-languages.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(string(page), -1)
+	blocks := regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(read(t, "../../docs/other-languages.md"), -1)
 	short, withAllColumns, grants := blocks[0][1], blocks[1][1], blocks[2][1]
 	url := services.Postgres(t)
 	role, roleURL := services.PostgresRole(t, url)
@@ -63,6 +120,8 @@ func TestStatementsOfTheManual(t *testing.T) {
 		psql(t, url, "-c", strings.ReplaceAll(grants, "shop_python", role))
 		psql(t, roleURL, "-c", withAllColumns, "-c", short)
 	})
+	psql(t, roleURL, "-c", `DO $$ BEGIN ASSERT NOT EXISTS (SELECT FROM pg_class WHERE relnamespace = 'waybill'::regnamespace
+		AND relkind = 'r' AND relname <> 'subscription' AND has_table_privilege(oid, 'SELECT, UPDATE, DELETE')); END $$`)
 	psql(t, url, "-c", `DO $$ BEGIN ASSERT EXISTS (SELECT FROM waybill.event WHERE dedupe_key = 'order-7-paid'); END $$`)
 }
 
