@@ -147,3 +147,25 @@ func checkYAML(t *testing.T, path string, data []byte) {
 		}
 	}
 }
+
+// The hardening must also fit the commands of receivers, and a file that all processes share.
+func TestDeployFilesFitCommandsAndSQLite(t *testing.T) {
+	t.Parallel()
+	const relay, worker = "waybill-relay@.service", "waybill-worker.service"
+	for _, c := range []struct {
+		file, line string
+		want       int
+	}{
+		{worker, `MemoryDenyWriteExecute=`, 0}, // it kills runtimes with a JIT, such as Node.js
+		{relay, `MemoryDenyWriteExecute=`, 0},  // with --backend local:, a relay runs the commands
+		{worker, `User=waybill$`, 1}, {relay, `User=waybill$`, 1},
+		{worker, `SystemCallErrorNumber=EPERM$`, 1}, {relay, `SystemCallErrorNumber=EPERM$`, 1},
+		{"compose.yaml", `build:`, 1}, {"compose.yaml", `x-waybill:.*\n(  .*\n)*  build:`, 0}, // parallel builds collide
+		{"compose.yaml", `tmpfs: \[/tmp\]`, 1}, {"kubernetes.yaml", `- {name: tmp, mountPath: /tmp}`, 1},
+	} {
+		text, err := os.ReadFile("../deploy/" + c.file)
+		if got := len(regexp.MustCompile(`(?m)^ *`+c.line).FindAll(text, -1)); err != nil || got != c.want {
+			t.Errorf("%s has %s %d times, want %d: %v", c.file, c.line, got, c.want, err)
+		}
+	}
+}

@@ -15,7 +15,7 @@ COPY . .
 ENV CGO_ENABLED=0
 RUN go build -trimpath -ldflags="-s -w" -o /out/ ./cmd/bridge ./cmd/worker
 
-FROM gcr.io/distroless/static-debian12:nonroot
+FROM gcr.io/distroless/static-debian13:nonroot
 COPY --from=build /out/bridge /out/worker /usr/local/bin/
 USER nonroot:nonroot
 CMD ["bridge", "--help"]

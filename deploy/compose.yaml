@@ -11,7 +11,7 @@ name: waybill
 
 x-waybill: &waybill
   image: waybill
-  build: {context: .., dockerfile: deploy/Dockerfile}
+  pull_policy: never # the service migrate builds it
   volumes:
     - ./receivers.yaml:/etc/waybill/receivers.yaml:ro
   environment:
@@ -19,6 +19,7 @@ x-waybill: &waybill
     WAYBILL_BACKEND: redis://redis:6379/0
     WAYBILL_RECEIVERS: /etc/waybill/receivers.yaml
   read_only: true
+  tmpfs: [/tmp] # for the commands of receivers
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
@@ -47,6 +48,7 @@ services:
 
   migrate:
     <<: *waybill
+    build: {context: .., dockerfile: deploy/Dockerfile}
     command: [bridge, migrate]
     depends_on:
       postgres: {condition: service_healthy}

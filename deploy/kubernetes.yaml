@@ -129,5 +129,7 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: receivers, mountPath: /etc/waybill, readOnly: true}
+            - {name: tmp, mountPath: /tmp} # for the commands of receivers
       volumes:
+        - {name: tmp, emptyDir: {}}
         - {name: receivers, configMap: {name: waybill}}
