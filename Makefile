@@ -1,5 +1,5 @@
-# You need only Go and make. Targets that use PostgreSQL, Redis or RabbitMQ install them from
-# Debian packages, and start them on loopback.
+# The build and the demo need only Go and make. Targets that use servers start them on loopback, and as root
+# install the Debian packages that CONTRIBUTING.md lists.
 
 GO     ?= go
 BIN    ?= bin

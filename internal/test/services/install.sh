@@ -56,7 +56,7 @@ install_missing() {
 	elif [ "${#must[@]}" -gt 0 ]; then
 		die "missing ${must[*]}: run 'apt-get install ${want[*]}' as root, or set WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP to your own servers"
 	else
-		say "missing ${want[*]}: some tests need them"
+		say "some tests will fail without ${want[*]}: run 'apt-get install ${want[*]}' as root"
 	fi
 }
 
