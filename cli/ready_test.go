@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -58,7 +59,7 @@ func TestDocumentedGrants(t *testing.T) {
 	web, asWeb := services.PostgresRole(t, owner)
 	grants := strings.NewReplacer("shop_worker", worker, "shop_reader", reader, "shop_web", web).Replace(
 		documented(t, "operate/postgres.md", "(?s)```sql\n(.*?)-- and if their deliveries have unique keys"))
-	services.PostgresExec(t, owner, grants)
+	services.PostgresExec(t, owner, grants+"REVOKE SELECT ON waybill.subscription FROM PUBLIC") // as the page allows
 
 	b.store = asReader
 	b.succeeds("fire", "e", "--payload", "{}", "--dedupe-key", "k", "--store", asWeb)
@@ -69,6 +70,11 @@ func TestDocumentedGrants(t *testing.T) {
 	if text := b.succeeds("status", "--json").out + log.String(); strings.Contains(text, "denied") {
 		t.Errorf("a grant is missing: %s", text)
 	}
+	_, asOther := services.PostgresRole(t, owner)
+	b.fails(1, []string{"permission denied"}, "list", "--store", asOther)
+	b.fails(1, []string{"permission denied"}, "list", "--store", asWeb)
+	b.fails(1, []string{"permission denied"}, "fire", "e", "--payload", "{}", "--store", asReader)
+	b.fails(1, []string{"permission denied"}, "pause", "mail", "--reason", "test", "--store", asReader)
 	for privilege, command := range map[string]string{
 		"DELETE ON waybill.delivery": "run", "UPDATE ON waybill.delivery": "relay", "INSERT ON waybill.history": "worker",
 		"INSERT ON public.river_job": "run", "USAGE ON SEQUENCE public.river_job_id_seq": "run",
@@ -123,6 +129,14 @@ func TestDocumentedRedisUser(t *testing.T) {
 	}
 	if n := strings.Count(log.String(), "noeviction"); n != 1 {
 		t.Errorf("%d warnings about the policy, want 1", n)
+	}
+
+	shop := redis.NewClient(&redis.Options{Addr: options.Addr, Username: "shop", Password: "secret", ReadTimeout: time.Minute})
+	defer shop.Close()
+	for _, command := range [][]any{{"GET", "session:1"}, {"PUBLISH", "news", "x"}, {"FLUSHALL"}, {"CONFIG", "GET", "dir"}} {
+		if err := shop.Do(t.Context(), command...).Err(); err == nil || !strings.Contains(err.Error(), "NOPERM") {
+			t.Errorf("%v: got %v, want NOPERM", command, err)
+		}
 	}
 
 	do("ACL SETUSER shop resetkeys ~asynq:{waybill-mail}:*") // the default lane has no receivers

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -141,6 +143,28 @@ func TestCheckWithoutPermissionToDeclare(t *testing.T) {
 	limited.consume(t, 2, r.handle)
 	limited.enqueue(t, messages(1, 5))
 	r.await(t, messages(1, 5))
+}
+
+func TestDocumentedPermissions(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/backends/rabbitmq.md")
+	wantNoError(t, err)
+	rules := regexp.MustCompile(`set_permissions .* '(.*)' '(.*)' '(.*)'`).FindStringSubmatch(string(page))
+	b := setup(t, amqp.Options{}, "")
+	limited := &testBundle{url: services.BrokerOf(t, b.url).User(rules[1], rules[2], rules[3])}
+	limited.Backend = open(t, limited.url, amqp.Options{})
+	wantNoError(t, limited.Check(t.Context(), queue))
+	var r receiver
+	limited.consume(t, 2, r.handle)
+	limited.enqueue(t, messages(1, 5))
+	r.await(t, messages(1, 5))
+
+	_, err = b.connect(t).QueueDeclare("billing", true, false, false, false, nil)
+	wantNoError(t, err)
+	_, _, err = limited.connect(t).Get("billing", true)
+	wantError(t, err, "403")
+	_, err = limited.connect(t).QueueDelete("billing", false, false, false)
+	wantError(t, err, "403")
 }
 
 func TestEnqueueWithoutPermission(t *testing.T) {

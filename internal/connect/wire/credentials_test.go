@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -59,6 +60,21 @@ func TestNewConnectionsUseTheCurrentCredentials(t *testing.T) {
 	must(err)
 	defer st.Close()
 	must(st.Check(ctx))
+
+	for wrong, want := range map[string]string{
+		"sslrootcert=" + url.QueryEscape(services.NewCertificates(t).Authority): "unknown authority",
+		"sslmode=disable": "pg_hba.conf",
+	} {
+		name, _, _ := strings.Cut(wrong, "=")
+		refused, err := openPool(ctx, regexp.MustCompile(name+"=[^&]*").ReplaceAllLiteralString(address, wrong), "command", 1)
+		if err == nil {
+			err = refused.Ping(ctx)
+			refused.Close()
+		}
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("with %s: %v, want %q", wrong, err, want)
+		}
+	}
 
 	rotate("second-secret")
 	poll.Until(t, "a login of the commands", func() bool { return pool.Ping(ctx) == nil })
