@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -56,9 +54,7 @@ func (o *operations) LockKeys(ctx context.Context, events func(each func(event a
 	if o.tx == nil || !slices.ContainsFunc(o.registry.Receivers(""), isOrdered) {
 		return nil
 	}
-	if tx, ok := o.tx.handle.(pgx.Tx); ok {
-		ctx = waybill.WithTx(ctx, tx)
-	}
+	ctx = withTargetsTx(ctx, o.tx.handle)
 	var keys orderedKeys
 	err := events(func(event any) error {
 		plan, err := o.registry.Plan(ctx, event)

@@ -176,8 +176,10 @@ func (s *Store) WithTx(tx waybill.Tx) *Store { return s.operations.withTx(tx).st
 // outside a receiver, and if the receiver's store is not of this package.
 func StoreFrom(ctx context.Context) *Store { return store.As[*Store](ctx) }
 
-// TxFrom returns the transaction of waybill.WithTx. Inside the targets function of OnEach it is
-// the transaction of Fire. It is nil if that is not a pgx.Tx.
+// TxFrom returns the transaction of waybill.WithTx, or nil if that is not a pgx.Tx.
+//
+// Inside the targets function of OnEach it is the transaction of Fire or of the relay. If Fire got one of
+// database/sql, the result supports Query, QueryRow and Exec.
 func TxFrom(ctx context.Context) pgx.Tx {
 	tx, _ := waybill.TxFrom(ctx).(pgx.Tx)
 	return tx

@@ -214,6 +214,9 @@ func sessionOf(tx waybill.Tx) (session, any, error) {
 	if tx == nil {
 		return nil, nil, store.ErrNoTx
 	}
+	if tx, ok := tx.(targetsTx); ok {
+		return sqlSession{tx.conn}, tx.conn, nil
+	}
 	if tx, ok := tx.(pgx.Tx); ok {
 		return pgxSession{tx}, tx, nil
 	}
