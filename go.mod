@@ -28,6 +28,7 @@ require (
 	go.yaml.in/yaml/v4 v4.0.0 // the first stable release
 	golang.org/x/crypto v0.45.0
 	golang.org/x/sync v0.22.0 // required by pgx, through x/text
+	golang.org/x/sys v0.42.0
 	golang.org/x/term v0.37.0
 	google.golang.org/protobuf v1.36.10
 	modernc.org/sqlite v1.51.0 // older ones lose a database in memory when a query is cancelled
@@ -67,7 +68,6 @@ require (
 	github.com/tidwall/sjson v1.2.5 // indirect
 	github.com/yuin/gopher-lua v1.1.1 // indirect
 	go.opentelemetry.io/otel/metric v1.28.0 // indirect
-	golang.org/x/sys v0.42.0 // indirect
 	golang.org/x/text v0.41.0 // indirect
 	golang.org/x/time v0.14.0 // indirect
 	gopkg.in/yaml.v3 v3.0.1 // indirect

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // hideMemory prevents that programs of the same user read the environment and the memory of
@@ -18,10 +21,51 @@ var hideMemory = sync.OnceFunc(func() {
 	_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_DUMPABLE, 0, 0)
 })
 
+// prepare covers the time before tieToThisProcess, which needs the id of a running program. If this process is
+// killed in that time, the kernel kills the program. A process that the program has already started survives, but
+// it finds the whole payload. Call started after cmd.Start.
+func prepare(cmd *exec.Cmd, payload []byte) (started func(), err error) {
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
+	stdin, err := filledInput(payload)
+	if err != nil {
+		return nil, fmt.Errorf("prepare its standard input: %w", err)
+	}
+	cmd.Stdin = stdin
+	return func() { stdin.Close() }, nil
+}
+
+// largestPipe is the default of /proc/sys/fs/pipe-max-size.
+const largestPipe = 1 << 20
+
+// filledInput returns a pipe that contains the payload, or a file in memory if no pipe is large enough. A pipe comes
+// first, because some programs accept nothing else.
+func filledInput(payload []byte) (*os.File, error) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer writer.Close()
+	if size, _ := unix.FcntlInt(writer.Fd(), unix.F_SETPIPE_SZ, min(len(payload), largestPipe)); size >= len(payload) {
+		_, _ = writer.Write(payload) // it has room, and an open reader
+		return reader, nil
+	}
+	reader.Close()
+	fd, err := unix.MemfdCreate("payload", unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, err
+	}
+	file := os.NewFile(uintptr(fd), "payload")
+	if _, err := file.WriteAt(payload, 0); err != nil {
+		file.Close()
+		return nil, err
+	}
+	return file, nil
+}
+
 // tieToThisProcess makes the kernel kill the leader's group when this process ends, also by SIGKILL.
 // Call untie in any case.
 //
-// Pdeathsig would kill only the leader, and not the programs that a script has started. Instead, this
+// Pdeathsig kills only the leader, and not the programs that a script has started. So this
 // process keeps both ends of an unused pipe. When the kernel closes one end, it signals the owner of the
 // other end, see O_ASYNC in fcntl(2). Here the owner is the group, and the signal is SIGKILL.
 func tieToThisProcess(leader *os.Process) (untie func(), err error) {

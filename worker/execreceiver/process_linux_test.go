@@ -29,6 +29,9 @@ func TestProgramCannotReadTheEnvironmentOfTheWorker(t *testing.T) {
 		if err := run(t, shell(t, script+` >&2; exit 1`), delivery()); err == nil || !strings.Contains(err.Error(), "Permission denied") {
 			t.Errorf("the program reads the environment: %v", err)
 		}
+		if err := run(t, shell(t, `grep -q test.count /proc/$PPID/cmdline`), delivery()); err != nil {
+			t.Errorf("the program cannot read the arguments, so the manual's warning is wrong: %v", err)
+		}
 		return
 	}
 	worker := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.count=1")

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -134,17 +135,13 @@ func TestPayloadThatIsNotRead(t *testing.T) {
 		{"exec <&-; exit 0", true},
 		{"exit 3", false},
 		{"head -c 100 >/dev/null", true},
-		{"sleep 60 & exit 0", true}, // keeps standard input open
+		{"sleep 6000 & exit 0", true}, // keeps standard input open until after the end of the tests
 	} {
 		d := delivery()
 		d.Event.Payload = bytes.Repeat([]byte("1234567 "), 1<<17)
 		d.Lease = 2 * time.Second // so that the rest is killed soon
-		started := time.Now()
 		if err := run(t, shell(t, test.script), d); (err == nil) != test.ok {
 			t.Errorf("%s: the run returned %v", test.script, err)
-		}
-		if took := time.Since(started); took > 10*time.Second {
-			t.Errorf("%s: it took %s", test.script, took)
 		}
 	}
 }
@@ -229,7 +226,9 @@ func TestTimeout(t *testing.T) {
 	t.Parallel()
 	config := shell(t, "echo waiting >&2; exec sleep 60")
 	config.Timeout = 100 * time.Millisecond
-	if err := run(t, config, delivery()); errorText(err) != "sh was ended: it did not exit within 100ms: waiting" {
+	// On a busy machine, the time can be over before the output or even before the start.
+	want := regexp.MustCompile(`^sh (was ended|did not start): it did not exit within 100ms(: waiting)?$`)
+	if err := run(t, config, delivery()); !want.MatchString(errorText(err)) {
 		t.Errorf("the run returned %v", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -49,6 +50,8 @@ func (c *command) run(ctx context.Context, d *waybill.Delivery) error {
 	cmd.WaitDelay = killDelay(d.Lease)
 	ownGroup(cmd)
 	hideMemory()
+	runtime.LockOSThread() // Linux kills the program when the thread that has started it ends: see prepare
+	defer runtime.UnlockOSThread()
 	untie, err := c.start(ctx, cmd, d.Event.Payload)
 	if err != nil {
 		return fmt.Errorf("%s did not start: %w", c.Command[0], err)
@@ -72,13 +75,13 @@ func (c *command) run(ctx context.Context, d *waybill.Delivery) error {
 	return c.outcome(ctx, cmd.ProcessState, &stderr)
 }
 
-// start starts the program. The program gets its payload only after its end is tied to the end of
-// this process, so that it cannot work beside the next run.
+// start starts the program, and ties its end to the end of this process, so that it cannot work beside the next run.
 func (c *command) start(ctx context.Context, cmd *exec.Cmd, payload []byte) (untie func(), err error) {
-	stdin, err := cmd.StdinPipe()
+	started, err := prepare(cmd, payload)
 	if err != nil {
 		return nil, err
 	}
+	defer started()
 	if err := cmd.Start(); err != nil {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -93,10 +96,6 @@ func (c *command) start(ctx context.Context, cmd *exec.Cmd, payload []byte) (unt
 		c.logger(ctx).WarnContext(ctx, "the command would go on if the worker is killed",
 			"command", c.Command[0], "error", err)
 	}
-	go func() {
-		defer stdin.Close()
-		_, _ = stdin.Write(payload) // the program need not read it, and cmd.Wait ends the write
-	}()
 	return untie, nil
 }
 

@@ -1,0 +1,3 @@
+package execreceiver
+
+var KillDelay = killDelay
