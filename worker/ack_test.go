@@ -516,3 +516,24 @@ func TestLongRetryAfterStopsOnlyItsReceiver(t *testing.T) {
 		}
 	})
 }
+
+// The time since the first deferral can be that of a pause. A short limit afterwards must not use up all attempts.
+func TestDeferralThatCountsWaitsForTheBackoff(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := setup(t, receiver("a", func(context.Context, *waybill.Delivery) error { return waybill.Defer(time.Second) }))
+		b.fail("Pause", func(context.Context) error { return nil })
+		b.start()
+		messages := b.claim(1)
+		b.deliver(t.Context(), messages...)
+		time.Sleep(25 * time.Hour)
+		for range 30 {
+			b.deliver(t.Context(), b.claimDue(store.ClaimRequest{})...)
+			time.Sleep(2 * time.Second)
+		}
+		b.stop()
+		if rows := b.store.Rows(); len(rows) != 1 {
+			t.Error("the delivery has failed after a minute of deferrals")
+		}
+	})
+}
