@@ -17,6 +17,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli/internal/reload"
+	"github.com/waybill-go/waybill/internal/engine/roundtrip"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 )
@@ -91,7 +92,7 @@ func (c *collector) post(ctx context.Context, body []byte) (retryAt time.Time, e
 		return time.Time{}, errors.New("the URL of the collector makes no valid request")
 	}
 	request.Header = c.headers.Clone()
-	response, err := c.currentTransport().RoundTrip(request)
+	response, err := roundtrip.Do(c.currentTransport(), request)
 	if err != nil {
 		return time.Now(), errors.New(c.secrets.Hide(cmp.Or(context.Cause(ctx), err).Error()))
 	}

@@ -159,3 +159,38 @@ func TestCollectorUsesTheCurrentCertificates(t *testing.T) {
 		renew()
 	}
 }
+
+// The collector answers with HTTP/2, and then stops reading. Its connection accepts no further write.
+func TestUploadEndsIfTheCollectorStopsReading(t *testing.T) {
+	server := httptest.NewUnstartedServer(nil)
+	server.EnableHTTP2 = true
+	server.Config.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){
+		"h2": func(_ *http.Server, conn *tls.Conn, _ http.Handler) {
+			io.WriteString(conn, "\x00\x00\x06\x04\x00\x00\x00\x00\x00\x00\x04\x40\x00\x00\x00") // SETTINGS with a wide window
+			io.WriteString(conn, "\x00\x00\x04\x08\x00\x00\x00\x00\x00\x40\x00\x00\x00")         // WINDOW_UPDATE
+			io.CopyN(io.Discard, conn, 100_000)
+			time.Sleep(200 * time.Millisecond) // the upload fills the buffers
+			const status200, data = "\x00\x00\x01\x01\x04\x00\x00\x00\x01\x88", "\x00\x00\x01\x00\x00\x00\x00\x00\x01x"
+			io.WriteString(conn, status200+data)
+			<-t.Context().Done()
+		},
+	}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", server.URL)
+	t.Setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "500")
+	c, err := collectorFromEnv()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.currentTransport().TLSClientConfig = server.Client().Transport.(*http.Transport).TLSClientConfig
+	ended := make(chan error, 1)
+	go func() {
+		ended <- c.UploadTraces(t.Context(), []*tracepb.ResourceSpans{{SchemaUrl: strings.Repeat("x", 8<<20)}})
+	}()
+	select {
+	case <-ended:
+	case <-time.After(20 * time.Second):
+		t.Error("the upload did not end")
+	}
+}
