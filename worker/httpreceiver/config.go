@@ -37,7 +37,8 @@
 // or change the POST into a GET.
 //
 // If a connection of earlier requests ends without an answer, the request is repeated once on a new
-// connection, in the same attempt.
+// connection, in the same attempt. With HTTP/2 this also applies to a new connection, but not to a stream
+// that the destination resets.
 //
 // If the answer comes before the whole payload is sent, the worker goes on sending for up to half of the
 // timeout. With HTTP/2 it cannot, so such a destination must read the payload before it answers.
@@ -81,7 +82,8 @@ type Config struct {
 	URL string
 	// Method is POST, PUT or PATCH. Defaults to POST.
 	Method string
-	// Headers are sent as well. They can replace Content-Type and User-Agent.
+	// Headers are sent as well. They can replace Content-Type and User-Agent. With HTTP/1.1 their names keep
+	// their spelling, except Host, Accept-Encoding and Expect.
 	Headers map[string]string
 	// Timeout limits a request with its answer. Defaults to 30s.
 	Timeout time.Duration
@@ -92,7 +94,7 @@ type Config struct {
 	// has a connection.
 	Client *http.Client
 	// Sign has the secrets that sign each request by Standard Webhooks: one, or two during a rotation.
-	// A secret is "whsec_" and then 24 to 64 random bytes in base64.
+	// A secret is "whsec_" and then 24 to 64 random bytes in base64. Empty ones are ignored, unless all are empty.
 	Sign []string
 }
 
@@ -115,10 +117,11 @@ func New(config Config) (run func(ctx context.Context, d *waybill.Delivery) erro
 	}
 	return func(ctx context.Context, d *waybill.Delivery) error {
 		answer, err := sender.Send(ctx, d)
+		limited := answer.Status == http.StatusTooManyRequests || answer.Status == http.StatusServiceUnavailable
 		switch {
 		case answer.Status == http.StatusGone:
 			return waybill.Permanent(err)
-		case answer.Wait > 0:
+		case limited && answer.Wait > 0:
 			return fmt.Errorf("%w: %w", err, waybill.Defer(answer.Wait))
 		}
 		return err

@@ -27,7 +27,7 @@ func TestNewRefusesWrongConfigurations(t *testing.T) {
 		{"no scheme", httpreceiver.Config{URL: "sink.example/hook"}, "url does not begin with http:// or https://"},
 		{"other scheme", httpreceiver.Config{URL: "ftp://ann:topsecret@sink.example"}, "url does not begin with http:// or https://"},
 		{"secret as the scheme", httpreceiver.Config{URL: "topsecret:token"}, "url does not begin with http:// or https://"},
-		{"line break", httpreceiver.Config{URL: at + "/topsecret\n"}, "url has a line break or another control character, perhaps at its end: remove it"},
+		{"line break", httpreceiver.Config{URL: at + "/top\nsecret"}, "url has a line break or another control character: remove it"},
 		{"no host", httpreceiver.Config{URL: "http:///hook"}, "url has no host"},
 		{"slash in the password", httpreceiver.Config{URL: "http://ann:top/secret@sink.example"}, "url is not valid"},
 		{"wrong port", httpreceiver.Config{URL: "http://ann:topsecret@sink.example:http"}, "url is not valid"},

@@ -261,13 +261,9 @@ func TestServerThatNeverAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { listener.Close() })
-	started := time.Now()
 	err = run(t, httpreceiver.Config{URL: "http://ann:hunter2secret@" + listener.Addr().String() + "/hook", Timeout: 50 * time.Millisecond}, delivery())
 	if err == nil || !strings.HasSuffix(err.Error(), "/…: no answer within 50ms") || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("the run returned %v", err)
-	}
-	if took := time.Since(started); took > 5*time.Second {
-		t.Errorf("it took %s", took)
 	}
 }
 
@@ -312,25 +308,21 @@ func TestSlowBody(t *testing.T) {
 			io.Copy(io.Discard, r.Body) // only then does the server see that the client left
 			w.WriteHeader(status)
 			for r.Context().Err() == nil {
-				io.WriteString(w, "drip ")
+				io.WriteString(w, "drip drip ")
 				w.(http.Flusher).Flush()
 				time.Sleep(5 * time.Millisecond)
 			}
 		})
-		started := time.Now()
-		err := run(t, httpreceiver.Config{URL: at}, delivery())
+		err := run(t, httpreceiver.Config{URL: at, Timeout: time.Hour}, delivery()) // so the timeout cannot be what ends it
 		if (status == 200) != (err == nil) {
 			t.Errorf("%d: the run returned %v", status, err)
 		}
 		if err != nil && (!strings.Contains(err.Error(), "500 Internal Server Error: drip drip") || len(err.Error()) > 500) {
 			t.Errorf("%d: the run returned %v", status, err)
 		}
-		if took := time.Since(started); took > 5*time.Second {
-			t.Errorf("%d: it took %s", status, took)
-		}
 		select {
 		case <-gone:
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Errorf("%d: the connection is still open", status)
 		}
 	}

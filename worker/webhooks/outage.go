@@ -17,8 +17,18 @@ const (
 
 // outage is the failures of an endpoint since its last success.
 type outage struct {
-	first, last time.Time
-	failures    int
+	last     time.Time
+	length   time.Duration
+	failures int
+}
+
+// add counts a failure, and the time since the last one up to longestGap.
+func (o *outage) add(at time.Time, longestGap time.Duration) {
+	if o.failures > 0 {
+		o.length += min(at.Sub(o.last), longestGap)
+	}
+	o.last = at
+	o.failures++
 }
 
 func (o outage) isDown() bool { return o.failures >= downAfter }
@@ -26,8 +36,7 @@ func (o outage) isDown() bool { return o.failures >= downAfter }
 // pause is a tenth of the outage so far. So a single failure costs a second, and a day needs about 160 tries.
 // The age of the delivery limits the outage, because another process may have had a success since its start.
 func (o outage) pause(age time.Duration) time.Duration {
-	length := min(o.last.Sub(o.first), age)
-	return min(max(length/10, time.Second), longestPause).Round(time.Second)
+	return min(max(min(o.length, age)/10, time.Second), longestPause).Round(time.Second)
 }
 
 // outages has the outage of each endpoint that fails, as this process has seen it.
@@ -41,7 +50,7 @@ type outages struct {
 }
 
 // add counts a failure.
-func (all *outages) add(id string) outage {
+func (all *outages) add(id string, longestGap time.Duration) outage {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byID == nil {
@@ -52,14 +61,22 @@ func (all *outages) add(id string) outage {
 		all.sweptAt = now
 		maps.DeleteFunc(all.byID, func(_ string, o outage) bool { return now.Sub(o.last) >= forgetAfter })
 	}
-	o, known := all.byID[id]
-	if !known {
-		o.first = now
-	}
-	o.last = now
-	o.failures++
+	o := all.byID[id]
+	o.add(now, longestGap)
 	all.byID[id] = o
 	return o
+}
+
+// lengthen makes an outage at least that long, and returns its length. That is 0 if it has ended.
+func (all *outages) lengthen(id string, length time.Duration) time.Duration {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	o, known := all.byID[id]
+	if known {
+		o.length = max(o.length, length)
+		all.byID[id] = o
+	}
+	return o.length
 }
 
 func (all *outages) end(id string) {

@@ -230,3 +230,98 @@ func TestStatusHasAProblemOnlyIfAllEndpointsFail(t *testing.T) {
 		})
 	}
 }
+
+func TestRetryAfterAppliesToEachStatusThatPostpones(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(b *testBundle) {
+		statuses := map[string]int{"429": 429, "502": 502, "503": 503, "504": 504, "500": 500}
+		b.answer = func(id string, _ int) int { return statuses[id] }
+		b.retryAfter = "120"
+		b.start()
+		b.fire(0, 20, "429", "502", "503", "504", "500")
+		time.Sleep(100 * time.Second)
+		for id, status := range statuses {
+			most := defaultConcurrency
+			if status == 500 { // it postpones only when the endpoint is down
+				most += downAfter
+			}
+			if n := len(b.requestsTo(id)); n > most {
+				b.Errorf("endpoint %s got %d requests, want at most %d", id, n, most)
+			}
+		}
+	})
+}
+
+// The endpoint fails for some seconds after a wait that is longer than GiveUpAfter, and in some cases also before it.
+func TestOwnWaitDoesNotCountAgainstTheEndpoint(t *testing.T) {
+	t.Parallel()
+	const wait = 12 * time.Minute
+	for _, how := range []string{"pause", "stop", "restart"} {
+		for _, failsBefore := range []bool{false, true} {
+			t.Run(fmt.Sprint(how, " ", failsBefore), func(t *testing.T) {
+				t.Parallel()
+				simulate(t, func(b *testBundle) {
+					b.options.GiveUpAfter = 10 * time.Minute
+					b.answer = func(string, int) int {
+						if b.elapsed() < wait+time.Minute {
+							return http.StatusServiceUnavailable
+						}
+						return http.StatusOK
+					}
+					stop := b.start()
+					if failsBefore {
+						b.fire(0, 20, "a")
+						time.Sleep(10 * time.Second)
+					}
+					if how != "pause" {
+						stop()
+					} else if _, err := ops.PauseKey(b.Context(), b.store, "webhooks", "a", wait, operator); err != nil {
+						b.Fatal(err)
+					}
+					if time.Sleep(time.Second); !failsBefore {
+						b.fire(0, 20, "a")
+					}
+					time.Sleep(wait)
+					if how == "restart" {
+						b.receiver.outages = outages{}
+					}
+					if how != "pause" {
+						b.start()
+					}
+					time.Sleep(5 * time.Minute)
+					b.wantDeliveries(waybill.Succeeded, 20)
+				})
+			})
+		}
+	}
+}
+
+func TestDeadEndpointIsGivenUpAlthoughWorkersRestart(t *testing.T) {
+	t.Parallel()
+	for _, status := range []int{refuses, http.StatusInternalServerError} {
+		t.Run(fmt.Sprint(status), func(t *testing.T) {
+			t.Parallel()
+			simulate(t, func(b *testBundle) {
+				const giveUpAfter = 5 * time.Minute
+				b.options.GiveUpAfter = giveUpAfter
+				b.options.Backoff = waybill.Backoff{Base: time.Second}
+				b.options.MaxAttempts = 1000
+				b.answer = func(string, int) int { return status }
+				calls := b.countGiveUps("", nil)
+				for n := 0; calls.Load() == 0; n += 50 {
+					if b.elapsed() >= 2*giveUpAfter {
+						b.Fatalf("nothing is given up after %s", b.elapsed())
+					}
+					b.fire(n, n+50, "a")
+					stop := b.start()
+					time.Sleep(giveUpAfter / 3)
+					stop()
+					b.receiver.outages = outages{}
+				}
+				if b.elapsed() < giveUpAfter {
+					b.Errorf("a delivery is given up after %s", b.elapsed())
+				}
+			})
+		})
+	}
+}

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker/internal/post"
 )
 
@@ -17,6 +20,8 @@ const (
 	longestRetryAfter = time.Hour
 	// giveUpAgainAfter is the wait if Options.GiveUp has failed, or a run had no time left for it.
 	giveUpAgainAfter = 5 * time.Minute
+	// proxyWait is the wait if the proxy cannot be used.
+	proxyWait = 30 * time.Second
 )
 
 // receiver runs the deliveries to all endpoints.
@@ -37,8 +42,7 @@ func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
 	endpoint, err := r.lookup(ctx, d.Target)
 	if errors.Is(err, ErrDeleted) {
 		r.outages.end(d.Target)
-		d.Answer = "not sent: " + ErrDeleted.Error()
-		return nil
+		return waybill.Permanent(fmt.Errorf("%snot sent: %w or disabled", stored.EndpointError, ErrDeleted))
 	}
 	if err != nil {
 		err = fmt.Errorf("look up the endpoint: %w", err)
@@ -59,16 +63,41 @@ func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
 		}
 		return err
 	}
-	outage := r.outages.add(d.Target)
+	if errors.Is(err, post.ErrProxy) {
+		return fmt.Errorf("%w: %w", err, waybill.Defer(proxyWait))
+	}
+	outage := r.outages.add(d.Target, r.longestGap())
 	age := d.ClaimedAt.Sub(d.DueAt)
 	switch {
-	case answer.Status == http.StatusGone, isLastAttempt(d), outage.isDown() && age >= r.options.GiveUpAfter:
+	case answer.Status == http.StatusGone, isLastAttempt(d), age >= r.options.GiveUpAfter && r.isDead(ctx, d, outage):
 		return r.giveUp(ctx, d, err)
 	case isUnavailable(answer.Status), outage.isDown() && d.DeferredAt.IsZero():
 		wait := max(outage.pause(age), min(answer.Wait, longestRetryAfter))
 		return fmt.Errorf("%s%w: %w", stored.EndpointError, err, waybill.Defer(wait))
 	}
 	return fmt.Errorf("%s%w", stored.EndpointError, err)
+}
+
+// longestGap is the most that the time between two failures adds to an outage. A longer gap is the sender's own
+// wait, such as a pause or a stopped worker, and the endpoint may have worked in it.
+func (r *receiver) longestGap() time.Duration { return r.options.GiveUpAfter / 10 }
+
+// isDead reports whether an endpoint has been failing for GiveUpAfter. This process may have seen only the end of
+// the outage, so the delivery's history counts too.
+func (r *receiver) isDead(ctx context.Context, d *waybill.Delivery, seen outage) bool {
+	st := store.From(ctx)
+	if seen.isDown() && seen.length < r.options.GiveUpAfter && st != nil {
+		runs, _ := st.History(ctx, store.HistoryFilter{Delivery: d.ID, Limit: -1}) // after an error, the next run asks again
+		var recorded outage
+		for _, run := range slices.Backward(runs) {
+			if run.EndedAt.After(d.DueAt) && strings.HasPrefix(run.Error, stored.EndpointError) { // a retry moves DueAt
+				recorded.add(run.EndedAt, r.longestGap())
+			}
+		}
+		recorded.add(d.ClaimedAt, r.longestGap())
+		seen.length = r.outages.lengthen(d.Target, recorded.length)
+	}
+	return seen.isDown() && seen.length >= r.options.GiveUpAfter
 }
 
 func (r *receiver) send(ctx context.Context, d *waybill.Delivery, endpoint Endpoint) (post.Answer, error) {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
 // countGiveUps sets Options.GiveUp. Each call must be for endpoint "a", with that text in its cause.
@@ -124,28 +126,55 @@ func TestLastAttemptThatRunsOutOfTimeStaysOwed(t *testing.T) {
 	})
 }
 
-func TestDeletedEndpointGetsNoMoreRequests(t *testing.T) {
+func TestRetrySendsAllThatADisabledEndpointHasMissed(t *testing.T) {
 	t.Parallel()
-	simulate(t, func(b *testBundle) {
-		b.answer = func(string, int) int { return http.StatusGone }
-		calls := b.countGiveUps("410", nil)
-		b.lookupErr = func(id string) error {
-			if calls.Load() > 0 { // GiveUp has disabled it
-				return fmt.Errorf("endpoint %s: %w", id, ErrDeleted)
+	for _, status := range []int{http.StatusGone, http.StatusServiceUnavailable} {
+		simulate(t, func(b *testBundle) {
+			var repaired atomic.Bool
+			b.answer = func(_ string, n int) int {
+				if n == 0 || repaired.Load() {
+					return http.StatusOK
+				}
+				return status
 			}
-			return nil
-		}
-		b.start()
-		b.fire(0, 50, "a")
-		time.Sleep(time.Minute)
-		requests := len(b.requestsTo("a"))
-		if requests > defaultConcurrency {
-			b.Errorf("the endpoint got %d requests", requests)
-		}
-		b.wantDeliveries(waybill.Failed, requests)
-		b.wantDeliveries(waybill.Succeeded, 50-requests)
-	})
+			b.options.GiveUpAfter = time.Minute
+			calls := b.countGiveUps(fmt.Sprint(status), nil)
+			b.lookupErr = func(id string) error {
+				if calls.Load() > 0 && !repaired.Load() { // GiveUp has disabled it
+					return fmt.Errorf("endpoint %s: %w", id, ErrDeleted)
+				}
+				return nil
+			}
+			b.start()
+			b.fire(0, 1, "a")
+			time.Sleep(time.Second)
+			b.fire(1, 21, "a")
+			time.Sleep(5 * time.Minute)
+			b.wantDeliveries(waybill.Succeeded, 1)
+			b.wantDeliveries(waybill.Failed, 20)
+			if calls.Load() > defaultConcurrency {
+				b.Errorf("GiveUp was called %d times", calls.Load())
+			}
+			report, err := ops.Status(b.Context(), b.store, nil)
+			if err != nil || len(report.Problems) != 1 || !strings.Contains(fmt.Sprint(report.Problems), "not sent") {
+				b.Errorf("got the problems %+v and %v, want one about deliveries that were not sent", report.Problems, err)
+			}
+			b.Logf("%+v", report.Problems)
+
+			repaired.Store(true)
+			if _, err := ops.Retry(b.Context(), b.store, store.Filter{Receiver: "webhooks", Target: "a"}, operator); err != nil {
+				b.Fatal(err)
+			}
+			time.Sleep(2 * time.Minute)
+			b.wantDeliveries(waybill.Succeeded, 21)
+			if n := len(b.accepted("a")); n != 21 {
+				b.Errorf("the endpoint has accepted %d requests, want each of the 21 once", n)
+			}
+		})
+	}
 }
+
+var operator = ops.Action{By: "ann", Reason: "test"}
 
 func TestOptionsKeepTheirOtherDefaults(t *testing.T) {
 	t.Parallel()

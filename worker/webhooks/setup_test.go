@@ -46,8 +46,9 @@ const (
 // testBundle has a relay and a worker in simulated time. It is also their transport, so it needs no network.
 type testBundle struct {
 	*testing.T
-	store *sqlite.Store
-	began time.Time
+	store    *sqlite.Store
+	began    time.Time
+	receiver *receiver
 
 	// A test sets these before start.
 	options    Options
@@ -79,7 +80,8 @@ func (b *testBundle) open() {
 	}
 	reg := waybill.NewRegistry()
 	waybill.Declare[order](reg, "order.placed")
-	register(reg, "webhooks", endpointsOf, &receiver{lookup: lookup, options: b.options.withDefaults(), transport: b})
+	b.receiver = &receiver{lookup: lookup, options: b.options.withDefaults(), transport: b}
+	register(reg, "webhooks", endpointsOf, b.receiver)
 	b.store = sqlitetest.Memory(b, reg)
 }
 

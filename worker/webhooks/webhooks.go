@@ -5,7 +5,7 @@
 //
 // A request is a POST of the payload, byte for byte, with a signature by Standard Webhooks. It has no header of the
 // event, no trace and no id of a row. So that a customer cannot reach your internal network, a request goes only to
-// a public address, without a proxy, and redirects are not followed.
+// a public address, and redirects are not followed.
 //
 // An endpoint that is down gets few requests. Its deliveries wait in the database, and other endpoints do not wait
 // for it. docs/webhooks.md has the rules.
@@ -31,7 +31,8 @@ type Options struct {
 	// Options are those of every receiver. Four of them differ:
 	//
 	//   - Timeout limits a request with its answer. Defaults to 15s.
-	//   - GiveUpAfter is how long a delivery waits for an endpoint that is down. Defaults to 3 days.
+	//   - GiveUpAfter is how long an endpoint can fail before its deliveries of that age are given up. Defaults to
+	//     3 days. A time without requests, such as a pause, counts for at most a tenth of it.
 	//   - Backoff defaults to a minute, doubling up to 6h: 3 days in all.
 	//   - Flow.PerKey limits each endpoint. Defaults to 2 requests at a time, and 10 a second.
 	waybill.Options
@@ -45,23 +46,31 @@ type Options struct {
 	//   - GiveUp fails in all attempts of a delivery that is older than GiveUpAfter.
 	//   - One of the application's functions panics in the last attempt.
 	//   - The lookup takes more than 30s in the last attempt, and the delivery has been postponed for GiveUpAfter.
+	//   - The proxy cannot be used for GiveUpAfter, and then in all attempts.
+	//   - The lookup returns ErrDeleted.
 	//   - The payload cannot be decoded, or the delivery crashes its workers again and again.
 	GiveUp func(ctx context.Context, id string, cause error) error
 	// AllowNetworks are exceptions from the rule that addresses must be public. Each customer can send
 	// requests to all ports of these addresses.
 	AllowNetworks []netip.Prefix
+	// DenyNetworks are refused, even if they are public or in AllowNetworks. List your own public addresses here.
+	DenyNetworks []netip.Prefix
+	// Proxy is the URL of a proxy for all requests, as in "http://user:password@proxy.internal:3128". Its own address
+	// can be private. The worker still looks up and checks the address of an endpoint. It then asks for a tunnel to
+	// that address with CONNECT, also for http://. If the proxy cannot be used, deliveries wait for it.
+	Proxy string
 }
 
 // Endpoint is where a customer receives events.
 type Endpoint struct {
 	// URL can have a user and a password. Errors contain only its scheme and host.
 	URL string
-	// Secrets sign each request: one, or two during a rotation. See NewSecret.
+	// Secrets sign each request: one, or two during a rotation. Empty ones are ignored. See NewSecret.
 	Secrets []string
 }
 
-// ErrDeleted is the result of a lookup for an endpoint that gets no more requests. Its deliveries then
-// succeed without one.
+// ErrDeleted is the result of a lookup for an endpoint that gets no more requests. Its deliveries then fail
+// without a request, and without a call of GiveUp. A retry sends them after the endpoint has been enabled again.
 var ErrDeleted = errors.New("the endpoint is deleted")
 
 // NewSecret returns a random secret for an endpoint, in the form that the standard's libraries read.
@@ -99,8 +108,9 @@ func On[T any](
 	if len(opts) > 0 {
 		options = opts[0]
 	}
-	check := func(address string) error { return checkAddress(address, options.AllowNetworks) }
-	r := &receiver{lookup: lookup, options: options.withDefaults(), transport: post.Guarded(check)}
+	options = options.withDefaults()
+	transport := post.Guarded(options.checkAddress, options.Proxy, options.Timeout)
+	r := &receiver{lookup: lookup, options: options, transport: transport}
 	register(reg, key, endpoints, r)
 }
 

@@ -1,6 +1,7 @@
 package post
 
 import (
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"net/http"
@@ -45,6 +46,27 @@ func parseHeaders(configured map[string]string) (http.Header, error) {
 		headers.Set(canonical, strings.TrimSpace(value))
 	}
 	return headers, nil
+}
+
+// respell gives headers their configured names, because some destinations compare the case. It leaves out those
+// that net/http would no longer find.
+func respell(headers http.Header, names []string) {
+	for _, name := range names {
+		canonical := http.CanonicalHeaderKey(name)
+		if name == canonical || slices.Contains([]string{"Host", "Accept-Encoding", "Expect"}, canonical) {
+			continue
+		}
+		headers[name] = headers[canonical]
+		delete(headers, canonical)
+		if canonical == "User-Agent" {
+			headers.Set(canonical, "") // or net/http adds its own
+		}
+	}
+}
+
+func basicAuth(user *url.Userinfo) string {
+	password, _ := user.Password()
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password))
 }
 
 func isControl(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }

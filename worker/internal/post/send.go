@@ -22,6 +22,7 @@ type Sender struct {
 	url       *url.URL
 	method    string
 	headers   http.Header
+	names     []string // of the configured headers, in their spelling
 	timeout   time.Duration
 	transport http.RoundTripper // not a client, because its errors quote URLs
 	keys      signingKeys
@@ -33,7 +34,7 @@ type Sender struct {
 // Answer is what a destination has answered. It is zero if there was no answer.
 type Answer struct {
 	Status int
-	Wait   time.Duration // what the Retry-After of a 429 or 503 asks for
+	Wait   time.Duration // what the Retry-After of a failure asks for
 }
 
 // Send sends one request, and sets d.Answer. It returns an error unless the status is 2xx.
@@ -54,11 +55,14 @@ func (s *Sender) Send(ctx context.Context, d *waybill.Delivery) (Answer, error) 
 	if request.Header["Accept"] == nil { // some firewalls refuse requests without it
 		request.Header.Set("Accept", "*/*")
 	}
+	respell(request.Header, s.names)
 
 	response, err := roundTrip(s.transport, request)
 	switch {
 	case err == nil:
 		return s.read(d, response, stop)
+	case errors.Is(err, ErrProxy):
+		return Answer{}, fmt.Errorf("%s: %w", s.name, err)
 	case ctx.Err() != nil:
 		return Answer{}, fmt.Errorf("%s: %w", s.name, context.Cause(ctx))
 	case errors.Is(err, io.EOF):
@@ -113,10 +117,8 @@ func (s *Sender) read(d *waybill.Delivery, response *http.Response, stop context
 	if excerpt := s.excerpt(string(body), err != nil || len(body) == maxBody); excerpt != "" {
 		text += ": " + excerpt
 	}
-	switch {
-	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
-		answer.Wait = retryAfter(response.Header)
-	case status >= 300 && status <= 399:
+	answer.Wait = retryAfter(response.Header)
+	if status >= 300 && status <= 399 {
 		if location, err := response.Location(); err == nil {
 			to := s.excerpt(place(location), false)
 			if location.Scheme == s.url.Scheme && location.Host == s.url.Host {

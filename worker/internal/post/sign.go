@@ -27,9 +27,13 @@ const (
 
 type signingKeys [][]byte
 
-// parseKeys decodes secrets. It also refuses configured headers that a signature would replace.
+// parseKeys decodes secrets. It skips empty ones beside others, because the old secret is empty outside a rotation.
+// It also refuses configured headers that a signature would replace.
 func parseKeys(secrets []string, configured http.Header) (keys signingKeys, err error) {
 	for i, secret := range secrets {
+		if trim(secret) == "" && trim(strings.Join(secrets, "")) != "" {
+			continue
+		}
 		key, fault := parseKey(secret)
 		if fault != "" {
 			return nil, fmt.Errorf("secret %d %s: use %s and then the output of `openssl rand -base64 32`",
@@ -47,8 +51,12 @@ func parseKeys(secrets []string, configured http.Header) (keys signingKeys, err 
 
 // parseKey returns the key of a secret, or what is wrong with it.
 func parseKey(secret string) (key []byte, fault string) {
-	encoded, hasPrefix := strings.CutPrefix(strings.TrimSpace(secret), SecretPrefix)
+	encoded, hasPrefix := strings.CutPrefix(trim(secret), SecretPrefix)
+	encoded = strings.NewReplacer("-", "+", "_", "/").Replace(encoded) // the alphabet for URLs
 	key, err := base64.StdEncoding.DecodeString(encoded)
+	if err != nil { // Strict refuses most secrets that have lost more than their padding
+		key, err = base64.RawStdEncoding.Strict().DecodeString(encoded)
+	}
 	switch {
 	case encoded == "":
 		return nil, "is empty"
@@ -62,10 +70,10 @@ func parseKey(secret string) (key []byte, fault string) {
 	return key, ""
 }
 
-// encoded returns the secrets without their prefix.
+// encoded returns the secrets without their prefix and padding.
 func (keys signingKeys) encoded() (texts []string) {
 	for _, key := range keys {
-		texts = append(texts, base64.StdEncoding.EncodeToString(key))
+		texts = append(texts, base64.RawStdEncoding.EncodeToString(key), base64.RawURLEncoding.EncodeToString(key))
 	}
 	return texts
 }

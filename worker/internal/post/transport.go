@@ -3,16 +3,17 @@ package post
 import (
 	"context"
 	"crypto/tls"
-	"errors"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/engine/roundtrip"
 )
 
 // maxAge is how long a connection is used for new requests. Without it, steady traffic would
@@ -33,8 +34,13 @@ var shared http.RoundTripper = &transport{
 
 // Guarded returns a transport that passes each address to check, after the lookup of the host and before it
 // connects. So a host cannot have one address for the check and another one for the request. The transport
-// uses no proxy, because check would then get only the proxy's address.
-func Guarded(check func(address string) error) http.RoundTripper {
+// ignores the proxy of the environment, because check would then get only the proxy's address.
+//
+// With a proxy, each connection is a tunnel through it. timeout is that of a request.
+func Guarded(check func(address string) error, proxy string, timeout time.Duration) http.RoundTripper {
+	if proxy != "" {
+		return &transport{dial: tunnel{proxy, check, min(dialTimeout, timeout/2)}.dial}
+	}
 	control := func(_, address string, _ syscall.RawConn) error { return check(address) }
 	return &transport{dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: keepAlive, Control: control}).DialContext}
 }
@@ -72,12 +78,11 @@ func (t *transport) latest() *http.Transport {
 			MaxIdleConnsPerHost:    64,
 			IdleConnTimeout:        30 * time.Second,
 			MaxResponseHeaderBytes: 64 << 10,
+			HTTP2:                  &http.HTTP2Config{WriteByteTimeout: maxAge}, // for writes outside a request
 		}
 	}
 	return t.current
 }
-
-var errRepeat = errors.New("the request must be repeated")
 
 // roundTrip sends a request, and repeats it once on a new connection if an old one has ended.
 //
@@ -85,27 +90,31 @@ var errRepeat = errors.New("the request must be repeated")
 // request that crashes the destination would arrive on each of them. With HTTP/2, net/http
 // waits for seconds after a GOAWAY, and does not repeat a request after a lost connection.
 func roundTrip(transport http.RoundTripper, request *http.Request) (*http.Response, error) {
-	var reused, answered, refused atomic.Bool
+	var reused, answered atomic.Bool
 	first := request.WithContext(httptrace.WithClientTrace(request.Context(), &httptrace.ClientTrace{
 		GotConn: func(info httptrace.GotConnInfo) {
-			reused.Store(info.Reused || isHTTP2(info.Conn)) // HTTP/2 calls an old connection new until its first request
+			if info.Reused || isHTTP2(info.Conn) { // HTTP/2 calls an old connection new until its first request
+				reused.Store(true)
+			}
 		},
 		GotFirstResponseByte: func() { answered.Store(true) },
 	}))
-	first.GetBody = func() (io.ReadCloser, error) { // the transport calls it to repeat the request
-		refused.Store(true)
-		return nil, errRepeat
-	}
-	response, err := transport.RoundTrip(sentWhole(first))
-	ended := refused.Load() || reused.Load() && !answered.Load()
-	if err == nil || !ended || request.Context().Err() != nil {
+	first.GetBody = nil // so the transport cannot repeat the request
+	response, err := roundtrip.Do(transport, sentWhole(first))
+	if err == nil || !reused.Load() || answered.Load() || isReset(err) || request.Context().Err() != nil {
 		return response, err
 	}
 	second := request.Clone(request.Context())
 	if second.Body, err = request.GetBody(); err != nil {
 		return nil, err
 	}
-	return withNewConnections(transport).RoundTrip(sentWhole(second))
+	return roundtrip.Do(withNewConnections(transport), sentWhole(second))
+}
+
+// isReset reports whether a destination has ended a stream of HTTP/2 that it may have processed. net/http exports
+// no type for this error.
+func isReset(err error) bool {
+	return strings.Contains(err.Error(), "stream error") && !strings.Contains(err.Error(), "REFUSED_STREAM")
 }
 
 func isHTTP2(conn net.Conn) bool {

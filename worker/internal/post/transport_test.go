@@ -123,7 +123,7 @@ func TestHostileAnswersGiveShortErrors(t *testing.T) {
 // A request cannot show this, because net/http never uses a proxy for a listener on loopback.
 func TestOnlyTheSharedTransportUsesAProxy(t *testing.T) {
 	t.Parallel()
-	guarded := Guarded(func(string) error { return nil }).(*transport)
+	guarded := Guarded(func(string) error { return nil }, "", time.Second).(*transport)
 	if guarded.latest().Proxy != nil || withNewConnections(guarded).(*http.Transport).Proxy != nil {
 		t.Error("a guarded transport has a proxy")
 	}
