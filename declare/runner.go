@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,17 +53,27 @@ func (r *runner) http(s *section) func(context.Context, *waybill.Delivery) error
 	return run
 }
 
-// signingSecrets reads one secret, or a list of them.
+// signingSecrets reads one secret, or a list of them. Only one of the list must have a value, because there is no
+// old secret outside a rotation.
 func (r *runner) signingSecrets(s *section) (values []string) {
 	if s.has("sign") && s.fields["sign"].value.Kind != yaml.ScalarNode {
 		values = s.list("sign")
 	} else if secret, ok := s.scalar("sign"); ok {
 		values = []string{secret}
 	}
+	hasValue := slices.ContainsFunc(values, func(secret string) bool { return !r.isUnset(secret) })
 	for i, secret := range values {
-		values[i] = r.expand(s, "sign", secret)
+		if values[i] = ""; !hasValue || !r.isUnset(secret) {
+			values[i] = r.expand(s, "sign", secret)
+		}
 	}
 	return values
+}
+
+// isUnset reports whether a text is only a reference to a variable without a value.
+func (r *runner) isUnset(text string) bool {
+	name := strings.Trim(text, "${}")
+	return text == "${"+name+"}" && reference.FindString(text) == text && r.trim(os.Getenv(name)) == ""
 }
 
 func (r *runner) exec(s *section) func(context.Context, *waybill.Delivery) error {

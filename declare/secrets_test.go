@@ -153,7 +153,7 @@ func TestNoSecretInErrorsOfTheFile(t *testing.T) {
 		for _, receiver := range []string{
 			"http: '" + value + "'",
 			"http: '" + value + "://sink.example'",
-			"http: 'http://" + value + "\t'",
+			"http: 'http://" + value + "\t/'",
 			"http: 'http://sink.example:" + value + "'",
 			"http: {url: 'http://sink.example', method: '" + value + "'}",
 			"http: {url: 'http://sink.example', headers: {X: \"" + value + "\\nx\"}}",
@@ -173,14 +173,14 @@ func TestWrongSigningSecretsAreRefusedAndNotShown(t *testing.T) {
 	t.Parallel()
 	secret := secretVariables["WAYBILL_DECLARE_SIGN"]
 	for sign, want := range map[string]string{
-		"''":                                   "http.sign: secret 1 is empty",
-		"[]":                                   "http.sign: use a list with at least one value",
-		"zq7password":                          "http.sign: secret 1 does not begin with whsec_",
-		"[S, whsec_zq7-_qz8]":                  "http.sign: secret 2 is not valid base64",
-		"'S S'":                                "http.sign: secret 1 is not valid base64",
-		"whsec_zq7short":                       "http.sign: secret 1 has 6 bytes instead of 24 to 64",
-		secret + strings.Repeat("A", 56):       "http.sign: secret 1 has 66 bytes instead of 24 to 64",
-		"[S, '${WAYBILL_DECLARE_NONE}']":       "http.sign: the environment variable WAYBILL_DECLARE_NONE is not set",
+		"''":                             "http.sign: secret 1 is empty",
+		"[]":                             "http.sign: use a list with at least one value",
+		"zq7password":                    "http.sign: secret 1 does not begin with whsec_",
+		"[S, whsec_zq7.!qz8]":            "http.sign: secret 2 is not valid base64",
+		"'S S'":                          "http.sign: secret 1 is not valid base64",
+		"whsec_zq7short":                 "http.sign: secret 1 has 6 bytes instead of 24 to 64",
+		secret + strings.Repeat("A", 56): "http.sign: secret 1 has 66 bytes instead of 24 to 64",
+		"['${WAYBILL_DECLARE_NONE}', '${WAYBILL_DECLARE_NO_OTHER}']": "http.sign: the environment variable WAYBILL_DECLARE_NONE is not set",
 		"S, S":                                 "http.[hidden]: unknown field",
 		"[${WAYBILL_DECLARE_SIGN}]":            "a value with ${NAME} needs quotes",
 		"{S: S}":                               "http.sign: use a list",
@@ -192,5 +192,28 @@ func TestWrongSigningSecretsAreRefusedAndNotShown(t *testing.T) {
 			t.Errorf("sign: %s: got %v, want %s", sign, err, want)
 		}
 		wantNoSecret(t, sign, fmt.Sprint(err))
+	}
+}
+
+func TestSigningListNeedsOnlyOneOfItsVariables(t *testing.T) {
+	t.Parallel()
+	signatures := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		signatures <- r.Header.Get("Webhook-Signature")
+	}))
+	defer server.Close()
+	for _, list := range []string{
+		"['${WAYBILL_DECLARE_SIGN}', '${WAYBILL_DECLARE_NONE}']", "['${WAYBILL_DECLARE_NONE}', '${WAYBILL_DECLARE_SIGN}']",
+	} {
+		reg, err := load(t, "receivers:\n- key: a\n  event: x\n  http: {url: '"+server.URL+"', sign: "+list+"}\n")
+		if err == nil {
+			err = run(t, reg, "a")
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", list, err)
+		}
+		if got := <-signatures; strings.Count(got, "v1,") != 1 {
+			t.Errorf("%s: got the signatures %q, want one", list, got)
+		}
 	}
 }
