@@ -87,7 +87,8 @@ func (r *receiver) longestGap() time.Duration { return r.options.GiveUpAfter / 1
 func (r *receiver) isDead(ctx context.Context, d *waybill.Delivery, seen outage) bool {
 	st := store.From(ctx)
 	if seen.isDown() && seen.length < r.options.GiveUpAfter && st != nil {
-		runs, _ := st.History(ctx, store.HistoryFilter{Delivery: d.ID, Limit: -1}) // after an error, the next run asks again
+		// After an error the delivery stays owed, and its next run asks again.
+		runs, _ := st.History(ctx, store.HistoryFilter{Delivery: d.ID, Limit: -1})
 		var recorded outage
 		for _, run := range slices.Backward(runs) {
 			if run.EndedAt.After(d.DueAt) && strings.HasPrefix(run.Error, stored.EndpointError) { // a retry moves DueAt

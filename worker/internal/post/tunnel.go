@@ -55,9 +55,9 @@ func (t tunnel) connect(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProxy, err)
 	}
-	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address, Header: http.Header{}}
+	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address}
 	if proxy.User != nil {
-		request.Header.Set("Proxy-Authorization", basicAuth(proxy.User))
+		request.Header = http.Header{"Proxy-Authorization": {basicAuth(proxy.User)}}
 	}
 	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
 	_ = request.Write(conn) // after a failure, the read fails too
