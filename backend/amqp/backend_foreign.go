@@ -29,7 +29,7 @@ var ownID = regexp.MustCompile(`^\d+/\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$`)
 func (c *consumer) hold(ctx context.Context, s *subscription, d amqp.Delivery) {
 	c.quiet.WarnContext(ctx, "foreign messages stay in the lane's queue: give the lane its own queue",
 		"message_id", d.MessageId)
-	s.cancel()
+	s.cancel(ctx)
 	select {
 	case s.foreign <- d:
 	case <-s.dead: // RabbitMQ returns the messages of a closed connection

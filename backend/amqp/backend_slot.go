@@ -19,7 +19,7 @@ const (
 	// ackAfter is the longest time without an acknowledgement. RabbitMQ closes a channel
 	// after 30 minutes without one.
 	ackAfter      = 10 * time.Minute
-	cancelTimeout = 3 * time.Second
+	cancelTimeout = 3 * time.Second // during a stop
 )
 
 // slot runs one handler after the other, until the session fails or ctx ends. It first waits
@@ -87,14 +87,18 @@ func requeue(d amqp.Delivery) {
 }
 
 // cancel ends the subscription and returns unhandled messages to the queue.
-func (s *subscription) cancel() {
+func (s *subscription) cancel(ctx context.Context) {
 	s.waiting.remove(s)
 	s.channel.requests.RLock()
 	defer s.channel.requests.RUnlock()
 	if !s.alive() {
 		return
 	}
-	ctx, stop := withTimeout(context.Background(), cancelTimeout)
+	timeout := callTimeout
+	if ctx.Err() != nil {
+		timeout = cancelTimeout
+	}
+	ctx, stop := withTimeout(context.WithoutCancel(ctx), timeout)
 	defer stop()
 	err := s.call(ctx, "cancel a subscription", func() error {
 		if err := s.channel.Cancel(s.tag, noWait); err != nil {
@@ -119,7 +123,7 @@ func (c *consumer) receive(ctx context.Context, s *subscription) {
 		s.waiting.add(s)
 		select {
 		case <-ctx.Done():
-			s.cancel()
+			s.cancel(ctx)
 			return
 		case d, ok := <-s.deliveries:
 			s.waiting.remove(s)
@@ -131,7 +135,7 @@ func (c *consumer) receive(ctx context.Context, s *subscription) {
 				s.fail(errCancelled)
 				return
 			case ctx.Err() != nil:
-				s.cancel()
+				s.cancel(ctx)
 				requeue(d)
 				return
 			case !c.deliver(ctx, s, d, &failures):
@@ -159,7 +163,7 @@ func (c *consumer) deliver(ctx context.Context, s *subscription, d amqp.Delivery
 	acked := make(chan struct{})
 	long := time.AfterFunc(c.backend.ackAfter, func() {
 		defer close(acked)
-		s.cancel() // first, so that the busy slot gets no other message
+		s.cancel(ctx) // first, so that the busy slot gets no other message
 		acknowledge(d)
 	})
 	err := c.handle(ctx, message)
@@ -175,7 +179,7 @@ func (c *consumer) deliver(ctx context.Context, s *subscription, d amqp.Delivery
 	}
 	stopping := ctx.Err() != nil
 	if stopping {
-		s.cancel() // first, so that no other message arrives
+		s.cancel(ctx) // first, so that no other message arrives
 	}
 	if err != nil {
 		requeue(d)

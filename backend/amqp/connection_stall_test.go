@@ -213,3 +213,22 @@ func delay(slow uint32, by time.Duration) func(uint32, []byte) ([]byte, time.Dur
 		return answer, 0
 	}
 }
+
+// A long run cancels its subscription. Only a stop is a reason to give up a slow connection early.
+func TestSlowCancelKeepsTheConnection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := &peer{alter: delay(methodCancel, cancelTimeout+time.Second)}
+		b := p.open(t, "amqp")
+		b.ackAfter = time.Second
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		err := b.Consume(ctx, "queue", 1, func(ctx context.Context, _ waybill.Message) error {
+			<-ctx.Done()
+			return nil
+		})
+		if err != nil || p.count(methodHeader) != 1 || p.count(methodAck) != 1 {
+			t.Errorf("%d connections and %d acknowledgements, %v", p.count(methodHeader), p.count(methodAck), err)
+		}
+	})
+}
