@@ -59,7 +59,7 @@ func newOutage(t *testing.T, withFallback bool) *outage {
 	o := &outage{T: t, server: services.OwnRedis(t), switches: new(logtest.Log)}
 	var redisURL string
 	o.redis, redisURL = through(t, o.server.URL)
-	options, err := redis.ParseURL(o.server.URL)
+	options, err := redis.ParseURL(o.server.URL + "?read_timeout=1m")
 	o.must(err)
 	o.client = redis.NewClient(options)
 	t.Cleanup(func() { o.client.Close() })

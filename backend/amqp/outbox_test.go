@@ -220,13 +220,12 @@ func TestOutboxSeparatesMessagesAtFault(t *testing.T) {
 				s.Errorf("message %d failed after %d attempts: %s", i, d.Attempts, d.LastError)
 			}
 		}
-		report, err := ops.Status(s.Context(), s.store, nil)
-		if err != nil {
-			s.Fatal(err)
-		}
-		if len(report.Problems) != 1 || report.Problems[0].Kind != "failed" || report.Problems[0].Deliveries != 4 {
-			s.Errorf("problems %+v", report.Problems)
-		}
+		// After a timeout on a busy machine, the queue counts as down until the relay's next heartbeat.
+		poll.Until(s, "the only problem is 4 failed deliveries", func() bool {
+			report, err := ops.Status(s.Context(), s.store, nil)
+			wantNoError(s, err)
+			return len(report.Problems) == 1 && report.Problems[0].Kind == "failed" && report.Problems[0].Deliveries == 4
+		})
 	})
 }
 

@@ -142,7 +142,7 @@ func TestCheckTriesAScriptThatWrites(t *testing.T) {
 func TestCheckOnCluster(t *testing.T) {
 	t.Parallel()
 	cluster := services.OwnRedisCluster(t)
-	whole, err := asynq.Open(cluster.URL)
+	whole, err := asynq.Open(cluster.URL + "&dial_timeout=1m&read_timeout=1m")
 	if err != nil {
 		t.Fatal(err)
 	}

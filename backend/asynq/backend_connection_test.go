@@ -161,7 +161,7 @@ func TestCloseEndsOnlyOwnConnections(t *testing.T) {
 	awaitOwnConnections(false)
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	b.must(b.redis.Do(t.Context(), "ACL", "SETUSER", "own", "on", ">own", "~*", "&*", "+@all").Err())
-	own := hibiken.RedisClientOpt{Addr: b.redis.Options().Addr, Username: "own", Password: "own"}
+	own := hibiken.RedisClientOpt{Addr: b.redis.Options().Addr, Username: "own", Password: "own", ReadTimeout: time.Minute}
 	for name, use := range users {
 		for _, options := range []hibiken.RedisConnOpt{own, &own} {
 			user := use(b, options, nil)

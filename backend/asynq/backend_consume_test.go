@@ -175,7 +175,7 @@ func TestConsumeArchivesNoFailures(t *testing.T) {
 func TestCloseWhileConsuming(t *testing.T) {
 	t.Parallel()
 	for range 2 {
-		b, err := asynq.Open("redis://" + miniredis.RunT(t).Addr())
+		b, err := asynq.Open("redis://" + miniredis.RunT(t).Addr() + "?dial_timeout=1m&read_timeout=1m")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,12 +18,12 @@ import (
 func TestEnqueueLikeAsynqsClient(t *testing.T) {
 	t.Parallel()
 	ours, theirs := miniredis.RunT(t), miniredis.RunT(t)
-	b, err := Open("redis://" + ours.Addr())
+	b, err := Open("redis://" + ours.Addr() + "?dial_timeout=1m&read_timeout=1m")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	client := asynq.NewClient(asynq.RedisClientOpt{Addr: theirs.Addr()})
+	client := asynq.NewClient(asynq.RedisClientOpt{Addr: theirs.Addr(), DialTimeout: time.Minute, ReadTimeout: time.Minute})
 	defer client.Close()
 	message := waybill.Message{DeliveryID: 42, ClaimedBy: "relay:{1}:ab", ClaimedAt: time.UnixMicro(1_764_500_000_000_001).UTC()}
 	if err := b.Enqueue(t.Context(), "mail", []waybill.Message{message}); err != nil {

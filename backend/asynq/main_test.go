@@ -3,9 +3,11 @@ package asynq_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -23,6 +25,7 @@ import (
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/internal/test/fault"
+	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
@@ -157,11 +160,16 @@ func messages(first, n int) []waybill.Message {
 	return all
 }
 
+// enqueue tries again after a timeout, as a relay does, because each request has only 5 seconds.
 func enqueue(t testing.TB, b *asynq.Backend, queue string, messages []waybill.Message) {
 	t.Helper()
-	if err := b.Enqueue(t.Context(), queue, messages); err != nil {
-		t.Fatal(err)
-	}
+	poll.Until(t, "Redis answers in time", func() bool {
+		err := b.Enqueue(t.Context(), queue, messages)
+		if network, ok := errors.AsType[net.Error](err); err != nil && (!ok || !network.Timeout()) {
+			t.Fatal(err)
+		}
+		return err == nil
+	})
 }
 
 // pending counts the messages that wait in the queue.

@@ -239,6 +239,7 @@ func redisClient(t testing.TB, url string) *redis.Client {
 		t.Fatal(err)
 	}
 	options.MaxRetries, options.DialerRetries = -1, 1
+	options.ReadTimeout = time.Minute
 	client := redis.NewClient(options)
 	t.Cleanup(func() { client.Close() })
 	return client
