@@ -14,11 +14,14 @@ import (
 func NewFailover(o *redis.FailoverOptions) *redis.Client {
 	o.ContextTimeoutEnabled = true
 	client := redis.NewFailoverClient(o)
-	client.AddHook(sentinels{o})
+	client.AddHook(sentinels{o, client})
 	return client
 }
 
-type sentinels struct{ *redis.FailoverOptions }
+type sentinels struct {
+	*redis.FailoverOptions
+	client *redis.Client
+}
 
 func (sentinels) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
 
@@ -28,6 +31,7 @@ func (sentinels) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proce
 
 func (s sentinels) DialHook(next redis.DialHook) redis.DialHook {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		defer s.closeAgain(ctx)
 		limit := s.DialTimeout
 		first, cancel := context.WithTimeout(ctx, limit/2)
 		defer cancel()
@@ -42,6 +46,16 @@ func (s sentinels) DialHook(next redis.DialHook) redis.DialHook {
 			return nil, err
 		}
 		return s.dial(second, network, address)
+	}
+}
+
+// closeAgain ends the subscription to a Sentinel that a dial has begun after Close, because go-redis would keep it
+// for ever. The ended context keeps an open client from sending the ping.
+func (s sentinels) closeAgain(ctx context.Context) {
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	if errors.Is(s.client.Ping(ended).Err(), redis.ErrClosed) {
+		_ = s.client.Close() // it reports that the client was closed already
 	}
 }
 
