@@ -28,7 +28,7 @@ func withTargetsTx(ctx context.Context, handle any) context.Context {
 
 // targetsTx is a transaction of database/sql with the methods of pgx.Tx that run one statement.
 type targetsTx struct {
-	pgx.Tx // nil
+	pgx.Tx // nil: Conn and LargeObjects cannot return an error, and so they panic
 	conn   sqlConn
 }
 
@@ -37,6 +37,25 @@ var errOnlyQueries = errors.New("the transaction of Fire is one of database/sql:
 func (targetsTx) Begin(context.Context) (pgx.Tx, error) { return nil, errOnlyQueries }
 func (targetsTx) Commit(context.Context) error          { return errOnlyQueries }
 func (targetsTx) Rollback(context.Context) error        { return errOnlyQueries }
+
+func (targetsTx) CopyFrom(context.Context, pgx.Identifier, []string, pgx.CopyFromSource) (int64, error) {
+	return 0, errOnlyQueries
+}
+
+func (targetsTx) Prepare(context.Context, string, string) (*pgconn.StatementDescription, error) {
+	return nil, errOnlyQueries
+}
+
+func (targetsTx) SendBatch(context.Context, *pgx.Batch) pgx.BatchResults { return refusedBatch{} }
+
+type refusedBatch struct{ pgx.BatchResults } // nil, because pgx adds methods
+
+func (refusedBatch) Exec() (pgconn.CommandTag, error) { return pgconn.CommandTag{}, errOnlyQueries }
+func (refusedBatch) Query() (pgx.Rows, error) {
+	return &targetsRows{err: errOnlyQueries}, errOnlyQueries
+}
+func (refusedBatch) QueryRow() pgx.Row { return firstRow{&targetsRows{err: errOnlyQueries}} }
+func (refusedBatch) Close() error      { return errOnlyQueries }
 
 // SQLConn is the method of waybill.FromSQL.
 func (t targetsTx) SQLConn() any { return t.conn }
