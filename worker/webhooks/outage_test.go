@@ -304,7 +304,7 @@ func TestDeadEndpointIsGivenUpAlthoughWorkersRestart(t *testing.T) {
 			simulate(t, func(b *testBundle) {
 				const giveUpAfter = 5 * time.Minute
 				b.options.GiveUpAfter = giveUpAfter
-				b.options.Backoff = waybill.Backoff{Base: time.Second}
+				b.options.Backoff = waybill.Backoff{Base: time.Second, Max: giveUpAfter / 12} // the ratio of the defaults
 				b.options.MaxAttempts = 1000
 				b.answer = func(string, int) int { return status }
 				calls := b.countGiveUps("", nil)

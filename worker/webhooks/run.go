@@ -79,7 +79,8 @@ func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
 }
 
 // longestGap is the most that the time between two failures adds to an outage. A longer gap is the sender's own
-// wait, such as a pause or a stopped worker, and the endpoint may have worked in it.
+// wait, such as a pause or a stopped worker, and the endpoint may have worked in it. So if workers restart often, a
+// longer backoff than this delays giving up.
 func (r *receiver) longestGap() time.Duration { return r.options.GiveUpAfter / 10 }
 
 // isDead reports whether an endpoint has been failing for GiveUpAfter. This process may have seen only the end of
