@@ -112,8 +112,8 @@ type Options struct {
 	// of its relay on. That relay computes their targets and keys. The subscription stays in the database
 	// until an operator ends it, also if this option or the receiver is removed.
 	//
-	// For such an event, Delay still counts from the time of the event, and a target with a unique key that is
-	// in use gets no delivery.
+	// Rows from SQL always reach a subscriber in that way. For such an event, Delay still counts from the time of
+	// the event, and a target with a unique key that is in use gets no delivery.
 	Subscribe bool
 }
 

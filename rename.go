@@ -14,6 +14,8 @@ import (
 //
 // Logs, metrics and the header Waybill-Receiver show the former key for the existing deliveries. In a rolling
 // deployment, old processes fire and run only the former key. To go back, swap the two keys in the declaration.
+//
+// An ordered receiver can be renamed only if it has Options.Subscribe. docs/subscriptions.md has the steps.
 func (r *Registry) Rename(former, key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -23,7 +25,7 @@ func (r *Registry) Rename(former, key string) {
 	case err != nil:
 	case receiver == nil || receiver.renamedTo != "":
 		err = errors.New("no receiver has the new key: declare it first, and name its newest key")
-	case receiver.Flow != nil && receiver.Flow.Ordered:
+	case receiver.Flow != nil && receiver.Flow.Ordered && !receiver.Subscribe:
 		err = errors.New("order does not hold between two keys: " +
 			"let the deliveries of the former key end, and change the key without Rename")
 	case r.find(former) != nil:

@@ -160,6 +160,8 @@ func (r *Report) limitWarnings(
 		if err != nil {
 			return nil, err
 		}
+		showNotes(newest)
+		newest = slices.DeleteFunc(newest, func(d store.Delivery) bool { return d.Unplanned }) // they have no keys yet
 		if len(newest) > 0 && !slices.ContainsFunc(newest, func(d store.Delivery) bool { return d.Target != "" }) {
 			warnings = append(warnings, "the newest deliveries have no keys: limit all of them together, or declare a key")
 		}

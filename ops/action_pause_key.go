@@ -164,6 +164,8 @@ func (r *Report) checkHasKeys(ctx context.Context, st store.Store, state *flow.S
 		if err != nil {
 			return err
 		}
+		showNotes(newest)
+		newest = slices.DeleteFunc(newest, func(d store.Delivery) bool { return d.Unplanned }) // they have no keys yet
 		hasKeys = len(newest) == 0 || slices.ContainsFunc(newest, func(d store.Delivery) bool { return d.Target != "" })
 	}
 	if !hasKeys {

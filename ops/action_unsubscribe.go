@@ -14,6 +14,9 @@ import (
 // receiver with Subscribe begins a new subscription.
 func Unsubscribe(ctx context.Context, st store.Store, receiver string, action Action) (dropped int64, err error) {
 	all, err := port.Of(st).Subscriptions(ctx)
+	if err == nil && action.DryRun {
+		err = port.Of(st).CountNotes(ctx, all)
+	}
 	if err != nil {
 		return 0, fmt.Errorf("unsubscribe: %w", err)
 	}

@@ -78,6 +78,7 @@ var finders = []finder{
 	(*Report).findShortLeases,
 	withoutStore((*Report).findOldPauses),
 	withoutStore((*Report).findKeyPauses),
+	(*Report).findUnsubscribed,
 	withoutStore((*Report).findDifferentReceivers),
 	withoutStore((*Report).findForeignMessages),
 	withoutStore((*Report).findPolling),

@@ -265,8 +265,10 @@ func (r *Report) findDifferentReceivers() {
 			different = append(different, ProcessName(process.ID)+" "+process.Differs)
 		}
 	}
-	undeclared := func(p Problem) bool { return problem.Kind(p.Kind) == problem.Undeclared } // the same cause
-	if len(different) == 0 || slices.ContainsFunc(r.Problems, undeclared) {
+	sameCause := func(p Problem) bool {
+		return problem.Kind(p.Kind) == problem.Undeclared || problem.Kind(p.Kind) == problem.DifferentReceivers
+	}
+	if len(different) == 0 || slices.ContainsFunc(r.Problems, sameCause) {
 		return
 	}
 	since := clock.Latest(slices.Collect(maps.Values(began))...)

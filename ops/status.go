@@ -100,6 +100,9 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	if err := r.readSubscriptions(ctx); err != nil {
 		return nil, err
 	}
+	if err := r.driver.CountNotes(ctx, r.subscriptions); err != nil {
+		return nil, err
+	}
 	past := slices.DeleteFunc(slices.Clone(tallies), func(t store.Tally) bool { return r.isAhead(t.Minute) })
 	r.hasTalliesAhead = len(past) < len(tallies)
 	r.Database.Growth = growth(past)
@@ -166,13 +169,17 @@ func readReport(ctx context.Context, st store.Store) (*Report, error) {
 // unlessDenied turns PostgreSQL's refusal to read a table into a warning. A role for monitoring can lack the
 // rights on the tables of a later migration, and still needs the rest of the status.
 func (r *Report) unlessDenied(err error) error {
-	const noPermission = "42501"
-	var refusal interface{ SQLState() string }
-	if errors.As(err, &refusal) && refusal.SQLState() == noPermission {
+	if isDenied(err) {
 		r.Warnings = append(r.Warnings, "the status is not complete: "+Brief(err.Error()))
 		return nil
 	}
 	return err
+}
+
+func isDenied(err error) bool {
+	const noPermission = "42501"
+	var refusal interface{ SQLState() string }
+	return errors.As(err, &refusal) && refusal.SQLState() == noPermission
 }
 
 func (r *Report) readIncoming(ctx context.Context) error {

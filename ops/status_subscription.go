@@ -37,8 +37,9 @@ func showNotes(deliveries []store.Delivery) {
 // addNotes counts notes as waiting deliveries. They are not due for a run, because no worker can help. So the
 // rules for late deliveries do not get their age, and conclude adds it to Oldest.
 func (r *Receiver) addNotes(count store.Count) {
-	r.Waiting += count.Rows
-	r.Unplanned += count.Rows
+	added := max(0, count.Rows-r.Unplanned) // a renamed receiver has a note of each event for each name
+	r.Waiting += added
+	r.Unplanned += added
 	r.unplannedSince = clock.EarliestSet(r.unplannedSince, count.OwedSince)
 	r.planError = cmp.Or(r.planError, count.LastError)
 }
@@ -66,6 +67,9 @@ func Subscriptions(ctx context.Context, st store.Store) ([]Subscription, error) 
 		return nil, err
 	}
 	rows, err := r.driver.Subscriptions(ctx)
+	if err == nil {
+		err = r.driver.CountNotes(ctx, rows)
+	}
 	if err != nil {
 		return nil, err
 	}

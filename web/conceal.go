@@ -325,6 +325,12 @@ func (c *concealed) Subscriptions(ctx context.Context) ([]port.Subscription, err
 	return all, err
 }
 
+func (c *concealed) CountNotes(ctx context.Context, subscriptions []port.Subscription) error {
+	err := c.Driver.CountNotes(ctx, subscriptions)
+	c.hideRest(subscriptions)
+	return err
+}
+
 func (c *concealed) IncomingRows(ctx context.Context, filter port.IncomingFilter) ([]port.IncomingRow, error) {
 	all, err := c.Driver.IncomingRows(ctx, filter)
 	for i, row := range all {

@@ -92,6 +92,10 @@ func (p Port) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Q
 // nothing. Where that would be a wrong answer, its error matches errors.ErrUnsupported.
 type foreign struct{ store store.Store }
 
+func (foreign) InTransaction() bool { return false }
+
+func (foreign) HasOneWriter() bool { return false }
+
 func (foreign) Flows(context.Context) ([]flow.State, error) { return nil, nil }
 
 func (foreign) Wait(context.Context, string, string) (flow.Wait, error) { return flow.Wait{}, nil }

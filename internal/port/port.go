@@ -24,6 +24,11 @@ type Driver interface {
 	Misses
 	Figures
 
+	// InTransaction reports whether the store works inside a transaction.
+	InTransaction() bool
+	// HasOneWriter reports whether a transaction of the store blocks all other writers of the database.
+	HasOneWriter() bool
+
 	// Flows returns the receivers that have rules or keys with a turn, sorted. Old tables have none.
 	// It reads all keys that have work.
 	Flows(ctx context.Context) ([]flow.State, error)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -97,4 +98,15 @@ func (t flowTables) checkExist(ctx context.Context) error {
 		return flow.ErrOldTables
 	}
 	return err
+}
+
+const copyRulesSQL = `
+INSERT INTO waybill.flow (receiver, scope, held_at, rules, changed_at, seen_at)
+SELECT @receiver::text, scope, held_at, rules, now(), seen_at FROM waybill.flow
+ WHERE receiver = @former::text AND scope <> 'declared'
+   AND NOT EXISTS (SELECT FROM waybill.flow WHERE receiver = @receiver::text AND scope = 'receiver')
+    ON CONFLICT DO NOTHING`
+
+func (c claimer) CopySettings(former, receiver string) error {
+	return c.send(c.ctx, exec(copyRulesSQL, named.Args{"former": former, "receiver": receiver}))
 }

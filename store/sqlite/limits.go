@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -63,3 +64,13 @@ const countHeldSQL = `(
         WHERE status = 'pending' AND d.receiver = k.receiver AND available_at = k.held_at)`
 
 const insertRulesSQL = `INSERT INTO waybill_flow (receiver, scope, held_at, rules, changed_at, seen_at) VALUES `
+
+const copyRulesSQL = `
+INSERT OR IGNORE INTO waybill_flow (receiver, scope, held_at, rules, changed_at, seen_at)
+SELECT @receiver, scope, held_at, rules, @now, seen_at FROM waybill_flow
+ WHERE receiver = @former AND scope <> 'declared'
+   AND NOT EXISTS (SELECT 1 FROM waybill_flow WHERE receiver = @receiver AND scope = 'receiver')`
+
+func (c claimer) CopySettings(former, receiver string) error {
+	return c.Write(c.ctx, rows.Exec(copyRulesSQL, named.Args{"former": former, "receiver": receiver}))
+}

@@ -27,6 +27,10 @@ func (d *database) Transaction(
 	})
 }
 
+func (d *database) InTransaction() bool { return d.bound != nil }
+
+func (d *database) HasOneWriter() bool { return true }
+
 // inTx calls f in a transaction and commits it, unless f returns an error or panics. The
 // end of wait ends the wait for the write lock. The end of life rolls the transaction back.
 func (d *database) inTx(wait, life context.Context, f func(tx *sql.Tx) error) error {

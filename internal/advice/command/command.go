@@ -126,6 +126,9 @@ func RetryEarlySince(receiver string, since time.Time) string {
 	return "bridge retry --early" + receiverFlag(receiver) + sinceFlag(since)
 }
 
+// Cancel cancels one pending delivery.
+func Cancel(id int64) string { return fmt.Sprint("bridge cancel ", id) }
+
 // Dismiss cancels one failed delivery.
 func Dismiss(id int64) string { return fmt.Sprint("bridge cancel --status failed ", id) }
 

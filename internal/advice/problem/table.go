@@ -96,8 +96,9 @@ var table = []Row{{
 	Remedy:  dependsOnCause,
 	Buttons: showIncoming,
 }, {
-	Kind:    Unplanned,
-	Meaning: "The relay of a subscriber runs, and has not created the deliveries of an event for 2 minutes.",
+	Kind: Unplanned,
+	Meaning: "The relay of a subscriber runs, and has not created the deliveries of an event for 2 minutes. Or an " +
+		"event has lost its place in an order.",
 	Effect:  KeepsState,
 	Remedy:  forReceiver("nothing is lost, and the relay tries again; this lists them:", listPending),
 	Buttons: showDeliveries,
@@ -231,8 +232,9 @@ var table = []Row{{
 		command.TryUnsubscribe),
 	Buttons: showDeliveries,
 }, {
-	Kind:    DifferentReceivers,
-	Meaning: "Processes declare different receivers for 10 minutes.",
+	Kind: DifferentReceivers,
+	Meaning: "Processes declare different receivers for 10 minutes. Or a receiver with targets runs beside another " +
+		"service, and does not subscribe.",
 	Effect:  KeepsState,
 	Remedy:  always("deploy the same release and receivers file everywhere; this lists them:", command.Processes),
 	Buttons: noButtons,

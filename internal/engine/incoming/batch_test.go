@@ -3,8 +3,10 @@ package incoming_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/documented"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -88,7 +91,7 @@ func TestRowsThatCannotBeFiredStayAndDelayNoOther(t *testing.T) {
 				b.Errorf("the error %q names a Go type that the producer has not used", row.Error)
 			}
 		}
-		b.wantDelivered(append(good, "unique1")...)
+		b.wantDelivered(append(good, "unique1", "unique2")...)
 	}, withFaultyTargets)
 }
 
@@ -190,5 +193,48 @@ func TestBacklogLeavesSQLiteToOtherWriters(t *testing.T) {
 	b.once()
 	if end, next := began[7], began[8]; end.Nanosecond() >= 750e6 && end.Unix() == next.Unix() {
 		t.Errorf("a batch has ended at %s, and the next one began at %s", end, next)
+	}
+}
+
+func TestRowThatIsTooLargeFailsWithItsSize(t *testing.T) {
+	documented.CompareLimits(t, "incoming", map[string]int64{"incoming row": port.MaxIncomingSize})
+	onBoth(t, func(b *testBundle) {
+		const size = port.MaxIncomingSize
+		text := fmt.Sprintf(`printf('%%.%dc', 'x')`, size)
+		if b.pool != nil {
+			text = fmt.Sprintf(`repeat('x', %d)`, size)
+		}
+		b.exec(`INSERT INTO #incoming (name, payload, correlation_id) VALUES ('job', '{}', ` + text + `)`)
+		b.insert("a1")
+		b.once()
+		b.wantLeft(0, 1)
+		want := fmt.Sprintf(port.TooLarge, size+5)
+		if got := b.state().Error; got != want || b.rows()[0].Error != want {
+			b.Errorf("the error is %q, want %q", got, want)
+		}
+		b.wantDelivered("a1")
+	})
+}
+
+// The key function returns only at the end of the test, so each write shows that the relay has released the lock.
+func TestFunctionThatHangsLeavesSQLiteToOtherWriters(t *testing.T) {
+	b := onSQLite(t)
+	var hangs atomic.Bool
+	b.onKey = func(j job) {
+		if j.Name == "hangs" {
+			hangs.Store(true)
+			<-b.Context().Done()
+		}
+	}
+	b.insert("hangs")
+	var firing sync.WaitGroup
+	firing.Go(b.once)
+	poll.Until(t, "the function hangs", hangs.Load)
+	b.insert("a1")
+	firing.Wait()
+	b.once()
+	b.wantLeft(0, 1)
+	if got := b.state().Error; !strings.Contains(got, "write lock") {
+		t.Errorf("the error is %q", got)
 	}
 }

@@ -17,6 +17,9 @@ import (
 
 // eventOf converts a producer's values. Fire checks the rest.
 func eventOf(given port.IncomingEvent) (waybill.Envelope, error) {
+	if given.Size > port.MaxIncomingSize {
+		return waybill.Envelope{}, fmt.Errorf(port.TooLarge, given.Size)
+	}
 	// Such an event could forge an operator's action, or put any task into the queue of an outbox.
 	if strings.HasPrefix(given.Name, stored.OwnPrefix) {
 		return waybill.Envelope{}, fmt.Errorf("names that begin with %q are Waybill's own: use another name",
@@ -28,7 +31,7 @@ func eventOf(given port.IncomingEvent) (waybill.Envelope, error) {
 	event := waybill.Event{
 		Name:          given.Name,
 		Version:       version,
-		Payload:       json.RawMessage(given.Payload),
+		Payload:       given.Payload,
 		Headers:       headers,
 		OccurredAt:    occurredAt,
 		CorrelationID: given.CorrelationID,

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/cronspec"
 	"github.com/waybill-go/waybill/internal/engine/panics"
+	"github.com/waybill-go/waybill/internal/engine/relayed"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
@@ -181,7 +182,11 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 				return err
 			}
 			e.checkReceivers(ctx, event)
-			err = fireIn(ctx, tx, in, event, s.at)
+			var firing relayed.Firing
+			if e.table.HasOneWriter() {
+				firing.Deadline = time.Now().Add(relayed.WriteLockFor)
+			}
+			err = fireIn(relayed.With(ctx, firing), tx, in, event, s.at)
 			if errors.Is(err, waybill.ErrDuplicate) {
 				duplicate, err = err, nil // another try would not help
 				s.row.Run.Omitted = "a key of its event is in use"

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/relayed"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -335,4 +336,24 @@ func TestScheduleThatStartedWithAWrongClockGoesOn(t *testing.T) {
 	b.at("01-01T01:30")
 	wake()
 	b.fired("01-01T01:00")
+}
+
+func TestKeyFunctionThatHangsReleasesSQLite(t *testing.T) {
+	t.Parallel()
+	b, reg := setup(t), ticking("0 * * * *")
+	hang := func(*waybill.Registry, *waybill.Event) (string, error) {
+		<-t.Context().Done()
+		return "", nil
+	}
+	reg.Add(waybill.Receiver{Key: "crm", Event: "tick", Options: waybill.Options{Flow: &waybill.Flow{Key: hang}},
+		Run: func(context.Context, *waybill.Delivery) error { return nil }})
+	b.at("01-01T10:30")
+	fire := schedule.Follow(b.store(reg), b.logger)
+	b.must(fire(t.Context()))
+	b.at("01-01T11:30")
+	if err := fire(t.Context()); !errors.Is(err, relayed.ErrSlow) {
+		t.Errorf("error = %v, want that of a slow function", err)
+	}
+	_, err := b.stores[0].FireAll(t.Context(), waybill.Event{Name: "order", Payload: []byte("{}")})
+	b.must(err)
 }

@@ -152,7 +152,7 @@ func TestFailingSchedulesHarmNoOtherAndAreVisible(t *testing.T) {
 hangs 1 01:00 its function has not returned withi
 panics 1 01:00 panic: boom
 refused 1 01:00 fire other: the payload is not JSON
-targets 1 01:00 panic: in targets
+targets 1 01:00 fire fatal: targets of receiver fat
 works 1 03:00
 `, `schedule_failing: the schedule exits is due since 00:01:00, and does not fire; 4 more fail
 its function ended the goroutine

@@ -124,26 +124,6 @@ func TestAProgramWithAnOlderDeclaration(t *testing.T) {
 	})
 }
 
-func TestARenamedSubscriberKeepsItsSubscription(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
-		named := func(r *waybill.Receiver) { r.Key = "sales" }
-		before := b.start(b.crm())
-		b.fire("1")
-		reg := b.crm(named)
-		reg.Rename("crm", "sales")
-		after := b.start(reg)
-		b.fire("2")
-		b.plan(before)
-		b.fire("3")
-		b.equal("subscriptions", len(b.subscriptions()), 1)
-
-		b.start(b.crm(named)) // without Rename, so there are two subscriptions
-		b.fire("4")
-		must(before.FireAll(b.Context(), raw("job", "5")))(b.T)
-		b.equal("runs", sorted(b.deliver(after)), []string{"1", "2", "3", "4", "5"})
-	})
-}
-
 func TestTwoReleasesAlternate(t *testing.T) {
 	onBoth(t, func(b *testBundle) {
 		both := events("job", "job.new")

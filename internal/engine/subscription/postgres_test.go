@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,8 +14,11 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
@@ -148,17 +152,93 @@ func TestTargetsThatBreakTheTransactionDelayNoOther(t *testing.T) {
 	b.equal("deliveries and notes", []int{len(b.pending("crm")), len(b.notes())}, []int{3, 2})
 }
 
-func TestPlanningYieldsToAnOpenReplay(t *testing.T) {
+func TestAnOpenCancelKeepsLaterEventsWaitingOnlyWithOrder(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]int{"ordered": 0, "unordered": 1} {
+		t.Run(name, func(t *testing.T) {
+			b := onPostgres(t)
+			crm := b.start(b.crm(func(r *waybill.Receiver) {
+				if name == "ordered" {
+					ordered(r)
+				}
+			}))
+			b.fire("a1", "a2")
+			tx := b.begin(pgx.ReadCommitted)
+			_, _, err := b.api.(*postgres.Store).WithTx(tx).Cancel(t.Context(), store.Filter{IDs: []int64{b.notes()[0].ID}})
+			must(0, err)(t)
+			b.equal("failed notes", len(b.plan(crm)), 0)
+			b.equal("deliveries beside the cancel", len(b.pending("crm")), want)
+			must(0, tx.Rollback(t.Context()))(t)
+			b.equal("runs", sorted(b.deliver(crm)), []string{"a1", "a2"})
+		})
+	}
+}
+
+func TestALockedTableChangesNoOrder(t *testing.T) {
+	b := onPostgres(t)
+	crm := b.start(b.crm(ordered))
+	other := b.program(b.crm(func(r *waybill.Receiver) { r.Key, r.Event = "other", "else" }))
+	b.fire("a1")
+	tx := b.begin(pgx.ReadCommitted)
+	must(tx.Exec(t.Context(), "LOCK shop.flow_note IN SHARE MODE"))(t)
+	b.equal("failed notes", len(b.plan(crm)), 0)
+	must(0, tx.Rollback(t.Context()))(t)
+
+	// The relay of another service meets a lock for the first row, but not for the second.
+	tx = b.begin(pgx.ReadCommitted)
+	must(b.api.(*postgres.Store).Fire(t.Context(), tx, waybill.Envelope{Event: raw("else", ""), DedupeKey: "k"}))(t)
+	b.exec(`INSERT INTO shop.incoming (name, payload, dedupe_key)
+		VALUES ('job', '{"Name": "a2"}', 'k'), ('job', '{"Name": "a3"}', NULL)`)
+	b.fireRows(other)
+	must(0, tx.Rollback(t.Context()))(t)
+	b.fireRows(other)
+	b.equal("runs", b.deliver(crm), []string{"a1", "a2", "a3"})
+}
+
+func TestCancelInATransactionReadsNoBacklogOfOthers(t *testing.T) {
+	b := onPostgres(t)
+	b.start(b.crm(func(r *waybill.Receiver) { r.Key = "audit" }))
+	must(b.api.FireAll(t.Context(), slices.Repeat([]any{raw("job", "a")}, 500)...))(t)
+	b.start(b.crm())
+	conn := must(pgx.Connect(t.Context(), b.url))(t) // its counters have only this transaction
+	defer conn.Close(t.Context())
+	tx := must(conn.Begin(t.Context()))(t)
+	pruned := store.Filter{Events: []int64{9999}, Receiver: "crm"}
+	_, _, err := ops.Cancel(t.Context(), b.api.(*postgres.Store).WithTx(tx), pruned, ops.Action{})
+	must(0, err)(t)
+	var read int
+	must(0, tx.QueryRow(t.Context(), `SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_xact_user_tables
+		WHERE relname IN ('delivery', 'event', 'history')`).Scan(&read))(t)
+	if read > 20 {
+		t.Errorf("the cancel has read %d rows beside 500 events of another subscriber", read)
+	}
+}
+
+func TestPollSkipsPlannedNotesBesideAnOldSnapshot(t *testing.T) {
 	b := onPostgres(t)
 	crm := b.start(b.crm())
-	b.fire("1")
-	tx := b.begin(pgx.ReadCommitted)
-	must(crm.(*postgres.Store).WithTx(tx).Replay(t.Context(), "crm", store.EventFilter{}))(t)
-	b.fire("2")
-	b.equal("failed notes", len(b.plan(crm)), 0)
-	b.equal("notes beside the replay", len(b.notes()), 2)
-	must(0, tx.Commit(t.Context()))(t)
-	b.equal("runs", sorted(b.deliver(crm)), []string{"1", "2"})
+	must(b.api.FireAll(t.Context(), slices.Repeat([]any{raw("job", "a")}, 500)...))(t)
+	must(b.begin(pgx.RepeatableRead).Exec(t.Context(), "SELECT FROM shop.delivery"))(t)
+	b.exec("DELETE FROM shop.delivery")
+	look := func() (entries int, work hint.Work) {
+		must(0, crm.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
+			const text = `SELECT pg_stat_get_xact_tuples_returned('shop.delivery_due'::regclass)`
+			var before int
+			must(0, tx.(pgx.Tx).QueryRow(ctx, text).Scan(&before))(t)
+			must(in.Lane(hint.With(ctx, func(h *hint.Hints) { h.Work = &work }), waybill.DefaultLane))(t)
+			err := tx.(pgx.Tx).QueryRow(ctx, text).Scan(&entries)
+			entries -= before
+			return err
+		}))(t)
+		return entries, work
+	}
+	if n, _ := look(); n < 500 {
+		t.Fatalf("the first poll has read %d entries, so the test shows nothing", n)
+	}
+	poll.Until(t, "a poll that reads no dead entries", func() bool { n, _ := look(); return n < 10 })
+	b.fire("a")
+	_, work := look()
+	b.equal("subscribers with notes", work.Notes, []string{"crm"})
 }
 
 func TestOnlyOnePlannerWorksForAReceiver(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -65,7 +66,7 @@ func onSQLite(t *testing.T) *testBundle {
 	b := &testBundle{T: t}
 	path := filepath.Join(t.TempDir(), "waybill.db")
 	b.open = func(reg *waybill.Registry) clockStore {
-		st := must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Namespace: "shop", Logger: quiet}))(t)
+		st := must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Namespace: "shop", Timeout: time.Minute, Logger: quiet}))(t)
 		t.Cleanup(func() { st.Close() })
 		return st
 	}
@@ -80,7 +81,7 @@ func onPostgres(t *testing.T) *testBundle {
 	config.MaxConns = 10
 	b.pool = must(pgxpool.NewWithConfig(context.Background(), config))(t)
 	t.Cleanup(b.pool.Close)
-	options := postgres.Options{Namespace: "shop", Logger: quiet}
+	options := postgres.Options{Namespace: "shop", Timeout: time.Minute, Logger: quiet}
 	must(postgres.Migrate(t.Context(), b.pool, options))(t)
 	b.open = func(reg *waybill.Registry) clockStore {
 		return must(postgres.Open(t.Context(), b.pool, reg, options))(t)
@@ -184,11 +185,23 @@ func (b *testBundle) start(reg *waybill.Registry) clockStore {
 	return st
 }
 
-// plan plans the notes of crm that are due, and returns the errors of the others.
+// insert inserts jobs with SQL.
+func (b *testBundle) insert(names ...string) {
+	b.Helper()
+	for _, name := range names {
+		b.exec(fmt.Sprintf(`INSERT INTO shop.incoming (name, payload) VALUES ('job', '{"Name": "%s"}')`, name))
+	}
+}
+
+func (b *testBundle) fireRows(st store.Store) {
+	incoming.New(st, waybill.DefaultLane, quiet).Once(b.Context())
+}
+
+// plan plans the notes of the first receiver that are due, and returns the errors of the others.
 func (b *testBundle) plan(st store.Store) (failed []error) {
 	b.Helper()
 	for more := true; more; {
-		planned := must(port.Of(st).PlanNotes(b.Context(), "crm"))(b.T)
+		planned := must(port.Of(st).PlanNotes(b.Context(), st.Info().Registry.Receivers("")[0].Key))(b.T)
 		more, failed = planned.More, append(failed, planned.Failed...)
 	}
 	return failed
@@ -242,7 +255,9 @@ func (b *testBundle) notes() []store.Delivery { return b.pending(stored.NoteRece
 
 func (b *testBundle) subscriptions() []port.Subscription {
 	b.Helper()
-	return must(port.Of(b.api).Subscriptions(b.Context()))(b.T)
+	all := must(port.Of(b.api).Subscriptions(b.Context()))(b.T)
+	must(0, port.Of(b.api).CountNotes(b.Context(), all))(b.T)
+	return all
 }
 
 func sorted(names []string) []string { return slices.Sorted(slices.Values(names)) }

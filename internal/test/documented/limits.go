@@ -58,6 +58,7 @@ var limitsOfPackages = map[string][]string{
 		"`Retry-After`",
 	},
 	"execreceiver": {"each output of a command"},
+	"incoming":     {"incoming row"},
 	"worker":       {"stored answer"},
 	"store":        {"stored error"},
 }

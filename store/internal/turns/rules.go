@@ -68,6 +68,7 @@ type rules struct {
 	changedAt time.Time
 
 	perKeySettings bool
+	touched        bool // an operator has set a limit or paused a key at some time
 }
 
 // rulesOf needs the receiver's own rows, and one row of a key if there is any.
@@ -90,6 +91,7 @@ func rulesOf(rows []RuleRow) (r rules) {
 			r.PerKey = row.setting().Over(r.PerKey)
 		case flow.Receiver:
 			r.Limit = row.setting().Over(r.Limit)
+			r.touched = true
 		}
 		r.changedAt = clock.Latest(r.changedAt, row.ChangedAt)
 	}
