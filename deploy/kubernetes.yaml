@@ -55,6 +55,7 @@ spec:
             - {name: WAYBILL_BACKEND, valueFrom: {secretKeyRef: {name: waybill, key: backend}}}
             - {name: WAYBILL_RECEIVERS, value: /etc/waybill/receivers.yaml}
             - {name: WAYBILL_ADMIN, value: ":9090"}
+            - {name: GOMEMLIMIT, value: 192MiB} # below the limit, so that Go frees the copies of large rows in time
           ports:
             - {name: admin, containerPort: 9090}
           livenessProbe:

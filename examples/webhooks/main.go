@@ -83,7 +83,11 @@ func placeOrder(ctx context.Context, store *sqlite.Store, customer string) error
 func run(ctx context.Context, listener net.Listener, path string, allowed ...netip.Prefix) error {
 	reg := waybill.NewRegistry()
 	waybill.Declare[OrderPlaced](reg, "order.placed")
-	webhooks.On(reg, "webhooks", endpointsOf, lookup, webhooks.Options{GiveUp: disable, AllowNetworks: allowed})
+	webhooks.On(reg, "webhooks", endpointsOf, lookup, webhooks.Options{
+		Options:       waybill.Options{Subscribe: true}, // also for the orders that other programs fire
+		GiveUp:        disable,
+		AllowNetworks: allowed,
+	})
 	store, err := sqlite.Open(ctx, path, reg)
 	if err != nil {
 		return err
