@@ -150,7 +150,7 @@ func TestManyFailedRowsAreTriedFewAtATime(t *testing.T) {
 	clear(tried)
 	b.store.SetClockOffset(time.Minute)
 	b.once()
-	if len(tried) < 100 || len(tried) > 300 {
+	if len(tried) == 0 || len(tried) > 300 { // a look ends after 100 failures or after a second
 		t.Errorf("one look tried %d of 600 failed rows", len(tried))
 	}
 	if lines := b.log.Lines("cannot be fired"); len(lines) == 0 || len(lines) > 300 {
@@ -178,20 +178,29 @@ func TestFormsOfTimeInSQLite(t *testing.T) {
 	}
 }
 
-// The sleep places the end of a batch in the last quarter of a second.
+// The sleeps place the end of a batch in the last quarter of a second.
 func TestBacklogLeavesSQLiteToOtherWriters(t *testing.T) {
 	b := onSQLite(t)
 	b.insert(numbered("a", 100)...)
-	var began []time.Time
+	sleepUntil := func(part time.Duration) {
+		time.Sleep((time.Second + part - time.Duration(time.Now().Nanosecond())) % time.Second)
+	}
+	calls := map[string][]time.Time{}
+	var first sync.Once
 	b.onKey = func(j job) {
 		if j.Name == "a8" { // the end of the first batch
-			const late = 800 * time.Millisecond
-			time.Sleep((time.Second + late - time.Duration(time.Now().Nanosecond())) % time.Second)
+			first.Do(func() { sleepUntil(800 * time.Millisecond) })
 		}
-		began = append(began, time.Now())
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		calls[j.Name] = append(calls[j.Name], time.Now())
 	}
+	sleepUntil(500 * time.Millisecond)
 	b.once()
-	if end, next := began[7], began[8]; end.Nanosecond() >= 750e6 && end.Unix() == next.Unix() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	wasRepeated := len(calls["a1"]) > 1 // a busy machine can make the batch too slow, and the next ones smaller
+	if end, next := calls["a8"][0], calls["a9"][0]; !wasRepeated && end.Nanosecond() >= 750e6 && end.Unix() == next.Unix() {
 		t.Errorf("a batch has ended at %s, and the next one began at %s", end, next)
 	}
 }

@@ -74,7 +74,7 @@ func TestCancelByKeyWhileTheSubscriberIsDown(t *testing.T) {
 		}
 		must(ops.PauseKey(ctx, b.api, "crm", "a", 0, operator))(b.T)
 		stop := b.run(crm, 10*time.Millisecond)
-		poll.Until(b.T, "the other key runs", func() bool { return len(b.seen()) == 1 })
+		poll.Until(b.T, "the other key runs", func() bool { return len(b.seen()) == 1 && len(b.notes()) == 0 })
 		cancelled, busy, err := ops.Cancel(ctx, b.api, key, operator)
 		b.equal("result", []any{cancelled, busy, err}, []any{2, 0, nil})
 		stop()

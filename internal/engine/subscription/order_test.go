@@ -246,8 +246,7 @@ func TestFunctionsOfThePlannerHoldNoWriteLock(t *testing.T) {
 			return err != nil
 		})))
 		b.fire("a1")
-		b.plan(crm)
-		b.equal("deliveries and notes", []int{len(b.pending("crm")), len(b.notes())}, []int{1, 1})
+		b.equal("runs", b.deliver(crm), []string{"a1", "a2"})
 	})
 }
 
