@@ -112,6 +112,9 @@ func RetryKeyNow(receiver, target string) string {
 	return RetryNow(receiver) + targetFlag(target)
 }
 
+// RetryLost frees the runs of a receiver that killed workers still hold.
+func RetryLost(receiver string) string { return "bridge retry --lost" + receiverFlag(receiver) }
+
 // RetryEarly runs deliveries before they are due.
 func RetryEarly(ids []int64) string {
 	line := "bridge retry --early"
