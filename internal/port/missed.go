@@ -27,6 +27,8 @@ type MissTables interface {
 	// Advance sets Checked of watches that all have the same one. It leaves those that another relay has
 	// advanced, and reports whether there were none.
 	Advance(ctx context.Context, watches []Watch, checked int64) (all bool, err error)
+	// RecordUnmatched records events as Unmatched, unless their names are Expected. It returns the name of each.
+	RecordUnmatched(ctx context.Context, events []int64) (names []string, err error)
 
 	// Receivers returns the names under which misses are recorded.
 	Receivers(ctx context.Context) ([]string, error)
@@ -49,6 +51,10 @@ const (
 	Missed       MissKind = "missed"        // it gave the receiver no delivery
 	MissedPruned MissKind = "missed_pruned" // the same, and it cannot be replayed; stored as Missed
 	Unordered    MissKind = "unordered"     // it gave an ordered receiver a delivery without a key
+
+	// These two concern no receiver, so their rows have none. Each delivery of the event repairs such a miss.
+	Unmatched MissKind = "unmatched" // it came from an incoming row, and no receiver matches its name
+	Expected  MissKind = "expected"  // the same, and its name needs no receiver; one row for a name, and no problem
 )
 
 // MaxUnconfirmed is the number of a receiver's misses after which prunes record no more, until its relay runs again.
@@ -89,6 +95,8 @@ type Dismissal struct {
 	Kind     MissKind
 	After    int64     // only events with larger ids
 	Until    time.Time // only events that were fired until then
+	Event    string    // optional: only events with this name
+	Always   bool      // makes that name Expected
 	DryRun   bool
 }
 

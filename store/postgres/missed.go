@@ -53,16 +53,18 @@ const (
 	// These two describe a row of missed. OFFSET 0 keeps the planner from a join, which would read a whole table.
 	missDeliveredSQL = `(
        EXISTS (SELECT FROM waybill.delivery AS d
-                WHERE d.event_id = missed.event_id AND d.receiver || '' = ANY(@names::text[]) OFFSET 0) OR
+                WHERE d.event_id = missed.event_id
+                  AND (missed.kind = 'unmatched' OR d.receiver || '' = ANY(@names::text[])) OFFSET 0) OR
        EXISTS (SELECT FROM waybill.history AS h
-                WHERE h.event_id = missed.event_id AND h.receiver = ANY(@names::text[]) OFFSET 0))`
+                WHERE h.event_id = missed.event_id
+                  AND (missed.kind = 'unmatched' OR h.receiver = ANY(@names::text[])) OFFSET 0))`
 	missPrunedSQL = `NOT EXISTS (
        SELECT FROM waybill.event WHERE id = missed.event_id AND payload IS NOT NULL AND suppressed IS NULL OFFSET 0)`
 
 	// openMissesSQL has the misses of one kind that are a problem.
 	openMissesSQL = `waybill.missed
        WHERE receiver = @receiver::text AND kind = asked.kind AND confirmed
-         AND (kind <> 'missed' OR NOT ` + missDeliveredSQL + `)`
+         AND (kind = 'unordered' OR NOT ` + missDeliveredSQL + `)`
 )
 
 // missedRoutesSQL returns a row for each receiver and not for each delivery, because there can be 200 of those for
@@ -125,6 +127,11 @@ SELECT receiver, kind, event_id, event, 'epoch'::timestamptz + recorded_at * int
   FROM json_to_recordset(@misses::text::json)
        AS given (receiver text, kind text, event_id bigint, event text, recorded_at bigint)
     ON CONFLICT DO NOTHING`,
+	RecordByID: `
+INSERT INTO waybill.missed (receiver, kind, event_id, event, recorded_at, confirmed)
+SELECT '', @kind::text, id, name, recorded_at, true FROM waybill.event WHERE id = ANY(` + givenEventsSQL + `)
+   AND name NOT IN (SELECT event FROM waybill.missed WHERE receiver = '' AND kind = 'expected')
+    ON CONFLICT DO NOTHING RETURNING event`,
 
 	// It finds each receiver by one step in the index, because one can have millions of rows.
 	Receivers: `
@@ -137,18 +144,18 @@ SELECT name FROM found WHERE name IS NOT NULL`,
 	Confirm: `UPDATE waybill.missed SET confirmed = true WHERE receiver = ANY(@receivers::text[]) AND NOT confirmed`,
 	Read: `
 SELECT asked.kind, event_id, event, recorded_at, ` + missPrunedSQL + `
-  FROM (VALUES ('missed'), ('unordered')) AS asked (kind) CROSS JOIN LATERAL (
+  FROM (VALUES ('missed'), ('unordered'), ('unmatched')) AS asked (kind) CROSS JOIN LATERAL (
        (SELECT event_id, event, recorded_at FROM ` + openMissesSQL + ` ORDER BY event_id LIMIT @n::integer)
         UNION
        (SELECT event_id, event, recorded_at FROM ` + openMissesSQL + ` ORDER BY event_id DESC LIMIT @n::integer)
        ) AS missed`,
 	Delivered: `
 SELECT event_id, ` + missDeliveredSQL + ` FROM waybill.missed
- WHERE receiver = @receiver::text AND kind = 'missed' AND event_id > @after::bigint ORDER BY event_id LIMIT @n::integer`,
+ WHERE receiver = @receiver::text AND kind = @kind::text AND event_id > @after::bigint ORDER BY event_id LIMIT @n::integer`,
 	Dismissed: `
 SELECT event_id FROM (SELECT @kind::text) AS asked (kind) CROSS JOIN LATERAL (
        SELECT event_id FROM ` + openMissesSQL + `
-          AND event_id > @after::bigint AND recorded_at <= @until::timestamptz
+          AND event_id > @after::bigint AND recorded_at <= @until::timestamptz AND @event::text IN ('', event)
           AND (kind <> 'missed' OR (` + missPrunedSQL + `) = @pruned::boolean)
         ORDER BY event_id LIMIT @n::integer) AS found
  ORDER BY event_id`,

@@ -32,12 +32,13 @@ const (
 	deliveryByEventSQL = `waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1`
 	historyByEventSQL  = `waybill_history INDEXED BY waybill_history_event`
 
-	// These two describe the row m of waybill_missed.
+	// These three describe the row m of waybill_missed.
+	repairsMissSQL   = `(m.kind = 'unmatched' OR receiver IN (SELECT value FROM json_each(@names)))`
 	missDeliveredSQL = `(
        EXISTS (SELECT * FROM ` + deliveryByEventSQL + `
-                WHERE event_id = m.event_id AND receiver IN (SELECT value FROM json_each(@names))) OR
+                WHERE event_id = m.event_id AND ` + repairsMissSQL + `) OR
        EXISTS (SELECT * FROM ` + historyByEventSQL + `
-                WHERE event_id = m.event_id AND receiver IN (SELECT value FROM json_each(@names))))`
+                WHERE event_id = m.event_id AND ` + repairsMissSQL + `))`
 	missPrunedSQL = `NOT EXISTS (
        SELECT * FROM waybill_event WHERE id = m.event_id AND typeof(payload) <> 'null' AND suppressed IS NULL)`
 )
@@ -45,7 +46,7 @@ const (
 // openMissesSQL selects the misses of one kind that are a problem.
 func openMissesSQL(kind string) string {
 	return `SELECT * FROM waybill_missed AS m
- WHERE receiver = @receiver AND kind = ` + kind + ` AND confirmed AND (kind <> 'missed' OR NOT ` + missDeliveredSQL + `)`
+ WHERE receiver = @receiver AND kind = ` + kind + ` AND confirmed AND (kind = 'unordered' OR NOT ` + missDeliveredSQL + `)`
 }
 
 // missedRoutesSQL returns a row for each receiver and not for each delivery, because there can be 200 of those for
@@ -95,6 +96,10 @@ INSERT OR IGNORE INTO waybill_missed (receiver, kind, event_id, event, recorded_
 SELECT json_extract(value, '$.receiver'), json_extract(value, '$.kind'), json_extract(value, '$.event_id'),
        json_extract(value, '$.event'), json_extract(value, '$.recorded_at'), @confirmed
   FROM json_each(@misses)`,
+	RecordByID: `
+INSERT OR IGNORE INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
+SELECT '', @kind, id, name, recorded_at, true FROM ` + givenEventsSQL + `
+ WHERE name NOT IN (SELECT event FROM waybill_missed WHERE receiver = '' AND kind = 'expected') RETURNING event`,
 
 	// It finds each receiver by one step in the index, because one can have millions of rows.
 	Receivers: `
@@ -111,14 +116,17 @@ UPDATE waybill_missed INDEXED BY waybill_missed_unconfirmed SET confirmed = true
 SELECT kind, event_id, event, recorded_at, ` + missPrunedSQL + ` FROM (
        SELECT * FROM (` + openMissesSQL(`'missed'`) + ` ORDER BY event_id LIMIT @n) UNION
        SELECT * FROM (` + openMissesSQL(`'missed'`) + ` ORDER BY event_id DESC LIMIT @n) UNION
+       SELECT * FROM (` + openMissesSQL(`'unmatched'`) + ` ORDER BY event_id LIMIT @n) UNION
+       SELECT * FROM (` + openMissesSQL(`'unmatched'`) + ` ORDER BY event_id DESC LIMIT @n) UNION
        SELECT * FROM (` + openMissesSQL(`'unordered'`) + ` ORDER BY event_id LIMIT @n) UNION
        SELECT * FROM (` + openMissesSQL(`'unordered'`) + ` ORDER BY event_id DESC LIMIT @n)) AS m`,
 	Delivered: `
 SELECT event_id, ` + missDeliveredSQL + ` FROM waybill_missed AS m
- WHERE receiver = @receiver AND kind = 'missed' AND event_id > @after ORDER BY event_id LIMIT @n`,
+ WHERE receiver = @receiver AND kind = @kind AND event_id > @after ORDER BY event_id LIMIT @n`,
 	Dismissed: `
 SELECT event_id FROM (` + openMissesSQL(`@kind`) + `) AS m
- WHERE event_id > @after AND recorded_at <= @until AND (kind <> 'missed' OR (` + missPrunedSQL + `) = @pruned)
+ WHERE event_id > @after AND recorded_at <= @until AND @event IN ('', event)
+   AND (kind <> 'missed' OR (` + missPrunedSQL + `) = @pruned)
  ORDER BY event_id LIMIT @n`,
 	Delete: `
 DELETE FROM waybill_missed

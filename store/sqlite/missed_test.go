@@ -11,7 +11,7 @@ func TestMissedReadsNoWholeTable(t *testing.T) {
 	db := openForPlans(t)
 	statements := []string{
 		missSQL.StepEnd, missSQL.RoutesOfRange, missSQL.RoutesOfIDs, missSQL.WatchesBehind, missSQL.Receivers,
-		missSQL.Read, missSQL.Delivered, missSQL.Dismissed, missSQL.Delete,
+		missSQL.Read, missSQL.Delivered, missSQL.Dismissed, missSQL.Delete, missSQL.RecordByID,
 	}
 	wholeTable := regexp.MustCompile(`SCAN waybill_(delivery|event|history|missed)\b`)
 	for _, rows := range []int{0, 1, 1000} {

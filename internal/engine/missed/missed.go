@@ -198,7 +198,9 @@ func checkAll(ctx context.Context, tables port.MissTables, check port.Check) (er
 // tendMisses confirms the misses that prunes have recorded for declared receivers, and clears some replayed ones.
 func (c *Checker) tendMisses(ctx context.Context, tables port.MissTables) error {
 	receivers, err := tables.Receivers(ctx)
-	receivers = slices.DeleteFunc(receivers, func(name string) bool { return c.registry.Receiver(name) == nil })
+	receivers = slices.DeleteFunc(receivers, func(name string) bool {
+		return name != "" && c.registry.Receiver(name) == nil // each relay clears port.Unmatched
+	})
 	if err != nil || len(receivers) == 0 {
 		return err
 	}

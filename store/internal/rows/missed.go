@@ -28,12 +28,13 @@ type MissSQL struct {
 	RoutesOfIDs   string // @ids
 	WatchesBehind string // @event, @unconfirmed; is Watches for a prune
 	Record        string // @misses, @confirmed
+	RecordByID    string // @kind, @ids; skips the expected names, and returns the event of each new row
 
 	Receivers string
 	Confirm   string // @receivers
 	Read      string // @receiver, @names, @n; returns kind, event_id, event, recorded_at and whether it is pruned
-	Delivered string // @receiver, @names, @after, @n; returns event_id and whether it has a delivery
-	Dismissed string // @receiver, @names, @kind, @pruned, @after, @until, @n; returns event_id
+	Delivered string // @receiver, @names, @kind, @after, @n; returns event_id and whether it has a delivery
+	Dismissed string // @receiver, @names, @kind, @pruned, @event, @after, @until, @n; returns event_id
 	Delete    string // @receiver, @kind, @ids
 }
 
@@ -93,6 +94,18 @@ func (t MissTables) Advance(ctx context.Context, watches []port.Watch, checked i
 	return len(changed) == len(watches), nil
 }
 
+func (t MissTables) RecordUnmatched(ctx context.Context, events []int64) ([]string, error) {
+	return t.recordByID(ctx, port.Unmatched, events)
+}
+
+func (t MissTables) recordByID(ctx context.Context, kind port.MissKind, events []int64) (names []string, err error) {
+	args := named.Args{"kind": string(kind), "ids": jsonList(events)}
+	if err := t.DB.Write(ctx, Query(&names, scan.One, t.SQL.RecordByID, args)); err != nil {
+		return nil, fmt.Errorf("record %d events without a receiver: %w", len(events), err)
+	}
+	return names, nil
+}
+
 func (t MissTables) Receivers(ctx context.Context) ([]string, error) {
 	return Find(ctx, t.DB, "find receivers with missed events", scan.One[string], t.SQL.Receivers)
 }
@@ -125,7 +138,11 @@ func (t MissTables) Clear(ctx context.Context, receiver string, names []string, 
 		delivered bool
 	}
 	read := func(r scan.Row, m *missed) error { return r.Scan(&m.event, &m.delivered) }
-	args := named.Args{"receiver": receiver, "names": names, "after": after, "n": missesAtOnce}
+	kind := port.Missed
+	if receiver == "" {
+		kind = port.Unmatched
+	}
+	args := named.Args{"receiver": receiver, "names": names, "kind": string(kind), "after": after, "n": missesAtOnce}
 	found, err := Find(ctx, t.DB, "find the replayed events of "+receiver, read, t.SQL.Delivered, args)
 	if err != nil {
 		return 0, err
@@ -139,7 +156,7 @@ func (t MissTables) Clear(ctx context.Context, receiver string, names []string, 
 	if len(found) == missesAtOnce {
 		next = found[len(found)-1].event
 	}
-	return next, t.delete(ctx, receiver, port.Missed, delivered)
+	return next, t.delete(ctx, receiver, kind, delivered)
 }
 
 func (t MissTables) Dismiss(ctx context.Context, d port.Dismissal) ([]int64, error) {
@@ -149,8 +166,11 @@ func (t MissTables) Dismiss(ctx context.Context, d port.Dismissal) ([]int64, err
 	}
 	events, err := Find(ctx, t.DB, "read the missed events of "+d.Receiver, scan.One[int64], t.SQL.Dismissed, named.Args{
 		"receiver": d.Receiver, "names": d.Names, "kind": string(kind), "pruned": d.Kind == port.MissedPruned,
-		"after": d.After, "until": d.Until, "n": missesAtOnce,
+		"event": d.Event, "after": d.After, "until": d.Until, "n": missesAtOnce,
 	})
+	if err == nil && d.Always && !d.DryRun && len(events) > 0 {
+		_, err = t.recordByID(ctx, port.Expected, events[len(events)-1:])
+	}
 	if err != nil || d.DryRun {
 		return events, err
 	}
