@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/buildinfo"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
@@ -77,6 +78,8 @@ func (s services) cleanUp(ctx context.Context) {
 // describe adds the state of the services to the relay's row in the process table.
 func (s services) describe(relay store.Process) store.Process {
 	relay.Queue.Schedules, relay.Queue.ScheduleErrors = s.schedules.State()
+	relay.Queue.Deduplicated = s.schedules.Deduplicated()
+	relay.Queue.Subscribers, relay.Queue.Program = s.planner.Subscribers(), buildinfo.Program()
 	relay.Queue.Incoming = s.incoming.Fires()
 	return relay
 }

@@ -53,8 +53,18 @@ type QueueState struct {
 	// Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.
 	Schedules      map[string]string `json:"schedules,omitempty"`
 	ScheduleErrors map[string]string `json:"schedule_errors,omitempty"`
-	// Foreign are the lanes in which a worker found messages of another program. Workers set only this and Fallback.
+	// Deduplicated are those of Schedules that fire nothing, because all their events have the same dedupe key.
+	Deduplicated []string `json:"deduplicated,omitempty"`
+	// Subscribers has the events of each of Receivers that subscribes. Program is the path of the main package.
+	Subscribers map[string][]string `json:"subscribers,omitempty"`
+	Program     string              `json:"program,omitempty"`
+
+	// Workers set only Fallback and the following fields.
+
+	// Foreign are the lanes in which a worker found messages of another program.
 	Foreign []string `json:"foreign,omitempty"`
+	// Keyless counts the deliveries of each receiver for which Flow.Key has not yet returned a key in this worker.
+	Keyless map[string]int `json:"keyless,omitempty"`
 }
 
 // NewProcessID is plumbing for this module. It returns the id of a relay or worker: name, or host:pid if that is

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/internal/port/hint"
@@ -62,6 +63,9 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 	}
 	if d.LostRuns >= store.AloneAfter {
 		w.logOf(d).Warn("delivery runs alone, because its last runs ended without an outcome", "lost_runs", d.LostRuns)
+	}
+	if w.reports.CountKey(ctx, r.receiver, d) == heartbeat.ManyKeyless {
+		w.logOf(d).Warn("no event has had a key since this worker started: check Flow.Key, or flow.by in the file")
 	}
 	if w.config.Hooks.Taken != nil {
 		w.hook("Taken", func() { w.config.Hooks.Taken(d, d.ClaimedAt.Sub(d.EnqueuedAt)) })

@@ -77,6 +77,9 @@ type heartbeat struct {
 	describe func() store.Process
 	tally    *Tally
 	same     store.Process // what all rows of the process have
+
+	compared bool      // with the other processes
+	warnedAt time.Time // of a SharedName
 }
 
 // end writes the last counts and deletes the row.
@@ -209,6 +212,7 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 	own := make([]store.Process, len(heartbeats))
 	for i, h := range heartbeats {
 		own[i] = h.process()
+		compare = compare || (!h.compared && len(subscribersOf(own[i])) > 0) // the start of a subscriber must warn
 	}
 	if err := w.port.Heartbeats(ctx, own); err != nil {
 		return err
@@ -224,6 +228,9 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 	all, err := w.store.Processes(ctx)
 	if err == nil {
 		w.compare.check(ctx, w.port, heartbeats[0].log, own[0].ID, all)
+		for i, h := range heartbeats {
+			h.checkNames(own[i].ID, all)
+		}
 	}
 	return err
 }

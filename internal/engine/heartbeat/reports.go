@@ -11,11 +11,13 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Reports is what a worker's queue reports, because only a consumer can see it.
+// Reports is what only a worker can see: the state of its consumers, and the keys of its deliveries.
 type Reports struct {
 	mu       sync.Mutex
 	until    map[string]time.Time // lanes with messages of other programs
 	fallback string
+	keyless  map[string]int // see store.QueueState
+	keyed    sync.Map       // has the receivers that have had a key
 }
 
 // Watch returns the context for the Consume of a lane.
@@ -66,8 +68,10 @@ func (r *Reports) State() *store.QueueState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.until, func(_ string, until time.Time) bool { return time.Now().After(until) })
-	if len(r.until) == 0 && r.fallback == "" {
+	if len(r.until) == 0 && r.fallback == "" && len(r.keyless) == 0 {
 		return nil
 	}
-	return &store.QueueState{Foreign: slices.Sorted(maps.Keys(r.until)), Fallback: r.fallback}
+	return &store.QueueState{
+		Foreign: slices.Sorted(maps.Keys(r.until)), Fallback: r.fallback, Keyless: maps.Clone(r.keyless),
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -44,6 +45,8 @@ type entry struct {
 	calls chan struct{} // full while the schedule's function runs
 
 	requested clock.Signal // a poll has found a request for a run
+
+	deduplicated atomic.Bool // see checkDedupeKey
 
 	stopped bool   // it leaves out times
 	ignored string // the name of its last event, if that has no receiver
@@ -197,6 +200,9 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 			return port.Of(in).WriteOrder(ctx, e.Name, stored.ScheduleRun, s.row.Run)
 		})
 	})
+	if err == nil && written && !s.at.IsZero() && !s.run {
+		e.checkDedupeKey(ctx, s.at, duplicate)
+	}
 	switch {
 	case err != nil || !written || s.at.IsZero():
 	case duplicate != nil:
