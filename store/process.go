@@ -55,9 +55,10 @@ type QueueState struct {
 	ScheduleErrors map[string]string `json:"schedule_errors,omitempty"`
 	// Deduplicated are those of Schedules that fire nothing, because all their events have the same dedupe key.
 	Deduplicated []string `json:"deduplicated,omitempty"`
-	// Subscribers has the events of each of Receivers that subscribes. Program is the path of the main package.
+	// Subscribers has the events of each of Receivers that subscribes.
 	Subscribers map[string][]string `json:"subscribers,omitempty"`
-	Program     string              `json:"program,omitempty"`
+	// Program is the path of the main package.
+	Program string `json:"program,omitempty"`
 
 	// Workers set only Fallback and the following fields.
 

@@ -1553,6 +1553,11 @@ components:
           type: object
           required: [drain, size, stalled, waiting]
           properties:
+              deduplicated:
+                  description: Deduplicated are those of Schedules that fire nothing, because all their events have the same dedupe key.
+                  type: array
+                  items:
+                      type: string
               down:
                   description: why the queue does not work
                   type: string
@@ -1566,7 +1571,7 @@ components:
                   description: Flow reports that the relay applies order and limits. Earlier releases ignore them.
                   type: boolean
               foreign:
-                  description: Foreign are the lanes in which a worker found messages of another program. Workers set only this and Fallback.
+                  description: Foreign are the lanes in which a worker found messages of another program.
                   type: array
                   items:
                       type: string
@@ -1578,6 +1583,11 @@ components:
                   type: array
                   items:
                       type: string
+              keyless:
+                  description: Keyless counts the deliveries of each receiver for which Flow.Key has not yet returned a key in this worker.
+                  type: object
+                  additionalProperties:
+                      type: integer
               lease:
                   description: of its messages, in seconds
                   type: number
@@ -1592,6 +1602,9 @@ components:
                   type: boolean
               polling:
                   description: why no notifications arrive
+                  type: string
+              program:
+                  description: Program is the path of the main package.
                   type: string
               receivers:
                   description: Receivers are those of the relay's lane, because status can run without their declarations.
@@ -1618,6 +1631,13 @@ components:
               stalled:
                   description: messages wait and no worker takes any
                   type: boolean
+              subscribers:
+                  description: Subscribers has the events of each of Receivers that subscribes.
+                  type: object
+                  additionalProperties:
+                      type: array
+                      items:
+                          type: string
               waiting:
                   description: how many do
                   type: integer
