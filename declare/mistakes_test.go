@@ -133,7 +133,7 @@ func TestMistakes(t *testing.T) {
 		{"more attempts than a number can have", receiver("  max_attempts: 99999999999999999999\n"), `the number is too large`},
 		{"too short lease", receiver("  lease: 1ns\n"), `r.yaml:5: receiver "a": lease: lease 1ns is too short`},
 		{"backoff maximum below base", receiver("  backoff:\n    base: 1m\n    max: 1s\n"), `r.yaml:5: receiver "a": backoff: backoff maximum 1s is below the base 1m0s`},
-		{"unknown field without a similar one", receiver("  command: [sh]\n"), `command: unknown field: use one of key, event, lane, delay, lease, timeout, max_attempts, backoff, give_up_after, subscribe, flow, http, exec`},
+		{"unknown field without a similar one", receiver("  colour: [sh]\n"), `colour: unknown field: use one of key, event, lane, delay, lease, timeout, max_attempts, backoff, give_up_after, subscribe, flow, http, exec`},
 		{"unknown field of the backoff", receiver("  backoff:\n    bass: 1m\n"), `r.yaml:6: receiver "a": backoff.bass: unknown field: did you mean base?`},
 		{"hyphen instead of underscore", receiver("  max-attempts: 3\n"), `max-attempts: unknown field: did you mean max_attempts?`},
 		{"method", "receivers:\n- key: a\n  event: x\n  http:\n    url: http://sink.example\n    method: GET\n", `r.yaml:6: receiver "a": http.method: `},
@@ -243,6 +243,39 @@ func TestMistakesInRenamesAndEvents(t *testing.T) {
 		reg, err := load(t, first+rest)
 		if err == nil || !strings.Contains(err.Error(), want) || len(reg.Receivers("")) > 0 {
 			t.Errorf("%s: got %v, want %q and no receivers", rest, err, want)
+		}
+	}
+}
+
+func TestWordsOfTheOutputAndOfOtherToolsGetTheirRemedy(t *testing.T) {
+	t.Parallel()
+	const receiver, schedule = "receivers:\n- event: x\n  exec: [sh]\n  ", "schedules:\n- event: x\n  "
+	const zone = "put the zone into cron, as in cron: 'CRON_TZ=Europe/Berlin 0 6 * * *'"
+	for text, want := range map[string]string{
+		receiver + "name: a":                               "name: unknown field: did you mean key?",
+		receiver + "receiver: a":                           "receiver: unknown field: did you mean key?",
+		receiver + "key: a\n  queue: b":                    "queue: unknown field: did you mean lane?",
+		receiver + "key: a\n  attempts: 3":                 "did you mean max_attempts?",
+		receiver + "key: a\n  url: http://sink.example":    "did you mean http?",
+		receiver + "key: a\n  command: [sh]":               "did you mean exec?",
+		receiver + "key: a\n  rate: 1/s":                   "as in flow: {limit: {rate: 20/s",
+		receiver + "key: a\n  ordered: true":               "as in flow: {by: customer.id, ordered: true}",
+		receiver + "key: a\n  flow: {key: id}":             "did you mean by?",
+		receiver + "key: a\n  flow: {concurrency: 1}":      "as in flow: {limit: {",
+		schedule + "key: a\n  every: 1h":                   "did you mean name?",
+		schedule + "name: a\n  spec: '@daily'":             "did you mean cron?",
+		schedule + "name: a\n  interval: 1h":               "did you mean every?",
+		schedule + "name: a\n  every: 1h\n  timezone: UTC": zone,
+		schedule + "name: a\n  every: 1h\n  timeZone: UTC": zone,
+		schedule + "name: a\n  every: 1h\n  tz: UTC":       zone,
+		schedule + "name: a\n  cron: @daily":               "r.yaml:4: this is not YAML: put a value that begins with @ into quotes, as in cron: '@daily'",
+		"schedules: [{name: a, cron: @every 5m}]":          "as in cron: '@daily'",
+		schedule + "name: a\n  cron: */5 * * * *":          "as in event: '*' or cron: '*/5 * * * *'",
+		schedule + "name: a\n  cron: * * * * *":            "as in event: '*' or cron: '*/5 * * * *'",
+		"lanes: {mail: {lease: 5m}}":                       "did you mean queue_lease?",
+	} {
+		if _, err := load(t, text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s\ngot %v\nwant %s", text, err, want)
 		}
 	}
 }

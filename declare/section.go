@@ -1,6 +1,7 @@
 package declare
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -153,12 +154,42 @@ func (s *section) finish() {
 		if slices.Contains(s.known, name) || s.hasEnough() {
 			continue
 		}
-		if similar := nearest(name, s.known); similar != "" {
-			s.fail(name, "unknown field: did you mean %s?", similar)
-		} else {
-			s.fail(name, "unknown field: use one of %s", strings.Join(s.known, ", "))
+		s.fail(name, "unknown field: %s", remedyFor(name, s.known))
+	}
+}
+
+// otherWords are the words that the output, the Go API or other tools have for a field. Spelling does not find them.
+var otherWords = []struct{ field, words, remedy string }{
+	{"key", "name id receiver", ""},
+	{"name", "key id schedule", ""},
+	{"lane", "queue", ""},
+	{"max_attempts", "attempts retries max_retry max_retries", ""},
+	{"http", "url webhook", ""},
+	{"exec", "command run", ""},
+	{"by", "key target", ""},
+	{"queue_lease", "lease", ""},
+	{"every", "interval", ""},
+	{"cron", "spec when", ""},
+	{"cron", "timezone time_zone tz cron_tz zone location",
+		"put the zone into cron, as in cron: 'CRON_TZ=Europe/Berlin 0 6 * * *'"},
+	{"flow", "by ordered order latest", "put it into flow, as in flow: {by: customer.id, ordered: true}"},
+	{"flow", "rate burst concurrency limit per_key", limitRemedy},
+	{"per_key", "rate burst concurrency", limitRemedy},
+}
+
+const limitRemedy = "put it into limit or per_key, as in flow: {limit: {rate: 20/s, concurrency: 5}}"
+
+// remedyFor says what to write instead of an unknown field.
+func remedyFor(name string, known []string) string {
+	for _, other := range otherWords {
+		if slices.Contains(known, other.field) && slices.Contains(strings.Fields(other.words), strings.ToLower(name)) {
+			return cmp.Or(other.remedy, "did you mean "+other.field+"?")
 		}
 	}
+	if similar := nearest(name, known); similar != "" {
+		return "did you mean " + similar + "?"
+	}
+	return "use one of " + strings.Join(known, ", ")
 }
 
 // scalar returns the text of a field as it is in the file.

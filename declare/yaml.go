@@ -53,7 +53,7 @@ func (f *file) failParse(err error, data []byte) {
 		text += " " + wrong.ContextMsg
 	}
 	if strings.Contains(wrong.ContextMsg, "alias") {
-		text += ": put a value that begins with * into quotes, as in event: '*'"
+		text += ": put a value that begins with * into quotes, as in event: '*' or cron: '*/5 * * * *'"
 	}
 	f.fail(max(wrong.Mark.Line, 1), "this is not YAML: %s", text)
 }
@@ -66,6 +66,10 @@ var causes = []struct {
 	{regexp.MustCompile(`^ *\t\s*[^\s#]`), "the line begins with a tab: indent with spaces"},
 	{regexp.MustCompile(`^[-\w :]*\x{A0}`), "the line has a no-break space: replace it by a plain one"},
 	{regexp.MustCompile("^```"), "the line is Markdown: remove it"},
+	{
+		regexp.MustCompile(`^` + closedQuotes + `(: +|[,\[] *)@`),
+		"put a value that begins with @ into quotes, as in cron: '@daily'",
+	},
 	{
 		regexp.MustCompile(`^` + closedQuotes + ` [{\[]` + closedQuotes + `\$\{`),
 		"between braces or brackets, a value with ${NAME} needs quotes",
