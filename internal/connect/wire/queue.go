@@ -26,7 +26,8 @@ type QueueOptions struct {
 
 // IsLocal reports whether the URL selects the queue in memory.
 func IsLocal(rawURL string) bool {
-	return strings.EqualFold(strings.TrimSuffix(rawURL, "//"), "local:")
+	_, rawURL = splitScheme(rawURL)
+	return strings.TrimSuffix(rawURL, "//") == "local:"
 }
 
 // classicOption removes ?queue_type=classic, which is not an option of the client library.

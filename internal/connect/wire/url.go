@@ -31,9 +31,15 @@ func splitScheme(rawURL string) (scheme, normalized string) {
 		return "postgres", converted
 	}
 	rawURL = withDriver.ReplaceAllString(rawURL, "postgres://")
-	written, _, _ := strings.Cut(rawURL, ":")
+	written, _, hasColon := strings.Cut(rawURL, ":")
 	scheme = strings.ToLower(written)
-	return scheme, scheme + rawURL[len(written):]
+	switch {
+	case hasColon || scheme == "sqlite": // that word alone is the name of a file
+		return scheme, scheme + rawURL[len(written):]
+	case scheme == "local" || scheme == "river": // they need no address
+		return scheme, scheme + ":"
+	}
+	return "", rawURL
 }
 
 // withDriver matches the schemes of JDBC and SQLAlchemy.
