@@ -187,3 +187,20 @@ func TestEndAnAbandonedSubscription(t *testing.T) {
 		p.wantProblems()
 	})
 }
+
+func TestUnplannedEventsAreWaitingInListsToo(t *testing.T) {
+	withTwoPrograms(t, func(p *twoPrograms) {
+		p.noTargets.Store(true) // a placeholder then gets an error, and a time for its next try
+		for range 2 {
+			if _, err := p.api.Store.FireAll(p.Context(), waybill.Event{Name: "order.paid", Payload: []byte("{}")}); err != nil {
+				p.Fatal(err)
+			}
+			p.run(p.billing)()
+		}
+		for state, want := range map[string]int{"waiting": 2, "unplanned": 2, "owed": 2, "retrying": 0, "scheduled": 0} {
+			if n, err := p.tool.Store.Matching(p.Context(), store.Filter{Receiver: "billing", State: state}); n != want || err != nil {
+				p.Errorf("%d deliveries are %s, want %d: %v", n, state, want, err)
+			}
+		}
+	})
+}

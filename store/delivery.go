@@ -32,6 +32,9 @@ type Delivery struct {
 	AsynqQueue string `json:"asynq_queue,omitempty"`
 	TaskType   string `json:"task_type,omitempty"`
 	TaskID     string `json:"task_id,omitempty"`
+	// PayloadStart has up to 200 characters of the payload. Only lists of the dashboard and of the command set it.
+	// It ends with … if the payload is longer. It is only … if the list has left out a large payload.
+	PayloadStart string `json:"payload_start,omitempty"`
 }
 
 // Attempt is one ended attempt of a delivery.

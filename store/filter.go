@@ -20,6 +20,10 @@ type Filter struct {
 	Before   int64          `json:"before,omitempty"` // only smaller ids, to read the next page
 	Limit    int            `json:"limit,omitempty"`  // defaults to 100
 
+	// State selects owed deliveries by a word of the command status: "retrying" after a failed or deferred attempt,
+	// "scheduled" for later, "waiting" (all others that do not run), "unplanned" (a part of those) or "owed" (all).
+	State string `json:"state,omitempty"`
+
 	DueBefore time.Time `json:"-"` // only those that were first due before this time
 
 	// These three restrict only settled deliveries. Both times are included.

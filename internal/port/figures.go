@@ -18,6 +18,9 @@ type Figures interface {
 	// BusyKeys returns the keys of receivers with the most owed deliveries, most first. It reads all their
 	// deliveries.
 	BusyKeys(ctx context.Context, receivers []string, limit int) ([]BusyKey, error)
+	// PayloadStarts returns one more character than PayloadStart of each payload that exists, by event. It
+	// returns "…" for a large payload that it has not read. Callers use Port.AddPayloadStarts.
+	PayloadStarts(ctx context.Context, events []int64) (map[int64]string, error)
 }
 
 // Minute is the sum of several store.Tally of one minute.

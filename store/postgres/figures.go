@@ -50,3 +50,8 @@ SELECT target, count(*), count(*) FILTER (WHERE running), min(due_at)
          WHERE status = 'claimed' AND receiver = ANY(@receivers::text[])) AS owed
  WHERE target <> ''
  GROUP BY target ORDER BY count(*) DESC, target LIMIT @limit::bigint`
+
+func (o *operations) PayloadStarts(ctx context.Context, events []int64) (map[int64]string, error) {
+	const sizesSQL = `SELECT id, pg_column_size(payload) AS size FROM waybill.event WHERE id = ANY(@events::bigint[])`
+	return rows.PayloadStarts(ctx, o.searching(), "waybill.event", sizesSQL, events)
+}

@@ -55,6 +55,10 @@ func (o *operations) owedConditions(filter store.Filter) *rows.Where {
 	} else if filter.Status != "" {
 		where.Add("false")
 	}
+	if filter.State != "" { // the first comparison matches the index of due rows
+		later := "available_at > now() AND " + nextAttemptSQL + " > now()"
+		where.Add(rows.StateSQL(filter.State, later, owedStatuses[waybill.Queued]))
+	}
 	return where
 }
 
@@ -74,6 +78,9 @@ func (o *operations) settledConditions(filter store.Filter, args ...any) *rows.W
 	where.AddIf(!filter.Since.IsZero() && !hasIndex(filter), sinceSQL("history", "ended_at"), filter.Since)
 	where.AddIf(!filter.SettledSince.IsZero(), "ended_at >= %s::timestamptz", filter.SettledSince)
 	where.AddIf(!filter.SettledUntil.IsZero(), "ended_at <= %s::timestamptz", filter.SettledUntil)
+	if filter.State != "" {
+		where.Add("false")
+	}
 	if filter.Retriable {
 		where.Add(retriableSQL)
 	}

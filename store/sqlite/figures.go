@@ -52,3 +52,9 @@ SELECT target, count(*), count(*) FILTER (WHERE running), min(due_at)
          WHERE status = 'claimed' AND receiver IN (SELECT value FROM json_each(@receivers)))
  WHERE target <> ''
  GROUP BY target ORDER BY count(*) DESC, target LIMIT @limit`
+
+func (d *database) PayloadStarts(ctx context.Context, events []int64) (map[int64]string, error) {
+	const sizesSQL = `
+SELECT id, octet_length(payload) AS size FROM waybill_event WHERE id IN (SELECT value FROM json_each(@events))`
+	return rows.PayloadStarts(ctx, d.searching(), "waybill_event", sizesSQL, events)
+}

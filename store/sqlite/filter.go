@@ -29,6 +29,9 @@ func (d *database) deliveryConditions(filter store.Filter) *rows.Where {
 	} else {
 		where.AddIf(filter.Status != "", `status = %s`, string(filter.Status))
 	}
+	if filter.State != "" {
+		where.Add(rows.StateSQL(filter.State, `available_at > `+where.Param(d.now()), `status = 'queued'`))
+	}
 	where.AddIf(filter.Error != "", `instr(last_error, %s) > 0`, filter.Error)
 	where.AddIf(filter.Before != 0, `id < %s`, filter.Before)
 	where.AddIf(!filter.Since.IsZero(), `due_at >= %s`, micros(filter.Since))

@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -19,6 +20,30 @@ var matchingCases = []testCase{
 				b.matching(c.filter, len(c.want))
 			}
 		}
+	}},
+	{"selects owed deliveries by their state", func(b *testBundle) {
+		b.reg.Add(waybill.Receiver{
+			Key: "later", Event: parcelEvent, Options: waybill.Options{Delay: hour},
+			Run: func(context.Context, *waybill.Delivery) error { return nil },
+		})
+		b.setup("a")
+		b.parcels(7)
+		b.record(b.takeNext("a"), succeeded)
+		b.record(b.takeNext("a"), store.Ack{Status: waybill.Failed, Error: "no answer"})
+		b.record(b.takeNext("a"), store.Ack{Status: waybill.Pending, Wait: hour, Error: "no answer"})
+		b.takeNext("a")
+		b.claim(1, "a")
+		for state, want := range map[string]int{"retrying": 1, "waiting": 3, "scheduled": 7, "unplanned": 0, "owed": 12, "other": 0} {
+			b.matching(store.Filter{State: state}, want)
+			b.matching(store.Filter{State: state, Status: waybill.Failed}, 0)
+			equal(b, state+" deliveries", len(b.find(store.Filter{State: state})), want)
+		}
+		b.retry(store.Filter{Status: waybill.Pending, State: "waiting", Early: true}, 0)
+		b.retry(store.Filter{Status: waybill.Pending, State: "retrying", Early: true}, 1)
+		b.matching(store.Filter{State: "retrying"}, 1) // also while it is due
+		b.cancel(store.Filter{State: "scheduled"}, 7, 0)
+		b.cancel(store.Filter{State: "waiting"}, 2, 1)
+		b.matching(store.Filter{State: "owed"}, 3)
 	}},
 	{"counts owed and settled deliveries", func(b *testBundle) {
 		b.setup("a")

@@ -1,7 +1,9 @@
 package rows
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/port"
@@ -53,4 +55,26 @@ func BusyKeys(ctx context.Context, db DB, text string, receivers []string, limit
 	}
 	args := named.Args{"receivers": receivers, "limit": limit}
 	return Find(ctx, db, "count the deliveries of each key", read, text, args)
+}
+
+// payloadStartsSQL limits what the database reads, because neither database can read a part of a payload. Both know
+// its stored size without reading it. So the statement reads all payloads up to 16 kB, and larger ones, the smallest
+// first, until it has read 1 MB.
+const payloadStartsSQL = `
+SELECT id, CASE WHEN size <= 16000 OR sum(size) OVER (ORDER BY size, id) - size < 1000000
+                THEN (SELECT substr(CAST(payload AS text), 1, %d) FROM %s AS e WHERE e.id = sized.id) END
+  FROM (%s) AS sized WHERE size IS NOT NULL`
+
+// PayloadStarts is port.Figures.PayloadStarts. The query sizes returns the id and the size of @events from the table.
+func PayloadStarts(ctx context.Context, db DB, table, sizes string, events []int64) (map[int64]string, error) {
+	starts := map[int64]string{}
+	read := func(r scan.Row, id *int64) error {
+		var start *string
+		err := r.Scan(id, &start)
+		starts[*id] = *cmp.Or(start, new("…"))
+		return err
+	}
+	text := fmt.Sprintf(payloadStartsSQL, port.PayloadStart+1, table, sizes)
+	_, err := Find(ctx, db, "read the start of payloads", read, text, named.Args{"events": events})
+	return starts, err
 }

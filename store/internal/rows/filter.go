@@ -88,11 +88,26 @@ func TaskTypeText(filter store.Filter) string {
 	return `,"type":` + string(quoted)
 }
 
+// StateSQL returns the condition for store.Filter.State, on rows of table delivery. later is the condition for a
+// pending row that is not due, and queued that for a queued row. It divides the rows as ops.Receiver does.
+func StateSQL(state, later, queued string) string {
+	note := "substr(receiver, 1, " + strconv.Itoa(len(stored.NotePrefix)) + ") = '" + stored.NotePrefix + "'"
+	return cmp.Or(map[string]string{
+		stored.Retrying:  "status = 'pending' AND last_error <> '' AND NOT " + note,
+		stored.Scheduled: "status = 'pending' AND last_error = '' AND " + later + " AND NOT " + note,
+		stored.Waiting:   "(" + queued + " OR status = 'pending' AND (last_error = '' AND NOT (" + later + ") OR " + note + "))",
+		stored.Unplanned: "status = 'pending' AND " + note,
+		stored.Owed:      "status NOT IN ('succeeded', 'failed', 'cancelled')",
+	}[state], "false")
+}
+
 // MatchesOwed reports whether a filter can match rows of table delivery.
 func MatchesOwed(filter store.Filter) bool { return !filter.Status.Settled() }
 
 // MatchesSettled reports whether a filter can match rows of table history.
-func MatchesSettled(filter store.Filter) bool { return filter.Status == "" || filter.Status.Settled() }
+func MatchesSettled(filter store.Filter) bool {
+	return (filter.Status == "" && filter.State == "") || filter.Status.Settled()
+}
 
 // Deliveries runs the statement that a store has built for a store.Filter.
 func Deliveries(ctx context.Context, db DB, text string, where *Where) ([]store.Delivery, error) {
