@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"os/user"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
@@ -190,20 +190,16 @@ func ofReceiver(receiver string) string {
 	return " of " + printable(ops.ReceiverName(receiver))
 }
 
-var statuses = []string{"pending", "queued", "running", "succeeded", "failed", "cancelled"}
-
 // addFilterFlags adds the flags that select deliveries.
 func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter) {
-	all := strings.Join(statuses, ", ")
+	all := strings.Join(stored.StatusWords, ", ")
 	flags.Func("status", "only deliveries with this `status`: "+all, func(text string) error {
-		if !slices.Contains(statuses, text) {
-			return errors.New("use one of " + all)
-		}
-		if filter.Status != "" && string(filter.Status) != text {
+		status, state, err := stored.ParseStatus(text)
+		if earlier := string(filter.Status) + filter.State; err == nil && earlier != "" && earlier != status+state {
 			return errors.New("use the flag once, and repeat the command for other values")
 		}
-		filter.Status = waybill.Status(text)
-		return nil
+		filter.Status, filter.State = waybill.Status(status), state
+		return err
 	})
 	flags.Func("receiver", "only deliveries to the receiver with this `name`", once(&filter.Receiver))
 	const targetUsage = "only deliveries with this `target`: a destination, a key, or the type of a task without a key"

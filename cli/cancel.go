@@ -45,7 +45,7 @@ reports it no more, and its key goes on. IDs are those of "bridge retry".
 				}
 				c.question = func(rows string) string {
 					if !c.Failed {
-						rows += " " + string(status)
+						rows += " " + cmp.Or(filter.State, string(status))
 					}
 					return rows + " deliveries" + ofReceiver(filter.Receiver) + " will not be sent"
 				}

@@ -11,16 +11,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 func (a *app) listCommand() *cobra.Command {
 	filter := store.Filter{}
+	showPayload := false
 	cmd := a.look(&cobra.Command{
 		Use:   "list",
 		Short: "List deliveries, newest first",
 		Example: `  bridge list --status failed --receiver crm.sync --since 06:33
+  bridge list --status retrying --show-payload
   bridge list --event 4711
   bridge list --error 'connection refused' --json | jq '.[].event_id'`,
 	}, func(cmd *cobra.Command, st store.Store) error {
@@ -32,6 +35,9 @@ func (a *app) listCommand() *cobra.Command {
 			return err
 		}
 		page, next, err := ops.List(cmd.Context(), st, filter)
+		if err == nil && showPayload {
+			err = port.Of(st).AddPayloadStarts(cmd.Context(), page)
+		}
 		if err != nil {
 			return err
 		}
@@ -46,10 +52,13 @@ func (a *app) listCommand() *cobra.Command {
 	})
 	flags := cmd.Flags()
 	addFilterFlags(flags, &filter)
+	flags.BoolVar(&showPayload, "show-payload", false, "also print the start of each payload")
 	flags.IntVar(&filter.Limit, "limit", 50, "print at most `N` deliveries")
 	flags.Int64Var(&filter.Before, "after", 0, "go on after the delivery with this `id`, the last one of the page before")
 	return cmd
 }
+
+const payloadWidth = 60
 
 func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) {
 	if len(deliveries) == 0 {
@@ -61,6 +70,10 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 	taskColumn := len(heading) - 1 // there it moves only the free text of the error, and scripts count the fields
 	if hasTasks {
 		heading = slices.Insert(heading, taskColumn, "TASK")
+	}
+	hasPayloads := slices.ContainsFunc(deliveries, func(d store.Delivery) bool { return d.PayloadStart != "" })
+	if hasPayloads {
+		heading = slices.Insert(heading, len(heading)-1, "PAYLOAD")
 	}
 	table := newTable(len(heading), heading...)
 	for _, d := range deliveries {
@@ -74,6 +87,9 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 		}
 		if hasTasks {
 			cells = slices.Insert(cells, taskColumn, any(cmp.Or(ops.Brief(d.TaskID), "-")))
+		}
+		if hasPayloads {
+			cells = slices.Insert(cells, len(cells)-1, any(cmp.Or(shorten(ops.Brief(d.PayloadStart), payloadWidth), "-")))
 		}
 		table.add(cells...)
 	}

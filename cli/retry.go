@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -28,7 +29,7 @@ the pending deliveries that wait for their next attempt. With --status it takes 
 status. It takes a task that was deleted in Asynq only by its id.
 
 A delivery that is scheduled for later keeps its time, also if it was cancelled. With
---early it is due now.
+--early or --status scheduled it is due now.
 
 With --wait it sends only one delivery, the oldest that waits or has failed, and prints the
 answer. This shows whether a destination works again.`,
@@ -37,6 +38,10 @@ answer. This shows whether a destination works again.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := r.check(args); err != nil {
 				return err
+			}
+			if r.filter.State != "" {
+				r.filter.Status = waybill.Pending
+				r.Early = r.Early || r.filter.State == stored.Scheduled
 			}
 			a.unusedIf(!r.wait, cmd, "it needs --wait", "timeout")
 			a.unusedIf(r.wait, cmd, "--wait sends one delivery", "rate", "limit")

@@ -206,7 +206,7 @@ func TestWrongLook(t *testing.T) {
 	}{
 		{2, "list --limit 0", "--limit and --after must be 1 or more"},
 		{2, "list --after 0", "--limit and --after must be 1 or more"},
-		{2, "list --status retrying", "use one of pending, queued, running, succeeded, failed, cancelled"},
+		{2, "list --status late", "use one of pending, queued, running, succeeded, failed, cancelled"},
 		{2, "list --since noon", "write it like 90m, 2d, 06:33 (UTC)"},
 		{2, "list --receiver=", "the value is empty"},
 		{2, "list --event=", "the value is empty"},
