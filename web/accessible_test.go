@@ -188,6 +188,7 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"overview", busy, ""},
 		{"deliveries", busy, "deliveries"},
 		{"failed", busy, "deliveries?q=status:failed"},
+		{"retrying", busy, "deliveries?q=status:retrying"},
 		{"found", busy, "deliveries?q=customer.id=7"},
 		{"delivery", busy, "delivery/" + path(failed[0].ID) + "?payload=1"},
 		{"names", busy, "deliveries?q=order"},

@@ -29,6 +29,7 @@ paths:
         - {$ref: "#/components/parameters/receiver"}
         - {$ref: "#/components/parameters/its_lane"}
         - {name: before, in: query, description: next of the previous page, schema: {type: integer}}
+        - {$ref: "#/components/parameters/payload"}
       responses: {"200": {description: At most 50 deliveries, content: {application/json: {schema: {$ref: "#/components/schemas/web.Deliveries"}}}}}
   /api/delivery/{id}:
     parameters: [{$ref: "#/components/parameters/id"}]
@@ -318,7 +319,7 @@ components:
     ids: {name: id, in: query, description: deliveries, schema: {type: array, items: {type: integer}}}
     rows: {name: id, in: query, description: incoming rows, schema: {type: array, items: {type: integer}}}
     failed: {name: failed, in: query, description: only rows that cannot be fired, schema: {type: boolean}}
-    payload: {name: payload, in: query, description: "1 adds the payload, which needs its permission", schema: {type: string}}
+    payload: {name: payload, in: query, description: "1 adds the payload, or its start in a list, which needs its permission", schema: {type: string}}
     reason: {name: reason, in: query, description: why; other operators see it, schema: {type: string}}
     receiver: {name: receiver, in: query, schema: {type: string}}
     lane: {name: lane, in: query, schema: {type: string}}
@@ -615,6 +616,9 @@ components:
                   $ref: '#/components/schemas/store.Pause'
                   description: of its receiver or lane
               payload: {}
+              payload_start:
+                  description: PayloadStart has up to 200 characters of the payload. Only lists of the dashboard and of the command set it. It ends with … if the payload is longer. It is only … if the list has left out a large payload.
+                  type: string
               receiver:
                   type: string
               replaced_by:
@@ -1173,6 +1177,9 @@ components:
                   type: integer
               max_attempts:
                   type: integer
+              payload_start:
+                  description: PayloadStart has up to 200 characters of the payload. Only lists of the dashboard and of the command set it. It ends with … if the payload is longer. It is only … if the list has left out a large payload.
+                  type: string
               receiver:
                   type: string
               settled_at:
@@ -1310,19 +1317,6 @@ components:
                   type: number
               p99_seconds:
                   type: number
-      ops.Success:
-          type: object
-          required: [last_success, receiver]
-          properties:
-              lane:
-                  type: string
-              last_success:
-                  anyOf:
-                      - type: string
-                      - type: "null"
-                  description: Last is null if no success is known. It can be rounded to the minute.
-              receiver:
-                  type: string
       ops.TaskType:
           type: object
           required: [failed, retrying, running, scheduled, task_type, waiting]
@@ -1504,6 +1498,9 @@ components:
                   type: integer
               max_attempts:
                   type: integer
+              payload_start:
+                  description: PayloadStart has up to 200 characters of the payload. Only lists of the dashboard and of the command set it. It ends with … if the payload is longer. It is only … if the list has left out a large payload.
+                  type: string
               receiver:
                   type: string
               settled_at:
@@ -1771,6 +1768,9 @@ components:
                   $ref: '#/components/schemas/store.Pause'
                   description: of its receiver or lane
               payload: {}
+              payload_start:
+                  description: PayloadStart has up to 200 characters of the payload. Only lists of the dashboard and of the command set it. It ends with … if the payload is longer. It is only … if the list has left out a large payload.
+                  type: string
               receiver:
                   type: string
               replaced_by:
@@ -2152,6 +2152,41 @@ components:
               waits:
                   $ref: '#/components/schemas/ops.Waits'
                   description: only with keys or limits
+      web.receiverRow:
+          type: object
+          required: [done_per_minute, failed, in_per_minute, last_success, receiver, retrying, running, scheduled, waiting]
+          properties:
+              done_per_minute:
+                  type: number
+              failed:
+                  type: integer
+              in_per_minute:
+                  anyOf:
+                      - type: number
+                      - type: "null"
+                  description: null until relays have counted the deliveries twice
+              lane:
+                  type: string
+              last_success:
+                  anyOf:
+                      - type: string
+                      - type: "null"
+                  description: Last is null if no success is known. It can be rounded to the minute.
+              pauses:
+                  description: its own, and that of its lane
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/store.Pause'
+              receiver:
+                  type: string
+              retrying:
+                  type: integer
+              running:
+                  type: integer
+              scheduled:
+                  type: integer
+              waiting:
+                  type: integer
       web.scheduleList:
           type: object
           required: [at, schedules]
@@ -2176,7 +2211,7 @@ components:
               receivers:
                   type: array
                   items:
-                      $ref: '#/components/schemas/ops.Success'
+                      $ref: '#/components/schemas/web.receiverRow'
       web.totals:
           type: object
           required: [done_per_minute, failed, in_per_minute, retrying, running, scheduled, waiting]

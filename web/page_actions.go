@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
@@ -102,9 +103,11 @@ func (r *request) filter(ctx context.Context) (st store.Store, filter store.Filt
 	case err != nil:
 	case q.search != nil || q.id > 0:
 		err = refuse("mark deliveries, or search with words such as status:failed")
+	case q.State != "" && !r.Form.Has("cause"):
+		q.Status = waybill.Pending // the others cannot be changed
 	case r.Form.Has("cause"):
 		q.Status = cmp.Or(q.Status, waybill.Failed)
-		if q.IDs != nil || q.Status != waybill.Failed {
+		if q.IDs != nil || q.Status != waybill.Failed || q.State != "" {
 			return nil, filter, refuse("cause selects failed deliveries: leave out id and status")
 		}
 		q.IDs, err = r.failedWith(ctx, q.Receiver, r.FormValue("cause"))
@@ -147,6 +150,7 @@ func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) 
 	if a.Waiting && filter.Status.Settled() {
 		return c, refuse("now adds pending deliveries, but only %s ones are selected: remove one", filter.Status)
 	}
+	a.Early = a.Early || filter.State == stored.Scheduled
 	c.Count, err = ops.Retry(ctx, st, filter, a)
 	c.Text = subject(a, c.Count, "", filter.Receiver) + " sent again"
 	if filter.Receiver != "" && c.Count > 0 && err == nil {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -11,6 +12,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -81,6 +85,9 @@ func (r *request) list(search string) (any, error) {
 	filter.Before = r.given.before
 	filter.Limit = pageSize
 	page.Deliveries.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, filter)
+	if err == nil && r.User.Payloads && (r.given.payload || !r.api) { // as for one delivery, scripts must ask
+		err = port.Of(r.Store).AddPayloadStarts(r.Context(), page.Rows())
+	}
 	if err == nil && !r.api {
 		page.Tabs, err = r.tabs(q)
 	}
@@ -118,6 +125,15 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 		return nil, err
 	}
 	names = slices.DeleteFunc(names, func(name ops.Name) bool { return q.has(searchNameOf[name.Kind]) })
+	if len(names) == 0 && q.named == nil {
+		// FindTask can match any header, so the id is compared again: a search must not reveal other headers.
+		if id, err := ops.FindTask(r.Context(), r.unconcealed, q.plain); err == nil {
+			found, _, err := ops.List(r.Context(), r.Store, store.Filter{IDs: []int64{id}})
+			if err != nil || found[0].TaskID == q.plain {
+				return redirect(fmt.Sprintf("delivery/%d", id)), err
+			}
+		}
+	}
 	var searches []string
 	for _, name := range names {
 		search := q.with(searchNameOf[name.Kind], name.Value)
@@ -144,16 +160,24 @@ func (r *request) searchInstead(search string) (any, error) {
 	return redirect("deliveries?" + url.Values{"q": {search}}.Encode()), nil
 }
 
+// tabWords divide the deliveries as the command status does, so each delivery is in one tab.
+var tabWords = []string{"failed", stored.Retrying, stored.Waiting, stored.Scheduled, "running", "succeeded", "cancelled"}
+
 func (r *request) tabs(q query) (all []tab, err error) {
-	var counts map[waybill.Status]ops.StatusCount
+	current := string(q.Status) + q.State
+	words := append([]string{""}, tabWords...)
+	if !slices.Contains(words, current) {
+		words = append(words, current)
+	}
+	var counts map[string]ops.StatusCount
 	if q.Error == "" || r.User.Payloads { // otherwise a count would reveal what the errors hide
-		if counts, err = ops.CountByStatus(r.Context(), r.storeToSelect(q), q.Filter); err != nil {
+		if counts, err = countByWord(r.Context(), r.storeToSelect(q), q.Filter, words); err != nil {
 			return nil, err
 		}
 	}
-	for _, status := range append([]waybill.Status{""}, ops.Statuses()...) {
-		one := tab{Status: string(status), Query: q.with("status", string(status)), Current: status == q.Status}
-		switch count, known := counts[status]; {
+	for _, word := range words {
+		one := tab{Status: word, Query: q.with("status", word), Current: word == current}
+		switch count, known := counts[word]; {
 		case known && count.Exact:
 			one.Count = number(count.Deliveries)
 		case count.Deliveries > 0:
@@ -164,10 +188,34 @@ func (r *request) tabs(q query) (all []tab, err error) {
 	return all, nil
 }
 
-// isRetry reports whether an owed delivery has had an attempt that failed or was deferred.
-func isRetry(d store.Delivery) bool {
-	return !d.Status.Settled() && !d.Unplanned && (d.Attempts > 0 || d.LastError != "")
+// countedUpTo is where a count of a state stops, as ops.CountByStatus does for a status.
+const countedUpTo = 10_000
+
+// countByWord is ops.CountByStatus for words that can also be states.
+func countByWord(ctx context.Context, st store.Store, filter store.Filter, words []string) (map[string]ops.StatusCount, error) {
+	filter.Status, filter.State = "", ""
+	byStatus, err := ops.CountByStatus(ctx, st, filter)
+	bounded := hint.With(ctx, func(h *hint.Hints) { h.CountUpTo = countedUpTo + 1 })
+	counts := map[string]ops.StatusCount{}
+	for _, word := range words {
+		count, isStatus := byStatus[waybill.Status(word)]
+		if !isStatus && err == nil {
+			filter.State = word
+			count.Deliveries, err = st.Matching(bounded, filter)
+			count = ops.StatusCount{Deliveries: min(count.Deliveries, countedUpTo), Exact: count.Deliveries <= countedUpTo}
+		}
+		counts[word] = count
+	}
+	return counts, err
 }
+
+// Scheduled reports whether the page has only scheduled deliveries.
+func (p *deliveriesPage) Scheduled() bool {
+	return slices.ContainsFunc(p.Tabs, func(t tab) bool { return t.Current && t.Status == stored.Scheduled })
+}
+
+// isRetry reports whether an owed delivery has had an attempt that failed or was deferred.
+func isRetry(d store.Delivery) bool { return !d.Status.Settled() && !d.Unplanned && d.LastError != "" }
 
 // stateOf returns the word of a delivery's badge. It divides the status pending as the overview does.
 func stateOf(now time.Time, d store.Delivery) string {
@@ -175,11 +223,11 @@ func stateOf(now time.Time, d store.Delivery) string {
 	case d.Status != waybill.Pending:
 		return string(d.Status)
 	case isRetry(d):
-		return "retrying"
-	case d.AvailableAt.After(now):
-		return "scheduled"
+		return stored.Retrying
+	case d.AvailableAt.After(now) && !d.Unplanned:
+		return stored.Scheduled
 	}
-	return "pending"
+	return stored.Waiting
 }
 
 // attemptOf returns the number of the last attempt of a settled delivery, or else of the current or next one.

@@ -65,12 +65,7 @@ func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverP
 			p.Problems = append(p.Problems, problem)
 		}
 	}
-	for _, pause := range report.Pauses {
-		ofItsLane := pause.Receiver == "" && pause.Lane == p.Lane
-		if pause.Receiver == p.Key || ofItsLane {
-			p.Pauses = append(p.Pauses, pause)
-		}
-	}
+	p.Pauses = pausesOf(report, details.Receiver)
 	causes, err := r.causes(report.At.Add(-shown.span))
 	if err != nil {
 		return nil, err
@@ -82,4 +77,15 @@ func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverP
 	p.Errors = append(p.Errors, causes[:min(len(causes), shownErrors)]...)
 	p.Chart = r.readChart(report, p.Key, shown)
 	return p, nil
+}
+
+// pausesOf returns the pause of a receiver, and that of its lane.
+func pausesOf(report *ops.Report, receiver *ops.Receiver) (all []store.Pause) {
+	for _, pause := range report.Pauses {
+		ofItsLane := pause.Receiver == "" && pause.Lane == receiver.Lane
+		if pause.Receiver == receiver.Key || ofItsLane {
+			all = append(all, pause)
+		}
+	}
+	return all
 }

@@ -1,17 +1,28 @@
 package web
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
-// successes is the page with the last success of each receiver, or of the quiet ones.
+// successes is the page with the backlog and the last success of each receiver, or of the quiet ones.
 type successes struct {
 	At        time.Time     `json:"at"`
 	QuietFor  float64       `json:"quiet_for_seconds"` // 0 for all receivers
-	Receivers []ops.Success `json:"receivers"`
+	Receivers []receiverRow `json:"receivers"`
+}
+
+// receiverRow has the figures of the overview.
+type receiverRow struct {
+	ops.Success
+	totals
+	Pauses []store.Pause `json:"pauses,omitempty"` // its own, and that of its lane
+	State  *ops.Receiver `json:"-"`
 }
 
 func lastSuccesses(r *request) (_ any, err error) {
@@ -21,11 +32,31 @@ func lastSuccesses(r *request) (_ any, err error) {
 			return nil, refuse("quiet_for=%.100s: %w", text, err)
 		}
 	}
-	s := &successes{QuietFor: quietFor.Seconds()}
-	if s.Receivers, err = ops.LastSuccesses(r.Context(), r.Store, quietFor); err != nil {
+	o, err := r.currentOverview()
+	if err != nil {
 		return nil, err
 	}
-	s.At, err = r.Store.Now(r.Context())
+	return sharing(func(r *request) (any, error) { return r.readSuccesses(o.whole, quietFor) })(r)
+}
+
+func (r *request) readSuccesses(report *ops.Report, quietFor time.Duration) (*successes, error) {
+	found, err := ops.LastSuccesses(r.Context(), r.Store, quietFor)
+	rows := map[string]receiverRow{}
+	for _, success := range found {
+		rows[success.Receiver] = receiverRow{Success: success, State: &ops.Receiver{}}
+	}
+	for _, receiver := range report.Receivers {
+		// A receiver that no process declares has a row too, because it can have a backlog.
+		if row, listed := rows[receiver.Key]; listed || quietFor == 0 {
+			row.Receiver, row.Lane, row.State = receiver.Key, receiver.Lane, receiver
+			row.totals, row.Pauses = totalsOf(receiver), pausesOf(report, receiver)
+			rows[receiver.Key] = row
+		}
+	}
+	s := &successes{At: report.At, QuietFor: quietFor.Seconds(), Receivers: []receiverRow{}}
+	for _, key := range slices.Sorted(maps.Keys(rows)) {
+		s.Receivers = append(s.Receivers, rows[key])
+	}
 	return s, err
 }
 

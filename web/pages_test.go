@@ -59,7 +59,7 @@ func TestSearchForAnEvent(t *testing.T) {
 				t.Errorf("the search for event:%s has the status %d and leads to %q:\n%s", id, got.status, got.header.Get("Location"), got.text())
 			}
 		}
-		b.shows(b.get("rita", "deliveries?q=event:"+id+"+receiver:crm.notify"), 200, "crm.notify", "pending")
+		b.shows(b.get("rita", "deliveries?q=event:"+id+"+receiver:crm.notify"), 200, "waiting crm.notify")
 		if got := b.get("rita", "deliveries?q=event:order.plcaed"); got.status != 400 || strings.Contains(got.text(), "--") {
 			t.Errorf("a search for an unknown name has the status %d, and names a flag:\n%s", got.status, got.text())
 		}

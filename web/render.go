@@ -16,6 +16,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
@@ -61,7 +62,7 @@ var functions = template.FuncMap{
 	"brief":    ops.Brief,
 	"moments":  moments,
 	"to":       toReceiver,
-	"words":    func() []string { return searchWords },
+	"words":    searchWords,
 	"spans":    func() []errorSpan { return errorSpans },
 	"title":    func(word string) string { return strings.ToUpper(word[:1]) + word[1:] },
 	"process":  ops.ProcessName,
@@ -79,6 +80,7 @@ var functions = template.FuncMap{
 	// For lists and for a delivery's page.
 	"word":         searchWord,
 	"receiverName": ops.ReceiverName,
+	"queue":        stored.AsynqQueue,
 	"state":        stateOf,
 	"isRetry":      isRetry,
 	"attempt":      attemptOf,

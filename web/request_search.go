@@ -8,20 +8,24 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
-// searchWords are what a search can have, in the order in which the search field offers them.
 var (
-	statusWords = []string{
-		"status:failed", "status:pending", "status:queued", "status:running", "status:succeeded", "status:cancelled",
-	}
 	otherWords  = []string{"receiver:", "target:", "event:", "type:", "error:", "since:1h"}
-	searchWords = slices.Concat(statusWords, otherWords)
 	searchNames = []string{"status", "receiver", "target", "event", "type", "error", "since"}
 )
+
+// searchWords are what a search can have, in the order in which the search field offers them.
+func searchWords() (all []string) {
+	for _, word := range tabWords {
+		all = append(all, "status:"+word)
+	}
+	return append(all, otherWords...)
+}
 
 // query is what a user has typed, as in status:failed receiver:crm.notify since:1h.
 type query struct {
@@ -83,6 +87,14 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 			q.id = id
 			continue
 		}
+		switch { // pages and commands show these names
+		case name == "key":
+			name = "target"
+		case name == "queue" && value == "":
+			name = "receiver"
+		case name == "queue":
+			name, value = "receiver", stored.AsynqOutbox(value)
+		}
 		if !named || !slices.Contains(searchNames, name) { // keys and task types can have a colon too
 			plain = append(plain, word)
 			continue
@@ -94,10 +106,11 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 		seen[name] = word
 		switch name {
 		case "status":
-			q.Status = waybill.Status(value)
-			if !slices.Contains(statusWords, "status:"+value) {
-				return bad("there is no status %q: use pending, queued, running, succeeded, failed or cancelled", value)
+			status, state, err := stored.ParseStatus(value)
+			if err != nil {
+				return bad("there is no status %q: %w", value, err)
 			}
+			q.Status, q.State = waybill.Status(status), state
 		case "receiver":
 			q.Receiver = value
 		case "target":

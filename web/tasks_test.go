@@ -104,3 +104,19 @@ func TestAReceiverShowsThePauseOfItsLane(t *testing.T) {
 		b.lacks(b.get("oscar", "receiver?name=mail.receipt"), "Resume", "maintenance")
 	})
 }
+
+// The dashboard of a program with only an Outbox, which has stopped. Its tasks have succeeded.
+func TestPagesOfTasksDoNotAssumeReceivers(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.enqueueTasks()
+		b.lacks(b.get("ada", "event/1"), "Replay")
+		end := b.work()
+		time.Sleep(time.Minute)
+		end()
+		b.serve(withoutDeclarations{b.store})
+		b.lacks(b.get("ada", ""), "no delivery is recorded", "starts both")
+		receivers := b.get("ada", "receivers")
+		b.shows(receivers, 200, "queue bulk Asynq")
+		b.lacks(receivers, "Replay")
+	})
+}

@@ -133,7 +133,7 @@ type view struct {
 func views() []view {
 	return append(actionViews(),
 		readPage("/{$}", "overview", overview, "range?"),
-		readPage("/deliveries", "deliveries", sharingPages(deliveries), "q? receiver? lane? before?"),
+		readPage("/deliveries", "deliveries", sharingPages(deliveries), "q? receiver? lane? before? payload?"),
 		readPage("/delivery/{id}", "delivery", sharingPages(delivery), "payload?"),
 		view{
 			method: "POST", path: "/delivery/{id}/attempt", name: "delivery", role: Operate,
@@ -142,7 +142,7 @@ func views() []view {
 		readPage("/event/{id}", "event", sharingPages(event), "payload?"),
 		readPage("/incoming", "incoming", sharingPages(incoming), "id+ failed? after? payload?"),
 		readPage("/errors", "errors", sharing(failures), "since? receiver? lane?"),
-		readPage("/receivers", "receivers", sharing(lastSuccesses), "quiet_for?"),
+		readPage("/receivers", "receivers", lastSuccesses, "quiet_for?"),
 		readPage("/receiver", "receiver", receiver, "name range?"),
 		readPage("/schedules", "schedules", sharingPages(schedules), ""),
 		readPage("/limits", "limits", sharingPages(limits), "receiver?"),
