@@ -2,15 +2,12 @@ package ops
 
 import (
 	"cmp"
-	"maps"
-	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/ops/internal/find"
+	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -32,7 +29,8 @@ type Receiver struct {
 	Unplanned  int64 `json:"unplanned,omitempty"`  // of those that wait: events that the subscriber's relay has not planned
 	Scheduled  int64 `json:"scheduled"`            // for a later time, without a failed attempt
 	Running    int64 `json:"running"`
-	Retrying   int64 `json:"retrying"` // for another attempt
+	LostRuns   int64 `json:"lost_runs,omitempty"` // of those that run: their worker has stopped its heartbeats
+	Retrying   int64 `json:"retrying"`            // for another attempt
 	Failed     int64 `json:"failed"`
 	Ready      int64 `json:"ready"` // due for a run, and not paused, blocked or beyond a limit
 	// Oldest is when the oldest owed delivery was due for the first time, before its attempts.
@@ -43,129 +41,86 @@ type Receiver struct {
 	Flow      *Flow        `json:"flow,omitempty"`  // the order and the limits in force
 	Waits     *Waits       `json:"waits,omitempty"` // only with keys or limits
 
-	tallies      []store.Tally // of the last hour, and the minute of the last success
-	waits        time.Time     // since when the oldest due delivery waits for a run, without its backoffs
-	due          int64         // Ready, with those that wait for order or limits
-	queued       int64         // of those that wait
-	inBackoff    int64         // pending ones that wait for the time of their next attempt
-	runningSince time.Time     // when the longest run began
-	retriesUntil time.Time     // the latest next attempt
-	failedAt     time.Time     // when the last delivery failed for good
-	failedWith   string
-	settled      float64      // per minute, on average
-	problem      problem.Kind // the kind of the problem that explains its state
-
-	pendingSince, queuedSince time.Time // Oldest of each status
-
-	unplannedSince time.Time
-	planError      string // why one of the unplanned events cannot be planned
-
-	flow          *flow.State // nil without rules and turns
-	slowKeys      []slowKey   // most runs first
-	blocked       int64       // due deliveries behind failed ones, or with a paused key
-	retryingSince time.Time   // with flow: the first failed attempt of the oldest delivery that retries
+	state read.Receiver // for the methods of Report
 }
 
 // Owed returns the number of deliveries that are not settled.
 func (r *Receiver) Owed() int64 { return r.Waiting + r.Scheduled + r.Running + r.Retrying }
 
-func (r *Report) addReceivers(counts []store.Count) {
-	byKey := map[string]*Receiver{}
-	receiver := func(key string) *Receiver {
-		if byKey[key] == nil {
-			byKey[key] = &Receiver{
-				Key: key, Name: ReceiverName(key), AsynqQueue: stored.AsynqQueue(key),
-				Lane: r.laneOf(key), RenamedTo: r.renames[key],
-			}
-		}
-		return byKey[key]
-	}
-	for _, key := range r.declaredKeys() {
-		receiver(key).Declared = true
-	}
-	for _, subscription := range r.subscriptions {
-		receiver(r.renames.current(subscription.Receiver)).Subscribed = true
-	}
-	for _, count := range counts {
-		if key, note := owedTo(count.Receiver); note {
-			receiver(r.renames.current(key)).addNotes(count)
-		} else {
-			receiver(key).add(count)
-		}
-	}
-	r.Receivers = slices.AppendSeq(r.Receivers, maps.Values(byKey))
-	slices.SortFunc(r.Receivers, func(a, b *Receiver) int { return cmp.Compare(a.Key, b.Key) })
+// Forecast says how fast a receiver works, and when it will be done.
+type Forecast struct {
+	// InPerMinute is null until relays have counted the deliveries twice.
+	InPerMinute   *float64 `json:"in_per_minute"`
+	DonePerMinute float64  `json:"done_per_minute"` // successful deliveries
+	// DoneIn is when nothing will wait at these rates, and each retry has had its next attempt. It is 0 if that is unknown.
+	DoneIn float64 `json:"done_in_seconds"`
+	// State is why there is no DoneIn: grows, down, paused, blocked or the kind of a problem. It is
+	// empty if the receiver works.
+	State string `json:"state"`
 }
 
-func (r *Receiver) add(count store.Count) {
-	switch count.Status {
-	case waybill.Pending:
-		r.Retrying += count.Retrying
-		r.inBackoff += inBackoff(count)
-		scheduled := max(0, count.Later-inBackoff(count))
-		r.Scheduled += scheduled
-		r.Waiting += count.Rows - count.Retrying - scheduled
-		r.retriesUntil = count.RetriesUntil
-		r.Ready += count.Rows - count.Later
-		r.LastError = count.LastError
-		r.pendingSince = count.OwedSince
-	case waybill.Queued:
-		r.Waiting += count.Rows
-		r.Ready += count.Rows
-		r.queued = count.Rows
-		r.queuedSince = count.OwedSince
-	case waybill.Running:
-		r.Running += count.Rows
-		r.runningSince = count.Oldest
-	case waybill.Failed:
-		r.Failed += count.Rows
-		r.failedAt = count.Newest
-		r.failedWith = count.LastError
-		r.LastError = cmp.Or(r.LastError, count.LastError)
-		return // it is not owed
-	}
-	r.due = r.Ready
-	r.Oldest = clock.EarliestSet(r.Oldest, count.OwedSince)
-	if count.Status != waybill.Running {
-		r.waits = clock.EarliestSet(r.waits, count.Oldest)
-	}
+// Waits says why the due deliveries of a receiver with keys or limits wait.
+type Waits struct {
+	// Reason is rate, concurrency, order or deferred. It is empty if more workers would help.
+	Reason      string       `json:"reason,omitempty"`
+	Limited     int64        `json:"limited"`                // deliveries that wait for this reason
+	Text        string       `json:"text,omitempty"`         // the reason, as one sentence
+	Blocked     int64        `json:"blocked"`                // deliveries behind failed ones
+	BlockedKeys []BlockedKey `json:"blocked_keys,omitempty"` // at most five, the oldest first
+	Paused      int64        `json:"paused,omitempty"`       // deliveries of paused keys
+	PausedKeys  []KeyPause   `json:"paused_keys,omitempty"`  // by key
+	// by turn, share, running, order, failed, concurrency, rate, deferred and paused
+	Keys map[string]int64 `json:"keys"`
 }
 
-// inBackoff returns how many pending deliveries wait for the time of their next attempt.
-func inBackoff(count store.Count) int64 { return min(count.Later, count.Retrying-count.RetryingDue) }
-
-func keysOf(receivers []*Receiver) (keys []string) {
-	for _, receiver := range receivers {
-		keys = append(keys, receiver.Key)
-	}
-	return keys
+// BlockedKey is an ordered key that waits until its failed delivery is retried or cancelled.
+type BlockedKey struct {
+	Target   string    `json:"target"`
+	Delivery int64     `json:"delivery_id"`
+	Behind   int64     `json:"behind"` // deliveries
+	Since    time.Time `json:"since"`
 }
 
-func (r *Report) paused(receiver *Receiver) bool {
-	lane := r.lane(receiver.Lane)
-	return receiver.Pause != nil || lane != nil && lane.Pause != nil
+func receiverOf(state *read.State, r *read.Receiver, outlook find.Outlook) *Receiver {
+	shown := &Receiver{
+		Key: r.Key, Lane: r.Lane, Name: r.Name, AsynqQueue: stored.AsynqQueue(r.Key), RenamedTo: state.Renames[r.Key],
+		Declared: r.Declared, Subscribed: r.Subscribed,
+		Waiting: r.Waiting, Unplanned: r.Unplanned, Scheduled: r.Scheduled, Running: r.Running,
+		LostRuns: int64(len(r.LostRuns)), Retrying: r.Retrying, Failed: r.Failed,
+		Oldest: clock.EarliestSet(r.Oldest, r.UnplannedSince), LastError: cmp.Or(r.LastError, r.PlanError), Pause: r.Pause,
+		Forecast: Forecast{
+			InPerMinute: r.InPerMinute, DonePerMinute: r.DonePerMinute, DoneIn: outlook.DoneIn.Seconds(), State: outlook.State,
+		},
+		state: *r,
+	}
+	if !r.IsPaused() {
+		shown.Ready = r.Ready
+	}
+	if r.Flow != nil {
+		shown.Flow, shown.Waits = flowOf(r.Flow.Rules), waitsOf(r, outlook.Claims)
+	}
+	for _, c := range r.TaskTypes {
+		shown.TaskTypes = append(shown.TaskTypes, TaskType{
+			Type: c.Type, Waiting: c.Waiting, Scheduled: c.Scheduled, Running: c.Running,
+			Retrying: c.Retrying, Failed: c.Failed,
+		})
+	}
+	return shown
 }
 
-// pausedBy reports whether the receiver or its lane is paused for a cause. An empty cause is
-// an operator, who can also have paused all keys that have work.
-func (r *Report) pausedBy(receiver *Receiver, cause string) bool {
-	if cause == "" && receiver.onlyPausedKeysWait() {
-		return true
+func waitsOf(r *read.Receiver, withLimit bool) *Waits {
+	w := &Waits{Blocked: r.Waits.Blocked, Paused: r.Waits.Paused, Keys: map[string]int64{}}
+	if withLimit {
+		w.Reason, w.Limited, w.Text = string(r.Waits.Reason), r.Waits.Limited, r.Waits.Text
 	}
-	lane := r.lane(receiver.Lane)
-	hasCause := func(pause *store.Pause) bool { return pause != nil && pause.Cause == cause }
-	return hasCause(receiver.Pause) || lane != nil && hasCause(lane.Pause)
-}
-
-// pauseOf returns the pause of a receiver or of its lane that ends last, or nil.
-func (r *Report) pauseOf(receiver string) (last *store.Pause) {
-	for i, pause := range r.Pauses {
-		if pause.Receiver != receiver && (pause.Receiver != "" || pause.Lane != r.laneOf(receiver)) {
-			continue
-		}
-		if last == nil || !last.Until.IsZero() && (pause.Until.IsZero() || pause.Until.After(last.Until)) {
-			last = &r.Pauses[i]
-		}
+	for reason, keys := range r.Flow.Keys {
+		w.Keys[string(reason)] = keys
 	}
-	return last
+	for _, key := range r.Waits.BlockedKeys {
+		w.BlockedKeys = append(w.BlockedKeys, BlockedKey(key))
+	}
+	for _, pause := range r.Waits.PausedKeys {
+		w.PausedKeys = append(w.PausedKeys, KeyPause(pause))
+	}
+	return w
 }

@@ -4,7 +4,7 @@
 // To add a kind of problem:
 //
 //  1. Add its constant and its row to table.go.
-//  2. Write the function that finds it in package ops, and add that to ops.finders.
+//  2. Write the function that finds it in package ops/internal/find, and add that to a list in find.go.
 //  3. Run go test ./internal/advice/problem -update, which writes docs/operate/problems.md.
 //
 // The tests of package cli then ask for an incident that causes the problem, in package internal/test/incidents.
@@ -57,6 +57,10 @@ type Finding struct {
 	Delivery   int64  // the failed one, if only one key is blocked
 	Target     string // the key that is paused
 	RetryNow   bool   // the command ends the wait of pending deliveries
+
+	Explains []string // the receivers whose work waits because of it
+	Down     bool     // nothing succeeds, and the cause is not in single deliveries
+	Stalled  bool     // the present rates do not say when the receiver will be done
 
 	What    string   // the first line of its text
 	Details []string // further lines; empty ones are left out

@@ -15,6 +15,7 @@ const (
 	NoRelay            Kind = "no_relay"
 	NoWorker           Kind = "no_worker"
 	Crashing           Kind = "crashing"
+	LostRuns           Kind = "lost_runs"
 	Undeclared         Kind = "undeclared"
 	IncomingLate       Kind = "incoming_late"
 	Unplanned          Kind = "unplanned"
@@ -82,6 +83,13 @@ var table = []Row{{
 	Meaning: "At least three workers in 5 minutes have ended soon after their start.",
 	Effect:  KeepsState,
 	Remedy:  always("go back to the release before, or give them more memory; this lists them:", command.Processes),
+	Buttons: showDeliveries,
+}, {
+	Kind:    LostRuns,
+	Meaning: "A worker has stopped its heartbeats, and its runs wait for the end of their leases.",
+	Effect:  KeepsState,
+	Remedy: forReceiver("a worker that is only cut off could still be running them; if it is gone, free them now:",
+		command.RetryLost),
 	Buttons: showDeliveries,
 }, {
 	Kind:    Undeclared,

@@ -1,0 +1,39 @@
+package ops
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/input"
+)
+
+// InputError is about a request that cannot be carried out as it is, such as one with a negative limit or an unknown
+// receiver. Its text says what to change. Errors that are neither this nor a [NotFoundError] come from the store.
+type InputError struct{ err error }
+
+func (e *InputError) Error() string { return fmt.Sprint(e.err) }
+
+func (e *InputError) Unwrap() error { return e.err }
+
+// NotFoundError is about an event, a delivery or a lane that does not exist.
+type NotFoundError struct{ err error }
+
+func (e *NotFoundError) Error() string { return fmt.Sprint(e.err) }
+
+func (e *NotFoundError) Unwrap() error { return e.err }
+
+// typed gives an error of the internal packages its public type.
+func typed(err error) error {
+	switch wrong, isInput := errors.AsType[*input.Error](err); {
+	case !isInput:
+		return err
+	case wrong.NotFound:
+		return &NotFoundError{err}
+	}
+	return &InputError{err}
+}
+
+// result is typed for a function that also returns a value.
+func result[T any](value T, err error) (T, error) { return value, typed(err) }
+
+func wrongInput(format string, args ...any) error { return typed(input.Errorf(format, args...)) }

@@ -1,0 +1,87 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/ops/internal/act"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Incoming counts the rows that programs have inserted to fire events from SQL, and that no relay has fired yet.
+type Incoming struct {
+	Waiting      int64     `json:"waiting"` // rows without an error
+	WaitingSince time.Time `json:"waiting_since,omitzero"`
+	Failed       int64     `json:"failed"` // rows that cannot be fired
+	FailedSince  time.Time `json:"failed_since,omitzero"`
+	Error        string    `json:"error,omitempty"` // of the oldest failed row
+}
+
+// IncomingFilter selects incoming rows. Fields that are set must all match.
+type IncomingFilter struct {
+	IDs    []int64 `json:"ids,omitempty"`
+	Failed bool    `json:"failed,omitempty"` // only rows that cannot be fired
+	After  int64   `json:"-"`                // only larger ids, to read the next page
+	Limit  int     `json:"-"`                // 0 is 100 for a list, and all for a change
+}
+
+func (f IncomingFilter) forStore() port.IncomingFilter {
+	return port.IncomingFilter{IDs: f.IDs, Failed: f.Failed, After: f.After, Limit: f.Limit}
+}
+
+// IncomingRow is a row that no relay has fired yet.
+type IncomingRow struct {
+	ID         int64     `json:"id"`
+	Name       string    `json:"name"` // of the event
+	InsertedAt time.Time `json:"inserted_at"`
+	Error      string    `json:"error,omitempty"`   // why it cannot be fired
+	RetryAt    time.Time `json:"retry_at,omitzero"` // of a row with an error
+	Payload    string    `json:"payload,omitempty"` // the first 2,000 bytes, and only if they were asked for
+}
+
+// ListIncoming returns a page of incoming rows, oldest first. They have their payloads only if those are asked
+// for. next is IncomingFilter.After for the next page, or 0 if this is the last one.
+func ListIncoming(
+	ctx context.Context, st store.Store, filter IncomingFilter, payload bool,
+) (page []IncomingRow, next int64, err error) {
+	if err := read.CheckLimit(filter.Limit); err != nil {
+		return nil, 0, typed(err)
+	}
+	limit := cmp.Or(filter.Limit, 100)
+	filter.Limit = limit + 1
+	rows, err := port.Of(st).IncomingRows(ctx, filter.forStore())
+	if err != nil {
+		return nil, 0, err
+	}
+	if len(rows) > limit {
+		rows = rows[:limit]
+		next = rows[limit-1].ID
+	}
+	page = []IncomingRow{} // not null in JSON
+	for _, row := range rows {
+		shown := IncomingRow{ID: row.ID, Name: row.Name, InsertedAt: row.InsertedAt, Error: row.Error, RetryAt: row.RetryAt}
+		if payload {
+			shown.Payload = row.Payload
+		}
+		page = append(page, shown)
+	}
+	if len(page) == 0 {
+		err = read.CheckIncoming(ctx, st, filter.IDs)
+	}
+	return page, next, typed(err)
+}
+
+// RetryIncoming makes relays try failed incoming rows now, and returns how many. Relays also try them
+// each minute. It returns the number also beside an error.
+func RetryIncoming(ctx context.Context, st store.Store, filter IncomingFilter, action Action) (int, error) {
+	return result(act.RetryIncoming(ctx, st, filter.forStore(), action.internal()))
+}
+
+// DeleteIncoming deletes incoming rows, and returns how many. Their events are lost, so the filter needs
+// IDs or Failed. It leaves the rows that a relay is firing. It returns the number also beside an error.
+func DeleteIncoming(ctx context.Context, st store.Store, filter IncomingFilter, action Action) (int, error) {
+	return result(act.DeleteIncoming(ctx, st, filter.forStore(), action.internal()))
+}

@@ -1,0 +1,152 @@
+// Package act changes deliveries, pauses, limits and schedules for operators. Each change is recorded with who made it
+// and why. Package ops documents the functions.
+package act
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Action has the fields of ops.Action.
+type Action struct {
+	By, Reason             string
+	DryRun                 bool
+	Rate                   float64
+	Waiting, Failed, Early bool
+	Set                    *Set
+}
+
+// recorded is the payload of the event waybill.action.
+type recorded struct {
+	Action     string `json:"action"`
+	By         string `json:"by"`
+	Reason     string `json:"reason,omitempty"`
+	Filter     any    `json:"filter"`
+	Deliveries int    `json:"deliveries,omitempty"`
+	Reopened   int    `json:"reopened,omitempty"` // of the deliveries
+	Early      bool   `json:"early,omitempty"`
+	Events     int64  `json:"events,omitempty"`
+
+	label string // the dedupe key of the event, if relays must find it
+}
+
+var errDryRun = errors.New("dry run")
+
+// batch runs change in a transaction and records what it did. It records nothing if change
+// returns nil. After a dry run it rolls back.
+func (a Action) batch(
+	ctx context.Context, st store.Store, change func(ctx context.Context, in store.Store) (*recorded, error),
+) error {
+	err := st.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
+		did, err := change(ctx, in)
+		switch {
+		case err != nil:
+			return err
+		case a.DryRun:
+			return errDryRun
+		case did == nil:
+			return nil
+		}
+		did.By, did.Reason = store.CleanText(a.By), store.CleanText(a.Reason)
+		payload, err := json.Marshal(did)
+		if err == nil {
+			event := waybill.Event{Name: read.ActionEvent, Payload: payload}
+			_, err = in.FireAll(ctx, waybill.Envelope{Event: event, DedupeKey: did.label})
+		}
+		if err != nil {
+			return fmt.Errorf("record who did it: %w", err)
+		}
+		return nil
+	})
+	if errors.Is(err, errDryRun) {
+		return nil
+	}
+	return err
+}
+
+// BatchTimeout limits one transaction, because a row can be locked for hours.
+const BatchTimeout = 10 * time.Second
+
+const (
+	batchSize = read.PageSize // rows that one transaction changes
+	maxFaults = 10            // rows at fault after which a change stops
+)
+
+// batches changes rows in small transactions. If one fails, it is split until the row at
+// fault is alone, so that a locked or refused row does not stop the others.
+type batches struct {
+	store  store.Store
+	row    string  // what the ids are, for errors
+	rate   float64 // rows a second; 0 is no limit
+	change func(ctx context.Context, ids []int64) error
+	wait   time.Duration // before the next batch
+	faults []error
+	ended  error // why the rest is not tried
+}
+
+// run changes all rows, and returns what went wrong.
+func (b *batches) run(ctx context.Context, ids []int64) error {
+	size := batchSize
+	if b.rate > 0 {
+		size = int(min(max(b.rate, 1), batchSize))
+	}
+	for batch := range slices.Chunk(ids, size) {
+		if b.ended != nil {
+			break
+		}
+		if b.rate > 0 {
+			clock.Sleep(ctx, b.wait) // try notices the end of ctx
+			b.wait = time.Duration(float64(len(batch)) / b.rate * float64(time.Second))
+		}
+		b.try(ctx, batch)
+	}
+	return b.err()
+}
+
+func (b *batches) err() error { return errors.Join(append(b.faults, b.ended)...) }
+
+func (b *batches) try(ctx context.Context, ids []int64) {
+	b.ended = ctx.Err()
+	if b.ended != nil {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, BatchTimeout)
+	err := b.change(limited, ids)
+	cancel()
+	switch {
+	case err == nil:
+		return
+	case ctx.Err() != nil:
+		b.ended = ctx.Err()
+		return
+	case len(ids) == 1:
+		b.faults = append(b.faults, fmt.Errorf("%s %d: %w", b.row, ids[0], err))
+		if len(b.faults) == maxFaults {
+			b.ended = fmt.Errorf("stopped after %d errors", maxFaults)
+		}
+		return
+	case b.databaseFails(ctx):
+		b.ended = err
+		return
+	}
+	for part := range slices.Chunk(ids, (len(ids)+9)/10) {
+		b.try(ctx, part)
+		if b.ended != nil {
+			return
+		}
+	}
+}
+
+// databaseFails reports whether no transaction works.
+func (b *batches) databaseFails(ctx context.Context) bool {
+	return b.store.Transaction(ctx, "", func(context.Context, any, store.Store) error { return nil }) != nil
+}

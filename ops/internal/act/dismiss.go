@@ -1,0 +1,79 @@
+package act
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Dismiss is ops.Dismiss.
+func Dismiss(ctx context.Context, st store.Store, kind, receiver string, action Action) (events int, err error) {
+	if !slices.Contains(read.MissKinds, port.MissKind(kind)) {
+		return 0, input.Errorf("dismiss %q: no such problem can be dismissed: use missed, missed_pruned or unordered", kind)
+	}
+	dismissals, err := findDismissals(ctx, st, port.MissKind(kind), receiver, action)
+	for _, dismissal := range dismissals {
+		var n int
+		n, err = dismiss(ctx, st, dismissal, action)
+		events += n
+		if err != nil {
+			break
+		}
+	}
+	if err != nil {
+		return events, fmt.Errorf("dismiss %s: %w", kind, err)
+	}
+	return events, nil
+}
+
+// findDismissals returns one for each name of the receiver that has recorded misses.
+func findDismissals(
+	ctx context.Context, st store.Store, kind port.MissKind, receiver string, action Action,
+) (dismissals []port.Dismissal, err error) {
+	until, err := action.asOf(ctx, st, "dismiss")
+	if err != nil {
+		return nil, err
+	}
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	watched, err := read.WatchedOf(ctx, st, now)
+	for _, name := range watched.Receivers {
+		if keys := watched.Renames.Keys(name); receiver == "" || slices.Contains(keys, receiver) {
+			dismissals = append(dismissals,
+				port.Dismissal{Receiver: name, Names: keys, Kind: kind, Until: until, DryRun: action.DryRun})
+		}
+	}
+	return dismissals, err
+}
+
+// dismiss uses one transaction for each batch.
+func dismiss(ctx context.Context, st store.Store, dismissal port.Dismissal, action Action) (total int, err error) {
+	for {
+		var events []int64
+		err := action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
+			tables, err := port.Of(in).MissTables(ctx)
+			if tables == nil {
+				return nil, err
+			}
+			if events, err = tables.Dismiss(ctx, dismissal); err != nil || len(events) == 0 {
+				return nil, err
+			}
+			filter := map[string]any{
+				"kind": dismissal.Kind, "receiver": dismissal.Receiver, "first": events[0], "last": events[len(events)-1],
+			}
+			return &recorded{Action: "dismiss", Filter: filter, Events: int64(len(events))}, nil
+		})
+		if err != nil || len(events) == 0 {
+			return total, err
+		}
+		total += len(events)
+		dismissal.After = events[len(events)-1]
+	}
+}

@@ -1,0 +1,191 @@
+package act
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// LimitRequest has the fields of ops.LimitRequest.
+type LimitRequest struct {
+	Receiver    string   `json:"receiver"`
+	PerKey      bool     `json:"per_key,omitempty"`
+	Target      string   `json:"target,omitempty"`
+	Concurrency *int     `json:"concurrency,omitempty"`
+	Rate        *float64 `json:"rate_per_second,omitempty"`
+	Burst       *int     `json:"burst,omitempty"`
+	Reset       bool     `json:"reset,omitempty"`
+}
+
+// LimitChange has the fields of ops.LimitChange.
+type LimitChange struct {
+	Changed  bool
+	Text     string
+	Warnings []string
+}
+
+// SetLimit is ops.SetLimit.
+func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action Action) (change LimitChange, err error) {
+	defer func() {
+		if err != nil {
+			change, err = LimitChange{}, fmt.Errorf("limit: %w", err)
+		}
+	}()
+	setting, err := request.setting()
+	if err != nil {
+		return change, err
+	}
+	now, state, err := read.FlowOf(ctx, st, request.Receiver)
+	if err != nil {
+		return change, err
+	}
+	request.Receiver, setting.Receiver = state.Receiver, state.Receiver
+	after := limitAfter(state, setting)
+	is := "is"
+	if action.DryRun {
+		is = "would be"
+	}
+	subject := phrase.Scope(setting.Scope, setting.Target) + " of " + stored.ShownName(state.Receiver)
+	change.Text = fmt.Sprintf("the limit for %s %s %s", subject, is, phrase.Limit(after.InForce))
+	if after.InForce.Concurrency == 0 && after.InForce.Rate == 0 {
+		change.Text = fmt.Sprintf("there %s no limit for %s", is, subject)
+	}
+	if request.Reset && after.Set == nil {
+		change.Text = "nothing " + is + " reset, because no operator has set a value: " + change.Text
+		return change, nil
+	}
+	if !request.Reset {
+		if err := checkSetting(now, setting, after); err != nil {
+			return change, err
+		}
+		if change.Warnings, err = limitWarnings(ctx, st, now, state, setting, after); err != nil {
+			return change, err
+		}
+	}
+	change.Changed = true
+	setting.By = store.CleanText(action.By)
+	return change, writeSetting(ctx, st, now, setting, action, &recorded{Action: "limit", Filter: request})
+}
+
+// writeSetting writes a setting for all keys of a renamed receiver, and records the action.
+func writeSetting(
+	ctx context.Context, st store.Store, now *read.Overview, setting flow.Setting, action Action, did *recorded,
+) error {
+	keys := now.Renames.Keys(setting.Receiver)
+	return action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
+		driver := port.Of(in)
+		for _, key := range keys {
+			setting.Receiver = key
+			if err := driver.SetLimit(ctx, setting); err != nil {
+				return nil, err
+			}
+		}
+		return did, nil
+	})
+}
+
+func (r LimitRequest) setting() (flow.Setting, error) {
+	setting := flow.Setting{
+		Scope: flow.Receiver, Target: r.Target, Concurrency: r.Concurrency, Rate: r.Rate, Burst: r.Burst, Reset: r.Reset,
+	}
+	switch given := r.Concurrency != nil || r.Rate != nil || r.Burst != nil; {
+	case r.Receiver == "":
+		return setting, input.Errorf("the receiver is missing: name one")
+	case r.PerKey && r.Target != "":
+		return setting, input.Errorf("a limit is for each key or for one target: remove one")
+	case r.Reset && given:
+		return setting, input.Errorf("a reset takes no values: remove one")
+	case !r.Reset && !given:
+		return setting, input.Errorf("there is nothing to change: give a rate, a burst or a concurrency")
+	case r.PerKey:
+		setting.Scope = flow.EachKey
+	case r.Target != "":
+		setting.Scope = flow.OneKey
+	}
+	return setting, nil
+}
+
+// limitAfter changes only the limit in force.
+func limitAfter(state *flow.State, setting flow.Setting) read.Limit {
+	s := read.LimitOf(state, setting.Scope, setting.Target)
+	switch {
+	case !setting.Reset:
+		s.InForce = setting.Over(s.InForce)
+	case setting.Scope == flow.OneKey:
+		s.InForce = state.Rules.PerKey
+	default:
+		s.InForce = s.Declared
+	}
+	return s
+}
+
+// checkSetting refuses values that can never have an effect. The store checks the setting again, under its lock.
+func checkSetting(now *read.Overview, setting flow.Setting, after read.Limit) error {
+	declared := now.Registry.Receiver(setting.Receiver)
+	if setting.Scope != flow.Receiver && declared != nil && declared.Targets == nil {
+		return input.Errorf("the deliveries of %s have no keys: limit all of them together, or declare a key",
+			stored.ShownName(setting.Receiver))
+	}
+	if err := setting.Check(after.Ordered, after.InForce); err != nil {
+		return input.Errorf("%w", err)
+	}
+	return nil
+}
+
+func limitWarnings(
+	ctx context.Context, st store.Store, now *read.Overview, state *flow.State, setting flow.Setting, after read.Limit,
+) (warnings []string, err error) {
+	if old := now.RelaysWithoutFlows(now.LaneOf(state.Receiver)); len(old) > 0 {
+		warnings = append(warnings, "relays of an older release ignore limits: upgrade "+phrase.List(old))
+	}
+	if setting.Scope == flow.Receiver {
+		return warnings, nil
+	}
+	own, whole := after.InForce, state.Rules.Limit
+	if (whole.Rate > 0 && own.Rate > whole.Rate) || (whole.Concurrency > 0 && own.Concurrency > whole.Concurrency) {
+		warnings = append(warnings, fmt.Sprintf("the limit for all deliveries is lower: %s", phrase.Limit(whole)))
+	}
+	switch {
+	case setting.Target != "":
+		idle, err := warnIfIdle(ctx, st, state.Receiver, setting.Target)
+		return append(warnings, idle...), err
+	case !state.Rules.Keyed && now.Registry.Receiver(state.Receiver) == nil:
+		keyless, err := newestHaveNoKeys(ctx, st, state.Receiver)
+		if err != nil {
+			return nil, err
+		}
+		if keyless {
+			warnings = append(warnings, "the newest deliveries have no keys: limit all of them together, or declare a key")
+		}
+	}
+	return warnings, nil
+}
+
+// warnIfIdle warns of a key without deliveries. It looks only among the owed ones, because a search of the history can
+// take long.
+func warnIfIdle(ctx context.Context, st store.Store, receiver, target string) ([]string, error) {
+	for _, status := range []waybill.Status{waybill.Running, waybill.Queued, waybill.Pending} {
+		found, err := st.Deliveries(ctx, store.Filter{Receiver: receiver, Target: target, Status: status, Limit: 1})
+		if err != nil || len(found) > 0 {
+			return nil, err
+		}
+	}
+	return []string{fmt.Sprintf("no delivery of %s waits or runs now: check its spelling", phrase.Key(target))}, nil
+}
+
+// newestHaveNoKeys reports whether a receiver has deliveries, and none of the newest has a key.
+func newestHaveNoKeys(ctx context.Context, st store.Store, receiver string) (bool, error) {
+	newest, err := st.Deliveries(ctx, store.Filter{Receiver: receiver})
+	read.ShowPlaceholders(newest)
+	newest = slices.DeleteFunc(newest, func(d store.Delivery) bool { return d.Unplanned }) // they have no keys yet
+	return len(newest) > 0 && !slices.ContainsFunc(newest, func(d store.Delivery) bool { return d.Target != "" }), err
+}

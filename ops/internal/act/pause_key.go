@@ -1,0 +1,175 @@
+package act
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Effect has the fields of ops.Effect.
+type Effect struct {
+	Changed, DryRun bool
+	Text            string
+	Warnings        []string
+}
+
+// effect returns the Effect of a change, with a text such as "schedule report is paused".
+func (a Action) effect(subject, done string) Effect {
+	verb := " is "
+	if a.DryRun {
+		verb = " would be "
+	}
+	return Effect{Changed: true, DryRun: a.DryRun, Text: subject + verb + done}
+}
+
+func (a Action) noEffect(text string) Effect { return Effect{DryRun: a.DryRun, Text: text} }
+
+// checkPause refuses a pause without a reason, because other operators need it.
+func (a Action) checkPause(length time.Duration) error {
+	switch {
+	case length < 0:
+		return input.Errorf("the time is negative: use one above 0")
+	case !a.DryRun && strings.TrimSpace(a.Reason) == "":
+		return input.Errorf("the reason is missing: give one for other operators")
+	}
+	return nil
+}
+
+// endAfter returns the end of a pause that begins now. A length of 0 has no end.
+func endAfter(now *read.Overview, length time.Duration) time.Time {
+	if length == 0 {
+		return time.Time{}
+	}
+	return now.At.Add(length)
+}
+
+// PauseKey is ops.PauseKey.
+func PauseKey(
+	ctx context.Context, st store.Store, receiver, target string, length time.Duration, action Action,
+) (effect Effect, err error) {
+	defer wrapError(&err, "pause")
+	if err := action.checkPause(length); err != nil {
+		return effect, err
+	}
+	now, state, err := readKey(ctx, st, receiver, target)
+	if err != nil {
+		return effect, err
+	}
+	if err := checkHasKeys(ctx, st, now, state); err != nil {
+		return effect, err
+	}
+	pause := &flow.Pause{
+		By: store.CleanText(action.By), Reason: store.CleanText(action.Reason),
+		Since: cmp.Or(state.Pauses[target].Since, now.At), Until: endAfter(now, length),
+	}
+	effect = action.effect(phrase.KeyOf(state.Receiver, target), "paused "+phrase.Until(pause.Until, now.At))
+	if old := now.RelaysWithoutPauses(state.Receiver); len(old) > 0 {
+		effect.Text += ", but " + phrase.PauseIgnored(old)
+	}
+	if effect.Warnings, err = keyWarnings(ctx, st, now, state.Receiver, target); err != nil {
+		return Effect{}, err
+	}
+	setting := flow.Setting{Receiver: state.Receiver, Scope: flow.OneKey, Target: target, Pause: pause}
+	filter := paused{Lane: now.LaneOf(state.Receiver), Receiver: state.Receiver, Target: target, Until: pause.Until}
+	if err := writeSetting(ctx, st, now, setting, action, &recorded{Action: "pause", Filter: filter}); err != nil {
+		return Effect{}, err
+	}
+	return effect, nil
+}
+
+// ResumeKey is ops.ResumeKey.
+func ResumeKey(ctx context.Context, st store.Store, receiver, target string, action Action) (effect Effect, err error) {
+	defer wrapError(&err, "resume")
+	now, state, err := readKey(ctx, st, receiver, target)
+	if err != nil {
+		return effect, err
+	}
+	subject := phrase.KeyOf(state.Receiver, target)
+	effect = action.noEffect(subject + " was not paused")
+	if _, isPaused := state.Pauses[target]; isPaused {
+		setting := flow.Setting{Receiver: state.Receiver, Scope: flow.OneKey, Target: target, Resume: true}
+		filter := paused{Lane: now.LaneOf(state.Receiver), Receiver: state.Receiver, Target: target}
+		if err := writeSetting(ctx, st, now, setting, action, &recorded{Action: "resume", Filter: filter}); err != nil {
+			return Effect{}, err
+		}
+		effect = action.effect(subject, "resumed")
+	}
+	if pause := now.PauseOf(state.Receiver); pause != nil {
+		why, _ := now.DescribePause(pause)
+		effect.Warnings = []string{"its deliveries still wait, because " + why}
+	}
+	return effect, nil
+}
+
+// wrapError begins an error with the name of its action. It must be deferred.
+func wrapError(err *error, action string) {
+	if *err != nil {
+		*err = fmt.Errorf("%s: %w", action, *err)
+	}
+}
+
+// readKey returns the state of a key's receiver, under its current name.
+func readKey(ctx context.Context, st store.Store, receiver, target string) (*read.Overview, *flow.State, error) {
+	switch {
+	case receiver == "":
+		return nil, nil, input.Errorf("a key belongs to a receiver: name the receiver")
+	case target == "":
+		return nil, nil, input.Errorf("the key is missing: name one")
+	case !utf8.ValidString(target) || strings.ContainsRune(target, 0):
+		return nil, nil, input.Errorf("no delivery can have the key %.80q: correct it", target)
+	}
+	return read.FlowOf(ctx, st, receiver)
+}
+
+// checkHasKeys asks this program's declaration, and then the relays. Without both, the newest deliveries decide.
+func checkHasKeys(ctx context.Context, st store.Store, now *read.Overview, state *flow.State) error {
+	relays := read.Where(now.RelaysOf(state.Receiver), read.ObeysPauses)
+	hasKeys := state.Declared.Keyed
+	switch declared := now.Registry.Receiver(state.Receiver); {
+	case hasKeys:
+	case declared != nil:
+		hasKeys = declared.Targets != nil
+	case len(relays) > 0:
+		hasKeys = slices.ContainsFunc(relays, func(p store.Process) bool {
+			return slices.Contains(p.Queue.Keyed, state.Receiver)
+		})
+	default:
+		keyless, err := newestHaveNoKeys(ctx, st, state.Receiver)
+		if err != nil {
+			return err
+		}
+		hasKeys = !keyless
+	}
+	if !hasKeys {
+		return input.Errorf("the deliveries of %s have no keys: pause the whole receiver, or declare a key",
+			stored.ShownName(state.Receiver))
+	}
+	return nil
+}
+
+// keyWarnings says why the pause of a key may not have the expected effect.
+func keyWarnings(ctx context.Context, st store.Store, now *read.Overview, receiver, target string) ([]string, error) {
+	warnings, err := warnIfIdle(ctx, st, receiver, target)
+	if err != nil || len(now.RelaysOfLane(now.LaneOf(receiver))) > 0 {
+		return warnings, err
+	}
+	queued, err := st.Matching(ctx, store.Filter{Receiver: receiver, Target: target, Status: waybill.Queued})
+	if queued > 0 {
+		warnings = append(warnings, fmt.Sprintf("no relay runs to take back %s: start one, or pause the whole receiver",
+			words.Count(queued, "queued delivery", "queued deliveries")))
+	}
+	return warnings, err
+}

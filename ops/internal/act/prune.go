@@ -1,0 +1,51 @@
+package act
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// PruneInBatches is ops.PruneInBatches.
+func PruneInBatches(
+	ctx context.Context, st store.Store, keep time.Duration, limit, rows int, action Action,
+) (total store.Pruned, err error) {
+	if err := read.CheckLimit(limit); err != nil {
+		return total, fmt.Errorf("prune: %w", err)
+	}
+	request := store.PruneRequest{Keep: keep, Limit: max(batchSize, rows), Rows: rows, DryRun: action.DryRun}
+	if request.At, err = action.asOf(ctx, st, "prune"); err != nil {
+		return total, fmt.Errorf("prune: %w", err)
+	}
+	for {
+		if err := ctx.Err(); err != nil {
+			return total, err
+		}
+		if limit > 0 {
+			request.Limit = min(request.Limit, limit-int(total.Events))
+		}
+		var pruned store.Pruned
+		err := action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+			pruned, err = in.Prune(ctx, request)
+			if err != nil || pruned.Events+pruned.Payloads == 0 {
+				return nil, err
+			}
+			filter := map[string]string{"older_than": keep.String()}
+			return &recorded{Action: "prune", Filter: filter, Events: pruned.Events}, nil
+		})
+		if err != nil {
+			return total, fmt.Errorf("prune: %w", err)
+		}
+		total.Events += pruned.Events
+		total.Attempts += pruned.Attempts
+		total.Payloads += pruned.Payloads
+		total.Next = pruned.Next
+		if total.Next == 0 || (limit > 0 && int(total.Events) >= limit) {
+			return total, nil
+		}
+		request.After = total.Next
+	}
+}

@@ -1,0 +1,262 @@
+package act
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// ReplayRequest has the fields of ops.ReplayRequest.
+type ReplayRequest struct {
+	Receivers          []string
+	Events             store.EventFilter
+	NewTargets, Reopen bool
+}
+
+// Replayed has the fields of ops.Replayed.
+type Replayed struct{ Added, Reopened int }
+
+// ReplayAll is ops.ReplayAll.
+func ReplayAll(ctx context.Context, st store.Store, request ReplayRequest, action Action) (Replayed, error) {
+	request.Receivers = currentKeys(st.Info().Registry, request.Receivers)
+	if err := cmp.Or(request.check(ctx, st), action.Set.check("replay")); err != nil {
+		return Replayed{}, fmt.Errorf("replay: %w", err)
+	}
+	r := &replay{
+		ReplayRequest: request, action: action, left: cmp.Or(request.Events.Limit, math.MaxInt),
+		batches: batches{store: st, row: "replay event"},
+	}
+	err := r.replay(ctx)
+	action.Set.fill("replay", r.found)
+	if err == nil {
+		err = read.CheckEvents(ctx, st, request.Events.IDs)
+	}
+	if err == nil {
+		return r.did, r.skipped.OrNil()
+	}
+	return r.did, errors.Join(err, r.skipped.OrNil())
+}
+
+// currentKeys returns each of the named receivers once, or all if none is named.
+func currentKeys(reg *waybill.Registry, named []string) (keys []string) {
+	keys = slices.Clone(named)
+	if len(keys) == 0 {
+		for _, receiver := range reg.Receivers("") {
+			keys = append(keys, receiver.Key)
+		}
+	}
+	for i, key := range keys {
+		keys[i] = reg.Keys(key)[0]
+	}
+	return read.SortedSet(keys)
+}
+
+func (r ReplayRequest) check(ctx context.Context, st store.Store) error {
+	events := r.Events
+	events.Limit = 0 // these three select no events
+	events.NoPayload = false
+	events.Replay = store.ReplayOptions{}
+	switch {
+	case len(r.Receivers) == 0:
+		return input.Errorf("this program declares no receiver: " +
+			"add their file with --receivers, or use the program that declares them in Go")
+	case r.Reopen && reflect.ValueOf(events).IsZero():
+		return input.Errorf("this would send every recorded event again: select events by id, name or time")
+	}
+	for _, receiver := range r.Receivers {
+		if err := checkReplay(ctx, st, receiver); err != nil {
+			return err
+		}
+	}
+	return read.CheckLimit(r.Events.Limit)
+}
+
+func checkReplay(ctx context.Context, st store.Store, receiver string) error {
+	if st.Info().Registry.Receiver(receiver) != nil {
+		return nil
+	}
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return err
+	}
+	for _, process := range now.Processes {
+		if slices.Contains(process.Receivers, receiver) {
+			return input.Errorf("receiver %s is not declared in this program, but in %s %s: "+
+				"use the replay command of that program, or add its file with --receivers",
+				receiver, process.Kind, process.ID)
+		}
+	}
+	return input.Errorf("receiver %q is not declared in this program: "+
+		"correct the name, add its file with --receivers, or use the program that declares it in Go", receiver)
+}
+
+// replay is a call of ReplayAll.
+type replay struct {
+	ReplayRequest
+	batches
+	action  Action
+	left    int // until the limit is reached
+	did     Replayed
+	found   Set
+	skipped store.SkippedError
+}
+
+// replay takes the announced events, the named ones or all.
+func (r *replay) replay(ctx context.Context) error {
+	var ids []int64
+	switch {
+	case r.action.Set.filled():
+		r.Events.Since = time.Time{} // "the last hour" has moved since the question
+		for _, m := range r.action.Set.among(r.Events.IDs) {
+			ids = append(ids, m.id)
+		}
+	case r.Events.IDs != nil:
+		ids = slices.Sorted(slices.Values(r.Events.IDs))
+	default:
+		return r.all(ctx)
+	}
+	for batch := range slices.Chunk(slices.Compact(ids), batchSize) {
+		r.toReceivers(ctx, batch)
+	}
+	return r.err()
+}
+
+// all looks at the events in the order of their ids. It omits those after its start, because its
+// own records and deliveries cause new ones.
+func (r *replay) all(ctx context.Context) error {
+	newest, err := read.IDBefore(ctx, r.store, time.UnixMicro(math.MaxInt64))
+	if err != nil {
+		return err
+	}
+	after := r.Events.After
+	if !r.Events.Since.IsZero() {
+		// Ids grow with time, except in transactions that were open for long.
+		start, err := read.IDBefore(ctx, r.store, r.Events.Since.Add(-24*time.Hour))
+		if err != nil {
+			return err
+		}
+		after = max(after, start)
+	}
+	for r.left > 0 && r.ended == nil {
+		next, err := r.store.Events(ctx, store.EventFilter{After: after, Before: r.Events.Before, Limit: 1, NoPayload: true})
+		if err != nil {
+			return err
+		}
+		if len(next) == 0 || next[0].ID > newest {
+			break
+		}
+		ids := make([]int64, min(batchSize, newest-next[0].ID+1))
+		for i := range ids {
+			ids[i] = next[0].ID + int64(i)
+		}
+		r.toReceivers(ctx, ids)
+		after = ids[len(ids)-1]
+	}
+	return r.err()
+}
+
+// toReceivers uses a transaction for each receiver, so that one at fault does not stop the others.
+func (r *replay) toReceivers(ctx context.Context, events []int64) {
+	for _, receiver := range r.Receivers {
+		if r.ended == nil {
+			r.change = func(ctx context.Context, ids []int64) error { return r.batch(ctx, receiver, ids) }
+			r.try(ctx, events)
+		}
+	}
+}
+
+// batch replays the events with these ids, if they match the filter.
+func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error {
+	if r.left <= 0 {
+		return nil
+	}
+	record := &recorded{Action: "replay", Filter: r.recordedFilter(receiver, ids), Early: r.action.Early}
+	filter := r.Events
+	filter.IDs = ids
+	filter.Limit = r.left
+	filter.Replay = r.options(receiver)
+	found := r.found // counts only if the batch succeeds
+	filter.Replay.Changed = func(d store.ReplayedDelivery) {
+		if !d.SettledAt.IsZero() {
+			record.Reopened++
+		}
+		if set := r.action.Set; set != nil && !set.filled() {
+			found.add(replayedMember(receiver, d), d.SettledAt)
+		}
+	}
+	skipped := &store.SkippedError{}
+	err := r.action.batch(ctx, r.store, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+		record.Deliveries, err = in.Replay(ctx, receiver, filter)
+		if errors.As(err, &skipped) {
+			err = nil
+		}
+		if record.Deliveries == 0 {
+			return nil, err
+		}
+		return record, err
+	})
+	if err != nil {
+		return err
+	}
+	if !r.action.DryRun {
+		clearReplayed(ctx, r.store, receiver, ids[0]-1)
+	}
+	r.found = found
+	r.left -= record.Deliveries
+	r.did.Added += record.Deliveries - record.Reopened
+	r.did.Reopened += record.Reopened
+	for _, event := range skipped.Events {
+		r.skipped.Add(event, skipped.Err)
+	}
+	return nil
+}
+
+// clearReplayed deletes the records of missed events that a batch has replayed. It ignores errors, such as a missing
+// grant, because the status skips such records, and relays delete them later.
+func clearReplayed(ctx context.Context, st store.Store, receiver string, after int64) {
+	if tables, _ := port.Of(st).MissTables(ctx); tables != nil {
+		names := st.Info().Registry.Keys(receiver)
+		for _, name := range names {
+			_, _ = tables.Clear(ctx, name, names, after)
+		}
+	}
+}
+
+func (r *replay) options(receiver string) store.ReplayOptions {
+	options := store.ReplayOptions{NewTargets: r.NewTargets, Reopen: r.Reopen, Early: r.action.Early, DryRun: r.action.DryRun}
+	if set := r.action.Set; set.filled() {
+		options.Choose = func(d store.ReplayedDelivery) bool { return set.has(replayedMember(receiver, d), d.SettledAt) }
+	}
+	return options
+}
+
+func replayedMember(receiver string, d store.ReplayedDelivery) member {
+	return member{d.Event, tagOf(fmt.Sprintf("%q %q %t", receiver, d.Target, d.SettledAt.IsZero()))}
+}
+
+// recordedFilter describes a batch. It lists the ids only if the operator named them.
+func (r *replay) recordedFilter(receiver string, ids []int64) replayFilter {
+	filter := r.Events
+	if filter.IDs != nil {
+		filter.IDs = ids
+	} else {
+		filter.After, filter.Before = ids[0]-1, ids[len(ids)-1]+1
+	}
+	return replayFilter{receiver, filter}
+}
+
+type replayFilter struct {
+	Receiver string `json:"receiver"`
+	store.EventFilter
+}

@@ -1,0 +1,184 @@
+package act
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/engine/cronspec"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// RunSchedule is ops.RunSchedule.
+func RunSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
+	return changeSchedule(ctx, st, "run", name, action, func(c *scheduleChange) (Effect, error) {
+		old := c.schedule.OldRelays
+		switch s := c.schedule; {
+		case s.Relays == 0:
+			return Effect{}, input.Errorf("no running relay declares it: start one with the schedule")
+		case s.Relays == len(old):
+			return Effect{}, input.Errorf("relays of an older release cannot run it on request: upgrade %s", phrase.List(old))
+		case c.schedule.Row.Version == 0:
+			return Effect{}, input.Errorf("no relay has started it yet: try again, and see `bridge schedules`")
+		case s.Row.Run.IsOpen():
+			return action.noEffect(fmt.Sprintf("a run of %s is already requested, by %s at %s",
+				c.subject(), phrase.Brief(s.Row.Run.By), c.UTC(s.Row.Run.Since))), nil
+		}
+		c.kind, c.order = stored.ScheduleRun, port.Order{By: action.By, Reason: action.Reason, Since: c.At}
+		effect := action.effect("a run of "+c.subject(), "requested: a relay fires it at its next poll")
+		if c.schedule.Error != "" {
+			effect.Warnings = []string{"the schedule has an error: " + phrase.Brief(c.schedule.Error)}
+		}
+		return effect, nil
+	})
+}
+
+// PauseSchedule is ops.PauseSchedule.
+func PauseSchedule(
+	ctx context.Context, st store.Store, name string, length time.Duration, action Action,
+) (Effect, error) {
+	return changeSchedule(ctx, st, "pause", name, action, func(c *scheduleChange) (Effect, error) {
+		c.kind = stored.SchedulePause
+		c.order = port.Order{By: action.By, Reason: action.Reason, Since: c.At, Until: endAfter(c.Overview, length)}
+		if c.schedule.Paused {
+			c.order.Since = c.schedule.Row.Pause.Since
+		}
+		effect := action.effect(c.subject(), "paused "+phrase.Until(c.order.Until, c.At))
+		if old := c.schedule.OldRelays; len(old) > 0 {
+			effect.Text += ", but " + phrase.PauseIgnored(old)
+		} else {
+			effect.Text += ", which skips its times"
+		}
+		return effect, action.checkPause(length)
+	})
+}
+
+// ResumeSchedule is ops.ResumeSchedule.
+func ResumeSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
+	return changeSchedule(ctx, st, "resume", name, action, func(c *scheduleChange) (Effect, error) {
+		if !c.schedule.Paused {
+			return action.noEffect(c.subject() + " was not paused"), nil
+		}
+		c.kind, c.order = stored.SchedulePause, c.schedule.Row.Pause
+		c.order.Until = c.At
+		effect := action.effect(c.subject(), "resumed")
+		if spec, err := cronspec.Parse(c.schedule.Spec); err == nil {
+			effect.Text += ", with its next time at " + c.UTC(spec.Next(c.At))
+		}
+		return effect, nil
+	})
+}
+
+// RemoveSchedule is ops.RemoveSchedule.
+func RemoveSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
+	return changeSchedule(ctx, st, "remove", name, action, func(c *scheduleChange) (Effect, error) {
+		const remedy = ": remove it from the declarations first, or pause it"
+		switch s := c.schedule; {
+		case s.Relays > 0:
+			return Effect{}, input.Errorf("%s it"+remedy,
+				words.Count(s.Relays, "running relay declares", "running relays declare"))
+		case s.Declared:
+			return Effect{}, input.Errorf("this program declares it" + remedy)
+		}
+		c.remove = true
+		return action.effect(c.subject(), "removed"), nil
+	})
+}
+
+// scheduleChange is one try to change a schedule.
+type scheduleChange struct {
+	*read.Overview
+	schedule read.Schedule
+
+	// These say what to write.
+	kind   stored.Order
+	order  port.Order
+	remove bool
+}
+
+func (c *scheduleChange) subject() string { return "schedule " + c.schedule.Row.Name }
+
+// maxScheduleTries limits how often a change is decided again, because a relay has fired in between.
+const maxScheduleTries = 10
+
+// changeSchedule lets decide fill in a change, and writes it if the effect says so.
+func changeSchedule(
+	ctx context.Context, st store.Store, verb, name string, action Action, decide func(*scheduleChange) (Effect, error),
+) (effect Effect, err error) {
+	defer wrapError(&err, fmt.Sprintf("%s schedule %.255q", verb, name))
+	for range maxScheduleTries {
+		c, err := readSchedule(ctx, st, name)
+		if err != nil {
+			return Effect{}, err
+		}
+		if effect, err = decide(c); err != nil {
+			return Effect{}, err
+		}
+		if !effect.Changed || action.DryRun {
+			return effect, nil
+		}
+		err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
+			filter := struct {
+				Schedule string    `json:"schedule"`
+				Until    time.Time `json:"until,omitzero"`
+			}{name, c.order.Until}
+			return &recorded{Action: verb + "_schedule", Filter: filter}, c.write(ctx, port.Of(in))
+		})
+		switch {
+		case err == nil:
+			return effect, nil
+		case !errors.Is(err, schedule.ErrRaces):
+			return Effect{}, err
+		}
+	}
+	return Effect{}, schedule.ErrRaces
+}
+
+func readSchedule(ctx context.Context, st store.Store, name string) (*scheduleChange, error) {
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	all, err := read.Schedules(ctx, st, now)
+	if err != nil {
+		return nil, err
+	}
+	var known []string
+	for _, one := range all {
+		if one.Name == name {
+			return &scheduleChange{Overview: now, schedule: one}, nil
+		}
+		known = append(known, one.Name)
+	}
+	if len(known) == 0 {
+		return nil, input.NotFoundf("there are no schedules: start a relay that declares it")
+	}
+	return nil, input.NotFoundf("there is no such schedule: use one of %s", strings.Join(known, ", "))
+}
+
+// write first gives the row its next version. So a relay that has read it before cannot fire, and of two operators
+// only one succeeds.
+func (c *scheduleChange) write(ctx context.Context, table port.Port) error {
+	if c.schedule.Row.Version != 0 {
+		written, err := table.WriteSchedule(ctx, c.schedule.Row)
+		if err != nil {
+			return err
+		}
+		if !written {
+			return schedule.ErrRaces
+		}
+	}
+	if c.remove {
+		return table.DeleteSchedule(ctx, c.schedule.Row.Name)
+	}
+	return table.WriteOrder(ctx, c.schedule.Row.Name, c.kind, c.order)
+}

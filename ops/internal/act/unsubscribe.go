@@ -1,0 +1,51 @@
+package act
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Unsubscribe is ops.Unsubscribe.
+func Unsubscribe(ctx context.Context, st store.Store, receiver string, action Action) (dropped int64, err error) {
+	all, err := port.Of(st).Subscriptions(ctx)
+	if err == nil && action.DryRun {
+		err = port.Of(st).CountNotes(ctx, all)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("unsubscribe: %w", err)
+	}
+	var known []string
+	for _, s := range all {
+		if s.Receiver == receiver && action.DryRun { // a rollback would lock and delete all of its notes first
+			return s.Unplanned, nil
+		}
+		known = append(known, s.Receiver)
+	}
+	err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+		var found bool
+		if found, dropped, err = port.Of(in).EndSubscription(ctx, receiver); err != nil {
+			return nil, err
+		}
+		if !found && dropped == 0 { // a transaction can commit a note after the end of its subscription
+			return nil, unknownSubscription(receiver, known)
+		}
+		return &recorded{Action: "unsubscribe", Filter: store.Filter{Receiver: receiver}, Events: dropped}, nil
+	})
+	if err != nil {
+		return 0, fmt.Errorf("unsubscribe: %w", err)
+	}
+	return dropped, nil
+}
+
+func unknownSubscription(receiver string, known []string) error {
+	remedy := "no receiver has one"
+	if len(known) > 0 {
+		remedy = "use one of " + strings.Join(known, ", ")
+	}
+	return input.NotFoundf("%q has no subscription: %s", receiver, remedy)
+}

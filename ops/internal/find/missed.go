@@ -1,0 +1,97 @@
+package find
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/ops/internal/read"
+)
+
+// missed finds events that gave a receiver no delivery, or one without its key.
+func missed(s *read.State) (found []problem.Finding) {
+	for _, kind := range read.MissKinds {
+		for _, group := range groupMisses(s.Misses, kind) {
+			found = append(found, describeMisses(s, kind, group))
+		}
+	}
+	return found
+}
+
+// missGroup is one problem.
+type missGroup struct {
+	receivers []string
+	events    map[int64]port.Miss
+	since     time.Time
+	partial   bool
+}
+
+// groupMisses joins the receivers that have missed events since the same time, because the cause is probably one
+// program. Others need their own replay, or they would get events from before their first start.
+func groupMisses(all map[string]*read.Misses, kind port.MissKind) (groups []*missGroup) {
+	for _, receiver := range slices.Sorted(maps.Keys(all)) {
+		own := missesOfKind(all[receiver], kind)
+		if len(own.events) == 0 {
+			continue
+		}
+		i := slices.IndexFunc(groups, func(g *missGroup) bool { return g.since.Equal(own.since) })
+		if i < 0 {
+			i = len(groups)
+			groups = append(groups, &missGroup{events: map[int64]port.Miss{}, since: own.since})
+		}
+		groups[i].receivers = append(groups[i].receivers, receiver)
+		groups[i].partial = groups[i].partial || own.partial
+		maps.Copy(groups[i].events, own.events)
+	}
+	return groups
+}
+
+func missesOfKind(m *read.Misses, kind port.MissKind) missGroup {
+	own := missGroup{events: map[int64]port.Miss{}, partial: m.Partial}
+	for _, miss := range m.ByEvent {
+		if miss.Kind == kind {
+			own.events[miss.EventID] = miss
+		}
+		// The first event that can be replayed may be among those that were not read.
+		if miss.Kind == kind || (m.Partial && kind == port.Missed && miss.Kind == port.MissedPruned) {
+			own.since = clock.EarliestSet(own.since, miss.RecordedAt)
+		}
+	}
+	own.partial = own.partial || (kind == port.MissedPruned && len(own.events) >= port.MaxUnconfirmed)
+	return own
+}
+
+func describeMisses(s *read.State, kind port.MissKind, group *missGroup) problem.Finding {
+	newest := group.events[slices.Max(slices.Collect(maps.Keys(group.events)))]
+	count := words.Count(len(group.events), "event", "events")
+	if group.partial {
+		count = "at least " + count
+	}
+	got := "no delivery"
+	var details []string
+	var otherwise string
+	switch kind {
+	case port.Unordered:
+		got = "a delivery without a key, and so without order,"
+	case port.MissedPruned:
+		details = append(details, "a prune has deleted them or their payloads")
+	case port.Missed:
+		if absent := slices.DeleteFunc(slices.Clone(group.receivers), s.Declares); len(absent) > 0 {
+			details = append(details, "no running process declares "+absent[0])
+			otherwise = "if it is removed, use `" + command.DismissEvents(string(kind), absent[0]) + "`"
+		}
+	}
+	return problem.Finding{
+		Kind: problem.Kind(kind), Receivers: group.receivers, Since: group.since, Deliveries: int64(len(group.events)),
+		What: fmt.Sprintf("%s got %s for %s since %s, the last one is %s %d",
+			phrase.List(group.receivers), got, count, s.Clock(group.since), newest.Event, newest.EventID),
+		Details: details, Otherwise: otherwise,
+	}
+}

@@ -1,0 +1,102 @@
+package find
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// doneSoon is the time in which a backlog must be done.
+const doneSoon = 30 * time.Minute
+
+// isOverdue is the rule of OK, which docs/operate/monitor.md states for users: a delivery that has been due for
+// 15 minutes must have succeeded. It lists the only excuses. It needs no cause, so it also holds for a fault that
+// no other function knows.
+func isOverdue(s *read.State, r *read.Receiver) bool {
+	isOld := func(at time.Time) bool { return s.IsOlder(at, read.OverdueAfter) }
+	isDown := func(key string) bool { return slices.Contains(r.DownEndpoints, key) }
+	isAbandoned := func(run store.Delivery) bool { return isOld(run.TakenAt) && !s.HoldsSlot(run) }
+
+	// An operator's pause is an excuse. A blocked key is not, but it is always a problem of its own.
+	if !s.Owes(r, read.OverdueAfter) || r.IsBlocked() {
+		return false
+	}
+	// A run is an excuse while its worker lives. Customers' endpoints are one unless nothing at all arrives.
+	if slices.ContainsFunc(r.Runs, isAbandoned) || areEndpointsSilent(s, r) || (isOld(r.FailingSince) && !r.EndpointsFail) {
+		return true
+	}
+	waits := isOld(clock.EarliestSet(r.PendingSince, r.QueuedSince))
+	if len(r.Waits.PausedKeys)+len(r.DownEndpoints) > 0 {
+		waits = slices.ContainsFunc(r.OverdueKeys, func(key string) bool { return !r.IsPausedKey(key) && !isDown(key) })
+	}
+	return waits && !worksAtLimit(s, r) && !drainsInTime(s, r)
+}
+
+// areEndpointsSilent reports whether several endpoints are down while nothing succeeds. Among many customers, some
+// endpoint is always down, and only its owner can repair it. But then the cause can be the operator's own network.
+func areEndpointsSilent(s *read.State, r *read.Receiver) bool {
+	return len(r.DownEndpoints) > 1 && s.Outcomes(r, read.OverdueAfter).Succeeded == 0
+}
+
+// worksAtLimit reports whether deliveries wait for a limit or an order, and the runs that it allows take place.
+func worksAtLimit(s *read.State, r *read.Receiver) bool {
+	if r.Flow == nil {
+		return false
+	}
+	// The most frequent reason can be the endpoints that are down, while other keys wait for a limit.
+	reached := r.IsLimited() && (r.Waits.Reason != flow.Deferred || r.Keys(flow.Rate)+r.Keys(flow.Concurrency) > 0)
+	usesIt := s.Outcomes(r, read.OverdueAfter).Succeeded > 0 || slices.ContainsFunc(r.Runs, s.HoldsSlot)
+	return reached && (usesIt || r.LongestRateWait() > read.PersistentAfter)
+}
+
+// drainsInTime reports whether old deliveries succeed, and the rest will be done soon. The age alone would not do,
+// because a large backlog is old and healthy.
+func drainsInTime(s *read.State, r *read.Receiver) bool {
+	oldWorkSucceeds := slices.ContainsFunc(r.Newest, func(a store.Attempt) bool {
+		succeeded := a.Outcome == string(waybill.Succeeded) && s.Age(a.EndedAt) < read.OverdueAfter
+		return succeeded && a.EndedAt.Sub(a.DueAt) >= read.LateAfter
+	})
+	return oldWorkSucceeds && r.BacklogMoves && willBeDone(r)
+}
+
+// willBeDone reports whether nothing will wait soon.
+func willBeDone(r *read.Receiver) bool { return r.DoneIn > 0 && r.DoneIn <= doneSoon }
+
+// overdue reports the overdue work for which no cause is known.
+func overdue(s *read.State, open []*read.Receiver) (found []problem.Finding) {
+	for _, r := range open {
+		if !isOverdue(s, r) {
+			continue
+		}
+		since, deliveries, _ := waitSinceDue(s, r)
+		found = append(found, causeOf(r, problem.Finding{
+			Kind: problem.Late, Since: since, Deliveries: max(1, deliveries), Stalled: true,
+			What:    fmt.Sprintf("deliveries to %s are overdue: the oldest has been due since %s", r.Name, s.Clock(since)),
+			Details: []string{phrase.Brief(r.LastError)},
+			Remedy: problem.Remedy{
+				Advice:  "nothing is lost, and `bridge show` says why one of them waits; this lists them:",
+				Command: command.List(oldestStatus(r), r.Key),
+			},
+		}))
+	}
+	return found
+}
+
+func oldestStatus(r *read.Receiver) waybill.Status {
+	switch {
+	case r.Oldest.Equal(r.QueuedSince):
+		return waybill.Queued
+	case r.Owed() == r.Running:
+		return waybill.Running
+	}
+	return waybill.Pending
+}

@@ -1,0 +1,128 @@
+package find
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/share"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// slotsHeld finds receivers with long runs that hold the slots of others. Workers pause them
+// for a few seconds again and again, so the status can also come between two pauses.
+func slotsHeld(s *read.State, open []*read.Receiver) (found []problem.Finding) {
+	for _, r := range open {
+		keys := slowKeys(s, r)
+		paused := r.IsPausedFor(store.SlotsHeld) && s.Owes(r, read.GraceTime)
+		if !paused && !isSlow(s, r) && !keysHang(s, r, keys) {
+			continue
+		}
+		reason := r.LastError
+		if reason == "" && r.Pause != nil {
+			reason = r.Pause.Reason
+		}
+		slots, _ := s.Slots(r.Lane)
+		since, deliveries, wait := waitSinceDue(s, r)
+		held := problem.Finding{
+			Kind: problem.SlotsHeld, Since: since, Deliveries: deliveries,
+			What:    fmt.Sprintf("%s is slow and holds %d of %d slots: %s", r.Name, heldSlots(r), slots, wait),
+			Details: []string{phrase.Brief(reason)},
+		}
+		if len(keys) > 0 {
+			held.Details = append(held.Details, listSlowKeys(keys))
+			held.Remedy = limitPerKey(r, keys[0], slots)
+		}
+		found = append(found, causeOf(r, held))
+	}
+	return found
+}
+
+func heldSlots(r *read.Receiver) int64 { return max(0, r.Running-int64(len(r.LostRuns))) }
+
+// slowKey is a key with long runs.
+type slowKey struct {
+	target string
+	runs   int
+}
+
+// slowKeys returns the keys whose runs hold slots while deliveries wait, most runs first.
+func slowKeys(s *read.State, r *read.Receiver) (keys []slowKey) {
+	if r.Flow == nil || !s.Owes(r, read.GraceTime) {
+		return nil
+	}
+	runs := map[string]int{}
+	for _, d := range r.Runs {
+		if d.Target != "" && s.IsAlive(d.ClaimedBy) && s.Age(d.TakenAt) >= share.LongRun {
+			runs[d.Target]++
+		}
+	}
+	for _, target := range slices.Sorted(maps.Keys(runs)) {
+		keys = append(keys, slowKey{target, runs[target]})
+	}
+	slices.SortStableFunc(keys, func(a, b slowKey) int { return cmp.Compare(b.runs, a.runs) })
+	return keys
+}
+
+func listSlowKeys(keys []slowKey) string {
+	var shown []string
+	for _, key := range keys {
+		shown = append(shown, fmt.Sprintf("%s (%d)", phrase.Brief(key.target), key.runs))
+	}
+	return "keys with long runs: " + phrase.List(shown)
+}
+
+// limitPerKey advises a concurrency per key if the slowest key has more than a tenth of the slots.
+func limitPerKey(r *read.Receiver, slowest slowKey, slots int) problem.Remedy {
+	if whole := r.Flow.Rules.Limit.Concurrency; whole > 0 {
+		slots = min(slots, whole)
+	}
+	perKey := max(slots/10, 1)
+	if slowest.runs <= perKey {
+		return problem.Remedy{}
+	}
+	return problem.Remedy{
+		Advice:  "a concurrency per key leaves slots to the other keys, once these runs have ended:",
+		Command: command.LimitEachKey(r.Key, perKey),
+	}
+}
+
+// keysHang reports whether other keys wait, because the long runs of a few fill the receiver's concurrency.
+func keysHang(s *read.State, r *read.Receiver, keys []slowKey) bool {
+	if !r.IsLimited() || len(keys) == 0 || keys[0].runs == 1 {
+		return false
+	}
+	full := r.Flow.Wait.Reason == flow.Concurrency && r.Keys(flow.Turn) > 0
+	return full && !s.IsActive(r) && s.Age(r.RunningSince) >= read.GraceTime
+}
+
+// isSlow reports whether long runs hold half of the slots while deliveries wait, and will for long.
+func isSlow(s *read.State, r *read.Receiver) bool {
+	slots, busy := s.Slots(r.Lane)
+	held := min(heldSlots(r), int64(busy))
+	if !s.WaitsFor(r, 0) || willBeDone(r) || r.IsLimited() || held*2 < int64(slots) {
+		return false
+	}
+	// After timeouts the oldest deliveries wait for their retries. So their age counts here too.
+	return (s.WaitsFor(r, read.GraceTime) && hasLongRun(s, r)) || (s.Owes(r, read.GraceTime) && timesOut(s, r, held))
+}
+
+// timesOut reports whether the runs in the held slots have been long and have failed. Such runs
+// can start together, so that none of them is long yet.
+func timesOut(s *read.State, r *read.Receiver, held int64) bool {
+	span := s.Age(s.At.Add(-time.Minute).Truncate(time.Minute))
+	ended := s.Outcomes(r, span)
+	return ended.Failed+ended.Retried > ended.Succeeded &&
+		time.Duration(read.Attempts(ended))*share.LongRun <= time.Duration(held)*span
+}
+
+func hasLongRun(s *read.State, r *read.Receiver) bool {
+	return s.IsOlder(r.RunningSince, share.LongRun)
+}

@@ -1,0 +1,129 @@
+// Package phrase writes the parts of sentences that problems, actions and pages have in common.
+package phrase
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+// Clock formats a time, with the date unless that is today.
+func Clock(at, now time.Time) string {
+	at, now = at.UTC(), now.UTC()
+	if at.Format(time.DateOnly) == now.Format(time.DateOnly) {
+		return at.Format(time.TimeOnly)
+	}
+	return at.Format(time.DateTime)
+}
+
+// Span formats a duration, as in "232 ms" or "3 days".
+func Span(d time.Duration) string {
+	d = max(d, 0)
+	switch {
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", d/time.Millisecond)
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%d s", d/time.Second)
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d min", d/time.Minute)
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", d/time.Hour)
+	}
+	return fmt.Sprintf("%d days", d/(24*time.Hour))
+}
+
+const briefLength = 200
+
+// Brief returns the beginning of a text as one line.
+func Brief(text string) string {
+	text = strings.Join(strings.Fields(text), " ")
+	if utf8.RuneCountInString(text) <= briefLength {
+		return text
+	}
+	return string([]rune(text)[:briefLength-1]) + "…"
+}
+
+// ProcessName returns the id of a process without its random part.
+func ProcessName(id string) string {
+	if i := strings.LastIndexByte(id, ':'); i > 0 {
+		return id[:i]
+	}
+	return id
+}
+
+const namesShown = 5
+
+// List lists names, as in "a, b and c". It shortens long lists.
+func List(all []string) string {
+	shown := slices.Clone(all[:min(len(all), namesShown)])
+	if more := len(all) - len(shown); more > 0 {
+		shown = append(shown, fmt.Sprintf("%d more", more))
+	}
+	if last := len(shown) - 1; last > 0 {
+		return strings.Join(shown[:last], ", ") + " and " + shown[last]
+	}
+	return strings.Join(shown, "")
+}
+
+// ShownNames returns the names that operators read for the keys of receivers.
+func ShownNames(keys []string) (shown []string) {
+	for _, key := range keys {
+		shown = append(shown, stored.ShownName(key))
+	}
+	return shown
+}
+
+// Receivers lists receivers by the names that operators read.
+func Receivers(keys []string) string { return List(ShownNames(keys)) }
+
+// Key names a key.
+func Key(target string) string { return "key " + Brief(target) }
+
+// KeyOf names a key with its receiver.
+func KeyOf(receiver, target string) string { return Key(target) + " of " + stored.ShownName(receiver) }
+
+// Blocked describes an ordered key that waits for its failed delivery.
+func Blocked(target string, delivery, behind int64) string {
+	return fmt.Sprintf("%s is blocked by delivery %d, which failed; %s behind it",
+		Key(target), delivery, words.Count(behind, "waits", "wait"))
+}
+
+// NoOutbox says that the program of outboxes is missing.
+func NoOutbox(keys ...string) string { return "no program runs the outbox of " + Receivers(keys) }
+
+// NoRelayFor says that the programs of subscribers are missing.
+func NoRelayFor(subscribers ...string) string {
+	if len(subscribers) == 1 {
+		return "no relay runs for the subscriber " + subscribers[0]
+	}
+	return "no relay runs for the subscribers " + List(subscribers)
+}
+
+// Until says when a pause ends.
+func Until(end, now time.Time) string {
+	if end.IsZero() {
+		return "until it is resumed"
+	}
+	return "until " + Clock(end, now) + " UTC"
+}
+
+// Paused describes the pause of a key or a schedule.
+func Paused(subject string, pause flow.Pause, ignoredBy []string, now time.Time) string {
+	text := fmt.Sprintf("%s is paused %s, since %s UTC by %s: %s",
+		subject, Until(pause.Until, now), Clock(pause.Since, now), Brief(pause.By), Brief(pause.Reason))
+	if len(ignoredBy) > 0 {
+		text += "; but " + PauseIgnored(ignoredBy)
+	}
+	return text
+}
+
+// PauseIgnored says that relays do not apply a pause.
+func PauseIgnored(relays []string) string {
+	return "the pause does not hold, because relays of an older release ignore it: upgrade " + List(relays)
+}

@@ -1,0 +1,204 @@
+package read
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/store"
+)
+
+// TallySpan is how much of the tally the status reads.
+const TallySpan = time.Hour
+
+// Backlog has the deliveries of each receiver.
+type Backlog struct {
+	Overview
+	Receivers     []*Receiver // by key, without former keys that have no owed or failed delivery
+	Subscriptions []port.Subscription
+	Counts        []store.Count
+	Samples       []store.Tally // one for each minute in which a relay counted the deliveries
+	Warnings      []string      // about what is left out
+
+	hasTalliesAhead bool // some are in the future
+}
+
+// BacklogOf reads a Backlog.
+func BacklogOf(ctx context.Context, st store.Store) (*Backlog, error) {
+	b, err := CountsOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.readRuns(ctx, st); err != nil {
+		return nil, err
+	}
+	if err := b.readTallies(ctx, st); err != nil {
+		return nil, err
+	}
+	for _, r := range b.Receivers {
+		r.forecastEnd(b.At, b.Samples)
+	}
+	return b, nil
+}
+
+// CountsOf reads a Backlog without runs, rates and forecasts.
+func CountsOf(ctx context.Context, st store.Store) (*Backlog, error) {
+	now, err := OverviewOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	b := &Backlog{Overview: *now}
+	if b.Counts, err = st.Counts(ctx); err != nil {
+		return nil, err
+	}
+	b.Subscriptions, err = port.Of(st).Subscriptions(ctx)
+	if err := b.unlessDenied(err); err != nil {
+		return nil, err
+	}
+	b.addReceivers()
+	return b, b.readWaits(ctx, st)
+}
+
+// unlessDenied turns the refusal to read a table into a warning.
+func (b *Backlog) unlessDenied(err error) error {
+	if !isDenied(err) {
+		return err
+	}
+	if warning := "the status is not complete: " + phrase.Brief(err.Error()); !slices.Contains(b.Warnings, warning) {
+		b.Warnings = append(b.Warnings, warning)
+	}
+	return nil
+}
+
+// addReceivers also adds the subscribers whose programs are down.
+func (b *Backlog) addReceivers() {
+	byKey := map[string]*Receiver{}
+	receiver := func(key string) *Receiver {
+		if byKey[key] == nil {
+			byKey[key] = &Receiver{Key: key, Name: stored.ShownName(key), Lane: b.LaneOf(key)}
+		}
+		return byKey[key]
+	}
+	for _, key := range b.DeclaredKeys() {
+		receiver(key).Declared = true
+	}
+	for _, subscription := range b.Subscriptions {
+		receiver(b.Renames.Current(subscription.Receiver)).Subscribed = true
+	}
+	for _, count := range b.Counts {
+		if key, placeholder := owedTo(count.Receiver); placeholder {
+			receiver(b.Renames.Current(key)).addPlaceholders(count)
+		} else {
+			receiver(key).add(count)
+		}
+	}
+	isHidden := func(key string) bool {
+		r := byKey[key]
+		return r != nil && b.Renames[key] != "" && r.Owed()+r.Failed == 0
+	}
+	b.Pauses = Where(b.Pauses, func(pause store.Pause) bool { return !isHidden(pause.Receiver) })
+	maps.DeleteFunc(byKey, func(key string, _ *Receiver) bool { return isHidden(key) })
+	for _, pause := range b.Pauses {
+		if r := byKey[pause.Receiver]; r != nil {
+			r.Pause = &pause
+		}
+	}
+	for _, r := range byKey {
+		if lane := b.Lane(r.Lane); lane != nil {
+			r.lanePause = lane.Pause
+		}
+	}
+	b.Receivers = slices.SortedFunc(maps.Values(byKey), func(a, b *Receiver) int { return cmp.Compare(a.Key, b.Key) })
+}
+
+// Receiver returns a receiver by key, or nil.
+func (b *Backlog) Receiver(key string) *Receiver {
+	i, found := slices.BinarySearchFunc(b.Receivers, key, func(r *Receiver, key string) int { return cmp.Compare(r.Key, key) })
+	if !found {
+		return nil
+	}
+	return b.Receivers[i]
+}
+
+// ReceiversOf returns the receivers of a lane.
+func (b *Backlog) ReceiversOf(lane string) []*Receiver {
+	return Where(b.Receivers, func(r *Receiver) bool { return r.Lane == lane })
+}
+
+// readRuns reads all running rows. The slots of the workers limit their number.
+func (b *Backlog) readRuns(ctx context.Context, st store.Store) error {
+	if !slices.ContainsFunc(b.Receivers, func(r *Receiver) bool { return r.Running > 0 }) {
+		return nil
+	}
+	rows, err := st.Deliveries(ctx, store.Filter{Status: waybill.Running, Limit: -1})
+	for _, row := range rows {
+		r := b.Receiver(row.Receiver)
+		if r == nil { // its first delivery is newer than the counts
+			continue
+		}
+		r.Runs = append(r.Runs, row)
+		if !slices.ContainsFunc(b.Lost, func(p store.Process) bool { return p.ID == row.ClaimedBy }) {
+			continue
+		}
+		r.LostRuns = append(r.LostRuns, row)
+		if !row.LeaseEndsAt.After(b.At) { // it waits for a relay
+			r.WaitsSince = clock.EarliestSet(r.WaitsSince, row.LeaseEndsAt)
+		}
+	}
+	return err
+}
+
+func (b *Backlog) readTallies(ctx context.Context, st store.Store) error {
+	tallies, err := st.Tallies(ctx, b.At.Add(-TallySpan))
+	for _, tally := range tallies {
+		switch r := b.Receiver(tally.Receiver); {
+		case b.IsAhead(tally.Minute):
+			b.hasTalliesAhead = true
+		case tally.Receiver == "":
+			b.Samples = append(b.Samples, tally)
+		case r != nil:
+			r.Tallies = append(r.Tallies, tally)
+		}
+	}
+	for _, r := range b.Receivers {
+		r.Rates = r.ratesSince(b.At.Add(-RateSpan), b.At, b.Samples)
+	}
+	return err
+}
+
+// WaitsFor reports whether due deliveries have waited for a time. Those of a paused receiver
+// do not count.
+func (b *Backlog) WaitsFor(r *Receiver, length time.Duration) bool {
+	return b.IsOlder(r.WaitsSince, length) && !r.IsPaused()
+}
+
+// Owes reports whether a delivery has been due for a time, with its backoffs. Those of a
+// receiver that an operator has paused do not count.
+func (b *Backlog) Owes(r *Receiver, length time.Duration) bool {
+	return b.IsOlder(r.Oldest, length) && !r.IsPausedByOperator()
+}
+
+// Outcomes returns the sum of a receiver's tallies of the last minutes.
+func (b *Backlog) Outcomes(r *Receiver, last time.Duration) (sum store.Tally) {
+	for _, tally := range since(r.Tallies, b.At.Add(-last)) {
+		sum.Succeeded += tally.Succeeded
+		sum.Failed += tally.Failed
+		sum.Retried += tally.Retried
+		sum.Expired += tally.Expired
+		sum.Owed = max(sum.Owed, tally.Owed)
+	}
+	return sum
+}
+
+// IsActive reports whether attempts of a receiver have ended in the last minutes.
+func (b *Backlog) IsActive(r *Receiver) bool { return Attempts(b.Outcomes(r, GraceTime)) > 0 }
+
+// Attempts returns how many attempts a tally counts.
+func Attempts(tally store.Tally) int64 { return tally.Succeeded + tally.Failed + tally.Retried }

@@ -1,0 +1,262 @@
+package read
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/text/secrets"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Details are the facts about a receiver that need single rows. Each is read only after the counts have shown a
+// sign of trouble, so a healthy receiver costs no statement. The rows are a sample of at most PageSize.
+type Details struct {
+	// FailingSince is since when the oldest delivery with a failed attempt has been failing. It is known once the
+	// receiver has owed a delivery for LateAfter. Paused keys do not count.
+	FailingSince time.Time
+	Deferred     bool // the last attempt of that delivery has asked to wait
+
+	// EndpointsFail reports that the receiver sends webhooks, and customers' endpoints cause its errors.
+	EndpointsFail bool
+	DownEndpoints []string // have an overdue delivery that has failed
+
+	// Newest are the attempts of the last hour, newest first and at most 100.
+	Newest []store.Attempt
+
+	// These are known once the receiver has owed a delivery for PersistentAfter.
+	QueuedRows   []store.Delivery
+	BacklogMoves bool // its lane works, and not on much newer deliveries
+
+	// OverdueKeys have a pending or queued delivery that is overdue. They are known only beside paused keys or
+	// DownEndpoints.
+	OverdueKeys []string
+
+	BlockedKey   flow.Blocked // the oldest one with deliveries behind it
+	BlockedError string       // of its failed delivery
+
+	FiredAhead     FiredAhead
+	UnusuallyQuiet bool
+	RulesChanged   bool // within the time in which its stale messages were sent
+}
+
+// IsNotRun reports whether workers have released a delivery with this error, because they cannot run it.
+func IsNotRun(lastError string) bool { return strings.HasPrefix(lastError, store.NotRun) }
+
+// WasDeferred reports whether an attempt has ended with waybill.Defer.
+func WasDeferred(attempt store.Attempt) bool { return attempt.Outcome == "deferred" }
+
+func (s *State) readDetails(ctx context.Context, st store.Store) error {
+	for _, r := range s.Receivers {
+		for _, step := range []func(context.Context, store.Store, *Receiver) error{
+			s.readFailingSince, s.readEndpoints, s.readNewest, s.readProgress, s.readOverdueKeys, readBlockedKey,
+		} {
+			if err := step(ctx, st, r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// readFailingSince asks the history. With order or limits the due time does not say since when a delivery fails,
+// because it can wait for hours before its first attempt.
+func (s *State) readFailingSince(ctx context.Context, st store.Store, r *Receiver) error {
+	if r.Retrying == 0 || !s.Owes(r, LateAfter) {
+		return nil
+	}
+	if r.Flow == nil {
+		r.FailingSince = r.Oldest
+	}
+	known, _, _ := strings.Cut(r.LastError, secrets.Hidden)
+	rows, err := st.Deliveries(ctx, store.Filter{
+		Receiver: r.Key, Status: waybill.Pending, Error: strings.TrimSpace(known), Limit: PageSize,
+	})
+	rows = Where(rows, func(row store.Delivery) bool { return row.LastError != "" && !r.IsPausedKey(row.Target) })
+	if len(rows) == 0 {
+		return err
+	}
+	attempts, err := st.History(ctx, store.HistoryFilter{Delivery: rows[len(rows)-1].ID, Limit: PageSize})
+	r.Deferred = len(attempts) > 0 && WasDeferred(attempts[0])
+	for _, attempt := range attempts { // newest first
+		if r.Flow == nil || waybill.Status(attempt.Outcome).Settled() {
+			break
+		}
+		r.FailingSince = attempt.EndedAt
+		if s.IsAhead(attempt.EndedAt) { // its backoff ends too late
+			r.FailingSince = r.Oldest
+		}
+	}
+	return err
+}
+
+func (s *State) readEndpoints(ctx context.Context, st store.Store, r *Receiver) error {
+	if r.Flow == nil {
+		return nil
+	}
+	r.EndpointsFail = strings.HasPrefix(r.LastError, stored.EndpointError)
+	if !s.Owes(r, OverdueAfter) {
+		return nil
+	}
+	// An endpoint's only failed delivery can be on its way to the next attempt.
+	rows, err := s.overdueRows(ctx, st, store.Filter{Receiver: r.Key, Error: stored.EndpointError},
+		waybill.Pending, waybill.Queued, waybill.Running)
+	for _, row := range rows {
+		if strings.HasPrefix(row.LastError, stored.EndpointError) && !r.IsPausedKey(row.Target) {
+			r.DownEndpoints = append(r.DownEndpoints, row.Target)
+		}
+	}
+	r.DownEndpoints = SortedSet(r.DownEndpoints)
+	r.EndpointsFail = r.EndpointsFail || (len(r.DownEndpoints) > 0 && r.Retrying == 0)
+	return err
+}
+
+func (s *State) readOverdueKeys(ctx context.Context, st store.Store, r *Receiver) error {
+	if len(r.Waits.PausedKeys)+len(r.DownEndpoints) == 0 || !s.Owes(r, OverdueAfter) {
+		return nil
+	}
+	rows, err := s.overdueRows(ctx, st, store.Filter{Receiver: r.Key}, waybill.Pending, waybill.Queued)
+	for _, row := range rows {
+		r.OverdueKeys = append(r.OverdueKeys, row.Target)
+	}
+	r.OverdueKeys = SortedSet(r.OverdueKeys)
+	return err
+}
+
+func (s *State) overdueRows(
+	ctx context.Context, st store.Store, filter store.Filter, statuses ...waybill.Status,
+) (rows []store.Delivery, err error) {
+	filter.DueBefore, filter.Limit = s.At.Add(-OverdueAfter), PageSize
+	for _, status := range statuses {
+		filter.Status = status
+		found, err := st.Deliveries(ctx, filter)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, found...)
+	}
+	return rows, nil
+}
+
+// readNewest reads no more attempts than the tallies count, because earlier ones can be far back in the history.
+func (s *State) readNewest(ctx context.Context, st store.Store, r *Receiver) (err error) {
+	const most = 100
+	lastHour := s.Outcomes(r, TallySpan)
+	fails := r.Retrying > 0 || s.Outcomes(r, LateAfter+time.Minute).Failed > 0
+	if Attempts(lastHour) == 0 || (!fails && !s.Owes(r, OverdueAfter)) {
+		return nil
+	}
+	r.Newest, err = st.History(ctx, store.HistoryFilter{Receivers: []string{r.Key}, Limit: int(min(Attempts(lastHour), most))})
+	return err
+}
+
+func (s *State) readProgress(ctx context.Context, st store.Store, r *Receiver) (err error) {
+	if !s.Owes(r, PersistentAfter) {
+		return nil
+	}
+	if r.Queued > 0 {
+		r.QueuedRows, err = st.Deliveries(ctx, store.Filter{Receiver: r.Key, Status: waybill.Queued, Limit: PageSize})
+		if err != nil {
+			return err
+		}
+	}
+	r.BacklogMoves, err = s.backlogMoves(ctx, st, r)
+	return err
+}
+
+func (s *State) backlogMoves(ctx context.Context, st store.Store, r *Receiver) (bool, error) {
+	runs := slices.ContainsFunc(r.Runs, s.HoldsSlot)
+	if r.Flow != nil && (runs || s.IsActive(r)) { // new keys pass the backlog of others
+		return true, nil
+	}
+	active := []string{r.Key} // other receivers may pass a slow one
+	if !s.IsActive(r) {
+		if active = KeysOf(Where(s.ReceiversOf(r.Lane), s.IsActive)); runs || len(active) == 0 {
+			return runs, nil
+		}
+	}
+	last, err := st.History(ctx, store.HistoryFilter{Receivers: active, Limit: 1})
+	if len(last) == 0 {
+		return true, err
+	}
+	front := clock.EarliestSet(r.PendingSince, r.QueuedSince)
+	if s.WaitsFor(r, RestartTime) { // a release or a retry moves a delivery to the end of a backlog
+		front = r.WaitsSince
+	}
+	return last[0].DueAt.Sub(front) < LateAfter, nil
+}
+
+func readBlockedKey(ctx context.Context, st store.Store, r *Receiver) error {
+	if !r.IsBlocked() {
+		return nil
+	}
+	keys := r.Waits.BlockedKeys
+	r.BlockedKey = keys[max(0, slices.IndexFunc(keys, func(key flow.Blocked) bool { return key.Behind > 0 }))]
+	failed, err := st.Deliveries(ctx, store.Filter{IDs: []int64{r.BlockedKey.Delivery}})
+	if len(failed) > 0 {
+		r.BlockedError = failed[0].LastError
+	}
+	return err
+}
+
+// FiredAhead has the deliveries that were due at once, at a time that is now in the future.
+type FiredAhead struct {
+	IDs       []int64
+	First     time.Time
+	Scheduled bool // other deliveries are meant to be due after First
+}
+
+// readFiredAhead reads deliveries only after a sign that the clock was set back, because many can be scheduled.
+func (s *State) readFiredAhead(ctx context.Context, st store.Store) error {
+	later := Where(s.Receivers, func(r *Receiver) bool { return r.Scheduled+r.Retrying > 0 })
+	if len(later) == 0 {
+		return nil
+	}
+	if !s.hasTalliesAhead {
+		newest, err := st.Routes(ctx, s.At.Add(GraceTime), PageSize)
+		if !slices.ContainsFunc(newest, func(route store.Route) bool { return s.IsAhead(route.RecordedAt) }) {
+			return err
+		}
+	}
+	for _, r := range later {
+		if err := s.readFiredAheadOf(ctx, st, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *State) readFiredAheadOf(ctx context.Context, st store.Store, r *Receiver) error {
+	rows, err := st.Deliveries(ctx, store.Filter{
+		Receiver: r.Key, Status: waybill.Pending, Since: s.At.Add(GraceTime), Limit: PageSize,
+	})
+	if len(rows) == 0 {
+		return err
+	}
+	filter := store.EventFilter{NoPayload: true, Limit: -1}
+	for _, row := range rows {
+		filter.IDs = append(filter.IDs, row.EventID)
+	}
+	events, err := st.Events(ctx, filter)
+	if err != nil {
+		return err
+	}
+	firedAt := map[int64]time.Time{}
+	for _, event := range events {
+		firedAt[event.ID] = event.RecordedAt
+	}
+	for _, row := range rows {
+		if row.DueAt.Sub(firedAt[row.EventID]) >= time.Second {
+			r.FiredAhead.Scheduled = true
+			continue
+		}
+		r.FiredAhead.First = clock.EarliestSet(r.FiredAhead.First, row.DueAt)
+		r.FiredAhead.IDs = append(r.FiredAhead.IDs, row.ID)
+	}
+	return nil
+}

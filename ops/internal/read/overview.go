@@ -1,0 +1,205 @@
+// Package read reads the state of a store. Its values are complete when they are returned, and other packages never
+// change them. There are four, and each costs more statements than the one before:
+//
+//   - [Names] has the lanes and the receivers, for actions that only need to check a name.
+//   - [Overview] adds the time, the processes and the pauses.
+//   - [Backlog] adds the deliveries of each receiver, and why they wait.
+//   - [State] adds everything else that package find needs.
+//
+// Functions make one call after the other, because the store can be inside a transaction.
+package read
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/store"
+)
+
+const (
+	// RestartTime is how long deliveries may wait without a process. Its heartbeats count for
+	// another half a minute after its end.
+	RestartTime = 30 * time.Second
+	// GraceTime is how long attempts may fail, or receivers be undeclared, before it is a problem. A
+	// deployment and a restarted destination are faster.
+	GraceTime = 2 * time.Minute
+	// LateAfter is how long due deliveries may wait, unless they will be done soon.
+	LateAfter = 5 * time.Minute
+	// PersistentAfter is how long single deliveries may fail while others arrive. By default that
+	// is nine attempts.
+	PersistentAfter = 10 * time.Minute
+	// DeploymentTime is the longest time in which releases may differ.
+	DeploymentTime = 10 * time.Minute
+	// OverdueAfter is how long due work may go without success, whatever the cause is.
+	OverdueAfter = 15 * time.Minute
+	// RecentTime is how long failed deliveries and an operator's pause count as new.
+	RecentTime = 24 * time.Hour
+
+	// lostFor is how long the status names a process that ended without a stop.
+	lostFor = time.Hour
+)
+
+// Overview has what decides when deliveries run.
+type Overview struct {
+	Names                     // from the declarations and the processes
+	At        time.Time       // by the database's clock
+	Processes []store.Process // the running ones, by id; only relays have a Queue
+	Lost      []store.Process // ended in the last hour without a stop
+	Pauses    []store.Pause   // of lanes and receivers
+	Lanes     []*Lane         // of the declarations and the running processes, by name
+}
+
+// Lane is the state of one lane.
+type Lane struct {
+	Name            string
+	AsynqQueue      string        // of an Asynq Outbox
+	QueueLease      time.Duration // 0 if no relay runs, and this program does not declare the lane
+	Pause           *store.Pause
+	Relays, Workers int
+	Foreign         bool // running workers have found messages of another program
+}
+
+// OverviewOf reads an Overview.
+func OverviewOf(ctx context.Context, st store.Store) (*Overview, error) {
+	now, err := st.Now(ctx)
+	if err != nil {
+		return nil, err
+	}
+	pauses, err := st.Pauses(ctx)
+	if err != nil {
+		return nil, err
+	}
+	processes, err := st.Processes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o := &Overview{At: now}
+	foreign := o.addProcesses(processes)
+	registry := st.Info().Registry
+	o.Names = Names{
+		Registry: registry, Renames: renamesOf(registry, processes),
+		processes: slices.Concat(o.Processes, o.Lost), // a killed relay has reported the lanes too
+	}
+	o.addPauses(pauses)
+	o.addLanes(foreign)
+	return o, nil
+}
+
+// addProcesses separates the running processes from those that stopped their heartbeats. A process that was stopped
+// has deleted its row. It returns the lanes in which workers have found foreign messages.
+func (o *Overview) addProcesses(all []store.Process) (foreign []string) {
+	for _, process := range all {
+		var found []string
+		if process.Kind == "worker" && process.Queue != nil {
+			found = process.Queue.Foreign
+			process.Queue = nil
+		}
+		switch age := o.Age(process.SeenAt); {
+		case age <= heartbeat.Alive:
+			foreign = append(foreign, found...)
+			o.Processes = append(o.Processes, process)
+		case age <= lostFor:
+			o.Lost = append(o.Lost, process)
+		}
+	}
+	return foreign
+}
+
+func (o *Overview) addLanes(foreign []string) {
+	byName := map[string]*Lane{}
+	lane := func(name string) *Lane {
+		if byName[name] == nil {
+			byName[name] = &Lane{Name: name, AsynqQueue: o.AsynqQueueOf(name), Foreign: slices.Contains(foreign, name)}
+		}
+		return byName[name]
+	}
+	for name, options := range o.Registry.Lanes() {
+		lane(name).QueueLease = options.QueueLease
+	}
+	for _, process := range o.Processes {
+		for _, name := range process.Lanes {
+			lane := lane(name)
+			if process.Kind == "worker" {
+				lane.Workers++
+				continue
+			}
+			lane.Relays++
+			if process.Queue != nil {
+				lane.QueueLease = cmp.Or(time.Duration(process.Queue.Lease*float64(time.Second)), lane.QueueLease)
+			}
+		}
+	}
+	for _, pause := range o.Pauses {
+		if lane := byName[pause.Lane]; lane != nil && pause.Receiver == "" {
+			lane.Pause = &pause
+		}
+	}
+	o.Lanes = slices.SortedFunc(maps.Values(byName), func(a, b *Lane) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// Lane returns a lane by name, or nil.
+func (o *Overview) Lane(name string) *Lane {
+	for _, lane := range o.Lanes {
+		if lane.Name == name {
+			return lane
+		}
+	}
+	return nil
+}
+
+// QueuedFor returns how long ago a relay has claimed a queued row. It is 0 if the lane's lease is unknown.
+func (o *Overview) QueuedFor(row store.Delivery) time.Duration {
+	lane := o.Lane(o.LaneOf(row.Receiver))
+	if lane == nil || lane.QueueLease == 0 {
+		return 0
+	}
+	return o.Age(row.LeaseEndsAt) + lane.QueueLease
+}
+
+// Age returns how long ago a time was.
+func (o *Overview) Age(at time.Time) time.Duration { return o.At.Sub(at) }
+
+// IsOlder reports whether a time is set, and at least so long ago.
+func (o *Overview) IsOlder(at time.Time, length time.Duration) bool {
+	return !at.IsZero() && o.Age(at) >= length
+}
+
+// IsAhead reports whether a time that should be past is in the future. It allows for the time that a
+// status takes.
+func (o *Overview) IsAhead(at time.Time) bool { return at.Sub(o.At) > GraceTime }
+
+// Clock formats a time, with the date unless that is today.
+func (o *Overview) Clock(at time.Time) string { return phrase.Clock(at, o.At) }
+
+// UTC is Clock with the zone.
+func (o *Overview) UTC(at time.Time) string { return o.Clock(at) + " UTC" }
+
+// isDenied reports whether PostgreSQL has refused to read a table. A role for monitoring can lack the rights on the
+// tables of a later migration, and still needs the rest of the status.
+func isDenied(err error) bool {
+	const noPermission = "42501"
+	var refusal interface{ SQLState() string }
+	return errors.As(err, &refusal) && refusal.SQLState() == noPermission
+}
+
+// SortedSet sorts names in place, and removes the repeated ones.
+func SortedSet(names []string) []string {
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Where returns a new slice with the elements that match.
+func Where[T any](all []T, match func(T) bool) (found []T) {
+	for _, element := range all {
+		if match(element) {
+			found = append(found, element)
+		}
+	}
+	return found
+}

@@ -1,0 +1,211 @@
+package read
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/store"
+)
+
+// QueueTimeout limits the time of the requests to all queues.
+const QueueTimeout = 2 * time.Second
+
+// State has everything that the status shows or judges.
+type State struct {
+	Backlog
+	Database      store.Database
+	Incoming      port.IncomingState
+	Schedules     []Schedule // by name
+	ScheduleTable string     // as an operator writes it in SQL
+	Queues        map[string]Queue
+	Differences   map[string]string // by process: how its receivers differ from the usual ones
+	Misses        map[string]*Misses
+	Exposed       Exposed
+}
+
+// Queue is the answer of a lane's queue.
+type Queue struct {
+	Depth *backend.Depth // nil if the queue was not asked
+	Error string
+}
+
+// StateOf reads a State. The queue may be nil.
+func StateOf(ctx context.Context, st store.Store, queue backend.TaskBackend) (*State, error) {
+	backlog, err := BacklogOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	s := &State{Backlog: *backlog, Differences: backlog.differences(), ScheduleTable: port.Of(st).ScheduleTableName()}
+	for _, step := range []func(context.Context, store.Store) error{
+		s.readDatabase, s.readTaskTypes, s.readDetails, s.readFiredAhead, s.readUsualHours, s.readChangedLimits,
+		s.readMisses,
+	} {
+		if err := step(ctx, st); err != nil {
+			return nil, err
+		}
+	}
+	s.Queues = askQueues(ctx, st.Info(), queue, s.Lanes)
+	return s, nil
+}
+
+func (s *State) readDatabase(ctx context.Context, st store.Store) (err error) {
+	driver := port.Of(st)
+	if s.Database, err = st.Database(ctx); err != nil {
+		return err
+	}
+	s.Incoming, err = driver.IncomingState(ctx)
+	if err := s.unlessDenied(err); err != nil {
+		return err
+	}
+	if err := driver.CountNotes(ctx, s.Subscriptions); err != nil {
+		return err
+	}
+	s.Schedules, err = Schedules(ctx, st, &s.Overview)
+	return err
+}
+
+// maxKeyedTasks limits the events that a status reads for the types of one queue with keys.
+const maxKeyedTasks = 100_000
+
+// readTaskTypes only warns of an error, because one damaged event must not hide the status.
+func (s *State) readTaskTypes(ctx context.Context, st store.Store) error {
+	var keys, keyed []string
+	for _, r := range s.Receivers {
+		tasks := r.Owed() + r.Failed
+		hasKeys := r.Flow != nil
+		if stored.AsynqQueue(r.Key) == "" || tasks == 0 || (hasKeys && tasks > maxKeyedTasks) {
+			continue
+		}
+		keys = append(keys, r.Key)
+		if hasKeys {
+			keyed = append(keyed, r.Key)
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	counts, err := port.Of(st).TaskTypes(ctx, keys, keyed)
+	if err != nil {
+		s.Warnings = append(s.Warnings, "the status has no task types: "+phrase.Brief(err.Error()))
+		return nil
+	}
+	for _, count := range counts {
+		r := s.Receiver(count.Receiver)
+		r.TaskTypes = append(r.TaskTypes, count)
+	}
+	return nil
+}
+
+// usualDeliveries is how many deliveries in an hour make an hour without any unusual.
+const usualDeliveries = 10
+
+// readUsualHours finds the receivers for which nothing came in the last hour, but in the same hour of
+// the last three days and of the same day a week ago. So a weekend or a night is not unusual.
+func (s *State) readUsualHours(ctx context.Context, st store.Store) error {
+	quiet := Where(s.Receivers, func(r *Receiver) bool {
+		lastHour := s.Outcomes(r, TallySpan)
+		return r.Declared && r.Owed() == 0 && len(r.Tallies) > 0 && Attempts(lastHour)+lastHour.Owed == 0
+	})
+	for _, days := range []int{1, 2, 3, 7} {
+		if len(quiet) == 0 {
+			return nil
+		}
+		usual, err := st.TallyHour(ctx, s.At.Add(-time.Hour).AddDate(0, 0, -days))
+		if err != nil {
+			return err
+		}
+		quiet = Where(quiet, func(r *Receiver) bool {
+			return slices.ContainsFunc(usual, func(sum store.Tally) bool {
+				return sum.Receiver == r.Key && sum.Succeeded+sum.Failed >= usualDeliveries
+			})
+		})
+	}
+	for _, r := range quiet {
+		r.UnusuallyQuiet = true
+	}
+	return nil
+}
+
+// StaleSpan is the time in which stale messages count.
+const StaleSpan = 2 * RateSpan
+
+// readChangedLimits finds the receivers with stale messages whose rules may have changed. A change releases
+// the queued deliveries, so workers then get stale messages although the lease is long enough.
+func (s *State) readChangedLimits(ctx context.Context, st store.Store) error {
+	for _, lane := range s.Lanes {
+		receivers := s.ReceiversOf(lane.Name)
+		if !slices.ContainsFunc(receivers, func(r *Receiver) bool { return s.Outcomes(r, StaleSpan).Expired > 0 }) {
+			continue
+		}
+		begin := s.At.Add(-StaleSpan - lane.QueueLease)
+		limited, err := s.limitedSince(ctx, st, begin)
+		if err != nil {
+			return err
+		}
+		// A new relay writes the declared rules.
+		hasNewRelay := slices.ContainsFunc(s.RelaysOfLane(lane.Name), func(p store.Process) bool {
+			return p.StartedAt.After(begin)
+		})
+		for _, r := range receivers {
+			r.RulesChanged = slices.Contains(limited, r.Key) || (hasNewRelay && r.Flow != nil && HasRules(r.Flow))
+		}
+	}
+	return nil
+}
+
+// limitedSince returns the receivers whose limits an operator has changed. The records of actions also have the
+// resets, which leave no setting.
+func (s *State) limitedSince(ctx context.Context, st store.Store, begin time.Time) (keys []string, err error) {
+	after, err := IDBefore(ctx, st, begin)
+	if err != nil {
+		return nil, err
+	}
+	events, err := st.Events(ctx, store.EventFilter{Name: ActionEvent, After: after, Limit: -1})
+	for _, event := range events {
+		var record struct {
+			Action string
+			Filter struct{ Receiver string }
+		}
+		if json.Unmarshal(event.Payload, &record) == nil && record.Action == "limit" {
+			keys = append(keys, s.Renames.Keys(record.Filter.Receiver)...)
+		}
+	}
+	return keys, err
+}
+
+// askQueues asks the queues of all lanes in parallel.
+func askQueues(ctx context.Context, info store.Info, queue backend.TaskBackend, lanes []*Lane) map[string]Queue {
+	depther, ok := queue.(backend.Depther)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, QueueTimeout)
+	defer cancel()
+	answers := make([]Queue, len(lanes))
+	var asking sync.WaitGroup
+	for i, lane := range lanes {
+		if options := info.Registry.Lanes()[lane.Name]; options.InRelay || options.External || lane.AsynqQueue != "" {
+			continue
+		}
+		asking.Go(func() {
+			if depth, err := depther.Depth(ctx, info.Queue(lane.Name)); err != nil {
+				answers[i].Error = err.Error()
+			} else {
+				answers[i].Depth = &depth
+			}
+		})
+	}
+	asking.Wait()
+	byLane := map[string]Queue{}
+	for i, lane := range lanes {
+		byLane[lane.Name] = answers[i]
+	}
+	return byLane
+}

@@ -1,0 +1,77 @@
+package show
+
+import (
+	"context"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/store"
+)
+
+// StatusCount has the fields of ops.StatusCount.
+type StatusCount struct {
+	Deliveries int
+	Exact      bool
+}
+
+// A list can refresh every 2 seconds, and the history can have a hundred million rows. So each count stops at
+// countedUpTo. No index has the succeeded or the cancelled deliveries, so only the newest ids are read for them.
+const (
+	countedUpTo = 10_000
+	countedIDs  = 25_000
+)
+
+// CountByStatus is ops.CountByStatus.
+func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (map[waybill.Status]StatusCount, error) {
+	above, err := lastUncountedID(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	counts := map[waybill.Status]StatusCount{}
+	sum := StatusCount{Exact: true}
+	for _, status := range Statuses() {
+		var leftOut int64
+		if status == waybill.Succeeded || status == waybill.Cancelled {
+			leftOut = above
+		}
+		bounded := hint.With(ctx, func(h *hint.Hints) {
+			h.CountUpTo = countedUpTo + 1
+			h.CountAbove = leftOut
+		})
+		filter.Status = status
+		n, err := st.Matching(bounded, filter)
+		if err != nil {
+			return nil, err
+		}
+		count := StatusCount{Deliveries: min(n, countedUpTo), Exact: n <= countedUpTo && leftOut == 0}
+		counts[status] = count
+		sum.Deliveries += count.Deliveries
+		sum.Exact = sum.Exact && count.Exact
+	}
+	if !sum.Exact {
+		sum.Deliveries = min(sum.Deliveries, countedUpTo)
+	}
+	counts[""] = sum
+	return counts, nil
+}
+
+// lastUncountedID returns the id before the newest countedIDs ones, or 0 if no delivery is that old.
+func lastUncountedID(ctx context.Context, st store.Store) (int64, error) {
+	newest, err := st.Deliveries(ctx, store.Filter{Limit: 1})
+	if err != nil || len(newest) == 0 || newest[0].ID <= countedIDs {
+		return 0, err
+	}
+	last := newest[0].ID - countedIDs
+	older, err := st.Deliveries(ctx, store.Filter{Before: last + 1, Limit: 1})
+	if err != nil || len(older) == 0 {
+		return 0, err
+	}
+	return last, nil
+}
+
+// Statuses returns the statuses of deliveries: failed, and then the others in the order of a delivery's life.
+func Statuses() []waybill.Status {
+	return []waybill.Status{
+		waybill.Failed, waybill.Pending, waybill.Queued, waybill.Running, waybill.Succeeded, waybill.Cancelled,
+	}
+}

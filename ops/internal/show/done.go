@@ -1,0 +1,103 @@
+package show
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/ops/internal/act"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Done has the fields of ops.Done.
+type Done struct {
+	Action     string
+	At         time.Time
+	By, Reason string
+}
+
+// DoneTo returns what operators did to a delivery, oldest first. It leaves out retries that
+// only ended a backoff, because the history does not have them.
+func DoneTo(ctx context.Context, st store.Store, d *Explained) (all []Done, err error) {
+	replaced, err := port.Of(st).RetryTimes(ctx, d.ID) // for each settled attempt but the current one
+	if err != nil {
+		return nil, err
+	}
+	for i, attempt := range d.History {
+		if attempt.Outcome == string(waybill.Cancelled) && ReplacedBy(attempt) == 0 {
+			all = append(all, Done{Action: "cancel", At: attempt.EndedAt})
+		}
+		if !waybill.Status(attempt.Outcome).Settled() {
+			continue
+		}
+		next := store.Attempt{DueAt: d.DueAt}
+		if i+1 < len(d.History) {
+			next = d.History[i+1]
+		}
+		at := next.DueAt
+		retried := !at.Equal(attempt.DueAt) // a cancel of a failed delivery keeps the time
+		if len(replaced) > 0 {              // so does a retry of a scheduled one
+			at, replaced = replaced[0], replaced[1:]
+			retried = retried || attempt.Outcome != string(waybill.Failed)
+		}
+		if retried {
+			all = append(all, Done{Action: "retry", At: at})
+		}
+	}
+	for i := range all {
+		if err := all[i].readRecord(ctx, st, &d.Delivery); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// nearby is how far the id of a record can be from those of other events of its time.
+const nearby = 5000
+
+// readRecord finds who did it, and why. The change and its record are one transaction, so
+// their times are equal or nearly so.
+func (d *Done) readRecord(ctx context.Context, st store.Store, delivery *store.Delivery) error {
+	id, err := read.SearchID(ctx, st, d.At, delivery.EventID, nearby)
+	if err != nil {
+		return err
+	}
+	events, err := st.Events(ctx, store.EventFilter{
+		Name: read.ActionEvent, After: max(0, id-nearby), Before: id + 2*nearby, Limit: -1,
+	})
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(events, func(a, b *waybill.Event) int { return a.RecordedAt.Compare(b.RecordedAt) })
+	for _, event := range events {
+		var record struct {
+			Action, By, Reason string
+			Reopened           int
+			Filter             store.Filter
+		}
+		if event.RecordedAt.Before(d.At) || json.Unmarshal(event.Payload, &record) != nil {
+			continue
+		}
+		if event.RecordedAt.Sub(d.At) > act.BatchTimeout {
+			return nil
+		}
+		reopened := d.Action == "retry" && record.Reopened > 0
+		if record.Action != d.Action && !reopened {
+			continue
+		}
+		named := delivery.ID
+		if reopened { // a replay names events
+			named = delivery.EventID
+		}
+		ids, receiver := record.Filter.IDs, record.Filter.Receiver
+		if (ids == nil || slices.Contains(ids, named)) && (receiver == "" || receiver == delivery.Receiver) {
+			d.By, d.Reason = record.By, record.Reason
+			return nil
+		}
+	}
+	return nil
+}

@@ -1,0 +1,218 @@
+package show
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// describe says in one sentence what happened to a delivery, or why it has not run yet. fix
+// is the command that helps, or empty.
+func describe(now *read.Overview, d *Explained) (text, fix string) {
+	to := stored.ShownName(d.Receiver)
+	if d.Target != "" {
+		to += fmt.Sprintf(" (%s)", phrase.Brief(d.Target))
+	}
+	if d.ReplacedBy != 0 {
+		text = fmt.Sprintf("Not delivered to %s: replaced at %s by delivery %d, which has a newer event of its key",
+			to, now.UTC(d.SettledAt), d.ReplacedBy)
+		return text, command.ShowDelivery(d.ReplacedBy)
+	}
+	switch d.Status {
+	case waybill.Succeeded:
+		text = fmt.Sprintf("Delivered to %s at %s, ", to, now.UTC(d.SettledAt))
+		if !d.RecordedAt.IsZero() {
+			text += phrase.Span(d.SettledAt.Sub(d.RecordedAt)) + " after the event, "
+		}
+		text += nth(d.Attempts)
+		if wasSettled(d) {
+			text += " after a manual retry"
+		}
+		if d.Answer != "" {
+			text += ", " + phrase.Brief(d.Answer)
+		}
+		return text, ""
+	case waybill.Failed, waybill.Cancelled:
+		text = fmt.Sprintf("Not delivered to %s: %s at %s after %d of %d attempts",
+			to, d.Status, now.UTC(d.SettledAt), d.Attempts, d.MaxAttempts)
+		fix = command.RetryAndWait(d.ID)
+		if d.Status == waybill.Cancelled {
+			fix = command.RetryCancelled(d.ID)
+		}
+		if read.IsDeletedTask(d.Delivery) {
+			return fmt.Sprintf("Not delivered to %s: the task was deleted in Asynq at %s", to, now.UTC(d.SettledAt)), ""
+		}
+		text += lastError(d)
+		if d.BlockedBy != 0 {
+			text += "; " + describeBlock(d)
+		}
+		return text, fix
+	case waybill.Running:
+		text, fix = describeRun(now, d)
+	default:
+		text, fix = describeOwed(now, d)
+	}
+	return fmt.Sprintf("Not delivered to %s yet: %s", to, text), fix
+}
+
+// wasSettled reports whether the delivery had ended before and was owed again.
+func wasSettled(d *Explained) bool {
+	ends := 0
+	for _, attempt := range d.History {
+		if waybill.Status(attempt.Outcome).Settled() {
+			ends++
+		}
+	}
+	return ends > 1 || (ends == 1 && !d.Status.Settled())
+}
+
+func lastError(d *Explained) string {
+	if d.LastError == "" {
+		return ""
+	}
+	return ": " + phrase.Brief(d.LastError)
+}
+
+func describeRun(now *read.Overview, d *Explained) (text, fix string) {
+	worker := phrase.ProcessName(d.ClaimedBy)
+	if !now.IsAlive(d.ClaimedBy) {
+		text = fmt.Sprintf("%s took it at %s and then stopped its heartbeats; it runs again after %s",
+			worker, now.UTC(d.TakenAt), now.UTC(d.LeaseEndsAt))
+		return text, command.Status
+	}
+	return fmt.Sprintf("running on %s for %s, %s", worker, phrase.Span(now.At.Sub(d.TakenAt)), nth(d.Attempts+1)), ""
+}
+
+// describeOwed says why a pending or queued delivery does not run.
+func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
+	if d.Unplanned {
+		return describeUnplanned(now, d)
+	}
+	if d.BlockedBy != 0 {
+		return describeBlock(d), command.RetryAndWait(d.BlockedBy)
+	}
+	if why, fix := missing(now, d.Receiver); why != "" {
+		return why, fix
+	}
+	if pause := now.PauseOf(d.Receiver); pause != nil && (pause.Until.IsZero() || pause.Until.After(d.AvailableAt)) {
+		return now.DescribePause(pause)
+	}
+	if d.KeyPause != nil {
+		return d.KeyPause.Text, d.KeyPause.Fix
+	}
+	retry := command.RetryAndWait(d.ID)
+	switch {
+	case read.IsNotRun(d.LastError):
+		reason := phrase.Brief(strings.TrimPrefix(d.LastError, store.NotRun))
+		return "workers cannot run it, and try again: " + reason, command.Processes
+	case d.Status == waybill.Queued && isLost(now, d):
+		const lost = "it is in the queue while workers are free, so its message is probably lost"
+		return lost + ": it is sent again at " + now.UTC(d.LeaseEndsAt), command.Status
+	case d.Status == waybill.Queued:
+		return "it is in the queue and waits for a free worker", command.Running
+	case !d.AvailableAt.After(now.At):
+		return describeWait(now, d)
+	case len(d.History) > 0 && read.WasDeferred(d.History[len(d.History)-1]):
+		why = fmt.Sprintf("the destination asked to wait, so it runs again at %s%s", now.UTC(d.AvailableAt), lastError(d))
+		return why, retry
+	case d.LastError != "":
+		return fmt.Sprintf("it waits for its %s at %s%s", nth(d.Attempts+1), now.UTC(d.AvailableAt), lastError(d)), retry
+	}
+	return "it is due at " + now.UTC(d.AvailableAt), ""
+}
+
+// describeUnplanned says why a subscriber has no deliveries of an event yet.
+func describeUnplanned(now *read.Overview, d *Explained) (why, fix string) {
+	switch {
+	case now.PlannedSince(d.Receiver).IsZero():
+		return phrase.NoRelayFor(d.Receiver), command.Subscriptions
+	case d.LastError != "":
+		return "its relay cannot plan the event, and tries again" + lastError(d), command.Subscriptions
+	}
+	return "its relay has not planned the event", command.Status
+}
+
+// isLost reports whether a queued delivery waits although a worker has had free slots for two
+// heartbeats. Its queue lease says since when.
+func isLost(now *read.Overview, d *Explained) bool {
+	slots, busy := now.Slots(now.LaneOf(d.Receiver))
+	return busy < slots && now.QueuedFor(d.Delivery) >= heartbeat.Alive
+}
+
+// missing says which kind of process is missing for a receiver, or nothing.
+func missing(now *read.Overview, receiver string) (why, fix string) {
+	lane := now.LaneOf(receiver)
+	for _, role := range read.Roles {
+		switch kind := now.Unserved(receiver, role); {
+		case kind == "": // it is served
+		case stored.OfOutbox(receiver):
+			return phrase.NoOutbox(receiver), command.Processes
+		case kind == problem.Undeclared:
+			return fmt.Sprintf("no running %s declares %s", role.Name, receiver), command.Processes
+		case lane == "":
+			return fmt.Sprintf("no %s runs for it", role.Name), command.Processes
+		default:
+			return fmt.Sprintf("no %s runs for the lane %s", role.Name, lane), command.Start(role.Name, lane)
+		}
+	}
+	return "", ""
+}
+
+// describeBlock is for a delivery that blocks its key, or waits behind such a one.
+func describeBlock(d *Explained) string {
+	skip := "`" + command.Dismiss(d.BlockedBy) + "` skips"
+	if d.BlockedBy == d.ID {
+		return fmt.Sprintf("it blocks its key, and %s behind it; %s it", words.Count(d.Wait.Behind, "waits", "wait"), skip)
+	}
+	return fmt.Sprintf("%s; %s that one", phrase.Blocked(d.Target, d.BlockedBy, d.Wait.Behind), skip)
+}
+
+// describeWait says why a due delivery is not claimed.
+func describeWait(now *read.Overview, d *Explained) (why, fix string) {
+	wait := d.Wait
+	due := "it is due since " + now.UTC(d.AvailableAt)
+	owner := "its key"
+	if wait.Whole {
+		owner = "the receiver"
+	}
+	switch wait.Reason {
+	case flow.Order:
+		if wait.Delivery == 0 {
+			return due + " and waits for an earlier delivery of its key", command.ListKey(d.Receiver, d.Target)
+		}
+		why = fmt.Sprintf("%s and waits for delivery %d, which is before it in the order of its key", due, wait.Delivery)
+		return why, command.ShowDelivery(wait.Delivery)
+	case flow.Rate, flow.Concurrency:
+		why = fmt.Sprintf("%s and waits for the %s of %s", due, wait.Reason, owner)
+		if wait.Until.After(now.At) {
+			why += ", which allows the next run at " + now.UTC(wait.Until)
+		}
+		return why, command.Limits(d.Receiver)
+	case flow.Deferred:
+		why = "the destination asked to wait, so its key is postponed until " + now.UTC(wait.Until)
+		return why, command.RetryKeyNow(d.Receiver, d.Target)
+	case flow.Share:
+		return due + " and waits for its turn, because its key holds its share of the slots", command.Running
+	}
+	return due + " and waits for its turn", command.Status
+}
+
+var ordinals = []string{"first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth", "tenth"}
+
+// nth returns "first attempt", or "attempt 11".
+func nth(attempt int) string {
+	if attempt >= 1 && attempt <= len(ordinals) {
+		return ordinals[attempt-1] + " attempt"
+	}
+	return fmt.Sprintf("attempt %d", attempt)
+}

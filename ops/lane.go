@@ -1,0 +1,125 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/sizing"
+	"github.com/waybill-go/waybill/store"
+)
+
+// measuredAttempts is the largest number of attempts that Measure reads.
+const measuredAttempts = 10_000
+
+// Lanes returns the names of the lanes that this program declares, or that a running relay serves.
+func Lanes(ctx context.Context, st store.Store) ([]string, error) {
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	return leasedLanes(now), nil
+}
+
+func leasedLanes(now *read.Overview) (names []string) {
+	for _, lane := range now.Lanes {
+		if lane.QueueLease > 0 {
+			names = append(names, lane.Name)
+		}
+	}
+	return names
+}
+
+// Measurement is what package sizing needs to know about a running lane.
+type Measurement struct {
+	sizing.Running
+	Lease time.Duration // of the queue
+	// Limits has a line for each receiver with deliveries that wait for order or limits. Counts
+	// leaves these out, because they are not enqueued and more workers would not start them.
+	Limits string
+	// AtLimit reports that the lane has no other backlog.
+	AtLimit bool
+	// AsynqQueue is set for the lane of an Asynq Outbox.
+	AsynqQueue string
+}
+
+// Measure measures a running lane. The queue may be nil. If it does not answer, package sizing
+// estimates its depth from the rows.
+func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, name string) (running Measurement, err error) {
+	now, err := read.CountsOf(ctx, st)
+	if err != nil {
+		return running, err
+	}
+	if known := leasedLanes(&now.Overview); !slices.Contains(known, name) {
+		return running, UnknownLane(name, known)
+	}
+	lane, receivers := now.Lane(name), now.ReceiversOf(name)
+	keys := read.KeysOf(receivers)
+	running.Lease = lane.QueueLease
+	running.AsynqQueue = lane.AsynqQueue
+	running.Slots, _ = now.Slots(name)
+	running.Counts = read.Where(now.Counts, func(count store.Count) bool { return slices.Contains(keys, count.Receiver) })
+	running.removeLimited(receivers)
+	if len(keys) > 0 { // without any, History would return the attempts of all lanes
+		filter := store.HistoryFilter{Receivers: keys, Limit: measuredAttempts}
+		if running.Attempts, err = st.History(ctx, filter); err != nil {
+			return running, err
+		}
+	}
+	if depther, ok := queue.(backend.Depther); ok && lane.AsynqQueue == "" { // an Outbox has its own Redis
+		asking, cancel := context.WithTimeout(ctx, read.QueueTimeout)
+		defer cancel()
+		if depth, err := depther.Depth(asking, st.Info().Queue(name)); err == nil {
+			running.Depth = depth
+		}
+	}
+	running.Now, err = st.Now(ctx)
+	return running, err
+}
+
+func (m *Measurement) removeLimited(receivers []*read.Receiver) {
+	var lines []string
+	others := false
+	for _, receiver := range receivers {
+		others = others || (receiver.Ready > 0 && !receiver.IsLimited())
+		text := receiver.WithoutSlots()
+		if text == "" {
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("%s: %s; more workers do not help", receiver.Name, text))
+		for i := range m.Counts {
+			if count := &m.Counts[i]; count.Receiver == receiver.Key && count.Status == waybill.Pending {
+				count.Rows -= receiver.Waits.Held + receiver.Waits.Limited
+				if count.Rows == count.Later {
+					count.Oldest = time.Time{}
+				}
+			}
+		}
+	}
+	m.Limits = strings.Join(lines, "\n")
+	m.AtLimit = len(lines) > 0 && !others
+}
+
+// DueTimes returns the due times of the newest deliveries of a lane, oldest first.
+func DueTimes(ctx context.Context, st store.Store, lane string, limit int) ([]time.Time, error) {
+	if err := read.CheckLimit(limit); err != nil {
+		return nil, typed(err)
+	}
+	var times []time.Time
+	for _, receiver := range st.Info().Registry.Receivers(lane) {
+		deliveries, err := st.Deliveries(ctx, store.Filter{Receiver: receiver.Key, Limit: limit})
+		if err != nil {
+			return nil, err
+		}
+		for _, delivery := range deliveries {
+			times = append(times, delivery.DueAt)
+		}
+	}
+	slices.SortFunc(times, time.Time.Compare)
+	return times[max(0, len(times)-limit):], nil
+}

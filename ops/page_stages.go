@@ -1,0 +1,98 @@
+package ops
+
+import (
+	"context"
+
+	"github.com/waybill-go/waybill/ops/internal/show"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Stages says where the owed deliveries of a lane are: in the database, in the queue or with a worker.
+type Stages struct {
+	Lane string `json:"lane"`
+
+	// The database has the deliveries that wait for their first run, for another attempt or for their time.
+	Waiting   int64 `json:"waiting"`
+	Retrying  int64 `json:"retrying"`
+	Scheduled int64 `json:"scheduled"`
+
+	Queued  int64 `json:"queued"`
+	Running int64 `json:"running"`
+	Slots   int   `json:"slots"` // of its workers, which can also serve other lanes
+
+	LongestRun float64 `json:"longest_run_seconds"` // of the deliveries that run now
+
+	QueueLease float64 `json:"queue_lease_seconds"`
+	OldestWait float64 `json:"oldest_queue_wait_seconds"` // of the deliveries that are queued now
+	Times      Times   `json:"times"`
+}
+
+// InDatabase returns the number of deliveries that no relay has claimed.
+func (s Stages) InDatabase() int64 { return s.Waiting + s.Retrying + s.Scheduled }
+
+// Times says how long the newest runs of the last hour have waited and run.
+type Times struct {
+	Database Spread `json:"database"` // from due to enqueued; only first attempts, because others have a backoff
+	Queue    Spread `json:"queue"`    // from enqueued to taken
+	Run      Spread `json:"run"`
+}
+
+// Spread describes measured times.
+type Spread struct {
+	Count   int     `json:"count"`
+	Median  float64 `json:"p50_seconds"`
+	P99     float64 `json:"p99_seconds"`
+	Longest float64 `json:"longest_seconds"`
+}
+
+// LaneStages returns the stages of each lane, in the order of Lanes. The counts are those of the report, so that
+// they agree with its other figures.
+func (r *Report) LaneStages(ctx context.Context, st store.Store) ([]Stages, error) {
+	queuedSince, err := r.driver.QueuedSince(ctx)
+	if err != nil {
+		return nil, err
+	}
+	attempts, err := st.History(ctx, store.HistoryFilter{Limit: show.TimedAttempts})
+	if err != nil {
+		return nil, err
+	}
+	byReceiver := map[string][]store.Attempt{}
+	for _, attempt := range attempts {
+		byReceiver[attempt.Receiver] = append(byReceiver[attempt.Receiver], attempt)
+	}
+	all := []Stages{}
+	for _, lane := range r.Lanes {
+		s := Stages{Lane: lane.Name, QueueLease: lane.QueueLease}
+		s.Slots, _ = r.state.Slots(lane.Name)
+		var ofLane []store.Attempt
+		for _, receiver := range r.Receivers {
+			if receiver.Lane != lane.Name {
+				continue
+			}
+			s.add(receiver)
+			if since := queuedSince[receiver.Key]; receiver.state.Queued > 0 && !since.IsZero() {
+				s.OldestWait = max(s.OldestWait, r.At.Sub(since).Seconds())
+			}
+			if receiver.Running > 0 {
+				s.LongestRun = max(s.LongestRun, r.At.Sub(receiver.state.RunningSince).Seconds())
+			}
+			ofLane = append(ofLane, byReceiver[receiver.Key]...)
+		}
+		s.Times = r.timesOf(ofLane)
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+func (s *Stages) add(receiver *Receiver) {
+	s.Waiting += receiver.Waiting - receiver.state.Queued
+	s.Retrying += receiver.Retrying
+	s.Scheduled += receiver.Scheduled
+	s.Queued += receiver.state.Queued
+	s.Running += receiver.Running
+}
+
+func (r *Report) timesOf(attempts []store.Attempt) Times {
+	database, queue, run := show.Times(attempts, r.At)
+	return Times{Database: Spread(database), Queue: Spread(queue), Run: Spread(run)}
+}

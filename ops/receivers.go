@@ -1,0 +1,145 @@
+package ops
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/ops/internal/show"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Declaration is how a program declares a receiver. Its times are in seconds. Reported returns
+// only the receiver, its lane, its flow and Subscribe.
+type Declaration struct {
+	Receiver    string  `json:"receiver"`
+	Event       string  `json:"event,omitempty"`
+	Lane        string  `json:"lane,omitempty"`
+	Delay       float64 `json:"delay_seconds,omitempty"`
+	Lease       float64 `json:"lease_seconds,omitempty"`
+	Timeout     float64 `json:"timeout_seconds,omitempty"`
+	MaxAttempts int     `json:"max_attempts,omitempty"`
+	// AttemptsSpan is the time between the first and the last attempt, if each fails at once.
+	// Up to a fifth is added at random.
+	AttemptsSpan float64 `json:"attempts_span_seconds,omitempty"`
+	// Events has all names if there are several. It is a pointer, so that declarations are comparable.
+	Events    *[]string `json:"events,omitempty"`
+	Flow      *Flow     `json:"flow,omitempty"`
+	Subscribe bool      `json:"subscribe,omitempty"` // it also gets the events of programs that do not declare it
+}
+
+// Declarations returns the receivers of a program, in the order of their declaration.
+func Declarations(registry *waybill.Registry) []Declaration {
+	declarations := []Declaration{}
+	for _, receiver := range registry.Receivers("") {
+		if receiver.RenamedTo() != "" {
+			continue
+		}
+		span := 0.0
+		for attempt := 1; attempt < receiver.MaxAttempts; attempt++ {
+			span += receiver.Backoff.Step(attempt).Seconds()
+		}
+		var events *[]string
+		if len(receiver.Events) > 0 {
+			events = new(read.EventsOf(receiver))
+		}
+		declarations = append(declarations, Declaration{
+			Receiver: receiver.Key, Event: receiver.Event, Lane: receiver.Lane, Delay: receiver.Delay.Seconds(),
+			Lease: receiver.Lease.Seconds(), Timeout: receiver.Timeout.Seconds(),
+			MaxAttempts: receiver.MaxAttempts, AttemptsSpan: span, Events: events, Flow: flowOf(flow.Declared(receiver)),
+			Subscribe: receiver.Subscribe,
+		})
+	}
+	return declarations
+}
+
+// Reported returns the receivers that running processes declare or that have a subscription, by key. The lane
+// is empty if no relay serves it.
+func Reported(ctx context.Context, st store.Store) ([]Declaration, error) {
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	subscriptions, err := read.Subscriptions(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	subscribes := map[string]bool{} // has all receivers
+	for _, process := range now.Processes {
+		for _, key := range process.Receivers {
+			subscribes[now.Renames.Current(key)] = false
+		}
+	}
+	for _, subscription := range subscriptions {
+		subscribes[now.Renames.Current(subscription.Receiver)] = true
+	}
+	reported := []Declaration{}
+	for _, key := range slices.Sorted(maps.Keys(subscribes)) {
+		reported = append(reported, Declaration{Receiver: key, Lane: now.LaneOf(key), Subscribe: subscribes[key]})
+	}
+	states, err := read.Flows(ctx, st, now)
+	for i, d := range reported {
+		if state := states[d.Receiver]; state != nil {
+			reported[i].Flow = flowOf(state.Declared)
+		}
+	}
+	return reported, err
+}
+
+// Success says when a receiver last succeeded, under any of its keys.
+type Success struct {
+	Receiver string `json:"receiver"`
+	Lane     string `json:"lane,omitempty"`
+	// Last is null if no success is known. It can be rounded to the minute.
+	Last *time.Time `json:"last_success"`
+}
+
+// LastSuccesses returns the last success of each receiver, by key, also if its events are deleted.
+// With quietFor above 0 it returns only those without a success in that time.
+//
+// The receivers are the subscribers, and those that this program or a running process declares. If there are
+// none, they are all that ever succeeded.
+//
+// The time is exact to a minute. Workers record it every 10 seconds. Until then, or if the worker is killed, a
+// success is missing if its event is deleted or if 2,000 later attempts have ended.
+func LastSuccesses(ctx context.Context, st store.Store, quietFor time.Duration) ([]Success, error) {
+	if quietFor < 0 {
+		return nil, wrongInput("list the receivers that are quiet for %s: the time is negative", quietFor)
+	}
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	last, err := show.LastSuccesses(ctx, st, now)
+	if err != nil {
+		return nil, err
+	}
+	subscriptions, err := read.Subscriptions(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	keys := read.Where(now.DeclaredKeys(), func(key string) bool { return now.Renames[key] == "" })
+	for _, subscription := range subscriptions {
+		keys = append(keys, now.Renames.Current(subscription.Receiver))
+	}
+	keys = read.SortedSet(keys)
+	if len(keys) == 0 {
+		keys = slices.Sorted(maps.Keys(last))
+	}
+	list := []Success{}
+	for _, key := range keys {
+		success := Success{Receiver: key, Lane: now.LaneOf(key)}
+		if found, ok := last[key]; ok {
+			if quietFor > 0 && now.Age(found.At)-found.Precision < quietFor {
+				continue
+			}
+			success.Last = &found.At
+		}
+		list = append(list, success)
+	}
+	return list, nil
+}

@@ -1,0 +1,128 @@
+package ops
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/ops/internal/act"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Schedule is the state of a schedule.
+type Schedule struct {
+	Name string `json:"name"`
+	Spec string `json:"spec"`
+	// OtherSpec is set while running relays declare two specs. The times of both fire.
+	OtherSpec string    `json:"other_spec,omitempty"`
+	Last      time.Time `json:"last,omitzero"` // the latest time that has fired
+	// Next is the first time that has not fired. It is zero until a relay has started the schedule, and
+	// during a pause without an end.
+	Next    time.Time `json:"next,omitzero"`
+	Overdue float64   `json:"overdue_seconds,omitempty"` // since Next or a waiting Run, from 30 seconds on
+	Relays  int       `json:"relays"`                    // running processes that fire it
+	Error   string    `json:"error,omitempty"`           // why one of them fails to
+
+	// State is active, paused, failing or undeclared. Failing means the problem schedule_failing.
+	State    string         `json:"state"`
+	Declared bool           `json:"declared"` // by this program or by a running relay
+	Pause    *SchedulePause `json:"pause,omitempty"`
+	Run      *ScheduleRun   `json:"run,omitempty"` // the last one that an operator has requested
+}
+
+// SchedulePause is an operator's pause of a schedule. Its times are skipped.
+type SchedulePause struct {
+	By     string    `json:"by"`
+	Reason string    `json:"reason"`
+	Since  time.Time `json:"since"`
+	Until  time.Time `json:"until,omitzero"` // zero: until it is resumed
+	// IgnoredBy are the running relays of an older release. The pause does not hold while there is one.
+	IgnoredBy []string `json:"ignored_by,omitempty"`
+	Text      string   `json:"text"` // all this as one sentence
+	Fix       string   `json:"fix"`  // the command that ends it
+}
+
+// ScheduleRun is an operator's request to run a schedule once.
+type ScheduleRun struct {
+	By      string    `json:"by"`
+	Reason  string    `json:"reason,omitempty"`
+	At      time.Time `json:"at"`                // of the request; the schedule's function gets this time
+	DoneAt  time.Time `json:"done_at,omitzero"`  // zero while it waits for a relay
+	Omitted string    `json:"omitted,omitempty"` // why no event was fired
+}
+
+// Schedules returns the schedules of the store, of running relays and of this program, by name.
+func Schedules(ctx context.Context, st store.Store) ([]Schedule, error) {
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	all, err := read.Schedules(ctx, st, now)
+	if err != nil {
+		return nil, err
+	}
+	return schedulesOf(all, now.At), nil
+}
+
+func schedulesOf(all []read.Schedule, now time.Time) []Schedule {
+	shown := []Schedule{} // not null in JSON
+	for _, s := range all {
+		one := Schedule{
+			Name: s.Name, Spec: s.Spec, OtherSpec: s.OtherSpec, Last: s.Last, Next: s.Next, Overdue: s.Overdue.Seconds(),
+			Relays: s.Relays, Error: s.Error, State: scheduleState(s), Declared: s.Declared,
+		}
+		if run := s.Row.Run; !run.Since.IsZero() {
+			one.Run = &ScheduleRun{By: run.By, Reason: run.Reason, At: run.Since, DoneAt: run.Until, Omitted: run.Omitted}
+		}
+		if order := s.Row.Pause; s.Paused {
+			pause := flow.Pause{By: order.By, Reason: order.Reason, Since: order.Since, Until: order.Until}
+			one.Pause = &SchedulePause{
+				By: pause.By, Reason: pause.Reason, Since: pause.Since, Until: pause.Until, IgnoredBy: s.OldRelays,
+				Text: phrase.Paused("schedule "+s.Name, pause, s.OldRelays, now), Fix: command.ResumeSchedule(s.Name),
+			}
+		}
+		shown = append(shown, one)
+	}
+	return shown
+}
+
+func scheduleState(s read.Schedule) string {
+	switch {
+	case s.Paused && len(s.OldRelays) == 0:
+		return "paused"
+	case s.Failure != "" || s.NoEffect:
+		return "failing"
+	case !s.Declared:
+		return "undeclared"
+	}
+	return "active"
+}
+
+// RunSchedule asks for one further event of a schedule, also of a paused one. Only a relay has the schedule's function,
+// so it fires the event, at its next poll. The regular times stay as they are. The request is refused if no running
+// relay can fire it. While it waits, another one changes nothing.
+func RunSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
+	return effect(act.RunSchedule(ctx, st, name, action.internal()))
+}
+
+// PauseSchedule makes relays skip the times of a schedule, and replaces an earlier pause. A length of 0 has no end.
+// The skipped times never fire, also not after the pause.
+func PauseSchedule(
+	ctx context.Context, st store.Store, name string, length time.Duration, action Action,
+) (Effect, error) {
+	return effect(act.PauseSchedule(ctx, st, name, length, action.internal()))
+}
+
+// ResumeSchedule ends the pause of a schedule. Its next time fires, and none from before.
+func ResumeSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
+	return effect(act.ResumeSchedule(ctx, st, name, action.internal()))
+}
+
+// RemoveSchedule forgets a former schedule, with its last time and its pause. It refuses one that this program or a
+// running relay declares, because that would write it again.
+func RemoveSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
+	return effect(act.RemoveSchedule(ctx, st, name, action.internal()))
+}

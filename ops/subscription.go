@@ -1,0 +1,58 @@
+package ops
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/ops/internal/act"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Subscription lets a receiver get the events of programs that do not declare it.
+type Subscription struct {
+	Receiver string    `json:"receiver"`
+	Events   []string  `json:"events"` // names and patterns
+	Since    time.Time `json:"since"`
+	Served   bool      `json:"served"`    // a running relay declares the receiver with Subscribe
+	ServedAt time.Time `json:"served_at"` // when one last ran, to the hour
+	// Unplanned is the number of events for which its relay has not created the deliveries yet.
+	Unplanned      int64     `json:"unplanned"`
+	UnplannedSince time.Time `json:"unplanned_since,omitzero"`
+	Error          string    `json:"error,omitempty"` // why one of them cannot be planned
+}
+
+// servedWithin is twice the time after which a relay with Subscribe renews ServedAt.
+const servedWithin = 2 * time.Hour
+
+// Subscriptions returns all subscriptions, by receiver.
+func Subscriptions(ctx context.Context, st store.Store) ([]Subscription, error) {
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := port.Of(st).Subscriptions(ctx)
+	if err == nil {
+		err = port.Of(st).CountNotes(ctx, rows)
+	}
+	if err != nil {
+		return nil, err
+	}
+	all := []Subscription{} // not null in JSON
+	for _, row := range rows {
+		all = append(all, Subscription{
+			Receiver: row.Receiver, Events: row.Events, Since: row.Since,
+			Served: !now.PlannedSince(row.Receiver).IsZero() && now.At.Sub(row.ServedAt) < servedWithin, ServedAt: row.ServedAt,
+			Unplanned: row.Unplanned, UnplannedSince: row.UnplannedSince, Error: row.Error,
+		})
+	}
+	return all, nil
+}
+
+// Unsubscribe ends the subscription of a receiver. It drops the events that are not planned for the receiver
+// yet, and returns how many. Deliveries that exist stay. The next start of a relay that declares the
+// receiver with Subscribe begins a new subscription.
+func Unsubscribe(ctx context.Context, st store.Store, receiver string, action Action) (dropped int64, err error) {
+	return result(act.Unsubscribe(ctx, st, receiver, action.internal()))
+}
