@@ -100,6 +100,10 @@ func (foreign) Flows(context.Context) ([]flow.State, error) { return nil, nil }
 
 func (foreign) Wait(context.Context, string, string) (flow.Wait, error) { return flow.Wait{}, nil }
 
+func (foreign) Deferrals(context.Context) ([]Deferral, error) { return nil, nil }
+
+func (foreign) EndDeferrals(context.Context, []Deferral) error { return nil }
+
 func (foreign) SetLimit(context.Context, flow.Setting) error {
 	return unsupported("this store has no limits: use PostgreSQL or SQLite")
 }

@@ -34,6 +34,10 @@ type Driver interface {
 	Flows(ctx context.Context) ([]flow.State, error)
 	// Wait says why the due deliveries of a key wait, as the last claim has found it.
 	Wait(ctx context.Context, receiver, target string) (flow.Wait, error)
+	// Deferrals returns the keys that wait because a run has returned waybill.Defer, also those without deliveries.
+	Deferrals(ctx context.Context) ([]Deferral, error)
+	// EndDeferrals lets such keys go on.
+	EndDeferrals(ctx context.Context, keys []Deferral) error
 	// SetLimit stores an operator's values for all keys of a renamed receiver. Relays apply them
 	// within 2 s. It refuses an impossible limit.
 	SetLimit(ctx context.Context, setting flow.Setting) error
@@ -75,6 +79,12 @@ type Driver interface {
 type Batcher interface {
 	Lanes(ctx context.Context, names []string) (map[string]store.Lane, error)
 	Heartbeats(ctx context.Context, processes []store.Process) error
+}
+
+// Deferral is a deferred key.
+type Deferral struct {
+	Receiver string
+	Key      stored.Key
 }
 
 // ScheduleRow is the state of one schedule.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -15,6 +16,14 @@ func (o *operations) Flows(ctx context.Context) ([]flow.State, error) {
 
 func (o *operations) Wait(ctx context.Context, receiver, target string) (flow.Wait, error) {
 	return rows.Wait(ctx, flowTables{o}, limitsSQL, receiver, target)
+}
+
+func (o *operations) Deferrals(ctx context.Context) ([]port.Deferral, error) {
+	return rows.Deferrals(ctx, flowTables{o}, limitsSQL)
+}
+
+func (o *operations) EndDeferrals(ctx context.Context, keys []port.Deferral) error {
+	return rows.EndDeferrals(ctx, o, limitsSQL, keys)
 }
 
 func (o *operations) SetLimit(ctx context.Context, setting flow.Setting) error {
@@ -51,6 +60,16 @@ SELECT s.* FROM (VALUES (@key::timestamptz), (` + ownKeySQL + `)) AS k (at)
         WHERE receiver = @receiver::text AND held_at = k.at ORDER BY written_at DESC LIMIT 1) AS s`,
 
 	CountHeld: `SELECT ` + countHeldSQL + ` FROM (SELECT @receiver::text, @key::timestamptz) AS k (receiver, held_at)`,
+
+	Deferrals: `
+SELECT receiver, held_at FROM waybill.flow_key WHERE ` + noMarkSQL + ` AND (state->>'deferred')::timestamptz > now()
+ UNION
+SELECT receiver, held_at FROM waybill.flow_note WHERE until > now()`,
+
+	EndDeferral: `
+INSERT INTO waybill.flow_note (receiver, held_at, noted_at, until)
+SELECT @receiver::text, @key::timestamptz, clock.at, clock.at - interval '1 microsecond'
+  FROM (SELECT now() + (statement_timestamp() - transaction_timestamp()) AS at) AS clock`,
 
 	TouchRules: `
 INSERT INTO waybill.flow AS f (receiver, scope, held_at, rules, changed_at, seen_at)

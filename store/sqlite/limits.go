@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -14,6 +15,14 @@ func (d *database) Flows(ctx context.Context) ([]flow.State, error) {
 
 func (d *database) Wait(ctx context.Context, receiver, target string) (flow.Wait, error) {
 	return rows.Wait(ctx, d, limitsSQL, receiver, target)
+}
+
+func (d *database) Deferrals(ctx context.Context) ([]port.Deferral, error) {
+	return rows.Deferrals(ctx, d.searching(), limitsSQL)
+}
+
+func (d *database) EndDeferrals(ctx context.Context, keys []port.Deferral) error {
+	return rows.EndDeferrals(ctx, d, limitsSQL, keys)
 }
 
 func (d *database) SetLimit(ctx context.Context, setting flow.Setting) error {
@@ -46,6 +55,15 @@ SELECT k.receiver, target, head, ` + countHeldSQL + `, ended_at
 SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key
  WHERE receiver = @receiver AND held_at IN (@key, ` + ownKeySQL + `)`,
 	CountHeld: `SELECT ` + countHeldSQL + ` FROM (SELECT @receiver AS receiver, @key AS held_at) AS k`,
+
+	Deferrals: `
+SELECT receiver, held_at FROM waybill_flow_key
+ WHERE ` + noMarkSQL + ` AND json_valid(state) AND unixepoch(state ->> 'deferred') >= @now / 1000000
+ UNION
+SELECT receiver, held_at FROM waybill_flow_note WHERE until > @now`,
+
+	EndDeferral: `
+INSERT INTO waybill_flow_note (receiver, held_at, noted_at, until) VALUES (@receiver, @key, @now, @now - 1)`,
 
 	TouchRules: insertRulesSQL + `(@receiver, 'receiver', ` + ownKeySQL + `, '{}', @now, @now)
     ON CONFLICT DO UPDATE SET changed_at = max(@now, changed_at + 1)`,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/scan"
@@ -26,12 +27,15 @@ type LimitsSQL struct {
 	OwnStates   string // of whole receivers
 	WaitCounts  string
 	BlockedKeys string // at most @limit of each receiver
+	Deferrals   string // returns receiver and held_at, also for deferrals that no claim has read yet
 
 	// These describe one @key of a @receiver.
 	Rules     string // also those of the whole receiver
 	States    string // also that of the whole receiver
 	CountHeld string // deliveries
 
+	// EndDeferral inserts a note with turns.Resume for a @key of a @receiver.
+	EndDeferral string
 	// TouchRules changes the own row of @receiver. That locks its settings, and shows claims that a limit
 	// has changed.
 	TouchRules string
@@ -82,6 +86,33 @@ func Wait(ctx context.Context, db DB, sql LimitsSQL, receiver, target string) (f
 		return flow.Wait{}, fmt.Errorf("read why deliveries of receiver %s wait: %w", receiver, err)
 	}
 	return turns.WaitOf(states, rules, held[0], now[0]), nil
+}
+
+// Deferrals is that of port.Driver. Old tables have none.
+func Deferrals(ctx context.Context, db DB, sql LimitsSQL) ([]port.Deferral, error) {
+	read := func(r scan.Row, d *port.Deferral) error {
+		var key time.Time
+		err := r.Scan(&d.Receiver, scan.Time(&key))
+		d.Key = stored.Key(key.UnixMicro())
+		return err
+	}
+	found, err := Find(ctx, db, "read the deferred keys", read, sql.Deferrals)
+	if errors.Is(err, flow.ErrOldTables) {
+		return nil, nil
+	}
+	return found, err
+}
+
+// EndDeferrals is that of port.Driver.
+func EndDeferrals(ctx context.Context, db DB, sql LimitsSQL, keys []port.Deferral) error {
+	notes := make([]Statement, len(keys))
+	for i, d := range keys {
+		notes[i] = Exec(sql.EndDeferral, named.Args{"receiver": d.Receiver, "key": d.Key.Time()})
+	}
+	if err := db.WriteAndNotify(ctx, "", notes...); err != nil {
+		return fmt.Errorf("end the deferral of %d keys: %w", len(keys), err)
+	}
+	return nil
 }
 
 // SetLimit stores an operator's values for all names of a receiver. It makes receivers and noter forget the
