@@ -13,27 +13,36 @@ import (
 
 func (a *app) dismissCommand() *cobra.Command {
 	c := action{done: "dismissed"}
-	var receiver string
+	var receiver, event string
+	var always bool
 	cmd := &cobra.Command{
-		Use:   "dismiss missed | dismiss missed_pruned | dismiss unordered",
+		Use:   "dismiss missed | dismiss missed_pruned | dismiss unordered | dismiss unmatched",
 		Short: "End a problem about events that a receiver has missed",
-		Long: `End a problem about events that a receiver has missed, or has got without their order.
+		Long: `End a problem about events that a receiver has missed, or has got without their order, or
+about rows from SQL that no receiver matches.
 
 The command creates no delivery. "bridge status" then reports only the events that are missed
 later. To deliver missed events, use "bridge replay". To dismiss failed deliveries, use
 "bridge cancel --status failed".`,
 		Example: `  bridge dismiss missed --receiver audit.log --reason 'these were test orders'
-  bridge dismiss unordered --dry-run`,
-		ValidArgs: []string{"missed", "missed_pruned", "unordered"},
+  bridge dismiss unordered --dry-run
+  bridge dismiss unmatched --event-name page.viewed --always`,
+		ValidArgs: []string{"missed", "missed_pruned", "unordered", "unmatched"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 || !slices.Contains(cmd.ValidArgs, args[0]) {
 				return usagef("name the kind of the problem: %s", strings.Join(cmd.ValidArgs, ", "))
+			}
+			if args[0] != "unmatched" && (event != "" || always) {
+				return usagef("--event-name and --always are only for unmatched: remove them")
 			}
 			return a.withStore(cmd, func(st store.Store) error {
 				c.question = func(events string) string {
 					return events + " events" + ofReceiver(receiver) + " will not be reported any more"
 				}
 				c.change = func(ctx context.Context, _ int, action ops.Action) (int, error) {
+					if (event != "" || always) && receiver == "" {
+						return ops.DismissUnmatched(ctx, st, event, always, action)
+					}
 					return ops.Dismiss(ctx, st, args[0], receiver, action)
 				}
 				_, err := c.run(cmd)
@@ -42,6 +51,8 @@ later. To deliver missed events, use "bridge replay". To dismiss failed deliveri
 		},
 	}
 	cmd.Flags().Func("receiver", "only the events of the receiver with this `name`", once(&receiver))
+	cmd.Flags().Func("event-name", "only the unmatched events with this `name`", once(&event))
+	cmd.Flags().BoolVar(&always, "always", false, "do not report later rows with that name either")
 	c.addQuestionFlags(cmd, "events")
 	return cmd
 }

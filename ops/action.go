@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/act"
 	"github.com/waybill-go/waybill/store"
 )
@@ -76,13 +77,20 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 	return cancelled, busy, typed(err)
 }
 
-// Dismiss ends a problem of the kind missed, missed_pruned or unordered without a repair, and returns how many
-// events it had. An event counts once for each receiver. The empty receiver stands for all. Dismiss changes no event
-// and no delivery, so a replay still works. Later events cause the problem again.
+// Dismiss ends a problem of the kind missed, missed_pruned, unordered or unmatched without a repair, and returns how
+// many events it had. An event counts once for each receiver. The empty receiver stands for all. Dismiss changes no
+// event and no delivery, so a replay still works. Later events cause the problem again.
 //
 // It returns the number also beside an error.
 func Dismiss(ctx context.Context, st store.Store, kind, receiver string, action Action) (events int, err error) {
-	return result(act.Dismiss(ctx, st, kind, receiver, action.internal()))
+	return result(act.Dismiss(ctx, st, port.Dismissal{Kind: port.MissKind(kind), Receiver: receiver}, action.internal()))
+}
+
+// DismissUnmatched is Dismiss for the unmatched events with one name. If there are any, always also keeps later
+// incoming rows with that name from being reported.
+func DismissUnmatched(ctx context.Context, st store.Store, event string, always bool, action Action) (int, error) {
+	asked := port.Dismissal{Kind: port.Unmatched, Event: event, Always: always}
+	return result(act.Dismiss(ctx, st, asked, action.internal()))
 }
 
 // Prune deletes events with their history, if their last delivery settled longer ago than

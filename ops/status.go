@@ -49,6 +49,7 @@ type Problem struct {
 	RetryNow   bool      `json:"-"`                     // Fix ends the wait of pending deliveries
 	Delivery   int64     `json:"delivery_id,omitempty"` // the failed one, if only one key is blocked
 	Target     string    `json:"target,omitempty"`      // the key that is paused
+	Event      string    `json:"event,omitempty"`       // the name that no receiver matches
 }
 
 // Process is a relay or a worker.
@@ -125,6 +126,7 @@ func problemOf(found problem.Finding) Problem {
 	return Problem{
 		Kind: string(found.Kind), Receiver: found.Receiver(), Lane: found.Lane, Since: found.Since, Text: text, Fix: fix,
 		Deliveries: found.Deliveries, RetryNow: found.RetryNow, Delivery: found.Delivery, Target: found.Target,
+		Event: found.Event,
 	}
 }
 

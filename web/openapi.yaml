@@ -255,8 +255,9 @@ paths:
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/dismiss:
     parameters:
-      - {name: kind, in: query, required: true, description: of the problem, schema: {type: string, enum: [missed, missed_pruned, unordered]}}
+      - {name: kind, in: query, required: true, description: of the problem, schema: {type: string, enum: [missed, missed_pruned, unordered, unmatched]}}
       - {$ref: "#/components/parameters/receiver"}
+      - {$ref: "#/components/parameters/event_name"}
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
@@ -970,6 +971,9 @@ components:
               delivery_id:
                   description: the failed one, if only one key is blocked
                   type: integer
+              event:
+                  description: the name that no receiver matches
+                  type: string
               fix:
                   description: the command that helps
                   type: string
@@ -1065,6 +1069,9 @@ components:
                   type: string
               last_error:
                   type: string
+              lost_runs:
+                  description: 'of those that run: their worker has stopped its heartbeats'
+                  type: integer
               name:
                   description: 'for people: see ReceiverName'
                   type: string
@@ -2099,6 +2106,9 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/ops.LimitState'
+              lost_runs:
+                  description: 'of those that run: their worker has stopped its heartbeats'
+                  type: integer
               name:
                   description: 'for people: see ReceiverName'
                   type: string

@@ -55,7 +55,7 @@ var actions = map[string]action{
 			limitOption,
 		},
 	},
-	"dismiss": {role: Operate, do: dismiss, accepts: "kind receiver set"},
+	"dismiss": {role: Operate, do: dismiss, accepts: "kind receiver event_name set"},
 	"pause":   {role: Operate, do: pause, accepts: "lane? receiver? target for?"},
 	"resume":  {role: Operate, do: resume, accepts: "lane? receiver? target"},
 	"limit": {
@@ -223,10 +223,19 @@ func replay(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	return Change{Count: did.Added + did.Reopened, Added: did.Added, Reopened: did.Reopened, Text: text + earlyText(a)}, err
 }
 
-func dismiss(ctx context.Context, r *request, a ops.Action) (Change, error) {
-	receiver := r.FormValue("receiver")
-	n, err := ops.Dismiss(ctx, r.Config.Store, r.FormValue("kind"), receiver, a)
-	events := words.Count(n, "event", "events") + " of " + cmp.Or(receiver, "all receivers")
+func dismiss(ctx context.Context, r *request, a ops.Action) (_ Change, err error) {
+	kind, receiver, event := r.FormValue("kind"), r.FormValue("receiver"), r.FormValue("event_name")
+	n, which := 0, " of "+cmp.Or(receiver, "all receivers")
+	switch {
+	case event == "":
+		n, err = ops.Dismiss(ctx, r.Config.Store, kind, receiver, a)
+	case kind != "unmatched" || receiver != "":
+		return Change{}, refuse("event_name is only for the kind unmatched, and excludes receiver")
+	default:
+		n, err = ops.DismissUnmatched(ctx, r.Config.Store, event, false, a)
+		which = " named " + event
+	}
+	events := words.Count(n, "event", "events") + which
 	text := fmt.Sprintf("the status %s reporting %s, and no delivery %s created",
 		tense(a, "stops", "would stop"), events, tense(a, "is", "would be"))
 	return Change{Count: n, Text: text}, err

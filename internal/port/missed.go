@@ -107,6 +107,7 @@ type Miss struct {
 	EventID    int64
 	Event      string
 	RecordedAt time.Time
+	Pruned     bool // the event or its payload is deleted; only Read sets it
 }
 
 func (foreign) MissTables(context.Context) (MissTables, error) { return nil, nil }

@@ -150,6 +150,16 @@ func DismissEvents(kind, receiver string) string {
 	return "bridge dismiss " + kind + receiverFlag(receiver)
 }
 
+// ReplayNamed creates the missing deliveries of the events with a name since a time.
+func ReplayNamed(event string, since time.Time) string {
+	return "bridge replay --all-receivers --event-name " + escape.Shell(event) + sinceFlag(since)
+}
+
+// DismissUnmatched ends the problem about the incoming rows with a name.
+func DismissUnmatched(event string) string {
+	return "bridge dismiss unmatched --event-name " + escape.Shell(event)
+}
+
 // ReplayEvent creates the delivery of an event for a receiver that the user fills in.
 func ReplayEvent(id int64) string { return fmt.Sprint("bridge replay --receiver KEY ", id) }
 

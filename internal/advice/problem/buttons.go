@@ -123,5 +123,8 @@ func (f Finding) form() url.Values {
 	if receiver := f.Receiver(); receiver != "" {
 		form.Set("receiver", receiver)
 	}
+	if f.Event != "" {
+		form.Set("event_name", f.Event)
+	}
 	return form
 }

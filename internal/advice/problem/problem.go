@@ -56,6 +56,7 @@ type Finding struct {
 	Deliveries int64  // how many wait or failed because of it
 	Delivery   int64  // the failed one, if only one key is blocked
 	Target     string // the key that is paused
+	Event      string // the name that no receiver matches
 	RetryNow   bool   // the command ends the wait of pending deliveries
 
 	Explains []string // the receivers whose work waits because of it

@@ -18,6 +18,7 @@ const (
 	LostRuns           Kind = "lost_runs"
 	Undeclared         Kind = "undeclared"
 	IncomingLate       Kind = "incoming_late"
+	SharedName         Kind = "shared_name"
 	Unplanned          Kind = "unplanned"
 	OldRelay           Kind = "old_relay"
 	FlowIgnored        Kind = "flow_ignored"
@@ -34,6 +35,7 @@ const (
 	ScheduleFailing    Kind = "schedule_failing"
 	Missed             Kind = "missed"
 	MissedPruned       Kind = "missed_pruned"
+	Unmatched          Kind = "unmatched"
 	Unordered          Kind = "unordered"
 	Quiet              Kind = "quiet"
 	LeaseTooShort      Kind = "lease_too_short"
@@ -104,6 +106,13 @@ var table = []Row{{
 	Remedy:  dependsOnCause,
 	Buttons: showIncoming,
 }, {
+	Kind:    SharedName,
+	Meaning: "Two services have a subscriber with the same name, so one of them misses events.",
+	Effect:  KeepsState,
+	Remedy: always("give each its own name, without Rename, and replay what they lack; this lists the services:",
+		command.Processes),
+	Buttons: noButtons,
+}, {
 	Kind: Unplanned,
 	Meaning: "The relay of a subscriber runs, and has not created the deliveries of an event for 2 minutes. Or an " +
 		"event has lost its place in an order.",
@@ -119,7 +128,7 @@ var table = []Row{{
 	Buttons: showDeliveries,
 }, {
 	Kind:    FlowIgnored,
-	Meaning: "This program declares order or limits, and the running relays do not.",
+	Meaning: "This program declares order or limits, and the running relays do not. Or no event has a key.",
 	Effect:  KeepsState,
 	Remedy:  always("deploy the same declaration in the programs with relays; this lists them:", command.Processes),
 	Buttons: noButtons,
@@ -189,7 +198,7 @@ var table = []Row{{
 }, {
 	Kind: ScheduleFailing,
 	Meaning: "Relays fail to start a schedule, or fail to fire it for 30 seconds. Or no relay fires it for " +
-		"2 minutes. Or its event has no receiver.",
+		"2 minutes. Or its event has no receiver, or always the same dedupe key.",
 	Effect:  KeepsState,
 	Remedy:  always("remove the cause, and the latest time fires within about a minute:", command.Schedules),
 	Buttons: showSchedules,
@@ -206,6 +215,12 @@ var table = []Row{{
 	Remedy: dismissAfter("no replay can deliver them: set Subscribe (subscribe: true), " +
 		"repair the destination from your own data, and then dismiss this:"),
 	Buttons: dismissButton,
+}, {
+	Kind:    Unmatched,
+	Meaning: "Rows that were inserted with SQL have a name that no receiver matches.",
+	Effect:  KeepsState,
+	Remedy:  replayUnmatched,
+	Buttons: missedButtons,
 }, {
 	Kind:    Unordered,
 	Meaning: "Deliveries of an ordered receiver have no key, because the program that fired them does not declare the order.",
@@ -297,6 +312,12 @@ func replayMissed(f Finding) Remedy {
 	const advice = "the program that fired them does not declare every receiver: " +
 		"set Subscribe (subscribe: true) or declare them there, and then create the deliveries:"
 	return Remedy{advice, forEach(f, func(receiver string) string { return command.Replay(receiver, f.Since) })}
+}
+
+func replayUnmatched(f Finding) Remedy {
+	advice := "if the name is wrong, insert the rows again and use `" + command.DismissUnmatched(f.Event) +
+		"`; if it needs no receiver, add --always; otherwise deploy its receiver, and create the deliveries:"
+	return Remedy{advice, command.ReplayNamed(f.Event, f.Since)}
 }
 
 // dismissAfter advises to dismiss a problem that no command can repair.

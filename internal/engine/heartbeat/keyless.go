@@ -8,7 +8,7 @@ import (
 )
 
 // ManyKeyless is the number of deliveries without a key from which Flow.Key is probably wrong, if none has had one.
-const ManyKeyless = 5
+const ManyKeyless = 10
 
 // CountKey returns how many deliveries of a receiver have had no key, or 0 if this one does not count. It stops counting
 // at the first key. It calls Flow.Key again, because a release without that function also fires without keys.

@@ -1,10 +1,12 @@
 package incidents
 
 import (
+	"context"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -70,6 +72,45 @@ var ofEvents = []Incident{{
 		s.Work()
 	},
 	Advice: []Advice{{Command: "dismiss unordered"}},
+}, {
+	Kind: problem.Unmatched, Cause: "a receiver that is deployed later", setups: ordinary,
+	begin: func(s *Shop) {
+		insert(s)
+		earlier := waybill.NewRegistry()
+		earlier.Add(waybill.Receiver{
+			Key: "other", Event: "other", Run: func(context.Context, *waybill.Delivery) error { return nil },
+		})
+		incoming.New(s.open(earlier), waybill.DefaultLane, quiet).Once(s.t.Context())
+		beforeProcesses := s.now().Add(-11 * day).UnixMicro()
+		s.Exec(`UPDATE waybill_event SET recorded_at = ?`, beforeProcesses)
+		s.Exec(`UPDATE waybill_missed SET recorded_at = ?`, beforeProcesses)
+	},
+	Advice: []Advice{
+		{Command: "replay", Delivers: 1},
+		{Command: "dismiss unmatched"},
+	},
+}, {
+	Kind: problem.SharedName, Cause: "another service", setups: ordinary, subscribe: true,
+	begin: func(s *Shop) {
+		s.plan()
+		s.relay.Queue.Subscribers = map[string][]string{s.Receiver: {eventName}}
+		other := s.relay
+		other.ID, other.Lanes = "host:3:cc", []string{"sms"}
+		other.Queue = &store.QueueState{Subscribers: s.relay.Queue.Subscribers, Flow: true, Pauses: true}
+		s.running = append(s.running, &other)
+	},
+	repair: redeploy,
+	Advice: []Advice{{Command: "processes", Shows: "host:3"}},
+}, {
+	Kind: problem.FlowIgnored, Cause: "no keys", setups: ordinary,
+	flow: &waybill.Flow{PerKey: waybill.Limit{Concurrency: 1}},
+	begin: func(s *Shop) {
+		s.fireFor("", 10)
+		s.Work()
+		s.worker.Queue = &store.QueueState{Keyless: map[string]int{s.Receiver: 10}}
+	},
+	repair: redeploy,
+	Advice: []Advice{{Command: "list --limit", Shows: "succeeded"}},
 }, {
 	Kind: problem.Quiet, Cause: "no events",
 	begin: func(s *Shop) {

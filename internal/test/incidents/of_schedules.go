@@ -63,6 +63,14 @@ var ofSchedules = []Incident{{
 	repair: redeploy,
 	Advice: []Advice{{Command: "receivers", Shows: "NAME"}},
 }, {
+	Kind: problem.ScheduleFailing, Cause: "one dedupe key", setups: ordinary,
+	begin: func(s *Shop) {
+		s.startSchedule(0)
+		s.relay.Queue.Deduplicated = []string{s.Schedule}
+	},
+	repair: redeploy,
+	Advice: []Advice{{Command: "schedules", Shows: "dedupe key"}},
+}, {
 	Kind: problem.Clock, Cause: "a schedule", setups: ordinary,
 	begin: func(s *Shop) {
 		s.startSchedule(day)

@@ -11,12 +11,18 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Dismiss is ops.Dismiss.
-func Dismiss(ctx context.Context, st store.Store, kind, receiver string, action Action) (events int, err error) {
-	if !slices.Contains(read.MissKinds, port.MissKind(kind)) {
-		return 0, input.Errorf("dismiss %q: no such problem can be dismissed: use missed, missed_pruned or unordered", kind)
+// Dismiss is ops.Dismiss and ops.DismissUnmatched. It uses Kind, Receiver, Event and Always of asked.
+func Dismiss(ctx context.Context, st store.Store, asked port.Dismissal, action Action) (events int, err error) {
+	switch {
+	case !slices.Contains([]port.MissKind{port.Missed, port.MissedPruned, port.Unordered, port.Unmatched}, asked.Kind):
+		return 0, input.Errorf("dismiss %q: no such problem can be dismissed: "+
+			"use missed, missed_pruned, unordered or unmatched", asked.Kind)
+	case asked.Kind == port.Unmatched && asked.Receiver != "":
+		return 0, input.Errorf("dismiss unmatched: these events have no receiver: select them by their name")
+	case asked.Always && asked.Event == "":
+		return 0, input.Errorf("dismiss unmatched: only one name can be dismissed for always: name the event")
 	}
-	dismissals, err := findDismissals(ctx, st, port.MissKind(kind), receiver, action)
+	dismissals, err := findDismissals(ctx, st, asked, action)
 	for _, dismissal := range dismissals {
 		var n int
 		n, err = dismiss(ctx, st, dismissal, action)
@@ -26,14 +32,14 @@ func Dismiss(ctx context.Context, st store.Store, kind, receiver string, action 
 		}
 	}
 	if err != nil {
-		return events, fmt.Errorf("dismiss %s: %w", kind, err)
+		return events, fmt.Errorf("dismiss %s: %w", asked.Kind, err)
 	}
 	return events, nil
 }
 
 // findDismissals returns one for each name of the receiver that has recorded misses.
 func findDismissals(
-	ctx context.Context, st store.Store, kind port.MissKind, receiver string, action Action,
+	ctx context.Context, st store.Store, asked port.Dismissal, action Action,
 ) (dismissals []port.Dismissal, err error) {
 	until, err := action.asOf(ctx, st, "dismiss")
 	if err != nil {
@@ -45,9 +51,10 @@ func findDismissals(
 	}
 	watched, err := read.WatchedOf(ctx, st, now)
 	for _, name := range watched.Receivers {
-		if keys := watched.Renames.Keys(name); receiver == "" || slices.Contains(keys, receiver) {
-			dismissals = append(dismissals,
-				port.Dismissal{Receiver: name, Names: keys, Kind: kind, Until: until, DryRun: action.DryRun})
+		if keys := watched.Renames.Keys(name); asked.Receiver == "" || slices.Contains(keys, asked.Receiver) {
+			one := asked
+			one.Receiver, one.Names, one.Until, one.DryRun = name, keys, until, action.DryRun
+			dismissals = append(dismissals, one)
 		}
 	}
 	return dismissals, err
@@ -67,6 +74,9 @@ func dismiss(ctx context.Context, st store.Store, dismissal port.Dismissal, acti
 			}
 			filter := map[string]any{
 				"kind": dismissal.Kind, "receiver": dismissal.Receiver, "first": events[0], "last": events[len(events)-1],
+			}
+			if dismissal.Event != "" {
+				filter["event"], filter["always"] = dismissal.Event, dismissal.Always
 			}
 			return &recorded{Action: "dismiss", Filter: filter, Events: int64(len(events))}, nil
 		})

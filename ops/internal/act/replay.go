@@ -227,7 +227,7 @@ func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error 
 func clearReplayed(ctx context.Context, st store.Store, receiver string, after int64) {
 	if tables, _ := port.Of(st).MissTables(ctx); tables != nil {
 		names := st.Info().Registry.Keys(receiver)
-		for _, name := range names {
+		for _, name := range append([]string{""}, names...) { // "" has the unmatched events
 			_, _ = tables.Clear(ctx, name, names, after)
 		}
 	}

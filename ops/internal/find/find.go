@@ -26,7 +26,7 @@ type Verdict struct {
 // explainers say why the work of receivers waits. Each gets the receivers that no earlier one has explained, because
 // one cause must not look like several. So their order goes from the specific to the general.
 var explainers = []func(s *read.State, open []*read.Receiver) []problem.Finding{
-	noStandby, queueDown, absentSubscribers, unserved, crashing, oldRelays, slotsHeld,
+	noStandby, queueDown, sharedNames, absentSubscribers, unserved, crashing, oldRelays, slotsHeld,
 	silentEndpoints, failing, throttled, stuck, lostMessages, late, refusals, limited, quiet,
 	overdue,
 }
@@ -34,11 +34,11 @@ var explainers = []func(s *read.State, open []*read.Receiver) []problem.Finding{
 // reporters find the problems that are independent of these causes, and of each other.
 var reporters = []func(s *read.State) []problem.Finding{
 	// Work was dropped, was never created, or waits outside of a receiver's backlog.
-	lostRuns, blocked, failed, missed, lateIncoming, failedIncoming, unplanned, stoppedSchedules, firedAhead,
+	lostRuns, blocked, failed, missed, unmatched, lateIncoming, failedIncoming, unplanned, stoppedSchedules, firedAhead,
 	// An operator's pause or a subscription is forgotten.
 	forgottenPauses, keyPauses, abandoned,
 	// A part is broken, or is set up in a way that harms deliveries.
-	rowSecurity, ignoredFlows, fallback, shortLeases, differentReceivers, foreignMessages, polling, oldTransaction,
+	rowSecurity, ignoredFlows, keyless, fallback, shortLeases, differentReceivers, foreignMessages, polling, oldTransaction,
 }
 
 // Problems judges a state.
@@ -68,7 +68,9 @@ func (v Verdict) repeats(found problem.Finding) bool {
 	case problem.Failed:
 		return v.Causes[found.Receiver()].Kind == problem.Failing
 	case problem.DifferentReceivers:
-		return slices.ContainsFunc(v.Findings, func(f problem.Finding) bool { return f.Kind == problem.Undeclared })
+		return slices.ContainsFunc(v.Findings, func(f problem.Finding) bool {
+			return f.Kind == problem.Undeclared || f.Kind == problem.SharedName
+		})
 	}
 	return false
 }

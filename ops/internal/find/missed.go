@@ -17,7 +17,7 @@ import (
 
 // missed finds events that gave a receiver no delivery, or one without its key.
 func missed(s *read.State) (found []problem.Finding) {
-	for _, kind := range read.MissKinds {
+	for _, kind := range []port.MissKind{port.Missed, port.MissedPruned, port.Unordered} {
 		for _, group := range groupMisses(s.Misses, kind) {
 			found = append(found, describeMisses(s, kind, group))
 		}
@@ -94,4 +94,35 @@ func describeMisses(s *read.State, kind port.MissKind, group *missGroup) problem
 			phrase.List(group.receivers), got, count, s.Clock(group.since), newest.Event, newest.EventID),
 		Details: details, Otherwise: otherwise,
 	}
+}
+
+// maxUnmatched limits the problems, because a producer can put an id into each name.
+const maxUnmatched = 5
+
+// unmatched finds the events of incoming rows that no receiver matches. Each name is one problem, the oldest first.
+func unmatched(s *read.State) (found []problem.Finding) {
+	names := s.Unmatched()
+	for _, name := range names[:min(len(names), maxUnmatched)] {
+		rows := words.Count(name.Events, "incoming row", "incoming rows")
+		if name.Partial {
+			rows = "at least " + rows
+		}
+		one := problem.Finding{
+			Kind: problem.Unmatched, Event: name.Name, Since: name.Since, Deliveries: name.Events,
+			What: fmt.Sprintf("%s named %s matched no receiver since %s", rows, phrase.Brief(name.Name), s.Clock(name.Since)),
+		}
+		if len(names) > maxUnmatched {
+			one.What += fmt.Sprintf("; it is one of %d such names", len(names))
+		}
+		if name.Pruned > 0 {
+			one.Details = []string{fmt.Sprintf("a prune has deleted %d of them or their payloads", name.Pruned)}
+		}
+		if name.Pruned == name.Events && !name.Partial {
+			one.Remedy = problem.Remedy{
+				Advice: "insert them again if they are needed, and dismiss this:", Command: command.DismissUnmatched(name.Name),
+			}
+		}
+		found = append(found, one)
+	}
+	return found
 }

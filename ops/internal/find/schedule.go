@@ -60,7 +60,7 @@ func scheduleAhead(s *read.State, one read.Schedule) problem.Finding {
 }
 
 func scheduleWithoutEffect(one read.Schedule) problem.Finding {
-	return problem.Finding{
+	found := problem.Finding{
 		Kind:    problem.ScheduleFailing,
 		What:    fmt.Sprintf("the schedule %s has no effect", one.Name),
 		Details: []string{phrase.Brief(one.Error)},
@@ -69,4 +69,10 @@ func scheduleWithoutEffect(one read.Schedule) problem.Finding {
 			Command: command.Receivers,
 		},
 	}
+	if one.OneKey {
+		found.Remedy = problem.Remedy{
+			Advice: "remove the dedupe key, or add the time to it; this lists the schedules:", Command: command.Schedules,
+		}
+	}
+	return found
 }

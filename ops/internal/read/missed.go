@@ -1,6 +1,7 @@
 package read
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -17,9 +18,6 @@ import (
 // missesRead is how many recorded misses the status reads, because there can be millions. Receivers share
 // that number, and each gets half of its part from either end.
 const missesRead = 10_000
-
-// MissKinds are the problems that relays record for single events.
-var MissKinds = []port.MissKind{port.Missed, port.MissedPruned, port.Unordered}
 
 // Misses are the events that gave a receiver no delivery, or one without its key.
 type Misses struct {
@@ -67,7 +65,7 @@ func WatchedOf(ctx context.Context, st store.Store, now *Overview) (w Watched, e
 }
 
 // readMisses has two sources: what relays have recorded, and the newest events that no relay has checked.
-// s.Misses has the current names of receivers.
+// s.Misses has the current names of receivers, and the unmatched events under "".
 func (s *State) readMisses(ctx context.Context, st store.Store) error {
 	s.Misses = map[string]*Misses{}
 	watched, err := WatchedOf(ctx, st, &s.Overview)
@@ -143,6 +141,47 @@ func (s *State) readUncheckedMisses(ctx context.Context, st store.Store, watched
 		}
 	}
 	return err
+}
+
+// UnmatchedName counts the events of incoming rows with a name that no receiver matches.
+type UnmatchedName struct {
+	Name           string
+	Events, Pruned int64
+	Since          time.Time
+	Partial        bool // there can be more
+}
+
+// Unmatched returns those names, the oldest first. It leaves out the events that a receiver of another program has
+// missed, because that is the better diagnosis.
+func (s *State) Unmatched() (names []*UnmatchedName) {
+	all := cmp.Or(s.Misses[""], &Misses{})
+	events := maps.Clone(all.ByEvent)
+	for _, misses := range s.Misses {
+		for id := range misses.ByEvent {
+			if id.Kind != port.Unmatched {
+				delete(events, MissID{port.Unmatched, id.Event})
+			}
+		}
+	}
+	byName := map[string]*UnmatchedName{}
+	var first time.Time
+	byID := func(a, b port.Miss) int { return cmp.Compare(a.EventID, b.EventID) }
+	for _, miss := range slices.SortedFunc(maps.Values(events), byID) {
+		name := byName[miss.Event]
+		if name == nil {
+			name = &UnmatchedName{Name: miss.Event, Partial: all.Partial}
+			byName[miss.Event], names = name, append(names, name)
+		}
+		name.Events++
+		if miss.Pruned {
+			name.Pruned++
+		}
+		name.Since, first = clock.EarliestSet(name.Since, miss.RecordedAt), clock.EarliestSet(first, miss.RecordedAt)
+		if all.Partial { // its first event may be among those that were not read
+			name.Since = first
+		}
+	}
+	return names
 }
 
 // Exposed names the receivers with targets that can miss the events of another service unnoticed. Relays cannot

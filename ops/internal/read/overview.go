@@ -53,6 +53,8 @@ type Overview struct {
 	Lost      []store.Process // ended in the last hour without a stop
 	Pauses    []store.Pause   // of lanes and receivers
 	Lanes     []*Lane         // of the declarations and the running processes, by name
+
+	keyless map[string]int // the sums of store.QueueState.Keyless of the running workers
 }
 
 // Lane is the state of one lane.
@@ -79,7 +81,7 @@ func OverviewOf(ctx context.Context, st store.Store) (*Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &Overview{At: now}
+	o := &Overview{At: now, keyless: map[string]int{}}
 	foreign := o.addProcesses(processes)
 	registry := st.Info().Registry
 	o.Names = Names{
@@ -95,14 +97,17 @@ func OverviewOf(ctx context.Context, st store.Store) (*Overview, error) {
 // has deleted its row. It returns the lanes in which workers have found foreign messages.
 func (o *Overview) addProcesses(all []store.Process) (foreign []string) {
 	for _, process := range all {
-		var found []string
+		var reported store.QueueState
 		if process.Kind == "worker" && process.Queue != nil {
-			found = process.Queue.Foreign
+			reported = *process.Queue
 			process.Queue = nil
 		}
 		switch age := o.Age(process.SeenAt); {
 		case age <= heartbeat.Alive:
-			foreign = append(foreign, found...)
+			foreign = append(foreign, reported.Foreign...)
+			for receiver, n := range reported.Keyless {
+				o.keyless[receiver] += n
+			}
 			o.Processes = append(o.Processes, process)
 		case age <= lostFor:
 			o.Lost = append(o.Lost, process)

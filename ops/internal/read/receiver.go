@@ -53,6 +53,7 @@ type Receiver struct {
 	// Only a State has these.
 	Details
 	TaskTypes []taskrows.TypeCount
+	Keyless   int // how many deliveries have run without a key, if these are many and none has one
 }
 
 // Owed returns the number of deliveries that are not settled.

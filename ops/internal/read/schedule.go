@@ -31,7 +31,8 @@ type Schedule struct {
 	OldRelays []string         // fire it, and ignore its pauses and requests
 	DueSince  time.Time        // the first time that has not fired, or the time of a request that waits
 	Failure   string           // why it has not fired or started
-	NoEffect  bool             // it has fired an event without a receiver
+	NoEffect  bool             // its event has no receiver, or OneKey is set
+	OneKey    bool             // it fires nothing, because all its events have the same dedupe key
 }
 
 // Schedules returns the schedules of the store, of running relays and of this program, by name.
@@ -88,7 +89,10 @@ func (o *Overview) schedule(row port.ScheduleRow) Schedule {
 		s.Overdue = o.Age(s.DueSince)
 	}
 	s.Failure = o.whyFailing(s)
-	s.NoEffect = strings.HasPrefix(s.Error, schedule.NoReceiver)
+	if s.OneKey {
+		s.Error = cmp.Or(s.Error, "all its events have the same dedupe key, so it fires nothing")
+	}
+	s.NoEffect = s.OneKey || strings.HasPrefix(s.Error, schedule.NoReceiver)
 	return s
 }
 
@@ -108,6 +112,7 @@ func (o *Overview) declaredSchedule(name string) (s Schedule, running map[string
 		}
 		s.Spec, s.Declared = process.Queue.Schedules[name], true
 		s.Error = cmp.Or(s.Error, process.Queue.ScheduleErrors[name])
+		s.OneKey = s.OneKey || slices.Contains(process.Queue.Deduplicated, name)
 		running[s.Spec] = true
 		relays = append(relays, phrase.ProcessName(process.ID))
 		if !ObeysPauses(process) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
@@ -45,7 +46,7 @@ func StateOf(ctx context.Context, st store.Store, queue backend.TaskBackend) (*S
 	s := &State{Backlog: *backlog, Differences: backlog.differences(), ScheduleTable: port.Of(st).ScheduleTableName()}
 	for _, step := range []func(context.Context, store.Store) error{
 		s.readDatabase, s.readTaskTypes, s.readDetails, s.readFiredAhead, s.readUsualHours, s.readChangedLimits,
-		s.readMisses,
+		s.readMisses, s.readKeyless,
 	} {
 		if err := step(ctx, st); err != nil {
 			return nil, err
@@ -99,6 +100,21 @@ func (s *State) readTaskTypes(ctx context.Context, st store.Store) error {
 	for _, count := range counts {
 		r := s.Receiver(count.Receiver)
 		r.TaskTypes = append(r.TaskTypes, count)
+	}
+	return nil
+}
+
+// readKeyless finds the key functions that return no key. An empty key can be right for some events, and a worker has
+// seen only those since its start. So one key among the receiver's newest deliveries shows that the function works.
+func (s *State) readKeyless(ctx context.Context, st store.Store) error {
+	for _, r := range Where(s.Receivers, func(r *Receiver) bool { return s.keyless[r.Key] >= heartbeat.ManyKeyless }) {
+		rows, err := st.Deliveries(ctx, store.Filter{Receiver: r.Key, Limit: PageSize})
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(rows, func(row store.Delivery) bool { return row.Target != "" }) {
+			r.Keyless = s.keyless[r.Key]
+		}
 	}
 	return nil
 }

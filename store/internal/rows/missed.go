@@ -120,10 +120,9 @@ func (t MissTables) Confirm(ctx context.Context, receivers []string) error {
 func (t MissTables) Read(ctx context.Context, receiver string, names []string, n int) ([]port.Miss, error) {
 	read := func(r scan.Row, miss *port.Miss) error {
 		var kind string
-		var pruned bool
-		err := r.Scan(&kind, &miss.EventID, &miss.Event, scan.Time(&miss.RecordedAt), &pruned)
+		err := r.Scan(&kind, &miss.EventID, &miss.Event, scan.Time(&miss.RecordedAt), &miss.Pruned)
 		miss.Receiver, miss.Kind = receiver, port.MissKind(kind)
-		if pruned && miss.Kind == port.Missed {
+		if miss.Pruned && miss.Kind == port.Missed {
 			miss.Kind = port.MissedPruned
 		}
 		return err
