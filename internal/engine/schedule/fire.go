@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -132,11 +133,24 @@ const NoReceiver = "no receiver is declared for its event"
 // checkReceivers warns once of an event without a receiver, because its name may be misspelled.
 func (e *entry) checkReceivers(ctx context.Context, event any) {
 	ignored := nameIfIgnored(ctx, e.store.Info().Registry, event)
+	if ignored != "" && e.mayHaveSubscriber(ctx, ignored) {
+		ignored = ""
+	}
 	if ignored != "" && e.ignored == "" {
 		e.log.Warn("schedule fires an event without a receiver: correct its name, or declare a receiver",
 			"event", ignored)
 	}
 	e.ignored = ignored
+}
+
+// mayHaveSubscriber reports whether another program subscribes to an event. After an error it reports true.
+func (e *entry) mayHaveSubscriber(ctx context.Context, event string) bool {
+	var all []port.Subscription
+	err := e.inSlot(ctx, func(ctx context.Context) (err error) {
+		all, err = e.table.Subscriptions(ctx)
+		return err
+	})
+	return err != nil || slices.ContainsFunc(all, func(s port.Subscription) bool { return stored.Includes(s.Events, event) })
 }
 
 // nameIfIgnored returns the name of an event that no receiver accepts, and otherwise "".
@@ -184,7 +198,6 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 			if err != nil || !written || s.at.IsZero() {
 				return err
 			}
-			e.checkReceivers(ctx, event)
 			var firing relayed.Firing
 			if e.table.HasOneWriter() {
 				firing.Deadline = time.Now().Add(relayed.WriteLockFor)
@@ -200,11 +213,14 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 			return port.Of(in).WriteOrder(ctx, e.Name, stored.ScheduleRun, s.row.Run)
 		})
 	})
-	if err == nil && written && !s.at.IsZero() && !s.run {
+	if err != nil || !written || s.at.IsZero() {
+		return written, err
+	}
+	e.checkReceivers(ctx, event)
+	if !s.run {
 		e.checkDedupeKey(ctx, s.at, duplicate)
 	}
 	switch {
-	case err != nil || !written || s.at.IsZero():
 	case duplicate != nil:
 		e.log.Info("schedule fired nothing, because a key of its event is in use", "at", s.at, "reason", duplicate)
 	case s.run:
@@ -214,7 +230,7 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 	default:
 		e.log.Debug("schedule fired", "at", s.at)
 	}
-	return written, err
+	return true, nil
 }
 
 func fireIn(ctx context.Context, tx any, in store.Store, event any, at time.Time) error {

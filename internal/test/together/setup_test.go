@@ -1,0 +1,246 @@
+package together
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+)
+
+type clockStore interface {
+	store.Store
+	SetClockOffset(time.Duration)
+}
+
+// shop is one database.
+type shop struct {
+	*testing.T
+	openStore func(*waybill.Registry) clockStore
+	tool      store.Store         // declares nothing
+	queue     backend.TaskBackend // of all services; nil gives each its own
+	logger    *slog.Logger
+	log       *logtest.Log
+	stores    []clockStore
+	offset    time.Duration
+
+	mu   sync.Mutex
+	runs []string
+}
+
+var byAnn = ops.Action{By: "ann", Reason: "test"}
+
+func onBoth(t *testing.T, test func(*shop)) {
+	t.Parallel()
+	run := func(t *testing.T, open func(*waybill.Registry) clockStore) {
+		s := &shop{T: t, openStore: open}
+		s.logger, s.log = logtest.New()
+		s.tool = s.open()
+		test(s)
+	}
+	t.Run("sqlite", func(t *testing.T) {
+		t.Parallel()
+		path := filepath.Join(t.TempDir(), "shop.db")
+		run(t, func(reg *waybill.Registry) clockStore { return sqlitetest.File(t, path, reg) })
+	})
+	t.Run("postgres", func(t *testing.T) {
+		t.Parallel()
+		pool := must(pgxpool.New(context.Background(), services.Postgres(t)))(t)
+		t.Cleanup(pool.Close)
+		must(postgres.Migrate(t.Context(), pool))(t)
+		run(t, func(reg *waybill.Registry) clockStore {
+			options := postgres.Options{Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}
+			return must(postgres.Open(t.Context(), pool, reg, options))(t)
+		})
+	})
+}
+
+func must[T any](value T, err error) func(testing.TB) T {
+	return func(t testing.TB) T {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return value
+	}
+}
+
+// job is the payload of all events. The job "a1" has the key "a".
+type job struct{ Name string }
+
+func (j job) key() string { return strings.TrimRight(j.Name, "0123456789") }
+
+func jobOf(event *waybill.Event) (j job) {
+	_ = json.Unmarshal(event.Payload, &j) // eventOf has written it
+	return j
+}
+
+func eventOf(event, name string) waybill.Event {
+	return waybill.Event{Name: event, Payload: fmt.Appendf(nil, `{"Name":%q}`, name)}
+}
+
+type declaration = func(*waybill.Registry)
+
+type option = func(*waybill.Receiver)
+
+// receiver has its own lane, and records its runs.
+func (s *shop) receiver(key, events string, options ...option) declaration {
+	r := waybill.Receiver{Key: key, Events: strings.Fields(events), Options: waybill.Options{Lane: key}}
+	r.Run = func(_ context.Context, d *waybill.Delivery) error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.runs = append(s.runs, jobOf(d.Event).Name)
+		return nil
+	}
+	for _, change := range options {
+		change(&r)
+	}
+	return func(reg *waybill.Registry) { reg.Add(r) }
+}
+
+func subscribes(r *waybill.Receiver) { r.Subscribe = true }
+
+func inLane(lane string) option { return func(r *waybill.Receiver) { r.Lane = lane } }
+
+func withFlow(flow waybill.Flow) option {
+	flow.Key = waybill.KeyOf(job.key)
+	return func(r *waybill.Receiver) { r.Flow = &flow }
+}
+
+// withTargets gives a job its key as the target. A job without a key has none.
+func withTargets(r *waybill.Receiver) {
+	r.Targets = func(_ context.Context, e *waybill.Event) ([]waybill.Target, error) {
+		if key := jobOf(e).key(); key != "" {
+			return []waybill.Target{{Name: key}}, nil
+		}
+		return nil, nil
+	}
+}
+
+func (s *shop) open(declared ...declaration) store.Store {
+	reg := waybill.NewRegistry()
+	for _, declare := range declared {
+		declare(reg)
+	}
+	st := s.openStore(reg)
+	st.SetClockOffset(s.offset)
+	s.stores = append(s.stores, st)
+	return st
+}
+
+// start runs a service, and returns when its worker and all its relays have a heartbeat.
+func (s *shop) start(declared ...declaration) (st store.Store, stop func()) {
+	st, queue := s.open(declared...), s.queue
+	if queue == nil {
+		queue = local.New()
+	}
+	before := len(must(s.tool.Processes(s.Context()))(s))
+	ctx, cancel := context.WithCancel(s.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		err := bridge.Run(ctx, st, queue, bridge.Options{Poll: 20 * time.Millisecond, Logger: s.logger})
+		if err != nil && ctx.Err() == nil {
+			s.Error(err)
+		}
+	})
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	s.Cleanup(stop)
+	poll.Until(s, "the service runs", func() bool {
+		return len(must(s.tool.Processes(s.Context()))(s)) > before+len(st.Info().Registry.Lanes())
+	})
+	return st, stop
+}
+
+// advance moves the clocks of all programs, and returns when those that ran have a new heartbeat.
+func (s *shop) advance(by time.Duration) {
+	running := len(s.status().Processes)
+	s.offset += by
+	for _, st := range s.stores {
+		st.SetClockOffset(s.offset)
+	}
+	poll.Until(s, "new heartbeats", func() bool { return len(s.status().Processes) == running })
+}
+
+func (s *shop) fire(st store.Store, event string, names ...string) {
+	s.Helper()
+	for _, name := range names {
+		must(st.FireAll(s.Context(), eventOf(event, name)))(s)
+	}
+}
+
+func (s *shop) seen() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.runs)
+}
+
+// awaitRuns waits until receivers have seen exactly these jobs, in any order, and no run is in progress.
+func (s *shop) awaitRuns(names ...string) {
+	s.Helper()
+	slices.Sort(names)
+	poll.Until(s, fmt.Sprint("the runs ", names), func() bool {
+		return slices.Equal(slices.Sorted(slices.Values(s.seen())), names) && len(s.deliveries(waybill.Running)) == 0
+	})
+}
+
+func (s *shop) deliveries(status waybill.Status) []store.Delivery {
+	return must(s.tool.Deliveries(s.Context(), store.Filter{Status: status}))(s)
+}
+
+// status also asks for the next heartbeats.
+func (s *shop) status() *ops.Report {
+	for _, st := range s.stores {
+		heartbeat.Soon(st)
+	}
+	return must(ops.Status(s.Context(), s.tool, nil))(s)
+}
+
+// problems has a line for each problem. Each open transaction seems old after advance, so that kind is left out.
+func (s *shop) problems() (texts string) {
+	for _, p := range s.status().Problems {
+		if p.Kind != "old_transaction" {
+			texts += fmt.Sprintf("%s: %s $ %s\n", p.Kind, strings.ReplaceAll(p.Text, "\n", "; "), p.Fix)
+		}
+	}
+	return texts
+}
+
+// wantHealthy also fails after an error in the log.
+func (s *shop) wantHealthy() {
+	s.Helper()
+	if problems := s.problems(); problems != "" {
+		s.Errorf("the status has problems:\n%s", problems)
+	}
+	s.log.Want(s.T, 0, "level=ERROR")
+}
+
+func (s *shop) wantProblem(parts ...string) {
+	s.Helper()
+	problems := s.problems()
+	if strings.Count(problems, "\n") != 1 || slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(problems, p) }) {
+		s.Errorf("want one problem with %q, got:\n%s", parts, problems)
+	}
+}
