@@ -48,6 +48,8 @@ type Checker struct {
 	horizon horizon
 	ahead   int64 // the events up to this id were checked beyond the horizon
 
+	formerUntil int64 // the watches keep dropped names until they have passed this event; 0 if there are none
+
 	clearing     string // the receiver at which clearReplayed continues
 	clearedUntil int64
 }
@@ -124,7 +126,7 @@ func (c *Checker) pass(ctx context.Context) (done bool, err error) {
 	if err := c.horizon.move(ctx, tables); err != nil {
 		return false, err
 	}
-	done = c.horizon.complete >= c.horizon.newest
+	done = true
 	for _, group := range byPosition(watches) {
 		reached, err := c.advance(ctx, tables, group)
 		if err != nil {
@@ -132,12 +134,17 @@ func (c *Checker) pass(ctx context.Context) (done bool, err error) {
 		}
 		done = done && reached
 	}
+	if done && c.formerUntil > 0 && c.horizon.complete >= c.formerUntil {
+		if err := c.dropFormerNames(ctx, tables, watches); err != nil {
+			return false, err
+		}
+	}
 	if c.horizon.stuck {
 		if err := c.checkAhead(ctx, tables, watches); err != nil {
 			return false, err
 		}
 	}
-	return done, c.tendMisses(ctx, tables)
+	return done && c.horizon.complete >= c.horizon.newest, c.tendMisses(ctx, tables)
 }
 
 // byPosition groups watches, so that one read serves all that have come equally far.

@@ -76,6 +76,9 @@ func (c *Checker) addWatches(ctx context.Context, tables port.MissTables) error 
 		if err != nil {
 			return err
 		}
+		if err := c.keepFormerNames(ctx, tables, watches, firing.Newest); err != nil {
+			return err
+		}
 		if err := tables.AddWatches(ctx, watches, firing.Newest); err != nil {
 			return err
 		}
@@ -84,6 +87,31 @@ func (c *Checker) addWatches(ctx context.Context, tables port.MissTables) error 
 		c.stages[name] = added
 	}
 	return nil
+}
+
+// keepFormerNames adds the names that this release has dropped to its watches, because events from before its start
+// can have their delivery under such a name. dropFormerNames removes them when those events are checked.
+func (c *Checker) keepFormerNames(ctx context.Context, tables port.MissTables, own []port.Watch, newest int64) error {
+	all, err := tables.Watches(ctx)
+	for i, watch := range own {
+		for _, old := range all {
+			if old.Receiver == watch.Receiver && old.Checked < newest && len(old.Names) > len(watch.Names) {
+				own[i].Names, c.formerUntil = old.Names, newest
+			}
+		}
+	}
+	return err
+}
+
+func (c *Checker) dropFormerNames(ctx context.Context, tables port.MissTables, own []port.Watch) error {
+	for i, watch := range own {
+		own[i].Names = c.registry.Keys(watch.Receiver)
+	}
+	err := tables.AddWatches(ctx, own, c.formerUntil)
+	if err == nil {
+		c.formerUntil = 0
+	}
+	return err
 }
 
 // starting returns the receivers that need their watches. A subscriber starts with its subscription, which only a

@@ -31,6 +31,7 @@ type failedNote struct {
 	err      error
 	inPlace  bool          // later notes wait for it
 	wait     time.Duration // until its next try; 0 in place
+	foreign  bool          // only another release declares its event, which is normal in a deploy
 	unwanted bool          // no running release declares its event
 }
 
@@ -55,6 +56,7 @@ func (b *NoteBatch) undeclared(note OwedNote, event *waybill.Event) (failure fai
 			case lackedSince.IsZero() || lacked < shortPatience:
 				failure = b.fail(note, err, longPatience)
 				failure.wait = min(failure.wait, shortPatience/4) // so that it is unwanted before the status reports it
+				failure.foreign = true
 				return failure
 			default:
 				failure = failedNote{OwedNote: note, err: err, wait: max(lackedFor-lacked, time.Hour), unwanted: true}
@@ -73,7 +75,7 @@ func (b *NoteBatch) postpone(ctx context.Context, planned port.Planned, failed [
 		switch {
 		case note.inPlace && planned.Blocked == nil:
 			planned.Waits, planned.Blocked = true, err
-		case !note.inPlace && !note.unwanted:
+		case !note.inPlace && !note.foreign && !note.unwanted:
 			planned.Failed = append(planned.Failed, err)
 		}
 		if note.inPlace && note.attempts >= triesInPlace {
