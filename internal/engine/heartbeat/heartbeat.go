@@ -1,5 +1,5 @@
 // Package heartbeat writes the rows of relays and workers in the process table. It also
-// warns when processes of one namespace declare different receivers.
+// warns when two services use one name for their subscribers.
 package heartbeat
 
 import (
@@ -29,6 +29,9 @@ const (
 	stopTimeout = time.Second     // a stop must not wait long for a broken database
 	compareEach = 6               // heartbeats between two comparisons, which read all rows
 )
+
+// Alive is how long a process counts as running after a heartbeat.
+const Alive = 3 * interval
 
 // Start writes the row of a process now and every 10 s, until stop is called. It only logs
 // failures. The rows of one store are written together.
@@ -134,16 +137,12 @@ type writer struct {
 	heartbeats []*heartbeat
 
 	failing bool
-	compare comparison
 }
 
 var writers perstore.Values[*writer]
 
 func startWriter(st store.Store) *writer {
-	w := &writer{
-		store: st, port: port.Of(st), added: clock.NewSignal(), writing: make(chan struct{}, 1),
-		compare: comparison{logged: map[string]time.Time{}},
-	}
+	w := &writer{store: st, port: port.Of(st), added: clock.NewSignal(), writing: make(chan struct{}, 1)}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { w.run(ctx) })
@@ -227,7 +226,6 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 	}
 	all, err := w.store.Processes(ctx)
 	if err == nil {
-		w.compare.check(ctx, w.port, heartbeats[0].log, own[0].ID, all)
 		for i, h := range heartbeats {
 			h.checkNames(own[i].ID, all)
 		}

@@ -98,13 +98,6 @@ func setup(t *testing.T) *testBundle {
 	return bundle
 }
 
-// other writes the row of another process every 10 s, for the time lasts.
-func (b *testBundle) other(lasts time.Duration, receivers ...string) {
-	for end := time.Now().Add(lasts); time.Now().Before(end); time.Sleep(interval) {
-		b.store.Heartbeat(context.Background(), store.Process{ID: "other", Receivers: receivers})
-	}
-}
-
 func TestHeartbeatsEndWithStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bundle := setup(t)
@@ -148,33 +141,4 @@ func TestStopWhileDatabaseHangs(t *testing.T) {
 			t.Errorf("the stop took %s, want at most %s", took, stopTimeout)
 		}
 	})
-}
-
-func TestDifferentReceiversAreReported(t *testing.T) {
-	for _, test := range []struct {
-		name           string
-		receivers      []string
-		lasts          time.Duration
-		warnings, errs int
-	}{
-		{"same receivers", []string{"b", "a"}, time.Hour, 0, 0},
-		{"one more, during a deployment", []string{"a", "b", "c"}, 9 * time.Minute, 0, 0},
-		{"one more, for half an hour", []string{"a", "b", "c"}, 30 * time.Minute, 1, 0},
-		{"one more, for two hours", []string{"a", "b", "c"}, 125 * time.Minute, 2, 0},
-		{"one more, of an outbox", []string{"a", "b", "waybill.rabbitmq"}, 30 * time.Minute, 0, 0},
-		{"none in common", []string{"x", "y"}, time.Minute, 0, 1},
-		{"none declared", nil, 30 * time.Minute, 1, 0},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				bundle := setup(t)
-				stop := bundle.start("me")
-				bundle.other(test.lasts, test.receivers...)
-				time.Sleep(20 * time.Minute) // the other process has ended
-				stop()
-				bundle.log.Want(t, test.warnings, "level=WARN", "process=me", "other_process=other", "only_there=")
-				bundle.log.Want(t, test.errs, "level=ERROR", "process=me", "other_process=other", "only_here=\"[a b]\"", "only_there=\"[x y]\"")
-			})
-		})
-	}
 }

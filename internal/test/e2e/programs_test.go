@@ -9,11 +9,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/process"
 )
 
-// Log messages of processes that share a namespace with another program.
-const (
-	notDeclared = "receiver is not declared in this worker, row released"
-	twoPrograms = "two programs use the same namespace: declare all receivers in both"
-)
+const notDeclared = "receiver is not declared in this worker, row released"
 
 // Two programs with different receivers share a database and a Redis. They must not affect
 // each other.
@@ -36,23 +32,12 @@ func TestNamespacesAreSeparate(t *testing.T) {
 		if deliveries, repeated := to.counts(); deliveries != events || repeated != 0 {
 			t.Errorf("%s got %d deliveries and %d repeated requests, want %d and 0", name, deliveries, repeated, events)
 		}
-		for _, text := range []string{"refused", notDeclared, twoPrograms} {
+		for _, text := range []string{"refused", notDeclared} {
 			if log := running[name].Log(); strings.Contains(log, text) {
 				t.Errorf("%s has logged %q:\n%s", name, text, log)
 			}
 		}
 	}
-}
-
-func TestTwoProgramsInOneNamespace(t *testing.T) {
-	t.Parallel()
-	b := setup(t, long, long)
-	b.start("worker")
-	b.await("the heartbeat of the worker", `SELECT FROM waybill.process`)
-	other := b.start("bridge", "relay", "--receivers", b.file("receivers: [{key: other, event: '*', exec: ['true']}]"))
-	poll.Until(t, "an error in the log", func() bool {
-		return strings.Contains(other.Log(), `"level":"ERROR","msg":"`+twoPrograms)
-	})
 }
 
 // A worker of an older release does not declare the receiver reserve. It must release these
