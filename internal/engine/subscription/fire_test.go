@@ -130,7 +130,7 @@ func TestTwoReleasesAlternate(t *testing.T) {
 		b.start(b.crm(both))
 		older := b.start(b.crm())
 		must(b.api.FireAll(b.Context(), raw("job.new", "new"), raw("job", "known")))(b.T)
-		b.equal("failed notes", len(b.plan(older)), 1)
+		b.equal("failed notes", len(b.plan(older)), 0)
 		b.equal("runs", sorted(b.deliver(b.start(b.crm(both)))), []string{"known", "new"})
 
 		// After a day with only the older release, the event is no longer subscribed.
