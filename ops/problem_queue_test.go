@@ -42,7 +42,7 @@ func (reportingQueue) Consume(ctx context.Context, _ string, _ int, _ backend.Ha
 func TestForeignMessagesThatWorkersReport(t *testing.T) {
 	t.Parallel()
 	statusTest(t, func(b *testBundle) {
-		w, err := worker.New(worker.Config{Store: b.Store, Backend: reportingQueue{}, Lanes: []string{"default"}})
+		w, err := worker.New(worker.Config{Store: b.Store, Backend: reportingQueue{}, Lanes: []string{"mail-lane"}})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func TestForeignMessagesThatWorkersReport(t *testing.T) {
 		ended := make(chan error)
 		go func() { ended <- w.Run(ctx) }()
 		time.Sleep(15 * time.Second)
-		if p := b.status().Problems; len(p) != 1 || p[0].Kind != "foreign_messages" || p[0].Lane != "default" {
+		if p := b.status().Problems; len(p) != 1 || p[0].Kind != "foreign_messages" || p[0].Lane != "mail-lane" {
 			b.Errorf("problems: %+v", p)
 		}
 		time.Sleep(time.Minute)
