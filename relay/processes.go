@@ -11,7 +11,9 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -43,6 +45,12 @@ func (r *Relay) process() store.Process {
 		state.Receivers = append(state.Receivers, receiver.Key)
 		if receiver.Targets != nil {
 			state.Keyed = append(state.Keyed, receiver.Key)
+		}
+		if !missed.Detectable(receiver) && !receiver.Subscribe && !stored.OfOutbox(receiver.Key) {
+			if state.Unchecked == nil {
+				state.Unchecked = map[string][]string{}
+			}
+			state.Unchecked[receiver.Key] = append([]string{receiver.Event}, receiver.Events...)
 		}
 		if key := receiver.RenamedTo(); key != "" {
 			if state.Renamed == nil {

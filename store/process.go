@@ -48,6 +48,8 @@ type QueueState struct {
 	Pauses bool `json:"pauses,omitempty"`
 	// Keyed are those of Receivers whose deliveries have keys. Only a relay with Pauses reports them.
 	Keyed []string `json:"keyed,omitempty"`
+	// Unchecked has the events of each receiver that could miss one unnoticed: it has targets, and does not subscribe.
+	Unchecked map[string][]string `json:"unchecked,omitempty"`
 	// Incoming reports that the relay fires the rows of table incoming. Earlier releases and outboxes do not.
 	Incoming bool `json:"incoming,omitempty"`
 	// Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.
@@ -66,6 +68,8 @@ type QueueState struct {
 	Foreign []string `json:"foreign,omitempty"`
 	// Keyless counts the deliveries of each receiver for which Flow.Key has not yet returned a key in this worker.
 	Keyless map[string]int `json:"keyless,omitempty"`
+	// Undeclared are the receivers that a worker lacks, and for which it got a message in the last minute.
+	Undeclared []string `json:"undeclared,omitempty"`
 }
 
 // NewProcessID is plumbing for this module. It returns the id of a relay or worker: name, or host:pid if that is

@@ -47,7 +47,7 @@ func conceal(st store.Store, texts *concealedTexts) *concealed {
 
 // names are the fields in the results of a store that no payload or header gets into. Keys of maps are names too.
 var names = strings.Fields(`
-	Receiver Receivers Renamed Keyed Idle Lane Lanes Foreign Target Event Events Name UID CorrelationID
+	Receiver Receivers Renamed Keyed Unchecked Undeclared Idle Lane Lanes Foreign Target Event Events Name UID CorrelationID
 	Status Outcome Cause Kind Scope By Reason Omitted Spec Schedules AsynqQueue TaskType TaskID Type
 	Deduplicated Subscribers Program Keyless
 	ID Worker ClaimedBy Version Digest Down Polling Fallback Paused Transaction MissingStandby RowSecurity RowSecurityFix`)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/store"
 )
@@ -107,6 +108,9 @@ func (w *Worker) refused(taken waybill.Taken, took time.Duration) {
 	switch {
 	case taken.Refusal == waybill.RefusedHere && w.registry.Receiver(taken.Row.Receiver) == nil:
 		w.logUnable(log, "receiver is not declared in this worker, row released", taken.Row.Receiver, unableDelay)
+		if w.reports.Undeclared(taken.Row.Receiver) {
+			heartbeat.Soon(w.store)
+		}
 		reason := errors.New("a worker of its lane does not declare the receiver")
 		w.releaseBecause(log, taken.Message, unableDelay, reason)
 	case taken.Refusal == waybill.RefusedHere:

@@ -10,6 +10,11 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
+const (
+	patience  = 10 * time.Minute // longest rolling deployment
+	repeatGap = time.Hour        // between two equal log lines
+)
+
 // SharedName is the name of a subscriber that two services use. Each event then reaches only one of them.
 type SharedName struct {
 	Receiver string

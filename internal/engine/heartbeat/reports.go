@@ -13,11 +13,37 @@ import (
 
 // Reports is what only a worker can see: the state of its consumers, and the keys of its deliveries.
 type Reports struct {
-	mu       sync.Mutex
-	until    map[string]time.Time // lanes with messages of other programs
-	fallback string
-	keyless  map[string]int // see store.QueueState
-	keyed    sync.Map       // has the receivers that have had a key
+	mu         sync.Mutex
+	foreign    recent // lanes with messages of other programs
+	undeclared recent // receivers
+	fallback   string
+	keyless    map[string]int // see store.QueueState
+	keyed      sync.Map       // has the receivers that have had a key
+}
+
+// recent has names, each until a time.
+type recent map[string]time.Time
+
+// add keeps a name for a minute longer than held, and reports whether it is new.
+func (r *recent) add(name string, held time.Duration) bool {
+	if *r == nil {
+		*r = recent{}
+	}
+	_, had := (*r)[name]
+	(*r)[name] = time.Now().Add(held + time.Minute)
+	return !had
+}
+
+func (r recent) names() []string {
+	maps.DeleteFunc(r, func(_ string, until time.Time) bool { return time.Now().After(until) })
+	return slices.Sorted(maps.Keys(r))
+}
+
+// Undeclared notes that the worker got a message for a receiver that it lacks. It reports whether that is new.
+func (r *Reports) Undeclared(receiver string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.undeclared.add(receiver, 0)
 }
 
 // Watch returns the context for the Consume of a lane.
@@ -48,10 +74,7 @@ type laneReporter struct {
 func (r laneReporter) Foreign(held time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.until == nil {
-		r.until = map[string]time.Time{}
-	}
-	r.until[r.lane] = time.Now().Add(held + time.Minute)
+	r.foreign.add(r.lane, held)
 }
 
 func (r laneReporter) Fallback(reason error) {
@@ -67,11 +90,11 @@ func (r laneReporter) Fallback(reason error) {
 func (r *Reports) State() *store.QueueState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.until, func(_ string, until time.Time) bool { return time.Now().After(until) })
-	if len(r.until) == 0 && r.fallback == "" && len(r.keyless) == 0 {
+	state := store.QueueState{
+		Foreign: r.foreign.names(), Undeclared: r.undeclared.names(), Fallback: r.fallback, Keyless: maps.Clone(r.keyless),
+	}
+	if len(state.Foreign)+len(state.Undeclared)+len(state.Keyless) == 0 && r.fallback == "" {
 		return nil
 	}
-	return &store.QueueState{
-		Foreign: slices.Sorted(maps.Keys(r.until)), Fallback: r.fallback, Keyless: maps.Clone(r.keyless),
-	}
+	return &state
 }
