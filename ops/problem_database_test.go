@@ -117,7 +117,7 @@ func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
 		contains(b.T, b.problems("schedule_failing"), "the schedule tick is due since", "no running relay declares it")
 
 		relay("without", nil)
-		equal(b, "after its removal", b.problems("schedule_failing"), "")
+		contains(b.T, b.problems("schedule_failing"), "no running relay declares it", "bridge schedules remove tick")
 		b.every("tick", "@every 10s")
 		contains(b.T, b.problems("schedule_failing"), "the schedule tick is due since", "no running relay declares it")
 		b.fireSchedules()

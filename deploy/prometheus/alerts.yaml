@@ -116,7 +116,7 @@ groups:
           description: "{{ $value }} deliveries wait until it is retried or cancelled. `bridge status` names it."
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-key-is-blocked
 
-      # A schedule that an operator has paused, or that was removed from the program, has another state.
+      # A schedule that an operator has paused has another state.
       - alert: WaybillScheduleFailing
         expr: max by (job, schedule) (waybill_schedule_state{state="failing"})
         for: 5m

@@ -184,6 +184,9 @@ func ResumeKey(receiver, target string) string {
 // ResumeSchedule ends the pause of a schedule.
 func ResumeSchedule(name string) string { return Schedules + " resume" + lastArgument(name) }
 
+// RemoveSchedule forgets a schedule that no program declares.
+func RemoveSchedule(name string) string { return Schedules + " remove" + lastArgument(name) }
+
 // TryUnsubscribe says how many events the end of a subscription would drop.
 func TryUnsubscribe(receiver string) string {
 	return "bridge unsubscribe --dry-run" + lastArgument(receiver)

@@ -51,6 +51,15 @@ var ofSchedules = []Incident{{
 	repair: redeploy,
 	Advice: []Advice{{Command: "schedules", Shows: "no running relay declares it"}},
 }, {
+	Kind: problem.ScheduleFailing, Cause: "no program declares it", setups: ordinary,
+	begin: func(s *Shop) {
+		s.startSchedule(-3 * time.Hour)
+		s.relay.Queue.Schedules, s.schedule = nil, ""
+		s.program = s.open(s.Registry())
+	},
+	repair: func(s *Shop) { s.startSchedule(0) },
+	Advice: []Advice{{Command: "schedules remove"}, {Command: "schedules", Shows: "no running relay declares it"}},
+}, {
 	Kind: problem.ScheduleFailing, Cause: "a relay that hangs", setups: nameless,
 	begin:  func(s *Shop) { s.startSchedule(-3 * time.Hour) },
 	Advice: []Advice{{Command: "schedules", Shows: "OVERDUE"}},

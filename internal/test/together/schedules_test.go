@@ -36,3 +36,18 @@ func TestScheduleFiresForASubscriberOfAnotherService(t *testing.T) {
 		s.log.Want(s.T, 0, "without a receiver")
 	})
 }
+
+func TestScheduleOfAServiceThatIsDown(t *testing.T) {
+	onBoth(t, func(s *shop) {
+		s.start(s.receiver("mail", "placed", subscribes))
+		s.startSchedule(s.receiver("report", "due"))()
+		s.wantHealthy()
+		s.advance(3 * time.Hour)
+		s.wantProblem("schedule_failing: the schedule tick is due since", "`bridge schedules remove tick`")
+		if state := s.schedule().State; state != "failing" {
+			s.Errorf("state = %s, want failing", state)
+		}
+		must(ops.RemoveSchedule(s.Context(), s.tool, "tick", byAnn))(s)
+		s.wantHealthy()
+	})
+}

@@ -137,8 +137,8 @@ func (s Schedule) nextAfterPause() time.Time {
 	return s.Next
 }
 
-// whyFailing returns why a schedule has not fired or started, or "". The row of a former schedule stays. So a
-// schedule counts as former if relays run, and neither they nor this program declare it.
+// whyFailing returns why a schedule has not fired or started, or "". A schedule that no relay declares also fails
+// until an operator removes it, because its service can be down while others run.
 func (o *Overview) whyFailing(s Schedule) string {
 	const undeclared = "no running relay declares it"
 	var relays time.Time // since when one runs
@@ -152,7 +152,7 @@ func (o *Overview) whyFailing(s Schedule) string {
 		return phrase.Brief(s.Error)
 	case overdue && s.Relays > 0:
 		return "its relays report no error: restart them"
-	case overdue && (s.Declared || relays.IsZero()):
+	case overdue:
 		return undeclared
 	case s.Next.IsZero() && s.Relays == 0 && o.IsOlder(relays, DeploymentTime):
 		return undeclared
