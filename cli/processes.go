@@ -21,7 +21,8 @@ func (a *app) processesCommand() *cobra.Command {
 		Long: `List the relays and workers, and what differs between them.
 
 RECEIVERS identifies the declared receivers and their options. It is the same for all
-processes that have the same release and the same receivers file.`,
+processes that have the same release and the same receivers file. DIFFERS compares a process
+with those that have a receiver in common with it, and is normal during a deployment.`,
 		Example: "  bridge processes",
 	}, func(cmd *cobra.Command, st store.Store) error {
 		report, err := ops.Status(cmd.Context(), st, nil)

@@ -239,11 +239,10 @@ func footer(report *ops.Report) string {
 	slices.Sort(digests)
 	digests = slices.Compact(digests)
 	parts := []string{plural(len(relays), "relay", "relays") + ", " + plural(workers, "worker", "workers")}
-	switch {
-	case len(digests) == 1:
+	if len(digests) == 1 {
 		parts[0] += ", same receivers (" + printable(digests[0]) + ")"
-	case slices.ContainsFunc(report.Processes, func(p ops.Process) bool { return p.Differs != "" }):
-		parts[0] += ", DIFFERENT RECEIVERS"
+	} else if len(digests) > 1 {
+		parts[0] += fmt.Sprintf(", %d sets of receivers", len(digests))
 	}
 	if slots > 0 {
 		parts = append(parts, fmt.Sprintf("%s, %d busy", plural(slots, "slot", "slots"), min(busy, int64(slots))))

@@ -70,7 +70,7 @@ RECEIVER      LANE  WAITING  SCHEDULED  RUNNING  RETRYING  FAILED  IN/MIN  DONE/
 crm.notify    crm         0          0        1       121     339      60         0   3 min     down
 mail.receipt  -       5,170          2        0         0       0       -       1.2     1 s    3 min
 
-1 relay, 1 worker, DIFFERENT RECEIVERS · 20 slots, 1 busy · 1 queue, 7 messages waiting · database 18 MB, grows 2.6 MB a day
+1 relay, 1 worker, 2 sets of receivers · 20 slots, 1 busy · 1 queue, 7 messages waiting · database 18 MB, grows 2.6 MB a day
 `
 	var out strings.Builder
 	newApp("shop", waybill.NewRegistry()).printReport(&out, incident())

@@ -440,16 +440,6 @@ crm is paused since 2000-01-01 00:00:00 by ann@host: wrong token
 2 deliveries wait, the oldest since 2000-01-01 00:00:00; if the reason is gone:
 $ bridge resume --receiver crm
 `},
-		{"different_receivers", func(b *testBundle) {
-			b.minutes(5, processes(), b.works)
-			next := processes()
-			next[2].Receivers, next[2].Digest, next[2].ID = []string{"crm", "mail", "new"}, "77c0de", "host:3:dd"
-			b.minutes(11, next, b.works)
-		}, `different_receivers 0
-processes declare different receivers since 00:05:00: host:3 adds new
-deploy the same release and receivers file everywhere; this lists them:
-$ bridge processes
-`},
 		{"polling", func(b *testBundle) {
 			running := processes()
 			running[0].Queue.Polling = "listen for notifications: too many connections"

@@ -55,7 +55,7 @@ type Problem struct {
 // Process is a relay or a worker.
 type Process struct {
 	store.Process
-	// Differs says how its receivers differ from those of most running processes.
+	// Differs says how its receivers differ from those of most running processes of its service.
 	Differs string `json:"differs,omitempty"`
 	Lost    bool   `json:"lost,omitempty"` // its heartbeats ended without a stop
 }

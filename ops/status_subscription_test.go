@@ -124,7 +124,7 @@ func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
 		p.wantProblems()
 		equal(p, "runs", p.billed.Load(), int64(2))
 		p.otherRelay("mail")
-		equal(p, "problems if the receivers differ in more than subscribers", len(problemsOf(p.T, p.tool)), 1)
+		p.wantProblems() // another service has a receiver of its own
 	})
 }
 

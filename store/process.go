@@ -61,8 +61,10 @@ type QueueState struct {
 	Subscribers map[string][]string `json:"subscribers,omitempty"`
 	// Program is the path of the main package.
 	Program string `json:"program,omitempty"`
+	// Fired are the events that the process has fired in the last day. Only one of its rows has them.
+	Fired []string `json:"fired,omitempty"`
 
-	// Workers set only Fallback and the following fields.
+	// Workers set only Fallback, Fired and the following fields.
 
 	// Foreign are the lanes in which a worker found messages of another program.
 	Foreign []string `json:"foreign,omitempty"`

@@ -999,7 +999,7 @@ components:
           required: [digest, id, kind, lanes, receivers, running, seen_at, slots, started_at, version]
           properties:
               differs:
-                  description: Differs says how its receivers differ from those of most running processes.
+                  description: Differs says how its receivers differ from those of most running processes of its service.
                   type: string
               digest:
                   description: of the declared receivers and their options
@@ -1571,6 +1571,11 @@ components:
               fallback:
                   description: Fallback is why messages go to the second queue.
                   type: string
+              fired:
+                  description: Fired are the events that the process has fired in the last day. Only one of its rows has them.
+                  type: array
+                  items:
+                      type: string
               flow:
                   description: Flow reports that the relay applies order and limits. Earlier releases ignore them.
                   type: boolean
@@ -1642,6 +1647,18 @@ components:
                       type: array
                       items:
                           type: string
+              unchecked:
+                  description: 'Unchecked has the events of each receiver that could miss one unnoticed: it has targets, and does not subscribe.'
+                  type: object
+                  additionalProperties:
+                      type: array
+                      items:
+                          type: string
+              undeclared:
+                  description: Undeclared are the receivers that a worker lacks, and for which it got a message in the last minute.
+                  type: array
+                  items:
+                      type: string
               waiting:
                   description: how many do
                   type: integer

@@ -198,7 +198,7 @@ var table = []Row{{
 }, {
 	Kind: ScheduleFailing,
 	Meaning: "Relays fail to start a schedule, or fail to fire it for 30 seconds. Or no relay fires it for " +
-		"2 minutes. Or its event has no receiver, or always the same dedupe key.",
+		"2 minutes, until you remove it. Or its event has no receiver, or always the same dedupe key.",
 	Effect:  KeepsState,
 	Remedy:  always("remove the cause, and the latest time fires within about a minute:", command.Schedules),
 	Buttons: showSchedules,
@@ -256,10 +256,11 @@ var table = []Row{{
 	Buttons: showDeliveries,
 }, {
 	Kind: DifferentReceivers,
-	Meaning: "Processes declare different receivers for 10 minutes. Or a receiver with targets runs beside another " +
-		"service, and does not subscribe.",
-	Effect:  KeepsState,
-	Remedy:  always("deploy the same release and receivers file everywhere; this lists them:", command.Processes),
+	Meaning: "Workers that lack a receiver hold up its deliveries. Or a process that lacks a receiver with targets " +
+		"fires its events. Two releases get 10 minutes.",
+	Effect: KeepsState,
+	Remedy: always("give each service its own lane, and deploy the same release in a lane; this lists the processes:",
+		command.Processes),
 	Buttons: noButtons,
 }, {
 	Kind:    ForeignMessages,

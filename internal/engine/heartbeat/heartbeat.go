@@ -149,6 +149,7 @@ func startWriter(st store.Store) *writer {
 	w.stop = func() {
 		cancel()
 		running.Wait()
+		fired.Delete(st.Info().Registry)
 	}
 	return w
 }
@@ -213,6 +214,7 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 		own[i] = h.process()
 		compare = compare || (!h.compared && len(subscribersOf(own[i])) > 0) // the start of a subscriber must warn
 	}
+	addFired(w.store.Info().Registry, &own[0])
 	if err := w.port.Heartbeats(ctx, own); err != nil {
 		return err
 	}

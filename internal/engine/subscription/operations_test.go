@@ -183,31 +183,3 @@ func TestAPausedKeyFollowsARename(t *testing.T) {
 		b.equal("the paused key waits", len(left) == 1 && left[0].Target == "a", true)
 	})
 }
-
-func TestStatusNamesTargetsWithoutSubscribeBesideAnotherService(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
-		hooks := func(subscribe bool) *waybill.Registry {
-			return b.crm(keysAsTargets(nil), func(r *waybill.Receiver) { r.Key, r.Subscribe = "hooks", subscribe })
-		}
-		problems := func(relays int) (texts []string) {
-			var report *ops.Report
-			poll.Until(b.T, "all processes run", func() bool {
-				report = must(ops.Status(b.Context(), b.api, nil))(b.T)
-				return len(slices.DeleteFunc(report.Processes, func(p ops.Process) bool { return p.Queue == nil })) == relays
-			})
-			for _, p := range report.Problems {
-				texts = append(texts, p.Text)
-			}
-			return texts
-		}
-		stop := b.run(b.program(hooks(false)), time.Hour)
-		b.equal("problems of one service", problems(1), []string(nil))
-		b.run(b.program(b.crm()), time.Hour)
-		if got := problems(2); len(got) != 1 || !strings.Contains(got[0], "hooks would miss") {
-			b.Errorf("problems = %q", got)
-		}
-		stop()
-		b.run(b.program(hooks(true)), time.Hour)
-		b.equal("problems with Subscribe", problems(2), []string(nil))
-	})
-}

@@ -13,6 +13,12 @@ func stopAll(s *Shop)    { s.running = nil }
 func stopRelay(s *Shop)  { s.running = []*store.Process{&s.worker} }
 func stopWorker(s *Shop) { s.running = []*store.Process{&s.relay} }
 
+func (s *Shop) startOtherService(reports store.QueueState) {
+	s.running = append(s.running, &store.Process{
+		ID: "host:3:cc", Kind: "worker", Lanes: []string{s.Lane}, Receivers: []string{"other"}, Digest: "c0ffee", Queue: &reports,
+	})
+}
+
 var ofProcesses = []Incident{{
 	Kind: problem.NoRelay, Cause: "nothing runs", setups: ordinary,
 	begin:  fireAgo(time.Minute, stopAll),
@@ -76,9 +82,18 @@ var ofProcesses = []Incident{{
 	repair: func(s *Shop) { s.claim(1) }, // the first claim of the new release writes its rules
 	Advice: []Advice{{Command: "processes", Shows: "host:1"}},
 }, {
-	Kind: problem.DifferentReceivers, Cause: "other options", setups: nameless,
-	begin: func(s *Shop) { s.worker.Digest = "c0ffee" }, repair: redeploy,
-	Advice: []Advice{{Command: "processes", Shows: "other options"}},
+	Kind: problem.DifferentReceivers, Cause: "a shared lane", setups: ordinary,
+	begin:  fireAgo(time.Minute, func(s *Shop) { s.startOtherService(store.QueueState{Undeclared: []string{s.Receiver}}) }),
+	repair: redeploy,
+	Advice: []Advice{{Command: "processes", Shows: "host:3"}},
+}, {
+	Kind: problem.DifferentReceivers, Cause: "events of another service", setups: ordinary,
+	begin: func(s *Shop) {
+		s.relay.Queue.Unchecked = map[string][]string{s.Receiver: {eventName}}
+		s.startOtherService(store.QueueState{Fired: []string{eventName}})
+	},
+	repair: redeploy,
+	Advice: []Advice{{Command: "processes", Shows: "host:3"}},
 }, {
 	Kind: problem.Polling, Cause: "no connection", setups: nameless,
 	begin: func(s *Shop) { s.relay.Queue.Polling = "too many connections" }, repair: redeploy,

@@ -58,7 +58,9 @@ var ofSchedules = []Incident{{
 		s.program = s.open(s.Registry())
 	},
 	repair: func(s *Shop) { s.startSchedule(0) },
-	Advice: []Advice{{Command: "schedules remove"}, {Command: "schedules", Shows: "no running relay declares it"}},
+	Advice: []Advice{
+		{From: "status", Command: "processes", Shows: "host:1"}, {From: "status", Command: "schedules remove"},
+	},
 }, {
 	Kind: problem.ScheduleFailing, Cause: "a relay that hangs", setups: nameless,
 	begin:  func(s *Shop) { s.startSchedule(-3 * time.Hour) },

@@ -2,10 +2,14 @@ package together
 
 import (
 	"fmt"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/store"
 )
 
 // Each program has the default lane, also if all its receivers are in others.
@@ -22,5 +26,44 @@ func TestServiceLeavesTheDefaultLaneToItsUsers(t *testing.T) {
 		s.fire(api, "uploaded", names...)
 		s.awaitRuns(names...)
 		s.log.Want(s.T, 0, "row released")
+	})
+}
+
+// holdUp starts a program with an ordered ledger, and fires until a worker of another program has refused a delivery.
+func (s *shop) holdUp(beside ...declaration) {
+	ledger := s.receiver("ledger", "changed", inLane("shared"), withFlow(waybill.Flow{Ordered: true}))
+	st, _ := s.start(append(beside, ledger)...)
+	for n := range 60 {
+		s.fire(st, "changed", fmt.Sprint("a", n))
+	}
+	poll.Until(s, "a worker has refused a delivery", func() bool {
+		return slices.ContainsFunc(must(s.tool.Processes(s.Context()))(s), func(p store.Process) bool {
+			return p.Queue != nil && len(p.Queue.Undeclared) > 0
+		})
+	})
+}
+
+func TestServicesShareALane(t *testing.T) {
+	onBoth(t, func(s *shop) {
+		s.queue = local.New()
+		_, stop := s.start(s.receiver("mail", "placed", inLane("shared")))
+		s.holdUp()
+		s.advance(20 * time.Second)
+		s.wantProblem("different_receivers: ledger is held up", "the lane shared", "its own lane")
+		stop()
+		s.wantHealthy()
+	})
+}
+
+func TestReleasesShareALane(t *testing.T) {
+	onBoth(t, func(s *shop) {
+		s.queue = local.New()
+		mail := s.receiver("mail", "placed", inLane("shared"))
+		s.start(mail)
+		s.holdUp(mail)
+		s.advance(time.Minute)
+		s.wantHealthy()
+		s.advance(10 * time.Minute)
+		s.wantProblem("different_receivers: ledger is held up", "same release")
 	})
 }

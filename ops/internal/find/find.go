@@ -27,18 +27,19 @@ type Verdict struct {
 // one cause must not look like several. So their order goes from the specific to the general.
 var explainers = []func(s *read.State, open []*read.Receiver) []problem.Finding{
 	noStandby, queueDown, sharedNames, absentSubscribers, unserved, crashing, oldRelays, slotsHeld,
-	silentEndpoints, failing, throttled, stuck, lostMessages, late, refusals, limited, quiet,
+	silentEndpoints, failing, throttled, sharedLanes, stuck, lostMessages, late, refusals, limited, quiet,
 	overdue,
 }
 
 // reporters find the problems that are independent of these causes, and of each other.
 var reporters = []func(s *read.State) []problem.Finding{
 	// Work was dropped, was never created, or waits outside of a receiver's backlog.
-	lostRuns, blocked, failed, missed, unmatched, lateIncoming, failedIncoming, unplanned, stoppedSchedules, firedAhead,
+	lostRuns, blocked, failed, missed, firedElsewhere, unmatched, lateIncoming, failedIncoming, unplanned,
+	stoppedSchedules, firedAhead,
 	// An operator's pause or a subscription is forgotten.
 	forgottenPauses, keyPauses, abandoned,
 	// A part is broken, or is set up in a way that harms deliveries.
-	rowSecurity, ignoredFlows, keyless, fallback, shortLeases, differentReceivers, foreignMessages, polling, oldTransaction,
+	rowSecurity, ignoredFlows, keyless, fallback, shortLeases, foreignMessages, polling, oldTransaction,
 }
 
 // Problems judges a state.
@@ -64,15 +65,7 @@ func Problems(s *read.State) Verdict {
 
 // repeats reports whether a finding only says again what a cause says.
 func (v Verdict) repeats(found problem.Finding) bool {
-	switch found.Kind {
-	case problem.Failed:
-		return v.Causes[found.Receiver()].Kind == problem.Failing
-	case problem.DifferentReceivers:
-		return slices.ContainsFunc(v.Findings, func(f problem.Finding) bool {
-			return f.Kind == problem.Undeclared || f.Kind == problem.SharedName
-		})
-	}
-	return false
+	return found.Kind == problem.Failed && v.Causes[found.Receiver()].Kind == problem.Failing
 }
 
 // about makes a finding the problem of one receiver.

@@ -2,13 +2,8 @@ package find
 
 import (
 	"fmt"
-	"maps"
-	"slices"
-	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/problem"
-	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/ops/internal/read"
 )
@@ -46,38 +41,4 @@ func ignoredFlows(s *read.State) (found []problem.Finding) {
 		}
 	}
 	return found
-}
-
-// differentReceivers finds receivers that another service cannot know. Otherwise it finds processes that declare
-// other receivers than most, for longer than a deployment takes.
-func differentReceivers(s *read.State) []problem.Finding {
-	if exposed := s.Exposed.Receivers; len(exposed) > 0 {
-		return []problem.Finding{{
-			Kind: problem.DifferentReceivers, Receivers: exposed,
-			What: fmt.Sprintf("%s would miss the events that another service fires, such as the incoming rows of %s",
-				phrase.List(exposed), phrase.ProcessName(s.Exposed.Other.ID)),
-			Remedy: problem.Remedy{
-				Advice: "set Subscribe, and replay the events since then; this lists the services:", Command: command.Processes,
-			},
-		}}
-	}
-	began := map[string]time.Time{} // when the first process with a digest started
-	var different []string
-	for _, process := range s.Processes {
-		began[process.Digest] = clock.EarliestSet(began[process.Digest], process.StartedAt)
-		if differs := s.Differences[process.ID]; differs != "" {
-			different = append(different, phrase.ProcessName(process.ID)+" "+differs)
-		}
-	}
-	if len(different) == 0 {
-		return nil
-	}
-	since := clock.Latest(slices.Collect(maps.Values(began))...)
-	if s.Age(since) < read.DeploymentTime {
-		return nil
-	}
-	return []problem.Finding{{
-		Kind: problem.DifferentReceivers, Since: since,
-		What: fmt.Sprintf("processes declare different receivers since %s: %s", s.Clock(since), phrase.List(different)),
-	}}
 }

@@ -46,6 +46,7 @@ func failingSchedules(s *read.State, failing []read.Schedule) problem.Finding {
 	found := problem.Finding{Kind: problem.ScheduleFailing, Since: first.DueSince, What: text, Details: []string{first.Failure}}
 	if !first.Declared {
 		found.Otherwise = "if it is no longer needed, use `" + command.RemoveSchedule(first.Name) + "`"
+		found.Remedy = problem.Remedy{Advice: "start its program; this lists what runs:", Command: command.Processes}
 	}
 	return found
 }

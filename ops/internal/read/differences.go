@@ -7,21 +7,22 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/store"
 )
 
-// differences says how the receivers of each process differ from the usual ones, by id. Only its own program
-// declares a subscriber, so a process that differs only in subscribers is compared with its own kind.
+// differences says how the receivers of each process differ from the usual ones of its service, by id. Only its own
+// program declares a subscriber, so a process that differs only in subscribers is compared with its own kind.
 func (b *Backlog) differences() map[string]string {
 	byID := map[string]string{}
-	usual := b.usual(b.Processes)
 	for _, process := range b.Processes {
+		usual := b.usual(Where(b.Processes, func(p store.Process) bool { return IsSameService(p, process) }))
 		if process.Digest == usual.Digest {
 			continue
 		}
 		var parts []string
-		lacks, adds := heartbeat.Difference(usual.Receivers, process.Receivers)
+		lacks, adds := onlyIn(usual, process), onlyIn(process, usual)
 		if lacks = b.withoutSubscribers(lacks); len(lacks) > 0 {
 			parts = append(parts, "lacks "+phrase.List(lacks))
 		}
@@ -44,9 +45,6 @@ func (b *Backlog) usual(processes []store.Process) store.Process {
 	if len(steady) == 0 {
 		steady = processes
 	}
-	if len(steady) == 0 {
-		return store.Process{}
-	}
 	count := map[string]int{}
 	for _, process := range steady {
 		count[process.Digest]++
@@ -59,9 +57,19 @@ func (b *Backlog) usual(processes []store.Process) store.Process {
 // withReceiversOf returns the running processes that declare the same receivers as one of them.
 func (b *Backlog) withReceiversOf(process store.Process) []store.Process {
 	return Where(b.Processes, func(other store.Process) bool {
-		lacks, adds := heartbeat.Difference(process.Receivers, other.Receivers)
-		return len(lacks)+len(adds) == 0
+		return len(onlyIn(process, other))+len(onlyIn(other, process)) == 0
 	})
+}
+
+// onlyIn returns the receivers of a that b does not declare, except those of outboxes.
+func onlyIn(a, b store.Process) []string {
+	return Where(a.Receivers, func(key string) bool { return !stored.OfOutbox(key) && !slices.Contains(b.Receivers, key) })
+}
+
+// IsSameService reports whether two processes declare the same, or have a receiver in common as two releases do.
+func IsSameService(a, b store.Process) bool {
+	inBoth := func(key string) bool { return !stored.OfOutbox(key) && slices.Contains(b.Receivers, key) }
+	return a.Digest == b.Digest || slices.ContainsFunc(a.Receivers, inBoth)
 }
 
 func (b *Backlog) withoutSubscribers(keys []string) []string {

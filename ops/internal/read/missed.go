@@ -11,7 +11,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -70,7 +69,6 @@ func (s *State) readMisses(ctx context.Context, st store.Store) error {
 	s.Misses = map[string]*Misses{}
 	watched, err := WatchedOf(ctx, st, &s.Overview)
 	if err == nil && watched.Tables != nil {
-		s.Exposed = s.exposed(watched.Watches)
 		err = s.readRecordedMisses(ctx, watched)
 	}
 	if err != nil {
@@ -182,29 +180,4 @@ func (s *State) Unmatched() (names []*UnmatchedName) {
 		}
 	}
 	return names
-}
-
-// Exposed names the receivers with targets that can miss the events of another service unnoticed. Relays cannot
-// check them, because an event may have no targets.
-type Exposed struct {
-	Receivers []string
-	Other     store.Process // a relay of that service
-}
-
-// exposed takes a relay that shares no receiver with theirs for another service, and not another release of the
-// same program.
-func (s *State) exposed(watches []port.Watch) (e Exposed) {
-	relays := Where(s.Processes, func(p store.Process) bool { return p.Queue != nil && p.Queue.Incoming })
-	for _, relay := range relays {
-		shares := func(key string) bool { return slices.Contains(relay.Receivers, key) }
-		i := slices.IndexFunc(relays, func(p store.Process) bool { return !slices.ContainsFunc(p.Receivers, shares) })
-		if keys := s.withoutSubscribers(relay.Queue.Keyed); i >= 0 && len(keys) > 0 {
-			e.Receivers, e.Other = append(e.Receivers, keys...), relays[i]
-		}
-	}
-	e.Receivers = slices.DeleteFunc(SortedSet(e.Receivers), func(key string) bool {
-		isChecked := func(w port.Watch) bool { return w.Kind == port.Missed && slices.Contains(w.Names, key) }
-		return stored.OfOutbox(key) || slices.ContainsFunc(watches, isChecked)
-	})
-	return e
 }

@@ -54,7 +54,7 @@ type Overview struct {
 	Pauses    []store.Pause   // of lanes and receivers
 	Lanes     []*Lane         // of the declarations and the running processes, by name
 
-	keyless map[string]int // the sums of store.QueueState.Keyless of the running workers
+	Reports map[string]store.QueueState // of the running relays and workers, by id
 }
 
 // Lane is the state of one lane.
@@ -81,7 +81,7 @@ func OverviewOf(ctx context.Context, st store.Store) (*Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &Overview{At: now, keyless: map[string]int{}}
+	o := &Overview{At: now, Reports: map[string]store.QueueState{}}
 	foreign := o.addProcesses(processes)
 	registry := st.Info().Registry
 	o.Names = Names{
@@ -97,17 +97,14 @@ func OverviewOf(ctx context.Context, st store.Store) (*Overview, error) {
 // has deleted its row. It returns the lanes in which workers have found foreign messages.
 func (o *Overview) addProcesses(all []store.Process) (foreign []string) {
 	for _, process := range all {
-		var reported store.QueueState
-		if process.Kind == "worker" && process.Queue != nil {
-			reported = *process.Queue
+		reported := *cmp.Or(process.Queue, &store.QueueState{})
+		if process.Kind == "worker" {
 			process.Queue = nil
 		}
 		switch age := o.Age(process.SeenAt); {
 		case age <= heartbeat.Alive:
+			o.Reports[process.ID] = reported
 			foreign = append(foreign, reported.Foreign...)
-			for receiver, n := range reported.Keyless {
-				o.keyless[receiver] += n
-			}
 			o.Processes = append(o.Processes, process)
 		case age <= lostFor:
 			o.Lost = append(o.Lost, process)

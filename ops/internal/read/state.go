@@ -28,7 +28,6 @@ type State struct {
 	Queues        map[string]Queue
 	Differences   map[string]string // by process: how its receivers differ from the usual ones
 	Misses        map[string]*Misses
-	Exposed       Exposed
 }
 
 // Queue is the answer of a lane's queue.
@@ -107,13 +106,20 @@ func (s *State) readTaskTypes(ctx context.Context, st store.Store) error {
 // readKeyless finds the key functions that return no key. An empty key can be right for some events, and a worker has
 // seen only those since its start. So one key among the receiver's newest deliveries shows that the function works.
 func (s *State) readKeyless(ctx context.Context, st store.Store) error {
-	for _, r := range Where(s.Receivers, func(r *Receiver) bool { return s.keyless[r.Key] >= heartbeat.ManyKeyless }) {
+	for _, r := range s.Receivers {
+		keyless := 0
+		for _, reported := range s.Reports {
+			keyless += reported.Keyless[r.Key]
+		}
+		if keyless < heartbeat.ManyKeyless {
+			continue
+		}
 		rows, err := st.Deliveries(ctx, store.Filter{Receiver: r.Key, Limit: PageSize})
 		if err != nil {
 			return err
 		}
 		if !slices.ContainsFunc(rows, func(row store.Delivery) bool { return row.Target != "" }) {
-			r.Keyless = s.keyless[r.Key]
+			r.Keyless = keyless
 		}
 	}
 	return nil
