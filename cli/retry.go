@@ -31,6 +31,9 @@ status. It takes a task that was deleted in Asynq only by its id.
 A delivery that is scheduled for later keeps its time, also if it was cancelled. With
 --early or --status scheduled it is due now.
 
+With --lost it frees the runs of killed workers, which otherwise wait for the end of their
+leases. A worker that is only cut off from the database could still be running them.
+
 With --wait it sends only one delivery, the oldest that waits or has failed, and prints the
 answer. This shows whether a destination works again.`,
 		Example: `  bridge retry --receiver crm.notify --since 06:33 --rate 20/s
@@ -65,6 +68,7 @@ answer. This shows whether a destination works again.`,
 	flags.BoolVar(&r.wait, "wait", false, "send one delivery and print the answer of the destination")
 	flags.DurationVar(&r.timeout, "timeout", r.timeout, "how long --wait waits for the answer")
 	flags.BoolVar(&r.Early, "early", false, "also take deliveries that are scheduled for later, and make them due now")
+	flags.BoolVar(&r.Lost, "lost", false, "take only the runs of workers that have stopped their heartbeats")
 	r.addFlags(cmd, "deliveries")
 	return cmd
 }
@@ -83,9 +87,11 @@ func (r *retry) check(args []string) error {
 	switch {
 	case r.wait && (len(ids) > 1 || r.DryRun):
 		return usagef("--wait sends one delivery: omit the other ids and --dry-run")
+	case r.Lost && (r.wait || r.Waiting || r.Early):
+		return usagef("--lost takes only the runs of killed workers: omit --wait, --now and --early")
 	case r.timeout <= 0:
 		return usagef("--timeout %s: use a time above 0", r.timeout)
-	case len(ids) == 0 && reflect.ValueOf(r.filter).IsZero():
+	case len(ids) == 0 && !r.Lost && reflect.ValueOf(r.filter).IsZero():
 		return usagef("name deliveries, or select them with --receiver, --event, --error, --since, --target or --status")
 	}
 	return nil
@@ -97,11 +103,22 @@ func (r *retry) run(cmd *cobra.Command) error {
 		return fmt.Sprintf("%s deliveries%s will be sent again, the oldest first%s",
 			rows, ofReceiver(r.filter.Receiver), r.alsoEarly())
 	}
+	if r.Lost {
+		r.question = func(rows string) string {
+			return fmt.Sprintf("%s lost runs%s will start again; a worker that is only cut off could still be running them",
+				rows, ofReceiver(r.filter.Receiver))
+		}
+	}
 	r.change = r.retry
 	retried, err := r.action.run(cmd)
 	switch {
 	case err != nil:
 		return err
+	case r.Lost && retried == 0:
+		fmt.Fprintln(cmd.OutOrStdout(), "a run counts as lost after its worker has sent no heartbeat for 30 seconds")
+		return nil
+	case r.Lost:
+		fmt.Fprintln(cmd.OutOrStdout(), "a worker that is only cut off could still be running them")
 	case r.filter.IDs != nil:
 		if err := explainDeliveries(cmd, r.store, r.filter.IDs, retried); err != nil || retried >= len(r.filter.IDs) {
 			return err

@@ -20,13 +20,14 @@ type Action struct {
 	Waiting bool    // Retry without a status: also take pending deliveries that wait for their next attempt
 	Failed  bool    // Cancel without a status: also dismiss failed deliveries
 	Early   bool    // Retry, Replay and Attempt: make scheduled deliveries due now
+	Lost    bool    // Retry: take only the runs of workers that have stopped their heartbeats
 	Set     *Set    // optional: change only what a dry run has announced
 }
 
 func (a Action) internal() act.Action {
 	return act.Action{
 		By: a.By, Reason: a.Reason, DryRun: a.DryRun, Rate: a.Rate, Waiting: a.Waiting, Failed: a.Failed, Early: a.Early,
-		Set: (*act.Set)(a.Set),
+		Lost: a.Lost, Set: (*act.Set)(a.Set),
 	}
 }
 
@@ -49,10 +50,13 @@ func ParseSet(text string) (*Set, error) {
 
 // Retry sends deliveries again, the oldest first, and returns how many. Without a status in
 // the filter it takes the failed ones, which get all their attempts again. With status
-// pending it ends backoffs. Without a limit it takes all that match now.
+// pending it ends backoffs, and the deferrals of their keys. Without a limit it takes all that match now.
 //
 // A due time that is still ahead stays. With action.Early such deliveries are due now, also pending ones.
 // It takes a deleted Asynq task only if the filter has its id.
+//
+// With action.Lost it ends the leases of a killed worker's runs, so that relays send them again. The filter may then
+// be empty. A worker that is only cut off from the database could still be running them.
 //
 // It returns the number also beside an error.
 func Retry(ctx context.Context, st store.Store, filter store.Filter, action Action) (retried int, err error) {

@@ -10,20 +10,25 @@
 //
 // To make a change part of your own transaction, pass the result of the store's method WithTx as the store.
 //
+// A request that cannot be carried out as it is returns an [InputError] or a [NotFoundError].
+//
 // # Plumbing
 //
-// [Clock], [Span], [Bytes], [Brief], [ProcessName] and [UnknownLane] write the texts of the
-// commands and the dashboard. They are exported for these packages, and their wording can change.
+// Names that are marked as plumbing are exported only for the commands and the dashboard. They stay, but the
+// wording of their texts can change.
 //
-// # Source files
+// # Source
 //
-// The prefix of a file says what its functions do:
+// This package has the public types. The work is done below ops/internal, where imports point only downwards:
 //
-//	status_*    Status reads the state of receivers, lanes and processes into a Report
-//	forecast*   when a backlog will be done
-//	problem_*   the rules that find problems in a Report; problem.go has their order
-//	show_*      functions that only read, such as List, Delivery and Errors
-//	action_*    functions that change something, and record who did it
+//	act     changes something, and records who did it
+//	show    the queries of commands and pages, such as the reason why a delivery waits
+//	find    judges a state; outcome.go has the rule of OK, and find.go lists the causes
+//	read    reads the store into a value that does not change afterwards
+//	phrase  texts that several of them need
+//
+// A new kind of problem needs a function in package find, a row in the table of internal/advice/problem, and an
+// incident in internal/test/incidents.
 //
 // [cli]: https://pkg.go.dev/github.com/waybill-go/waybill/cli
 // [web]: https://pkg.go.dev/github.com/waybill-go/waybill/web

@@ -29,15 +29,12 @@ type burst struct {
 
 func TestForecastsOfABurst(t *testing.T) {
 	t.Parallel()
-	checkBursts(t, map[string]burst{
-		"one lane":  {events: 800, runs: [2]time.Duration{time.Second / 2, 1100 * time.Millisecond}},
-		"two lanes": {events: 900, runs: [2]time.Duration{time.Second / 2, 1100 * time.Millisecond}, lanes: [2]string{"a", "b"}},
-		"arrivals":  {events: 500, runs: [2]time.Duration{time.Second, 1100 * time.Millisecond}, every: 300 * time.Millisecond},
-	})
-}
-
-func checkBursts(t *testing.T, bursts map[string]burst) {
-	for name, burst := range bursts {
+	runs := [2]time.Duration{3 * time.Second, 4 * time.Second}
+	for name, burst := range map[string]burst{
+		"one lane":  {events: 800, runs: runs},
+		"two lanes": {events: 800, runs: [2]time.Duration{runs[1], runs[1]}, lanes: [2]string{"a", "b"}},
+		"arrivals":  {events: 600, runs: runs, every: time.Second},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, burst.check)
@@ -45,7 +42,8 @@ func checkBursts(t *testing.T, bursts map[string]burst) {
 	}
 }
 
-// check compares the forecasts of real relays and workers with the time that they then need.
+// check compares the forecasts of real relays and workers with the time that they then need. They are rough until
+// relays have counted the backlog in two later minutes, and they ignore arrivals once it is shorter than a minute.
 func (b burst) check(t *testing.T) {
 	st := b.start(t)
 	time.Sleep(67 * time.Second)
@@ -80,16 +78,16 @@ func (b burst) check(t *testing.T) {
 			if left < max(15*time.Second, 5*b.runs[1]) { // single runs decide the end
 				continue
 			}
-			if receiver.State == store.SlotsHeld { // it replaces the forecast while a worker pauses the receiver
-				continue
+			off, allowed := math.Abs(math.Log(receiver.DoneIn/left.Seconds())), math.Log(2.5)
+			if report.At.Sub(began) >= 2*time.Minute && float64(receiver.Owed()) > 1.1*receiver.DonePerMinute {
+				compared, worst, allowed = compared+1, max(worst, off), math.Log(1.25)
 			}
-			off := math.Abs(receiver.DoneIn/left.Seconds() - 1)
-			if compared, worst = compared+1, max(worst, off); off > 0.25 {
+			if off > allowed || !report.OK {
 				t.Errorf("after %s, %s is done in %.0f s (state %q), want %s", report.At.Sub(began), receiver.Key, receiver.DoneIn, receiver.State, left)
 			}
 		}
 	}
-	t.Logf("%d forecasts, the worst is %.0f %% off", compared, 100*worst)
+	t.Logf("%d forecasts, the worst is %.0f %% off", compared, 100*math.Expm1(worst))
 	if compared < 4 {
 		t.Errorf("only %d forecasts were compared", compared)
 	}
@@ -127,7 +125,7 @@ func (b burst) start(t *testing.T) store.Store {
 type slowClaims struct{ store.Store }
 
 func (s slowClaims) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
-	time.Sleep(50 * time.Millisecond)
+	time.Sleep(250 * time.Millisecond)
 	return s.Store.Claim(ctx, request)
 }
 

@@ -114,6 +114,7 @@ paths:
       - {$ref: "#/components/parameters/limit"}
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/now"}
+      - {$ref: "#/components/parameters/lost"}
       - {$ref: "#/components/parameters/early"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
@@ -336,6 +337,7 @@ components:
     last: {name: last, in: query, description: "with cause: its last", schema: {type: string}}
     example: {name: example, in: query, description: "with cause: its delivery_id, which identifies a cause with hidden parts", schema: {type: integer}}
     now: {name: now, in: query, description: "also deliveries that wait for their next attempt", schema: {type: boolean}}
+    lost: {name: lost, in: query, description: "only the runs of workers that have stopped their heartbeats", schema: {type: boolean}}
     early: {name: early, in: query, description: "scheduled deliveries run before they are due", schema: {type: boolean}}
     receivers: {name: receiver, in: query, description: "one or more", schema: {type: array, items: {type: string}}}
     all_receivers: {name: all_receivers, in: query, description: "in place of receiver; the default with event", schema: {type: boolean}}

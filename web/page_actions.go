@@ -39,7 +39,7 @@ var (
 // actions has each action by the name of its page.
 var actions = map[string]action{
 	"retry": {
-		role: Operate, do: retry, accepts: selecting + " now early",
+		role: Operate, do: retry, accepts: selecting + " now early lost",
 		options: []option{checkbox("now", "Also those that wait for their next attempt"), earlyOption, limitOption},
 	},
 	"cancel": {role: Operate, do: cancel, accepts: selecting, options: []option{limitOption}},
@@ -151,12 +151,16 @@ func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) 
 		return c, refuse("now adds pending deliveries, but only %s ones are selected: remove one", filter.Status)
 	}
 	a.Early = a.Early || filter.State == stored.Scheduled
+	a.Lost = r.given.lost
 	c.Count, err = ops.Retry(ctx, st, filter, a)
 	c.Text = subject(a, c.Count, "", filter.Receiver) + " sent again"
 	if filter.Receiver != "" && c.Count > 0 && err == nil {
 		if why, _, err := ops.Paused(ctx, r.Store, filter.Receiver); err == nil && why != "" {
 			c.Text += " later, because " + why
 		}
+	}
+	if a.Lost && c.Count > 0 {
+		c.Text += "; a worker that is only cut off could still be running them"
 	}
 	c.Text += earlyText(a)
 	return c, err

@@ -131,7 +131,7 @@ type parameters struct {
 	set                    *ops.Set
 	values                 ops.LimitValues
 
-	dryRun, payload, now, early, allReceivers, newTargets, reopen, perKey, reset, failed bool
+	dryRun, payload, now, early, lost, allReceivers, newTargets, reopen, perKey, reset, failed bool
 }
 
 func (p *parameters) read(name, text string) (err error) {
@@ -170,6 +170,8 @@ func (p *parameters) read(name, text string) (err error) {
 		p.now, err = parse.Bool(text)
 	case "early":
 		p.early, err = parse.Bool(text)
+	case "lost":
+		p.lost, err = parse.Bool(text)
 	case "all_receivers":
 		p.allReceivers, err = parse.Bool(text)
 	case "new_targets":

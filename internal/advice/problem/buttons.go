@@ -55,6 +55,15 @@ func failedButtons(f Finding) []Button {
 	}
 }
 
+func lostButtons(f Finding) []Button {
+	form := f.form()
+	form.Set("lost", "true")
+	return []Button{
+		{"Free the runs", "retry?" + form.Encode(), Operators},
+		{"Show the runs", f.page("deliveries", "status:running"), Everyone},
+	}
+}
+
 func failingButtons(f Finding) []Button {
 	errors := Button{"Show the errors", f.page("errors", ""), Everyone}
 	if f.Receiver() == "" {
@@ -63,6 +72,9 @@ func failingButtons(f Finding) []Button {
 	retry := Button{"Retry the failed", f.page("retry", ""), Operators}
 	if f.RetryNow {
 		retry = Button{"Send the waiting now", f.page("retry", "status:pending"), Operators}
+	}
+	if !f.Down { // a pause would also stop the deliveries that succeed
+		return []Button{errors, retry}
 	}
 	return []Button{errors, {"Pause " + stored.ShownName(f.Receiver()), f.page("pause", ""), Operators}, retry}
 }

@@ -92,7 +92,7 @@ var table = []Row{{
 	Effect:  KeepsState,
 	Remedy: forReceiver("a worker that is only cut off could still be running them; if it is gone, free them now:",
 		command.RetryLost),
-	Buttons: showDeliveries,
+	Buttons: lostButtons,
 }, {
 	Kind:    Undeclared,
 	Meaning: "Deliveries wait for 2 minutes, and no process declares their receiver.",

@@ -61,6 +61,14 @@ var ofProcesses = []Incident{{
 	repair: after(5 * time.Minute),
 	Advice: []Advice{{Command: "processes", Shows: "crashed:2"}},
 }, {
+	Kind: problem.LostRuns, Cause: "a killed worker",
+	begin: fireAgo(time.Minute, func(s *Shop) {
+		s.must(s.program.Heartbeat(s.t.Context(), s.worker))
+		s.take(s.claim(2))
+		s.worker.ID = "host:3:dd" // its successor
+	}),
+	Advice: []Advice{{Command: "retry --lost", Delivers: 2}},
+}, {
 	Kind: problem.Undeclared, Cause: "another release",
 	begin: fireAgo(3*time.Minute, func(s *Shop) {
 		others := []string{"other"}

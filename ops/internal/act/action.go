@@ -18,11 +18,11 @@ import (
 
 // Action has the fields of ops.Action.
 type Action struct {
-	By, Reason             string
-	DryRun                 bool
-	Rate                   float64
-	Waiting, Failed, Early bool
-	Set                    *Set
+	By, Reason                   string
+	DryRun                       bool
+	Rate                         float64
+	Waiting, Failed, Early, Lost bool
+	Set                          *Set
 }
 
 // recorded is the payload of the event waybill.action.

@@ -4,16 +4,23 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
 
 // Retry is ops.Retry.
 func Retry(ctx context.Context, st store.Store, filter store.Filter, action Action) (retried int, err error) {
+	if action.Lost {
+		return retryLost(ctx, st, filter, action)
+	}
 	if err := checkFilter(filter); err != nil {
 		return 0, fmt.Errorf("retry: %w", err)
 	}
@@ -27,13 +34,21 @@ func Retry(ctx context.Context, st store.Store, filter store.Filter, action Acti
 		return 0, input.Errorf("retry: queued deliveries cannot be retried: " +
 			"each runs when a worker is free, and a relay sends it again if the queue has lost its message")
 	case filter.Status == waybill.Running:
-		return 0, input.Errorf("retry: running deliveries cannot be retried: wait for their outcome")
+		return 0, input.Errorf("retry: running deliveries cannot be retried: " +
+			"wait for their outcome, or use `bridge retry --lost` if their worker was killed")
 	case filter.Status == "" && (action.Waiting || filter.Early):
 		retry.statuses = append(retry.statuses, waybill.Pending)
 	}
 	now, err := st.Now(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("retry: %w", err)
+	}
+	endsWaits := action.Waiting || filter.Status == waybill.Pending
+	var deferred deferredKeys
+	if endsWaits {
+		if deferred, err = port.Of(st).Deferrals(ctx); err != nil {
+			return 0, fmt.Errorf("retry: %w", err)
+		}
 	}
 	retry.keep = func(d store.Delivery) bool {
 		switch {
@@ -44,65 +59,84 @@ func Retry(ctx context.Context, st store.Store, filter store.Filter, action Acti
 		case d.DueAt.After(now):
 			return filter.Early
 		}
-		return d.AvailableAt.After(now) && (action.Waiting || filter.Status == waybill.Pending)
+		return endsWaits && (d.AvailableAt.After(now) || deferred.holds(d))
 	}
 	retry.step = func(ctx context.Context, in store.Store, batch store.Filter) (int, error) {
-		return in.Retry(ctx, batch)
-	}
-	return retry.run(ctx, st)
-}
-
-// Cancel is ops.Cancel.
-func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Action) (cancelled, busy int, err error) {
-	if err := checkFilter(filter); err != nil {
-		return 0, 0, fmt.Errorf("cancel: %w", err)
-	}
-	alsoFailed := filter.Status == "" && action.Failed
-	filter.Status = cmp.Or(filter.Status, waybill.Pending)
-	if filter.Status != waybill.Pending && filter.Status != waybill.Failed {
-		return 0, 0, input.Errorf("cancel: %s deliveries cannot be cancelled: only pending and failed ones can", filter.Status)
-	}
-	onlyCounts := action.DryRun && action.Set == nil
-	if filter.Status == waybill.Pending && !onlyCounts {
-		if err := port.Of(st).AwaitReplays(ctx, filter); err != nil {
-			return 0, 0, fmt.Errorf("cancel: %w", err)
-		}
-	}
-	var keyless []store.Delivery
-	if filter.Status == waybill.Pending {
-		if keyless, err = awaitKeys(ctx, st, filter); err != nil {
-			return 0, 0, fmt.Errorf("cancel: %w", err)
-		}
-	}
-	cancel := change{Action: action, name: "cancel", filter: filter, statuses: []waybill.Status{filter.Status}}
-	cancel.byEvent = filter.IDs == nil
-	if alsoFailed {
-		cancel.statuses = append(cancel.statuses, waybill.Failed)
-	}
-	cancel.step = func(ctx context.Context, in store.Store, batch store.Filter) (int, error) {
-		n, _, err := in.Cancel(ctx, batch)
-		return n, err
-	}
-	cancelled, err = cancel.run(ctx, st)
-	if err == nil && filter.Status == waybill.Pending { // now, because relays claim deliveries at the same time
-		busy, err = claimed(ctx, st, filter)
-	}
-	actionFollows := action.DryRun && cancelled > 0
-	if err == nil && len(keyless) > 0 && !actionFollows && !port.Of(st).InTransaction() {
-		err = keysUnknown(keyless)
-	}
-	return cancelled, busy + len(keyless), err
-}
-
-// claimed returns how many matching deliveries are queued or running.
-func claimed(ctx context.Context, st store.Store, filter store.Filter) (claimed int, err error) {
-	for _, status := range []waybill.Status{waybill.Queued, waybill.Running} {
-		filter.Status = status
-		n, err := st.Matching(ctx, filter)
+		freed, err := deferred.free(ctx, in, batch, now)
 		if err != nil {
 			return 0, err
 		}
-		claimed += n
+		retried, err := in.Retry(ctx, batch)
+		return freed + retried, err
 	}
-	return claimed, nil
+	retried, err = retry.run(ctx, st)
+	// The deferral of a key can outlast all its deliveries, and would delay the next one.
+	named := deferralOf(filter.Receiver, filter.Target)
+	if err == nil && retried == 0 && !action.DryRun && filter.Target != "" && slices.Contains(deferred, named) {
+		err = port.Of(st).EndDeferrals(ctx, deferredKeys{named})
+	}
+	return retried, err
+}
+
+// deferredKeys wait because a run has returned waybill.Defer. Store.Retry ends that wait only together with the
+// backoff of that delivery, which may have been cancelled.
+type deferredKeys []port.Deferral
+
+func deferralOf(receiver, target string) port.Deferral {
+	return port.Deferral{Receiver: receiver, Key: stored.KeyOf(target)}
+}
+
+func (keys deferredKeys) holds(d store.Delivery) bool {
+	return len(keys) > 0 && slices.Contains(keys, deferralOf(d.Receiver, d.Target))
+}
+
+// free ends the deferrals for the deliveries of a batch that wait for nothing else, and returns their number.
+func (keys deferredKeys) free(ctx context.Context, in store.Store, batch store.Filter, now time.Time) (int, error) {
+	if len(keys) == 0 || batch.Status != waybill.Pending {
+		return 0, nil
+	}
+	rows, err := in.Deliveries(ctx, batch)
+	rows = read.Where(rows, func(d store.Delivery) bool { return keys.holds(d) && !d.AvailableAt.After(now) })
+	if len(rows) == 0 {
+		return 0, err
+	}
+	ended := map[port.Deferral]bool{}
+	for _, d := range rows {
+		ended[deferralOf(d.Receiver, d.Target)] = true
+	}
+	return len(rows), port.Of(in).EndDeferrals(ctx, slices.Collect(maps.Keys(ended)))
+}
+
+// retryLost ends the leases of the runs that killed workers hold. A relay then treats them like any expired lease. So
+// it counts the lost run, and a delivery that kills its workers still fails in the end.
+func retryLost(ctx context.Context, st store.Store, filter store.Filter, action Action) (int, error) {
+	if action.Waiting || action.Early || (filter.Status != "" && filter.Status != waybill.Running) {
+		return 0, input.Errorf("retry: lost runs are running deliveries: omit the status, now and early")
+	}
+	if err := read.CheckLimit(filter.Limit); err != nil {
+		return 0, fmt.Errorf("retry: %w", err)
+	}
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return 0, fmt.Errorf("retry: %w", err)
+	}
+	retry := change{Action: action, name: "retry", filter: filter, statuses: []waybill.Status{waybill.Running}}
+	retry.keep = func(d store.Delivery) bool { return now.IsLost(d.ClaimedBy) && d.LeaseEndsAt.After(now.At) }
+	retry.step = func(ctx context.Context, in store.Store, batch store.Filter) (freed int, err error) {
+		rows, err := in.Lookup(ctx, batch.IDs)
+		for _, row := range rows {
+			if row.Status != waybill.Running || !now.IsLost(row.ClaimedBy) {
+				continue
+			}
+			held, err := in.Extend(ctx, row.Message, 0)
+			if err != nil {
+				return 0, err
+			}
+			if held {
+				freed++
+			}
+		}
+		return freed, err
+	}
+	return retry.run(ctx, st)
 }

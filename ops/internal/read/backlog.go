@@ -32,15 +32,15 @@ type Backlog struct {
 
 // BacklogOf reads a Backlog.
 func BacklogOf(ctx context.Context, st store.Store) (*Backlog, error) {
-	b, err := CountsOf(ctx, st)
+	b, err := readCounts(ctx, st)
 	if err != nil {
 		return nil, err
 	}
-	if err := b.readRuns(ctx, st); err != nil {
-		return nil, err
-	}
-	if err := b.readTallies(ctx, st); err != nil {
-		return nil, err
+	// The reason for a wait depends on the rates.
+	for _, step := range []func(context.Context, store.Store) error{b.readRuns, b.readTallies, b.readWaits} {
+		if err := step(ctx, st); err != nil {
+			return nil, err
+		}
 	}
 	for _, r := range b.Receivers {
 		r.forecastEnd(b.At, b.Samples)
@@ -50,6 +50,14 @@ func BacklogOf(ctx context.Context, st store.Store) (*Backlog, error) {
 
 // CountsOf reads a Backlog without runs, rates and forecasts.
 func CountsOf(ctx context.Context, st store.Store) (*Backlog, error) {
+	b, err := readCounts(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	return b, b.readWaits(ctx, st)
+}
+
+func readCounts(ctx context.Context, st store.Store) (*Backlog, error) {
 	now, err := OverviewOf(ctx, st)
 	if err != nil {
 		return nil, err
@@ -63,7 +71,7 @@ func CountsOf(ctx context.Context, st store.Store) (*Backlog, error) {
 		return nil, err
 	}
 	b.addReceivers()
-	return b, b.readWaits(ctx, st)
+	return b, nil
 }
 
 // unlessDenied turns the refusal to read a table into a warning.
@@ -144,7 +152,7 @@ func (b *Backlog) readRuns(ctx context.Context, st store.Store) error {
 			continue
 		}
 		r.Runs = append(r.Runs, row)
-		if !slices.ContainsFunc(b.Lost, func(p store.Process) bool { return p.ID == row.ClaimedBy }) {
+		if !b.IsLost(row.ClaimedBy) {
 			continue
 		}
 		r.LostRuns = append(r.LostRuns, row)

@@ -10,7 +10,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -73,9 +72,8 @@ func (s *State) readFailingSince(ctx context.Context, st store.Store, r *Receive
 	if r.Flow == nil {
 		r.FailingSince = r.Oldest
 	}
-	known, _, _ := strings.Cut(r.LastError, secrets.Hidden)
 	rows, err := st.Deliveries(ctx, store.Filter{
-		Receiver: r.Key, Status: waybill.Pending, Error: strings.TrimSpace(known), Limit: PageSize,
+		Receiver: r.Key, Status: waybill.Pending, State: stored.Retrying, Limit: PageSize,
 	})
 	rows = Where(rows, func(row store.Delivery) bool { return row.LastError != "" && !r.IsPausedKey(row.Target) })
 	if len(rows) == 0 {

@@ -11,11 +11,15 @@ import (
 // RateSpan is the time that rates are measured over.
 const RateSpan = 5 * time.Minute
 
+// tallyDelay is the average time until a worker writes an outcome to the tally, which it does with each heartbeat.
+const tallyDelay = 5 * time.Second
+
 // Rates are averages per minute.
 type Rates struct {
 	InPerMinute   *float64 // nil until relays have counted the deliveries twice
 	DonePerMinute float64  // successful deliveries
-	settled       float64  // what leaves the backlog
+	settled       float64  // what leaves the backlog, with what workers have not written yet
+	growth        float64  // of the backlog; known with InPerMinute
 }
 
 // ratesSince returns the averages from the minute of begin. samples has the minutes in which relays counted all
@@ -28,13 +32,17 @@ func (r *Receiver) ratesSince(begin, now time.Time, samples []store.Tally) (rate
 	for _, tally := range slices.Concat(counted, recent) {
 		first = clock.EarliestSet(first, tally.Minute)
 	}
-	minutes := max(now.Sub(first), 10*time.Second).Minutes()
+	span := max(now.Sub(first), 2*tallyDelay)
+	var succeeded, settled float64
 	for _, tally := range recent {
-		rates.DonePerMinute += float64(tally.Succeeded) / minutes
-		rates.settled += float64(tally.Succeeded+tally.Failed) / minutes
+		succeeded += float64(tally.Succeeded)
+		settled += float64(tally.Succeeded + tally.Failed)
 	}
+	rates.DonePerMinute = succeeded / span.Minutes()
+	rates.settled = settled / (span - tallyDelay).Minutes()
 	if len(counted) > 1 {
-		in := max(0, rates.settled+backlogGrowth(recent, counted[0].Minute, counted[len(counted)-1].Minute))
+		rates.growth = backlogGrowth(recent, counted[0].Minute, counted[len(counted)-1].Minute)
+		in := max(0, settled/span.Minutes()+rates.growth)
 		rates.InPerMinute = &in
 	}
 	return rates
@@ -61,11 +69,11 @@ func (r *Receiver) forecastEnd(now time.Time, samples []store.Tally) {
 	case waiting == 0 || rates.settled == 0:
 	case waiting <= rates.settled, rates.InPerMinute == nil: // a short queue is never empty while deliveries arrive
 		minutes = waiting / rates.settled
-	case *rates.InPerMinute >= rates.settled:
+	case rates.growth >= 0:
 		r.Grows = true
 		return
 	default:
-		minutes = waiting / (rates.settled - *rates.InPerMinute)
+		minutes = waiting / min(rates.settled, -rates.growth)
 	}
 	const longest = 1e8 // minutes; a Duration holds little more
 	r.DoneIn = time.Duration(min(r.atLeastTheRate(minutes), longest) * float64(time.Minute))

@@ -75,6 +75,11 @@ func (o *Overview) IsAlive(process string) bool {
 	return slices.ContainsFunc(o.Processes, func(p store.Process) bool { return p.ID == process })
 }
 
+// IsLost reports whether a process has stopped its heartbeats without a stop.
+func (o *Overview) IsLost(process string) bool {
+	return slices.ContainsFunc(o.Lost, func(p store.Process) bool { return p.ID == process })
+}
+
 // HoldsSlot reports whether a worker still runs the row, as far as its last heartbeat shows.
 func (o *Overview) HoldsSlot(row store.Delivery) bool {
 	leased := row.Status == waybill.Running && row.LeaseEndsAt.After(o.At)
