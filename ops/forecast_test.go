@@ -33,7 +33,7 @@ func TestForecastsOfABurst(t *testing.T) {
 	for name, burst := range map[string]burst{
 		"one lane":  {events: 800, runs: runs},
 		"two lanes": {events: 800, runs: [2]time.Duration{runs[1], runs[1]}, lanes: [2]string{"a", "b"}},
-		"arrivals":  {events: 600, runs: runs, every: time.Second},
+		"arrivals":  {events: 650, runs: runs, every: 2 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -79,7 +79,7 @@ func (b burst) check(t *testing.T) {
 				continue
 			}
 			off, allowed := math.Abs(math.Log(receiver.DoneIn/left.Seconds())), math.Log(2.5)
-			if report.At.Sub(began) >= 2*time.Minute && float64(receiver.Owed()) > 1.1*receiver.DonePerMinute {
+			if report.At.Sub(began) >= 2*time.Minute && left > 90*time.Second {
 				compared, worst, allowed = compared+1, max(worst, off), math.Log(1.25)
 			}
 			if off > allowed || !report.OK {

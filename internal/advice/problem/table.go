@@ -133,8 +133,9 @@ var table = []Row{{
 	Remedy:  always("deploy the same declaration in the programs with relays; this lists them:", command.Processes),
 	Buttons: noButtons,
 }, {
-	Kind:    Failing,
-	Meaning: "Most attempts have failed for 2 minutes, or those of one delivery for 10 minutes.",
+	Kind: Failing,
+	Meaning: "Most attempts have failed for 2 minutes, or those of one delivery for 10 minutes. Or several webhook " +
+		"endpoints fail, and none has succeeded for 15 minutes.",
 	Effect:  KeepsState,
 	Remedy:  dependsOnCause,
 	Buttons: failingButtons,
@@ -153,7 +154,7 @@ var table = []Row{{
 }, {
 	Kind: Late,
 	Meaning: "Deliveries wait for 5 minutes, and will for half an hour more. Or they wait for 2 minutes in a queue " +
-		"that has lost them. Or they make no progress for 10 minutes for any other reason.",
+		"that has lost them. Or they make no progress for 10 minutes, or are overdue for any other reason.",
 	Effect:  KeepsState,
 	Remedy:  dependsOnCause,
 	Buttons: showDeliveries,

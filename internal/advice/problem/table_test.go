@@ -69,7 +69,7 @@ func TestAlertsNameKnownKinds(t *testing.T) {
 
 func TestButtonNamesAQueue(t *testing.T) {
 	t.Parallel()
-	pause := failingButtons(Finding{Receivers: []string{"waybill.asynq.bulk"}})[1]
+	pause := failingButtons(Finding{Receivers: []string{"waybill.asynq.bulk"}, Down: true})[1]
 	if want := (Button{"Pause queue bulk", "pause?receiver=waybill.asynq.bulk", Operators}); pause != want {
 		t.Errorf("got %+v, want %+v", pause, want)
 	}

@@ -73,9 +73,6 @@ func (a Action) batch(
 	return err
 }
 
-// BatchTimeout limits one transaction, because a row can be locked for hours.
-const BatchTimeout = 10 * time.Second
-
 const (
 	batchSize = read.PageSize // rows that one transaction changes
 	maxFaults = 10            // rows at fault after which a change stops
@@ -119,7 +116,7 @@ func (b *batches) try(ctx context.Context, ids []int64) {
 	if b.ended != nil {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, BatchTimeout)
+	limited, cancel := context.WithTimeout(ctx, read.BatchTimeout)
 	err := b.change(limited, ids)
 	cancel()
 	switch {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/ops/internal/act"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -82,7 +81,7 @@ func (d *Done) readRecord(ctx context.Context, st store.Store, delivery *store.D
 		if event.RecordedAt.Before(d.At) || json.Unmarshal(event.Payload, &record) != nil {
 			continue
 		}
-		if event.RecordedAt.Sub(d.At) > act.BatchTimeout {
+		if event.RecordedAt.Sub(d.At) > read.BatchTimeout {
 			return nil
 		}
 		reopened := d.Action == "retry" && record.Reopened > 0
