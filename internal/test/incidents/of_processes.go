@@ -63,9 +63,11 @@ var ofProcesses = []Incident{{
 }, {
 	Kind: problem.LostRuns, Cause: "a killed worker",
 	begin: fireAgo(time.Minute, func(s *Shop) {
+		successor := s.worker
+		s.worker.ID = "killed:3:dd"
 		s.must(s.program.Heartbeat(s.t.Context(), s.worker))
 		s.take(s.claim(2))
-		s.worker.ID = "host:3:dd" // its successor
+		s.worker = successor
 	}),
 	Advice: []Advice{{Command: "retry --lost", Delivers: 2}},
 }, {
