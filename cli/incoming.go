@@ -73,7 +73,7 @@ func listIncoming(cmd *cobra.Command, st store.Store, filter ops.IncomingFilter,
 
 func printIncoming(out io.Writer, rows []ops.IncomingRow, now time.Time) {
 	if len(rows) == 0 {
-		fmt.Fprintln(out, "no incoming rows")
+		fmt.Fprintln(out, "no incoming rows wait; `bridge status` reports those that matched no receiver")
 		return
 	}
 	table := newTable(5, "ROW", "NAME", "INSERTED (UTC)", "NEXT TRY", "ERROR")
