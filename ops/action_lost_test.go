@@ -1,6 +1,7 @@
 package ops_test
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func TestRetryFreesOnlyTheRunsOfAKilledWorker(t *testing.T) {
 			}
 		}
 		b.fireKey("acme", 3)
-		b.take("killed:7:aa")
+		take(b.T, b.Store, "killed:7:aa")
 		b.serve(4)
 		b.fireKey("acme", 1)
 		time.Sleep(20 * time.Second)
@@ -44,5 +45,41 @@ func TestRetryFreesOnlyTheRunsOfAKilledWorker(t *testing.T) {
 		equal(b, "succeeded", b.count(store.Filter{Status: waybill.Succeeded}), 4)
 		equal(b, "runs in all", started.Load(), int64(4))
 		equal(b, "records", len(b.recorded()), 1)
+	})
+}
+
+// lateClock lets heartbeats look old without a wait.
+type lateClock struct{ store.Store }
+
+func (s lateClock) Now(ctx context.Context) (time.Time, error) {
+	now, err := s.Store.Now(ctx)
+	return now.Add(time.Minute), err
+}
+
+func TestARelayClaimsFreedRunsAtOnce(t *testing.T) {
+	onBothStores(t, func(b *storeBundle) {
+		b.fire(2)
+		take(b.T, b.Store, "killed:7:aa")
+		n, err := ops.Retry(b.Context(), lateClock{b.Store}, store.Filter{Limit: 1}, ops.Action{Lost: true})
+		b.must(err)
+		request := store.ClaimRequest{Relay: "relay", Receivers: []string{"crm"}, Limit: 9, Lease: time.Hour, Expired: true}
+		claimed, err := b.Claim(b.Context(), request)
+		b.must(err)
+		equal(b, "freed and claimed", []int{n, len(claimed)}, []int{1, 1})
+	})
+}
+
+func TestARelayClaimsAKeyAfterItsDeferralHasBeenEnded(t *testing.T) {
+	onBothStores(t, func(b *storeBundle) {
+		receiver := *b.reg.Receiver("crm")
+		receiver.Key, receiver.Flow = "api", &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(any) string { return "acme" })}
+		b.reg.Add(receiver)
+		ends := func(ack store.Ack) []int64 { return append(b.end("api", ack), b.end("api", ack)...) } // the first claim writes the rules
+		b.fire(2)
+		deferred := ends(store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Postpone: time.Hour, Error: "429"})
+		b.cancels(1, store.Filter{IDs: deferred}, ops.Action{})
+		equal(b, "runs before", len(ends(succeeded)), 0)
+		b.retries(1, store.Filter{Receiver: "api"}, ops.Action{Waiting: true})
+		equal(b, "runs after", len(ends(succeeded)), 1)
 	})
 }

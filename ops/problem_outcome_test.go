@@ -40,26 +40,27 @@ func lacks(t *testing.T, got string, parts ...string) {
 }
 
 // take starts the runs of all due deliveries in a worker that is only a row.
-func (b *testBundle) take(worker string) {
-	b.Helper()
+func take(t *testing.T, st store.Store, worker string) {
+	t.Helper()
 	request := store.ClaimRequest{Relay: "relay", Receivers: []string{"crm"}, Limit: 100, Lease: time.Hour}
-	claimed, err := b.Claim(b.Context(), request)
+	claimed, err := st.Claim(t.Context(), request)
 	var messages []waybill.Message
 	for _, row := range claimed {
 		messages = append(messages, row.Message)
 	}
-	if _, failed := b.Take(b.Context(), worker, messages); err != nil || failed != nil {
-		b.Fatal(err, failed)
-	}
-	b.heartbeat(store.Process{
+	_, takeErr := st.Take(t.Context(), worker, messages)
+	beatErr := st.Heartbeat(t.Context(), store.Process{
 		ID: worker, Kind: "worker", Lanes: []string{"crm-lane"}, Receivers: []string{"crm"}, Slots: 10, Running: len(messages),
 	})
+	if err := errors.Join(err, takeErr, beatErr); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestTheRunsOfAKilledWorkerAreNamed(t *testing.T) {
 	plainTest(t, takes(0), func(b *testBundle) {
 		b.fireKey("acme", 3)
-		b.take("killed:7:aa")
+		take(b.T, b.Store, "killed:7:aa")
 		b.serve(4)
 		time.Sleep(40 * time.Second)
 		contains(b.T, b.problems(), "lost_runs crm crm-lane 3", "killed:7 was killed", "1, 2 and 3 run again by 00:05:00",
