@@ -6,14 +6,12 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/store"
 )
 
-// differences says how the receivers of each process differ from the usual ones of its service, by id. Only its own
-// program declares a subscriber, so a process that differs only in subscribers is compared with its own kind.
+// differences says how the receivers of each process differ from the usual ones of its service, by id.
 func (b *Backlog) differences() map[string]string {
 	byID := map[string]string{}
 	for _, process := range b.Processes {
@@ -22,17 +20,13 @@ func (b *Backlog) differences() map[string]string {
 			continue
 		}
 		var parts []string
-		lacks, adds := onlyIn(usual, process), onlyIn(process, usual)
-		if lacks = b.withoutSubscribers(lacks); len(lacks) > 0 {
+		if lacks := onlyIn(usual, process); len(lacks) > 0 {
 			parts = append(parts, "lacks "+phrase.List(lacks))
 		}
-		if adds = b.withoutSubscribers(adds); len(adds) > 0 {
+		if adds := onlyIn(process, usual); len(adds) > 0 {
 			parts = append(parts, "adds "+phrase.List(adds))
 		}
-		if len(parts) == 0 && process.Digest != b.usual(b.withReceiversOf(process)).Digest {
-			parts = append(parts, "has other options")
-		}
-		byID[process.ID] = strings.Join(parts, ", ")
+		byID[process.ID] = cmp.Or(strings.Join(parts, ", "), "has other options")
 	}
 	return byID
 }
@@ -54,13 +48,6 @@ func (b *Backlog) usual(processes []store.Process) store.Process {
 	})
 }
 
-// withReceiversOf returns the running processes that declare the same receivers as one of them.
-func (b *Backlog) withReceiversOf(process store.Process) []store.Process {
-	return Where(b.Processes, func(other store.Process) bool {
-		return len(onlyIn(process, other))+len(onlyIn(other, process)) == 0
-	})
-}
-
 // onlyIn returns the receivers of a that b does not declare, except those of outboxes.
 func onlyIn(a, b store.Process) []string {
 	return Where(a.Receivers, func(key string) bool { return !stored.OfOutbox(key) && !slices.Contains(b.Receivers, key) })
@@ -70,12 +57,4 @@ func onlyIn(a, b store.Process) []string {
 func IsSameService(a, b store.Process) bool {
 	inBoth := func(key string) bool { return !stored.OfOutbox(key) && slices.Contains(b.Receivers, key) }
 	return a.Digest == b.Digest || slices.ContainsFunc(a.Receivers, inBoth)
-}
-
-func (b *Backlog) withoutSubscribers(keys []string) []string {
-	return Where(keys, func(key string) bool {
-		return !slices.ContainsFunc(b.Subscriptions, func(s port.Subscription) bool {
-			return b.Renames.Current(s.Receiver) == b.Renames.Current(key)
-		})
-	})
 }

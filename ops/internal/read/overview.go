@@ -82,20 +82,20 @@ func OverviewOf(ctx context.Context, st store.Store) (*Overview, error) {
 		return nil, err
 	}
 	o := &Overview{At: now, Reports: map[string]store.QueueState{}}
-	foreign := o.addProcesses(processes)
+	o.addProcesses(processes)
 	registry := st.Info().Registry
 	o.Names = Names{
 		Registry: registry, Renames: renamesOf(registry, processes),
 		processes: slices.Concat(o.Processes, o.Lost), // a killed relay has reported the lanes too
 	}
 	o.addPauses(pauses)
-	o.addLanes(foreign)
+	o.addLanes()
 	return o, nil
 }
 
 // addProcesses separates the running processes from those that stopped their heartbeats. A process that was stopped
-// has deleted its row. It returns the lanes in which workers have found foreign messages.
-func (o *Overview) addProcesses(all []store.Process) (foreign []string) {
+// has deleted its row.
+func (o *Overview) addProcesses(all []store.Process) {
 	for _, process := range all {
 		reported := *cmp.Or(process.Queue, &store.QueueState{})
 		if process.Kind == "worker" {
@@ -104,20 +104,18 @@ func (o *Overview) addProcesses(all []store.Process) (foreign []string) {
 		switch age := o.Age(process.SeenAt); {
 		case age <= heartbeat.Alive:
 			o.Reports[process.ID] = reported
-			foreign = append(foreign, reported.Foreign...)
 			o.Processes = append(o.Processes, process)
 		case age <= lostFor:
 			o.Lost = append(o.Lost, process)
 		}
 	}
-	return foreign
 }
 
-func (o *Overview) addLanes(foreign []string) {
+func (o *Overview) addLanes() {
 	byName := map[string]*Lane{}
 	lane := func(name string) *Lane {
 		if byName[name] == nil {
-			byName[name] = &Lane{Name: name, AsynqQueue: o.AsynqQueueOf(name), Foreign: slices.Contains(foreign, name)}
+			byName[name] = &Lane{Name: name, AsynqQueue: o.AsynqQueueOf(name)}
 		}
 		return byName[name]
 	}
@@ -129,6 +127,7 @@ func (o *Overview) addLanes(foreign []string) {
 			lane := lane(name)
 			if process.Kind == "worker" {
 				lane.Workers++
+				lane.Foreign = lane.Foreign || slices.Contains(o.Reports[process.ID].Foreign, name)
 				continue
 			}
 			lane.Relays++
