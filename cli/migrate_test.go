@@ -14,16 +14,16 @@ func TestMigratePrintsSteps(t *testing.T) {
 	b.store, b.backend = "", ""
 	headings := regexp.MustCompile(`(?m)^-- (?:Waybill, step (\d+)|(River))$`)
 	for args, want := range map[string]string{
-		"":                          "2 3 4 5",
-		"--from 1":                  "2 3 4 5",
-		"--from 2":                  "3 4 5",
-		"--from 5":                  "",
+		"":                          "2 3 4 5 6",
+		"--from 1":                  "2 3 4 5 6",
+		"--from 2":                  "3 4 5 6",
+		"--from 6":                  "",
 		"--step 2":                  "2",
 		"--step river":              "River",
-		"--backend river:":          "River 2 3 4 5",
+		"--backend river:":          "River 2 3 4 5 6",
 		"--backend river: --step 3": "3",
-		"--store sqlite:none.db":    "2 3 4",
-		"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5",
+		"--store sqlite:none.db":    "2 3 4 5",
+		"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6",
 	} {
 		var got []string
 		for _, match := range headings.FindAllStringSubmatch(b.succeeds(strings.Fields("migrate --print "+args)...).out, -1) {
@@ -34,7 +34,7 @@ func TestMigratePrintsSteps(t *testing.T) {
 		}
 	}
 	for args, want := range map[string]string{
-		"--print --from 9": "from 1 to 5", "--print --step 1": "from 2 to 5", "--step 3": "need --print", "--print --status": "exclude",
+		"--print --from 9": "from 1 to 6", "--print --step 1": "from 2 to 6", "--step 3": "need --print", "--print --status": "exclude",
 	} {
 		b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
 	}
@@ -43,7 +43,7 @@ func TestMigratePrintsSteps(t *testing.T) {
 func TestMigrateStatus(t *testing.T) {
 	t.Parallel()
 	b := setup(t, oneReceiver)
-	if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 4, and are up to date") {
+	if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 5, and are up to date") {
 		t.Errorf("after a migration: %s", out)
 	}
 	path := filepath.Join(b.folder, "other.db")

@@ -46,19 +46,25 @@ var postgresRequired = strings.Fields(`event delivery history tally process paus
 var postgresAdditions = []addition{
 	{PostgresFlow, `flow flow_key flow_note flow_lock schedule`},
 	{PostgresIncoming, `incoming subscription watch missed`},
+	{PostgresColumns, `delivery.cancelled_at`},
 }
 
-// PostgresAddedSQL returns a cheap query for the formats that have added tables. Like Inspect, it leaves out a format
-// if one of its tables is missing. The query is for the default namespace.
+// PostgresAddedSQL returns a cheap query for the formats that have added tables or columns. Like Inspect, it leaves
+// out a format if one of them is missing. The query is for the default namespace.
 func PostgresAddedSQL() string {
 	var queries []string
-	var tablesExist string
+	var allExist string
 	for _, added := range postgresAdditions {
-		for table := range strings.FieldsSeq(added.names) {
-			tablesExist += fmt.Sprintf(" AND to_regclass('waybill.%s') IS NOT NULL", table)
+		for name := range strings.FieldsSeq(added.names) {
+			exists := " AND to_regclass('waybill.%[1]s') IS NOT NULL"
+			table, column, isColumn := strings.Cut(name, ".")
+			if isColumn {
+				exists = " AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('waybill.%[1]s') AND attname = '%[2]s')"
+			}
+			allExist += fmt.Sprintf(exists, table, column)
 		}
 		const recorded = "SELECT %[1]d FROM waybill.version WHERE version = '%[1]d'"
-		queries = append(queries, fmt.Sprintf(recorded, added.format)+tablesExist)
+		queries = append(queries, fmt.Sprintf(recorded, added.format)+allExist)
 	}
 	return strings.Join(queries, " UNION ALL ")
 }
@@ -95,6 +101,9 @@ func (p Postgres) Inspect(query Query) (State, error) {
 
 const postgresObjectsSQL = `
 SELECT relname::text FROM pg_class WHERE relnamespace = to_regnamespace('"%[1]s"')
+ UNION ALL
+SELECT name || '.' || attname FROM (VALUES ('delivery'), ('incoming')) AS tables (name)
+  JOIN pg_attribute ON attrelid = to_regclass('"%[1]s".' || name)
  UNION ALL
 SELECT tgname::text FROM pg_trigger WHERE tgrelid = to_regclass('"%[1]s".event')`
 

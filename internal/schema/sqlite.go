@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,12 +34,31 @@ var sqliteAdditions = []addition{
 		waybill_flow_key_turn waybill_flow_note_order`},
 	{SQLiteIncoming, `waybill_incoming waybill_subscription waybill_watch waybill_missed
 		waybill_incoming_retry waybill_missed_unconfirmed`},
+	{SQLiteColumns, `waybill_delivery.cancelled_at`},
+}
+
+const sqliteObjectsSQL = `
+SELECT name FROM sqlite_schema
+ UNION ALL
+SELECT column1 || '.' || name FROM (VALUES ('waybill_delivery'), ('waybill_incoming')), pragma_table_info(column1)`
+
+var addColumn = regexp.MustCompile(`(?m)^ALTER TABLE (\w+) ADD COLUMN (\w+) .*;$`)
+
+// Repeatable returns the SQL of a step without the columns that exist, because SQLite has no ADD COLUMN IF NOT EXISTS.
+func (s SQLite) Repeatable(step Step, query Query) (string, error) {
+	found, err := query(s.named(sqliteObjectsSQL))
+	return addColumn.ReplaceAllStringFunc(step.SQL, func(statement string) string {
+		if slices.Contains(found, addColumn.ReplaceAllString(statement, "${1}.${2}")) {
+			return ""
+		}
+		return statement
+	}), err
 }
 
 // Inspect returns an error if no migration can make the tables usable.
 func (s SQLite) Inspect(query Query) (State, error) {
 	state := State{Newest: newest("sqlite")}
-	found, err := query(`SELECT name FROM sqlite_schema`)
+	found, err := query(s.named(sqliteObjectsSQL))
 	if err != nil {
 		return state, err
 	}

@@ -70,10 +70,10 @@ func (s *State) readVersions(query Query, table string, versionOf func(format in
 		versions[len(versions)-1])
 }
 
-// addition has the tables and indexes that a step adds.
+// addition has the tables, indexes and columns that a step adds.
 type addition struct {
 	format int
-	names  string // with spaces between them
+	names  string // with spaces between them; a column is table.column
 }
 
 // lowerFormat goes back before the first step of which something is missing, so that a migration repeats that step.

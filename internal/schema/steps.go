@@ -30,6 +30,12 @@ const (
 	SQLiteIncoming   = 4
 )
 
+// The first formats with the column delivery.cancelled_at.
+const (
+	PostgresColumns = 6
+	SQLiteColumns   = 5
+)
+
 // Step is one migration. Its SQL leaves the transaction and the session to its caller.
 type Step struct {
 	Format int

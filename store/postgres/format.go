@@ -15,12 +15,15 @@ func (o *operations) hasFlow() bool { return o.format.Load() >= schema.PostgresF
 // hasIncoming reports whether the tables for incoming rows, subscriptions and missed events exist.
 func (o *operations) hasIncoming() bool { return o.format.Load() >= schema.PostgresIncoming }
 
+// hasColumns reports whether the column delivery.cancelled_at exists.
+func (o *operations) hasColumns() bool { return o.format.Load() >= schema.PostgresColumns }
+
 var addedFormatsSQL = schema.PostgresAddedSQL()
 
 // noticeMigration lets a running process use tables that were added after its check. It returns no statement if the
-// store has all tables.
+// tables have the newest format.
 func (o *operations) noticeMigration() []statement {
-	if o.hasIncoming() {
+	if o.hasColumns() {
 		return nil
 	}
 	each := func(r scan.Row) error {

@@ -28,7 +28,11 @@ func (d *database) migrate(ctx context.Context) error {
 		return err
 	}
 	for _, step := range namespace.Steps(before.Format) {
-		if _, err := tx.ExecContext(ctx, step.SQL); err != nil {
+		text, err := namespace.Repeatable(step, schema.QueryOf(ctx, tx))
+		if err == nil {
+			_, err = tx.ExecContext(ctx, text)
+		}
+		if err != nil {
 			return fmt.Errorf("migrate the tables to format %d: %w", step.Format, err)
 		}
 	}

@@ -54,7 +54,7 @@ func (*roundTrips) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndDa
 func TestAProgramWithFewGrantsFromBeforeTheMigration(t *testing.T) {
 	b := onPostgres(t)
 	ctx, options := t.Context(), postgres.Options{Namespace: "old", Logger: quiet}
-	steps := schema.Postgres("old").Steps(0)
+	steps := schema.Postgres("old").Steps(0)[:schema.PostgresIncoming-1] // the first is step 2
 	role, url := services.PostgresRole(t, b.url)
 	services.PostgresExec(t, b.url, "CREATE SCHEMA old;"+schema.Script(steps[:len(steps)-1]))
 	services.PostgresExec(t, b.url, strings.ReplaceAll(`

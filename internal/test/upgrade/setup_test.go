@@ -170,9 +170,15 @@ func (b *testBundle) rows(text string) (found []string) {
 
 var tables = []string{"event", "delivery", "history", "tally", "process", "pause"}
 
+// allRows has the columns that all formats from 2 on have.
 func (b *testBundle) allRows() (all [][]string) {
 	for _, table := range tables {
-		all = append(all, b.rows("SELECT * FROM new."+table))
+		columns := "*"
+		if table == "delivery" {
+			columns = "id, " + deliveryColumns + ", status, available_at, deferred_at, lease_expires_at, enqueued_at, " +
+				"taken_at, last_error, unique_key_1, unique_key_2"
+		}
+		all = append(all, b.rows("SELECT "+columns+" FROM new."+table))
 	}
 	return all
 }

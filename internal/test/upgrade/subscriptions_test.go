@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
@@ -78,8 +79,9 @@ func TestStep5BesideOpenPrograms(t *testing.T) {
 	defer writer.Rollback()
 	_, err = writer.Exec("LOCK TABLE shop.event, shop.delivery, shop.history, shop.version IN ROW EXCLUSIVE MODE")
 	b.must(err)
-	b.equal("changes of two migrations", []bool{b.migrate(), b.migrate()}, []bool{true, false})
+	b.exec(schema.Postgres("shop").Steps(4)[0].SQL)
 	b.must(writer.Rollback())
+	b.equal("changes of two migrations", []bool{b.migrate(), b.migrate()}, []bool{true, false})
 
 	b.options.URL = workerURL
 	p.store = b.open()
