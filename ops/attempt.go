@@ -76,7 +76,7 @@ func Attempt(
 	if after.Fix != "" {
 		after.Text += fmt.Sprintf(": run `%s`", after.Fix)
 	}
-	return ended, wrongInput("no attempt of delivery %d has ended within %s. %s", id, timeout, after.Text)
+	return ended, fmt.Errorf("no attempt of delivery %d has ended within %s. %s", id, timeout, after.Text)
 }
 
 func pastTense(status waybill.Status) string {
@@ -124,7 +124,7 @@ func Oldest(ctx context.Context, st store.Store, filter store.Filter) (id int64,
 		filter.Status = status
 		ids, err := read.DeliveryIDs(ctx, st, filter, sendable)
 		if err != nil {
-			return 0, err
+			return 0, typed(err)
 		}
 		if len(ids) > 0 {
 			return ids[0], nil

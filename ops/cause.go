@@ -44,5 +44,5 @@ func FailedWith(ctx context.Context, st store.Store, receiver, text string) (ids
 func FailedBetween(
 	ctx context.Context, st store.Store, receiver, text string, first, last time.Time,
 ) (ids []int64, err error) {
-	return show.FailedBetween(ctx, st, receiver, text, first, last)
+	return result(show.FailedBetween(ctx, st, receiver, text, first, last))
 }

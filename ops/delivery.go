@@ -57,7 +57,7 @@ func List(ctx context.Context, st store.Store, filter store.Filter) (page []stor
 	filter.Limit = limit + 1
 	page, err = st.Deliveries(ctx, filter)
 	if err != nil {
-		return nil, 0, err
+		return nil, 0, typed(err)
 	}
 	if len(page) == 0 {
 		return []store.Delivery{}, 0, typed(read.CheckNames(ctx, st, filter)) // not null in JSON
@@ -145,7 +145,7 @@ func FindOwed(ctx context.Context, st store.Store, filter store.Filter) (all []O
 		filter.Status, filter.Limit = status, 1
 		found, err := st.Deliveries(ctx, filter)
 		if err != nil {
-			return nil, err
+			return nil, typed(err)
 		}
 		if len(found) == 0 {
 			continue

@@ -8,7 +8,8 @@ import (
 )
 
 // InputError is about a request that cannot be carried out as it is, such as one with a negative limit or an unknown
-// receiver. Its text says what to change. Errors that are neither this nor a [NotFoundError] come from the store.
+// receiver. Its text says what to change. An error that is neither this nor a [NotFoundError] is not the caller's
+// fault, and usually comes from the store.
 type InputError struct{ err error }
 
 func (e *InputError) Error() string { return fmt.Sprint(e.err) }

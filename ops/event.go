@@ -48,7 +48,7 @@ func Event(ctx context.Context, st store.Store, id int64, payload bool) (*EventD
 func FindEvents(ctx context.Context, st store.Store, search store.Search, payload bool) ([]EventDetails, error) {
 	events, err := st.FindEvents(ctx, search)
 	if err != nil {
-		return nil, err
+		return nil, typed(err)
 	}
 	found := []EventDetails{}
 	for _, event := range events {

@@ -69,7 +69,7 @@ func FindNames(ctx context.Context, st store.Store, word string) (names []Name, 
 	for _, name := range found {
 		names = append(names, Name{NameKind(name.Kind), name.Value})
 	}
-	return names, err
+	return names, typed(err)
 }
 
 // LaneOrReceiver returns what a name means for Pause and Resume: a lane, or else a receiver. But a lane

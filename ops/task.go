@@ -28,7 +28,7 @@ type TaskType struct {
 func FindTask(ctx context.Context, st store.Store, id string) (delivery int64, err error) {
 	events, err := eventsOfTask(ctx, st, id)
 	if err != nil {
-		return 0, err
+		return 0, typed(err)
 	}
 	if len(events) > 0 {
 		deliveries, err := st.Deliveries(ctx, store.Filter{Events: events})

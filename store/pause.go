@@ -1,12 +1,11 @@
 package store
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/input"
 )
 
 // Pause stops the claims and the takes of a lane, or of one receiver in whichever lane it is.
@@ -50,10 +49,10 @@ type PauseRequest struct {
 // Check refuses what no store can write.
 func (p PauseRequest) Check() error {
 	if p.Lane == "" {
-		return errors.New("pause: name a lane")
+		return input.Errorf("pause: name a lane")
 	}
 	if p.For < 0 {
-		return fmt.Errorf("pause lane %s for %s: the time is negative", p.Lane, p.For)
+		return input.Errorf("pause lane %s for %s: the time is negative", p.Lane, p.For)
 	}
 	return nil
 }

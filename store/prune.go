@@ -1,10 +1,11 @@
 package store
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/input"
 )
 
 // PruneRequest asks to delete old events together with their history.
@@ -29,10 +30,10 @@ type PruneRequest struct {
 // Check refuses what would delete everything by mistake.
 func (p PruneRequest) Check() error {
 	if p.Keep <= 0 {
-		return fmt.Errorf("prune what settled %s ago: say how long to keep it", p.Keep)
+		return input.Errorf("prune what settled %s ago: say how long to keep it", p.Keep)
 	}
 	if p.Rows < 0 || p.Rows > math.MaxInt32 {
-		return fmt.Errorf("prune in batches of %d rows: use 1 to %d", p.Rows, math.MaxInt32)
+		return input.Errorf("prune in batches of %d rows: use 1 to %d", p.Rows, math.MaxInt32)
 	}
 	return nil
 }

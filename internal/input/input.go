@@ -2,7 +2,10 @@
 // The dashboard answers them with 400 or 404. It treats every other error as its own failure, and logs it.
 package input
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Error is about input that the caller has to correct.
 type Error struct {
@@ -18,4 +21,12 @@ func Errorf(format string, args ...any) error { return &Error{error: fmt.Errorf(
 // NotFoundf is Errorf for a name or an id that does not exist.
 func NotFoundf(format string, args ...any) error {
 	return &Error{error: fmt.Errorf(format, args...), NotFound: true}
+}
+
+// Cause returns the Error in err without the texts around it, or else err.
+func Cause(err error) error {
+	if wrong, ok := errors.AsType[*Error](err); ok {
+		return wrong
+	}
+	return err
 }

@@ -5,7 +5,10 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -65,6 +68,16 @@ func firstErr(statements []statement) error {
 		}
 	}
 	return nil
+}
+
+// hasInvalidText reports whether a statement has an argument that PostgreSQL refuses as text.
+func hasInvalidText(s statement) bool {
+	return slices.ContainsFunc(s.Args, func(arg any) bool {
+		text, _ := arg.(string)
+		list, _ := arg.([]string)
+		text += strings.Join(list, " ")
+		return !utf8.ValidString(text) || strings.ContainsRune(text, 0)
+	})
 }
 
 // session runs statements in order, in one transaction.
@@ -248,6 +261,7 @@ func sessionOf(tx waybill.Tx) (session, any, error) {
 
 // Codes of the server's errors.
 const (
+	invalidText          = "22021"
 	noPermission         = "42501"
 	noTable              = "42P01"
 	lockNotAvailable     = "55P03"

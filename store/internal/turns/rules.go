@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
+	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
@@ -178,7 +179,7 @@ func Apply(s flow.Setting, receiver *waybill.Receiver, rows []RuleRow) (string, 
 		s.Burst = cmp.Or(s.Burst, old.Burst)
 	}
 	if isEmpty(s) {
-		return "", errors.New("set a concurrency, a rate or a burst")
+		return "", input.Errorf("set a concurrency, a rate or a burst")
 	}
 	relayHasStarted := slices.ContainsFunc(rows, func(row RuleRow) bool { return row.Scope == declared })
 	if !relayHasStarted {
@@ -190,7 +191,7 @@ func Apply(s flow.Setting, receiver *waybill.Receiver, rows []RuleRow) (string, 
 		next = s.Over(r.Limit)
 	}
 	if err := s.Check(r.Ordered, next); err != nil {
-		return "", err
+		return "", input.Errorf("%w", err)
 	}
 	return encode(s), nil
 }
