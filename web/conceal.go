@@ -155,7 +155,7 @@ func (c *concealed) replace(text *string, shown string) {
 
 func withoutCopies(text string, event *waybill.Event) string {
 	// Package ops finds problems by these marks.
-	for _, mark := range []string{store.NotRun, "deferred for ", stored.EndpointError} {
+	for _, mark := range []string{store.NotRun, stored.EndpointError} {
 		if before, after, found := strings.Cut(text, mark); found {
 			return withoutCopies(before, event) + mark + withoutCopies(after, event)
 		}

@@ -146,3 +146,11 @@ func TestAnErrorIsComparedWithItsOwnEvent(t *testing.T) {
 		}
 	})
 }
+
+func TestAPayloadThatSaysDeferredIsHidden(t *testing.T) {
+	t.Parallel()
+	event := &waybill.Event{Payload: []byte(`{"note":"payment deferred for review"}`)}
+	if shown := withoutCopies("refused: payment deferred for review", event); strings.Contains(shown, "deferred") {
+		t.Errorf("the error is shown as %q", shown)
+	}
+}
