@@ -168,23 +168,23 @@ func (a *app) conns(relays, slots int, lanes []string) int {
 // maxLine is the size of the longest line in a file, unless fire --max-mib sets another.
 const maxLine = 64 << 20
 
-// input is a file or standard input.
-type input struct {
+// inputFile is a file or standard input.
+type inputFile struct {
 	io.Reader
 	name  string // for errors
 	close func()
 }
 
 // openInput opens a file. The path - is standard input.
-func openInput(stdin io.Reader, path string) (input, error) {
+func openInput(stdin io.Reader, path string) (inputFile, error) {
 	if path == "-" {
-		return input{stdin, "standard input", func() {}}, nil
+		return inputFile{stdin, "standard input", func() {}}, nil
 	}
 	file, err := os.Open(path)
 	if err != nil {
-		return input{}, fmt.Errorf("%w: correct the path", err)
+		return inputFile{}, fmt.Errorf("%w: correct the path", err)
 	}
-	return input{file, path, func() { file.Close() }}, nil
+	return inputFile{file, path, func() { file.Close() }}, nil
 }
 
 // readLines calls read with each line of a file that is not blank. Errors begin with the name of

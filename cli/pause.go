@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/ops"
@@ -123,7 +123,7 @@ func (s pauseSubject) pause(
 	if action.DryRun { // a resume checks the same names, and has a dry run
 		_, err := ops.Resume(ctx, st, s.lane, s.receiver, action)
 		effect := ops.Effect{Changed: true, DryRun: true, Text: targetText(s.lane, s.receiver) + " would be paused"}
-		return effect, cmp.Or(errors.Unwrap(err), err)
+		return effect, input.Cause(err)
 	}
 	now, err := st.Now(ctx)
 	if err != nil {
