@@ -84,6 +84,7 @@ func (r *request) readChart(report *ops.Report, receiver string, shown chartRang
 		c.Error = "the figures are not read completely yet: reload the page to continue"
 	default:
 		c.Error = err.Error()
+		r.logFailure(err)
 	}
 	return c
 }

@@ -7,6 +7,8 @@ info:
     An error has the form {"error": "what failed, and what to do"}.
     Parameters can be in the query, or in a body that is a form or a JSON object.
     An unknown, repeated or unreadable parameter has the status 400, and nothing changes.
+    Other wrong input has the status 400 or 404. Any other failure has the status 503, and the dashboard logs it.
+    An action that stops after a part of its work has the status 200, and its text says why it stopped.
 servers: [{url: ., description: below the path of the dashboard}]
 security: [{login: []}]
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
@@ -277,7 +278,7 @@ func pause(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	}
 	if a.DryRun { // a resume checks the same names, and has a dry run
 		_, err = ops.Resume(ctx, r.Store, lane, receiver, a)
-		return c, cmp.Or(errors.Unwrap(err), err)
+		return c, input.Cause(err)
 	}
 	request := store.PauseRequest{Lane: lane, Receiver: receiver, For: r.given.pauseFor, By: a.By, Reason: a.Reason}
 	if _, err = ops.Pause(ctx, r.Store, request); err == nil {

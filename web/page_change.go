@@ -69,6 +69,7 @@ func (r *request) change(name string) (any, error) {
 		return nil, err
 	case err != nil:
 		c.Text += fmt.Sprintf("; then it stopped: %v", err)
+		r.logFailure(err)
 	case others > 0:
 		c.Text += "; " + words.Count(others, "other matches", "others match") + " no longer"
 	}

@@ -97,16 +97,17 @@ func (r *request) list(search string) (any, error) {
 // findID leads to the delivery or to the event with an id. If there is none, the number can be a key.
 func (r *request) findID(id int64) (any, error) {
 	number := strconv.FormatInt(id, 10)
-	if _, err := ops.Delivery(r.Context(), r.Store, id, false); err == nil {
-		return redirect("delivery/" + number), nil
+	if _, err := ops.Delivery(r.Context(), r.Store, id, false); statusOf(err) != http.StatusNotFound {
+		return redirect("delivery/" + number), err
 	}
-	if _, err := ops.Event(r.Context(), r.Store, id, false); err != nil {
-		ofKey, _, err := ops.List(r.Context(), r.Store, store.Filter{Target: number, Limit: 1})
-		if err == nil && len(ofKey) > 0 {
-			return r.searchInstead(searchWord("target", number))
-		}
+	if _, err := ops.Event(r.Context(), r.Store, id, false); statusOf(err) != http.StatusNotFound {
+		return redirect("event/" + number), err
 	}
-	return redirect("event/" + number), nil
+	ofKey, _, err := ops.List(r.Context(), r.Store, store.Filter{Target: number, Limit: 1})
+	if len(ofKey) > 0 {
+		return r.searchInstead(searchWord("target", number))
+	}
+	return redirect("event/" + number), err
 }
 
 // searchNameOf has the word of the search for each kind of name.
@@ -132,6 +133,8 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 			if err != nil || found[0].TaskID == q.plain {
 				return redirect(fmt.Sprintf("delivery/%d", id)), err
 			}
+		} else if statusOf(err) != http.StatusNotFound {
+			return nil, err
 		}
 	}
 	var searches []string

@@ -35,6 +35,8 @@ func delivery(r *request) (any, error) {
 	d := &Delivery{At: now, DeliveryDetails: details}
 	if event, err := ops.Event(r.Context(), r.Store, details.EventID, false); err == nil {
 		d.Caused, d.Cause = event.Effects, event.Cause
+	} else if statusOf(err) != http.StatusNotFound {
+		return nil, err
 	}
 	return d, nil
 }

@@ -176,7 +176,7 @@ func (r *request) plan(lane *Lane, slots int) (*Plan, error) {
 	const points = 100
 	chart, err := p.Advice.Chart(points)
 	if err != nil {
-		return nil, err
+		return nil, refuse("%w", err)
 	}
 	p.Leases = inline(chart)
 	p.Burst, err = simulate(load)
@@ -275,7 +275,7 @@ func simulate(load sizing.Load) (*Burst, error) {
 	}
 	result, err := sizing.Simulate(s)
 	if err != nil {
-		return nil, err
+		return nil, refuse("%w", err)
 	}
 	b := &Burst{End: result.End}
 	last := all[len(all)-1]

@@ -16,6 +16,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -216,6 +217,12 @@ func statusOf(err error) int {
 	}
 	if f, ok := errors.AsType[failure](err); ok {
 		return f.status
+	}
+	if wrong, ok := errors.AsType[*input.Error](err); ok { // ops.InputError and ops.NotFoundError wrap one
+		if wrong.NotFound {
+			return http.StatusNotFound
+		}
+		return http.StatusBadRequest
 	}
 	return http.StatusServiceUnavailable // usually the database does not answer
 }

@@ -96,10 +96,7 @@ func sharing(answer func(*request) (any, error)) func(*request) (any, error) {
 		form := maps.Clone(r.Form)
 		form.Del("done")
 		q := question{address: r.URL.EscapedPath() + "?" + form.Encode(), payloads: r.User.Payloads}
-		return r.shared.get(r.Context(), q, func() (any, error) {
-			data, err := answer(r)
-			return data, r.explain(err)
-		})
+		return r.shared.get(r.Context(), q, func() (any, error) { return answer(r) })
 	}
 }
 

@@ -221,13 +221,20 @@ func (d *dashboard) serve(v view, api bool) http.HandlerFunc {
 		}
 		in := d.newRequest(r.WithContext(r.Context()), user, v, api) // a copy, because its form changes
 		data, err := in.answer(w)
-		if statusOf(err) >= 500 && r.Context().Err() == nil {
-			d.Logger.Warn("a page of the dashboard failed", "path", r.URL.Path, "user", user.Name, "error", err)
+		if r.Context().Err() == nil {
+			in.logFailure(err)
 		}
 		client := http.NewResponseController(w)
 		_ = client.SetWriteDeadline(time.Now().Add(timeout)) // not every server has deadlines
 		defer client.SetWriteDeadline(time.Time{})           // the connection may serve another request
 		in.write(w, data, err)
+	}
+}
+
+// logFailure logs an error, unless it is the client's fault.
+func (r *request) logFailure(err error) {
+	if statusOf(err) >= 500 {
+		r.Logger.Warn("a page of the dashboard failed", "path", r.URL.Path, "user", r.User.Name, "error", err)
 	}
 }
 
@@ -257,24 +264,9 @@ func (r *request) answer(w http.ResponseWriter) (any, error) {
 	defer cancel()
 	r.Request = r.WithContext(ctx)
 	if err := r.resolveReceivers(); err != nil {
-		return nil, r.explain(err)
+		return nil, err
 	}
-	data, err := r.view.answer(r)
-	return data, r.explain(err)
-}
-
-// explain makes an error the client's fault if the database answers.
-func (r *request) explain(err error) error {
-	if _, unknown := errors.AsType[*ops.NotFoundError](err); unknown {
-		return failure{http.StatusNotFound, err}
-	}
-	if _, explained := errors.AsType[failure](err); err == nil || explained || r.Context().Err() != nil {
-		return err
-	}
-	if _, down := r.Store.Now(r.Context()); down != nil {
-		return failure{http.StatusServiceUnavailable, err}
-	}
-	return failure{http.StatusBadRequest, err}
+	return r.view.answer(r)
 }
 
 // secure sets headers that limit what a page can do. Other sites can link to pages, but not load
