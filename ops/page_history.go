@@ -11,6 +11,7 @@ import (
 )
 
 // History is what happened to deliveries in the last hour, day or week.
+// It is plumbing for the commands and the dashboard.
 type History struct {
 	Step    float64  `json:"step_seconds"` // the length of a period
 	Periods []Period `json:"periods"`      // oldest first, without the current minute
@@ -20,7 +21,7 @@ type History struct {
 	ArrivedInGaps int64 `json:"arrived_in_gaps"`
 }
 
-// Traffic counts what happened to deliveries.
+// Traffic counts what happened to deliveries. It is plumbing for the commands and the dashboard.
 type Traffic struct {
 	// Arrived includes the deliveries that an operator has retried, and leaves out cancelled and replaced ones.
 	Arrived   int64 `json:"arrived"`
@@ -36,7 +37,7 @@ func (t *Traffic) add(more Traffic) {
 	t.Errors += more.Errors
 }
 
-// Period is a part of a History.
+// Period is a part of a History. It is plumbing for the commands and the dashboard.
 type Period struct {
 	At time.Time `json:"at"` // its beginning
 	Traffic
@@ -47,12 +48,12 @@ type Period struct {
 	Counted int `json:"counted_minutes"`
 }
 
-// Histories is plumbing for the dashboard. It reads the histories of one store, and keeps the minutes that are over.
-// The zero value is ready, also for concurrent use.
+// Histories reads the histories of one store, and keeps the minutes that are over.
+// The zero value is ready, even for concurrent use. It is plumbing for the commands and the dashboard.
 type Histories struct{ minutes show.Minutes }
 
 // Read returns the history of a receiver up to the time of a report. The empty receiver selects all.
-// The span is between an hour and a week.
+// The span is between an hour and a week. It is plumbing for the commands and the dashboard.
 func (h *Histories) Read(ctx context.Context, r *Report, receiver string, span time.Duration) (*History, error) {
 	if span < time.Hour || span > show.LongestHistory {
 		return nil, wrongInput("read the history of %s: use a time between an hour and a week", span)

@@ -13,6 +13,7 @@ import (
 )
 
 // ReceiverDetails is a receiver of a report, with what only its own page needs.
+// It is plumbing for the commands and the dashboard.
 type ReceiverDetails struct {
 	*Receiver
 	Times    Times        `json:"times"`
@@ -20,7 +21,7 @@ type ReceiverDetails struct {
 	BusyKeys []BusyKey    `json:"busiest_keys"` // at most 10, most deliveries first
 }
 
-// BusyKey is a key with owed deliveries.
+// BusyKey is a key with owed deliveries. It is plumbing for the commands and the dashboard.
 type BusyKey struct {
 	Target   string    `json:"target"`
 	Owed     int64     `json:"owed"`
@@ -33,7 +34,7 @@ type BusyKey struct {
 const shownKeys = 10
 
 // Details returns the details of one of the report's receivers. A former key selects the current one, unless it
-// still has deliveries.
+// still has deliveries. It is plumbing for the commands and the dashboard.
 func (r *Report) Details(ctx context.Context, st store.Store, key string) (*ReceiverDetails, error) {
 	known := read.KeysOf(r.state.Receivers)
 	if !slices.Contains(known, key) {

@@ -8,6 +8,7 @@ import (
 )
 
 // Stages says where the owed deliveries of a lane are: in the database, in the queue or with a worker.
+// It is plumbing for the commands and the dashboard.
 type Stages struct {
 	Lane string `json:"lane"`
 
@@ -28,16 +29,18 @@ type Stages struct {
 }
 
 // InDatabase returns the number of deliveries that no relay has claimed.
+// It is plumbing for the commands and the dashboard.
 func (s Stages) InDatabase() int64 { return s.Waiting + s.Retrying + s.Scheduled }
 
 // Times says how long the newest runs of the last hour have waited and run.
+// It is plumbing for the commands and the dashboard.
 type Times struct {
 	Database Spread `json:"database"` // from due to enqueued; only first attempts, because others have a backoff
 	Queue    Spread `json:"queue"`    // from enqueued to taken
 	Run      Spread `json:"run"`
 }
 
-// Spread describes measured times.
+// Spread describes measured times. It is plumbing for the commands and the dashboard.
 type Spread struct {
 	Count   int     `json:"count"`
 	Median  float64 `json:"p50_seconds"`
@@ -46,7 +49,7 @@ type Spread struct {
 }
 
 // LaneStages returns the stages of each lane, in the order of Lanes. The counts are those of the report, so that
-// they agree with its other figures.
+// they agree with its other figures. It is plumbing for the commands and the dashboard.
 func (r *Report) LaneStages(ctx context.Context, st store.Store) ([]Stages, error) {
 	queuedSince, err := r.driver.QueuedSince(ctx)
 	if err != nil {

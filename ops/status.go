@@ -152,5 +152,5 @@ func RelayRuns(ctx context.Context, st store.Store) (bool, error) {
 	return slices.ContainsFunc(now.Processes, func(p store.Process) bool { return p.Kind == "relay" }), nil
 }
 
-// ResumeCommand returns the command line that ends a pause.
+// ResumeCommand returns the command line that ends a pause. It is plumbing for the commands and the dashboard.
 func (r *Report) ResumeCommand(pause store.Pause) string { return r.state.ResumeCommand(pause) }
