@@ -64,6 +64,9 @@ func TestTabsCountAsTheStatusDoes(t *testing.T) {
 				b.t.Errorf("status:%s finds %d deliveries, want %d", word, len(got), want)
 			}
 		}
+		if got := b.listed("rita", "q=scheduled").Deliveries; len(got) != 3 {
+			b.t.Errorf("the word scheduled finds %d deliveries, want 3", len(got))
+		}
 		b.shows(b.get("rita", "api/deliveries?q=status:late"), 400, "retrying", "scheduled")
 	})
 }

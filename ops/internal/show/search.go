@@ -63,8 +63,8 @@ func namesInUse(ctx context.Context, st store.Store, key string) ([]Name, error)
 			names[Name{Kind: kind, Value: value}] = true
 		}
 	}
-	for _, status := range Statuses() {
-		add(kindStatus, string(status))
+	for _, status := range stored.StatusWords {
+		add(kindStatus, status)
 	}
 	known, err := read.NamesOf(ctx, st)
 	if err != nil {
