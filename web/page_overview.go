@@ -140,10 +140,17 @@ func (r *request) withPictures(o *Overview, shown chartRange) (*overviewPage, er
 	}
 	p := &overviewPage{Overview: o, Totals: totalsOf(o.whole.Receivers...), Stages: []laneStages{}}
 	for i, lane := range o.Lanes {
-		p.Stages = append(p.Stages, laneStages{stages[i], lane})
+		if !isUnused(lane) {
+			p.Stages = append(p.Stages, laneStages{stages[i], lane})
+		}
 	}
 	p.Chart = r.readChart(o.whole, "", shown)
 	return p, nil
+}
+
+// isUnused reports whether a lane has nothing to show, as the lane default of a program with only an Outbox.
+func isUnused(lane *ops.Lane) bool {
+	return len(lane.Receivers)+lane.Relays+lane.Workers == 0 && lane.Pause == nil
 }
 
 // currentOverview returns the overview as the user may see it, without pictures.

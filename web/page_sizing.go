@@ -42,13 +42,16 @@ func (l *lanePage) Name() string { return l.Lane.Lane.Lane }
 func (l *lanePage) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
 
 func lanes(r *request) (any, error) {
-	names, err := ops.Lanes(r.Context(), r.Store)
+	o, err := r.concealedOverview(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	var all []*lanePage
-	for _, name := range names {
-		lane, _, err := r.measure(name)
+	for _, known := range o.Lanes {
+		if known.QueueLease == 0 || (isUnused(known) && len(o.Lanes) > 1) { // the only lane leads to the planner
+			continue
+		}
+		lane, _, err := r.measure(known.Name)
 		if err != nil {
 			return nil, err
 		}

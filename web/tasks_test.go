@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -114,9 +115,22 @@ func TestPagesOfTasksDoNotAssumeReceivers(t *testing.T) {
 		time.Sleep(time.Minute)
 		end()
 		b.serve(withoutDeclarations{b.store})
-		b.lacks(b.get("ada", ""), "no delivery is recorded", "starts both")
+		b.lacks(b.get("ada", ""), "no delivery is recorded", "starts both", "default no relay")
 		receivers := b.get("ada", "receivers")
 		b.shows(receivers, 200, "queue bulk Asynq")
 		b.lacks(receivers, "Replay")
+	})
+}
+
+// Every registry has the lane default, even if nothing uses it.
+func TestPagesLeaveOutAnUnusedLane(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.store = sqlitetest.Memory(b.t, waybill.NewRegistry())
+		b.serve(b.store)
+		b.enqueueTasks()
+		for _, page := range []string{"", "sizing"} {
+			b.shows(b.get("rita", page), 200, "queue bulk")
+			b.lacks(b.get("rita", page), "default")
+		}
 	})
 }
