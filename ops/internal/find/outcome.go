@@ -23,7 +23,6 @@ const doneSoon = 30 * time.Minute
 // no other function knows.
 func isOverdue(s *read.State, r *read.Receiver) bool {
 	isOld := func(at time.Time) bool { return s.IsOlder(at, read.OverdueAfter) }
-	isDown := func(key string) bool { return slices.Contains(r.DownEndpoints, key) }
 	isAbandoned := func(run store.Delivery) bool { return isOld(run.TakenAt) && !s.HoldsSlot(run) }
 
 	// An operator's pause is an excuse. A blocked key is not, but it is always a problem of its own.
@@ -36,7 +35,7 @@ func isOverdue(s *read.State, r *read.Receiver) bool {
 	}
 	waits := isOld(clock.EarliestSet(r.PendingSince, r.QueuedSince))
 	if len(r.Waits.PausedKeys)+len(r.DownEndpoints) > 0 {
-		waits = slices.ContainsFunc(r.OverdueKeys, func(key string) bool { return !r.IsPausedKey(key) && !isDown(key) })
+		waits = slices.ContainsFunc(r.OverdueKeys, func(k string) bool { return !r.IsPausedKey(k) && !r.IsDownEndpoint(k) })
 	}
 	return waits && !worksAtLimit(s, r) && !drainsInTime(s, r)
 }
@@ -44,7 +43,12 @@ func isOverdue(s *read.State, r *read.Receiver) bool {
 // areEndpointsSilent reports whether several endpoints are down while nothing succeeds. Among many customers, some
 // endpoint is always down, and only its owner can repair it. But then the cause can be the operator's own network.
 func areEndpointsSilent(s *read.State, r *read.Receiver) bool {
-	return len(r.DownEndpoints) > 1 && s.Outcomes(r, read.OverdueAfter).Succeeded == 0
+	oneIsOverdue := slices.ContainsFunc(r.OverdueKeys, r.IsDownEndpoint) ||
+		slices.ContainsFunc(r.Runs, func(run store.Delivery) bool {
+			return r.IsDownEndpoint(run.Target) && s.IsOlder(run.DueAt, read.OverdueAfter)
+		})
+	return oneIsOverdue && len(r.DownEndpoints) > 1 && !r.IsPausedByOperator() &&
+		s.Outcomes(r, read.OverdueAfter).Succeeded == 0
 }
 
 // worksAtLimit reports whether deliveries wait for a limit or an order, and the runs that it allows take place.

@@ -135,13 +135,13 @@ func undeclared(s *read.State, l lack, waiting []*read.Receiver) problem.Finding
 }
 
 // lostRuns finds the runs that a killed worker has left. They start again when their leases end. After that they
-// only wait for a relay, like other deliveries.
+// only wait for a relay, like other deliveries. During a pause they would not start anyway.
 func lostRuns(s *read.State) (found []problem.Finding) {
 	for _, r := range s.Receivers {
 		var ids, workers []string
 		var since, restart time.Time
 		for _, run := range slices.Backward(r.LostRuns) {
-			if run.LeaseEndsAt.After(s.At) {
+			if run.LeaseEndsAt.After(s.At) && !r.IsPausedByOperator() && !r.IsPausedKey(run.Target) {
 				ids, workers = append(ids, fmt.Sprint(run.ID)), append(workers, phrase.ProcessName(run.ClaimedBy))
 				since, restart = clock.EarliestSet(since, run.TakenAt), clock.Latest(restart, run.LeaseEndsAt)
 			}

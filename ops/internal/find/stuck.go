@@ -41,11 +41,14 @@ func stuck(s *read.State, open []*read.Receiver) (found []problem.Finding) {
 
 // causeOnRows returns the cause that an old delivery shows, with its status.
 func causeOnRows(s *read.State, r *read.Receiver) (waybill.Status, string) {
-	if s.IsOlder(r.PendingSince, read.PersistentAfter) && r.Retrying > 0 && read.IsNotRun(r.LastError) {
+	// A single release also marks a delivery that is only old because its endpoint is down.
+	isNotRun := r.Retrying > 0 && read.IsNotRun(r.LastError) && !r.EndpointsFail
+	if isNotRun && s.IsOlder(r.PendingSince, read.PersistentAfter) {
 		return waybill.Pending, phrase.Brief(r.LastError)
 	}
 	for _, row := range slices.Concat(r.Runs, r.QueuedRows) {
-		if cause := causeOn(s, row); cause != "" && s.IsOlder(row.DueAt, read.PersistentAfter) {
+		isExcused := read.IsNotRun(row.LastError) && r.IsDownEndpoint(row.Target)
+		if cause := causeOn(s, row); cause != "" && s.IsOlder(row.DueAt, read.PersistentAfter) && !isExcused {
 			return row.Status, cause
 		}
 	}

@@ -23,7 +23,7 @@ type Details struct {
 
 	// EndpointsFail reports that the receiver sends webhooks, and customers' endpoints cause its errors.
 	EndpointsFail bool
-	DownEndpoints []string // have an overdue delivery that has failed
+	DownEndpoints []string // have a delivery that has failed and has been due for RestartTime
 
 	// Newest are the attempts of the last hour, newest first and at most 100.
 	Newest []store.Attempt
@@ -98,27 +98,52 @@ func (s *State) readEndpoints(ctx context.Context, st store.Store, r *Receiver) 
 		return nil
 	}
 	r.EndpointsFail = strings.HasPrefix(r.LastError, stored.EndpointError)
-	if !s.Owes(r, OverdueAfter) {
+	if !s.Owes(r, PersistentAfter) && (!s.Owes(r, GraceTime) || !IsNotRun(r.LastError)) {
 		return nil
 	}
-	// An endpoint's only failed delivery can be on its way to the next attempt.
-	rows, err := s.overdueRows(ctx, st, store.Filter{Receiver: r.Key, Error: stored.EndpointError},
-		waybill.Pending, waybill.Queued, waybill.Running)
-	for _, row := range rows {
+	statuses := []waybill.Status{waybill.Queued, waybill.Running} // on the way to the next attempt
+	if r.Retrying > 0 {
+		statuses = append(statuses, waybill.Pending)
+	}
+	filter := store.Filter{Receiver: r.Key, Error: stored.EndpointError, DueBefore: s.At.Add(-RestartTime)}
+	rows, err := rowsWith(ctx, st, filter, statuses...)
+	if err != nil {
+		return err
+	}
+	released, err := releasedRows(ctx, st, filter, statuses)
+	for _, row := range slices.Concat(rows, released) {
 		if strings.HasPrefix(row.LastError, stored.EndpointError) && !r.IsPausedKey(row.Target) {
 			r.DownEndpoints = append(r.DownEndpoints, row.Target)
 		}
 	}
 	r.DownEndpoints = SortedSet(r.DownEndpoints)
-	r.EndpointsFail = r.EndpointsFail || (len(r.DownEndpoints) > 0 && r.Retrying == 0)
+	r.EndpointsFail = r.EndpointsFail || (len(r.DownEndpoints) > 0 && (r.Retrying == 0 || IsNotRun(r.LastError)))
 	return err
+}
+
+// releasedRows returns a few rows that a worker could not run, each with the error of its last attempt. The release
+// has replaced that error on the row.
+func releasedRows(
+	ctx context.Context, st store.Store, filter store.Filter, statuses []waybill.Status,
+) ([]store.Delivery, error) {
+	const most = 20
+	filter.Error = store.NotRun
+	rows, err := rowsWith(ctx, st, filter, statuses...)
+	for i := 0; i < min(len(rows), most) && err == nil; i++ {
+		var last []store.Attempt
+		if last, err = st.History(ctx, store.HistoryFilter{Delivery: rows[i].ID, Limit: 1}); len(last) > 0 {
+			rows[i].LastError = last[0].Error
+		}
+	}
+	return rows, err
 }
 
 func (s *State) readOverdueKeys(ctx context.Context, st store.Store, r *Receiver) error {
 	if len(r.Waits.PausedKeys)+len(r.DownEndpoints) == 0 || !s.Owes(r, OverdueAfter) {
 		return nil
 	}
-	rows, err := s.overdueRows(ctx, st, store.Filter{Receiver: r.Key}, waybill.Pending, waybill.Queued)
+	filter := store.Filter{Receiver: r.Key, DueBefore: s.At.Add(-OverdueAfter)}
+	rows, err := rowsWith(ctx, st, filter, waybill.Pending, waybill.Queued)
 	for _, row := range rows {
 		r.OverdueKeys = append(r.OverdueKeys, row.Target)
 	}
@@ -126,12 +151,11 @@ func (s *State) readOverdueKeys(ctx context.Context, st store.Store, r *Receiver
 	return err
 }
 
-func (s *State) overdueRows(
+func rowsWith(
 	ctx context.Context, st store.Store, filter store.Filter, statuses ...waybill.Status,
 ) (rows []store.Delivery, err error) {
-	filter.DueBefore, filter.Limit = s.At.Add(-OverdueAfter), PageSize
 	for _, status := range statuses {
-		filter.Status = status
+		filter.Status, filter.Limit = status, PageSize
 		found, err := st.Deliveries(ctx, filter)
 		if err != nil {
 			return nil, err

@@ -134,6 +134,11 @@ func (r *Receiver) IsPausedKey(target string) bool {
 	return slices.ContainsFunc(r.Waits.PausedKeys, func(p KeyPause) bool { return p.Target == target })
 }
 
+// IsDownEndpoint reports whether a key is one of DownEndpoints.
+func (r *Receiver) IsDownEndpoint(target string) bool {
+	return slices.Contains(r.DownEndpoints, target)
+}
+
 // IsBlocked reports whether deliveries wait behind failed ones.
 func (r *Receiver) IsBlocked() bool { return r.Waits.Blocked > 0 }
 
