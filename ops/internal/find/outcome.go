@@ -51,15 +51,17 @@ func areEndpointsSilent(s *read.State, r *read.Receiver) bool {
 		s.Outcomes(r, read.OverdueAfter).Succeeded == 0
 }
 
-// worksAtLimit reports whether deliveries wait for a limit or an order, and the runs that it allows take place.
+// worksAtLimit reports whether deliveries wait for a limit or an order, and the runs that it allows succeed.
 func worksAtLimit(s *read.State, r *read.Receiver) bool {
 	if r.Flow == nil {
 		return false
 	}
 	// The most frequent reason can be the endpoints that are down, while other keys wait for a limit.
 	reached := r.IsLimited() && (r.Waits.Reason != flow.Deferred || r.Keys(flow.Rate)+r.Keys(flow.Concurrency) > 0)
-	usesIt := s.Outcomes(r, read.OverdueAfter).Succeeded > 0 || slices.ContainsFunc(r.Runs, s.HoldsSlot)
-	return reached && (usesIt || r.LongestRateWait() > read.PersistentAfter)
+	if ended := s.Outcomes(r, read.OverdueAfter); read.Attempts(ended) > 0 {
+		return reached && ended.Succeeded > 0
+	}
+	return reached && (slices.ContainsFunc(r.Runs, s.HoldsSlot) || r.LongestRateWait() > read.PersistentAfter)
 }
 
 // drainsInTime reports whether old deliveries succeed, and the rest will be done soon. The age alone would not do,

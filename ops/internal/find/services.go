@@ -8,15 +8,24 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
 
-// heldUpAfter is the delay of a delivery that workers have refused three times.
-const heldUpAfter = 15 * time.Second
+// refusalCost is the delay of a delivery whose message goes to a worker without its receiver.
+const refusalCost = 5 * time.Second
+
+// isHeldUp reports whether refusals cost a minute. A few of them in a row are normal, but in an order they add up.
+func isHeldUp(s *read.State, r *read.Receiver) bool {
+	since := clock.EarliestSet(r.PendingSince, r.QueuedSince)
+	if !r.IsOrdered() {
+		return s.IsOlder(since, time.Minute) && !willBeDone(r)
+	}
+	addsUp := r.Waiting-r.Waits.Held >= int64(time.Minute/refusalCost)
+	return s.IsOlder(since, time.Minute) || (addsUp && s.IsOlder(since, 3*refusalCost))
+}
 
 // lacking returns the running processes that do not declare a receiver, although others do. It leaves out the old
 // or new release of a deployment that may still be in progress.
@@ -36,8 +45,9 @@ func lacking(s *read.State, r *read.Receiver) []store.Process {
 // sharedLanes finds deliveries that are held up, because their messages go to workers without their receiver.
 func sharedLanes(s *read.State, open []*read.Receiver) (found []problem.Finding) {
 	for _, r := range open {
-		hasOtherCause := r.IsPaused() || r.Keys(flow.Rate) > 0 || (r.Retrying > 0 && !read.IsNotRun(r.LastError))
-		if hasOtherCause || !s.IsOlder(clock.EarliestSet(r.PendingSince, r.QueuedSince), heldUpAfter) {
+		hasRate := r.Flow != nil && r.LongestRateWait() > 0
+		hasOtherCause := r.IsPaused() || hasRate || r.EndpointsFail || (r.Retrying > 0 && !read.IsNotRun(r.LastError))
+		if hasOtherCause || !isHeldUp(s, r) {
 			continue
 		}
 		var workers []string

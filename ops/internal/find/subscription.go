@@ -47,7 +47,7 @@ func unplanned(s *read.State) (found []problem.Finding) {
 			continue
 		}
 		notes := placeholdersOf(s, r.Key)
-		lostPlace := notes.SetAside > 0 && r.Flow != nil && r.Flow.Rules.Ordered
+		lostPlace := notes.SetAside > 0 && r.IsOrdered()
 		waited := s.Age(clock.Latest(started, r.UnplannedSince)) // not the time in which it was down
 		if waited < read.GraceTime && !lostPlace {
 			continue
@@ -61,7 +61,7 @@ func unplanned(s *read.State) (found []problem.Finding) {
 		if r.PlanError != "" {
 			events.Details[0] = phrase.Brief(r.PlanError)
 		}
-		if notes.Blocking != 0 {
+		if notes.Blocking != 0 && r.IsOrdered() {
 			events.Details[0] = fmt.Sprintf("all keys wait for delivery %d: %s", notes.Blocking, phrase.Brief(notes.Error))
 			events.Remedy = problem.Remedy{
 				Advice: "remove the cause, or else go on without that event:", Command: command.Cancel(notes.Blocking),

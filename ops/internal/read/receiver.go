@@ -139,6 +139,9 @@ func (r *Receiver) IsDownEndpoint(target string) bool {
 	return slices.Contains(r.DownEndpoints, target)
 }
 
+// IsOrdered reports whether each key runs its deliveries in order.
+func (r *Receiver) IsOrdered() bool { return r.Flow != nil && r.Flow.Rules.Ordered }
+
 // IsBlocked reports whether deliveries wait behind failed ones.
 func (r *Receiver) IsBlocked() bool { return r.Waits.Blocked > 0 }
 
