@@ -202,7 +202,7 @@ func TestStatusHasAProblemOnlyIfAllEndpointsFail(t *testing.T) {
 		{refuses, "dead1", ""},
 		{refuses, "dead1 dead2 healthy", ""},
 		{http.StatusInternalServerError, "dead1 dead2 healthy", ""},
-		{refuses, "dead1 dead2", "throttled"},
+		{refuses, "dead1 dead2", "failing"},
 	} {
 		simulate(t, func(b *testBundle) {
 			b.answer = func(id string, _ int) int {
@@ -213,7 +213,7 @@ func TestStatusHasAProblemOnlyIfAllEndpointsFail(t *testing.T) {
 			}
 			b.start()
 			var kinds []string
-			for n := range 7 {
+			for n := range 8 {
 				b.fire(n, n+1, strings.Fields(c.to)...)
 				time.Sleep(2*time.Minute + time.Second/2)
 				report, err := ops.Status(b.Context(), b.store, nil)
