@@ -358,12 +358,10 @@ func missEvents(s *scenario, r *receiver) bool {
 func pause(s *scenario, r *receiver) bool {
 	what, key := "--receiver "+r.name, ""
 	switch {
-	case s.hasPaused:
+	case s.hasPaused, !r.service.isWhole() && !r.options.Subscribe: // the command refuses a name that no relay reports
 		return false
 	case s.oneIn(3):
 		what = r.service.lane
-	case !r.service.isWhole() && len(r.works) == 0: // the command would refuse its name
-		return false
 	case (r.style == ordered || r.style == webhook) && s.oneIn(2) && r.service.isWhole():
 		key = pick(s, keys)
 		what += " --target " + key

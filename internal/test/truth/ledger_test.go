@@ -60,6 +60,7 @@ type work struct {
 	resumed  time.Time // the end of its last pause
 	answer   *answer   // replaces that of the destination
 	optional bool      // it need not arrive
+	fired    bool      // a relay of its schedule has run since it became due
 	fromSQL  bool      // its event is an incoming row
 	missed   bool      // its event was fired without a delivery
 

@@ -81,9 +81,11 @@ func (w *work) judge() (v verdict, cause string) {
 		}
 		return ok, ""
 	}
-	if w.schedule != nil && w.schedule.schedulePaused && w.failures == 0 && time.Since(w.due) <= tick {
-		w.optional = true
-		return ok, ""
+	if w.schedule != nil && !w.fired { // a pause also skips the times that have been waiting for a relay
+		if w.optional = w.schedule.schedulePaused && w.failures == 0; w.optional {
+			return ok, ""
+		}
+		w.fired, _ = w.schedule.roles()
 	}
 	served := r.isServed() && (w.schedule == nil || w.schedule.isWhole())
 	switch {
