@@ -48,6 +48,9 @@ func TestALimitIsNoExcuseIfItsRunsFail(t *testing.T) {
 		r.Runs = []store.Delivery{{Status: waybill.Running, ClaimedBy: "crm:1:bb", TakenAt: noon, LeaseEndsAt: noon.Add(time.Minute)}}
 		ended.Minute = noon.Add(-2 * time.Minute)
 		r.Tallies = []store.Tally{ended}
+		if ended.Retried > 0 { // earlier successes change nothing
+			r.Tallies = []store.Tally{{Minute: noon.Add(-7 * time.Minute), Succeeded: 4}, ended}
+		}
 		if got := isOverdue(s, r); got != want {
 			t.Errorf("after %d failures and %d successes, overdue is %t", ended.Retried, ended.Succeeded, got)
 		}

@@ -58,8 +58,10 @@ func worksAtLimit(s *read.State, r *read.Receiver) bool {
 	}
 	// The most frequent reason can be the endpoints that are down, while other keys wait for a limit.
 	reached := r.IsLimited() && (r.Waits.Reason != flow.Deferred || r.Keys(flow.Rate)+r.Keys(flow.Concurrency) > 0)
-	if ended := s.Outcomes(r, read.OverdueAfter); read.Attempts(ended) > 0 {
-		return reached && ended.Succeeded > 0
+	for _, span := range []time.Duration{read.LateAfter, read.OverdueAfter} { // the newest outcomes decide
+		if ended := s.Outcomes(r, span); read.Attempts(ended) > 0 {
+			return reached && ended.Succeeded > 0
+		}
 	}
 	return reached && (slices.ContainsFunc(r.Runs, s.HoldsSlot) || r.LongestRateWait() > read.PersistentAfter)
 }
