@@ -41,6 +41,17 @@ func newLease(asked time.Time, claim Message, length time.Duration) *Lease {
 // margin is the time a receiver has to return after its context has ended.
 func margin(length time.Duration) time.Duration { return min(5*time.Second, length/10) }
 
+// extendEvery returns the time between two extensions, usually a third of the lease. An outage can begin just
+// before an extension, and a lease of 80 s would then last for only 48 s more. So such a lease is extended while
+// reserve is left. That is enough for a switchover of a minute, a last request that times out, and the margin.
+func extendEvery(length time.Duration) time.Duration {
+	const reserve, shortest = 75 * time.Second, 5 * time.Second
+	if length < reserve+shortest {
+		return length / 3
+	}
+	return min(length/3, length-reserve)
+}
+
 // Deadline returns the time at which the run's context ends.
 func (l *Lease) Deadline() time.Time {
 	l.mu.Lock()
@@ -72,11 +83,11 @@ func (l *Lease) expire() {
 	l.cancel(ErrLeaseLost)
 }
 
-// Keep extends the lease at every third of its length until ctx ends, and reports
+// Keep extends the lease at least at every third of its length until ctx ends, and reports
 // each attempt. If another claim holds the row, it ends the run at once. If the
 // database does not answer, it tries again until the deadline. Call Context first.
 func (l *Lease) Keep(ctx context.Context, rows Rows, report func(error)) {
-	period := l.length / 3
+	period := extendEvery(l.length)
 	asked := l.Deadline().Add(margin(l.length) - l.length)
 	timer := time.NewTimer(period - time.Since(asked))
 	defer timer.Stop()

@@ -114,6 +114,32 @@ func TestStoppedLeasesAreFreed(t *testing.T) {
 	}
 }
 
+// TestLeasesFrom80SecondsOutlastAMinute begins an outage just before the first extension.
+func TestLeasesFrom80SecondsOutlastAMinute(t *testing.T) {
+	t.Parallel()
+	for length := 80 * time.Second; length <= 5*time.Minute; length += 5 * time.Second {
+		synctest.Test(t, func(t *testing.T) {
+			r := &leasedRow{lease: length}
+			r.answer = func(_ context.Context, after time.Duration) (bool, error) {
+				if after <= r.extended[0]+time.Minute {
+					return false, errors.New("connection refused")
+				}
+				return true, nil
+			}
+			lease := r.take(t)
+			ctx, stop := lease.Context(t.Context())
+			time.AfterFunc(2*length, stop)
+			lease.Keep(ctx, r, func(error) {})
+			if errors.Is(context.Cause(ctx), waybill.ErrLeaseLost) {
+				t.Errorf("a lease of %s is lost after extensions at %v", length, r.extended)
+			}
+			if length >= 2*time.Minute && r.extended[0] != length/3 {
+				t.Errorf("a lease of %s is extended after %s, want a third", length, r.extended[0])
+			}
+		})
+	}
+}
+
 func TestKeepExtendsTheLease(t *testing.T) {
 	t.Parallel()
 	down := errors.New("connection refused")

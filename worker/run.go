@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/text/quiet"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -123,14 +124,15 @@ func (w *Worker) logOf(d *waybill.Delivery) *slog.Logger {
 func (w *Worker) extend(ctx context.Context, taken waybill.Taken) (wait func()) {
 	kept := make(chan struct{})
 	// Most runs end long before their first extension, and need no goroutine.
-	keeping := time.AfterFunc(time.Until(taken.Lease.Deadline())-taken.Delivery.Lease/3*2, func() {
+	keeping := time.AfterFunc(min(time.Second, time.Until(taken.Lease.Deadline())-taken.Delivery.Lease/3*2), func() {
 		defer close(kept)
+		log := quiet.Logger(w.logOf(taken.Delivery)) // an outage can fail an extension every second
 		taken.Lease.Keep(ctx, w.store, func(err error) {
 			if w.config.Hooks.Extended != nil {
 				w.hook("Extended", func() { w.config.Hooks.Extended(taken.Delivery, err) })
 			}
 			if err != nil {
-				w.logOf(taken.Delivery).Warn("lease not extended", "error", err)
+				log.Warn("lease not extended", "error", err)
 			}
 		})
 	})
