@@ -65,7 +65,8 @@ type OutboxOptions struct {
 	// Logger gets the lines of the Outbox. Defaults to slog.Default. The server keeps Config.Logger.
 	Logger *slog.Logger
 	// Lease is how long the running tasks of a killed server wait until they run again. It is
-	// extended during a run, so a longer outage of the database cancels the run. Defaults to 5m.
+	// extended during a run, so an outage of the database that outlasts it cancels the run. Defaults to 80s,
+	// which is enough for an outage of a minute. Processes can have different values.
 	Lease time.Duration
 	// Flows must be the same in all programs, also in those that only enqueue. Defaults to none.
 	Flows *Flows
@@ -129,8 +130,10 @@ func (o *Outbox) checkQueue(queue string) error {
 		queue, strings.Join(slices.Sorted(maps.Keys(o.lanes)), ", "))
 }
 
-// defaultLease lets handlers survive a switchover of the database.
-const defaultLease = 5 * time.Minute
+// defaultLease is the shortest lease with which a run survives a database switchover of a minute. Asynq itself
+// needs 70 to 170 s after a kill: its lease ends after 25 to 30 s, the recoverer allows 30 s more and looks
+// once a minute, and the retry waits for 15 to 44 s and for the next poll.
+const defaultLease = 80 * time.Second
 
 // declareQueues declares the lane and the receiver of each queue, unless another Outbox has done
 // it. It returns the lanes by queue.
