@@ -5,6 +5,8 @@
 //		return backendtest.Harness{Backend: open(t)}
 //	})
 //
+// The cases run in parallel, so each needs its own server or its own [Harness.Queue].
+//
 // Some cases need an optional interface of package [backend] or a field of [Harness]. Run skips these cases for a
 // queue that lacks it.
 //
@@ -23,6 +25,7 @@ import (
 type Harness struct {
 	Backend backend.TaskBackend
 	// Queue is the name of the queue. One case also uses Queue + "-other". Defaults to "queue".
+	// Cases that share a server need different names, because they run in parallel.
 	Queue string
 	// Large is the number of messages in the large batch. Defaults to 1,000.
 	Large int
@@ -38,10 +41,12 @@ type Harness struct {
 
 	// The remaining fields cause failures.
 
-	// Inject enqueues a body that is not a message, with the type or other marks of a message.
+	// Inject enqueues a body that is not a message, with the type or other marks of a message. A
+	// worker must drop each such body, and log one warning to Setup.Log, always with the same text.
 	Inject func(t *testing.T, body []byte)
 	// Foreign enqueues n messages of another program. kept counts those that this program can
-	// still receive. The suite calls kept when no worker runs, until it returns n.
+	// still receive. The suite calls kept when no worker runs, until it returns n. A worker must
+	// warn of them in Setup.Log, but not of each one. A Depther must set Depth.Foreign.
 	Foreign func(t *testing.T, n int) (kept func() int)
 	// Reject makes the server refuse the messages of one delivery until heal is called.
 	Reject func(t *testing.T, deliveryID int64) (heal func())
@@ -66,7 +71,7 @@ type Setup struct {
 	Restarts bool         // the case kills the server, so no other test may use it
 }
 
-// Run tests a queue. It calls open for each case, and once before to see which fields
+// Run tests a queue. It calls open for each case, in parallel, and once before to see which fields
 // are set. open removes what it creates with t.Cleanup.
 func Run(t *testing.T, open func(t *testing.T, setup Setup) Harness) {
 	var has Harness

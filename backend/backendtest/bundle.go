@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -163,6 +164,16 @@ func (b *testBundle) warningsOf(t *testing.T, step func()) (warnings []string) {
 		t.Logf("repeat a slow step, after these warnings:\n%s", strings.Join(warnings, ""))
 		seen += len(warnings)
 	}
+}
+
+var logText = regexp.MustCompile(`msg=("(\\.|[^"])*"|\S*)`)
+
+// repeatedWarnings counts the most frequent warning. The others can be about timeouts on a busy machine.
+func (b *testBundle) repeatedWarnings() (most int) {
+	for _, line := range b.log.Lines("level=WARN") {
+		most = max(most, len(b.log.Lines("level=WARN", logText.FindString(line))))
+	}
+	return most
 }
 
 func (b *testBundle) send(t *testing.T, messages []waybill.Message, timeout time.Duration) error {

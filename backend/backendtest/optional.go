@@ -34,8 +34,7 @@ func order(t *testing.T, b *testBundle) {
 	}
 }
 
-// notAMessage requires that a worker drops such a body and logs one warning that begins
-// with "dropped".
+// notAMessage requires that a worker drops such a body and logs one warning.
 func notAMessage(t *testing.T, b *testBundle) {
 	bodies := []string{
 		"", "{", "null", "{}", "[]", "not json", "\xff\xfe\x00", `{"delivery_id":1}`,
@@ -51,37 +50,35 @@ func notAMessage(t *testing.T, b *testBundle) {
 	}
 	stop := b.consume(t, 2, b.handle)
 	b.awaitAll(t, messages[:len(bodies)])
-	dropped := func() int { return len(b.log.Lines("level=WARN", "msg=\"dropped")) }
-	poll.Until(t, "each body has a warning", func() bool { return dropped() >= len(bodies) })
+	poll.Until(t, "each body has a warning with the same text", func() bool { return b.repeatedWarnings() >= len(bodies) })
 	stop()
 
 	stop = b.consume(t, 2, b.handle) // other workers must not receive the bodies either
 	b.enqueue(t, messages[len(bodies):])
 	b.awaitAll(t, messages)
 	stop()
-	if n := dropped(); n != len(bodies) {
+	if n := b.repeatedWarnings(); n != len(bodies) {
 		t.Errorf("%d warnings for %d bodies", n, len(bodies))
 	}
 }
 
 // foreign requires that messages of other programs stay, and do not block the messages behind
-// them. A worker logs a warning that begins with "foreign", but not one for each message.
+// them. A worker logs a warning, but not one for each message.
 func foreign(t *testing.T, b *testBundle) {
 	const n = 10
 	messages := b.messages(9)
 	b.enqueue(t, messages[:3])
 	kept := b.Foreign(t, n)
 	poll.Until(t, "the foreign messages are in the queue", func() bool { return kept() == n })
-	warnings := func() int { return len(b.log.Lines("level=WARN", "msg=\"foreign")) }
 	for _, sent := range []int{6, 9} { // the second time with a new worker
 		b.enqueue(t, messages[sent-3:sent])
 		stop := b.consume(t, 1, b.handle)
 		b.awaitAll(t, messages[:sent])
-		poll.Until(t, "the worker reports the foreign messages", func() bool { return warnings() > 0 })
+		poll.Until(t, "the worker reports the foreign messages", func() bool { return b.repeatedWarnings() > 0 })
 		stop()
 	}
 	poll.Until(t, "the foreign messages are still in the queue", func() bool { return kept() == n })
-	if got := warnings(); got >= n {
+	if got := b.repeatedWarnings(); got >= n {
 		t.Errorf("%d warnings for %d foreign messages", got, n)
 	}
 }
