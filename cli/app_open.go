@@ -114,19 +114,20 @@ func (a *app) look(cmd *cobra.Command, f func(cmd *cobra.Command, st store.Store
 
 func (a *app) queueOptions(url string) wire.QueueOptions {
 	a.warnOfURL(url)
-	return wire.QueueOptions{URL: url, StoreURL: a.store, Name: a.root.Name(), Logger: a.log}
+	return wire.QueueOptions{URL: url, StoreURL: a.store, Name: a.root.Name(), Logger: a.log, Own: a.queues.examples()}
 }
 
 // openQueue opens the queue with its fallback.
 func (a *app) openQueue(cmd *cobra.Command) (backend.TaskBackend, error) {
 	if a.backend == "" {
-		return nil, usagef("there is no queue: set --backend or WAYBILL_BACKEND to %s", wire.QueueExamples)
+		return nil, usagef("there is no queue: set --backend or WAYBILL_BACKEND to %s%s",
+			a.queues.examples(), wire.QueueExamples)
 	}
 	if a.fallback != "" && (wire.IsLocal(a.backend) || wire.IsLocal(a.fallback)) {
 		return nil, usagef("local: has no fallback and cannot be one: remove %s", source(cmd, "fallback-backend"))
 	}
 	open := func(flag, url string) (backend.TaskBackend, error) {
-		queue, closeQueue, err := wire.OpenQueue(cmd.Context(), a.queueOptions(url))
+		queue, closeQueue, err := a.openURL(cmd, url)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", source(cmd, flag), err)
 		}

@@ -7,7 +7,7 @@
 //	func main() { os.Exit(cli.Main(registry())) }
 //
 // To deliver inside a program that has its own command line, use [bridge.Run] instead. Package [ops] has the
-// operators' commands as Go functions.
+// operators' commands as Go functions. For a queue of your own, use [Queues].
 //
 // The commands serve the receivers of the registry and of the files in --receivers.
 // docs/configuration.md lists all flags and their environment variables.
@@ -69,10 +69,12 @@ func programName() string { return strings.TrimSuffix(filepath.Base(os.Args[0]),
 type app struct {
 	root     *cobra.Command
 	registry *waybill.Registry
+	queues   Queues
 	globalFlags
 	args    []string
 	started bool // a command has begun, so later errors are no usage errors
 	log     *slog.Logger
+	handler handlerFor // of log
 	exits   []func()
 	last    func() // after the exits and the report of an error; can be nil
 	warned  sync.Map
@@ -189,7 +191,10 @@ func (a *app) begin(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	a.started = true
-	a.log = slog.New(handler(cmd.ErrOrStderr()))
+	if err := a.queues.check(); err != nil {
+		return err
+	}
+	a.log, a.handler = slog.New(handler(cmd.ErrOrStderr())), handler
 	if cmd.Annotations[service] != "" {
 		a.becomeService(cmd, handler)
 	}

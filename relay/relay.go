@@ -141,13 +141,25 @@ type queue struct {
 
 func newQueue(given backend.TaskBackend, name string, lane waybill.LaneOptions) queue {
 	q := queue{TaskBackend: given, name: name, mixed: lane.External}
-	q.txEnqueuer, _ = given.(backend.TxEnqueuer)
-	q.limiter, _ = given.(backend.Limiter)
-	q.depther, _ = given.(backend.Depther)
-	q.switcher, _ = given.(backend.Switcher)
-	q.diverter, _ = given.(diverter)
-	q.pauser, _ = given.(pauser)
+	q.txEnqueuer = optional[backend.TxEnqueuer](given)
+	q.limiter = optional[backend.Limiter](given)
+	q.depther = optional[backend.Depther](given)
+	q.switcher = optional[backend.Switcher](given)
+	q.diverter = optional[diverter](given)
+	q.pauser = optional[pauser](given)
 	return q
+}
+
+// optional returns an interface of a queue, or nil. The commands wrap the adapter of a program to hide secrets. Then
+// the adapter decides which interfaces exist, and the wrapper gets the calls for which it has a method.
+func optional[Interface any](queue backend.TaskBackend) Interface {
+	outer, wrapped := queue.(Interface)
+	if wrapper, ok := queue.(interface{ WrappedAdapter() backend.TaskBackend }); ok {
+		if inner, exists := wrapper.WrappedAdapter().(Interface); !exists || !wrapped {
+			return inner
+		}
+	}
+	return outer
 }
 
 // New checks the configuration. It does not connect.

@@ -22,6 +22,7 @@ type QueueOptions struct {
 	StoreURL string // for river:, which is in the store's database
 	Name     string // of the program, for the server's list of connections
 	Logger   *slog.Logger
+	Own      string // examples of the program's own URLs, for errors
 }
 
 // IsLocal reports whether the URL selects the queue in memory.
@@ -70,7 +71,7 @@ func OpenQueue(ctx context.Context, o QueueOptions) (queue backend.TaskBackend, 
 		}
 		return opened, func() { _ = opened.Close(); closePool(pool) }, nil
 	}
-	return nil, nil, unknownScheme(o.URL, QueueExamples)
+	return nil, nil, unknownScheme(o.URL, o.Own+QueueExamples)
 }
 
 // MigrateQueue creates or updates the tables of a queue that has some, and reports whether it
