@@ -3,7 +3,8 @@
 // has.
 //
 // An adapter needs only the two methods of [TaskBackend]. The other interfaces are optional. The folder
-// examples/redislist has a complete adapter, and package [backendtest] tests yours.
+// examples/redislist has a complete adapter, and package [backendtest] tests yours. docs/backends/own.md shows how
+// it gets the commands.
 //
 // A queue may lose, repeat, delay or reorder messages. That changes when a receiver runs, but never whether it runs,
 // because a worker compares each message with the delivery's row in the database.
