@@ -130,8 +130,8 @@ type LaneOptions struct {
 	// Queue is the queue's name. Defaults to the store's namespace, "-" and the lane.
 	Queue string
 	// QueueLease is how long a message may wait in the queue before its row may be
-	// claimed again. Size it against the backlog; see docs/lease-sizing.md. Defaults
-	// to 5 minutes.
+	// claimed again. It has to outlast the backlog only if relays have no window; see
+	// docs/lease-sizing.md. Defaults to 5 minutes.
 	QueueLease time.Duration
 	// InRelay runs the lane's receivers in the relay's process, without a queue.
 	InRelay bool

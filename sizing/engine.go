@@ -276,15 +276,13 @@ func (s *Simulation) dueTimes() []time.Duration {
 		return slices.Sorted(slices.Values(s.DueAt))
 	}
 	times := make([]time.Duration, s.Rows)
-	arriving := int(s.Arrivals * s.Run.Seconds() / float64(s.Workers) * float64(s.Rows))
+	until := float64(s.Rows) / (float64(s.Workers)/s.Run.Seconds() - s.Arrivals) // the backlog has ended
 	if s.Steady {
 		times = nil
-		arriving = s.Rows
 	}
 	random := random(s.Seed, forArrivals)
-	at := 0.0
-	for range arriving {
-		at += random.ExpFloat64() / s.Arrivals
+	next := func() float64 { return random.ExpFloat64() / s.Arrivals }
+	for at := next(); (s.Steady && len(times) < s.Rows) || (!s.Steady && at < until); at += next() {
 		times = append(times, seconds(at))
 	}
 	return times

@@ -1,15 +1,15 @@
-// Package sizing calculates the queue lease that a backlog needs. The queue lease is how long a message may wait in
-// the queue before a relay sends it again. The commands "bridge size" and "bridge simulate" print the same answers,
-// so use this package only to get them in Go, for example in a test of your settings. docs/lease-sizing.md explains
-// the model.
+// Package sizing calculates the slots that a backlog needs, when it ends, and the queue lease that it needs if relays
+// have no window. The queue lease is how long a message may wait in the queue before such a relay sends it again.
+// The commands "bridge size" and "bridge simulate" print the same answers, so use this package only to get them in
+// Go, for example in a test of your settings. docs/lease-sizing.md explains the model.
 //
 //	load := sizing.NewLoad(28_000)
 //	load.Workers, load.Run = 20, time.Second
 //	answer, err := sizing.Size(load)
 //	answer.Lease // 1590 seconds
 //
-// [Predict] calculates the effects of a lease that is too short. [Simulate] simulates a lane, also with failures.
-// [Observe] evaluates measurements of a running lane.
+// [Slots] calculates the slots for a deadline, and [Predict] the effects of a lease that is too short. [Simulate]
+// simulates a lane, also with failures. [Observe] evaluates measurements of a running lane.
 package sizing
 
 import (
@@ -22,8 +22,8 @@ import (
 // Errors of Size, Predict and Simulate.
 var (
 	ErrInvalid    = errors.New("the value is out of range")
-	ErrNoDrain    = errors.New("workers settle nothing: no lease is long enough")
-	ErrArrivals   = errors.New("rows arrive as fast as workers settle them: no lease is long enough")
+	ErrNoDrain    = errors.New("workers settle nothing, so a backlog never ends")
+	ErrArrivals   = errors.New("rows arrive about as fast as workers settle them, so a backlog may never end: add slots")
 	ErrFewSamples = errors.New("the drain was measured on fewer than 30 settled rows")
 	ErrTooLong    = errors.New("the time is longer than 100 years")
 )

@@ -14,11 +14,12 @@ import (
 
 // Running has the measurements of a running lane.
 type Running struct {
-	Now      time.Time       // by the database's clock, read last
-	Attempts []store.Attempt // the newest ones of the lane's receivers, in any order
-	Counts   []store.Count   // of the lane's receivers
-	Depth    backend.Depth   // of its queue
-	Slots    int             // of its workers
+	Now        time.Time       // by the database's clock, read last
+	Attempts   []store.Attempt // the newest ones of the lane's receivers, in any order
+	Counts     []store.Count   // of the lane's receivers; Oldest of queued rows is when it was enqueued, or zero
+	Depth      backend.Depth   // of its queue
+	Slots      int             // of its workers
+	SlotsSince time.Time       // when the newest worker started; the drain before that is not measured
 }
 
 // Observed is the evaluation of a running lane. Times are in seconds.
@@ -29,15 +30,16 @@ type Observed struct {
 	Load   Load `json:"-"`
 	Queued int  `json:"queued"`
 	Due    int  `json:"due"`
-	// LowerBound is true if the queue was often empty. Then workers may settle more rows
-	// than Load.Drain.
+	// LowerBound is true if the queue was often empty, or if workers settled only what arrived.
+	// Then they may settle more rows than Load.Drain.
 	LowerBound bool    `json:"drain_is_lower_bound"`
-	Busy       float64 `json:"busy_seconds"` // in which the queue was never empty
+	Busy       float64 `json:"busy_seconds"`        // in which the queue was never empty
+	Arrivals   float64 `json:"arrivals_per_second"` // the steady rate, also if LowerBound is true
 	Runs       int     `json:"runs"`
 	RunP99     float64 `json:"run_p99_seconds"`
 	WaitP50    float64 `json:"queue_wait_p50_seconds"`
 	WaitP99    float64 `json:"queue_wait_p99_seconds"`
-	OldestWait float64 `json:"oldest_queue_wait_seconds"` // of the oldest row that still waits
+	OldestWait float64 `json:"oldest_queue_wait_seconds"` // of the oldest message in the queue
 	Quiet      float64 `json:"quiet_seconds"`             // since the last start or end of a run, if rows wait
 }
 
@@ -79,7 +81,9 @@ func (o *Observed) count(r Running) (oldest time.Time) {
 		switch count.Status {
 		case waybill.Queued:
 			o.Queued += int(count.Rows)
-			o.OldestWait = max(o.OldestWait, r.Now.Sub(count.Oldest).Seconds())
+			if !count.Oldest.IsZero() {
+				o.OldestWait = max(o.OldestWait, r.Now.Sub(count.Oldest).Seconds())
+			}
 		case waybill.Pending:
 			o.Due += int(count.Rows - count.Later)
 		default:
@@ -102,7 +106,7 @@ func (o *Observed) measure(r Running, runs []float64, ended []time.Time) {
 	since := ended[len(ended)/100]
 	busy, settled := 0.0, 0
 	for _, period := range o.busyPeriods(r) {
-		from, to := clock.Latest(period.from, since), period.to
+		from, to := clock.Latest(period.from, since, r.SlotsSince), period.to
 		// Workers that were idle settle nothing until their first runs end.
 		from = from.Add(2 * o.Load.Run)
 		if length := to.Sub(from); length >= max(shortestBusy, 2*o.Load.Run) {
@@ -110,11 +114,15 @@ func (o *Observed) measure(r Running, runs []float64, ended []time.Time) {
 			settled += upTo(ended, to) - upTo(ended, from)
 		}
 	}
-	o.Busy = busy
+	o.Busy, o.Arrivals = busy, arrivals(r.Attempts, since, r.Now)
 	if settled >= minSamples {
 		o.Load.Drain, o.Load.Samples = float64(settled)/busy, settled
-		o.Load.Arrivals = arrivals(r.Attempts, since, r.Now)
-		return
+		// With a slow relay or queue, a message is always on its way, although slots are free.
+		keepsUp := o.Arrivals >= o.Load.lowDrain() && float64(o.Queued+o.Due) <= o.Load.Drain*smallBacklog.Seconds()
+		if !keepsUp {
+			o.Load.Arrivals = o.Arrivals
+			return
+		}
 	}
 	o.LowerBound = true
 	o.Load.Samples = len(ended)
@@ -126,6 +134,7 @@ type period struct{ from, to time.Time }
 const (
 	arrival      = 50 * time.Millisecond   // longest time from an idle queue to a worker
 	shortestBusy = 1500 * time.Millisecond // some workers poll an empty queue once per second
+	smallBacklog = 10 * time.Second        // of work
 )
 
 // busyPeriods returns the periods in which at least one row waited in the queue.

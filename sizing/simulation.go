@@ -11,7 +11,7 @@ import (
 // Simulation describes a lane and its failures. Scenario returns one with all values set.
 type Simulation struct {
 	Rows     int             // due at the start
-	Arrivals float64         // rows per second that become due later
+	Arrivals float64         // rows per second that become due later, until the backlog has ended
 	Steady   bool            // no rows are due at the start, all become due later
 	DueAt    []time.Duration // due time of each row; replaces the three fields above
 
@@ -175,18 +175,21 @@ func (s *Simulation) check() error {
 		return err
 	}
 	drain := float64(s.Workers) / s.Run.Seconds()
-	switch rows := float64(max(s.Rows, len(s.DueAt))); {
-	case rows*(1+s.Arrivals/drain) > mostRows:
-		return fmt.Errorf("%.0f rows, with those that arrive: %w: the limit is %d",
-			rows*(1+s.Arrivals/drain), ErrInvalid, mostRows)
+	rows := float64(max(s.Rows, len(s.DueAt)))
+	if !s.Steady && s.DueAt == nil {
+		rows *= drain / (drain - s.Arrivals)
+	}
+	switch {
+	case s.Arrivals >= drain:
+		return ErrArrivals
+	case rows > mostRows:
+		return fmt.Errorf("%.0f rows, with those that arrive: %w: the limit is %d", rows, ErrInvalid, mostRows)
 	case s.Workers > mostSimulated:
 		return fmt.Errorf("%d workers: %w: the limit is %d", s.Workers, ErrInvalid, mostSimulated)
 	case s.Relays > mostRelays:
 		return fmt.Errorf("%d relays: %w: the limit is %d", s.Relays, ErrInvalid, mostRelays)
 	case s.Steady && s.Arrivals == 0:
 		return fmt.Errorf("no arrivals: %w", ErrInvalid)
-	case s.Arrivals >= drain:
-		return ErrArrivals
 	}
 	return nil
 }

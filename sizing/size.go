@@ -6,10 +6,13 @@ import (
 	"time"
 )
 
-// Answer has the queue lease that a load needs, and the effects of the judged lease. Times
-// are in seconds.
+// Answer has the end of a backlog, the queue lease that it needs if relays have no window, and the effects of the
+// judged lease on such relays. Times are in seconds.
 type Answer struct {
 	Load Load `json:"-"` // with all values set
+
+	End       float64 `json:"end_seconds"`        // when the backlog is usually settled
+	LatestEnd float64 `json:"latest_end_seconds"` // the same at the confidence
 
 	MinLease float64 `json:"min_lease_seconds"` // the rule of thumb: backlog ÷ drain
 	Wait     float64 `json:"wait_seconds"`      // of the last row, at the confidence
@@ -24,7 +27,7 @@ type Answer struct {
 	AtLowDrain Prediction `json:"at_low_drain"`
 }
 
-// Size calculates the queue lease for a load.
+// Size calculates the end and the queue lease for a load.
 func Size(load Load) (Answer, error) {
 	if err := load.complete(); err != nil {
 		return Answer{}, err
@@ -33,6 +36,7 @@ func Size(load Load) (Answer, error) {
 	if a.Wait > longest.Seconds() {
 		return Answer{}, ErrTooLong
 	}
+	a.End, a.LatestEnd = load.end(load.Drain, min(0.5, load.Confidence)), load.latestEnd()
 	a.Lease = roundLease(a.Wait)
 	a.Judged = a.Lease
 	if load.Lease > 0 {
@@ -99,15 +103,20 @@ func (l *Load) maxBacklog(lease float64) int {
 
 const mostWorkers = 1 << 30
 
-// workersFor returns the smallest number of workers with which the last row starts within
-// a lease. It returns 0 if the workers are unknown or no number is enough.
+// workersFor returns the smallest number of workers with which the last row starts within a lease.
 func (l *Load) workersFor(lease float64) int {
+	return l.fewestWorkers(func(other *Load) bool { return other.wait() <= lease })
+}
+
+// fewestWorkers returns the smallest number of workers with which the load fits. It returns 0 if the workers are
+// unknown or no number is enough.
+func (l *Load) fewestWorkers(fits func(*Load) bool) int {
 	if l.Workers == 0 {
 		return 0
 	}
 	enough := func(workers int) bool {
 		other := l.withWorkers(workers)
-		return other.Arrivals < other.lowDrain() && other.wait() <= lease
+		return other.Arrivals < other.lowDrain() && fits(other)
 	}
 	high := 1
 	for !enough(high) {
