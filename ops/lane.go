@@ -9,6 +9,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -46,6 +48,8 @@ type Measurement struct {
 	AtLimit bool
 	// AsynqQueue is set for the lane of an Asynq Outbox.
 	AsynqQueue string
+	// NoWindow reports that a running relay of the lane has no window.
+	NoWindow bool
 }
 
 // Measure measures a running lane. The queue may be nil. If it does not answer, package sizing
@@ -65,6 +69,23 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 	running.Slots, _ = now.Slots(name)
 	running.Counts = read.Where(now.Counts, func(count store.Count) bool { return slices.Contains(keys, count.Receiver) })
 	running.removeLimited(receivers)
+	for _, process := range now.Processes {
+		if slices.Contains(process.Lanes, name) {
+			running.NoWindow = running.NoWindow || now.Reports[process.ID].NoWindow
+			if process.Kind == "worker" {
+				running.SlotsSince = clock.Latest(running.SlotsSince, process.StartedAt)
+			}
+		}
+	}
+	enqueued, err := port.Of(st).QueuedSince(ctx)
+	if err != nil {
+		return running, err
+	}
+	for i, count := range running.Counts {
+		if count.Status == waybill.Queued {
+			running.Counts[i].Oldest = enqueued[count.Receiver] // the store's includes the wait in the database
+		}
+	}
 	if len(keys) > 0 { // without any, History would return the attempts of all lanes
 		filter := store.HistoryFilter{Receivers: keys, Limit: measuredAttempts}
 		if running.Attempts, err = st.History(ctx, filter); err != nil {

@@ -275,6 +275,17 @@ func (q *limitedQueue) free(n int) {
 	q.more <- struct{}{}
 }
 
+func TestRelayReportsThatItHasNoWindow(t *testing.T) {
+	test(t, func(b *testBundle) {
+		b.run(Config{NoWindow: true})
+		b.sleep(time.Second)
+		processes, err := b.store.Processes(b.Context())
+		if err != nil || len(processes) != 1 || !processes[0].Queue.NoWindow {
+			b.Errorf("the processes are %+v (%v), want one without a window", processes, err)
+		}
+	})
+}
+
 func TestFiguresAreInTheProcessTable(t *testing.T) {
 	test(t, func(b *testBundle) {
 		b.fire("a", 300)
@@ -286,7 +297,7 @@ func TestFiguresAreInTheProcessTable(t *testing.T) {
 		}
 		row := processes[0]
 		if row.ID != r.ID() || !strings.HasPrefix(row.ID, "pod-7:") || row.Kind != "relay" || !slices.Equal(row.Lanes, []string{"default"}) ||
-			row.Queue == nil || row.Queue.Size != 200 || row.Queue.Waiting < 200 {
+			row.Queue == nil || row.Queue.Size != 200 || row.Queue.Waiting < 200 || row.Queue.NoWindow {
 			b.Errorf("the row is %+v, with the queue %+v", row, row.Queue)
 		}
 		stop()

@@ -33,6 +33,8 @@ type QueueState struct {
 	Lease   float64 `json:"lease,omitempty"`   // of its messages, in seconds
 	Down    string  `json:"down,omitempty"`    // why the queue does not work
 	Polling string  `json:"polling,omitempty"` // why no notifications arrive
+	// NoWindow reports that the relay enqueues all due rows at once. Earlier releases do not report it.
+	NoWindow bool `json:"no_window,omitempty"`
 	// Fallback is why messages go to the second queue.
 	Fallback string `json:"fallback,omitempty"`
 	// Paused is the name of the queue while Asynq's tools have paused it in Redis.
