@@ -164,7 +164,7 @@ func (f *simulateFlags) applyOldFlags(flags *pflag.FlagSet) error {
 
 // asksForBatch reports whether size has only a lease and a run.
 func asksForBatch(flags *pflag.FlagSet) bool {
-	others := []string{"backlog", "arrivals", "rate", "workers", "live", "table", "plot", "check"}
+	others := []string{"backlog", "arrivals", "rate", "workers", "within", "live", "table", "plot", "check"}
 	return flags.Changed("lease") && flags.Changed("run") && !slices.ContainsFunc(others, flags.Changed)
 }
 

@@ -287,7 +287,7 @@ func TestOldJSON(t *testing.T) {
 		`^size .*--backlog.*inputs\.(dispersion|poll|batch|send|per_row|relay_rate)`, `live\.(held_back|span|busy_settled|last_queue)`)
 	onlyType := oneOf(
 		`oldest|\.pause\.(until|since|left|by)|as_of|\.seconds|heard`,                                         // they depend on the time and the machine
-		`\.failed|verdict|holds_rows`,                                                                         // they have another meaning today
+		`\.failed|verdict|holds_rows|uncancellable`,                                                           // they have another meaning today
 		`cost\.writes|lost_broker|^simulate.*writes|broker-loss.* \.(finish|deepest|longest|stopped|settled)`, // relays work differently
 	)
 	b := setupFilled(t)

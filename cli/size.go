@@ -24,12 +24,13 @@ import (
 // The exit statuses of size --check and simulate.
 const (
 	exitTight    = exitStatus(4) // the lease is just long enough
-	exitTooShort = exitStatus(5) // the lease is too short, or the backlog never ends
+	exitTooShort = exitStatus(5) // the lease is too short, or the backlog ends late or never
 	exitUnknown  = exitStatus(6) // there is no result
 )
 
 type sizeFlags struct {
 	load      sizing.Load
+	within    time.Duration
 	staleCost string
 	live      bool
 	lane      string
@@ -42,20 +43,21 @@ func (a *app) sizeCommand() *cobra.Command {
 	f := sizeFlags{load: sizing.NewLoad(0)}
 	cmd := withJSON(&cobra.Command{
 		Use:   "size",
-		Short: "Calculate the queue lease that a lane needs",
-		Long: `Calculate the queue lease that a lane needs.
+		Short: "Calculate the slots and the leases that a backlog needs",
+		Long: `Calculate the slots and the leases that a backlog needs, and when it ends.
 
-A message waits in the queue until workers have finished the backlog before it. If the
-lease expires first, the row is enqueued again and the first message is stale. A worker
-refuses a stale message, which costs it the time of --stale-cost.
+By default a relay has a window: the backlog waits in the database, and the default queue
+lease is long enough. With --no-window the backlog waits in the queue. If the lease expires
+first, a row is enqueued again, and a worker spends --stale-cost on the first message.
 
---live measures the backlog, the rate and the lease of a running lane. Flags override the
-measured values.
+--live measures a running lane, and also advises each receiver's Lease and Timeout. Flags
+override the measured values.
 
-With --check the exit status is 0 if the lease is long enough, 4 if less than a fifth of
-it is left, 5 if it is too short, and 6 if there is no result.`,
-		Example: `  bridge size --backlog 28000 --workers 20 --run 1s
-  bridge size --backlog 28000 --rate 20 --lease 15m --table
+With --check the exit status is 0 if the queue lease is long enough, 4 if less than a fifth
+of it is left, 5 if it is too short or the slots are too few for --within, and 6 if there is
+no result. With --live it judges the relays as they run, and otherwise relays with --no-window.`,
+		Example: `  bridge size --backlog 50000 --run 2s --within 30m
+  bridge size --backlog 28000 --workers 20 --run 1s --lease 15m --table
   bridge size --backlog 28000 --rate 20 --plot lease.svg
   bridge size --live --lane mail --check`,
 		Args: cobra.NoArgs,
@@ -63,20 +65,21 @@ it is left, 5 if it is too short, and 6 if there is no result.`,
 	})
 	flags, load := cmd.Flags(), &f.load
 	flags.IntVar(&load.Backlog, "backlog", 0, "number of `rows` in the largest backlog")
+	flags.DurationVar(&f.within, "within", 0, "time in which the backlog must end; gives the slots that it needs")
 	flags.Float64Var(&load.Drain, "rate", 0, "`rows` per second that all workers settle (default workers ÷ run)")
 	flags.IntVar(&load.Workers, "workers", 0, "number of receivers that run at the same time, in all processes")
 	flags.DurationVar(&load.Run, "run", 0, "average time of a run")
 	flags.Float64Var(&load.CV, "cv", load.CV, "standard deviation of the run time ÷ its average")
 	flags.Float64Var(&load.Arrivals, "arrivals", 0, "`rows` per second that become due later")
 	flags.Float64Var(&load.Confidence, "confidence", load.Confidence,
-		"`share` of such backlogs in which the last row must start in time")
+		"`share` of such backlogs that must be in time")
 	flags.DurationVar(&load.Lease, "lease", 0, "queue lease to check (default the recommended one)")
 	flags.StringVar(&f.staleCost, "stale-cost", load.StaleCost.String(),
 		"time that a stale message costs a worker, or full: as long as a run")
 	flags.BoolVar(&f.live, "live", false, "measure the running lane --lane")
 	flags.StringVar(&f.lane, "lane", waybill.DefaultLane, "`lane` to measure")
 	flags.BoolVar(&f.check, "check", false, "return the result as the exit status")
-	flags.BoolVar(&f.table, "table", false, "compare leases of different lengths")
+	flags.BoolVar(&f.table, "table", false, "compare queue leases for --no-window")
 	flags.StringVar(&f.plot, "plot", "", "write a chart to this SVG `file`")
 	return cmd
 }
@@ -90,20 +93,21 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 	if err := f.complete(cmd.Flags()); err != nil {
 		return err
 	}
-	var live *advice.Lane
+	question := advice.Question{Load: f.load}
 	if f.live {
 		err := a.withStore(cmd, func(st store.Store) (err error) {
-			live, err = a.measure(cmd, st, f)
+			question, err = a.measure(cmd, st, f)
 			return err
 		})
 		if err != nil {
 			return err
 		}
 	}
-	report, err := advice.New(f.load, live)
+	question.Within = f.within
+	report, err := advice.New(question)
 	if err != nil {
-		if live != nil && live.Limits != "" { // they can be the reason for too few runs
-			a.report(cmd.ErrOrStderr(), live.Limits)
+		if f.live && question.Live.Limits != "" { // they can be the reason for too few runs
+			a.report(cmd.ErrOrStderr(), question.Live.Limits)
 		}
 		return f.noAnswer(cmd, err)
 	}
@@ -117,9 +121,9 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 			return err
 		}
 	}
-	err = printAs(cmd, legacy.SizeJSON(cmd.Flags(), report), func(out io.Writer) { printAdvice(out, report) })
+	err = printAs(cmd, legacy.SizeJSON(cmd.Flags(), report), func(out io.Writer) { f.print(out, report) })
 	if err == nil && f.check {
-		err = exitOf(report.Verdict)
+		err = exitOf(report)
 	}
 	return err
 }
@@ -130,10 +134,14 @@ func (f *sizeFlags) complete(flags *pflag.FlagSet) (err error) {
 	switch {
 	case !f.live && !given("backlog") && !given("arrivals"):
 		return usagef("--backlog is missing: give the largest backlog that you expect")
-	case !f.live && !given("rate") && !(given("workers") && given("run")):
-		return usagef("the rate is missing: give --rate, or --workers and --run")
-	case f.check && !f.live && !given("lease"):
-		return usagef("--check needs --lease")
+	case given("within") && f.within <= 0:
+		return usagef("--within %s: use a time above 0, such as 30m", f.within)
+	case !f.live && given("within") && !given("run") && !(given("rate") && given("workers")):
+		return usagef("--within needs --run, the average time of a run")
+	case !f.live && !given("within") && !given("rate") && !(given("workers") && given("run")):
+		return usagef("the rate is missing: give --run with --within or --workers, or give --rate")
+	case f.check && !f.live && !given("lease") && !given("within"):
+		return usagef("--check needs --lease or --within")
 	case given("lane") && !f.live:
 		return usagef("--lane needs --live")
 	}
@@ -184,59 +192,60 @@ func (f *sizeFlags) noAnswer(cmd *cobra.Command, err error) error {
 	return exitUnknown
 }
 
-func exitOf(verdict advice.Verdict) error {
-	switch verdict {
-	case advice.Tight:
-		return exitTight
-	case advice.TooShort:
+func exitOf(r *advice.Report) error {
+	switch {
+	case r.Verdict == advice.TooShort || r.TooFewSlots():
 		return exitTooShort
+	case r.Verdict == advice.Tight:
+		return exitTight
 	}
 	return nil
 }
 
-// measure fills the load with measurements of the lane. Flags override them.
-func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) (*advice.Lane, error) {
+// measure returns the question for the running lane. Flags override its measurements.
+func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) (q advice.Question, err error) {
 	queue, err := a.sharedQueue(cmd)
 	if err != nil {
-		return nil, err
+		return q, err
 	}
 	running, err := ops.Measure(cmd.Context(), st, queue, f.lane)
 	if err != nil {
-		return nil, err
+		return q, err
 	}
-	observed := sizing.Observe(running.Running)
-	staleCost := f.load.StaleCost
-	keepGiven(cmd, func() {
-		f.load = observed.Load
-		f.load.StaleCost, f.load.Lease = staleCost, running.Lease
-	})
+	q = advice.Measured(f.lane, running, st.Info().Registry)
+	q.Load.StaleCost = f.load.StaleCost
+	keepGiven(cmd, func() { f.load = q.Load })
+	q.Load = f.load
 	given := cmd.Flags().Changed
-	if given("rate") || given("workers") && given("run") { // then the rate is not the measured one
-		f.load.Samples = 0
+	if given("rate") || ((given("workers") || given("run")) && q.Load.Workers > 0) { // the rate is not the measured one
+		q.Load.Samples, q.Live.LowerBound = 0, false
 		if !given("rate") {
-			f.load.Drain = 0
+			q.Load.Drain = 0
 		}
 	}
-	observed.LowerBound = observed.LowerBound && f.load.Samples > 0
-	return &advice.Lane{Lane: f.lane, Observed: observed, Limits: running.Limits, AtLimit: running.AtLimit}, nil
+	return q, nil
 }
 
-func printAdvice(out io.Writer, r *advice.Report) {
-	fmt.Fprintf(out, "%s\n%s\n\nWith a lease of %s:\n", r.Sentence(), r.Reason(), advice.Length(r.Judged))
-	for _, effect := range r.Effects() {
-		fmt.Fprintf(out, "  %s\n", effect)
+func (f *sizeFlags) print(out io.Writer, r *advice.Report) {
+	for _, lines := range r.Paragraphs() {
+		for i := range lines {
+			lines[i] = printable(lines[i])
+		}
+		fmt.Fprintf(out, "%s\n\n", strings.Join(lines, "\n  "))
 	}
 	if len(r.Table) > 0 {
-		fmt.Fprintln(out)
+		fmt.Fprintln(out, "Queue leases with --no-window:")
 		printLeases(out, r.Table)
+		fmt.Fprintln(out)
 	}
 	if r.Live != nil {
-		fmt.Fprintln(out)
 		for _, line := range r.Live.Lines() {
 			fmt.Fprintln(out, printable(line))
 		}
+	} else if f.check && r.Verdict != "" {
+		fmt.Fprintln(out, "--check judges the lease for --no-window. Add --live to judge the relays that run.")
 	}
-	fmt.Fprintf(out, "\nfor %s\n", r.Input())
+	fmt.Fprintf(out, "for %s\n", r.Input())
 }
 
 func printLeases(out io.Writer, rows []advice.Row) {

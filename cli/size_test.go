@@ -12,30 +12,38 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/sizing"
+	"github.com/waybill-go/waybill/store"
 )
 
 func TestSizeText(t *testing.T) {
 	t.Parallel()
 	b := setup(t, oneReceiver)
 	for _, test := range []struct{ args, want string }{
-		{"--backlog 28000 --workers 20 --run 1s", `Use a queue lease of 1590s (26m30s).
-In 99 of 100 such backlogs, the last of 28,000 rows waits at most 26m19s.
+		{"--backlog 50000 --run 2s --within 30m", `Use 64 slots to end within 30m.
+  50,000 rows are settled after about 26m13s, and in 99 of 100 cases within 29m35s.
 
-With a lease of 1590s (26m30s):
-  28,209 rows start in time
-  no message is stale
+With the window (the default): Keep the default queue lease of 5m.
+  The backlog waits in the database, and a message is not sent again while it waits in the queue.
 
-for 28,000 rows, 20 rows/s, 20 workers, runs of 1s
+With --no-window: Use a queue lease of 1770s (29m30s).
+  By calculation, the last message waits at most 29m16s in 99 of 100 cases.
+
+for 50,000 rows, 32 rows/s (slots ÷ run time), 64 slots, runs of 2s
 `},
-		{"--backlog 28000 --workers 20 --run 1s --lease 900s --stale-cost full --table", `A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 workers.
-In 99 of 100 such backlogs, the last of 28,000 rows waits at most 26m19s.
+		{"--backlog 28000 --workers 20 --run 1s --lease 900s --stale-cost full --table", `28,000 rows are settled after about 23m25s, and in 99 of 100 cases within 26m27s.
 
-With a lease of 900s (15m):
+With the window (the default): A queue lease of 900s (15m) is long enough.
+  The backlog waits in the database, and a message is not sent again while it waits in the queue.
+
+With --no-window: A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.
+  By calculation, the last message waits at most 26m19s in 99 of 100 cases.
   15,886 rows start in time
   about 12,000 messages are stale, and 18,020 if workers are a little slower
   a backlog of 36,000 rows or more never ends, because workers get only stale messages
 
+Queue leases with --no-window:
  LEASE  ROWS IN TIME  STALE MESSAGES  ALL SETTLED AFTER
     1m           987             all              never
     5m         5,212             all              never
@@ -44,13 +52,35 @@ With a lease of 900s (15m):
    20m        21,241           4,000             26m40s
 26m30s        28,209               0             23m20s  recommended
 
-for 28,000 rows, 20 rows/s, 20 workers, runs of 1s
+for 28,000 rows, 20 rows/s (slots ÷ run time), 20 slots, runs of 1s
 `},
 	} {
 		if diff := cmp.Diff(test.want, b.succeeds(append([]string{"size"}, strings.Fields(test.args)...)...).out); diff != "" {
 			t.Errorf("size %s (-want +got):\n%s", test.args, diff)
 		}
 	}
+}
+
+func TestSizeWithin(t *testing.T) {
+	t.Parallel()
+	b := setup(t, oneReceiver)
+	const mails = "--backlog 50000 --run 2s --within 30m "
+	for args, want := range map[string]string{
+		mails + "--arrivals 10":                                            "Use 86 slots to end within 30m.\n",
+		mails + "--workers 20":                                             "Use 64 slots to end within 30m.\n  With 20 slots: 50,000 rows are settled after about 1h23m28s",
+		mails + "--workers 20 --arrivals 10":                               "Use 86 slots to end within 30m.\n  With 20 slots: Rows arrive about as fast",
+		mails + "--workers 100":                                            "The slots are enough to end within 30m. That needs 64 slots.\n",
+		"--backlog 50000 --rate 10 --workers 20 --within 30m":              "Use 64 slots",
+		"--backlog 10 --run 1m --cv 0 --within 90s":                        "Use 10 slots",
+		"--backlog 100 --run 5m --within 30m --workers 50":                 "Allow more time: no number of slots ends within 30m",
+		"--backlog 5000000 --run 20ms --within 1m":                         "Check that the database and the queue are that fast.",
+		"--backlog 50000 --workers 20 --run 2s --lease 1h34m --arrivals 5": "50,000 rows are settled after about 2h46m",
+	} {
+		if out := b.succeeds(strings.Fields("size " + args)...).out; !strings.Contains(out, want) {
+			t.Errorf("size %s: %q is missing in\n%s", args, want, out)
+		}
+	}
+	b.fails(1, []string{"no number of slots", "--cv"}, strings.Fields("size --backlog 100 --run 5m --within 30m")...)
 }
 
 func TestSizeExitStatus(t *testing.T) {
@@ -66,6 +96,9 @@ func TestSizeExitStatus(t *testing.T) {
 		{"size --check --backlog 28000 --rate 20 --arrivals 30 --lease 1h", 5},
 		{"size --backlog 28000 --rate 20 --lease 15m", 0},
 		{"size --backlog 28000 --rate 20 --arrivals 30", 1},
+		{"size --check --backlog 50000 --workers 20 --run 2s --lease 5m", 5},
+		{"size --check --backlog 50000 --workers 64 --run 2s --within 30m", 0},
+		{"size --check --backlog 50000 --workers 63 --run 2s --within 30m", 5},
 		{"simulate --backlog 2000", 0},
 		{"simulate --backlog 40000 --lease 15m --stale-cost full --no-window", 5},
 	} {
@@ -81,6 +114,9 @@ func TestSizeExitStatus(t *testing.T) {
 		"size --backlog 10 --rate 1 --plot a":    "the name must end with .svg",
 		"size --backlog -10 --rate 1":            "backlog -10: the value is out of range",
 		"size --backlog 1 --rate 1 --stale-cost": "flag needs an argument",
+		"size --backlog 10 --within 1m":          "--within needs --run",
+		"size --backlog 10 --run 1s --within 0s": "use a time above 0",
+		"size --lease 1m --run 1s --within 1m":   "--backlog is missing",
 		"simulate --scenario x":                  "--scenario x: use one of burst, steady",
 		"simulate --slowdown 3":                  "the scenario burst has no failure",
 		"simulate --plot a":                      "the name must end with .svg",
@@ -112,15 +148,23 @@ func TestSizeLive(t *testing.T) {
 	b.fails(1, []string{"too few ended runs"}, "size", "--live")
 	b.fire(200)
 	b.succeeds("relay", "--once")
-	got := b.run("size", "--live", "--check")
-	if got.status != 0 && got.status != 6 { // a machine can be so fast that the queue is always empty
-		t.Errorf("size --live: exit status %d, %s%s", got.status, got.out, got.err)
-	}
-	out := b.succeeds("size", "--live", "--backlog", "28000", "--rate", "20").out
-	for _, want := range []string{"A queue lease of 300s (5m) is too short", "lane default: 0 messages in the queue", "the last 210 runs waited"} {
+	b.succeeds("size", "--live", "--check")
+	large := []string{"size", "--live", "--backlog", "28000", "--rate", "20", "--check"}
+	out := b.succeeds(large...).out
+	for _, want := range []string{
+		"With the window (the default): A queue lease of 300s (5m) is long enough", "lane default: 0 messages in the queue",
+		"the last 210 runs waited", "a: Use a Lease of ",
+	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in\n%s", want, out)
 		}
+	}
+	relay := store.Process{ID: "host:1:a", Kind: "relay", Lanes: []string{"default"}, Queue: &store.QueueState{NoWindow: true}}
+	if err := b.openSQLite(waybill.NewRegistry()).Heartbeat(t.Context(), relay); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.run(large...); got.status != 5 || !strings.Contains(got.out, "as a relay runs now: A queue lease of 300s (5m) is too short") {
+		t.Errorf("beside a relay without a window: exit status %d, %s%s", got.status, got.out, got.err)
 	}
 }
 

@@ -102,6 +102,8 @@ paths:
         - {name: backlog, in: query, description: rows, schema: {type: number}}
         - {name: workers, in: query, schema: {type: number}}
         - {name: run, in: query, description: seconds of one run, schema: {type: number}}
+        - {name: within, in: query, description: seconds in which the backlog must end, schema: {type: number}}
+        - {name: arrivals, in: query, description: rows per second that become due later, schema: {type: number}}
       responses: {"200": {description: The lane, content: {application/json: {schema: {$ref: "#/components/schemas/web.Lane"}}}}}
   /api/retry:
     parameters:
@@ -353,8 +355,11 @@ components:
   schemas:
       advice.Lane:
           type: object
-          required: [busy_seconds, drain_is_lower_bound, due, lane, oldest_queue_wait_seconds, queue_wait_p50_seconds, queue_wait_p99_seconds, queued, quiet_seconds, run_p99_seconds, runs]
+          required: [arrivals_per_second, busy_seconds, drain_is_lower_bound, due, lane, oldest_queue_wait_seconds, queue_wait_p50_seconds, queue_wait_p99_seconds, queued, quiet_seconds, run_p99_seconds, runs]
           properties:
+              arrivals_per_second:
+                  description: the steady rate, also if LowerBound is true
+                  type: number
               at_limit:
                   description: the lane has no other backlog, so more workers do not help
                   type: boolean
@@ -362,7 +367,7 @@ components:
                   description: in which the queue was never empty
                   type: number
               drain_is_lower_bound:
-                  description: LowerBound is true if the queue was often empty. Then workers may settle more rows than Load.Drain.
+                  description: LowerBound is true if the queue was often empty, or if workers settled only what arrived. Then they may settle more rows than Load.Drain.
                   type: boolean
               due:
                   type: integer
@@ -371,8 +376,11 @@ components:
               limits:
                   description: a line for each receiver with deliveries that wait for order or limits
                   type: string
+              no_window:
+                  description: a running relay has no window
+                  type: boolean
               oldest_queue_wait_seconds:
-                  description: of the oldest row that still waits
+                  description: of the oldest message in the queue
                   type: number
               queue_wait_p50_seconds:
                   type: number
@@ -387,9 +395,27 @@ components:
                   type: number
               runs:
                   type: integer
+      advice.Receiver:
+          type: object
+          required: [longest_run_seconds, receiver, runs]
+          properties:
+              declared_lease_seconds:
+                  description: if this program declares the receiver
+                  type: number
+              lease_seconds:
+                  description: to use; the runs of a killed worker wait that long
+                  type: number
+              longest_run_seconds:
+                  type: number
+              receiver:
+                  type: string
+              runs:
+                  type: integer
+              timeout_seconds:
+                  type: number
       advice.Report:
           type: object
-          required: [at_low_drain, collapse_from_rows, converges, finish_seconds, judged_lease_seconds, lease_seconds, low_drain_per_second, max_backlog, min_lease_seconds, stale_messages, wait_seconds, workers_needed, writes_per_row]
+          required: [at_low_drain, collapse_from_rows, converges, end_seconds, finish_seconds, judged_lease_seconds, latest_end_seconds, lease_seconds, low_drain_per_second, max_backlog, min_lease_seconds, stale_messages, wait_seconds, workers_needed, writes_per_row]
           properties:
               at_low_drain:
                   $ref: '#/components/schemas/sizing.Prediction'
@@ -399,11 +425,17 @@ components:
               converges:
                   description: Converges is false if the backlog never ends. Then every message is stale when a worker receives it, and each expired lease adds another message.
                   type: boolean
+              end_seconds:
+                  description: when the backlog is usually settled
+                  type: number
               finish_seconds:
                   description: 0 if never
                   type: number
               judged_lease_seconds:
                   description: the fields below are for this lease
+                  type: number
+              latest_end_seconds:
+                  description: the same at the confidence
                   type: number
               lease_seconds:
                   description: 'the recommended one: Wait, rounded up'
@@ -419,6 +451,16 @@ components:
               min_lease_seconds:
                   description: 'the rule of thumb: backlog ÷ drain'
                   type: number
+              receivers:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/advice.Receiver'
+              saturated:
+                  description: arrivals take the slots, and the other values leave them out
+                  type: boolean
+              slots_needed:
+                  description: to end within that time; missing if no number is enough
+                  type: integer
               stale_messages:
                   description: StaleMessages is the approximate number of stale messages. If Converges is false, it counts those until the calculation stopped.
                   type: integer
@@ -427,10 +469,12 @@ components:
                   items:
                       $ref: '#/components/schemas/advice.Row'
               verdict:
-                  description: of the given lease
+                  description: 'of the given lease: as a measured lane runs, or else without a window'
                   type: string
               wait_seconds:
                   description: of the last row, at the confidence
+                  type: number
+              within_seconds:
                   type: number
               workers_needed:
                   description: to start the backlog within the lease; 0 if unknown or impossible
@@ -1604,6 +1648,9 @@ components:
               lease:
                   description: of its messages, in seconds
                   type: number
+              no_window:
+                  description: NoWindow reports that the relay enqueues all due rows at once. Earlier releases do not report it.
+                  type: boolean
               paused:
                   description: Paused is the name of the queue while Asynq's tools have paused it in Redis.
                   type: string
@@ -1844,13 +1891,16 @@ components:
                   format: date-time
       web.Lane:
           type: object
-          required: [advice, busy_seconds, drain_is_lower_bound, due, lane, oldest_queue_wait_seconds, queue_lease_seconds, queue_wait_p50_seconds, queue_wait_p99_seconds, queued, quiet_seconds, run_p99_seconds, runs]
+          required: [advice, arrivals_per_second, busy_seconds, drain_is_lower_bound, due, lane, oldest_queue_wait_seconds, queue_lease_seconds, queue_wait_p50_seconds, queue_wait_p99_seconds, queued, quiet_seconds, run_p99_seconds, runs]
           properties:
               advice:
                   anyOf:
                       - $ref: '#/components/schemas/advice.Report'
                       - type: "null"
                   description: null if Missing says why
+              arrivals_per_second:
+                  description: the steady rate, also if LowerBound is true
+                  type: number
               asynq_queue:
                   type: string
               at_limit:
@@ -1860,7 +1910,7 @@ components:
                   description: in which the queue was never empty
                   type: number
               drain_is_lower_bound:
-                  description: LowerBound is true if the queue was often empty. Then workers may settle more rows than Load.Drain.
+                  description: LowerBound is true if the queue was often empty, or if workers settled only what arrived. Then they may settle more rows than Load.Drain.
                   type: boolean
               due:
                   type: integer
@@ -1872,8 +1922,11 @@ components:
               missing:
                   description: what the advice lacks
                   type: string
+              no_window:
+                  description: a running relay has no window
+                  type: boolean
               oldest_queue_wait_seconds:
-                  description: of the oldest row that still waits
+                  description: of the oldest message in the queue
                   type: number
               plan:
                   $ref: '#/components/schemas/web.Plan'

@@ -75,13 +75,9 @@ func (r *request) measure(name string) (page *lanePage, slots int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	measured := advice.Lane{
-		Lane: name, Observed: sizing.Observe(running.Running), Limits: running.Limits, AtLimit: running.AtLimit,
-	}
-	lane := &Lane{Lane: measured, QueueLease: running.Lease.Seconds()}
-	load := lane.Load
-	load.Lease = running.Lease
-	lane.Advice, err = advice.New(load, &lane.Lane)
+	question := advice.Measured(name, running, r.Store.Info().Registry)
+	report, err := advice.New(question)
+	lane := &Lane{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}
 	switch {
 	case err == nil:
 		lane.Advice.Live = nil // the lane has the same values
@@ -89,7 +85,7 @@ func (r *request) measure(name string) (page *lanePage, slots int, err error) {
 		lane.Missing = fmt.Sprintf("%s of this lane have ended, and a measurement needs 30",
 			words.Count(lane.Runs, "run", "runs"))
 	case errors.Is(err, advice.ErrIdle):
-		lane.Missing = "the queue was always empty, so the rate of the workers is unknown until rows wait"
+		lane.Missing = "workers have kept up, so their rate is unknown until rows wait"
 	default:
 		lane.Missing = err.Error()
 	}
@@ -99,25 +95,6 @@ func (r *request) measure(name string) (page *lanePage, slots int, err error) {
 // Share returns a time as a share of the picture that compares the waits with the lease.
 func (l *Lane) Share(seconds float64) string {
 	return fmt.Sprintf("%.1f", 100*seconds/max(l.QueueLease, l.WaitP99, l.OldestWait))
-}
-
-// step is a line of the arithmetic.
-type step struct{ Text, Result string }
-
-// arithmetic returns the steps from the load to the recommended lease.
-func arithmetic(r *advice.Report) []step {
-	rows := float64(r.Load.Backlog)
-	drain, low := r.Load.Drain, r.LowDrain
-	division := fmt.Sprintf("%s rows ÷ %s rows/s", advice.Count(r.Load.Backlog), rounded(drain))
-	steps := []step{{division, advice.Short(r.MinLease)}}
-	if low < drain {
-		slower := fmt.Sprintf("if workers are %.0f %% slower: ÷ %s rows/s", 100-100*low/drain, rounded(low))
-		steps = append(steps, step{slower, advice.Short(rows / low)})
-	}
-	return append(steps,
-		step{"more for runs of different lengths, later arrivals and the relay", "+ " + advice.Short(r.Wait-rows/low)},
-		step{"longest wait of the last row", advice.Short(r.Wait)},
-		step{"queue lease, rounded up", advice.Length(r.Lease)})
 }
 
 // Plan has the advice for a backlog that a user chooses.
@@ -136,6 +113,7 @@ type Plan struct {
 type slider struct {
 	Name, Label, Unit string
 	Value, Max, Step  float64
+	Optional          bool // it can be 0
 }
 
 // Values for lanes without measurements.
@@ -143,6 +121,8 @@ const (
 	typicalBacklog = 10_000
 	typicalWorkers = 20
 	typicalRun     = 1.0
+	typicalWithin  = 1800
+	typicalRate    = 20 // gives the range of a slider that begins at 0
 )
 
 // smallBacklog is the number of deliveries below which a backlog is no example worth a plan.
@@ -158,8 +138,10 @@ func (r *request) plan(lane *Lane, slots int) (*Plan, error) {
 	}
 	p := &Plan{Sliders: []slider{
 		{Name: "backlog", Label: "Backlog", Unit: "rows", Value: backlog, Max: 1e6, Step: 1},
-		{Name: "workers", Label: "Workers", Unit: "runs at the same time", Value: workers, Max: 1e4, Step: 1},
+		{Name: "workers", Label: "Slots", Unit: "runs at the same time", Value: workers, Max: 1e4, Step: 1},
 		{Name: "run", Label: "Run time", Unit: "s on average", Value: run, Max: 3600, Step: 0.001},
+		{Name: "within", Label: "Must end within", Unit: "s", Value: typicalWithin, Max: 1e7, Step: 1},
+		{Name: "arrivals", Label: "Arrivals", Unit: "rows per second", Max: 1e5, Step: 0.001, Optional: true},
 	}}
 	for i := range p.Sliders {
 		if err := p.Sliders[i].read(r); err != nil {
@@ -171,9 +153,11 @@ func (r *request) plan(lane *Lane, slots int) (*Plan, error) {
 	load.Workers = p.Workers
 	load.Run = time.Duration(p.Run * float64(time.Second))
 	load.Lease = time.Duration(lane.QueueLease * float64(time.Second))
-	p.Command = command.Size(p.Backlog, p.Workers, load.Run, advice.Span(lane.QueueLease))
+	load.Arrivals = p.Sliders[4].Value
+	within := p.Sliders[3].Value
+	p.Command = command.Size(p.Backlog, p.Workers, load.Run, advice.Span(lane.QueueLease), advice.Span(within), load.Arrivals)
 	var err error
-	if p.Advice, err = advice.New(load, nil); err != nil {
+	if p.Advice, err = advice.New(advice.Question{Load: load, Within: scale(time.Second, within)}); err != nil {
 		return nil, fail(http.StatusBadRequest, "%w", err)
 	}
 	const points = 100
@@ -192,8 +176,11 @@ func (s slider) Text() string { return strconv.FormatFloat(s.Value, 'f', -1, 64)
 // read reads the value from the form. The slider ends at about five times the first value.
 func (s *slider) read(r *request) error {
 	least, most := s.Step, s.Max
+	if s.Optional {
+		least = 0
+	}
 	s.Value = math.Min(most, math.Max(least, roundTo(s.Value, 2)))
-	s.Max = math.Min(most, plot.Limit(5*s.Value, 5))
+	s.Max = math.Min(most, plot.Limit(5*cmp.Or(s.Value, typicalRate), 5))
 	s.Step = math.Max(least, s.Max/200)
 	text := r.FormValue(s.Name)
 	if text == "" {
@@ -212,7 +199,7 @@ func (s *slider) read(r *request) error {
 }
 
 func (s *slider) parse(text string) (float64, error) {
-	if s.Name != "run" {
+	if s.Name != "run" && s.Name != "within" {
 		return parse.Float(text) // a step of the slider can be a fraction
 	}
 	run, err := parse.Seconds(text)
@@ -223,14 +210,6 @@ func (s *slider) parse(text string) (float64, error) {
 func roundTo(value float64, digits int) float64 {
 	value, _ = strconv.ParseFloat(strconv.FormatFloat(value, 'g', digits, 64), 64)
 	return value
-}
-
-// rounded writes a rate with three significant digits, or all before the decimal point.
-func rounded(value float64) string {
-	if value < 100 {
-		value = roundTo(value, 3)
-	}
-	return plot.Number(value)
 }
 
 // inline draws a chart for a page. Its colours are attributes, which charts.css replaces.

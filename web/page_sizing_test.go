@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
@@ -88,7 +90,8 @@ func TestSizingMeasured(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "15 min", ">long enough<", "200</td>")
-		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough.", "the last 200 runs waited", `value="1"`)
+		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough.", "the last 200 runs waited", `value="1"`,
+			"mail.receipt: Use a Lease of 30s and a Timeout of 30s.", "due again after up to 30s, instead of 5m")
 		var lane Lane
 		if err := json.Unmarshal([]byte(b.get(http.StatusOK, "/api/sizing/mail")), &lane); err != nil {
 			t.Fatal(err)
@@ -99,20 +102,37 @@ func TestSizingMeasured(t *testing.T) {
 	})
 }
 
+func TestSizingShowsTheWaitOfAMessageNotOfItsRow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		if _, err := b.store.FireAll(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte("{}")}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Hour)
+		claim := store.ClaimRequest{Relay: "relay", Receivers: []string{"mail.receipt"}, Limit: 1, Lease: time.Hour}
+		if _, err := b.store.Claim(t.Context(), claim); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(7 * time.Second)
+		b.has("/sizing/mail", "the oldest message has waited 7s")
+	})
+}
+
 func TestSizingWithoutRuns(t *testing.T) {
 	t.Parallel()
 	b := setupSizing(t)
 	b.has("/sizing", "not measured")
 	b.has("/sizing/mail", "0 runs of this lane have ended, and a measurement needs 30",
-		`name="backlog" min="250" max="50000" step="250" value="10000"`, "<output>20</output>", "All rows are settled after")
+		`min="250" max="50000" step="250" value="10000"`, "<output>20</output>", "All rows are settled after")
 }
 
 // The advice is that of the command size, for the same values.
 func TestSizingSliders(t *testing.T) {
 	t.Parallel()
 	b := setupSizing(t)
-	page := b.has("/sizing/mail?backlog=28000&workers=20&run=1", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 workers.",
-		"28,000 rows ÷ 20 rows/s", "15,886 rows start in time", "bridge size --backlog 28000 --workers 20 --run 1s --lease 15m")
+	page := b.has("/sizing/mail?backlog=28000&workers=20&run=1", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
+		"15,886 rows start in time", "bridge size --backlog 28000 --workers 20 --run 1s --lease 15m")
 	if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
 		t.Errorf("the page has %q, which its policy forbids", inline)
 	}
@@ -123,10 +143,27 @@ func TestSizingSliders(t *testing.T) {
 			t.Errorf("%s of a chart is not in charts.css, so it stays the same in the dark", color)
 		}
 	}
-	for _, query := range []string{"backlog=0", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1", "run=0", "backlog=1000000&workers=1&run=3600"} {
+	for _, query := range []string{"backlog=0", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1", "run=0", "within=0", "arrivals=-1", "backlog=1000000&workers=1&run=3600"} {
 		b.get(http.StatusBadRequest, "/sizing/mail?"+query)
 	}
 	b.get(http.StatusNotFound, "/sizing/crm")
+}
+
+func TestSizingAnswersThePlanner(t *testing.T) {
+	t.Parallel()
+	b := setupSizing(t)
+	const path = "/sizing/mail?backlog=50000&run=2&within=30m&arrivals=10"
+	load := sizing.NewLoad(50_000)
+	load.Workers, load.Run, load.Arrivals, load.Lease = 86, 2*time.Second, 10, 15*time.Minute
+	want, err := advice.New(advice.Question{Load: load, Within: 30 * time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.has(path+"&workers=86", append(slices.Concat(want.Paragraphs()...),
+		"bridge size --backlog 50000 --workers 86 --run 2s --lease 15m --within 30m --arrivals 10")...)
+	b.has(path, "Use 86 slots to end within 30m.", "With 20 slots: Rows arrive about as fast")
+	b.has("/api"+path, `"slots_needed"`, `"latest_end_seconds"`)
+	b.has("/sizing/mail?backlog=100&run=600", "Allow more time")
 }
 
 // A simulated row stands for many, which must not change the result. Each simulation is short.
@@ -168,7 +205,7 @@ func TestSizingRemedy(t *testing.T) {
 	t.Parallel()
 	b := setupSizing(t)
 	for _, button := range remedies(ops.Problem{Kind: "lease_too_short", Lane: "mail"}, Read) {
-		b.has("/"+button.Path, "Queue lease of the lane mail")
+		b.has("/"+button.Path, "Slots and leases of the lane mail")
 	}
 }
 
@@ -193,6 +230,6 @@ func TestSizingOfOtherPrograms(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "10 min")
-	b.has("/sizing/mail", "It is 600s (10m)", "1 more rows due", "<output>7</output>")
+	b.has("/sizing/mail", "The queue lease is 600s (10m)", "1 more rows due", "<output>7</output>")
 	b.get(http.StatusNotFound, "/sizing/male")
 }

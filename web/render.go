@@ -75,7 +75,6 @@ var functions = template.FuncMap{
 	"curve":    curve,
 	"gauge":    newGauge,
 	"remedies": remedies,
-	"steps":    arithmetic,
 	"length":   advice.Length,
 
 	// For lists and for a delivery's page.

@@ -147,7 +147,7 @@ func views() []view {
 		readPage("/schedules", "schedules", sharingPages(schedules), ""),
 		readPage("/limits", "limits", sharingPages(limits), "receiver?"),
 		readPage("/sizing", "sizing", sharing(lanes), ""),
-		readPage("/sizing/{lane}", "sizing_lane", sharing(lane), "backlog? workers? run?"),
+		readPage("/sizing/{lane}", "sizing_lane", sharing(lane), "backlog? workers? run? within? arrivals?"),
 	)
 }
 

@@ -4,44 +4,77 @@ package advice
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/sizing"
 )
 
-// Report is the advice for a load.
+// Question is what a planner asks.
+type Question struct {
+	Load      sizing.Load
+	Within    time.Duration // the time in which the backlog must end; 0 is any
+	Live      *Lane         // nil if the load was not measured
+	receivers []Receiver
+}
+
+// Report is the advice for a load. The leases and waits of its Answer are for relays without a window.
 type Report struct {
 	sizing.Answer
-	Verdict Verdict `json:"verdict,omitempty"` // of the given lease
-	Table   []Row   `json:"table,omitempty"`
-	Live    *Lane   `json:"live,omitempty"`
+	Verdict   Verdict    `json:"verdict,omitempty"` // of the given lease: as a measured lane runs, or else without a window
+	Within    float64    `json:"within_seconds,omitempty"`
+	Slots     int        `json:"slots_needed,omitempty"` // to end within that time; missing if no number is enough
+	Saturated bool       `json:"saturated,omitempty"`    // arrivals take the slots, and the other values leave them out
+	Receivers []Receiver `json:"receivers,omitempty"`
+	Table     []Row      `json:"table,omitempty"`
+	Live      *Lane      `json:"live,omitempty"`
+
+	question Question
+	measured bool // Wait is a measured one, because that is longer than the calculated one
 }
 
 // Lane has the measurements of a running lane.
 type Lane struct {
 	Lane string `json:"lane"`
 	sizing.Observed
-	Limits  string `json:"limits,omitempty"`   // a line for each receiver with deliveries that wait for order or limits
-	AtLimit bool   `json:"at_limit,omitempty"` // the lane has no other backlog, so more workers do not help
+	Limits   string `json:"limits,omitempty"`    // a line for each receiver with deliveries that wait for order or limits
+	AtLimit  bool   `json:"at_limit,omitempty"`  // the lane has no other backlog, so more workers do not help
+	NoWindow bool   `json:"no_window,omitempty"` // a running relay has no window
 }
 
 // ErrIdle is returned if only a faster rate than the measured one could make a lease long enough.
-var ErrIdle = errors.New("the queue was always empty, so the rate of the workers is unknown: " +
+var ErrIdle = errors.New("workers have kept up, so their rate is unknown: " +
 	"measure while rows wait, or give --rate")
 
-// New calculates the advice. live is nil if the load was not measured.
-func New(load sizing.Load, live *Lane) (*Report, error) {
-	answer, err := sizing.Size(load)
+// New calculates the advice.
+func New(q Question) (_ *Report, err error) {
+	r, load, live := &Report{Within: q.Within.Seconds(), Receivers: q.receivers, Live: q.Live, question: q}, q.Load, q.Live
+	if live != nil && live.LowerBound && (load.Workers > 0 || q.Within != 0) {
+		load.Drain, load.Samples, live.LowerBound = 0, 0, false // the slots and the run time say more
+	}
+	if q.Within != 0 {
+		if r.Slots, err = sizing.Slots(load, q.Within); err != nil {
+			return nil, err
+		}
+		if load.Workers == 0 && load.Drain == 0 {
+			if load.Workers = r.Slots; r.Slots == 0 {
+				return nil, errors.New(r.impossible() + ": allow more time, or give a lower --cv if runs vary less")
+			}
+		}
+	}
+	r.Answer, err = sizing.Size(load)
+	if errors.Is(err, sizing.ErrArrivals) && (live != nil || q.Within != 0) { // the rest of the advice is still useful
+		r.Saturated, load.Arrivals = live == nil || !live.LowerBound, 0
+		r.Answer, err = sizing.Size(load)
+	}
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Answer: answer, Live: live}
-	if live != nil && live.AtLimit {
-		r.WorkersNeeded = 0
-	}
-	if load.Lease > 0 {
-		r.Verdict = judge(answer)
+	if live != nil {
+		r.judgeLane(live)
+	} else if load.Lease > 0 {
+		r.Verdict = judge(r.Answer)
 	}
 	if live != nil && live.LowerBound && r.Verdict != LongEnough {
 		// Workers may be much faster than the measured rate, so no other verdict is certain.
@@ -49,6 +82,24 @@ func New(load sizing.Load, live *Lane) (*Report, error) {
 	}
 	return r, nil
 }
+
+// judgeLane judges the lease of a running lane.
+func (r *Report) judgeLane(live *Lane) {
+	asMeasured := r.Load.Backlog == live.Queued+live.Due && r.question.Load.Workers == live.Load.Workers
+	if wait := max(live.WaitP99, live.OldestWait); asMeasured && wait > r.Wait {
+		r.Wait, r.Lease, r.measured = wait, math.Ceil(wait), true
+	}
+	if live.AtLimit || r.measured {
+		r.WorkersNeeded = 0
+	}
+	r.Verdict = LongEnough // a relay with a window does not send a message again while it waits
+	if live.NoWindow {
+		r.Verdict = judge(r.Answer)
+	}
+}
+
+// TooFewSlots reports whether the backlog may not end in time.
+func (r *Report) TooFewSlots() bool { return r.Within > 0 && (r.Saturated || r.LatestEnd > r.Within) }
 
 // Verdict rates a lease.
 type Verdict string

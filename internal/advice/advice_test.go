@@ -13,11 +13,11 @@ func TestALaneAtItsLimitNeedsNoWorkers(t *testing.T) {
 	load := sizing.NewLoad(1000)
 	load.Workers, load.Run, load.Lease = 2, time.Second, time.Minute
 	for _, atLimit := range []bool{false, true} {
-		report, err := New(load, &Lane{AtLimit: atLimit})
+		report, err := New(Question{Load: load, Live: &Lane{AtLimit: atLimit}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(report.Sentence(), "workers") == atLimit {
+		if strings.Contains(report.Sentence(), "slots") == atLimit {
 			t.Errorf("at its limit: %t; the advice is: %s", atLimit, report.Sentence())
 		}
 	}

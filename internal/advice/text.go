@@ -12,32 +12,95 @@ import (
 	"github.com/waybill-go/waybill/sizing"
 )
 
-// Sentence returns the lease to use.
+// fastDrain is the number of rows per second from which servers can be slower than the slots.
+const fastDrain = 1000
+
+// Paragraphs returns the whole advice. The first line of each paragraph is an answer, and the others explain it.
+func (r *Report) Paragraphs() [][]string {
+	window := []string{
+		"With the window (the default): Keep the default queue lease of 5m.",
+		"The backlog waits in the database, and a message is not sent again while it waits in the queue.",
+	}
+	if r.Load.Lease > 0 {
+		window[0] = fmt.Sprintf("With the window (the default): A queue lease of %s is long enough.", Length(r.Judged))
+	}
+	without := []string{"With --no-window: " + r.Sentence(), r.Reason()}
+	if judge(r.Answer) != LongEnough && r.Load.Lease > 0 && !r.measured {
+		without = append(without, r.Effects()...)
+	}
+	all := [][]string{r.end(), window, without}
+	switch live := r.question.Live; {
+	case live != nil && live.NoWindow:
+		without[0] = "With --no-window, as a relay runs now: " + r.Sentence()
+		all[1], all[2] = without, window
+	case r.Saturated || (live != nil && r.Load.Backlog == 0):
+		all = all[:2]
+	}
+	for _, receiver := range r.Receivers {
+		all = append(all, receiver.lines())
+	}
+	return all
+}
+
+// end returns the slots to use, and when the backlog ends.
+func (r *Report) end() []string {
+	slots, within := words.Count(r.Slots, "slot", "slots"), Span(r.Within)
+	end := fmt.Sprintf("%s rows are settled after about %s, and in %g of 100 cases within %s.",
+		Count(r.Load.Backlog), Short(r.End), 100*r.Load.Confidence, Short(r.LatestEnd))
+	switch {
+	case r.Saturated:
+		end = "Rows arrive about as fast as workers settle them, so a backlog may never end."
+	case r.Load.Backlog == 0:
+		end = "No backlog waits for a slot."
+	case r.question.Live != nil && r.question.Load.Workers == 0:
+		end = "No worker runs now. Once they run, " + end
+	case r.Load.Drain > fastDrain && r.Load.Samples == 0:
+		end += " Check that the database and the queue are that fast."
+	}
+	given := fmt.Sprintf("With %s: %s", words.Count(r.Load.Workers, "slot", "slots"), end)
+	switch {
+	case r.Within == 0:
+		return []string{end}
+	case r.Slots == 0:
+		return []string{"Allow more time: " + r.impossible() + ".", given}
+	case r.Slots == r.Load.Workers:
+		return []string{fmt.Sprintf("Use %s to end within %s.", slots, within), end}
+	case r.TooFewSlots():
+		return []string{fmt.Sprintf("Use %s to end within %s.", slots, within), given}
+	}
+	return []string{fmt.Sprintf("The slots are enough to end within %s. That needs %s.", within, slots), given}
+}
+
+func (r *Report) impossible() string {
+	return fmt.Sprintf("no number of slots ends within %s, because the slowest run can take longer", Span(r.Within))
+}
+
+// Sentence returns the lease to use without a window.
 func (r *Report) Sentence() string {
 	recommended, judged := Length(r.Lease), Length(r.Judged)
-	switch r.Verdict {
+	if r.Load.Lease == 0 {
+		return fmt.Sprintf("Use a queue lease of %s.", recommended)
+	}
+	switch judge(r.Answer) {
 	case LongEnough:
 		return fmt.Sprintf("A queue lease of %s is long enough.", judged)
 	case Tight:
 		return fmt.Sprintf("A queue lease of %s is tight. Use %s to have a fifth of it in reserve.",
 			judged, Length(math.Ceil(r.Wait/tightShare)))
-	case TooShort:
-		workers := ""
-		if r.WorkersNeeded > 0 {
-			workers = fmt.Sprintf(", or %s workers", Count(r.WorkersNeeded))
-		}
-		return fmt.Sprintf("A queue lease of %s is too short. Use %s%s.", judged, recommended, workers)
 	}
-	return fmt.Sprintf("Use a queue lease of %s.", recommended)
+	if r.WorkersNeeded > 0 {
+		recommended += ", or " + words.Count(r.WorkersNeeded, "slot", "slots")
+	}
+	return fmt.Sprintf("A queue lease of %s is too short. Use %s.", judged, recommended)
 }
 
 // Reason returns the wait that the lease has to cover.
 func (r *Report) Reason() string {
-	if r.Load.Backlog > 0 {
-		return fmt.Sprintf("In %g of 100 such backlogs, the last of %s rows waits at most %s.",
-			100*r.Load.Confidence, Count(r.Load.Backlog), Short(r.Wait))
+	if r.measured {
+		return fmt.Sprintf("Messages have waited %s in the queue.", Short(r.Wait))
 	}
-	return fmt.Sprintf("In %g of 100 cases, a row waits at most %s.", 100*r.Load.Confidence, Short(r.Wait))
+	return fmt.Sprintf("By calculation, the last message waits at most %s in %g of 100 cases.",
+		Short(r.Wait), 100*r.Load.Confidence)
 }
 
 // Effects returns what happens with the judged lease.
@@ -70,16 +133,18 @@ func (r *Report) Input() string {
 	rate := plot.Number(load.Drain) + " rows/s"
 	if load.Samples > 0 {
 		rate += fmt.Sprintf(" (measured on %s runs)", Count(load.Samples))
+	} else if r.question.Load.Drain == 0 || r.question.Load.Samples > 0 {
+		rate += " (slots ÷ run time)"
 	}
 	parts := []string{Count(load.Backlog) + " rows", rate}
 	if load.Workers > 0 {
-		parts = append(parts, Count(load.Workers)+" workers")
+		parts = append(parts, words.Count(load.Workers, "slot", "slots"))
 	}
 	if load.Run > 0 {
 		parts = append(parts, "runs of "+Short(load.Run.Seconds()))
 	}
-	if load.Arrivals > 0 {
-		parts = append(parts, plot.Number(load.Arrivals)+" arrivals/s")
+	if arrivals := r.question.Load.Arrivals; arrivals > 0 {
+		parts = append(parts, plot.Number(arrivals)+" arrivals/s")
 	}
 	return strings.Join(parts, ", ")
 }
@@ -94,7 +159,7 @@ func (l *Lane) Lines() []string {
 			Count(l.Runs), Short(l.WaitP50), Short(l.WaitP99)))
 	}
 	if l.OldestWait > 0 {
-		lines = append(lines, fmt.Sprintf("the oldest message has waited %s", Short(l.OldestWait)))
+		lines = append(lines, fmt.Sprintf("the oldest message has waited %s in the queue", Short(l.OldestWait)))
 	}
 	if l.Quiet > time.Minute.Seconds() {
 		lines = append(lines, fmt.Sprintf("no run has begun or ended for %s: check the workers", Short(l.Quiet)))
@@ -103,7 +168,7 @@ func (l *Lane) Lines() []string {
 		lines = append(lines, strings.Split(l.Limits, "\n")...)
 	}
 	if l.LowerBound {
-		lines = append(lines, "the queue was always empty: workers may be faster than the measured rate")
+		lines = append(lines, "workers have kept up, so they may be faster than the measured rate")
 	}
 	return lines
 }

@@ -105,7 +105,7 @@ func SizeJSON(flags *pflag.FlagSet, r *advice.Report) any {
 		"confidence": load.Confidence, "stale_copies_at_low_drain": r.AtLowDrain.StaleMessages,
 		"inputs": inputs, "warnings": warnings,
 		"cost": keys{
-			"writes_per_row": r.WritesPerRow, "lost_broker_wait_seconds": r.Judged, "uncancellable_rows": load.Backlog,
+			"writes_per_row": r.WritesPerRow, "lost_broker_wait_seconds": r.Judged, "uncancellable_rows": 0,
 		},
 	})
 	return extended{r, more}

@@ -214,9 +214,10 @@ func lastArgument(name string) string {
 // SizeLane measures the queue lease that a running lane needs.
 func SizeLane(lane string) string { return "bridge size --live --lane " + escape.Shell(lane) }
 
-// Size judges a queue lease for a backlog.
-func Size(backlog, workers int, run time.Duration, lease string) string {
-	return fmt.Sprintf("bridge size --backlog %d --workers %d --run %s --lease %s", backlog, workers, run, lease)
+// Size plans a backlog.
+func Size(backlog, workers int, run time.Duration, lease, within string, arrivals float64) string {
+	return fmt.Sprintf("bridge size --backlog %d --workers %d --run %s --lease %s --within %s --arrivals %g",
+		backlog, workers, run, lease, within, arrivals)
 }
 
 const psql = `psql "$WAYBILL_STORE" -c `

@@ -1,0 +1,79 @@
+package advice
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/sizing"
+)
+
+// Measured returns the question for a running lane. Its backlog is all that waits for a slot.
+func Measured(name string, m ops.Measurement, declared *waybill.Registry) Question {
+	live := &Lane{
+		Lane: name, Observed: sizing.Observe(m.Running), Limits: m.Limits, AtLimit: m.AtLimit, NoWindow: m.NoWindow,
+	}
+	q := Question{Load: live.Load, Live: live}
+	q.Load.Backlog, q.Load.Arrivals, q.Load.Lease = live.Queued+live.Due, live.Arrivals, m.Lease
+	if m.Slots > 0 && q.Load.Drain*q.Load.Run.Seconds() > 1.1*float64(m.Slots) { // workers have stopped since
+		q.Load.Drain, q.Load.Samples = 0, 0
+	}
+	runs := map[string][]float64{}
+	for _, attempt := range m.Attempts {
+		if !attempt.TakenAt.IsZero() && !stored.OfOutbox(attempt.Receiver) { // an Outbox has other options
+			runs[attempt.Receiver] = append(runs[attempt.Receiver], attempt.EndedAt.Sub(attempt.TakenAt).Seconds())
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(runs)) {
+		q.receivers = append(q.receivers, newReceiver(key, runs[key], declared.Receiver(key)))
+	}
+	return q
+}
+
+// Receiver is the advice for the options of a receiver.
+type Receiver struct {
+	Receiver string  `json:"receiver"`
+	Runs     int     `json:"runs"`
+	Longest  float64 `json:"longest_run_seconds"`
+	Lease    float64 `json:"lease_seconds,omitempty"` // to use; the runs of a killed worker wait that long
+	Timeout  float64 `json:"timeout_seconds,omitempty"`
+	Declared float64 `json:"declared_lease_seconds,omitempty"` // if this program declares the receiver
+}
+
+const (
+	enoughRuns   = 30
+	timeoutRuns  = 3   // a timeout is this many times the longest run
+	timeoutStep  = 30  // seconds
+	longestLease = 120 // seconds; a run whose lease is extended then survives a database switchover of a minute
+)
+
+func newReceiver(key string, runs []float64, declared *waybill.Receiver) Receiver {
+	r := Receiver{Receiver: key, Runs: len(runs), Longest: slices.Max(runs)}
+	if r.Runs >= enoughRuns {
+		r.Timeout = timeoutStep * max(1, math.Ceil(timeoutRuns*r.Longest/timeoutStep))
+		r.Lease = min(r.Timeout, longestLease)
+	}
+	if declared != nil {
+		r.Declared = declared.Lease.Seconds()
+	}
+	return r
+}
+
+func (r Receiver) lines() []string {
+	if r.Lease == 0 {
+		return []string{fmt.Sprintf("%s: Advice on its Lease and Timeout needs %d runs, and it has %d.",
+			r.Receiver, enoughRuns, r.Runs)}
+	}
+	cost := "The runs of a killed worker are then due again after up to " + Span(r.Lease)
+	if r.Declared > 0 && r.Declared != r.Lease {
+		cost += ", instead of " + Span(r.Declared)
+	}
+	return []string{
+		fmt.Sprintf("%s: Use a Lease of %s and a Timeout of %s.", r.Receiver, Span(r.Lease), Span(r.Timeout)),
+		fmt.Sprintf("%s. The longest of %s runs took %s.", cost, Count(r.Runs), Short(r.Longest)),
+	}
+}

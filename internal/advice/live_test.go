@@ -1,0 +1,121 @@
+package advice
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// steady returns a lane of 20 slots. It has run 1,000 rows that came at a gap, and each has waited in the queue.
+func steady(gap, wait, run time.Duration) ops.Measurement {
+	m := ops.Measurement{Lease: 5 * time.Minute}
+	m.Slots = 20
+	for i := range 1000 {
+		due := start.Add(time.Duration(i) * gap)
+		m.Now = due.Add(wait + run)
+		m.Attempts = append(m.Attempts, store.Attempt{
+			Receiver: "mail", DueAt: due, EnqueuedAt: due, TakenAt: due.Add(wait), EndedAt: m.Now,
+		})
+	}
+	return m
+}
+
+func TestAdviceForARunningLane(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	backlog := func(m *ops.Measurement) { m.Counts = []store.Count{{Status: waybill.Pending, Rows: 50_000}} }
+	// burst is the backlog after 20 slots have run its first rows.
+	burst := func(m *ops.Measurement) {
+		backlog(m)
+		for i := range m.Attempts {
+			m.Attempts[i].DueAt = start
+		}
+	}
+	for name, test := range map[string]struct {
+		lane        ops.Measurement
+		change      func(*ops.Measurement)
+		within      time.Duration
+		verdict     Verdict
+		want, lacks []string
+	}{
+		"the window holds a backlog back": {
+			lane: steady(100*ms, 10*time.Second, 2*time.Second), change: burst, verdict: LongEnough,
+			want: []string{"50,000 rows are settled after about 1h23m", "(measured on"}, lacks: []string{"runs now"},
+		},
+		"due rows count without a window": {
+			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
+			change: func(m *ops.Measurement) { burst(m); m.NoWindow = true }, verdict: TooShort,
+			want: []string{"as a relay runs now: A queue lease of 300s (5m) is too short"},
+		},
+		"a slow queue is no lack of slots": {
+			lane: steady(100*ms, 4500*ms, 100*ms), verdict: LongEnough,
+			want:  []string{"No backlog waits", "200 rows/s (slots ÷ run time)"},
+			lacks: []string{"never end", "1.1s", "--no-window"},
+		},
+		"a measured wait beats the calculated one": {
+			lane:   steady(100*ms, 4500*ms, 100*ms),
+			change: func(m *ops.Measurement) { m.NoWindow, m.Lease = true, 5*time.Second }, verdict: Tight,
+			want: []string{"Messages have waited 4.5s"}, lacks: []string{"By calculation"},
+		},
+		"full slots": {
+			lane: steady(100*ms, time.Second, 1950*ms), verdict: LongEnough,
+			want: []string{"Rows arrive about as fast", "mail: Use a Lease"},
+		},
+		"a plan for idle workers counts their arrivals": {
+			lane: steady(100*ms, ms, 2*time.Second), change: backlog, within: 30 * time.Minute, verdict: LongEnough,
+			want: []string{"Use 85 slots", "arrivals/s"},
+		},
+		"workers were added": {
+			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
+			change: func(m *ops.Measurement) { burst(m); m.Slots, m.SlotsSince = 80, m.Now },
+			within: 30 * time.Minute, verdict: LongEnough, want: []string{"The slots are enough", "needs 62 slots"},
+		},
+		"workers were stopped": {
+			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
+			change: func(m *ops.Measurement) { burst(m); m.Slots = 10 }, verdict: LongEnough, want: []string{"about 2h46m"},
+		},
+		"all workers were stopped": {
+			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
+			change: func(m *ops.Measurement) { burst(m); m.Slots = 0 }, verdict: LongEnough, want: []string{"No worker runs"},
+		},
+		"each receiver has its own options": {
+			lane: steady(time.Minute, ms, time.Second), verdict: LongEnough,
+			change: func(m *ops.Measurement) {
+				for i, key := range slices.Concat(slices.Repeat([]string{"report", stored.AsynqOutbox("bulk")}, 30), []string{"rare"}) {
+					m.Attempts[i].Receiver, m.Attempts[i].EndedAt = key, m.Attempts[i].TakenAt.Add(4*time.Minute)
+				}
+			},
+			want: []string{
+				"mail: Use a Lease of 30s and a Timeout of 30s.", "report: Use a Lease of 2m and a Timeout of 12m.",
+				"The runs of a killed worker are then due again after up to 2m. The longest of 30 runs took 4m.",
+				"rare: Advice on its Lease and Timeout needs 30 runs, and it has 1.",
+			},
+			lacks: []string{"bulk"},
+		},
+	} {
+		if test.change != nil {
+			test.change(&test.lane)
+		}
+		question := Measured("default", test.lane, waybill.NewRegistry())
+		question.Within = test.within
+		r, err := New(question)
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
+			continue
+		}
+		text := strings.Join(append(slices.Concat(r.Paragraphs()...), r.Input()), "\n")
+		has := func(part string) bool { return strings.Contains(text, part) }
+		lacks := func(part string) bool { return !has(part) }
+		if r.Verdict != test.verdict || slices.ContainsFunc(test.want, lacks) || slices.ContainsFunc(test.lacks, has) {
+			t.Errorf("%s: want %q with %q and without %q, got %q:\n%s", name, test.verdict, test.want, test.lacks, r.Verdict, text)
+		}
+	}
+}
