@@ -76,13 +76,16 @@ func printIncoming(out io.Writer, rows []ops.IncomingRow, now time.Time) {
 		fmt.Fprintln(out, "no incoming rows wait; `bridge status` reports those that matched no receiver")
 		return
 	}
-	table := newTable(5, "ROW", "NAME", "INSERTED (UTC)", "NEXT TRY", "ERROR")
+	table := newTable(6, "ROW", "NAME", "INSERTED (UTC)", "DUE", "NEXT TRY", "ERROR")
 	for _, row := range rows {
-		next := "now"
+		due, next := "-", "now"
+		if !row.DueAt.IsZero() {
+			due = ops.Clock(row.DueAt, now)
+		}
 		if row.RetryAt.After(now) {
 			next = ops.Clock(row.RetryAt, now)
 		}
-		table.add(row.ID, ops.Brief(row.Name), ops.Clock(row.InsertedAt, now), next, ops.Brief(row.Error))
+		table.add(row.ID, ops.Brief(row.Name), ops.Clock(row.InsertedAt, now), due, next, ops.Brief(row.Error))
 	}
 	table.print(out)
 	for _, row := range rows {

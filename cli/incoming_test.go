@@ -64,6 +64,20 @@ func TestIncomingRows(t *testing.T) {
 	b.outputHas("status --check", "OK")
 }
 
+func TestIncomingShowsTheDueTime(t *testing.T) {
+	t.Parallel()
+	b := setup(t, oneReceiver)
+	const insert = `INSERT INTO waybill_incoming (name, payload, due_at) VALUES ('good', '{}', '2090-01-06T10:00+01:00')`
+	if _, err := b.openSQLite(waybill.NewRegistry()).DB().ExecContext(t.Context(), insert); err != nil {
+		t.Fatal(err)
+	}
+	b.outputHas("incoming", "DUE", "09:00")
+	b.outputHas("incoming --json", "2090-01-06T09:00:00Z")
+	b.succeeds("relay", "--once", "--all-lanes")
+	b.outputHas("list --json", "2090-01-06T09:00:00Z")
+	b.outputHas("status --check", "OK")
+}
+
 func TestSubscriptions(t *testing.T) {
 	t.Parallel()
 	b := setup(t, "receivers:\n- {key: billing, event: 'order.*', subscribe: true, exec: ['true']}\n")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/act"
 	"github.com/waybill-go/waybill/ops/internal/read"
@@ -37,6 +38,7 @@ type IncomingRow struct {
 	ID         int64     `json:"id"`
 	Name       string    `json:"name"` // of the event
 	InsertedAt time.Time `json:"inserted_at"`
+	DueAt      time.Time `json:"due_at,omitzero"`   // when its deliveries are due
 	Error      string    `json:"error,omitempty"`   // why it cannot be fired
 	RetryAt    time.Time `json:"retry_at,omitzero"` // of a row with an error
 	Payload    string    `json:"payload,omitempty"` // the first 2,000 bytes, and only if they were asked for
@@ -63,6 +65,7 @@ func ListIncoming(
 	page = []IncomingRow{} // not null in JSON
 	for _, row := range rows {
 		shown := IncomingRow{ID: row.ID, Name: row.Name, InsertedAt: row.InsertedAt, Error: row.Error, RetryAt: row.RetryAt}
+		shown.DueAt, _ = incoming.TimeOf("due_at", row.DueAt) // a wrong time becomes the error of the row
 		if payload {
 			shown.Payload = row.Payload
 		}

@@ -815,6 +815,10 @@ components:
           type: object
           required: [id, inserted_at, name]
           properties:
+              due_at:
+                  description: when its deliveries are due
+                  type: string
+                  format: date-time
               error:
                   description: why it cannot be fired
                   type: string

@@ -46,7 +46,7 @@ var postgresRequired = strings.Fields(`event delivery history tally process paus
 var postgresAdditions = []addition{
 	{PostgresFlow, `flow flow_key flow_note flow_lock schedule`},
 	{PostgresIncoming, `incoming subscription watch missed`},
-	{PostgresColumns, `delivery.cancelled_at`},
+	{PostgresColumns, `delivery.cancelled_at event.not_before incoming.due_at`},
 }
 
 // PostgresAddedSQL returns a cheap query for the formats that have added tables or columns. Like Inspect, it leaves
@@ -102,7 +102,7 @@ func (p Postgres) Inspect(query Query) (State, error) {
 const postgresObjectsSQL = `
 SELECT relname::text FROM pg_class WHERE relnamespace = to_regnamespace('"%[1]s"')
  UNION ALL
-SELECT name || '.' || attname FROM (VALUES ('delivery'), ('incoming')) AS tables (name)
+SELECT name || '.' || attname FROM (VALUES ('event'), ('delivery'), ('incoming')) AS tables (name)
   JOIN pg_attribute ON attrelid = to_regclass('"%[1]s".' || name)
  UNION ALL
 SELECT tgname::text FROM pg_trigger WHERE tgrelid = to_regclass('"%[1]s".event')`

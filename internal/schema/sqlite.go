@@ -34,13 +34,16 @@ var sqliteAdditions = []addition{
 		waybill_flow_key_turn waybill_flow_note_order`},
 	{SQLiteIncoming, `waybill_incoming waybill_subscription waybill_watch waybill_missed
 		waybill_incoming_retry waybill_missed_unconfirmed`},
-	{SQLiteColumns, `waybill_delivery.cancelled_at`},
+	{SQLiteColumns, `waybill_delivery.cancelled_at waybill_event.not_before waybill_incoming.due_at
+		waybill_incoming_next waybill_incoming_not_early waybill_incoming_due waybill_incoming_moved
+		waybill_delivery_not_early`},
 }
 
 const sqliteObjectsSQL = `
 SELECT name FROM sqlite_schema
  UNION ALL
-SELECT column1 || '.' || name FROM (VALUES ('waybill_delivery'), ('waybill_incoming')), pragma_table_info(column1)`
+SELECT column1 || '.' || name
+  FROM (VALUES ('waybill_event'), ('waybill_delivery'), ('waybill_incoming')), pragma_table_info(column1)`
 
 var addColumn = regexp.MustCompile(`(?m)^ALTER TABLE (\w+) ADD COLUMN (\w+) .*;$`)
 

@@ -30,7 +30,7 @@ const (
 	SQLiteIncoming   = 4
 )
 
-// The first formats with the column delivery.cancelled_at.
+// The first formats with the columns delivery.cancelled_at, event.not_before and incoming.due_at.
 const (
 	PostgresColumns = 6
 	SQLiteColumns   = 5

@@ -18,6 +18,7 @@
 //	history.answer          ArchivedAnswer                         an operator has archived the task
 //	history.answer          ReplacedAnswer                         a newer delivery has replaced this one
 //	history.answer          DeletedAnswer                          an operator has deleted the task
+//	incoming.retry_at       not before due_at, without an error    only older relays wait for that time
 //	pause.lane              an Order                               a schedule is paused, or is to run now
 //	process.digest          a hash of OptionsText                  the declarations of a process
 //

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
@@ -73,7 +74,7 @@ func (t *turnTables) Replace(replacements []turns.Replacement) (replaced []int64
 }
 
 const latestEventsSQL = `
-SELECT id, recorded_at, headers::text FROM waybill.event WHERE id = ANY(@ids::bigint[])`
+SELECT id, recorded_at, ` + rows.NotBeforeSQL + `, headers::text FROM waybill.event WHERE id = ANY(@ids::bigint[])`
 
 const deleteMarksSQL = `
 DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(

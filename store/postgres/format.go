@@ -2,8 +2,10 @@ package postgres
 
 import (
 	"context"
+	"strings"
 
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
@@ -15,8 +17,19 @@ func (o *operations) hasFlow() bool { return o.format.Load() >= schema.PostgresF
 // hasIncoming reports whether the tables for incoming rows, subscriptions and missed events exist.
 func (o *operations) hasIncoming() bool { return o.format.Load() >= schema.PostgresIncoming }
 
-// hasColumns reports whether the column delivery.cancelled_at exists.
+// hasColumns reports whether the columns delivery.cancelled_at, event.not_before and incoming.due_at exist.
 func (o *operations) hasColumns() bool { return o.format.Load() >= schema.PostgresColumns }
+
+var withoutDueAt = strings.NewReplacer(
+	rows.WaitingSQL, `(retry_at IS NULL)`, rows.DueAtSQL, `NULL::timestamptz`, rows.NotBeforeSQL, `NULL::timestamptz`)
+
+// forFormat adapts a statement that reads the due times of events or incoming rows.
+func (o *operations) forFormat(text string) string {
+	if o.hasColumns() {
+		return text
+	}
+	return withoutDueAt.Replace(text)
+}
 
 var addedFormatsSQL = schema.PostgresAddedSQL()
 

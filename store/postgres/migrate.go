@@ -61,7 +61,7 @@ func warnOfReplicas(ctx context.Context, tx changeTx, options Options) error {
 	var publications []string
 	err := tx.run(ctx, query(&publications, scan.One, publicationsSQL, options.Namespace))
 	if len(publications) > 0 {
-		options.Logger.WarnContext(ctx, "logical replicas stop if they lack the new tables: "+
+		options.Logger.WarnContext(ctx, "logical replicas stop if they lack the new tables or columns: "+
 			"migrate them and refresh their subscriptions, as in docs/operate/upgrade.md", "publications", publications)
 	}
 	return err

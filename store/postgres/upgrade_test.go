@@ -122,13 +122,24 @@ func TestEventsThatAreOwedAgainCannotBeDeleted(t *testing.T) {
 // The step runs as in the team's own tool, without the limits that Migrate sets.
 func TestFireWhileAStepWaits(t *testing.T) {
 	t.Parallel()
+	for _, format := range []int{schema.Serializable, schema.PostgresColumns} {
+		t.Run(fmt.Sprint("step ", format), func(t *testing.T) { fireWhileAStepWaits(t, format) })
+	}
+}
+
+func fireWhileAStepWaits(t *testing.T, format int) {
+	t.Parallel()
 	b := setupFormat2(t)
+	steps := schema.Postgres("waybill").Steps(2)
+	for ; steps[0].Format < format; steps = steps[1:] {
+		run(t, b.pool, steps[0].SQL)
+	}
 	long, tool := b.beginAt(pgx.ReadCommitted), b.beginAt(pgx.ReadCommitted)
 	run(t, long, "SELECT FROM waybill.delivery")
 	run(t, tool, "SET LOCAL lock_timeout = '7min'")
 	done := make(chan error, 1)
 	go func() {
-		_, err := tool.Exec(t.Context(), schema.Script(schema.Postgres("waybill").Steps(2)))
+		_, err := tool.Exec(t.Context(), steps[0].SQL)
 		done <- err
 	}()
 	b.until("the step waits", func() bool { return count(t, b.pool, waitingSQL) > 0 })

@@ -34,7 +34,7 @@ func (t *turnTables) Replace(replacements []turns.Replacement) (replaced []int64
 }
 
 const latestEventsSQL = `
-SELECT id, recorded_at, headers FROM waybill_event WHERE id IN (SELECT value FROM json_each(@ids))`
+SELECT id, recorded_at, not_before, headers FROM waybill_event WHERE id IN (SELECT value FROM json_each(@ids))`
 
 var markReceiver = named.Args{"receiver": stored.MarkReceiver}
 

@@ -4,17 +4,19 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
-// selectEventsSQL selects what scan.Event reads, with an expression for the payload.
-func selectEventsSQL(payload string) string {
+// selectEventsSQL selects what scan.EventWith reads, with an expression for the payload. Each further column
+// begins with a comma.
+func selectEventsSQL(payload string, more ...string) string {
 	return `
 SELECT id, uid, name, version, ` + payload + `, headers, recorded_at, COALESCE(occurred_at, recorded_at),
-       COALESCE(correlation_id, CAST(id AS TEXT)), COALESCE(causation_id, 0)
+       COALESCE(correlation_id, CAST(id AS TEXT)), COALESCE(causation_id, 0)` + strings.Join(more, "") + `
   FROM waybill_event`
 }
 

@@ -15,19 +15,19 @@ import (
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
-// eventOf converts a producer's values. Fire checks the rest.
-func eventOf(given port.IncomingEvent) (waybill.Envelope, error) {
+// rowOf converts a producer's values. Fire checks the rest.
+func rowOf(given port.IncomingEvent) (row, error) {
 	if given.Size > port.MaxIncomingSize {
-		return waybill.Envelope{}, fmt.Errorf(port.TooLarge, given.Size)
+		return row{}, fmt.Errorf(port.TooLarge, given.Size)
 	}
 	// Such an event could forge an operator's action, or put any task into the queue of an outbox.
 	if strings.HasPrefix(given.Name, stored.OwnPrefix) {
-		return waybill.Envelope{}, fmt.Errorf("names that begin with %q are Waybill's own: use another name",
-			stored.OwnPrefix)
+		return row{}, fmt.Errorf("names that begin with %q are Waybill's own: use another name", stored.OwnPrefix)
 	}
 	version, versionErr := versionOf(given.Version)
 	headers, headersErr := headersOf(given.Headers)
-	occurredAt, timeErr := timeOf(given.OccurredAt)
+	occurredAt, timeErr := TimeOf("occurred_at", given.OccurredAt)
+	dueAt, dueErr := TimeOf("due_at", given.DueAt)
 	event := waybill.Event{
 		Name:          given.Name,
 		Version:       version,
@@ -36,7 +36,8 @@ func eventOf(given port.IncomingEvent) (waybill.Envelope, error) {
 		OccurredAt:    occurredAt,
 		CorrelationID: given.CorrelationID,
 	}
-	return waybill.Envelope{Event: event, DedupeKey: given.DedupeKey}, errors.Join(versionErr, headersErr, timeErr)
+	envelope := waybill.Envelope{Event: event, DedupeKey: given.DedupeKey}
+	return row{given.ID, envelope, dueAt}, errors.Join(versionErr, headersErr, timeErr, dueErr)
 }
 
 func versionOf(text string) (int, error) {
@@ -65,28 +66,28 @@ func headersOf(text string) (headers map[string]string, err error) {
 	return headers, nil
 }
 
-// timeLayouts are ISO 8601 as databases, Python and the command date write it. Seconds can have a fraction.
+// timeLayouts are ISO 8601 as databases, ORMs and the command date write it. Seconds can have a fraction.
 var timeLayouts = []string{
 	"2006-01-02T15:04:05Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04:05",
-	"2006-01-02T15:04Z07:00", "2006-01-02T15:04", time.DateOnly,
+	"2006-01-02T15:04:05 Z07:00", "2006-01-02T15:04Z07:00", "2006-01-02T15:04", time.DateOnly,
 }
 
 // The years 1973 to 5138 in seconds since 1970. Smaller numbers are more likely days, or a date without hyphens.
 // Larger ones are more likely milliseconds.
 const minSeconds, maxSeconds = 1e8, 1e11
 
-// timeOf reads a time. Without an offset it is in UTC.
-func timeOf(text string) (time.Time, error) {
+// TimeOf reads the time in a column. Without an offset it is in UTC.
+func TimeOf(column, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
 	for _, layout := range timeLayouts {
-		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {
-			return t, nil
+		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil && t.UTC().Year() <= 9999 {
+			return t.UTC().Truncate(time.Microsecond), nil
 		}
 	}
 	if seconds, err := strconv.ParseFloat(text, 64); err == nil && seconds >= minSeconds && seconds < maxSeconds {
-		return time.UnixMicro(int64(math.Round(seconds * 1e6))), nil
+		return time.UnixMicro(int64(math.Round(seconds * 1e6))).UTC(), nil
 	}
-	return time.Time{}, fmt.Errorf("occurred_at %.60q is no time: write it as in 2030-01-31T12:00:00Z", text)
+	return time.Time{}, fmt.Errorf("%s %.60q is no time: write it as in 2030-01-31T12:00:00Z", column, text)
 }

@@ -197,7 +197,7 @@ func TestPollSkipsDeadRowsBesideAnOldSnapshot(t *testing.T) {
 	b.exec(`SELECT setval('#incoming_id_seq', 20000)`)
 	entriesRead := func() (n int) {
 		b.check(b.store.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
-			const text = `SELECT pg_stat_get_xact_tuples_returned('shop.incoming_waiting'::regclass)`
+			const text = `SELECT pg_stat_get_xact_tuples_returned('shop.incoming_next'::regclass)`
 			var before, after int
 			err := tx.(pgx.Tx).QueryRow(ctx, text).Scan(&before)
 			b.findWork(in)

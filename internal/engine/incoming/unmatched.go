@@ -14,17 +14,12 @@ import (
 // No compiler checks the name in a row, and its producer gets no answer. So an event that no receiver matches is
 // recorded in table missed, until it is replayed or dismissed. A batch without such events runs no further statement.
 
-// findUnmatched takes the argument and the result of FireAll. It compares names, because a receiver with targets can
-// rightly have no delivery.
-func (b *batch) findUnmatched(events []any, ids []int64) {
-	receivers := b.in.Info().Registry.Receivers("")
-	for i, event := range events {
-		named := &waybill.Event{Name: event.(waybill.Envelope).Event.(waybill.Event).Name}
-		accepts := func(r *waybill.Receiver) bool { return r.Accepts(named) == nil }
-		includes := func(s port.Subscription) bool { return stored.Includes(s.Events, named.Name) }
-		if !slices.ContainsFunc(b.Subscriptions, includes) && !slices.ContainsFunc(receivers, accepts) {
-			b.unmatched = append(b.unmatched, ids[i])
-		}
+// findUnmatched compares names, because a receiver with targets can rightly have no delivery.
+func (b *batch) findUnmatched(receivers []*waybill.Receiver, name string, event int64) {
+	accepts := func(r *waybill.Receiver) bool { return r.Accepts(&waybill.Event{Name: name}) == nil }
+	includes := func(s port.Subscription) bool { return stored.Includes(s.Events, name) }
+	if !slices.ContainsFunc(b.Subscriptions, includes) && !slices.ContainsFunc(receivers, accepts) {
+		b.unmatched = append(b.unmatched, event)
 	}
 }
 

@@ -3,6 +3,7 @@
 package upgrade_test
 
 import (
+	stdcmp "cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -170,15 +171,16 @@ func (b *testBundle) rows(text string) (found []string) {
 
 var tables = []string{"event", "delivery", "history", "tally", "process", "pause"}
 
-// allRows has the columns that all formats from 2 on have.
+// oldColumns has the columns of format 2 in the tables that have more now.
+var oldColumns = map[string]string{
+	"event": eventColumns + ", uid, suppressed, keep_seconds",
+	"delivery": "id, " + deliveryColumns + ", status, available_at, deferred_at, lease_expires_at, enqueued_at, " +
+		"taken_at, last_error, unique_key_1, unique_key_2",
+}
+
 func (b *testBundle) allRows() (all [][]string) {
 	for _, table := range tables {
-		columns := "*"
-		if table == "delivery" {
-			columns = "id, " + deliveryColumns + ", status, available_at, deferred_at, lease_expires_at, enqueued_at, " +
-				"taken_at, last_error, unique_key_1, unique_key_2"
-		}
-		all = append(all, b.rows("SELECT "+columns+" FROM new."+table))
+		all = append(all, b.rows("SELECT "+stdcmp.Or(oldColumns[table], "*")+" FROM new."+table))
 	}
 	return all
 }

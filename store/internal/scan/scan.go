@@ -61,13 +61,16 @@ func One[T any](r Row, value *T) error { return r.Scan(value) }
 // OneTime is One for a time.
 func OneTime(r Row, at *time.Time) error { return r.Scan(Time(at)) }
 
-func Event(r Row, event **waybill.Event) error {
+func Event(r Row, event **waybill.Event) error { return EventWith(r, event) }
+
+// EventWith reads an event, and further columns after it.
+func EventWith(r Row, event **waybill.Event, more ...any) error {
 	var headers []byte
 	e := &waybill.Event{}
 	*event = e
 	// As *[]byte the payload is read byte for byte.
-	err := r.Scan(&e.ID, &e.UID, &e.Name, &e.Version, (*[]byte)(&e.Payload), &headers, shown{&e.RecordedAt},
-		shown{&e.OccurredAt}, &e.CorrelationID, &e.CausationID)
+	err := r.Scan(append([]any{&e.ID, &e.UID, &e.Name, &e.Version, (*[]byte)(&e.Payload), &headers,
+		shown{&e.RecordedAt}, shown{&e.OccurredAt}, &e.CorrelationID, &e.CausationID}, more...)...)
 	e.Headers = Headers(headers)
 	return err
 }

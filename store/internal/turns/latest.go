@@ -41,13 +41,14 @@ type Replacement struct {
 type Event struct {
 	id         int64
 	recordedAt time.Time
+	dueAt      time.Time // of its incoming row
 	task       stored.TaskOptions
 }
 
-// ScanEvent reads the id, recorded_at and the headers.
+// ScanEvent reads the id, recorded_at, not_before and the headers.
 func ScanEvent(r scan.Row, e *Event) error {
 	var headers []byte
-	err := r.Scan(&e.id, scan.Time(&e.recordedAt), &headers)
+	err := r.Scan(&e.id, scan.Time(&e.recordedAt), scan.Time(&e.dueAt), &headers)
 	e.task = stored.TaskOptionsOf(headers)
 	return err
 }
@@ -117,17 +118,19 @@ func (c *claim) readLong(backlogs []*backlog) error {
 	return nil
 }
 
-// readEvents returns the events of the rows by id. It reads none for a receiver with Flow.Key, because its rows are
-// not tasks and have no explicit times.
+// readEvents returns the events of the rows by id. For a receiver with Flow.Key, only an incoming row can give an
+// explicit time, and that matters only for a row that is not due yet.
 func (c *claim) readEvents(backlogs []*backlog) (map[int64]Event, error) {
-	if c.hasKeyFunction() {
-		return nil, nil
-	}
 	var query Query
 	for _, b := range backlogs {
 		for _, row := range b.rows {
-			query.Events = append(query.Events, row.Event)
+			if !c.hasKeyFunction() || row.At.After(c.Now) {
+				query.Events = append(query.Events, row.Event)
+			}
 		}
+	}
+	if len(query.Events) == 0 {
+		return nil, nil
 	}
 	found, err := c.tables.Read(query)
 	events := map[int64]Event{}
@@ -149,15 +152,16 @@ func (c *claim) replaceable(backlogs []*backlog, events map[int64]Event) []*back
 	})
 }
 
-// hasExplicitTime reports whether the due time of a row comes from Target.DueAt or ProcessAt, and not from a delay.
+// hasExplicitTime reports whether the due time of a row comes from Target.DueAt, ProcessAt or an incoming row, and not
+// from a delay.
 func (c *claim) hasExplicitTime(row Row, events map[int64]Event) bool {
 	switch event := events[row.Event]; {
 	case c.hasKeyFunction():
-		return false
+		return !event.dueAt.IsZero()
 	case stored.OfOutbox(c.receiver):
 		return !event.task.Delayed
 	default:
-		return !row.At.Equal(event.recordedAt.Add(c.declared.Delay.Truncate(time.Microsecond)))
+		return !event.dueAt.IsZero() || !row.At.Equal(event.recordedAt.Add(c.declared.Delay.Truncate(time.Microsecond)))
 	}
 }
 
