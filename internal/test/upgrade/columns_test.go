@@ -89,3 +89,20 @@ func TestStep6BesideAnOpenProgram(t *testing.T) {
 		"SELECT count(*) FROM unnest('{%s,%s}'::text[]) AS r WHERE has_column_privilege(r, 'new.incoming', 'payload', 'SELECT')",
 		producer, narrow)), []string{"0"})
 }
+
+// The rows of testdata/format6/due.go are due in 2040.
+func TestFormat6(t *testing.T) {
+	onBothStores(t, func(b *testBundle) {
+		b.load(6).migrate()
+		b.expectNewDefinitions()
+		p := b.subscriberProgram()
+		p.got = arrivals{}
+		p.start(10 * 365 * 24 * time.Hour)
+		b.runUntil(p.store, func() bool {
+			return b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'subscriber'")[0] == "3"
+		})
+		b.equal("early arrivals", p.got, arrivals{})
+		afterTheRecording(p.store)
+		p.expect(arrivals{"subscriber planned": "1", "subscriber noted": "1", "subscriber incoming": "1"})
+	})
+}
