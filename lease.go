@@ -14,6 +14,7 @@ var (
 	ErrLeaseLost = errors.New("the lease is over: declare a longer lease or timeout")
 	ErrTimeout   = errors.New("the receiver's timeout is over")
 	ErrStopping  = errors.New("the worker is stopping")
+	ErrCancelled = errors.New("an operator has cancelled the delivery")
 )
 
 // Lease is plumbing for package worker: a worker's temporary hold on one row. Applications set its length with

@@ -148,7 +148,7 @@ func TestWrongUsageOfActions(t *testing.T) {
 		"cancel":                          "name deliveries, or use --event or --all",
 		"cancel --receiver a":             "name deliveries, or use --event or --all",
 		"cancel --all --limit 0":          "use 1 or more, or omit the flag for all",
-		"cancel --all --status running":   "only pending and failed deliveries can be cancelled",
+		"cancel --all --status running":   "add --running to interrupt these runs",
 		"cancel --event 1 --event 2":      "use the flag once",
 		"retry --receiver a --receiver b": "use the flag once",
 		"replay":                          "name the receiver with --receiver",

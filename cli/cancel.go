@@ -18,8 +18,11 @@ func (a *app) cancelCommand() *cobra.Command {
 	all := false
 	cmd := &cobra.Command{
 		Use:   "cancel ID… | cancel --event ID | cancel --all | cancel --status failed",
-		Short: "Cancel pending deliveries, or dismiss failed ones",
-		Long: `Cancel pending deliveries: they are not sent. Queued and running ones go on.
+		Short: "Cancel deliveries that have not finished, or dismiss failed ones",
+		Long: `Cancel pending and queued deliveries: they are not sent. Running ones go on.
+
+With --running, workers also interrupt the runs within 2 seconds. A run that still succeeds
+stays a success. After any other end, the delivery is cancelled.
 
 A failed delivery is dismissed if you give its id, or with --status failed: "bridge status"
 reports it no more, and its key goes on. IDs are those of "bridge retry".
@@ -30,20 +33,29 @@ reports it no more, and its key goes on. IDs are those of "bridge retry".
   bridge cancel --status failed --receiver search.index`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			status := cmp.Or(filter.Status, waybill.Pending)
-			if status != waybill.Pending && status != waybill.Failed {
-				return usagef("--status %s: only pending and failed deliveries can be cancelled", filter.Status)
+			if status.Settled() && status != waybill.Failed {
+				return usagef("--status %s: only owed and failed deliveries can be cancelled", filter.Status)
 			}
-			if !all && status == waybill.Pending && len(args) == 0 && filter.Events == nil && filter.Event == "" {
+			if status == waybill.Running && !c.Running {
+				return usagef("--status running: add --running to interrupt these runs")
+			}
+			if !all && status != waybill.Failed && len(args) == 0 && filter.Events == nil && filter.Event == "" {
 				return usagef("name deliveries, or use --event or --all; the other flags select some of these")
 			}
 			return a.withSelection(cmd, args, &filter, func(st store.Store) error {
 				busy := 0
 				c.done = "cancelled"
+				if c.Running {
+					c.done = "cancelled or interrupted"
+				}
 				c.Failed = filter.IDs != nil && filter.Status == ""
 				if !c.Failed {
 					filter.Status = status
 				}
 				c.question = func(rows string) string {
+					if c.Running {
+						return rows + " deliveries" + ofReceiver(filter.Receiver) + " will be cancelled or interrupted"
+					}
 					if !c.Failed {
 						rows += " " + cmp.Or(filter.State, string(status))
 					}
@@ -58,10 +70,8 @@ reports it no more, and its key goes on. IDs are those of "bridge retry".
 				if err != nil {
 					return err
 				}
-				if busy > 0 && c.DryRun {
-					fmt.Fprintf(cmd.OutOrStdout(), "queued or running, and would not be cancelled: %d\n", busy)
-				} else if busy > 0 {
-					fmt.Fprintf(cmd.OutOrStdout(), "queued or running, and not cancelled: %d\n", busy)
+				if busy > 0 {
+					fmt.Fprintf(cmd.OutOrStdout(), busyFormat(c.Action), busy)
 				}
 				return explainDeliveries(cmd, st, filter.IDs, cancelled)
 			})
@@ -69,7 +79,18 @@ reports it no more, and its key goes on. IDs are those of "bridge retry".
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&all, "all", false, "cancel all deliveries that the other flags select")
+	flags.BoolVar(&c.Running, "running", false, "also interrupt running deliveries")
 	addFilterFlags(flags, &filter)
 	c.addFlags(cmd, "deliveries")
 	return cmd
+}
+
+func busyFormat(a ops.Action) string {
+	switch {
+	case a.Running:
+		return "running: %d; a run that still succeeds stays a success\n"
+	case a.DryRun:
+		return "running, and would not be cancelled: %d; add --running to interrupt them\n"
+	}
+	return "started, and not cancelled: %d; add --running to interrupt them\n"
 }

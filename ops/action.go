@@ -19,6 +19,7 @@ type Action struct {
 	Rate    float64 // Retry: how many deliveries a second; 0 is no limit
 	Waiting bool    // Retry without a status: also take pending deliveries that wait for their next attempt
 	Failed  bool    // Cancel without a status: also dismiss failed deliveries
+	Running bool    // Cancel: also interrupt running deliveries
 	Early   bool    // Retry, Replay and Attempt: make scheduled deliveries due now
 	Lost    bool    // Retry: take only the runs of workers that have stopped their heartbeats
 	Set     *Set    // optional: change only what a dry run has announced
@@ -27,7 +28,7 @@ type Action struct {
 func (a Action) internal() act.Action {
 	return act.Action{
 		By: a.By, Reason: a.Reason, DryRun: a.DryRun, Rate: a.Rate, Waiting: a.Waiting, Failed: a.Failed, Early: a.Early,
-		Lost: a.Lost, Set: (*act.Set)(a.Set),
+		Lost: a.Lost, Running: a.Running, Set: (*act.Set)(a.Set),
 	}
 }
 
@@ -63,10 +64,14 @@ func Retry(ctx context.Context, st store.Store, filter store.Filter, action Acti
 	return result(act.Retry(ctx, st, filter, action.internal()))
 }
 
-// Cancel cancels pending deliveries, the oldest first, and returns how many. It also
-// returns how many are queued or running, because those go on. Without a limit it takes
-// all that match now. To cancel everything, set the filter's status to pending. With status
+// Cancel cancels pending and queued deliveries, the oldest first, and returns how many. It also
+// returns how many go on, because they are running. Without a limit it takes
+// all that match now. To cancel everything, set the filter's status to pending, which includes queued here. With status
 // failed it dismisses failed deliveries, so that Status reports them no more.
+//
+// With action.Running it also marks running deliveries, and counts them in both numbers. The context of such a run
+// ends within 2 seconds, with the cause waybill.ErrCancelled. If the run still succeeds, so does the delivery.
+// After any other end it is cancelled. Cancel refuses this while a worker of an earlier release runs.
 //
 // It first waits for open replays and retries, so that it also cancels their deliveries. In the
 // caller's own transaction, that needs the isolation level READ COMMITTED.

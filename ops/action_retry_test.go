@@ -113,11 +113,11 @@ func TestCancel(t *testing.T) {
 	}
 	filter := store.Filter{Receiver: "crm"}
 	cancelled, busy, err := ops.Cancel(t.Context(), b, filter, ops.Action{DryRun: true})
-	equal(t, "dry run", []any{cancelled, busy, err, b.count(store.Filter{Status: waybill.Cancelled})}, []any{2, 2, nil, 0})
+	equal(t, "dry run", []any{cancelled, busy, err, b.count(store.Filter{Status: waybill.Cancelled})}, []any{3, 1, nil, 0})
 	cancelled, busy, err = ops.Cancel(t.Context(), b, filter, byAnn)
-	equal(t, "cancelled and busy", []any{cancelled, busy, err}, []any{2, 2, nil})
+	equal(t, "cancelled and busy", []any{cancelled, busy, err}, []any{3, 1, nil})
 	cancelled, busy, err = ops.Cancel(t.Context(), b, store.Filter{Events: events, Limit: 3}, byAnn)
-	equal(t, "cancelled with a limit", []any{cancelled, busy, err}, []any{3, 2, nil})
+	equal(t, "cancelled with a limit", []any{cancelled, busy, err}, []any{3, 1, nil})
 	equal(t, "left", b.count(store.Filter{Status: waybill.Pending}), 1)
 	equal(t, "recorded actions", len(b.recorded()), 2)
 }
@@ -200,4 +200,25 @@ func TestAttemptOfPausedReceiver(t *testing.T) {
 	_, err := ops.Attempt(t.Context(), b, id, "", time.Hour, byAnn)
 	wantError(t, err, "is not sent, because the lane crm-lane is paused by ann@host: hangs: run `bridge resume crm-lane`")
 	equal(t, "failed deliveries", b.count(store.Filter{Status: waybill.Failed}), 1)
+}
+
+func TestCancelReachesARowThatAWorkerReleasesDuringIt(t *testing.T) {
+	t.Parallel()
+	b := setupActions(t)
+	b.fire(2)
+	claimed, err := b.Claim(t.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{"crm"}, Limit: 1, Lease: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	taken, err := b.Take(t.Context(), "worker", []waybill.Message{claimed[0].Message})
+	if err != nil {
+		t.Fatal(err)
+	}
+	releases := &hookedStore{Store: b.Store, committed: func() {
+		if _, err := b.Release(t.Context(), []waybill.Message{taken[0].Claim()}, 0); err != nil {
+			t.Error(err)
+		}
+	}}
+	cancelled, busy, err := ops.Cancel(t.Context(), releases, store.Filter{Receiver: "crm"}, byAnn)
+	equal(t, "cancelled and busy", []any{cancelled, busy, err}, []any{2, 0, nil})
 }

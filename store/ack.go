@@ -44,4 +44,6 @@ const (
 	Recorded AckResult = "recorded" // now, or by an earlier try
 	Lost     AckResult = "lost"     // another claim holds the row
 	Busy     AckResult = "busy"     // another session locks the row: try again
+	// Cancelled is recorded instead of a failure or a retry, because an operator has cancelled the running delivery.
+	Cancelled AckResult = "cancelled"
 )

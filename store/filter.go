@@ -31,7 +31,8 @@ type Filter struct {
 	SettledUntil time.Time `json:"-"`
 	Retriable    bool      `json:"-"` // the payload exists, and the unique keys are free
 
-	Early bool `json:"-"` // Retry makes scheduled deliveries due now
+	Early      bool `json:"-"` // Retry makes scheduled deliveries due now
+	AlsoQueued bool `json:"-"` // Cancel takes queued deliveries like pending ones
 }
 
 // EventFilter selects events. Fields that are set must all match.

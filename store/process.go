@@ -68,6 +68,8 @@ type QueueState struct {
 
 	// Workers set only Fallback, Fired and the following fields.
 
+	// Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
+	Cancels bool `json:"cancels,omitempty"`
 	// Foreign are the lanes in which a worker found messages of another program.
 	Foreign []string `json:"foreign,omitempty"`
 	// Keyless counts the deliveries of each receiver for which Flow.Key has not yet returned a key in this worker.

@@ -130,8 +130,8 @@ type Store interface {
 	// with a unique key that is in use. A due time that is still ahead stays, unless filter.Early is set.
 	Retry(ctx context.Context, filter Filter) (int, error)
 	// Cancel cancels pending deliveries, at most filter.Limit. It also returns how many
-	// were queued or running, because those are left alone. With status failed in the filter
-	// it cancels failed deliveries instead, which then count as failed no more. It first waits
+	// were queued or running, because those are left alone, except with filter.AlsoQueued. With status failed
+	// in the filter it cancels failed deliveries instead, which then count as failed no more. It first waits
 	// for open replays and retries, so that it also cancels their deliveries.
 	Cancel(ctx context.Context, filter Filter) (cancelled, busy int, err error)
 	// Replay creates deliveries of recorded events for a receiver, where it has none. It

@@ -139,6 +139,7 @@ paths:
       - {$ref: "#/components/parameters/last"}
       - {$ref: "#/components/parameters/example"}
       - {$ref: "#/components/parameters/limit"}
+      - {$ref: "#/components/parameters/running"}
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
@@ -146,7 +147,7 @@ paths:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
-      summary: Cancel pending deliveries, or failed ones if q has status:failed
+      summary: Cancel pending and queued deliveries, or failed ones if q has status:failed
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/replay:
     parameters:
@@ -342,6 +343,7 @@ components:
     example: {name: example, in: query, description: "with cause: its delivery_id, which identifies a cause with hidden parts", schema: {type: integer}}
     now: {name: now, in: query, description: "also deliveries that wait for their next attempt", schema: {type: boolean}}
     lost: {name: lost, in: query, description: "only the runs of workers that have stopped their heartbeats", schema: {type: boolean}}
+    running: {name: running, in: query, description: "also interrupt running deliveries", schema: {type: boolean}}
     early: {name: early, in: query, description: "scheduled deliveries run before they are due", schema: {type: boolean}}
     receivers: {name: receiver, in: query, description: "one or more", schema: {type: array, items: {type: string}}}
     all_receivers: {name: all_receivers, in: query, description: "in place of receiver; the default with event", schema: {type: boolean}}
@@ -1609,6 +1611,9 @@ components:
           type: object
           required: [drain, size, stalled, waiting]
           properties:
+              cancels:
+                  description: Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
+                  type: boolean
               deduplicated:
                   description: Deduplicated are those of Schedules that fire nothing, because all their events have the same dedupe key.
                   type: array

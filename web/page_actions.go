@@ -43,7 +43,10 @@ var actions = map[string]action{
 		role: Operate, do: retry, accepts: selecting + " now early lost",
 		options: []option{checkbox("now", "Also those that wait for their next attempt"), earlyOption, limitOption},
 	},
-	"cancel": {role: Operate, do: cancel, accepts: selecting, options: []option{limitOption}},
+	"cancel": {
+		role: Operate, do: cancel, accepts: selecting + " running",
+		options: []option{checkbox("running", "Also interrupt those that are running"), limitOption},
+	},
 	"replay": {
 		role: Operate, do: replay,
 		accepts: "receiver+ all_receivers lane event+ event_name since new_targets reopen early limit set",
@@ -180,10 +183,16 @@ func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
 		return Change{}, err
 	}
 	a.Failed = filter.IDs != nil // as in the command: an id also names a failed delivery
+	a.Running = r.given.running
+	if filter.Status == waybill.Running && !a.Running && a.DryRun && !r.api { // the page then offers the checkbox
+		return Change{Text: "nothing would be cancelled, because running deliveries are interrupted only on request"}, nil
+	}
 	n, busy, err := ops.Cancel(ctx, st, filter, a)
 	text := subject(a, n, "", filter.Receiver) + " cancelled"
-	if busy > 0 {
-		text += fmt.Sprintf("; %d are in a queue or running, and %s", busy, tense(a, "go on", "would go on"))
+	if busy > 0 && a.Running {
+		text += fmt.Sprintf(" or interrupted; %d running, and a run that still succeeds stays a success", busy)
+	} else if busy > 0 {
+		text += fmt.Sprintf("; %d running, which %s", busy, tense(a, "go on", "would go on"))
 	}
 	return Change{Count: n, Text: text}, err
 }

@@ -131,7 +131,7 @@ type parameters struct {
 	set                    *ops.Set
 	values                 ops.LimitValues
 
-	dryRun, payload, now, early, lost, allReceivers, newTargets, reopen, perKey, reset, failed bool
+	dryRun, payload, now, early, lost, running, allReceivers, newTargets, reopen, perKey, reset, failed bool
 }
 
 func (p *parameters) read(name, text string) (err error) {
@@ -172,6 +172,8 @@ func (p *parameters) read(name, text string) (err error) {
 		p.early, err = parse.Bool(text)
 	case "lost":
 		p.lost, err = parse.Bool(text)
+	case "running":
+		p.running, err = parse.Bool(text)
 	case "all_receivers":
 		p.allReceivers, err = parse.Bool(text)
 	case "new_targets":

@@ -47,7 +47,7 @@ func (c withValues) Value(key any) any {
 }
 
 // run runs the receiver. Its context has the values of ctx. It ends with the lease, with the
-// receiver's timeout or when the worker stops.
+// receiver's timeout, with an operator's cancel or when the worker stops.
 func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 	d := taken.Delivery
 	r := result{receiver: w.registry.Receiver(d.Receiver), delivery: d}
@@ -88,6 +88,8 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 			awaitExtensions()
 		}()
 	}
+	ctx, stopWatching := w.cancels.watch(ctx, d)
+	defer stopWatching()
 
 	began := time.Now()
 	late := !began.Before(taken.Lease.Deadline())

@@ -29,7 +29,7 @@ type call struct {
 
 	ran          bool
 	plainSuccess bool  // of a task without TaskID, Unique and Retention
-	stopped      bool  // by the end of Run
+	stopped      bool  // by the end of Run, or by the cancel of its row
 	err          error // for Asynq
 }
 
@@ -59,9 +59,9 @@ func (c *call) receive(ctx context.Context, d *waybill.Delivery) error {
 	}
 	cause, err := c.run(ctx, r.end())
 	switch {
-	case errors.Is(cause, waybill.ErrStopping):
+	case errors.Is(cause, waybill.ErrStopping), err != nil && errors.Is(context.Cause(ctx), waybill.ErrCancelled):
 		c.stopped = true
-		return err // the row is released, and Asynq has nothing to report
+		return err // the row is released or cancelled, and Asynq has nothing to report
 	case errors.Is(cause, errGivenUp) && c.requeued():
 		return &retryError{error: errRequeued, free: true}
 	default:
@@ -72,8 +72,8 @@ func (c *call) receive(ctx context.Context, d *waybill.Delivery) error {
 }
 
 // run calls the handler. As in Asynq, a timeout, a cancellation or a stop ends the run at once,
-// and the handler's result is ignored. Then run also returns that cause. A lost lease ends only
-// the handler's context, because the row may still accept the result.
+// and the handler's result is ignored. Then run also returns that cause. A lost lease and the cancel of
+// the row end only the handler's context, because the row may still accept the result.
 //
 // Asynq's own context is not the parent of the handler's, because it also ends in an outage of Redis.
 func (c *call) run(lease context.Context, end time.Time) (cause, err error) {
@@ -90,14 +90,15 @@ func (c *call) run(lease context.Context, end time.Time) (cause, err error) {
 
 	result := c.start(ctx)
 	err, returned := c.await(ctx, cancel, result)
-	if ctx.Err() != nil && !errors.Is(context.Cause(ctx), waybill.ErrLeaseLost) {
-		return context.Cause(ctx), ctx.Err()
+	cause = context.Cause(ctx)
+	if cause != nil && !errors.Is(cause, waybill.ErrLeaseLost) && !errors.Is(cause, waybill.ErrCancelled) {
+		return cause, ctx.Err()
 	}
 	if returned {
 		return nil, err
 	}
 
-	// The lease is lost, so only the task's own limits end the wait.
+	// Now only the task's own limits end the wait.
 	limit, stop := context.WithDeadline(context.Background(), end)
 	defer stop()
 	limit, cancel = context.WithCancelCause(limit)

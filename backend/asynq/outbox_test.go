@@ -133,7 +133,7 @@ func (b *outboxBundle) enqueue(task *hibiken.Task, opts ...hibiken.Option) *hibi
 	return info
 }
 
-// await waits until all deliveries have ended, and returns them, oldest first.
+// await waits until all deliveries have ended, and returns them, newest first.
 func (b *outboxBundle) await(deliveries int) []store.Delivery {
 	b.Helper()
 	var all []store.Delivery

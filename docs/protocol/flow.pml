@@ -342,7 +342,7 @@ proctype change(byte id) {
 #ifdef WEAK_RETRY_HELD
 	:: STEP(IS(id, held), row[id].status = due)
 #endif
-	:: STEP(IS(id, failed) || (!calm && PENDING(id)), cancel())
+	:: STEP(IS(id, failed) || (!calm && (PENDING(id) || IS(id, queued))), cancel())
 	od
 }
 

@@ -9,8 +9,9 @@
  *   I4  the outcome of a run counts once
  *   I5  no owed delivery is lost: when the faults end, the delivery is settled
  *   I6  an ack is answered with "lost" only if its outcome will never count
- *   I7  operators neither cancel nor retry a delivery that a worker runs
+ *   I7  operators neither settle nor retry a delivery that a worker runs
  *   I8  the event has one delivery for the receiver
+ *   I12 no run starts after a cancel has marked the delivery, until an operator retries it
  *
  * Each step is one statement of store/postgres, or an action outside the database. Claims
  * have numbers, which only the invariants read. They identify a claim even if claimed_at
@@ -53,7 +54,7 @@
 mtype = { none, pending, claimed, moving, settled } /* the delivery; settled is in the history */
 mtype = { idle, looked, running, acking, asking }   /* a worker */
 
-typedef Row { mtype status = none; byte by, at, n; bool lease }
+typedef Row { mtype status = none; byte by, at, n; bool lease, taken, marked }
 typedef Message { byte by, at }
 typedef Claim { byte at, n; bool sent }
 typedef Run { mtype phase = idle; byte at, n; bool lease }
@@ -69,7 +70,7 @@ Ack late;                  /* its worker has stopped waiting for the answer */
 byte replay[2];            /* 2: this operator has found no delivery and will create one */
 byte clock = 1;
 bool calm;                 /* there are no more faults */
-bool I1 = true, I2 = true, I3 = true, I4 = true, I6 = true, I7 = true, I8 = true;
+bool I1 = true, I2 = true, I3 = true, I4 = true, I6 = true, I7 = true, I8 = true, I12 = true;
 
 #define CHECK(invariant, holds) invariant = (holds); assert(invariant)
 
@@ -121,7 +122,13 @@ bool I1 = true, I2 = true, I3 = true, I4 = true, I6 = true, I7 = true, I8 = true
 #ifdef WEAK_CANCEL
 #define CANCELS OWED
 #else
-#define CANCELS (row.status == pending)
+#define CANCELS (row.status == pending || (row.status == claimed && !row.taken))
+#endif
+
+#ifdef WEAK_MARK_TAKE
+#define UNMARKED true
+#else
+#define UNMARKED (!row.marked)
 #endif
 
 #ifdef WEAK_RETRY
@@ -153,6 +160,7 @@ inline make_claim(id) {
 	row.at = (clock > row.at -> clock : row.at + 1);
 #endif
 	row.lease = true;
+	row.taken = false;
 	row.n++;
 	clock++
 }
@@ -163,6 +171,14 @@ inline make_claim(id) {
 #define SETTLED settled
 #endif
 
+/* A marked row is settled instead of becoming pending. The mark ends with the row. */
+inline end_claim(next) {
+	row.status = (row.marked && next == pending -> settled : next);
+	row.lease = false;
+	row.taken = false;
+	row.marked = false
+}
+
 inline record(claim, after) {
 	CHECK(I2, claim == row.n);
 	CHECK(I4, !counted[claim]);
@@ -170,11 +186,10 @@ inline record(claim, after) {
 #ifdef WEAK_ACK_NULL
 	row.at = 0;
 #endif
-	row.lease = false;
-	row.status = after
+	end_claim(after)
 }
 
-inline release() { row.status = pending; row.lease = false }
+inline release() { end_claim(pending) }
 
 /* The event is fired with a delivery. If its receiver is declared later, a replay creates it. */
 active proctype Application() {
@@ -213,9 +228,11 @@ active [2] proctype Relay() {
 inline take(message) {
 	CHECK(I1, !(worker[1 - me].phase == running && worker[1 - me].lease));
 	CHECK(I3, message == row.n);
+	CHECK(I12, !row.marked);
 #ifndef WEAK_TAKE_KEEPS
 	make_claim(WORKER_ID);
 #endif
+	row.taken = true;
 	worker[me].phase = running;
 	worker[me].at = row.at;
 	worker[me].n = row.n;
@@ -224,10 +241,11 @@ inline take(message) {
 
 #define RECEIVES(k) (worker[me].phase == idle && queue[k].by && TAKES(queue[k].by, queue[k].at))
 #ifdef WEAK_TAKE_TWICE
-#define TAKE(k) d_step { RECEIVES(k) -> worker[me].phase = looked; worker[me].n = k }
+#define TAKE(k) d_step { RECEIVES(k) && UNMARKED -> worker[me].phase = looked; worker[me].n = k }
 #else
-#define TAKE(k) d_step { RECEIVES(k) && ROOM -> take(k) }
+#define TAKE(k) d_step { RECEIVES(k) && UNMARKED && ROOM -> take(k) }
 #endif
+#define REFUSE(k) d_step { RECEIVES(k) && !UNMARKED && !row.taken -> release() }
 
 #ifdef WEAK_TAKE_RUNS
 #define RUNS_HERE false
@@ -264,6 +282,8 @@ active [2] proctype Worker() {
 	byte me = _pid - 3;
 	do
 	:: EACH(TAKE)
+	/* A relay has claimed a marked row again, because its worker was killed. */
+	:: EACH(REFUSE)
 #ifdef WEAK_TAKE_TWICE
 	:: d_step { worker[me].phase == looked && ROOM -> take(worker[me].n) }
 #endif
@@ -300,7 +320,8 @@ active [2] proctype Worker() {
 active [2] proctype Operator() {
 	byte me = _pid - 5;
 	do
-	:: d_step { FAULTS && CANCELS -> CHECK(I7, !RUNS(0) && !RUNS(1)); row.status = settled }
+	:: d_step { FAULTS && CANCELS -> CHECK(I7, !RUNS(0) && !RUNS(1)); end_claim(settled) }
+	:: d_step { FAULTS && row.status == claimed && row.taken && !late.locks -> row.marked = true }
 	:: d_step { FAULTS && RETRIES ->
 		CHECK(I7, !RUNS(0) && !RUNS(1));
 #ifdef WEAK_RETRY_AT

@@ -100,6 +100,14 @@ func (foreign) Flows(context.Context) ([]flow.State, error) { return nil, nil }
 
 func (foreign) Wait(context.Context, string, string) (flow.Wait, error) { return flow.Wait{}, nil }
 
+func (foreign) HasMarks() bool { return false }
+
+func (foreign) MarkRuns(context.Context, store.Filter) (int, error) {
+	return 0, unsupported("this store cannot cancel a running delivery: use PostgreSQL or SQLite")
+}
+
+func (foreign) Marked(context.Context, []int64) ([]int64, error) { return nil, nil }
+
 func (foreign) Deferrals(context.Context) ([]Deferral, error) { return nil, nil }
 
 func (foreign) EndDeferrals(context.Context, []Deferral) error { return nil }

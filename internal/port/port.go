@@ -61,6 +61,14 @@ type Driver interface {
 
 	// AwaitReplays waits for open replays and retries that can add deliveries to a filter.
 	AwaitReplays(ctx context.Context, filter store.Filter) error
+	// HasMarks reports whether the store has noticed that its tables can mark a running delivery as cancelled.
+	// A marked row is never taken again. Its release, and each ack except a success, settle it as cancelled.
+	HasMarks() bool
+	// MarkRuns marks the running deliveries of a filter, and returns how many. It ignores the status and the limit.
+	// It also locks the other owed ones, so that a Cancel in the same transaction finds all that are not marked.
+	MarkRuns(ctx context.Context, filter store.Filter) (int, error)
+	// Marked returns those of the deliveries that are marked.
+	Marked(ctx context.Context, ids []int64) ([]int64, error)
 	// RetryTimes returns when each settled attempt of a delivery was replaced, oldest first.
 	RetryTimes(ctx context.Context, delivery int64) ([]time.Time, error)
 

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +32,7 @@ import (
 //   - The delete finds a row by its ctid. A second lookup by id costs 6 % more with 100 rows. A row that another
 //     session changes during the statement counts as busy.
 //   - The time is the clock's, because the transaction of a receiver can be old.
+//   - It leaves out a row that a cancel has marked, unless the run has succeeded: see cancel_run.go.
 const settleSQL = `
 WITH settled AS (
     DELETE FROM waybill.delivery
@@ -39,6 +41,7 @@ WITH settled AS (
             WHERE id = ANY(@ids::bigint[]) AND status = 'claimed'
               AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], id)]
               AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], id)]
+              AND ` + unmarkedOrSucceededSQL + `
               FOR UPDATE SKIP LOCKED))
     RETURNING *, array_position(@ids::bigint[], id) AS n
 )
@@ -51,6 +54,8 @@ SELECT id, event_id, receiver, target, target_digest, (@outcomes::text[])[n],
        clock_timestamp(), (@answers::text[])[n], (@errors::text[])[n], unique_key_1, unique_key_2
   FROM settled
 RETURNING delivery_id, receiver, target`
+
+const unmarkedOrSucceededSQL = `(` + unmarkedSQL + ` OR (@outcomes::text[])[array_position(@ids::bigint[], id)] = 'succeeded')`
 
 // retryLaterSQL is settleSQL for rows that become pending again: it updates them instead of deleting them. A run that
 // does not count is neither an attempt nor a start. The SET has a subquery only to give the ack's place the name n.
@@ -67,7 +72,7 @@ WITH retried AS (
              FROM array_position(@ids::bigint[], d.id) AS n)
      WHERE id = ANY(ARRAY(
            SELECT id FROM waybill.delivery
-            WHERE id = ANY(@ids::bigint[]) AND status = 'claimed'
+            WHERE id = ANY(@ids::bigint[]) AND status = 'claimed' AND ` + unmarkedSQL + `
               AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], id)]
               AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], id)]
               FOR UPDATE SKIP LOCKED))
@@ -137,7 +142,7 @@ func distinct(messages []waybill.Message) (rounds [][]int) {
 	return rounds
 }
 
-// ackBatch records the acks of different deliveries, and returns the results by the delivery's id.
+// ackBatch records the acks of different deliveries, and returns the results by the delivery's id. It overwrites acks.
 func (o *operations) ackBatch(ctx context.Context, acks []store.Ack) (map[int64]store.AckResult, error) {
 	ended, err := o.recordOutcomes(ctx, acks)
 	if err != nil {
@@ -148,13 +153,16 @@ func (o *operations) ackBatch(ctx context.Context, acks []store.Ack) (map[int64]
 	for _, row := range ended {
 		results[row.ID] = store.Recorded
 	}
-	var missed []waybill.Message
-	for _, ack := range acks {
-		if _, recorded := results[ack.DeliveryID]; !recorded {
-			missed = append(missed, ack.Message)
-		}
+	isAnswered := func(ack store.Ack) bool { return results[ack.DeliveryID] != "" }
+	missed := slices.DeleteFunc(acks, isAnswered)
+	cancelled, err := o.cancelMarked(ctx, missed)
+	if err != nil {
+		return nil, err
 	}
-	return results, o.answerMissed(ctx, missed, results)
+	for _, row := range cancelled {
+		results[row.ID] = store.Cancelled
+	}
+	return results, o.answerMissed(ctx, column(slices.DeleteFunc(missed, isAnswered), messageOf), results)
 }
 
 func (o *operations) inRunTx() bool { return o.tx != nil && o.tx.run }
@@ -176,13 +184,13 @@ func (o *operations) recordOutcomes(ctx context.Context, acks []store.Ack) ([]tu
 	var settled, retried []turns.Ended
 	statements := o.endAbandoned()
 	if len(final) > 0 {
-		statements = append(statements, query(&settled, turns.ScanEnded, settle, ackArgs(final)))
+		statements = append(statements, query(&settled, turns.ScanEnded, o.withoutMarks(settle), ackArgs(final)))
 	}
 	if len(retries) > 0 {
 		args := ackArgs(retries)
 		args["waits"] = column(retries, func(a store.Ack) time.Duration { return a.Wait })
 		args["counts"] = column(retries, store.Ack.IsAttempt)
-		statements = append(statements, query(&retried, turns.ScanEnded, retryLater, args))
+		statements = append(statements, query(&retried, turns.ScanEnded, o.withoutMarks(retryLater), args))
 	}
 	if err := o.planned().send(ctx, statements...); err != nil {
 		return nil, err

@@ -26,11 +26,16 @@ func (o *operations) cancelPending(ctx context.Context, filter store.Filter) (ca
 	if err := o.AwaitReplays(ctx, filter); err != nil {
 		return 0, 0, err
 	}
+	status := "status = 'pending'"
+	if filter.AlsoQueued {
+		filter.Status, status = "", "(status = 'pending' OR "+owedStatuses[waybill.Queued]+")"
+	}
 	where := o.owedConditions(filter)
+	text := fmt.Sprintf(cancelSQL, where.SQL(), status, limitSQL(filter.Limit), filter.AlsoQueued)
 	var claimed []int
 	ids, err := o.changeWithNotes(ctx, 0, func(o *operations) (ids []int64, err error) {
 		err = o.searching().send(ctx,
-			query(&ids, scan.One, fmt.Sprintf(cancelSQL, where.SQL(), limitSQL(filter.Limit)), where.Args...),
+			query(&ids, scan.One, text, where.Args...),
 			query(&claimed, scan.One, fmt.Sprintf(countClaimedSQL, where.SQL()), where.Args...))
 		return ids, err
 	})
@@ -56,7 +61,8 @@ INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_dig
        attempts, starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
        ended_at, answer, error, unique_key_1, unique_key_2)`
 
-// cancelSQL locks pending rows only. A lock on a claimed row would delay its outcome.
+// cancelSQL locks no running row, because that would delay its outcome. A take of a queued row comes either before
+// the lock, and then the row stays, or after it, and then the message is stale.
 // The second look at the status matches no partial index, because old statistics can make that seem empty.
 const cancelSQL = `
 WITH cancelled AS (
@@ -64,8 +70,8 @@ WITH cancelled AS (
      WHERE id = ANY(ARRAY(
            SELECT id FROM waybill.delivery
             WHERE id = ANY(ARRAY(
-                  SELECT id FROM waybill.delivery WHERE %s AND status = 'pending' ORDER BY id DESC LIMIT %s))
-              AND status <> 'claimed'
+                  SELECT id FROM waybill.delivery WHERE %s AND %s ORDER BY id DESC LIMIT %s))
+              AND (status <> 'claimed' OR %t AND taken_at IS NULL)
             ORDER BY id FOR UPDATE))
     RETURNING *
 )` + recordSQL + `

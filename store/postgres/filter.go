@@ -55,7 +55,9 @@ func (o *operations) owedConditions(filter store.Filter) *rows.Where {
 	} else if filter.Status != "" {
 		where.Add("false")
 	}
-	if filter.State != "" { // the first comparison matches the index of due rows
+	if filter.State == stored.Owed { // so that it can use the indexes of both
+		where.Add("(status = 'pending' OR status = 'claimed')")
+	} else if filter.State != "" { // the first comparison matches the index of due rows
 		later := "available_at > now() AND " + nextAttemptSQL + " > now()"
 		where.Add(rows.StateSQL(filter.State, later, owedStatuses[waybill.Queued]))
 	}

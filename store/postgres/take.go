@@ -27,8 +27,9 @@ import (
 // It compares the claim and not the lease, because an expired row can run until a relay claims it again.
 // The rules add this:
 //
-//   - held leaves out a row that another session locks, that has lost too many runs, or that has an undeclared or
-//     paused receiver. @receivers has the declared ones. A row's place in it, declared, selects its lease and lane.
+//   - held leaves out a row that another session locks, that has lost too many runs, that a cancel has marked, or
+//     that has an undeclared or paused receiver. @receivers has the declared ones. A row's place in it, declared,
+//     selects its lease and lane.
 //   - claimed_at always grows, so that no old message matches again after the clock was set back.
 //   - It takes no row at all if the payloads exceed @max_bytes or a row is suspect: see eventsFirst.
 //
@@ -51,7 +52,7 @@ WITH paused AS MATERIALIZED (
                   starts > attempts OR starts_with(last_error, '` + store.NotRun + `') AS suspect
              FROM waybill.delivery
             WHERE id = m.id AND status = 'claimed' AND claimed_by = m.claimed_by AND claimed_at = m.claimed_at
-              AND starts - attempts <= @max_lost_runs::integer
+              AND starts - attempts <= @max_lost_runs::integer AND ` + unmarkedSQL + `
               FOR UPDATE SKIP LOCKED) AS d
      WHERE declared IS NOT NULL AND NOT EXISTS (
            SELECT FROM paused AS p
@@ -104,7 +105,7 @@ func (o *operations) Take(ctx context.Context, worker string, messages []waybill
 	}
 	var deliveries []*waybill.Delivery
 	take := func() error {
-		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, takeSQL, claims, args))
+		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, o.withoutMarks(takeSQL), claims, args))
 	}
 	var events []*waybill.Event
 	var eventsRead bool

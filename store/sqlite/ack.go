@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
@@ -24,7 +25,8 @@ SELECT id, event_id, receiver, target, target_digest, @outcome,
        max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at, @now, @error, @answer,
        unique_key_1, unique_key_2
   FROM waybill_delivery
- WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at`
+ WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at
+   AND (@outcome = 'succeeded' OR @marked = (cancelled_at IS NOT NULL))`
 
 const settleSQL = `
 DELETE FROM waybill_delivery
@@ -51,12 +53,17 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 		return nil, nil
 	}
 	return write(ctx, d, fmt.Sprintf("acknowledge %d deliveries", len(acks)), func(s *step) ([]store.AckResult, error) {
-		results := make([]store.AckResult, len(acks))
+		results, acks := make([]store.AckResult, len(acks)), slices.Clone(acks)
 		var ended []turns.Ended
 		for i, ack := range acks {
-			row, held, err := s.recordOutcome(ack)
+			results[i] = store.Recorded
+			row, held, err := s.recordOutcome(ack, false)
+			if !held && err == nil {
+				results[i] = store.Cancelled
+				row, held, err = s.cancelMarked(ack)
+				acks[i].Postpone = 0
+			}
 			if held {
-				results[i] = store.Recorded
 				ended = append(ended, row)
 			} else if err == nil {
 				results[i], err = s.answerMissed(ack.Message)
@@ -69,13 +76,13 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 	})
 }
 
-// recordOutcome reports whether the claim still held the row.
-func (s *step) recordOutcome(ack store.Ack) (row turns.Ended, held bool, err error) {
+// recordOutcome reports whether the claim still held the row. Except for a success, marked says which rows count.
+func (s *step) recordOutcome(ack store.Ack, marked bool) (row turns.Ended, held bool, err error) {
 	claim := claimOf(ack.Message)
 	outcome := named.Args{
 		"now": s.now, "outcome": ack.Outcome(), "counts": ack.IsAttempt(), "error": store.CleanText(ack.Error),
 	}
-	recorded, err := s.changeRow(recordSQL, claim, outcome, named.Args{"answer": store.CleanText(ack.Answer)})
+	recorded, err := s.changeRow(recordSQL, claim, outcome, named.Args{"answer": store.CleanText(ack.Answer), "marked": marked})
 	switch {
 	case err != nil || !recorded:
 		return row, false, err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 const (
@@ -14,9 +15,9 @@ INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_dig
        max_attempts, due_at, claimed_by, claimed_at, ended_at, error, unique_key_1, unique_key_2)
 SELECT id, event_id, receiver, target, target_digest, 'cancelled', attempts, starts, max_attempts,
        due_at, claimed_by, claimed_at, ?1, last_error, unique_key_1, unique_key_2
-  FROM waybill_delivery WHERE id = ?2 AND status = 'pending'`
+  FROM waybill_delivery WHERE id = ?2`
 
-	cancelSQL = `DELETE FROM waybill_delivery WHERE id = ?2 AND status = 'pending'`
+	cancelSQL = `DELETE FROM waybill_delivery WHERE id = ?2`
 
 	// The failed attempt stays in the history, and another one settles the delivery instead.
 	recordCancelFailedSQL = `
@@ -34,19 +35,17 @@ UPDATE waybill_history SET retried_at = ?1 WHERE delivery_id = ?2 AND outcome = 
 
 func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
 	err = d.step(ctx, func(s *step) (err error) {
-		where := d.deliveryConditions(filter)
-		text := d.sql(countClaimedSQL + ` WHERE ` + where.SQL())
-		if err := s.QueryRowContext(s.ctx, text, where.Args...).Scan(&busy); err != nil {
-			return err
-		}
 		switch filter.Status {
 		case "", waybill.Pending:
-			filter.Status = waybill.Pending
-			cancelled, err = s.cancel(filter, recordCancelSQL, cancelSQL)
+			cancelled, err = s.cancelOwed(filter)
 		case waybill.Failed:
-			cancelled, err = s.cancel(filter, recordCancelFailedSQL, cancelFailedSQL)
+			cancelled, err = s.cancel(filter, d.deliveryConditions(filter), recordCancelFailedSQL, cancelFailedSQL)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		where := d.deliveryConditions(filter)
+		return s.QueryRowContext(s.ctx, d.sql(countClaimedSQL+` WHERE `+where.SQL()), where.Args...).Scan(&busy)
 	})
 	if err != nil {
 		return 0, 0, fmt.Errorf("cancel deliveries: %w", err)
@@ -54,9 +53,17 @@ func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, 
 	return cancelled, busy, nil
 }
 
+func (s *step) cancelOwed(filter store.Filter) (int, error) {
+	filter.Status = ""
+	where := s.db.deliveryConditions(filter)
+	where.AddValue(`(status = 'pending' OR %s AND status = 'queued')`, filter.AlsoQueued)
+	filter.Status = waybill.Pending // it selects the table
+	return s.cancel(filter, where, recordCancelSQL, cancelSQL)
+}
+
 // cancel runs the statements for each delivery of the filter.
-func (s *step) cancel(filter store.Filter, statements ...string) (int, error) {
-	found, err := s.deliveries(filter, s.db.deliveryConditions(filter), newestFirst)
+func (s *step) cancel(filter store.Filter, where *rows.Where, statements ...string) (int, error) {
+	found, err := s.deliveries(filter, where, newestFirst)
 	if err != nil {
 		return 0, err
 	}

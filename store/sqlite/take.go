@@ -12,11 +12,12 @@ import (
 	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-// offeredSQL reads a row before it is taken. Go then decides about its claim, its receiver and its lost runs.
+// offeredSQL reads a row before it is taken, unless a cancel has marked it. Go then decides about its claim, its
+// receiver and its lost runs.
 const offeredSQL = `
 SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at,
        claimed_by, claimed_at, starts - attempts
-  FROM waybill_delivery WHERE id = @id AND status = 'claimed'`
+  FROM waybill_delivery WHERE id = @id AND status = 'claimed' AND cancelled_at IS NULL`
 
 // takeSQL is the plain statement. It compares the claim again, as every write after a claim does. It does not compare
 // the lease, because an expired row can run until a relay claims it again.

@@ -43,7 +43,7 @@ func (f Failure) Outcome(receiver *waybill.Receiver, d *waybill.Delivery, endedA
 // usesAttempt is false for a deferral, until the receiver's GiveUpAfter has passed.
 func usesAttempt(ack store.Ack) bool { return !ack.Deferred || ack.Counts }
 
-// Tally returns what a recorded outcome adds to the counts of its receiver. A deferral adds nothing.
+// Tally returns what a recorded outcome adds to the counts of its receiver. A deferral and a cancel add nothing.
 func Tally(receiver string, ack store.Ack) store.Tally {
 	did := store.Tally{Receiver: receiver}
 	switch {
@@ -51,7 +51,7 @@ func Tally(receiver string, ack store.Ack) store.Tally {
 		did.Succeeded = 1
 	case ack.Status == waybill.Failed:
 		did.Failed = 1
-	case usesAttempt(ack):
+	case ack.Status == waybill.Pending && usesAttempt(ack):
 		did.Retried = 1
 	}
 	return did

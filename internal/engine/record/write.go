@@ -76,6 +76,9 @@ func ack(ctx context.Context, st store.Store, writes []*Write) error {
 	for i, w := range writes {
 		w.answered(results[i] == store.Busy)
 		w.Lost = results[i] == store.Lost
+		if results[i] == store.Cancelled {
+			w.Ack = store.Ack{Message: w.Message, Status: waybill.Cancelled, Error: w.Error}
+		}
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ const (
 	loadGap      = 200 * time.Millisecond // between two batches of orders
 	outageLasts  = 2 * time.Second
 	outageOrders = 50
+	racedOrders  = 100
 	patience     = 2 * time.Minute // for the status to name a problem, and for its end
 
 	sqlEvents    = 300

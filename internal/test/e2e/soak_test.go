@@ -13,6 +13,7 @@ const (
 	loadGap     = 50 * time.Millisecond
 	outageLasts = 30 * time.Second
 	patience    = 12 * time.Minute
+	racedOrders = 1500
 
 	sqlBatch     = 30
 	sqlKillGap   = 3 * time.Second

@@ -22,6 +22,7 @@ type Action struct {
 	DryRun                       bool
 	Rate                         float64
 	Waiting, Failed, Early, Lost bool
+	Running                      bool
 	Set                          *Set
 }
 

@@ -1,50 +1,41 @@
 package act
 
 import (
-	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
 
 // Cancel is ops.Cancel.
 func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Action) (cancelled, busy int, err error) {
-	if err := checkFilter(filter); err != nil {
+	if err := checkCancel(ctx, st, filter, action); err != nil {
 		return 0, 0, fmt.Errorf("cancel: %w", err)
 	}
-	alsoFailed := filter.Status == "" && action.Failed
-	filter.Status = cmp.Or(filter.Status, waybill.Pending)
-	if filter.Status != waybill.Pending && filter.Status != waybill.Failed {
-		return 0, 0, input.Errorf("cancel: %s deliveries cannot be cancelled: only pending and failed ones can", filter.Status)
+	cancel := newCancel(filter, action)
+	if filter.Status == waybill.Failed {
+		cancelled, err = cancel.run(ctx, st)
+		return cancelled, 0, err
 	}
-	onlyCounts := action.DryRun && action.Set == nil
-	if filter.Status == waybill.Pending && !onlyCounts {
+	if onlyCounts := action.DryRun && action.Set == nil; !onlyCounts {
 		if err := port.Of(st).AwaitReplays(ctx, filter); err != nil {
 			return 0, 0, fmt.Errorf("cancel: %w", err)
 		}
 	}
-	var keyless []store.Delivery
-	if filter.Status == waybill.Pending {
-		if keyless, err = awaitKeys(ctx, st, filter); err != nil {
-			return 0, 0, fmt.Errorf("cancel: %w", err)
-		}
+	filter.Status = waybill.Pending
+	keyless, err := awaitKeys(ctx, st, filter)
+	if err != nil {
+		return 0, 0, fmt.Errorf("cancel: %w", err)
 	}
-	cancel := change{Action: action, name: "cancel", filter: filter, statuses: []waybill.Status{filter.Status}}
-	cancel.byEvent = filter.IDs == nil
-	if alsoFailed {
-		cancel.statuses = append(cancel.statuses, waybill.Failed)
-	}
-	cancel.step = func(ctx context.Context, in store.Store, batch store.Filter) (int, error) {
-		n, _, err := in.Cancel(ctx, batch)
-		return n, err
-	}
-	cancelled, err = cancel.run(ctx, st)
-	if err == nil && filter.Status == waybill.Pending { // now, because relays claim deliveries at the same time
-		busy, err = claimed(ctx, st, filter)
+	cancelled, err = runTwice(ctx, st, cancel)
+	if err == nil { // now, because workers take deliveries at the same time
+		busy, err = goingOn(ctx, st, filter, action)
 	}
 	actionFollows := action.DryRun && cancelled > 0
 	if err == nil && len(keyless) > 0 && !actionFollows && !port.Of(st).InTransaction() {
@@ -53,15 +44,97 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 	return cancelled, busy + len(keyless), err
 }
 
-// claimed returns how many matching deliveries are queued or running.
-func claimed(ctx context.Context, st store.Store, filter store.Filter) (claimed int, err error) {
-	for _, status := range []waybill.Status{waybill.Queued, waybill.Running} {
-		filter.Status = status
-		n, err := st.Matching(ctx, filter)
-		if err != nil {
-			return 0, err
-		}
-		claimed += n
+func checkCancel(ctx context.Context, st store.Store, filter store.Filter, action Action) error {
+	switch {
+	case filter.Status.Settled() && filter.Status != waybill.Failed:
+		return input.Errorf("%s deliveries cannot be cancelled: only owed and failed ones can", filter.Status)
+	case filter.Status == waybill.Running && !action.Running:
+		return input.Errorf("running deliveries cannot be cancelled without an interruption: use `bridge cancel --running`")
 	}
-	return claimed, nil
+	if err := checkFilter(filter); err != nil || !action.Running || filter.Status == waybill.Failed {
+		return err
+	}
+	return checkWorkers(ctx, st, filter.Receiver)
+}
+
+// checkWorkers refuses to mark runs while a worker would ignore the marks, and run the deliveries again.
+func checkWorkers(ctx context.Context, st store.Store, receiver string) error {
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return err
+	}
+	if !port.Of(st).HasMarks() { // marking nothing notices a migration, or returns the remedy
+		if _, err := port.Of(st).MarkRuns(ctx, store.Filter{IDs: []int64{}}); err != nil {
+			return err
+		}
+	}
+	isSelected := func(key string) bool { return receiver == "" || slices.Contains(now.Renames.Keys(receiver), key) }
+	for _, p := range now.Processes {
+		if p.Kind == "worker" && !now.Reports[p.ID].Cancels && slices.ContainsFunc(p.Receivers, isSelected) {
+			return input.Errorf("worker %s would ignore the cancel of a running delivery: "+
+				"upgrade it, or wait 20 seconds after `bridge migrate`", phrase.ProcessName(p.ID))
+		}
+	}
+	return nil
+}
+
+// newCancel treats all owed deliveries as pending ones, because they change their status during a cancel.
+func newCancel(filter store.Filter, action Action) change {
+	c := change{Action: action, name: "cancel", filter: filter, byEvent: filter.IDs == nil, allOwed: true}
+	if filter.Status != waybill.Failed {
+		c.statuses = append(c.statuses, waybill.Pending)
+	}
+	if filter.Status == waybill.Failed || (filter.Status == "" && action.Failed) {
+		c.statuses = append(c.statuses, waybill.Failed)
+	}
+	c.keep = func(d store.Delivery) bool {
+		if filter.Status == waybill.Queued || filter.Status == waybill.Running {
+			return d.Status == filter.Status
+		}
+		return d.Status != waybill.Running || action.Running
+	}
+	c.step = func(ctx context.Context, in store.Store, batch store.Filter) (marked int, err error) {
+		if action.Running && batch.Status == waybill.Pending {
+			if marked, err = port.Of(in).MarkRuns(ctx, batch); err != nil {
+				return 0, err
+			}
+		}
+		batch.AlsoQueued = true
+		cancelled, _, err := in.Cancel(ctx, batch)
+		return cancelled + marked, err
+	}
+	return c
+}
+
+// runTwice runs a cancel, and then again for the deliveries that it has left because they were running. A worker
+// releases a row that it has taken without a slot for it, and that row would then run later.
+func runTwice(ctx context.Context, st store.Store, cancel change) (cancelled int, err error) {
+	var running []int64
+	first := cancel
+	first.keep = func(d store.Delivery) bool {
+		kept := cancel.keep(d)
+		if !kept && d.Status == waybill.Running {
+			running = append(running, d.ID)
+		}
+		return kept
+	}
+	cancelled, err = first.run(ctx, st)
+	if err != nil || len(running) == 0 || cancel.DryRun || cancel.filter.Limit > 0 {
+		return cancelled, err
+	}
+	cancel.filter.IDs, cancel.byEvent, cancel.Set, cancel.statuses = running, false, nil, cancel.statuses[:1]
+	released, err := cancel.run(ctx, st)
+	return cancelled + released, err
+}
+
+// goingOn returns how many matching deliveries are still queued or running.
+func goingOn(ctx context.Context, st store.Store, filter store.Filter, action Action) (int, error) {
+	filter.Status = waybill.Running
+	running, err := st.Matching(ctx, filter)
+	if err != nil || action.DryRun {
+		return running, err
+	}
+	filter.Status = waybill.Queued
+	queued, err := st.Matching(ctx, filter)
+	return running + queued, err
 }

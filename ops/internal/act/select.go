@@ -1,6 +1,7 @@
 package act
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -10,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -41,11 +43,26 @@ type change struct {
 	Action
 	name     string
 	filter   store.Filter
-	statuses []waybill.Status          // instead of the filter's, in the order of the change
-	keep     func(store.Delivery) bool // optional
+	statuses []waybill.Status // instead of the filter's, in the order of the change
+	keep     func(store.Delivery) bool
 	step     func(ctx context.Context, in store.Store, batch store.Filter) (int, error)
 
 	byEvent bool // it selects a placeholder by its event: see unplanned.go
+	allOwed bool // the status pending stands for all owed deliveries
+}
+
+// each visits the deliveries of a filter with one of the change's statuses, except those that it does not keep.
+func (c change) each(ctx context.Context, st store.Store, filter store.Filter, visit func(store.Delivery)) error {
+	owed := c.allOwed && filter.Status == waybill.Pending
+	if owed {
+		filter.Status, filter.State = "", cmp.Or(filter.State, stored.Owed)
+	}
+	return read.EachDelivery(ctx, st, filter, func(d store.Delivery) {
+		unwanted := owed && d.Status.Settled() // a program's own store can ignore State
+		if !unwanted && c.keep(d) {
+			visit(d)
+		}
+	})
 }
 
 // run returns how many deliveries it has changed, also beside an error. It reports unknown ids
@@ -123,11 +140,11 @@ func (c change) matching(ctx context.Context, st store.Store) (found Set, err er
 		filter.Status = status
 		byEvent := c.byEvent && status == waybill.Pending
 		var newest store.Delivery // has only the highest ids
-		err := read.EachDelivery(ctx, st, filter, func(d store.Delivery) {
+		err := c.each(ctx, st, filter, func(d store.Delivery) {
 			newest.ID, newest.EventID = max(newest.ID, d.ID), max(newest.EventID, d.EventID)
 			if byEvent && d.Unplanned {
 				found.add(unplannedMember(d), time.Time{})
-			} else if _, twice := slices.BinarySearch(earlier, d.ID); !twice && (c.keep == nil || c.keep(d)) {
+			} else if _, twice := slices.BinarySearch(earlier, d.ID); !twice {
 				if d.Status.Settled() && d.SettledAt.IsZero() {
 					d.SettledAt = unknownTime
 				}
@@ -139,7 +156,7 @@ func (c change) matching(ctx context.Context, st store.Store) (found Set, err er
 		}
 		slices.Reverse(found.members[first:])
 		if byEvent && found.Len()-first >= batchSize {
-			planned, err := plannedBetweenPages(ctx, st, filter, found.members, newest)
+			planned, err := c.plannedBetweenPages(ctx, st, filter, found.members, newest)
 			if err != nil {
 				return Set{}, err
 			}

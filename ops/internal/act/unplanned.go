@@ -42,7 +42,7 @@ func (c change) cancelUnplanned(
 	filter.Status, filter.Events, filter.Since = waybill.Pending, events, time.Time{}
 	for range 2 {
 		var ids []int64
-		err := read.EachDelivery(ctx, st, filter, func(d store.Delivery) {
+		err := c.each(ctx, st, filter, func(d store.Delivery) {
 			if filter.Receiver != "" || announced.has(unplannedMember(d), time.Time{}) {
 				ids = append(ids, d.ID)
 			}
@@ -60,14 +60,14 @@ func (c change) cancelUnplanned(
 
 // plannedBetweenPages returns the deliveries that have replaced a placeholder before its page was read. They are above
 // the first page, and so the search has seen neither.
-func plannedBetweenPages(
+func (c change) plannedBetweenPages(
 	ctx context.Context, st store.Store, filter store.Filter, seen []member, newest store.Delivery,
 ) (found []member, err error) {
 	isSeen := map[member]bool{}
 	for _, m := range seen {
 		isSeen[m] = true
 	}
-	err = read.EachDelivery(ctx, st, filter, func(d store.Delivery) {
+	err = c.each(ctx, st, filter, func(d store.Delivery) {
 		if d.ID > newest.ID && d.EventID <= newest.EventID && !isSeen[unplannedMember(d)] {
 			found = append(found, member{d.ID, tagOf(waybill.Pending)})
 		}

@@ -84,13 +84,18 @@ func lastError(d *Explained) string {
 }
 
 func describeRun(now *read.Overview, d *Explained) (text, fix string) {
-	worker := phrase.ProcessName(d.ClaimedBy)
+	worker, next := phrase.ProcessName(d.ClaimedBy), "runs again"
+	text = fmt.Sprintf("running on %s for %s, %s", worker, phrase.Span(now.At.Sub(d.TakenAt)), nth(d.Attempts+1))
+	if d.Marked {
+		next = "counts as cancelled"
+		text += "; an operator has cancelled it, and the run has not returned yet"
+	}
 	if !now.IsAlive(d.ClaimedBy) {
-		text = fmt.Sprintf("%s took it at %s and then stopped its heartbeats; it runs again after %s",
-			worker, now.UTC(d.TakenAt), now.UTC(d.LeaseEndsAt))
+		text = fmt.Sprintf("%s took it at %s and then stopped its heartbeats; it %s after %s",
+			worker, now.UTC(d.TakenAt), next, now.UTC(d.LeaseEndsAt))
 		return text, command.Status
 	}
-	return fmt.Sprintf("running on %s for %s, %s", worker, phrase.Span(now.At.Sub(d.TakenAt)), nth(d.Attempts+1)), ""
+	return text, ""
 }
 
 // describeOwed says why a pending or queued delivery does not run.

@@ -1,0 +1,84 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
+)
+
+// A cancel cannot delete a running row, because the run may succeed in that moment, and the next run of its key must
+// wait for it. So it only marks the row. The take, the release and the ack leave out a marked row, except for a
+// success. The last two then call cancelMarked. So the usual run needs no further statement.
+
+// unmarkedSQL is the condition of these statements. withoutMarks removes it for old tables.
+const unmarkedSQL = `cancelled_at IS NULL`
+
+func (o *operations) withoutMarks(text string) string {
+	if o.HasMarks() {
+		return text
+	}
+	return strings.ReplaceAll(text, unmarkedSQL, "true")
+}
+
+func (o *operations) HasMarks() bool { return o.hasColumns() }
+
+const markRunsSQL = `
+WITH locked AS MATERIALIZED (
+    SELECT id, status = 'claimed' AND taken_at IS NOT NULL AS runs FROM waybill.delivery WHERE %s ORDER BY id FOR UPDATE
+)
+UPDATE waybill.delivery SET cancelled_at = COALESCE(cancelled_at, now())
+ WHERE id = ANY(ARRAY(SELECT id FROM locked WHERE runs))
+RETURNING id`
+
+func (o *operations) MarkRuns(ctx context.Context, filter store.Filter) (int, error) {
+	hasMarks, err := o.findFormat(ctx, schema.PostgresColumns)
+	if err != nil {
+		return 0, fmt.Errorf("mark running deliveries: %w", err)
+	}
+	if !hasMarks {
+		return 0, input.Errorf("the tables are too old to cancel a running delivery: run `bridge migrate`")
+	}
+	filter.Status = ""
+	where := o.owedConditions(filter)
+	text := fmt.Sprintf(markRunsSQL, where.SQL())
+	ids, err := find(ctx, o.searching(), "mark running deliveries", scan.One[int64], text, where.Args...)
+	return len(ids), err
+}
+
+const markedSQL = `SELECT id FROM waybill.delivery WHERE id = ANY(@ids::bigint[]) AND cancelled_at IS NOT NULL`
+
+func (o *operations) Marked(ctx context.Context, ids []int64) (marked []int64, err error) {
+	if !o.HasMarks() {
+		return nil, nil
+	}
+	if err := o.sendSoon(ctx, query(&marked, scan.One, markedSQL, named.Args{"ids": ids})); err != nil {
+		return nil, fmt.Errorf("look for cancelled runs: %w", err)
+	}
+	return marked, nil
+}
+
+var cancelMarkedSQL = strings.Replace(settleSQL, unmarkedOrSucceededSQL, "cancelled_at IS NOT NULL", 1)
+
+// cancelMarked settles the marked rows that the claims of acks hold, and returns them.
+func (o *operations) cancelMarked(ctx context.Context, acks []store.Ack) ([]turns.Ended, error) {
+	var cancels []store.Ack
+	for _, ack := range acks {
+		if ack.Status != waybill.Succeeded {
+			cancels = append(cancels, store.Ack{Message: ack.Message, Status: waybill.Cancelled, Error: ack.Error})
+		}
+	}
+	if len(cancels) == 0 || !o.HasMarks() {
+		return nil, nil
+	}
+	ended, err := find(ctx, o.planned(), "settle cancelled runs", turns.ScanEnded, cancelMarkedSQL, ackArgs(cancels))
+	o.note(ctx, ended)
+	return ended, err
+}

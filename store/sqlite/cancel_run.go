@@ -1,0 +1,46 @@
+package sqlite
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/store/internal/rows"
+	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/store/internal/turns"
+)
+
+// A cancel only marks a running row. The file with this name in package postgres has the reason.
+
+const (
+	markRunsSQL = `
+UPDATE waybill_delivery SET cancelled_at = COALESCE(cancelled_at, %s)
+ WHERE id IN (SELECT id FROM (` + owedSQL + `) WHERE %s)
+RETURNING id`
+
+	markedSQL = `
+SELECT id FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)) AND cancelled_at IS NOT NULL`
+)
+
+func (d *database) HasMarks() bool { return true }
+
+func (d *database) MarkRuns(ctx context.Context, filter store.Filter) (int, error) {
+	filter.Status = waybill.Running
+	return write(ctx, d, "mark running deliveries", func(s *step) (int, error) {
+		where := d.deliveryConditions(filter)
+		text := fmt.Sprintf(markRunsSQL, where.Param(s.now), where.SQL())
+		ids, err := collect(s.ctx, s, scan.One[int64], d.sql(text), where.Args...)
+		return len(ids), err
+	})
+}
+
+func (d *database) Marked(ctx context.Context, ids []int64) ([]int64, error) {
+	return rows.Find(ctx, d, "look for cancelled runs", scan.One[int64], markedSQL, named.Args{"ids": jsonArray(ids)})
+}
+
+// cancelMarked settles the row of a claim if it is marked. held reports whether it was.
+func (s *step) cancelMarked(ack store.Ack) (row turns.Ended, held bool, err error) {
+	return s.recordOutcome(store.Ack{Message: ack.Message, Status: waybill.Cancelled, Error: ack.Error}, true)
+}
