@@ -96,7 +96,7 @@ func (c *Collector) addWorkerMetrics() {
 		"reason")
 	runs := c.histogram("run_seconds", "Duration of all runs, successful or not.", "lane", "receiver")
 	c.attempts = c.counter("attempts_total",
-		"Recorded outcomes: succeeded, failed, retried or deferred.",
+		"Recorded outcomes: succeeded, failed, retried, deferred or cancelled.",
 		"lane", "receiver", "outcome")
 	delivery := c.histogram("delivery_seconds",
 		"Time between the due time of a delivery and the end of its successful run.", "lane")

@@ -133,7 +133,7 @@ func TestWorkerHooks(t *testing.T) {
 	hooks.Acked(removed, store.Ack{Status: waybill.Failed})
 	hooks.Lost(mail)
 	check(t, c, `
-# HELP waybill_attempts_total Recorded outcomes: succeeded, failed, retried or deferred.
+# HELP waybill_attempts_total Recorded outcomes: succeeded, failed, retried, deferred or cancelled.
 # TYPE waybill_attempts_total counter
 waybill_attempts_total{lane="",outcome="failed",receiver="undeclared"} 1
 waybill_attempts_total{lane="default",outcome="deferred",receiver="audit"} 0
