@@ -30,6 +30,9 @@ func (s *testStore) Info() store.Info                              { return stor
 func (s *testStore) Now(context.Context) (time.Time, error)        { return now, nil }
 func (s *testStore) Counts(context.Context) ([]store.Count, error) { return s.counts, nil }
 func (s *testStore) Pauses(context.Context) ([]store.Pause, error) { return s.pauses, nil }
+func (s *testStore) Tallies(context.Context, time.Time) ([]store.Tally, error) {
+	return nil, nil
+}
 func (s *testStore) Processes(context.Context) ([]store.Process, error) {
 	return slices.Clone(s.processes), nil
 }

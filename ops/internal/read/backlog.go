@@ -32,32 +32,6 @@ type Backlog struct {
 
 // BacklogOf reads a Backlog.
 func BacklogOf(ctx context.Context, st store.Store) (*Backlog, error) {
-	b, err := readCounts(ctx, st)
-	if err != nil {
-		return nil, err
-	}
-	// The reason for a wait depends on the rates.
-	for _, step := range []func(context.Context, store.Store) error{b.readRuns, b.readTallies, b.readWaits} {
-		if err := step(ctx, st); err != nil {
-			return nil, err
-		}
-	}
-	for _, r := range b.Receivers {
-		r.forecastEnd(b.At, b.Samples)
-	}
-	return b, nil
-}
-
-// CountsOf reads a Backlog without runs, rates and forecasts.
-func CountsOf(ctx context.Context, st store.Store) (*Backlog, error) {
-	b, err := readCounts(ctx, st)
-	if err != nil {
-		return nil, err
-	}
-	return b, b.readWaits(ctx, st)
-}
-
-func readCounts(ctx context.Context, st store.Store) (*Backlog, error) {
 	now, err := OverviewOf(ctx, st)
 	if err != nil {
 		return nil, err
@@ -71,6 +45,15 @@ func readCounts(ctx context.Context, st store.Store) (*Backlog, error) {
 		return nil, err
 	}
 	b.addReceivers()
+	// The reason for a wait depends on the rates.
+	for _, step := range []func(context.Context, store.Store) error{b.readRuns, b.readTallies, b.readWaits} {
+		if err := step(ctx, st); err != nil {
+			return nil, err
+		}
+	}
+	for _, r := range b.Receivers {
+		r.forecastEnd(b.At, b.Samples)
+	}
 	return b, nil
 }
 
