@@ -184,13 +184,13 @@ func (o *operations) recordOutcomes(ctx context.Context, acks []store.Ack) ([]tu
 	var settled, retried []turns.Ended
 	statements := o.endAbandoned()
 	if len(final) > 0 {
-		statements = append(statements, query(&settled, turns.ScanEnded, o.withoutMarks(settle), ackArgs(final)))
+		statements = append(statements, query(&settled, turns.ScanEnded, o.withoutMarks(ctx, settle), ackArgs(final)))
 	}
 	if len(retries) > 0 {
 		args := ackArgs(retries)
 		args["waits"] = column(retries, func(a store.Ack) time.Duration { return a.Wait })
 		args["counts"] = column(retries, store.Ack.IsAttempt)
-		statements = append(statements, query(&retried, turns.ScanEnded, o.withoutMarks(retryLater), args))
+		statements = append(statements, query(&retried, turns.ScanEnded, o.withoutMarks(ctx, retryLater), args))
 	}
 	if err := o.planned().send(ctx, statements...); err != nil {
 		return nil, err

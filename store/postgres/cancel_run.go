@@ -21,8 +21,11 @@ import (
 // unmarkedSQL is the condition of these statements. withoutMarks removes it for old tables.
 const unmarkedSQL = `cancelled_at IS NULL`
 
-func (o *operations) withoutMarks(text string) string {
-	if o.HasMarks() {
+func (o *operations) withoutMarks(ctx context.Context, text string) string {
+	if o.format.Load() == 0 { // this is the first call of a store from New
+		_, _ = o.findFormat(ctx, schema.PostgresColumns) // after an error, the statement reports it again
+	}
+	if o.HasMarks() || o.format.Load() == 0 {
 		return text
 	}
 	return strings.ReplaceAll(text, unmarkedSQL, "true")

@@ -105,7 +105,7 @@ func (o *operations) Take(ctx context.Context, worker string, messages []waybill
 	}
 	var deliveries []*waybill.Delivery
 	take := func() error {
-		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, o.withoutMarks(takeSQL), claims, args))
+		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, o.withoutMarks(ctx, takeSQL), claims, args))
 	}
 	var events []*waybill.Event
 	var eventsRead bool

@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -177,5 +178,19 @@ func TestReadQueued(t *testing.T) {
 	run(t, b.pool, `UPDATE waybill.event SET payload = to_json(repeat('x', 3000000))`)
 	if tasks, err := reader.ReadQueued(t.Context(), ids); err != nil || len(tasks) != 0 {
 		t.Errorf("got %d large tasks, %v, want none", len(tasks), err)
+	}
+}
+
+func TestTheFirstCallOfANewStoreTakesNoMarkedRow(t *testing.T) {
+	t.Parallel()
+	pool := newPool(t, services.Postgres(t), 2)
+	must(Migrate(t.Context(), pool))(t)
+	s := must(Open(t.Context(), pool, orders()))(t)
+	must(s.FireNow(t.Context(), orderPlaced{1}))(t)
+	request := store.ClaimRequest{Relay: "relay", Receivers: []string{orders().Receivers("")[0].Key}, Limit: 1, Lease: time.Hour}
+	messages := []waybill.Message{must(s.Claim(t.Context(), request))(t)[0].Message}
+	must(pool.Exec(t.Context(), `UPDATE waybill.delivery SET cancelled_at = now()`))(t)
+	if taken := must(must(New(pool, orders()))(t).Take(t.Context(), "worker", messages))(t); len(taken) > 0 {
+		t.Error("it has taken the row")
 	}
 }
