@@ -83,6 +83,8 @@ func TestOnlyTheKeyOfANewerVersionWaits(t *testing.T) {
 func TestANewerVersionWithoutAKeyStopsAllKeysForLessThanAnHour(t *testing.T) {
 	onBoth(t, func(b *testBundle) {
 		older := b.start(b.release(1))
+		// A relay's first claim stores that the receiver is ordered.
+		must(older.Claim(b.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{"crm"}, Limit: 1, Lease: time.Hour}))(b.T)
 		b.problems("unplanned")
 		b.fireVersion(2, "")
 		b.fire("b1")
