@@ -67,7 +67,8 @@ func NotReplayed(ctx context.Context, st store.Store, receiver string, id int64)
 	}
 	declared := st.Info().Registry.Receiver(receiver)
 	if declared != nil && declared.Accepts(&waybill.Event{Name: event.Name}) != nil {
-		return fmt.Sprintf("its name is %s, and %s receives %s", event.Name, receiver, phrase.List(read.EventsOf(declared))), nil
+		received := phrase.List(read.EventsOf(declared))
+		return fmt.Sprintf("its name is %s, and %s receives %s", event.Name, receiver, received), nil
 	}
 	return "it was suppressed, or the receiver has no target for it", nil
 }

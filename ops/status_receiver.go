@@ -89,7 +89,8 @@ func receiverOf(state *read.State, r *read.Receiver, outlook find.Outlook) *Rece
 		LostRuns: int64(len(r.LostRuns)), Retrying: r.Retrying, Failed: r.Failed,
 		Oldest: clock.EarliestSet(r.Oldest, r.UnplannedSince), LastError: cmp.Or(r.LastError, r.PlanError), Pause: r.Pause,
 		Forecast: Forecast{
-			InPerMinute: r.InPerMinute, DonePerMinute: r.DonePerMinute, DoneIn: outlook.DoneIn.Seconds(), State: outlook.State,
+			InPerMinute: r.InPerMinute, DonePerMinute: r.DonePerMinute,
+			DoneIn: outlook.DoneIn.Seconds(), State: outlook.State,
 		},
 		state: *r,
 	}

@@ -43,7 +43,8 @@ func Subscriptions(ctx context.Context, st store.Store) ([]Subscription, error) 
 	for _, row := range rows {
 		all = append(all, Subscription{
 			Receiver: row.Receiver, Events: row.Events, Since: row.Since,
-			Served: !now.PlannedSince(row.Receiver).IsZero() && now.At.Sub(row.ServedAt) < servedWithin, ServedAt: row.ServedAt,
+			Served:    !now.PlannedSince(row.Receiver).IsZero() && now.At.Sub(row.ServedAt) < servedWithin,
+			ServedAt:  row.ServedAt,
 			Unplanned: row.Unplanned, UnplannedSince: row.UnplannedSince, Error: row.Error,
 		})
 	}

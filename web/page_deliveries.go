@@ -195,7 +195,9 @@ func (r *request) tabs(q query) (all []tab, err error) {
 const countedUpTo = 10_000
 
 // countByWord is ops.CountByStatus for words that can also be states.
-func countByWord(ctx context.Context, st store.Store, filter store.Filter, words []string) (map[string]ops.StatusCount, error) {
+func countByWord(
+	ctx context.Context, st store.Store, filter store.Filter, words []string,
+) (map[string]ops.StatusCount, error) {
 	filter.Status, filter.State = "", ""
 	byStatus, err := ops.CountByStatus(ctx, st, filter)
 	bounded := hint.With(ctx, func(h *hint.Hints) { h.CountUpTo = countedUpTo + 1 })

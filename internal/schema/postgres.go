@@ -59,7 +59,8 @@ func PostgresAddedSQL() string {
 			exists := " AND to_regclass('waybill.%[1]s') IS NOT NULL"
 			table, column, isColumn := strings.Cut(name, ".")
 			if isColumn {
-				exists = " AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('waybill.%[1]s') AND attname = '%[2]s')"
+				exists = " AND EXISTS (SELECT FROM pg_attribute" +
+					" WHERE attrelid = to_regclass('waybill.%[1]s') AND attname = '%[2]s')"
 			}
 			allExist += fmt.Sprintf(exists, table, column)
 		}

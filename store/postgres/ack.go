@@ -55,7 +55,8 @@ SELECT id, event_id, receiver, target, target_digest, (@outcomes::text[])[n],
   FROM settled
 RETURNING delivery_id, receiver, target`
 
-const unmarkedOrSucceededSQL = `(` + unmarkedSQL + ` OR (@outcomes::text[])[array_position(@ids::bigint[], id)] = 'succeeded')`
+const unmarkedOrSucceededSQL = `(` + unmarkedSQL + `
+                   OR (@outcomes::text[])[array_position(@ids::bigint[], id)] = 'succeeded')`
 
 // retryLaterSQL is settleSQL for rows that become pending again: it updates them instead of deleting them. A run that
 // does not count is neither an attempt nor a start. The SET has a subquery only to give the ack's place the name n.

@@ -82,7 +82,8 @@ func (s *step) recordOutcome(ack store.Ack, marked bool) (row turns.Ended, held 
 	outcome := named.Args{
 		"now": s.now, "outcome": ack.Outcome(), "counts": ack.IsAttempt(), "error": store.CleanText(ack.Error),
 	}
-	recorded, err := s.changeRow(recordSQL, claim, outcome, named.Args{"answer": store.CleanText(ack.Answer), "marked": marked})
+	others := named.Args{"answer": store.CleanText(ack.Answer), "marked": marked}
+	recorded, err := s.changeRow(recordSQL, claim, outcome, others)
 	switch {
 	case err != nil || !recorded:
 		return row, false, err

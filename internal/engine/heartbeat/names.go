@@ -33,7 +33,8 @@ func SharedNames(all []store.Process, now time.Time) (found []SharedName) {
 			since := clock.Latest(a.StartedAt, b.StartedAt)
 			for _, name := range slices.Sorted(maps.Keys(subscribersOf(a))) {
 				ofA, ofB := subscribersOf(a)[name], subscribersOf(b)[name]
-				differs := ofB != nil && (!slices.Equal(a.Lanes, b.Lanes) || !(includesAny(ofA, ofB) || includesAny(ofB, ofA)))
+				overlap := includesAny(ofA, ofB) || includesAny(ofB, ofA)
+				differs := ofB != nil && (!slices.Equal(a.Lanes, b.Lanes) || !overlap)
 				if differs && (!areReleases(a, b, name) || now.Sub(since) >= patience) {
 					found = append(found, SharedName{name, [2]store.Process{b, a}, since})
 				}

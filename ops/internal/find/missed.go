@@ -119,7 +119,8 @@ func unmatched(s *read.State) (found []problem.Finding) {
 		}
 		if name.Pruned == name.Events && !name.Partial {
 			one.Remedy = problem.Remedy{
-				Advice: "insert them again if they are needed, and dismiss this:", Command: command.DismissUnmatched(name.Name),
+				Advice:  "insert them again if they are needed, and dismiss this:",
+				Command: command.DismissUnmatched(name.Name),
 			}
 		}
 		found = append(found, one)

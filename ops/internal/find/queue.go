@@ -131,7 +131,8 @@ func foreignMessages(s *read.State) (found []problem.Finding) {
 		if depth := s.Queues[lane.Name].Depth; lane.Foreign || (depth != nil && depth.Foreign) {
 			found = append(found, problem.Finding{
 				Kind: problem.ForeignMessages, Lane: lane.Name,
-				What: fmt.Sprintf("the queue of lane %s has messages of another program, which workers leave there", lane.Name),
+				What: fmt.Sprintf("the queue of lane %s has messages of another program, which workers leave there",
+					lane.Name),
 			})
 		}
 	}

@@ -25,7 +25,8 @@ func oldRelays(s *read.State, open []*read.Receiver) (found []problem.Finding) {
 			effect = "no other relay runs, and " + effect + ": " + wait
 		}
 		found = append(found, problem.Finding{
-			Kind: problem.OldRelay, Receivers: keys, Explains: explains, Lane: lane.Name, Since: since, Deliveries: deliveries,
+			Kind: problem.OldRelay, Receivers: keys, Explains: explains, Lane: lane.Name,
+			Since: since, Deliveries: deliveries,
 			What: fmt.Sprintf("a relay of an older release ignores the order and the limits of %s: %s",
 				phrase.Receivers(keys), phrase.List(old)),
 			Details: []string{effect},

@@ -43,7 +43,9 @@ func failingSchedules(s *read.State, failing []read.Schedule) problem.Finding {
 	if len(failing) > 1 {
 		text += "; " + words.Count(len(failing)-1, "more fails", "more fail")
 	}
-	found := problem.Finding{Kind: problem.ScheduleFailing, Since: first.DueSince, What: text, Details: []string{first.Failure}}
+	found := problem.Finding{
+		Kind: problem.ScheduleFailing, Since: first.DueSince, What: text, Details: []string{first.Failure},
+	}
 	if !first.Declared {
 		found.Otherwise = "if it is no longer needed, use `" + command.RemoveSchedule(first.Name) + "`"
 		found.Remedy = problem.Remedy{Advice: "start its program; this lists what runs:", Command: command.Processes}

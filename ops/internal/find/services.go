@@ -37,7 +37,8 @@ func lacking(s *read.State, r *read.Receiver) []store.Process {
 	}
 	first := slices.MinFunc(declaring, func(a, b store.Process) int { return a.StartedAt.Compare(b.StartedAt) })
 	return read.Where(s.Processes, func(p store.Process) bool {
-		isDeployment := read.IsSameService(p, first) && s.Age(clock.Latest(p.StartedAt, first.StartedAt)) < read.DeploymentTime
+		isDeployment := read.IsSameService(p, first) &&
+			s.Age(clock.Latest(p.StartedAt, first.StartedAt)) < read.DeploymentTime
 		return !declares(p) && !isDeployment
 	})
 }
@@ -62,7 +63,8 @@ func sharedLanes(s *read.State, open []*read.Receiver) (found []problem.Finding)
 		since, deliveries, wait := waitSinceDue(s, r)
 		found = append(found, causeOf(r, problem.Finding{
 			Kind: problem.DifferentReceivers, Since: since, Deliveries: deliveries, Stalled: true,
-			What:    fmt.Sprintf("%s is held up by workers of %s that do not declare it: %s", r.Name, s.ListLanes(r.Lane), wait),
+			What: fmt.Sprintf("%s is held up by workers of %s that do not declare it: %s",
+				r.Name, s.ListLanes(r.Lane), wait),
 			Details: []string{"each message that goes to " + phrase.List(read.SortedSet(workers)) + " costs 5 seconds"},
 		}))
 	}

@@ -111,7 +111,9 @@ func (b *Backlog) addReceivers() {
 
 // Receiver returns a receiver by key, or nil.
 func (b *Backlog) Receiver(key string) *Receiver {
-	i, found := slices.BinarySearchFunc(b.Receivers, key, func(r *Receiver, key string) int { return cmp.Compare(r.Key, key) })
+	i, found := slices.BinarySearchFunc(b.Receivers, key, func(r *Receiver, key string) int {
+		return cmp.Compare(r.Key, key)
+	})
 	if !found {
 		return nil
 	}

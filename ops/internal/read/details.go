@@ -173,7 +173,8 @@ func (s *State) readNewest(ctx context.Context, st store.Store, r *Receiver) (er
 	if Attempts(lastHour) == 0 || (!fails && !s.Owes(r, OverdueAfter)) {
 		return nil
 	}
-	r.Newest, err = st.History(ctx, store.HistoryFilter{Receivers: []string{r.Key}, Limit: int(min(Attempts(lastHour), most))})
+	filter := store.HistoryFilter{Receivers: []string{r.Key}, Limit: int(min(Attempts(lastHour), most))}
+	r.Newest, err = st.History(ctx, filter)
 	return err
 }
 

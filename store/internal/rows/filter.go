@@ -95,7 +95,8 @@ func StateSQL(state, later, queued string) string {
 	return cmp.Or(map[string]string{
 		stored.Retrying:  "status = 'pending' AND last_error <> '' AND NOT " + note,
 		stored.Scheduled: "status = 'pending' AND last_error = '' AND " + later + " AND NOT " + note,
-		stored.Waiting:   "(" + queued + " OR status = 'pending' AND (last_error = '' AND NOT (" + later + ") OR " + note + "))",
+		stored.Waiting: "(" + queued + " OR status = 'pending' AND " +
+			"(last_error = '' AND NOT (" + later + ") OR " + note + "))",
 		stored.Unplanned: "status = 'pending' AND " + note,
 		stored.Owed:      "status NOT IN ('succeeded', 'failed', 'cancelled')",
 	}[state], "false")
