@@ -167,7 +167,8 @@ func (a *app) printDelivery(out io.Writer, d *ops.DeliveryDetails) {
 			addDone(table, done[0])
 			done = done[1:]
 		}
-		if waybill.Status(attempt.Outcome) == waybill.Cancelled && stored.ReplacedBy(attempt.Answer) == 0 {
+		cancelled := waybill.Status(attempt.Outcome) == waybill.Cancelled
+		if cancelled && attempt.TakenAt.IsZero() && stored.ReplacedBy(attempt.Answer) == 0 {
 			continue // done has it
 		}
 		took, worker := "-", "-"

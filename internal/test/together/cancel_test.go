@@ -131,6 +131,9 @@ func TestAnInterruptedRunSucceedsOrIsCancelled(t *testing.T) {
 		if got := s.outcomes(); got != "succeeded cancelled cancelled cancelled" || len(s.seen()) != 4 {
 			s.Errorf("the outcomes are %s, after the runs %q", got, s.seen())
 		}
+		if done := must(ops.Delivery(s.Context(), s.tool, 2, false))(s).Done; len(done) != 1 || done[0].By != "ann" {
+			s.Errorf("what operators did to it: %+v", done)
+		}
 		if pauses := s.status().Pauses; len(pauses) > 0 {
 			s.Errorf("the cancelled run has paused its receiver: %+v", pauses)
 		}

@@ -26,8 +26,10 @@ func DoneTo(ctx context.Context, st store.Store, d *Explained) (all []Done, err 
 	if err != nil {
 		return nil, err
 	}
+	runBegan := map[int]time.Time{} // of the cancels that have interrupted a run, by their place in all
 	for i, attempt := range d.History {
 		if attempt.Outcome == string(waybill.Cancelled) && ReplacedBy(attempt) == 0 {
+			runBegan[len(all)] = attempt.TakenAt
 			all = append(all, Done{Action: "cancel", At: attempt.EndedAt})
 		}
 		if !waybill.Status(attempt.Outcome).Settled() {
@@ -48,7 +50,7 @@ func DoneTo(ctx context.Context, st store.Store, d *Explained) (all []Done, err 
 		}
 	}
 	for i := range all {
-		if err := all[i].readRecord(ctx, st, &d.Delivery); err != nil {
+		if err := all[i].readRecord(ctx, st, &d.Delivery, runBegan[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -59,8 +61,8 @@ func DoneTo(ctx context.Context, st store.Store, d *Explained) (all []Done, err 
 const nearby = 5000
 
 // readRecord finds who did it, and why. The change and its record are one transaction, so
-// their times are equal or nearly so.
-func (d *Done) readRecord(ctx context.Context, st store.Store, delivery *store.Delivery) error {
+// their times are equal or nearly so. But an interrupted run ends later, so its record is the last one of the run.
+func (d *Done) readRecord(ctx context.Context, st store.Store, delivery *store.Delivery, runBegan time.Time) error {
 	id, err := read.SearchID(ctx, st, d.At, delivery.EventID, nearby)
 	if err != nil {
 		return err
@@ -72,17 +74,19 @@ func (d *Done) readRecord(ctx context.Context, st store.Store, delivery *store.D
 		return err
 	}
 	slices.SortStableFunc(events, func(a, b *waybill.Event) int { return a.RecordedAt.Compare(b.RecordedAt) })
+	from, to := d.At, d.At.Add(read.BatchTimeout)
+	if !runBegan.IsZero() {
+		from, to = runBegan, d.At
+		slices.Reverse(events)
+	}
 	for _, event := range events {
 		var record struct {
 			Action, By, Reason string
 			Reopened           int
 			Filter             store.Filter
 		}
-		if event.RecordedAt.Before(d.At) || json.Unmarshal(event.Payload, &record) != nil {
+		if event.RecordedAt.Before(from) || event.RecordedAt.After(to) || json.Unmarshal(event.Payload, &record) != nil {
 			continue
-		}
-		if event.RecordedAt.Sub(d.At) > read.BatchTimeout {
-			return nil
 		}
 		reopened := d.Action == "retry" && record.Reopened > 0
 		if record.Action != d.Action && !reopened {
