@@ -38,6 +38,7 @@ type totals struct {
 	Waiting       int64    `json:"waiting"`
 	Scheduled     int64    `json:"scheduled"`
 	Running       int64    `json:"running"`
+	LostRuns      int64    `json:"-"` // of those that run
 	Retrying      int64    `json:"retrying"`
 	Failed        int64    `json:"failed"`
 }
@@ -52,6 +53,7 @@ func totalsOf(receivers ...*ops.Receiver) (sum totals) {
 		sum.Waiting += receiver.Waiting
 		sum.Scheduled += receiver.Scheduled
 		sum.Running += receiver.Running
+		sum.LostRuns += receiver.LostRuns
 		sum.Retrying += receiver.Retrying
 		sum.Failed += receiver.Failed
 	}
