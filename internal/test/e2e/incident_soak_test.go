@@ -194,6 +194,8 @@ func TestIncidentWorkersCrash(t *testing.T) {
 	i.stop(fleet[1])
 	i.stop(fleet[3])
 	end := i.restarts("broken", "worker", "--receivers", rest)
+	// Until the third worker counts as lost, the status can only name the runs of the first two.
+	poll.Until(t, "three workers are lost", func() bool { return len(i.status().Lost) >= 3 })
 	problem := i.names("crashing", "")
 	i.follows(problem.Fix)
 	end()

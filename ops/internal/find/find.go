@@ -65,6 +65,9 @@ func Problems(s *read.State) Verdict {
 
 // repeats reports whether a finding only says again what a cause says.
 func (v Verdict) repeats(found problem.Finding) bool {
+	if found.Kind == problem.LostRuns { // a crashing worker would only lose them again
+		return slices.ContainsFunc(v.Findings, func(f problem.Finding) bool { return f.Kind == problem.Crashing })
+	}
 	return found.Kind == problem.Failed && v.Causes[found.Receiver()].Kind == problem.Failing
 }
 
