@@ -34,7 +34,7 @@ func marked(name, source string) waybill.Event {
 	return waybill.Event{Name: name, Payload: []byte(`{"card":"SECRET` + source + `"}`)}
 }
 
-// quotingRegistry has receivers and a schedule that quote their payloads wherever they can.
+// quotingRegistry has receivers and a schedule that quote their payloads in every possible text.
 func quotingRegistry() *waybill.Registry {
 	quote := func(e *waybill.Event) error { return fmt.Errorf("refused %s and %v", e.Payload, e.Headers) }
 	targets := func(_ context.Context, e *waybill.Event) ([]waybill.Target, error) { return nil, quote(e) }

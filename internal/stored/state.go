@@ -17,7 +17,7 @@ const (
 
 var (
 	states = []string{Retrying, Waiting, Scheduled, Unplanned, Owed}
-	// StatusWords are the statuses and the states. Operators can type one of them wherever they can type a status.
+	// StatusWords are the statuses and the states. Each flag or search that takes a status accepts all of them.
 	StatusWords = slices.Concat([]string{"pending", "queued", "running", "succeeded", "failed", "cancelled"}, states)
 )
 
