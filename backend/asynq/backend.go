@@ -116,7 +116,15 @@ func (b *Backend) Close() error {
 	if !b.opened {
 		return nil
 	}
-	return b.client.Close()
+	// While go-redis logs in to a silent Sentinel, its Close waits for the whole read timeout.
+	closed := make(chan error, 1)
+	go func() { closed <- b.client.Close() }()
+	select {
+	case err := <-closed:
+		return err
+	case <-time.After(requestTimeout):
+		return fmt.Errorf("asynq: close the connections: no answer within %s, they end with their read timeout", requestTimeout)
+	}
 }
 
 // optional returns the options that a caller has passed, or the zero value.

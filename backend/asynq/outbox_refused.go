@@ -25,10 +25,14 @@ func (o *Outbox) refused(ctx context.Context, task *asynq.Task, a arrival, next 
 	}
 	o.keepResult(a)
 	if !info.LastFailedAt.IsZero() || !info.CompletedAt.IsZero() || a.message.ClaimedBy == archivedBy {
+		isRetry := o.isRetry(a)
 		switch noRow, err := o.rerun(a, info); {
+		case err != nil && isRetry: // an error would reach the ErrorHandler, although no attempt has failed
+			o.log.Warn("a retry of Asynq could not read its row, a relay sends the task when it is due",
+				"task_id", a.id, "error", err)
 		case err != nil: // the archive keeps it, and a relay replaces it there if it is owed
 			return fmt.Errorf("asynq: run task %s again: %w: %w", a.id, err, asynq.SkipRetry)
-		case noRow && !o.isRetry(a):
+		case noRow && !isRetry:
 			return next.ProcessTask(ctx, task)
 		}
 	}
