@@ -13,8 +13,8 @@ PKG    ?= ./...
 RUN    ?= .
 ARGS   ?=
 
-# How many packages are tested at the same time. Most tests wait for servers and timers.
-JOBS   ?= 4
+# How many packages `make test` compiles or tests at the same time. One more than the cores, because tests also wait.
+JOBS   ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 
 # `make soak LONGER=10` multiplies the length of random tests and of loads.
 LONGER ?= 1
@@ -36,14 +36,20 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # This starts the servers and sets WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP.
 WITH_SERVICES = env="$$($(SERVICES) up)" || exit 1; eval "$$env"
 
+WITH_TOOLS = $(SERVICES) tools || exit 1; $(WITH_SERVICES)
+
 # Measurements need a PostgreSQL that waits for the disk. Tests do not.
 WITH_DURABLE_SERVICES = export WAYBILL_SERVICES_FSYNC=on; $(WITH_SERVICES)
 
 # demo, build and test pass no flag to the compiler, so that they share one compilation.
-# -count 1 disables the test cache, because the servers can have changed.
-TEST = $(GO) test -vet=off -count 1 -run '$(RUN)'
-RACE = GORACE=atexit_sleep_ms=0 $(TEST) -race $(RACEFLAGS) -timeout 20m $(ARGS)
-TOTALS = internal/test/totals.sh
+TOTALS = $(abspath internal/test/totals.sh)
+TEST   = $(GO) test -vet=off -run '$(RUN)'
+# System tests need -count 1, because Go's test cache does not notice a change of the programs that they start.
+# With -p 1, nothing compiles or runs alongside them.
+SYSTEM = $(TEST) -tags system -count 1 -p 1 -timeout 20m
+RACE   = -race $(RACEFLAGS) -count 1 -timeout 20m $(ARGS)
+# This compiles on all cores. `go test` reports the errors.
+COMPILE = >/dev/null 2>&1 $(GO) list -export -test
 
 # These libraries are in separate modules, so that users of Waybill do not download them.
 SQLMODULE = internal/test/sqlmodule
@@ -53,34 +59,34 @@ BENCH = $(WITH_DURABLE_SERVICES); $(GO) build -C $(PEERS) -o '$(abspath $(BIN))/
 
 ALL = $(filter ./...,$(PKG))
 # Go starts packages in this order. The longest come first, so that others run while they wait.
-PACKAGES = $(if $(ALL),$(CROWDED) ./store/... ./web ./cli ./bridge ./ops ./metrics) $(PKG)
-# These packages run many relays and workers at once. With the race detector, their polls can use
-# both cores. So they are then tested one at a time.
-CROWDED    = ./internal/test/e2e ./backend/...
-ONE_BY_ONE = -p 1 -parallel 8
-UNCROWDED  = $(filter-out $(shell $(GO) list $(CROWDED)),$(shell $(GO) list $(PACKAGES)))
+PACKAGES = $(if $(ALL),./store/... ./ops ./bridge ./backend/... ./web ./worker/... ./cli) $(PKG)
 
-# `make race` looks where goroutines meet: at all tests of ./backend/... and of CONCURRENT, and at
+# The build tag only adds tests, so `make test-system` selects them by name. Examples cannot use simulated time.
+FIND_TESTS      = grep -rlE --exclude-dir=peers --exclude-dir=sqlmodule --include='*_test.go'
+SYSTEM_FILES    = $(shell $(FIND_TESTS) '^//go:build .*system' .)
+SYSTEM_NAMES    = $(shell sed -n 's/^func \(Test[[:alnum:]_]*\).*/\1/p' $(SYSTEM_FILES) | sort -u | tr '\n' '|')Example.*
+SYSTEM_PACKAGES = $(if $(ALL),$(sort $(dir $(SYSTEM_FILES) $(shell $(FIND_TESTS) '^func Example' .))),$(PKG))
+
+# `make race` looks where goroutines meet: at all tests of CONCURRENT and of RabbitMQ, and at
 # the tests that match SOME_TESTS in SOME_PACKAGES. `make race-all` looks everywhere.
-CONCURRENT     = ./relay ./worker/... . ./internal/engine/... ./internal/port/... ./store/internal/...
-SOME_PACKAGES  = ./internal/test/e2e ./bridge ./store/postgres ./store/sqlite ./web ./metrics
+CONCURRENT     = ./backend/... ./relay ./worker/... . ./internal/engine/... ./internal/port/... ./store/internal/...
+SOME_PACKAGES  = ./bridge ./store/postgres ./store/sqlite ./web ./metrics
 SOME_OF_STORES = TestStore/(Races|Together|Listen|^Transaction)|TestListen|TestWithTx|TestRelaysOfOneLane
-SOME_OF_BRIDGE = TestRollingRestart|TestRunServes|TestAnotherProcess|TestOneFailure|TestRandomLoads|TestDeferralStops
+SOME_OF_BRIDGE = TestMainJob|TestRunServes|TestAnotherProcess|TestOneFailure|TestRandomLoads|TestDeferralStops
 SOME_OF_TOOLS  = TestWatchers|TestAClientThatLeaves|TestLive|TestGauges
 SOME_TESTS     = $(SOME_OF_STORES)|$(SOME_OF_BRIDGE)|$(SOME_OF_TOOLS)
 
-SOAK_FILES    = $(shell grep -rlx --exclude-dir=peers --exclude-dir=sqlmodule --include='*_test.go' '//go:build soak' .)
+SOAK_FILES    = $(shell $(FIND_TESTS) '^//go:build soak$$|internal/test/soak' .)
 SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(SOAK_FILES))),$(PKG))
-SOAK = WAYBILL_TEST_LONGER=$(LONGER) $(TEST) -tags soak -p 1 -timeout $(LONGER)h $(ARGS)
+SOAK = WAYBILL_TEST_LONGER=$(LONGER) $(TEST) -tags soak -count 1 -p 1 -timeout $(LONGER)h $(ARGS)
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test race race-all race-build asynq-newest sqlmodule lint compat old-program newest test-newest model bench bench-backends bench-payloads bench-scale bench-flow bench-loss incident soak matrix services services-stop
+.PHONY: help demo build dist test test-system race race-all asynq-newest sqlmodule lint compat old-program newest test-newest model bench bench-backends bench-payloads bench-scale bench-flow bench-loss incident soak matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker, the linters and the tests faster.
-build test race race-all race-build lint compat old-program asynq-newest: export GOGC ?= 400
+build test test-system sqlmodule race race-all lint compat old-program asynq-newest: export GOGC ?= 400
 
-# A failed test must fail its pipe.
-test race race-all test-newest: SHELL = bash -o pipefail
+race race-all: export GORACE = atexit_sleep_ms=0
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
@@ -94,27 +100,29 @@ build: ## build bin/bridge and bin/worker
 dist: ## build release archives for Linux and macOS in dist/
 	@cmd/dist.sh $(PLATFORMS)
 
-# `go list -export` compiles while the servers are installed. `go test` reports its errors.
-test: ## run the tests
-	@$(GO) list -export $(PKG) >/dev/null 2>&1 & $(WITH_SERVICES); wait; \
-	{ $(TEST) -p $(JOBS) $(ARGS) $(PACKAGES) $(if $(ALL),&& cd $(SQLMODULE) && $(TEST) $(ARGS) ./...); } | $(TOTALS)
+# `go list -export` compiles while the servers are installed and started.
+# Several packages already use all cores, and threads within one would only compete for them.
+test: ## run the quick tests; unchanged packages come from Go's test cache (ARGS=-count=1 runs all)
+	@$(GO) list -export $(if $(ALL),./internal/test/... ./store/storetest,$(PKG)) >/dev/null 2>&1 & $(WITH_SERVICES); wait; \
+	$(TOTALS) $(TEST) -p $(JOBS) $(if $(ALL),-cpu 1) -skip '^Example' $(ARGS) $(PACKAGES)
 
-# The servers come first, because their installation includes the C compiler for the race detector.
-race: ## run the tests of concurrent code with the race detector (or all tests of PKG)
-	@$(WITH_SERVICES); { $(if $(ALL),\
-	$(RACE) -p 3 $(CONCURRENT) && $(RACE) $(ONE_BY_ONE) ./backend/... && $(RACE) -p 2 -run '$(SOME_TESTS)' $(SOME_PACKAGES),\
-	$(RACE) $(PKG)); } | $(TOTALS)
+test-system: RUN = ^($(SYSTEM_NAMES))$$
+test-system: ## run the tests with processes, RabbitMQ, a browser, other tools or the servers' own timers
+	@$(WITH_TOOLS); $(COMPILE) -tags system $(SYSTEM_PACKAGES); $(TOTALS) $(SYSTEM) $(ARGS) $(SYSTEM_PACKAGES)
+	@$(if $(ALL),$(MAKE) --no-print-directory sqlmodule)
 
-race-all: ## run all tests with the race detector
-	@$(WITH_SERVICES); \
-	{ $(RACE) $(UNCROWDED) && $(RACE) $(ONE_BY_ONE) $(CROWDED) && cd $(SQLMODULE) && $(RACE) ./...; } | $(TOTALS)
+race: ## run the tests of concurrent code with the race detector (or all quick tests of PKG)
+	@$(WITH_TOOLS); $(TOTALS) $(TEST) $(RACE) -p $(JOBS) -skip '^Example' $(if $(ALL),$(CONCURRENT),$(PKG))
+ifneq ($(ALL),)
+	@$(WITH_SERVICES); $(TOTALS) $(TEST) $(RACE) -p $(JOBS) -run '$(SOME_TESTS)' $(SOME_PACKAGES)
+	@$(WITH_SERVICES); $(SYSTEM) $(RACE) ./backend/amqp && $(SYSTEM) $(RACE) -run TestRollingRestart ./internal/test/e2e
+endif
 
-# This lets .ci/run compile for `make race` while other tests run. `make race` reports the errors.
-race-build:
-	@$(GO) list -export -test -race $(RACEFLAGS) $(CONCURRENT) ./backend/... $(SOME_PACKAGES) >/dev/null 2>&1 || true
+race-all: ## run the quick tests and the system tests with the race detector
+	@$(WITH_TOOLS); $(TOTALS) $(SYSTEM) $(RACE) $(PKG) && cd $(SQLMODULE) && $(SYSTEM) $(RACE) ./...
 
 sqlmodule: ## test only with other libraries: SQL, migration tools, NATS and Standard Webhooks
-	@$(WITH_SERVICES); cd $(SQLMODULE) && $(TEST) $(ARGS) ./...
+	@$(WITH_TOOLS); cd $(SQLMODULE); $(COMPILE) -tags system ./...; $(SYSTEM) $(ARGS) ./...
 
 lint: ## run gofmt, go vet and staticcheck
 	@out="$$(gofmt -l .)"; [ -z "$$out" ] || { echo "run gofmt -w on:" $$out >&2; exit 1; }
@@ -136,9 +144,9 @@ newest: ## write the newest versions of the dependencies to cmd/newest.mod, for 
 	@cmd/newest.sh
 
 # GOFLAGS also reaches the programs that tests build.
-test-newest: ## run the tests with the versions in cmd/newest.mod
-	@$(WITH_SERVICES); export GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(abspath cmd/newest.mod)"; \
-	$(TEST) -p $(JOBS) $(ARGS) $(PACKAGES) | $(TOTALS)
+test-newest: ## run the quick tests and the system tests with the versions in cmd/newest.mod
+	@$(WITH_TOOLS); export GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(abspath cmd/newest.mod)"; \
+	$(TOTALS) $(SYSTEM) $(ARGS) $(PKG)
 
 model: ## check all states of the protocol's model (ARGS=full: also larger models)
 	@$(SERVICES) spin && docs/protocol/check.sh $(ARGS)
@@ -168,12 +176,12 @@ incident: ## run a burst that takes longer than its lease, with and without the 
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/incident $(ARGS)
 
 soak: $(if $(ALL),race-all) ## run all tests with the race detector, and then the long tests with faults
-	@$(WITH_SERVICES); $(SOAK) $(SOAK_PACKAGES) \
+	@$(WITH_TOOLS); $(SOAK) $(SOAK_PACKAGES) \
 	$(if $(ALL),&& (cd $(SQLMODULE) && $(SOAK) .) && (cd $(PEERS) && $(SOAK) .))
 
 # Without a package as its argument, go test prints the output at once.
 matrix: ## test other server versions and failovers; needs micromamba (RUN=Suites, RUN=Failover/sentinel)
-	@cd internal/test/matrix && $(TEST) -tags matrix -timeout 1h $(ARGS)
+	@cd internal/test/matrix && $(TEST) -tags matrix -count 1 -timeout 1h $(ARGS)
 
 services: ## start PostgreSQL, Redis and RabbitMQ, and print their URLs
 	@$(SERVICES) up

@@ -22,7 +22,7 @@ const (
 	storeClients = "github.com/jackc/... modernc.org/..."
 	queueClients = "github.com/hibiken/... github.com/redis/... github.com/riverqueue/... github.com/rabbitmq/..."
 	adapters     = "@/store/postgres/... @/store/sqlite/... @/backend/asynq/... @/backend/river/... @/backend/amqp/..."
-	testSupport  = "@/internal/test/... @/bench/... @/backend/backendtest"
+	testSupport  = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
 )
 
 var layerRules = []layerRule{

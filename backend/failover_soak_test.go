@@ -116,3 +116,14 @@ func slowRedis(t *testing.T) {
 		t.Errorf("99%% finished within %s with the fallback, and %s without", waits[1], waits[0])
 	}
 }
+
+// fireFor fires events at a rate per second.
+func (o *outage) fireFor(length time.Duration, rate int) {
+	o.Helper()
+	began := time.Now()
+	for fired, total := 0, int(length.Seconds()*float64(rate)); fired < total; time.Sleep(20 * time.Millisecond) {
+		due := min(total, int(time.Since(began).Seconds()*float64(rate))) - fired
+		o.fire(due)
+		fired += due
+	}
+}

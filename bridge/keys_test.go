@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/worker"
@@ -164,7 +165,7 @@ func TestTwoHangingKeysStopNoOther(t *testing.T) {
 		"concurrency": {Limit: waybill.Limit{Concurrency: 5}},
 		"per key":     {PerKey: waybill.Limit{Concurrency: 20}},
 	} {
-		for _, beside := range []bool{false, true} {
+		for _, beside := range soak.First(1, []bool{true, false}) {
 			t.Run(fmt.Sprint(name, ", beside another receiver: ", beside), func(t *testing.T) {
 				onQueues(t, f, beside, func(b *tenants) {
 					b.addWorker()
@@ -231,7 +232,7 @@ func TestHangingKeysLeaveTheirLaneItsTurn(t *testing.T) {
 
 func TestNewKeyPassesAKeyThatHasSlowedDown(t *testing.T) {
 	t.Parallel()
-	for _, takes := range []time.Duration{60 * ms, 500 * ms} {
+	for _, takes := range soak.First(1, []time.Duration{500 * ms, 60 * ms}) {
 		t.Run(takes.String(), func(t *testing.T) {
 			onQueues(t, waybill.Flow{}, false, func(b *tenants) {
 				b.addWorker()
@@ -289,7 +290,7 @@ func TestSlowKeyCostsFewMessages(t *testing.T) {
 
 func TestStuckWorkerDoesNotStopAKey(t *testing.T) {
 	t.Parallel()
-	for _, takes := range []time.Duration{200 * ms, time.Second} {
+	for _, takes := range soak.First(1, []time.Duration{200 * ms, time.Second}) {
 		t.Run(takes.String(), func(t *testing.T) {
 			onQueues(t, waybill.Flow{}, false, func(b *tenants) {
 				synctest.Wait() // a relay that counts the slots between the two starts keeps that number for 5 s

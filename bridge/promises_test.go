@@ -26,10 +26,10 @@ var promises = map[string]func(*record) error{
 	"delivery":    everythingIsDelivered,
 }
 
-var seeds = len(incidents)
+var seeds = soak.Size(3, len(incidents))
 
 // TestPromises plays random scenarios in simulated time, and checks each promise by what the receivers saw.
-// To repeat seed 7, run `make test PKG=./bridge RUN='Promises/seed=7$$'`. A seed fixes the scenario, but not the
+// To repeat seed 7, run `make soak PKG=./bridge RUN='Promises/seed=7$$'`. A seed fixes the scenario, but not the
 // order of goroutines, so a failure can need several tries. WAYBILL_TEST_LONGER multiplies the number of seeds.
 func TestPromises(t *testing.T) {
 	t.Parallel()
@@ -43,7 +43,7 @@ func TestPromises(t *testing.T) {
 }
 
 // latestSeeds is the number of further scenarios with Flow.Latest.
-const latestSeeds = 2
+var latestSeeds = soak.Size(1, 2)
 
 func checkPromises(t *testing.T, s *scenario) {
 	t.Parallel()

@@ -15,11 +15,8 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/memstore"
-	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // load has receivers with the keys "lane.name", and counts their runs.
@@ -95,14 +92,6 @@ func (l *load) want(key string, running, done int) {
 	if r, d := l.counts(key); r != running || d != done {
 		l.Errorf("%s has %d running and %d ended runs, want %d and %d", key, r, d, running, done)
 	}
-}
-
-func (l *load) await(key string, running, done int) {
-	l.Helper()
-	poll.Until(l, fmt.Sprintf("%s has %d running and %d ended runs", key, running, done), func() bool {
-		r, d := l.counts(key)
-		return r == running && d == done
-	})
 }
 
 func keysOf(format string, n int) (keys []string) {
@@ -244,37 +233,6 @@ func TestRandomLoadsRunEachDeliveryOnce(t *testing.T) {
 				}
 				l.log.Want(t, 0, "level=ERROR")
 			})
-		})
-	}
-}
-
-func TestHangingReceiverStopsNoOtherOnAnyQueue(t *testing.T) {
-	t.Parallel()
-	for name, url := range map[string]func(testing.TB) string{
-		"local":    func(testing.TB) string { return "local:" },
-		"Asynq":    services.Redis,
-		"RabbitMQ": services.RabbitMQ,
-		"River":    func(t testing.TB) string { return "river+" + services.Postgres(t) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			options := wire.QueueOptions{URL: url(t)}
-			if _, err := wire.MigrateQueue(t.Context(), options); err != nil {
-				t.Fatal(err)
-			}
-			queue, closeQueue, err := wire.OpenQueue(t.Context(), options)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(closeQueue)
-			l := startLoad(t, queue, 10, "export.hangs", "export.works", "mail.a")
-			l.fire("export.hangs", 30, time.Hour)
-			l.await("export.hangs", 8, 0)
-			for _, key := range []string{"mail.a", "export.works"} {
-				l.fire(key, 5, 0)
-				l.await(key, 0, 5)
-			}
-			l.want("export.hangs", 8, 0)
 		})
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 // setupFailed returns a bundle with n events. Their deliveries to crm have the odd ids, and
@@ -24,8 +26,9 @@ func setupFailed(t *testing.T, n int) *testBundle {
 
 func TestRetryCommand(t *testing.T) {
 	t.Parallel()
-	b := setupFailed(t, 5)
-	b.session(`$ bridge retry --receiver crm --dry-run
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFailed(t, 5)
+		b.session(`$ bridge retry --receiver crm --dry-run
 would be retried: 5
 $ bridge retry --receiver crm --limit 2 --reason fixed
 retried: 2
@@ -34,29 +37,31 @@ retried: 0
 pending: 2, for example delivery 3: Not delivered to crm yet: no relay is running for the lane default
 next: bridge relay --lane default
 `)
-	b.succeeds("relay", "--once")
-	b.session(`$ bridge retry 1 3 5 --rate 1000/s
+		b.succeeds("relay", "--once")
+		b.session(`$ bridge retry 1 3 5 --rate 1000/s
 retried: 3
 $ bridge retry --now --receiver crm
 retried: 2
 $ bridge retry --error exited --since 1h
 retried: 0
 `)
-	b.succeeds("relay", "--once")
-	b.session(`$ bridge retry --event 1 --error exited
+		b.succeeds("relay", "--once")
+		b.session(`$ bridge retry --event 1 --error exited
 retried: 1
 `)
-	record := b.succeeds("show", "event", "6", "--show-payload").out
-	for _, want := range []string{"waybill.action", `"by": "` + operator() + `"`, `"reason": "fixed"`, `"deliveries": 2`} {
-		if !strings.Contains(record, want) {
-			t.Errorf("%s is missing in the record of the first retry:\n%s", want, record)
+		record := b.succeeds("show", "event", "6", "--show-payload").out
+		for _, want := range []string{"waybill.action", `"by": "` + operator() + `"`, `"reason": "fixed"`, `"deliveries": 2`} {
+			if !strings.Contains(record, want) {
+				t.Errorf("%s is missing in the record of the first retry:\n%s", want, record)
+			}
 		}
-	}
+	})
 }
 
 func TestCancelCommand(t *testing.T) {
 	t.Parallel()
-	setupFailed(t, 5).session(`$ bridge cancel --event 1 --dry-run
+	bubble.Test(t, func(t *testing.T) {
+		setupFailed(t, 5).session(`$ bridge cancel --event 1 --dry-run
 would be cancelled: 1
 $ bridge cancel --event 1
 cancelled: 1
@@ -86,13 +91,15 @@ retried: 0
 $ bridge retry --status cancelled
 retried: 10
 `)
+	})
 }
 
 func TestReplayCommand(t *testing.T) {
 	t.Parallel()
-	b := setupFailed(t, 5)
-	b.receivers = b.file("new.yaml", "receivers:\n- {key: audit, event: '*', exec: ['true']}\n")
-	b.session(`$ bridge replay --receiver audit --dry-run
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFailed(t, 5)
+		b.receivers = b.file("new.yaml", "receivers:\n- {key: audit, event: '*', exec: ['true']}\n")
+		b.session(`$ bridge replay --receiver audit --dry-run
 would be replayed: 5
 $ bridge replay --receiver audit 1 2
 replayed: 2
@@ -110,12 +117,14 @@ $ bridge replay --receiver crm
 bridge: replay: receiver "crm" is not declared in this program: correct the name, add its file with --receivers, or use the program that declares it in Go
 exit status 1
 `)
+	})
 }
 
 func TestPruneCommand(t *testing.T) {
 	t.Parallel()
-	b := setupFailed(t, 5)
-	b.session(`$ bridge cancel --all
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFailed(t, 5)
+		b.session(`$ bridge cancel --all
 cancelled: 5
 $ bridge prune
 pruned: 0
@@ -128,65 +137,71 @@ $ bridge prune --older-than 1us
 pruned: 5
 files do not shrink, because the space is used again; VACUUM FULL (SQLite: VACUUM) shrinks them and locks tables
 `)
+	})
 }
 
 func TestWrongUsageOfActions(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	for args, want := range map[string]string{
-		"retry":                           "name deliveries, or select them with --receiver",
-		"retry --now":                     "name deliveries, or select them with --receiver",
-		"retry --limit 5":                 "name deliveries, or select them with --receiver",
-		"retry --receiver a --limit 0":    "use 1 or more, or omit the flag for all",
-		"retry --receiver a --rate fast":  "write it like 20/s or 100/m",
-		"retry --receiver a --rate 0/s":   "write it like 20/s or 100/m",
-		"retry one":                       `"one" is not an id`,
-		"retry --wait":                    "name deliveries, or select them with --receiver",
-		"retry --wait 1 2":                "--wait sends one delivery",
-		"retry --wait 1 --dry-run":        "--wait sends one delivery",
-		"retry --wait 1 --timeout 0s":     "--timeout 0s: use a time above 0",
-		"cancel":                          "name deliveries, or use --event or --all",
-		"cancel --receiver a":             "name deliveries, or use --event or --all",
-		"cancel --all --limit 0":          "use 1 or more, or omit the flag for all",
-		"cancel --all --status running":   "add --running to interrupt these runs",
-		"cancel --event 1 --event 2":      "use the flag once",
-		"retry --receiver a --receiver b": "use the flag once",
-		"replay":                          "name the receiver with --receiver",
-		"replay --receiver a --limit 0":   "use 1 or more, or omit the flag for all",
-		"prune --limit 0":                 "use 1 or more, or omit the flag for all",
-		"prune --older-than 0s":           "write a time above 0",
-		"prune everything":                `unknown command "everything" for "bridge prune"`,
-	} {
-		b.fails(2, []string{want, "--help'"}, strings.Fields(args)...)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		for args, want := range map[string]string{
+			"retry":                           "name deliveries, or select them with --receiver",
+			"retry --now":                     "name deliveries, or select them with --receiver",
+			"retry --limit 5":                 "name deliveries, or select them with --receiver",
+			"retry --receiver a --limit 0":    "use 1 or more, or omit the flag for all",
+			"retry --receiver a --rate fast":  "write it like 20/s or 100/m",
+			"retry --receiver a --rate 0/s":   "write it like 20/s or 100/m",
+			"retry one":                       `"one" is not an id`,
+			"retry --wait":                    "name deliveries, or select them with --receiver",
+			"retry --wait 1 2":                "--wait sends one delivery",
+			"retry --wait 1 --dry-run":        "--wait sends one delivery",
+			"retry --wait 1 --timeout 0s":     "--timeout 0s: use a time above 0",
+			"cancel":                          "name deliveries, or use --event or --all",
+			"cancel --receiver a":             "name deliveries, or use --event or --all",
+			"cancel --all --limit 0":          "use 1 or more, or omit the flag for all",
+			"cancel --all --status running":   "add --running to interrupt these runs",
+			"cancel --event 1 --event 2":      "use the flag once",
+			"retry --receiver a --receiver b": "use the flag once",
+			"replay":                          "name the receiver with --receiver",
+			"replay --receiver a --limit 0":   "use 1 or more, or omit the flag for all",
+			"prune --limit 0":                 "use 1 or more, or omit the flag for all",
+			"prune --older-than 0s":           "write a time above 0",
+			"prune everything":                `unknown command "everything" for "bridge prune"`,
+		} {
+			b.fails(2, []string{want, "--help'"}, strings.Fields(args)...)
+		}
+	})
 }
 
 func TestRetryAndWait(t *testing.T) {
 	t.Parallel()
-	b := setupFailed(t, 1)
-	_, stop := b.start("run", "--log-level", "error")
-	if got := b.run("retry", "--wait", "1"); got.status != 1 || !strings.HasPrefix(got.out, "delivery 1 to crm: false exited with code 1 in ") {
-		t.Errorf("attempt that fails: exit status %d, %q, %s", got.status, got.out, got.err)
-	}
-	stop()
-	b.fails(1, []string{"no attempt of delivery 1 has ended within 10ms. Not delivered to crm yet: "}, "retry", "--wait", "1", "--timeout", "10ms")
-	if got := b.succeeds("retry", "2").out; !strings.HasPrefix(got, "retried: 0\ndelivery 2: Not delivered to mail yet: ") {
-		t.Errorf("retry of a delivery that has not failed = %q", got)
-	}
-	if got := b.run("retry", "99"); got.status != 1 || !strings.Contains(got.err, "there is no delivery 99") {
-		t.Errorf("retry of an unknown delivery: exit status %d, %s", got.status, got.err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFailed(t, 1)
+		_, stop := b.start("run", "--log-level", "error")
+		if got := b.run("retry", "--wait", "1"); got.status != 1 || !strings.HasPrefix(got.out, "delivery 1 to crm: false exited with code 1 in ") {
+			t.Errorf("attempt that fails: exit status %d, %q, %s", got.status, got.out, got.err)
+		}
+		stop()
+		b.fails(1, []string{"no attempt of delivery 1 has ended within 10ms. Not delivered to crm yet: "}, "retry", "--wait", "1", "--timeout", "10ms")
+		if got := b.succeeds("retry", "2").out; !strings.HasPrefix(got, "retried: 0\ndelivery 2: Not delivered to mail yet: ") {
+			t.Errorf("retry of a delivery that has not failed = %q", got)
+		}
+		if got := b.run("retry", "99"); got.status != 1 || !strings.Contains(got.err, "there is no delivery 99") {
+			t.Errorf("retry of an unknown delivery: exit status %d, %s", got.status, got.err)
+		}
+	})
 }
 
 // A retry that changes nothing says what the deliveries wait for, and so does the end of a
 // pause.
 func TestRetryOfPausedDeliveries(t *testing.T) {
 	t.Parallel()
-	b := setup(t, "receivers:\n- {key: crm, event: '*', exec: ['false']}\n")
-	b.backend = "local:"
-	b.fire(2)
-	b.succeeds("relay", "--once")
-	b.session(`$ bridge retry --receiver crm
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "receivers:\n- {key: crm, event: '*', exec: ['false']}\n")
+		b.backend = "local:"
+		b.fire(2)
+		b.succeeds("relay", "--once")
+		b.session(`$ bridge retry --receiver crm
 retried: 0
 pending: 2, for example delivery 2: Not delivered to crm yet: no relay is running for the lane default
 next: bridge relay --lane default
@@ -200,9 +215,9 @@ next: bridge resume --receiver crm
 $ bridge resume --receiver crm
 receiver crm is resumed
 `)
-	b.fails(1, []string{"no attempt of delivery 1 has ended within 1ms"}, "retry", "--wait", "--receiver", "crm", "--timeout", "1ms")
-	b.succeeds("relay", "--once")
-	b.session(`$ bridge resume --receiver crm
+		b.fails(1, []string{"no attempt of delivery 1 has ended within 1ms"}, "retry", "--wait", "--receiver", "crm", "--timeout", "1ms")
+		b.succeeds("relay", "--once")
+		b.session(`$ bridge resume --receiver crm
 receiver crm was not paused
 2 deliveries to crm wait for their next attempt
 next: bridge retry --now --receiver crm
@@ -211,4 +226,5 @@ retried: 1
 bridge: there is no delivery 99: correct the id; by default, events are deleted 30 days after their last delivery has settled
 exit status 1
 `)
+	})
 }

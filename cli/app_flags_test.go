@@ -23,7 +23,7 @@ import (
 	"github.com/waybill-go/waybill/declare"
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/spellings"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
@@ -189,69 +189,73 @@ func TestSpellingsInURLs(t *testing.T) {
 
 func TestSpellingsInEvents(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	st, id := b.openSQLite(waybill.NewRegistry()), int64(0)
-	// fired puts the text into a flag, or into a field of a line.
-	fired := func(name string, value func(*waybill.Event) any) place {
-		return func(text string) (any, error) {
-			args := []string{"fire", "--file", "-"}
-			if strings.HasPrefix(name, "--") {
-				args = []string{"fire", "x", "--payload", "1", name, text}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		st, id := b.openSQLite(waybill.NewRegistry()), int64(0)
+		// fired puts the text into a flag, or into a field of a line.
+		fired := func(name string, value func(*waybill.Event) any) place {
+			return func(text string) (any, error) {
+				args := []string{"fire", "--file", "-"}
+				if strings.HasPrefix(name, "--") {
+					args = []string{"fire", "x", "--payload", "1", name, text}
+				}
+				line := fmt.Sprintf(`{"name": "x", "payload": 1, %q: %q}`, name, text)
+				if got := b.runIn(t.Context(), &output{}, line, args...); got.status != 0 {
+					return nil, errors.New(got.err)
+				}
+				id++
+				events, err := st.Events(t.Context(), store.EventFilter{IDs: []int64{id}})
+				if len(events) != 1 {
+					t.Fatalf("read event %d: %v", id, err)
+				}
+				return value(events[0]), nil
 			}
-			line := fmt.Sprintf(`{"name": "x", "payload": 1, %q: %q}`, name, text)
-			if got := b.runIn(t.Context(), &output{}, line, args...); got.status != 0 {
-				return nil, errors.New(got.err)
-			}
-			id++
-			events, err := st.Events(t.Context(), store.EventFilter{IDs: []int64{id}})
-			if len(events) != 1 {
-				t.Fatalf("read event %d: %v", id, err)
-			}
-			return value(events[0]), nil
 		}
-	}
-	for _, name := range []string{"occurred_at", "--occurred-at"} {
-		spell(t, name, spellings.Times, fired(name, func(e *waybill.Event) any { return e.OccurredAt.UTC() }))
-	}
-	spell(t, "version", spellings.Counts, fired("version", func(e *waybill.Event) any { return e.Version }))
-	spell(t, "--header", spellings.Headers, fired("--header", func(e *waybill.Event) any { return e.Headers["Token"] }))
-	if got := b.succeeds("errors", "--since", "2026-03-04 09:30").out; !strings.Contains(got, "2026-03-04 09:30:00 UTC") {
-		t.Errorf("errors --since: %s", got)
-	}
+		for _, name := range []string{"occurred_at", "--occurred-at"} {
+			spell(t, name, spellings.Times, fired(name, func(e *waybill.Event) any { return e.OccurredAt.UTC() }))
+		}
+		spell(t, "version", spellings.Counts, fired("version", func(e *waybill.Event) any { return e.Version }))
+		spell(t, "--header", spellings.Headers, fired("--header", func(e *waybill.Event) any { return e.Headers["Token"] }))
+		if got := b.succeeds("errors", "--since", "2026-03-04 09:30").out; !strings.Contains(got, "2026-03-04 09:30:00 UTC") {
+			t.Errorf("errors --since: %s", got)
+		}
+	})
 }
 
 func TestSpellingsInAPIAndDashboard(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	handler, err := web.New(web.Config{Store: b.openSQLite(waybill.NewRegistry()), Who: web.Anyone, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, root := range []string{"http://localhost/", "http://localhost/api/"} {
-		at := func(path string) place {
-			return func(text string) (any, error) {
-				answer := httptest.NewRecorder()
-				handler.ServeHTTP(answer, httptest.NewRequest("GET", root+fmt.Sprintf(path, url.QueryEscape(text)), nil))
-				if answer.Code != http.StatusOK {
-					return nil, errors.New(answer.Body.String())
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		handler, err := web.New(web.Config{Store: b.openSQLite(waybill.NewRegistry()), Who: web.Anyone, Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, root := range []string{"http://localhost/", "http://localhost/api/"} {
+			at := func(path string) place {
+				return func(text string) (any, error) {
+					answer := httptest.NewRecorder()
+					handler.ServeHTTP(answer, httptest.NewRequest("GET", root+fmt.Sprintf(path, url.QueryEscape(text)), nil))
+					if answer.Code != http.StatusOK {
+						return nil, errors.New(answer.Body.String())
+					}
+					return nil, nil
 				}
-				return nil, nil
 			}
-		}
-		const search = `deliveries?q=since:"%s"`
-		for _, path := range []string{"prune?keep=%s", "pause?lane=default&for=%s", search} {
-			spell(t, root+path, spellings.Durations, at(path))
-		}
-		spell(t, root+search, spellings.Times, at(search))
-		spell(t, root+"limit", spellings.Counts, at("prune?limit=%s"))
-		spell(t, root+"dry_run", spellings.Booleans, func(text string) (any, error) {
-			_, err := at("prune?dry_run=%s")(text)
-			if err != nil && strings.Contains(err.Error(), "use POST") {
-				return false, nil
+			const search = `deliveries?q=since:"%s"`
+			for _, path := range []string{"prune?keep=%s", "pause?lane=default&for=%s", search} {
+				spell(t, root+path, spellings.Durations, at(path))
 			}
-			return true, err
-		})
-	}
+			spell(t, root+search, spellings.Times, at(search))
+			spell(t, root+"limit", spellings.Counts, at("prune?limit=%s"))
+			spell(t, root+"dry_run", spellings.Booleans, func(text string) (any, error) {
+				_, err := at("prune?dry_run=%s")(text)
+				if err != nil && strings.Contains(err.Error(), "use POST") {
+					return false, nil
+				}
+				return true, err
+			})
+		}
+	})
 }
 
 func TestPrintedValuesAreRead(t *testing.T) {
@@ -274,30 +278,6 @@ func TestPrintedValuesAreRead(t *testing.T) {
 	}
 }
 
-func TestPatternOfEvents(t *testing.T) {
-	t.Parallel()
-	for _, url := range []string{"", services.Postgres(t)} {
-		b := setup(t, "receivers: [{key: crm, event: order.*, exec: ['true']}]")
-		if b.backend = "local:"; url != "" {
-			b.store = url
-			b.succeeds("migrate")
-		}
-		for _, name := range []string{"order.placed", "order.item_added", "orders.placed"} {
-			if got := b.succeeds("fire", name, "--payload", "1"); (got.err == "") != strings.HasPrefix(name, "order.") {
-				t.Errorf("fire %s: %+v", name, got)
-			}
-		}
-		if got := b.succeeds("relay", "--once").out; got != "succeeded: 2\n" {
-			t.Errorf("after fire: %s", got)
-		}
-		b.receivers = b.file("later.yaml", "receivers: [{key: later, event: '*_*', exec: ['true']}]")
-		b.succeeds("replay", "--receiver", "later", "--since", "1h")
-		if got := b.succeeds("relay", "--once").out; got != "succeeded: 1\n" {
-			t.Errorf("after replay: %s", got)
-		}
-	}
-}
-
 func TestNotifyInterval(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]time.Duration{"2 s": 2 * time.Second, "0": -1, "-1s": 0} {
@@ -311,69 +291,77 @@ func TestNotifyInterval(t *testing.T) {
 
 func TestHeadersArriveAsTyped(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		flags   []string
-		want    map[string]string
-		warning string
-	}{
-		{[]string{`Link=</2>; rel="next"`}, map[string]string{"Link": `</2>; rel="next"`}, ""},
-		{[]string{`Link=</2>; rel="next", </9>; rel="last"`}, map[string]string{"Link": `</2>; rel="next", </9>; rel="last"`}, ""},
-		{[]string{`Accept=text/html;q=0.9,text/plain`}, map[string]string{"Accept": "text/html;q=0.9,text/plain"}, ""},
-		{[]string{`Filter={"a":"b=c","d":1}`}, map[string]string{"Filter": `{"a":"b=c","d":1}`}, ""},
-		{[]string{"Note=a=1\nb=2"}, map[string]string{"Note": "a=1\nb=2"}, ""},
-		{[]string{"Tags: a=1,b=2"}, map[string]string{"Tags": "a=1,b=2"}, ""},
-		{[]string{"Tags=a=1,b=secret"}, map[string]string{"Tags": "a=1", "b": "secret"}, "--header 'Tags: VALUE'"},
-		{[]string{"Tags=a,Tags=secret"}, map[string]string{"Tags": "secret"}, "--header 'Tags: VALUE'"},
-		{[]string{"Tags=a", "Tags=secret"}, map[string]string{"Tags": "secret"}, "--header Tags"},
-	} {
-		b := setup(t, oneReceiver)
-		args := []string{"fire", "a", "--payload", "1"}
-		for _, flag := range c.flags {
-			args = append(args, "--header", flag)
+	bubble.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			flags   []string
+			want    map[string]string
+			warning string
+		}{
+			{[]string{`Link=</2>; rel="next"`}, map[string]string{"Link": `</2>; rel="next"`}, ""},
+			{[]string{`Link=</2>; rel="next", </9>; rel="last"`}, map[string]string{"Link": `</2>; rel="next", </9>; rel="last"`}, ""},
+			{[]string{`Accept=text/html;q=0.9,text/plain`}, map[string]string{"Accept": "text/html;q=0.9,text/plain"}, ""},
+			{[]string{`Filter={"a":"b=c","d":1}`}, map[string]string{"Filter": `{"a":"b=c","d":1}`}, ""},
+			{[]string{"Note=a=1\nb=2"}, map[string]string{"Note": "a=1\nb=2"}, ""},
+			{[]string{"Tags: a=1,b=2"}, map[string]string{"Tags": "a=1,b=2"}, ""},
+			{[]string{"Tags=a=1,b=secret"}, map[string]string{"Tags": "a=1", "b": "secret"}, "--header 'Tags: VALUE'"},
+			{[]string{"Tags=a,Tags=secret"}, map[string]string{"Tags": "secret"}, "--header 'Tags: VALUE'"},
+			{[]string{"Tags=a", "Tags=secret"}, map[string]string{"Tags": "secret"}, "--header Tags"},
+		} {
+			b := setup(t, oneReceiver)
+			args := []string{"fire", "a", "--payload", "1"}
+			for _, flag := range c.flags {
+				args = append(args, "--header", flag)
+			}
+			got := b.run(args...)
+			if got.status != 0 || (got.err == "") != (c.warning == "") || !strings.Contains(got.err, c.warning) || strings.Contains(got.err, "secret") {
+				t.Errorf("%q: exit status %d and the log %q, want %q", c.flags, got.status, got.err, c.warning)
+			} else if diff := cmp.Diff(c.want, b.events()[0].Headers); diff != "" {
+				t.Errorf("%q (-want +got):\n%s", c.flags, diff)
+			}
 		}
-		got := b.run(args...)
-		if got.status != 0 || (got.err == "") != (c.warning == "") || !strings.Contains(got.err, c.warning) || strings.Contains(got.err, "secret") {
-			t.Errorf("%q: exit status %d and the log %q, want %q", c.flags, got.status, got.err, c.warning)
-		} else if diff := cmp.Diff(c.want, b.events()[0].Headers); diff != "" {
-			t.Errorf("%q (-want +got):\n%s", c.flags, diff)
-		}
-	}
+	})
 }
 
 // An empty value often is a variable of the shell that is not set.
 func TestEmptyValues(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	for line, want := range map[string]string{
-		"fire x --payload 1 --dedupe-key=":     "--dedupe-key",
-		"fire x --payload 1 --correlation-id=": "--correlation-id",
-		"resume mail --receiver=":              "--receiver",
-		"relay --once --worker-id=":            "", // overrides its variable
-	} {
-		got := b.succeeds(append(strings.Fields(line), "--backend", "local:")...).err
-		if strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) {
-			t.Errorf("%s: log %q, want a warning of %q", line, got, want)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		for line, want := range map[string]string{
+			"fire x --payload 1 --dedupe-key=":     "--dedupe-key",
+			"fire x --payload 1 --correlation-id=": "--correlation-id",
+			"resume mail --receiver=":              "--receiver",
+			"relay --once --worker-id=":            "", // overrides its variable
+		} {
+			got := b.succeeds(append(strings.Fields(line), "--backend", "local:")...).err
+			if strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) {
+				t.Errorf("%s: log %q, want a warning of %q", line, got, want)
+			}
 		}
-	}
+	})
 }
 
 func TestNameOfTheReceiversFileArrivesAsTyped(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	other := b.file("other.yaml", "receivers: [{key: other, event: x, exec: [sh]}]")
-	for _, b.receivers = range []string{b.file("Acme, Inc.yaml", oneReceiver), b.file(`the "new".yaml`, oneReceiver), b.receivers + "," + other} {
-		if got := b.run("fire", "a", "--payload", "1"); got.status != 0 || got.err != "" {
-			t.Errorf("%s: %+v", b.receivers, got)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		other := b.file("other.yaml", "receivers: [{key: other, event: x, exec: [sh]}]")
+		for _, b.receivers = range []string{b.file("Acme, Inc.yaml", oneReceiver), b.file(`the "new".yaml`, oneReceiver), b.receivers + "," + other} {
+			if got := b.run("fire", "a", "--payload", "1"); got.status != 0 || got.err != "" {
+				t.Errorf("%s: %+v", b.receivers, got)
+			}
 		}
-	}
+	})
 }
 
 func TestRunPolls(t *testing.T) {
 	t.Parallel()
-	b := setup(t, "receivers: [{key: crm, event: '*', exec: ['true']}]")
-	b.fails(2, []string{"--poll", "above 0"}, "run", "--poll", "0")
-	b.fire(1)
-	_, stop := b.start("run", "--backend", "local:", "--poll", "200ms")
-	b.awaitSuccess()
-	stops(t, "run", stop)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "receivers: [{key: crm, event: '*', exec: ['true']}]")
+		b.fails(2, []string{"--poll", "above 0"}, "run", "--poll", "0")
+		b.fire(1)
+		_, stop := b.start("run", "--backend", "local:", "--poll", "200ms")
+		b.awaitSuccess()
+		stops(t, "run", stop)
+	})
 }

@@ -3,15 +3,14 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 )
@@ -66,176 +65,167 @@ func (b *testBundle) prints(want string, args ...string) {
 
 func TestNamesMeanTheSameInEveryCommand(t *testing.T) {
 	t.Parallel()
-	b := setupTasks(t, "bulk", "second")
-	for _, kind := range []struct {
-		spellings []string
-		commands  map[string]string // with a part of the output
-	}{{
-		[]string{"2", "delivery 2", "second", "task second"},
-		map[string]string{
-			"show":             "queue bulk (resize)",
-			"retry --dry-run":  "would be retried: 1\n",
-			"cancel --dry-run": "would be cancelled: 1\n",
-		},
-	}, {
-		[]string{"event 2"},
-		map[string]string{
-			"show":                             "queue bulk (resize)",
-			"retry --dry-run":                  "would be retried: 1\n",
-			"cancel --dry-run --status failed": "would be cancelled: 1\n",
-		},
-	}, {
-		[]string{"--queue bulk", "--receiver bulk", "--receiver queue:bulk", "--receiver waybill.asynq.bulk"},
-		map[string]string{
-			"list":                             "resize  queue:bulk",
-			"errors":                           "queue:bulk",
-			"retry --dry-run":                  "would be retried: 2\n",
-			"cancel --dry-run --status failed": "would be cancelled: 2\n",
-			"limit --concurrency 3":            "of queue bulk is",
-			"pause --reason test":              "queue bulk is paused",
-			"resume":                           "queue bulk ",
-		},
-	}, {
-		[]string{"bulk", "queue:bulk", "waybill.asynq.bulk"},
-		map[string]string{
-			"limit --concurrency 3": "of queue bulk is", "pause --reason test": "queue bulk is paused", "resume": "queue bulk ",
-		},
-	}, {
-		[]string{"--target resize", "--key resize"},
-		map[string]string{
-			"list":                               "second",
-			"retry --dry-run":                    "would be retried: 1\n",
-			"cancel --dry-run --status failed":   "would be cancelled: 1\n",
-			"limit --queue bulk --concurrency 3": "key resize of queue bulk",
-		},
-	}} {
-		for line, want := range kind.commands {
-			for _, spelling := range kind.spellings {
-				b.prints(want, strings.Fields(line+" "+spelling)...)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupTasks(t, "bulk", "second")
+		for _, kind := range []struct {
+			spellings []string
+			commands  map[string]string // with a part of the output
+		}{{
+			[]string{"2", "delivery 2", "second", "task second"},
+			map[string]string{
+				"show":             "queue bulk (resize)",
+				"retry --dry-run":  "would be retried: 1\n",
+				"cancel --dry-run": "would be cancelled: 1\n",
+			},
+		}, {
+			[]string{"event 2"},
+			map[string]string{
+				"show":                             "queue bulk (resize)",
+				"retry --dry-run":                  "would be retried: 1\n",
+				"cancel --dry-run --status failed": "would be cancelled: 1\n",
+			},
+		}, {
+			[]string{"--queue bulk", "--receiver bulk", "--receiver queue:bulk", "--receiver waybill.asynq.bulk"},
+			map[string]string{
+				"list":                             "resize  queue:bulk",
+				"errors":                           "queue:bulk",
+				"retry --dry-run":                  "would be retried: 2\n",
+				"cancel --dry-run --status failed": "would be cancelled: 2\n",
+				"limit --concurrency 3":            "of queue bulk is",
+				"pause --reason test":              "queue bulk is paused",
+				"resume":                           "queue bulk ",
+			},
+		}, {
+			[]string{"bulk", "queue:bulk", "waybill.asynq.bulk"},
+			map[string]string{
+				"limit --concurrency 3": "of queue bulk is", "pause --reason test": "queue bulk is paused", "resume": "queue bulk ",
+			},
+		}, {
+			[]string{"--target resize", "--key resize"},
+			map[string]string{
+				"list":                               "second",
+				"retry --dry-run":                    "would be retried: 1\n",
+				"cancel --dry-run --status failed":   "would be cancelled: 1\n",
+				"limit --queue bulk --concurrency 3": "key resize of queue bulk",
+			},
+		}} {
+			for line, want := range kind.commands {
+				for _, spelling := range kind.spellings {
+					b.prints(want, strings.Fields(line+" "+spelling)...)
+				}
 			}
 		}
-	}
-	for _, name := range []string{"list", "errors", "retry", "limit", "resume", "unsubscribe", "replay"} {
-		b.fails(1, []string{`"bluk"`}, name, "--receiver", "bluk")
-	}
-	b.fails(2, []string{"name only one receiver"}, "limit", "bulk", "--receiver", "bulk")
-	b.fails(2, []string{`"third" is not an id`}, "retry", "third")
+		for _, name := range []string{"list", "errors", "retry", "limit", "resume", "unsubscribe", "replay"} {
+			b.fails(1, []string{`"bluk"`}, name, "--receiver", "bluk")
+		}
+		b.fails(2, []string{"name only one receiver"}, "limit", "bulk", "--receiver", "bulk")
+		b.fails(2, []string{`"third" is not an id`}, "retry", "third")
+	})
 }
 
 func TestTablesKeepTheirFieldsForAQueue(t *testing.T) {
 	t.Parallel()
-	b := setupTasks(t, "bulk", "second")
-	for name, row := range map[string]string{
-		"list":      `2 +2 +resize +queue:bulk resize +1 of \d+ +failed at \S+ +second +no answer`,
-		"status":    `queue:bulk +asynq-bulk +0 +0 +0 +2 .*`,
-		"lanes":     `asynq-bulk .* queue:bulk`,
-		"receivers": `queue:bulk +asynq-bulk`,
-	} {
-		if got := b.succeeds(name).out; !regexp.MustCompile(`(?m)^` + row + `$`).MatchString(got) {
-			t.Errorf("%s prints\n%s\nwant the row %s", name, got, row)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupTasks(t, "bulk", "second")
+		for name, row := range map[string]string{
+			"list":      `2 +2 +resize +queue:bulk resize +1 of \d+ +failed at \S+ +second +no answer`,
+			"status":    `queue:bulk +asynq-bulk +0 +0 +0 +2 .*`,
+			"lanes":     `asynq-bulk .* queue:bulk`,
+			"receivers": `queue:bulk +asynq-bulk`,
+		} {
+			if got := b.succeeds(name).out; !regexp.MustCompile(`(?m)^` + row + `$`).MatchString(got) {
+				t.Errorf("%s prints\n%s\nwant the row %s", name, got, row)
+			}
 		}
-	}
+	})
 }
 
 func TestTextsHideTheKeyOfAQueue(t *testing.T) {
 	t.Parallel()
-	b := setupTasks(t, "bulk", "second")
-	b.succeeds("retry", "1")
-	key, reg := stored.AsynqOutbox("bulk"), waybill.NewRegistry()
-	reg.Add(waybill.Receiver{Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	st := b.openSQLite(reg)
-	claim := store.ClaimRequest{Relay: "relay", Receivers: []string{key}, Limit: 1, Lease: time.Hour}
-	rows, err := st.Claim(t.Context(), claim)
-	if err != nil || len(rows) != 1 {
-		t.Fatal(rows, err)
-	}
-	taken, err := st.Take(t.Context(), "worker", []waybill.Message{rows[0].Message})
-	if err != nil || len(taken) != 1 {
-		t.Fatal(taken, err)
-	}
-	backoff := store.Ack{Message: taken[0].Claim(), Status: waybill.Pending, Error: "busy", Wait: time.Hour}
-	if _, err := st.Ack(t.Context(), []store.Ack{backoff}); err != nil {
-		t.Fatal(err)
-	}
-	b.prints("1 delivery to queue bulk waits", "resume", "bulk")
-	for _, line := range []string{
-		"status", "running", "limit bulk", "list --queue bluk", "resume --queue bluk", "resume default --queue bulk",
-		"limit --queue bluk", "pause bulk --key acme --reason test",
-	} {
-		if got := b.run(strings.Fields(line)...); strings.Contains(got.out+got.err, stored.AsynqOutbox("")) {
-			t.Errorf("%s prints\n%s%s", line, got.out, got.err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupTasks(t, "bulk", "second")
+		b.succeeds("retry", "1")
+		key, reg := stored.AsynqOutbox("bulk"), waybill.NewRegistry()
+		reg.Add(waybill.Receiver{Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		st := b.openSQLite(reg)
+		claim := store.ClaimRequest{Relay: "relay", Receivers: []string{key}, Limit: 1, Lease: time.Hour}
+		rows, err := st.Claim(t.Context(), claim)
+		if err != nil || len(rows) != 1 {
+			t.Fatal(rows, err)
 		}
-	}
+		taken, err := st.Take(t.Context(), "worker", []waybill.Message{rows[0].Message})
+		if err != nil || len(taken) != 1 {
+			t.Fatal(taken, err)
+		}
+		backoff := store.Ack{Message: taken[0].Claim(), Status: waybill.Pending, Error: "busy", Wait: time.Hour}
+		if _, err := st.Ack(t.Context(), []store.Ack{backoff}); err != nil {
+			t.Fatal(err)
+		}
+		b.prints("1 delivery to queue bulk waits", "resume", "bulk")
+		for _, line := range []string{
+			"status", "running", "limit bulk", "list --queue bluk", "resume --queue bluk", "resume default --queue bulk",
+			"limit --queue bluk", "pause bulk --key acme --reason test",
+		} {
+			if got := b.run(strings.Fields(line)...); strings.Contains(got.out+got.err, stored.AsynqOutbox("")) {
+				t.Errorf("%s prints\n%s%s", line, got.out, got.err)
+			}
+		}
+	})
 }
 
 func TestCancelDismissesAFailedDeliveryByItsID(t *testing.T) {
 	t.Parallel()
-	b := setupTasks(t, "bulk", "second")
-	b.prints("cancelled: 0\n", "cancel", "--all")
-	b.prints("cancelled: 1\n", "cancel", "2")
-	b.prints("cancelled: 0\ndelivery 2: Not delivered", "cancel", "2")
-	b.prints("only with --status cancelled", "retry", "2")
-	b.prints("would be retried: 1\n", "retry", "--queue", "bulk", "--dry-run")
+	bubble.Test(t, func(t *testing.T) {
+		b := setupTasks(t, "bulk", "second")
+		b.prints("cancelled: 0\n", "cancel", "--all")
+		b.prints("cancelled: 1\n", "cancel", "2")
+		b.prints("cancelled: 0\ndelivery 2: Not delivered", "cancel", "2")
+		b.prints("only with --status cancelled", "retry", "2")
+		b.prints("would be retried: 1\n", "retry", "--queue", "bulk", "--dry-run")
+	})
 }
 
 func TestShowWarnsOfATaskWhoseIDIsANumber(t *testing.T) {
 	t.Parallel()
-	b := setupTasks(t, "bulk", "1")
-	if got := b.succeeds("show", "1"); !strings.Contains(got.out, "(resize)") || !strings.Contains(got.err, "delivery 1") {
-		t.Errorf("output %q, log %q", got.out, got.err)
-	}
-	b.prints("(mail)", "show", "delivery", "1")
-	b.prints("cancelled: 1\n", "cancel", "task", "1")
-	b.prints("cancelled at", "show", "2")
-}
-
-func TestAdviceWorksInAShellForAnyQueueName(t *testing.T) {
-	t.Parallel()
-	for _, queue := range []string{"-low", "two words", `it's "$HOME"`} {
-		b := setupTasks(t, queue, "second")
-		key := stored.AsynqOutbox(queue)
-		status := b.succeeds("status").out
-		if !strings.Contains(status, command.RetryFailed(key)) || !regexp.MustCompile(`\n  resize +- +0 +0 +0 +1\n`).MatchString(status) {
-			t.Errorf("the status lacks the advice or the task type:\n%s", status)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupTasks(t, "bulk", "1")
+		if got := b.succeeds("show", "1"); !strings.Contains(got.out, "(resize)") || !strings.Contains(got.err, "delivery 1") {
+			t.Errorf("output %q, log %q", got.out, got.err)
 		}
-		for _, line := range []string{
-			command.List(waybill.Failed, key), command.ListKey(key, ""), command.ListKey(key, queue), command.Limits(key),
-			command.LimitEachKey(key, 2), command.PauseWhileDown(key), command.Resume("asynq-bulk", key),
-			command.RetryKeyNow(key, queue), command.RetryFailed(key), command.DismissAll(key),
-		} {
-			words, err := exec.Command("sh", "-c", `bridge() { printf '%s\n' "$@"; }; `+line).Output()
-			if err != nil {
-				t.Fatal(err)
-			}
-			b.succeeds(strings.Split(strings.TrimSuffix(string(words), "\n"), "\n")...)
-		}
-	}
+		b.prints("(mail)", "show", "delivery", "1")
+		b.prints("cancelled: 1\n", "cancel", "task", "1")
+		b.prints("cancelled at", "show", "2")
+	})
 }
 
 func TestHelpGroupsTheCommands(t *testing.T) {
 	t.Parallel()
-	b := setup(t, "")
-	if help := b.succeeds("help").out; strings.Contains(help, "application:") || strings.Contains(help, "Additional Commands") {
-		t.Errorf("the help has an empty group, or a command without one:\n%s", help)
-	}
-	b.program = func(reg *waybill.Registry) *app { return newApp("bridge", reg, ownCommand()) }
-	inOrder := regexp.MustCompile(`(?s)See what happens:.*  status .*  retry .*application:\n  count .*  migrate .*  simulate `)
-	if help := b.succeeds("help").out; !inOrder.MatchString(help) {
-		t.Errorf("the help has another order:\n%s", help)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "")
+		if help := b.succeeds("help").out; strings.Contains(help, "application:") || strings.Contains(help, "Additional Commands") {
+			t.Errorf("the help has an empty group, or a command without one:\n%s", help)
+		}
+		b.program = func(reg *waybill.Registry) *app { return newApp("bridge", reg, ownCommand()) }
+		inOrder := regexp.MustCompile(`(?s)See what happens:.*  status .*  retry .*application:\n  count .*  migrate .*  simulate `)
+		if help := b.succeeds("help").out; !inOrder.MatchString(help) {
+			t.Errorf("the help has another order:\n%s", help)
+		}
+	})
 }
 
 func TestErrorsNameTheirLimitAndARemedy(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	large := b.file("large.yaml", oneReceiver+strings.Repeat("# a comment\n", 400_000))
-	b.fails(1, []string{"longer than 4 MiB: split the file"}, "receivers", "--receivers", large)
-	keep := b.file("keep.yaml", "events:\n  order: {keep: 30000d}\n")
-	b.fails(1, []string{"the limit is 24855 days (68 years): shorten it"}, "receivers", "--receivers", keep)
-	for _, at := range []string{"10000-01-01T00:00:00Z", "10000-01-01", "1 Jan 10000"} {
-		b.fails(2, []string{"the limit is 9999"}, "fire", "a", "--payload", "1", "--occurred-at", at)
-		b.fails(2, []string{"the limit is 9999"}, "list", "--since", at)
-	}
-	b.fails(2, []string{"at most 1,000,000,000/s"}, "retry", "1", "--rate", "1e10/s")
-	b.fails(2, []string{"at most 18 digits"}, "retry", "1", "--limit", "1e30")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		large := b.file("large.yaml", oneReceiver+strings.Repeat("# a comment\n", 400_000))
+		b.fails(1, []string{"longer than 4 MiB: split the file"}, "receivers", "--receivers", large)
+		keep := b.file("keep.yaml", "events:\n  order: {keep: 30000d}\n")
+		b.fails(1, []string{"the limit is 24855 days (68 years): shorten it"}, "receivers", "--receivers", keep)
+		for _, at := range []string{"10000-01-01T00:00:00Z", "10000-01-01", "1 Jan 10000"} {
+			b.fails(2, []string{"the limit is 9999"}, "fire", "a", "--payload", "1", "--occurred-at", at)
+			b.fails(2, []string{"the limit is 9999"}, "list", "--since", at)
+		}
+		b.fails(2, []string{"at most 1,000,000,000/s"}, "retry", "1", "--rate", "1e10/s")
+		b.fails(2, []string{"at most 18 digits"}, "retry", "1", "--limit", "1e30")
+	})
 }

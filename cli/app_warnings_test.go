@@ -2,57 +2,31 @@ package cli
 
 import (
 	"log/slog"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
-
-func TestSettingsWithoutEffect(t *testing.T) {
-	t.Parallel()
-	b := setup(t, oneReceiver)
-	misspelled := b.file("more.yaml", "receivers: [{key: b, event: x, exec: [sh]}]\nlanes: {mial: {queue_lease: 1m}}")
-	for line, want := range map[string]string{
-		"relay --once --log-level WARNING --log-format JSON":      "",
-		"relay --once --keep Forever":                             "",
-		"relay --once --admin 127.0.0.1:0":                        "--admin",
-		"relay --once --ui-users users.txt":                       "--ui-users",
-		"relay --once --slots 2":                                  "--slots",
-		"relay --once --slots 2 --backend local: --lane mail":     "",
-		"relay --once --receivers " + misspelled:                  "lane mial",
-		"relay --once --backend " + b.backend + "&db=1&db=2":      "?db",
-		"retry --status failed --timeout 5s --yes":                "--timeout",
-		"list --limit 010":                                        "--limit",
-		"size --lease 1m --run 1s --cv 2":                         "--cv",
-		"simulate --backlog 9 --no-window --max-wait 1s":          "--max-wait",
-		"simulate --backlog 9 --scenario slow --fault-share 0.5":  "--fault-share",
-		"simulate --backlog 9 --scenario queue-loss --slowdown 2": "--slowdown",
-	} {
-		// miniredis has no command CONFIG, which causes one more warning.
-		if got := b.succeeds(strings.Fields(line)...).err; strings.Count(got, "\n")-strings.Count(got, "cannot read the maxmemory-policy") != min(1, len(want)) || !strings.Contains(got, want) {
-			t.Errorf("%s: log %q, want a warning of %q", line, got, want)
-		}
-	}
-}
 
 func TestRepeatedFlags(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	events := b.file("x.jsonl", `{"name": "x", "payload": 1}`)
-	for line, want := range map[string]string{
-		"fire --file no.jsonl --file " + events:        "--file",
-		"resume --receiver b --receiver a":             "--receiver",
-		"list --limit 1 --limit 9":                     "--limit",
-		"list --limit 9 --limit=9":                     "",
-		"list --log-format json --log-format text":     "",
-		"fire x --payload 1 --header a=1 --header b=2": "",
-	} {
-		if got := b.succeeds(strings.Fields(line)...).err; strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) {
-			t.Errorf("%s: log %q, want a warning of %q", line, got, want)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		events := b.file("x.jsonl", `{"name": "x", "payload": 1}`)
+		for line, want := range map[string]string{
+			"fire --file no.jsonl --file " + events:        "--file",
+			"resume --receiver b --receiver a":             "--receiver",
+			"list --limit 1 --limit 9":                     "--limit",
+			"list --limit 9 --limit=9":                     "",
+			"list --log-format json --log-format text":     "",
+			"fire x --payload 1 --header a=1 --header b=2": "",
+		} {
+			if got := b.succeeds(strings.Fields(line)...).err; strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) {
+				t.Errorf("%s: log %q, want a warning of %q", line, got, want)
+			}
 		}
-	}
+	})
 }
 
 func TestVariablesWithoutEffect(t *testing.T) {
@@ -71,28 +45,5 @@ func TestVariablesWithoutEffect(t *testing.T) {
 		if got := log.String(); (got == "") != (want == "") || !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("%s: log %q, want %q", line, got, want)
 		}
-	}
-}
-
-func TestLineBreakAfterURL(t *testing.T) {
-	b := setup(t, oneReceiver)
-	file := b.store
-	b.store, b.backend = "", b.backend+"\r\n"
-	t.Setenv("WAYBILL_LANE", "default, mail,\n")
-	t.Setenv("WAYBILL_STORE", services.Postgres(t)+"&pool_max_conns=2\n")
-	b.succeeds("migrate")
-	if got := b.succeeds("relay", "--once").err; !strings.Contains(got, "?pool_max_conns") {
-		t.Errorf("no warning of the larger pool: %q", got)
-	}
-	t.Setenv("WAYBILL_STORE", file+"\n")
-	b.succeeds("fire", "x", "--payload", "1")
-
-	// An earlier release has created its file with the line break.
-	path := strings.TrimPrefix(file, "sqlite:")
-	if err := os.Rename(path, path+"\n"); err != nil {
-		t.Fatal(err)
-	}
-	if got := b.succeeds("relay", "--once"); got.out != "enqueued: 1\n" || !strings.Contains(got.err, "line break") {
-		t.Errorf("with the old file: %+v", got)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/cli/demo"
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/engine/buildinfo"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/compat"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
@@ -102,14 +103,10 @@ func (b *testBundle) openSQLite(reg *waybill.Registry) *sqlite.Store {
 	return st
 }
 
-// runJSON repeats a command while the queue is too slow for the status, as on a busy machine.
-func (b *testBundle) runJSON(args ...string) (got result) {
+func (b *testBundle) runJSON(args ...string) result {
 	b.t.Helper()
-	poll.Until(b.t, "the queue answers in time", func() bool {
-		got = b.runIn(b.t.Context(), &output{}, eventWithAllKeys, append(args, "--json")...)
-		return !strings.Contains(got.out, `"queue_error"`)
-	})
-	if got.out == "" {
+	got := b.runIn(b.t.Context(), &output{}, eventWithAllKeys, append(args, "--json")...)
+	if got.out == "" || strings.Contains(got.out, `"queue_error"`) {
 		b.t.Fatalf("%v: %+v", args, got)
 	}
 	return got
@@ -123,62 +120,64 @@ func withoutProgram(cmd *cobra.Command) string {
 
 func TestCompatibleJSON(t *testing.T) {
 	t.Parallel()
-	b := setupFilled(t)
-	var facts, covered []string
-	check := func(name, flags string, like any) {
-		args := strings.Fields(name + " " + flags)
-		facts = append(facts, compat.Keys(t, name+" $", b.runJSON(args...).out, like)...)
-		cmd, _, err := allCommands()[0].Find(strings.Fields(name))
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFilled(t)
+		var facts, covered []string
+		check := func(name, flags string, like any) {
+			args := strings.Fields(name + " " + flags)
+			facts = append(facts, compat.Keys(t, name+" $", b.runJSON(args...).out, like)...)
+			cmd, _, err := allCommands()[0].Find(strings.Fields(name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			covered = append(covered, withoutProgram(cmd))
 		}
-		covered = append(covered, withoutProgram(cmd))
-	}
-	for _, test := range []struct {
-		name, flags string
-		like        any
-	}{
-		{"status", "", ops.Report{}},
-		{"lanes", "", []ops.Lane{}},
-		{"processes", "", []ops.Process{}},
-		{"receivers", "", []ops.Declaration{}},
-		{"limit", "waits --rate 20/s", []ops.LimitState{}},
-		{"list", "", []store.Delivery{}},
-		{"errors", "", []ops.Cause{}},
-		{"running", "", ops.Slots{}},
-		{"schedules", "", []ops.Schedule{}},
-		{"subscriptions", "", []ops.Subscription{}},
-		{"incoming", "", []ops.IncomingRow{}},
-		{"show delivery", "1", ops.DeliveryDetails{}},
-		{"show event", "1", ops.EventDetails{}},
-		{"show --payload", "id=1", []ops.EventDetails{}},
-		{"size", "--live --backlog 100 --workers 2 --run 1s --table", advice.Report{}},
-		{"simulate", "--backlog 100 --no-window", sizing.Result{}},
-		{"demo", "--store= --backend local --file -", demo.Summary{}},
-		{"version", "", buildinfo.Info{}},
-		{"pause", "waits --reason test", ops.Effect{}},
-		{"resume", "waits", ops.Effect{}},
-		{"schedules pause", "rare --reason test", ops.Effect{}},
-		{"schedules resume", "rare", ops.Effect{}},
-	} {
-		check(test.name, test.flags, test.like)
-	}
+		for _, test := range []struct {
+			name, flags string
+			like        any
+		}{
+			{"status", "", ops.Report{}},
+			{"lanes", "", []ops.Lane{}},
+			{"processes", "", []ops.Process{}},
+			{"receivers", "", []ops.Declaration{}},
+			{"limit", "waits --rate 20/s", []ops.LimitState{}},
+			{"list", "", []store.Delivery{}},
+			{"errors", "", []ops.Cause{}},
+			{"running", "", ops.Slots{}},
+			{"schedules", "", []ops.Schedule{}},
+			{"subscriptions", "", []ops.Subscription{}},
+			{"incoming", "", []ops.IncomingRow{}},
+			{"show delivery", "1", ops.DeliveryDetails{}},
+			{"show event", "1", ops.EventDetails{}},
+			{"show --payload", "id=1", []ops.EventDetails{}},
+			{"size", "--live --backlog 100 --workers 2 --run 1s --table", advice.Report{}},
+			{"simulate", "--backlog 100 --no-window", sizing.Result{}},
+			{"demo", "--store= --backend local --file -", demo.Summary{}},
+			{"version", "", buildinfo.Info{}},
+			{"pause", "waits --reason test", ops.Effect{}},
+			{"resume", "waits", ops.Effect{}},
+			{"schedules pause", "rare --reason test", ops.Effect{}},
+			{"schedules resume", "rare", ops.Effect{}},
+		} {
+			check(test.name, test.flags, test.like)
+		}
 
-	declared := b.receivers
-	b.receivers = "" // a declared schedule cannot be removed
-	check("schedules remove", "rare --dry-run", ops.Effect{})
+		declared := b.receivers
+		b.receivers = "" // a declared schedule cannot be removed
+		check("schedules remove", "rare --dry-run", ops.Effect{})
 
-	b.receivers = declared
-	b.start("relay", "--backend", "local:")
-	poll.Until(t, "a relay declares the schedule", func() bool {
-		return b.run("schedules", "run", "rare", "--dry-run").out != ""
+		b.receivers = declared
+		b.start("relay", "--backend", "local:")
+		poll.Until(t, "a relay declares the schedule", func() bool {
+			return b.run("schedules", "run", "rare", "--dry-run").out != ""
+		})
+		check("schedules run", "rare", ops.Effect{})
+
+		for _, cmd := range allCommands() {
+			if cmd.Flags().Lookup("json") != nil && !slices.Contains(covered, withoutProgram(cmd)) {
+				t.Errorf("%s prints JSON: add it to this test", cmd.CommandPath())
+			}
+		}
+		compat.Check(t, "json", facts)
 	})
-	check("schedules run", "rare", ops.Effect{})
-
-	for _, cmd := range allCommands() {
-		if cmd.Flags().Lookup("json") != nil && !slices.Contains(covered, withoutProgram(cmd)) {
-			t.Errorf("%s prints JSON: add it to this test", cmd.CommandPath())
-		}
-	}
-	compat.Check(t, "json", facts)
 }

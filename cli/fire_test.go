@@ -1,21 +1,16 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/cli/internal/fire"
 	"github.com/waybill-go/waybill/internal/connect/wire"
-	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 )
 
 const twoReceivers = `
@@ -41,160 +36,95 @@ func (b *testBundle) events() []*waybill.Event {
 
 func TestFireOne(t *testing.T) {
 	t.Parallel()
-	b := setup(t, twoReceivers)
-	args := []string{
-		"fire", "order.placed", "--payload", `{ "id": 1 }`, "--event-version", "3", "--header", "tenant=a", "--header", "shop=b",
-		"--dedupe-key", "order-1", "--occurred-at", "2026-12-01T09:30:00.000001Z", "--correlation-id", "request 7",
-	}
-	if got := b.succeeds(args...); got.out != "fired 1 event, 2 deliveries\n" || got.err != "" {
-		t.Errorf("fire = %+v", got)
-	}
-	got := b.events()[0]
-	if string(got.Payload) != `{ "id": 1 }` || got.Version != 3 || got.CorrelationID != "request 7" || got.OccurredAt.Format("15:04:05.000000") != "09:30:00.000001" {
-		t.Errorf("event = %+v", got)
-	}
-	if diff := cmp.Diff(map[string]string{"tenant": "a", "shop": "b"}, got.Headers); diff != "" {
-		t.Errorf("headers (-want +got):\n%s", diff)
-	}
-	b.fails(1, []string{"nothing was written", "dedupe key"}, args...)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, twoReceivers)
+		args := []string{
+			"fire", "order.placed", "--payload", `{ "id": 1 }`, "--event-version", "3", "--header", "tenant=a", "--header", "shop=b",
+			"--dedupe-key", "order-1", "--occurred-at", "2026-12-01T09:30:00.000001Z", "--correlation-id", "request 7",
+		}
+		if got := b.succeeds(args...); got.out != "fired 1 event, 2 deliveries\n" || got.err != "" {
+			t.Errorf("fire = %+v", got)
+		}
+		got := b.events()[0]
+		if string(got.Payload) != `{ "id": 1 }` || got.Version != 3 || got.CorrelationID != "request 7" || got.OccurredAt.Format("15:04:05.000000") != "09:30:00.000001" {
+			t.Errorf("event = %+v", got)
+		}
+		if diff := cmp.Diff(map[string]string{"tenant": "a", "shop": "b"}, got.Headers); diff != "" {
+			t.Errorf("headers (-want +got):\n%s", diff)
+		}
+		b.fails(1, []string{"nothing was written", "dedupe key"}, args...)
+	})
 }
 
 func TestFireFile(t *testing.T) {
 	t.Parallel()
-	b := setup(t, twoReceivers)
-	big := strings.Repeat("x", 3<<20)
-	path := b.file("events.jsonl", "\xef\xbb\xbf"+`{"name":"order.placed","payload":{"id":1}}`+"\r\n\n"+
-		`{"payload":"`+big+`","name":"order.placed"}`+"\n"+
-		`  {"name":"order.lost","payload":null,"version":2,"headers":{"a":"b"},"correlation_id":"c"}`) // no line end
-	got := b.succeeds("fire", "--file", path)
-	if got.out != "fired 3 events, 4 deliveries\n" || got.err != "bridge: warning: no receiver is declared for order.lost\n" {
-		t.Errorf("fire = %+v", got)
-	}
-	want := []string{`order.placed={"id":1}`, `order.placed="` + big + `"`, `order.lost=null`}
-	for i, event := range b.events() {
-		if event.Name+"="+string(event.Payload) != want[i] {
-			t.Errorf("event %d = %s, %.100s", i, event.Name, event.Payload)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, twoReceivers)
+		big := strings.Repeat("x", 3<<20)
+		path := b.file("events.jsonl", "\xef\xbb\xbf"+`{"name":"order.placed","payload":{"id":1}}`+"\r\n\n"+
+			`{"payload":"`+big+`","name":"order.placed"}`+"\n"+
+			`  {"name":"order.lost","payload":null,"version":2,"headers":{"a":"b"},"correlation_id":"c"}`) // no line end
+		got := b.succeeds("fire", "--file", path)
+		if got.out != "fired 3 events, 4 deliveries\n" || got.err != "bridge: warning: no receiver is declared for order.lost\n" {
+			t.Errorf("fire = %+v", got)
 		}
-	}
-}
-
-func TestFireManyFromStandardInput(t *testing.T) {
-	t.Parallel()
-	for name, store := range map[string]string{"SQLite": "", "PostgreSQL": services.Postgres(t)} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := setup(t, twoReceivers)
-			if store != "" {
-				b.store = store
-				b.succeeds("migrate")
+		want := []string{`order.placed={"id":1}`, `order.placed="` + big + `"`, `order.lost=null`}
+		for i, event := range b.events() {
+			if event.Name+"="+string(event.Payload) != want[i] {
+				t.Errorf("event %d = %s, %.100s", i, event.Name, event.Payload)
 			}
-			var text strings.Builder
-			for i := range 1203 { // more than two chunks
-				fmt.Fprintf(&text, `{"name":"order.placed","payload":%d}`+"\n", i)
-			}
-			got := b.runIn(t.Context(), &output{}, text.String(), "fire", "--file", "-")
-			if got.status != 0 || got.out != "fired 1203 events, 2406 deliveries\n" {
-				t.Fatalf("fire = %+v", got)
-			}
-			for i, event := range b.events() {
-				if string(event.Payload) != fmt.Sprint(i) {
-					t.Fatalf("event %d has payload %s", i, event.Payload)
-				}
-			}
-		})
-	}
+		}
+	})
 }
 
 func TestWrongLineRejectsWholeFile(t *testing.T) {
 	t.Parallel()
-	b := setup(t, twoReceivers)
-	good := strings.Repeat(`{"name":"order.placed","payload":{"id":1}}`+"\n", 600)
-	for i, test := range []struct{ name, line, want string }{
-		{"text", "order.placed", "this is not JSON: invalid character 'o'"},
-		{"wrong time", `{"name":"x","payload":{},"occurred_at":"noon"}`, `occurred_at "noon": write the time like`},
-		{"incomplete line", `{"name":"order.placed","payl`, "an event must be on one line"},
-		{"list", `["order.placed"]`, "an event cannot be a JSON array"},
-		{"no name", `{"payload":{}}`, "name and payload are required"},
-		{"no payload", `{"name":"order.placed"}`, "name and payload are required"},
-		{"number as name", `{"name":7,"payload":{}}`, "name cannot be a JSON number"},
-		{"unknown field", `{"name":"x","payload":{},"playload":{}}`, `unknown field "playload"`},
-		{"two values", `{"name":"x","payload":{}}{"name":"x","payload":{}}`, "write one event per line"},
-		{"extra brace", `{"name":"x","payload":{}}}`, "write one event per line"},
-		{"negative version", `{"name":"x","payload":{},"version":-1}`, "version -1 is not between 1 and"},
-		{"invalid UTF-8", "{\"name\":\"x\",\"payload\":\"\xff\"}", "not UTF-8"},
-	} {
-		path := b.file(fmt.Sprintf("wrong%d.jsonl", i), good+test.line+"\n"+good)
-		b.fails(1, []string{path + ":601: ", test.want}, "fire", "--file", path)
-	}
-	b.fails(1, []string{"has no events"}, "fire", "--file", b.file("empty.jsonl", " \n\n"))
-	if n := len(b.events()); n != 0 {
-		t.Errorf("%d events were written, want 0", n)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, twoReceivers)
+		good := strings.Repeat(`{"name":"order.placed","payload":{"id":1}}`+"\n", 600)
+		for i, test := range []struct{ name, line, want string }{
+			{"text", "order.placed", "this is not JSON: invalid character 'o'"},
+			{"wrong time", `{"name":"x","payload":{},"occurred_at":"noon"}`, `occurred_at "noon": write the time like`},
+			{"incomplete line", `{"name":"order.placed","payl`, "an event must be on one line"},
+			{"list", `["order.placed"]`, "an event cannot be a JSON array"},
+			{"no name", `{"payload":{}}`, "name and payload are required"},
+			{"no payload", `{"name":"order.placed"}`, "name and payload are required"},
+			{"number as name", `{"name":7,"payload":{}}`, "name cannot be a JSON number"},
+			{"unknown field", `{"name":"x","payload":{},"playload":{}}`, `unknown field "playload"`},
+			{"two values", `{"name":"x","payload":{}}{"name":"x","payload":{}}`, "write one event per line"},
+			{"extra brace", `{"name":"x","payload":{}}}`, "write one event per line"},
+			{"negative version", `{"name":"x","payload":{},"version":-1}`, "version -1 is not between 1 and"},
+			{"invalid UTF-8", "{\"name\":\"x\",\"payload\":\"\xff\"}", "not UTF-8"},
+		} {
+			path := b.file(fmt.Sprintf("wrong%d.jsonl", i), good+test.line+"\n"+good)
+			b.fails(1, []string{path + ":601: ", test.want}, "fire", "--file", path)
+		}
+		b.fails(1, []string{"has no events"}, "fire", "--file", b.file("empty.jsonl", " \n\n"))
+		if n := len(b.events()); n != 0 {
+			t.Errorf("%d events were written, want 0", n)
+		}
+	})
 }
 
 func TestWrongPayloadHasItsPlace(t *testing.T) {
 	t.Parallel()
-	b := setup(t, twoReceivers)
-	for payload, want := range map[string]string{
-		`{id: 1}`:                   "'i' at column 2: put names and text into double quotes",
-		"```json\n{}\n```":          "backticks",
-		`{"a": NaN}`:                "no NaN or Infinity",
-		`{"a": -Infinity}`:          "no NaN or Infinity",
-		`{"a": Nancy}`:              "double quotes",
-		`{“id”: 1}`:                 "'“' at column 2",
-		"{\n \"secret\": 1,\n}":     "'}' at line 3, column 1: remove the comma",
-		`{"path": "C:\Users"}`:      `a backslash as \\`,
-		`{"id": 1`:                  "ends too early",
-		``:                          "it is empty",
-		"\"M\xfcller\"":             "not UTF-8",
-		strings.Repeat("[", 10_001): "the limit is 10,000 levels",
-	} {
-		b.fails(1, []string{"--payload: ", want}, "fire", "order.placed", "--payload", payload)
-	}
-}
-
-// The file has its keys in descending order, and more of them than one batch.
-func TestFireFileLocksKeysSortedAsText(t *testing.T) {
-	t.Parallel()
-	b, ctx := setup(t, orderedReceiver), t.Context()
-	b.store = services.Postgres(t)
-	b.succeeds("migrate")
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, twoReceivers)
+		for payload, want := range map[string]string{
+			`{id: 1}`:                   "'i' at column 2: put names and text into double quotes",
+			"```json\n{}\n```":          "backticks",
+			`{"a": NaN}`:                "no NaN or Infinity",
+			`{"a": -Infinity}`:          "no NaN or Infinity",
+			`{"a": Nancy}`:              "double quotes",
+			`{“id”: 1}`:                 "'“' at column 2",
+			"{\n \"secret\": 1,\n}":     "'}' at line 3, column 1: remove the comma",
+			`{"path": "C:\Users"}`:      `a backslash as \\`,
+			`{"id": 1`:                  "ends too early",
+			``:                          "it is empty",
+			"\"M\xfcller\"":             "not UTF-8",
+			strings.Repeat("[", 10_001): "the limit is 10,000 levels",
+		} {
+			b.fails(1, []string{"--payload: ", want}, "fire", "order.placed", "--payload", payload)
 		}
-	}
-	var lines strings.Builder
-	for n := fire.BatchEvents + 100; n >= 0; n-- {
-		fmt.Fprintf(&lines, `{"name":"order.paid","payload":{"customer":"c%04d"}}`+"\n", n)
-	}
-	reg := waybill.NewRegistry()
-	type paid struct{ Customer string }
-	waybill.Declare[paid](reg, "order.paid")
-	waybill.On(reg, "crm", func(context.Context, paid) error { return nil },
-		waybill.Options{Flow: &waybill.Flow{Key: waybill.KeyOf(func(p paid) string { return p.Customer }), Ordered: true}})
-	pool, err := pgxpool.New(ctx, b.store)
-	check(err)
-	defer pool.Close()
-	st, err := postgres.Open(ctx, pool, reg)
-	check(err)
-	tx, err := pool.Begin(ctx)
-	check(err)
-	defer tx.Rollback(ctx)
-	_, err = st.Fire(ctx, tx, paid{"c0000"})
-	check(err)
-
-	fired := make(chan result, 1)
-	go func() { fired <- b.runIn(ctx, &output{}, lines.String(), "fire", "--file", "-") }()
-	poll.Until(t, "the command waits for the first key", func() (waits bool) {
-		const text = `SELECT count(*) = 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
-		return pool.QueryRow(ctx, text).Scan(&waits) == nil && waits
 	})
-	_, err = st.Fire(ctx, tx, paid{"c0600"})
-	check(err)
-	check(tx.Commit(ctx))
-	if got := <-fired; got.out != "fired 601 events, 601 deliveries\n" {
-		t.Errorf("the command ended with %+v", got)
-	}
 }

@@ -6,50 +6,56 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 func TestMigratePrintsSteps(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	b.store, b.backend = "", ""
-	headings := regexp.MustCompile(`(?m)^-- (?:Waybill, step (\d+)|(River))$`)
-	for args, want := range map[string]string{
-		"":                          "2 3 4 5 6",
-		"--from 1":                  "2 3 4 5 6",
-		"--from 2":                  "3 4 5 6",
-		"--from 6":                  "",
-		"--step 2":                  "2",
-		"--step river":              "River",
-		"--backend river:":          "River 2 3 4 5 6",
-		"--backend river: --step 3": "3",
-		"--store sqlite:none.db":    "2 3 4 5",
-		"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6",
-	} {
-		var got []string
-		for _, match := range headings.FindAllStringSubmatch(b.succeeds(strings.Fields("migrate --print "+args)...).out, -1) {
-			got = append(got, match[1]+match[2])
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		b.store, b.backend = "", ""
+		headings := regexp.MustCompile(`(?m)^-- (?:Waybill, step (\d+)|(River))$`)
+		for args, want := range map[string]string{
+			"":                          "2 3 4 5 6",
+			"--from 1":                  "2 3 4 5 6",
+			"--from 2":                  "3 4 5 6",
+			"--from 6":                  "",
+			"--step 2":                  "2",
+			"--step river":              "River",
+			"--backend river:":          "River 2 3 4 5 6",
+			"--backend river: --step 3": "3",
+			"--store sqlite:none.db":    "2 3 4 5",
+			"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6",
+		} {
+			var got []string
+			for _, match := range headings.FindAllStringSubmatch(b.succeeds(strings.Fields("migrate --print "+args)...).out, -1) {
+				got = append(got, match[1]+match[2])
+			}
+			if strings.Join(got, " ") != want {
+				t.Errorf("%s: printed %q, want %s", args, got, want)
+			}
 		}
-		if strings.Join(got, " ") != want {
-			t.Errorf("%s: printed %q, want %s", args, got, want)
+		for args, want := range map[string]string{
+			"--print --from 9": "from 1 to 6", "--print --step 1": "from 2 to 6", "--step 3": "need --print", "--print --status": "exclude",
+		} {
+			b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
 		}
-	}
-	for args, want := range map[string]string{
-		"--print --from 9": "from 1 to 6", "--print --step 1": "from 2 to 6", "--step 3": "need --print", "--print --status": "exclude",
-	} {
-		b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
-	}
+	})
 }
 
 func TestMigrateStatus(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 5, and are up to date") {
-		t.Errorf("after a migration: %s", out)
-	}
-	path := filepath.Join(b.folder, "other.db")
-	b.store = "sqlite:" + path
-	out := b.succeeds("migrate", "--status").out
-	if _, err := os.Stat(path); err == nil || !strings.Contains(out, "no tables") {
-		t.Errorf("without a file: %s, and then %v", out, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 5, and are up to date") {
+			t.Errorf("after a migration: %s", out)
+		}
+		path := filepath.Join(b.folder, "other.db")
+		b.store = "sqlite:" + path
+		out := b.succeeds("migrate", "--status").out
+		if _, err := os.Stat(path); err == nil || !strings.Contains(out, "no tables") {
+			t.Errorf("without a file: %s, and then %v", out, err)
+		}
+	})
 }

@@ -5,17 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/backend/local"
-	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 type opener = func(context.Context, string, *slog.Logger) (backend.TaskBackend, error)
@@ -81,8 +77,7 @@ func TestOwnQueueShowsNoSecret(t *testing.T) {
 		{"Log", "worker"}, {"Enqueue", "relay --once"}, {"Send", "relay --once"}, {"Reject", "relay --once"}, {"Tx", "relay --once"},
 	} {
 		for _, address := range []string{"own://app:a-secret%2F1@host/path?token=b-secret", "OWN://c-secret@host"} {
-			t.Run(c.fails+" in "+c.command, func(t *testing.T) {
-				t.Parallel()
+			bubble.Run(t, c.fails+" in "+c.command, func(t *testing.T) {
 				b := setup(t, strings.Replace(oneReceiver, "lane: mail, ", "", 1))
 				b.useQueues(Queues{"own": talkative(c.fails)})
 				b.backend = address
@@ -99,75 +94,38 @@ func TestOwnQueueShowsNoSecret(t *testing.T) {
 
 func TestMistakesWithOwnQueues(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	for _, scheme := range strings.Fields("redis rediss redis-cluster valkey amqp amqps river river+postgres local postgres+x") {
-		b.useQueues(Queues{scheme: talkative("")})
-		b.fails(1, []string{"cli.Queues: the scheme " + scheme + " is built in"}, "status")
-	}
-	for _, scheme := range []string{"", "NATS", "nats:", "nats://app:secret@host", "1st", "my queue"} {
-		b.useQueues(Queues{scheme: talkative("")})
-		b.fails(1, []string{"cli.Queues: a scheme is not valid", "as in nats"}, "status")
-	}
-	b.useQueues(Queues{"own": nil})
-	b.fails(1, []string{"scheme own is nil"}, "status")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		for _, scheme := range strings.Fields("redis rediss redis-cluster valkey amqp amqps river river+postgres local postgres+x") {
+			b.useQueues(Queues{scheme: talkative("")})
+			b.fails(1, []string{"cli.Queues: the scheme " + scheme + " is built in"}, "status")
+		}
+		for _, scheme := range []string{"", "NATS", "nats:", "nats://app:secret@host", "1st", "my queue"} {
+			b.useQueues(Queues{scheme: talkative("")})
+			b.fails(1, []string{"cli.Queues: a scheme is not valid", "as in nats"}, "status")
+		}
+		b.useQueues(Queues{"own": nil})
+		b.fails(1, []string{"scheme own is nil"}, "status")
 
-	b.useQueues(Queues{"own": func(context.Context, string, *slog.Logger) (backend.TaskBackend, error) { return nil, nil }})
-	b.fails(1, []string{"--backend", "returned no queue"}, "worker", "--backend", "own://host")
-	b.fails(1, []string{"percent-encode"}, "worker", "--backend", "own://app:secret/1@host")
-	b.fails(1, []string{"unknown scheme onw: use own://…, redis://"}, "worker", "--backend", "onw://app:secret@host")
-	b.backend = ""
-	b.fails(2, []string{"WAYBILL_BACKEND to own://…, redis://"}, "worker")
-	if help := b.succeeds("worker", "--help").out; !strings.Contains(help, "own://…, redis://…") {
-		t.Errorf("the help lacks the scheme:\n%s", help)
-	}
+		b.useQueues(Queues{"own": func(context.Context, string, *slog.Logger) (backend.TaskBackend, error) { return nil, nil }})
+		b.fails(1, []string{"--backend", "returned no queue"}, "worker", "--backend", "own://host")
+		b.fails(1, []string{"percent-encode"}, "worker", "--backend", "own://app:secret/1@host")
+		b.fails(1, []string{"unknown scheme onw: use own://…, redis://"}, "worker", "--backend", "onw://app:secret@host")
+		b.backend = ""
+		b.fails(2, []string{"WAYBILL_BACKEND to own://…, redis://"}, "worker")
+		if help := b.succeeds("worker", "--help").out; !strings.Contains(help, "own://…, redis://…") {
+			t.Errorf("the help lacks the scheme:\n%s", help)
+		}
+	})
 }
 
 func TestStatusMeasuresOwnQueue(t *testing.T) {
 	t.Parallel()
-	b := setup(t, strings.Replace(oneReceiver, "lane: mail, ", "", 1))
-	b.useQueues(Queues{"own": talkative("")})
-	if got := b.succeeds("status", "--backend", "own:").out; !strings.Contains(got, "7 messages waiting") {
-		t.Errorf("the status lacks the depth:\n%s", got)
-	}
-}
-
-// memoryQueue has an optional interface without errors, and is closed.
-type memoryQueue struct {
-	*local.Queue
-	asked, closed atomic.Int64
-}
-
-func (q *memoryQueue) Room(queue string) (int, <-chan struct{}) {
-	q.asked.Add(1)
-	return q.Queue.Room(queue)
-}
-
-func (q *memoryQueue) Close() error {
-	q.closed.Add(1)
-	return nil
-}
-
-func TestOwnQueueDelivers(t *testing.T) {
-	t.Parallel()
-	for name, flags := range map[string][]string{
-		"alone":       {"--backend", "memory:"},
-		"as fallback": {"--backend", "redis://" + closedPort(t), "--fallback-backend", "memory:"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var received atomic.Int64
-			server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { received.Add(1) }))
-			defer server.Close()
-			b := setup(t, "receivers:\n- {key: a, event: '*', http: '"+server.URL+"'}\n")
-			queue := &memoryQueue{Queue: local.New()}
-			b.useQueues(Queues{"memory": func(context.Context, string, *slog.Logger) (backend.TaskBackend, error) { return queue, nil }})
-			b.succeeds("fire", "order", "--payload", "{}")
-			_, stop := b.start(append([]string{"run"}, flags...)...)
-			poll.Until(t, "the event arrives", func() bool { return received.Load() > 0 })
-			stops(t, "run", stop)
-			if queue.closed.Load() != 1 || (name == "alone" && queue.asked.Load() == 0) {
-				t.Errorf("%d calls of Close and %d of Room", queue.closed.Load(), queue.asked.Load())
-			}
-		})
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, strings.Replace(oneReceiver, "lane: mail, ", "", 1))
+		b.useQueues(Queues{"own": talkative("")})
+		if got := b.succeeds("status", "--backend", "own:").out; !strings.Contains(got, "7 messages waiting") {
+			t.Errorf("the status lacks the depth:\n%s", got)
+		}
+	})
 }

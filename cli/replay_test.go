@@ -3,15 +3,18 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 func TestReplayReopens(t *testing.T) {
 	t.Parallel()
-	b := setupFailed(t, 2)
-	b.fails(2, []string{"every recorded event"}, "replay", "--all-receivers", "--reopen")
-	b.fails(2, []string{"not both"}, "replay", "--all-receivers", "--receiver", "crm")
-	b.fails(1, []string{"delivery 1 does not match"}, "retry", "--wait", "1", "--receiver", "mail")
-	b.session(`$ bridge replay --all-receivers
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFailed(t, 2)
+		b.fails(2, []string{"every recorded event"}, "replay", "--all-receivers", "--reopen")
+		b.fails(2, []string{"not both"}, "replay", "--all-receivers", "--receiver", "crm")
+		b.fails(1, []string{"delivery 1 does not match"}, "retry", "--wait", "1", "--receiver", "mail")
+		b.session(`$ bridge replay --all-receivers
 replayed: 0
 add --reopen to send settled deliveries again
 $ bridge cancel --event 1,2
@@ -21,28 +24,31 @@ replayed: 2
 added: 0
 reopened: 2
 `)
-	for _, step := range []struct {
-		args []string
-		want string
-	}{
-		{[]string{"retry", "--status", "cancelled"}, "failed: 1\n"},
-		{[]string{"retry", "--early", "--receiver", "mail"}, "succeeded: 2\n"},
-		{[]string{"replay", "2", "--reopen", "--early", "--receiver", "mail", "--receiver", "mail"}, "succeeded: 1\n"},
-	} {
-		b.succeeds(step.args...)
-		if got := b.succeeds("relay", "--once").out; got != step.want {
-			t.Errorf("after %s the relay printed %q, want %q", step.args, got, step.want)
+		for _, step := range []struct {
+			args []string
+			want string
+		}{
+			{[]string{"retry", "--status", "cancelled"}, "failed: 1\n"},
+			{[]string{"retry", "--early", "--receiver", "mail"}, "succeeded: 2\n"},
+			{[]string{"replay", "2", "--reopen", "--early", "--receiver", "mail", "--receiver", "mail"}, "succeeded: 1\n"},
+		} {
+			b.succeeds(step.args...)
+			if got := b.succeeds("relay", "--once").out; got != step.want {
+				t.Errorf("after %s the relay printed %q, want %q", step.args, got, step.want)
+			}
 		}
-	}
+	})
 }
 
 func TestOnlyRetriesThatEarlyChangesSuggestIt(t *testing.T) {
 	t.Parallel()
-	b := setupFailed(t, 1)
-	for args, want := range map[string]bool{"2": true, "2 --now": true, "--receiver mail": true, "1": false, "--status cancelled": false} {
-		got := b.succeeds(strings.Fields("retry --dry-run " + args)...).out
-		if strings.Contains(got, "add --early") != want {
-			t.Errorf("retry %s prints %q, want --early in it: %t", args, got, want)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFailed(t, 1)
+		for args, want := range map[string]bool{"2": true, "2 --now": true, "--receiver mail": true, "1": false, "--status cancelled": false} {
+			got := b.succeeds(strings.Fields("retry --dry-run " + args)...).out
+			if strings.Contains(got, "add --early") != want {
+				t.Errorf("retry %s prints %q, want --early in it: %t", args, got, want)
+			}
 		}
-	}
+	})
 }

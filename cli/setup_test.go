@@ -7,8 +7,10 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -19,6 +21,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
@@ -37,6 +43,9 @@ func TestMain(m *testing.M) {
 		}
 	}
 	redis.SetLogger(silent{})
+	// The first use of package signal starts its goroutines, which must not happen in a bubble.
+	_, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	stop()
 	migratedFile() // before a test sets variables
 	goleak.VerifyTestMain(m)
 }
@@ -47,6 +56,7 @@ type testBundle struct {
 	folder    string
 	store     string
 	backend   string
+	queues    Queues
 	receivers string
 	registry  func() *waybill.Registry
 	program   func(reg *waybill.Registry) *app
@@ -55,9 +65,18 @@ type testBundle struct {
 // setup returns a bundle with a migrated SQLite file and a Redis inside the process.
 func setup(t *testing.T, receivers string) *testBundle {
 	t.Helper()
+	var server *miniredis.Miniredis
+	bubble.Outside(t, func() { server = miniredis.RunT(t) })
 	b := &testBundle{
-		t: t, folder: t.TempDir(), backend: "redis://" + miniredis.RunT(t).Addr() + "?read_timeout=10s", registry: waybill.NewRegistry,
+		t: t, folder: t.TempDir(), backend: "redis://" + server.Addr() + "?read_timeout=10s", registry: waybill.NewRegistry,
 		program: func(reg *waybill.Registry) *app { return newApp("bridge", reg) },
+	}
+	if bubble.Inside(t) { // the client of a redis:// URL would have timeouts on the wall clock
+		client := services.NewRedisClient(t, b.backend)
+		b.backend = "bubble://" + server.Addr()
+		b.queues = Queues{"bubble": func(_ context.Context, _ string, log *slog.Logger) (backend.TaskBackend, error) {
+			return asynq.New(client, asynq.Options{Logger: log})
+		}}
 	}
 	b.store = "sqlite:" + b.file("waybill.db", migratedFile())
 	b.receivers = b.file("receivers.yaml", receivers)
@@ -86,7 +105,7 @@ var migratedFile = sync.OnceValue(func() string {
 	return string(content)
 })
 
-const oneReceiver = "receivers:\n- {key: a, event: '*', lane: mail, http: 'http://127.0.0.1:9'}\n"
+var oneReceiver = "receivers:\n- {key: a, event: '*', lane: mail, http: 'http://" + loopback.Closed() + "'}\n"
 
 func (b *testBundle) file(name, text string) string {
 	b.t.Helper()
@@ -117,7 +136,13 @@ func (b *testBundle) runIn(ctx context.Context, stderr *output, stdin string, ar
 			flags = append(flags, flag, value)
 		}
 	}
+	if bubble.Inside(b.t) {
+		bubble.Tick()
+	}
 	a := b.program(b.registry())
+	if a.queues == nil && strings.HasPrefix(b.backend, "bubble:") {
+		a.queues = b.queues
+	}
 	var out output
 	a.root.SetIn(strings.NewReader(stdin))
 	a.root.SetOut(&out)
@@ -201,7 +226,7 @@ func (o *output) String() string {
 // closedPort returns an address that refuses connections.
 func closedPort(t *testing.T) string {
 	t.Helper()
-	addr, err := services.FreeAddr()
+	addr, err := loopback.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}

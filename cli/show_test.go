@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -37,7 +38,8 @@ func setupLook(t *testing.T, complaint string) *testBundle {
 
 func TestLook(t *testing.T) {
 	t.Parallel()
-	setupLook(t, "no such customer").session(`$ bridge list --limit 4
+	bubble.Test(t, func(t *testing.T) {
+		setupLook(t, "no such customer").session(`$ bridge list --limit 4
 DELIVERY  EVENT  NAME          RECEIVER      ATTEMPTS  STATUS (UTC)            ERROR
 6         2      order.placed  audit.log     0 of 20   pending since 11:47:55
 5         2      order.placed  mail.receipt  1 of 20   succeeded at 11:47:55
@@ -116,116 +118,122 @@ ATTEMPT  TIME (UTC)           TOOK   WORKER    OUTCOME  ANSWER
 -        2026-12-17 11:47:56  -      -         retried  by USER: back
 1        2026-12-17 11:47:56  -      -         next     -
 `)
+	})
 }
 
 // Names, errors and payloads are untrusted, so they are printed without control characters.
 func TestHostileText(t *testing.T) {
 	t.Parallel()
-	b := setupLook(t, `\033[2J\302\2332J\342\200\256 bad`)
-	b.succeeds("fire", "order.placed", "--payload", "{\"id\":\"\u009b2J\u202e\x7f\"}")
-	for _, args := range []string{
-		"list", "list --json", "errors", "errors --json", "running", "show delivery 1", "show delivery 1 --json",
-		"show event 3 --show-payload", "show event 3 --show-payload --json", "show event 1",
-	} {
-		got := b.succeeds(strings.Fields(args)...)
-		if i := strings.IndexFunc(got.out, func(r rune) bool { return !unicode.IsPrint(r) && r != '\n' }); i >= 0 {
-			t.Errorf("%s prints %q", args, got.out[i:])
+	bubble.Test(t, func(t *testing.T) {
+		b := setupLook(t, `\033[2J\302\2332J\342\200\256 bad`)
+		b.succeeds("fire", "order.placed", "--payload", "{\"id\":\"\u009b2J\u202e\x7f\"}")
+		for _, args := range []string{
+			"list", "list --json", "errors", "errors --json", "running", "show delivery 1", "show delivery 1 --json",
+			"show event 3 --show-payload", "show event 3 --show-payload --json", "show event 1",
+		} {
+			got := b.succeeds(strings.Fields(args)...)
+			if i := strings.IndexFunc(got.out, func(r rune) bool { return !unicode.IsPrint(r) && r != '\n' }); i >= 0 {
+				t.Errorf("%s prints %q", args, got.out[i:])
+			}
 		}
-	}
-	var event struct{ Payload struct{ ID string } }
-	if err := json.Unmarshal([]byte(b.succeeds("show", "event", "3", "--show-payload", "--json").out), &event); err != nil || event.Payload.ID != "\u009b2J\u202e\x7f" {
-		t.Errorf("payload in JSON: %q, %v", event.Payload.ID, err)
-	}
+		var event struct{ Payload struct{ ID string } }
+		if err := json.Unmarshal([]byte(b.succeeds("show", "event", "3", "--show-payload", "--json").out), &event); err != nil || event.Payload.ID != "\u009b2J\u202e\x7f" {
+			t.Errorf("payload in JSON: %q, %v", event.Payload.ID, err)
+		}
+	})
 }
 
 // A payload can be confidential, so no command prints it unless it is asked to.
 func TestPayloadIsHidden(t *testing.T) {
 	t.Parallel()
-	b := setupLook(t, "no such customer")
-	for _, args := range []string{"list", "errors", "running", "show delivery 1", "show event 1", "show --payload id=4711"} {
-		for _, format := range []string{"", " --json"} {
-			if got := b.succeeds(strings.Fields(args + format)...); strings.Contains(got.out+got.err, "ann@example.org") {
-				t.Errorf("%s%s prints the payload:\n%s", args, format, got.out)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupLook(t, "no such customer")
+		for _, args := range []string{"list", "errors", "running", "show delivery 1", "show event 1", "show --payload id=4711"} {
+			for _, format := range []string{"", " --json"} {
+				if got := b.succeeds(strings.Fields(args + format)...); strings.Contains(got.out+got.err, "ann@example.org") {
+					t.Errorf("%s%s prints the payload:\n%s", args, format, got.out)
+				}
 			}
 		}
-	}
-	for _, args := range []string{"show event 1 --show-payload", "show delivery 1 --show-payload", "show delivery 1 --show-payload --json", "show --payload customer.email=ann@example.org --show-payload --json"} {
-		if got := b.succeeds(strings.Fields(args)...).out; !strings.Contains(got, `"id": 4711`) {
-			t.Errorf("%s does not print the payload:\n%s", args, got)
+		for _, args := range []string{"show event 1 --show-payload", "show delivery 1 --show-payload", "show delivery 1 --show-payload --json", "show --payload customer.email=ann@example.org --show-payload --json"} {
+			if got := b.succeeds(strings.Fields(args)...).out; !strings.Contains(got, `"id": 4711`) {
+				t.Errorf("%s does not print the payload:\n%s", args, got)
+			}
 		}
-	}
+	})
 }
 
 // Teams see the ids of their tasks in asynqmon and in logs.
 func TestShowTask(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	st, err := sqlite.Open(t.Context(), strings.TrimPrefix(b.store, "sqlite:"), waybill.NewRegistry())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer st.Close()
-	redis, err := hibiken.ParseRedisURI(strings.Split(b.backend, "?")[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	outbox, err := asynq.NewOutbox(st, redis, hibiken.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		ended, end := context.WithCancel(t.Context())
-		end()
-		if err := outbox.Run(ended); err != nil { // closes its connections
-			t.Error(err)
-		}
-	}()
-	random, err := outbox.EnqueueNow(t.Context(), hibiken.NewTask("email:welcome", nil))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, id := range []string{`7"<ü>`, `7"<ü>8`} {
-		if _, err := outbox.EnqueueNow(t.Context(), hibiken.NewTask("email:welcome", nil), hibiken.TaskID(id)); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		st, err := sqlite.Open(t.Context(), strings.TrimPrefix(b.store, "sqlite:"), waybill.NewRegistry())
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	for id, delivery := range map[string]string{random.ID: "delivery 1 of", `7"<ü>`: "delivery 2 of", `7"<ü>8`: "delivery 3 of"} {
-		if got := b.succeeds("show", id).out; !strings.Contains(got, delivery) {
-			t.Errorf("task %s: want %s, got\n%s", id, delivery, got)
+		defer st.Close()
+		redis := services.NewRedisClient(t, "redis://"+strings.TrimPrefix(b.backend, "bubble://"))
+		outbox, err := asynq.NewOutbox(st, redis, hibiken.Config{})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		defer func() {
+			ended, end := context.WithCancel(t.Context())
+			end()
+			if err := outbox.Run(ended); err != nil { // closes its connections
+				t.Error(err)
+			}
+		}()
+		random, err := outbox.EnqueueNow(t.Context(), hibiken.NewTask("email:welcome", nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, id := range []string{`7"<ü>`, `7"<ü>8`} {
+			if _, err := outbox.EnqueueNow(t.Context(), hibiken.NewTask("email:welcome", nil), hibiken.TaskID(id)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for id, delivery := range map[string]string{random.ID: "delivery 1 of", `7"<ü>`: "delivery 2 of", `7"<ü>8`: "delivery 3 of"} {
+			if got := b.succeeds("show", id).out; !strings.Contains(got, delivery) {
+				t.Errorf("task %s: want %s, got\n%s", id, delivery, got)
+			}
+		}
+	})
 }
 
 func TestWrongLook(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	for _, test := range []struct {
-		status int
-		args   string
-		want   string
-	}{
-		{2, "list --limit 0", "--limit and --after must be 1 or more"},
-		{2, "list --after 0", "--limit and --after must be 1 or more"},
-		{2, "list --status late", "use one of pending, queued, running, succeeded, failed, cancelled"},
-		{2, "list --since noon", "write it like 90m, 2d, 06:33 (UTC)"},
-		{2, "list --receiver=", "the value is empty"},
-		{2, "list --event=", "the value is empty"},
-		{1, "list --receiver b", `there is no receiver "b": use one of a`},
-		{2, "errors --since 30", "the unit is missing"},
-		{2, "show", "write delivery ID, event ID, the id of an Asynq task, or --payload KEY=VALUE"},
-		{2, "show event", "write delivery ID, event ID, the id of an Asynq task"},
-		{2, "show job 1", "write delivery ID, event ID, the id of an Asynq task"},
-		{1, "show 4711", "there is no delivery 4711"},
-		{1, "show task 4711", "no Asynq task with the id \"4711\": correct it, or use `bridge show delivery 4711`"},
-		{2, "show delivery one", `the id of delivery "one" is not a number`},
-		{1, "show delivery 1", "there is no delivery 1: correct the id; by default, events are deleted 30 days"},
-		{1, "show event 1", "there is no event 1: correct the id; by default, events are deleted 30 days"},
-		{2, "show event 1 --since 1h", "--since needs --payload"},
-		{2, "show event 1 --payload id=1", "--payload excludes event: remove one"},
-		{2, "show --payload 4711", `--payload "4711": write KEY=VALUE, as in id=4711`},
-	} {
-		b.fails(test.status, []string{test.want}, strings.Fields(test.args)...)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		for _, test := range []struct {
+			status int
+			args   string
+			want   string
+		}{
+			{2, "list --limit 0", "--limit and --after must be 1 or more"},
+			{2, "list --after 0", "--limit and --after must be 1 or more"},
+			{2, "list --status late", "use one of pending, queued, running, succeeded, failed, cancelled"},
+			{2, "list --since noon", "write it like 90m, 2d, 06:33 (UTC)"},
+			{2, "list --receiver=", "the value is empty"},
+			{2, "list --event=", "the value is empty"},
+			{1, "list --receiver b", `there is no receiver "b": use one of a`},
+			{2, "errors --since 30", "the unit is missing"},
+			{2, "show", "write delivery ID, event ID, the id of an Asynq task, or --payload KEY=VALUE"},
+			{2, "show event", "write delivery ID, event ID, the id of an Asynq task"},
+			{2, "show job 1", "write delivery ID, event ID, the id of an Asynq task"},
+			{1, "show 4711", "there is no delivery 4711"},
+			{1, "show task 4711", "no Asynq task with the id \"4711\": correct it, or use `bridge show delivery 4711`"},
+			{2, "show delivery one", `the id of delivery "one" is not a number`},
+			{1, "show delivery 1", "there is no delivery 1: correct the id; by default, events are deleted 30 days"},
+			{1, "show event 1", "there is no event 1: correct the id; by default, events are deleted 30 days"},
+			{2, "show event 1 --since 1h", "--since needs --payload"},
+			{2, "show event 1 --payload id=1", "--payload excludes event: remove one"},
+			{2, "show --payload 4711", `--payload "4711": write KEY=VALUE, as in id=4711`},
+		} {
+			b.fails(test.status, []string{test.want}, strings.Fields(test.args)...)
+		}
+	})
 }
 
 func TestRunningText(t *testing.T) {
@@ -264,43 +272,37 @@ DELIVERY  RECEIVER      WORKER            RUNNING  LEASE
 	}
 }
 
-// A migration would create a second schema for a misspelled namespace.
-func TestWrongNamespace(t *testing.T) {
-	t.Parallel()
-	b := setup(t, oneReceiver)
-	b.store = services.Postgres(t)
-	b.fails(1, []string{`schema "wabyill"`, "no tables", "correct the namespace"}, "list", "--namespace", "wabyill")
-}
-
 func TestShowEventWithManyDeliveries(t *testing.T) {
 	t.Parallel()
-	b := setup(t, "")
-	b.receivers = ""
-	b.registry = func() *waybill.Registry {
-		reg := waybill.NewRegistry()
-		reg.Add(waybill.Receiver{
-			Key: "hooks", Event: "order.placed", Options: waybill.Options{MaxAttempts: 1},
-			Targets: func(context.Context, *waybill.Event) (targets []waybill.Target, _ error) {
-				for i := range 300 {
-					targets = append(targets, waybill.Target{Name: fmt.Sprint("shop-", i)})
-				}
-				return targets, nil
-			},
-			Run: func(_ context.Context, d *waybill.Delivery) error {
-				if d.Target == "shop-0" {
-					return fmt.Errorf("no such shop")
-				}
-				return nil
-			},
-		})
-		return reg
-	}
-	b.succeeds("fire", "order.placed", "--payload", `{"id":7}`)
-	b.succeeds("relay", "--once", "--backend", "local:")
-	for _, args := range [][]string{{"show", "event", "1"}, {"show", "--payload", "id=7"}} {
-		out := b.succeeds(args...).out
-		if !strings.Contains(out, "no such shop") || !strings.HasSuffix(out, "\n300 deliveries: 1 failed, 299 succeeded\n") {
-			t.Errorf("%v prints:\n%s", args, out)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "")
+		b.receivers = ""
+		b.registry = func() *waybill.Registry {
+			reg := waybill.NewRegistry()
+			reg.Add(waybill.Receiver{
+				Key: "hooks", Event: "order.placed", Options: waybill.Options{MaxAttempts: 1},
+				Targets: func(context.Context, *waybill.Event) (targets []waybill.Target, _ error) {
+					for i := range 300 {
+						targets = append(targets, waybill.Target{Name: fmt.Sprint("shop-", i)})
+					}
+					return targets, nil
+				},
+				Run: func(_ context.Context, d *waybill.Delivery) error {
+					if d.Target == "shop-0" {
+						return fmt.Errorf("no such shop")
+					}
+					return nil
+				},
+			})
+			return reg
 		}
-	}
+		b.succeeds("fire", "order.placed", "--payload", `{"id":7}`)
+		b.succeeds("relay", "--once", "--backend", "local:")
+		for _, args := range [][]string{{"show", "event", "1"}, {"show", "--payload", "id=7"}} {
+			out := b.succeeds(args...).out
+			if !strings.Contains(out, "no such shop") || !strings.HasSuffix(out, "\n300 deliveries: 1 failed, 299 succeeded\n") {
+				t.Errorf("%v prints:\n%s", args, out)
+			}
+		}
+	})
 }

@@ -1,65 +1,15 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"os"
-	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
-	"github.com/alicebob/miniredis/v2"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/incidents"
-	"github.com/waybill-go/waybill/internal/test/poll"
 )
-
-// allSetups repeats the incidents with all names, on ordinary lanes and on those of an Outbox. The tag soak sets it.
-var allSetups bool
-
-// Operators paste the commands that Waybill prints into a shell. Each must succeed and do what the text promises.
-func TestAdvisedCommandsWork(t *testing.T) {
-	t.Parallel()
-	for _, each := range incidents.All(t) {
-		for _, setup := range each.Setups() {
-			if setup.Plain && !allSetups {
-				continue
-			}
-			t.Run(each.Title()+"/"+setup.Title, func(t *testing.T) {
-				t.Parallel()
-				begin := func() *shell { return &shell{T: t, incident: each, shop: each.Begin(t, setup)} }
-				var reading []incidents.Advice // these share one shop
-				for _, advice := range each.Advice {
-					if advice.Shows != "" {
-						reading = append(reading, advice)
-						continue
-					}
-					sh := begin()
-					sh.change(sh.advised(advice), advice)
-				}
-				if len(reading) == 0 {
-					return
-				}
-				sh := begin()
-				for _, advice := range reading {
-					sh.read(sh.advised(advice), advice)
-				}
-				if !slices.ContainsFunc(each.Advice, changesByStatus) && each.Kind != "" {
-					sh.repair()
-				}
-			})
-		}
-	}
-}
-
-// changesByStatus reports whether status advises a command that ends the problem.
-func changesByStatus(advice incidents.Advice) bool {
-	return advice.From == "" && advice.Shows == "" && advice.Edit[0] == ""
-}
 
 // shell is the terminal of an operator during an incident.
 type shell struct {
@@ -68,191 +18,11 @@ type shell struct {
 	shop     *incidents.Shop
 }
 
-// printedCommand matches a command in a sentence, and one that ends a line.
-var printedCommand = regexp.MustCompile("(?m)`(bridge [^`]*)`|(?:^ +|: | with )((?:bridge|psql|DELETE) .*)$")
-
-// advised runs the command that prints an advice, and returns the advised line. It checks that the incident has
-// a case for each printed command.
-func (sh *shell) advised(advice incidents.Advice) string {
-	sh.Helper()
-	from := strings.Fields(cmp.Or(advice.From, "status"))
-	for i := range from {
-		from[i] = strings.ReplaceAll(from[i], "RECEIVER", sh.shop.Receiver)
-	}
-	printed, _ := sh.bridge(from...) // a refusal gives advice too
-	var lines []string
-	for _, found := range printedCommand.FindAllStringSubmatch(printed, -1) {
-		lines = append(lines, found[1]+found[2])
-	}
-	if advice.From == "" {
-		own := sh.shop.Problem()
-		lines = slices.DeleteFunc(lines, func(line string) bool { return !strings.Contains(own.Text+own.Fix, line) })
-		if own.RetryNow != strings.Contains(own.Fix, " --now") {
-			sh.Errorf("the advice is %s, and RetryNow is %t", own.Fix, own.RetryNow)
-		}
-	}
-	for _, line := range lines {
-		isCase := func(other incidents.Advice) bool { return other.From == advice.From && begins(line, other) }
-		if !slices.ContainsFunc(sh.incident.Advice, isCase) {
-			sh.Errorf("%v advises a command without a case: %s", from, line)
-		}
-	}
-	i := slices.IndexFunc(lines, func(line string) bool { return begins(line, advice) })
-	if i < 0 {
-		sh.Fatalf("%v does not advise %q:\n%s", from, advice.Command, printed)
-	}
-	return lines[i]
-}
-
-func begins(line string, advice incidents.Advice) bool {
-	return strings.HasPrefix(strings.TrimPrefix(line, "bridge "), advice.Command)
-}
-
-// read runs a command that changes nothing.
-func (sh *shell) read(line string, advice incidents.Advice) {
-	sh.Helper()
-	want := strings.ReplaceAll(advice.Shows, "NAME", sh.shop.Name)
-	if printed := sh.paste(line, advice); !strings.Contains(printed, want) {
-		sh.Errorf("%s does not show %q:\n%s", line, want, printed)
-	}
-}
-
-// repair removes a cause outside of Waybill, which must end the problem.
-func (sh *shell) repair() {
-	sh.Helper()
-	sh.shop.Problem()
-	sh.shop.Repair()
-	sh.shop.Work()
-	sh.wantNoProblem("the repair")
-}
-
-// change runs a command that must end the problem.
-func (sh *shell) change(line string, advice incidents.Advice) {
-	sh.Helper()
-	if startsProcess(line) {
-		sh.serve(line, advice.Delivers)
-		return
-	}
-	sh.wantNoHelpFromWork()
-	sh.paste(line, advice)
-	if advice.Then != nil {
-		advice.Then(sh.shop)
-	}
-	sh.shop.Work()
-	if got := sh.shop.Delivered(); got != advice.Delivers {
-		sh.Errorf("%d deliveries have succeeded after %s, want %d", got, line, advice.Delivers)
-	}
-	sh.wantNoProblem(line)
-}
-
-// wantNoHelpFromWork is the control: without the remedy, the problem stays and nothing is delivered.
-func (sh *shell) wantNoHelpFromWork() {
-	sh.Helper()
-	sh.shop.Work()
-	if got := sh.shop.Delivered(); got > 0 {
-		sh.Errorf("%d deliveries succeed without a remedy", got)
-	}
-	if sh.incident.Kind != "" {
-		sh.shop.Problem()
-	}
-}
-
-func (sh *shell) wantNoProblem(after string) {
-	sh.Helper()
-	if left := sh.shop.Remaining(); len(left) > 0 {
-		sh.Errorf("after %s the problems are %+v", after, left)
-	}
-}
-
-var startsProcess = regexp.MustCompile(`^bridge (run|relay|worker)\b`).MatchString
-
-// serve starts a real process. The shop's relay and worker are only rows, so it also starts a real counterpart.
-func (sh *shell) serve(line string, delivers int) {
-	sh.Helper()
-	commands := shellCommands(sh.T, line)
-	switch commands[0][1] {
-	case "relay":
-		commands = append(commands, []string{"bridge", "worker", "--lane", sh.shop.Lane})
-	case "worker":
-		commands = append(commands, []string{"bridge", "relay", "--lane", sh.shop.Lane})
-	}
-	backend := "--backend=redis://" + miniredis.RunT(sh.T).Addr() + "?read_timeout=10s"
-	var running []*started
-	for _, args := range commands {
-		process := sh.start(sh.shop.Registry(), append(args[1:], backend))
-		defer process.stop()
-		running = append(running, process)
-	}
-	poll.Until(sh.T, "the deliveries after "+line, func() bool {
-		if slices.ContainsFunc(running, (*started).ended) {
-			sh.Fatalf("%s has ended: %s", line, &running[0].printed)
-		}
-		return sh.shop.Delivered() == delivers && len(sh.shop.Remaining()) == 0
-	})
-	if status := running[0].stop(); status != 0 {
-		sh.Errorf("%s: exit status %d: %s", line, status, &running[0].printed)
-	}
-}
-
-// paste runs a line as a shell does, and returns what it prints.
-func (sh *shell) paste(line string, advice incidents.Advice) (printed string) {
-	sh.Helper()
-	switch {
-	case strings.HasPrefix(line, "DELETE "):
-		sh.shop.Exec(line)
-		return ""
-	case strings.HasPrefix(line, "psql "):
-		psql := exec.CommandContext(sh.Context(), "sh", "-c", line)
-		psql.Env = append(os.Environ(), "WAYBILL_STORE="+sh.shop.URL)
-		out, err := psql.CombinedOutput()
-		if err != nil {
-			sh.Fatalf("%s: %v: %s", line, err, out)
-		}
-		return string(out)
-	}
-	for _, args := range shellCommands(sh.T, line) {
-		if i := slices.Index(args, advice.Edit[0]); i > 0 {
-			args[i] = strings.ReplaceAll(advice.Edit[1], "RECEIVER", sh.shop.Receiver)
-			args = slices.DeleteFunc(args, func(arg string) bool { return arg == "" })
-		}
-		out, status := sh.bridge(args[1:]...)
-		if status != 0 {
-			sh.Fatalf("%s: exit status %d: %s", line, status, out)
-		}
-		printed += out
-	}
-	return printed
-}
-
-// bridge runs a command of the operator.
-func (sh *shell) bridge(args ...string) (printed string, status int) {
-	sh.Helper()
-	command := sh.start(sh.shop.OperatorRegistry(), args)
-	defer command.stop()
-	poll.Until(sh.T, "the end of "+strings.Join(args, " "), func() bool {
-		if slices.Contains(args, "--wait") {
-			sh.shop.Work()
-		}
-		return command.ended() || (slices.Contains(args, "--watch") && command.printed.String() != "")
-	})
-	status = command.stop()
-	return command.printed.String(), status
-}
-
 // started is a command in the background.
 type started struct {
 	printed output
 	done    chan struct{}
 	stop    func() (status int)
-}
-
-func (s *started) ended() bool {
-	select {
-	case <-s.done:
-		return true
-	default:
-		return false
-	}
 }
 
 func (sh *shell) start(reg *waybill.Registry, args []string) *started {

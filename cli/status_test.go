@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -95,65 +96,73 @@ relay-2   relay   mail          -     -       -   v0.2.0     a41f09  ENDED: no h
 
 func TestReceiversCommand(t *testing.T) {
 	t.Parallel()
-	b := setup(t, `receivers:
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, `receivers:
 - {key: crm.notify, event: order.placed, lane: crm, http: 'http://127.0.0.1:9'}
 - {key: audit, event: '*', lease: 30s, max_attempts: 3, backoff: {base: 1m}, exec: ['true']}
 - {key: once, event: '*', max_attempts: 1, exec: ['true']}
 `)
-	const want = `RECEIVER    EVENT         LANE     LEASE  TIMEOUT  ATTEMPTS
+		const want = `RECEIVER    EVENT         LANE     LEASE  TIMEOUT  ATTEMPTS
 crm.notify  order.placed  crm         5m       5m  20 attempts in 1d15h
 audit       *             default    30s      30s  3 attempts in 3m
 once        *             default     5m       5m  1 attempt
 `
-	b.store, b.backend = "", "" // they are not needed
-	if diff := cmp.Diff(want, b.succeeds("receivers").out); diff != "" {
-		t.Errorf("receivers (-want +got):\n%s", diff)
-	}
+		b.store, b.backend = "", "" // they are not needed
+		if diff := cmp.Diff(want, b.succeeds("receivers").out); diff != "" {
+			t.Errorf("receivers (-want +got):\n%s", diff)
+		}
+	})
 }
 
 // A program that declares its receivers in Go has no file for the command.
 func TestReceiversOfRunningProcesses(t *testing.T) {
 	t.Parallel()
-	b := setup(t, "receivers:\n- {key: crm.notify, event: '*', lane: crm, exec: ['true']}\n- {key: audit, event: '*', exec: ['true']}\n")
-	bare := *b
-	bare.receivers = ""
-	bare.fails(1, []string{"no running relay or worker declares a receiver: start one"}, "receivers")
-	_, stop := b.start("relay", "--lane", "crm")
-	poll.Until(t, "the heartbeat", func() bool { return bare.run("receivers").status == 0 })
-	if diff := cmp.Diff("RECEIVER    LANE\naudit       -\ncrm.notify  crm\n", bare.succeeds("receivers").out); diff != "" {
-		t.Errorf("receivers (-want +got):\n%s", diff)
-	}
-	stops(t, "relay", stop)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "receivers:\n- {key: crm.notify, event: '*', lane: crm, exec: ['true']}\n- {key: audit, event: '*', exec: ['true']}\n")
+		bare := *b
+		bare.receivers = ""
+		bare.fails(1, []string{"no running relay or worker declares a receiver: start one"}, "receivers")
+		_, stop := b.start("relay", "--lane", "crm")
+		poll.Until(t, "the heartbeat", func() bool { return bare.run("receivers").status == 0 })
+		if diff := cmp.Diff("RECEIVER    LANE\naudit       -\ncrm.notify  crm\n", bare.succeeds("receivers").out); diff != "" {
+			t.Errorf("receivers (-want +got):\n%s", diff)
+		}
+		stops(t, "relay", stop)
+	})
 }
 
 func TestStatusCheck(t *testing.T) {
 	t.Parallel()
-	b := setup(t, "receivers:\n- {key: wrong, event: '*', max_attempts: 1, exec: ['false']}\n")
-	b.backend = "local:"
-	if got := b.succeeds("status", "--check").out; !strings.HasPrefix(got, "OK  ") {
-		t.Errorf("status of a new database:\n%s", got)
-	}
-	b.fire(1)
-	b.succeeds("relay", "--once")
-	if got := b.run("status", "--check"); got.status != 3 || !strings.HasPrefix(got.out, "1 PROBLEM  ") || got.err != "" {
-		t.Errorf("exit status %d, error %q, output:\n%s", got.status, got.err, got.out)
-	}
-	if got := b.run("status", "--check", "--json"); got.status != 3 || !strings.Contains(got.out, `"ok": false`) {
-		t.Errorf("exit status %d, output:\n%s", got.status, got.out)
-	}
-	b.succeeds("status")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "receivers:\n- {key: wrong, event: '*', max_attempts: 1, exec: ['false']}\n")
+		b.backend = "local:"
+		if got := b.succeeds("status", "--check").out; !strings.HasPrefix(got, "OK  ") {
+			t.Errorf("status of a new database:\n%s", got)
+		}
+		b.fire(1)
+		b.succeeds("relay", "--once")
+		if got := b.run("status", "--check"); got.status != 3 || !strings.HasPrefix(got.out, "1 PROBLEM  ") || got.err != "" {
+			t.Errorf("exit status %d, error %q, output:\n%s", got.status, got.err, got.out)
+		}
+		if got := b.run("status", "--check", "--json"); got.status != 3 || !strings.Contains(got.out, `"ok": false`) {
+			t.Errorf("exit status %d, output:\n%s", got.status, got.out)
+		}
+		b.succeeds("status")
+	})
 }
 
 // In an outage of the queue, the status must still show everything else.
 func TestStatusWithoutQueue(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	for _, queue := range []string{"redis://" + closedPort(t), "river+postgres://ann:secret@" + closedPort(t) + "/app"} {
-		b.backend = queue
-		if got := b.succeeds("status").out; !strings.Contains(got, "no answer from the queue of default: ") || strings.Contains(got, "secret") {
-			t.Errorf("status with %s:\n%s", queue, got)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		for _, queue := range []string{"redis://" + closedPort(t), "river+postgres://ann:secret@" + closedPort(t) + "/app"} {
+			b.backend = queue
+			if got := b.succeeds("status").out; !strings.Contains(got, "no answer from the queue of default: ") || strings.Contains(got, "secret") {
+				t.Errorf("status with %s:\n%s", queue, got)
+			}
 		}
-	}
+	})
 }
 
 func TestStatusWatch(t *testing.T) {
@@ -174,12 +183,14 @@ func TestStatusWatch(t *testing.T) {
 
 func TestLimitWarnsOfAnOrderThatRelaysLack(t *testing.T) {
 	t.Parallel()
-	b := setup(t, orderedReceiver)
-	st := b.openSQLite(waybill.NewRegistry())
-	st.SetClockOffset(-3 * time.Second)
-	relay := store.Process{ID: "relay", Kind: "relay", Lanes: []string{"default"}, Queue: &store.QueueState{Flow: true, Receivers: []string{"crm"}}}
-	if err := st.Heartbeat(t.Context(), relay); err != nil {
-		t.Fatal(err)
-	}
-	b.says(b.succeeds("limit").out, "warning: this program declares order for crm, and no running relay applies that")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, orderedReceiver)
+		st := b.openSQLite(waybill.NewRegistry())
+		st.SetClockOffset(-3 * time.Second)
+		relay := store.Process{ID: "relay", Kind: "relay", Lanes: []string{"default"}, Queue: &store.QueueState{Flow: true, Receivers: []string{"crm"}}}
+		if err := st.Heartbeat(t.Context(), relay); err != nil {
+			t.Fatal(err)
+		}
+		b.says(b.succeeds("limit").out, "warning: this program declares order for crm, and no running relay applies that")
+	})
 }

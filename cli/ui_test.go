@@ -1,62 +1,11 @@
 package cli
 
 import (
-	"net/http"
 	"net/http/httptest"
-	"os"
-	"regexp"
-	"strings"
 	"testing"
 
-	"golang.org/x/crypto/bcrypt"
-
-	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/web"
 )
-
-// replace gives a path a new file, as editors and Kubernetes do.
-func replace(t *testing.T, path string, text []byte) {
-	t.Helper()
-	if err := os.WriteFile(path+".new", text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func TestDashboardUsesTheCurrentUsers(t *testing.T) {
-	t.Parallel()
-	b := setup(t, oneReceiver)
-	hash, _ := bcrypt.GenerateFromPassword([]byte("sesame"), bcrypt.MinCost)
-	users := b.file("users", "ann:read:"+string(hash))
-	stderr, _ := b.start("ui", "--listen", "127.0.0.1:0", "--users", users)
-	address := regexp.MustCompile(`http://\S+`)
-	poll.Until(t, "the address", func() bool { return address.MatchString(stderr.String()) })
-	onlyAdmits := func(want string) {
-		t.Helper()
-		for _, name := range []string{"ann", "bob"} {
-			request, _ := http.NewRequest("GET", address.FindString(stderr.String())+"/api/deliveries", nil)
-			request.SetBasicAuth(name, "sesame")
-			response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
-			if err != nil {
-				t.Fatal(err)
-			}
-			response.Body.Close()
-			if (response.StatusCode == http.StatusOK) != (name == want) {
-				t.Errorf("%s gets %s, while the user is %s", name, response.Status, want)
-			}
-		}
-	}
-	onlyAdmits("ann")
-	replace(t, users, []byte("bob:read:"+string(hash)))
-	onlyAdmits("bob")
-	replace(t, users, []byte("ann:read"))
-	onlyAdmits("bob")
-	if n := strings.Count(stderr.String(), "line 1"); n != 1 {
-		t.Errorf("%d warnings of the wrong file, want 1: %s", n, stderr)
-	}
-}
 
 // Without a file of users, the dashboard must not listen where other machines reach it.
 func TestDashboardWithoutUsersStaysLocal(t *testing.T) {

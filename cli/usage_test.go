@@ -2,11 +2,8 @@ package cli
 
 import (
 	"encoding/json"
-	"net/url"
 	"os"
-	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 
@@ -14,168 +11,115 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/buildinfo"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 func TestWrongUsage(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	bare := *b
-	bare.store, bare.backend, bare.receivers = "", "", ""
-	for _, test := range []struct {
-		bundle *testBundle
-		args   string
-		want   string
-	}{
-		{b, "deliver", `unknown command "deliver" for "bridge"`},
-		{b, "stauts", `unknown command "stauts" for "bridge" (did you mean status?): see`},
-		{b, "relay --fast", "unknown flag: --fast: see 'bridge relay --help'"},
-		{b, "status now", `unknown command "now" for "bridge status"`},
-		{b, "relay --once --limit many", `invalid argument "many" for "--limit"`},
-		{b, "relay --poll 5", `invalid argument "5" for "--poll"`},
-		{&bare, "status", "there is no store: set --store or WAYBILL_STORE to postgres://"},
-		{&bare, "migrate", "there is no store"},
-		{&bare, "relay", "no receivers are declared: set --receivers or WAYBILL_RECEIVERS"},
-		{&bare, "run", "no receivers are declared"},
-		{&bare, "fire a --payload 1", "no receivers are declared"},
-		{b, "relay --limit 5", "--limit needs --once"},
-		{b, "relay --once --passes 5", "exclude each other"},
-		{b, "relay --all-lanes --lane mail", "exclude each other"},
-		{b, "relay --no-window --max-wait 1s", "exclude each other"},
-		{b, "relay --once --limit 0", "must be 1 or more"},
-		{b, "relay --batch-size 0", "must be 1 or more"},
-		{b, "relay --poll 0s", "must be above 0"},
-		{b, "relay --lane mail,mail", "--lane mail is given twice"},
-		{b, "relay --slots 0", "--slots 0: use 1 or more"},
-		{b, "worker --drain 0s", "--drain 0s: use a time above 0"},
-		{b, "worker --backend local:", "--backend is local:, a queue inside one process: use 'bridge run'"},
-		{b, "worker --pprof", "--pprof needs --admin"},
-		{b, "run --admin 9090", `--admin "9090": use host:port`},
-		{b, "health", "the address is missing"},
-		{b, "status --log-level loud", "--log-level loud: use debug, info, warn or error"},
-		{b, "status --log-format xml", "--log-format xml: use text, json or auto"},
-		{b, "fire", "give NAME and --payload, or --file"},
-		{b, "fire a", "give NAME and --payload, or --file"},
-		{b, "fire a --file x", "--file excludes NAME and --payload"},
-		{b, "fire a --payload 1 --occurred-at noon", `"noon" for "--occurred-at" flag: write the time like`},
-		{b, "pause --reason x", "name a lane, or a receiver with --receiver"},
-		{b, "pause mail --reason x --for 0s", "--for 0s: use a time above 0"},
-		{b, "demo --store sqlite:x", "--store must be a postgres:// URL"},
-	} {
-		t.Run(test.args, func(t *testing.T) {
-			t.Parallel()
-			own := *test.bundle
-			own.t = t
-			own.fails(2, []string{test.want, "--help'"}, strings.Fields(test.args)...)
-		})
-	}
-}
-
-func TestFailures(t *testing.T) {
-	t.Parallel()
-	b := setup(t, oneReceiver)
-	closedAt := closedPort(t)
-	postgres := services.Postgres(t)
-	with := func(change func(u *url.URL)) string {
-		u, err := url.Parse(postgres)
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		bare := *b
+		bare.store, bare.backend, bare.receivers = "", "", ""
+		for _, test := range []struct {
+			bundle *testBundle
+			args   string
+			want   string
+		}{
+			{b, "deliver", `unknown command "deliver" for "bridge"`},
+			{b, "stauts", `unknown command "stauts" for "bridge" (did you mean status?): see`},
+			{b, "relay --fast", "unknown flag: --fast: see 'bridge relay --help'"},
+			{b, "status now", `unknown command "now" for "bridge status"`},
+			{b, "relay --once --limit many", `invalid argument "many" for "--limit"`},
+			{b, "relay --poll 5", `invalid argument "5" for "--poll"`},
+			{&bare, "status", "there is no store: set --store or WAYBILL_STORE to postgres://"},
+			{&bare, "migrate", "there is no store"},
+			{&bare, "relay", "no receivers are declared: set --receivers or WAYBILL_RECEIVERS"},
+			{&bare, "run", "no receivers are declared"},
+			{&bare, "fire a --payload 1", "no receivers are declared"},
+			{b, "relay --limit 5", "--limit needs --once"},
+			{b, "relay --once --passes 5", "exclude each other"},
+			{b, "relay --all-lanes --lane mail", "exclude each other"},
+			{b, "relay --no-window --max-wait 1s", "exclude each other"},
+			{b, "relay --once --limit 0", "must be 1 or more"},
+			{b, "relay --batch-size 0", "must be 1 or more"},
+			{b, "relay --poll 0s", "must be above 0"},
+			{b, "relay --lane mail,mail", "--lane mail is given twice"},
+			{b, "relay --slots 0", "--slots 0: use 1 or more"},
+			{b, "worker --drain 0s", "--drain 0s: use a time above 0"},
+			{b, "worker --backend local:", "--backend is local:, a queue inside one process: use 'bridge run'"},
+			{b, "worker --pprof", "--pprof needs --admin"},
+			{b, "run --admin 9090", `--admin "9090": use host:port`},
+			{b, "health", "the address is missing"},
+			{b, "status --log-level loud", "--log-level loud: use debug, info, warn or error"},
+			{b, "status --log-format xml", "--log-format xml: use text, json or auto"},
+			{b, "fire", "give NAME and --payload, or --file"},
+			{b, "fire a", "give NAME and --payload, or --file"},
+			{b, "fire a --file x", "--file excludes NAME and --payload"},
+			{b, "fire a --payload 1 --occurred-at noon", `"noon" for "--occurred-at" flag: write the time like`},
+			{b, "pause --reason x", "name a lane, or a receiver with --receiver"},
+			{b, "pause mail --reason x --for 0s", "--for 0s: use a time above 0"},
+			{b, "demo --store sqlite:x", "--store must be a postgres:// URL"},
+		} {
+			test.bundle.fails(2, []string{test.want, "--help'"}, strings.Fields(test.args)...)
 		}
-		change(u)
-		return u.String()
-	}
-	wrongPassword := with(func(u *url.URL) { u.User = url.UserPassword("waybill", "wrong-secret") })
-	noDatabase := with(func(u *url.URL) { u.Path = "/no_such_database" })
-	broken := b.file("broken.yaml", "receivers:\n- {key: a, event: '*', leese: 60s, http: 'http://ann:secret@127.0.0.1:9'}\n")
-	for _, test := range []struct {
-		name string
-		args []string
-		want []string
-	}{
-		{"unknown store", []string{"status", "--store", "mysql://ann:secret@db/app"}, []string{"--store: unknown scheme mysql: use postgres://"}},
-		{"unencoded password", []string{"status", "--store", "postgres://ann:se/cret@db/app"}, []string{"--store: the URL cannot be parsed", "percent-encode"}},
-		{"PostgreSQL is down", []string{"relay", "--store", "postgres://ann:secret@" + closedAt + "/app"}, []string{"connect to PostgreSQL at " + closedAt + ": connection refused: start PostgreSQL"}},
-		{"wrong password", []string{"status", "--store", wrongPassword}, []string{"password authentication failed", "correct the user and password"}},
-		{"missing database", []string{"migrate", "--store", noDatabase}, []string{"no_such_database", "create the database with createdb"}},
-		{"missing schema", []string{"status", "--store", postgres}, []string{"run `bridge migrate`"}},
-		{"missing file", []string{"run", "--store", "sqlite:" + filepath.Join(b.folder, "none.db")}, []string{"none.db: run `bridge migrate`"}},
-		{"missing folder", []string{"migrate", "--store", "sqlite:" + filepath.Join(b.folder, "none", "w.db")}, []string{"there is no folder", "create it"}},
-		{"unknown queue", []string{"relay", "--lane", "mail", "--backend", "kafka://ann:secret@mq"}, []string{"--backend: unknown scheme kafka: use redis://"}},
-		{"Redis is down", []string{"relay", "--lane", "mail", "--backend", "redis://ann:secret@" + closedAt}, []string{"queue of lane mail", closedAt, "connection refused"}},
-		{"RabbitMQ is down", []string{"worker", "--backend", "amqp://ann:secret@" + closedAt}, []string{closedAt, "connection refused"}},
-		{"River is down", []string{"worker", "--backend", "river+postgres://ann:secret@" + closedAt + "/app"}, []string{closedAt, "connection refused"}},
-		{"River with SQLite", []string{"worker", "--backend", "river:"}, []string{"river: needs a store in PostgreSQL"}},
-		{"unknown lane", []string{"relay", "--lane", "nowhere"}, []string{`there is no lane "nowhere": use one of default, mail`}},
-		{"unknown lane to pause", []string{"pause", "nowhere", "--reason", "x"}, []string{`there is no lane "nowhere"`}},
-		{"pause without a reason", []string{"pause", "mail"}, []string{"the reason is missing"}},
-		{"missing receivers", []string{"run", "--receivers", filepath.Join(b.folder, "none.yaml")}, []string{"read receivers: ", "none.yaml"}},
-		{"mistake in the receivers", []string{"run", "--receivers", broken}, []string{broken + `:2: receiver "a": leese: unknown field: did you mean lease?`}},
-		{"missing file of events", []string{"fire", "--file", filepath.Join(b.folder, "none.jsonl")}, []string{"none.jsonl", "correct the path"}},
-		{"payload is not JSON", []string{"fire", "order.placed", "--payload", "{id:1}"}, []string{"the payload is not JSON"}},
-		{"event name is a wildcard", []string{"fire", "*", "--payload", "{}"}, []string{"means every event"}},
-		{"process does not answer", []string{"health", "--admin", closedAt}, []string{"connection refused"}},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			own := *b
-			own.t = t
-			if slices.Contains(test.args, "--receivers") { // the flag can be repeated, so both files would be read
-				own.receivers = ""
-			}
-			own.fails(1, test.want, test.args...)
-		})
-	}
+	})
 }
 
 func TestErrorsNameTheLine(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	path := b.file("wrong.yaml", "receivers:\n- key: a\n  lease: 60\n  http: 'http://127.0.0.1:9'\n")
-	b.receivers = path
-	got := b.run("status")
-	lines := strings.Split(strings.TrimSpace(got.err), "\n")
-	if got.status != 1 || len(lines) != 2 || !strings.HasPrefix(lines[0], "bridge: "+path+":2: ") || !strings.HasPrefix(lines[1], "bridge: "+path+":3: ") {
-		t.Errorf("exit status %d, error:\n%s", got.status, got.err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		path := b.file("wrong.yaml", "receivers:\n- key: a\n  lease: 60\n  http: 'http://127.0.0.1:9'\n")
+		b.receivers = path
+		got := b.run("status")
+		lines := strings.Split(strings.TrimSpace(got.err), "\n")
+		if got.status != 1 || len(lines) != 2 || !strings.HasPrefix(lines[0], "bridge: "+path+":2: ") || !strings.HasPrefix(lines[1], "bridge: "+path+":3: ") {
+			t.Errorf("exit status %d, error:\n%s", got.status, got.err)
+		}
+	})
 }
 
 // This test is not parallel, because all tests share the environment.
 func TestFlagsWinOverEnvironment(t *testing.T) {
-	b := setup(t, oneReceiver)
-	store, receivers := b.store, b.receivers
-	b.store, b.receivers, b.backend = "", "", ""
-	t.Setenv("WAYBILL_RECEIVERS", receivers)
-	t.Setenv("DATABASE_URL", store)
-	if got := b.succeeds("lanes").out; !strings.Contains(got, "mail") {
-		t.Errorf("lanes with DATABASE_URL and WAYBILL_RECEIVERS = %s", got)
-	}
-	t.Setenv("WAYBILL_STORE", "mysql://ann:secret@db/app")
-	b.fails(1, []string{"WAYBILL_STORE: unknown scheme mysql"}, "status")
-	b.succeeds("status", "--store", store)
-	os.Unsetenv("WAYBILL_STORE")
-	t.Setenv("WAYBILL_BATCH_SIZE", "sevensecret")
-	b.fails(2, []string{"the value of WAYBILL_BATCH_SIZE is not valid for --batch-size"}, "relay")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		store, receivers := b.store, b.receivers
+		b.store, b.receivers, b.backend = "", "", ""
+		t.Setenv("WAYBILL_RECEIVERS", receivers)
+		t.Setenv("DATABASE_URL", store)
+		if got := b.succeeds("lanes").out; !strings.Contains(got, "mail") {
+			t.Errorf("lanes with DATABASE_URL and WAYBILL_RECEIVERS = %s", got)
+		}
+		t.Setenv("WAYBILL_STORE", "mysql://ann:secret@db/app")
+		b.fails(1, []string{"WAYBILL_STORE: unknown scheme mysql"}, "status")
+		b.succeeds("status", "--store", store)
+		os.Unsetenv("WAYBILL_STORE")
+		t.Setenv("WAYBILL_BATCH_SIZE", "sevensecret")
+		b.fails(2, []string{"the value of WAYBILL_BATCH_SIZE is not valid for --batch-size"}, "relay")
+	})
 }
 
 // Every command has a description, and an example with the name of the program.
 func TestHelp(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	root := newApp("shop", b.registry()).root
-	for _, cmd := range append(root.Commands(), root) {
-		if cmd.Short == "" || !strings.Contains(cmd.Example, "shop") || strings.Contains(cmd.Example, "bridge") {
-			t.Errorf("%s: short description %q, example %q", cmd.CommandPath(), cmd.Short, cmd.Example)
-		}
-		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-			if flag.Usage == "" {
-				t.Errorf("%s --%s has no description", cmd.CommandPath(), flag.Name)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		root := newApp("shop", b.registry()).root
+		for _, cmd := range append(root.Commands(), root) {
+			if cmd.Short == "" || !strings.Contains(cmd.Example, "shop") || strings.Contains(cmd.Example, "bridge") {
+				t.Errorf("%s: short description %q, example %q", cmd.CommandPath(), cmd.Short, cmd.Example)
 			}
-		})
-	}
-	worker := newWorker("worker", b.registry()).root
-	if !strings.HasPrefix(worker.Example, "  worker\n  worker --slots") {
-		t.Errorf("example of the program worker: %s", worker.Example)
-	}
+			cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+				if flag.Usage == "" {
+					t.Errorf("%s --%s has no description", cmd.CommandPath(), flag.Name)
+				}
+			})
+		}
+		worker := newWorker("worker", b.registry()).root
+		if !strings.HasPrefix(worker.Example, "  worker\n  worker --slots") {
+			t.Errorf("example of the program worker: %s", worker.Example)
+		}
+	})
 }
 
 func TestVersionOfTheLibrary(t *testing.T) {
@@ -195,14 +139,16 @@ func TestVersionOfTheLibrary(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	t.Parallel()
-	b := setup(t, oneReceiver)
-	if got := b.succeeds("version").out; !strings.HasPrefix(got, "version ") ||
-		!strings.Contains(got, runtime.GOOS) || strings.Count(got, "v"+buildinfo.Release) != 1 {
-		t.Errorf("bridge version prints %q", got)
-	}
-	var info buildinfo.Info
-	b.program = func(reg *waybill.Registry) *app { return newWorker("worker", reg) }
-	if err := json.Unmarshal([]byte(b.succeeds("version", "--json").out), &info); err != nil || info != buildinfo.Read() {
-		t.Errorf("worker version prints %+v, %v", info, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		if got := b.succeeds("version").out; !strings.HasPrefix(got, "version ") ||
+			!strings.Contains(got, runtime.GOOS) || strings.Count(got, "v"+buildinfo.Release) != 1 {
+			t.Errorf("bridge version prints %q", got)
+		}
+		var info buildinfo.Info
+		b.program = func(reg *waybill.Registry) *app { return newWorker("worker", reg) }
+		if err := json.Unmarshal([]byte(b.succeeds("version", "--json").out), &info); err != nil || info != buildinfo.Read() {
+			t.Errorf("worker version prints %+v, %v", info, err)
+		}
+	})
 }

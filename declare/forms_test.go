@@ -2,8 +2,6 @@ package declare_test
 
 import (
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -40,29 +38,6 @@ lanes:
 		if reg.Receiver("crm").Lease != time.Minute || !reg.Lanes()["default"].InRelay {
 			t.Errorf("crm is %+v, and the lanes are %v", reg.Receiver("crm"), reg.Lanes())
 		}
-	}
-}
-
-func TestLineBreakAfterSecret(t *testing.T) {
-	t.Setenv("WAYBILL_DECLARE_TOKEN", "t0ps3cret\r\n")
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/t0ps3cret/x" || r.Header.Get("Token") != "t0ps3cret" {
-			t.Errorf("the request has %q and %q", r.URL, r.Header)
-		}
-	}))
-	defer server.Close()
-	reg, err := load(t, `receivers:
-- key: a
-  event: x
-  http:
-    url: >
-      `+server.URL+`/${WAYBILL_DECLARE_TOKEN}/x
-    headers: {Token: '${WAYBILL_DECLARE_TOKEN}'}`)
-	if err == nil {
-		err = run(t, reg, "a")
-	}
-	if err != nil {
-		t.Fatal(err)
 	}
 }
 

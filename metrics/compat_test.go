@@ -9,48 +9,51 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/compat"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 func TestCompatibleMetrics(t *testing.T) {
 	t.Parallel()
-	reg := waybill.NewRegistry()
-	reg.Add(waybill.Receiver{Key: "crm", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	st, err := sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "waybill.db"), reg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer st.Close()
-	c := New(Config{Store: st, Backlog: true})
-	c.WorkerHooks()
-	c.backlog.update()
-	registry := prometheus.NewRegistry()
-	for _, vector := range c.vectors {
-		addEmptySeries(t, vector)
-		registry.MustRegister(vector)
-	}
-	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var facts []string
-	for _, family := range families {
-		for _, series := range family.Metric {
-			var labels []string
-			for _, label := range series.Label {
-				name := label.GetName()
-				if labels = append(labels, name); name != "lane" && name != "receiver" && label.GetValue() != "" {
-					facts = append(facts, fmt.Sprintf("%s %s=%s", family.GetName(), name, label.GetValue()))
+	bubble.Test(t, func(t *testing.T) {
+		reg := waybill.NewRegistry()
+		reg.Add(waybill.Receiver{Key: "crm", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		st, err := sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "waybill.db"), reg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer st.Close()
+		c := New(Config{Store: st, Backlog: true})
+		c.WorkerHooks()
+		c.backlog.update()
+		registry := prometheus.NewRegistry()
+		for _, vector := range c.vectors {
+			addEmptySeries(t, vector)
+			registry.MustRegister(vector)
+		}
+		families, err := registry.Gather()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var facts []string
+		for _, family := range families {
+			for _, series := range family.Metric {
+				var labels []string
+				for _, label := range series.Label {
+					name := label.GetName()
+					if labels = append(labels, name); name != "lane" && name != "receiver" && label.GetValue() != "" {
+						facts = append(facts, fmt.Sprintf("%s %s=%s", family.GetName(), name, label.GetValue()))
+					}
+				}
+				facts = append(facts, fmt.Sprintf("%s %s %s", family.GetName(), family.GetType(), labels))
+				for _, bucket := range series.GetHistogram().GetBucket() {
+					facts = append(facts, fmt.Sprintf("%s le=%g", family.GetName(), bucket.GetUpperBound()))
 				}
 			}
-			facts = append(facts, fmt.Sprintf("%s %s %s", family.GetName(), family.GetType(), labels))
-			for _, bucket := range series.GetHistogram().GetBucket() {
-				facts = append(facts, fmt.Sprintf("%s le=%g", family.GetName(), bucket.GetUpperBound()))
-			}
 		}
-	}
-	compat.Check(t, "metrics", facts)
+		compat.Check(t, "metrics", facts)
+	})
 }
 
 // addEmptySeries makes a metric visible. A vector accepts only the right number of labels.

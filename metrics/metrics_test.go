@@ -16,6 +16,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/metrics"
 	"github.com/waybill-go/waybill/store"
@@ -78,16 +79,17 @@ func check(t *testing.T, c *metrics.Collector, want string, names ...string) {
 
 func TestRelayHooks(t *testing.T) {
 	t.Parallel()
-	c := metrics.New(metrics.Config{Store: setup(t)})
-	hooks := c.RelayHooks("mail", "default")
-	hooks.Polled("mail", 7, time.Millisecond, nil)
-	hooks.Polled("mail", 0, time.Millisecond, errors.New("no answer"))
-	hooks.Enqueued("mail", 5, errors.New("full"))
-	hooks.Released("mail", 2)
-	hooks.Failed("mail", store.Claimed{})
-	hooks.Windowed("mail", store.QueueState{Size: 100, Waiting: 40, Drain: 12.5, Stalled: true, Fallback: "no answer"})
-	hooks.Listening("mail", store.ErrNoNotifications)
-	check(t, c, `
+	bubble.Test(t, func(t *testing.T) {
+		c := metrics.New(metrics.Config{Store: setup(t)})
+		hooks := c.RelayHooks("mail", "default")
+		hooks.Polled("mail", 7, time.Millisecond, nil)
+		hooks.Polled("mail", 0, time.Millisecond, errors.New("no answer"))
+		hooks.Enqueued("mail", 5, errors.New("full"))
+		hooks.Released("mail", 2)
+		hooks.Failed("mail", store.Claimed{})
+		hooks.Windowed("mail", store.QueueState{Size: 100, Waiting: 40, Drain: 12.5, Stalled: true, Fallback: "no answer"})
+		hooks.Listening("mail", store.ErrNoNotifications)
+		check(t, c, `
 # HELP waybill_claimed_total Deliveries that the relay claimed.
 # TYPE waybill_claimed_total counter
 waybill_claimed_total{lane="default"} 0
@@ -110,29 +112,31 @@ waybill_relay_notified{lane="mail"} 0
 # TYPE waybill_relay_fallback gauge
 waybill_relay_fallback{lane="mail"} 1
 `, "waybill_claimed_total", "waybill_poll_errors_total", "waybill_enqueued_total", "waybill_window_drain_per_second", "waybill_relay_notified", "waybill_relay_fallback")
-	hooks.Windowed("mail", store.QueueState{Size: 100})
-	if n := testutil.CollectAndCount(c, "waybill_window_drain_per_second"); n != 0 {
-		t.Errorf("an unknown drain rate has %d samples, want 0", n)
-	}
+		hooks.Windowed("mail", store.QueueState{Size: 100})
+		if n := testutil.CollectAndCount(c, "waybill_window_drain_per_second"); n != 0 {
+			t.Errorf("an unknown drain rate has %d samples, want 0", n)
+		}
+	})
 }
 
 func TestWorkerHooks(t *testing.T) {
 	t.Parallel()
-	c := metrics.New(metrics.Config{Store: setup(t)})
-	hooks := c.WorkerHooks()
-	mail := &waybill.Delivery{Receiver: "mail.receipt", DueAt: now, ClaimedAt: now.Add(2 * time.Second)}
-	removed := &waybill.Delivery{Receiver: "removed"}
-	hooks.Taken(mail, 2*time.Second)
-	hooks.Refused(waybill.Taken{Refusal: waybill.RefusedReclaimed}, 3*time.Second)
-	hooks.Ran(mail, time.Second, nil)
-	hooks.Ran(mail, time.Second, errors.New("busy"))
-	hooks.Extended(mail, errors.New("no answer"))
-	hooks.Acked(mail, store.Ack{Status: waybill.Succeeded})
-	hooks.Acked(mail, store.Ack{Status: waybill.Pending})
-	hooks.Acked(mail, store.Ack{Status: waybill.Pending, Deferred: true})
-	hooks.Acked(removed, store.Ack{Status: waybill.Failed})
-	hooks.Lost(mail)
-	check(t, c, `
+	bubble.Test(t, func(t *testing.T) {
+		c := metrics.New(metrics.Config{Store: setup(t)})
+		hooks := c.WorkerHooks()
+		mail := &waybill.Delivery{Receiver: "mail.receipt", DueAt: now, ClaimedAt: now.Add(2 * time.Second)}
+		removed := &waybill.Delivery{Receiver: "removed"}
+		hooks.Taken(mail, 2*time.Second)
+		hooks.Refused(waybill.Taken{Refusal: waybill.RefusedReclaimed}, 3*time.Second)
+		hooks.Ran(mail, time.Second, nil)
+		hooks.Ran(mail, time.Second, errors.New("busy"))
+		hooks.Extended(mail, errors.New("no answer"))
+		hooks.Acked(mail, store.Ack{Status: waybill.Succeeded})
+		hooks.Acked(mail, store.Ack{Status: waybill.Pending})
+		hooks.Acked(mail, store.Ack{Status: waybill.Pending, Deferred: true})
+		hooks.Acked(removed, store.Ack{Status: waybill.Failed})
+		hooks.Lost(mail)
+		check(t, c, `
 # HELP waybill_attempts_total Recorded outcomes: succeeded, failed, retried, deferred or cancelled.
 # TYPE waybill_attempts_total counter
 waybill_attempts_total{lane="",outcome="failed",receiver="undeclared"} 1
@@ -148,30 +152,32 @@ waybill_attempts_total{lane="mail",outcome="succeeded",receiver="mail.receipt"} 
 # TYPE waybill_refused_seconds_total counter
 waybill_refused_seconds_total{reason="reclaimed"} 3
 `, "waybill_attempts_total", "waybill_refused_seconds_total")
-	if n := testutil.CollectAndCount(c, "waybill_delivery_seconds"); n != 1 {
-		t.Errorf("the successful run has %d series of delivery_seconds, want 1", n)
-	}
+		if n := testutil.CollectAndCount(c, "waybill_delivery_seconds"); n != 1 {
+			t.Errorf("the successful run has %d series of delivery_seconds, want 1", n)
+		}
+	})
 }
 
 func TestBacklog(t *testing.T) {
 	t.Parallel()
-	st := setup(t)
-	st.counts = []store.Count{
-		{Receiver: "mail.receipt", Status: waybill.Pending, Rows: 10, Later: 3, Retrying: 2, OwedSince: now.Add(-time.Minute)},
-		{Receiver: "mail.receipt", Status: waybill.Failed, Rows: 2, Newest: now.Add(-time.Hour)},
-		{Receiver: "removed.one", Status: waybill.Pending, Rows: 1, OwedSince: now.Add(-time.Second)},
-		{Receiver: "removed.two", Status: waybill.Pending, Rows: 4, OwedSince: now.Add(-2 * time.Second)},
-	}
-	st.pauses = []store.Pause{{Lane: "default", Receiver: "audit"}, {Lane: "default"}}
-	ready, wait := 6, 5*time.Second
-	queue := testQueue{depth: func(queue string) (backend.Depth, error) {
-		if queue == "shop-mail" {
-			return backend.Depth{Ready: &ready, Oldest: &wait}, nil
+	bubble.Test(t, func(t *testing.T) {
+		st := setup(t)
+		st.counts = []store.Count{
+			{Receiver: "mail.receipt", Status: waybill.Pending, Rows: 10, Later: 3, Retrying: 2, OwedSince: now.Add(-time.Minute)},
+			{Receiver: "mail.receipt", Status: waybill.Failed, Rows: 2, Newest: now.Add(-time.Hour)},
+			{Receiver: "removed.one", Status: waybill.Pending, Rows: 1, OwedSince: now.Add(-time.Second)},
+			{Receiver: "removed.two", Status: waybill.Pending, Rows: 4, OwedSince: now.Add(-2 * time.Second)},
 		}
-		return backend.Depth{}, errors.New("no answer")
-	}}
-	c := metrics.New(metrics.Config{Store: st, Backlog: true, Queue: queue, Logger: slog.New(slog.DiscardHandler)})
-	check(t, c, `
+		st.pauses = []store.Pause{{Lane: "default", Receiver: "audit"}, {Lane: "default"}}
+		ready, wait := 6, 5*time.Second
+		queue := testQueue{depth: func(queue string) (backend.Depth, error) {
+			if queue == "shop-mail" {
+				return backend.Depth{Ready: &ready, Oldest: &wait}, nil
+			}
+			return backend.Depth{}, errors.New("no answer")
+		}}
+		c := metrics.New(metrics.Config{Store: st, Backlog: true, Queue: queue, Logger: slog.New(slog.DiscardHandler)})
+		check(t, c, `
 # HELP waybill_database_up 1 while this process can read the database.
 # TYPE waybill_database_up gauge
 waybill_database_up 1
@@ -216,27 +222,30 @@ waybill_ready{lane="",receiver="undeclared"} 0
 waybill_ready{lane="default",receiver="audit"} 0
 waybill_ready{lane="mail",receiver="mail.receipt"} 7
 `, "waybill_database_up", "waybill_deliveries", "waybill_oldest_seconds", "waybill_paused", "waybill_problems", "waybill_queue_messages",
-		"waybill_queue_oldest_seconds", "waybill_ready")
-	if st.reads != 1 {
-		t.Errorf("two scrapes read the store %d times, want 1", st.reads)
-	}
+			"waybill_queue_oldest_seconds", "waybill_ready")
+		if st.reads != 1 {
+			t.Errorf("two scrapes read the store %d times, want 1", st.reads)
+		}
+	})
 }
 
 // Workers also report the backlog while no relay runs, because nothing else would report that.
 func TestWorkersReplaceTheRelay(t *testing.T) {
 	t.Parallel()
-	for _, running := range []bool{false, true} {
-		st := setup(t)
-		if running {
-			if err := st.Heartbeat(t.Context(), store.Process{ID: "relay", Kind: "relay", StartedAt: now}); err != nil {
-				t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		for _, running := range []bool{false, true} {
+			st := setup(t)
+			if running {
+				if err := st.Heartbeat(t.Context(), store.Process{ID: "relay", Kind: "relay", StartedAt: now}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c := metrics.New(metrics.Config{Store: st})
+			if reports := testutil.CollectAndCount(c, "waybill_ready") > 0; reports == running {
+				t.Errorf("a relay runs: %t; the worker reports the backlog: %t", running, reports)
 			}
 		}
-		c := metrics.New(metrics.Config{Store: st})
-		if reports := testutil.CollectAndCount(c, "waybill_ready") > 0; reports == running {
-			t.Errorf("a relay runs: %t; the worker reports the backlog: %t", running, reports)
-		}
-	}
+	})
 }
 
 func TestGaugesStayWhileAReadIsSlowOrFails(t *testing.T) {
@@ -283,26 +292,30 @@ waybill_ready{lane="mail",receiver="mail.receipt"} 0
 
 func TestFailedFirstReadHasNoSamples(t *testing.T) {
 	t.Parallel()
-	st := setup(t)
-	st.err = errors.New("no answer")
-	c := metrics.New(metrics.Config{Store: st, Backlog: true, Logger: slog.New(slog.DiscardHandler)})
-	if n := testutil.CollectAndCount(c, "waybill_deliveries"); n != 0 {
-		t.Errorf("%d samples after a failed read, want 0", n)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		st := setup(t)
+		st.err = errors.New("no answer")
+		c := metrics.New(metrics.Config{Store: st, Backlog: true, Logger: slog.New(slog.DiscardHandler)})
+		if n := testutil.CollectAndCount(c, "waybill_deliveries"); n != 0 {
+			t.Errorf("%d samples after a failed read, want 0", n)
+		}
+	})
 }
 
 func TestNamesFollowConventions(t *testing.T) {
 	t.Parallel()
-	c := metrics.New(metrics.Config{Store: setup(t), Backlog: true})
-	c.RelayHooks("mail")
-	c.WorkerHooks()
-	reg := prometheus.NewPedanticRegistry()
-	reg.MustRegister(c)
-	problems, err := testutil.GatherAndLint(reg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, problem := range problems {
-		t.Errorf("%s: %s", problem.Metric, problem.Text)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		c := metrics.New(metrics.Config{Store: setup(t), Backlog: true})
+		c.RelayHooks("mail")
+		c.WorkerHooks()
+		reg := prometheus.NewPedanticRegistry()
+		reg.MustRegister(c)
+		problems, err := testutil.GatherAndLint(reg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, problem := range problems {
+			t.Errorf("%s: %s", problem.Metric, problem.Text)
+		}
+	})
 }

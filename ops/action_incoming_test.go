@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -18,12 +19,10 @@ type producer struct {
 
 func withProducers(t *testing.T, test func(p *producer)) {
 	t.Parallel()
-	t.Run("SQLite", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "SQLite", func(t *testing.T) {
 		test(sqliteProducer(t))
 	})
-	t.Run("PostgreSQL", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "PostgreSQL", func(t *testing.T) {
 		pool, st := openPostgres(t, registry(t, "crm"))
 		p := &producer{storeBundle: storeBundle{T: t, Store: st}}
 		p.insert = func(n int, failure string) {

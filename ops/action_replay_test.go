@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -15,72 +16,78 @@ import (
 
 func TestReplay(t *testing.T) {
 	t.Parallel()
-	b := setupShared(t)
-	events := b.fire(2500)
-	b = b.program(registry(t, "mail", "new"))
-	replay := func(filter store.EventFilter, action ops.Action, want int) {
-		t.Helper()
-		n, err := ops.Replay(t.Context(), b, "new", filter, action)
-		equal(t, fmt.Sprintf("created with %+v", filter), []any{n, err}, []any{want, nil})
-	}
-	replay(store.EventFilter{}, ops.Action{DryRun: true}, 2500)
-	equal(t, "deliveries after a dry run", b.count(store.Filter{Receiver: "new"}), 0)
-	replay(store.EventFilter{IDs: []int64{events[7], events[7], events[2]}}, byAnn, 2)
-	replay(store.EventFilter{Limit: 3}, byAnn, 3)
-	replay(store.EventFilter{Name: "other"}, byAnn, 0)
-	replay(store.EventFilter{Since: time.Now().Add(time.Hour)}, byAnn, 0)
-	replay(store.EventFilter{Since: time.Now().Add(-time.Hour)}, byAnn, 2495)
-	replay(store.EventFilter{}, byAnn, 0)
-	equal(t, "deliveries", b.count(store.Filter{Receiver: "new"}), 2500)
-	equal(t, "first record", b.recorded()[0], map[string]any{
-		"action": "replay", "by": "ann@host", "reason": "the CRM is back", "deliveries": 2.0,
-		"filter": map[string]any{"receiver": "new", "ids": []any{float64(events[2]), float64(events[7])}},
+	bubble.Test(t, func(t *testing.T) {
+		b := setupShared(t)
+		events := b.fire(2500)
+		b = b.program(registry(t, "mail", "new"))
+		replay := func(filter store.EventFilter, action ops.Action, want int) {
+			t.Helper()
+			n, err := ops.Replay(t.Context(), b, "new", filter, action)
+			equal(t, fmt.Sprintf("created with %+v", filter), []any{n, err}, []any{want, nil})
+		}
+		replay(store.EventFilter{}, ops.Action{DryRun: true}, 2500)
+		equal(t, "deliveries after a dry run", b.count(store.Filter{Receiver: "new"}), 0)
+		replay(store.EventFilter{IDs: []int64{events[7], events[7], events[2]}}, byAnn, 2)
+		replay(store.EventFilter{Limit: 3}, byAnn, 3)
+		replay(store.EventFilter{Name: "other"}, byAnn, 0)
+		replay(store.EventFilter{Since: time.Now().Add(time.Hour)}, byAnn, 0)
+		replay(store.EventFilter{Since: time.Now().Add(-time.Hour)}, byAnn, 2495)
+		replay(store.EventFilter{}, byAnn, 0)
+		equal(t, "deliveries", b.count(store.Filter{Receiver: "new"}), 2500)
+		equal(t, "first record", b.recorded()[0], map[string]any{
+			"action": "replay", "by": "ann@host", "reason": "the CRM is back", "deliveries": 2.0,
+			"filter": map[string]any{"receiver": "new", "ids": []any{float64(events[2]), float64(events[7])}},
+		})
 	})
 }
 
 // An event whose targets cannot be found is reported, and the others are replayed.
 func TestReplaySkipsEvents(t *testing.T) {
 	t.Parallel()
-	b := setupShared(t)
-	var events []int64
-	for range 2 {
-		events = append(events, b.fire(600)...)
-		ids, err := b.FireAll(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte(`{"id": 0}`)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		events = append(events, ids...)
-	}
-	reg := waybill.NewRegistry()
-	reg.Add(waybill.Receiver{
-		Key: "fan", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil },
-		Targets: func(_ context.Context, event *waybill.Event) ([]waybill.Target, error) {
-			if string(event.Payload) == `{"id": 0}` {
-				return nil, errors.New("no such customer")
+	bubble.Test(t, func(t *testing.T) {
+		b := setupShared(t)
+		var events []int64
+		for range 2 {
+			events = append(events, b.fire(600)...)
+			ids, err := b.FireAll(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte(`{"id": 0}`)})
+			if err != nil {
+				t.Fatal(err)
 			}
-			return []waybill.Target{{Name: "x"}, {Name: "y"}}, nil
-		},
+			events = append(events, ids...)
+		}
+		reg := waybill.NewRegistry()
+		reg.Add(waybill.Receiver{
+			Key: "fan", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil },
+			Targets: func(_ context.Context, event *waybill.Event) ([]waybill.Target, error) {
+				if string(event.Payload) == `{"id": 0}` {
+					return nil, errors.New("no such customer")
+				}
+				return []waybill.Target{{Name: "x"}, {Name: "y"}}, nil
+			},
+		})
+		b = b.program(reg)
+		n, err := ops.Replay(t.Context(), b, "fan", store.EventFilter{}, byAnn)
+		var skipped *store.SkippedError
+		if n != 2*1200 || !errors.As(err, &skipped) {
+			t.Fatalf("created %d, %v", n, err)
+		}
+		equal(t, "skipped events", skipped.Events, []int64{events[600], events[1201]})
+		wantError(t, err, fmt.Sprintf("2 events are skipped, the first is %d: ", events[600]), "no such customer")
 	})
-	b = b.program(reg)
-	n, err := ops.Replay(t.Context(), b, "fan", store.EventFilter{}, byAnn)
-	var skipped *store.SkippedError
-	if n != 2*1200 || !errors.As(err, &skipped) {
-		t.Fatalf("created %d, %v", n, err)
-	}
-	equal(t, "skipped events", skipped.Events, []int64{events[600], events[1201]})
-	wantError(t, err, fmt.Sprintf("2 events are skipped, the first is %d: ", events[600]), "no such customer")
 }
 
 func TestReplayNamesTheProgram(t *testing.T) {
 	t.Parallel()
-	b := setupActions(t)
-	if err := b.Heartbeat(t.Context(), store.Process{ID: "shop-1", Kind: "worker", Receivers: []string{"reserve"}}); err != nil {
-		t.Fatal(err)
-	}
-	_, err := ops.Replay(t.Context(), b, "reserve", store.EventFilter{}, byAnn)
-	wantError(t, err, "receiver reserve is not declared in this program, but in worker shop-1", "use the replay command of that program")
-	_, err = ops.Replay(t.Context(), b, "reserved", store.EventFilter{}, byAnn)
-	wantError(t, err, `receiver "reserved" is not declared in this program: correct the name`)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupActions(t)
+		if err := b.Heartbeat(t.Context(), store.Process{ID: "shop-1", Kind: "worker", Receivers: []string{"reserve"}}); err != nil {
+			t.Fatal(err)
+		}
+		_, err := ops.Replay(t.Context(), b, "reserve", store.EventFilter{}, byAnn)
+		wantError(t, err, "receiver reserve is not declared in this program, but in worker shop-1", "use the replay command of that program")
+		_, err = ops.Replay(t.Context(), b, "reserved", store.EventFilter{}, byAnn)
+		wantError(t, err, `receiver "reserved" is not declared in this program: correct the name`)
+	})
 }
 
 func TestScheduledDeliveriesKeepTheirTime(t *testing.T) {
@@ -175,16 +182,14 @@ func TestReplayToSeveralReceivers(t *testing.T) {
 
 func TestCancelWaitsForOpenTransaction(t *testing.T) {
 	t.Parallel()
-	t.Run("PostgreSQL", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "PostgreSQL", func(t *testing.T) {
 		pool, st := openPostgres(t, registry(t, "crm"))
 		cancelWaits(&storeBundle{T: t, Store: st}, func() (waits bool) {
 			const query = `SELECT count(*) > 0 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
 			return pool.QueryRow(t.Context(), query).Scan(&waits) == nil && waits
 		})
 	})
-	t.Run("SQLite", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "SQLite", func(t *testing.T) {
 		st := setupShared(t).program(registry(t, "crm")).Store
 		st.DB().SetMaxOpenConns(2) // readers do not wait
 		cancelWaits(&storeBundle{T: t, Store: st}, func() bool { return st.DB().Stats().InUse == 2 })

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -24,39 +25,43 @@ import (
 // The row at fault is found by splitting its batch.
 func TestOneRowAtFaultStopsNoOthers(t *testing.T) {
 	t.Parallel()
-	b := setupActions(t)
-	b.fire(1200)
-	ids := b.end("crm", failed)
-	st := &hookedStore{Store: b, beforeRetry: func(filter store.Filter) error {
-		if slices.Contains(filter.IDs, ids[700]) {
-			return errors.New("the row is locked")
+	bubble.Test(t, func(t *testing.T) {
+		b := setupActions(t)
+		b.fire(1200)
+		ids := b.end("crm", failed)
+		st := &hookedStore{Store: b, beforeRetry: func(filter store.Filter) error {
+			if slices.Contains(filter.IDs, ids[700]) {
+				return errors.New("the row is locked")
+			}
+			return nil
+		}}
+		n, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
+		equal(t, "retried", n, 1199)
+		wantError(t, err, fmt.Sprintf("delivery %d: ", ids[700]), "the row is locked")
+		if strings.Contains(err.Error(), "\n") {
+			t.Errorf("want one error, got %v", err)
 		}
-		return nil
-	}}
-	n, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
-	equal(t, "retried", n, 1199)
-	wantError(t, err, fmt.Sprintf("delivery %d: ", ids[700]), "the row is locked")
-	if strings.Contains(err.Error(), "\n") {
-		t.Errorf("want one error, got %v", err)
-	}
+	})
 }
 
 // If every row is refused, the change ends soon.
 func TestManyRowsAtFault(t *testing.T) {
 	t.Parallel()
-	b := setupActions(t)
-	b.fire(1200)
-	b.end("crm", failed)
-	calls := 0
-	st := &hookedStore{Store: b, beforeRetry: func(store.Filter) error {
-		calls++
-		return errors.New("refused")
-	}}
-	_, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
-	wantError(t, err, "stopped after 10 errors")
-	if calls > 20 {
-		t.Errorf("%d calls, want 20 at most", calls)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setupActions(t)
+		b.fire(1200)
+		b.end("crm", failed)
+		calls := 0
+		st := &hookedStore{Store: b, beforeRetry: func(store.Filter) error {
+			calls++
+			return errors.New("refused")
+		}}
+		_, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
+		wantError(t, err, "stopped after 10 errors")
+		if calls > 20 {
+			t.Errorf("%d calls, want 20 at most", calls)
+		}
+	})
 }
 
 // The count includes what was done before an outage or a signal.
@@ -70,8 +75,7 @@ func TestCountsWhatWasDone(t *testing.T) {
 		{"outage", func(st *hookedStore, _ func()) { st.down = errOutage }, errOutage},
 		{"signal", func(_ *hookedStore, stop func()) { stop() }, context.Canceled},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, test.name, func(t *testing.T) {
 			b := setupActions(t)
 			b.fire(3000)
 			b.end("crm", failed)
@@ -95,20 +99,22 @@ func TestCountsWhatWasDone(t *testing.T) {
 
 func TestPrune(t *testing.T) {
 	t.Parallel()
-	b := setupReceivers(t, "crm")
-	b.SetClockOffset(-48 * time.Hour)
-	b.fire(1200)
-	b.end("crm", failed)
-	b.SetClockOffset(0)
-	b.fire(1)
-	pruned, err := ops.Prune(t.Context(), b, 24*time.Hour, 0, ops.Action{DryRun: true})
-	equal(t, "dry run", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 1200, Attempts: 1200}, nil, 1201})
-	pruned, err = ops.Prune(t.Context(), b, 24*time.Hour, 1100, byAnn)
-	equal(t, "with a limit", []any{pruned.Events, err, b.count(store.Filter{})}, []any{int64(1100), nil, 101})
-	pruned, err = ops.Prune(t.Context(), b, 24*time.Hour, 0, byAnn)
-	equal(t, "the rest", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 100, Attempts: 100}, nil, 1})
-	equal(t, "first record", b.recorded()[0], map[string]any{
-		"action": "prune", "by": "ann@host", "reason": "the CRM is back", "events": 100.0, "filter": map[string]any{"older_than": "24h0m0s"},
+	bubble.Test(t, func(t *testing.T) {
+		b := setupReceivers(t, "crm")
+		b.SetClockOffset(-48 * time.Hour)
+		b.fire(1200)
+		b.end("crm", failed)
+		b.SetClockOffset(0)
+		b.fire(1)
+		pruned, err := ops.Prune(t.Context(), b, 24*time.Hour, 0, ops.Action{DryRun: true})
+		equal(t, "dry run", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 1200, Attempts: 1200}, nil, 1201})
+		pruned, err = ops.Prune(t.Context(), b, 24*time.Hour, 1100, byAnn)
+		equal(t, "with a limit", []any{pruned.Events, err, b.count(store.Filter{})}, []any{int64(1100), nil, 101})
+		pruned, err = ops.Prune(t.Context(), b, 24*time.Hour, 0, byAnn)
+		equal(t, "the rest", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 100, Attempts: 100}, nil, 1})
+		equal(t, "first record", b.recorded()[0], map[string]any{
+			"action": "prune", "by": "ann@host", "reason": "the CRM is back", "events": 100.0, "filter": map[string]any{"older_than": "24h0m0s"},
+		})
 	})
 }
 
@@ -129,8 +135,7 @@ func TestPause(t *testing.T) {
 		{name: "unknown receiver", request: store.PauseRequest{Receiver: "mial", Reason: "r"}, err: `there is no receiver "mial": use one of crm, mail, search.index`},
 		{name: "no reason", request: store.PauseRequest{Lane: "mail-lane", Reason: " "}, err: "the reason is missing"},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, test.name, func(t *testing.T) {
 			b := setupActions(t)
 			if err := b.Heartbeat(t.Context(), store.Process{
 				ID: "relay-1", Kind: "relay", Lanes: []string{"search"}, Receivers: []string{"mail", "search.index"},
@@ -166,38 +171,42 @@ func TestPause(t *testing.T) {
 
 func TestBackoffs(t *testing.T) {
 	t.Parallel()
-	b := setupActions(t)
-	b.fire(3)
-	b.end("crm", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Error: "429"})
-	b.fire(1)
-	for _, target := range [][2]string{{"", "crm"}, {"crm-lane", ""}} {
-		waiting, err := ops.Backoffs(t.Context(), b, target[0], target[1])
-		if err != nil || len(waiting) != 1 || waiting[0].Receiver != "crm" || waiting[0].Rows != 3 {
-			t.Errorf("backoffs of %v = %+v, %v; want 3 of crm", target, waiting, err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupActions(t)
+		b.fire(3)
+		b.end("crm", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Error: "429"})
+		b.fire(1)
+		for _, target := range [][2]string{{"", "crm"}, {"crm-lane", ""}} {
+			waiting, err := ops.Backoffs(t.Context(), b, target[0], target[1])
+			if err != nil || len(waiting) != 1 || waiting[0].Receiver != "crm" || waiting[0].Rows != 3 {
+				t.Errorf("backoffs of %v = %+v, %v; want 3 of crm", target, waiting, err)
+			}
 		}
-	}
-	waiting, err := ops.Backoffs(t.Context(), b, "mail-lane", "")
-	equal(t, "backoffs of mail", []any{len(waiting), err}, []any{0, nil})
+		waiting, err := ops.Backoffs(t.Context(), b, "mail-lane", "")
+		equal(t, "backoffs of mail", []any{len(waiting), err}, []any{0, nil})
+	})
 }
 
 func TestPauseOfAFormerKeyWithoutDeclarations(t *testing.T) {
 	t.Parallel()
-	st, ctx := undeclaring(t), t.Context()
-	if _, err := st.Pause(ctx, store.PauseRequest{Lane: "default", Receiver: "crm"}); err != nil {
-		t.Fatal(err)
-	}
-	report, err := ops.Status(ctx, st, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := report.Pauses; len(got) != 1 || got[0].Receiver != "crm.sync" || got[0].Lane != "slow" {
-		t.Errorf("the status has the pauses %+v, want that of crm.sync in the lane slow", got)
-	}
-	for _, want := range []bool{true, false} {
-		if ended, err := ops.Resume(ctx, st, "", "crm.sync", ops.Action{}); err != nil || ended != want {
-			t.Errorf("Resume = %t, %v, want %t", ended, err, want)
+	bubble.Test(t, func(t *testing.T) {
+		st, ctx := undeclaring(t), t.Context()
+		if _, err := st.Pause(ctx, store.PauseRequest{Lane: "default", Receiver: "crm"}); err != nil {
+			t.Fatal(err)
 		}
-	}
+		report, err := ops.Status(ctx, st, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := report.Pauses; len(got) != 1 || got[0].Receiver != "crm.sync" || got[0].Lane != "slow" {
+			t.Errorf("the status has the pauses %+v, want that of crm.sync in the lane slow", got)
+		}
+		for _, want := range []bool{true, false} {
+			if ended, err := ops.Resume(ctx, st, "", "crm.sync", ops.Action{}); err != nil || ended != want {
+				t.Errorf("Resume = %t, %v, want %t", ended, err, want)
+			}
+		}
+	})
 }
 
 // beginTx begins an application's transaction and returns the store inside it.
@@ -216,14 +225,7 @@ func openSQLite(t *testing.T, reg *waybill.Registry) (store.Store, beginTx) {
 }
 
 func openPostgres(t *testing.T, reg *waybill.Registry) (*pgxpool.Pool, *postgres.Store) {
-	pool, err := pgxpool.New(t.Context(), services.Postgres(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(pool.Close)
-	if _, err := postgres.Migrate(t.Context(), pool); err != nil {
-		t.Fatal(err)
-	}
+	pool := services.Pool(t, services.Migrated(t))
 	st, err := postgres.Open(t.Context(), pool, reg)
 	if err != nil {
 		t.Fatal(err)
@@ -267,8 +269,7 @@ func TestActionsInCallersTransaction(t *testing.T) {
 	for name, open := range map[string]func(*testing.T, *waybill.Registry) (store.Store, beginTx){
 		"SQLite": openSQLite, "pgx": openPgx, "database/sql": openSQL,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			reg := registry(t, "mail", "crm")
 			st, begin := open(t, reg)
 			events, err := st.FireAll(t.Context(), waybill.Event{Name: "a", Payload: []byte(`1`)}, waybill.Event{Name: "b", Payload: []byte(`2`)})
@@ -320,18 +321,20 @@ func TestActionsInCallersTransaction(t *testing.T) {
 // One correlation id can select 100,000 events. Each batch would otherwise record them all.
 func TestRecordsOfAnActionOnManyEventsStaySmall(t *testing.T) {
 	t.Parallel()
-	b := setupReceivers(t, "mail")
-	events := b.fire(1001)
-	cancelled, _, err := ops.Cancel(t.Context(), b, store.Filter{Events: events}, ops.Action{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	named := 0
-	for _, action := range b.recorded() {
-		for _, value := range action["filter"].(map[string]any) {
-			ids, _ := value.([]any)
-			named += len(ids)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupReceivers(t, "mail")
+		events := b.fire(1001)
+		cancelled, _, err := ops.Cancel(t.Context(), b, store.Filter{Events: events}, ops.Action{})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	equal(t, "cancelled deliveries, and ids in the records", []int{cancelled, named}, []int{1001, 1001})
+		named := 0
+		for _, action := range b.recorded() {
+			for _, value := range action["filter"].(map[string]any) {
+				ids, _ := value.([]any)
+				named += len(ids)
+			}
+		}
+		equal(t, "cancelled deliveries, and ids in the records", []int{cancelled, named}, []int{1001, 1001})
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -26,8 +27,7 @@ func withKeys(t *testing.T, test func(t *testing.T, st store.Store)) {
 			return st
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			reg := waybill.NewRegistry()
 			reg.Add(waybill.Receiver{
 				Key: "crm", Event: "order.placed", Run: func(context.Context, *waybill.Delivery) error { return nil },

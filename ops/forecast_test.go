@@ -3,6 +3,7 @@ package ops_test
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -30,14 +32,15 @@ type burst struct {
 func TestForecastsOfABurst(t *testing.T) {
 	t.Parallel()
 	runs := [2]time.Duration{3 * time.Second, 4 * time.Second}
-	for name, burst := range map[string]burst{
+	bursts := map[string]burst{
 		"one lane":  {events: 800, runs: runs},
 		"two lanes": {events: 800, runs: [2]time.Duration{runs[1], runs[1]}, lanes: [2]string{"a", "b"}},
 		"arrivals":  {events: 650, runs: runs, every: 2 * time.Second},
-	} {
+	}
+	for _, name := range soak.First(1, slices.Sorted(maps.Keys(bursts))) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, burst.check)
+			synctest.Test(t, bursts[name].check)
 		})
 	}
 }

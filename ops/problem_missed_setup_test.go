@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/missed"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -38,19 +39,15 @@ func setupMissedSQLite(t *testing.T) *missedBundle {
 }
 
 func setupMissedPostgres(t *testing.T) *missedBundle {
-	b := &missedBundle{T: t, url: services.Postgres(t)}
+	b := &missedBundle{T: t, url: services.Migrated(t)}
 	b.connect(b.url)
-	_, err := postgres.Migrate(t.Context(), b.pool)
-	b.must(err)
 	b.tool = b.program()
 	return b
 }
 
 // connect sets the role of later programs.
 func (b *missedBundle) connect(url string) {
-	pool, err := pgxpool.New(b.Context(), url)
-	b.must(err)
-	b.Cleanup(pool.Close)
+	pool := services.Pool(b, url)
 	b.pool = pool
 	b.open = func(reg *waybill.Registry) store.Store {
 		st, err := postgres.New(pool, reg)
@@ -61,8 +58,8 @@ func (b *missedBundle) connect(url string) {
 
 func missedOnBoth(t *testing.T, test func(b *missedBundle)) {
 	t.Parallel()
-	t.Run("SQLite", func(t *testing.T) { test(setupMissedSQLite(t)) })
-	t.Run("PostgreSQL", func(t *testing.T) { test(setupMissedPostgres(t)) })
+	bubble.Run(t, "SQLite", func(t *testing.T) { test(setupMissedSQLite(t)) })
+	bubble.Run(t, "PostgreSQL", func(t *testing.T) { test(setupMissedPostgres(t)) })
 }
 
 func (b *missedBundle) must(err error) {
@@ -114,6 +111,8 @@ func (b *missedBundle) started(receivers ...waybill.Receiver) store.Store {
 
 func (b *missedBundle) fire(program store.Store, name string, n int) []int64 {
 	b.Helper()
+	bubble.Tick()
+	defer bubble.Tick()
 	ids, err := program.FireAll(b.Context(), slices.Repeat([]any{waybill.Event{Name: name, Payload: []byte(`{}`)}}, n)...)
 	b.must(err)
 	return ids
@@ -162,6 +161,7 @@ func (b *missedBundle) dismiss(kind, receiver string, action ops.Action, want in
 
 func (b *missedBundle) pruneAll() {
 	b.Helper()
+	bubble.Tick()
 	_, err := ops.Prune(b.Context(), b.tool, time.Microsecond, 0, byAnn)
 	b.must(err)
 }

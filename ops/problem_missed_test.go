@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
@@ -181,6 +182,7 @@ func TestMissedNoFalseAlarms(t *testing.T) {
 		_, _, err = ops.Cancel(b.Context(), worker, store.Filter{Receiver: "mail", Status: waybill.Pending}, byAnn)
 		b.must(err)
 		// A prune deletes a part of the history of one event.
+		bubble.Tick()
 		pruned, err := worker.Prune(b.Context(), store.PruneRequest{Keep: time.Microsecond, After: 2, Rows: 1})
 		b.must(err)
 		equal(b, "pruned events and attempts", []int64{pruned.Events, pruned.Attempts}, []int64{0, 1})
@@ -262,80 +264,89 @@ func TestMissedOrderStaysUntilTheDismissal(t *testing.T) {
 
 func TestMissedEventOfALongTransaction(t *testing.T) {
 	t.Parallel()
-	b := setupMissedPostgres(t)
-	worker := b.started(crmOfOrders)
-	pass := b.relay(worker)
-	tx, err := b.pool.Begin(t.Context())
-	b.must(err)
-	defer tx.Rollback(context.WithoutCancel(t.Context()))
-	var id int64 // the transaction has written nothing yet
-	b.must(tx.QueryRow(t.Context(), `SELECT nextval('waybill.event_id_seq')`).Scan(&id))
-	b.fire(b.tool, "order.placed", 2)
-	pass()
-	pass()
-	b.want("missed crm 2")
+	bubble.Test(t, func(t *testing.T) {
+		b := setupMissedPostgres(t)
+		worker := b.started(crmOfOrders)
+		pass := b.relay(worker)
+		tx, err := b.pool.Begin(t.Context())
+		b.must(err)
+		defer tx.Rollback(context.WithoutCancel(t.Context()))
+		var id int64 // the transaction has written nothing yet
+		b.must(tx.QueryRow(t.Context(), `SELECT nextval('waybill.event_id_seq')`).Scan(&id))
+		b.fire(b.tool, "order.placed", 2)
+		pass()
+		pass()
+		b.want("missed crm 2")
 
-	const insert = `INSERT INTO waybill.event (id, name, version, payload) VALUES ($1, 'order.placed', 1, '{}')`
-	_, err = tx.Exec(t.Context(), insert, id)
-	b.must(err)
-	b.must(tx.Commit(t.Context()))
-	b.check(worker) // another relay
-	equal(t, "replayed", b.follow(worker, b.want("missed crm 3")[0]), 3)
+		const insert = `INSERT INTO waybill.event (id, name, version, payload) VALUES ($1, 'order.placed', 1, '{}')`
+		_, err = tx.Exec(t.Context(), insert, id)
+		b.must(err)
+		b.must(tx.Commit(t.Context()))
+		b.check(worker) // another relay
+		equal(t, "replayed", b.follow(worker, b.want("missed crm 3")[0]), 3)
+	})
 }
 
 func TestMissedAfterTheIDsAreSetBack(t *testing.T) {
 	t.Parallel()
-	b := setupMissedPostgres(t)
-	worker := b.started(crmOfOrders)
-	pass := b.relay(worker)
-	b.fire(b.tool, "page.viewed", 10)
-	pass()
-	services.PostgresExec(t, b.url, `TRUNCATE waybill.event RESTART IDENTITY`)
-	pass()
-	b.fire(b.tool, "order.placed", 2)
-	pass()
-	b.want("missed crm 2")
+	bubble.Test(t, func(t *testing.T) {
+		b := setupMissedPostgres(t)
+		worker := b.started(crmOfOrders)
+		pass := b.relay(worker)
+		b.fire(b.tool, "page.viewed", 10)
+		pass()
+		services.PostgresExec(t, b.url, `TRUNCATE waybill.event RESTART IDENTITY`)
+		pass()
+		b.fire(b.tool, "order.placed", 2)
+		pass()
+		b.want("missed crm 2")
+	})
 }
 
 func TestMissedLargeBacklogIsReadInPart(t *testing.T) {
 	t.Parallel()
-	b := setupMissedPostgres(t)
-	worker := b.started(crmOfOrders)
-	services.PostgresExec(t, b.url, `
+	bubble.Test(t, func(t *testing.T) {
+		b := setupMissedPostgres(t)
+		worker := b.started(crmOfOrders)
+		services.PostgresExec(t, b.url, `
 		INSERT INTO waybill.event (name, version, payload, recorded_at)
 		SELECT 'order.placed', 1, CASE WHEN n > 5500 THEN '{}'::json END, '2020-01-01'::timestamptz + n * interval '1 s'
 		  FROM generate_series(1, 11000) AS n`)
-	b.check(worker)
-	problem := b.want("missed crm 5000", "missed_pruned crm 5000")[0]
-	if !strings.Contains(problem.Text, "at least 5,000 events") {
-		t.Errorf("the text is %q, want a lower bound", problem.Text)
-	}
-	equal(t, "replayed", b.follow(worker, problem), 5500)
-	b.want("missed_pruned crm 5500")
+		b.check(worker)
+		problem := b.want("missed crm 5000", "missed_pruned crm 5000")[0]
+		if !strings.Contains(problem.Text, "at least 5,000 events") {
+			t.Errorf("the text is %q, want a lower bound", problem.Text)
+		}
+		equal(t, "replayed", b.follow(worker, problem), 5500)
+		b.want("missed_pruned crm 5500")
+	})
 }
 
 func TestMissedRoleWithoutTheGrantsKeepsWorking(t *testing.T) {
 	t.Parallel()
-	b := setupMissedPostgres(t)
-	b.started(crmOfOrders)
-	role, url := services.PostgresRole(t, b.url)
-	services.PostgresExec(t, b.url, strings.ReplaceAll(`
+	bubble.Test(t, func(t *testing.T) {
+		b := setupMissedPostgres(t)
+		b.started(crmOfOrders)
+		role, url := services.PostgresRole(t, b.url)
+		services.PostgresExec(t, b.url, strings.ReplaceAll(`
 		GRANT USAGE ON SCHEMA waybill TO ROLE; GRANT ALL ON ALL TABLES IN SCHEMA waybill TO ROLE;
 		GRANT USAGE ON ALL SEQUENCES IN SCHEMA waybill TO ROLE; REVOKE ALL ON waybill.watch, waybill.missed FROM ROLE`,
-		"ROLE", role))
-	b.connect(url)
-	b.tool = b.program()
-	worker := b.program(crmOfOrders)
-	b.fire(b.tool, "order.placed", 1)
-	logger, log := logtest.New()
-	missed.New(worker, logger).Once(t.Context())
-	log.Want(t, 1, "events not checked", "permission denied")
-	b.want()
+			"ROLE", role))
+		b.connect(url)
+		b.tool = b.program()
+		worker := b.program(crmOfOrders)
+		b.fire(b.tool, "order.placed", 1)
+		logger, log := logtest.New()
+		missed.New(worker, logger).Once(t.Context())
+		log.Want(t, 1, "events not checked", "permission denied")
+		b.want()
 
-	created, err := ops.Replay(t.Context(), worker, "crm", store.EventFilter{}, byAnn)
-	b.must(err)
-	ran := endDue(t, worker, "crm", store.Ack{Status: waybill.Succeeded})
-	pruned, err := ops.Prune(t.Context(), worker, time.Microsecond, 1, byAnn)
-	b.must(err)
-	equal(t, "replayed, run and pruned", []int{created, len(ran), int(pruned.Events)}, []int{1, 1, 1})
+		created, err := ops.Replay(t.Context(), worker, "crm", store.EventFilter{}, byAnn)
+		b.must(err)
+		ran := endDue(t, worker, "crm", store.Ack{Status: waybill.Succeeded})
+		bubble.Tick()
+		pruned, err := ops.Prune(t.Context(), worker, time.Microsecond, 1, byAnn)
+		b.must(err)
+		equal(t, "replayed, run and pruned", []int{created, len(ran), int(pruned.Events)}, []int{1, 1, 1})
+	})
 }

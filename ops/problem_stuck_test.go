@@ -15,6 +15,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/relay"
@@ -43,7 +44,7 @@ var faults = []struct {
 	{"worker killed", "without an outcome", func(s *site) { s.killed, s.lease = true, time.Hour }},
 }
 
-var faultSeeds = len(faults)
+var faultSeeds = soak.Size(len(faults), soak.Longer(8*len(faults)))
 
 // If a due delivery makes no progress for ten minutes despite free slots, the status names the cause.
 func TestStatusUnderRandomFaults(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
@@ -100,13 +101,15 @@ func TestRowsWithoutDeliveriesCanBeMatched(t *testing.T) {
 
 func TestRoleWithoutRightsForMissesFiresUnmatchedRows(t *testing.T) {
 	t.Parallel()
-	b := setupMissedPostgres(t)
-	role, url := services.PostgresRole(t, b.url)
-	services.PostgresExec(t, b.url, strings.ReplaceAll(`
+	bubble.Test(t, func(t *testing.T) {
+		b := setupMissedPostgres(t)
+		role, url := services.PostgresRole(t, b.url)
+		services.PostgresExec(t, b.url, strings.ReplaceAll(`
 		GRANT USAGE ON SCHEMA waybill TO ROLE; GRANT ALL ON ALL TABLES IN SCHEMA waybill TO ROLE;
 		GRANT USAGE ON ALL SEQUENCES IN SCHEMA waybill TO ROLE; REVOKE ALL ON waybill.missed FROM ROLE`, "ROLE", role))
-	b.connect(url)
-	b.insert(b.program(mailOfOrders), "order.palced", 2).Want(b, 1, "ERROR", "match no receiver", "permission denied")
+		b.connect(url)
+		b.insert(b.program(mailOfOrders), "order.palced", 2).Want(b, 1, "ERROR", "match no receiver", "permission denied")
+	})
 }
 
 func TestDismissUnmatched(t *testing.T) {
@@ -150,6 +153,7 @@ func TestReplayedUnmatchedRowsStayRepairedAfterAPrune(t *testing.T) {
 		b.must(err)
 		b.wantUnmatched("1 incoming row named order.paid")
 		endDue(b.T, crm, "crm", store.Ack{Status: waybill.Succeeded})
+		bubble.Tick()
 		_, err = ops.Prune(b.Context(), crm, time.Microsecond, 0, byAnn)
 		b.must(err)
 		left := b.wantUnmatched("1 incoming row named order.paid")[0]

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -174,8 +175,7 @@ type storeBundle struct {
 func onBothStores(t *testing.T, test func(b *storeBundle)) {
 	t.Parallel()
 	for name, open := range map[string]func(*testing.T, *waybill.Registry) (store.Store, beginTx){"SQLite": openSQLite, "PostgreSQL": openPgx} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			b := &storeBundle{T: t, reg: registry(t, "crm")}
 			b.Store, _ = open(t, b.reg)
 			test(b)
@@ -203,6 +203,7 @@ func (b *storeBundle) declare(key string, delay time.Duration, targets *[]waybil
 func (b *storeBundle) fire(n int) []int64 { return fireOrders(b.T, b, n) }
 
 func (b *storeBundle) end(receiver string, ack store.Ack) []int64 {
+	defer bubble.Tick()
 	return endDue(b.T, b, receiver, ack)
 }
 
@@ -216,6 +217,8 @@ func (b *storeBundle) pending(receiver string) []store.Delivery {
 
 func (b *storeBundle) retries(want int, filter store.Filter, action ops.Action) {
 	b.Helper()
+	bubble.Tick()
+	defer bubble.Tick()
 	n, err := ops.Retry(b.Context(), b, filter, action)
 	b.must(err)
 	equal(b, "retried", n, want)
@@ -223,6 +226,8 @@ func (b *storeBundle) retries(want int, filter store.Filter, action ops.Action) 
 
 func (b *storeBundle) cancels(want int, filter store.Filter, action ops.Action) {
 	b.Helper()
+	bubble.Tick()
+	defer bubble.Tick()
 	n, _, err := ops.Cancel(b.Context(), b, filter, action)
 	b.must(err)
 	equal(b, "cancelled", n, want)
@@ -230,6 +235,8 @@ func (b *storeBundle) cancels(want int, filter store.Filter, action ops.Action) 
 
 func (b *storeBundle) replays(added, reopened int, request ops.ReplayRequest, action ops.Action) {
 	b.Helper()
+	bubble.Tick()
+	defer bubble.Tick()
 	did, err := ops.ReplayAll(b.Context(), b, request, action)
 	b.must(err)
 	equal(b, "replayed", did, ops.Replayed{Added: added, Reopened: reopened})

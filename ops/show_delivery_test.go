@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -187,113 +188,122 @@ func (b *testBundle) retry() {
 
 func TestUnknownIDs(t *testing.T) {
 	t.Parallel()
-	b := setupShared(t)
-	_, err := ops.Delivery(t.Context(), b, 99, false)
-	wantError(t, err, "there is no delivery 99", "deleted 30 days after")
-	_, err = ops.Event(t.Context(), b, 99, false)
-	wantError(t, err, "there is no event 99", "deleted 30 days after")
-	_, _, err = ops.List(t.Context(), b, store.Filter{Receiver: "crmm"})
-	wantError(t, err, `there is no receiver "crmm": use one of crm, mail`)
-	if page, _, err := ops.List(t.Context(), b, store.Filter{Receiver: "crm"}); err != nil || page == nil || len(page) != 0 {
-		t.Errorf("deliveries of a declared receiver without any: %v, %v", page, err)
-	}
-	b.outbox() // which no running process declares
-	if _, _, err := ops.List(t.Context(), b, store.Filter{Receiver: "waybill.rabbitmq", Status: waybill.Failed}); err != nil {
-		t.Errorf("failed deliveries of a receiver with a pending one: %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setupShared(t)
+		_, err := ops.Delivery(t.Context(), b, 99, false)
+		wantError(t, err, "there is no delivery 99", "deleted 30 days after")
+		_, err = ops.Event(t.Context(), b, 99, false)
+		wantError(t, err, "there is no event 99", "deleted 30 days after")
+		_, _, err = ops.List(t.Context(), b, store.Filter{Receiver: "crmm"})
+		wantError(t, err, `there is no receiver "crmm": use one of crm, mail`)
+		if page, _, err := ops.List(t.Context(), b, store.Filter{Receiver: "crm"}); err != nil || page == nil || len(page) != 0 {
+			t.Errorf("deliveries of a declared receiver without any: %v, %v", page, err)
+		}
+		b.outbox() // which no running process declares
+		if _, _, err := ops.List(t.Context(), b, store.Filter{Receiver: "waybill.rabbitmq", Status: waybill.Failed}); err != nil {
+			t.Errorf("failed deliveries of a receiver with a pending one: %v", err)
+		}
+	})
 }
 
 func TestListPages(t *testing.T) {
 	t.Parallel()
-	b := setupActions(t)
-	b.fire(2) // 4 deliveries
-	var got []int64
-	all, _, err := ops.List(t.Context(), b, store.Filter{})
-	if err != nil || len(all) != 4 {
-		t.Fatalf("all: %v, %v", all, err)
-	}
-	for filter := (store.Filter{Limit: 2}); ; {
-		page, next, err := ops.List(t.Context(), b, filter)
-		if err != nil || len(page) != 2 {
-			t.Fatalf("page: %v, %v", page, err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupActions(t)
+		b.fire(2) // 4 deliveries
+		var got []int64
+		all, _, err := ops.List(t.Context(), b, store.Filter{})
+		if err != nil || len(all) != 4 {
+			t.Fatalf("all: %v, %v", all, err)
 		}
-		got = append(got, page[0].ID, page[1].ID)
-		if filter.Before = next; next == 0 {
-			break
+		for filter := (store.Filter{Limit: 2}); ; {
+			page, next, err := ops.List(t.Context(), b, filter)
+			if err != nil || len(page) != 2 {
+				t.Fatalf("page: %v, %v", page, err)
+			}
+			got = append(got, page[0].ID, page[1].ID)
+			if filter.Before = next; next == 0 {
+				break
+			}
 		}
-	}
-	equal(t, "ids", got, []int64{all[0].ID, all[1].ID, all[2].ID, all[3].ID})
+		equal(t, "ids", got, []int64{all[0].ID, all[1].ID, all[2].ID, all[3].ID})
+	})
 }
 
 // An event shows its deliveries, its cause and its effects, and the payload only on request.
 func TestEvent(t *testing.T) {
 	t.Parallel()
-	b := setupActions(t)
-	cause := b.fire(1)[0]
-	taken, err := b.Take(t.Context(), "worker", []waybill.Message{b.claim()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	secret := waybill.Event{Name: "invoice.sent", Payload: []byte(`{"customer":{"email":"ann@example.org"}}`)}
-	effects, err := b.FireAll(taken[0].Context(t.Context(), nil), secret)
-	if err != nil {
-		t.Fatal(err)
-	}
-	event, err := ops.Event(t.Context(), b, cause, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	equal(t, "effects", event.Effects, []ops.EventName{{ID: effects[0], Name: "invoice.sent"}})
-	search := store.Search{Path: []string{"customer", "email"}, Value: "ann@example.org"}
-	for _, payload := range []bool{false, true} {
-		found, err := ops.FindEvents(t.Context(), b, search, payload)
-		if err != nil || len(found) != 1 {
-			t.Fatalf("found %d events, %v", len(found), err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupActions(t)
+		cause := b.fire(1)[0]
+		taken, err := b.Take(t.Context(), "worker", []waybill.Message{b.claim()})
+		if err != nil {
+			t.Fatal(err)
 		}
-		equal(t, "cause", found[0].Cause, &ops.EventName{ID: cause, Name: "order.placed"})
-		equal(t, "deliveries", len(found[0].Deliveries), 2)
-		if shown := strings.Contains(string(found[0].Payload), "ann@example.org"); shown != payload {
-			t.Errorf("the payload is shown: %v, want %v", shown, payload)
+		secret := waybill.Event{Name: "invoice.sent", Payload: []byte(`{"customer":{"email":"ann@example.org"}}`)}
+		effects, err := b.FireAll(taken[0].Context(t.Context(), nil), secret)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		event, err := ops.Event(t.Context(), b, cause, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		equal(t, "effects", event.Effects, []ops.EventName{{ID: effects[0], Name: "invoice.sent"}})
+		search := store.Search{Path: []string{"customer", "email"}, Value: "ann@example.org"}
+		for _, payload := range []bool{false, true} {
+			found, err := ops.FindEvents(t.Context(), b, search, payload)
+			if err != nil || len(found) != 1 {
+				t.Fatalf("found %d events, %v", len(found), err)
+			}
+			equal(t, "cause", found[0].Cause, &ops.EventName{ID: cause, Name: "order.placed"})
+			equal(t, "deliveries", len(found[0].Deliveries), 2)
+			if shown := strings.Contains(string(found[0].Payload), "ann@example.org"); shown != payload {
+				t.Errorf("the payload is shown: %v, want %v", shown, payload)
+			}
+		}
+	})
 }
 
 // Errors that differ only in values have one cause. Others do not, and JSON has its cause in
 // quotes.
 func TestErrorsByCause(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct {
-		a, b string
-		same bool
-	}{
-		{"dial tcp 10.0.0.1:43210: connection refused", "dial tcp 10.0.0.2:5432: connection refused", true},
-		{"dial tcp 10.0.0.1:5432: connection refused", "dial tcp 10.0.0.1:5432: i/o timeout", false},
-		{`unknown customer "ann"`, `unknown customer "ben lee"`, true},
-		{"order 0b5f7a2e-11aa not found at 2026-12-17T06:33:47Z", "order 99 not found at 2026-12-18T06:33:47Z", true},
-		{"took 1.5s, the limit is 1s", "took 987ms, the limit is 1s", true},
-		{"exit status 1", "exit status 2", false},
-		{"unexpected status code 401", "unexpected status code 500", false},
-		{"the answer was 400 Bad Request: x", "the answer was 500 Internal Server Error: x", false},
-		{`400: {"error":"total must be a number"}`, `400: {"error":"unknown currency"}`, false},
-		{`400: {"error":"order 1 is closed"}`, `400: {"error":"order 2 is closed"}`, true},
-		{"can't read Ann's file", "can't open Ann's file", false},
-	} {
-		b := setupActions(t)
-		b.fire(2)
-		for i, text := range []string{test.a, test.b} {
-			b.attempt(0, store.Ack{Status: []waybill.Status{waybill.Pending, waybill.Failed}[i], Wait: time.Hour, Error: text})
+	bubble.Test(t, func(t *testing.T) {
+		for _, test := range []struct {
+			a, b string
+			same bool
+		}{
+			{"dial tcp 10.0.0.1:43210: connection refused", "dial tcp 10.0.0.2:5432: connection refused", true},
+			{"dial tcp 10.0.0.1:5432: connection refused", "dial tcp 10.0.0.1:5432: i/o timeout", false},
+			{`unknown customer "ann"`, `unknown customer "ben lee"`, true},
+			{"order 0b5f7a2e-11aa not found at 2026-12-17T06:33:47Z", "order 99 not found at 2026-12-18T06:33:47Z", true},
+			{"took 1.5s, the limit is 1s", "took 987ms, the limit is 1s", true},
+			{"exit status 1", "exit status 2", false},
+			{"unexpected status code 401", "unexpected status code 500", false},
+			{"the answer was 400 Bad Request: x", "the answer was 500 Internal Server Error: x", false},
+			{`400: {"error":"total must be a number"}`, `400: {"error":"unknown currency"}`, false},
+			{`400: {"error":"order 1 is closed"}`, `400: {"error":"order 2 is closed"}`, true},
+			{"can't read Ann's file", "can't open Ann's file", false},
+		} {
+			b := setupActions(t)
+			b.fire(2)
+			for i, text := range []string{test.a, test.b} {
+				bubble.Tick()
+				b.attempt(0, store.Ack{Status: []waybill.Status{waybill.Pending, waybill.Failed}[i], Wait: time.Hour, Error: text})
+			}
+			causes, err := ops.Errors(t.Context(), b, time.Time{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if same := len(causes) == 1; same != test.same {
+				t.Errorf("%s\n%s\nhave the same cause: %v, want %v", test.a, test.b, same, test.same)
+			}
+			if test.same && (causes[0].Attempts != 2 || causes[0].Failed != 1 || causes[0].Error != test.b || causes[0].First.After(causes[0].Last)) {
+				t.Errorf("merged: %+v", causes[0])
+			}
 		}
-		causes, err := ops.Errors(t.Context(), b, time.Time{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if same := len(causes) == 1; same != test.same {
-			t.Errorf("%s\n%s\nhave the same cause: %v, want %v", test.a, test.b, same, test.same)
-		}
-		if test.same && (causes[0].Attempts != 2 || causes[0].Failed != 1 || causes[0].Error != test.b || causes[0].First.After(causes[0].Last)) {
-			t.Errorf("merged: %+v", causes[0])
-		}
-	}
+	})
 }
 
 func TestRunning(t *testing.T) {
@@ -400,8 +410,7 @@ func TestDoneByOperators(t *testing.T) {
 		},
 	}
 	for name, open := range stores {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			st := open(t, registry(t, "mail", "crm"))
 			for range 3 {
 				if _, err := st.FireAll(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte(`{"id":1}`)}); err != nil {
@@ -416,8 +425,10 @@ func TestDoneByOperators(t *testing.T) {
 			act := func(by string, filter store.Filter, wanted int) {
 				t.Helper()
 				action := ops.Action{By: by, Reason: by + " knows why"}
+				bubble.Tick()
 				cancelled, _, err := ops.Cancel(t.Context(), st, filter, action)
 				filter.Status = waybill.Cancelled
+				bubble.Tick()
 				retried, err2 := ops.Retry(t.Context(), st, filter, action)
 				equal(t, "cancelled and retried", []any{cancelled, retried, err, err2}, []any{wanted, wanted, nil, nil})
 			}
@@ -472,8 +483,10 @@ func (s unsearched) Deliveries(context.Context, store.Filter) ([]store.Delivery,
 // A search for a misspelled name would read a million deliveries.
 func TestListOfUnknownEvent(t *testing.T) {
 	t.Parallel()
-	b := setupActions(t)
-	b.fire(1)
-	_, _, err := ops.List(t.Context(), unsearched{b}, store.Filter{Event: "order.plcaed"})
-	wantError(t, err, `has the name "order.plcaed"`, "known names: order.placed")
+	bubble.Test(t, func(t *testing.T) {
+		b := setupActions(t)
+		b.fire(1)
+		_, _, err := ops.List(t.Context(), unsearched{b}, store.Filter{Event: "order.plcaed"})
+		wantError(t, err, `has the name "order.plcaed"`, "known names: order.placed")
+	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -14,50 +15,52 @@ import (
 // A role for monitoring can lack the tables for the events of other programs, or the rights on them.
 func TestStatusWithoutTheNewTables(t *testing.T) {
 	t.Parallel()
-	const tables = "waybill.incoming, waybill.subscription, waybill.watch, waybill.missed"
-	pool, owner := openPostgres(t, registry(t, "crm"))
-	fireOrders(t, owner, 2)
-	exec := func(statement string) {
-		t.Helper()
-		if _, err := pool.Exec(t.Context(), statement); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		const tables = "waybill.incoming, waybill.subscription, waybill.watch, waybill.missed"
+		pool, owner := openPostgres(t, registry(t, "crm"))
+		fireOrders(t, owner, 2)
+		exec := func(statement string) {
+			t.Helper()
+			if _, err := pool.Exec(t.Context(), statement); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	config := pool.Config()
-	role := config.ConnConfig.Database + "_reader"
-	exec("CREATE ROLE " + role + "; GRANT USAGE ON SCHEMA waybill TO " + role +
-		"; GRANT SELECT ON ALL TABLES IN SCHEMA waybill TO " + role)
-	defer exec("DROP OWNED BY " + role + "; DROP ROLE " + role)
-	config.ConnConfig.RuntimeParams["role"] = role
-	reader, err := pgxpool.NewWithConfig(t.Context(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer reader.Close()
-	warnings := func() string {
-		t.Helper()
-		st, err := postgres.Open(t.Context(), reader, registry(t))
+		config := pool.Config()
+		role := config.ConnConfig.Database + "_reader"
+		exec("CREATE ROLE " + role + "; GRANT USAGE ON SCHEMA waybill TO " + role +
+			"; GRANT SELECT ON ALL TABLES IN SCHEMA waybill TO " + role)
+		defer exec("DROP OWNED BY " + role + "; DROP ROLE " + role)
+		config.ConnConfig.RuntimeParams["role"] = role
+		reader, err := pgxpool.NewWithConfig(t.Context(), config)
 		if err != nil {
 			t.Fatal(err)
 		}
-		report, err := ops.Status(t.Context(), st, nil)
-		if err != nil {
-			t.Fatal(err)
+		defer reader.Close()
+		warnings := func() string {
+			t.Helper()
+			st, err := postgres.Open(t.Context(), reader, registry(t))
+			if err != nil {
+				t.Fatal(err)
+			}
+			report, err := ops.Status(t.Context(), st, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			equal(t, "owed", report.Owed, int64(2))
+			_, _, err = ops.List(t.Context(), st, store.Filter{Receiver: "cmr"})
+			wantError(t, err, `there is no receiver "cmr"`)
+			return strings.Join(report.Warnings, "\n")
 		}
-		equal(t, "owed", report.Owed, int64(2))
-		_, _, err = ops.List(t.Context(), st, store.Filter{Receiver: "cmr"})
-		wantError(t, err, `there is no receiver "cmr"`)
-		return strings.Join(report.Warnings, "\n")
-	}
 
-	equal(t, "warnings with all rights", warnings(), "")
-	exec("REVOKE ALL ON " + tables + " FROM PUBLIC, " + role)
-	got := warnings()
-	for _, table := range []string{"incoming", "subscription"} {
-		if !strings.Contains(got, "permission denied for table "+table) {
-			t.Errorf("the warnings do not name the table %s:\n%s", table, got)
+		equal(t, "warnings with all rights", warnings(), "")
+		exec("REVOKE ALL ON " + tables + " FROM PUBLIC, " + role)
+		got := warnings()
+		for _, table := range []string{"incoming", "subscription"} {
+			if !strings.Contains(got, "permission denied for table "+table) {
+				t.Errorf("the warnings do not name the table %s:\n%s", table, got)
+			}
 		}
-	}
-	exec("DROP TABLE " + tables + "; DELETE FROM waybill.version WHERE version = '5'")
-	equal(t, "warnings before the migration", warnings(), "")
+		exec("DROP TABLE " + tables + "; DELETE FROM waybill.version WHERE version = '5'")
+		equal(t, "warnings before the migration", warnings(), "")
+	})
 }

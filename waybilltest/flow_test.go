@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/waybilltest"
@@ -168,18 +169,20 @@ func TestHighRateFollowsAdvance(t *testing.T) {
 
 func TestOrderedReceiverFiresItsOwnKey(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	b.on("plain", succeed)
-	waybill.OnTx(b.reg, "crm", func(ctx context.Context, tx pgx.Tx, e orderPlaced) (err error) {
-		if b.ran = append(b.ran, fmt.Sprint(e.Email, e.ID)); e.ID == 1 {
-			_, err = postgres.StoreFrom(ctx).Fire(ctx, tx, orderPlaced{ID: 3, Email: "a"})
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.on("plain", succeed)
+		waybill.OnTx(b.reg, "crm", func(ctx context.Context, tx pgx.Tx, e orderPlaced) (err error) {
+			if b.ran = append(b.ran, fmt.Sprint(e.Email, e.ID)); e.ID == 1 {
+				_, err = postgres.StoreFrom(ctx).Fire(ctx, tx, orderPlaced{ID: 3, Email: "a"})
+			}
+			return err
+		}, waybill.Options{Flow: &waybill.Flow{Key: waybill.KeyOf(func(e orderPlaced) string { return e.Email }), Ordered: true}})
+		st, _ := waybilltest.Postgres(t, newPool(t), b.reg)
+		if _, err := st.FireAll(t.Context(), orderPlaced{ID: 1, Email: "a"}, orderPlaced{ID: 2, Email: "a"}); err != nil {
+			t.Fatal(err)
 		}
-		return err
-	}, waybill.Options{Flow: &waybill.Flow{Key: waybill.KeyOf(func(e orderPlaced) string { return e.Email }), Ordered: true}})
-	st, _ := waybilltest.Postgres(t, newPool(t), b.reg)
-	if _, err := st.FireAll(t.Context(), orderPlaced{ID: 1, Email: "a"}, orderPlaced{ID: 2, Email: "a"}); err != nil {
-		t.Fatal(err)
-	}
-	b.deliver(st, delivered{Succeeded: 6})
-	b.wantRuns("a1 a2 a3 plain plain plain")
+		b.deliver(st, delivered{Succeeded: 6})
+		b.wantRuns("a1 a2 a3 plain plain plain")
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -81,8 +82,7 @@ type firer func(event any)
 
 // onBothStores runs a test on SQLite and on PostgreSQL.
 func onBothStores(t *testing.T, declare func(b *testBundle), run func(b *testBundle, st store.Store, fire firer)) {
-	t.Run("SQLite", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "SQLite", func(t *testing.T) {
 		b := setup(t)
 		declare(b)
 		st := waybilltest.SQLite(t, b.reg)
@@ -92,8 +92,7 @@ func onBothStores(t *testing.T, declare func(b *testBundle), run func(b *testBun
 			}
 		})
 	})
-	t.Run("PostgreSQL", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "PostgreSQL", func(t *testing.T) {
 		b := setup(t)
 		declare(b)
 		st, tx := waybilltest.Postgres(t, newPool(t), b.reg)
@@ -107,12 +106,7 @@ func onBothStores(t *testing.T, declare func(b *testBundle), run func(b *testBun
 
 func newPool(t *testing.T) *pgxpool.Pool {
 	t.Helper()
-	pool, err := pgxpool.New(t.Context(), services.Postgres(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(pool.Close)
-	return pool
+	return services.Pool(t, services.Migrated(t))
 }
 
 func TestDeliverRunsAllLanes(t *testing.T) {
@@ -238,35 +232,44 @@ func TestDeliverEventsOfReceivers(t *testing.T) {
 // Receivers and the code under test use the same transaction.
 func TestReceiversShareTransaction(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	var tx pgx.Tx
-	waybill.On(b.reg, "stock", func(ctx context.Context, order orderPlaced) error {
-		_, err := tx.Exec(ctx, `INSERT INTO reserved VALUES ($1)`, order.ID)
-		return err
-	})
-	pool := newPool(t)
-	var st *postgres.Store
-	st, tx = waybilltest.Postgres(t, pool, b.reg)
-	if _, err := tx.Exec(t.Context(), `CREATE TABLE reserved (id integer)`); err != nil {
-		t.Fatal(err)
-	}
-	for id := range 20 {
-		if _, err := st.Fire(t.Context(), tx, orderPlaced{ID: id}); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		var tx pgx.Tx
+		waybill.On(b.reg, "stock", func(ctx context.Context, order orderPlaced) error {
+			_, err := tx.Exec(ctx, `INSERT INTO reserved VALUES ($1)`, order.ID)
+			return err
+		})
+		pool := newPool(t)
+		var st *postgres.Store
+		st, tx = waybilltest.Postgres(t, pool, b.reg)
+		if _, err := tx.Exec(t.Context(), `CREATE TABLE reserved (id integer)`); err != nil {
 			t.Fatal(err)
 		}
-	}
-	b.deliver(st, waybilltest.Delivered{Succeeded: 20})
-	var rows int
-	if err := tx.QueryRow(t.Context(), `SELECT count(*) FROM public.reserved`).Scan(&rows); err != nil || rows != 20 {
-		t.Errorf("%d rows in the application's schema, error %v, want 20", rows, err)
-	}
+		for id := range 20 {
+			if _, err := st.Fire(t.Context(), tx, orderPlaced{ID: id}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		b.deliver(st, waybilltest.Delivered{Succeeded: 20})
+		var rows int
+		if err := tx.QueryRow(t.Context(), `SELECT count(*) FROM public.reserved`).Scan(&rows); err != nil || rows != 20 {
+			t.Errorf("%d rows in the application's schema, error %v, want 20", rows, err)
+		}
+	})
 }
 
 // Tests can share a database. They do not see each other's events, and leave no schemas.
 func TestTestsShareDatabase(t *testing.T) {
 	t.Parallel()
-	pool := newPool(t)
-	t.Run("both", func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		pool := newPool(t)
+		t.Cleanup(func() { // runs after the cleanups of the stores
+			var schemas int
+			row := pool.QueryRow(context.Background(), `SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'waybill_%'`)
+			if err := row.Scan(&schemas); err != nil || schemas != 0 {
+				t.Errorf("%d schemas are left, error %v", schemas, err)
+			}
+		})
 		b := setup(t)
 		b.on("mail", succeed)
 		first, tx := waybilltest.Postgres(t, pool, b.reg)
@@ -280,37 +283,35 @@ func TestTestsShareDatabase(t *testing.T) {
 		b.deliver(second, waybilltest.Delivered{})
 		b.deliver(first, waybilltest.Delivered{Succeeded: 1})
 	})
-	var schemas int
-	if err := pool.QueryRow(t.Context(), `SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'waybill%'`).Scan(&schemas); err != nil || schemas != 0 {
-		t.Errorf("%d schemas are left, error %v", schemas, err)
-	}
 }
 
 func TestRun(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	var seen *waybill.Delivery
-	waybill.OnEach(b.reg, "mail", func(context.Context, orderPlaced) ([]waybill.Target, error) {
-		t.Error("the targets function was called")
-		return nil, nil
-	}, func(ctx context.Context, order orderPlaced, target string) error {
-		seen = waybill.DeliveryFrom(ctx)
-		if order != (orderPlaced{ID: 7, Email: "ada@example.com"}) || target != "x" {
-			t.Errorf("received %+v for target %q", order, target)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		var seen *waybill.Delivery
+		waybill.OnEach(b.reg, "mail", func(context.Context, orderPlaced) ([]waybill.Target, error) {
+			t.Error("the targets function was called")
+			return nil, nil
+		}, func(ctx context.Context, order orderPlaced, target string) error {
+			seen = waybill.DeliveryFrom(ctx)
+			if order != (orderPlaced{ID: 7, Email: "ada@example.com"}) || target != "x" {
+				t.Errorf("received %+v for target %q", order, target)
+			}
+			if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > time.Minute {
+				t.Errorf("the run ends at %s, want the end of its timeout", deadline)
+			}
+			return waybill.Permanent(errBusy)
+		}, waybill.Options{Timeout: time.Minute, MaxAttempts: 9})
+		event := waybill.Envelope{Event: &orderPlaced{ID: 7, Email: "ada@example.com"}, Headers: map[string]string{"tenant": "t1"}, CorrelationID: "c"}
+		if err := waybilltest.Run(t, b.reg, "mail", event, "x"); !errors.Is(err, errBusy) || !waybill.IsPermanent(err) {
+			t.Errorf("got %v, want the receiver's error", err)
 		}
-		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > time.Minute {
-			t.Errorf("the run ends at %s, want the end of its timeout", deadline)
+		got := []any{seen.Receiver, seen.Attempt, seen.MaxAttempts, seen.Event.Name, seen.Event.Version, seen.Event.Headers["tenant"], seen.Event.CorrelationID}
+		if want := []any{"mail", 1, 9, "order.placed", 1, "t1", "c"}; !slices.Equal(got, want) {
+			t.Errorf("delivery %v, want %v", got, want)
 		}
-		return waybill.Permanent(errBusy)
-	}, waybill.Options{Timeout: time.Minute, MaxAttempts: 9})
-	event := waybill.Envelope{Event: &orderPlaced{ID: 7, Email: "ada@example.com"}, Headers: map[string]string{"tenant": "t1"}, CorrelationID: "c"}
-	if err := waybilltest.Run(t, b.reg, "mail", event, "x"); !errors.Is(err, errBusy) || !waybill.IsPermanent(err) {
-		t.Errorf("got %v, want the receiver's error", err)
-	}
-	got := []any{seen.Receiver, seen.Attempt, seen.MaxAttempts, seen.Event.Name, seen.Event.Version, seen.Event.Headers["tenant"], seen.Event.CorrelationID}
-	if want := []any{"mail", 1, 9, "order.placed", 1, "t1", "c"}; !slices.Equal(got, want) {
-		t.Errorf("delivery %v, want %v", got, want)
-	}
+	})
 }
 
 func TestWrongCallsEndTheTest(t *testing.T) {

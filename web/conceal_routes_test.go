@@ -22,6 +22,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/admin"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/metrics"
 	"github.com/waybill-go/waybill/store"
@@ -178,7 +179,8 @@ func (b *testBundle) addresses(method, pattern string) (all []string) {
 
 func TestNoRouteShowsAPayload(t *testing.T) {
 	t.Parallel()
-	for _, user := range []User{{"rita", Read, false}, {"oscar", Operate, false}, {"adam", Administer, false}, users["ada"]} {
+	all := []User{users["ada"], {"adam", Administer, false}, {"oscar", Operate, false}, {"rita", Read, false}}
+	for _, user := range soak.First(2, all) {
 		t.Run(user.Name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {

@@ -10,11 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -28,14 +27,7 @@ func onBothStores(t *testing.T, reg *waybill.Registry, test func(b *testBundle, 
 	for name, open := range map[string]func(*testing.T) store.Store{
 		"sqlite": func(t *testing.T) store.Store { return sqlitetest.Memory(t, reg) },
 		"postgres": func(t *testing.T) store.Store {
-			pool, err := pgxpool.New(t.Context(), services.Postgres(t))
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(pool.Close)
-			if _, err := postgres.Migrate(t.Context(), pool); err != nil {
-				t.Fatal(err)
-			}
+			pool := services.Pool(t, services.Migrated(t))
 			st, err := postgres.Open(t.Context(), pool, reg)
 			if err != nil {
 				t.Fatal(err)
@@ -43,8 +35,7 @@ func onBothStores(t *testing.T, reg *waybill.Registry, test func(b *testBundle, 
 			return st
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			b, st := setup(t), open(t)
 			b.serve(st)
 			var running sync.WaitGroup

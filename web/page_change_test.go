@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/browser"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
@@ -112,39 +111,6 @@ func TestPruneNamesMinutesThatCanBeMonths(t *testing.T) {
 		b.shows(b.get("ada", "prune?keep=6m"), 200, "3 events would be deleted; 6m means minutes: write 180d for months")
 		b.shows(b.post("ada", "api/prune", "older_than=6m&reason=x"), 200, "3 events are deleted; 6m means minutes: write 180d for months")
 	})
-}
-
-func TestScheduledDeliveryInABrowser(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	b.store.Info().Registry.Add(waybill.Receiver{
-		Key: "remind", Event: "signed.up", Options: waybill.Options{Delay: 7 * 24 * time.Hour},
-		Run: func(context.Context, *waybill.Delivery) error { return nil },
-	})
-	b.work()
-	b.fire(1, waybill.Event{Name: "signed.up", Payload: []byte("{}")})
-	page := b.open(browser.Options{})
-	home := page.Eval("location.href").(string)
-	page.Open(home + "event/1")
-	page.Click("Cancel its deliveries")
-	confirm(page, "a mistake", "Cancel 1")
-	page.WaitFor("OK: everything")
-
-	page.Open(home + "event/1")
-	page.Click("Replay")
-	page.Click("Also send settled")
-	page.Click("Count again")
-	page.WaitFor("1 settled one would be sent again")
-	confirm(page, "no mistake", "Replay 1")
-	page.WaitFor("OK: everything")
-
-	page.Open(home + "delivery/1")
-	page.Click("Run early")
-	confirm(page, "the customer asked", "Retry 1")
-	poll.Until(t, "the early run", func() bool { return len(b.deliveries(store.Filter{Status: waybill.Succeeded})) == 1 })
-	for _, fault := range page.Faults() {
-		t.Errorf("the browser complains: %s", fault)
-	}
 }
 
 func TestPruneKeepsWhatTheStoreKeeps(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
@@ -121,49 +122,55 @@ func TestSizingShowsTheWaitOfAMessageNotOfItsRow(t *testing.T) {
 
 func TestSizingWithoutRuns(t *testing.T) {
 	t.Parallel()
-	b := setupSizing(t)
-	b.has("/sizing", "not measured")
-	b.has("/sizing/mail", "0 runs of this lane have ended, and a measurement needs 30",
-		`min="250" max="50000" step="250" value="10000"`, "<output>20</output>", "All rows are settled after")
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		b.has("/sizing", "not measured")
+		b.has("/sizing/mail", "0 runs of this lane have ended, and a measurement needs 30",
+			`min="250" max="50000" step="250" value="10000"`, "<output>20</output>", "All rows are settled after")
+	})
 }
 
 // The advice is that of the command size, for the same values.
 func TestSizingSliders(t *testing.T) {
 	t.Parallel()
-	b := setupSizing(t)
-	page := b.has("/sizing/mail?backlog=28000&workers=20&run=1", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
-		"15,886 rows start in time", "bridge size --backlog 28000 --workers 20 --run 1s --lease 15m")
-	if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
-		t.Errorf("the page has %q, which its policy forbids", inline)
-	}
-	style := b.get(http.StatusOK, "/static/charts.css")
-	_, charts, _ := strings.Cut(page, "<main") // the mark has its own colours
-	for _, color := range regexp.MustCompile(`(fill|stroke)="#[0-9a-f]+"`).FindAllString(charts, -1) {
-		if !strings.Contains(style, "["+color+"]") {
-			t.Errorf("%s of a chart is not in charts.css, so it stays the same in the dark", color)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		page := b.has("/sizing/mail?backlog=28000&workers=20&run=1", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
+			"15,886 rows start in time", "bridge size --backlog 28000 --workers 20 --run 1s --lease 15m")
+		if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
+			t.Errorf("the page has %q, which its policy forbids", inline)
 		}
-	}
-	for _, query := range []string{"backlog=0", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1", "run=0", "within=0", "arrivals=-1", "backlog=1000000&workers=1&run=3600"} {
-		b.get(http.StatusBadRequest, "/sizing/mail?"+query)
-	}
-	b.get(http.StatusNotFound, "/sizing/crm")
+		style := b.get(http.StatusOK, "/static/charts.css")
+		_, charts, _ := strings.Cut(page, "<main") // the mark has its own colours
+		for _, color := range regexp.MustCompile(`(fill|stroke)="#[0-9a-f]+"`).FindAllString(charts, -1) {
+			if !strings.Contains(style, "["+color+"]") {
+				t.Errorf("%s of a chart is not in charts.css, so it stays the same in the dark", color)
+			}
+		}
+		for _, query := range []string{"backlog=0", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1", "run=0", "within=0", "arrivals=-1", "backlog=1000000&workers=1&run=3600"} {
+			b.get(http.StatusBadRequest, "/sizing/mail?"+query)
+		}
+		b.get(http.StatusNotFound, "/sizing/crm")
+	})
 }
 
 func TestSizingAnswersThePlanner(t *testing.T) {
 	t.Parallel()
-	b := setupSizing(t)
-	const path = "/sizing/mail?backlog=50000&run=2&within=30m&arrivals=10"
-	load := sizing.NewLoad(50_000)
-	load.Workers, load.Run, load.Arrivals, load.Lease = 86, 2*time.Second, 10, 15*time.Minute
-	want, err := advice.New(advice.Question{Load: load, Within: 30 * time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	b.has(path+"&workers=86", append(slices.Concat(want.Paragraphs()...),
-		"bridge size --backlog 50000 --workers 86 --run 2s --lease 15m --within 30m --arrivals 10")...)
-	b.has(path, "Use 86 slots to end within 30m.", "With 20 slots: Rows arrive about as fast")
-	b.has("/api"+path, `"slots_needed"`, `"latest_end_seconds"`)
-	b.has("/sizing/mail?backlog=100&run=600", "Allow more time")
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		const path = "/sizing/mail?backlog=50000&run=2&within=30m&arrivals=10"
+		load := sizing.NewLoad(50_000)
+		load.Workers, load.Run, load.Arrivals, load.Lease = 86, 2*time.Second, 10, 15*time.Minute
+		want, err := advice.New(advice.Question{Load: load, Within: 30 * time.Minute})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.has(path+"&workers=86", append(slices.Concat(want.Paragraphs()...),
+			"bridge size --backlog 50000 --workers 86 --run 2s --lease 15m --within 30m --arrivals 10")...)
+		b.has(path, "Use 86 slots to end within 30m.", "With 20 slots: Rows arrive about as fast")
+		b.has("/api"+path, `"slots_needed"`, `"latest_end_seconds"`)
+		b.has("/sizing/mail?backlog=100&run=600", "Allow more time")
+	})
 }
 
 // A simulated row stands for many, which must not change the result. Each simulation is short.
@@ -203,33 +210,37 @@ func TestSizingBurst(t *testing.T) {
 
 func TestSizingRemedy(t *testing.T) {
 	t.Parallel()
-	b := setupSizing(t)
-	for _, button := range remedies(ops.Problem{Kind: "lease_too_short", Lane: "mail"}, Read) {
-		b.has("/"+button.Path, "Slots and leases of the lane mail")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		for _, button := range remedies(ops.Problem{Kind: "lease_too_short", Lane: "mail"}, Read) {
+			b.has("/"+button.Path, "Slots and leases of the lane mail")
+		}
+	})
 }
 
 // The program of the dashboard need not declare receivers. Running relays say which lanes there are.
 func TestSizingOfOtherPrograms(t *testing.T) {
 	t.Parallel()
-	b := setupSizing(t)
-	for _, process := range []store.Process{
-		{ID: "host:1:aa", Kind: "relay", Lanes: []string{"mail"}, Queue: &store.QueueState{Lease: 600, Receivers: []string{"mail.receipt"}}},
-		{ID: "host:2:bb", Kind: "worker", Lanes: []string{"mail"}, Slots: 7},
-		{ID: "host:3:cc", Kind: "worker", Lanes: []string{"crm"}, Slots: 9},
-	} {
-		if err := b.store.Heartbeat(t.Context(), process); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		for _, process := range []store.Process{
+			{ID: "host:1:aa", Kind: "relay", Lanes: []string{"mail"}, Queue: &store.QueueState{Lease: 600, Receivers: []string{"mail.receipt"}}},
+			{ID: "host:2:bb", Kind: "worker", Lanes: []string{"mail"}, Slots: 7},
+			{ID: "host:3:cc", Kind: "worker", Lanes: []string{"crm"}, Slots: 9},
+		} {
+			if err := b.store.Heartbeat(t.Context(), process); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := b.store.FireAll(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte("{}")}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if _, err := b.store.FireAll(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte("{}")}); err != nil {
-		t.Fatal(err)
-	}
-	var err error
-	if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry()), Who: Anyone}); err != nil {
-		t.Fatal(err)
-	}
-	b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "10 min")
-	b.has("/sizing/mail", "The queue lease is 600s (10m)", "1 more rows due", "<output>7</output>")
-	b.get(http.StatusNotFound, "/sizing/male")
+		var err error
+		if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry()), Who: Anyone}); err != nil {
+			t.Fatal(err)
+		}
+		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "10 min")
+		b.has("/sizing/mail", "The queue lease is 600s (10m)", "1 more rows due", "<output>7</output>")
+		b.get(http.StatusNotFound, "/sizing/male")
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 )
@@ -153,19 +154,21 @@ func TestHugePayloads(t *testing.T) {
 // Forms are small, and no upload reaches the disk.
 func TestHugeForms(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	b.shows(b.post("oscar", "retry", "reason="+strings.Repeat("x", maxForm)), 400, "the form cannot be read")
-	var body bytes.Buffer
-	form := multipart.NewWriter(&body)
-	file, err := form.CreateFormFile("reason", "reason.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	fmt.Fprint(file, strings.Repeat("x", 2*maxForm))
-	form.Close()
-	r := httptest.NewRequest(http.MethodPost, "/waybill/retry", &body)
-	r.Header.Set("Content-Type", form.FormDataContentType())
-	b.shows(b.send("oscar", r), 400, "the form cannot be read")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.shows(b.post("oscar", "retry", "reason="+strings.Repeat("x", maxForm)), 400, "the form cannot be read")
+		var body bytes.Buffer
+		form := multipart.NewWriter(&body)
+		file, err := form.CreateFormFile("reason", "reason.txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprint(file, strings.Repeat("x", 2*maxForm))
+		form.Close()
+		r := httptest.NewRequest(http.MethodPost, "/waybill/retry", &body)
+		r.Header.Set("Content-Type", form.FormDataContentType())
+		b.shows(b.send("oscar", r), 400, "the form cannot be read")
+	})
 }
 
 // A client that does not finish its form does not keep its connection.
@@ -231,32 +234,36 @@ func TestSearchWords(t *testing.T) {
 // Other sites can link to a page, but not load it unseen.
 func TestOtherSitesCannotLoadPages(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	for kind, want := range map[string]int{"image": 403, "iframe": 403, "document": 200} {
-		r := httptest.NewRequest(http.MethodGet, "/waybill/retry?q=status:failed", nil)
-		r.Header.Set("Sec-Fetch-Site", "cross-site")
-		r.Header.Set("Sec-Fetch-Dest", kind)
-		b.shows(b.send("oscar", r), want)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		for kind, want := range map[string]int{"image": 403, "iframe": 403, "document": 200} {
+			r := httptest.NewRequest(http.MethodGet, "/waybill/retry?q=status:failed", nil)
+			r.Header.Set("Sec-Fetch-Site", "cross-site")
+			r.Header.Set("Sec-Fetch-Dest", kind)
+			b.shows(b.send("oscar", r), want)
+		}
+	})
 }
 
 // The overview shows the receivers with most to do.
 func TestManyReceivers(t *testing.T) {
 	t.Parallel()
-	reg := waybill.NewRegistry()
-	for i := range 2000 {
-		key := fmt.Sprintf("r%04d", i)
-		reg.Add(waybill.Receiver{Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	}
-	b := setup(t)
-	b.config.Store = sqlitetest.Memory(t, reg)
-	if _, err := b.config.Store.FireAll(t.Context(), waybill.Event{Name: "r1999", Payload: []byte("{}")}); err != nil {
-		t.Fatal(err)
-	}
-	var err error
-	if b.handler, err = New(b.config); err != nil {
-		t.Fatal(err)
-	}
-	b.handler = http.StripPrefix("/waybill", b.handler)
-	b.shows(b.get("rita", ""), 200, "r1999", "r0498", "1,500 more receivers have less to do")
+	bubble.Test(t, func(t *testing.T) {
+		reg := waybill.NewRegistry()
+		for i := range 2000 {
+			key := fmt.Sprintf("r%04d", i)
+			reg.Add(waybill.Receiver{Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		}
+		b := setup(t)
+		b.config.Store = sqlitetest.Memory(t, reg)
+		if _, err := b.config.Store.FireAll(t.Context(), waybill.Event{Name: "r1999", Payload: []byte("{}")}); err != nil {
+			t.Fatal(err)
+		}
+		var err error
+		if b.handler, err = New(b.config); err != nil {
+			t.Fatal(err)
+		}
+		b.handler = http.StripPrefix("/waybill", b.handler)
+		b.shows(b.get("rita", ""), 200, "r1999", "r0498", "1,500 more receivers have less to do")
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -82,8 +83,8 @@ func TestWatchersShareTheirReads(t *testing.T) {
 			"?range=week", "receiver?name=crm.notify&range=day", "errors?receiver=crm.notify",
 		} {
 			// One of the two users may see payloads, so they share no page.
-			if few, many := watch(page, 2), watch(page, 200); few == 0 || many > few {
-				t.Errorf("/%s: 200 browsers cause %d reads, and one of each user causes %d", page, many, few)
+			if few, many := watch(page, 2), watch(page, soak.Size(20, 200)); few == 0 || many > few {
+				t.Errorf("/%s: many browsers cause %d reads, and one of each user causes %d", page, many, few)
 			}
 		}
 	})

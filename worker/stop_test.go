@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
 )
@@ -157,46 +158,48 @@ func TestMessagesWithoutASlotAreReleased(t *testing.T) {
 // message runs, is released or gets an error, and Run returns.
 func TestDeliverDuringTheStop(t *testing.T) {
 	t.Parallel()
-	for round := range 8 {
-		var g gauge
-		b := setup(t, receiver("a", g.run(100*time.Microsecond)))
-		b.config.Backend, b.config.Slots = nil, 4
-		messages := b.claim(300)
-		b.start()
-		var all sync.WaitGroup
-		var next, answered, refused atomic.Int64
-		for range 16 {
-			all.Go(func() {
-				for i := next.Add(1); i <= int64(len(messages)); i = next.Add(1) {
-					if err := b.Deliver(context.Background(), messages[i-1]); err != nil {
-						refused.Add(1)
+	bubble.Test(t, func(t *testing.T) {
+		for round := range 8 {
+			var g gauge
+			b := setup(t, receiver("a", g.run(100*time.Microsecond)))
+			b.config.Backend, b.config.Slots = nil, 4
+			messages := b.claim(300)
+			b.start()
+			var all sync.WaitGroup
+			var next, answered, refused atomic.Int64
+			for range 16 {
+				all.Go(func() {
+					for i := next.Add(1); i <= int64(len(messages)); i = next.Add(1) {
+						if err := b.Deliver(context.Background(), messages[i-1]); err != nil {
+							refused.Add(1)
+						}
+						if answered.Add(1) == int64(50+20*round) {
+							b.cancel()
+						}
 					}
-					if answered.Add(1) == int64(50+20*round) {
-						b.cancel()
-					}
+				})
+			}
+			if err := <-b.done; err != nil {
+				t.Errorf("Run returned %v", err)
+			}
+			all.Wait()
+			released, untouched := 0, 0
+			for _, row := range b.store.Rows() {
+				switch {
+				case row.Starts != 0:
+					t.Errorf("row %+v has neither an outcome nor a release", row)
+				case row.Status == "pending":
+					released++
+				default:
+					untouched++
 				}
-			})
-		}
-		if err := <-b.done; err != nil {
-			t.Errorf("Run returned %v", err)
-		}
-		all.Wait()
-		released, untouched := 0, 0
-		for _, row := range b.store.Rows() {
-			switch {
-			case row.Starts != 0:
-				t.Errorf("row %+v has neither an outcome nor a release", row)
-			case row.Status == "pending":
-				released++
-			default:
-				untouched++
+			}
+			b.wantSucceeded(len(messages) - released - untouched)
+			if untouched != int(refused.Load()) {
+				t.Errorf("%d rows are untouched and %d messages got an error", untouched, refused.Load())
 			}
 		}
-		b.wantSucceeded(len(messages) - released - untouched)
-		if untouched != int(refused.Load()) {
-			t.Errorf("%d rows are untouched and %d messages got an error", untouched, refused.Load())
-		}
-	}
+	})
 }
 
 func TestReceiverThatIgnoresItsContextIsLeftBehind(t *testing.T) {

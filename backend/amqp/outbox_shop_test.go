@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
@@ -71,11 +70,7 @@ func openSQLite(t *testing.T) func() store.Store {
 
 func openPostgres(t *testing.T, databaseURL string) func() store.Store {
 	t.Helper()
-	pool, err := pgxpool.New(context.Background(), databaseURL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(pool.Close)
+	pool := services.Pool(t, databaseURL)
 	if _, err := postgres.Migrate(t.Context(), pool); err != nil {
 		t.Fatal(err)
 	}

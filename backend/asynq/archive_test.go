@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -93,39 +94,41 @@ func TestTaskDeletedFromTheArchiveRunsOnlyByID(t *testing.T) {
 
 func TestTaskThatRedisLosesOrTrimsStaysFailed(t *testing.T) {
 	t.Parallel()
-	b := setupInspect(t, "sqlite")
-	b.start()
-	prefix := "asynq:{" + b.queue + "}:"
-	b.record("skip", "lost")
-	b.work()
-	b.ok(b.redis.Del(t.Context(), b.redis.Keys(t.Context(), prefix+"*").Val()...).Err())
+	bubble.Test(t, func(t *testing.T) {
+		b := setupInspect(t, "sqlite")
+		b.start()
+		prefix := "asynq:{" + b.queue + "}:"
+		b.record("skip", "lost")
+		b.work()
+		b.ok(b.redis.Del(t.Context(), b.redis.Keys(t.Context(), prefix+"*").Val()...).Err())
 
-	b.ok(b.inspector.PauseQueue(b.queue))
-	b.record("skip", "trimmed")
-	b.work()
-	filledAt := time.Now().Unix() + 1
-	var plain []redis.Z
-	for i := range 9_998 {
-		plain = append(plain, redis.Z{Score: float64(filledAt), Member: fmt.Sprint("plain-", i)})
-	}
-	b.ok(b.redis.ZAdd(t.Context(), prefix+"archived", plain...).Err())
-	poll.Until(t, "a later second", func() bool { return time.Now().Unix() > filledAt })
-	b.ok(b.inspector.UnpauseQueue(b.queue))
-	b.record("skip", "deleted")
-	poll.Until(t, "the task has its marker", func() bool {
-		return b.redis.ZScore(t.Context(), prefix+"waybill:archived", "deleted").Err() == nil
-	})
-	if _, err := b.plain.GetTaskInfo(b.queue, "trimmed"); err == nil {
-		t.Fatal("Asynq has not trimmed its archive")
-	}
-
-	b.ok(b.plain.DeleteTask(b.queue, "deleted"))
-	b.awaitDeleted("deleted")
-	for _, task := range []string{"lost", "trimmed"} {
-		if got := b.deliveryOf(task).Status; got != waybill.Failed {
-			t.Errorf("task %s is %s, want failed", task, got)
+		b.ok(b.inspector.PauseQueue(b.queue))
+		b.record("skip", "trimmed")
+		b.work()
+		filledAt := time.Now().Unix() + 1
+		var plain []redis.Z
+		for i := range 9_998 {
+			plain = append(plain, redis.Z{Score: float64(filledAt), Member: fmt.Sprint("plain-", i)})
 		}
-	}
+		b.ok(b.redis.ZAdd(t.Context(), prefix+"archived", plain...).Err())
+		poll.Until(t, "a later second", func() bool { return time.Now().Unix() > filledAt })
+		b.ok(b.inspector.UnpauseQueue(b.queue))
+		b.record("skip", "deleted")
+		poll.Until(t, "the task has its marker", func() bool {
+			return b.redis.ZScore(t.Context(), prefix+"waybill:archived", "deleted").Err() == nil
+		})
+		if _, err := b.plain.GetTaskInfo(b.queue, "trimmed"); err == nil {
+			t.Fatal("Asynq has not trimmed its archive")
+		}
+
+		b.ok(b.plain.DeleteTask(b.queue, "deleted"))
+		b.awaitDeleted("deleted")
+		for _, task := range []string{"lost", "trimmed"} {
+			if got := b.deliveryOf(task).Status; got != waybill.Failed {
+				t.Errorf("task %s is %s, want failed", task, got)
+			}
+		}
+	})
 }
 
 func TestStatusNamesAsynqsPauseAndResumeEndsIt(t *testing.T) {

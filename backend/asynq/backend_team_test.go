@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
@@ -27,8 +28,7 @@ func TestTeamWorkload(t *testing.T) {
 		"ran report 0", "ran scheduler 0", "ran soon 0", "scheduled tomorrow",
 	}
 	for _, order := range []string{"without Waybill", "Waybill first", "team first"} {
-		t.Run(order, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, order, func(t *testing.T) {
 			team := setupTeam(t)
 			handler := hibiken.Handler(team)
 			if order != "without Waybill" {

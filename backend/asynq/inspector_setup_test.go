@@ -11,11 +11,11 @@ import (
 	"time"
 
 	hibiken "github.com/hibiken/asynq"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -38,8 +38,7 @@ type inspectBundle struct {
 
 func inspectStores(t *testing.T, test func(*inspectBundle)) {
 	for _, kind := range []string{"sqlite", "postgres"} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, kind, func(t *testing.T) {
 			test(setupInspect(t, kind))
 		})
 	}
@@ -49,11 +48,8 @@ func setupInspect(t *testing.T, kind string) *inspectBundle {
 	base, log := setupOutbox(t), slog.New(slog.DiscardHandler)
 	b := &inspectBundle{outboxBundle: base, store: base.store, db: base.store.DB(), tables: "waybill_"}
 	if kind == "postgres" {
-		pool, err := pgxpool.New(t.Context(), services.Postgres(t))
-		b.ok(err)
-		t.Cleanup(pool.Close)
-		_, err = postgres.Migrate(t.Context(), pool)
-		b.ok(err)
+		pool := services.Pool(t, services.Migrated(t))
+		var err error
 		b.store, err = postgres.Open(t.Context(), pool, waybill.NewRegistry(), postgres.Options{Timeout: time.Minute, Logger: log})
 		b.ok(err)
 		b.db, b.tables = stdlib.OpenDBFromPool(pool), "waybill."

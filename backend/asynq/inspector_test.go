@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -155,20 +156,22 @@ func TestInspectorArchivesForAsynqsTools(t *testing.T) {
 
 func TestInspectorLeavesTasksOfAnotherStore(t *testing.T) {
 	t.Parallel()
-	b, other := setupInspect(t, "sqlite"), setupInspect(t, "sqlite")
-	b.start()
-	id := b.enqueue(hibiken.NewTask("ok", nil)).ID
-	b.awaitCopy(id)
-	sent, err := b.plain.GetTaskInfo(b.queue, id)
-	b.ok(err)
-	_, err = hibiken.NewClientFromRedisClient(b.redis).Enqueue(hibiken.NewTaskWithHeaders("ok", nil, sent.Headers), hibiken.Queue(b.queue))
-	b.ok(err)
-	if n, err := other.inspector.DeleteAllPendingTasks(b.queue); n != 1 || err != nil {
-		t.Errorf("deleted %d tasks, want the plain one with copied headers: %v", n, err)
-	}
-	if left, err := b.plain.ListPendingTasks(b.queue); len(left) != 1 || left[0].ID != id {
-		t.Errorf("Redis has %v: %v", left, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b, other := setupInspect(t, "sqlite"), setupInspect(t, "sqlite")
+		b.start()
+		id := b.enqueue(hibiken.NewTask("ok", nil)).ID
+		b.awaitCopy(id)
+		sent, err := b.plain.GetTaskInfo(b.queue, id)
+		b.ok(err)
+		_, err = hibiken.NewClientFromRedisClient(b.redis).Enqueue(hibiken.NewTaskWithHeaders("ok", nil, sent.Headers), hibiken.Queue(b.queue))
+		b.ok(err)
+		if n, err := other.inspector.DeleteAllPendingTasks(b.queue); n != 1 || err != nil {
+			t.Errorf("deleted %d tasks, want the plain one with copied headers: %v", n, err)
+		}
+		if left, err := b.plain.ListPendingTasks(b.queue); len(left) != 1 || left[0].ID != id {
+			t.Errorf("Redis has %v: %v", left, err)
+		}
+	})
 }
 
 func TestInspectorPagesThroughBacklog(t *testing.T) {
@@ -179,8 +182,10 @@ func TestInspectorPagesThroughBacklog(t *testing.T) {
 			b.Errorf("the queues are %q: %v", queues, err)
 		}
 		for range 20 {
+			time.Sleep(time.Millisecond) // the pages are sorted by time
 			info, err := hibiken.NewClientFromRedisClient(b.redis).Enqueue(hibiken.NewTask("ok", nil), hibiken.Queue(b.queue))
 			b.ok(err)
+			time.Sleep(time.Millisecond)
 			want = append(want, info.ID, b.enqueue(hibiken.NewTask("ok", nil)).ID)
 		}
 		b.start()
@@ -239,26 +244,30 @@ func TestInspectorLabelFindsTaskForShow(t *testing.T) {
 
 func TestInspectorLabelKeepsTransactionsSerializable(t *testing.T) {
 	t.Parallel()
-	b := setupInspect(t, "postgres")
-	txs := []*sql.Tx{b.begin(sql.LevelSerializable), b.begin(sql.LevelSerializable)}
-	for n := range 6 {
-		_, err := b.outbox.Enqueue(t.Context(), waybill.FromSQL(txs[n%2]), hibiken.NewTask("ok", nil), hibiken.Queue(b.queue))
-		b.ok(err)
-	}
-	b.ok(errors.Join(txs[0].Commit(), txs[1].Commit()))
+	bubble.Test(t, func(t *testing.T) {
+		b := setupInspect(t, "postgres")
+		txs := []*sql.Tx{b.begin(sql.LevelSerializable), b.begin(sql.LevelSerializable)}
+		for n := range 6 {
+			_, err := b.outbox.Enqueue(t.Context(), waybill.FromSQL(txs[n%2]), hibiken.NewTask("ok", nil), hibiken.Queue(b.queue))
+			b.ok(err)
+		}
+		b.ok(errors.Join(txs[0].Commit(), txs[1].Commit()))
+	})
 }
 
 func TestInspectorChangesRowsWithoutRedis(t *testing.T) {
 	t.Parallel()
-	b := setupInspect(t, "sqlite")
-	id := b.enqueue(hibiken.NewTask("ok", nil)).ID
-	b.ok(b.redis.Close())
-	b.ok(b.inspector.ArchiveTask(b.queue, id))
-	b.wantState(id, "archived")
-	b.ok(b.inspector.DeleteTask(b.queue, id))
-	if err := b.inspector.DeleteTask(b.queue, "plain"); err == nil || errors.Is(err, hibiken.ErrTaskNotFound) {
-		t.Errorf("delete a task that Redis may have: %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setupInspect(t, "sqlite")
+		id := b.enqueue(hibiken.NewTask("ok", nil)).ID
+		b.ok(b.redis.Close())
+		b.ok(b.inspector.ArchiveTask(b.queue, id))
+		b.wantState(id, "archived")
+		b.ok(b.inspector.DeleteTask(b.queue, id))
+		if err := b.inspector.DeleteTask(b.queue, "plain"); err == nil || errors.Is(err, hibiken.ErrTaskNotFound) {
+			t.Errorf("delete a task that Redis may have: %v", err)
+		}
+	})
 }
 
 // The id has a task at all times, so each delete finds one.

@@ -3,11 +3,9 @@ package asynq_test
 import (
 	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -15,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
 	hibiken "github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
@@ -24,8 +23,8 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/backend/backendtest"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/fault"
-	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
@@ -45,6 +44,7 @@ func TestMain(m *testing.M) {
 
 func TestBackend(t *testing.T) {
 	t.Parallel()
+	bubble.Suite(t)
 	backendtest.Run(t, func(t *testing.T, setup backendtest.Setup) backendtest.Harness {
 		if !setup.Restarts {
 			return harness(t, setup, services.Redis(t), uniqueQueue(t))
@@ -74,7 +74,6 @@ func harness(t *testing.T, setup backendtest.Setup, serverURL, queue string) bac
 		Queue:          queue,
 		FIFO:           true,
 		ReportsNotSent: true,
-		Process:        serverURL,
 		Inject: func(t *testing.T, body []byte) {
 			task := hibiken.NewTask("waybill:deliver", body)
 			if _, err := hibiken.NewClientFromRedisClient(client).EnqueueContext(t.Context(), task, hibiken.Queue(queue)); err != nil {
@@ -121,18 +120,7 @@ func proxied(t *testing.T, serverURL string) (*fault.Proxy, string) {
 // connect returns a client that is closed with the test.
 func connect(t testing.TB, redisURL string) *redis.Client {
 	t.Helper()
-	options, err := redis.ParseURL(redisURL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	// The defaults of 3 and 5 seconds are too short for a busy machine.
-	options.DialTimeout, options.ReadTimeout = time.Minute, cmp.Or(options.ReadTimeout, time.Minute)
-	options.MaxRetries = 1
-	options.DialerRetries = 1
-	options.ContextTimeoutEnabled = true
-	client := redis.NewClient(options)
-	t.Cleanup(func() { client.Close() })
-	return client
+	return services.NewRedisClient(t, redisURL).Client
 }
 
 // connection lets a Backend use a client of the test.
@@ -160,16 +148,11 @@ func messages(first, n int) []waybill.Message {
 	return all
 }
 
-// enqueue tries again after a timeout, as a relay does, because each request has only 5 seconds.
 func enqueue(t testing.TB, b *asynq.Backend, queue string, messages []waybill.Message) {
 	t.Helper()
-	poll.Until(t, "Redis answers in time", func() bool {
-		err := b.Enqueue(t.Context(), queue, messages)
-		if network, ok := errors.AsType[net.Error](err); err != nil && (!ok || !network.Timeout()) {
-			t.Fatal(err)
-		}
-		return err == nil
-	})
+	if err := b.Enqueue(t.Context(), queue, messages); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // pending counts the messages that wait in the queue.
@@ -221,3 +204,8 @@ func allow(t *testing.T, server *services.Server, user string, rules ...string) 
 }
 
 func quiet() asynq.Options { return asynq.Options{Logger: slog.New(slog.DiscardHandler)} }
+
+func startMiniredis(t *testing.T) (server *miniredis.Miniredis) {
+	bubble.Outside(t, func() { server = miniredis.RunT(t) })
+	return server
+}

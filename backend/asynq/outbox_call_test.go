@@ -12,104 +12,113 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store"
 )
 
 func TestServerDecidesHowManyTasksRun(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	b.outbox, b.config.Concurrency = b.outboxOn(b.store, hibiken.Config{Queues: b.config.Queues, Concurrency: 2}), 50
-	var running atomic.Int64
-	b.mux.HandleFunc("a", func(context.Context, *hibiken.Task) error {
-		running.Add(1)
-		<-t.Context().Done()
-		return nil
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		b.outbox, b.config.Concurrency = b.outboxOn(b.store, hibiken.Config{Queues: b.config.Queues, Concurrency: 2}), 50
+		var running atomic.Int64
+		b.mux.HandleFunc("a", func(context.Context, *hibiken.Task) error {
+			running.Add(1)
+			<-t.Context().Done()
+			return nil
+		})
+		for range 50 {
+			b.enqueue(hibiken.NewTask("a", nil))
+		}
+		b.start()
+		poll.Until(t, "50 tasks run at once", func() bool { return running.Load() == 50 })
 	})
-	for range 50 {
-		b.enqueue(hibiken.NewTask("a", nil))
-	}
-	b.start()
-	poll.Until(t, "50 tasks run at once", func() bool { return running.Load() == 50 })
 }
 
 func TestTimeoutFreesTheSlot(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	b.config.Concurrency = 2
-	b.mux.HandleFunc("blocks", func(context.Context, *hibiken.Task) error {
-		<-t.Context().Done()
-		return nil
-	})
-	b.start()
-	for range 3 {
-		b.enqueue(hibiken.NewTask("blocks", nil), hibiken.Timeout(time.Second), hibiken.MaxRetry(0))
-	}
-	for _, d := range b.await(3) {
-		if d.Status != waybill.Failed || d.LastError != "context deadline exceeded" {
-			t.Errorf("got %+v", d)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		b.config.Concurrency = 2
+		b.mux.HandleFunc("blocks", func(context.Context, *hibiken.Task) error {
+			<-t.Context().Done()
+			return nil
+		})
+		b.start()
+		for range 3 {
+			b.enqueue(hibiken.NewTask("blocks", nil), hibiken.Timeout(time.Second), hibiken.MaxRetry(0))
 		}
-	}
+		for _, d := range b.await(3) {
+			if d.Status != waybill.Failed || d.LastError != "context deadline exceeded" {
+				t.Errorf("got %+v", d)
+			}
+		}
+	})
 }
 
 func TestLeaseBringsBackTasksOfKilledServer(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	open := func(lease time.Duration) (err error) {
-		b.outbox, err = asynq.NewOutbox(b.store, connection{b.redis}, b.config, asynq.OutboxOptions{Lease: lease, Logger: slog.New(slog.DiscardHandler)})
-		return err
-	}
-	if open(30) == nil {
-		t.Error("a lease of 30 ns is accepted")
-	}
-	b.must(open(time.Second))
-	b.enqueue(hibiken.NewTask("a", nil))
-	b.mux.HandleFunc("a", func(context.Context, *hibiken.Task) error { return nil })
-	var killed atomic.Bool
-	handler := b.outbox.Handler(b.mux)
-	b.serve(hibiken.HandlerFunc(func(ctx context.Context, task *hibiken.Task) error {
-		if killed.Swap(true) {
-			return handler.ProcessTask(ctx, task)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		open := func(lease time.Duration) (err error) {
+			b.outbox, err = asynq.NewOutbox(b.store, connection{b.redis}, b.config, asynq.OutboxOptions{Lease: lease, Logger: slog.New(slog.DiscardHandler)})
+			return err
 		}
-		rows, err := b.store.Lookup(ctx, []int64{1})
-		if err == nil {
-			_, err = b.store.Take(ctx, "killed", []waybill.Message{rows[0].Message})
+		if open(30) == nil {
+			t.Error("a lease of 30 ns is accepted")
 		}
-		<-t.Context().Done() // the task stays active in Redis
-		return err
-	}), b)
-	if d := b.await(1)[0]; d.Status != waybill.Succeeded {
-		t.Errorf("got %+v", d)
-	}
-	if open(time.Minute) == nil {
-		t.Error("a second lease for the queue is accepted")
-	}
+		b.must(open(time.Second))
+		b.enqueue(hibiken.NewTask("a", nil))
+		b.mux.HandleFunc("a", func(context.Context, *hibiken.Task) error { return nil })
+		var killed atomic.Bool
+		handler := b.outbox.Handler(b.mux)
+		b.serve(hibiken.HandlerFunc(func(ctx context.Context, task *hibiken.Task) error {
+			if killed.Swap(true) {
+				return handler.ProcessTask(ctx, task)
+			}
+			rows, err := b.store.Lookup(ctx, []int64{1})
+			if err == nil {
+				_, err = b.store.Take(ctx, "killed", []waybill.Message{rows[0].Message})
+			}
+			<-t.Context().Done() // the task stays active in Redis
+			return err
+		}), b)
+		if d := b.await(1)[0]; d.Status != waybill.Succeeded {
+			t.Errorf("got %+v", d)
+		}
+		if open(time.Minute) == nil {
+			t.Error("a second lease for the queue is accepted")
+		}
+	})
 }
 
 // Only an operator runs a failed task again.
 func TestLateMessageOfFailedTaskDoesNothing(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	b.open()
-	b.enqueue(hibiken.NewTask("a", nil), hibiken.TaskID("7"), hibiken.Retention(time.Hour))
-	var runs, arrivals atomic.Int64
-	handler := b.outbox.Handler(hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error {
-		runs.Add(1)
-		return hibiken.SkipRetry
-	}))
-	b.serve(hibiken.HandlerFunc(func(ctx context.Context, task *hibiken.Task) error {
-		err := errors.Join(handler.ProcessTask(ctx, task), handler.ProcessTask(ctx, task))
-		if arrivals.Add(1) == 1 {
-			return hibiken.ErrLeaseExpired // as after a crash
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		b.open()
+		b.enqueue(hibiken.NewTask("a", nil), hibiken.TaskID("7"), hibiken.Retention(time.Hour))
+		var runs, arrivals atomic.Int64
+		handler := b.outbox.Handler(hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error {
+			runs.Add(1)
+			return hibiken.SkipRetry
+		}))
+		b.serve(hibiken.HandlerFunc(func(ctx context.Context, task *hibiken.Task) error {
+			err := errors.Join(handler.ProcessTask(ctx, task), handler.ProcessTask(ctx, task))
+			if arrivals.Add(1) == 1 {
+				return hibiken.ErrLeaseExpired // as after a crash
+			}
+			return err
+		}), b)
+		poll.Until(t, "Asynq's retry is gone, and is not shown as completed", func() bool {
+			return arrivals.Load() >= 2 && b.redis.Exists(t.Context(), "asynq:{"+b.queue+"}:t:7").Val() == 0
+		})
+		if d := b.await(1)[0]; d.Status != waybill.Failed || runs.Load() != 1 {
+			t.Errorf("got %d runs and %+v", runs.Load(), d)
 		}
-		return err
-	}), b)
-	poll.Until(t, "Asynq's retry is gone, and is not shown as completed", func() bool {
-		return arrivals.Load() >= 2 && b.redis.Exists(t.Context(), "asynq:{"+b.queue+"}:t:7").Val() == 0
 	})
-	if d := b.await(1)[0]; d.Status != waybill.Failed || runs.Load() != 1 {
-		t.Errorf("got %d runs and %+v", runs.Load(), d)
-	}
 }
 
 // lockedProcesses is a store with a lock on its table of processes.
@@ -125,14 +134,16 @@ func (l lockedProcesses) Processes(ctx context.Context) ([]store.Process, error)
 
 func TestLockedProcessTableDelaysNoTask(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	b.outbox = b.outboxOn(lockedProcesses{b.store, t.Context().Done()}, b.config)
-	b.mux.HandleFunc("a", func(context.Context, *hibiken.Task) error { return nil })
-	b.start()
-	for i := range 3 {
-		b.enqueue(hibiken.NewTask("a", nil))
-		if d := b.await(i + 1)[0]; d.Status != waybill.Succeeded {
-			t.Errorf("got %+v", d)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		b.outbox = b.outboxOn(lockedProcesses{b.store, t.Context().Done()}, b.config)
+		b.mux.HandleFunc("a", func(context.Context, *hibiken.Task) error { return nil })
+		b.start()
+		for i := range 3 {
+			b.enqueue(hibiken.NewTask("a", nil))
+			if d := b.await(i + 1)[0]; d.Status != waybill.Succeeded {
+				t.Errorf("got %+v", d)
+			}
 		}
-	}
+	})
 }

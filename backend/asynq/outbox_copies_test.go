@@ -13,6 +13,7 @@ import (
 	hibiken "github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store"
 )
@@ -34,50 +35,54 @@ func (s *resendCounter) Claim(ctx context.Context, request store.ClaimRequest) (
 // A rate limiter around the Handler holds a task before its row is taken.
 func TestHeldTaskGetsNoSecondCopy(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	st := &resendCounter{Store: b.store}
-	b.outbox = b.outboxOn(st, b.config)
-	handler := b.outbox.Handler(hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error { return nil }))
-	held, release := context.WithCancel(t.Context())
-	defer release()
-	var arrivals atomic.Int64
-	server := hibiken.NewServerFromRedisClient(b.redis, b.config)
-	b.must(server.Start(hibiken.HandlerFunc(func(ctx context.Context, task *hibiken.Task) error {
-		arrivals.Add(1)
-		<-held.Done()
-		return handler.ProcessTask(ctx, task)
-	})))
-	t.Cleanup(server.Shutdown)
-	var running sync.WaitGroup
-	running.Go(func() { b.outbox.Run(t.Context()) })
-	t.Cleanup(running.Wait)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		st := &resendCounter{Store: b.store}
+		b.outbox = b.outboxOn(st, b.config)
+		handler := b.outbox.Handler(hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error { return nil }))
+		held, release := context.WithCancel(t.Context())
+		defer release()
+		var arrivals atomic.Int64
+		server := hibiken.NewServerFromRedisClient(b.redis, b.config)
+		b.must(server.Start(hibiken.HandlerFunc(func(ctx context.Context, task *hibiken.Task) error {
+			arrivals.Add(1)
+			<-held.Done()
+			return handler.ProcessTask(ctx, task)
+		})))
+		t.Cleanup(server.Shutdown)
+		var running sync.WaitGroup
+		running.Go(func() { b.outbox.Run(t.Context()) })
+		t.Cleanup(running.Wait)
 
-	b.enqueue(hibiken.NewTask("a", nil))
-	poll.Until(t, "the relay has sent probes", func() bool { return st.resent.Load() >= 2 && arrivals.Load() > 0 })
-	info, err := hibiken.NewInspectorFromRedisClient(b.redis).GetQueueInfo(b.queue)
-	b.must(err)
-	if arrivals.Load() != 1 || info.Pending != 0 {
-		t.Errorf("the task has arrived %d times, and %d copies are pending", arrivals.Load(), info.Pending)
-	}
-	release()
-	if d := b.await(1)[0]; d.Status != waybill.Succeeded {
-		t.Errorf("got %+v", d)
-	}
+		b.enqueue(hibiken.NewTask("a", nil))
+		poll.Until(t, "the relay has sent probes", func() bool { return st.resent.Load() >= 2 && arrivals.Load() > 0 })
+		info, err := hibiken.NewInspectorFromRedisClient(b.redis).GetQueueInfo(b.queue)
+		b.must(err)
+		if arrivals.Load() != 1 || info.Pending != 0 {
+			t.Errorf("the task has arrived %d times, and %d copies are pending", arrivals.Load(), info.Pending)
+		}
+		release()
+		if d := b.await(1)[0]; d.Status != waybill.Succeeded {
+			t.Errorf("got %+v", d)
+		}
+	})
 }
 
 // A payload can have the headers of a recorded task, for example in a report of its failure.
 func TestPayloadMakesNoCopyOfPlainTask(t *testing.T) {
 	t.Parallel()
-	b := setupInspect(t, "sqlite")
-	b.outbox.AwaitRedis()
-	for id, payload := range map[string]string{"json": `{"waybill-delivery-id":"7"}`, "protobuf": "\x7a\x18\x0a\x13waybill-delivery-id\x12\x017"} {
-		b.enqueuePlain(hibiken.NewTask("a", []byte(payload)), hibiken.TaskID(id), hibiken.MaxRetry(1<<30))
-		_, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("a", nil), hibiken.Queue(b.queue), hibiken.TaskID(id))
-		if !errors.Is(err, hibiken.ErrTaskIDConflict) {
-			t.Errorf("%s: got %v", id, err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupInspect(t, "sqlite")
+		b.outbox.AwaitRedis()
+		for id, payload := range map[string]string{"json": `{"waybill-delivery-id":"7"}`, "protobuf": "\x7a\x18\x0a\x13waybill-delivery-id\x12\x017"} {
+			b.enqueuePlain(hibiken.NewTask("a", []byte(payload)), hibiken.TaskID(id), hibiken.MaxRetry(1<<30))
+			_, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("a", nil), hibiken.Queue(b.queue), hibiken.TaskID(id))
+			if !errors.Is(err, hibiken.ErrTaskIDConflict) {
+				t.Errorf("%s: got %v", id, err)
+			}
+			b.wantState(id, "pending")
 		}
-		b.wantState(id, "pending")
-	}
+	})
 }
 
 // Asynq can keep a copy for longer than the store keeps its row.
@@ -110,28 +115,72 @@ func TestPrunedTaskRunsOnlyFromTheArchive(t *testing.T) {
 // Asynq ends an attempt by the task's id. That would remove the copy and the cancellation of the next one.
 func TestRetryWaitsForSlowErrorHandler(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	held, release := context.WithCancel(t.Context())
-	defer release()
-	b.config.ErrorHandler = hibiken.ErrorHandlerFunc(func(context.Context, *hibiken.Task, error) { <-held.Done() })
-	st := &resendCounter{Store: b.store}
-	var runs atomic.Int64
-	b.mux.HandleFunc("a", func(context.Context, *hibiken.Task) error {
-		if runs.Add(1) == 1 {
-			st.resent.Store(0)
-			return errBusy
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		held, release := context.WithCancel(t.Context())
+		defer release()
+		b.config.ErrorHandler = hibiken.ErrorHandlerFunc(func(context.Context, *hibiken.Task, error) { <-held.Done() })
+		st := &resendCounter{Store: b.store}
+		var runs atomic.Int64
+		b.mux.HandleFunc("a", func(context.Context, *hibiken.Task) error {
+			if runs.Add(1) == 1 {
+				st.resent.Store(0)
+				return errBusy
+			}
+			return nil
+		})
+		b.outbox = b.outboxOn(st, b.config)
+		b.start()
+		b.enqueue(hibiken.NewTask("a", nil))
+		poll.Until(t, "the relay has tried to send the retry", func() bool { return runs.Load() > 1 || (runs.Load() == 1 && st.resent.Load() > 0) })
+		if runs.Load() > 1 {
+			t.Error("the retry ran beside the ErrorHandler")
 		}
-		return nil
+		release()
+		if d := b.await(1)[0]; d.Status != waybill.Succeeded || runs.Load() != 2 {
+			t.Errorf("got %+v after %d runs", d, runs.Load())
+		}
 	})
-	b.outbox = b.outboxOn(st, b.config)
-	b.start()
-	b.enqueue(hibiken.NewTask("a", nil))
-	poll.Until(t, "the relay has tried to send the retry", func() bool { return runs.Load() > 1 || (runs.Load() == 1 && st.resent.Load() > 0) })
-	if runs.Load() > 1 {
-		t.Error("the retry ran beside the ErrorHandler")
+}
+
+// slowReads is a store with reads that time out, as those of a busy database do.
+type slowReads struct {
+	store.Store
+	failed *atomic.Int64
+}
+
+func (s slowReads) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
+	if !filter.NoPayload || len(filter.IDs) != 1 {
+		return s.Store.Events(ctx, filter)
 	}
-	release()
-	if d := b.await(1)[0]; d.Status != waybill.Succeeded || runs.Load() != 2 {
-		t.Errorf("got %+v after %d runs", d, runs.Load())
-	}
+	s.failed.Add(1)
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// Asynq's own retry brings an old claim. The row is owed, so a slow database is no failure of the task.
+func TestSlowDatabaseDoesNotFailARetry(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		var seen diary
+		b.config.RetryDelayFunc = func(int, error, *hibiken.Task) time.Duration { return 900 * time.Millisecond } // Asynq rounds down
+		b.config.ErrorHandler = hibiken.ErrorHandlerFunc(func(_ context.Context, _ *hibiken.Task, err error) { seen.add("%v", err) })
+		b.mux.HandleFunc("sync", func(ctx context.Context, _ *hibiken.Task) error {
+			if retried, _ := hibiken.GetRetryCount(ctx); retried == 0 {
+				return errBusy
+			}
+			seen.add("done")
+			return nil
+		})
+		var failed atomic.Int64
+		b.outbox = b.outboxOn(slowReads{b.store, &failed}, b.config)
+		b.enqueue(hibiken.NewTask("sync", nil))
+		b.start()
+		b.await(1)
+		time.Sleep(6 * time.Second)
+		if got := seen.inOrder(); failed.Load() != 1 || !slices.Equal(got, []string{"busy", "done"}) {
+			t.Errorf("after %d failed reads, the program saw %q", failed.Load(), got)
+		}
+	})
 }

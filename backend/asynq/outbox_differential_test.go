@@ -20,6 +20,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -35,8 +36,7 @@ func TestRandomPrograms(t *testing.T) {
 
 func comparePrograms(t *testing.T, first, n uint64) {
 	for seed := first; seed < first+n; seed++ {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
 			p := newProgram(seed)
 			want := runProgram(t, p, "plain")
 			for _, mode := range []string{"outbox", "mixed"} {
@@ -100,15 +100,7 @@ func runProgram(t *testing.T, p *program, mode string) []string {
 
 func migratedPool(t *testing.T) *pgxpool.Pool {
 	t.Helper()
-	pool, err := pgxpool.New(context.Background(), services.Postgres(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(pool.Close)
-	if _, err := postgres.Migrate(t.Context(), pool); err != nil {
-		t.Fatal(err)
-	}
-	return pool
+	return services.Pool(t, services.Migrated(t))
 }
 
 func storeOn(t *testing.T, pool *pgxpool.Pool) *postgres.Store {

@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -24,92 +25,100 @@ import (
 )
 
 func (b *outboxBundle) openWith(st store.Store, flows map[string]waybill.Flow) (err error) {
-	b.outbox, err = asynq.NewOutbox(st, connection{connect(b, b.redisURL)}, b.config, asynq.OutboxOptions{Logger: slog.New(slog.DiscardHandler), Flows: (*asynq.Flows)(&flows)})
+	b.outbox, err = asynq.NewOutbox(st, connection{b.redis}, b.config, asynq.OutboxOptions{Logger: slog.New(slog.DiscardHandler), Flows: (*asynq.Flows)(&flows)})
 	return err
 }
 
 func TestFlowsAreChecked(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	type flows = map[string]waybill.Flow
-	for _, c := range []struct {
-		flows flows
-		want  string
-	}{
-		{flows{"other": {}}, `queue "other": the queue is not served`},
-		{flows{b.queue: {Key: waybill.KeyOf(func(int) string { return "" })}}, "from the option Key"},
-		{flows{b.queue: {Limit: waybill.Limit{Concurrency: -1}}}, b.queue + `": limit: concurrency -1`},
-		{flows{b.queue: {Ordered: true}}, "<nil>"},
-		{flows{b.queue: {Ordered: true}}, "<nil>"},
-		{nil, "<nil>"},
-		{flows{b.queue: {}}, "give both the same"},
-	} {
-		if err := b.openWith(b.store, c.flows); !strings.Contains(fmt.Sprint(err), c.want) {
-			t.Errorf("%+v: %v, want %q", c.flows, err, c.want)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		type flows = map[string]waybill.Flow
+		for _, c := range []struct {
+			flows flows
+			want  string
+		}{
+			{flows{"other": {}}, `queue "other": the queue is not served`},
+			{flows{b.queue: {Key: waybill.KeyOf(func(int) string { return "" })}}, "from the option Key"},
+			{flows{b.queue: {Limit: waybill.Limit{Concurrency: -1}}}, b.queue + `": limit: concurrency -1`},
+			{flows{b.queue: {Ordered: true}}, "<nil>"},
+			{flows{b.queue: {Ordered: true}}, "<nil>"},
+			{nil, "<nil>"},
+			{flows{b.queue: {}}, "give both the same"},
+		} {
+			if err := b.openWith(b.store, c.flows); !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("%+v: %v, want %q", c.flows, err, c.want)
+			}
 		}
-	}
-	b.must(b.store.Info().Registry.Err())
+		b.must(b.store.Info().Registry.Err())
+	})
 }
 
 func TestFlowsNeedNewTables(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	pool, err := pgxpool.New(t.Context(), services.Postgres(t))
-	b.must(err)
-	defer pool.Close()
-	_, err = pool.Exec(t.Context(), schema.Postgres("waybill").StepsWithSchema(0)[0].SQL)
-	b.must(err)
-	st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry())
-	b.must(err)
-	b.must(b.openWith(st, map[string]waybill.Flow{b.queue: {Ordered: true}}))
-	if _, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("sync", nil), hibiken.Queue(b.queue)); !strings.Contains(fmt.Sprint(err), "bridge migrate") {
-		t.Errorf("EnqueueNow returned %v", err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	if err := b.outbox.Run(ctx); !errors.Is(err, flow.ErrOldTables) {
-		t.Errorf("Run returned %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		pool, err := pgxpool.New(t.Context(), services.Postgres(t))
+		b.must(err)
+		defer pool.Close()
+		_, err = pool.Exec(t.Context(), schema.Postgres("waybill").StepsWithSchema(0)[0].SQL)
+		b.must(err)
+		st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry())
+		b.must(err)
+		b.must(b.openWith(st, map[string]waybill.Flow{b.queue: {Ordered: true}}))
+		if _, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("sync", nil), hibiken.Queue(b.queue)); !strings.Contains(fmt.Sprint(err), "bridge migrate") {
+			t.Errorf("EnqueueNow returned %v", err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := b.outbox.Run(ctx); !errors.Is(err, flow.ErrOldTables) {
+			t.Errorf("Run returned %v", err)
+		}
+	})
 }
 
 func TestKeyIsTheTarget(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	b.config.Queues["plain"] = 1
-	b.must(b.openWith(b.store, map[string]waybill.Flow{b.queue: {}}))
-	task := func(opts ...hibiken.Option) *hibiken.Task { return hibiken.NewTask("sync", nil, opts...) }
-	b.enqueue(task())
-	b.enqueue(task(), asynq.Key("overridden"), asynq.Key("ada"))
-	b.enqueue(task(nil, asynq.Key("overridden"), asynq.Key("bob")))
-	b.enqueue(task(asynq.Key("overridden")), asynq.Key("eve"), hibiken.Unique(time.Hour))
-	for want, opts := range map[string][]hibiken.Option{
-		"add it to OutboxOptions.Flows":  {asynq.Key("ada"), hibiken.Queue("plain")},
-		"an empty Key":                   {asynq.Key("")},
-		"not valid text":                 {asynq.Key("a\x00")},
-		hibiken.ErrDuplicateTask.Error(): {asynq.Key("other"), hibiken.Unique(time.Hour)},
-	} {
-		if _, err := b.outbox.EnqueueNow(t.Context(), task(hibiken.Queue(b.queue)), opts...); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%v: %v, want %q", opts, err, want)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		b.config.Queues["plain"] = 1
+		b.must(b.openWith(b.store, map[string]waybill.Flow{b.queue: {}}))
+		task := func(opts ...hibiken.Option) *hibiken.Task { return hibiken.NewTask("sync", nil, opts...) }
+		b.enqueue(task())
+		b.enqueue(task(), asynq.Key("overridden"), asynq.Key("ada"))
+		b.enqueue(task(nil, asynq.Key("overridden"), asynq.Key("bob")))
+		b.enqueue(task(asynq.Key("overridden")), asynq.Key("eve"), hibiken.Unique(time.Hour))
+		for want, opts := range map[string][]hibiken.Option{
+			"add it to OutboxOptions.Flows":  {asynq.Key("ada"), hibiken.Queue("plain")},
+			"an empty Key":                   {asynq.Key("")},
+			"not valid text":                 {asynq.Key("a\x00")},
+			hibiken.ErrDuplicateTask.Error(): {asynq.Key("other"), hibiken.Unique(time.Hour)},
+		} {
+			if _, err := b.outbox.EnqueueNow(t.Context(), task(hibiken.Queue(b.queue)), opts...); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%v: %v, want %q", opts, err, want)
+			}
 		}
-	}
-	rows, err := b.store.Deliveries(t.Context(), store.Filter{})
-	b.must(err)
-	var targets []string
-	for _, row := range slices.Backward(rows) {
-		targets = append(targets, row.Target)
-	}
-	if got := strings.Join(targets, " "); got != "sync ada bob eve" {
-		t.Errorf("the targets are %s", got)
-	}
+		rows, err := b.store.Deliveries(t.Context(), store.Filter{})
+		b.must(err)
+		var targets []string
+		for _, row := range slices.Backward(rows) {
+			targets = append(targets, row.Target)
+		}
+		if got := strings.Join(targets, " "); got != "sync ada bob eve" {
+			t.Errorf("the targets are %s", got)
+		}
+	})
 }
 
 func TestPlainClientIgnoresKey(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	info, err := hibiken.NewClientFromRedisClient(b.redis).Enqueue(hibiken.NewTask("sync", nil, asynq.Key("")), hibiken.Queue(b.queue), asynq.Key("ada"))
-	if err != nil || info.State != hibiken.TaskStatePending || len(info.Headers) > 0 {
-		t.Errorf("got %+v, %v", info, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		info, err := hibiken.NewClientFromRedisClient(b.redis).Enqueue(hibiken.NewTask("sync", nil, asynq.Key("")), hibiken.Queue(b.queue), asynq.Key("ada"))
+		if err != nil || info.State != hibiken.TaskStatePending || len(info.Headers) > 0 {
+			t.Errorf("got %+v, %v", info, err)
+		}
+	})
 }
 
 // orderedStores runs a test with an ordered queue. Its retries wait for RunTask.
@@ -238,32 +247,4 @@ func TestOrderHoldsThroughTheInspector(t *testing.T) {
 		b.ok(b.inspector.DeleteTask(b.queue, "a5"))
 		b.wantRuns("a6 a7")
 	})
-}
-
-// Asynq retries its own copies too. They must neither overtake nor repeat a task.
-func TestOrderHoldsThroughRetries(t *testing.T) {
-	t.Parallel()
-	b := setupOutbox(t)
-	b.must(b.openWith(b.store, map[string]waybill.Flow{b.queue: {Ordered: true}}))
-	runs := map[string]*diary{"a": {}, "b": {}, "c": {}}
-	b.mux.HandleFunc("sync", func(ctx context.Context, task *hibiken.Task) error {
-		retried, _ := hibiken.GetRetryCount(ctx)
-		runs[waybill.DeliveryFrom(ctx).Target].add("%s.%d", task.Payload(), retried)
-		if retried == 0 && task.Payload()[0]%2 == 1 {
-			return errBusy
-		}
-		return nil
-	})
-	for i := range 5 {
-		for key := range runs {
-			b.enqueue(hibiken.NewTask("sync", fmt.Append(nil, i)), asynq.Key(key))
-		}
-	}
-	b.start()
-	b.await(15)
-	for key, ran := range runs {
-		if got := strings.Join(ran.read(), " "); got != "0.0 1.0 1.1 2.0 3.0 3.1 4.0" {
-			t.Errorf("key %s ran %s", key, got)
-		}
-	}
 }

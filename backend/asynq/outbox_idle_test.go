@@ -15,6 +15,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -34,19 +35,16 @@ func startIdleProgram(t *testing.T, queues int) *idleProgram {
 		}
 	}
 	p := &idleProgram{}
-	config, err := pgxpool.ParseConfig(services.Postgres(t))
-	check(err)
+	config := services.PoolConfig(t, services.Migrated(t))
 	config.MaxConns = 20
 	config.AfterRelease = func(*pgx.Conn) bool { p.transactions.Add(1); return true }
+	var err error
 	p.pool, err = pgxpool.NewWithConfig(t.Context(), config)
 	check(err)
 	t.Cleanup(p.pool.Close)
-	_, err = postgres.Migrate(t.Context(), p.pool)
-	check(err)
 	st, err := postgres.Open(t.Context(), p.pool, waybill.NewRegistry())
 	check(err)
-	redis, err := hibiken.ParseRedisURI(services.Redis(t))
-	check(err)
+	redis := services.NewRedisClient(t, services.Redis(t))
 	server := hibiken.Config{Queues: map[string]int{}}
 	for i := range queues {
 		server.Queues[fmt.Sprint("idle-", i)] = 1
@@ -77,19 +75,21 @@ func (p *idleProgram) sessions(t *testing.T, like string) (n int) {
 
 func TestIdleOutboxCostsTheSameForFiftyQueues(t *testing.T) {
 	t.Parallel()
-	fifty := startIdleProgram(t, 50)
-	if n := fifty.sessions(t, listening); n != 1 {
-		t.Errorf("%d connections listen, want 1", n)
-	}
-	one := startIdleProgram(t, 1)
-	time.Sleep(time.Second)
-	one.transactions.Store(0)
-	fifty.transactions.Store(0)
-	began := time.Now()
-	poll.Until(t, "ten transactions for one queue", func() bool { return one.transactions.Load() >= 10 })
-	few, many, connections := one.transactions.Load(), fifty.transactions.Load(), fifty.sessions(t, "%")
-	t.Logf("in %s: %d transactions and %d connections for 1 queue, %d and %d for 50", time.Since(began), few, one.sessions(t, "%"), many, connections)
-	if many > 2*few || connections > 12 {
-		t.Error("50 queues cost more than twice as much as one")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		fifty := startIdleProgram(t, 50)
+		if n := fifty.sessions(t, listening); n != 1 {
+			t.Errorf("%d connections listen, want 1", n)
+		}
+		one := startIdleProgram(t, 1)
+		time.Sleep(time.Second)
+		one.transactions.Store(0)
+		fifty.transactions.Store(0)
+		began := time.Now()
+		poll.Until(t, "ten transactions for one queue", func() bool { return one.transactions.Load() >= 10 })
+		few, many, connections := one.transactions.Load(), fifty.transactions.Load(), fifty.sessions(t, "%")
+		t.Logf("in %s: %d transactions and %d connections for 1 queue, %d and %d for 50", time.Since(began), few, one.sessions(t, "%"), many, connections)
+		if many > 2*few || connections > 12 {
+			t.Error("50 queues cost more than twice as much as one")
+		}
+	})
 }

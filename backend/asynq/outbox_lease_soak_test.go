@@ -12,7 +12,6 @@ import (
 	"time"
 
 	hibiken "github.com/hibiken/asynq"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/test/process"
@@ -38,11 +37,7 @@ func (s defaultServer) open() (hibiken.Config, *asynq.Outbox) {
 	if s.storeURL == "" {
 		return config, nil
 	}
-	pool, err := pgxpool.New(s.Context(), s.storeURL)
-	if err != nil {
-		s.Fatal(err)
-	}
-	s.Cleanup(pool.Close)
+	pool := services.Pool(s, s.storeURL)
 	if _, err := postgres.Migrate(s.Context(), pool); err != nil {
 		s.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	hibiken "github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
@@ -77,7 +78,6 @@ func (b *outboxBundle) wantRuns(runs *diary, want ...string) {
 func TestCopiesOfTaskRun(t *testing.T) {
 	t.Parallel()
 	test := func(t *testing.T, relay func(map[string]string)) {
-		t.Parallel()
 		b, other := setupOutbox(t), uniqueQueue(t)
 		b.config.Queues[other] = 1
 		var runs diary
@@ -111,70 +111,73 @@ func TestCopiesOfTaskRun(t *testing.T) {
 		}
 		b.wantRuns(&runs, "again", "child", "parent", "parent in another queue", "second child")
 	}
-	t.Run("without Waybill", func(t *testing.T) { test(t, nil) })
+	bubble.Run(t, "without Waybill", func(t *testing.T) { test(t, nil) })
 	for name, relay := range relays {
-		t.Run(name, func(t *testing.T) { test(t, relay) })
+		bubble.Run(t, name, func(t *testing.T) { test(t, relay) })
 	}
 }
 
 // A plain task can have the headers, the id and the queue of a recorded task that has ended.
 func TestCopyWithSameIDRuns(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	var runs diary
-	headers := make(chan map[string]string, 10)
-	b.handler = hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error {
-		headers <- task.Headers()
-		runs.add("%s", task.Type())
-		return nil
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		var runs diary
+		headers := make(chan map[string]string, 10)
+		b.handler = hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error {
+			headers <- task.Headers()
+			runs.add("%s", task.Type())
+			return nil
+		})
+		b.start()
+		b.enqueue(hibiken.NewTask("1 recorded", nil), hibiken.TaskID("7"))
+		b.await(1)
+		copied := hibiken.NewTaskWithHeaders("3 copy", nil, <-headers, hibiken.Queue(b.queue), hibiken.TaskID("7"), hibiken.ProcessIn(time.Hour))
+		tx, err := b.store.DB().BeginTx(t.Context(), nil)
+		b.must(err)
+		_, err = b.outbox.Enqueue(t.Context(), waybill.FromSQL(tx), hibiken.NewTask("4 must not replace the copy", nil), hibiken.Queue(b.queue), hibiken.TaskID("7"))
+		b.must(err)
+		poll.Until(t, "the id is free", func() bool { // Asynq deletes the task after its row has ended
+			_, err := hibiken.NewClientFromRedisClient(b.redis).Enqueue(copied)
+			return err == nil
+		})
+		b.must(tx.Commit())
+		b.enqueue(hibiken.NewTask("2 other", nil))
+		b.wantRuns(&runs, "1 recorded", "2 other")
+		if err := hibiken.NewInspectorFromRedisClient(b.redis).RunTask(b.queue, "7"); err != nil {
+			t.Fatal(err)
+		}
+		b.wantRuns(&runs, "1 recorded", "2 other", "3 copy", "4 must not replace the copy")
 	})
-	b.start()
-	b.enqueue(hibiken.NewTask("1 recorded", nil), hibiken.TaskID("7"))
-	b.await(1)
-	copied := hibiken.NewTaskWithHeaders("3 copy", nil, <-headers, hibiken.Queue(b.queue), hibiken.TaskID("7"), hibiken.ProcessIn(time.Hour))
-	tx, err := b.store.DB().BeginTx(t.Context(), nil)
-	b.must(err)
-	_, err = b.outbox.Enqueue(t.Context(), waybill.FromSQL(tx), hibiken.NewTask("4 must not replace the copy", nil), hibiken.Queue(b.queue), hibiken.TaskID("7"))
-	b.must(err)
-	poll.Until(t, "the id is free", func() bool { // Asynq deletes the task after its row has ended
-		_, err := hibiken.NewClientFromRedisClient(b.redis).Enqueue(copied)
-		return err == nil
-	})
-	b.must(tx.Commit())
-	b.enqueue(hibiken.NewTask("2 other", nil))
-	b.wantRuns(&runs, "1 recorded", "2 other")
-	if err := hibiken.NewInspectorFromRedisClient(b.redis).RunTask(b.queue, "7"); err != nil {
-		t.Fatal(err)
-	}
-	b.wantRuns(&runs, "1 recorded", "2 other", "3 copy", "4 must not replace the copy")
 }
 
 // A relay replaces the waiting copy that a relay of release 0.2.0 has sent.
 func TestTaskOfOlderRelayIsReplaced(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	b.handler = hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error { return nil })
-	b.open()
-	for i, name := range []string{"0.2.0", "0.2.0 with a copied stamp"} {
-		headers := map[string]string{"waybill-delivery-id": strconv.Itoa(i + 1), "waybill-claimed-by": "relay", "waybill-claimed-at": "1764500000000001"}
-		relays[name](headers)
-		b.enqueuePlain(hibiken.NewTaskWithHeaders("a", nil, headers), hibiken.TaskID(name), hibiken.ProcessIn(time.Hour))
-		b.enqueue(hibiken.NewTask("a", nil), hibiken.TaskID(name))
-	}
-	b.start()
-	for _, d := range b.await(2) {
-		if d.Status != waybill.Succeeded {
-			t.Errorf("got %+v", d)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		b.handler = hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error { return nil })
+		b.open()
+		for i, name := range []string{"0.2.0", "0.2.0 with a copied stamp"} {
+			headers := map[string]string{"waybill-delivery-id": strconv.Itoa(i + 1), "waybill-claimed-by": "relay", "waybill-claimed-at": "1764500000000001"}
+			relays[name](headers)
+			b.enqueuePlain(hibiken.NewTaskWithHeaders("a", nil, headers), hibiken.TaskID(name), hibiken.ProcessIn(time.Hour))
+			b.enqueue(hibiken.NewTask("a", nil), hibiken.TaskID(name))
 		}
-	}
+		b.start()
+		for _, d := range b.await(2) {
+			if d.Status != waybill.Succeeded {
+				t.Errorf("got %+v", d)
+			}
+		}
+	})
 }
 
 // A task whose row refuses it must not run as a plain task.
 func TestRepeatedTaskRunsOnce(t *testing.T) {
 	t.Parallel()
 	for name, relay := range relays {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			b := setupOutbox(t)
 			b.open()
 			b.enqueue(hibiken.NewTask("a", nil))
@@ -201,8 +204,7 @@ func TestNestedHandlers(t *testing.T) {
 	for name, between := range map[string][]hibiken.MiddlewareFunc{
 		"directly": nil, "with a new task": {newTask}, "with a new context": {newContext}, "with both": {newTask, newContext},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			b := setupOutbox(t)
 			b.open()
 			b.mux.Use(append(between, b.outbox.Handler)...)
@@ -224,8 +226,7 @@ func TestTwoStoresInOneServer(t *testing.T) {
 	t.Parallel()
 	for name, relay := range relays {
 		for _, queues := range []string{"one queue", "two queues"} {
-			t.Run(name+", "+queues, func(t *testing.T) {
-				t.Parallel()
+			bubble.Run(t, name+", "+queues, func(t *testing.T) {
 				outer, inner := setupOutbox(t), setupOutbox(t)
 				if queues == "one queue" {
 					inner.queue, inner.config = outer.queue, outer.config
@@ -261,52 +262,56 @@ func TestTwoStoresInOneServer(t *testing.T) {
 // another store.
 func TestOutboxAfterReloadSkipsCopyWithoutRow(t *testing.T) {
 	t.Parallel()
-	b := setupOutbox(t)
-	b.open()
-	b.enqueue(hibiken.NewTask("pruned", nil))
-	b.outbox.Handler(b.mux)
-	stop := b.run(b.outbox)
-	poll.Until(t, "the task is sent", func() bool { return pending(t, b.redis, b.queue) == 1 })
-	stop()
-	_, err := b.store.DB().ExecContext(t.Context(), "DELETE FROM waybill_delivery")
-	b.must(err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		b.open()
+		b.enqueue(hibiken.NewTask("pruned", nil))
+		b.outbox.Handler(b.mux)
+		stop := b.run(b.outbox)
+		poll.Until(t, "the task is sent", func() bool { return pending(t, b.redis, b.queue) == 1 })
+		stop()
+		_, err := b.store.DB().ExecContext(t.Context(), "DELETE FROM waybill_delivery")
+		b.must(err)
 
-	var runs diary
-	b.handler = hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error {
-		runs.add("%s", task.Type())
-		return nil
+		var runs diary
+		b.handler = hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error {
+			runs.add("%s", task.Type())
+			return nil
+		})
+		b.open()
+		b.enqueuePlain(hibiken.NewTask("plain", nil))
+		b.start()
+		b.wantRuns(&runs, "plain")
 	})
-	b.open()
-	b.enqueuePlain(hibiken.NewTask("plain", nil))
-	b.start()
-	b.wantRuns(&runs, "plain")
 }
 
 // Both stores have a delivery 1. After the inner Outbox has ended, the outer one gets its tasks.
 func TestTaskOfEndedOutboxChangesNoOtherStore(t *testing.T) {
 	t.Parallel()
-	outer, inner := setupOutbox(t), setupOutbox(t)
-	inner.queue, inner.config = outer.queue, outer.config
-	outer.open()
-	inner.open()
-	var runs diary
-	handler := outer.outbox.Handler(inner.outbox.Handler(hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error {
-		runs.add("%s", task.Type())
-		return hibiken.SkipRetry
-	})))
-	stopInner := inner.run(inner.outbox)
-	outer.serve(handler, outer)
-	archive := func(b *outboxBundle, id string) {
-		b.enqueue(hibiken.NewTask(id, nil), hibiken.TaskID(id))
-		b.await(1)
-		b.awaitInRedis(id, hibiken.TaskStateArchived)
-	}
-	archive(outer, "outer")
-	archive(inner, "inner")
-	stopInner()
-	outer.must(hibiken.NewInspectorFromRedisClient(outer.redis).RunTask(outer.queue, "inner"))
-	outer.wantRuns(&runs, "inner", "outer")
-	if d := outer.await(1)[0]; d.Attempts != 1 || len(runs.read()) != 2 {
-		t.Errorf("the other store's task ran again: %+v", d)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		outer, inner := setupOutbox(t), setupOutbox(t)
+		inner.queue, inner.config = outer.queue, outer.config
+		outer.open()
+		inner.open()
+		var runs diary
+		handler := outer.outbox.Handler(inner.outbox.Handler(hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error {
+			runs.add("%s", task.Type())
+			return hibiken.SkipRetry
+		})))
+		stopInner := inner.run(inner.outbox)
+		outer.serve(handler, outer)
+		archive := func(b *outboxBundle, id string) {
+			b.enqueue(hibiken.NewTask(id, nil), hibiken.TaskID(id))
+			b.await(1)
+			b.awaitInRedis(id, hibiken.TaskStateArchived)
+		}
+		archive(outer, "outer")
+		archive(inner, "inner")
+		stopInner()
+		outer.must(hibiken.NewInspectorFromRedisClient(outer.redis).RunTask(outer.queue, "inner"))
+		outer.wantRuns(&runs, "inner", "outer")
+		if d := outer.await(1)[0]; d.Attempts != 1 || len(runs.read()) != 2 {
+			t.Errorf("the other store's task ran again: %+v", d)
+		}
+	})
 }

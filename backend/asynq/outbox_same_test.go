@@ -14,6 +14,7 @@ import (
 	hibiken "github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
@@ -30,10 +31,12 @@ func (d *diary) add(format string, args ...any) {
 }
 
 // read returns the sorted lines, because Asynq reports a timeout alongside the end of the run.
-func (d *diary) read() []string {
+func (d *diary) read() []string { return slices.Sorted(slices.Values(d.inOrder())) }
+
+func (d *diary) inOrder() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.Sorted(slices.Values(d.lines))
+	return slices.Clone(d.lines)
 }
 
 // has reports whether the diary has the line, and the end of each run.
@@ -130,8 +133,7 @@ var sameCases = []struct {
 func TestOutboxIsLikeAsynq(t *testing.T) {
 	t.Parallel()
 	for _, c := range sameCases {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, c.name, func(t *testing.T) {
 			var diaries [2]diary
 			run := func(d *diary, enqueue func(b *outboxBundle, task *hibiken.Task)) *outboxBundle {
 				b := setupOutbox(t)

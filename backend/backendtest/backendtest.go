@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 )
 
@@ -76,7 +77,7 @@ type Setup struct {
 func Run(t *testing.T, open func(t *testing.T, setup Setup) Harness) {
 	var has Harness
 	t.Run("open", func(t *testing.T) {
-		has = open(t, Setup{Log: slog.New(slog.DiscardHandler), Restarts: true})
+		bubble.Case(t, func(t *testing.T) { has = open(t, Setup{Log: slog.New(slog.DiscardHandler), Restarts: true}) })
 	})
 	if has.Backend == nil {
 		t.Fatal("open returned no Backend")
@@ -87,8 +88,10 @@ func Run(t *testing.T, open func(t *testing.T, setup Setup) Harness) {
 		}
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			logger, log := logtest.New()
-			c.run(t, newTestBundle(open(t, Setup{Log: logger, Restarts: c.restarts}), log))
+			bubble.Case(t, func(t *testing.T) {
+				logger, log := logtest.New()
+				c.run(t, newTestBundle(open(t, Setup{Log: logger, Restarts: c.restarts}), log))
+			})
 		})
 	}
 }

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -103,7 +101,7 @@ func claimedAgain(messages []waybill.Message) []waybill.Message {
 func (b *testBundle) enqueue(t *testing.T, messages []waybill.Message) {
 	t.Helper()
 	if !implements[backend.Limiter](b.Harness) {
-		if err := b.sendDespiteTimeouts(t, messages); err != nil {
+		if err := b.send(t, messages, time.Minute); err != nil {
 			t.Errorf("enqueue %d messages: %v", len(messages), err)
 		}
 		return
@@ -121,49 +119,6 @@ func (b *testBundle) enqueue(t *testing.T, messages []waybill.Message) {
 		}
 	})
 	t.Cleanup(sending.Wait)
-}
-
-// A busy machine can make the requests of a correct queue time out. So the suite repeats a step that
-// went wrong after a long time. What goes wrong at once, or each time, fails the test.
-const (
-	slowStep = time.Second
-	maxTries = 3
-)
-
-// sendDespiteTimeouts sends messages again only if the first try may have timed out.
-func (b *testBundle) sendDespiteTimeouts(t *testing.T, messages []waybill.Message) error {
-	t.Helper()
-	const timeout = 20 * time.Second
-	begun := time.Now()
-	err := b.send(t, messages, timeout)
-	network, ok := errors.AsType[net.Error](err) // context.DeadlineExceeded is one too
-	if timedOut := (ok && network.Timeout()) || time.Since(begun) >= slowStep; !timedOut {
-		return err
-	}
-	for try := 2; err != nil && try <= maxTries; try++ {
-		t.Logf("enqueue %d messages again, after a timeout: %v", len(messages), err)
-		err = b.send(t, messages, timeout)
-	}
-	return err
-}
-
-// warningsOf runs a step, and returns the warnings and errors that the queue has logged. If the step
-// was slow, they can be about timeouts. Then it runs the step again, and returns only the new ones.
-func (b *testBundle) warningsOf(t *testing.T, step func()) (warnings []string) {
-	t.Helper()
-	isHarmless := func(line string) bool {
-		return !strings.Contains(line, "level=WARN") && !strings.Contains(line, "level=ERROR")
-	}
-	for try, seen := 1, 0; ; try++ {
-		begun := time.Now()
-		step()
-		warnings = slices.DeleteFunc(b.log.Lines(), isHarmless)[seen:]
-		if len(warnings) == 0 || time.Since(begun) < slowStep || try == maxTries {
-			return warnings
-		}
-		t.Logf("repeat a slow step, after these warnings:\n%s", strings.Join(warnings, ""))
-		seen += len(warnings)
-	}
 }
 
 var logText = regexp.MustCompile(`msg=("(\\.|[^"])*"|\S*)`)

@@ -17,12 +17,6 @@ import (
 
 // unchanged also requires that the queue logs no warning.
 func unchanged(t *testing.T, b *testBundle) {
-	if warnings := b.warningsOf(t, func() { sendUnusualMessages(t, b) }); len(warnings) > 0 {
-		t.Errorf("the queue works, and has logged warnings:\n%s", strings.Join(warnings, ""))
-	}
-}
-
-func sendUnusualMessages(t *testing.T, b *testBundle) {
 	relays := []string{
 		"relay:1:ab", "a", "{braces}", "a:b:c:", ":", `quote " and backslash \`, "per%20cent %s %d", "<b>&amp;</b>",
 		"hôte:日本:🚚", "two\nlines\tand a tab", "line\u2028separator", " spaces around ", "\x01\x7f", strings.Repeat("long ", 200),
@@ -40,6 +34,9 @@ func sendUnusualMessages(t *testing.T, b *testBundle) {
 	b.enqueue(t, messages)
 	b.awaitAll(t, messages)
 	stop()
+	if warnings := append(b.log.Lines("level=WARN"), b.log.Lines("level=ERROR")...); len(warnings) > 0 {
+		t.Errorf("the queue works, and has logged warnings:\n%s", strings.Join(warnings, ""))
+	}
 }
 
 // largeBatch also requires that the queue does not repeat each message.

@@ -12,11 +12,13 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestQueue(t *testing.T) {
+	bubble.Suite(t)
 	backendtest.Run(t, func(*testing.T, backendtest.Setup) backendtest.Harness {
 		return backendtest.Harness{Backend: local.New(), Drains: true}
 	})

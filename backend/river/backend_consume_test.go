@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/backend/river"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 )
@@ -22,149 +23,161 @@ import (
 // River's row has the outcome of the handler. River never runs the job again.
 func TestConsumeOutcomes(t *testing.T) {
 	t.Parallel()
-	logger, log := logtest.New()
-	b := setup(t, river.Options{Logger: logger})
-	b.enqueue(t, messages(1, 4))
-	stop := backendtest.Consume(t, b, queue, 4, func(ctx context.Context, message waybill.Message) error {
-		switch message.DeliveryID {
-		case 2:
-			return errors.New("the database is not\x00 reachable")
-		case 3:
-			panic("a bug")
-		case 4:
-			<-ctx.Done()
-			return ctx.Err()
+	bubble.Test(t, func(t *testing.T) {
+		logger, log := logtest.New()
+		b := setup(t, river.Options{Logger: logger})
+		b.enqueue(t, messages(1, 4))
+		stop := backendtest.Consume(t, b, queue, 4, func(ctx context.Context, message waybill.Message) error {
+			switch message.DeliveryID {
+			case 2:
+				return errors.New("the database is not\x00 reachable")
+			case 3:
+				panic("a bug")
+			case 4:
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			return nil
+		})
+		poll.Until(t, "three jobs end", func() bool { return b.jobs(t, "finalized_at IS NOT NULL") == 3 })
+		if err := stop(); err != nil {
+			t.Error(err)
 		}
-		return nil
+		for id, want := range []string{
+			1: "state = 'completed' AND errors IS NULL",
+			2: "state = 'discarded' AND errors[1]->>'error' = 'the database is not reachable'",
+			3: "state = 'discarded' AND errors[1]->>'error' = 'a bug' AND errors[1]->>'trace' LIKE '%consume_test.go%'",
+			4: "state = 'discarded' AND errors[1]->>'error' = 'context canceled'",
+		} {
+			if id > 0 && b.jobs(t, fmt.Sprintf("%s AND attempt = 1 AND args->>'delivery_id' = '%d'", want, id)) != 1 {
+				t.Errorf("the job of delivery %d does not match %s", id, want)
+			}
+		}
+		log.Want(t, 1, "level=WARN", "panic", "a bug")
 	})
-	poll.Until(t, "three jobs end", func() bool { return b.jobs(t, "finalized_at IS NOT NULL") == 3 })
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
-	for id, want := range []string{
-		1: "state = 'completed' AND errors IS NULL",
-		2: "state = 'discarded' AND errors[1]->>'error' = 'the database is not reachable'",
-		3: "state = 'discarded' AND errors[1]->>'error' = 'a bug' AND errors[1]->>'trace' LIKE '%consume_test.go%'",
-		4: "state = 'discarded' AND errors[1]->>'error' = 'context canceled'",
-	} {
-		if id > 0 && b.jobs(t, fmt.Sprintf("%s AND attempt = 1 AND args->>'delivery_id' = '%d'", want, id)) != 1 {
-			t.Errorf("the job of delivery %d does not match %s", id, want)
-		}
-	}
-	log.Want(t, 1, "level=WARN", "panic", "a bug")
 }
 
 // When Consume returns, jobs without a handler call are available again.
 func TestConsumeReturnsJobsToQueue(t *testing.T) {
 	t.Parallel()
-	const total = 200
-	b := setup(t)
-	b.enqueue(t, messages(1, total))
-	var calls atomic.Int64
-	for i := range 25 {
-		begun := calls.Load()
-		ctx, cancel := context.WithCancel(t.Context())
-		if i < 20 {
-			time.AfterFunc(time.Duration(i)*4*time.Millisecond, cancel) // while the client starts
-		}
-		err := b.Consume(ctx, queue, 20, func(context.Context, waybill.Message) error {
-			if calls.Add(1) > begun+5 {
-				cancel()
+	bubble.Test(t, func(t *testing.T) {
+		const total = 200
+		b := setup(t)
+		b.enqueue(t, messages(1, total))
+		var calls atomic.Int64
+		for i := range 25 {
+			begun := calls.Load()
+			ctx, cancel := context.WithCancel(t.Context())
+			if i < 20 {
+				time.AfterFunc(time.Duration(i)*4*time.Millisecond, cancel) // while the client starts
 			}
-			return nil
-		})
-		cancel()
-		if err != nil {
-			t.Fatal(err)
+			err := b.Consume(ctx, queue, 20, func(context.Context, waybill.Message) error {
+				if calls.Add(1) > begun+5 {
+					cancel()
+				}
+				return nil
+			})
+			cancel()
+			if err != nil {
+				t.Fatal(err)
+			}
+			done, waiting := b.jobs(t, "state = 'completed'"), b.jobs(t, "state = 'available' AND attempt = 0 AND scheduled_at <= now()")
+			if done+waiting != total || int64(done) != calls.Load() {
+				t.Fatalf("%d jobs are completed and %d available, want %d in total; %d were handled", done, waiting, total, calls.Load())
+			}
+			if calls.Load() == total {
+				break
+			}
 		}
-		done, waiting := b.jobs(t, "state = 'completed'"), b.jobs(t, "state = 'available' AND attempt = 0 AND scheduled_at <= now()")
-		if done+waiting != total || int64(done) != calls.Load() {
-			t.Fatalf("%d jobs are completed and %d available, want %d in total; %d were handled", done, waiting, total, calls.Load())
-		}
-		if calls.Load() == total {
-			break
-		}
-	}
+	})
 }
 
 // Jobs that a killed worker held count as running until another worker discards them.
 func TestConsumeAfterCrash(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	b.enqueue(t, messages(1, 3))
-	backendtest.CrashConsumer(t, b.url+" public", queue, 2)
-	if n := b.jobs(t, "state = 'running'"); n != 2 {
-		t.Fatalf("%d jobs are running, want 2", n)
-	}
-	b.exec(t, "UPDATE river_job SET attempted_at = now() - interval '2 hours' WHERE state = 'running'")
-	var calls atomic.Int64
-	backendtest.Consume(t, b, queue, 2, count(&calls))
-	poll.Until(t, "the jobs are discarded", func() bool { return b.jobs(t, "state = 'discarded'") == 2 })
-	poll.Until(t, "the waiting job ends", func() bool { return b.jobs(t, "state = 'completed'") == 1 })
-	if n := calls.Load(); n != 1 {
-		t.Errorf("%d messages arrived, want only the waiting one", n)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.enqueue(t, messages(1, 3))
+		backendtest.CrashConsumer(t, b.url+" public", queue, 2)
+		if n := b.jobs(t, "state = 'running'"); n != 2 {
+			t.Fatalf("%d jobs are running, want 2", n)
+		}
+		b.exec(t, "UPDATE river_job SET attempted_at = now() - interval '2 hours' WHERE state = 'running'")
+		var calls atomic.Int64
+		backendtest.Consume(t, b, queue, 2, count(&calls))
+		poll.Until(t, "the jobs are discarded", func() bool { return b.jobs(t, "state = 'discarded'") == 2 })
+		poll.Until(t, "the waiting job ends", func() bool { return b.jobs(t, "state = 'completed'") == 1 })
+		if n := calls.Load(); n != 1 {
+			t.Errorf("%d messages arrived, want only the waiting one", n)
+		}
+	})
 }
 
 func TestConsumeDeletesFinishedJobs(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	b.exec(t, `INSERT INTO river_job (args, kind, max_attempts, queue, state, finalized_at)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.exec(t, `INSERT INTO river_job (args, kind, max_attempts, queue, state, finalized_at)
 		SELECT '{}', 'waybill.delivery', 1, 'waybill-mail', state::river_job_state, now() - age::interval
 		FROM (VALUES ('completed', '10 minutes'), ('cancelled', '2 days'), ('completed', '1 minute'), ('discarded', '2 days'), ('discarded', '1 hour')) AS old (state, age)`)
-	backendtest.Consume(t, b, queue, 1, count(new(atomic.Int64)))
-	poll.Until(t, "the old jobs are deleted", func() bool { return b.jobs(t, "true") == 2 })
+		backendtest.Consume(t, b, queue, 1, count(new(atomic.Int64)))
+		poll.Until(t, "the old jobs are deleted", func() bool { return b.jobs(t, "true") == 2 })
+	})
 }
 
 // Connections make their plans while the table is almost empty, and keep them in a burst.
 func TestBurstAfterQuietTime(t *testing.T) {
 	t.Parallel()
-	const quiet, burst = 30, 2000
-	b := setup(t)
-	b.exec(t, "ALTER TABLE river_job SET (autovacuum_enabled = false)")
-	var calls atomic.Int64
-	stop := backendtest.Consume(t, b, queue, 20, count(&calls))
-	for i := range quiet {
-		b.enqueue(t, messages(i+1, 1))
-		poll.Until(t, "the job runs", func() bool { return calls.Load() > int64(i) })
-		if i == 0 {
-			b.exec(t, "ANALYZE river_job")
+	bubble.Test(t, func(t *testing.T) {
+		const quiet, burst = 30, 2000
+		b := setup(t)
+		b.exec(t, "ALTER TABLE river_job SET (autovacuum_enabled = false)")
+		var calls atomic.Int64
+		stop := backendtest.Consume(t, b, queue, 20, count(&calls))
+		for i := range quiet {
+			b.enqueue(t, messages(i+1, 1))
+			poll.Until(t, "the job runs", func() bool { return calls.Load() > int64(i) })
+			if i == 0 {
+				b.exec(t, "ANALYZE river_job")
+			}
 		}
-	}
-	b.enqueue(t, messages(quiet+1, burst))
-	poll.Until(t, "all jobs run", func() bool { return calls.Load() == quiet+burst })
-	if err := stop(); err != nil {
-		t.Fatal(err)
-	}
-	var read, updated int
-	poll.Until(t, "the statistics have all updates", func() bool {
-		err := b.pool.QueryRow(t.Context(),
-			"SELECT seq_tup_read + idx_tup_fetch, n_tup_upd FROM pg_stat_user_tables WHERE relname = 'river_job'").Scan(&read, &updated)
-		return err == nil && updated == 2*(quiet+burst)
+		b.enqueue(t, messages(quiet+1, burst))
+		poll.Until(t, "all jobs run", func() bool { return calls.Load() == quiet+burst })
+		if err := stop(); err != nil {
+			t.Fatal(err)
+		}
+		var read, updated int
+		poll.Until(t, "the statistics have all updates", func() bool {
+			err := b.pool.QueryRow(t.Context(),
+				"SELECT seq_tup_read + idx_tup_fetch, n_tup_upd FROM pg_stat_user_tables WHERE relname = 'river_job'").Scan(&read, &updated)
+			return err == nil && updated == 2*(quiet+burst)
+		})
+		if t.Logf("%d rows read per job", read/burst); read > 15*burst {
+			t.Error("the statements read jobs that they do not need")
+		}
 	})
-	if t.Logf("%d rows read per job", read/burst); read > 15*burst {
-		t.Error("the statements read jobs that they do not need")
-	}
 }
 
 func TestConsumeInvalid(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	for name, c := range map[string]struct {
-		queue string
-		slots int
-		text  string
-	}{
-		"no slots":         {queue, 0, "number of workers"},
-		"too many slots":   {queue, 10_001, "number of workers"},
-		"dot in the name":  {"waybill.mail", 1, "waybill.mail"},
-		"name is too long": {strings.Repeat("q", 65), 1, "qqq"},
-	} {
-		err := b.Consume(t.Context(), c.queue, c.slots, nil)
-		if err == nil || !strings.Contains(err.Error(), c.text) {
-			t.Errorf("%s: error %v, want one with %q", name, err, c.text)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		for name, c := range map[string]struct {
+			queue string
+			slots int
+			text  string
+		}{
+			"no slots":         {queue, 0, "number of workers"},
+			"too many slots":   {queue, 10_001, "number of workers"},
+			"dot in the name":  {"waybill.mail", 1, "waybill.mail"},
+			"name is too long": {strings.Repeat("q", 65), 1, "qqq"},
+		} {
+			err := b.Consume(t.Context(), c.queue, c.slots, nil)
+			if err == nil || !strings.Contains(err.Error(), c.text) {
+				t.Errorf("%s: error %v, want one with %q", name, err, c.text)
+			}
 		}
-	}
+	})
 }
 
 // cost counts what the consumers of one Backend use.
@@ -222,40 +235,44 @@ func idleLanes(t *testing.T, lanes int) *cost {
 
 func TestIdleCostOfManyLanes(t *testing.T) {
 	t.Parallel()
-	many, one := idleLanes(t, 50), idleLanes(t, 1)
-	many.statements.Store(0)
-	one.statements.Store(0)
-	began := time.Now()
-	poll.Until(t, "one lane has sent more statements than a cleanup has", func() bool { return one.statements.Load() >= 8 })
-	t.Logf("in %s, 1 and 50 lanes: %d and %d statements, %d and %d connections", time.Since(began),
-		one.statements.Load(), many.statements.Load(), one.connections.Load(), many.connections.Load())
-	if many.statements.Load() > 2*one.statements.Load() || many.connections.Load() > 2*one.connections.Load() {
-		t.Error("50 lanes cost more than twice as much as one")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		many, one := idleLanes(t, 50), idleLanes(t, 1)
+		many.statements.Store(0)
+		one.statements.Store(0)
+		began := time.Now()
+		poll.Until(t, "one lane has sent more statements than a cleanup has", func() bool { return one.statements.Load() >= 8 })
+		t.Logf("in %s, 1 and 50 lanes: %d and %d statements, %d and %d connections", time.Since(began),
+			one.statements.Load(), many.statements.Load(), one.connections.Load(), many.connections.Load())
+		if many.statements.Load() > 2*one.statements.Load() || many.connections.Load() > 2*one.connections.Load() {
+			t.Error("50 lanes cost more than twice as much as one")
+		}
+	})
 }
 
 // The jobs have no notifications, so only the shared poll finds them.
 func TestLanesStopSeparately(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	var calls atomic.Int64
-	works := func(name string) {
-		t.Helper()
-		b.exec(t, `INSERT INTO river_job (kind, args, max_attempts, queue, scheduled_at)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		var calls atomic.Int64
+		works := func(name string) {
+			t.Helper()
+			b.exec(t, `INSERT INTO river_job (kind, args, max_attempts, queue, scheduled_at)
 			VALUES ('waybill.delivery', '{}', 1, '`+name+`', now() + interval '200 ms')`)
-		poll.Until(t, "the job of "+name+" is completed", func() bool { return b.jobs(t, "state <> 'completed'") == 0 })
-	}
-	stop := backendtest.Consume(t, b, "first", 1, count(&calls))
-	works("first")
-	stopSecond := backendtest.Consume(t, b, "second", 1, count(&calls))
-	works("second")
-	if err := stop(); err != nil {
-		t.Fatal(err)
-	}
-	works("second")
-	if err := stopSecond(); err != nil {
-		t.Fatal(err)
-	}
-	backendtest.Consume(t, b, "first", 1, count(&calls))
-	works("first")
+			poll.Until(t, "the job of "+name+" is completed", func() bool { return b.jobs(t, "state <> 'completed'") == 0 })
+		}
+		stop := backendtest.Consume(t, b, "first", 1, count(&calls))
+		works("first")
+		stopSecond := backendtest.Consume(t, b, "second", 1, count(&calls))
+		works("second")
+		if err := stop(); err != nil {
+			t.Fatal(err)
+		}
+		works("second")
+		if err := stopSecond(); err != nil {
+			t.Fatal(err)
+		}
+		backendtest.Consume(t, b, "first", 1, count(&calls))
+		works("first")
+	})
 }

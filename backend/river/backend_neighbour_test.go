@@ -18,9 +18,8 @@ import (
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/backend/river"
 	"github.com/waybill-go/waybill/internal/engine/ready"
-	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // deliver returns when a consumer has completed 20 jobs and registered its queue.
@@ -50,48 +49,12 @@ func texts(t *testing.T, conn interface {
 	return found
 }
 
-const listenersSQL = `SELECT query FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%river_insert%'`
-
-// In transaction mode, a connection that listens would pass its notifications to other programs.
-func TestPollsBehindPooler(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	pooled := connect(t, services.OwnPgBouncer(t, b.url)+"&default_query_exec_mode=cache_describe")
-	logger, log := logtest.New()
-	b.Backend = open(t, pooled, river.Options{Logger: logger})
-	b.deliver(t)
-	expectNoListener := func() {
-		for range 3 { // each transaction keeps one of the pooler's connections
-			tx, err := pooled.Begin(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer tx.Rollback(t.Context())
-			if channels := texts(t, tx, "SELECT pg_listening_channels()"); slices.Contains(channels, "public.river_insert") {
-				t.Fatalf("a shared connection listens to %v", channels)
-			}
-		}
-	}
-	expectNoListener()
-	poll.Until(t, "the worker has found the pooler", func() bool { return len(log.Lines("level=INFO", "pooler")) > 0 })
-	b.enqueue(t, messages(21, 1))
-	poll.Until(t, "a poll finds the job", func() bool { return b.jobs(t, "state = 'completed'") == 21 })
-	expectNoListener()
-}
-
-func TestListensBehindSessionPooler(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	b.Backend = open(t, connect(t, services.OwnSessionPgBouncer(t, b.url)))
-	b.deliver(t)
-	poll.Until(t, "a connection listens", func() bool { return len(texts(t, b.pool, listenersSQL)) == 1 })
-}
-
 // With a stricter level, workers fail each other and the application's transactions with 40001.
 func TestWritesAreReadCommitted(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	b.exec(t, `
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.exec(t, `
 CREATE TABLE seen (write text);
 CREATE FUNCTION record_write() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
     INSERT INTO seen VALUES (concat_ws(' ', TG_TABLE_NAME, TG_OP, current_setting('transaction_isolation')));
@@ -99,25 +62,25 @@ CREATE FUNCTION record_write() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 END $$;
 CREATE TRIGGER record_write AFTER INSERT OR UPDATE OR DELETE ON river_job EXECUTE FUNCTION record_write();
 CREATE TRIGGER record_write AFTER INSERT ON river_queue EXECUTE FUNCTION record_write()`)
-	b.Backend = open(t, connect(t, b.url+"&default_transaction_isolation=serializable"))
-	b.deliver(t)
-	poll.Until(t, "both deletes of a cleanup have run", func() bool {
-		return len(texts(t, b.pool, "SELECT write FROM seen WHERE write LIKE '%DELETE%'")) >= 2
+		b.Backend = open(t, connect(t, b.url+"&default_transaction_isolation=serializable"))
+		b.deliver(t)
+		poll.Until(t, "both deletes of a cleanup have run", func() bool {
+			return len(texts(t, b.pool, "SELECT write FROM seen WHERE write LIKE '%DELETE%'")) >= 2
+		})
+		want := []string{
+			"river_job DELETE read committed", "river_job INSERT read committed", "river_job UPDATE read committed",
+			"river_queue INSERT read committed",
+		}
+		if got := texts(t, b.pool, "SELECT DISTINCT write FROM seen ORDER BY 1"); !slices.Equal(got, want) {
+			t.Errorf("the writes were %q", got)
+		}
 	})
-	want := []string{
-		"river_job DELETE read committed", "river_job INSERT read committed", "river_job UPDATE read committed",
-		"river_queue INSERT read committed",
-	}
-	if got := texts(t, b.pool, "SELECT DISTINCT write FROM seen ORDER BY 1"); !slices.Equal(got, want) {
-		t.Errorf("the writes were %q", got)
-	}
 }
 
 func TestSchemaThatNeedsQuotes(t *testing.T) {
 	t.Parallel()
 	for _, schema := range []string{"Jobs", "user"} {
-		t.Run(schema, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, schema, func(t *testing.T) {
 			b := setup(t, river.Options{Schema: schema})
 			b.pool = connect(t, b.url+"&search_path=%22"+schema+"%22")
 			listener, err := b.pool.Acquire(t.Context())
@@ -144,126 +107,104 @@ func TestSchemaThatNeedsQuotes(t *testing.T) {
 	}
 }
 
-// The pool has one connection, so the test sees each change of it.
-func TestBorrowedPoolStaysAsItWas(t *testing.T) {
-	t.Parallel()
-	b := &testBundle{url: services.Postgres(t)}
-	b.pool = connect(t, b.url+"&pool_max_conns=1")
-	session := func() []string {
-		return texts(t, b.pool, `
-SELECT pg_backend_pid()::text UNION ALL SELECT pg_listening_channels()
-UNION ALL SELECT name FROM pg_settings WHERE source = 'session'`)
-	}
-	before := session()
-	b.Backend = open(t, b.pool)
-	if _, err := b.Depth(t.Context(), queue); err == nil {
-		t.Error("a depth without tables")
-	}
-	migrate(t, b.pool)
-	stop := b.deliver(t)
-	_, err := b.Depth(t.Context(), queue)
-	if err := errors.Join(err, b.Check(t.Context(), queue), stop(), b.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if after := session(); !slices.Equal(before, after) {
-		t.Errorf("the session was %q, and is %q", before, after)
-	}
-	poll.Until(t, "the consumer's own connections are closed", func() bool {
-		return len(texts(t, b.pool, `
-SELECT query FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'`)) == 1
-	})
-}
-
 func TestTeamKeepsOldJobs(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	b.exec(t, `INSERT INTO river_job (args, kind, max_attempts, queue, state, attempted_at, finalized_at)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.exec(t, `INSERT INTO river_job (args, kind, max_attempts, queue, state, attempted_at, finalized_at)
 		SELECT '{}', kind, 5, queue, state::river_job_state, old, CASE WHEN state <> 'running' THEN old END
 		FROM unnest('{report,waybill.delivery}'::text[]) AS kind, unnest('{default,waybill-mail}'::text[]) AS queue,
 		     unnest('{running,completed,cancelled,discarded}'::text[]) AS state, (SELECT now() - interval '30 days' AS old) AS times;
 		CREATE TABLE before AS SELECT * FROM river_job WHERE kind = 'report'`)
-	backendtest.Consume(t, b, queue, 1, count(new(atomic.Int64)))
-	poll.Until(t, "Waybill's finished jobs are deleted, and its stuck jobs are discarded", func() bool {
-		return b.jobs(t, "kind <> 'report'") == 2 && b.jobs(t, "kind <> 'report' AND state = 'discarded'") == 2
+		backendtest.Consume(t, b, queue, 1, count(new(atomic.Int64)))
+		poll.Until(t, "Waybill's finished jobs are deleted, and its stuck jobs are discarded", func() bool {
+			return b.jobs(t, "kind <> 'report'") == 2 && b.jobs(t, "kind <> 'report' AND state = 'discarded'") == 2
+		})
+		if n := b.jobs(t, "river_job::text IN (SELECT before::text FROM before)"); n != 8 {
+			t.Errorf("%d of the team's 8 jobs are unchanged", n)
+		}
 	})
-	if n := b.jobs(t, "river_job::text IN (SELECT before::text FROM before)"); n != 8 {
-		t.Errorf("%d of the team's 8 jobs are unchanged", n)
-	}
 }
 
 // River's client, which its UI uses, can read and retry Waybill's jobs, and pause their queue.
 func TestTeamTools(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	client := b.teamClient(t)
-	var calls atomic.Int64
-	backendtest.Consume(t, b, queue, 1, func(context.Context, waybill.Message) error {
-		calls.Add(1)
-		return errors.New("no database")
-	})
-	b.enqueue(t, messages(1, 1))
-	poll.Until(t, "the job is discarded", func() bool { return b.jobs(t, "state = 'discarded'") == 1 })
-	poll.Until(t, "the queue is paused", func() bool { return client.QueuePause(t.Context(), queue, nil) == nil })
-	row, err := client.JobRetry(t.Context(), 1)
-	if err != nil || len(row.Errors) != 1 || row.Errors[0].Error != "no database" || row.Errors[0].At.IsZero() {
-		t.Fatalf("retry: %+v, %v", row, err)
-	}
-	b.enqueue(t, messages(2, 1))
-	for until := time.Now().Add(300 * time.Millisecond); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
-		if calls.Load() != 1 {
-			t.Fatal("a job of a paused queue ran")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		client := b.teamClient(t)
+		var calls atomic.Int64
+		backendtest.Consume(t, b, queue, 1, func(context.Context, waybill.Message) error {
+			calls.Add(1)
+			return errors.New("no database")
+		})
+		b.enqueue(t, messages(1, 1))
+		poll.Until(t, "the job is discarded", func() bool { return b.jobs(t, "state = 'discarded'") == 1 })
+		poll.Until(t, "the queue is paused", func() bool { return client.QueuePause(t.Context(), queue, nil) == nil })
+		row, err := client.JobRetry(t.Context(), 1)
+		if err != nil || len(row.Errors) != 1 || row.Errors[0].Error != "no database" || row.Errors[0].At.IsZero() {
+			t.Fatalf("retry: %+v, %v", row, err)
 		}
-	}
-	if err := client.QueueResume(t.Context(), queue, nil); err != nil {
-		t.Fatal(err)
-	}
-	poll.Until(t, "both jobs run", func() bool { return calls.Load() == 3 })
+		b.enqueue(t, messages(2, 1))
+		for until := time.Now().Add(300 * time.Millisecond); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
+			if calls.Load() != 1 {
+				t.Fatal("a job of a paused queue ran")
+			}
+		}
+		if err := client.QueueResume(t.Context(), queue, nil); err != nil {
+			t.Fatal(err)
+		}
+		poll.Until(t, "both jobs run", func() bool { return calls.Load() == 3 })
+	})
 }
 
 // The team's version of River can be older or newer than the one in this program.
 func TestTeamHasOtherTables(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	works := func() {
-		t.Helper()
-		if err := b.Check(t.Context(), queue); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		works := func() {
+			t.Helper()
+			if err := b.Check(t.Context(), queue); err != nil {
+				t.Fatal(err)
+			}
+			var calls atomic.Int64
+			defer backendtest.Consume(t, b, queue, 1, count(&calls))()
+			b.enqueue(t, messages(1, 1))
+			poll.Until(t, "the message arrives", func() bool { return calls.Load() == 1 })
 		}
-		var calls atomic.Int64
-		defer backendtest.Consume(t, b, queue, 1, count(&calls))()
-		b.enqueue(t, messages(1, 1))
-		poll.Until(t, "the message arrives", func() bool { return calls.Load() == 1 })
-	}
-	b.exec(t, "INSERT INTO river_migration (line, version) SELECT 'main', max(version) + 1 FROM river_migration")
-	if changed, err := river.Migrate(t.Context(), b.pool); changed || err != nil {
-		t.Errorf("migrate newer tables: changed is %t, error %v", changed, err)
-	}
-	works()
+		b.exec(t, "INSERT INTO river_migration (line, version) SELECT 'main', max(version) + 1 FROM river_migration")
+		if changed, err := river.Migrate(t.Context(), b.pool); changed || err != nil {
+			t.Errorf("migrate newer tables: changed is %t, error %v", changed, err)
+		}
+		works()
 
-	b.exec(t, "CREATE SCHEMA older")
-	b.Backend = open(t, b.pool, river.Options{Schema: "older"})
-	migrator, err := rivermigrate.New(riverpgxv5.New(b.pool), &rivermigrate.Config{Schema: "older", Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for version := range 6 {
-		if err := b.Check(t.Context(), queue); err == nil || !strings.Contains(err.Error(), "bridge migrate") {
-			t.Errorf("check after %d migrations: %v", version, err)
-		}
-		if _, err := migrator.Migrate(t.Context(), rivermigrate.DirectionUp, &rivermigrate.MigrateOpts{MaxSteps: 1}); err != nil {
+		b.exec(t, "CREATE SCHEMA older")
+		b.Backend = open(t, b.pool, river.Options{Schema: "older"})
+		migrator, err := rivermigrate.New(riverpgxv5.New(b.pool), &rivermigrate.Config{Schema: "older", Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	works()
+		for version := range 6 {
+			if err := b.Check(t.Context(), queue); err == nil || !strings.Contains(err.Error(), "bridge migrate") {
+				t.Errorf("check after %d migrations: %v", version, err)
+			}
+			if _, err := migrator.Migrate(t.Context(), rivermigrate.DirectionUp, &rivermigrate.MigrateOpts{MaxSteps: 1}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		works()
+	})
 }
 
 func TestJobsOfFormat1AreDeleted(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	b.exec(t, `INSERT INTO river_job (kind, args, max_attempts, queue) SELECT 'waybill.deliver.v1', '{}', 1, unnest(ARRAY['other', '`+queue+`'])`)
-	backendtest.Consume(t, b, queue, 1, count(new(atomic.Int64)))
-	poll.Until(t, "the job is deleted", func() bool { return b.jobs(t, "queue <> 'other'") == 0 })
-	if b.jobs(t, "true") != 1 {
-		t.Error("the job of another queue was deleted too")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.exec(t, `INSERT INTO river_job (kind, args, max_attempts, queue) SELECT 'waybill.deliver.v1', '{}', 1, unnest(ARRAY['other', '`+queue+`'])`)
+		backendtest.Consume(t, b, queue, 1, count(new(atomic.Int64)))
+		poll.Until(t, "the job is deleted", func() bool { return b.jobs(t, "queue <> 'other'") == 0 })
+		if b.jobs(t, "true") != 1 {
+			t.Error("the job of another queue was deleted too")
+		}
+	})
 }

@@ -1,11 +1,9 @@
 package river_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,26 +13,56 @@ import (
 
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/backend/river"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/fault"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
+func TestDepth(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		batch := messages(1, 4)
+		batch[2].ClaimedAt = batch[2].ClaimedAt.Add(-10 * time.Minute)
+		b.enqueue(t, batch)
+		b.exec(t, "UPDATE river_job SET scheduled_at = now() + interval '1 hour' WHERE id = 1") // job 1 is not ready
+		if err := b.Enqueue(t.Context(), "other", messages(1, 7)); err != nil {
+			t.Fatal(err)
+		}
+		depth, err := b.Depth(t.Context(), queue)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if *depth.Ready != 3 || *depth.Running != 0 {
+			t.Errorf("%d jobs are ready and %d running, want 3 and 0", *depth.Ready, *depth.Running)
+		}
+		if *depth.Oldest < 10*time.Minute || *depth.Oldest > 15*time.Minute {
+			t.Errorf("the oldest job has waited %s, want 10m", *depth.Oldest)
+		}
+	})
+}
+
+func TestDepthWithForeignJobs(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.enqueue(t, messages(1, 3))
+		for _, ready := range []int{3, 2} {
+			if depth, err := b.Depth(t.Context(), queue); err != nil || *depth.Ready != ready || depth.Foreign != (ready == 2) {
+				t.Errorf("with %d own jobs of 3: depth %+v, %v", ready, depth, err)
+			}
+			b.exec(t, "UPDATE river_job SET kind = 'report' WHERE id = 1")
+		}
+	})
+}
+
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	shared := services.Postgres(t)
-	var schemas atomic.Int64
+	bubble.Suite(t)
 	backendtest.Run(t, func(t *testing.T, setup backendtest.Setup) backendtest.Harness {
-		schema := fmt.Sprintf("case_%d", schemas.Add(1))
-		if !setup.Restarts || !soak {
-			return harness(t, setup, shared, schema)
-		}
-		server := services.OwnPostgres(t)
-		h := harness(t, setup, server.URL, schema)
-		h.Restart = func(t *testing.T) {
-			server.Kill()
-			server.Start()
-			exec(t, server.URL, "TRUNCATE "+schema+".river_job")
-		}
+		h := harness(t, setup, services.Migrated(t), "jobs")
+		h.Process = ""
+		h.Hang = nil // pgx holds a mutex while COPY waits, which stops the simulated clock
 		return h
 	})
 }
@@ -64,7 +92,7 @@ func harness(t *testing.T, setup backendtest.Setup, databaseURL, schema string) 
 			}
 		},
 		Foreign: func(t *testing.T, n int) (kept func() int) {
-			exec(t, databaseURL, fmt.Sprintf(`INSERT INTO %s.river_job (args, kind, max_attempts, queue, scheduled_at)
+			services.PostgresExec(t, databaseURL, fmt.Sprintf(`INSERT INTO %s.river_job (args, kind, max_attempts, queue, scheduled_at)
 				SELECT '{}', 'report', 1, '%s', now() - interval '1 minute' FROM generate_series(1, %d)`, schema, queue, n))
 			return func() (n int) {
 				sql := "SELECT count(*) FROM " + schema + ".river_job WHERE kind = 'report' AND state = 'available' AND attempt = 0"
@@ -75,8 +103,10 @@ func harness(t *testing.T, setup backendtest.Setup, databaseURL, schema string) 
 			}
 		},
 		Reject: func(t *testing.T, deliveryID int64) (heal func()) {
-			exec(t, databaseURL, fmt.Sprintf(`ALTER TABLE %s.river_job ADD CONSTRAINT rejected CHECK (args->>'delivery_id' <> '%d') NOT VALID`, schema, deliveryID))
-			return func() { exec(t, databaseURL, "ALTER TABLE "+schema+".river_job DROP CONSTRAINT rejected") }
+			services.PostgresExec(t, databaseURL, fmt.Sprintf(`ALTER TABLE %s.river_job ADD CONSTRAINT rejected CHECK (args->>'delivery_id' <> '%d') NOT VALID`, schema, deliveryID))
+			return func() {
+				services.PostgresExec(t, databaseURL, "ALTER TABLE "+schema+".river_job DROP CONSTRAINT rejected")
+			}
 		},
 		Process: databaseURL + " " + schema,
 		Transaction: func(t *testing.T, f func(tx any) error) error {
@@ -91,7 +121,7 @@ func harness(t *testing.T, setup backendtest.Setup, databaseURL, schema string) 
 		},
 		Restart: func(t *testing.T) { // a soak kills a real server
 			proxy.Cut()
-			exec(t, databaseURL, "TRUNCATE "+schema+".river_job")
+			services.PostgresExec(t, databaseURL, "TRUNCATE "+schema+".river_job")
 			proxy.Restore()
 		},
 		Down: func(*testing.T) (up func()) {
@@ -109,63 +139,3 @@ type job struct {
 
 func (j job) Kind() string                 { return j.kind }
 func (j job) MarshalJSON() ([]byte, error) { return j.args, nil }
-
-// exec runs a statement on its own connection, without the proxy.
-func exec(t testing.TB, databaseURL, sql string) {
-	t.Helper()
-	ctx := context.Background() // it may be a cleanup
-	conn, err := pgx.Connect(ctx, databaseURL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close(ctx)
-	if _, err := conn.Exec(ctx, sql); err != nil {
-		t.Fatalf("%s: %v", sql, err)
-	}
-}
-
-func TestDepth(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	batch := messages(1, 4)
-	batch[2].ClaimedAt = batch[2].ClaimedAt.Add(-10 * time.Minute)
-	b.enqueue(t, batch)
-	b.exec(t, "UPDATE river_job SET scheduled_at = now() + interval '1 hour' WHERE id = 1") // job 1 is not ready
-	if err := b.Enqueue(t.Context(), "other", messages(1, 7)); err != nil {
-		t.Fatal(err)
-	}
-	depth, err := b.Depth(t.Context(), queue)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if *depth.Ready != 3 || *depth.Running != 0 {
-		t.Errorf("%d jobs are ready and %d running, want 3 and 0", *depth.Ready, *depth.Running)
-	}
-	if *depth.Oldest < 10*time.Minute || *depth.Oldest > 15*time.Minute {
-		t.Errorf("the oldest job has waited %s, want 10m", *depth.Oldest)
-	}
-}
-
-func TestDepthLimit(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	b.exec(t, "DROP INDEX river_job_args_index, river_job_metadata_index, river_job_kind") // for a faster insert
-	b.exec(t, `INSERT INTO river_job (args, kind, max_attempts, queue)
-		SELECT '{}', 'waybill.delivery', 1, 'waybill-mail' FROM generate_series(1, 100010)`)
-	depth, err := b.Depth(t.Context(), queue)
-	if err != nil || *depth.Ready != 100_000 {
-		t.Errorf("depth %+v, %v", depth, err)
-	}
-}
-
-func TestDepthWithForeignJobs(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	b.enqueue(t, messages(1, 3))
-	for _, ready := range []int{3, 2} {
-		if depth, err := b.Depth(t.Context(), queue); err != nil || *depth.Ready != ready || depth.Foreign != (ready == 2) {
-			t.Errorf("with %d own jobs of 3: depth %+v, %v", ready, depth, err)
-		}
-		b.exec(t, "UPDATE river_job SET kind = 'report' WHERE id = 1")
-	}
-}

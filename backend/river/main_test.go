@@ -47,7 +47,7 @@ type testBundle struct {
 
 func setup(t testing.TB, opts ...river.Options) *testBundle {
 	t.Helper()
-	databaseURL := services.Postgres(t)
+	databaseURL := services.Migrated(t)
 	b := &testBundle{url: databaseURL, pool: connect(t, databaseURL)}
 	migrate(t, b.pool, opts...)
 	b.Backend = open(t, b.pool, opts...)
@@ -57,12 +57,7 @@ func setup(t testing.TB, opts ...river.Options) *testBundle {
 // connect returns a pool that is closed with the test.
 func connect(t testing.TB, databaseURL string) *pgxpool.Pool {
 	t.Helper()
-	pool, err := pgxpool.New(t.Context(), databaseURL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(pool.Close)
-	return pool
+	return services.Pool(t, databaseURL)
 }
 
 func migrate(t testing.TB, pool *pgxpool.Pool, opts ...river.Options) {

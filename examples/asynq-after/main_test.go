@@ -1,3 +1,5 @@
+//go:build system || soak
+
 package main
 
 import (
@@ -17,6 +19,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -176,7 +179,7 @@ type running struct {
 
 func (s *shopTest) start() *running {
 	s.Helper()
-	address, err := services.FreeAddr()
+	address, err := loopback.Reserve()
 	if err != nil {
 		s.Fatal(err)
 	}

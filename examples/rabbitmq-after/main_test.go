@@ -1,3 +1,5 @@
+//go:build system || soak
+
 package main
 
 import (
@@ -12,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -88,7 +91,7 @@ func start(t *testing.T, program, broker string) (place func(email string, statu
 	_, err = db.Exec(t.Context(), "CREATE TABLE orders (id bigint GENERATED ALWAYS AS IDENTITY, email text)")
 	must(t, err)
 	db.Close(t.Context())
-	address, err := services.FreeAddr()
+	address, err := loopback.Reserve()
 	must(t, err)
 	cmd := exec.Command(program)
 	cmd.Env = append(os.Environ(), "DATABASE_URL="+database, "RABBITMQ_URL="+broker, "ADDR="+address)

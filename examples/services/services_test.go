@@ -1,3 +1,5 @@
+//go:build system || soak
+
 // Package services_test runs the two programs of this folder.
 package services_test
 

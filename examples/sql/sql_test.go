@@ -1,3 +1,5 @@
+//go:build system || soak
+
 // Package sql_test runs the producers of this folder, which are not written in Go.
 package sql_test
 

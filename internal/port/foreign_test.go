@@ -8,6 +8,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -15,18 +16,20 @@ import (
 // No Driver is found in this store, as in one that a program has written itself.
 func TestForeignStoreHasAStatusAndRefusesTheRest(t *testing.T) {
 	t.Parallel()
-	st := ownInfo{hidden{sqlitetest.Memory(t, waybill.NewRegistry())}}
-	if _, err := ops.Status(t.Context(), st, nil); err != nil {
-		t.Errorf("status: %v", err)
-	}
-	p := port.Of(st)
-	_, tasksErr := p.TaskRows(nil)
-	_, scheduleErr := p.WriteSchedule(t.Context(), port.ScheduleRow{Name: "tick"})
-	for want, err := range map[string]error{
-		"cannot look up tasks": tasksErr, "has no schedules": scheduleErr, "has no limits": p.SetLimit(t.Context(), flow.Setting{}),
-	} {
-		if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want an error with %q", err, want)
+	bubble.Test(t, func(t *testing.T) {
+		st := ownInfo{hidden{sqlitetest.Memory(t, waybill.NewRegistry())}}
+		if _, err := ops.Status(t.Context(), st, nil); err != nil {
+			t.Errorf("status: %v", err)
 		}
-	}
+		p := port.Of(st)
+		_, tasksErr := p.TaskRows(nil)
+		_, scheduleErr := p.WriteSchedule(t.Context(), port.ScheduleRow{Name: "tick"})
+		for want, err := range map[string]error{
+			"cannot look up tasks": tasksErr, "has no schedules": scheduleErr, "has no limits": p.SetLimit(t.Context(), flow.Setting{}),
+		} {
+			if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want an error with %q", err, want)
+			}
+		}
+	})
 }

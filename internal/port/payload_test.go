@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 
@@ -49,20 +50,14 @@ func TestPayloadStarts(t *testing.T) {
 	for name, open := range map[string]func(*testing.T) store.Store{
 		"sqlite": func(t *testing.T) store.Store { return sqlitetest.Memory(t, oneReceiver()) },
 		"postgres": func(t *testing.T) store.Store {
-			options := wire.StoreOptions{URL: services.Postgres(t), Registry: oneReceiver()}
-			if _, err := wire.Migrate(t.Context(), options); err != nil {
-				t.Fatal(err)
-			}
-			st, closeStore, err := wire.OpenStore(t.Context(), options)
+			st, err := postgres.Open(t.Context(), services.Pool(t, services.Migrated(t)), oneReceiver())
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(closeStore)
 			return st
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			st := open(t)
 			whole := `"` + strings.Repeat("😀", 198) + `"`
 			random := make([]byte, 900_000) // a database cannot compress it
@@ -96,10 +91,12 @@ func (r redacting) Events(ctx context.Context, filter store.EventFilter) ([]*way
 
 func TestPayloadStartsDoNotBypassAWrapper(t *testing.T) {
 	t.Parallel()
-	wrapper := redacting{sqlitetest.Memory(t, oneReceiver())}
-	for _, st := range []store.Store{wrapper, hidden{wrapper}} {
-		if got := startsOf(t, st, `"secret"`); got[0] != "redacted\uFFFD" {
-			t.Errorf("%T: got %q", st, got)
+	bubble.Test(t, func(t *testing.T) {
+		wrapper := redacting{sqlitetest.Memory(t, oneReceiver())}
+		for _, st := range []store.Store{wrapper, hidden{wrapper}} {
+			if got := startsOf(t, st, `"secret"`); got[0] != "redacted\uFFFD" {
+				t.Errorf("%T: got %q", st, got)
+			}
 		}
-	}
+	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
@@ -38,10 +39,9 @@ func TestClaimsShareASearch(t *testing.T) {
 	for name, request := range map[string]store.ClaimRequest{
 		"due":     {},
 		"expired": {Expired: true},
-		"lost":    {Expired: true, Lost: true, Passed: time.Now().Add(-30 * time.Minute)},
+		"lost":    {Expired: true, Lost: true, Passed: bubble.Start.Add(-30 * time.Minute)},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			p := newPlanTables(t, services.Postgres(t))
 			p.fillDue(receivers, rows, 1)
 			index := "delivery_due"
@@ -52,7 +52,6 @@ func TestClaimsShareASearch(t *testing.T) {
 			s := newPlanStore(t, p.pool, receivers...)
 			stopPositionsClock(s) // so that only claims read
 			request.Relay, request.Receivers, request.Limit, request.Lease = "relay", receivers, limit, time.Minute
-			began := time.Now()
 			searches, entries := p.reads(index, func() {
 				for i := range int64(claims) {
 					got, err := s.Claim(t.Context(), request)
@@ -64,8 +63,7 @@ func TestClaimsShareASearch(t *testing.T) {
 			if request.Expired { // each claimed row is also looked up by its id, in the same index
 				searches -= claims * limit
 			}
-			lists := 1 + int(time.Since(began).Seconds())
-			if searches > lists*2*len(receivers) || entries > lists*2*rows {
+			if searches > 2*len(receivers) || entries > 2*rows {
 				t.Errorf("%d claims searched %s %d times, and read %d entries for %d rows", claims, index, searches,
 					entries, rows)
 			}
@@ -76,40 +74,44 @@ func TestClaimsShareASearch(t *testing.T) {
 // Claims from a list must not move their start past a row that the list lacks.
 func TestAnOlderRowIsFoundBesideABacklog(t *testing.T) {
 	t.Parallel()
-	p := newPlanTables(t, services.Postgres(t))
-	p.fillDue(planLane, 1, 2)
-	p.fillDue(planLane, 3_000, 1)
-	s := newPlanStore(t, p.pool, planLane...)
-	stopPositionsClock(s)
-	if _, err := s.Release(t.Context(), claimIn(t, s, 10, planLane...)[:1], 0); err != nil {
-		t.Fatal(err)
-	}
-	for range 22 { // a list has 2,000 rows
-		if claimIn(t, s, 100, planLane...)[0].DeliveryID == 1 {
-			return
+	bubble.Test(t, func(t *testing.T) {
+		p := newPlanTables(t, services.Postgres(t))
+		p.fillDue(planLane, 1, 2)
+		p.fillDue(planLane, 3_000, 1)
+		s := newPlanStore(t, p.pool, planLane...)
+		stopPositionsClock(s)
+		if _, err := s.Release(t.Context(), claimIn(t, s, 10, planLane...)[:1], 0); err != nil {
+			t.Fatal(err)
 		}
-	}
-	t.Error("the released row was not claimed")
+		for range 22 { // a list has 2,000 rows
+			if claimIn(t, s, 100, planLane...)[0].DeliveryID == 1 {
+				return
+			}
+		}
+		t.Error("the released row was not claimed")
+	})
 }
 
 func TestManyClaimedRowsAreReadSeldom(t *testing.T) {
 	t.Parallel()
-	p := newPlanTables(t, services.Postgres(t))
-	p.fillDue([]string{"bulk"}, 20_000, 1)
-	p.run(expireAllSQL)
-	p.fillDue(planLane, 1, -1)
-	s := newPlanStore(t, p.pool, planLane...)
-	stopPositionsClock(s)
-	if lane, err := s.Lane(t.Context(), waybill.DefaultLane); lane.RereadIn != time.Second || lane.Queued != 0 {
-		t.Errorf("beside the rows of another lane: %+v, %v", lane, err)
-	}
-	_, entries := p.reads("delivery_claimed", func() {
-		brief := hint.With(t.Context(), func(h *hint.Hints) { h.Brief = true })
-		if lane, err := s.Lane(brief, waybill.DefaultLane); lane.DueIn <= 0 || lane.DueIn > time.Hour {
-			t.Errorf("the next row is due in %s, want an hour: %v", lane.DueIn, err)
+	bubble.Test(t, func(t *testing.T) {
+		p := newPlanTables(t, services.Postgres(t))
+		p.fillDue([]string{"bulk"}, 20_000, 1)
+		p.run(expireAllSQL)
+		p.fillDue(planLane, 1, -1)
+		s := newPlanStore(t, p.pool, planLane...)
+		stopPositionsClock(s)
+		if lane, err := s.Lane(t.Context(), waybill.DefaultLane); lane.RereadIn != time.Second || lane.Queued != 0 {
+			t.Errorf("beside the rows of another lane: %+v, %v", lane, err)
+		}
+		_, entries := p.reads("delivery_claimed", func() {
+			brief := hint.With(t.Context(), func(h *hint.Hints) { h.Brief = true })
+			if lane, err := s.Lane(brief, waybill.DefaultLane); lane.DueIn <= 0 || lane.DueIn > time.Hour {
+				t.Errorf("the next row is due in %s, want an hour: %v", lane.DueIn, err)
+			}
+		})
+		if entries > 0 {
+			t.Errorf("a brief reading read %d claimed rows", entries)
 		}
 	})
-	if entries > 0 {
-		t.Errorf("a brief reading read %d claimed rows", entries)
-	}
 }

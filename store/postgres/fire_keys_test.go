@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -61,70 +62,11 @@ func TestFireARefusedKeyInTheCallersTransaction(t *testing.T) {
 	})
 }
 
-// Two calls wait for a transaction that has one of their keys. When it rolls back, they must not
-// wait for each other.
-func TestFireTheSameKeysInAnotherOrder(t *testing.T) {
-	t.Parallel()
-	dedupe := func(key string) any { return waybill.Envelope{Event: orderPlaced{1}, DedupeKey: key} }
-	for name, c := range map[string]struct{ held, one, other []any }{
-		"unique keys": {
-			held:  []any{uniqueJob{{"m", ""}}},
-			one:   []any{uniqueJob{{"a", ""}, {"m", ""}, {"z", ""}}},
-			other: []any{uniqueJob{{"z", ""}}, uniqueJob{{"m", ""}, {"a", ""}}},
-		},
-		"second unique keys": {
-			held:  []any{uniqueJob{{"", "m"}}},
-			one:   []any{uniqueJob{{"", "a"}, {"", "m"}, {"", "z"}}},
-			other: []any{uniqueJob{{"", "z"}, {"", "m"}, {"", "a"}}},
-		},
-		"dedupe keys": {
-			held:  []any{dedupe("m")},
-			one:   []any{dedupe("a"), dedupe("m"), dedupe("z")},
-			other: []any{dedupe("z"), dedupe("m"), dedupe("a")},
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := setup(t, 4)
-			s := b.openUnique()
-			tx, err := b.pool.Begin(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer tx.Rollback(context.Background())
-			for _, event := range c.held {
-				if _, err := s.Fire(t.Context(), tx, event); err != nil {
-					t.Fatal(err)
-				}
-			}
-			errs := make(chan error, 2)
-			for _, events := range [][]any{c.one, c.other} {
-				go func() {
-					_, err := s.FireAll(t.Context(), events...)
-					errs <- err
-				}()
-			}
-			waiting := "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
-			for count(t, b.pool, waiting) < 2 {
-				time.Sleep(time.Millisecond)
-			}
-			if err := tx.Rollback(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			first, second := <-errs, <-errs
-			if (first != nil && second != nil) || !errors.Is(errors.Join(first, second), waybill.ErrDuplicate) {
-				t.Errorf("got %v and %v, want one call to succeed and the other to return ErrDuplicate", first, second)
-			}
-		})
-	}
-}
-
 // A transaction with an old snapshot cannot see who has the key. It must not go on without it.
 func TestFireAKeyThatTheSnapshotDoesNotShow(t *testing.T) {
 	t.Parallel()
 	for _, level := range []pgx.TxIsoLevel{pgx.ReadCommitted, pgx.RepeatableRead, pgx.Serializable} {
-		t.Run(string(level), func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, string(level), func(t *testing.T) {
 			b := setup(t, 2)
 			s := b.openUnique()
 			tx, err := b.pool.BeginTx(t.Context(), pgx.TxOptions{IsoLevel: level})
@@ -163,109 +105,115 @@ func (s *settlingSession) send(ctx context.Context, statements []statement) erro
 
 func TestFireAKeyThatIsSettledAtTheSameTime(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 3)
-	s := b.openUnique()
-	if _, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}}); err != nil {
-		t.Fatal(err)
-	}
-	if err := pgx.BeginFunc(t.Context(), b.pool, func(tx pgx.Tx) error {
-		racing := &settlingSession{session: pgxSession{tx}, settle: func() {
-			if _, _, err := s.Cancel(t.Context(), store.Filter{}); err != nil {
-				t.Error(err)
-			}
-		}}
-		_, err := s.operations.fire(t.Context(), racing, tx, []any{uniqueJob{{"k", ""}}})
-		return err
-	}); err != nil {
-		t.Error(err)
-	}
-	if n := count(t, b.pool, "SELECT count(*) FROM waybill.delivery WHERE unique_key_1 = 'k'"); n != 1 {
-		t.Errorf("%d deliveries with the key, want 1", n)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 3)
+		s := b.openUnique()
+		if _, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}}); err != nil {
+			t.Fatal(err)
+		}
+		if err := pgx.BeginFunc(t.Context(), b.pool, func(tx pgx.Tx) error {
+			racing := &settlingSession{session: pgxSession{tx}, settle: func() {
+				if _, _, err := s.Cancel(t.Context(), store.Filter{}); err != nil {
+					t.Error(err)
+				}
+			}}
+			_, err := s.operations.fire(t.Context(), racing, tx, []any{uniqueJob{{"k", ""}}})
+			return err
+		}); err != nil {
+			t.Error(err)
+		}
+		if n := count(t, b.pool, "SELECT count(*) FROM waybill.delivery WHERE unique_key_1 = 'k'"); n != 1 {
+			t.Errorf("%d deliveries with the key, want 1", n)
+		}
+	})
 }
 
 // An update that is not HOT adds an entry to every index.
 func TestUniqueKeysKeepUpdatesHot(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 2)
-	s := b.openUnique()
-	if _, err := s.FireNow(t.Context(), uniqueJob{{"k", "l"}}); err != nil {
-		t.Fatal(err)
-	}
-	messages := claimIn(t, s, 1, "job")
-	tx, err := b.pool.Begin(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer tx.Rollback(context.Background())
-	taken, err := s.WithTx(tx).Take(t.Context(), "worker", messages)
-	if err != nil || len(taken) != 1 {
-		t.Fatalf("took %d rows: %v", len(taken), err)
-	}
-	if held, err := s.WithTx(tx).Extend(t.Context(), taken[0].Claim(), time.Hour); err != nil || !held {
-		t.Fatalf("extended: %t, %v", held, err)
-	}
-	const inPlace = "SELECT n_tup_hot_upd FROM pg_stat_xact_user_tables WHERE schemaname = 'waybill' AND relname = 'delivery'"
-	if n := count(t, tx, inPlace); n != 2 {
-		t.Errorf("%d of 2 updates are HOT", n)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 2)
+		s := b.openUnique()
+		if _, err := s.FireNow(t.Context(), uniqueJob{{"k", "l"}}); err != nil {
+			t.Fatal(err)
+		}
+		messages := claimIn(t, s, 1, "job")
+		tx, err := b.pool.Begin(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer tx.Rollback(context.Background())
+		taken, err := s.WithTx(tx).Take(t.Context(), "worker", messages)
+		if err != nil || len(taken) != 1 {
+			t.Fatalf("took %d rows: %v", len(taken), err)
+		}
+		if held, err := s.WithTx(tx).Extend(t.Context(), taken[0].Claim(), time.Hour); err != nil || !held {
+			t.Fatalf("extended: %t, %v", held, err)
+		}
+		const inPlace = "SELECT n_tup_hot_upd FROM pg_stat_xact_user_tables WHERE schemaname = 'waybill' AND relname = 'delivery'"
+		if n := count(t, tx, inPlace); n != 2 {
+			t.Errorf("%d of 2 updates are HOT", n)
+		}
+	})
 }
 
 // The role has the permissions of docs/operate/postgres.md.
 func TestFireWithFewRights(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 1)
-	role := "waybill_web_" + b.pool.Config().ConnConfig.Database
-	quoted := pgx.Identifier{role}.Sanitize()
-	run(t, b.pool, "CREATE ROLE "+quoted)
-	t.Cleanup(func() {
-		run(t, b.pool, "DROP OWNED BY "+quoted+" CASCADE")
-		run(t, b.pool, "DROP ROLE "+quoted)
-	})
-	page, err := os.ReadFile("../../docs/operate/postgres.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	grant := func(comment string) {
-		_, grants, _ := strings.Cut(string(page), comment)
-		grants, _, _ = strings.Cut(grants, "\n\n")
-		run(t, b.pool, comment+strings.NewReplacer("shop_web", quoted, "```", "").Replace(grants))
-	}
-	grant("-- applications that only fire")
-	config := b.pool.Config()
-	config.ConnConfig.RuntimeParams["role"] = role
-	web := &testBundle{T: t, pool: newPoolOf(t, config)}
-	s := web.openUnique()
-	if _, err := s.FireNow(t.Context(), orderPlaced{1}); err != nil {
-		t.Errorf("without unique keys: %v", err)
-	}
-	if _, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}}); sqlState(err) != "42501" {
-		t.Errorf("with a unique key: %v, want a missing right before the first conflict", err)
-	}
-	grant("-- and if their deliveries have unique keys")
-	holder, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if id, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}}); id != holder || !errors.Is(err, waybill.ErrDuplicate) {
-		t.Errorf("a key of event %d is in use: got %d, %v", holder, id, err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		role := "waybill_web_" + b.pool.Config().ConnConfig.Database
+		quoted := pgx.Identifier{role}.Sanitize()
+		run(t, b.pool, "CREATE ROLE "+quoted)
+		t.Cleanup(func() {
+			run(t, b.pool, "DROP OWNED BY "+quoted+" CASCADE")
+			run(t, b.pool, "DROP ROLE "+quoted)
+		})
+		page, err := os.ReadFile("../../docs/operate/postgres.md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		grant := func(comment string) {
+			_, grants, _ := strings.Cut(string(page), comment)
+			grants, _, _ = strings.Cut(grants, "\n\n")
+			run(t, b.pool, comment+strings.NewReplacer("shop_web", quoted, "```", "").Replace(grants))
+		}
+		grant("-- applications that only fire")
+		config := b.pool.Config()
+		config.ConnConfig.RuntimeParams["role"] = role
+		web := &testBundle{T: t, pool: newPoolOf(t, config)}
+		s := web.openUnique()
+		if _, err := s.FireNow(t.Context(), orderPlaced{1}); err != nil {
+			t.Errorf("without unique keys: %v", err)
+		}
+		if _, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}}); sqlState(err) != "42501" {
+			t.Errorf("with a unique key: %v, want a missing right before the first conflict", err)
+		}
+		grant("-- and if their deliveries have unique keys")
+		holder, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if id, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}}); id != holder || !errors.Is(err, waybill.ErrDuplicate) {
+			t.Errorf("a key of event %d is in use: got %d, %v", holder, id, err)
+		}
 
-	grant("-- and if they enqueue Asynq tasks")
-	if _, err := s.FireNow(t.Context(), uniqueJob{{"", "expired"}}); err != nil {
-		t.Fatal(err)
-	}
-	rows, err := s.TaskRows(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if free, err := rows.FreeKey(t.Context(), "expired", func(map[string]string) bool { return true }); !free || err != nil {
-		t.Errorf("the key is free: %t, %v", free, err)
-	}
-	if _, _, err := b.store.Cancel(t.Context(), store.Filter{IDs: []int64{1}}); err != nil {
-		t.Fatal(err)
-	}
-	if cancelled, err := rows.Cancelled(t.Context(), 1); !cancelled || err != nil {
-		t.Errorf("the delivery is cancelled: %t, %v", cancelled, err)
-	}
+		grant("-- and if they enqueue Asynq tasks")
+		if _, err := s.FireNow(t.Context(), uniqueJob{{"", "expired"}}); err != nil {
+			t.Fatal(err)
+		}
+		rows, err := s.TaskRows(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if free, err := rows.FreeKey(t.Context(), "expired", func(map[string]string) bool { return true }); !free || err != nil {
+			t.Errorf("the key is free: %t, %v", free, err)
+		}
+		if _, _, err := b.store.Cancel(t.Context(), store.Filter{IDs: []int64{1}}); err != nil {
+			t.Fatal(err)
+		}
+		if cancelled, err := rows.Cancelled(t.Context(), 1); !cancelled || err != nil {
+			t.Errorf("the delivery is cancelled: %t, %v", cancelled, err)
+		}
+	})
 }

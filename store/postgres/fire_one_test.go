@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 func TestOneEventGetsTheRowsOfABatch(t *testing.T) {
@@ -67,14 +68,16 @@ SELECT (to_jsonb(e) - '{id,uid,recorded_at,correlation_id,dedupe_key}'::text[]):
 
 func TestOneEventBindsNoArrays(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 1)
-	if err := b.store.Check(t.Context()); err != nil { // else Fire first tries the statement for old tables
-		t.Fatal(err)
-	}
-	b.fire(1)
-	const prepared = `SELECT count(*) FROM pg_prepared_statements WHERE statement ~ 'INTO\swaybill.event'
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		if err := b.store.Check(t.Context()); err != nil { // else Fire first tries the statement for old tables
+			t.Fatal(err)
+		}
+		b.fire(1)
+		const prepared = `SELECT count(*) FROM pg_prepared_statements WHERE statement ~ 'INTO\swaybill.event'
        AND parameter_types::text !~ '\['`
-	if n := count(t, b.pool, prepared); n != 1 {
-		t.Errorf("%d statements without arrays, want 1", n)
-	}
+		if n := count(t, b.pool, prepared); n != 1 {
+			t.Errorf("%d statements without arrays, want 1", n)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -13,22 +14,36 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/lib/pq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // sqlDrivers are the drivers of database/sql that are tested.
-var sqlDrivers = map[string]func(url string) (driver.Connector, error){
-	"pq": func(url string) (driver.Connector, error) { return pq.NewConnector(url) },
-	"stdlib": func(url string) (driver.Connector, error) {
-		config, err := pgx.ParseConfig(url)
-		if err != nil {
-			return nil, err
+var sqlDrivers = map[string]func(config *pgx.ConnConfig) (driver.Connector, error){
+	"pq": func(config *pgx.ConnConfig) (driver.Connector, error) {
+		connector, err := pq.NewConnector(config.ConnString())
+		if err == nil {
+			connector.Dialer(pqDialer(config.DialFunc))
 		}
-		return stdlib.GetConnector(*config), nil
+		return connector, err
 	},
+	"stdlib": func(config *pgx.ConnConfig) (driver.Connector, error) { return stdlib.GetConnector(*config), nil },
+}
+
+// pqDialer lets lib/pq connect in a bubble.
+type pqDialer pgconn.DialFunc
+
+func (d pqDialer) Dial(network, address string) (net.Conn, error) {
+	return d(context.Background(), network, address)
+}
+
+func (d pqDialer) DialTimeout(network, address string, _ time.Duration) (net.Conn, error) {
+	return d.Dial(network, address)
 }
 
 func (b *testBundle) openSQL(driver string) *sql.DB {
@@ -40,7 +55,7 @@ func (b *testBundle) openSQL(driver string) *sql.DB {
 	query := address.Query()
 	query.Set("TimeZone", "Asia/Kathmandu") // must make no difference
 	address.RawQuery = query.Encode()
-	connector, err := sqlDrivers[driver](address.String())
+	connector, err := sqlDrivers[driver](services.PoolConfig(b, address.String()).ConnConfig)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -59,8 +74,7 @@ type callersTx struct {
 
 // inEachTx runs a test for each kind of transaction.
 func inEachTx(t *testing.T, test func(t *testing.T, b *testBundle, begin func() callersTx)) {
-	t.Run("pgx", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "pgx", func(t *testing.T) {
 		b := setup(t, 4)
 		test(t, b, func() callersTx {
 			tx, err := b.pool.Begin(t.Context())
@@ -77,8 +91,7 @@ func inEachTx(t *testing.T, test func(t *testing.T, b *testBundle, begin func() 
 		})
 	})
 	for name := range sqlDrivers {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			b := setup(t, 4)
 			db := b.openSQL(name)
 			test(t, b, func() callersTx {
@@ -171,34 +184,36 @@ func (u unknownTx) QueryContext(ctx context.Context, query string, args ...any) 
 
 func TestFireNeedsATransaction(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 2)
-	db := b.openSQL("pq")
-	conn, err := db.Conn(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	for name, tx := range map[string]waybill.Tx{
-		"a pool": waybill.FromSQL(db), "a connection": waybill.FromSQL(conn),
-		"a struct with a pool": waybill.FromSQL(struct{ *sql.DB }{db}),
-		"a nil transaction":    waybill.FromSQL((*sql.Tx)(nil)), "nothing": waybill.FromSQL(nil), "nil": nil,
-	} {
-		if id, err := b.store.Fire(t.Context(), tx, orderPlaced{1}); err == nil || id != 0 {
-			t.Errorf("%s: fired event %d", name, id)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 2)
+		db := b.openSQL("pq")
+		conn, err := db.Conn(t.Context())
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	tx, err := db.BeginTx(t.Context(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer tx.Rollback()
-	for name, tx := range map[string]waybill.Tx{
-		"a struct with a transaction": waybill.FromSQL(&struct{ *sql.Tx }{tx}), "a wrapper": waybill.FromSQL(unknownTx{tx}),
-	} {
-		if _, err := b.store.Fire(t.Context(), tx, orderPlaced{1}); err != nil {
-			t.Errorf("%s: %v", name, err)
+		defer conn.Close()
+		for name, tx := range map[string]waybill.Tx{
+			"a pool": waybill.FromSQL(db), "a connection": waybill.FromSQL(conn),
+			"a struct with a pool": waybill.FromSQL(struct{ *sql.DB }{db}),
+			"a nil transaction":    waybill.FromSQL((*sql.Tx)(nil)), "nothing": waybill.FromSQL(nil), "nil": nil,
+		} {
+			if id, err := b.store.Fire(t.Context(), tx, orderPlaced{1}); err == nil || id != 0 {
+				t.Errorf("%s: fired event %d", name, id)
+			}
 		}
-	}
+		tx, err := db.BeginTx(t.Context(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer tx.Rollback()
+		for name, tx := range map[string]waybill.Tx{
+			"a struct with a transaction": waybill.FromSQL(&struct{ *sql.Tx }{tx}), "a wrapper": waybill.FromSQL(unknownTx{tx}),
+		} {
+			if _, err := b.store.Fire(t.Context(), tx, orderPlaced{1}); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
 }
 
 // The application's change must not be committed without its event.
@@ -223,57 +238,61 @@ func TestFireBreaksTheTransactionIfItFails(t *testing.T) {
 // One statement writes all deliveries, and the targets are read in the transaction.
 func TestFireForManyTargets(t *testing.T) {
 	t.Parallel()
-	const n = 20_000
-	b := setup(t, 2)
-	reg := waybill.NewRegistry()
-	waybill.Declare[orderPlaced](reg, "order.placed")
-	waybill.OnEach(reg, "hook", func(ctx context.Context, event orderPlaced) (targets []waybill.Target, err error) {
-		rows, err := TxFrom(ctx).Query(ctx, "SELECT id FROM stock")
+	bubble.Test(t, func(t *testing.T) {
+		const n = 20_000
+		b := setup(t, 2)
+		reg := waybill.NewRegistry()
+		waybill.Declare[orderPlaced](reg, "order.placed")
+		waybill.OnEach(reg, "hook", func(ctx context.Context, event orderPlaced) (targets []waybill.Target, err error) {
+			rows, err := TxFrom(ctx).Query(ctx, "SELECT id FROM stock")
+			if err != nil {
+				return nil, err
+			}
+			_, err = pgx.ForEachRow(rows, []any{&event.ID}, func() error {
+				name := fmt.Sprintf("https://example.test/%d?%s", event.ID, strings.Repeat("x", event.ID%100))
+				targets = append(targets, waybill.Target{Name: name})
+				return nil
+			})
+			return targets, err
+		}, func(context.Context, orderPlaced, string) error { return nil })
+		s, err := newStore(b.pool, reg)
 		if err != nil {
-			return nil, err
+			t.Fatal(err)
 		}
-		_, err = pgx.ForEachRow(rows, []any{&event.ID}, func() error {
-			name := fmt.Sprintf("https://example.test/%d?%s", event.ID, strings.Repeat("x", event.ID%100))
-			targets = append(targets, waybill.Target{Name: name})
-			return nil
-		})
-		return targets, err
-	}, func(context.Context, orderPlaced, string) error { return nil })
-	s, err := newStore(b.pool, reg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := pgx.BeginFunc(t.Context(), b.pool, func(tx pgx.Tx) error {
-		run(t, tx, "INSERT INTO stock SELECT generate_series(1, $1::integer)", n)
-		_, err := s.Fire(t.Context(), tx, orderPlaced{1})
-		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if got := count(t, b.pool, "SELECT count(DISTINCT target_digest) FROM waybill.delivery"); got != n {
-		t.Errorf("%d deliveries, want %d", got, n)
-	}
+		if err := pgx.BeginFunc(t.Context(), b.pool, func(tx pgx.Tx) error {
+			run(t, tx, "INSERT INTO stock SELECT generate_series(1, $1::integer)", n)
+			_, err := s.Fire(t.Context(), tx, orderPlaced{1})
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if got := count(t, b.pool, "SELECT count(DISTINCT target_digest) FROM waybill.delivery"); got != n {
+			t.Errorf("%d deliveries, want %d", got, n)
+		}
+	})
 }
 
 // Events that are too large for one statement are still written all or none.
 func TestFireLargeEvents(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 2)
-	large := waybill.Event{Name: "order.placed", Payload: []byte(`"` + strings.Repeat("x", maxFiredSize/2) + `"`)}
-	if _, err := b.store.FireAll(t.Context(), waybill.Envelope{Event: orderPlaced{1}, DedupeKey: "k"}); err != nil {
-		t.Fatal(err)
-	}
-	repeated := waybill.Envelope{Event: orderPlaced{1}, DedupeKey: "k"}
-	if ids, err := b.store.FireAll(t.Context(), large, large, repeated); !errors.Is(err, waybill.ErrDuplicate) ||
-		len(ids) != 1 || ids[0] != 1 {
-		t.Errorf("with a duplicate of event 1: %v, %v", ids, err)
-	}
-	if ids, err := b.store.FireAll(t.Context(), large, large, large); err != nil || len(ids) != 3 {
-		t.Errorf("fired %v, %v", ids, err)
-	}
-	if n := count(t, b.pool, "SELECT count(*) FROM waybill.event"); n != 4 {
-		t.Errorf("%d events, want 4", n)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 2)
+		large := waybill.Event{Name: "order.placed", Payload: []byte(`"` + strings.Repeat("x", maxFiredSize/2) + `"`)}
+		if _, err := b.store.FireAll(t.Context(), waybill.Envelope{Event: orderPlaced{1}, DedupeKey: "k"}); err != nil {
+			t.Fatal(err)
+		}
+		repeated := waybill.Envelope{Event: orderPlaced{1}, DedupeKey: "k"}
+		if ids, err := b.store.FireAll(t.Context(), large, large, repeated); !errors.Is(err, waybill.ErrDuplicate) ||
+			len(ids) != 1 || ids[0] != 1 {
+			t.Errorf("with a duplicate of event 1: %v, %v", ids, err)
+		}
+		if ids, err := b.store.FireAll(t.Context(), large, large, large); err != nil || len(ids) != 3 {
+			t.Errorf("fired %v, %v", ids, err)
+		}
+		if n := count(t, b.pool, "SELECT count(*) FROM waybill.event"); n != 4 {
+			t.Errorf("%d events, want 4", n)
+		}
+	})
 }
 
 // sizes is a session that counts the events of each statement.

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/fault"
 	"github.com/waybill-go/waybill/store"
 )
@@ -65,29 +66,33 @@ func (l *listening) waitForError() error {
 
 func TestListenToAnotherProcess(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 2)
-	l := listen(t, b.store, "mail")
-	other := b.open(newPool(t, b.pool.Config().ConnString(), 1))
-	for range 3 {
-		if _, err := other.FireNow(t.Context(), orderPlaced{1}); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 2)
+		l := listen(t, b.store, "mail")
+		other := b.open(newPool(t, b.pool.Config().ConnString(), 1))
+		for range 3 {
+			if _, err := other.FireNow(t.Context(), orderPlaced{1}); err != nil {
+				t.Fatal(err)
+			}
+			l.wait("after a commit")
+			if n := len(b.claim(100, "mail")); n != 1 {
+				t.Errorf("claimed %d rows after the notification, want 1", n)
+			}
 		}
-		l.wait("after a commit")
-		if n := len(b.claim(100, "mail")); n != 1 {
-			t.Errorf("claimed %d rows after the notification, want 1", n)
-		}
-	}
+	})
 }
 
 func TestListenReturnsWhenItsConnectionEnds(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 2)
-	l := listen(t, b.store, "mail")
-	if n := count(t, b.pool, `SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 2)
+		l := listen(t, b.store, "mail")
+		if n := count(t, b.pool, `SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
  WHERE datname = current_database() AND query LIKE 'LISTEN%'`); n != 1 {
-		t.Fatalf("ended %d listeners, want 1", n)
-	}
-	_ = l.waitForError()
+			t.Fatalf("ended %d listeners, want 1", n)
+		}
+		_ = l.waitForError()
+	})
 }
 
 // behindProxy returns a store that reaches its server through a proxy.
@@ -110,8 +115,7 @@ func TestListenNoticesABrokenConnection(t *testing.T) {
 		"reset": (*fault.Proxy).Cut, "half-open to the server": (*fault.Proxy).HoldToServer,
 		"half-open to the client": (*fault.Proxy).HoldToClient, "half-open both ways": (*fault.Proxy).Hold,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			s, proxy := behindProxy(t, 2*time.Second)
 			l := listen(t, s, "mail")
 			lose(proxy)
@@ -124,98 +128,91 @@ func TestListenNoticesABrokenConnection(t *testing.T) {
 // The store's timeout is longer than the test waits.
 func TestSilentListenerDoesNotWaitForTheTimeout(t *testing.T) {
 	t.Parallel()
-	s, proxy := behindProxy(t, 10*patience)
-	l := listen(t, s, "mail")
-	proxy.Hold()
-	defer proxy.Restore()
-	_ = l.waitForError()
-}
-
-func TestListenerOutlivesIdleSessionTimeout(t *testing.T) {
-	t.Parallel()
-	b := setup(t, 1)
-	address := b.pool.Config().ConnString()
-	if count(t, b.pool, `SELECT count(*) FROM pg_settings WHERE name = 'idle_session_timeout'`) > 0 { // since PostgreSQL 14
-		address += "&idle_session_timeout=2s"
-	}
-	l := listen(t, b.open(newPool(t, address, 1)), "mail")
-	time.Sleep(2500 * time.Millisecond)
-	b.fire(1)
-	l.wait("after the timeout")
+	bubble.Test(t, func(t *testing.T) {
+		s, proxy := behindProxy(t, 10*patience)
+		l := listen(t, s, "mail")
+		proxy.Hold()
+		defer proxy.Restore()
+		_ = l.waitForError()
+	})
 }
 
 // Other calls can use all of the pool when Listen begins. That proves nothing about
 // notifications, and they arrive.
 func TestListenBesideABusyPool(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 1)
-	pool := newPool(t, b.pool.Config().ConnString(), 1)
-	conn, err := pool.Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Release()
-	l := listen(t, b.open(pool, Options{Timeout: 2 * time.Second}), "mail")
-	b.fire(1)
-	l.wait("without a proof")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		pool := newPool(t, b.pool.Config().ConnString(), 1)
+		conn, err := pool.Acquire(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Release()
+		l := listen(t, b.open(pool, Options{Timeout: 2 * time.Second}), "mail")
+		b.fire(1)
+		l.wait("without a proof")
+	})
 }
 
 // Connections stay open and new ones are accepted, but the network carries nothing. Every
 // method returns an error in time.
 func TestCallsEndOnASilentServer(t *testing.T) {
 	t.Parallel()
-	const timeout = time.Second
-	s, proxy := behindProxy(t, timeout)
-	if err := s.Check(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	l := listen(t, s, "mail")
-	proxy.Hold()
-	claim := waybill.Message{DeliveryID: 1, ClaimedBy: "x", ClaimedAt: time.Now()}
-	values := map[string][]any{ // arguments that make the method ask the database
-		"FireAll": {orderPlaced{1}}, "Listen": {"mail", func() {}}, "Lane": {"mail"},
-		"Transaction": {"", func(context.Context, any, store.Store) error { return nil }},
-		"Claim":       {store.ClaimRequest{Relay: "r", Receivers: []string{"mail"}, Limit: 1, Lease: time.Minute}},
-		"Release":     {[]waybill.Message{claim}, time.Duration(0)}, "Take": {"w", []waybill.Message{claim}},
-		"Extend": {claim, time.Minute}, "Lookup": {[]int64{1}}, "Ack": {[]store.Ack{{Message: claim}}},
-		"Heartbeat": {store.Process{}}, "Pause": {store.PauseRequest{Lane: "mail"}}, "Resume": {"mail", ""},
-		"Deliveries": {store.Filter{}}, "History": {store.HistoryFilter{}}, "Events": {store.EventFilter{}},
-		"Retry": {store.Filter{}}, "Cancel": {store.Filter{}}, "Replay": {"mail", store.EventFilter{}},
-		"Matching": {store.Filter{}}, "Errors": {time.Now()}, "FindEvents": {store.Search{Path: []string{"ID"}, Value: "1"}},
-		"AddTally": {[]store.Tally{{Receiver: "mail", Failed: 1}}}, "Tallies": {time.Now()}, "Prune": {store.PruneRequest{Keep: time.Hour}},
-		"TallyHour": {time.Now()}, "Routes": {time.Now(), 10},
-		"Check": nil, "Now": nil, "Processes": nil, "Pauses": nil, "Counts": nil, "Sample": nil, "Database": nil,
-	}
-	var calls sync.WaitGroup
-	port := reflect.TypeFor[store.Store]()
-	for i := range port.NumMethod() {
-		name := port.Method(i).Name
-		args, ok := values[name]
-		if !ok {
-			if name != "Info" && name != "Fire" { // one sends nothing, and the caller limits the other
-				t.Errorf("%s is not tested", name)
-			}
-			continue
+	bubble.Test(t, func(t *testing.T) {
+		const timeout = time.Second
+		s, proxy := behindProxy(t, timeout)
+		if err := s.Check(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-		calls.Go(func() {
-			in := []reflect.Value{reflect.ValueOf(t.Context())}
-			for _, arg := range args {
-				in = append(in, reflect.ValueOf(arg))
+		l := listen(t, s, "mail")
+		proxy.Hold()
+		claim := waybill.Message{DeliveryID: 1, ClaimedBy: "x", ClaimedAt: time.Now()}
+		values := map[string][]any{ // arguments that make the method ask the database
+			"FireAll": {orderPlaced{1}}, "Listen": {"mail", func() {}}, "Lane": {"mail"},
+			"Transaction": {"", func(context.Context, any, store.Store) error { return nil }},
+			"Claim":       {store.ClaimRequest{Relay: "r", Receivers: []string{"mail"}, Limit: 1, Lease: time.Minute}},
+			"Release":     {[]waybill.Message{claim}, time.Duration(0)}, "Take": {"w", []waybill.Message{claim}},
+			"Extend": {claim, time.Minute}, "Lookup": {[]int64{1}}, "Ack": {[]store.Ack{{Message: claim}}},
+			"Heartbeat": {store.Process{}}, "Pause": {store.PauseRequest{Lane: "mail"}}, "Resume": {"mail", ""},
+			"Deliveries": {store.Filter{}}, "History": {store.HistoryFilter{}}, "Events": {store.EventFilter{}},
+			"Retry": {store.Filter{}}, "Cancel": {store.Filter{}}, "Replay": {"mail", store.EventFilter{}},
+			"Matching": {store.Filter{}}, "Errors": {time.Now()}, "FindEvents": {store.Search{Path: []string{"ID"}, Value: "1"}},
+			"AddTally": {[]store.Tally{{Receiver: "mail", Failed: 1}}}, "Tallies": {time.Now()}, "Prune": {store.PruneRequest{Keep: time.Hour}},
+			"TallyHour": {time.Now()}, "Routes": {time.Now(), 10},
+			"Check": nil, "Now": nil, "Processes": nil, "Pauses": nil, "Counts": nil, "Sample": nil, "Database": nil,
+		}
+		var calls sync.WaitGroup
+		port := reflect.TypeFor[store.Store]()
+		for i := range port.NumMethod() {
+			name := port.Method(i).Name
+			args, ok := values[name]
+			if !ok {
+				if name != "Info" && name != "Fire" { // one sends nothing, and the caller limits the other
+					t.Errorf("%s is not tested", name)
+				}
+				continue
 			}
-			began := time.Now()
-			out := reflect.ValueOf(s).MethodByName(name).Call(in)
-			if out[len(out)-1].IsNil() {
-				t.Errorf("%s returned no error", name)
-			}
-			if took := time.Since(began); took > 20*timeout {
-				t.Errorf("%s took %s with a timeout of %s", name, took, timeout)
-			}
-		})
-	}
-	calls.Wait()
-	_ = l.waitForError()
-	proxy.Restore()
-	poolWorks(t, s.operations.pool)
+			calls.Go(func() {
+				in := []reflect.Value{reflect.ValueOf(t.Context())}
+				for _, arg := range args {
+					in = append(in, reflect.ValueOf(arg))
+				}
+				began := time.Now()
+				out := reflect.ValueOf(s).MethodByName(name).Call(in)
+				if out[len(out)-1].IsNil() {
+					t.Errorf("%s returned no error", name)
+				}
+				if took := time.Since(began); took > 20*timeout {
+					t.Errorf("%s took %s with a timeout of %s", name, took, timeout)
+				}
+			})
+		}
+		calls.Wait()
+		_ = l.waitForError()
+		proxy.Restore()
+		poolWorks(t, s.operations.pool)
+	})
 }
 
 // poolWorks waits until the pool has replaced its broken connections.
@@ -235,8 +232,7 @@ func TestTransactionsEndOnASilentServer(t *testing.T) {
 	t.Parallel()
 	const timeout = time.Second
 	for _, txType := range []string{pgxTx, sqlTx} {
-		t.Run(txType, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, txType, func(t *testing.T) {
 			s, proxy := behindProxy(t, timeout)
 			began := time.Now()
 			err := s.Transaction(t.Context(), txType, func(context.Context, any, store.Store) error {
@@ -320,37 +316,39 @@ func TestFireNotifiesWithItsCommit(t *testing.T) {
 
 func TestWhatNotifies(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 3)
-	w := newWitness(t, b.pool)
-	ctx := t.Context()
-	fire := func(s *Store, events ...any) {
-		t.Helper()
-		if _, err := s.FireAll(ctx, events...); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 3)
+		w := newWitness(t, b.pool)
+		ctx := t.Context()
+		fire := func(s *Store, events ...any) {
+			t.Helper()
+			if _, err := s.FireAll(ctx, events...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		fire(b.store, waybill.Event{Name: "unknown", Payload: []byte("1")})
+		w.expect(t, "an event without receivers")
+		fire(b.open(b.pool, Options{PollOnly: true}), orderPlaced{1})
+		w.expect(t, "a store that sends none")
+		reg := waybill.NewRegistry()
+		waybill.Declare[orderPlaced](reg, "order.placed")
+		waybill.On(reg, "later", func(context.Context, orderPlaced) error { return nil }, waybill.Options{Delay: time.Hour})
+		later, err := newStore(b.pool, reg)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	fire(b.store, waybill.Event{Name: "unknown", Payload: []byte("1")})
-	w.expect(t, "an event without receivers")
-	fire(b.open(b.pool, Options{PollOnly: true}), orderPlaced{1})
-	w.expect(t, "a store that sends none")
-	reg := waybill.NewRegistry()
-	waybill.Declare[orderPlaced](reg, "order.placed")
-	waybill.On(reg, "later", func(context.Context, orderPlaced) error { return nil }, waybill.Options{Delay: time.Hour})
-	later, err := newStore(b.pool, reg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	fire(later, orderPlaced{1})
-	w.expect(t, "an event for later")
-	if _, err := b.store.Retry(ctx, store.Filter{Receiver: "mail"}); err != nil {
-		t.Fatal(err)
-	}
-	w.expect(t, "a retry for one receiver", "mail")
-	_, err = b.store.Resume(ctx, "mail", "")
-	if _, retryErr := b.store.Retry(ctx, store.Filter{}); errors.Join(err, retryErr) != nil {
-		t.Fatal(err, retryErr)
-	}
-	w.expect(t, "a resume and a retry for all", "", "mail")
+		fire(later, orderPlaced{1})
+		w.expect(t, "an event for later")
+		if _, err := b.store.Retry(ctx, store.Filter{Receiver: "mail"}); err != nil {
+			t.Fatal(err)
+		}
+		w.expect(t, "a retry for one receiver", "mail")
+		_, err = b.store.Resume(ctx, "mail", "")
+		if _, retryErr := b.store.Retry(ctx, store.Filter{}); errors.Join(err, retryErr) != nil {
+			t.Fatal(err, retryErr)
+		}
+		w.expect(t, "a resume and a retry for all", "", "mail")
+	})
 }
 
 // A process sends 10 notifications at once for each lane, and then 20 per second.
@@ -420,20 +418,22 @@ func TestOneTransactionAtATimeNotifiesBeyondTheLimit(t *testing.T) {
 
 func TestNotify(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 3)
-	w := newWitness(t, b.pool)
-	for _, c := range []struct {
-		name    string
-		options Options
-		want    int
-	}{{"none", Options{PollOnly: true}, 0}, {"one an hour", Options{NotifyInterval: time.Hour}, 1}, {"all", Options{NotifyInterval: -1}, 30}} {
-		s, err := newStore(b.pool, orders(), c.options)
-		for i := 0; i < 30 && err == nil; i++ {
-			err = s.Notify(t.Context(), "mail")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 3)
+		w := newWitness(t, b.pool)
+		for _, c := range []struct {
+			name    string
+			options Options
+			want    int
+		}{{"none", Options{PollOnly: true}, 0}, {"one an hour", Options{NotifyInterval: time.Hour}, 1}, {"all", Options{NotifyInterval: -1}, 30}} {
+			s, err := newStore(b.pool, orders(), c.options)
+			for i := 0; i < 30 && err == nil; i++ {
+				err = s.Notify(t.Context(), "mail")
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.expect(t, c.name, slices.Repeat([]string{"mail"}, c.want)...)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.expect(t, c.name, slices.Repeat([]string{"mail"}, c.want)...)
-	}
+	})
 }

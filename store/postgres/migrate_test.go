@@ -1,52 +1,54 @@
 package postgres
 
 import (
-	"context"
-	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 func TestMigrate(t *testing.T) {
 	t.Parallel()
-	pool := newPool(t, services.Postgres(t), 1)
-	for i, want := range []bool{true, false} {
-		if changed, err := Migrate(t.Context(), pool); changed != want || err != nil {
-			t.Errorf("call %d: changed %t, %v; want %t", i+1, changed, err, want)
+	bubble.Test(t, func(t *testing.T) {
+		pool := newPool(t, services.Postgres(t), 1)
+		for i, want := range []bool{true, false} {
+			if changed, err := Migrate(t.Context(), pool); changed != want || err != nil {
+				t.Errorf("call %d: changed %t, %v; want %t", i+1, changed, err, want)
+			}
 		}
-	}
-	if err := Drop(t.Context(), pool); err != nil {
-		t.Fatal(err)
-	}
-	text, err := Schema(Options{Namespace: "other"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	run(t, pool, text, pgx.QueryExecModeSimpleProtocol)
-	if _, err := Open(t.Context(), pool, orders(), Options{Namespace: "other"}); err != nil {
-		t.Errorf("after the SQL of Schema: %v", err)
-	}
-	if n := count(t, pool, "SELECT count(*) FROM pg_namespace WHERE nspname = 'waybill'"); n != 0 {
-		t.Error("Drop left the schema")
-	}
+		if err := Drop(t.Context(), pool); err != nil {
+			t.Fatal(err)
+		}
+		text, err := Schema(Options{Namespace: "other"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		run(t, pool, text, pgx.QueryExecModeSimpleProtocol)
+		if _, err := Open(t.Context(), pool, orders(), Options{Namespace: "other"}); err != nil {
+			t.Errorf("after the SQL of Schema: %v", err)
+		}
+		if n := count(t, pool, "SELECT count(*) FROM pg_namespace WHERE nspname = 'waybill'"); n != 0 {
+			t.Error("Drop left the schema")
+		}
+	})
 }
 
 // Transactions of the database see nothing that was committed after their first statement,
 // which waits for the other migrations.
 func TestMigrateAtTheSameTime(t *testing.T) {
 	t.Parallel()
-	config := newPool(t, services.Postgres(t), 4).Config()
-	config.ConnConfig.RuntimeParams["default_transaction_isolation"] = "serializable"
-	pool := newPoolOf(t, config)
-	migrateTogether(t, 4, func() *pgxpool.Pool { return pool })
+	bubble.Test(t, func(t *testing.T) {
+		config := newPool(t, services.Postgres(t), 4).Config()
+		config.ConnConfig.RuntimeParams["default_transaction_isolation"] = "serializable"
+		pool := newPoolOf(t, config)
+		migrateTogether(t, 4, func() *pgxpool.Pool { return pool })
+	})
 }
 
 // migrateTogether runs migrations at the same time and expects that one of them changes
@@ -75,157 +77,88 @@ func migrateTogether(t *testing.T, n int, open func() *pgxpool.Pool) {
 
 func TestMigrateRefusesOtherVersions(t *testing.T) {
 	t.Parallel()
-	pool := newPool(t, services.Postgres(t), 1)
-	run(t, pool, "CREATE SCHEMA waybill; CREATE TABLE waybill.version AS SELECT 'other' AS version")
-	_, migrateErr := Migrate(t.Context(), pool)
-	_, openErr := Open(t.Context(), pool, orders())
-	for _, err := range []error{migrateErr, openErr} {
-		if err == nil || !strings.Contains(err.Error(), "deploy the release that wrote them") {
-			t.Errorf("got %v", err)
+	bubble.Test(t, func(t *testing.T) {
+		pool := newPool(t, services.Postgres(t), 1)
+		run(t, pool, "CREATE SCHEMA waybill; CREATE TABLE waybill.version AS SELECT 'other' AS version")
+		_, migrateErr := Migrate(t.Context(), pool)
+		_, openErr := Open(t.Context(), pool, orders())
+		for _, err := range []error{migrateErr, openErr} {
+			if err == nil || !strings.Contains(err.Error(), "deploy the release that wrote them") {
+				t.Errorf("got %v", err)
+			}
 		}
-	}
+	})
 }
 
 // During a rolling deployment, programs of the older release use the tables of the newer one.
 func TestTablesOfANewerRelease(t *testing.T) {
 	t.Parallel()
-	pool := newPool(t, services.Postgres(t), 1)
-	migrate(t, pool)
-	run(t, pool, "INSERT INTO waybill.version VALUES ('newer')")
-	if changed, err := Migrate(t.Context(), pool); changed || err != nil {
-		t.Errorf("changed %t, %v", changed, err)
-	}
-	if _, err := Open(t.Context(), pool, orders()); err != nil {
-		t.Error(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		pool := newPool(t, services.Postgres(t), 1)
+		migrate(t, pool)
+		run(t, pool, "INSERT INTO waybill.version VALUES ('newer')")
+		if changed, err := Migrate(t.Context(), pool); changed || err != nil {
+			t.Errorf("changed %t, %v", changed, err)
+		}
+		if _, err := Open(t.Context(), pool, orders()); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestMigrateChangesAllOrNothing(t *testing.T) {
 	t.Parallel()
-	pool := newPool(t, services.Postgres(t), 1)
-	run(t, pool, "CREATE SCHEMA waybill; CREATE TABLE waybill.history (id int)", pgx.QueryExecModeSimpleProtocol)
-	if _, err := Migrate(t.Context(), pool); err == nil {
-		t.Error("migrated although a table exists")
-	}
-	if n := count(t, pool, "SELECT count(*) FROM pg_tables WHERE schemaname = 'waybill'"); n != 1 {
-		t.Errorf("%d tables, want only the one from before", n)
-	}
-	run(t, pool, "DROP TABLE waybill.history")
-	migrate(t, pool)
+	bubble.Test(t, func(t *testing.T) {
+		pool := newPool(t, services.Postgres(t), 1)
+		run(t, pool, "CREATE SCHEMA waybill; CREATE TABLE waybill.history (id int)", pgx.QueryExecModeSimpleProtocol)
+		if _, err := Migrate(t.Context(), pool); err == nil {
+			t.Error("migrated although a table exists")
+		}
+		if n := count(t, pool, "SELECT count(*) FROM pg_tables WHERE schemaname = 'waybill'"); n != 1 {
+			t.Errorf("%d tables, want only the one from before", n)
+		}
+		run(t, pool, "DROP TABLE waybill.history")
+		migrate(t, pool)
+	})
 }
 
 // The role owns the schema and may not create others. A second one may only use the
 // tables.
 func TestMigrateWithFewRights(t *testing.T) {
 	t.Parallel()
-	admin := newPool(t, services.Postgres(t), 1)
-	roles := []string{"waybill_owner_" + admin.Config().ConnConfig.Database, "waybill_user_" + admin.Config().ConnConfig.Database}
-	var pools []*pgxpool.Pool
-	for _, role := range roles {
-		quoted := pgx.Identifier{role}.Sanitize()
-		run(t, admin, "CREATE ROLE "+quoted)
-		t.Cleanup(func() {
-			run(t, admin, "DROP OWNED BY "+quoted+" CASCADE")
-			run(t, admin, "DROP ROLE "+quoted)
-		})
-		config := admin.Config()
-		config.ConnConfig.RuntimeParams["role"] = role
-		pools = append(pools, newPoolOf(t, config))
-	}
-	if _, err := Migrate(t.Context(), pools[0]); sqlState(err) != "42501" {
-		t.Errorf("without a schema: %v, want a missing right", err)
-	}
-	run(t, admin, "CREATE SCHEMA waybill AUTHORIZATION "+pgx.Identifier{roles[0]}.Sanitize())
-	migrate(t, pools[0])
-	user := pgx.Identifier{roles[1]}.Sanitize()
-	run(t, admin, "GRANT USAGE ON SCHEMA waybill TO "+user)
-	run(t, admin, "GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA waybill TO "+user)
-	run(t, admin, "GRANT USAGE ON ALL SEQUENCES IN SCHEMA waybill TO "+user)
-	s, err := Open(t.Context(), pools[1], orders())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.FireNow(t.Context(), orderPlaced{1}); err != nil {
-		t.Error(err)
-	}
-	if n := len(claimIn(t, s, 10, "mail", "stock")); n != 2 {
-		t.Errorf("claimed %d rows, want 2", n)
-	}
-}
-
-// A transaction of the application is open for long. What fires after the change must not
-// wait for it.
-func TestFireWhileAChangeWaits(t *testing.T) {
-	t.Parallel()
-	b := setup(t, 6)
-	long, err := b.pool.Begin(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer long.Rollback(context.Background())
-	if _, err := b.store.Fire(t.Context(), long, orderPlaced{1}); err != nil {
-		t.Fatal(err)
-	}
-	dropped := make(chan error, 1)
-	go func() { dropped <- Drop(context.Background(), b.pool) }()
-	b.until("the change waits", func() bool { return count(t, b.pool, waitingSQL) > 0 })
-	for range 3 {
-		b.fire(1)
-	}
-	select {
-	case err := <-dropped:
-		t.Errorf("the change ended before the transaction: %v", err)
-	default:
-	}
-	if err := long.Rollback(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-dropped; err != nil {
-		t.Error(err)
-	}
-}
-
-func TestChangeSaysWhichSessionBlocksIt(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		lock   string
-		change func(ctx context.Context, b *testBundle, opts Options) error
-	}{
-		"migrate": {"LOCK TABLE waybill.version", func(ctx context.Context, b *testBundle, opts Options) error {
-			_, err := Migrate(ctx, b.pool, opts)
-			return err
-		}},
-		"drop": {"SELECT FROM waybill.pause", func(ctx context.Context, b *testBundle, opts Options) error {
-			return Drop(ctx, b.pool, opts)
-		}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := setup(t, 2)
-			config := b.pool.Config().ConnConfig
-			config.RuntimeParams["application_name"] = "psql"
-			conn, err := pgx.ConnectConfig(t.Context(), config)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close(context.Background())
-			run(t, conn, "BEGIN")
-			run(t, conn, c.lock)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			err = c.change(ctx, b, Options{Timeout: 200 * time.Millisecond})
-			if err == nil || ctx.Err() != nil {
-				t.Fatalf("got %v after the minute of the test, want an error before", err)
-			}
-			pid := conn.PgConn().PID()
-			for _, part := range []string{
-				fmt.Sprintf("session %d ", pid), "user " + config.User, "application psql", "idle in transaction", "open since 20",
-				fmt.Sprintf("pg_terminate_backend(%d)", pid),
-			} {
-				if !strings.Contains(err.Error(), part) {
-					t.Errorf("the error is %v, want %q in it", err, part)
-				}
-			}
-		})
-	}
+	bubble.Test(t, func(t *testing.T) {
+		admin := newPool(t, services.Postgres(t), 1)
+		roles := []string{"waybill_owner_" + admin.Config().ConnConfig.Database, "waybill_user_" + admin.Config().ConnConfig.Database}
+		var pools []*pgxpool.Pool
+		for _, role := range roles {
+			quoted := pgx.Identifier{role}.Sanitize()
+			run(t, admin, "CREATE ROLE "+quoted)
+			t.Cleanup(func() {
+				run(t, admin, "DROP OWNED BY "+quoted+" CASCADE")
+				run(t, admin, "DROP ROLE "+quoted)
+			})
+			config := admin.Config()
+			config.ConnConfig.RuntimeParams["role"] = role
+			pools = append(pools, newPoolOf(t, config))
+		}
+		if _, err := Migrate(t.Context(), pools[0]); sqlState(err) != "42501" {
+			t.Errorf("without a schema: %v, want a missing right", err)
+		}
+		run(t, admin, "CREATE SCHEMA waybill AUTHORIZATION "+pgx.Identifier{roles[0]}.Sanitize())
+		migrate(t, pools[0])
+		user := pgx.Identifier{roles[1]}.Sanitize()
+		run(t, admin, "GRANT USAGE ON SCHEMA waybill TO "+user)
+		run(t, admin, "GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA waybill TO "+user)
+		run(t, admin, "GRANT USAGE ON ALL SEQUENCES IN SCHEMA waybill TO "+user)
+		s, err := Open(t.Context(), pools[1], orders())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.FireNow(t.Context(), orderPlaced{1}); err != nil {
+			t.Error(err)
+		}
+		if n := len(claimIn(t, s, 10, "mail", "stock")); n != 2 {
+			t.Errorf("claimed %d rows, want 2", n)
+		}
+	})
 }

@@ -13,6 +13,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -43,8 +45,10 @@ type testBundle struct {
 
 func setup(t *testing.T, conns int32, opts ...Options) *testBundle {
 	t.Helper()
-	b := &testBundle{T: t, pool: newPool(t, services.Postgres(t), conns)}
-	migrate(t, b.pool, opts...)
+	b := &testBundle{T: t, pool: newPool(t, services.Migrated(t), conns)}
+	if len(opts) > 0 && opts[0].Namespace != "" {
+		migrate(t, b.pool, opts...)
+	}
 	run(t, b.pool, "CREATE TABLE stock (id bigint)")
 	b.store = b.open(b.pool, opts...)
 	return b
@@ -115,7 +119,6 @@ func runTx(ctx context.Context, s store.Store, d *waybill.Delivery, f func(ctx c
 	})
 }
 
-// until waits for a condition. The limit is long, because the machine may be busy.
 func (b *testBundle) until(what string, condition func() bool) {
 	b.Helper()
 	poll.Until(b, what, condition)
@@ -123,10 +126,7 @@ func (b *testBundle) until(what string, condition func() bool) {
 
 func newPool(t testing.TB, url string, conns int32) *pgxpool.Pool {
 	t.Helper()
-	config, err := pgxpool.ParseConfig(url)
-	if err != nil {
-		t.Fatal(err)
-	}
+	config := services.PoolConfig(t, url)
 	config.MaxConns = conns
 	// No test crashes the server, so commits need not reach the disk.
 	config.ConnConfig.RuntimeParams["synchronous_commit"] = "off"
@@ -175,7 +175,7 @@ const waitingSQL = "SELECT count(*) FROM pg_stat_activity WHERE datname = curren
 
 func TestNewStoreRefusesWrongOptions(t *testing.T) {
 	t.Parallel()
-	pool := newPool(t, "postgres://user@127.0.0.1:1/none", 1)
+	pool := newPool(t, "postgres://user@"+loopback.Closed()+"/none", 1)
 	broken := waybill.NewRegistry()
 	waybill.Declare[orderPlaced](broken, "")
 	for _, c := range []struct {
@@ -203,24 +203,26 @@ func TestNewStoreRefusesWrongOptions(t *testing.T) {
 
 func TestOpenSaysWhatIsMissing(t *testing.T) {
 	t.Parallel()
-	pool := newPool(t, services.Postgres(t), 2)
-	missing := func(when string) {
-		t.Helper()
-		if _, err := Open(t.Context(), pool, orders()); err == nil || !strings.Contains(err.Error(), "`bridge migrate`") {
-			t.Errorf("%s: got %v", when, err)
+	bubble.Test(t, func(t *testing.T) {
+		pool := newPool(t, services.Postgres(t), 2)
+		missing := func(when string) {
+			t.Helper()
+			if _, err := Open(t.Context(), pool, orders()); err == nil || !strings.Contains(err.Error(), "`bridge migrate`") {
+				t.Errorf("%s: got %v", when, err)
+			}
 		}
-	}
-	missing("without a schema")
-	run(t, pool, "CREATE SCHEMA waybill")
-	missing("without tables")
-	migrate(t, pool)
-	if _, err := Open(t.Context(), pool, orders()); err != nil {
-		t.Errorf("after the migration: %v", err)
-	}
-	nowhere := newPool(t, "postgres://user:hush-hush@127.0.0.1:1/none", 1)
-	if _, err := Open(t.Context(), nowhere, orders()); err == nil || strings.Contains(err.Error(), "hush-hush") {
-		t.Errorf("without a server: got %v, want an error without the password", err)
-	}
+		missing("without a schema")
+		run(t, pool, "CREATE SCHEMA waybill")
+		missing("without tables")
+		migrate(t, pool)
+		if _, err := Open(t.Context(), pool, orders()); err != nil {
+			t.Errorf("after the migration: %v", err)
+		}
+		nowhere := newPool(t, "postgres://user:hush-hush@"+loopback.Closed()+"/none", 1)
+		if _, err := Open(t.Context(), nowhere, orders()); err == nil || strings.Contains(err.Error(), "hush-hush") {
+			t.Errorf("without a server: got %v, want an error without the password", err)
+		}
+	})
 }
 
 // wrapped is a store as another package may wrap it.
@@ -228,7 +230,7 @@ type wrapped struct{ store.Store }
 
 func TestStoreFrom(t *testing.T) {
 	t.Parallel()
-	s, err := newStore(newPool(t, "postgres://user@127.0.0.1:1/none", 1), orders())
+	s, err := newStore(newPool(t, "postgres://user@"+loopback.Closed()+"/none", 1), orders())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,31 +252,35 @@ func TestStoreFrom(t *testing.T) {
 
 func TestTimeoutsSayWhy(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 1)
-	hasty := b.open(b.pool, Options{Timeout: 50 * time.Millisecond})
-	conn, err := b.pool.Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Release()
-	_, nowErr := hasty.Now(t.Context())
-	_, fireErr := hasty.FireNow(t.Context(), orderPlaced{1})
-	sqlErr := hasty.Transaction(t.Context(), sqlTx, func(context.Context, any, store.Store) error { return nil })
-	for _, err := range []error{nowErr, fireErr, sqlErr} {
-		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no answer within 50ms: all 1 connections") {
-			t.Errorf("with a pool in use: got %v", err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		hasty := b.open(b.pool, Options{Timeout: 50 * time.Millisecond})
+		conn, err := b.pool.Acquire(t.Context())
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, err := hasty.Now(ctx); !errors.Is(err, context.Canceled) || strings.Contains(err.Error(), "no answer") {
-		t.Errorf("after a cancel: got %v", err)
-	}
+		defer conn.Release()
+		_, nowErr := hasty.Now(t.Context())
+		_, fireErr := hasty.FireNow(t.Context(), orderPlaced{1})
+		sqlErr := hasty.Transaction(t.Context(), sqlTx, func(context.Context, any, store.Store) error { return nil })
+		for _, err := range []error{nowErr, fireErr, sqlErr} {
+			if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no answer within 50ms: all 1 connections") {
+				t.Errorf("with a pool in use: got %v", err)
+			}
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if _, err := hasty.Now(ctx); !errors.Is(err, context.Canceled) || strings.Contains(err.Error(), "no answer") {
+			t.Errorf("after a cancel: got %v", err)
+		}
+	})
 }
 
 func TestInfoDoesNotCopyThePoolsConfiguration(t *testing.T) {
-	b := setup(t, 1)
-	if n := testing.AllocsPerRun(100, func() { b.store.Info() }); n > 3 {
-		t.Errorf("Info makes %.0f allocations, and each Enqueue of an Outbox calls it", n)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		if n := testing.AllocsPerRun(100, func() { b.store.Info() }); n > 3 {
+			t.Errorf("Info makes %.0f allocations, and each Enqueue of an Outbox calls it", n)
+		}
+	})
 }

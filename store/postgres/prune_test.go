@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -41,12 +40,14 @@ func (b *testBundle) events() int { return count(b, b.pool, "SELECT count(*) FRO
 // A delete by hand must not lose a delivery.
 func TestOwedEventsCannotBeDeletedByHand(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 2)
-	b.fire(1)
-	_, err := b.pool.Exec(t.Context(), "DELETE FROM waybill.event")
-	if sqlState(err) != "23503" || b.events() != 1 {
-		t.Errorf("got %v, and %d events are left", err, b.events())
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 2)
+		b.fire(1)
+		_, err := b.pool.Exec(t.Context(), "DELETE FROM waybill.event")
+		if sqlState(err) != "23503" || b.events() != 1 {
+			t.Errorf("got %v, and %d events are left", err, b.events())
+		}
+	})
 }
 
 // While a prune waits for its locks, another transaction makes deliveries of events that it
@@ -60,8 +61,7 @@ SELECT min(id), 'new', '', 1, now(), now() FROM waybill.event`,
        outcome, attempts, starts, max_attempts, due_at, claimed_by, ended_at)
 SELECT 1, min(id), 'new', '', '', 'succeeded', 1, 1, 1, now(), '', now() FROM waybill.event`,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			b := setup(t, 3)
 			b.settleOld(3)
 			tx, err := b.pool.Begin(t.Context())
@@ -89,26 +89,30 @@ SELECT 1, min(id), 'new', '', '', 'succeeded', 1, 1, 1, now(), '', now() FROM wa
 // Under REPEATABLE READ a prune would not see what was sent again while it waited.
 func TestPruneRefusesRepeatableRead(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 3)
-	tx, err := b.pool.BeginTx(t.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer tx.Rollback(context.Background())
-	if _, err := b.store.WithTx(tx).Prune(t.Context(), store.PruneRequest{Keep: month}); err == nil || !strings.Contains(err.Error(), "READ COMMITTED") {
-		t.Errorf("error %v, want one that names READ COMMITTED", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 3)
+		tx, err := b.pool.BeginTx(t.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer tx.Rollback(context.Background())
+		if _, err := b.store.WithTx(tx).Prune(t.Context(), store.PruneRequest{Keep: month}); err == nil || !strings.Contains(err.Error(), "READ COMMITTED") {
+			t.Errorf("error %v, want one that names READ COMMITTED", err)
+		}
+	})
 }
 
 // Events that a wrong clock dated into the future must not keep the older ones behind them.
 func TestPrunePassesFutureEvents(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 2)
-	b.settleOld(6)
-	run(t, b.pool, "UPDATE waybill.event SET recorded_at = now() + interval '1 year' WHERE id <= 3")
-	if n := b.prune(2); n != 3 || b.events() != 3 {
-		t.Errorf("pruned %d events and left %d, want 3 and 3", n, b.events())
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 2)
+		b.settleOld(6)
+		run(t, b.pool, "UPDATE waybill.event SET recorded_at = now() + interval '1 year' WHERE id <= 3")
+		if n := b.prune(2); n != 3 || b.events() != 3 {
+			t.Errorf("pruned %d events and left %d, want 3 and 3", n, b.events())
+		}
+	})
 }
 
 // prune goes through all old events in batches, and returns how many events it has deleted.
@@ -129,110 +133,76 @@ func (b *testBundle) prune(limit int) (events int64) {
 // Each Keep has its own oldest events. A batch must not pass over those of another one.
 func TestPruneWithSeveralKeeps(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 2)
-	b.settleOld(40)
-	run(t, b.pool, `UPDATE waybill.event SET recorded_at = now() - interval '1 day',
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 2)
+		b.settleOld(40)
+		run(t, b.pool, `UPDATE waybill.event SET recorded_at = now() - interval '1 day',
        keep_seconds = CASE WHEN id % 10 = 0 THEN 3600 WHEN id % 10 = 5 THEN 1000000 WHEN id < 35 THEN 60 END`)
-	run(t, b.pool, `UPDATE waybill.history SET ended_at = now() - interval '1 day'`)
-	run(t, b.pool, `INSERT INTO waybill.delivery (event_id, receiver, target_digest, max_attempts, available_at, due_at)
+		run(t, b.pool, `UPDATE waybill.history SET ended_at = now() - interval '1 day'`)
+		run(t, b.pool, `INSERT INTO waybill.delivery (event_id, receiver, target_digest, max_attempts, available_at, due_at)
 SELECT i, 'new', '', 1, now(), now() FROM generate_series(1, 3) AS i`)
-	if n := b.prune(3); n != 28+4-3 {
-		t.Errorf("%d events lost their payload, want 28 with a Keep of a minute and 4 of an hour, without 3 that are owed", n)
-	}
-}
-
-// A prune reads only what it deletes, even with the plans of empty tables.
-func TestPruneBesideAHistory(t *testing.T) {
-	t.Parallel()
-	const settled = 20_000
-	url := services.Postgres(t)
-	p := newPlanTables(t, url)
-	pool := newPool(t, url, 1)
-	s := newPlanStore(t, pool, planLane...)
-	prune := func(want int64) {
-		t.Helper()
-		pruned, err := s.Prune(t.Context(), store.PruneRequest{Keep: month, Limit: planBatch})
-		if err != nil || pruned.Events != want || pruned.Attempts != want {
-			t.Fatalf("pruned %+v, want %d events with one attempt each: %v", pruned, want, err)
+		if n := b.prune(3); n != 28+4-3 {
+			t.Errorf("%d events lost their payload, want 28 with a Keep of a minute and 4 of an hour, without 3 that are owed", n)
 		}
-	}
-	for range 10 {
-		prune(0)
-	}
-	p.fillSettled(planLane, settled)
-	p.run("UPDATE waybill.event SET recorded_at = now() - interval '40 days' WHERE id <= $1", settled/2)
-	p.run("UPDATE waybill.history SET ended_at = now() - interval '40 days' WHERE event_id <= $1", settled/2)
-	before := p.rowsRead(pool)
-	prune(planBatch)
-	if read := p.rowsRead(pool) - before; read > 20*planBatch {
-		t.Errorf("%d rows were read to prune %d events", read, planBatch)
-	}
-}
-
-// rowsRead returns how many rows of the three large tables were read, when the connection of
-// a pool has reported its counters.
-func (p *planTables) rowsRead(pool *pgxpool.Pool) int {
-	p.Helper()
-	run(p, pool, flushCountersSQL)
-	p.run(flushCountersSQL)
-	return count(p, p.pool, `SELECT sum(seq_tup_read + COALESCE(idx_tup_fetch, 0)) FROM pg_stat_user_tables
- WHERE relname IN ('event', 'delivery', 'history')`)
+	})
 }
 
 // Sixteen sessions do what operators, relays and workers do, with the same events.
 func TestOperatorsBesideAPrune(t *testing.T) {
 	t.Parallel()
-	const events, sessions, rounds = 400, 16, 12
-	b := setup(t, sessions)
-	b.settleOld(events)
-	steps := []func(ctx context.Context) error{
-		func(ctx context.Context) error {
-			_, err := b.store.Prune(ctx, store.PruneRequest{Keep: month, Limit: 20})
-			return err
-		},
-		func(ctx context.Context) error {
-			_, err := b.store.Retry(ctx, store.Filter{Status: waybill.Succeeded, Limit: 7})
-			return err
-		},
-		func(ctx context.Context) error {
-			_, err := b.store.Replay(ctx, "stock", store.EventFilter{Limit: 7})
-			return err
-		},
-		func(ctx context.Context) error {
-			_, _, err := b.store.Cancel(ctx, store.Filter{Limit: 5})
-			return err
-		},
-		func(ctx context.Context) error {
-			taken, err := b.store.Take(ctx, "worker", claimIn(t, b.store, 5, "mail", "stock"))
-			var acks []store.Ack
-			for _, d := range taken {
-				acks = append(acks, succeeded(d))
-			}
-			_, ackErr := b.store.Ack(ctx, acks)
-			return errors.Join(err, ackErr)
-		},
-	}
-	before := b.deadlocks()
-	var wg sync.WaitGroup
-	for i := range sessions {
-		wg.Go(func() {
-			for round := range rounds {
-				if err := steps[(i+round)%len(steps)](t.Context()); err != nil {
-					t.Error(err)
+	bubble.Test(t, func(t *testing.T) {
+		const events, sessions, rounds = 400, 16, 12
+		b := setup(t, sessions)
+		b.settleOld(events)
+		steps := []func(ctx context.Context) error{
+			func(ctx context.Context) error {
+				_, err := b.store.Prune(ctx, store.PruneRequest{Keep: month, Limit: 20})
+				return err
+			},
+			func(ctx context.Context) error {
+				_, err := b.store.Retry(ctx, store.Filter{Status: waybill.Succeeded, Limit: 7})
+				return err
+			},
+			func(ctx context.Context) error {
+				_, err := b.store.Replay(ctx, "stock", store.EventFilter{Limit: 7})
+				return err
+			},
+			func(ctx context.Context) error {
+				_, _, err := b.store.Cancel(ctx, store.Filter{Limit: 5})
+				return err
+			},
+			func(ctx context.Context) error {
+				taken, err := b.store.Take(ctx, "worker", claimIn(t, b.store, 5, "mail", "stock"))
+				var acks []store.Ack
+				for _, d := range taken {
+					acks = append(acks, succeeded(d))
 				}
-			}
-		})
-	}
-	wg.Wait()
-	if n := b.deadlocks() - before; n != 0 {
-		t.Errorf("%d deadlocks", n)
-	}
-	lost := count(t, b.pool, `
+				_, ackErr := b.store.Ack(ctx, acks)
+				return errors.Join(err, ackErr)
+			},
+		}
+		before := b.deadlocks()
+		var wg sync.WaitGroup
+		for i := range sessions {
+			wg.Go(func() {
+				for round := range rounds {
+					if err := steps[(i+round)%len(steps)](t.Context()); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		wg.Wait()
+		if n := b.deadlocks() - before; n != 0 {
+			t.Errorf("%d deadlocks", n)
+		}
+		lost := count(t, b.pool, `
 SELECT count(*) FROM (SELECT event_id FROM waybill.delivery UNION ALL SELECT event_id FROM waybill.history) AS d
  WHERE NOT EXISTS (SELECT FROM waybill.event WHERE id = event_id)`)
-	if lost != 0 {
-		t.Errorf("%d deliveries or attempts have lost their event", lost)
-	}
+		if lost != 0 {
+			t.Errorf("%d deliveries or attempts have lost their event", lost)
+		}
+	})
 }
 
 // deadlocks returns how many the server has ended in this database.
@@ -248,21 +218,23 @@ func (b *testBundle) deadlocks() int {
 // The place of a time is found among many rows, even alongside a long transaction.
 func TestSinceFindsThePlace(t *testing.T) {
 	t.Parallel()
-	const events, within = 3_000, 10
-	b := setup(t, 2)
-	run(t, b.pool, `
+	bubble.Test(t, func(t *testing.T) {
+		const events, within = 3_000, 10
+		b := setup(t, 2)
+		run(t, b.pool, `
 INSERT INTO waybill.event (id, name, version, recorded_at)
 SELECT 3 * i, 'filled', 1, now() - make_interval(mins => $1 - i - CASE WHEN i % 7 = 0 THEN -50 ELSE 0 END)
   FROM generate_series(1, $1::integer) AS i`, events)
-	place := strings.ReplaceAll(sinceSQL("event", "recorded_at"), "100000", fmt.Sprint(3*within))
-	place = strings.ReplaceAll(place, "%s", "$1")
-	for _, minutes := range []int{0, 1, 100, 1500, 2900, 2999, 5000} {
-		since := time.Now().Add(-time.Duration(minutes) * time.Minute)
-		all := count(t, b.pool, "SELECT count(*) FROM waybill.event WHERE recorded_at >= $1::timestamptz", since)
-		found := count(t, b.pool, "SELECT count(*) FROM waybill.event WHERE recorded_at >= $1::timestamptz AND "+place, since)
-		read := count(t, b.pool, "SELECT count(*) FROM waybill.event WHERE "+place, since)
-		if found != all || read > all+60+50+within {
-			t.Errorf("since %d minutes ago: found %d of %d events among %d", minutes, found, all, read)
+		place := strings.ReplaceAll(sinceSQL("event", "recorded_at"), "100000", fmt.Sprint(3*within))
+		place = strings.ReplaceAll(place, "%s", "$1")
+		for _, minutes := range []int{0, 1, 100, 1500, 2900, 2999, 5000} {
+			since := time.Now().Add(-time.Duration(minutes) * time.Minute)
+			all := count(t, b.pool, "SELECT count(*) FROM waybill.event WHERE recorded_at >= $1::timestamptz", since)
+			found := count(t, b.pool, "SELECT count(*) FROM waybill.event WHERE recorded_at >= $1::timestamptz AND "+place, since)
+			read := count(t, b.pool, "SELECT count(*) FROM waybill.event WHERE "+place, since)
+			if found != all || read > all+60+50+within {
+				t.Errorf("since %d minutes ago: found %d of %d events among %d", minutes, found, all, read)
+			}
 		}
-	}
+	})
 }

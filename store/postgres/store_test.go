@@ -2,61 +2,27 @@ package postgres
 
 import (
 	"context"
-	"fmt"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/storetest"
 )
 
-// TestStore runs the conformance suite, each test in a schema of its own.
+// TestStore runs the conformance suite in simulated time.
 func TestStore(t *testing.T) {
 	t.Parallel()
-	pool := newPool(t, services.Postgres(t), 20)
-	var free schemas
+	bubble.Suite(t)
 	storetest.Run(t, func(t *testing.T, reg *waybill.Registry) storetest.Harness {
-		return newHarness(t, pool, reg, free.take(t, pool))
+		return newHarness(t, newPool(t, services.MigratedIn(t, "shop"), 20), reg, "shop")
 	})
 }
-
-// schemas are emptied and used again, because creating one takes longer than most tests.
-type schemas struct {
-	mu      sync.Mutex
-	free    []string
-	created int
-}
-
-func (s *schemas) take(t *testing.T, pool *pgxpool.Pool) (name string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.free) > 0 {
-		name, s.free = s.free[0], s.free[1:]
-	} else {
-		s.created++
-		name = fmt.Sprintf("test_%d", s.created)
-		migrate(t, pool, Options{Namespace: name})
-	}
-	t.Cleanup(func() {
-		if t.Failed() { // it can have left a transaction open
-			return
-		}
-		run(t, pool, fmt.Sprintf(emptySchemaSQL, name))
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.free = append(s.free, name)
-	})
-	return name
-}
-
-const emptySchemaSQL = `
-DELETE FROM %[1]s.delivery; DELETE FROM %[1]s.event; DELETE FROM %[1]s.history;
-DELETE FROM %[1]s.tally; DELETE FROM %[1]s.process; DELETE FROM %[1]s.pause`
 
 func newHarness(t *testing.T, pool *pgxpool.Pool, reg *waybill.Registry, namespace string) storetest.Harness {
 	t.Helper()
@@ -90,4 +56,58 @@ func scanRow(r scan.Row, d *storetest.Row) error {
 	return r.Scan(&d.ID, &d.EventID, &d.Receiver, &d.Target, &d.Status, &d.Attempts, &d.Starts, &d.MaxAttempts,
 		scan.Time(&d.AvailableAt), scan.Time(&d.DueAt), scan.Time(&d.DeferredAt), &d.ClaimedBy, scan.Time(&d.ClaimedAt),
 		scan.Time(&d.LeaseExpiresAt), scan.Time(&d.EnqueuedAt), scan.Time(&d.TakenAt), &d.LastError, &d.UniqueKeys[0], &d.UniqueKeys[1])
+}
+
+// TestStore gives the server a simulated clock. Here, leases expire by the server's own.
+func TestLeasesOnTheServersClock(t *testing.T) {
+	t.Parallel()
+	bubble.WallClock(t)
+	b := setup(t, 2, Options{Timeout: time.Hour})
+	now := func() (now time.Time) {
+		if err := b.pool.QueryRow(t.Context(), "SELECT pg_catalog.clock_timestamp()").Scan(&now); err != nil {
+			t.Fatal(err)
+		}
+		return now
+	}
+	// The lease must begin during the step, however long that takes.
+	wantLease := func(name string, lease time.Duration, step func()) {
+		t.Helper()
+		before := now()
+		step()
+		const leasedSQL = "SELECT count(*) FROM waybill.delivery WHERE lease_expires_at BETWEEN $1 AND $2"
+		if count(t, b.pool, leasedSQL, before.Add(lease), now().Add(lease)) != 1 {
+			t.Fatalf("the %s has not set a lease of %s", name, lease)
+		}
+	}
+	extend := func(d *waybill.Delivery, lease time.Duration) {
+		if held, err := b.store.Extend(t.Context(), d.Claim(), lease); err != nil || !held {
+			t.Fatalf("Extend = %t, %v", held, err)
+		}
+	}
+	claim := func(lease time.Duration, expired bool) []store.Claimed {
+		request := store.ClaimRequest{Relay: "relay", Receivers: []string{"mail"}, Limit: 1, Lease: lease, Expired: expired}
+		rows, err := b.store.Claim(t.Context(), request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return rows
+	}
+
+	b.fire(1)
+	var rows []store.Claimed
+	wantLease("claim", 20*time.Millisecond, func() { rows = claim(20*time.Millisecond, false) })
+	first := rows[0].Message
+	b.until("the lease expires", func() bool {
+		rows = claim(time.Hour, true)
+		return len(rows) == 1
+	})
+	if held := rows[0].ClaimedAt.Sub(first.ClaimedAt); held < 20*time.Millisecond {
+		t.Errorf("the row was claimed again after %s, before the end of its lease", held)
+	}
+	var d *waybill.Delivery
+	wantLease("take", time.Minute, func() { d = b.take(rows[0].Message)[0] })
+	wantLease("extension", 24*time.Hour, func() { extend(d, 24*time.Hour) })
+	if rows := claim(time.Hour, true); len(rows) != 0 {
+		t.Errorf("a row was claimed during its lease: %+v", rows)
+	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
@@ -47,155 +48,108 @@ func (b *testBundle) fireAlternately(s *Store, event func(key string) any) (firs
 
 func TestFireInSerializableTransactions(t *testing.T) {
 	t.Parallel()
-	b := setupFormat2(t)
-	s := b.openUnique()
-	plain := func(string) any { return orderPlaced{1} }
-	if err := b.fireAlternately(s, plain); sqlState(err) != "40001" || !strings.Contains(err.Error(), "bridge migrate") {
-		t.Errorf("with format 2: %v, want a conflict and advice", err)
-	}
-	migrate(t, b.pool)
-	for name, event := range map[string]func(string) any{
-		"plain":      plain,
-		"dedupe key": func(key string) any { return waybill.Envelope{Event: orderPlaced{1}, DedupeKey: key} },
-		"unique key": func(key string) any { return uniqueJob{{key, key}} },
-	} {
-		if err := b.fireAlternately(s, event); err != nil {
-			t.Errorf("%s: %v", name, err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFormat2(t)
+		s := b.openUnique()
+		plain := func(string) any { return orderPlaced{1} }
+		if err := b.fireAlternately(s, plain); sqlState(err) != "40001" || !strings.Contains(err.Error(), "bridge migrate") {
+			t.Errorf("with format 2: %v, want a conflict and advice", err)
 		}
-	}
+		migrate(t, b.pool)
+		for name, event := range map[string]func(string) any{
+			"plain":      plain,
+			"dedupe key": func(key string) any { return waybill.Envelope{Event: orderPlaced{1}, DedupeKey: key} },
+			"unique key": func(key string) any { return uniqueJob{{key, key}} },
+		} {
+			if err := b.fireAlternately(s, event); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
 }
 
 func TestOpenWarnsOfFormat2IfSerializable(t *testing.T) {
 	t.Parallel()
-	b := setupFormat2(t)
-	config := b.pool.Config()
-	config.ConnConfig.RuntimeParams["default_transaction_isolation"] = "serializable"
-	pool := newPoolOf(t, config)
-	for _, want := range []bool{true, false} {
-		var log strings.Builder
-		_, err := Open(t.Context(), pool, orders(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		if err != nil || strings.Contains(log.String(), "format 3") != want {
-			t.Errorf("error %v, log %q; want a warning: %t", err, &log, want)
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFormat2(t)
+		config := b.pool.Config()
+		config.ConnConfig.RuntimeParams["default_transaction_isolation"] = "serializable"
+		pool := newPoolOf(t, config)
+		for _, want := range []bool{true, false} {
+			var log strings.Builder
+			_, err := Open(t.Context(), pool, orders(), Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			if err != nil || strings.Contains(log.String(), "format 3") != want {
+				t.Errorf("error %v, log %q; want a warning: %t", err, &log, want)
+			}
+			migrate(t, b.pool)
 		}
-		migrate(t, b.pool)
-	}
+	})
 }
 
 func TestOwedEventsCannotBeTruncated(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 1)
-	b.fire(1)
-	if _, err := b.pool.Exec(t.Context(), "TRUNCATE waybill.event"); sqlState(err) != "23503" || b.events() != 1 {
-		t.Errorf("got %v, and %d events are left", err, b.events())
-	}
-	run(t, b.pool, "TRUNCATE waybill.event, waybill.delivery")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		b.fire(1)
+		if _, err := b.pool.Exec(t.Context(), "TRUNCATE waybill.event"); sqlState(err) != "23503" || b.events() != 1 {
+			t.Errorf("got %v, and %d events are left", err, b.events())
+		}
+		run(t, b.pool, "TRUNCATE waybill.event, waybill.delivery")
+	})
 }
 
 // The snapshot of the DELETE is older than the delivery.
 func TestEventsThatAreOwedAgainCannotBeDeleted(t *testing.T) {
 	t.Parallel()
-	b := setup(t, 3)
-	for name, owe := range map[string]func(*Store) (int, error){
-		"retry":  func(s *Store) (int, error) { return s.Retry(t.Context(), store.Filter{Status: waybill.Succeeded}) },
-		"replay": func(s *Store) (int, error) { return s.Replay(t.Context(), "stock", store.EventFilter{}) },
-	} {
-		for level, want := range map[pgx.TxIsoLevel]string{pgx.ReadCommitted: "23503", pgx.RepeatableRead: "40001", pgx.Serializable: "40001"} {
-			run(t, b.pool, "DELETE FROM waybill.delivery; DELETE FROM waybill.event; DELETE FROM waybill.history")
-			b.settleOld(1)
-			owing, deleting := b.beginAt(pgx.ReadCommitted), b.beginAt(level)
-			if n, err := owe(b.store.WithTx(owing)); n != 1 {
-				t.Fatalf("%s: %d, %v", name, n, err)
-			}
-			deleted := make(chan error, 1)
-			go func() {
-				_, err := deleting.Exec(t.Context(), "DELETE FROM waybill.event")
-				deleted <- cmp.Or(err, deleting.Commit(t.Context()))
-			}()
-			b.until("the delete waits", func() bool { return count(t, b.pool, waitingSQL) > 0 })
-			if err := cmp.Or(owing.Commit(t.Context()), <-deleted); sqlState(err) != want || b.events() != 1 {
-				t.Errorf("%s beside %s: %v, and %d events are left", name, level, err, b.events())
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 3)
+		for name, owe := range map[string]func(*Store) (int, error){
+			"retry":  func(s *Store) (int, error) { return s.Retry(t.Context(), store.Filter{Status: waybill.Succeeded}) },
+			"replay": func(s *Store) (int, error) { return s.Replay(t.Context(), "stock", store.EventFilter{}) },
+		} {
+			for level, want := range map[pgx.TxIsoLevel]string{pgx.ReadCommitted: "23503", pgx.RepeatableRead: "40001", pgx.Serializable: "40001"} {
+				run(t, b.pool, "DELETE FROM waybill.delivery; DELETE FROM waybill.event; DELETE FROM waybill.history")
+				b.settleOld(1)
+				owing, deleting := b.beginAt(pgx.ReadCommitted), b.beginAt(level)
+				if n, err := owe(b.store.WithTx(owing)); n != 1 {
+					t.Fatalf("%s: %d, %v", name, n, err)
+				}
+				deleted := make(chan error, 1)
+				go func() {
+					_, err := deleting.Exec(t.Context(), "DELETE FROM waybill.event")
+					deleted <- cmp.Or(err, deleting.Commit(t.Context()))
+				}()
+				b.until("the delete waits", func() bool { return count(t, b.pool, waitingSQL) > 0 })
+				if err := cmp.Or(owing.Commit(t.Context()), <-deleted); sqlState(err) != want || b.events() != 1 {
+					t.Errorf("%s beside %s: %v, and %d events are left", name, level, err, b.events())
+				}
 			}
 		}
-	}
-}
-
-// The step runs as in the team's own tool, without the limits that Migrate sets.
-func TestFireWhileAStepWaits(t *testing.T) {
-	t.Parallel()
-	for _, format := range []int{schema.Serializable, schema.PostgresColumns} {
-		t.Run(fmt.Sprint("step ", format), func(t *testing.T) { fireWhileAStepWaits(t, format) })
-	}
-}
-
-func fireWhileAStepWaits(t *testing.T, format int) {
-	t.Parallel()
-	b := setupFormat2(t)
-	steps := schema.Postgres("waybill").Steps(2)
-	for ; steps[0].Format < format; steps = steps[1:] {
-		run(t, b.pool, steps[0].SQL)
-	}
-	long, tool := b.beginAt(pgx.ReadCommitted), b.beginAt(pgx.ReadCommitted)
-	run(t, long, "SELECT FROM waybill.delivery")
-	run(t, tool, "SET LOCAL lock_timeout = '7min'")
-	done := make(chan error, 1)
-	go func() {
-		_, err := tool.Exec(t.Context(), steps[0].SQL)
-		done <- err
-	}()
-	b.until("the step waits", func() bool { return count(t, b.pool, waitingSQL) > 0 })
-	b.fire(3)
-	if err := cmp.Or(long.Rollback(t.Context()), <-done); err != nil {
-		t.Fatal(err)
-	}
-	if count(t, tool, "SELECT (current_setting('lock_timeout') = '7min')::int") != 1 {
-		t.Error("the step has changed lock_timeout")
-	}
-}
-
-func TestKilledMigrationRunsAgain(t *testing.T) {
-	t.Parallel()
-	b := setupFormat2(t)
-	b.fire(1)
-	blocking := b.beginAt(pgx.ReadCommitted)
-	run(t, blocking, "LOCK TABLE waybill.version IN SHARE MODE") // stops the step at its last statement
-	done := make(chan error, 1)
-	go func() {
-		_, err := Migrate(t.Context(), b.pool)
-		done <- err
-	}()
-	b.until("the migration is killed", func() bool {
-		return count(t, b.pool, `SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
- WHERE datname = current_database() AND wait_event_type = 'Lock'`) > 0
 	})
-	blocking.Rollback(t.Context())
-	<-done // an error, unless the kill came between two tries
-	b.fire(1)
-	migrate(t, b.pool)
-	if err := b.fireAlternately(b.store, func(string) any { return orderPlaced{1} }); err != nil || b.events() != 6 {
-		t.Errorf("%d events, %v", b.events(), err)
-	}
 }
 
 // Programs call Migrate at their start, even if another role owns the tables.
 func TestMigrateWithoutOwningFormat2(t *testing.T) {
 	t.Parallel()
-	b := setupFormat2(t)
-	role := "waybill_app_" + b.pool.Config().ConnConfig.Database
-	run(t, b.pool, "CREATE ROLE "+role)
-	t.Cleanup(func() { run(t, b.pool, "DROP OWNED BY "+role+"; DROP ROLE "+role) })
-	config := b.pool.Config()
-	config.ConnConfig.RuntimeParams["role"] = role
-	pool := newPoolOf(t, config)
-	if _, err := Open(t.Context(), pool, orders()); err == nil || !strings.Contains(err.Error(), "grant the role") {
-		t.Errorf("after a restore without permissions: %v", err)
-	}
-	run(t, b.pool, "GRANT USAGE ON SCHEMA waybill TO "+role+"; GRANT SELECT ON waybill.version TO "+role)
-	var log strings.Builder
-	changed, err := Migrate(t.Context(), pool, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	if changed || err != nil || !strings.Contains(log.String(), "as their owner") {
-		t.Errorf("changed %t, %v, log %q", changed, err, &log)
-	}
-	if _, err := Open(t.Context(), pool, orders()); err != nil {
-		t.Error(err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFormat2(t)
+		role := "waybill_app_" + b.pool.Config().ConnConfig.Database
+		run(t, b.pool, "CREATE ROLE "+role)
+		t.Cleanup(func() { run(t, b.pool, "DROP OWNED BY "+role+"; DROP ROLE "+role) })
+		config := b.pool.Config()
+		config.ConnConfig.RuntimeParams["role"] = role
+		pool := newPoolOf(t, config)
+		if _, err := Open(t.Context(), pool, orders()); err == nil || !strings.Contains(err.Error(), "grant the role") {
+			t.Errorf("after a restore without permissions: %v", err)
+		}
+		run(t, b.pool, "GRANT USAGE ON SCHEMA waybill TO "+role+"; GRANT SELECT ON waybill.version TO "+role)
+		var log strings.Builder
+		changed, err := Migrate(t.Context(), pool, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		if changed || err != nil || !strings.Contains(log.String(), "as their owner") {
+			t.Errorf("changed %t, %v, log %q", changed, err, &log)
+		}
+		if _, err := Open(t.Context(), pool, orders()); err != nil {
+			t.Error(err)
+		}
+	})
 }

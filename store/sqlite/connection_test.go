@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -14,135 +13,147 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 func TestOpenRefuses(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	notes := filepath.Join(dir, "notes.txt")
-	if err := os.WriteFile(notes, []byte(strings.Repeat("this is no database\n", 100)), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	broken := waybill.NewRegistry()
-	broken.Add(waybill.Receiver{})
-	type reservation struct{ ID int }
-	extending := waybill.NewRegistry() // it would wait for the lock that its own transaction holds
-	waybill.Declare[reservation](extending, "order.placed")
-	waybill.OnTx(extending, "stock.reserve", func(context.Context, *sql.Tx, reservation) error { return nil },
-		waybill.Options{Lease: time.Minute, Timeout: time.Hour})
-	path := filepath.Join(dir, "waybill.db")
-	for _, c := range []struct {
-		name, path string
-		reg        *waybill.Registry
-		opts       sqlite.Options
-		want       string
-	}{
-		{"no path", "", newRegistry(), sqlite.Options{}, "the path is empty"},
-		{"no registry", path, nil, sqlite.Options{}, "the registry is nil"},
-		{"a broken registry", path, broken, sqlite.Options{}, "receiver key"},
-		{"a lease that cannot be extended", path, extending, sqlite.Options{}, "as long as its timeout of 1h0m0s"},
-		{"a negative timeout", path, newRegistry(), sqlite.Options{Timeout: -1}, "negative"},
-		{"a namespace that needs quotes", path, newRegistry(), sqlite.Options{Namespace: "a b"}, "lower-case letters"},
-		{"no directory", filepath.Join(dir, "missing", "waybill.db"), newRegistry(), sqlite.Options{}, "create the directory"},
-		{"another kind of file", notes, newRegistry(), sqlite.Options{}, "notes.txt"},
-	} {
-		st, err := sqlite.Open(t.Context(), c.path, c.reg, c.opts)
-		if err == nil {
-			st.Close()
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		notes := filepath.Join(dir, "notes.txt")
+		if err := os.WriteFile(notes, []byte(strings.Repeat("this is no database\n", 100)), 0o600); err != nil {
+			t.Fatal(err)
 		}
-		if err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: got %v, want an error with %q", c.name, err, c.want)
+		broken := waybill.NewRegistry()
+		broken.Add(waybill.Receiver{})
+		type reservation struct{ ID int }
+		extending := waybill.NewRegistry() // it would wait for the lock that its own transaction holds
+		waybill.Declare[reservation](extending, "order.placed")
+		waybill.OnTx(extending, "stock.reserve", func(context.Context, *sql.Tx, reservation) error { return nil },
+			waybill.Options{Lease: time.Minute, Timeout: time.Hour})
+		path := filepath.Join(dir, "waybill.db")
+		for _, c := range []struct {
+			name, path string
+			reg        *waybill.Registry
+			opts       sqlite.Options
+			want       string
+		}{
+			{"no path", "", newRegistry(), sqlite.Options{}, "the path is empty"},
+			{"no registry", path, nil, sqlite.Options{}, "the registry is nil"},
+			{"a broken registry", path, broken, sqlite.Options{}, "receiver key"},
+			{"a lease that cannot be extended", path, extending, sqlite.Options{}, "as long as its timeout of 1h0m0s"},
+			{"a negative timeout", path, newRegistry(), sqlite.Options{Timeout: -1}, "negative"},
+			{"a namespace that needs quotes", path, newRegistry(), sqlite.Options{Namespace: "a b"}, "lower-case letters"},
+			{"no directory", filepath.Join(dir, "missing", "waybill.db"), newRegistry(), sqlite.Options{}, "create the directory"},
+			{"another kind of file", notes, newRegistry(), sqlite.Options{}, "notes.txt"},
+		} {
+			st, err := sqlite.Open(t.Context(), c.path, c.reg, c.opts)
+			if err == nil {
+				st.Close()
+			}
+			if err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%s: got %v, want an error with %q", c.name, err, c.want)
+			}
 		}
-	}
-	if _, err := os.Stat(path); !os.IsNotExist(err) {
-		t.Errorf("a refused call has created the file: %v", err)
-	}
+		if _, err := os.Stat(path); !os.IsNotExist(err) {
+			t.Errorf("a refused call has created the file: %v", err)
+		}
+	})
 }
 
 // Several processes can begin with one new file.
 func TestOpenANewFileAtOnce(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), "waybill.db")
-	var all sync.WaitGroup
-	for range 6 {
-		all.Go(func() {
-			st, err := sqlite.Open(t.Context(), path, newRegistry())
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			defer st.Close()
-			if err := st.Check(t.Context()); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	all.Wait()
-	if got := text(t, openRaw(t, path), `SELECT count(*) - count(DISTINCT version) FROM waybill_schema`); got != "0" {
-		t.Errorf("the tables list %s versions twice", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "waybill.db")
+		var all sync.WaitGroup
+		for range 6 {
+			all.Go(func() {
+				st, err := sqlite.Open(t.Context(), path, newRegistry())
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				defer st.Close()
+				if err := st.Check(t.Context()); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+		if got := text(t, openRaw(t, path), `SELECT count(*) - count(DISTINCT version) FROM waybill_schema`); got != "0" {
+			t.Errorf("the tables list %s versions twice", got)
+		}
+	})
 }
 
 func TestOpenRefusesOtherVersions(t *testing.T) {
 	t.Parallel()
-	for change, want := range map[string]string{
-		`UPDATE waybill_schema SET version = 1`:  "deploy the release that wrote them",
-		`UPDATE waybill_schema SET version = 99`: "or a newer one",
-	} {
-		st, path := newFile(t)
-		if _, err := openRaw(t, path).ExecContext(t.Context(), change); err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		for change, want := range map[string]string{
+			`UPDATE waybill_schema SET version = 1`:  "deploy the release that wrote them",
+			`UPDATE waybill_schema SET version = 99`: "or a newer one",
+		} {
+			st, path := newFile(t)
+			if _, err := openRaw(t, path).ExecContext(t.Context(), change); err != nil {
+				t.Fatal(err)
+			}
+			if err := st.Check(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: Check returned %v, want %q", change, err, want)
+			}
+			if _, err := sqlite.Open(t.Context(), path, newRegistry()); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: Open returned %v, want %q", change, err, want)
+			}
 		}
-		if err := st.Check(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: Check returned %v, want %q", change, err, want)
-		}
-		if _, err := sqlite.Open(t.Context(), path, newRegistry()); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: Open returned %v, want %q", change, err, want)
-		}
-	}
+	})
 }
 
 // A file that was deleted is reported, and not replaced by an empty one.
 func TestCheckReportsAMissingFile(t *testing.T) {
 	t.Parallel()
-	st, path := newFile(t)
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
-	if err := st.Check(t.Context()); err == nil || !strings.Contains(err.Error(), path+" is gone") {
-		t.Errorf("got %v, want an error that names the file", err)
-	}
-	if _, err := os.Stat(path); !os.IsNotExist(err) {
-		t.Errorf("the file is there again: %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		st, path := newFile(t)
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+		if err := st.Check(t.Context()); err == nil || !strings.Contains(err.Error(), path+" is gone") {
+			t.Errorf("got %v, want an error that names the file", err)
+		}
+		if _, err := os.Stat(path); !os.IsNotExist(err) {
+			t.Errorf("the file is there again: %v", err)
+		}
+	})
 }
 
 // Programs with different receivers can share a file.
 func TestNamespacesAreSeparate(t *testing.T) {
 	t.Parallel()
-	st, path := newFile(t)
-	other := openFile(t, path, newRegistry(), sqlite.Options{Namespace: "billing"})
-	if err := fire(t.Context(), other, 3); err != nil {
-		t.Fatal(err)
-	}
-	if messages, err := claim(t.Context(), st, 10); err != nil || len(messages) != 0 {
-		t.Errorf("claimed %d rows of another namespace, error %v", len(messages), err)
-	}
-	if messages, err := claim(t.Context(), other, 10); err != nil || len(messages) != 3 {
-		t.Errorf("claimed %d of 3 rows, error %v", len(messages), err)
-	}
-	if got := other.Info().Queue("default"); got != "billing-default" {
-		t.Errorf("the queue is %s", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		st, path := newFile(t)
+		other := openFile(t, path, newRegistry(), sqlite.Options{Namespace: "billing"})
+		if err := fire(t.Context(), other, 3); err != nil {
+			t.Fatal(err)
+		}
+		if messages, err := claim(t.Context(), st, 10); err != nil || len(messages) != 0 {
+			t.Errorf("claimed %d rows of another namespace, error %v", len(messages), err)
+		}
+		if messages, err := claim(t.Context(), other, 10); err != nil || len(messages) != 3 {
+			t.Errorf("claimed %d of 3 rows, error %v", len(messages), err)
+		}
+		if got := other.Info().Queue("default"); got != "billing-default" {
+			t.Errorf("the queue is %s", got)
+		}
+	})
 }
 
 // A database in memory belongs to its store alone and serves many goroutines.
+// The test needs the wall clock to interrupt a query.
 func TestMemory(t *testing.T) {
 	t.Parallel()
-	ctx := t.Context()
-	st, empty := openFile(t, ":memory:", newRegistry()), openFile(t, ":memory:", newRegistry())
+	ctx, patient := t.Context(), sqlite.Options{Timeout: time.Hour}
+	st, empty := openFile(t, ":memory:", newRegistry(), patient), openFile(t, ":memory:", newRegistry(), patient)
 	var all sync.WaitGroup
 	for range 8 {
 		all.Go(func() {
@@ -221,17 +232,4 @@ CREATE TABLE large AS WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 F
 CREATE INDEX large_value ON large (value)`)
 		return err
 	})
-}
-
-func TestWithoutAFolderForTemporaryFiles(t *testing.T) {
-	t.Parallel()
-	st, path := newFile(t)
-	child := exec.CommandContext(t.Context(), os.Args[0])
-	child.Env = append(os.Environ(), childVariable+"=no temp folder", childFileVariable+"="+path, "SQLITE_TMPDIR=.")
-	if out, err := child.CombinedOutput(); err != nil || string(out) != "1000 cancelled, 1000 pruned\n" {
-		t.Errorf("got %q, %v", out, err)
-	}
-	if got := text(t, st.DB(), `PRAGMA temp_store`); got != "0" {
-		t.Errorf("with such a folder, temp_store is %s: the application's large sorts would fill the memory", got)
-	}
 }

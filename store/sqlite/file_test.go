@@ -13,6 +13,7 @@ import (
 	modernc "modernc.org/sqlite"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 
@@ -39,8 +40,7 @@ func TestLostFileStopsFiring(t *testing.T) {
 		"log replaced":      {"-wal", replace, "waybill.db-wal was deleted or replaced"},
 		"index deleted":     {"-shm", os.Remove, "waybill.db-shm was deleted or replaced"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name, func(t *testing.T) {
 			st, path := newFile(t)
 			tx, err := openRaw(t, path).BeginTx(t.Context(), nil)
 			if err != nil {
@@ -68,61 +68,65 @@ func TestLostFileStopsFiring(t *testing.T) {
 // The error advises a normal stop. Until then, owed deliveries go on.
 func TestCloseSavesTheCommitsOfADeletedLog(t *testing.T) {
 	t.Parallel()
-	st, path := newFile(t)
-	if err := fire(t.Context(), st, 20); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Remove(path + "-wal"); err != nil {
-		t.Fatal(err)
-	}
-	messages, err := claim(t.Context(), st, 5)
-	if err == nil {
-		err = takeAndAck(t.Context(), st, messages)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	st.DB().SetMaxIdleConns(0)
-	if _, err := st.DB().Exec(`CREATE TABLE orders (id)`); err == nil || !strings.Contains(err.Error(), "was deleted") {
-		t.Errorf("a new connection must not begin a second log: %v", err)
-	}
-	if err := st.Close(); err != nil {
-		t.Fatal(err)
-	}
-	const counts = `SELECT count(*) || ' ' || (SELECT count(*) FROM waybill_delivery) FROM waybill_event`
-	if got := text(t, openRaw(t, path), counts); got != "20 15" {
-		t.Errorf("events and owed deliveries: %s, want 20 15", got)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		st, path := newFile(t)
+		if err := fire(t.Context(), st, 20); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Remove(path + "-wal"); err != nil {
+			t.Fatal(err)
+		}
+		messages, err := claim(t.Context(), st, 5)
+		if err == nil {
+			err = takeAndAck(t.Context(), st, messages)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		st.DB().SetMaxIdleConns(0)
+		if _, err := st.DB().Exec(`CREATE TABLE orders (id)`); err == nil || !strings.Contains(err.Error(), "was deleted") {
+			t.Errorf("a new connection must not begin a second log: %v", err)
+		}
+		if err := st.Close(); err != nil {
+			t.Fatal(err)
+		}
+		const counts = `SELECT count(*) || ' ' || (SELECT count(*) FROM waybill_delivery) FROM waybill_event`
+		if got := text(t, openRaw(t, path), counts); got != "20 15" {
+			t.Errorf("events and owed deliveries: %s, want 20 15", got)
+		}
+	})
 }
 
 // SQLite itself deletes the log with the last connection, and keeps it next to the target of a link.
 func TestLogIsNotLostInNormalUse(t *testing.T) {
 	t.Parallel()
-	first, path := newFile(t)
-	link := filepath.Join(t.TempDir(), "link.db")
-	if err := os.Symlink(path, link); err != nil {
-		t.Fatal(err)
-	}
-	st := openFile(t, link, newRegistry())
-	st.DB().SetMaxIdleConns(0)
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := fire(t.Context(), st, 1); err != nil {
-		t.Error(err)
-	}
-	if err := st.Check(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if err := st.DB().Close(); err != nil { // as programs with GORM do
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(path + "-wal"); !os.IsNotExist(err) {
-		t.Errorf("a connection is still open: %v", err)
-	}
-	if err := st.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "database is closed") {
-		t.Errorf("after Close: %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		first, path := newFile(t)
+		link := filepath.Join(t.TempDir(), "link.db")
+		if err := os.Symlink(path, link); err != nil {
+			t.Fatal(err)
+		}
+		st := openFile(t, link, newRegistry())
+		st.DB().SetMaxIdleConns(0)
+		if err := first.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if err := fire(t.Context(), st, 1); err != nil {
+			t.Error(err)
+		}
+		if err := st.Check(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if err := st.DB().Close(); err != nil { // as programs with GORM do
+			t.Fatal(err)
+		}
+		if _, err := os.Stat(path + "-wal"); !os.IsNotExist(err) {
+			t.Errorf("a connection is still open: %v", err)
+		}
+		if err := st.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "database is closed") {
+			t.Errorf("after Close: %v", err)
+		}
+	})
 }
 
 // wrappedDriver hides the types of the driver and of its connections, as otelsql does.
@@ -139,26 +143,28 @@ func init() { sql.Register("sqlite3", wrappedDriver{}) }
 // Package internal/test/sqlmodule tests another library.
 func TestWrappedDriverIsNoSecondLibrary(t *testing.T) {
 	t.Parallel()
-	var log bytes.Buffer
-	path := filepath.Join(t.TempDir(), "waybill.db")
-	warnings := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	st := openFile(t, path, newRegistry(), sqlite.Options{Logger: warnings})
-	db, err := sql.Open("sqlite3", path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	tx, err := db.Begin()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := st.Fire(t.Context(), waybill.FromSQL(tx), waybill.Event{Name: "fired", Payload: []byte("{}")}); err != nil {
-		t.Error(err)
-	}
-	if err := tx.Commit(); err != nil {
-		t.Fatal(err)
-	}
-	if events := text(t, st.DB(), `SELECT count(*) FROM waybill_event`); events != "1" || log.Len() > 0 {
-		t.Errorf("%s events, want 1; warnings: %s", events, &log)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		path := filepath.Join(t.TempDir(), "waybill.db")
+		warnings := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		st := openFile(t, path, newRegistry(), sqlite.Options{Logger: warnings})
+		db, err := sql.Open("sqlite3", path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		tx, err := db.Begin()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := st.Fire(t.Context(), waybill.FromSQL(tx), waybill.Event{Name: "fired", Payload: []byte("{}")}); err != nil {
+			t.Error(err)
+		}
+		if err := tx.Commit(); err != nil {
+			t.Fatal(err)
+		}
+		if events := text(t, st.DB(), `SELECT count(*) FROM waybill_event`); events != "1" || log.Len() > 0 {
+			t.Errorf("%s events, want 1; warnings: %s", events, &log)
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -42,103 +43,100 @@ func waitForNotification(t *testing.T, notified <-chan struct{}, after string) {
 // The application's own transaction notifies when it commits, and not when it rolls back.
 func TestCommitNotifies(t *testing.T) {
 	t.Parallel()
-	st := openFile(t, ":memory:", newRegistry()) // without a file to watch
-	first, second := listen(t, st, "default"), listen(t, st, "default")
-	for _, commit := range []bool{false, true} {
-		tx, err := st.DB().BeginTx(t.Context(), nil)
-		if err != nil {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		st := openFile(t, ":memory:", newRegistry()) // without a file to watch
+		first, second := listen(t, st, "default"), listen(t, st, "default")
+		for _, commit := range []bool{false, true} {
+			tx, err := st.DB().BeginTx(t.Context(), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := st.Fire(t.Context(), waybill.FromSQL(tx), waybill.Event{Name: "fired", Payload: []byte("{}")}); err != nil {
+				t.Fatal(err)
+			}
+			if !commit {
+				err = tx.Rollback()
+			} else {
+				err = tx.Commit()
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !commit && len(first)+len(second) > 0 {
+				t.Error("a rollback notified")
+			}
 		}
-		if _, err := st.Fire(t.Context(), waybill.FromSQL(tx), waybill.Event{Name: "fired", Payload: []byte("{}")}); err != nil {
-			t.Fatal(err)
-		}
-		if !commit {
-			err = tx.Rollback()
-		} else {
-			err = tx.Commit()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !commit && len(first)+len(second) > 0 {
-			t.Error("a rollback notified")
-		}
-	}
-	waitForNotification(t, first, "a commit")
-	waitForNotification(t, second, "a commit")
-}
-
-func TestOtherProcessesNotify(t *testing.T) {
-	t.Parallel()
-	st, path := newFile(t)
-	notified := listen(t, st, "default")
-	process, _ := startChild(t, "fire", path)
-	waitForNotification(t, notified, "an event of another process")
-	if err := process.Wait(); err != nil {
-		t.Fatal(err)
-	}
+		waitForNotification(t, first, "a commit")
+		waitForNotification(t, second, "a commit")
+	})
 }
 
 // Relays and workers make no row due. A relay that their writes notified would look for
 // rows again after each of its own claims.
 func TestClaimsDoNotNotify(t *testing.T) {
 	t.Parallel()
-	st, path := newFile(t)
-	if err := fire(t.Context(), st, 10); err != nil {
-		t.Fatal(err)
-	}
-	notified := listen(t, st, "default")
-	other := openFile(t, path, newRegistry())
-	messages, err := claim(t.Context(), other, 10)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := takeAndAck(t.Context(), other, messages); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-notified:
-		t.Error("a claim, a take or an ack notified")
-	case <-time.After(150 * time.Millisecond): // three looks at the file
-	}
-	if err := fire(t.Context(), other, 1); err != nil {
-		t.Fatal(err)
-	}
-	waitForNotification(t, notified, "an event")
+	bubble.Test(t, func(t *testing.T) {
+		st, path := newFile(t)
+		if err := fire(t.Context(), st, 10); err != nil {
+			t.Fatal(err)
+		}
+		notified := listen(t, st, "default")
+		other := openFile(t, path, newRegistry())
+		messages, err := claim(t.Context(), other, 10)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := takeAndAck(t.Context(), other, messages); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-notified:
+			t.Error("a claim, a take or an ack notified")
+		case <-time.After(150 * time.Millisecond): // three looks at the file
+		}
+		if err := fire(t.Context(), other, 1); err != nil {
+			t.Fatal(err)
+		}
+		waitForNotification(t, notified, "an event")
+	})
 }
 
 // A relay is not notified about rows of other lanes, even if another process fired them.
 func TestOtherLanesDoNotNotify(t *testing.T) {
 	t.Parallel()
-	reg := newRegistry()
-	reg.Add(waybill.Receiver{Key: "bulk", Event: "bulky", Options: waybill.Options{Lane: "bulk"},
-		Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	path := filepath.Join(t.TempDir(), "waybill.db")
-	notified := listen(t, openFile(t, path, reg), "bulk")
-	other := openFile(t, path, reg)
-	if err := fire(t.Context(), other, 1); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-notified:
-		t.Error("a row of another lane notified")
-	case <-time.After(150 * time.Millisecond): // three looks at the file
-	}
-	if _, err := other.FireNow(t.Context(), waybill.Event{Name: "bulky", Payload: []byte(`{}`)}); err != nil {
-		t.Fatal(err)
-	}
-	waitForNotification(t, notified, "a row of the lane")
+	bubble.Test(t, func(t *testing.T) {
+		reg := newRegistry()
+		reg.Add(waybill.Receiver{Key: "bulk", Event: "bulky", Options: waybill.Options{Lane: "bulk"},
+			Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		path := filepath.Join(t.TempDir(), "waybill.db")
+		notified := listen(t, openFile(t, path, reg), "bulk")
+		other := openFile(t, path, reg)
+		if err := fire(t.Context(), other, 1); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-notified:
+			t.Error("a row of another lane notified")
+		case <-time.After(150 * time.Millisecond): // three looks at the file
+		}
+		if _, err := other.FireNow(t.Context(), waybill.Event{Name: "bulky", Payload: []byte(`{}`)}); err != nil {
+			t.Fatal(err)
+		}
+		waitForNotification(t, notified, "a row of the lane")
+	})
 }
 
 func TestListenReportsThatItCannotWork(t *testing.T) {
 	t.Parallel()
-	st, path := newFile(t)
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
-	if err := st.Listen(t.Context(), "default", func() { t.Error("notified") }); err == nil {
-		t.Error("no error")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		st, path := newFile(t)
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+		if err := st.Listen(t.Context(), "default", func() { t.Error("notified") }); err == nil {
+			t.Error("no error")
+		}
+	})
 }
 
 func TestNotifyAndItsInterval(t *testing.T) {

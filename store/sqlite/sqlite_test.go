@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -122,42 +123,46 @@ func takeAndAck(ctx context.Context, st store.Store, messages []waybill.Message)
 // not hide the others.
 func TestProcessWithoutAQueue(t *testing.T) {
 	t.Parallel()
-	st, path := newFile(t)
-	for _, id := range []string{"old", "new"} {
-		if err := st.Heartbeat(t.Context(), store.Process{ID: id, Kind: "worker"}); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		st, path := newFile(t)
+		for _, id := range []string{"old", "new"} {
+			if err := st.Heartbeat(t.Context(), store.Process{ID: id, Kind: "worker"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := openRaw(t, path).ExecContext(t.Context(), "UPDATE waybill_process SET queue = NULL WHERE id = 'old'"); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if _, err := openRaw(t, path).ExecContext(t.Context(), "UPDATE waybill_process SET queue = NULL WHERE id = 'old'"); err != nil {
-		t.Fatal(err)
-	}
-	if processes, err := st.Processes(t.Context()); err != nil || len(processes) != 2 {
-		t.Errorf("got %v, %v, want both processes", processes, err)
-	}
+		if processes, err := st.Processes(t.Context()); err != nil || len(processes) != 2 {
+			t.Errorf("got %v, %v, want both processes", processes, err)
+		}
+	})
 }
 
 // The worker takes smaller batches after an error.
 func TestTakeLimitsTheSizeOfABatch(t *testing.T) {
 	t.Parallel()
-	st, _ := newFile(t)
-	payload := []byte(`"` + strings.Repeat("x", 2<<20) + `"`)
-	for range 3 {
-		if _, err := st.FireNow(t.Context(), waybill.Event{Name: "fired", Payload: payload}); err != nil {
+	bubble.Test(t, func(t *testing.T) {
+		st, _ := newFile(t)
+		payload := []byte(`"` + strings.Repeat("x", 2<<20) + `"`)
+		for range 3 {
+			if _, err := st.FireNow(t.Context(), waybill.Event{Name: "fired", Payload: payload}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		messages, err := claim(t.Context(), st, 3)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	messages, err := claim(t.Context(), st, 3)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if taken, err := st.Take(t.Context(), "worker", messages); !errors.Is(err, store.ErrTooLarge) || len(taken) > 0 {
-		t.Fatalf("took %d rows at once: %v", len(taken), err)
-	}
-	for _, message := range messages {
-		if err := takeAndAck(t.Context(), st, []waybill.Message{message}); err != nil {
-			t.Error(err)
+		if taken, err := st.Take(t.Context(), "worker", messages); !errors.Is(err, store.ErrTooLarge) || len(taken) > 0 {
+			t.Fatalf("took %d rows at once: %v", len(taken), err)
 		}
-	}
+		for _, message := range messages {
+			if err := takeAndAck(t.Context(), st, []waybill.Message{message}); err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }
 
 // text returns the one value that a query yields.

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/store/storetest"
 )
 
 func TestStoreOnAFile(t *testing.T) {
 	t.Parallel()
+	bubble.Suite(t)
 	storetest.Run(t, func(t *testing.T, reg *waybill.Registry) storetest.Harness {
 		return newHarness(t, filepath.Join(t.TempDir(), "way bill?50%.db"), reg, "") // the name needs escaping
 	})

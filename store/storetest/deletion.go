@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -26,6 +27,7 @@ var deletionCases = []testCase{
 			}
 			stay = append(stay, ids[2])
 		}
+		bubble.Tick()
 		equal(b, "pruned", b.prune(keep), store.Pruned{Events: 5, Attempts: 5})
 		equal(b, "events", b.eventIDs(), stay)
 		b.SetClock(29 * day)

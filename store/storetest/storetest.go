@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -79,6 +80,7 @@ func Run(t *testing.T, open Open, without ...string) {
 		{"Claim", open, claimCases},
 		{"Expired", open, expiredCases},
 		{"Lost", open, lostCases},
+		{"Changed", open, changedCases},
 		{"Release", open, releaseCases},
 		{"Lane", open, laneCases},
 		{"Take", open, takeCases},
@@ -91,6 +93,7 @@ func Run(t *testing.T, open Open, without ...string) {
 		{"ReleaseInTransaction", inTransaction, releaseCases},
 		{"ExtendInTransaction", inTransaction, extendCases},
 		{"Cancel", open, cancelCases},
+		{"CancelRun", open, cancelRunCases},
 		{"Retry", open, retryCases},
 		{"Replay", open, replayCases},
 		{"Pause", open, pauseCases},
@@ -119,7 +122,7 @@ func Run(t *testing.T, open Open, without ...string) {
 			for _, c := range group.cases {
 				t.Run(c.name, func(t *testing.T) {
 					t.Parallel()
-					c.run(newBundle(t, group.open))
+					bubble.Case(t, func(t *testing.T) { c.run(newBundle(t, group.open)) })
 				})
 			}
 		})

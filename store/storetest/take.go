@@ -68,7 +68,9 @@ var takeCases = []testCase{
 	{"compares each row with its own message only", func(b *testBundle) {
 		b.setup("a")
 		b.parcels(2)
-		first, second := b.claim(1, "a")[0].Message, b.claim(1, "a")[0].Message
+		first := b.claim(1, "a")[0].Message
+		b.SetClock(time.Second)
+		second := b.claim(1, "a")[0].Message
 		if first.ClaimedAt.Equal(second.ClaimedAt) {
 			b.Fatal("both rows have the same claimed_at, so the test shows nothing")
 		}

@@ -70,17 +70,16 @@ var contextCases = []testCase{
 var togetherCases = []testCase{
 	{"loses and doubles no delivery", func(b *testBundle) {
 		b.setup("a")
-		const events = 150
+		const events, rounds = 150, 25
 		var ids []int64
 		for _, row := range b.parcels(events) {
 			ids = append(ids, row.ID)
 		}
-		until := time.Now().Add(time.Second)
 		var wg sync.WaitGroup
 		repeat := func(step func(*testBundle) error) {
 			other := b.second()
 			wg.Go(func() {
-				for time.Now().Before(until) && !b.Failed() {
+				for round := 0; round < rounds && !b.Failed(); round++ {
 					if err := step(other); err != nil {
 						b.Error(err)
 					}

@@ -1,3 +1,5 @@
+//go:build system || soak
+
 package asynqtest_test
 
 import (
@@ -10,7 +12,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hibiken/asynq"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
@@ -73,11 +74,7 @@ func onAllStores(t *testing.T, test func(*testBundle)) {
 	})
 	t.Run("PostgreSQL", func(t *testing.T) {
 		t.Parallel()
-		pool, err := pgxpool.New(t.Context(), services.Postgres(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(pool.Close)
+		pool := services.Pool(t, services.Postgres(t))
 		st, tx := waybilltest.Postgres(t, pool, waybill.NewRegistry())
 		b := setup(t, st)
 		b.mux.Use(func(next asynq.Handler) asynq.Handler { // handlers can use the test's transaction

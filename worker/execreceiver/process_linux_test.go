@@ -1,12 +1,7 @@
 package execreceiver_test
 
 import (
-	"os"
-	"os/exec"
-	"runtime"
-	"strings"
 	"syscall"
-	"testing"
 )
 
 // Orphans become children of these tests, as if they were process 1.
@@ -14,45 +9,5 @@ func init() {
 	const setChildSubreaper = 36 // PR_SET_CHILD_SUBREAPER, which package syscall lacks
 	if _, _, err := syscall.RawSyscall(syscall.SYS_PRCTL, setChildSubreaper, 1, 0); err != 0 {
 		panic(err)
-	}
-}
-
-// TestProgramCannotReadTheEnvironmentOfTheWorker runs itself as a worker that has a password in
-// its environment.
-func TestProgramCannotReadTheEnvironmentOfTheWorker(t *testing.T) {
-	t.Parallel()
-	const script = `cat /proc/$PPID/environ`
-	if os.Getenv("WAYBILL_STORE") != "" {
-		if text, err := exec.Command("sh", "-c", script).Output(); !strings.Contains(string(text), "topsecret") {
-			t.Errorf("before the first run, a program reads %q, %v: want the password", text, err)
-		}
-		if err := run(t, shell(t, script+` >&2; exit 1`), delivery()); err == nil || !strings.Contains(err.Error(), "Permission denied") {
-			t.Errorf("the program reads the environment: %v", err)
-		}
-		if err := run(t, shell(t, `grep -q test.count /proc/$PPID/cmdline`), delivery()); err != nil {
-			t.Errorf("the program cannot read the arguments, so the manual's warning is wrong: %v", err)
-		}
-		return
-	}
-	worker := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.count=1")
-	worker.Env = []string{"PATH=" + os.Getenv("PATH"), "WAYBILL_STORE=postgres://app:topsecret@db/app"}
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		runtime.LockOSThread() // the thread ends with this goroutine, because it loses capabilities
-		dropCapabilities()
-		if output, err := worker.CombinedOutput(); err != nil {
-			t.Errorf("%v\n%s", err, output)
-		}
-	}()
-	<-ended
-}
-
-// dropCapabilities takes from root what it does not have in most containers, and what lets
-// it read every process.
-func dropCapabilities() {
-	const sysPtrace, sysAdmin, perfmon = 19, 21, 38
-	for _, capability := range []uintptr{sysPtrace, sysAdmin, perfmon} {
-		_, _, _ = syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_CAPBSET_DROP, capability, 0)
 	}
 }

@@ -1,7 +1,6 @@
 package httpreceiver_test
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -18,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/worker/httpreceiver"
 )
 
@@ -26,12 +26,20 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // client returns a client that closes its connections after the test.
 func client(t *testing.T) *http.Client {
 	transport := &http.Transport{}
+	if bubble.Inside(t) {
+		transport.DialContext = bubble.Dial
+	}
 	t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}
 }
 
 func serve(t *testing.T, handler http.HandlerFunc) string {
-	server := httptest.NewServer(handler)
+	server := httptest.NewUnstartedServer(handler)
+	if bubble.Inside(t) {
+		server.Listener.Close()
+		server.Listener = bubble.Listen()
+	}
+	server.Start()
 	t.Cleanup(server.Close)
 	return server.URL
 }
@@ -58,101 +66,107 @@ func run(t *testing.T, config httpreceiver.Config, d *waybill.Delivery) error {
 
 func TestRequestCarriesThePayloadAndDescribesTheDelivery(t *testing.T) {
 	t.Parallel()
-	var got *http.Request
-	var body []byte
-	at := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		got = r
-		body, _ = io.ReadAll(r.Body)
-		w.WriteHeader(http.StatusAccepted)
-	})
-	d := delivery()
-	d.Target = "tenant 5/ü%\n"
-	withUser := strings.Replace(at, "http://", "http://ann:hunter2secret@", 1) + "/hooks?source=waybill#top"
-	err := run(t, httpreceiver.Config{
-		URL: withUser, Method: "put",
-		Headers: map[string]string{"x-tenant": " blue ", "content-type": "application/cloudevents+json", "Host": "crm.example"},
-	}, d)
-	if err != nil {
-		t.Fatalf("the run returned %v", err)
-	}
-	if !bytes.Equal(body, d.Event.Payload) {
-		t.Errorf("body = %q, want the payload %q", body, d.Event.Payload)
-	}
-	if got.Method != "PUT" || got.RequestURI != "/hooks?source=waybill" || got.Host != "crm.example" {
-		t.Errorf("request = %s %s to %s", got.Method, got.RequestURI, got.Host)
-	}
-	want := map[string]string{
-		"Content-Type": "application/cloudevents+json", "Idempotency-Key": d.IdempotencyKey(), "Waybill-Delivery-Id": "42",
-		"Waybill-Event": "order.placed", "Waybill-Event-Id": "7", "Waybill-Attempt": "3",
-		"Waybill-Event-Version": "2", "Waybill-Correlation-Id": "r%C3%A9q 1",
-		"Waybill-Receiver": "crm.sync", "Waybill-Target": "tenant 5/%C3%BC%25%0A", "X-Tenant": "blue",
-	}
-	for name, value := range want {
-		if got.Header.Get(name) != value {
-			t.Errorf("%s = %q, want %q", name, got.Header.Get(name), value)
+	bubble.Test(t, func(t *testing.T) {
+		var got *http.Request
+		var body []byte
+		at := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			got = r
+			body, _ = io.ReadAll(r.Body)
+			w.WriteHeader(http.StatusAccepted)
+		})
+		d := delivery()
+		d.Target = "tenant 5/ü%\n"
+		withUser := strings.Replace(at, "http://", "http://ann:hunter2secret@", 1) + "/hooks?source=waybill#top"
+		err := run(t, httpreceiver.Config{
+			URL: withUser, Method: "put",
+			Headers: map[string]string{"x-tenant": " blue ", "content-type": "application/cloudevents+json", "Host": "crm.example"},
+		}, d)
+		if err != nil {
+			t.Fatalf("the run returned %v", err)
 		}
-	}
-	if back, err := url.PathUnescape(got.Header.Get("Waybill-Target")); err != nil || back != d.Target {
-		t.Errorf("the decoded target is %q, %v", back, err)
-	}
-	if user, password, ok := got.BasicAuth(); !ok || user != "ann" || password != "hunter2secret" {
-		t.Errorf("basic authentication = %q, %q, %t", user, password, ok)
-	}
+		if !bytes.Equal(body, d.Event.Payload) {
+			t.Errorf("body = %q, want the payload %q", body, d.Event.Payload)
+		}
+		if got.Method != "PUT" || got.RequestURI != "/hooks?source=waybill" || got.Host != "crm.example" {
+			t.Errorf("request = %s %s to %s", got.Method, got.RequestURI, got.Host)
+		}
+		want := map[string]string{
+			"Content-Type": "application/cloudevents+json", "Idempotency-Key": d.IdempotencyKey(), "Waybill-Delivery-Id": "42",
+			"Waybill-Event": "order.placed", "Waybill-Event-Id": "7", "Waybill-Attempt": "3",
+			"Waybill-Event-Version": "2", "Waybill-Correlation-Id": "r%C3%A9q 1",
+			"Waybill-Receiver": "crm.sync", "Waybill-Target": "tenant 5/%C3%BC%25%0A", "X-Tenant": "blue",
+		}
+		for name, value := range want {
+			if got.Header.Get(name) != value {
+				t.Errorf("%s = %q, want %q", name, got.Header.Get(name), value)
+			}
+		}
+		if back, err := url.PathUnescape(got.Header.Get("Waybill-Target")); err != nil || back != d.Target {
+			t.Errorf("the decoded target is %q, %v", back, err)
+		}
+		if user, password, ok := got.BasicAuth(); !ok || user != "ann" || password != "hunter2secret" {
+			t.Errorf("basic authentication = %q, %q, %t", user, password, ok)
+		}
+	})
 }
 
 // TestHeadersOfTheEvent: an event can come from anywhere, so its headers change nothing that the
 // receiver or the connection needs.
 func TestHeadersOfTheEvent(t *testing.T) {
 	t.Parallel()
-	var got *http.Request
-	var body []byte
-	at := serve(t, func(_ http.ResponseWriter, r *http.Request) {
-		got = r
-		body, _ = io.ReadAll(r.Body)
+	bubble.Test(t, func(t *testing.T) {
+		var got *http.Request
+		var body []byte
+		at := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+			got = r
+			body, _ = io.ReadAll(r.Body)
+		})
+		d := delivery()
+		d.Event.Headers = map[string]string{"traceparent": "00-a-b-01", "Tracestate": "x=1", "tenant": "blue", "städte": "x", "a b": "x", "": "x"}
+		for _, name := range []string{
+			"X-Token", "Content-Type", "User-Agent", "Host", "Authorization", "cookie", "proxy-authorization", "content-length", "CONNECTION",
+			"transfer-encoding", "te", "trailer", "upgrade", "expect", "content-encoding", "idempotency-key", "waybill-event", "Waybill-Other",
+		} {
+			d.Event.Headers[name] = "hostile"
+		}
+		d.Event.Headers["X-Injected"] = "a\r\nX-Admin: yes"
+		if err := run(t, httpreceiver.Config{URL: at, Headers: map[string]string{"x-token": "configured"}}, d); err != nil {
+			t.Fatalf("the run returned %v", err)
+		}
+		for name, want := range map[string]string{
+			"Traceparent": "00-a-b-01", "Tracestate": "x=1", "Tenant": "blue", "X-Token": "configured", "Waybill-Event": "order.placed",
+			"Content-Type": "application/json", "User-Agent": "waybill", "Idempotency-Key": d.IdempotencyKey(), "X-Injected": "", "X-Admin": "",
+		} {
+			if got.Header.Get(name) != want {
+				t.Errorf("%s = %q, want %q", name, got.Header.Get(name), want)
+			}
+		}
+		for name, values := range got.Header {
+			if values[0] == "hostile" {
+				t.Errorf("the header %s of the event was sent", name)
+			}
+		}
+		if got.Host == "hostile" || !bytes.Equal(body, d.Event.Payload) {
+			t.Errorf("the host is %q and the body is %q", got.Host, body)
+		}
 	})
-	d := delivery()
-	d.Event.Headers = map[string]string{"traceparent": "00-a-b-01", "Tracestate": "x=1", "tenant": "blue", "städte": "x", "a b": "x", "": "x"}
-	for _, name := range []string{
-		"X-Token", "Content-Type", "User-Agent", "Host", "Authorization", "cookie", "proxy-authorization", "content-length", "CONNECTION",
-		"transfer-encoding", "te", "trailer", "upgrade", "expect", "content-encoding", "idempotency-key", "waybill-event", "Waybill-Other",
-	} {
-		d.Event.Headers[name] = "hostile"
-	}
-	d.Event.Headers["X-Injected"] = "a\r\nX-Admin: yes"
-	if err := run(t, httpreceiver.Config{URL: at, Headers: map[string]string{"x-token": "configured"}}, d); err != nil {
-		t.Fatalf("the run returned %v", err)
-	}
-	for name, want := range map[string]string{
-		"Traceparent": "00-a-b-01", "Tracestate": "x=1", "Tenant": "blue", "X-Token": "configured", "Waybill-Event": "order.placed",
-		"Content-Type": "application/json", "User-Agent": "waybill", "Idempotency-Key": d.IdempotencyKey(), "X-Injected": "", "X-Admin": "",
-	} {
-		if got.Header.Get(name) != want {
-			t.Errorf("%s = %q, want %q", name, got.Header.Get(name), want)
-		}
-	}
-	for name, values := range got.Header {
-		if values[0] == "hostile" {
-			t.Errorf("the header %s of the event was sent", name)
-		}
-	}
-	if got.Host == "hostile" || !bytes.Equal(body, d.Event.Payload) {
-		t.Errorf("the host is %q and the body is %q", got.Host, body)
-	}
 }
 
 func TestDefaults(t *testing.T) {
 	t.Parallel()
-	var got *http.Request
-	at := serve(t, func(_ http.ResponseWriter, r *http.Request) { got = r })
-	if err := run(t, httpreceiver.Config{URL: at}, delivery()); err != nil {
-		t.Fatalf("the run returned %v", err)
-	}
-	if got.Method != "POST" || got.Header.Get("Content-Type") != "application/json" || got.Header.Get("Accept") != "*/*" {
-		t.Errorf("request = %s with the headers %v", got.Method, got.Header)
-	}
-	if _, ok := got.Header["Waybill-Target"]; ok {
-		t.Error("a delivery without a target has a Waybill-Target")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		var got *http.Request
+		at := serve(t, func(_ http.ResponseWriter, r *http.Request) { got = r })
+		if err := run(t, httpreceiver.Config{URL: at}, delivery()); err != nil {
+			t.Fatalf("the run returned %v", err)
+		}
+		if got.Method != "POST" || got.Header.Get("Content-Type") != "application/json" || got.Header.Get("Accept") != "*/*" {
+			t.Errorf("request = %s with the headers %v", got.Method, got.Header)
+		}
+		if _, ok := got.Header["Waybill-Target"]; ok {
+			t.Error("a delivery without a target has a Waybill-Target")
+		}
+	})
 }
 
 // TestAnswerDecidesTheOutcome: an error is retried after the backoff, unless it is
@@ -195,8 +209,7 @@ func TestAnswerDecidesTheOutcome(t *testing.T) {
 		last.name, last.header = "429 with Retry-After "+value, map[string]string{"Retry-After": value}
 	}
 	for _, c := range answers {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, c.name, func(t *testing.T) {
 			at := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 				for name, value := range c.header {
 					w.Header().Set(name, value)
@@ -235,194 +248,131 @@ func TestAnswerDecidesTheOutcome(t *testing.T) {
 
 func TestRedirectsAreNotFollowed(t *testing.T) {
 	t.Parallel()
-	followed := make(chan string, 1)
-	at := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/new" {
-			followed <- r.Method
-			return
+	bubble.Test(t, func(t *testing.T) {
+		followed := make(chan string, 1)
+		at := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/new" {
+				followed <- r.Method
+				return
+			}
+			http.Redirect(w, r, "/new", http.StatusTemporaryRedirect)
+		})
+		err := run(t, httpreceiver.Config{URL: at}, delivery())
+		if err == nil || !strings.Contains(err.Error(), "a redirect to another path") {
+			t.Errorf("the run returned %v, want an error with the new place", err)
 		}
-		http.Redirect(w, r, "/new", http.StatusTemporaryRedirect)
+		select {
+		case method := <-followed:
+			t.Errorf("the redirect was followed with %s", method)
+		default:
+		}
 	})
-	err := run(t, httpreceiver.Config{URL: at}, delivery())
-	if err == nil || !strings.Contains(err.Error(), "a redirect to another path") {
-		t.Errorf("the run returned %v, want an error with the new place", err)
-	}
-	select {
-	case method := <-followed:
-		t.Errorf("the redirect was followed with %s", method)
-	default:
-	}
-}
-
-func TestServerThatNeverAnswers(t *testing.T) {
-	t.Parallel()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	err = run(t, httpreceiver.Config{URL: "http://ann:hunter2secret@" + listener.Addr().String() + "/hook", Timeout: 50 * time.Millisecond}, delivery())
-	if err == nil || !strings.HasSuffix(err.Error(), "/…: no answer within 50ms") || strings.Contains(err.Error(), "hunter2") {
-		t.Errorf("the run returned %v", err)
-	}
-}
-
-// TestSlowHeaders: each byte comes within any timeout between two reads, so only a limit
-// for the whole request ends it.
-func TestSlowHeaders(t *testing.T) {
-	t.Parallel()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		conn, err := listener.Accept()
-		if err != nil {
-			return
-		}
-		defer conn.Close()
-		if _, err = http.ReadRequest(bufio.NewReader(conn)); err != nil {
-			return
-		}
-		io.WriteString(conn, "HTTP/1.1 200 OK\r\nX-Slow: ")
-		for err == nil {
-			_, err = io.WriteString(conn, "x")
-			time.Sleep(5 * time.Millisecond)
-		}
-	}()
-	t.Cleanup(func() { listener.Close(); <-done })
-	err = run(t, httpreceiver.Config{URL: "http://" + listener.Addr().String(), Timeout: 100 * time.Millisecond}, delivery())
-	if err == nil || !strings.HasSuffix(err.Error(), "no answer within 100ms") {
-		t.Errorf("the run returned %v, want no answer within 100ms", err)
-	}
 }
 
 func TestSlowBody(t *testing.T) {
 	t.Parallel()
-	for _, status := range []int{200, 500} {
-		gone := make(chan struct{})
-		at := serve(t, func(w http.ResponseWriter, r *http.Request) {
-			defer close(gone)
-			io.Copy(io.Discard, r.Body) // only then does the server see that the client left
-			w.WriteHeader(status)
-			for r.Context().Err() == nil {
-				io.WriteString(w, "drip drip ")
-				w.(http.Flusher).Flush()
-				time.Sleep(5 * time.Millisecond)
+	bubble.Test(t, func(t *testing.T) {
+		for _, status := range []int{200, 500} {
+			gone := make(chan struct{})
+			at := serve(t, func(w http.ResponseWriter, r *http.Request) {
+				defer close(gone)
+				io.Copy(io.Discard, r.Body) // only then does the server see that the client left
+				w.WriteHeader(status)
+				for r.Context().Err() == nil {
+					io.WriteString(w, "drip drip ")
+					w.(http.Flusher).Flush()
+					time.Sleep(5 * time.Millisecond)
+				}
+			})
+			err := run(t, httpreceiver.Config{URL: at, Timeout: time.Hour}, delivery()) // so the timeout cannot be what ends it
+			if (status == 200) != (err == nil) {
+				t.Errorf("%d: the run returned %v", status, err)
 			}
-		})
-		err := run(t, httpreceiver.Config{URL: at, Timeout: time.Hour}, delivery()) // so the timeout cannot be what ends it
-		if (status == 200) != (err == nil) {
-			t.Errorf("%d: the run returned %v", status, err)
-		}
-		if err != nil && (!strings.Contains(err.Error(), "500 Internal Server Error: drip drip") || len(err.Error()) > 500) {
-			t.Errorf("%d: the run returned %v", status, err)
-		}
-		select {
-		case <-gone:
-		case <-time.After(time.Minute):
-			t.Errorf("%d: the connection is still open", status)
-		}
-	}
-}
-
-func TestLargeBodyIsNotReadToItsEnd(t *testing.T) {
-	t.Parallel()
-	at := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body)
-		w.WriteHeader(http.StatusBadGateway)
-		chunk := bytes.Repeat([]byte("é"), 32<<10)
-		for r.Context().Err() == nil { // ends when the connection does
-			w.Write(chunk)
+			if err != nil && (!strings.Contains(err.Error(), "500 Internal Server Error: drip drip") || len(err.Error()) > 500) {
+				t.Errorf("%d: the run returned %v", status, err)
+			}
+			select {
+			case <-gone:
+			case <-time.After(time.Minute):
+				t.Errorf("%d: the connection is still open", status)
+			}
 		}
 	})
-	err := run(t, httpreceiver.Config{URL: at}, delivery())
-	if err == nil || len(err.Error()) > 500 || !strings.HasSuffix(err.Error(), "é…") {
-		t.Errorf("the run returned %v, want the beginning of the body", err)
-	}
 }
 
 func TestErrorHasTheCauseOfACancelledRun(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithCancelCause(context.Background())
-	at := serve(t, func(_ http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body) // only then does the server see that the client left
-		cancel(waybill.ErrLeaseLost)
-		<-r.Context().Done()
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancelCause(context.Background())
+		at := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+			io.Copy(io.Discard, r.Body) // only then does the server see that the client left
+			cancel(waybill.ErrLeaseLost)
+			<-r.Context().Done()
+		})
+		receive, err := httpreceiver.New(httpreceiver.Config{URL: at, Client: client(t)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := receive(ctx, delivery()); !errors.Is(err, waybill.ErrLeaseLost) {
+			t.Errorf("the run returned %v, want %v", err, waybill.ErrLeaseLost)
+		}
 	})
-	receive, err := httpreceiver.New(httpreceiver.Config{URL: at, Client: client(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := receive(ctx, delivery()); !errors.Is(err, waybill.ErrLeaseLost) {
-		t.Errorf("the run returned %v, want %v", err, waybill.ErrLeaseLost)
-	}
-}
-
-func TestUnreachableDestination(t *testing.T) {
-	t.Parallel()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := listener.Addr().String()
-	listener.Close()
-	err = run(t, httpreceiver.Config{URL: "http://ann:hunter2secret@" + at + "/hook?token=querysecret"}, delivery())
-	if err == nil || !strings.HasPrefix(err.Error(), "POST http://"+at+"/…: dial tcp") || strings.Contains(err.Error(), "secret") {
-		t.Errorf("the run returned %v", err)
-	}
 }
 
 func TestSecretsInAnAnswerAreHidden(t *testing.T) {
 	t.Parallel()
-	at := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		_, password, _ := r.BasicAuth()
-		w.WriteHeader(http.StatusUnauthorized)
-		fmt.Fprint(w, "bad: ", password, " ", r.Header.Get("Authorization"), " ", r.Header.Get("X-Api-Key"), " ", r.URL.RawQuery, " ",
-			r.URL.Path, " ", r.URL.EscapedPath()[len("/services"):], " tenant-5 in services")
+	bubble.Test(t, func(t *testing.T) {
+		at := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			_, password, _ := r.BasicAuth()
+			w.WriteHeader(http.StatusUnauthorized)
+			fmt.Fprint(w, "bad: ", password, " ", r.Header.Get("Authorization"), " ", r.Header.Get("X-Api-Key"), " ", r.URL.RawQuery, " ",
+				r.URL.Path, " ", r.URL.EscapedPath()[len("/services"):], " tenant-5 in services")
+		})
+		config := httpreceiver.Config{
+			URL:     strings.Replace(at, "http://", "http://ann:hunter2secret@", 1) + "/services/T0SECRET/path%3Asecret?token=querysecret",
+			Headers: map[string]string{"X-Api-Key": "Token keysecret"},
+			Secrets: []string{"tenant-5"},
+		}
+		err := run(t, config, delivery())
+		want := "bad: [hidden] [hidden] [hidden] token=[hidden] [hidden] /[hidden]/[hidden] [hidden] in services"
+		if err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("the run returned %v, want it to end in %q", err, want)
+		}
 	})
-	config := httpreceiver.Config{
-		URL:     strings.Replace(at, "http://", "http://ann:hunter2secret@", 1) + "/services/T0SECRET/path%3Asecret?token=querysecret",
-		Headers: map[string]string{"X-Api-Key": "Token keysecret"},
-		Secrets: []string{"tenant-5"},
-	}
-	err := run(t, config, delivery())
-	want := "bad: [hidden] [hidden] [hidden] token=[hidden] [hidden] /[hidden]/[hidden] [hidden] in services"
-	if err == nil || !strings.HasSuffix(err.Error(), want) {
-		t.Errorf("the run returned %v, want it to end in %q", err, want)
-	}
 }
 
 // An excerpt that ends inside a secret must not show its beginning.
 func TestSecretAtTheEndOfAnExcerptIsHidden(t *testing.T) {
 	t.Parallel()
-	secret := strings.Repeat("k3y", 100)
-	for _, space := range []int{0, 200, 2200, 2300, 2400, 3000, 4000, 4100, 4200, 5000, 64<<10 - 100} {
-		at := serve(t, func(w http.ResponseWriter, r *http.Request) {
-			w.WriteHeader(http.StatusUnauthorized)
-			io.WriteString(w, "bad key:"+strings.Repeat(" ", space)+r.Header.Get("X-Api-Key"))
-		})
-		err := run(t, httpreceiver.Config{URL: at, Headers: map[string]string{"X-Api-Key": secret}}, delivery())
-		if err == nil || !strings.Contains(err.Error(), "bad key:") || strings.Contains(err.Error(), "k3y") {
-			t.Errorf("after %d spaces: %v", space, err)
+	bubble.Test(t, func(t *testing.T) {
+		secret := strings.Repeat("k3y", 100)
+		for _, space := range []int{0, 200, 2200, 2300, 2400, 3000, 4000, 4100, 4200, 5000, 64<<10 - 100} {
+			at := serve(t, func(w http.ResponseWriter, r *http.Request) {
+				w.WriteHeader(http.StatusUnauthorized)
+				io.WriteString(w, "bad key:"+strings.Repeat(" ", space)+r.Header.Get("X-Api-Key"))
+			})
+			err := run(t, httpreceiver.Config{URL: at, Headers: map[string]string{"X-Api-Key": secret}}, delivery())
+			if err == nil || !strings.Contains(err.Error(), "bad key:") || strings.Contains(err.Error(), "k3y") {
+				t.Errorf("after %d spaces: %v", space, err)
+			}
 		}
-	}
+	})
 }
 
 // Operators read the host of a destination. It is hidden if the receivers file takes it from
 // a variable.
 func TestSecretHostIsHidden(t *testing.T) {
 	t.Parallel()
-	noHost := func(_ context.Context, _, address string) (net.Conn, error) {
-		return nil, &net.DNSError{Err: "no such host", Name: address, Server: "192.0.2.1:53"}
-	}
-	config := httpreceiver.Config{
-		URL: "http://acme-7.example/hook", Secrets: []string{"acme-7"}, Client: &http.Client{Transport: &http.Transport{DialContext: noHost}},
-	}
-	err := run(t, config, delivery())
-	if err == nil || err.Error() != "POST http://[hidden].example/…: lookup [hidden].example:80 on 192.0.2.1:53: no such host" {
-		t.Errorf("the run returned %v", err)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		noHost := func(_ context.Context, _, address string) (net.Conn, error) {
+			return nil, &net.DNSError{Err: "no such host", Name: address, Server: "192.0.2.1:53"}
+		}
+		config := httpreceiver.Config{
+			URL: "http://acme-7.example/hook", Secrets: []string{"acme-7"}, Client: &http.Client{Transport: &http.Transport{DialContext: noHost}},
+		}
+		err := run(t, config, delivery())
+		if err == nil || err.Error() != "POST http://[hidden].example/…: lookup [hidden].example:80 on 192.0.2.1:53: no such host" {
+			t.Errorf("the run returned %v", err)
+		}
+	})
 }

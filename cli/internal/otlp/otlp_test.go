@@ -9,6 +9,8 @@ import (
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/trace/noop"
 	"go.uber.org/goleak"
+
+	"github.com/waybill-go/waybill/internal/test/loopback"
 )
 
 // The tests are not parallel, because they change the environment.
@@ -65,7 +67,7 @@ func TestCollectorFromEnv(t *testing.T) {
 func TestProgramKeepsItsTracerProvider(t *testing.T) {
 	own := noop.NewTracerProvider()
 	otel.SetTracerProvider(own)
-	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:9")
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+loopback.Closed())
 	Start("shop", slog.Default())()
 	if got := otel.GetTracerProvider(); got != own {
 		t.Errorf("the tracer provider is %T", got)

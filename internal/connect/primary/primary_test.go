@@ -1,3 +1,5 @@
+//go:build system || soak
+
 package primary
 
 import (
@@ -27,10 +29,7 @@ type testBundle struct {
 func setup(t *testing.T) *testBundle {
 	t.Helper()
 	t.Parallel()
-	config, err := pgxpool.ParseConfig(services.Postgres(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	config := services.PoolConfig(t, services.Postgres(t))
 	conn := config.ConnConfig
 	_, server := pgconn.NetworkAddress(conn.Host, conn.Port)
 	b := &testBundle{first: fault.NewProxy(t, server), second: fault.NewProxy(t, server)}

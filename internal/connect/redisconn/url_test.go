@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/mutate"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
@@ -102,7 +103,7 @@ func TestErrorNamesTheOption(t *testing.T) {
 
 func TestOptionsHaveTheirEffect(t *testing.T) {
 	t.Parallel()
-	for _, base := range []string{"valkeys://a?", "rediss-cluster://127.0.0.1:9?", "rediss-sentinel://a?master=m&"} {
+	for _, base := range []string{"valkeys://a?", "rediss-cluster://" + loopback.Closed() + "?", "rediss-sentinel://a?master=m&"} {
 		for text, want := range map[string]bool{"True": true, "off": false, "maybe": false} {
 			client, err := Open(base + "read_timeout=0.5&skip_verify=" + text + "\n")
 			if err != nil {

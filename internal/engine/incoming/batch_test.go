@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/documented"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -99,16 +100,19 @@ func TestRowsThatCannotBeFiredStayAndDelayNoOther(t *testing.T) {
 }
 
 func TestRowThatBreaksItsTransactionFails(t *testing.T) {
-	b := onPostgres(t, withFaultyTargets)
-	b.insert("a1", "disconnect", "a2")
-	poll.Until(t, "no row waits", func() bool {
-		b.once()
-		return b.state().Waiting == 0
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, withFaultyTargets)
+		b.insert("a1", "disconnect", "a2")
+		poll.Until(t, "no row waits", func() bool {
+			b.once()
+			return b.state().Waiting == 0
+		})
+		if state := b.state(); state.Failed != 1 || !strings.Contains(state.Error, "terminating connection") {
+			t.Errorf("the state is %+v", state)
+		}
+		b.wantDelivered("a1", "a2")
 	})
-	if state := b.state(); state.Failed != 1 || !strings.Contains(state.Error, "terminating connection") {
-		t.Errorf("the state is %+v", state)
-	}
-	b.wantDelivered("a1", "a2")
 }
 
 func TestFailedRowsAreTriedAgainEachMinuteAndOnRequest(t *testing.T) {
@@ -141,71 +145,79 @@ func TestFailedRowsAreTriedAgainEachMinuteAndOnRequest(t *testing.T) {
 }
 
 func TestManyFailedRowsAreTriedFewAtATime(t *testing.T) {
-	b := onSQLite(t)
-	tried := map[job]bool{}
-	b.onKey = func(j job) {
-		tried[j] = true
-		panic("a bug")
-	}
-	b.insert(numbered("a", 600)...)
-	b.once()
-	b.wantLeft(0, 600)
-	clear(tried)
-	b.store.SetClockOffset(time.Minute)
-	b.once()
-	if len(tried) == 0 || len(tried) > 300 { // a look ends after 100 failures or after a second
-		t.Errorf("one look tried %d of 600 failed rows", len(tried))
-	}
-	if lines := b.log.Lines("cannot be fired"); len(lines) == 0 || len(lines) > 300 {
-		t.Errorf("600 rows caused %d lines in the log", len(lines))
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onSQLite(t)
+		tried := map[job]bool{}
+		b.onKey = func(j job) {
+			tried[j] = true
+			panic("a bug")
+		}
+		b.insert(numbered("a", 600)...)
+		b.once()
+		b.wantLeft(0, 600)
+		clear(tried)
+		b.store.SetClockOffset(time.Minute)
+		b.once()
+		if len(tried) < 100 || len(tried) > 300 { // a look ends with the batch of the 100th failure
+			t.Errorf("one look tried %d of 600 failed rows", len(tried))
+		}
+		if lines := b.log.Lines("cannot be fired"); len(lines) == 0 || len(lines) > 300 {
+			t.Errorf("600 rows caused %d lines in the log", len(lines))
+		}
+	})
 }
 
 func TestFormsOfTimeInSQLite(t *testing.T) {
-	b := onSQLite(t)
-	good := []string{
-		`'2024-02-03T04:05:06Z'`, `'2024-02-03 04:05:06'`, `'2024-02-03T06:05:06.000000+02:00'`,
-		`'2024-02-03T06:05:06+0200'`, `1706933106`, `1706933106.0`, `datetime(1706933106, 'unixepoch')`,
-	}
-	bad := []string{`1706933106000`, `20240203`, `julianday('now')`, `'yesterday'`, `'NaN'`}
-	for _, value := range slices.Concat(good, bad) {
-		b.exec(`INSERT INTO #incoming (name, payload, occurred_at)
-			VALUES ('job', CAST('{"Name": "a"}' AS BLOB), ` + value + `)`)
-	}
-	b.once()
-	b.wantLeft(0, int64(len(bad)))
-	for i, d := range b.deliver() {
-		if !d.Event.OccurredAt.Equal(time.Unix(1706933106, 0)) {
-			t.Errorf("%s became %s", good[i], d.Event.OccurredAt)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onSQLite(t)
+		good := []string{
+			`'2024-02-03T04:05:06Z'`, `'2024-02-03 04:05:06'`, `'2024-02-03T06:05:06.000000+02:00'`,
+			`'2024-02-03T06:05:06+0200'`, `1706933106`, `1706933106.0`, `datetime(1706933106, 'unixepoch')`,
 		}
-	}
+		bad := []string{`1706933106000`, `20240203`, `julianday('now')`, `'yesterday'`, `'NaN'`}
+		for _, value := range slices.Concat(good, bad) {
+			b.exec(`INSERT INTO #incoming (name, payload, occurred_at)
+			VALUES ('job', CAST('{"Name": "a"}' AS BLOB), ` + value + `)`)
+		}
+		b.once()
+		b.wantLeft(0, int64(len(bad)))
+		for i, d := range b.deliver() {
+			if !d.Event.OccurredAt.Equal(time.Unix(1706933106, 0)) {
+				t.Errorf("%s became %s", good[i], d.Event.OccurredAt)
+			}
+		}
+	})
 }
 
 // The sleeps place the end of a batch in the last quarter of a second.
 func TestBacklogLeavesSQLiteToOtherWriters(t *testing.T) {
-	b := onSQLite(t)
-	b.insert(numbered("a", 100)...)
-	sleepUntil := func(part time.Duration) {
-		time.Sleep((time.Second + part - time.Duration(time.Now().Nanosecond())) % time.Second)
-	}
-	calls := map[string][]time.Time{}
-	var first sync.Once
-	b.onKey = func(j job) {
-		if j.Name == "a8" { // the end of the first batch
-			first.Do(func() { sleepUntil(800 * time.Millisecond) })
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onSQLite(t)
+		b.insert(numbered("a", 100)...)
+		sleepUntil := func(part time.Duration) {
+			time.Sleep((time.Second + part - time.Duration(time.Now().Nanosecond())) % time.Second)
 		}
+		calls := map[string][]time.Time{}
+		var first sync.Once
+		b.onKey = func(j job) {
+			if j.Name == "a8" { // the end of the first batch
+				first.Do(func() { sleepUntil(800 * time.Millisecond) })
+			}
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			calls[j.Name] = append(calls[j.Name], time.Now())
+		}
+		sleepUntil(500 * time.Millisecond)
+		b.once()
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		calls[j.Name] = append(calls[j.Name], time.Now())
-	}
-	sleepUntil(500 * time.Millisecond)
-	b.once()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	wasRepeated := len(calls["a1"]) > 1 // a busy machine can make the batch too slow, and the next ones smaller
-	if end, next := calls["a8"][0], calls["a9"][0]; !wasRepeated && end.Nanosecond() >= 750e6 && end.Unix() == next.Unix() {
-		t.Errorf("a batch has ended at %s, and the next one began at %s", end, next)
-	}
+		if end, next := calls["a8"][0], calls["a9"][0]; end.Nanosecond() != 800e6 || next.Sub(end) != 200*time.Millisecond {
+			t.Errorf("a batch has ended at %s, and the next one began at %s", end, next)
+		}
+	})
 }
 
 func TestRowThatIsTooLargeFailsWithItsSize(t *testing.T) {
@@ -226,27 +238,4 @@ func TestRowThatIsTooLargeFailsWithItsSize(t *testing.T) {
 		}
 		b.wantDelivered("a1")
 	})
-}
-
-// The key function returns only at the end of the test, so each write shows that the relay has released the lock.
-func TestFunctionThatHangsLeavesSQLiteToOtherWriters(t *testing.T) {
-	b := onSQLite(t)
-	var hangs atomic.Bool
-	b.onKey = func(j job) {
-		if j.Name == "hangs" {
-			hangs.Store(true)
-			<-b.Context().Done()
-		}
-	}
-	b.insert("hangs")
-	var firing sync.WaitGroup
-	firing.Go(b.once)
-	poll.Until(t, "the function hangs", hangs.Load)
-	b.insert("a1")
-	firing.Wait()
-	b.once()
-	b.wantLeft(0, 1)
-	if got := b.state().Error; !strings.Contains(got, "write lock") {
-		t.Errorf("the error is %q", got)
-	}
 }

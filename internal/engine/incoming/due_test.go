@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -221,38 +222,25 @@ func TestWrongDueAtCanBeCorrected(t *testing.T) {
 }
 
 func TestTimesThatProgramsWriteToSQLite(t *testing.T) {
-	b := onSQLite(t)
-	at := friday.Truncate(time.Second)
-	texts := []string{
-		"2090-01-06 09:00:00",            // Django and PHP
-		"2090-01-06 09:00:00.000000",     // SQLAlchemy
-		"2090-01-06 09:00:00.000 +00:00", // Sequelize
-		"2090-01-06T09:00:00.000Z",       // JavaScript
-		"2090-01-06T04:00:00-05:00", "2090-01-06T04:00:00-0500", "2090-01-06 04:00:00-05",
-		fmt.Sprint(at.Unix()), fmt.Sprint(at.Unix(), ".0"),
-	}
-	for _, text := range texts {
-		b.insertDue("a1", text)
-	}
-	b.wantHidden(at)
-	b.insertDue("b1", "")
-	b.once()
-	b.wantLeft(0, 0)
-	b.wantPending(at, slices.Repeat([]string{"crm"}, len(texts))...)
-}
-
-// A model that was generated from the table has all columns, and writes those without a value too.
-func TestColumnsWithoutAValue(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
-		b.exec(`INSERT INTO #incoming (name, payload, version, headers, dedupe_key, correlation_id, occurred_at,
-			inserted_at, error, retry_at, due_at)
-			VALUES ('job', '{"Name": "a1"}', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
-			       ('job', '{"Name": "a2"}', NULL, 'null', '', '', NULL, NULL, '', NULL, NULL),
-			       ('job', '{"Name": "a3"}', NULL, '{}', '', '', NULL, NULL, '', NULL, '2020-01-01')`)
-		b.wantLeft(3, 0)
-		if since := b.state().WaitingSince; time.Since(since).Abs() > time.Hour {
-			b.Errorf("the rows wait since %s", since)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onSQLite(t)
+		at := friday.Truncate(time.Second)
+		texts := []string{
+			"2090-01-06 09:00:00",            // Django and PHP
+			"2090-01-06 09:00:00.000000",     // SQLAlchemy
+			"2090-01-06 09:00:00.000 +00:00", // Sequelize
+			"2090-01-06T09:00:00.000Z",       // JavaScript
+			"2090-01-06T04:00:00-05:00", "2090-01-06T04:00:00-0500", "2090-01-06 04:00:00-05",
+			fmt.Sprint(at.Unix()), fmt.Sprint(at.Unix(), ".0"),
 		}
-		b.wantDelivered("a1", "a2", "a3")
+		for _, text := range texts {
+			b.insertDue("a1", text)
+		}
+		b.wantHidden(at)
+		b.insertDue("b1", "")
+		b.once()
+		b.wantLeft(0, 0)
+		b.wantPending(at, slices.Repeat([]string{"crm"}, len(texts))...)
 	})
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
@@ -121,25 +122,28 @@ func TestRelayReadsNoBatchWhileNoRowIsDue(t *testing.T) {
 }
 
 func TestModesOfPgxWithoutPreparedStatements(t *testing.T) {
-	b := onPostgres(t)
-	for _, mode := range []string{"exec", "simple_protocol"} {
-		address, err := url.Parse(b.url)
-		b.check(err)
-		query := address.Query()
-		query.Set("default_query_exec_mode", mode)
-		address.RawQuery = query.Encode()
-		b.store = b.open(b.connect(address.String()), time.Minute)
-		stop := b.serve(b.store, bridge.Options{Poll: 20 * time.Millisecond})
-		for _, name := range numbered(mode, 2) {
-			b.exec(insertSQL(name) + `, ('', '{}')`)
-			b.awaitIdle()
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		for _, mode := range []string{"exec", "simple_protocol"} {
+			address, err := url.Parse(b.url)
+			b.check(err)
+			query := address.Query()
+			query.Set("default_query_exec_mode", mode)
+			address.RawQuery = query.Encode()
+			b.store = b.open(b.connect(address.String()), time.Minute)
+			stop := b.serve(b.store, bridge.Options{Poll: 20 * time.Millisecond})
+			for _, name := range numbered(mode, 2) {
+				b.exec(insertSQL(name) + `, ('', '{}')`)
+				b.awaitIdle()
+			}
+			stop()
 		}
-		stop()
-	}
-	if rows := b.rows(); len(rows) != 4 || rows[0].Payload != "{}" {
-		t.Errorf("the failed rows are %+v", rows)
-	}
-	b.wantDelivered("exec1", "exec2", "simple_protocol1", "simple_protocol2")
+		if rows := b.rows(); len(rows) != 4 || rows[0].Payload != "{}" {
+			t.Errorf("the failed rows are %+v", rows)
+		}
+		b.wantDelivered("exec1", "exec2", "simple_protocol1", "simple_protocol2")
+	})
 }
 
 // sink is a queue that accepts all messages.
@@ -159,23 +163,25 @@ func TestOnceOfARelayFiresAndMovesRows(t *testing.T) {
 }
 
 func TestRelayOfAnOutboxFiresNoRows(t *testing.T) {
-	declare := func(b *testBundle) {
-		b.registry.AddLane("tasks", waybill.LaneOptions{External: true})
-		b.registry.AddLane("empty", waybill.LaneOptions{})
-		name := stored.AsynqOutbox("default")
-		b.registry.Add(waybill.Receiver{
-			Key: name, Event: name, Options: waybill.Options{Lane: "tasks"},
-			Run: func(context.Context, *waybill.Delivery) error { return nil },
-		})
-	}
-	b := onSQLite(t, declare)
-	b.insert("a1")
-	for _, lane := range []string{"tasks", "empty"} {
-		incoming.New(b.store, lane, b.logger).Once(t.Context())
-		b.wantLeft(1, 0)
-	}
-	b.once()
-	b.wantLeft(0, 0)
+	bubble.Test(t, func(t *testing.T) {
+		declare := func(b *testBundle) {
+			b.registry.AddLane("tasks", waybill.LaneOptions{External: true})
+			b.registry.AddLane("empty", waybill.LaneOptions{})
+			name := stored.AsynqOutbox("default")
+			b.registry.Add(waybill.Receiver{
+				Key: name, Event: name, Options: waybill.Options{Lane: "tasks"},
+				Run: func(context.Context, *waybill.Delivery) error { return nil },
+			})
+		}
+		b := onSQLite(t, declare)
+		b.insert("a1")
+		for _, lane := range []string{"tasks", "empty"} {
+			incoming.New(b.store, lane, b.logger).Once(t.Context())
+			b.wantLeft(1, 0)
+		}
+		b.once()
+		b.wantLeft(0, 0)
+	})
 }
 
 // unreliable loses two of five transactions: one before its commit, and one after it.

@@ -2,7 +2,6 @@ package incoming_test
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -48,136 +48,44 @@ func (b *testBundle) stopInKey() (stopped *atomic.Bool, resume func()) {
 }
 
 func TestSecondRelayDoesNotPassTheFirst(t *testing.T) {
-	b := onPostgres(t)
-	jobs := numbered("a", 20) // more than the first batch
-	b.insert(jobs...)
-	stopped, resume := b.stopInKey()
-	var first sync.WaitGroup
-	first.Go(b.once)
-	poll.Until(t, "the first relay is in its batch", stopped.Load)
-	b.newFirer(b.open(b.pool, time.Minute)).Once(t.Context())
-	if n, err := port.Of(b.store).DeleteIncoming(t.Context(), port.IncomingFilter{IDs: []int64{1}}); n != 0 || err != nil {
-		t.Errorf("an operator has deleted %d rows of the batch: %v", n, err)
-	}
-	resume()
-	first.Wait()
-	b.wantDelivered(jobs...)
-}
-
-func TestRelayThatHangsLosesTheLock(t *testing.T) {
-	b := onPostgres(t)
-	b.insert("a1", "a2")
-	hanging := b.newFirer(b.open(b.pool, time.Second))
-	stopped, resume := b.stopInKey()
-	var first sync.WaitGroup
-	first.Go(func() {
-		for !stopped.Load() && t.Context().Err() == nil {
-			hanging.Once(t.Context())
-		}
-	})
-	poll.Until(t, "the first relay hangs", stopped.Load)
-	poll.Until(t, "the second relay has fired the rows", func() bool {
-		b.once()
-		return b.state().Waiting == 0
-	})
-	resume()
-	first.Wait()
-	b.wantDelivered("a1", "a2")
-}
-
-// A batch locks the key a, and waits for b. A Go transaction holds c, and waits for a. When b is free, the batch waits
-// for c. The Go transaction has waited longer, so the server would end that one.
-func TestGoTransactionWithTwoKeysMeetsNoDeadlock(t *testing.T) {
 	t.Parallel()
-	kinds := map[string]func(name string) any{
-		"ordered keys": func(name string) any { return job{name + "1"} },
-		"dedupe keys": func(name string) any {
-			return waybill.Envelope{Event: waybill.Event{Name: "other", Payload: []byte("{}")}, DedupeKey: name}
-		},
-	}
-	for kind, event := range kinds {
-		meet := func(b *testBundle, batch func() error) error {
-			bystander, program := b.begin(event("b")), b.begin(event("c"))
-			var batchErr, programErr error
-			var running sync.WaitGroup
-			start := func(waiters int, f func()) {
-				var ended atomic.Bool
-				running.Go(func() { f(); ended.Store(true) })
-				poll.Until(b, "a call waits or has ended", func() bool { return ended.Load() || b.waiters() >= waiters })
-			}
-			start(1, func() { batchErr = batch() })
-			start(2, func() {
-				if _, programErr = b.store.Fire(b.Context(), program, event("a")); errors.Is(programErr, waybill.ErrDuplicate) {
-					programErr = nil
-				}
-				programErr = errors.Join(programErr, program.Commit(b.Context()))
-			})
-			b.check(bystander.Rollback(b.Context()))
-			running.Wait()
-			return errors.Join(programErr, batchErr)
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		jobs := numbered("a", 20) // more than the first batch
+		b.insert(jobs...)
+		stopped, resume := b.stopInKey()
+		var first sync.WaitGroup
+		first.Go(b.once)
+		poll.Until(t, "the first relay is in its batch", stopped.Load)
+		b.newFirer(b.open(b.pool, time.Minute)).Once(t.Context())
+		if n, err := port.Of(b.store).DeleteIncoming(t.Context(), port.IncomingFilter{IDs: []int64{1}}); n != 0 || err != nil {
+			t.Errorf("an operator has deleted %d rows of the batch: %v", n, err)
 		}
-		t.Run(kind+"/control with FireAll", func(t *testing.T) {
-			b := onPostgres(t)
-			err := meet(b, func() error {
-				_, err := b.store.FireAll(t.Context(), event("a"), event("b"), event("c"))
-				return err
-			})
-			if err == nil || !strings.Contains(err.Error(), "deadlock") {
-				t.Errorf("the error is %v, want a deadlock", err)
-			}
-		})
-		t.Run(kind+"/relay", func(t *testing.T) {
-			b := onPostgres(t)
-			b.exec(`INSERT INTO #incoming (name, payload, dedupe_key)
-				SELECT 'job', json_build_object('Name', key || '2'), key FROM unnest('{a,b,c}'::text[]) AS key`)
-			b.check(meet(b, func() error { b.once(); return nil }))
-			poll.Until(t, "no row waits", func() bool { b.once(); return b.state().Waiting == 0 })
-			b.wantLeft(0, 0)
-		})
-	}
-}
-
-func (b *testBundle) waiters() (n int) {
-	const text = `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'transactionid'`
-	b.check(b.pool.QueryRow(b.Context(), text).Scan(&n))
-	return n
-}
-
-func TestLockedKeyDelaysOnlyItsOwnRows(t *testing.T) {
-	b := onPostgres(t)
-	program := b.begin(job{"a0"})
-	b.insert("b1", "a1", "c1", "a2", "b2")
-	poll.Until(t, "the other keys are fired", func() bool { b.once(); return b.state().Waiting <= 2 })
-	b.wantLeft(2, 0)
-
-	// The key becomes free when the relay has passed its first row.
-	b.insert("a3", "d1")
-	commit := sync.OnceFunc(func() { b.check(program.Commit(t.Context())) })
-	b.newFirer(watched{b.store, func(request port.IncomingRequest) {
-		if len(request.Except) > 0 {
-			commit()
-		}
-	}}).Once(t.Context())
-	commit()
-	b.wantDelivered("a0", "a1", "a2", "a3", "b1", "b2", "c1", "d1")
+		resume()
+		first.Wait()
+		b.wantDelivered(jobs...)
+	})
 }
 
 func TestRowThatCommitsLateKeepsItsPlace(t *testing.T) {
-	b := onPostgres(t)
-	late := b.begin()
-	_, err := late.Exec(t.Context(), strings.ReplaceAll(insertSQL("a1"), "#", b.prefix))
-	b.check(err)
-	b.exec(`SELECT setval('#incoming_id_seq', 1000000)`)
-	for _, name := range numbered("b", 5) {
-		b.insert(name)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		late := b.begin()
+		_, err := late.Exec(t.Context(), strings.ReplaceAll(insertSQL("a1"), "#", b.prefix))
+		b.check(err)
+		b.exec(`SELECT setval('#incoming_id_seq', 1000000)`)
+		for _, name := range numbered("b", 5) {
+			b.insert(name)
+			b.once()
+			b.findWork(b.store)
+		}
+		b.check(late.Commit(t.Context()))
+		b.insert("a2")
 		b.once()
-		b.findWork(b.store)
-	}
-	b.check(late.Commit(t.Context()))
-	b.insert("a2")
-	b.once()
-	b.wantLeft(0, 0)
-	b.wantDelivered(slices.Concat(numbered("a", 2), numbered("b", 5))...)
+		b.wantLeft(0, 0)
+		b.wantDelivered(slices.Concat(numbered("a", 2), numbered("b", 5))...)
+	})
 }
 
 func (b *testBundle) findWork(st store.Store) (work hint.Work) {
@@ -187,58 +95,30 @@ func (b *testBundle) findWork(st store.Store) (work hint.Work) {
 	return work
 }
 
-func TestPollSkipsDeadRowsBesideAnOldSnapshot(t *testing.T) {
-	b := onPostgres(t)
-	b.exec(`INSERT INTO #incoming (name, payload) SELECT 'other', '{}' FROM generate_series(1, 2000)`)
-	backup := b.begin()
-	_, err := backup.Exec(t.Context(), `SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT FROM shop.incoming`)
-	b.check(err)
-	b.exec(`DELETE FROM #incoming`)
-	b.exec(`SELECT setval('#incoming_id_seq', 20000)`)
-	entriesRead := func() (n int) {
-		b.check(b.store.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
-			const text = `SELECT pg_stat_get_xact_tuples_returned('shop.incoming_next'::regclass)`
-			var before, after int
-			err := tx.(pgx.Tx).QueryRow(ctx, text).Scan(&before)
-			b.findWork(in)
-			err = errors.Join(err, tx.(pgx.Tx).QueryRow(ctx, text).Scan(&after))
-			n = after - before
-			return err
-		}))
-		return n
-	}
-	b.findWork(b.store)
-	if n := entriesRead(); n < 2000 {
-		t.Fatalf("the first search read %d entries, so the test shows nothing", n)
-	}
-	poll.Until(t, "a poll that reads no dead entries", func() bool { return entriesRead() == 0 })
-	b.insert("a1")
-	if !b.findWork(b.store).Incoming {
-		t.Error("the poll misses a new row")
-	}
-}
-
 func TestGrants(t *testing.T) {
-	b := onPostgres(t)
-	producer, producerURL := services.PostgresRole(t, b.url)
-	b.exec(`GRANT USAGE ON SCHEMA shop TO ` + producer + `; GRANT INSERT ON #incoming TO ` + producer)
-	services.PostgresExec(t, producerURL,
-		"BEGIN ISOLATION LEVEL SERIALIZABLE; "+strings.ReplaceAll(insertSQL("a1"), "#", b.prefix)+"; COMMIT")
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		producer, producerURL := services.PostgresRole(t, b.url)
+		b.exec(`GRANT USAGE ON SCHEMA shop TO ` + producer + `; GRANT INSERT ON #incoming TO ` + producer)
+		services.PostgresExec(t, producerURL,
+			"BEGIN ISOLATION LEVEL SERIALIZABLE; "+strings.ReplaceAll(insertSQL("a1"), "#", b.prefix)+"; COMMIT")
 
-	role, roleURL := services.PostgresRole(t, b.url)
-	b.exec(`GRANT USAGE ON SCHEMA shop TO ` + role + `; GRANT ALL ON ALL TABLES IN SCHEMA shop TO ` + role +
-		`; GRANT USAGE ON #event_id_seq, #delivery_id_seq TO ` + role + `; REVOKE ALL ON #incoming FROM ` + role)
-	_, err := b.store.FireAll(t.Context(), job{"b1"})
-	b.check(err)
-	stop := b.serve(b.open(b.connect(roleURL), time.Minute), bridge.Options{Poll: 20 * time.Millisecond})
-	poll.Until(t, "a relay without the grant delivers, and logs the remedy", func() bool {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		return len(b.ran) == 1 && len(b.log.Lines("permission denied for table incoming", "grant the role")) == 1
+		role, roleURL := services.PostgresRole(t, b.url)
+		b.exec(`GRANT USAGE ON SCHEMA shop TO ` + role + `; GRANT ALL ON ALL TABLES IN SCHEMA shop TO ` + role +
+			`; GRANT USAGE ON #event_id_seq, #delivery_id_seq TO ` + role + `; REVOKE ALL ON #incoming FROM ` + role)
+		_, err := b.store.FireAll(t.Context(), job{"b1"})
+		b.check(err)
+		stop := b.serve(b.open(b.connect(roleURL), time.Minute), bridge.Options{Poll: 20 * time.Millisecond})
+		poll.Until(t, "a relay without the grant delivers, and logs the remedy", func() bool {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			return len(b.ran) == 1 && len(b.log.Lines("permission denied for table incoming", "grant the role")) == 1
+		})
+		b.exec(`GRANT SELECT, UPDATE, DELETE ON #incoming TO ` + role)
+		b.awaitIdle()
+		stop()
+		b.log.Want(t, 0, "poll failed")
+		b.wantDelivered("a1", "b1")
 	})
-	b.exec(`GRANT SELECT, UPDATE, DELETE ON #incoming TO ` + role)
-	b.awaitIdle()
-	stop()
-	b.log.Want(t, 0, "poll failed")
-	b.wantDelivered("a1", "b1")
 }

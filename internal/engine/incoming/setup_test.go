@@ -21,6 +21,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -62,12 +63,11 @@ type testBundle struct {
 // onBoth runs a test on each store. declare can add receivers.
 func onBoth(t *testing.T, test func(*testBundle), declare ...func(*testBundle)) {
 	t.Parallel()
-	t.Run("sqlite", func(t *testing.T) { test(onSQLite(t, declare...)) })
-	t.Run("postgres", func(t *testing.T) { test(onPostgres(t, declare...)) })
+	bubble.Run(t, "sqlite", func(t *testing.T) { test(onSQLite(t, declare...)) })
+	bubble.Run(t, "postgres", func(t *testing.T) { test(onPostgres(t, declare...)) })
 }
 
 func setup(t *testing.T, declare []func(*testBundle)) *testBundle {
-	t.Parallel()
 	b := &testBundle{T: t, registry: waybill.NewRegistry(), onKey: func(job) {}}
 	b.logger, b.log = logtest.New()
 	waybill.Declare[job](b.registry, "job", waybill.EventOptions{Version: 2})
@@ -96,10 +96,8 @@ func onSQLite(t *testing.T, declare ...func(*testBundle)) *testBundle {
 
 func onPostgres(t *testing.T, declare ...func(*testBundle)) *testBundle {
 	b := setup(t, declare)
-	b.url, b.prefix = services.Postgres(t), "shop."
+	b.url, b.prefix = services.MigratedIn(t, "shop"), "shop."
 	b.pool = b.connect(b.url)
-	_, err := postgres.Migrate(t.Context(), b.pool, postgres.Options{Namespace: "shop", Logger: b.logger})
-	b.check(err)
 	b.db = stdlib.OpenDBFromPool(b.pool)
 	t.Cleanup(func() { b.db.Close() })
 	b.store = b.open(b.pool, time.Minute)
@@ -108,8 +106,7 @@ func onPostgres(t *testing.T, declare ...func(*testBundle)) *testBundle {
 }
 
 func (b *testBundle) connect(url string) *pgxpool.Pool {
-	config, err := pgxpool.ParseConfig(url)
-	b.check(err)
+	config := services.PoolConfig(b, url)
 	config.MaxConns = 8
 	pool, err := pgxpool.NewWithConfig(context.Background(), config)
 	b.check(err)
@@ -121,7 +118,7 @@ func (b *testBundle) connect(url string) *pgxpool.Pool {
 func (b *testBundle) open(pool *pgxpool.Pool, timeout time.Duration) *postgres.Store {
 	st, err := postgres.New(pool, b.registry, postgres.Options{Namespace: "shop", Timeout: timeout, Logger: b.logger})
 	b.check(err)
-	poll.Until(b, "the check of the store", func() bool { return st.Check(b.Context()) == nil })
+	b.check(st.Check(b.Context()))
 	return st
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
@@ -119,19 +120,21 @@ func TestPassesAreBatchedAndEndWithTheLoad(t *testing.T) {
 
 func TestRelaysShareTheWork(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	first, second := b.checker(), b.checker()
-	first.Once(t.Context())
-	b.fire(10)
-	second.Once(t.Context())
-	first.Once(t.Context())
-	b.want(3, 10)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		first, second := b.checker(), b.checker()
+		first.Once(t.Context())
+		b.fire(10)
+		second.Once(t.Context())
+		first.Once(t.Context())
+		b.want(3, 10)
 
-	// In a backlog of two steps, the slower relay gives up after one.
-	b.fire(5001)
-	b.beforeAdvance = func() { second.Once(t.Context()) }
-	first.Once(t.Context())
-	b.want(5, 10+5001+5000)
+		// In a backlog of two steps, the slower relay gives up after one.
+		b.fire(5001)
+		b.beforeAdvance = func() { second.Once(t.Context()) }
+		first.Once(t.Context())
+		b.want(5, 10+5001+5000)
+	})
 }
 
 func TestMigrationIsNoticed(t *testing.T) {

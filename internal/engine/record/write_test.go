@@ -7,10 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/record"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
@@ -30,11 +29,7 @@ func open(t *testing.T, database string) store.Store {
 	if database == "sqlite" {
 		return sqlitetest.Memory(t, reg)
 	}
-	pool, err := pgxpool.New(t.Context(), services.Postgres(t))
-	must(t, err)
-	t.Cleanup(pool.Close)
-	_, err = postgres.Migrate(t.Context(), pool)
-	must(t, err)
+	pool := services.Pool(t, services.Migrated(t))
 	st, err := postgres.Open(t.Context(), pool, reg)
 	must(t, err)
 	return st
@@ -47,8 +42,7 @@ func TestRefusedWritesAffectOnlyThemselves(t *testing.T) {
 		"postgres": {`ALTER TABLE waybill.history ADD CHECK (NOT (` + strings.ReplaceAll(refused, "new.", "") + `))`, "waybill.history"},
 		"sqlite":   {`CREATE TRIGGER refuse BEFORE INSERT ON waybill_history WHEN ` + refused + ` BEGIN SELECT RAISE(ABORT, 'no'); END`, "waybill_history"},
 	} {
-		t.Run(database, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, database, func(t *testing.T) {
 			ctx, st := t.Context(), open(t, database)
 			exec := func(text string) {
 				must(t, st.Transaction(ctx, "*sql.Tx", func(ctx context.Context, tx any, _ store.Store) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -184,26 +185,28 @@ func olderRelay(b *testBundle) {
 // PostgreSQL's poll finds the request. TestRequestThatFailsCostsNoTime has that of SQLite.
 func TestRunningRelayFindsARequest(t *testing.T) {
 	t.Parallel()
-	b := setupPostgres(t, newPool(t), "request")
-	b.at("01-01T00:30")
-	var runs atomic.Int64
-	reg := ticking("@daily")
-	reg.Add(waybill.Receiver{Key: "r", Event: "tick", Run: func(context.Context, *waybill.Delivery) error {
-		runs.Add(1)
-		return nil
-	}})
-	st, tool := b.store(reg), b.tool()
-	var running sync.WaitGroup
-	options := bridge.Options{Logger: b.logger, Poll: 50 * time.Millisecond}
-	running.Go(func() { _ = bridge.Run(t.Context(), st, local.New(), options) }) // it logs its error
-	t.Cleanup(running.Wait)
-	for want := int64(1); want <= 2; want++ {
-		poll.Until(t, "the request is stored", func() bool {
-			effect, _ := ops.RunSchedule(t.Context(), tool, "report", byAnn) // it is refused until the relay has started
-			return effect.Changed
-		})
-		poll.Until(t, "the receiver has run", func() bool { return runs.Load() == want })
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setupPostgres(t)
+		b.at("01-01T00:30")
+		var runs atomic.Int64
+		reg := ticking("@daily")
+		reg.Add(waybill.Receiver{Key: "r", Event: "tick", Run: func(context.Context, *waybill.Delivery) error {
+			runs.Add(1)
+			return nil
+		}})
+		st, tool := b.store(reg), b.tool()
+		var running sync.WaitGroup
+		options := bridge.Options{Logger: b.logger, Poll: 50 * time.Millisecond}
+		running.Go(func() { _ = bridge.Run(t.Context(), st, local.New(), options) }) // it logs its error
+		t.Cleanup(running.Wait)
+		for want := int64(1); want <= 2; want++ {
+			poll.Until(t, "the request is stored", func() bool {
+				effect, _ := ops.RunSchedule(t.Context(), tool, "report", byAnn) // it is refused until the relay has started
+				return effect.Changed
+			})
+			poll.Until(t, "the receiver has run", func() bool { return runs.Load() == want })
+		}
+	})
 }
 
 func TestRequestThatFailsCostsNoTime(t *testing.T) {

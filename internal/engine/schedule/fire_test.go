@@ -19,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/relayed"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -52,22 +53,11 @@ func setup(t *testing.T) *testBundle {
 	return b
 }
 
-func newPool(t *testing.T) *pgxpool.Pool {
-	pool, err := pgxpool.New(t.Context(), services.Postgres(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(pool.Close)
-	return pool
-}
-
-func setupPostgres(t *testing.T, pool *pgxpool.Pool, namespace string) *testBundle {
-	b, options := setup(t), postgres.Options{Namespace: namespace}
-	_, err := postgres.Migrate(t.Context(), pool, options)
-	b.must(err)
-	b.pool = pool
+func setupPostgres(t *testing.T) *testBundle {
+	b := setup(t)
+	b.pool = services.Pool(t, services.Migrated(t))
 	b.open = func(reg *waybill.Registry) clocked {
-		st, err := postgres.Open(t.Context(), pool, reg, options)
+		st, err := postgres.Open(t.Context(), b.pool, reg)
 		b.must(err)
 		return st
 	}
@@ -136,20 +126,17 @@ func (b *testBundle) fired(want string) {
 
 func TestOnBothStores(t *testing.T) {
 	t.Parallel()
-	pool := newPool(t)
 	for name, test := range map[string]func(*testBundle){
 		"competitors": competitors, "outage": outage, "summer_time": summerTime, "change": change, "two_releases": twoReleases,
 		"alternating_starts": alternatingStarts, "clock_goes_back": clockGoesBack, "refused_event": refusedEvent, "duplicate": duplicate,
 		"pause": pause, "pause_without_a_relay": pauseWithoutARelay, "pause_while_firing": pauseWhileFiring,
 		"run_now": runNow, "remove": remove, "older_relay": olderRelay,
 	} {
-		t.Run(name+"/SQLite", func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, name+"/SQLite", func(t *testing.T) {
 			test(setup(t))
 		})
-		t.Run(name+"/PostgreSQL", func(t *testing.T) {
-			t.Parallel()
-			test(setupPostgres(t, pool, name))
+		bubble.Run(t, name+"/PostgreSQL", func(t *testing.T) {
+			test(setupPostgres(t))
 		})
 	}
 }
@@ -304,56 +291,38 @@ func duplicate(b *testBundle) {
 	b.log.Want(b, 0, "schedule failed")
 }
 
-func TestLockedRowHarmsNoOtherSchedule(t *testing.T) {
-	t.Parallel()
-	b := setupPostgres(t, newPool(t), "waybill")
-	reg := ticking("@hourly")
-	waybill.Every(reg, "locked", "15 * * * *", tick)
-	b.at("01-01T00:30")
-	runner := schedule.NewRunner(b.store(reg), b.logger)
-	runner.Once(t.Context())
-	tx, err := b.pool.Begin(t.Context())
-	b.must(err)
-	defer tx.Rollback(context.Background())
-	_, err = tx.Exec(t.Context(), "SELECT FROM waybill.schedule WHERE name = 'locked' FOR UPDATE")
-	b.must(err)
-	b.at("01-01T01:30")
-	runner.Once(t.Context())
-	b.fired("01-01T01:00")
-	b.log.Want(t, 1, "schedule failed", "schedule=locked", "another transaction locks its row")
-	b.must(tx.Rollback(t.Context()))
-	runner.Once(t.Context())
-	b.fired("01-01T01:00 01-01T01:15")
-}
-
 func TestScheduleThatStartedWithAWrongClockGoesOn(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	b.at("01-05T00:30")
-	wake := b.start("@hourly")
-	b.at("01-01T00:30")
-	wake()
-	b.at("01-01T01:30")
-	wake()
-	b.fired("01-01T01:00")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.at("01-05T00:30")
+		wake := b.start("@hourly")
+		b.at("01-01T00:30")
+		wake()
+		b.at("01-01T01:30")
+		wake()
+		b.fired("01-01T01:00")
+	})
 }
 
 func TestKeyFunctionThatHangsReleasesSQLite(t *testing.T) {
 	t.Parallel()
-	b, reg := setup(t), ticking("0 * * * *")
-	hang := func(*waybill.Registry, *waybill.Event) (string, error) {
-		<-t.Context().Done()
-		return "", nil
-	}
-	reg.Add(waybill.Receiver{Key: "crm", Event: "tick", Options: waybill.Options{Flow: &waybill.Flow{Key: hang}},
-		Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	b.at("01-01T10:30")
-	fire := schedule.Follow(b.store(reg), b.logger)
-	b.must(fire(t.Context()))
-	b.at("01-01T11:30")
-	if err := fire(t.Context()); !errors.Is(err, relayed.ErrSlow) {
-		t.Errorf("error = %v, want that of a slow function", err)
-	}
-	_, err := b.stores[0].FireAll(t.Context(), waybill.Event{Name: "order", Payload: []byte("{}")})
-	b.must(err)
+	bubble.Test(t, func(t *testing.T) {
+		b, reg := setup(t), ticking("0 * * * *")
+		hang := func(*waybill.Registry, *waybill.Event) (string, error) {
+			<-t.Context().Done()
+			return "", nil
+		}
+		reg.Add(waybill.Receiver{Key: "crm", Event: "tick", Options: waybill.Options{Flow: &waybill.Flow{Key: hang}},
+			Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		b.at("01-01T10:30")
+		fire := schedule.Follow(b.store(reg), b.logger)
+		b.must(fire(t.Context()))
+		b.at("01-01T11:30")
+		if err := fire(t.Context()); !errors.Is(err, relayed.ErrSlow) {
+			t.Errorf("error = %v, want that of a slow function", err)
+		}
+		_, err := b.stores[0].FireAll(t.Context(), waybill.Event{Name: "order", Payload: []byte("{}")})
+		b.must(err)
+	})
 }

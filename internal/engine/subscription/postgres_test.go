@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
@@ -52,110 +53,125 @@ func (*roundTrips) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQue
 func (*roundTrips) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)     {}
 
 func TestAProgramWithFewGrantsFromBeforeTheMigration(t *testing.T) {
-	b := onPostgres(t)
-	ctx, options := t.Context(), postgres.Options{Namespace: "old", Logger: quiet}
-	steps := schema.Postgres("old").Steps(0)[:schema.PostgresIncoming-1] // the first is step 2
-	role, url := services.PostgresRole(t, b.url)
-	services.PostgresExec(t, b.url, "CREATE SCHEMA old;"+schema.Script(steps[:len(steps)-1]))
-	services.PostgresExec(t, b.url, strings.ReplaceAll(`
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		ctx, options := t.Context(), postgres.Options{Namespace: "old", Logger: quiet}
+		steps := schema.Postgres("old").Steps(0)[:schema.PostgresIncoming-1] // the first is step 2
+		role, url := services.PostgresRole(t, b.url)
+		services.PostgresExec(t, b.url, "CREATE SCHEMA old;"+schema.Script(steps[:len(steps)-1]))
+		services.PostgresExec(t, b.url, strings.ReplaceAll(`
 		GRANT USAGE ON SCHEMA old TO web; GRANT SELECT ON old.event, old.version TO web;
 		GRANT INSERT ON old.event, old.delivery TO web; GRANT USAGE ON SEQUENCE old.event_id_seq TO web`, "web", role))
-	config := must(pgxpool.ParseConfig(url))(t)
-	trips := &roundTrips{}
-	config.ConnConfig.Tracer = trips
-	pool := must(pgxpool.NewWithConfig(ctx, config))(t)
-	defer pool.Close()
-	api := must(postgres.Open(ctx, pool, waybill.NewRegistry(), options))(t)
-	fire := func(name string) (roundTrips int) {
-		must(0, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
-			before := trips.n
-			b.fireIn(api, tx, name)
-			roundTrips = trips.n - before
-			return nil
-		}))(t)
-		return roundTrips
-	}
-	b.equal("round trips on old tables", fire("early"), 1)
-	if _, err := postgres.Open(ctx, b.pool, b.crm(), options); !strings.Contains(fmt.Sprint(err), "bridge migrate") {
-		t.Errorf("error of a subscriber on old tables = %v, want the remedy", err)
-	}
+		config := services.PoolConfig(t, url)
+		trips := &roundTrips{}
+		config.ConnConfig.Tracer = trips
+		pool := must(pgxpool.NewWithConfig(ctx, config))(t)
+		defer pool.Close()
+		api := must(postgres.Open(ctx, pool, waybill.NewRegistry(), options))(t)
+		fire := func(name string) (roundTrips int) {
+			must(0, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+				before := trips.n
+				b.fireIn(api, tx, name)
+				roundTrips = trips.n - before
+				return nil
+			}))(t)
+			return roundTrips
+		}
+		b.equal("round trips on old tables", fire("early"), 1)
+		if _, err := postgres.Open(ctx, b.pool, b.crm(), options); !strings.Contains(fmt.Sprint(err), "bridge migrate") {
+			t.Errorf("error of a subscriber on old tables = %v, want the remedy", err)
+		}
 
-	must(postgres.Migrate(ctx, b.pool, options))(t)
-	b.open = func(reg *waybill.Registry) clockStore { return must(postgres.Open(ctx, b.pool, reg, options))(t) }
-	b.api = b.start(b.crm())
-	fire("first")
-	b.start(b.crm()) // a restart changes nothing
-	b.equal("round trips with a subscriber", fire("second"), 1)
-	b.equal("runs", sorted(b.deliver(b.api)), []string{"first", "second"})
+		must(postgres.Migrate(ctx, b.pool, options))(t)
+		b.open = func(reg *waybill.Registry) clockStore { return must(postgres.Open(ctx, b.pool, reg, options))(t) }
+		b.api = b.start(b.crm())
+		fire("first")
+		b.start(b.crm()) // a restart changes nothing
+		b.equal("round trips with a subscriber", fire("second"), 1)
+		b.equal("runs", sorted(b.deliver(b.api)), []string{"first", "second"})
+	})
 }
 
 func TestSerializableTransactionsDoNotConflict(t *testing.T) {
-	b := onPostgres(t)
-	b.start(b.crm())
-	other := b.program(waybill.NewRegistry())
-	overlap := func(between func(pgx.Tx)) error {
-		first, second := b.begin(pgx.Serializable), b.begin(pgx.Serializable)
-		b.fireIn(b.api, first, "1")
-		b.fireIn(other, second, "2")
-		between(first)
-		between(second)
-		b.start(b.crm(events("job", fmt.Sprint("job", len(b.pending("crm")))))) // changes the subscription
-		b.fireIn(b.api, first, "3")
-		b.fireIn(other, second, "4")
-		return errors.Join(first.Commit(t.Context()), second.Commit(t.Context()))
-	}
-	for range 2 {
-		must(0, overlap(func(pgx.Tx) {}))(t)
-	}
-	control := overlap(func(tx pgx.Tx) { must(tx.Exec(t.Context(), "SELECT FROM shop.event"))(t) })
-	if conflict, ok := errors.AsType[*pgconn.PgError](control); !ok || conflict.Code != "40001" {
-		t.Errorf("error of transactions that read the events = %v, want a conflict", control)
-	}
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		b.start(b.crm())
+		other := b.program(waybill.NewRegistry())
+		overlap := func(between func(pgx.Tx)) error {
+			first, second := b.begin(pgx.Serializable), b.begin(pgx.Serializable)
+			b.fireIn(b.api, first, "1")
+			b.fireIn(other, second, "2")
+			between(first)
+			between(second)
+			b.start(b.crm(events("job", fmt.Sprint("job", len(b.pending("crm")))))) // changes the subscription
+			b.fireIn(b.api, first, "3")
+			b.fireIn(other, second, "4")
+			return errors.Join(first.Commit(t.Context()), second.Commit(t.Context()))
+		}
+		for range 2 {
+			must(0, overlap(func(pgx.Tx) {}))(t)
+		}
+		control := overlap(func(tx pgx.Tx) { must(tx.Exec(t.Context(), "SELECT FROM shop.event"))(t) })
+		if conflict, ok := errors.AsType[*pgconn.PgError](control); !ok || conflict.Code != "40001" {
+			t.Errorf("error of transactions that read the events = %v, want a conflict", control)
+		}
+	})
 }
 
 func TestPlanningDoesNotWaitForOrderedKeys(t *testing.T) {
-	b := onPostgres(t)
-	crm := b.start(b.crm(ordered))
-	b.fire("a1", "b1")
-	tx := b.begin(pgx.ReadCommitted)
-	b.fireIn(crm, tx, "b2")
-	b.equal("failed placeholders", len(b.plan(crm)), 0)
-	b.equal("runs beside the transaction", sorted(b.deliver(crm)), []string{"a1", "b1"})
-	b.fireIn(crm, tx, "a2")
-	must(0, tx.Commit(t.Context()))(t)
-	b.equal("runs", sorted(b.deliver(crm)), []string{"a1", "a2", "b1", "b2"})
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		crm := b.start(b.crm(ordered))
+		b.fire("a1", "b1")
+		tx := b.begin(pgx.ReadCommitted)
+		b.fireIn(crm, tx, "b2")
+		b.equal("failed placeholders", len(b.plan(crm)), 0)
+		b.equal("runs beside the transaction", sorted(b.deliver(crm)), []string{"a1", "b1"})
+		b.fireIn(crm, tx, "a2")
+		must(0, tx.Commit(t.Context()))(t)
+		b.equal("runs", sorted(b.deliver(crm)), []string{"a1", "a2", "b1", "b2"})
+	})
 }
 
 func TestALockedUniqueKeyDelaysOnlyItsPlaceholder(t *testing.T) {
-	b := onPostgres(t)
-	crm := b.start(b.crm(targets(func(_ context.Context, j job) ([]waybill.Target, error) {
-		return []waybill.Target{{Name: j.Name, UniqueKeys: []string{j.key()}}}, nil
-	})))
-	b.fire("a1", "b1", "c1")
-	tx := b.begin(pgx.ReadCommitted)
-	b.fireIn(crm, tx, "b2")
-	b.plan(crm)
-	b.equal("deliveries and placeholders", []int{len(b.pending("crm")), len(b.placeholders())}, []int{2, 1})
-	must(0, tx.Rollback(t.Context()))(t)
-	b.equal("runs", sorted(b.deliver(crm)), []string{"a1", "b1", "c1"})
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		crm := b.start(b.crm(targets(func(_ context.Context, j job) ([]waybill.Target, error) {
+			return []waybill.Target{{Name: j.Name, UniqueKeys: []string{j.key()}}}, nil
+		})))
+		b.fire("a1", "b1", "c1")
+		tx := b.begin(pgx.ReadCommitted)
+		b.fireIn(crm, tx, "b2")
+		b.plan(crm)
+		b.equal("deliveries and placeholders", []int{len(b.pending("crm")), len(b.placeholders())}, []int{2, 1})
+		must(0, tx.Rollback(t.Context()))(t)
+		b.equal("runs", sorted(b.deliver(crm)), []string{"a1", "b1", "c1"})
+	})
 }
 
 func TestTargetsThatBreakTheTransactionDelayNoOther(t *testing.T) {
-	b := onPostgres(t)
-	crm := b.start(b.crm(targets(func(ctx context.Context, j job) ([]waybill.Target, error) {
-		statements := map[string]string{"fails": "SELECT 1/0", "kills": "SELECT pg_terminate_backend(pg_backend_pid())"}
-		_, err := postgres.TxFrom(ctx).Exec(ctx, statements[j.Name]+";")
-		return []waybill.Target{{Name: j.Name}}, err
-	})))
-	b.fire("1", "fails", "2", "kills", "3")
-	b.plan(crm)
-	b.equal("deliveries and placeholders", []int{len(b.pending("crm")), len(b.placeholders())}, []int{3, 2})
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		crm := b.start(b.crm(targets(func(ctx context.Context, j job) ([]waybill.Target, error) {
+			statements := map[string]string{"fails": "SELECT 1/0", "kills": "SELECT pg_terminate_backend(pg_backend_pid())"}
+			_, err := postgres.TxFrom(ctx).Exec(ctx, statements[j.Name]+";")
+			return []waybill.Target{{Name: j.Name}}, err
+		})))
+		b.fire("1", "fails", "2", "kills", "3")
+		b.plan(crm)
+		b.equal("deliveries and placeholders", []int{len(b.pending("crm")), len(b.placeholders())}, []int{3, 2})
+	})
 }
 
 func TestAnOpenCancelKeepsLaterEventsWaitingOnlyWithOrder(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]int{"ordered": 0, "unordered": 1} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			b := onPostgres(t)
 			crm := b.start(b.crm(func(r *waybill.Receiver) {
 				if name == "ordered" {
@@ -175,99 +191,114 @@ func TestAnOpenCancelKeepsLaterEventsWaitingOnlyWithOrder(t *testing.T) {
 }
 
 func TestALockedTableChangesNoOrder(t *testing.T) {
-	b := onPostgres(t)
-	crm := b.start(b.crm(ordered))
-	other := b.program(b.crm(func(r *waybill.Receiver) { r.Key, r.Event = "other", "else" }))
-	b.fire("a1")
-	tx := b.begin(pgx.ReadCommitted)
-	must(tx.Exec(t.Context(), "LOCK shop.flow_note IN SHARE MODE"))(t)
-	b.equal("failed placeholders", len(b.plan(crm)), 0)
-	must(0, tx.Rollback(t.Context()))(t)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		crm := b.start(b.crm(ordered))
+		other := b.program(b.crm(func(r *waybill.Receiver) { r.Key, r.Event = "other", "else" }))
+		b.fire("a1")
+		tx := b.begin(pgx.ReadCommitted)
+		must(tx.Exec(t.Context(), "LOCK shop.flow_note IN SHARE MODE"))(t)
+		b.equal("failed placeholders", len(b.plan(crm)), 0)
+		must(0, tx.Rollback(t.Context()))(t)
 
-	// The relay of another service meets a lock for the first row, but not for the second.
-	tx = b.begin(pgx.ReadCommitted)
-	must(b.api.(*postgres.Store).Fire(t.Context(), tx, waybill.Envelope{Event: raw("else", ""), DedupeKey: "k"}))(t)
-	b.exec(`INSERT INTO shop.incoming (name, payload, dedupe_key)
+		// The relay of another service meets a lock for the first row, but not for the second.
+		tx = b.begin(pgx.ReadCommitted)
+		must(b.api.(*postgres.Store).Fire(t.Context(), tx, waybill.Envelope{Event: raw("else", ""), DedupeKey: "k"}))(t)
+		b.exec(`INSERT INTO shop.incoming (name, payload, dedupe_key)
 		VALUES ('job', '{"Name": "a2"}', 'k'), ('job', '{"Name": "a3"}', NULL)`)
-	b.fireRows(other)
-	must(0, tx.Rollback(t.Context()))(t)
-	b.fireRows(other)
-	b.equal("runs", b.deliver(crm), []string{"a1", "a2", "a3"})
+		b.fireRows(other)
+		must(0, tx.Rollback(t.Context()))(t)
+		b.fireRows(other)
+		b.equal("runs", b.deliver(crm), []string{"a1", "a2", "a3"})
+	})
 }
 
 func TestCancelInATransactionReadsNoBacklogOfOthers(t *testing.T) {
-	b := onPostgres(t)
-	b.start(b.crm(func(r *waybill.Receiver) { r.Key = "audit" }))
-	must(b.api.FireAll(t.Context(), slices.Repeat([]any{raw("job", "a")}, 500)...))(t)
-	b.start(b.crm())
-	conn := must(pgx.Connect(t.Context(), b.url))(t) // its counters have only this transaction
-	defer conn.Close(t.Context())
-	tx := must(conn.Begin(t.Context()))(t)
-	pruned := store.Filter{Events: []int64{9999}, Receiver: "crm"}
-	_, _, err := ops.Cancel(t.Context(), b.api.(*postgres.Store).WithTx(tx), pruned, ops.Action{})
-	must(0, err)(t)
-	var read int
-	must(0, tx.QueryRow(t.Context(), `SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_xact_user_tables
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		b.start(b.crm(func(r *waybill.Receiver) { r.Key = "audit" }))
+		must(b.api.FireAll(t.Context(), slices.Repeat([]any{raw("job", "a")}, 500)...))(t)
+		b.start(b.crm())
+		conn := must(pgx.Connect(t.Context(), b.url))(t) // its counters have only this transaction
+		defer conn.Close(t.Context())
+		tx := must(conn.Begin(t.Context()))(t)
+		pruned := store.Filter{Events: []int64{9999}, Receiver: "crm"}
+		_, _, err := ops.Cancel(t.Context(), b.api.(*postgres.Store).WithTx(tx), pruned, ops.Action{})
+		must(0, err)(t)
+		var read int
+		must(0, tx.QueryRow(t.Context(), `SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_xact_user_tables
 		WHERE relname IN ('delivery', 'event', 'history')`).Scan(&read))(t)
-	if read > 20 {
-		t.Errorf("the cancel has read %d rows beside 500 events of another subscriber", read)
-	}
+		if read > 20 {
+			t.Errorf("the cancel has read %d rows beside 500 events of another subscriber", read)
+		}
+	})
 }
 
 func TestPollSkipsPlannedPlaceholdersBesideAnOldSnapshot(t *testing.T) {
-	b := onPostgres(t)
-	crm := b.start(b.crm())
-	must(b.api.FireAll(t.Context(), slices.Repeat([]any{raw("job", "a")}, 500)...))(t)
-	must(b.begin(pgx.RepeatableRead).Exec(t.Context(), "SELECT FROM shop.delivery"))(t)
-	b.exec("DELETE FROM shop.delivery")
-	look := func() (entries int, work hint.Work) {
-		must(0, crm.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
-			const text = `SELECT pg_stat_get_xact_tuples_returned('shop.delivery_due'::regclass)`
-			var before int
-			must(0, tx.(pgx.Tx).QueryRow(ctx, text).Scan(&before))(t)
-			must(in.Lane(hint.With(ctx, func(h *hint.Hints) { h.Work = &work }), waybill.DefaultLane))(t)
-			err := tx.(pgx.Tx).QueryRow(ctx, text).Scan(&entries)
-			entries -= before
-			return err
-		}))(t)
-		return entries, work
-	}
-	if n, _ := look(); n < 500 {
-		t.Fatalf("the first poll has read %d entries, so the test shows nothing", n)
-	}
-	poll.Until(t, "a poll that reads no dead entries", func() bool { n, _ := look(); return n < 10 })
-	b.fire("a")
-	_, work := look()
-	b.equal("subscribers with placeholders", work.Placeholders, []string{"crm"})
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		crm := b.start(b.crm())
+		must(b.api.FireAll(t.Context(), slices.Repeat([]any{raw("job", "a")}, 500)...))(t)
+		must(b.begin(pgx.RepeatableRead).Exec(t.Context(), "SELECT FROM shop.delivery"))(t)
+		b.exec("DELETE FROM shop.delivery")
+		look := func() (entries int, work hint.Work) {
+			must(0, crm.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
+				const text = `SELECT pg_stat_get_xact_tuples_returned('shop.delivery_due'::regclass)`
+				var before int
+				must(0, tx.(pgx.Tx).QueryRow(ctx, text).Scan(&before))(t)
+				must(in.Lane(hint.With(ctx, func(h *hint.Hints) { h.Work = &work }), waybill.DefaultLane))(t)
+				err := tx.(pgx.Tx).QueryRow(ctx, text).Scan(&entries)
+				entries -= before
+				return err
+			}))(t)
+			return entries, work
+		}
+		if n, _ := look(); n < 500 {
+			t.Fatalf("the first poll has read %d entries, so the test shows nothing", n)
+		}
+		poll.Until(t, "a poll that reads no dead entries", func() bool { n, _ := look(); return n < 10 })
+		b.fire("a")
+		_, work := look()
+		b.equal("subscribers with placeholders", work.Placeholders, []string{"crm"})
+	})
 }
 
 func TestOnlyOnePlannerWorksForAReceiver(t *testing.T) {
-	b := onPostgres(t)
-	second := b.start(b.crm())
-	first := b.program(b.crm(targets(func(context.Context, job) ([]waybill.Target, error) {
-		b.fire("2")
-		b.plan(second)
-		b.equal("deliveries of the second planner", len(b.pending("crm")), 0)
-		return nil, nil
-	})))
-	b.fire("1")
-	must(port.Of(first).PlanPlaceholders(t.Context(), "crm"))(t)
-	b.equal("placeholders", len(b.placeholders()), 1)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		second := b.start(b.crm())
+		first := b.program(b.crm(targets(func(context.Context, job) ([]waybill.Target, error) {
+			b.fire("2")
+			b.plan(second)
+			b.equal("deliveries of the second planner", len(b.pending("crm")), 0)
+			return nil, nil
+		})))
+		b.fire("1")
+		must(port.Of(first).PlanPlaceholders(t.Context(), "crm"))(t)
+		b.equal("placeholders", len(b.placeholders()), 1)
+	})
 }
 
 func TestPlaceholdersOfOpenTransactionsEndWithTheSubscription(t *testing.T) {
-	b := onPostgres(t)
-	ctx, operator := t.Context(), port.Of(b.api)
-	b.start(b.crm())
-	b.start(b.crm(func(r *waybill.Receiver) { r.Key = "control" }))
-	tx := b.begin(pgx.ReadCommitted)
-	b.fireIn(b.api, tx, "1")
-	_, _, err := operator.EndSubscription(ctx, "crm")
-	must(0, err)(t)
-	b.fireIn(b.api, tx, "2")
-	must(0, tx.Commit(ctx))(t)
-	b.equal("placeholders after the commit", len(b.placeholders()), 1)
-	must(0, operator.DeleteEndedPlaceholders(ctx))(t)
-	b.equal("placeholders", len(b.placeholders()), 0)
-	b.equal("placeholders of the other subscriber", b.subscriptions()[0].Unplanned, int64(2))
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t)
+		ctx, operator := t.Context(), port.Of(b.api)
+		b.start(b.crm())
+		b.start(b.crm(func(r *waybill.Receiver) { r.Key = "control" }))
+		tx := b.begin(pgx.ReadCommitted)
+		b.fireIn(b.api, tx, "1")
+		_, _, err := operator.EndSubscription(ctx, "crm")
+		must(0, err)(t)
+		b.fireIn(b.api, tx, "2")
+		must(0, tx.Commit(ctx))(t)
+		b.equal("placeholders after the commit", len(b.placeholders()), 1)
+		must(0, operator.DeleteEndedPlaceholders(ctx))(t)
+		b.equal("placeholders", len(b.placeholders()), 0)
+		b.equal("placeholders of the other subscriber", b.subscriptions()[0].Unplanned, int64(2))
+	})
 }

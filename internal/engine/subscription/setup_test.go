@@ -22,6 +22,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -57,12 +58,11 @@ type testBundle struct {
 
 func onBoth(t *testing.T, test func(*testBundle)) {
 	t.Parallel()
-	t.Run("sqlite", func(t *testing.T) { test(onSQLite(t)) })
-	t.Run("postgres", func(t *testing.T) { test(onPostgres(t)) })
+	bubble.Run(t, "sqlite", func(t *testing.T) { test(onSQLite(t)) })
+	bubble.Run(t, "postgres", func(t *testing.T) { test(onPostgres(t)) })
 }
 
 func onSQLite(t *testing.T) *testBundle {
-	t.Parallel()
 	b := &testBundle{T: t}
 	path := filepath.Join(t.TempDir(), "waybill.db")
 	b.open = func(reg *waybill.Registry) clockStore {
@@ -75,14 +75,12 @@ func onSQLite(t *testing.T) *testBundle {
 }
 
 func onPostgres(t *testing.T) *testBundle {
-	t.Parallel()
-	b := &testBundle{T: t, url: services.Postgres(t)}
-	config := must(pgxpool.ParseConfig(b.url))(t)
+	b := &testBundle{T: t, url: services.MigratedIn(t, "shop")}
+	config := services.PoolConfig(t, b.url)
 	config.MaxConns = 10
 	b.pool = must(pgxpool.NewWithConfig(context.Background(), config))(t)
 	t.Cleanup(b.pool.Close)
 	options := postgres.Options{Namespace: "shop", Timeout: time.Minute, Logger: quiet}
-	must(postgres.Migrate(t.Context(), b.pool, options))(t)
 	b.open = func(reg *waybill.Registry) clockStore {
 		return must(postgres.Open(t.Context(), b.pool, reg, options))(t)
 	}

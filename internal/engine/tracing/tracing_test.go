@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -24,6 +23,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -57,9 +57,11 @@ func setup(t *testing.T, recording bool) *testBundle {
 		otel.SetTracerProvider(sdk.NewTracerProvider(sdk.WithSyncer(b.spans)))
 		t.Cleanup(func() { otel.SetTracerProvider(noop.NewTracerProvider()) })
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { b.requests <- r.Header }))
+	handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { b.requests <- r.Header })
+	server := &httptest.Server{Listener: bubble.Listen(), Config: &http.Server{Handler: handler}}
+	server.Start()
 	t.Cleanup(server.Close)
-	transport := &http.Transport{DisableKeepAlives: true}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: bubble.Dial}
 	send, err := httpreceiver.New(httpreceiver.Config{URL: server.URL, Client: &http.Client{Transport: transport}})
 	if err != nil {
 		t.Fatal(err)
@@ -122,14 +124,7 @@ func (b *testBundle) one(name string) tracetest.SpanStub {
 var stores = map[string]func(*testing.T, *waybill.Registry) store.Store{
 	"sqlite": func(t *testing.T, reg *waybill.Registry) store.Store { return sqlitetest.Memory(t, reg) },
 	"postgres": func(t *testing.T, reg *waybill.Registry) store.Store {
-		pool, err := pgxpool.New(t.Context(), services.Postgres(t)+"&pool_max_conns=20")
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(pool.Close)
-		if _, err := postgres.Migrate(t.Context(), pool); err != nil {
-			t.Fatal(err)
-		}
+		pool := services.Pool(t, services.Migrated(t)+"&pool_max_conns=20")
 		st, err := postgres.Open(t.Context(), pool, reg)
 		if err != nil {
 			t.Fatal(err)
@@ -141,35 +136,37 @@ var stores = map[string]func(*testing.T, *waybill.Registry) store.Store{
 func TestTraceFromRequestToReceiver(t *testing.T) {
 	for name, open := range stores {
 		t.Run(name, func(t *testing.T) {
-			b := setup(t, true)
-			headers := b.deliver(open(t, b.reg), waybill.Envelope{Event: event("order.placed"), Headers: map[string]string{"tenant": "blue"}})
+			bubble.Test(t, func(t *testing.T) {
+				b := setup(t, true)
+				headers := b.deliver(open(t, b.reg), waybill.Envelope{Event: event("order.placed"), Headers: map[string]string{"tenant": "blue"}})
 
-			fire, runs := b.one("fire order.placed"), b.named("run stock")
-			if fire.Parent.SpanID().String() != "00f067aa0ba902b7" || fire.SpanKind != trace.SpanKindProducer || fire.Status.Code != codes.Unset {
-				t.Errorf("the span of firing is %+v", fire)
-			}
-			if len(runs) != 2 || runs[0].Status.Code != codes.Error || !strings.Contains(runs[0].Status.Description, "sold out") || runs[1].Status.Code != codes.Unset {
-				t.Fatalf("the runs are %+v, want a failed one and a good one", runs)
-			}
-			again, last := b.one("fire stock.changed"), b.one("run shop")
-			for _, pair := range [][2]tracetest.SpanStub{{runs[0], fire}, {runs[1], fire}, {again, runs[1]}, {last, again}} {
-				if pair[0].Parent.SpanID() != pair[1].SpanContext.SpanID() {
-					t.Errorf("the parent of %q is not %q", pair[0].Name, pair[1].Name)
+				fire, runs := b.one("fire order.placed"), b.named("run stock")
+				if fire.Parent.SpanID().String() != "00f067aa0ba902b7" || fire.SpanKind != trace.SpanKindProducer || fire.Status.Code != codes.Unset {
+					t.Errorf("the span of firing is %+v", fire)
 				}
-			}
-			queued := b.named("enqueue default")
-			if len(queued) != 3 || queued[0].Parent.SpanID() != fire.SpanContext.SpanID() || queued[0].EndTime.Before(queued[0].StartTime) {
-				t.Errorf("the spans of the messages are %+v", queued)
-			}
-			for _, span := range b.spans.GetSpans() {
-				if span.SpanContext.TraceID().String() != traceID {
-					t.Errorf("%q is in trace %s", span.Name, span.SpanContext.TraceID())
+				if len(runs) != 2 || runs[0].Status.Code != codes.Error || !strings.Contains(runs[0].Status.Description, "sold out") || runs[1].Status.Code != codes.Unset {
+					t.Fatalf("the runs are %+v, want a failed one and a good one", runs)
 				}
-			}
-			if want := "00-" + traceID + "-" + last.SpanContext.SpanID().String() + "-01"; headers.Get("Traceparent") != want {
-				t.Errorf("the request has traceparent %q, want that of the run, %q", headers.Get("Traceparent"), want)
-			}
-			b.wantIDs()
+				again, last := b.one("fire stock.changed"), b.one("run shop")
+				for _, pair := range [][2]tracetest.SpanStub{{runs[0], fire}, {runs[1], fire}, {again, runs[1]}, {last, again}} {
+					if pair[0].Parent.SpanID() != pair[1].SpanContext.SpanID() {
+						t.Errorf("the parent of %q is not %q", pair[0].Name, pair[1].Name)
+					}
+				}
+				queued := b.named("enqueue default")
+				if len(queued) != 3 || queued[0].Parent.SpanID() != fire.SpanContext.SpanID() || queued[0].EndTime.Before(queued[0].StartTime) {
+					t.Errorf("the spans of the messages are %+v", queued)
+				}
+				for _, span := range b.spans.GetSpans() {
+					if span.SpanContext.TraceID().String() != traceID {
+						t.Errorf("%q is in trace %s", span.Name, span.SpanContext.TraceID())
+					}
+				}
+				if want := "00-" + traceID + "-" + last.SpanContext.SpanID().String() + "-01"; headers.Get("Traceparent") != want {
+					t.Errorf("the request has traceparent %q, want that of the run, %q", headers.Get("Traceparent"), want)
+				}
+				b.wantIDs()
+			})
 		})
 	}
 }
@@ -187,79 +184,89 @@ func (b *testBundle) wantIDs() {
 
 // Without a tracer the trace of the request reaches the receiver all the same.
 func TestTraceWithoutATracer(t *testing.T) {
-	b := setup(t, false)
-	headers := b.deliver(sqlitetest.Memory(t, b.reg), waybill.Envelope{Event: event("order.placed")})
-	if headers.Get("Traceparent") != parent {
-		t.Errorf("the request has traceparent %q, want %q", headers.Get("Traceparent"), parent)
-	}
-	b.wantIDs()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, false)
+		headers := b.deliver(sqlitetest.Memory(t, b.reg), waybill.Envelope{Event: event("order.placed")})
+		if headers.Get("Traceparent") != parent {
+			t.Errorf("the request has traceparent %q, want %q", headers.Get("Traceparent"), parent)
+		}
+		b.wantIDs()
+	})
 }
 
 func TestTraceparentOfTheApplicationIsKept(t *testing.T) {
-	own := strings.ReplaceAll(parent, "4bf9", "aaaa")
-	for _, recording := range []bool{true, false} {
-		b := setup(t, recording)
-		st := sqlitetest.Memory(t, b.reg)
-		b.deliver(st, waybill.Envelope{Event: event("order.placed"), Headers: map[string]string{"Traceparent": own}})
-		events, err := st.Events(t.Context(), store.EventFilter{Name: "order.placed"})
-		if err != nil || len(events) != 1 || len(events[0].Headers) != 1 || events[0].Headers["traceparent"] != own {
-			t.Errorf("recording %t: the events are %+v, %v", recording, events, err)
+	bubble.Test(t, func(t *testing.T) {
+		own := strings.ReplaceAll(parent, "4bf9", "aaaa")
+		for _, recording := range []bool{true, false} {
+			b := setup(t, recording)
+			st := sqlitetest.Memory(t, b.reg)
+			b.deliver(st, waybill.Envelope{Event: event("order.placed"), Headers: map[string]string{"Traceparent": own}})
+			events, err := st.Events(t.Context(), store.EventFilter{Name: "order.placed"})
+			if err != nil || len(events) != 1 || len(events[0].Headers) != 1 || events[0].Headers["traceparent"] != own {
+				t.Errorf("recording %t: the events are %+v, %v", recording, events, err)
+			}
+			b.log.Want(t, 2, "reserving", "trace_id=aaaa")
 		}
-		b.log.Want(t, 2, "reserving", "trace_id=aaaa")
-	}
+	})
 }
 
 // The lowest bit of the flags means "sampled". Newer programs also set 02, which means "random".
 func TestTraceContinuesWithAllFlags(t *testing.T) {
-	for flags, sampled := range map[string]bool{"00": false, "01": true, "02": false, "03": true, "09": true, "fe": false} {
-		b := setup(t, true)
-		own := strings.TrimSuffix(parent, "01") + flags
-		headers := b.deliver(sqlitetest.Memory(t, b.reg), waybill.Envelope{
-			Event: event("stock.changed"), Headers: map[string]string{"traceparent": own, "tracestate": "shop=7"},
-		})
-		got, runs := headers.Get("Traceparent"), b.named("run shop")
-		if !strings.Contains(got, traceID) || headers.Get("Tracestate") != "shop=7" || (len(runs) == 1) != sampled {
-			t.Errorf("flags %s: %d runs are recorded, and the request has traceparent %q", flags, len(runs), got)
+	bubble.Test(t, func(t *testing.T) {
+		for flags, sampled := range map[string]bool{"00": false, "01": true, "02": false, "03": true, "09": true, "fe": false} {
+			b := setup(t, true)
+			own := strings.TrimSuffix(parent, "01") + flags
+			headers := b.deliver(sqlitetest.Memory(t, b.reg), waybill.Envelope{
+				Event: event("stock.changed"), Headers: map[string]string{"traceparent": own, "tracestate": "shop=7"},
+			})
+			got, runs := headers.Get("Traceparent"), b.named("run shop")
+			if !strings.Contains(got, traceID) || headers.Get("Tracestate") != "shop=7" || (len(runs) == 1) != sampled {
+				t.Errorf("flags %s: %d runs are recorded, and the request has traceparent %q", flags, len(runs), got)
+			}
 		}
-	}
+	})
 }
 
 // An event from a program without tracing begins a trace when it runs. The trace never
 // belongs to the start of the worker.
 func TestRunOfAnEventWithoutATrace(t *testing.T) {
-	b := setup(t, true)
-	st := sqlitetest.Memory(t, b.reg)
-	if _, err := st.FireAll(t.Context(), waybill.Envelope{Event: event("order.placed"), Headers: map[string]string{"traceparent": "unknown"}}); err != nil {
-		t.Fatal(err)
-	}
-	b.spans.Reset()
-	b.deliver(st, waybill.Envelope{Event: event("unheard")})
-	run := b.named("run stock")[0]
-	if run.Parent.IsValid() || b.named("enqueue default")[0].Parent.SpanID() != run.SpanContext.SpanID() {
-		t.Errorf("the first run is %+v", run)
-	}
-	if lines := b.log.Lines("reserving", "trace_id="+run.SpanContext.TraceID().String()); len(lines) != 1 {
-		t.Errorf("the log has not the trace of the run:\n%s", b.log.Lines("reserving"))
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, true)
+		st := sqlitetest.Memory(t, b.reg)
+		if _, err := st.FireAll(t.Context(), waybill.Envelope{Event: event("order.placed"), Headers: map[string]string{"traceparent": "unknown"}}); err != nil {
+			t.Fatal(err)
+		}
+		b.spans.Reset()
+		b.deliver(st, waybill.Envelope{Event: event("unheard")})
+		run := b.named("run stock")[0]
+		if run.Parent.IsValid() || b.named("enqueue default")[0].Parent.SpanID() != run.SpanContext.SpanID() {
+			t.Errorf("the first run is %+v", run)
+		}
+		if lines := b.log.Lines("reserving", "trace_id="+run.SpanContext.TraceID().String()); len(lines) != 1 {
+			t.Errorf("the log has not the trace of the run:\n%s", b.log.Lines("reserving"))
+		}
+	})
 }
 
 func TestSpansOfFailedAndRepeatedFires(t *testing.T) {
-	b := setup(t, true)
-	st := sqlitetest.Memory(t, b.reg)
-	for range 2 {
-		_, err := st.FireAll(t.Context(), waybill.Envelope{Event: event("order.placed"), DedupeKey: "order-7"})
-		if err != nil && !errors.Is(err, waybill.ErrDuplicate) {
-			t.Fatal(err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, true)
+		st := sqlitetest.Memory(t, b.reg)
+		for range 2 {
+			_, err := st.FireAll(t.Context(), waybill.Envelope{Event: event("order.placed"), DedupeKey: "order-7"})
+			if err != nil && !errors.Is(err, waybill.ErrDuplicate) {
+				t.Fatal(err)
+			}
 		}
-	}
-	repeated := b.named("fire order.placed")[1]
-	if repeated.Status.Code != codes.Unset || !slices.Contains(repeated.Attributes, attribute.Bool("waybill.duplicate", true)) {
-		t.Errorf("the span of a duplicate is %+v", repeated)
-	}
-	if _, err := st.FireAll(t.Context(), 1, 2); err == nil {
-		t.Error("numbers were fired")
-	}
-	if failed := b.one("fire"); failed.Status.Code != codes.Error {
-		t.Errorf("the span of a failure is %+v", failed)
-	}
+		repeated := b.named("fire order.placed")[1]
+		if repeated.Status.Code != codes.Unset || !slices.Contains(repeated.Attributes, attribute.Bool("waybill.duplicate", true)) {
+			t.Errorf("the span of a duplicate is %+v", repeated)
+		}
+		if _, err := st.FireAll(t.Context(), 1, 2); err == nil {
+			t.Error("numbers were fired")
+		}
+		if failed := b.one("fire"); failed.Status.Code != codes.Error {
+			t.Errorf("the span of a failure is %+v", failed)
+		}
+	})
 }

@@ -76,7 +76,7 @@ func program(t testing.TB) string {
 			return path
 		}
 	}
-	t.Fatal("there is no Chromium: run make services as root, or set WAYBILL_TEST_CHROMIUM to the program")
+	t.Fatal("there is no Chromium: run make test-system as root, or set WAYBILL_TEST_CHROMIUM to the program")
 	return ""
 }
 

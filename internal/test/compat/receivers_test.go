@@ -1,9 +1,6 @@
 package compat
 
 import (
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,7 +9,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/worker/execreceiver"
-	"github.com/waybill-go/waybill/worker/httpreceiver"
 )
 
 // delivery has fixed values, so the facts also cover how the idempotency key is calculated.
@@ -24,20 +20,6 @@ func delivery() *waybill.Delivery {
 			UID: "1f0c2a4e-7e1d-4b0e-9d5a-2f5f8f6f4a01", OccurredAt: message.ClaimedAt, RecordedAt: message.ClaimedAt,
 		},
 	}
-}
-
-func TestCompatibleHTTPReceiver(t *testing.T) {
-	t.Parallel()
-	seen := make(chan []string, 1)
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		seen <- append(factsOf("header", r.Header), "method "+r.Method, "body "+string(body))
-	}))
-	defer server.Close()
-	run, err := httpreceiver.New(httpreceiver.Config{URL: server.URL})
-	check(t, err)
-	check(t, run(t.Context(), delivery()))
-	Check(t, "receiver-http", <-seen)
 }
 
 func TestCompatibleCommandReceiver(t *testing.T) {

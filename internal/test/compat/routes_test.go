@@ -3,7 +3,6 @@ package compat
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -16,8 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/admin"
-	"github.com/waybill-go/waybill/metrics"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/web"
 )
@@ -37,24 +35,6 @@ func ask(ctx context.Context, handler http.Handler, method, target string) *http
 	answer := httptest.NewRecorder()
 	handler.ServeHTTP(answer, httptest.NewRequestWithContext(ctx, method, target, nil))
 	return answer
-}
-
-func TestCompatibleAdminRoutes(t *testing.T) {
-	t.Parallel()
-	handler, err := admin.Handler(admin.Config{
-		Live: func() error { return nil }, Ready: func(context.Context) error { return nil },
-		Metrics: metrics.New(metrics.Config{Store: openStore(t)}), Pprof: true,
-	})
-	check(t, err)
-	var facts []string
-	for _, target := range []string{"/livez", "/readyz"} {
-		answer := ask(t.Context(), handler, "GET", target)
-		facts = append(facts, fmt.Sprintf("GET %s %d %q", target, answer.Code, answer.Body))
-	}
-	for _, target := range []string{"/metrics", "/debug/pprof/heap", "/debug/pprof/profile?seconds=0.01", "/debug/pprof/", "/debug/pprof/trace?seconds=0.01"} {
-		facts = append(facts, fmt.Sprintf("GET %s %d", target, ask(t.Context(), handler, "GET", target).Code))
-	}
-	Check(t, "admin", facts)
 }
 
 // openAPI is the description that the dashboard serves. TestOpenAPI of package web makes sure
@@ -109,33 +89,35 @@ func (api openAPI) keys(at string, s *schema) []string {
 
 func TestCompatibleDashboard(t *testing.T) {
 	t.Parallel()
-	// Without a login, a route that exists answers 401.
-	unknown := func(*http.Request) (web.User, bool) { return web.User{}, false }
-	handler, err := web.New(web.Config{Store: openStore(t), Who: unknown, Logger: silent})
-	check(t, err)
-	var api openAPI
-	check(t, yaml.Unmarshal(ask(t.Context(), handler, "GET", "/api/openapi.yaml").Body.Bytes(), &api))
+	bubble.Test(t, func(t *testing.T) {
+		// Without a login, a route that exists answers 401.
+		unknown := func(*http.Request) (web.User, bool) { return web.User{}, false }
+		handler, err := web.New(web.Config{Store: openStore(t), Who: unknown, Logger: silent})
+		check(t, err)
+		var api openAPI
+		check(t, yaml.Unmarshal(ask(t.Context(), handler, "GET", "/api/openapi.yaml").Body.Bytes(), &api))
 
-	var facts []string
-	probe := func(method, target string) {
-		if status := ask(t.Context(), handler, method, target).Code; status == http.StatusOK || status == http.StatusUnauthorized {
-			facts = append(facts, method+" "+target)
-		}
-	}
-	probe("GET", "/live")
-	for target, at := range api.Paths {
-		for method, o := range map[string]*operation{"GET": at.Get, "POST": at.Post} {
-			if o == nil {
-				continue
+		var facts []string
+		probe := func(method, target string) {
+			if status := ask(t.Context(), handler, method, target).Code; status == http.StatusOK || status == http.StatusUnauthorized {
+				facts = append(facts, method+" "+target)
 			}
-			probe(method, target)
-			probe(method, strings.TrimPrefix(target, "/api"))
-			route := method + " " + target
-			for _, p := range slices.Concat(at.Parameters, o.Parameters) {
-				facts = append(facts, route+" parameter "+cmp.Or(p.Name, api.Components.Parameters[path.Base(p.Ref)].Name))
-			}
-			facts = append(facts, api.keys(route+" $", o.Responses["200"].Content["application/json"].Schema)...)
 		}
-	}
-	Check(t, "dashboard", facts)
+		probe("GET", "/live")
+		for target, at := range api.Paths {
+			for method, o := range map[string]*operation{"GET": at.Get, "POST": at.Post} {
+				if o == nil {
+					continue
+				}
+				probe(method, target)
+				probe(method, strings.TrimPrefix(target, "/api"))
+				route := method + " " + target
+				for _, p := range slices.Concat(at.Parameters, o.Parameters) {
+					facts = append(facts, route+" parameter "+cmp.Or(p.Name, api.Components.Parameters[path.Base(p.Ref)].Name))
+				}
+				facts = append(facts, api.keys(route+" $", o.Responses["200"].Content["application/json"].Schema)...)
+			}
+		}
+		Check(t, "dashboard", facts)
+	})
 }

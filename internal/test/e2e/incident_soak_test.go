@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli"
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -115,7 +116,7 @@ func TestIncidentWrongReceiversFile(t *testing.T) {
 			return strings.Replace(file, "  - {key: crm.notify", "  # - {key: crm.notify", 1)
 		}},
 		"wrong address": {"failing", func(i *incident, file string) string {
-			return strings.Replace(file, i.crm.Addr(), "127.0.0.1:1", 1)
+			return strings.Replace(file, i.crm.Addr(), loopback.Closed(), 1)
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build system || soak
+
 package e2e
 
 import (

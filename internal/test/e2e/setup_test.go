@@ -1,3 +1,5 @@
+//go:build system || soak
+
 // Package e2e tests real processes that are killed, stopped, restarted and disconnected from
 // their servers. It has only tests.
 package e2e

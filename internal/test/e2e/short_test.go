@@ -1,4 +1,4 @@
-//go:build !soak
+//go:build system && !soak
 
 package e2e
 

@@ -12,8 +12,12 @@ import (
 
 // forward copies bytes between a client and the server until both have closed their
 // side. If one connection breaks or ctx ends, it resets both. abort ends ctx.
-func (p *Proxy) forward(ctx context.Context, abort func(), client *net.TCPConn) {
-	server, err := p.dial(ctx)
+func (p *Proxy) forward(ctx context.Context, abort func(), client net.Conn, dial Dial) {
+	if p.toServer.wait(ctx) != nil {
+		reset(client)
+		return
+	}
+	server, err := dial(ctx, p.target)
 	if err != nil {
 		reset(client)
 		return
@@ -32,21 +36,16 @@ func (p *Proxy) forward(ctx context.Context, abort func(), client *net.TCPConn) 
 	}
 }
 
-// dial connects to the server when the direction to it is open.
-func (p *Proxy) dial(ctx context.Context) (*net.TCPConn, error) {
-	if err := p.toServer.wait(ctx); err != nil {
-		return nil, err
-	}
-	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", p.target)
-	if err != nil {
-		return nil, err
-	}
-	return conn.(*net.TCPConn), nil
+// Dial connects a proxy to its server.
+type Dial func(ctx context.Context, address string) (net.Conn, error)
+
+func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 // copyBytes copies one direction. It forwards bytes and the end of the connection only
 // while the gate is open.
-func copyBytes(ctx context.Context, abort func(), to, from *net.TCPConn, g *gate) {
+func copyBytes(ctx context.Context, abort func(), to, from net.Conn, g *gate) {
 	buf := make([]byte, 32<<10)
 	for {
 		n, readErr := from.Read(buf)
@@ -63,7 +62,11 @@ func copyBytes(ctx context.Context, abort func(), to, from *net.TCPConn, g *gate
 			}
 		}
 		if errors.Is(readErr, io.EOF) {
-			_ = to.CloseWrite()
+			if socket, ok := to.(*net.TCPConn); ok {
+				_ = socket.CloseWrite()
+			} else {
+				abort()
+			}
 			return
 		}
 		if readErr != nil {
@@ -74,8 +77,10 @@ func copyBytes(ctx context.Context, abort func(), to, from *net.TCPConn, g *gate
 }
 
 // reset closes a connection so that the other side gets an error instead of EOF.
-func reset(conn *net.TCPConn) {
-	_ = conn.SetLinger(0)
+func reset(conn net.Conn) {
+	if socket, ok := conn.(*net.TCPConn); ok {
+		_ = socket.SetLinger(0)
+	}
 	_ = conn.Close()
 }
 

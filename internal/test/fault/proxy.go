@@ -4,16 +4,16 @@ package fault
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"math/rand/v2"
 	"net"
+	"net/netip"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
-)
 
-const dialTimeout = 5 * time.Second // from the proxy to the server
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/loopback"
+)
 
 // Proxy forwards connections to one server. Each method replaces the effect of the previous
 // one. The methods are safe for use by many goroutines. The address never changes.
@@ -26,20 +26,24 @@ type Proxy struct {
 	running            sync.WaitGroup
 
 	mu       sync.Mutex
-	listener net.Listener // nil while connections are refused
-	links    map[*net.TCPConn]context.CancelFunc
+	refuses  bool
+	listener net.Listener // nil while connections are refused, and in a bubble
+	links    map[net.Conn]context.CancelFunc
 }
 
 // NewProxy starts a proxy on loopback for a server at host:port. It stops at the end of
 // the test.
 func NewProxy(t testing.TB, target string) *Proxy {
 	t.Helper()
-	listener, err := listen()
+	addr, err := loopback.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &Proxy{t: t, target: target, addr: listener.Addr().String(), links: map[*net.TCPConn]context.CancelFunc{}}
-	p.serve(listener)
+	p := &Proxy{t: t, target: target, addr: addr, links: map[net.Conn]context.CancelFunc{}}
+	if bubble.Inside(t) {
+		inBubbles.Store(addr, p)
+	}
+	p.Restore()
 	t.Cleanup(func() {
 		p.Cut()
 		p.running.Wait()
@@ -47,16 +51,27 @@ func NewProxy(t testing.TB, target string) *Proxy {
 	return p
 }
 
-// listen chooses a port below those of outgoing connections, so that the port is still free
-// when the proxy accepts connections again.
-func listen() (net.Listener, error) {
-	for range 100 {
-		listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 22000+rand.IntN(8000)))
-		if err == nil {
-			return listener, nil
-		}
+var inBubbles sync.Map // *Proxy by address
+
+// InBubble returns the proxy that a test in simulated time has at an address, or nil. Such a proxy has no socket.
+// The clients of package services reach it through Connect.
+func InBubble(address string) *Proxy {
+	found, _ := inBubbles.Load(address)
+	p, _ := found.(*Proxy)
+	return p
+}
+
+// Connect returns a connection in memory to the proxy.
+func (p *Proxy) Connect(dial Dial) (net.Conn, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	address := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(p.addr))
+	if p.refuses {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: address, Err: syscall.ECONNREFUSED}
 	}
-	return nil, errors.New("no free port between 22000 and 30000")
+	client, accepted := bubble.Pipe(address)
+	p.link(accepted, dial)
+	return client, nil
 }
 
 // Addr returns the host:port for the client.
@@ -66,6 +81,7 @@ func (p *Proxy) Addr() string { return p.addr }
 func (p *Proxy) Cut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.refuses = true
 	if p.listener != nil {
 		p.listener.Close()
 		p.listener = nil
@@ -101,12 +117,13 @@ func (p *Proxy) listen(toServer, toClient bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.hold(toServer, toClient)
-	if p.listener != nil {
+	p.refuses = false
+	if p.listener != nil || InBubble(p.addr) != nil {
 		return
 	}
 	listener, err := net.Listen("tcp", p.addr)
 	if err != nil {
-		p.t.Errorf("accept connections again: %v", err)
+		p.t.Errorf("accept connections: %v", err)
 		return
 	}
 	p.serve(listener)
@@ -127,24 +144,29 @@ func (p *Proxy) serve(listener net.Listener) {
 			if err != nil {
 				return
 			}
-			p.accept(listener, conn.(*net.TCPConn))
+			p.accept(listener, conn)
 		}
 	})
 }
 
 // accept forwards a connection, unless Cut was called after it was accepted.
-func (p *Proxy) accept(listener net.Listener, client *net.TCPConn) {
+func (p *Proxy) accept(listener net.Listener, client net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.listener != listener {
 		reset(client)
 		return
 	}
+	p.link(client, dialTCP)
+}
+
+// link forwards a connection in the background. The caller holds p.mu.
+func (p *Proxy) link(client net.Conn, dial Dial) {
 	ctx, abort := context.WithCancel(context.Background())
 	p.links[client] = abort
 	p.running.Go(func() {
 		defer abort()
-		p.forward(ctx, abort, client)
+		p.forward(ctx, abort, client, dial)
 		p.mu.Lock()
 		delete(p.links, client)
 		p.mu.Unlock()

@@ -1,3 +1,5 @@
+//go:build system || soak
+
 package fault_test
 
 import (

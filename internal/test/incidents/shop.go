@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -148,7 +149,7 @@ func (s *Shop) openOutbox() {
 	if flow := s.incident.flow; flow != nil {
 		options.Flows = &waybillasynq.Flows{s.Name: *flow}
 	}
-	redis, server := asynq.RedisClientOpt{Addr: "127.0.0.1:9"}, asynq.Config{Queues: map[string]int{s.Name: 1}}
+	redis, server := asynq.RedisClientOpt{Addr: loopback.Closed()}, asynq.Config{Queues: map[string]int{s.Name: 1}}
 	outbox, err := waybillasynq.NewOutbox(s.program, redis, server, options)
 	s.must(err)
 	s.t.Cleanup(func() { outbox.Close() })

@@ -30,9 +30,9 @@ import (
 	"github.com/waybill-go/waybill/backend/river"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/declare"
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
-	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -150,7 +150,7 @@ func commands(t *testing.T, name, database, queue string) *program {
 		roles = []string{"run"}
 	}
 	for _, role := range roles {
-		addr, err := services.FreeAddr()
+		addr, err := loopback.Reserve()
 		must(t, err)
 		p.processes[addr] = start(role, "--admin", addr)
 		poll.Until(t, "a ready "+role, func() bool {

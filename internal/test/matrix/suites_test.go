@@ -12,7 +12,7 @@ import (
 
 // TestSuites runs the tests of the adapters, with storetest and backendtest, on each version.
 func TestSuites(t *testing.T) {
-	// conda-forge has no PgBouncer, so only `make test` runs its tests.
+	// conda-forge has no PgBouncer, so only `make test-system` runs its tests.
 	onPostgres := []string{"-skip", "Pooler|PgBouncer", "./store/postgres", "./store/internal/turns", "./backend/river"}
 	onRedis := []string{"./backend/asynq", "./internal/connect/redisconn"}
 	for _, suite := range []struct {
@@ -37,7 +37,7 @@ func TestSuites(t *testing.T) {
 			if suite.start != nil {
 				suite.start(t)
 			}
-			cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-C", "../../..", "-vet=off", "-count=1", "-timeout=4m"}, suite.args...)...)
+			cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-C", "../../..", "-tags=system", "-vet=off", "-count=1", "-timeout=4m"}, suite.args...)...)
 			if output, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v:\n%s", err, output)
 			}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/storetest"
@@ -26,6 +27,7 @@ var features = []string{
 }
 
 func TestStore(t *testing.T) {
+	bubble.Suite(t)
 	storetest.Run(t, func(_ *testing.T, reg *waybill.Registry) storetest.Harness { return harness(memstore.New(reg)) }, features...)
 }
 

@@ -4,6 +4,8 @@ package poll
 import (
 	"testing"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 // timeout is long enough for the start of a server on a busy machine.
@@ -13,6 +15,10 @@ const timeout = 2 * time.Minute
 // the condition.
 func Until(t testing.TB, what string, condition func() bool) {
 	t.Helper()
+	if bubble.Inside(t) { // other goroutines finish their current steps, so that the test does not race with them
+		bubble.Tick()
+		defer bubble.Tick()
+	}
 	began := time.Now()
 	for wait := time.Millisecond; !condition(); wait = min(2*wait, 20*time.Millisecond) {
 		if time.Since(began) > timeout {

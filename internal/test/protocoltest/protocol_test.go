@@ -15,8 +15,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -30,6 +32,7 @@ func TestMain(m *testing.M) {
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
 	setFlag("rapid.steps", stepsOnAverage)
 	setFlag("rapid.nofailfile", "true")
+	setFlag("rapid.seed", soak.Size("1", "0")) // 0 is a new one for each run
 	goleak.VerifyTestMain(m)
 }
 
@@ -60,7 +63,8 @@ type database struct {
 // check runs a property on random scenarios, up to the first failure.
 func check(t testing.TB, checks int, property func(t *rapid.T, ctx context.Context)) {
 	setFlag("rapid.checks", strconv.Itoa(checks))
-	rapid.Check(t, func(rt *rapid.T) {
+	// The wrapper hides t.Deadline, which panics in a bubble.
+	rapid.Check(struct{ testing.TB }{t}, func(rt *rapid.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 		defer cancel()
 		property(rt, ctx)
@@ -68,46 +72,49 @@ func check(t testing.TB, checks int, property func(t *rapid.T, ctx context.Conte
 }
 
 func TestProtocolOnSQLite(t *testing.T) {
-	check(t, checksOnSQLite, func(rt *rapid.T, ctx context.Context) {
-		st, err := sqlite.Open(t.Context(), ":memory:", registry())
-		must(rt, err)
-		rt.Cleanup(func() { must(t, st.Close()) })
-		scenario(rt, ctx, &database{
-			store: st, hurried: st, setClock: st.SetClockOffset, atOnce: atOnce,
-			quiet: func() error { return nil }, // a statement ends before its call returns
+	bubble.Test(t, func(t *testing.T) {
+		check(t, checksOnSQLite, func(rt *rapid.T, ctx context.Context) {
+			st, err := sqlite.Open(t.Context(), ":memory:", registry())
+			must(rt, err)
+			rt.Cleanup(func() { must(t, st.Close()) })
+			scenario(rt, ctx, &database{
+				store: st, hurried: st, setClock: st.SetClockOffset, atOnce: atOnce,
+				quiet: func() error { return nil }, // a statement ends before its call returns
+			})
 		})
 	})
 }
 
 func TestProtocolOnPostgres(t *testing.T) {
-	url := services.Postgres(t)
-	pool, hurriedPool := openPool(t, url, "waybill", 5), openPool(t, url, "hurried", 1)
-	n := 0
-	check(t, checksOnPostgres, func(rt *rapid.T, ctx context.Context) {
-		n++
-		options := postgres.Options{Namespace: fmt.Sprintf("waybill_%d", n)}
-		_, err := postgres.Migrate(t.Context(), pool, options)
-		must(rt, err)
-		rt.Cleanup(func() { must(t, postgres.Drop(t.Context(), pool, options)) })
-		st, err := postgres.Open(t.Context(), pool, registry(), options)
-		must(rt, err)
-		hurried, err := postgres.Open(t.Context(), hurriedPool, registry(), options)
-		must(rt, err)
-		scenario(rt, ctx, &database{
-			store: st, hurried: hurried, concurrent: true, atOnce: atOnce,
-			setClock: func(offset time.Duration) {
-				st.SetClockOffset(offset)
-				hurried.SetClockOffset(offset)
-			},
-			quiet: func() error { return closeSessions(ctx, pool, hurriedPool, "hurried") },
+	bubble.Test(t, func(t *testing.T) {
+		url := services.Migrated(t)
+		pool, hurriedPool := openPool(t, url, "waybill", 5), openPool(t, url, "hurried", 1)
+		n := 0
+		check(t, checksOnPostgres, func(rt *rapid.T, ctx context.Context) {
+			n++
+			options := postgres.Options{Namespace: fmt.Sprintf("waybill_%d", n)}
+			_, err := postgres.Migrate(t.Context(), pool, options)
+			must(rt, err)
+			rt.Cleanup(func() { must(t, postgres.Drop(t.Context(), pool, options)) })
+			st, err := postgres.Open(t.Context(), pool, registry(), options)
+			must(rt, err)
+			hurried, err := postgres.Open(t.Context(), hurriedPool, registry(), options)
+			must(rt, err)
+			scenario(rt, ctx, &database{
+				store: st, hurried: hurried, concurrent: true, atOnce: atOnce,
+				setClock: func(offset time.Duration) {
+					st.SetClockOffset(offset)
+					hurried.SetClockOffset(offset)
+				},
+				quiet: func() error { return closeSessions(ctx, pool, hurriedPool, "hurried") },
+			})
 		})
 	})
 }
 
 func openPool(t *testing.T, url, name string, conns int32) *pgxpool.Pool {
 	t.Helper()
-	config, err := pgxpool.ParseConfig(url)
-	must(t, err)
+	config := services.PoolConfig(t, url)
 	config.MaxConns = conns
 	config.ConnConfig.RuntimeParams["application_name"] = name
 	config.ConnConfig.RuntimeParams["synchronous_commit"] = "off" // faster, and no test crashes the server

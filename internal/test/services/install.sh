@@ -57,14 +57,22 @@ require() {
 	apt_install "$@"
 }
 
-# install_missing SERVER... installs the packages of these servers. It also tries to install
-# the servers that single tests start, the C compiler for go test -race, Spin, promtool, which
-# tests the alerts, the part of Chromium that needs no screen, and psql, Python and NATS for the examples.
-install_missing() {
-	local must=() want=()
+# install_servers SERVER... installs what `make test` needs. Tests start their own Redis in any case.
+install_servers() {
+	local want=()
+	case " $* " in *" postgres "*) [ -n "$(postgres_bin)" ] || want+=(postgresql) ;; esac
+	command -v redis-server >/dev/null || want+=(redis-server)
+	case " $* " in *" rabbitmq "*) [ -x "$rabbitmq_bin" ] || want+=(rabbitmq-server) ;; esac
+	require "${want[@]}"
+}
+
+# install_tools installs what only the system tests and the race detector need: the servers that single tests start,
+# the C compiler, Spin, promtool, which tests the alerts, the part of Chromium that needs no screen, and psql, Python
+# and NATS for the examples.
+install_tools() {
+	local want=()
 	[ -n "$(postgres_bin)" ] || want+=(postgresql)
 	command -v pgbouncer >/dev/null || [ -x /usr/sbin/pgbouncer ] || want+=(pgbouncer)
-	command -v redis-server >/dev/null || want+=(redis-server)
 	has_compiler || want+=(gcc libc6-dev)
 	command -v spin >/dev/null || want+=(spin)
 	command -v promtool >/dev/null || want+=(prometheus)
@@ -72,15 +80,10 @@ install_missing() {
 	command -v nats-server >/dev/null || [ -x /usr/sbin/nats-server ] || want+=(nats-server)
 	command -v python3 >/dev/null || want+=(python3)
 	has_chromium || want+=(chromium-headless-shell)
-	case " $* " in *" postgres "*) [ -n "$(postgres_bin)" ] || must+=(postgresql) ;; esac
-	case " $* " in *" redis "*) command -v redis-server >/dev/null || must+=(redis-server) ;; esac
-	case " $* " in *" rabbitmq "*) [ -x "$rabbitmq_bin" ] || { must+=(rabbitmq-server) want+=(rabbitmq-server); } ;; esac
 	[ "${#want[@]}" -gt 0 ] || return 0
 
 	if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null; then
 		apt_install "${want[@]}"
-	elif [ "${#must[@]}" -gt 0 ]; then
-		die "missing ${must[*]}: run 'apt-get install ${want[*]}' as root, or set WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP to your own servers"
 	else
 		say "some tests will fail without ${want[*]}: run 'apt-get install ${want[*]}' as root"
 	fi

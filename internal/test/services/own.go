@@ -3,7 +3,6 @@ package services
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -15,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/process"
 )
 
@@ -40,12 +41,13 @@ type Server struct {
 // own returns a server that is not started yet.
 func own(t testing.TB, program string, user *syscall.Credential) *Server {
 	t.Helper()
-	addr, err := FreeAddr()
+	bubble.Require(t)
+	addr, err := loopback.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &Server{t: t, Addr: addr, program: program, user: user, dir: ownDir(t), boot: timeout}
-	t.Cleanup(s.end)
+	t.Cleanup(func() { bubble.Outside(t, s.end) })
 	return s
 }
 
@@ -69,8 +71,9 @@ func port(addr string) string {
 
 // Start starts the server again on the same port, and returns when it answers. If the
 // server exits, Start tries again, because the port or the files may not be free yet.
-func (s *Server) Start() {
-	s.t.Helper()
+func (s *Server) Start() { bubble.Outside(s.t, s.start) }
+
+func (s *Server) start() {
 	if s.run != nil {
 		s.t.Fatalf("start %s: it is running already", s.program)
 	}
@@ -151,7 +154,7 @@ func (s *Server) Stop() {
 // Kill kills the server with SIGKILL.
 func (s *Server) Kill() {
 	if s.run != nil {
-		s.run.Kill()
+		bubble.Outside(s.t, s.run.Kill)
 		s.run = nil
 	}
 }
@@ -159,32 +162,6 @@ func (s *Server) Kill() {
 // Freeze suspends the server until Kill or the end of the test. Its connections stay open without
 // an answer, like those of a lost machine.
 func (s *Server) Freeze() { s.t.Cleanup(s.run.Freeze()) }
-
-// reservations keeps the sockets of FreeAddr open until the process ends.
-var reservations sync.Map
-
-// FreeAddr returns an address with a port that stays free while its server is stopped. The port
-// is below those of outgoing connections. A UDP socket reserves it against the tests of all processes.
-func FreeAddr() (string, error) {
-	for range 100 {
-		if addr := loopback(22000 + rand.IntN(8000)); reserve(addr) {
-			return addr, nil
-		}
-	}
-	return "", errors.New("no free port between 22000 and 30000")
-}
-
-func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
-
-func reserve(addr string) bool {
-	reservation, err := net.ListenPacket("udp", addr)
-	if err != nil {
-		return false
-	}
-	reservations.Store(addr, reservation)
-	listener, err := net.Listen("tcp", addr)
-	return err == nil && listener.Close() == nil
-}
 
 var sweep sync.Once
 

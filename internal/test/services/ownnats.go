@@ -19,7 +19,7 @@ func OwnNATS(t testing.TB) *Server {
 		program, err = exec.LookPath("/usr/sbin/nats-server")
 	}
 	if err != nil {
-		t.Fatal("nats-server is not installed: run make services as root, or apt-get install nats-server")
+		t.Fatal("nats-server is not installed: run make test-system as root, or apt-get install nats-server")
 	}
 	s := own(t, program, nil)
 	token := random(12)

@@ -108,5 +108,5 @@ func pgbouncerProgram() (string, error) {
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("pgbouncer is not installed: run make services as root, or apt-get install pgbouncer")
+	return "", fmt.Errorf("pgbouncer is not installed: run make test-system as root, or apt-get install pgbouncer")
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill/internal/test/loopback"
 )
 
 // rabbitmqBin has RabbitMQ's own programs. Those in the PATH are wrappers that need Debian's
@@ -65,7 +67,7 @@ func ownRabbitMQ(t testing.TB, home, names, password string) *RabbitMQNode {
 	}
 	s := own(t, "env", nil)
 	n := &RabbitMQNode{Server: s, name: "waybill-" + s.port() + "@localhost", home: home, names: names, password: password}
-	distribution, err := FreeAddr()
+	distribution, err := loopback.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +102,7 @@ func ownRabbitMQ(t testing.TB, home, names, password string) *RabbitMQNode {
 // Manage starts the management plugin and returns its URL, for WAYBILL_TEST_AMQP_API.
 func (n *RabbitMQNode) Manage() string {
 	n.t.Helper()
-	addr, err := FreeAddr()
+	addr, err := loopback.Reserve()
 	must(n.t, err)
 	n.Stop()
 	path := filepath.Join(n.dir, "rabbitmq.conf")
@@ -154,7 +156,7 @@ func (n *RabbitMQNode) write(path, text string) {
 // would start one that never ends.
 func ownPortMapper(t testing.TB, dir string) string {
 	t.Helper()
-	addr, err := FreeAddr()
+	addr, err := loopback.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}

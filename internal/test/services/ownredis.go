@@ -25,6 +25,7 @@ func OwnRedis(t testing.TB) *Server {
 		"--save", "", "--appendonly", "no", "--maxmemory-policy", "noeviction",
 	}
 	s.stopWith = syscall.SIGTERM
+	t.Cleanup(s.Kill) // it would notice SIGTERM only after up to 100 ms
 	s.ready = pingRedis
 	s.Start()
 	return s

@@ -2,66 +2,128 @@ package services
 
 import (
 	"context"
+	"net"
 	"net/url"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 var postgresOnce sync.Once
 
-// Postgres creates a database for this test and returns its URL. At the end of the test
-// it drops the database and ends its connections.
+// Postgres creates an empty database for this test and returns its URL. At the end of the test it drops the database
+// and ends its connections. [Migrated] is much faster, unless the test is about migrations, roles, settings or plans.
 func Postgres(t testing.TB) string {
 	t.Helper()
 	admin := env(t, "WAYBILL_TEST_POSTGRES")
-	own, err := url.Parse(admin)
-	if err != nil || (own.Scheme != "postgres" && own.Scheme != "postgresql") {
-		t.Fatal("WAYBILL_TEST_POSTGRES is not a postgres:// URL")
-	}
+	name := fresh()
+	own := databaseURL(t, admin, name)
 	postgresOnce.Do(func() { dropAbandoned(t, admin) })
 
-	name := fresh()
 	// template0 never has sessions, so the statement does not wait.
-	adminExec(t, admin, "CREATE DATABASE "+name+" TEMPLATE template0")
-	t.Cleanup(func() { adminExec(t, admin, "DROP DATABASE IF EXISTS "+name+" WITH (FORCE)") })
-	own.Path = "/" + name
-	return own.String()
+	PostgresExec(t, admin, "CREATE DATABASE "+name+" TEMPLATE template0")
+	t.Cleanup(func() { PostgresExec(t, admin, "DROP DATABASE IF EXISTS "+name+" WITH (FORCE)") })
+	if bubble.Inside(t) {
+		var control *pgx.Conn
+		bubble.Outside(t, func() {
+			control = login(t, own)
+			execute(t, control, simulateSQL)
+		})
+		t.Cleanup(func() { bubble.Outside(t, func() { control.Close(context.Background()) }) })
+		simulate(t, control)
+	}
+	return own
 }
 
-func adminExec(t testing.TB, admin, sql string) {
+func databaseURL(t testing.TB, admin, name string) string {
+	t.Helper()
+	u, err := url.Parse(admin)
+	if err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql") {
+		t.Fatal("WAYBILL_TEST_POSTGRES is not a postgres:// URL")
+	}
+	u.Path = "/" + name
+	return u.String()
+}
+
+// PoolConfig parses the URL of a database. In a bubble, its connections work in simulated time.
+func PoolConfig(t testing.TB, databaseURL string) *pgxpool.Config {
+	t.Helper()
+	config, err := pgxpool.ParseConfig(databaseURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if database, ok := simulations.Load(config.ConnConfig.Database); ok {
+		network := networkOf(t)
+		config.ConnConfig.TLSConfig, config.ConnConfig.Fallbacks = nil, nil // a link must read the messages
+		config.ConnConfig.DialFunc = func(ctx context.Context, _, address string) (net.Conn, error) {
+			return network.dial(ctx, address, &postgresProtocol{database: database.(*simulation)})
+		}
+	}
+	return config
+}
+
+// Pool returns a pool with the settings of [PoolConfig]. The end of the test closes it.
+func Pool(t testing.TB, databaseURL string) *pgxpool.Pool {
+	t.Helper()
+	pool, err := pgxpool.NewWithConfig(context.Background(), PoolConfig(t, databaseURL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(pool.Close)
+	return pool
+}
+
+// PostgresExec runs statements on a connection of their own.
+func PostgresExec(t testing.TB, databaseURL, sql string) {
+	t.Helper()
+	conn := login(t, databaseURL)
+	defer conn.Close(context.Background())
+	execute(t, conn, sql)
+}
+
+func login(t testing.TB, databaseURL string) *pgx.Conn {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	conn, err := pgx.Connect(ctx, admin)
+	conn, err := pgx.ConnectConfig(ctx, PoolConfig(t, databaseURL).ConnConfig)
 	if err != nil {
 		t.Fatalf("connect to the server in WAYBILL_TEST_POSTGRES: %v (make services starts one)", err)
 	}
-	defer conn.Close(ctx)
+	return conn
+}
+
+func execute(t testing.TB, conn *pgx.Conn, sql string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
 	if _, err := conn.Exec(ctx, sql); err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}
 }
 
-// dropAbandoned drops the databases of killed tests. Its errors do not matter, because
-// another process may do the same.
+func selectValue[T any](t testing.TB, conn *pgx.Conn, sql string, args ...any) (value T) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	if err := conn.QueryRow(ctx, sql, args...).Scan(&value); err != nil {
+		t.Fatalf("%s: %v", sql, err)
+	}
+	return value
+}
+
+// dropAbandoned drops the databases of killed tests.
 func dropAbandoned(t testing.TB, admin string) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	conn, err := pgx.Connect(ctx, admin)
-	if err != nil {
-		return // the next request reports it
-	}
+	conn := login(t, admin)
 	defer conn.Close(ctx)
-	rows, _ := conn.Query(ctx, "SELECT datname FROM pg_database WHERE starts_with(datname, $1)", prefix)
-	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	if err != nil {
-		t.Logf("list databases: %v", err)
-	}
-	for _, name := range names {
-		if abandoned(name, time.Now()) {
+	for _, name := range selectValue[[]string](t, conn, "SELECT array_agg(datname::text) FROM pg_database") {
+		if abandoned(name, started) {
+			// The error does not matter, because another process may do the same.
 			_, _ = conn.Exec(ctx, "DROP DATABASE IF EXISTS "+pgx.Identifier{name}.Sanitize())
 		}
 	}

@@ -13,14 +13,8 @@ func PostgresRole(t testing.TB, databaseURL string) (name, roleURL string) {
 		t.Fatal("the URL of the database is not valid")
 	}
 	name, password := fresh(), random(12)
-	adminExec(t, databaseURL, "CREATE ROLE "+name+" LOGIN PASSWORD '"+password+"'")
-	t.Cleanup(func() { adminExec(t, databaseURL, "DROP OWNED BY "+name+"; DROP ROLE "+name) })
+	PostgresExec(t, databaseURL, "CREATE ROLE "+name+" LOGIN PASSWORD '"+password+"'")
+	t.Cleanup(func() { PostgresExec(t, databaseURL, "DROP OWNED BY "+name+"; DROP ROLE "+name) })
 	u.User = url.UserPassword(name, password)
 	return name, u.String()
-}
-
-// PostgresExec runs statements on a connection of their own.
-func PostgresExec(t testing.TB, databaseURL, sql string) {
-	t.Helper()
-	adminExec(t, databaseURL, sql)
 }

@@ -1,19 +1,75 @@
 package services
 
 import (
+	"cmp"
 	"context"
+	"net"
 	"os"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 // Redis returns the URL of the shared server. Tests must use names from [Unique], and must
 // not use FLUSHALL.
+//
+// A test in a bubble gets its own server. Asynq deletes the entries of other servers that have expired by its
+// clock, so tests with different clocks cannot share one.
 func Redis(t testing.TB) string {
 	t.Helper()
-	return env(t, "WAYBILL_TEST_REDIS")
+	if !bubble.Inside(t) {
+		return env(t, "WAYBILL_TEST_REDIS")
+	}
+	url, started := ownRedis.Load(t.Name())
+	if !started {
+		url = OwnRedis(t).URL
+		ownRedis.Store(t.Name(), url)
+		t.Cleanup(func() { ownRedis.Delete(t.Name()) })
+	}
+	return url.(string)
+}
+
+var ownRedis sync.Map // URLs by the name of the test
+
+// RedisOptions parses the URL of a server. In a bubble, its connections work in simulated time.
+func RedisOptions(t testing.TB, redisURL string) *redis.Options {
+	t.Helper()
+	options, err := redis.ParseURL(redisURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if bubble.Inside(t) {
+		network := networkOf(t)
+		options.Dialer = func(ctx context.Context, _, address string) (net.Conn, error) {
+			return network.dial(ctx, address, new(redisProtocol))
+		}
+		// A call that waits for a full pool takes a timer from a global list, which bubbles cannot share.
+		options.PoolSize = 1000
+	}
+	return options
+}
+
+// RedisClient is a client that also serves as Asynq's RedisConnOpt.
+type RedisClient struct{ *redis.Client }
+
+// MakeRedisClient always returns the same client.
+func (c RedisClient) MakeRedisClient() any { return c.Client }
+
+// NewRedisClient returns a client with the settings of [RedisOptions]. The end of the test closes it.
+func NewRedisClient(t testing.TB, redisURL string) RedisClient {
+	t.Helper()
+	options := RedisOptions(t, redisURL)
+	options.DialTimeout, options.ReadTimeout = time.Minute, cmp.Or(options.ReadTimeout, time.Minute)
+	options.MaxRetries, options.DialerRetries = 1, 1
+	options.ContextTimeoutEnabled = true
+	client := redis.NewClient(options)
+	t.Cleanup(func() { client.Close() })
+	return RedisClient{client}
 }
 
 // Unique returns a unique name of a lane, with the test's name as its prefix. At the end of
@@ -21,7 +77,7 @@ func Redis(t testing.TB) string {
 func Unique(t testing.TB) string {
 	t.Helper()
 	name := laneName(t.Name()) + "-" + random(5)
-	if os.Getenv("WAYBILL_TEST_REDIS") != "" {
+	if os.Getenv("WAYBILL_TEST_REDIS") != "" && !bubble.Inside(t) {
 		t.Cleanup(func() { deleteQueues(t, name) })
 	}
 	return name

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
@@ -151,8 +152,8 @@ masterauth %[5]s
 func clusterAddr(t testing.TB) string {
 	t.Helper()
 	for range 100 {
-		if bus := 22000 + rand.IntN(4000); reserve(loopback(bus)) && reserve(loopback(bus-10000)) {
-			return loopback(bus - 10000)
+		if bus := 22000 + rand.IntN(4000); loopback.TryReserve(loopback.Addr(bus)) && loopback.TryReserve(loopback.Addr(bus-10000)) {
+			return loopback.Addr(bus - 10000)
 		}
 	}
 	t.Fatal("no free port between 12000 and 16000")

@@ -53,6 +53,11 @@ postgres_start() {
 # the files of all other tests are on the disk, and delays their commits.
 postgres_fsync() { postgres_sql -c "ALTER SYSTEM SET fsync = $1" -c 'SELECT pg_reload_conf()'; }
 
+postgres_cpu() {
+	postgres_runs || { echo 0; return; }
+	awk -v ticks="$(getconf CLK_TCK)" '{ print int(($16 + $17) / ticks) }' "/proc/$(head -n 1 "$state/postgres/data/postmaster.pid")/stat"
+}
+
 # INT is a fast stop. TERM would wait for all clients.
 postgres_stop() { end "$state/postgres/data/postmaster.pid" postgres INT; }
 

@@ -4,8 +4,10 @@
 // test` does this too. Their URLs are in WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and
 // WAYBILL_TEST_AMQP. If one is missing, the test fails.
 //
-// Tests share these servers, but not their data. [Postgres] creates a database, [RabbitMQ] a
-// virtual host, and [Unique] a name for queues on [Redis]. The end of the test removes them.
+// Tests share these servers, but not their data. [Migrated] and [Postgres] give a test its own database, [RabbitMQ] a
+// virtual host, and [Unique] a name for queues on [Redis].
+//
+// A test in simulated time (package bubble) must connect with [Pool], [PoolConfig] or [RedisOptions].
 //
 // A test that stops or kills a server starts its own with [OwnRedis], [OwnPostgres] or
 // [OwnRabbitMQ]. [OwnPgBouncer] starts a connection pooler.
@@ -19,10 +21,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
-// timeout limits each request to a server. It is enough for a busy machine.
-const timeout = 30 * time.Second
+// timeout only ends a test whose server hangs.
+const timeout = 2 * time.Minute
 
 // leftover is the age at which the database or virtual host of a killed test is removed.
 const leftover = 3 * time.Hour
@@ -35,11 +39,15 @@ func env(t testing.TB, name string) string {
 	if value == "" {
 		t.Fatalf(`%s is not set: run eval "$(make -s services)" first, or make test`, name)
 	}
+	bubble.Require(t)
 	return value
 }
 
+// started is a time of the wall clock, which a test in a bubble cannot read.
+var started = time.Now()
+
 // fresh returns a unique name that contains the time.
-func fresh() string { return madeAt(time.Now()) }
+func fresh() string { return madeAt(started) }
 
 func madeAt(t time.Time) string {
 	return prefix + strconv.FormatInt(t.Unix(), 36) + "_" + random(5)

@@ -4,6 +4,8 @@
 #   services.sh up      install what is missing, start what is not running, and
 #                       print three "export NAME=URL" lines on standard output
 #   services.sh stop    stop what "up" started
+#   services.sh tools   install what the system tests need besides these servers
+#   services.sh cpu     print the CPU seconds of PostgreSQL's ended sessions, or 0 for your own server
 #   services.sh spin    install Spin, which checks docs/protocol
 #   services.sh drivers install Django, SQLAlchemy and Node's pg, and print the folder with pg
 #
@@ -143,7 +145,7 @@ up() {
 	[ -n "${WAYBILL_TEST_POSTGRES:-}" ] || wanted+=(postgres)
 	[ -n "${WAYBILL_TEST_REDIS:-}" ] || wanted+=(redis)
 	[ -n "${WAYBILL_TEST_AMQP:-}" ] || wanted+=(rabbitmq)
-	install_missing "${wanted[@]}"
+	install_servers "${wanted[@]}"
 	if [ "${#wanted[@]}" -gt 0 ]; then
 		prepare
 		for name in "${wanted[@]}"; do
@@ -185,7 +187,9 @@ stop() {
 
 case ${1:-} in
 up | stop) "$1" ;;
+tools) install_tools ;;
+cpu) postgres_cpu ;;
 spin) install_spin ;;
 drivers) prepare; install_drivers ;;
-*) die "usage: services.sh up|stop|spin|drivers" ;;
+*) die "usage: services.sh up|stop|tools|cpu|spin|drivers" ;;
 esac

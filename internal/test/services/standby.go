@@ -23,7 +23,7 @@ func OwnStandby(t testing.TB, primary *Server) (standby *Server, both string) {
 func (s *Server) Exec(statements ...string) {
 	s.t.Helper()
 	for _, statement := range statements {
-		adminExec(s.t, s.URL, statement)
+		PostgresExec(s.t, s.URL, statement)
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package soak has the setting that makes the long tests longer.
+// Package soak selects the length of random tests and of loads.
 package soak
 
 import (
@@ -6,6 +6,17 @@ import (
 	"os"
 	"strconv"
 )
+
+// Size returns short, or long with the build tag soak.
+func Size[T any](short, long T) T {
+	if full {
+		return long
+	}
+	return short
+}
+
+// First returns the first n cases, or all of them with the build tag soak.
+func First[T any](n int, cases []T) []T { return Size(cases[:n], cases) }
 
 // Longer multiplies a count or a duration by WAYBILL_TEST_LONGER, which `make soak LONGER=10` sets.
 func Longer[T ~int | ~int64](n T) T {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -25,6 +26,7 @@ func Memory(t testing.TB, reg *waybill.Registry, opts ...sqlite.Options) *sqlite
 // File opens a store in a file, which several programs can share. Commits do not wait for the disk.
 func File(t testing.TB, path string, reg *waybill.Registry, opts ...sqlite.Options) *sqlite.Store {
 	t.Helper()
+	bubble.Require(t)
 	var options sqlite.Options
 	if len(opts) > 0 {
 		options = opts[0]

@@ -1,3 +1,5 @@
+//go:build system || soak
+
 // Package sqlmodule_test fires events in transactions of GORM, sqlc and bun, runs migration tools, and
 // verifies webhooks. It is a separate module, so that users of Waybill do not depend on these libraries:
 //

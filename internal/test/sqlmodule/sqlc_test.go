@@ -1,3 +1,5 @@
+//go:build system || soak
+
 package sqlmodule_test
 
 import (

@@ -10,10 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -77,9 +76,7 @@ func TestAfterACancelOnlyWhatHasStartedGoesOn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onBoth(t, func(s *shop) {
-				queue := must(asynq.Open(services.OwnRedis(s).URL, asynq.Options{Logger: s.logger}))(s)
-				s.Cleanup(func() { queue.Close() })
-				s.queue = queue
+				s.queue = must(asynq.New(services.NewRedisClient(s, services.OwnRedis(s).URL), asynq.Options{Logger: s.logger}))(s)
 				gate := make(chan struct{})
 				waits := then(func(context.Context, string) error { <-gate; return nil })
 				st, _ := s.start(s.receiver("mail", "sent", append(options, waits)...))
@@ -230,35 +227,35 @@ func TestRunsAreNotInterruptedBesideAnOlderWorker(t *testing.T) {
 
 func TestOldTablesCancelOnlyWhatHasNotStarted(t *testing.T) {
 	t.Parallel()
-	pool := must(pgxpool.New(context.Background(), services.Postgres(t)))(t)
-	t.Cleanup(pool.Close)
-	must(postgres.Migrate(t.Context(), pool))(t)
-	must(pool.Exec(t.Context(), `ALTER TABLE waybill.delivery DROP COLUMN cancelled_at; DELETE FROM waybill.version WHERE version = '6'`))(t)
-	s := &shop{T: t, openStore: func(reg *waybill.Registry) clockStore { return must(postgres.Open(t.Context(), pool, reg))(t) }}
-	s.logger, s.log = logtest.New()
-	s.tool = s.open()
-	waits := then(func(ctx context.Context, name string) error {
-		if name == "waits" {
-			<-ctx.Done()
+	bubble.Test(t, func(t *testing.T) {
+		pool := services.Pool(t, services.Migrated(t))
+		must(pool.Exec(t.Context(), `ALTER TABLE waybill.delivery DROP COLUMN cancelled_at; DELETE FROM waybill.version WHERE version = '6'`))(t)
+		s := &shop{T: t, openStore: func(reg *waybill.Registry) clockStore { return must(postgres.Open(t.Context(), pool, reg))(t) }}
+		s.logger, s.log = logtest.New()
+		s.tool = s.open()
+		waits := then(func(ctx context.Context, name string) error {
+			if name == "waits" {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		})
+		st, _ := s.start(s.receiver("mail", "sent", waits))
+		s.fire(st, "sent", "ends")
+		s.awaitRuns("ends")
+		s.fire(st, "sent", "waits")
+		poll.Until(s, "it runs", func() bool { return len(s.seen()) == 2 })
+		if _, _, err := ops.Cancel(t.Context(), s.tool, everything, interrupt); !strings.Contains(fmt.Sprint(err), "run `bridge migrate`") {
+			t.Errorf("with old tables: %v", err)
 		}
-		return ctx.Err()
-	})
-	st, _ := s.start(s.receiver("mail", "sent", waits))
-	s.fire(st, "sent", "ends")
-	s.awaitRuns("ends")
-	s.fire(st, "sent", "waits")
-	poll.Until(s, "it runs", func() bool { return len(s.seen()) == 2 })
-	if _, _, err := ops.Cancel(t.Context(), s.tool, everything, interrupt); !strings.Contains(fmt.Sprint(err), "run `bridge migrate`") {
-		t.Errorf("with old tables: %v", err)
-	}
 
-	must(postgres.Migrate(t.Context(), pool))(t)
-	poll.Until(s, "the worker has noticed the migration", func() bool {
-		s.status()
-		n, _, _ := ops.Cancel(t.Context(), s.tool, everything, interrupt)
-		return n == 1
+		must(postgres.Migrate(t.Context(), pool))(t)
+		poll.Until(s, "the worker has noticed the migration", func() bool {
+			s.status()
+			n, _, _ := ops.Cancel(t.Context(), s.tool, everything, interrupt)
+			return n == 1
+		})
+		if got := s.outcomes(); got != "succeeded cancelled" {
+			t.Errorf("the outcomes are %s", got)
+		}
 	})
-	if got := s.outcomes(); got != "succeeded cancelled" {
-		t.Errorf("the outcomes are %s", got)
-	}
 }

@@ -12,13 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -58,16 +57,12 @@ func onBoth(t *testing.T, test func(*shop)) {
 		s.tool = s.open()
 		test(s)
 	}
-	t.Run("sqlite", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "sqlite", func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "shop.db")
 		run(t, func(reg *waybill.Registry) clockStore { return sqlitetest.File(t, path, reg) })
 	})
-	t.Run("postgres", func(t *testing.T) {
-		t.Parallel()
-		pool := must(pgxpool.New(context.Background(), services.Postgres(t)))(t)
-		t.Cleanup(pool.Close)
-		must(postgres.Migrate(t.Context(), pool))(t)
+	bubble.Run(t, "postgres", func(t *testing.T) {
+		pool := services.Pool(t, services.Migrated(t))
 		run(t, func(reg *waybill.Registry) clockStore {
 			options := postgres.Options{Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}
 			return must(postgres.Open(t.Context(), pool, reg, options))(t)

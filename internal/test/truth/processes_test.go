@@ -145,9 +145,7 @@ func (s *scenario) open(reg *waybill.Registry) *sqlite.Store {
 // emptyFile returns a migrated database, because a copy costs far less than the migrations.
 func emptyFile(t *testing.T) []byte {
 	path := filepath.Join(t.TempDir(), "empty.db")
-	if err := sqlitetest.File(t, path, waybill.NewRegistry()).Close(); err != nil {
-		t.Fatal(err)
-	}
+	synctest.Test(t, func(t *testing.T) { sqlitetest.File(t, path, waybill.NewRegistry()) })
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

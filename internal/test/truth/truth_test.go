@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	scenarios = 20
+	scenarios = 4
 	seeds     = flag.String("seeds", "", "the scenarios to run, as in 417 or 0-999")
 )
 

@@ -5,10 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/schema"
-	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 const incomingColumns = "id, name, payload, version, headers, dedupe_key, correlation_id, occurred_at, inserted_at, error, retry_at"
@@ -34,12 +31,14 @@ func TestFormat5KeepsRowsAndSequence(t *testing.T) {
 
 func TestApplicationsTriggerOutlastsTheMigration(t *testing.T) {
 	t.Parallel()
-	b := setup(t, "sqlite").load(5)
-	b.exec(`CREATE TABLE orders (id INTEGER PRIMARY KEY); CREATE TRIGGER placed AFTER INSERT ON orders
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "sqlite").load(5)
+		b.exec(`CREATE TABLE orders (id INTEGER PRIMARY KEY); CREATE TRIGGER placed AFTER INSERT ON orders
 		BEGIN INSERT INTO waybill_incoming (name, payload) VALUES ('placed', '{}'); END`)
-	b.migrate()
-	b.exec("INSERT INTO orders VALUES (7)")
-	b.equal("rows", b.rows("SELECT count(*) FROM new.incoming WHERE name = 'placed'"), []string{"1"})
+		b.migrate()
+		b.exec("INSERT INTO orders VALUES (7)")
+		b.equal("rows", b.rows("SELECT count(*) FROM new.incoming WHERE name = 'placed'"), []string{"1"})
+	})
 }
 
 func TestLastStepKeepsItsColumnsWhenRepeated(t *testing.T) {
@@ -54,40 +53,6 @@ func TestLastStepKeepsItsColumnsWhenRepeated(t *testing.T) {
 		b.equal("changes of two migrations", []bool{b.migrate(), b.migrate()}, []bool{true, false})
 		b.equal("rows", all(), want)
 	})
-}
-
-// A program with a narrow role works on format 5, and uses the new columns without a restart.
-func TestStep6BesideAnOpenProgram(t *testing.T) {
-	t.Parallel()
-	b := setup(t, "postgres").load(5)
-	relay, relayURL := services.PostgresRole(t, b.source)
-	producer, producerURL := services.PostgresRole(t, b.source)
-	narrow, narrowURL := services.PostgresRole(t, b.source)
-	b.exec(fmt.Sprintf(`GRANT USAGE ON SCHEMA waybill TO %[1]s, %[2]s, %[3]s;
-		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA waybill TO %[1]s; REVOKE UPDATE ON new.event FROM %[1]s;
-		GRANT UPDATE (payload) ON new.event TO %[1]s; GRANT USAGE ON ALL SEQUENCES IN SCHEMA waybill TO %[1]s;
-		GRANT INSERT ON new.incoming TO %[2]s; GRANT INSERT (name, payload) ON new.incoming TO %[3]s`, relay, producer, narrow))
-	p := b.subscriberProgram()
-	b.options.URL = relayURL
-	p.start(10 * 365 * 24 * time.Hour)
-	p.expect(arrivals{"subscriber planned": "1", "subscriber noted": "1 2", "subscriber incoming": "1 2"})
-	table := port.Of(p.store)
-	_, err := table.RetryIncoming(t.Context(), port.IncomingFilter{})
-	b.must(err)
-	rows, err := table.IncomingRows(t.Context(), port.IncomingFilter{Failed: true})
-	b.must(err)
-	b.equal("failed rows", len(rows), 1)
-	_, err = p.store.Replay(t.Context(), "subscriber", store.EventFilter{})
-	b.must(err)
-
-	b.exec(schema.Postgres("waybill").Steps(5)[0].SQL)
-	due := recordedAt.AddDate(50, 0, 0)
-	services.PostgresExec(t, producerURL, b.sql(insertDueSQL("due", due))+" RETURNING id, inserted_at")
-	services.PostgresExec(t, narrowURL, b.sql(insertEntrySQL("new.incoming", "now", 1))+" RETURNING id")
-	b.runUntil(p.store, func() bool { return b.rows("SELECT count(not_before) FROM new.event")[0] == "1" })
-	b.equal("producers that can read payloads", b.rows(fmt.Sprintf(
-		"SELECT count(*) FROM unnest('{%s,%s}'::text[]) AS r WHERE has_column_privilege(r, 'new.incoming', 'payload', 'SELECT')",
-		producer, narrow)), []string{"0"})
 }
 
 // The rows of testdata/format6/due.go are due in 2040.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -173,22 +174,26 @@ func TestApplicationsTablesAreNotFormat1(t *testing.T) {
 
 func TestOpenMigratesSQLite(t *testing.T) {
 	t.Parallel()
-	b := setup(t, "sqlite").load(1)
-	b.options.Namespace = "shop"
-	st, err := sqlite.Open(t.Context(), b.source, b.options.Registry, sqlite.Options{Namespace: "shop", Logger: quiet})
-	b.must(err)
-	b.must(st.Close())
-	b.works()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "sqlite").load(1)
+		b.options.Namespace = "shop"
+		st, err := sqlite.Open(t.Context(), b.source, b.options.Registry, sqlite.Options{Namespace: "shop", Logger: quiet})
+		b.must(err)
+		b.must(st.Close())
+		b.works()
+	})
 }
 
 func TestFormat1InAnotherSchema(t *testing.T) {
 	t.Parallel()
-	b := setup(t, "postgres").load(1)
-	b.exec(`CREATE SCHEMA "order"`)
-	for _, table := range []string{"event", "delivery", "lane_pause", "schema_version"} {
-		b.exec("ALTER TABLE old." + table + ` SET SCHEMA "order"`)
-	}
-	b.options.Namespace = "order"
-	b.migrate()
-	b.works()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "postgres").load(1)
+		b.exec(`CREATE SCHEMA "order"`)
+		for _, table := range []string{"event", "delivery", "lane_pause", "schema_version"} {
+			b.exec("ALTER TABLE old." + table + ` SET SCHEMA "order"`)
+		}
+		b.options.Namespace = "order"
+		b.migrate()
+		b.works()
+	})
 }

@@ -18,15 +18,17 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	_ "github.com/jackc/pgx/v5/stdlib"
+	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
 )
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -50,7 +52,7 @@ func setup(t *testing.T, kind string) *testBundle {
 	if kind == "postgres" {
 		b.source = services.Postgres(t)
 		b.options.URL = b.source
-		b.db, err = sql.Open("pgx", b.source)
+		b.db = stdlib.OpenDB(*services.PoolConfig(t, b.source).ConnConfig)
 	} else {
 		b.source = filepath.Join(t.TempDir(), "my shop.db")
 		b.options.URL = "sqlite:" + b.source
@@ -64,8 +66,7 @@ func setup(t *testing.T, kind string) *testBundle {
 func onBothStores(t *testing.T, test func(b *testBundle)) {
 	t.Parallel()
 	for _, kind := range []string{"postgres", "sqlite"} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
+		bubble.Run(t, kind, func(t *testing.T) {
 			test(setup(t, kind))
 		})
 	}
@@ -199,6 +200,12 @@ func (b *testBundle) migrateError() error {
 
 func (b *testBundle) open() store.Store {
 	b.Helper()
+	if b.kind == "postgres" && bubble.Inside(b) { // the pool of package wire cannot follow the simulated clock
+		options := postgres.Options{Namespace: b.options.Namespace, Keep: b.options.Keep, Logger: b.options.Logger}
+		st, err := postgres.Open(b.Context(), services.Pool(b, b.options.URL), b.options.Registry, options)
+		b.must(err)
+		return st
+	}
 	st, closeStore, err := wire.OpenStore(b.Context(), b.options)
 	b.must(err)
 	b.Cleanup(closeStore)
@@ -265,4 +272,15 @@ func (b *testBundle) works() store.Store {
 		b.Errorf("the new delivery has no new id: %+v", all[:2])
 	}
 	return st
+}
+
+// onTheWallClock is onBothStores for tests with other processes, RabbitMQ or the server's timers.
+func onTheWallClock(t *testing.T, test func(b *testBundle)) {
+	t.Parallel()
+	for _, kind := range []string{"postgres", "sqlite"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			test(setup(t, kind))
+		})
+	}
 }

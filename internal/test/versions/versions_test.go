@@ -1,3 +1,5 @@
+//go:build system || soak
+
 // Package versions_test checks the lists of dependencies. The script old-program.sh checks the minimums.
 package versions_test
 

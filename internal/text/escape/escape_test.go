@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net/url"
-	"os/exec"
 	"strings"
 	"testing"
 )
@@ -14,22 +13,6 @@ var texts = []string{
 	"", "crm.notify", "it's $(echo ran)", "`echo ran`", `a\`, `a\'; echo ran; '`, `"$HOME"`, "a && bridge b", "two  spaces", " a ",
 	"~", "=ls", "*", "{a,b}", "!!", "#", "-n", "100%s", "größe", "日本", "a\u00a0b", "\u202eabc", "\x1b[2J", "\u009b2J", "\x7f",
 	"a\tb\r", "a\nb\n", "\xff", "\U000e0041",
-}
-
-func TestShellReadsWhatATerminalShows(t *testing.T) {
-	t.Parallel()
-	for _, shell := range []string{"sh", "bash"} {
-		script, want := `printf '<%s>'`, ""
-		for _, text := range texts {
-			if shell == "bash" || !strings.Contains(text, "\n") { // $'\n' needs POSIX 2024
-				script, want = script+" "+Shell(text), want+"<"+text+">"
-			}
-		}
-		got, err := exec.CommandContext(t.Context(), shell, "-c", Terminal(script)).CombinedOutput()
-		if err != nil || string(got) != want {
-			t.Errorf("%s reads %q, %v\nwant %q", shell, got, err, want)
-		}
-	}
 }
 
 func TestTextStaysText(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -41,16 +42,18 @@ func (b *testBundle) byHand(before, table, after string) {
 
 func TestCancelBeforeTheFirstClaimFreesTheKey(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, withReminder(), pgx.QueryExecModeCacheStatement)
-	b.fire("a1 a2")
-	tx := b.begin(pgx.ReadCommitted)
-	n, _, err := b.store.(*postgres.Store).WithTx(tx).Cancel(t.Context(), store.Filter{IDs: []int64{1}})
-	if must(n, err)(t) != 1 {
-		t.Fatal("a1 is not cancelled")
-	}
-	b.claims("")
-	must(0, tx.Commit(t.Context()))(t)
-	b.claims("a2")
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, withReminder(), pgx.QueryExecModeCacheStatement)
+		b.fire("a1 a2")
+		tx := b.begin(pgx.ReadCommitted)
+		n, _, err := b.store.(*postgres.Store).WithTx(tx).Cancel(t.Context(), store.Filter{IDs: []int64{1}})
+		if must(n, err)(t) != 1 {
+			t.Fatal("a1 is not cancelled")
+		}
+		b.claims("")
+		must(0, tx.Commit(t.Context()))(t)
+		b.claims("a2")
+	})
 }
 
 // The commands of a release without order leave no turn request, like these statements.
@@ -95,22 +98,24 @@ func TestWaitHasTheNextTimeOfARate(t *testing.T) {
 
 func TestRelayWithoutTheFlowWarns(t *testing.T) {
 	t.Parallel()
-	for name, test := range map[string]struct {
-		fires, relay *waybill.Registry
-		warns        bool
-	}{
-		"plain relay":         {ordered(), declare(waybill.Options{}), true},
-		"relay with targets":  {ordered(), withTargets(), true},
-		"same flow":           {ordered(), ordered(), false},
-		"targets and no flow": {withTargets(), withTargets(), false},
-	} {
-		logger, log := logtest.New()
-		b := onPostgres(t, test.fires, pgx.QueryExecModeCacheStatement)
-		b.fire("a1")
-		b.store = must(postgres.Open(t.Context(), b.pool, test.relay, postgres.Options{Namespace: "shop", Logger: logger}))(t)
-		b.claims("a1")
-		if lines := log.Lines("level=WARN", "no relay declares", "receiver=crm"); (len(lines) > 0) != test.warns {
-			t.Errorf("%s: the warnings are %q", name, lines)
+	bubble.Test(t, func(t *testing.T) {
+		for name, test := range map[string]struct {
+			fires, relay *waybill.Registry
+			warns        bool
+		}{
+			"plain relay":         {ordered(), declare(waybill.Options{}), true},
+			"relay with targets":  {ordered(), withTargets(), true},
+			"same flow":           {ordered(), ordered(), false},
+			"targets and no flow": {withTargets(), withTargets(), false},
+		} {
+			logger, log := logtest.New()
+			b := onPostgres(t, test.fires, pgx.QueryExecModeCacheStatement)
+			b.fire("a1")
+			b.store = must(postgres.Open(t.Context(), b.pool, test.relay, postgres.Options{Namespace: "shop", Logger: logger}))(t)
+			b.claims("a1")
+			if lines := log.Lines("level=WARN", "no relay declares", "receiver=crm"); (len(lines) > 0) != test.warns {
+				t.Errorf("%s: the warnings are %q", name, lines)
+			}
 		}
-	}
+	})
 }

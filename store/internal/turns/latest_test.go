@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -258,48 +259,54 @@ func TestNothingIsReplacedBesideARelayThatWantsEveryEvent(t *testing.T) {
 
 func TestNewestRowWaitsForALockedOlderOne(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, latest(0), pgx.QueryExecModeExec)
-	b.fire("a1 a2 a3 b1 b2")
-	tx := b.begin(pgx.ReadCommitted)
-	must(tx.Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
-	b.claims("b2")
-	b.advance(time.Second)
-	b.claims("")
-	must(0, tx.Rollback(t.Context()))(t)
-	b.advance(time.Second)
-	b.claims("a3")
-	b.replaced("a1", "a3")
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, latest(0), pgx.QueryExecModeExec)
+		b.fire("a1 a2 a3 b1 b2")
+		tx := b.begin(pgx.ReadCommitted)
+		must(tx.Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
+		b.claims("b2")
+		b.advance(time.Second)
+		b.claims("")
+		must(0, tx.Rollback(t.Context()))(t)
+		b.advance(time.Second)
+		b.claims("a3")
+		b.replaced("a1", "a3")
+	})
 }
 
 func TestEventOfARollbackReplacesNothing(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, latest(0), pgx.QueryExecModeCacheStatement)
-	b.fire("a1")
-	tx := b.begin(pgx.ReadCommitted)
-	b.fireIn(tx, "a2")
-	b.claims("a1")
-	must(0, tx.Rollback(t.Context()))(t)
-	b.succeed("a1")
-	b.claims("")
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, latest(0), pgx.QueryExecModeCacheStatement)
+		b.fire("a1")
+		tx := b.begin(pgx.ReadCommitted)
+		b.fireIn(tx, "a2")
+		b.claims("a1")
+		must(0, tx.Rollback(t.Context()))(t)
+		b.succeed("a1")
+		b.claims("")
+	})
 }
 
 // A subscriber's rows are written without the lock of their key, so the event of the last commit can have a lower id.
 func TestLateCommitStillRuns(t *testing.T) {
 	t.Parallel()
-	f := waybill.Flow{Key: byLetters, Ordered: true, Latest: true}
-	b := onPostgres(t, declare(waybill.Options{Subscribe: true, Flow: &f}), pgx.QueryExecModeCacheStatement)
-	planner := subscription.New(b.store, waybill.DefaultLane, slog.New(slog.DiscardHandler), nil)
-	planner.Once(t.Context())
-	producer := b.withoutReceiver()
-	tx := b.begin(pgx.ReadCommitted)
-	producer.fireIn(tx, "a1")
-	producer.fire("a2 a3")
-	planner.Once(t.Context())
-	b.claims("a3")
-	b.succeed("a3")
-	must(0, tx.Commit(t.Context()))(t)
-	planner.Once(t.Context())
-	b.claims("a1")
+	bubble.Test(t, func(t *testing.T) {
+		f := waybill.Flow{Key: byLetters, Ordered: true, Latest: true}
+		b := onPostgres(t, declare(waybill.Options{Subscribe: true, Flow: &f}), pgx.QueryExecModeCacheStatement)
+		planner := subscription.New(b.store, waybill.DefaultLane, slog.New(slog.DiscardHandler), nil)
+		planner.Once(t.Context())
+		producer := b.withoutReceiver()
+		tx := b.begin(pgx.ReadCommitted)
+		producer.fireIn(tx, "a1")
+		producer.fire("a2 a3")
+		planner.Once(t.Context())
+		b.claims("a3")
+		b.succeed("a3")
+		must(0, tx.Commit(t.Context()))(t)
+		planner.Once(t.Context())
+		b.claims("a1")
+	})
 }
 
 // statementLog has the text of each statement that its connections send.
@@ -324,24 +331,26 @@ func (*statementLog) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEnd
 
 func TestFireSendsTheStatementsOfOrderAlone(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	b.fire(series("a", 1, 10))
-	statementsOf := func(reg *waybill.Registry) []string {
-		log := &statementLog{}
-		config := b.pool.Config().ConnConfig
-		config.Tracer = log
-		conn := must(pgx.ConnectConfig(t.Context(), config))(t)
-		defer conn.Close(t.Context())
-		b.process(reg).fireIn(must(conn.Begin(t.Context()))(t), "a11")
-		return log.texts
-	}
-	want := statementsOf(ordered())
-	if got := statementsOf(latest(0)); !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	if slices.Equal(statementsOf(declare(waybill.Options{})), want) {
-		t.Error("the control without a flow sends the same statements")
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b.fire(series("a", 1, 10))
+		statementsOf := func(reg *waybill.Registry) []string {
+			log := &statementLog{}
+			config := b.pool.Config().ConnConfig
+			config.Tracer = log
+			conn := must(pgx.ConnectConfig(t.Context(), config))(t)
+			defer conn.Close(t.Context())
+			b.process(reg).fireIn(must(conn.Begin(t.Context()))(t), "a11")
+			return log.texts
+		}
+		want := statementsOf(ordered())
+		if got := statementsOf(latest(0)); !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if slices.Equal(statementsOf(declare(waybill.Options{})), want) {
+			t.Error("the control without a flow sends the same statements")
+		}
+	})
 }
 
 func TestPlaceholderThatIsPlannedLateIsReplaced(t *testing.T) {
@@ -392,7 +401,7 @@ func TestPlaceholderThatIsPlannedLateIsReplaced(t *testing.T) {
 }
 
 func TestOnlyADelayIsInherited(t *testing.T) {
-	tomorrow := time.Now().Add(24 * time.Hour)
+	tomorrow := bubble.Start.Add(24 * time.Hour)
 	reg := waybill.NewRegistry()
 	waybill.Declare[job](reg, "job")
 	waybill.OnEach(reg, receiver, func(_ context.Context, j job) ([]waybill.Target, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -198,26 +199,28 @@ func TestKeyLeavesSlotsToOthers(t *testing.T) {
 // The clock of SQLite can stand still, which makes the speed of the runs exact.
 func TestShareFollowsTheSpeedOfAKey(t *testing.T) {
 	t.Parallel()
-	b := onSQLite(t, withTargets())
-	clock, now := b.store.(interface{ StopClock(time.Time) }), time.Now()
-	clock.StopClock(now)
-	b.slots = 4
-	b.fire(series("a", 1, 300))
-	var claimed []string
-	for range 8 {
-		b.succeed(strings.Join(claimed, " "))
-		claimed = b.claim(100)
-	}
-	if len(claimed) < 15 {
-		t.Fatalf("a key with instant runs has %d rows, want far more than its 3 slots", len(claimed))
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := onSQLite(t, withTargets())
+		clock, now := b.store.(interface{ StopClock(time.Time) }), time.Now()
+		clock.StopClock(now)
+		b.slots = 4
+		b.fire(series("a", 1, 300))
+		var claimed []string
+		for range 8 {
+			b.succeed(strings.Join(claimed, " "))
+			claimed = b.claim(100)
+		}
+		if len(claimed) < 15 {
+			t.Fatalf("a key with instant runs has %d rows, want far more than its 3 slots", len(claimed))
+		}
 
-	b.take(claimed[0]) // it hangs
-	clock.StopClock(now.Add(time.Minute))
-	b.claims("")
-	if queued := must(b.store.Matching(t.Context(), store.Filter{Status: waybill.Queued}))(t); queued != 2 {
-		t.Errorf("%d rows stay queued, want the 2 that fit the share", queued)
-	}
+		b.take(claimed[0]) // it hangs
+		clock.StopClock(now.Add(time.Minute))
+		b.claims("")
+		if queued := must(b.store.Matching(t.Context(), store.Filter{Status: waybill.Queued}))(t); queued != 2 {
+			t.Errorf("%d rows stay queued, want the 2 that fit the share", queued)
+		}
+	})
 }
 
 func TestReceiversShareAClaim(t *testing.T) {

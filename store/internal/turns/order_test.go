@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -194,13 +195,15 @@ func TestOrderReturnsAfterAPauseDuringADeploy(t *testing.T) {
 
 func TestKeyGoesOnWithoutTheTurnRequestOfAnAck(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	b.fire("a1 a2")
-	b.claims("a1")
-	b.succeed("a1")
-	must(b.pool.Exec(t.Context(), "DELETE FROM shop.flow_note"))(t)
-	b.advance(5 * time.Second)
-	b.claims("a2")
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b.fire("a1 a2")
+		b.claims("a1")
+		b.succeed("a1")
+		must(b.pool.Exec(t.Context(), "DELETE FROM shop.flow_note"))(t)
+		b.advance(5 * time.Second)
+		b.claims("a2")
+	})
 }
 
 func TestIdleKeysLeaveNoRows(t *testing.T) {

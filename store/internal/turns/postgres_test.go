@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -33,133 +34,149 @@ func (b *testBundle) fireIn(tx waybill.Tx, name string) {
 
 func TestFireWaitsForTheSameKey(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	for n := 1; n <= 3; n += 2 { // the second time, the row of the lock exists
-		first, second := fmt.Sprint("a", n), fmt.Sprint("a", n+1)
-		tx := b.begin(pgx.ReadCommitted)
-		b.fireIn(tx, first)
-		fired := make(chan error)
-		go func() {
-			_, err := b.store.FireAll(t.Context(), job{second})
-			fired <- err
-		}()
-		poll.Until(t, "the second Fire waits", func() (waits bool) {
-			const text = `SELECT count(*) = 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
-			return b.pool.QueryRow(t.Context(), text).Scan(&waits) == nil && waits
-		})
-		b.fire(fmt.Sprint("b", n))
-		b.claims(fmt.Sprint("b", n))
-		must(0, tx.Commit(t.Context()))(t)
-		must(0, <-fired)(t)
-		b.claims(first)
-		b.succeed(first)
-		b.claims(second)
-		b.succeed(fmt.Sprint(second, " b", n))
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		for n := 1; n <= 3; n += 2 { // the second time, the row of the lock exists
+			first, second := fmt.Sprint("a", n), fmt.Sprint("a", n+1)
+			tx := b.begin(pgx.ReadCommitted)
+			b.fireIn(tx, first)
+			fired := make(chan error)
+			go func() {
+				_, err := b.store.FireAll(t.Context(), job{second})
+				fired <- err
+			}()
+			poll.Until(t, "the second Fire waits", func() (waits bool) {
+				const text = `SELECT count(*) = 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
+				return b.pool.QueryRow(t.Context(), text).Scan(&waits) == nil && waits
+			})
+			b.fire(fmt.Sprint("b", n))
+			b.claims(fmt.Sprint("b", n))
+			must(0, tx.Commit(t.Context()))(t)
+			must(0, <-fired)(t)
+			b.claims(first)
+			b.succeed(first)
+			b.claims(second)
+			b.succeed(fmt.Sprint(second, " b", n))
+		}
+	})
 }
 
 func TestLateCommitOfAnUnorderedKey(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, with(waybill.Flow{Key: byLetters}), pgx.QueryExecModeCacheStatement)
-	tx := b.begin(pgx.ReadCommitted)
-	b.fireIn(tx, "a1")
-	b.fire("a2")
-	b.claims("a2")
-	must(0, tx.Commit(t.Context()))(t)
-	b.claims("a1")
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, with(waybill.Flow{Key: byLetters}), pgx.QueryExecModeCacheStatement)
+		tx := b.begin(pgx.ReadCommitted)
+		b.fireIn(tx, "a1")
+		b.fire("a2")
+		b.claims("a2")
+		must(0, tx.Commit(t.Context()))(t)
+		b.claims("a1")
+	})
 }
 
 func TestSerializableTransactionsOfOtherKeysDoNotConflict(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	for n := range 2 {
-		one, other := b.begin(pgx.Serializable), b.begin(pgx.Serializable)
-		b.fireIn(one, fmt.Sprint("a", n))
-		b.fireIn(other, fmt.Sprint("b", n))
-		b.fireIn(one, fmt.Sprint("c", n))
-		b.fireIn(other, fmt.Sprint("d", n))
-		must(0, one.Commit(t.Context()))(t)
-		must(0, other.Commit(t.Context()))(t)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		for n := range 2 {
+			one, other := b.begin(pgx.Serializable), b.begin(pgx.Serializable)
+			b.fireIn(one, fmt.Sprint("a", n))
+			b.fireIn(other, fmt.Sprint("b", n))
+			b.fireIn(one, fmt.Sprint("c", n))
+			b.fireIn(other, fmt.Sprint("d", n))
+			must(0, one.Commit(t.Context()))(t)
+			must(0, other.Commit(t.Context()))(t)
+		}
+	})
 }
 
 func TestLockedRowDelaysOnlyItsKey(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	b.fire("a1 a2 b1")
-	tx := b.begin(pgx.ReadCommitted)
-	must(tx.Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
-	b.claims("b1")
-	b.advance(5 * time.Second)
-	b.claims("")
-	must(0, tx.Rollback(t.Context()))(t)
-	b.advance(5 * time.Second)
-	b.claims("a1")
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b.fire("a1 a2 b1")
+		tx := b.begin(pgx.ReadCommitted)
+		must(tx.Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
+		b.claims("b1")
+		b.advance(5 * time.Second)
+		b.claims("")
+		must(0, tx.Rollback(t.Context()))(t)
+		b.advance(5 * time.Second)
+		b.claims("a1")
+	})
 }
 
 func TestLockedRowLeavesTheLimitToOthers(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, with(waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}), pgx.QueryExecModeCacheStatement)
-	b.fire("a1 a2")
-	must(b.begin(pgx.ReadCommitted).Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
-	b.claims("a2")
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, with(waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}), pgx.QueryExecModeCacheStatement)
+		b.fire("a1 a2")
+		must(b.begin(pgx.ReadCommitted).Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
+		b.claims("a2")
+	})
 }
 
 func TestOneClaimAtATime(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, with(waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}), pgx.QueryExecModeCacheStatement)
-	b.claims("")
-	b.fire("a1 a2")
-	tx, inside := b.begin(pgx.ReadCommitted), *b
-	inside.store = b.store.(*postgres.Store).WithTx(tx)
-	inside.claims("a1")
-	b.claims("")
-	must(0, tx.Commit(t.Context()))(t)
-	b.claims("")
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, with(waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}), pgx.QueryExecModeCacheStatement)
+		b.claims("")
+		b.fire("a1 a2")
+		tx, inside := b.begin(pgx.ReadCommitted), *b
+		inside.store = b.store.(*postgres.Store).WithTx(tx)
+		inside.claims("a1")
+		b.claims("")
+		must(0, tx.Commit(t.Context()))(t)
+		b.claims("")
+	})
 }
 
 // Behind a pooler, and with database/sql, the values travel as text.
 func TestValuesAsText(t *testing.T) {
 	t.Parallel()
-	scenario := func(b *testBundle) {
-		b.limit(flow.Setting{Scope: flow.OneKey, Target: "b", Rate: new(1000.0)})
-		b.fire("a1")
-		b.fire("a2 b1")
-		b.claims("a1 b1")
-		b.fail("a1")
-		b.end("b1", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Postpone: time.Minute})
-		b.claims("")
-		b.waits("a", flow.Failed)
-		must(port.Of(b.store).Flows(b.Context()))(b.T)
-		b.cancel("a1", waybill.Failed)
-		b.claims("a2")
-	}
-	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
-		scenario(onPostgres(t, ordered(), mode))
-	}
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	db := stdlib.OpenDBFromPool(b.pool)
-	defer db.Close()
-	tx := must(db.Begin())(t)
-	defer tx.Rollback()
-	b.store = b.store.(*postgres.Store).WithTx(waybill.FromSQL(tx))
-	scenario(b)
+	bubble.Test(t, func(t *testing.T) {
+		scenario := func(b *testBundle) {
+			b.limit(flow.Setting{Scope: flow.OneKey, Target: "b", Rate: new(1000.0)})
+			b.fire("a1")
+			b.fire("a2 b1")
+			b.claims("a1 b1")
+			b.fail("a1")
+			b.end("b1", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Postpone: time.Minute})
+			b.claims("")
+			b.waits("a", flow.Failed)
+			must(port.Of(b.store).Flows(b.Context()))(b.T)
+			b.cancel("a1", waybill.Failed)
+			b.claims("a2")
+		}
+		for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
+			scenario(onPostgres(t, ordered(), mode))
+		}
+		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		db := stdlib.OpenDBFromPool(b.pool)
+		defer db.Close()
+		tx := must(db.Begin())(t)
+		defer tx.Rollback()
+		b.store = b.store.(*postgres.Store).WithTx(waybill.FromSQL(tx))
+		scenario(b)
+	})
 }
 
 func TestCancelIsUndoneWithoutItsTurnRequest(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	b.fire("a1 a2")
-	b.claims("a1")
-	b.fail("a1")
-	b.claims("")
-	must(b.pool.Exec(t.Context(), "ALTER TABLE shop.flow_note ADD CHECK (false)"))(t)
-	if _, _, err := b.store.Cancel(t.Context(), store.Filter{Status: waybill.Failed}); err == nil {
-		t.Error("the cancel reports success, and its key stays blocked")
-	}
-	if failed := must(b.store.Matching(t.Context(), store.Filter{Status: waybill.Failed}))(t); failed != 1 {
-		t.Errorf("%d failed deliveries show why the key is blocked, want 1", failed)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b.fire("a1 a2")
+		b.claims("a1")
+		b.fail("a1")
+		b.claims("")
+		must(b.pool.Exec(t.Context(), "ALTER TABLE shop.flow_note ADD CHECK (false)"))(t)
+		if _, _, err := b.store.Cancel(t.Context(), store.Filter{Status: waybill.Failed}); err == nil {
+			t.Error("the cancel reports success, and its key stays blocked")
+		}
+		if failed := must(b.store.Matching(t.Context(), store.Filter{Status: waybill.Failed}))(t); failed != 1 {
+			t.Errorf("%d failed deliveries show why the key is blocked, want 1", failed)
+		}
+	})
 }
 
 // entriesRead returns how many rows and index entries one claim reads.
@@ -184,109 +201,86 @@ func (b *testBundle) entriesRead(limit int) (entries int) {
 
 func TestClaimReadsOnlyItsKeys(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	must(b.pool.Exec(t.Context(), "ANALYZE"))(t) // the connections keep their plans for empty tables
-	b.fire("a1")
-	b.claims("a1")
-	var names []string
-	for n := range 3000 {
-		key := string([]rune{'b' + rune(n%20), 'a' + rune(n/20%20), 'a' + rune(n/400)})
-		names = append(names, key+"1", key+"2")
-	}
-	b.fire(strings.Join(names, " "))
-	for b.count("flow_note") > 0 {
-		b.claim(1)
-	}
-	for _, statistics := range []string{"SELECT", "ANALYZE"} {
-		must(b.pool.Exec(t.Context(), statistics))(t)
-		b.advance(time.Minute)
-		b.claim(20) // moves the starts
-		if entries := b.entriesRead(10); entries > 300 {
-			t.Errorf("after %s, a claim of 10 rows among 3,000 keys reads %d entries, want at most 300", statistics, entries)
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		must(b.pool.Exec(t.Context(), "ANALYZE"))(t) // the connections keep their plans for empty tables
+		b.fire("a1")
+		b.claims("a1")
+		var names []string
+		for n := range 3000 {
+			key := string([]rune{'b' + rune(n%20), 'a' + rune(n/20%20), 'a' + rune(n/400)})
+			names = append(names, key+"1", key+"2")
 		}
-	}
-}
-
-func TestOldSnapshotDoesNotSlowClaims(t *testing.T) {
-	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	must(b.begin(pgx.RepeatableRead).Exec(t.Context(), "SELECT FROM shop.delivery"))(t)
-	b.claims("")
-	b.fire(series("a", 1, 150))
-	var entries []int
-	for n := 1; n <= 150; n++ {
-		entries = append(entries, b.entriesRead(1))
-		b.advance(6 * time.Second)
-		b.claims("") // a change of the clock has reset where reads begin
-		b.succeed(fmt.Sprint("a", n))
-	}
-	if early, late := entries[10], entries[149]; late > early+10 {
-		t.Errorf("a claim reads %d entries after 150 deliveries, and %d after 10", late, early)
-	}
-	b.advance(time.Minute)
-	b.fire("b1")
-	b.claims("b1") // moves the starts
-	const text = `SELECT pg_stat_get_xact_tuples_returned('shop.delivery_due'::regclass)`
-	var before, after int
-	must(0, b.store.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
-		must(0, tx.(pgx.Tx).QueryRow(ctx, text).Scan(&before))(t)
-		must(in.Lane(ctx, waybill.DefaultLane))(t)
-		return tx.(pgx.Tx).QueryRow(ctx, text).Scan(&after)
-	}))(t)
-	if after-before > 10 {
-		t.Errorf("a read of the lane passes %d rows that were held, want at most 10", after-before)
-	}
+		b.fire(strings.Join(names, " "))
+		for b.count("flow_note") > 0 {
+			b.claim(1)
+		}
+		for _, statistics := range []string{"SELECT", "ANALYZE"} {
+			must(b.pool.Exec(t.Context(), statistics))(t)
+			b.advance(time.Minute)
+			b.claim(20) // moves the starts
+			if entries := b.entriesRead(10); entries > 300 {
+				t.Errorf("after %s, a claim of 10 rows among 3,000 keys reads %d entries, want at most 300", statistics, entries)
+			}
+		}
+	})
 }
 
 func TestTurnRequestOfALongTransactionIsRead(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	b.claims("")
-	tx := b.begin(pgx.ReadCommitted)
-	b.fireIn(tx, "a1")
-	must(tx.Exec(t.Context(), "SELECT pg_sleep(0.3)"))(t)
-	for _, name := range []string{"b1", "c1", "d1"} {
-		b.fire(name)
-		b.claims(name)
-	}
-	must(0, tx.Commit(t.Context()))(t)
-	b.claims("a1")
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b.claims("")
+		tx := b.begin(pgx.ReadCommitted)
+		b.fireIn(tx, "a1")
+		must(tx.Exec(t.Context(), "SELECT pg_sleep(0.3)"))(t)
+		for _, name := range []string{"b1", "c1", "d1"} {
+			b.fire(name)
+			b.claims(name)
+		}
+		must(0, tx.Commit(t.Context()))(t)
+		b.claims("a1")
+	})
 }
 
 func TestReceiversShareTheLockOfAKey(t *testing.T) {
 	t.Parallel()
-	reg := ordered()
-	reg.Add(waybill.Receiver{Key: "feed", Event: "job", Options: reg.Receiver(receiver).Options, Run: reg.Receiver(receiver).Run})
-	b := onPostgres(t, reg, pgx.QueryExecModeCacheStatement)
-	b.fire("a1")
-	if locks := b.count("flow_lock"); locks != 1 {
-		t.Errorf("one key has %d locks, which two transactions can take in opposite order", locks)
-	}
+	bubble.Test(t, func(t *testing.T) {
+		reg := ordered()
+		reg.Add(waybill.Receiver{Key: "feed", Event: "job", Options: reg.Receiver(receiver).Options, Run: reg.Receiver(receiver).Run})
+		b := onPostgres(t, reg, pgx.QueryExecModeCacheStatement)
+		b.fire("a1")
+		if locks := b.count("flow_lock"); locks != 1 {
+			t.Errorf("one key has %d locks, which two transactions can take in opposite order", locks)
+		}
+	})
 }
 
 func TestAckNotifiesARelay(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-	b.fire("a1 a2 a3")
-	b.claims("a1")
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	listen := func(st store.Store) *atomic.Int64 {
-		calls := new(atomic.Int64)
-		running.Go(func() { st.Listen(t.Context(), waybill.DefaultLane, func() { calls.Add(1) }) })
-		poll.Until(t, "the relay listens", func() bool { return calls.Load() == 1 })
-		return calls
-	}
-	other := listen(b.process(ordered()).store)
-	b.succeed("a1")
-	poll.Until(t, "the relay of another process is notified", func() bool { return other.Load() == 2 })
+	bubble.Test(t, func(t *testing.T) {
+		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b.fire("a1 a2 a3")
+		b.claims("a1")
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		listen := func(st store.Store) *atomic.Int64 {
+			calls := new(atomic.Int64)
+			running.Go(func() { st.Listen(t.Context(), waybill.DefaultLane, func() { calls.Add(1) }) })
+			poll.Until(t, "the relay listens", func() bool { return calls.Load() == 1 })
+			return calls
+		}
+		other := listen(b.process(ordered()).store)
+		b.succeed("a1")
+		poll.Until(t, "the relay of another process is notified", func() bool { return other.Load() == 2 })
 
-	// With this interval, the database sends only one notification.
-	b.store = must(postgres.Open(t.Context(), b.pool, ordered(), postgres.Options{Namespace: "shop", NotifyInterval: time.Hour}))(t)
-	own := listen(b.store)
-	b.claims("a2")
-	b.succeed("a2")
-	poll.Until(t, "the relay of this process is notified", func() bool { return own.Load() == 2 })
-	b.fire("b1")
-	poll.Until(t, "the notification was left for Fire", func() bool { return own.Load() == 3 && other.Load() == 3 })
+		// With this interval, the database sends only one notification.
+		b.store = must(postgres.Open(t.Context(), b.pool, ordered(), postgres.Options{Namespace: "shop", NotifyInterval: time.Hour}))(t)
+		own := listen(b.store)
+		b.claims("a2")
+		b.succeed("a2")
+		poll.Until(t, "the relay of this process is notified", func() bool { return own.Load() == 2 })
+		b.fire("b1")
+		poll.Until(t, "the notification was left for Fire", func() bool { return own.Load() == 3 && other.Load() == 3 })
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -77,12 +78,10 @@ type database struct {
 
 func onBoth(t *testing.T, reg *waybill.Registry, test func(*testBundle)) {
 	t.Parallel()
-	t.Run("sqlite", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "sqlite", func(t *testing.T) {
 		test(onSQLite(t, reg))
 	})
-	t.Run("postgres", func(t *testing.T) {
-		t.Parallel()
+	bubble.Run(t, "postgres", func(t *testing.T) {
 		test(onPostgres(t, reg, pgx.QueryExecModeCacheStatement))
 	})
 }
@@ -105,12 +104,11 @@ func onSQLite(t *testing.T, reg *waybill.Registry) *testBundle {
 }
 
 func onPostgres(t *testing.T, reg *waybill.Registry, mode pgx.QueryExecMode) *testBundle {
-	config := must(pgxpool.ParseConfig(services.Postgres(t)))(t)
+	config := services.PoolConfig(t, services.MigratedIn(t, "shop"))
 	config.MaxConns, config.ConnConfig.DefaultQueryExecMode = 10, mode
 	pool := must(pgxpool.NewWithConfig(context.Background(), config))(t)
 	t.Cleanup(pool.Close)
 	options := postgres.Options{Namespace: "shop", Logger: slog.New(slog.DiscardHandler)}
-	must(postgres.Migrate(t.Context(), pool, options))(t)
 	return setup(t, reg, &database{
 		pool: pool,
 		open: func(reg *waybill.Registry) clockStore { return must(postgres.Open(t.Context(), pool, reg, options))(t) },
@@ -259,6 +257,7 @@ func (b *testBundle) cancel(name string, status waybill.Status) {
 
 func (b *testBundle) limit(s flow.Setting) {
 	b.Helper()
+	bubble.Tick() // claims recognise new rules by their time
 	s.Receiver = receiver
 	must(0, port.Of(b.store).SetLimit(b.Context(), s))(b.T)
 }

@@ -3,28 +3,32 @@ package layout
 import (
 	"testing"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 // A second task can get the id of an archived one while Redis does not answer. Its copy then replaces the first.
 func TestReplacedCopyDoesNotCountAsDeleted(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	for _, id := range []string{"deleted", "replaced"} {
-		b.must(b.queue.Archive(b.ctx, b.copyOf("mail", id, "1000", CopyOptions{}), time.Now()))
-		marker := Marker{Copy: Copy{ID: id, Delivery: delivery, Event: id}, ClaimedAt: time.UnixMicro(1000)}
-		state, err := b.queue.AddMarker(b.ctx, marker)
-		b.must(err)
-		b.equal("the state", Archived, state)
-	}
-	b.must(b.send(b.copyOf("mail", "replaced", "2000", CopyOptions{})))
-	b.must(b.inspector.DeleteTask(b.name, "replaced")) // as after its success
-	b.must(b.inspector.DeleteTask(b.name, "deleted"))
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		for _, id := range []string{"deleted", "replaced"} {
+			b.must(b.queue.Archive(b.ctx, b.copyOf("mail", id, "1000", CopyOptions{}), time.Now()))
+			marker := Marker{Copy: Copy{ID: id, Delivery: delivery, Event: id}, ClaimedAt: time.UnixMicro(1000)}
+			state, err := b.queue.AddMarker(b.ctx, marker)
+			b.must(err)
+			b.equal("the state", Archived, state)
+		}
+		b.must(b.send(b.copyOf("mail", "replaced", "2000", CopyOptions{})))
+		b.must(b.inspector.DeleteTask(b.name, "replaced")) // as after its success
+		b.must(b.inspector.DeleteTask(b.name, "deleted"))
 
-	markers, err := b.queue.Deleted(b.ctx, time.Now())
-	b.must(err)
-	var ids []string
-	for _, marker := range markers {
-		ids = append(ids, marker.ID)
-	}
-	b.equal("the deleted tasks", []string{"deleted"}, ids)
+		markers, err := b.queue.Deleted(b.ctx, time.Now())
+		b.must(err)
+		var ids []string
+		for _, marker := range markers {
+			ids = append(ids, marker.ID)
+		}
+		b.equal("the deleted tasks", []string{"deleted"}, ids)
+	})
 }

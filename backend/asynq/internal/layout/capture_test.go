@@ -7,41 +7,45 @@ import (
 	"time"
 
 	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 // Asynq must read the tasks of an Encoder as it reads those of its own client.
 func TestEncoderAgreesWithAsynqsClient(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	encoder := b.queue.NewEncoder()
-	long := strings.Repeat("é", 300)
-	for i, c := range []struct {
-		kind    Kind
-		payload []byte
-		headers map[string]string
-	}{
-		{Kind{Type: "a", Timeout: time.Hour}, nil, nil},
-		{Kind{Type: "a", Timeout: time.Hour}, []byte{0, 0xff}, map[string]string{"empty": "", long: long}},
-		{Kind{Type: "a", Timeout: time.Hour}, []byte(strings.Repeat(long, 100)), map[string]string{"b": "c"}},
-		{Kind{Type: "a", Timeout: time.Minute, MaxRetry: 3, Retention: time.Hour}, []byte("{}"), nil},
-		{Kind{Type: long, Timeout: time.Hour}, []byte("{}"), nil},
-	} {
-		ours, theirs := fmt.Sprint("ours-", i), fmt.Sprint("theirs-", i)
-		command, err := encoder.Encode(c.kind, ours, c.payload, c.headers)
-		b.must(err)
-		b.must(b.send(b.queue.AsMessage(command)))
-		_, err = b.client.Enqueue(asynq.NewTaskWithHeaders(c.kind.Type, c.payload, c.headers), asynq.Queue(b.name),
-			asynq.TaskID(theirs), asynq.MaxRetry(c.kind.MaxRetry), asynq.Retention(c.kind.Retention),
-			asynq.Timeout(c.kind.Timeout))
-		b.must(err)
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		encoder := b.queue.NewEncoder()
+		long := strings.Repeat("é", 300)
+		for i, c := range []struct {
+			kind    Kind
+			payload []byte
+			headers map[string]string
+		}{
+			{Kind{Type: "a", Timeout: time.Hour}, nil, nil},
+			{Kind{Type: "a", Timeout: time.Hour}, []byte{0, 0xff}, map[string]string{"empty": "", long: long}},
+			{Kind{Type: "a", Timeout: time.Hour}, []byte(strings.Repeat(long, 100)), map[string]string{"b": "c"}},
+			{Kind{Type: "a", Timeout: time.Minute, MaxRetry: 3, Retention: time.Hour}, []byte("{}"), nil},
+			{Kind{Type: long, Timeout: time.Hour}, []byte("{}"), nil},
+		} {
+			ours, theirs := fmt.Sprint("ours-", i), fmt.Sprint("theirs-", i)
+			command, err := encoder.Encode(c.kind, ours, c.payload, c.headers)
+			b.must(err)
+			b.must(b.send(b.queue.AsMessage(command)))
+			_, err = b.client.Enqueue(asynq.NewTaskWithHeaders(c.kind.Type, c.payload, c.headers), asynq.Queue(b.name),
+				asynq.TaskID(theirs), asynq.MaxRetry(c.kind.MaxRetry), asynq.Retention(c.kind.Retention),
+				asynq.Timeout(c.kind.Timeout))
+			b.must(err)
 
-		got, err := b.inspector.GetTaskInfo(b.name, ours)
-		b.must(err)
-		want, err := b.inspector.GetTaskInfo(b.name, theirs)
-		b.must(err)
-		want.ID, want.NextProcessAt = ours, got.NextProcessAt
-		b.equal(ours, want, got)
-	}
+			got, err := b.inspector.GetTaskInfo(b.name, ours)
+			b.must(err)
+			want, err := b.inspector.GetTaskInfo(b.name, theirs)
+			b.must(err)
+			want.ID, want.NextProcessAt = ours, got.NextProcessAt
+			b.equal(ours, want, got)
+		}
+	})
 }
 
 func BenchmarkEncode(b *testing.B) {

@@ -29,13 +29,8 @@ type testBundle struct {
 }
 
 func setup(t *testing.T) *testBundle {
-	options, err := redis.ParseURL(services.Redis(t) + "?read_timeout=1m")
-	if err != nil {
-		t.Fatal(err)
-	}
 	name := "waybill-" + services.Unique(t)
-	client := redis.NewClient(options)
-	t.Cleanup(func() { client.Close() })
+	client := services.NewRedisClient(t, services.Redis(t)).Client
 	return &testBundle{
 		T: t, ctx: t.Context(), redis: client, name: name, queue: NewQueue(client, name),
 		client: asynq.NewClientFromRedisClient(client), inspector: asynq.NewInspectorFromRedisClient(client),

@@ -60,7 +60,7 @@ func TestChangedAsynq(t *testing.T) {
 			}
 			goOutput(t, "mod", "edit", "-replace", module+"="+library, modfile)
 
-			test := exec.CommandContext(t.Context(), "go", "test", "-modfile", modfile, "-vet=off", "-run", "TestContract/"+c.run)
+			test := exec.CommandContext(t.Context(), "go", "test", "-modfile", modfile, "-tags=system", "-vet=off", "-run", "TestContract/"+c.run)
 			output, err := test.CombinedOutput()
 			if (err == nil) != (c.want == "") || !strings.Contains(string(output), c.want) {
 				t.Errorf("want %q, got %v", c.want, err)

@@ -17,4 +17,4 @@ if [ -z "${WAYBILL_TEST_REDIS:-}" ]; then
 	servers=$(internal/test/services/services.sh up)
 	eval "$servers"
 fi
-$GO test -modfile="$work/go.mod" -mod=mod -vet=off -count 1 "$package"
+$GO test -modfile="$work/go.mod" -mod=mod -tags system -vet=off -count 1 "$package"

@@ -1,3 +1,5 @@
+//go:build system || soak
+
 // Package recipes_test runs the examples of docs/recipes.md on both stores.
 package recipes_test
 

@@ -1,0 +1,217 @@
+//go:build system || soak
+
+package amqp_test
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/amqp"
+	"github.com/waybill-go/waybill/internal/test/poll"
+)
+
+// The connection breaks while every slot is busy. The handlers continue. RabbitMQ delivers
+// their messages again when a slot is free.
+func TestConsumeWithConnectionLost(t *testing.T) {
+	t.Parallel()
+	onBothTypes(t, func(t *testing.T, opts amqp.Options) {
+		const slots = 3
+		b := setup(t, opts, "")
+		b.enqueue(t, messages(1, 12))
+		r := receiver{finish: make(chan struct{})}
+		stop := b.consume(t, slots, r.handle)
+		r.awaitRunning(t, slots)
+		b.proxy.Cut()
+		direct := b.connect(t)
+		awaitQueue(t, direct, 12, 0)
+		b.proxy.Restore()
+		poll.Until(t, "the worker connects again", func() bool { return len(b.log.Lines("connected to rabbitmq again")) == 1 })
+		awaitQueue(t, direct, 12, 0) // busy slots do not subscribe
+		close(r.finish)
+		r.await(t, messages(1, 12))
+		awaitQueue(t, direct, 0, slots)
+		r.wantMost(t, slots)
+		stop()
+	})
+}
+
+// The worker declares a deleted queue again, even while a handler runs.
+func TestConsumeQueueDeleted(t *testing.T) {
+	t.Parallel()
+	onOneType(t, amqp.Options{Classic: true}, func(t *testing.T, opts amqp.Options) {
+		const slots = 64
+		b := setup(t, opts, "")
+		r, held := receiver{}, receiver{finish: make(chan struct{})}
+		stop := b.consume(t, slots, func(ctx context.Context, message waybill.Message) error {
+			if message.DeliveryID == 1 {
+				return held.handle(ctx, message)
+			}
+			return r.handle(ctx, message)
+		})
+		b.enqueue(t, messages(1, 1))
+		held.awaitRunning(t, 1)
+		direct := b.connect(t)
+		awaitQueue(t, direct, 0, slots)
+		if _, err := direct.QueueDelete(queue, false, false, false); err != nil {
+			t.Fatal(err)
+		}
+		b.enqueueAgain(t, messages(10, 20))
+		r.awaitAndRetry(t, b, messages(10, 20))
+		awaitQueue(t, direct, 0, slots-1)
+		close(held.finish)
+		awaitQueue(t, direct, 0, slots)
+		stop()
+	})
+}
+
+// The message of a long run is acknowledged early. Its slot stays busy until the run ends.
+func TestConsumeLongRuns(t *testing.T) {
+	t.Parallel()
+	onBothTypes(t, func(t *testing.T, opts amqp.Options) {
+		slots, total := 8, size(80, 400)
+		b := setup(t, opts, "")
+		b.SetAckAfter(20 * time.Millisecond)
+		b.enqueue(t, messages(1, total))
+		var r receiver
+		stop := b.consume(t, slots, func(ctx context.Context, message waybill.Message) error {
+			if message.DeliveryID%2 == 0 {
+				time.Sleep(40 * time.Millisecond)
+			}
+			return r.handle(ctx, message)
+		})
+		r.await(t, messages(1, total))
+		awaitQueue(t, b.connect(t), 0, slots)
+		stop()
+		for id, n := range r.arrived {
+			if n != 1 {
+				t.Errorf("message %d arrived %d times", id, n)
+			}
+		}
+		b.log.Want(t, 0, "level=WARN")
+	})
+}
+
+func TestConsumeStopsDuringLongRuns(t *testing.T) {
+	t.Parallel()
+	b := setup(t, amqp.Options{Classic: true}, "")
+	b.SetAckAfter(50 * time.Millisecond)
+	r := receiver{finish: make(chan struct{})}
+	stop := b.consume(t, 2, r.handle)
+	b.enqueue(t, messages(1, 3))
+	direct := b.connect(t)
+	awaitQueue(t, direct, 1, 0) // two are acknowledged, and the third waits
+	r.awaitRunning(t, 2)
+	time.AfterFunc(50*time.Millisecond, func() { close(r.finish) })
+	stop()
+	awaitQueue(t, direct, 3-r.count(), 0)
+}
+
+// After a failed handler, the message returns to the queue with a delay.
+func TestConsumeHandlerFails(t *testing.T) {
+	t.Parallel()
+	b := setup(t, amqp.Options{}, "")
+	var calls atomic.Int64
+	stop := b.consume(t, 1, func(context.Context, waybill.Message) error {
+		calls.Add(1)
+		return errors.New("the database is not reachable")
+	})
+	begun := time.Now()
+	b.enqueue(t, messages(1, 1))
+	poll.Until(t, "the message arrives three times", func() bool { return calls.Load() == 3 })
+	if took := time.Since(begun); took < 1500*time.Millisecond {
+		t.Errorf("three calls took %s, want pauses of 0.5s and 1s", took)
+	}
+	stop() // during a pause
+	var r receiver
+	b.consume(t, 1, r.handle)
+	r.await(t, messages(1, 1))
+}
+
+// One channel serves 200 slots.
+func TestConsumeManySlots(t *testing.T) {
+	t.Parallel()
+	b := setup(t, amqp.Options{Classic: true}, "")
+	r := receiver{finish: make(chan struct{})}
+	b.consume(t, 450, r.handle)
+	b.enqueue(t, messages(1, 500))
+	r.awaitRunning(t, 450)
+	close(r.finish)
+	r.await(t, messages(1, 500))
+	r.wantMost(t, 450)
+}
+
+// publishForeign publishes messages of the team to the lane's queue.
+func (b *testBundle) publishForeign(t *testing.T, n int) {
+	t.Helper()
+	channel := b.connect(t)
+	if err := channel.QueueBind(queue, "order.placed", "amq.direct", false, nil); err != nil {
+		t.Fatal(err)
+	}
+	for i := range n {
+		message := amqp091.Publishing{Type: "order", Headers: amqp091.Table{"tenant": "acme"}, Body: []byte(strconv.Itoa(i))}
+		if err := channel.Publish("amq.direct", "order.placed", true, false, message); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// peekForeign returns the team's messages, and leaves all messages in the queue.
+func (b *testBundle) peekForeign(t *testing.T) (found []amqp091.Delivery) {
+	t.Helper()
+	channel := b.connect(t)
+	defer channel.Close()
+	for {
+		d, ok, err := channel.Get(queue, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !ok {
+			return found
+		}
+		if d.Type == "order" && d.Headers["tenant"] == "acme" {
+			found = append(found, d)
+		}
+	}
+}
+
+// Foreign messages return to the queue slowly, and more often than its delivery limit allows.
+func TestForeignMessagesSurviveRounds(t *testing.T) {
+	t.Parallel()
+	onBothTypes(t, func(t *testing.T, opts amqp.Options) {
+		const n, rounds = 3, 4
+		b := setup(t, opts, "")
+		direct := b.connect(t)
+		if !opts.Classic {
+			if _, err := direct.QueueDeclare(queue, true, false, false, false, amqp091.Table{"x-queue-type": "quorum", "x-delivery-limit": 2}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		b.enqueue(t, messages(1, 1))
+		b.publishForeign(t, n)
+		begun := time.Now()
+		stop := b.consume(t, 2, new(receiver).handle)
+		poll.Until(t, "the messages come again and again", func() bool { return len(b.log.Lines("foreign messages")) >= n*rounds })
+		if took := time.Since(begun); took < (rounds-1)*time.Second {
+			t.Errorf("%d rounds took %s, want a second between them", rounds, took)
+		}
+		stop()
+		awaitQueue(t, direct, n, 0)
+		bodies := map[string]bool{}
+		for _, d := range b.peekForeign(t) {
+			bodies[string(d.Body)] = true
+			if d.RoutingKey != "order.placed" && (opts.Classic || d.Headers["waybill-routing-key"] != "order.placed") {
+				t.Errorf("message %s has the routing key %s and the headers %v", d.Body, d.RoutingKey, d.Headers)
+			}
+		}
+		if len(bodies) != n {
+			t.Errorf("the queue has the bodies %v, want %d", bodies, n)
+		}
+	})
+}

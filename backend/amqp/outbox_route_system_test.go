@@ -1,0 +1,181 @@
+//go:build system || soak
+
+package amqp_test
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
+)
+
+// placeMany publishes the bodies 0 to n-1 in one transaction.
+func (s *shop) placeMany(n int, route func(i int) (exchange, key string)) {
+	s.Helper()
+	wantNoError(s, s.transact(func(ctx context.Context, tx waybill.Tx) (err error) {
+		for i := 0; i < n && err == nil; i++ {
+			exchange, key := route(i)
+			err = s.Publish(ctx, tx, exchange, key, true, false, text(strconv.Itoa(i)))
+		}
+		return err
+	}))
+}
+
+// drain returns how often each body arrives before a new message. First copies must be in order.
+func (s *shop) drain() (bodies map[int]int, total int) {
+	s.Helper()
+	s.place("end", "end")
+	bodies = map[int]int{}
+	for last := -1; ; total++ {
+		n, err := strconv.Atoi(string(s.receive().Body))
+		if err != nil {
+			return bodies, total
+		}
+		if bodies[n]++; bodies[n] == 1 && n < last {
+			s.Errorf("message %d arrived after message %d", n, last)
+		}
+		last = max(last, n)
+	}
+}
+
+// A healthy queue shares its messages with a full one. It gets each at once. The number of copies
+// does not grow with the number of messages.
+func TestOutboxBesideFullQueue(t *testing.T) {
+	t.Parallel()
+	const n = 60
+	for name, c := range map[string]struct{ keys, copies int }{"one key": {1, 1}, "a key each": {n, 4}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			onBothStores(t, func(s *shop) {
+				s.store.Info().Registry.Receiver("waybill.rabbitmq").Backoff = waybill.Backoff{Base: time.Hour, Max: time.Hour}
+				s.declareLimited(0)
+				s.placeMany(n, func(i int) (string, string) { return exchange, fmt.Sprint("order.", i%c.keys) })
+				s.run(s.Outbox)
+				if bodies, total := s.drain(); len(bodies) != n || total != n {
+					s.Errorf("%d messages arrived %d times, want %d once each", len(bodies), total, n)
+				}
+				retried := 0
+				poll.Until(s, "all messages are due twice more", func() bool {
+					more, err := s.store.Retry(s.Context(), store.Filter{Status: waybill.Pending})
+					wantNoError(s, err)
+					retried += more
+					return retried >= 2*n
+				})
+				if _, total := s.drain(); total != c.copies {
+					s.Errorf("%d copies, want %d", total, c.copies)
+				}
+			})
+		})
+	}
+}
+
+func (s *shop) declareLimited(length int) {
+	_, err := s.channel.QueueDeclare("limited", false, false, true, false, amqp091.Table{"x-max-length": length, "x-overflow": "reject-publish"})
+	wantNoError(s, err)
+	wantNoError(s, s.channel.QueueBind("limited", "order.*", exchange, false, nil))
+}
+
+func TestOutboxFillsQueueThatHasRoomAgain(t *testing.T) {
+	t.Parallel()
+	onBothStores(t, func(s *shop) {
+		const n = 30
+		s.declareLimited(5)
+		s.placeMany(n, func(int) (string, string) { return exchange, "order.placed" })
+		s.run(s.Outbox)
+		poll.Until(s, "a retry fails", func() bool { return len(s.log.Lines("attempt=2", "order.placed")) > 0 })
+		var err error
+		s.consumed, err = s.channel.Consume("limited", "", true, true, false, false, nil)
+		wantNoError(s, err)
+		for bodies := map[string]bool{}; len(bodies) < n; {
+			bodies[string(s.receive().Body)] = true
+		}
+		if failed := s.settled(); len(failed) > 0 {
+			s.Errorf("failed: %+v", failed)
+		}
+	})
+}
+
+// Every second message would close the channel. Only one of them is tried alone.
+func TestOutboxBesideRefusingExchange(t *testing.T) {
+	t.Parallel()
+	onBothStores(t, func(s *shop) {
+		s.store.Info().Registry.Receiver("waybill.rabbitmq").Backoff = waybill.Backoff{Base: time.Hour, Max: time.Hour}
+		wantNoError(s, s.channel.ExchangeDeclare("internal", "fanout", true, false, true, false, nil))
+		s.run(s.Outbox)
+		for range 2 {
+			s.placeMany(60, func(i int) (string, string) { return []string{"internal", exchange}[i%2], "a" })
+			if bodies, total := s.drain(); len(bodies) != 30 || total != 30 {
+				s.Errorf("%d messages arrived %d times, want 30 once each", len(bodies), total)
+			}
+		}
+		s.log.Want(s, 1, "message not published")
+	})
+}
+
+// firstError returns the error of the first attempt of the only message.
+func (s *shop) firstError() string {
+	s.Helper()
+	var attempts []store.Attempt
+	poll.Until(s, "an attempt has ended", func() bool {
+		attempts, _ = s.store.History(s.Context(), store.HistoryFilter{})
+		return len(attempts) > 0
+	})
+	return attempts[0].Error
+}
+
+// Before version 4.2, RabbitMQ delivers a mandatory reply and also returns it.
+func TestOutboxSendsDirectReplyOnce(t *testing.T) {
+	t.Parallel()
+	onBothStores(t, func(s *shop) {
+		const direct = "amq.rabbitmq.reply-to"
+		replies, err := s.channel.Consume(direct, "", true, false, false, false, nil)
+		wantNoError(s, err)
+		wantNoError(s, s.channel.Publish(exchange, "ask", false, false, amqp091.Publishing{ReplyTo: direct}))
+		requester := s.receive().ReplyTo
+		s.consumed = replies
+		s.run(s.Outbox)
+		wantNoError(s, s.PublishNow(s.Context(), "", requester, true, false, amqp091.Publishing{Body: []byte("answer")}))
+		if reason := s.firstError(); reason != "" {
+			s.Errorf("the reply will be repeated: %s", reason)
+		}
+		wantNoError(s, s.PublishNow(s.Context(), "", requester, true, false, amqp091.Publishing{Body: []byte("end")}))
+		s.want("answer", "end")
+	})
+}
+
+// The plugin for delayed messages returns each mandatory message that it delays. Debian lacks the
+// plugin, so an exchange without queues takes its place.
+func TestOutboxSendsDelayedMessageOnce(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		exchange string
+		delay    any
+		retried  bool
+	}{
+		"number":            {"later", int32(5000), false},
+		"text":              {"later", "5000", false},
+		"no delay":          {"later", int32(0), true},
+		"delay is over":     {"later", int64(-5000), true},
+		"built-in exchange": {"amq.direct", int32(5000), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newShop(t, services.RabbitMQ(t), openSQLite(t))
+			wantNoError(s, s.channel.ExchangeDeclare("later", "direct", true, false, false, false, nil))
+			message := amqp091.Publishing{Headers: amqp091.Table{"x-delay": c.delay}}
+			wantNoError(s, s.PublishNow(s.Context(), c.exchange, "mail", true, false, message))
+			s.run(s.Outbox)
+			if reason := s.firstError(); (reason != "") != c.retried {
+				s.Errorf("the first attempt has the error %q", reason)
+			}
+		})
+	}
+}

@@ -1,0 +1,52 @@
+//go:build system || soak
+
+package bridge_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+)
+
+func (l *load) await(key string, running, done int) {
+	l.Helper()
+	poll.Until(l, fmt.Sprintf("%s has %d running and %d ended runs", key, running, done), func() bool {
+		r, d := l.counts(key)
+		return r == running && d == done
+	})
+}
+
+func TestHangingReceiverStopsNoOtherOnAnyQueue(t *testing.T) {
+	t.Parallel()
+	for name, url := range map[string]func(testing.TB) string{
+		"local":    func(testing.TB) string { return "local:" },
+		"Asynq":    services.Redis,
+		"RabbitMQ": services.RabbitMQ,
+		"River":    func(t testing.TB) string { return "river+" + services.Postgres(t) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			options := wire.QueueOptions{URL: url(t)}
+			if _, err := wire.MigrateQueue(t.Context(), options); err != nil {
+				t.Fatal(err)
+			}
+			queue, closeQueue, err := wire.OpenQueue(t.Context(), options)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(closeQueue)
+			l := startLoad(t, queue, 10, "export.hangs", "export.works", "mail.a")
+			l.fire("export.hangs", 30, time.Hour)
+			l.await("export.hangs", 8, 0)
+			for _, key := range []string{"mail.a", "export.works"} {
+				l.fire(key, 5, 0)
+				l.await(key, 0, 5)
+			}
+			l.want("export.hangs", 8, 0)
+		})
+	}
+}

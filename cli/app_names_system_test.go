@@ -1,0 +1,37 @@
+//go:build system || soak
+
+package cli
+
+import (
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/stored"
+)
+
+func TestAdviceWorksInAShellForAnyQueueName(t *testing.T) {
+	t.Parallel()
+	for _, queue := range []string{"-low", "two words", `it's "$HOME"`} {
+		b := setupTasks(t, queue, "second")
+		key := stored.AsynqOutbox(queue)
+		status := b.succeeds("status").out
+		if !strings.Contains(status, command.RetryFailed(key)) || !regexp.MustCompile(`\n  resize +- +0 +0 +0 +1\n`).MatchString(status) {
+			t.Errorf("the status lacks the advice or the task type:\n%s", status)
+		}
+		for _, line := range []string{
+			command.List(waybill.Failed, key), command.ListKey(key, ""), command.ListKey(key, queue), command.Limits(key),
+			command.LimitEachKey(key, 2), command.PauseWhileDown(key), command.Resume("asynq-bulk", key),
+			command.RetryKeyNow(key, queue), command.RetryFailed(key), command.DismissAll(key),
+		} {
+			words, err := exec.Command("sh", "-c", `bridge() { printf '%s\n' "$@"; }; `+line).Output()
+			if err != nil {
+				t.Fatal(err)
+			}
+			b.succeeds(strings.Split(strings.TrimSuffix(string(words), "\n"), "\n")...)
+		}
+	}
+}

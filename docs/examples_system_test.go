@@ -1,0 +1,180 @@
+//go:build system || soak
+
+package docs_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store/sqlite"
+)
+
+type OrderPlaced struct {
+	ID    int64
+	Email string
+}
+
+func sendReceipt(context.Context, OrderPlaced) error  { return nil }
+func sendReminder(context.Context, OrderPlaced) error { return nil }
+
+func firingExample(ctx context.Context, pool *pgxpool.Pool) error {
+	reg := waybill.NewRegistry()
+	waybill.Declare[OrderPlaced](reg, "order.placed")
+	waybill.On(reg, "mail.receipt", sendReceipt)
+	st, err := postgres.Open(ctx, pool, reg)
+	if err != nil {
+		return err
+	}
+	return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+		placed := waybill.Envelope{Event: OrderPlaced{ID: 7}, DedupeKey: "order-7"}
+		for range 2 { // the second call writes nothing
+			_, err := st.Fire(waybill.WithCorrelation(ctx, "request-1"), tx, placed)
+			if err != nil && !errors.Is(err, waybill.ErrDuplicate) {
+				return err
+			}
+		}
+		// Old orders are recorded, and get no receipt.
+		_, err := st.WithTx(tx).FireAll(waybill.Suppress(ctx, "import"), OrderPlaced{ID: 1}, OrderPlaced{ID: 2})
+		return err
+	})
+}
+
+func schedulingExample(ctx context.Context, pool *pgxpool.Pool) error {
+	reg := waybill.NewRegistry()
+	waybill.Declare[OrderPlaced](reg, "order.placed")
+	waybill.On(reg, "mail.receipt", sendReceipt)
+	waybill.On(reg, "mail.reminder", sendReminder, waybill.Options{Delay: 7 * 24 * time.Hour})
+	st, err := postgres.Open(ctx, pool, reg)
+	if err != nil {
+		return err
+	}
+	event, err := st.FireNow(ctx, OrderPlaced{ID: 7}) // keep this id with the order
+	if err != nil {
+		return err
+	}
+	// Later, in the transaction of the payment:
+	return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+		reminder := store.Filter{Events: []int64{event}, Receiver: "mail.reminder"}
+		_, _, err := ops.Cancel(ctx, st.WithTx(tx), reminder, ops.Action{By: "shop", Reason: "paid"})
+		return err
+	})
+}
+
+func sqliteExample(ctx context.Context, path string, sendReceipt func(context.Context, OrderPlaced) error) error {
+	reg := waybill.NewRegistry()
+	waybill.Declare[OrderPlaced](reg, "order.placed")
+	waybill.On(reg, "mail.receipt", sendReceipt)
+	st, err := sqlite.Open(ctx, path, reg) // creates the file and the tables
+	if err != nil {
+		return err
+	}
+	defer st.Close()
+
+	tx, err := st.DB().BeginTx(ctx, nil) // also for your own tables
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if _, err := st.Fire(ctx, waybill.FromSQL(tx), OrderPlaced{ID: 7}); err != nil {
+		return err
+	}
+	if err := tx.Commit(); err != nil {
+		return err
+	}
+	return bridge.Run(ctx, st, local.New()) // delivers until ctx ends
+}
+
+// checkExample fails unless a test file has the first Go block after a heading of a page, as declarations
+// or as the body of a function. An empty heading selects the first block of the page.
+func checkExample(t *testing.T, file, page, heading string) {
+	t.Helper()
+	source, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(pages(t)[page], heading)
+	block := goBlock.FindStringSubmatch(section)
+	if block == nil {
+		t.Fatalf("%s has no example after %q", page, heading)
+	}
+	unindented := strings.ReplaceAll(string(source), "\n\t", "\n")
+	if !strings.Contains(string(source), block[1]) && !strings.Contains(unindented, block[1]) {
+		t.Fatalf("the example of %s differs from the one that runs in %s:\n%s", page, file, block[1])
+	}
+}
+
+func TestExamplesOnPostgres(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		page string
+		run  func(context.Context, *pgxpool.Pool) error
+		want string
+	}{
+		{"firing.md", firingExample, "orders: 3, mail.receipt pending"},
+		{"later-and-periodic.md", schedulingExample, "orders: 1, mail.reminder cancelled, mail.receipt pending"},
+	} {
+		t.Run(c.page, func(t *testing.T) {
+			t.Parallel()
+			checkExample(t, "examples_test.go", c.page, "")
+			ctx := t.Context()
+			must := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			pool, err := pgxpool.New(ctx, services.Postgres(t))
+			must(err)
+			defer pool.Close()
+			_, err = postgres.Migrate(ctx, pool)
+			must(err)
+			must(c.run(ctx, pool))
+
+			st, err := postgres.Open(ctx, pool, waybill.NewRegistry())
+			must(err)
+			events, err := st.Events(ctx, store.EventFilter{Name: "order.placed"})
+			must(err)
+			deliveries, err := st.Deliveries(ctx, store.Filter{})
+			must(err)
+			got := fmt.Sprint("orders: ", len(events))
+			for _, d := range deliveries {
+				got += fmt.Sprintf(", %s %s", d.Receiver, d.Status)
+			}
+			if got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestExampleOnSQLite(t *testing.T) {
+	t.Parallel()
+	checkExample(t, "examples_test.go", "sqlite.md", "")
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	defer stop()
+	var got OrderPlaced
+	err := sqliteExample(ctx, filepath.Join(t.TempDir(), "shop.db"), func(_ context.Context, order OrderPlaced) error {
+		got = order
+		stop()
+		return nil
+	})
+	if err != nil || got.ID != 7 {
+		t.Errorf("delivered order %d, %v, want order 7", got.ID, err)
+	}
+}

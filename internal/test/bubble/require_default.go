@@ -1,0 +1,5 @@
+//go:build !system && !soak && !matrix
+
+package bubble
+
+const systemTests = false

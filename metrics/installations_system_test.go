@@ -1,0 +1,108 @@
+//go:build system || soak
+
+package metrics_test
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+)
+
+// Several installations can share one Prometheus. Each is one job.
+
+// as returns the recording with a job in all series.
+func (r recording) as(job string) recording {
+	r.Series = slices.Clone(r.Series)
+	for i, series := range r.Series {
+		r.Series[i].Series = strings.Replace(series.Series, "{", fmt.Sprintf("{job=%q,", job), 1)
+	}
+	return r
+}
+
+// alongside adds the series of another installation.
+func (r recording) alongside(other recording) recording {
+	r.Series = slices.Concat(r.Series, other.Series)
+	return r
+}
+
+func TestAlertsNameTheirInstallation(t *testing.T) {
+	t.Parallel()
+	const length = 8 * time.Minute
+	var all recording
+	for job, incident := range map[string]func(s *site){
+		"healthy": func(s *site) {
+			s.relay()
+			s.worker(10)
+			s.pass(length, 1)
+		},
+		"stopped": func(s *site) {
+			stopRelay, stopWorker := s.relay(), s.worker(10)
+			s.pass(time.Minute, 0)
+			stopRelay()
+			stopWorker()
+			s.pass(length-time.Minute, 0)
+		},
+		"no-database": func(s *site) {
+			s.relay()
+			s.pass(time.Minute, 0)
+			repair := sqlitetest.Break(s.T, s.store)
+			s.pass(length-time.Minute, 0)
+			repair()
+		},
+		"no-worker": func(s *site) {
+			s.relay()
+			s.pass(length, 1)
+		},
+	} {
+		all = record(t, job, incident).as(job).alongside(all)
+	}
+	all.Queries = []promQuery{{
+		Expr: `count by (alertname, job) (ALERTS{alertstate="firing"})`, At: all.end,
+		Samples: []promSample{
+			{`{alertname="WaybillNoMetrics", job="stopped"}`, 1},
+			{`{alertname="WaybillDatabaseDown", job="no-database"}`, 1},
+			{`{alertname="WaybillNoWorker", job="no-worker"}`, 1},
+		},
+	}}
+	never := promTest{Name: "never scraped", Interval: all.Interval, Queries: []promQuery{{
+		Expr: `count by (alertname) (ALERTS{alertstate="firing"})`, At: all.end,
+		Samples: []promSample{{`{alertname="WaybillNoMetrics"}`, 1}},
+	}}}
+	promtool(t, all.promTest, never)
+
+	// This covers the alerts that these incidents do not cause.
+	for _, rule := range readAlerts(t) {
+		for _, aggregation := range regexp.MustCompile(`\b(sum|max|count|group)\b[^)]*`).FindAllString(rule.Expr, -1) {
+			if !strings.Contains(aggregation, " by (job") {
+				t.Errorf("%s mixes installations in %s)", rule.Alert, aggregation)
+			}
+		}
+	}
+}
+
+// An idle installation needs no slots alongside a busy one, and its panels show nothing of the other.
+func TestQueriesSelectOneInstallation(t *testing.T) {
+	t.Parallel()
+	other := record(t, "busy", func(s *site) {
+		s.took = 4 * time.Second
+		s.answer.Store(&errDown)
+		s.relay()
+		s.worker(4)
+		s.pass(3*time.Minute, 50)
+	}).as("other")
+	both := record(t, "idle", func(s *site) {
+		s.relay()
+		s.worker(2)
+		s.pass(3*time.Minute, 0)
+	}).as("waybill").alongside(other)
+	both.Queries = []promQuery{{Expr: readTrigger(t).Query, At: both.end, Samples: []promSample{{"{}", 0}}}}
+	for _, query := range dashboardQueries(t) {
+		other.Queries = append(other.Queries, promQuery{Expr: query, At: other.end})
+	}
+	promtool(t, both.promTest, other.promTest)
+}

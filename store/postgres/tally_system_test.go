@@ -1,0 +1,92 @@
+//go:build system || soak
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill/store"
+)
+
+// The role of a program cannot see when others' transactions began, and the operator has to
+// know who slows down the claims.
+func TestDatabaseNamesAnOldTransaction(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 4)
+	role := "waybill_role_" + b.pool.Config().ConnConfig.Database
+	quoted := pgx.Identifier{role}.Sanitize()
+	run(t, b.pool, "CREATE ROLE "+quoted+" LOGIN PASSWORD 'secret'")
+	t.Cleanup(func() {
+		run(t, b.pool, "DROP OWNED BY "+quoted+" CASCADE")
+		run(t, b.pool, "DROP ROLE "+quoted)
+	})
+	run(t, b.pool, "GRANT USAGE ON SCHEMA waybill TO "+quoted)
+	run(t, b.pool, "GRANT ALL ON ALL TABLES IN SCHEMA waybill TO "+quoted)
+	config := b.pool.Config()
+	config.ConnConfig.User, config.ConnConfig.Password = role, "secret"
+	own := b.open(newPoolOf(t, config))
+	run(t, b.pool, "INSERT INTO waybill.tally (minute, receiver, bytes) VALUES (now() - interval '3 hours', '', 1)")
+	for name, s := range map[string]*Store{"the same role": b.store, "another role": own} {
+		if err := s.Sample(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		// Otherwise a change in another database would make the snapshot look older.
+		b.until("new snapshots are later than the sample", func() bool {
+			return count(t, b.pool, `SELECT count(*) FROM waybill.tally WHERE receiver = '' AND xmin::text::bigint >=
+       pg_snapshot_xmin(pg_current_snapshot())::text::bigint % 4294967296`) == 0
+		})
+		tx, err := b.pool.BeginTx(t.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer tx.Rollback(context.Background())
+		run(t, tx, "SET LOCAL application_name = 'monthly report'")
+		pid := count(t, tx, "SELECT pg_backend_pid()")
+		began := time.Now()
+		s.SetClockOffset(-10 * time.Minute)
+		if found, err := s.Database(t.Context()); err != nil || found.Bytes < 100_000 || found.Transaction != "" {
+			t.Errorf("%s, in the first minute: %+v, %v", name, found, err)
+		}
+		s.SetClockOffset(time.Hour)
+		var found store.Database
+		b.until("the transaction is named", func() bool { // not while a change in another database is open
+			found, err = s.Database(t.Context())
+			return err != nil || found.Transaction != ""
+		})
+		s.SetClockOffset(0)
+		want := fmt.Sprintf("%s, application monthly report, pid %d", b.pool.Config().ConnConfig.User, pid)
+		if err != nil || found.Transaction != want || found.OldestTransaction.Sub(began).Abs() > time.Hour {
+			t.Errorf("%s: got %+v, %v; want %q since %s", name, found, err, want, began)
+		}
+		if err := tx.Rollback(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// A count of all deliveries takes longer, the more there are. It must not keep the server busy.
+func TestSampleBesideALargeBacklog(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 1)
+	samples := func(after time.Duration) int {
+		t.Helper()
+		b.store.SetClockOffset(after)
+		if err := b.store.Sample(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		return count(t, b.pool, "SELECT count(*) FROM waybill.tally WHERE bytes > 0")
+	}
+	samples(0)
+	run(t, b.pool, "INSERT INTO waybill.tally (minute, receiver, owed) SELECT minute, 'mail', 20000000 FROM waybill.tally")
+	if n := samples(2 * time.Minute); n != 1 {
+		t.Errorf("%d samples within 2 minutes beside 20 million deliveries, want 1", n)
+	}
+	if n := samples(5 * time.Minute); n != 2 {
+		t.Errorf("%d samples after 5 minutes, want 2", n)
+	}
+}

@@ -1,0 +1,70 @@
+//go:build system || soak
+
+package postgres
+
+import (
+	"cmp"
+	"fmt"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill/internal/schema"
+)
+
+// The step runs as in the team's own tool, without the limits that Migrate sets.
+func TestFireWhileAStepWaits(t *testing.T) {
+	t.Parallel()
+	for _, format := range []int{schema.Serializable, schema.PostgresColumns} {
+		t.Run(fmt.Sprint("step ", format), func(t *testing.T) { fireWhileAStepWaits(t, format) })
+	}
+}
+
+func fireWhileAStepWaits(t *testing.T, format int) {
+	t.Parallel()
+	b := setupFormat2(t)
+	steps := schema.Postgres("waybill").Steps(2)
+	for ; steps[0].Format < format; steps = steps[1:] {
+		run(t, b.pool, steps[0].SQL)
+	}
+	long, tool := b.beginAt(pgx.ReadCommitted), b.beginAt(pgx.ReadCommitted)
+	run(t, long, "SELECT FROM waybill.delivery")
+	run(t, tool, "SET LOCAL lock_timeout = '7min'")
+	done := make(chan error, 1)
+	go func() {
+		_, err := tool.Exec(t.Context(), steps[0].SQL)
+		done <- err
+	}()
+	b.until("the step waits", func() bool { return count(t, b.pool, waitingSQL) > 0 })
+	b.fire(3)
+	if err := cmp.Or(long.Rollback(t.Context()), <-done); err != nil {
+		t.Fatal(err)
+	}
+	if count(t, tool, "SELECT (current_setting('lock_timeout') = '7min')::int") != 1 {
+		t.Error("the step has changed lock_timeout")
+	}
+}
+
+func TestKilledMigrationRunsAgain(t *testing.T) {
+	t.Parallel()
+	b := setupFormat2(t)
+	b.fire(1)
+	blocking := b.beginAt(pgx.ReadCommitted)
+	run(t, blocking, "LOCK TABLE waybill.version IN SHARE MODE") // stops the step at its last statement
+	done := make(chan error, 1)
+	go func() {
+		_, err := Migrate(t.Context(), b.pool)
+		done <- err
+	}()
+	b.until("the migration is killed", func() bool {
+		return count(t, b.pool, `SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
+ WHERE datname = current_database() AND wait_event_type = 'Lock'`) > 0
+	})
+	blocking.Rollback(t.Context())
+	<-done // an error, unless the kill came between two tries
+	b.fire(1)
+	migrate(t, b.pool)
+	if err := b.fireAlternately(b.store, func(string) any { return orderPlaced{1} }); err != nil || b.events() != 6 {
+		t.Errorf("%d events, %v", b.events(), err)
+	}
+}

@@ -1,0 +1,63 @@
+package storetest
+
+import (
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/store"
+)
+
+// withMarks runs a case only on a store that can cancel queued and running deliveries.
+func withMarks(run func(b *testBundle)) func(*testBundle) {
+	return func(b *testBundle) {
+		b.setup("a")
+		b.must(b.Store.Check(b.ctx))
+		if port.Of(b.Store).HasMarks() {
+			run(b)
+		}
+	}
+}
+
+// markRuns marks all running deliveries, and fails the test unless that is exactly this one.
+func (b *testBundle) markRuns(want *waybill.Delivery) {
+	b.Helper()
+	n, err := port.Of(b.Store).MarkRuns(b.ctx, store.Filter{})
+	equal(b, "marked runs", valueOf(b, n, err), 1)
+	marked, err := port.Of(b.Store).Marked(b.ctx, deliveryIDs(b.find(store.Filter{})))
+	equal(b, "marked rows", valueOf(b, marked, err), []int64{want.ID})
+}
+
+var cancelRunCases = []testCase{
+	{"deletes waiting rows, and only marks a running one", withMarks(func(b *testBundle) {
+		d := b.running()
+		queued := b.claimed(1)
+		b.parcels(1)
+		b.markRuns(d)
+		b.cancel(store.Filter{AlsoQueued: true}, 2, 1)
+		equal(b, "taken rows", len(b.take(queued...)), 0)
+		equal(b, "status", b.delivery(d.ID).Status, waybill.Running)
+	})},
+	{"settles a marked row as cancelled, unless its run succeeds", withMarks(func(b *testBundle) {
+		for _, c := range []struct {
+			outcome, status waybill.Status
+			answer          store.AckResult
+		}{
+			{waybill.Succeeded, waybill.Succeeded, store.Recorded},
+			{waybill.Failed, waybill.Cancelled, store.Cancelled},
+			{waybill.Pending, waybill.Cancelled, store.Cancelled},
+		} {
+			d := b.running()
+			b.markRuns(d)
+			equal(b, "answer", b.ack(store.Ack{Message: d.Claim(), Status: c.outcome})[0], c.answer)
+			equal(b, "status", b.delivery(d.ID).Status, c.status)
+		}
+	})},
+	{"never runs a marked row again after its worker was lost", withMarks(func(b *testBundle) {
+		d := b.running()
+		b.markRuns(d)
+		b.SetClock(hour)
+		messages := messagesOf(b.expired("a"))
+		equal(b, "taken rows", len(b.take(messages...)), 0)
+		equal(b, "released rows", b.release(0, messages...), 1)
+		equal(b, "status", b.delivery(d.ID).Status, waybill.Cancelled)
+	})},
+}

@@ -1,0 +1,131 @@
+//go:build (system || soak) && unix
+
+package execreceiver_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+)
+
+// endedBy runs a script and ends its context when it has written the file ready. It
+// returns how long the run went on after that, and its error.
+func endedBy(t *testing.T, dir string, run func(ctx context.Context) error, cause error) (time.Duration, error) {
+	t.Helper()
+	ctx, cancel := context.WithCancelCause(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- run(ctx) }()
+	bubble.Outside(t, func() { until(t, "the script runs", func() bool { return exists(dir, "ready") }) })
+	began := time.Now()
+	cancel(cause)
+	select {
+	case err := <-done:
+		return time.Since(began), err
+	case <-time.After(20 * time.Second):
+		t.Fatal("the run did not return")
+		return 0, nil
+	}
+}
+
+func end(t *testing.T, script string, lease time.Duration, cause error) (dir string, took time.Duration, err error) {
+	t.Helper()
+	config := shell(t, script)
+	d := delivery()
+	d.Lease = lease
+	took, err = endedBy(t, config.Dir, func(ctx context.Context) error { return runIn(ctx, t, config, d) }, cause)
+	return config.Dir, took, err
+}
+
+// The simulated clock stands still while the program runs, so SIGKILL cannot come early.
+func TestProgramCanCleanUp(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, cause := range []error{waybill.ErrStopping, waybill.ErrTimeout, waybill.ErrLeaseLost} {
+			dir, _, err := end(t, `trap 'echo cleaned >cleaned; exit 0' TERM; echo waiting >&2; echo 1 >ready; while :; do sleep 0.01; done`, time.Minute, cause)
+			if !errors.Is(err, cause) || !strings.Contains(err.Error(), ": waiting") { // although the exit code is 0
+				t.Errorf("the run returned %v, want %v", err, cause)
+			}
+			if !exists(dir, "cleaned") {
+				t.Errorf("%v: the program had no time to clean up", cause)
+			}
+		}
+	})
+}
+
+func TestSignalThatEndsAProgram(t *testing.T) {
+	t.Parallel()
+	for script, want := range map[string]string{
+		`echo 1 >ready; exec sleep 600`:                                  "signal: terminated",
+		`echo 1 >ready; exec yes`:                                        "signal: terminated",
+		`trap '' TERM; yes >&2 & echo 1 >ready; exec yes`:                "signal: killed",
+		`trap '' TERM; (kill -STOP $$; echo 1 >ready) & exec sleep 600`:  "signal: killed",
+		`trap '' TERM; exec <&- >&- 2>&-; echo 1 >ready; exec sleep 600`: "signal: killed",
+	} {
+		config, d := shell(t, script), delivery()
+		d.Event.Payload = make([]byte, 2<<20) // it never reads them
+		if want == "signal: killed" {
+			d.Lease = time.Second // for a short wait
+		}
+		run := func(ctx context.Context) error { return runIn(ctx, t, config, d) }
+		if _, err := endedBy(t, config.Dir, run, waybill.ErrTimeout); !errors.Is(err, waybill.ErrTimeout) || d.Answer != want {
+			t.Errorf("%s: got %.100v and %q, want %q", script, err, d.Answer, want)
+		}
+	}
+}
+
+func TestProgramThatIgnoresSIGTERMIsKilled(t *testing.T) {
+	t.Parallel()
+	const script = `trap '' TERM; sleep 600 & echo $! >child; echo $$ >leader; echo 1 >ready; wait; sleep 600; sleep 600`
+	dir, took, err := end(t, script, 4*time.Second, waybill.ErrTimeout)
+	if !errors.Is(err, waybill.ErrTimeout) {
+		t.Errorf("the run returned %v", err)
+	}
+	if took < 200*time.Millisecond {
+		t.Errorf("the run took %s to end, want at least a twentieth of the lease", took)
+	}
+	gone(t, dir, "leader")
+	gone(t, dir, "child")
+}
+
+// TestRemainingProcessesAreKilled even if they keep the output open.
+func TestRemainingProcessesAreKilled(t *testing.T) {
+	t.Parallel()
+	for script, want := range map[string]string{
+		`sleep 6000 & echo $! >child; exit 0`:                                   "",
+		`(trap '' TERM; exec sleep 6000) & echo $! >child; echo no >&2; exit 3`: "sh exited with code 3: no",
+	} {
+		config := shell(t, script)
+		d := delivery()
+		err := run(t, config, d) // the child would sleep until after the end of the tests
+		if got := errorText(err); got != want {
+			t.Errorf("%s: the run returned %q, want %q", script, got, want)
+		}
+		gone(t, config.Dir, "child")
+	}
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// TestProcessThatLeftTheGroupGoesOn and does not delay the end of the run.
+func TestProcessThatLeftTheGroupGoesOn(t *testing.T) {
+	t.Parallel()
+	const script = `setsid sh -c 'echo $$ >child; exec sleep 600' & until [ -s child ]; do sleep 0.01; done; echo 1 >ready; exec sleep 600`
+	dir, _, err := end(t, script, 4*time.Second, waybill.ErrStopping)
+	if !errors.Is(err, waybill.ErrStopping) {
+		t.Errorf("the run returned %v", err)
+	}
+	pid := strings.TrimSpace(read(t, dir, "child"))
+	if err := exitOf("kill", "-KILL", pid); err != nil {
+		t.Errorf("the process was killed with the group: %v", err)
+	}
+}
