@@ -69,6 +69,6 @@ func check(t *testing.T, path, kept, printed string) {
 			t.Fatal(err)
 		}
 	} else if diff := cmp.Diff(kept, printed); diff != "" {
-		t.Errorf("%s is out of date: run go test ./docs -update (-page +now):\n%s", path, diff)
+		t.Errorf("%s is out of date: run go test -tags system ./docs -update (-page +now):\n%s", path, diff)
 	}
 }

@@ -131,7 +131,7 @@ func TestExamplesOnPostgres(t *testing.T) {
 	} {
 		t.Run(c.page, func(t *testing.T) {
 			t.Parallel()
-			checkExample(t, "examples_test.go", c.page, "")
+			checkExample(t, "examples_system_test.go", c.page, "")
 			ctx := t.Context()
 			must := func(err error) {
 				t.Helper()
@@ -165,7 +165,7 @@ func TestExamplesOnPostgres(t *testing.T) {
 
 func TestExampleOnSQLite(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "examples_test.go", "sqlite.md", "")
+	checkExample(t, "examples_system_test.go", "sqlite.md", "")
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	var got OrderPlaced

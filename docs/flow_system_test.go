@@ -85,7 +85,7 @@ func (r *runs) deliver(t *testing.T, st store.Store, want string) {
 
 func TestExampleOfOrder(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "flow_test.go", "order.md", "")
+	checkExample(t, "flow_system_test.go", "order.md", "")
 	var ran runs
 	reg := waybill.NewRegistry()
 	declareLedger(reg, func(_ context.Context, event AccountEvent) error { return ran.add(fmt.Sprintf("%+v", event)) })
@@ -99,7 +99,7 @@ func TestExampleOfOrder(t *testing.T) {
 func TestExampleOfLimits(t *testing.T) {
 	t.Parallel()
 	const page = "concurrency-and-rates.md"
-	checkExample(t, "flow_test.go", page, "")
+	checkExample(t, "flow_system_test.go", page, "")
 	var ran runs
 	reg := waybill.NewRegistry()
 	waybill.Declare[OrderPlaced](reg, "order.placed")
@@ -122,7 +122,7 @@ func TestExampleOfLimits(t *testing.T) {
 
 func TestExampleOfOrderedTasks(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "flow_test.go", "order.md", "## Order and limits for Asynq tasks")
+	checkExample(t, "flow_system_test.go", "order.md", "## Order and limits for Asynq tasks")
 	var ran runs
 	st := waybilltest.SQLite(t, waybill.NewRegistry())
 	outbox, err := newOutbox(st, asynqtest.Redis(t))

@@ -97,7 +97,7 @@ func writeFile(t *testing.T, path, text string) {
 
 func TestCommandsOnOwnQueue(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "own_queue_test.go", ownPage, "### Test it")
+	checkExample(t, "own_queue_system_test.go", ownPage, "### Test it")
 	var received atomic.Int64
 	destination := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { received.Add(1) }))
 	defer destination.Close()

@@ -239,7 +239,7 @@ func (b *consumerBundle) awaitEmptyQueue() {
 
 func TestDeliverInOwnConsumer(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "own_worker_test.go", ownPage, "## Run receivers in your consumer")
+	checkExample(t, "own_worker_system_test.go", ownPage, "## Run receivers in your consumer")
 	for heading, use := range map[string]func(*consumerBundle){
 		"In an Asynq server":     (*consumerBundle).useAsynq,
 		"In a River client":      (*consumerBundle).useRiver,
@@ -247,7 +247,7 @@ func TestDeliverInOwnConsumer(t *testing.T) {
 	} {
 		t.Run(heading, func(t *testing.T) {
 			t.Parallel()
-			checkExample(t, "own_worker_test.go", ownPage, "### "+heading)
+			checkExample(t, "own_worker_system_test.go", ownPage, "### "+heading)
 			pool, err := pgxpool.New(t.Context(), services.Postgres(t)+"&pool_max_conns=10")
 			b := &consumerBundle{T: t, pool: pool}
 			b.must(err)

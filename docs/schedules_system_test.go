@@ -28,7 +28,7 @@ func schedulesExample(sendReport func(context.Context, time.Time) error) *waybil
 
 func TestExampleOfSchedules(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "schedules_test.go", "later-and-periodic.md", "## Fire events on a schedule")
+	checkExample(t, "schedules_system_test.go", "later-and-periodic.md", "## Fire events on a schedule")
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)

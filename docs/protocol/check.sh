@@ -3,7 +3,7 @@
 # guard at a time. It prints a table, and fails if a result differs from the expected one.
 #
 #   check.sh         all guards, 3 minutes
-#   check.sh brief   some of the guards, for make test
+#   check.sh brief   some of the guards, for make test-system
 #   check.sh flow    all guards of flow.pml
 #   check.sh full    all guards and larger models, several minutes and 1 GB of memory
 #

@@ -41,6 +41,7 @@ func setup(t *testing.T) *testBundle {
 	}
 	config.MaxConns = 1
 	Follow(config)
+	var err error
 	if b.pool, err = pgxpool.NewWithConfig(t.Context(), config); err != nil {
 		t.Fatal(err)
 	}

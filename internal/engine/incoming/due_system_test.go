@@ -9,7 +9,8 @@ import (
 
 // A model that was generated from the table has all columns, and writes those without a value too.
 func TestColumnsWithoutAValue(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	t.Parallel()
+	check := func(b *testBundle) {
 		b.exec(`INSERT INTO #incoming (name, payload, version, headers, dedupe_key, correlation_id, occurred_at,
 			inserted_at, error, retry_at, due_at)
 			VALUES ('job', '{"Name": "a1"}', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
@@ -20,5 +21,7 @@ func TestColumnsWithoutAValue(t *testing.T) {
 			b.Errorf("the rows wait since %s", since)
 		}
 		b.wantDelivered("a1", "a2", "a3")
-	})
+	}
+	t.Run("sqlite", func(t *testing.T) { check(onSQLite(t)) })
+	t.Run("postgres", func(t *testing.T) { check(onPostgres(t)) })
 }

@@ -5,4 +5,4 @@ cd "$(dirname "$0")/../../.."
 internal/test/compat/api.sh -record
 servers="$(internal/test/services/services.sh up)"
 eval "$servers"
-WAYBILL_TEST_RECORD=1 "${GO:-go}" test -count 1 -run '^TestCompatible' ./cli ./metrics ./internal/test/compat
+WAYBILL_TEST_RECORD=1 "${GO:-go}" test -tags system -count 1 -run '^TestCompatible' ./cli ./metrics ./internal/test/compat

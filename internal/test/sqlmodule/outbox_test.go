@@ -3,7 +3,7 @@
 // Package sqlmodule_test fires events in transactions of GORM, sqlc and bun, runs migration tools, and
 // verifies webhooks. It is a separate module, so that users of Waybill do not depend on these libraries:
 //
-//	eval "$(make -s services)"; cd internal/test/sqlmodule && go test ./...
+//	make sqlmodule
 package sqlmodule_test
 
 import (

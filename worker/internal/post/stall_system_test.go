@@ -1,7 +1,5 @@
 //go:build system || soak
 
-//go:debug x509usefallbackroots=1
-
 package post_test
 
 import (
