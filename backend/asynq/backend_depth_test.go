@@ -63,10 +63,11 @@ func TestDepth(t *testing.T) {
 		b, queue := open(t, connect(t, services.Redis(t))), uniqueQueue(t)
 		finish, stop := hold(t, b, queue, 3)
 		enqueue(t, b, queue, messages(10, 4))
+		enqueued := time.Now()
 		awaitCounts(t, b, queue, "4 3")
 		time.Sleep(time.Second)
 		first := depthOf(t, b, queue).Oldest
-		if first == nil || *first != time.Second {
+		if first == nil || *first != time.Since(enqueued) {
 			t.Fatalf("the oldest message has waited %v", first)
 		}
 		poll.Until(t, "the oldest message has waited longer", func() bool { return *depthOf(t, b, queue).Oldest > *first })

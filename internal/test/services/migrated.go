@@ -41,6 +41,11 @@ func MigratedIn(t testing.TB, namespace string) string {
 		}
 	})
 	t.Cleanup(func() {
+		// After a slow write, pgx leaves a goroutine reading, which goleak would report. SyncConn ends it.
+		bubble.Outside(t, func() {
+			_ = d.conn.PgConn().SyncConn(context.Background())
+			_ = d.admin.PgConn().SyncConn(context.Background())
+		})
 		idle.Lock()
 		defer idle.Unlock()
 		idle.byKind[kind] = append(idle.byKind[kind], d)
