@@ -213,7 +213,7 @@ func TestPauseOfAFormerKeyWithoutDeclarations(t *testing.T) {
 type beginTx func(t *testing.T) (in store.Store, commit, rollback func() error)
 
 func openSQLite(t *testing.T, reg *waybill.Registry) (store.Store, beginTx) {
-	st, err := sqlite.Open(t.Context(), ":memory:", reg)
+	st, err := sqlite.Open(t.Context(), ":memory:", reg, sqlite.Options{Namespace: "shop"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -234,7 +234,11 @@ func openPostgres(t *testing.T, reg *waybill.Registry) (*pgxpool.Pool, *postgres
 }
 
 func openPgx(t *testing.T, reg *waybill.Registry) (store.Store, beginTx) {
-	pool, st := openPostgres(t, reg)
+	pool := services.Pool(t, services.MigratedIn(t, "shop"))
+	st, err := postgres.Open(t.Context(), pool, reg, postgres.Options{Namespace: "shop"})
+	if err != nil {
+		t.Fatal(err)
+	}
 	return st, func(t *testing.T) (store.Store, func() error, func() error) {
 		tx, err := pool.Begin(t.Context())
 		if err != nil {

@@ -19,16 +19,17 @@ import (
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 // onBothStores runs a test with a dashboard, a relay and a worker.
 func onBothStores(t *testing.T, reg *waybill.Registry, test func(b *testBundle, st store.Store)) {
 	t.Parallel()
 	for name, open := range map[string]func(*testing.T) store.Store{
-		"sqlite": func(t *testing.T) store.Store { return sqlitetest.Memory(t, reg) },
+		"sqlite": func(t *testing.T) store.Store { return sqlitetest.Memory(t, reg, sqlite.Options{Namespace: "shop"}) },
 		"postgres": func(t *testing.T) store.Store {
-			pool := services.Pool(t, services.Migrated(t))
-			st, err := postgres.Open(t.Context(), pool, reg)
+			pool := services.Pool(t, services.MigratedIn(t, "shop"))
+			st, err := postgres.Open(t.Context(), pool, reg, postgres.Options{Namespace: "shop"})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -59,7 +59,7 @@ func (o *operations) owedConditions(filter store.Filter) *rows.Where {
 		where.Add("(status = 'pending' OR status = 'claimed')")
 	} else if filter.State != "" { // the first comparison matches the index of due rows
 		later := "available_at > now() AND " + nextAttemptSQL + " > now()"
-		where.Add(rows.StateSQL(filter.State, later, owedStatuses[waybill.Queued]))
+		where.AddState(filter.State, later, owedStatuses[waybill.Queued])
 	}
 	return where
 }

@@ -30,7 +30,7 @@ func (d *database) deliveryConditions(filter store.Filter) *rows.Where {
 		where.AddIf(filter.Status != "", `status = %s`, string(filter.Status))
 	}
 	if filter.State != "" {
-		where.Add(rows.StateSQL(filter.State, `available_at > `+where.Param(d.now()), `status = 'queued'`))
+		where.AddState(filter.State, `available_at > `+where.Param(d.now()), `status = 'queued'`)
 	}
 	where.AddIf(filter.Error != "", `instr(last_error, %s) > 0`, filter.Error)
 	where.AddIf(filter.Before != 0, `id < %s`, filter.Before)

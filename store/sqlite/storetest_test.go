@@ -17,7 +17,8 @@ func TestStoreOnAFile(t *testing.T) {
 	t.Parallel()
 	bubble.Suite(t)
 	storetest.Run(t, func(t *testing.T, reg *waybill.Registry) storetest.Harness {
-		return newHarness(t, filepath.Join(t.TempDir(), "way bill?50%.db"), reg, "") // the name needs escaping
+		// The file's name needs escaping, and the namespace shows a statement whose names are replaced twice.
+		return newHarness(t, filepath.Join(t.TempDir(), "way bill?50%.db"), reg, "waybill_shop")
 	})
 }
 

@@ -88,18 +88,26 @@ func TaskTypeText(filter store.Filter) string {
 	return `,"type":` + string(quoted)
 }
 
-// StateSQL returns the condition for store.Filter.State, on rows of table delivery. later is the condition for a
+// AddState adds the condition for store.Filter.State, on rows of table delivery. later is the condition for a
 // pending row that is not due, and queued that for a queued row. It divides the rows as ops.Receiver does.
-func StateSQL(state, later, queued string) string {
-	placeholder := "substr(receiver, 1, " + strconv.Itoa(len(stored.PlaceholderPrefix)) + ") = '" + stored.PlaceholderPrefix + "'"
-	return cmp.Or(map[string]string{
-		stored.Retrying:  "status = 'pending' AND last_error <> '' AND NOT " + placeholder,
-		stored.Scheduled: "status = 'pending' AND last_error = '' AND " + later + " AND NOT " + placeholder,
-		stored.Waiting: "(" + queued + " OR status = 'pending' AND " +
-			"(last_error = '' AND NOT (" + later + ") OR " + placeholder + "))",
-		stored.Unplanned: "status = 'pending' AND " + placeholder,
-		stored.Owed:      "status NOT IN ('succeeded', 'failed', 'cancelled')",
-	}[state], "false")
+func (w *Where) AddState(state, later, queued string) {
+	// The prefix is a parameter, because a store replaces "waybill." in the text by its namespace.
+	placeholder := "substr(receiver, 1, " + strconv.Itoa(len(stored.PlaceholderPrefix)) + ") = %s"
+	switch state {
+	case stored.Retrying:
+		w.AddValue("status = 'pending' AND last_error <> '' AND NOT "+placeholder, stored.PlaceholderPrefix)
+	case stored.Scheduled:
+		w.AddValue("status = 'pending' AND last_error = '' AND "+later+" AND NOT "+placeholder, stored.PlaceholderPrefix)
+	case stored.Waiting:
+		due := "last_error = '' AND NOT (" + later + ")"
+		w.AddValue("("+queued+" OR status = 'pending' AND ("+due+" OR "+placeholder+"))", stored.PlaceholderPrefix)
+	case stored.Unplanned:
+		w.AddValue("status = 'pending' AND "+placeholder, stored.PlaceholderPrefix)
+	case stored.Owed:
+		w.Add("status NOT IN ('succeeded', 'failed', 'cancelled')")
+	default:
+		w.Add("false")
+	}
 }
 
 // MatchesOwed reports whether a filter can match rows of table delivery.
