@@ -114,7 +114,8 @@ func migrateOnce(ctx context.Context, tx changeTx, namespace schema.Postgres) (s
 		timeout = copyTimeout
 	}
 	// The commit is in the same request, so that a client that hangs holds no lock.
-	return state, tx.runLong(ctx, timeout, exec(schema.Script(steps)+"COMMIT AND CHAIN"))
+	script := lockBusyTables(namespace, steps[0].Format, tx.try) + schema.Script(steps) + "COMMIT AND CHAIN"
+	return state, tx.runLong(ctx, timeout, exec(script))
 }
 
 // nextSteps returns the steps of one transaction. That is a single one while programs can use the
@@ -189,6 +190,7 @@ const lockWait = time.Second
 type changeTx struct {
 	operations *operations
 	tx         pgx.Tx
+	try        int // from 1 on
 }
 
 // run runs a query, or a script without parameters.
@@ -210,8 +212,8 @@ func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(cha
 	o := newOperations(pool, nil, options)
 	giveUp := time.Now().Add(options.Timeout)
 	for try := 1; ; try++ {
-		err := o.changeOnce(ctx, wait, f)
-		if sqlState(err) != lockNotAvailable {
+		err := o.changeOnce(ctx, try, wait, f)
+		if !o.IsLocked(err) {
 			return err
 		}
 		blocker := o.blocker(ctx)
@@ -224,7 +226,7 @@ func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(cha
 	}
 }
 
-func (o *operations) changeOnce(ctx context.Context, wait time.Duration, f func(changeTx) error) error {
+func (o *operations) changeOnce(ctx context.Context, try int, wait time.Duration, f func(changeTx) error) error {
 	var tx pgx.Tx
 	err := o.within(ctx, func(ctx context.Context) (err error) {
 		// With a stricter isolation it would not see what committed while it waited.
@@ -235,7 +237,7 @@ func (o *operations) changeOnce(ctx context.Context, wait time.Duration, f func(
 		return err
 	}
 	defer o.within(ctx, tx.Rollback) // does nothing after a commit
-	c := changeTx{operations: o, tx: tx}
+	c := changeTx{operations: o, tx: tx, try: try}
 	if err := c.run(ctx, exec(fmt.Sprintf(changeLimitsSQL, max(1, wait.Milliseconds())))); err != nil {
 		return err
 	}

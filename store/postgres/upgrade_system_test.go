@@ -4,8 +4,12 @@ package postgres
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -66,5 +70,54 @@ func TestKilledMigrationRunsAgain(t *testing.T) {
 	migrate(t, b.pool)
 	if err := b.fireAlternately(b.store, func(string) any { return orderPlaced{1} }); err != nil || b.events() != 6 {
 		t.Errorf("%d events, %v", b.events(), err)
+	}
+}
+
+// The application's transactions take 0.8 s, overlap and never pause. None of them may fail.
+func TestMigratePassesABusyApplication(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		format int
+		steps  [2]string // at the beginning and at the end of a transaction
+	}{
+		"steps 3 and 6":     {2, [2]string{"fire"}},
+		"fire, then insert": {5, [2]string{"fire", "insert"}},
+		"insert, then fire": {5, [2]string{"insert", "fire"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := setupFormat2(t)
+			run(t, b.pool, schema.Script(schema.Postgres("waybill").Steps(2)[:c.format-2]))
+			do := func(tx pgx.Tx, step string) (err error) {
+				switch step {
+				case "fire":
+					_, err = b.store.Fire(t.Context(), tx, orderPlaced{1})
+				case "insert":
+					_, err = tx.Exec(t.Context(), `INSERT INTO waybill.incoming (name, payload) VALUES ('order.placed', '{}')`)
+				}
+				return err
+			}
+			var done atomic.Bool
+			var application sync.WaitGroup
+			for range 3 {
+				application.Go(func() {
+					for !done.Load() && !t.Failed() {
+						if err := pgx.BeginFunc(t.Context(), b.pool, func(tx pgx.Tx) error {
+							err := do(tx, c.steps[0])
+							time.Sleep(800 * time.Millisecond)
+							return errors.Join(err, do(tx, c.steps[1]))
+						}); err != nil {
+							t.Errorf("a transaction of the application has failed: %v", err)
+						}
+					}
+				})
+				time.Sleep(270 * time.Millisecond)
+			}
+			if _, err := Migrate(t.Context(), b.pool); err != nil {
+				t.Error(err)
+			}
+			done.Store(true)
+			application.Wait()
+		})
 	}
 }

@@ -1,0 +1,65 @@
+package postgres
+
+import (
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/schema"
+)
+
+// Steps 3 and 6 wait at most 0.2 s for each lock, so they never pass transactions that overlap and take longer. Their
+// SQL is released and cannot change. So from its second try on, Migrate takes their locks first, with longer waits.
+//
+// A longer wait must not make PostgreSQL end the application's transaction for a deadlock. A session looks for one only
+// once, after it has waited for deadlock_timeout. Two rules ensure that the migration is the one to yield:
+//
+//   - It asks for no further lock while a session that uses the tables is waiting. So any cycle forms after its own
+//     wait has begun.
+//   - It waits less than twice deadlock_timeout. It finds an earlier cycle itself, and leaves a later one in time.
+//
+// It also yields at once to a long transaction, such as a dump, because Fire would wait behind it in vain.
+const lockBusyTablesSQL = `
+DO $$
+DECLARE
+    callers  text := current_setting('lock_timeout');
+    deadlock integer := (SELECT setting FROM pg_settings WHERE name = 'deadlock_timeout');
+    locks    text[] := '{%[2]s}';
+    tables   regclass[] := ARRAY(SELECT '"%[1]s".' || split_part(unnest(locks), ' ', 1));
+BEGIN
+    -- This lock delays no reader or writer. Autovacuum yields to it after deadlock_timeout.
+    PERFORM set_config('lock_timeout', (deadlock + 1000)::text, true);
+    EXECUTE 'LOCK TABLE ' || array_to_string(tables, ', ') || ' IN SHARE UPDATE EXCLUSIVE MODE';
+    PERFORM set_config('lock_timeout', LEAST(1800, deadlock * 1.8)::integer::text, true);
+    FOR i IN 1..cardinality(locks) LOOP
+        PERFORM pg_stat_clear_snapshot();
+        IF EXISTS (SELECT FROM pg_locks JOIN pg_stat_activity USING (pid)
+                    WHERE granted AND relation = ANY(tables) AND datname = current_database() AND pid <> pg_backend_pid()
+                      AND (i > 1 AND pg_blocking_pids(pid) <> '{}' OR xact_start < now() - interval '5 seconds')) THEN
+            RAISE lock_not_available USING MESSAGE = 'other transactions keep the tables locked';
+        END IF;
+        EXECUTE 'LOCK TABLE "%[1]s".' || locks[i] || ' MODE';
+    END LOOP;
+    PERFORM set_config('lock_timeout', callers, true);
+END $$;
+`
+
+// lockBusyTables returns the SQL that goes before a step, or "".
+func lockBusyTables(namespace schema.Postgres, format, try int) string {
+	// Fire locks event first, and a take locks delivery first. Takes can finish beside the first lock.
+	const (
+		firing    = "event IN EXCLUSIVE,"
+		inserting = "incoming IN ACCESS EXCLUSIVE,"
+		rest      = "delivery IN ACCESS EXCLUSIVE,event IN ACCESS EXCLUSIVE"
+	)
+	var locks string
+	switch {
+	case try == 1 || (format != schema.Serializable && format != schema.PostgresColumns):
+		return ""
+	case format == schema.Serializable:
+		locks = firing + rest
+	case try%2 == 0: // a transaction can fire and insert an incoming row in either order
+		locks = inserting + firing + rest
+	default:
+		locks = firing + inserting + rest
+	}
+	return fmt.Sprintf(lockBusyTablesSQL, namespace, locks)
+}
