@@ -14,7 +14,7 @@ import (
 //
 // The available_at of a new placeholder is OwnKey, so the index of due rows sorts them by id. For one that is set
 // aside, it is the time of the next try. If the event has a due time, it is that time and there are no attempts, so
-// that an older planner waits for it. Newer planners count such a placeholder as new until then.
+// that an older planner waits for it. Newer planners count such a placeholder as new, even after that time.
 //
 // A placeholder without a target stands for all deliveries of its event. A placeholder with a target is one delivery of
 // an ordered receiver that the firing program has computed, and it only waits for the placeholders before it.
