@@ -22,7 +22,7 @@ func (a *app) incomingCommand() *cobra.Command {
 		Long: `List the rows that programs have inserted with SQL, oldest first.
 
 A relay fires a row and deletes it, so the list is usually empty. A row that cannot be fired
-stays with its error, and relays try it again each minute.`,
+stays with its error, and relays try it again each minute, but not before its due_at.`,
 		Example: `  bridge incoming --failed
   bridge incoming 17 --show-payload`,
 		Args: cobra.ArbitraryArgs,
@@ -102,7 +102,8 @@ func (a *app) retryIncomingCommand() *cobra.Command {
 		Short: "Try failed incoming rows again now",
 		Long: `Try failed incoming rows again now. Without ids, the command retries all of them.
 
-Relays also try them each minute. A row that fails again stays with its error.`,
+Relays also try them each minute, but not before their due_at. A row that fails again stays
+with its error.`,
 		Example: "  bridge incoming retry\n  bridge incoming retry 17 18",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.changeIncoming(cmd, args, &c, ops.IncomingFilter{}, ops.RetryIncoming)

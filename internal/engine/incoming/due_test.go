@@ -238,6 +238,13 @@ func TestTimesThatProgramsWriteToSQLite(t *testing.T) {
 			b.insertDue("a1", text)
 		}
 		b.wantHidden(at)
+		// Go's drivers write these. SQLite cannot read them, so an older relay would never fire their rows.
+		texts = append(texts, "2090-01-06 10:00:00 +0100 CET m=+0.001200001")
+		b.insertDue("a1", texts[len(texts)-1])
+		for _, zone := range []*time.Location{time.UTC, time.FixedZone("", 19800), time.FixedZone("my zone", -3600)} {
+			b.exec(`INSERT INTO #incoming (name, payload, due_at, occurred_at) VALUES ('job', '{"Name": "a1"}', $1, $1)`, at.In(zone))
+			texts = append(texts, zone.String())
+		}
 		b.insertDue("b1", "")
 		b.once()
 		b.wantLeft(0, 0)

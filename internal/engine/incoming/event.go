@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -81,8 +82,11 @@ func headersOf(text string) (map[string]string, error) {
 // timeLayouts are ISO 8601 as databases, ORMs and the command date write it. Seconds can have a fraction.
 var timeLayouts = []string{
 	"2006-01-02T15:04:05Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04:05",
-	"2006-01-02T15:04:05 Z07:00", "2006-01-02T15:04Z07:00", "2006-01-02T15:04", time.DateOnly,
+	"2006-01-02T15:04:05 Z07:00", "2006-01-02T15:04:05 -0700", "2006-01-02T15:04Z07:00", "2006-01-02T15:04", time.DateOnly,
 }
+
+// goZone matches the end of a time.Time that modernc.org/sqlite has written, as in " +0100 CET m=+0.25".
+var goZone = regexp.MustCompile(`( [+-]\d{4}) .+$`)
 
 // The years 1973 to 5138 in seconds since 1970. Smaller numbers are more likely days, or a date without hyphens.
 // Larger ones are more likely milliseconds.
@@ -93,8 +97,9 @@ func TimeOf(column, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
+	iso := strings.Replace(goZone.ReplaceAllString(text, "$1"), " ", "T", 1)
 	for _, layout := range timeLayouts {
-		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil && t.UTC().Year() <= 9999 {
+		if t, err := time.Parse(layout, iso); err == nil && t.UTC().Year() <= 9999 {
 			return t.UTC().Truncate(time.Microsecond), nil
 		}
 	}
