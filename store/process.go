@@ -72,6 +72,8 @@ type QueueState struct {
 	Cancels bool `json:"cancels,omitempty"`
 	// Foreign are the lanes in which a worker found messages of another program.
 	Foreign []string `json:"foreign,omitempty"`
+	// Hanging counts the runs of each receiver that have outlasted their leases, and still hold a slot.
+	Hanging map[string]int `json:"hanging,omitempty"`
 	// Keyless counts the deliveries of each receiver for which Flow.Key has not yet returned a key in this worker.
 	Keyless map[string]int `json:"keyless,omitempty"`
 	// Undeclared are the receivers that a worker lacks, and for which it got a message in the last minute.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/engine/tracing"
@@ -22,6 +23,7 @@ import (
 type result struct {
 	receiver *waybill.Receiver
 	delivery *waybill.Delivery
+	lease    *waybill.Lease
 	took     time.Duration
 	failure  *failure // nil after a success
 	err      error    // why the receiver did not run
@@ -31,6 +33,23 @@ type result struct {
 	lost      bool          // a transactional receiver found its claim lost
 	release   bool          // the run was no attempt: the row is released
 	delay     time.Duration // of the release
+}
+
+// skip releases the row without a run, which costs no attempt. The row keeps the reason for the status.
+func (r *result) skip(reason error) {
+	r.err = reason
+	r.release = true
+	r.delay = unableDelay
+}
+
+// skipIfLate skips the run if its lease has ended, as after a freeze. Another worker may already have run the delivery
+// and the later ones of its key.
+func (r *result) skipIfLate() bool {
+	late := clock.HasPassed(r.lease.Deadline())
+	if late {
+		r.skip(fmt.Errorf("the lease of %s ended before the run could start: declare a longer one", r.delivery.Lease))
+	}
+	return late
 }
 
 // withValues is a context that has the values of another one too.
@@ -50,16 +69,14 @@ func (c withValues) Value(key any) any {
 // receiver's timeout, with an operator's cancel or when the worker stops.
 func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 	d := taken.Delivery
-	r := result{receiver: w.registry.Receiver(d.Receiver), delivery: d}
+	r := result{receiver: w.registry.Receiver(d.Receiver), delivery: d, lease: taken.Lease}
 	if d.Event.Name == "" {
 		const missing = "event %d is missing, as after an incomplete copy of the database: restore it and retry"
 		r.failure = &failure{Failure: record.Failure{Text: fmt.Sprintf(missing, d.Event.ID), Permanent: true}}
 		return r
 	}
 	if err := r.receiver.Accepts(d.Event); err != nil {
-		r.err = err
-		r.release = true
-		r.delay = unableDelay
+		r.skip(err)
 		return r
 	}
 	if d.LostRuns >= store.AloneAfter {
@@ -92,11 +109,14 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 	defer stopWatching()
 
 	began := time.Now()
-	late := !began.Before(taken.Lease.Deadline())
 	if r.receiver.RunTx != nil {
 		w.callInTransaction(ctx, &r)
 	} else {
-		r.failure = w.call(store.WithStore(ctx, w.store), d, r.receiver.Run)
+		w.call(store.WithStore(ctx, w.store), &r, r.receiver.Run)
+	}
+	if r.err != nil {
+		endSpan(r.err)
+		return r
 	}
 	r.took = time.Since(began)
 	var err error
@@ -106,8 +126,8 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken) result {
 		cause := context.Cause(ctx)
 		err = r.failure.err
 		r.release = errors.Is(cause, waybill.ErrStopping) && !r.uncertain
-		if errors.Is(cause, waybill.ErrLeaseLost) && (late || r.receiver.Timeout > d.Lease) {
-			r.failure.excuse() // the take used up the lease, or the lease was not extended
+		if errors.Is(cause, waybill.ErrLeaseLost) && r.receiver.Timeout > d.Lease {
+			r.failure.excuse() // the lease was not extended
 		}
 		endSpan(r.failure)
 	}
@@ -150,8 +170,15 @@ type handler = func(context.Context, *waybill.Delivery) error
 // lateAfter is when a receiver that ignores the end of its context is logged.
 const lateAfter = 1500 * time.Millisecond
 
-// call calls the receiver inside the middlewares and the guard.
-func (w *Worker) call(ctx context.Context, d *waybill.Delivery, receiver handler) (failed *failure) {
+// hangingAfter is the time after the deadline of a lease at which it has also ended in the database.
+const hangingAfter = 5 * time.Second
+
+// call calls the receiver inside the middlewares and the guard, and sets r.failure.
+func (w *Worker) call(ctx context.Context, r *result, receiver handler) {
+	d := r.delivery
+	if r.skipIfLate() {
+		return
+	}
 	w.running.Add(1)
 	defer w.running.Add(-1)
 	ctx = d.Context(ctx, w.log)
@@ -162,15 +189,15 @@ func (w *Worker) call(ctx context.Context, d *waybill.Delivery, receiver handler
 		}
 		return run(ctx, d)
 	})
-	ended := guard("receiver", func() { failed = failureOf(ctx, run(ctx, d)) })
-	if err := w.awaitReceiver(ctx, d, ended); err != nil {
-		return failureOf(ctx, err)
+	ended := guard("receiver", func() { r.failure = failureOf(ctx, run(ctx, d)) })
+	if err := w.awaitReceiver(ctx, r, ended); err != nil {
+		r.failure = failureOf(ctx, err)
 	}
-	return failed
 }
 
 // awaitReceiver returns the result of a guard, and logs a receiver that ignores the end of its context.
-func (w *Worker) awaitReceiver(ctx context.Context, d *waybill.Delivery, ended <-chan error) error {
+// After the lease no row shows that run any more, so the worker reports it to the status.
+func (w *Worker) awaitReceiver(ctx context.Context, r *result, ended <-chan error) error {
 	select {
 	case err := <-ended:
 		return err
@@ -179,6 +206,12 @@ func (w *Worker) awaitReceiver(ctx context.Context, d *waybill.Delivery, ended <
 	if err, returned := receive(ended, lateAfter); returned {
 		return err
 	}
-	w.logOf(d).Warn("receiver is still running after its context has ended, and keeps its slot", "error", context.Cause(ctx))
+	w.logOf(r.delivery).Warn("receiver is still running after its context has ended, and keeps its slot",
+		"error", context.Cause(ctx))
+	if err, returned := receive(ended, time.Until(r.lease.Deadline())+hangingAfter); returned {
+		return err
+	}
+	done := w.reports.Hanging(r.delivery.Receiver)
+	defer done()
 	return <-ended
 }

@@ -15,12 +15,18 @@ import (
 
 // callInTransaction runs the receiver in the transaction that records its success.
 func (w *Worker) callInTransaction(ctx context.Context, r *result) {
+	if r.skipIfLate() {
+		return
+	}
 	ran := false
 	err := w.store.Transaction(ctx, r.receiver.TxType, func(ctx context.Context, tx any, in store.Store) error {
 		ran = true
-		r.failure = w.call(store.WithStore(ctx, in), r.delivery, func(ctx context.Context, d *waybill.Delivery) error {
+		w.call(store.WithStore(ctx, in), r, func(ctx context.Context, d *waybill.Delivery) error {
 			return r.receiver.RunTx(ctx, tx, d)
 		})
+		if r.err != nil {
+			return r.err
+		}
 		if r.failure != nil {
 			if r.failure.disconnected && lostConnection(ctx, in) {
 				r.failure.excuse()
@@ -42,7 +48,7 @@ func (w *Worker) callInTransaction(ctx context.Context, r *result) {
 		return nil
 	})
 	r.committed = err == nil
-	if r.committed || r.failure != nil {
+	if r.committed || r.failure != nil || r.err != nil {
 		return
 	}
 	r.failure = failureOf(ctx, err)

@@ -76,9 +76,15 @@ type publishing struct {
 	exchange, key string
 	mandatory     bool
 	amqp.Publishing
+	leaseEnd time.Time // of an Outbox's message; otherwise zero
 
 	outcome outcome
 	confirm *amqp.DeferredConfirmation
+}
+
+// isLate reports whether m must stay unsent, because another process may have published it and later messages.
+func (m *publishing) isLate() bool {
+	return m.outcome == unsent && !m.leaseEnd.IsZero() && clock.HasPassed(m.leaseEnd)
 }
 
 type outcome int
@@ -143,6 +149,9 @@ func (p *publisher) publishWithin(batch []*publishing, wait time.Duration) (err 
 func (p *publisher) sendAll(batch []*publishing) (err error) {
 	p.socket.combine()
 	for _, m := range batch {
+		if m.isLate() {
+			break
+		}
 		if err = p.send(m); err != nil {
 			break
 		}

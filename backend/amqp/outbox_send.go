@@ -25,7 +25,8 @@ type delivery struct {
 
 func (d *delivery) answered() bool { return d.outcome != unsent && d.outcome != unknown }
 
-func newDelivery(d *waybill.Delivery) *delivery {
+func newDelivery(taken waybill.Taken) *delivery {
+	d := taken.Delivery
 	m, err := publishingOf(d.Event)
 	if err != nil {
 		err = waybill.Permanent(fmt.Errorf("read the recorded message: %w", err))
@@ -36,6 +37,7 @@ func newDelivery(d *waybill.Delivery) *delivery {
 	if m.isAlwaysReturned() {
 		m.mandatory = false
 	}
+	m.leaseEnd = taken.Lease.Deadline()
 	return &delivery{Delivery: d, publishing: m, err: err}
 }
 
@@ -84,12 +86,13 @@ func (s *sender) send(ctx context.Context, all []*delivery) error {
 			all = all[1:]
 			continue
 		}
-		if time.Since(begun) > sendFor {
+		if time.Since(begun) > sendFor || d.isLate() {
 			s.overdue = true
 			break
 		}
 		if s.routes.alone(d) {
 			err = s.sendAlone(ctx, d)
+			s.overdue = !d.background && d.isLate()
 			all = all[1:]
 			continue
 		}

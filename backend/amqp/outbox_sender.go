@@ -169,9 +169,9 @@ func (s *sender) sendTaken(ctx context.Context, taken []waybill.Taken) error {
 		case t.Delivery == nil: // its receiver was paused a moment ago, for example
 			s.release(t.Message)
 		case t.Delivery.Attempt > 1:
-			again = append(again, newDelivery(t.Delivery))
+			again = append(again, newDelivery(t))
 		default:
-			first = append(first, newDelivery(t.Delivery))
+			first = append(first, newDelivery(t))
 		}
 	}
 	all := append(first, again...)

@@ -92,3 +92,33 @@ func TestOutcomeThatTheDatabaseRefuses(t *testing.T) {
 		}
 	})
 }
+
+func TestNoMessageIsPublishedAfterItsLease(t *testing.T) {
+	t.Parallel()
+	for freeze, want := range map[time.Duration]int{0: 1, outboxLease: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			database, broker := memstore.New(waybill.NewRegistry()), new(peer)
+			outbox, err := NewOutbox(database, "amqp://peer")
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = outbox.PublishNow(t.Context(), "", "mails", false, false, messagePublishing("", waybill.Message{}).Publishing)
+			claimed, claimErr := database.Claim(t.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{outboxName}, Limit: 1, Lease: time.Minute})
+			if err := errors.Join(err, claimErr); err != nil {
+				t.Fatal(err)
+			}
+			s := newSender(database, broker.open(t, "amqp").publishers, slog.New(slog.DiscardHandler))
+			s.running, s.interrupt = context.WithCancel(t.Context())
+			taken, err := waybill.Take(t.Context(), database, s.id, []waybill.Message{claimed[0].Message})
+			time.Sleep(freeze)
+			if err := errors.Join(err, s.sendTaken(t.Context(), taken)); err != nil {
+				t.Fatal(err)
+			}
+			s.stop()
+			rows := database.Rows()
+			if n := broker.count(methodPublish); n != want || (want == 0 && (rows[0].Attempts != 0 || rows[0].Status != "pending")) {
+				t.Errorf("after a freeze of %s, %d messages were published, and the rows are %+v", freeze, n, rows)
+			}
+		})
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -144,6 +145,43 @@ func TestLockedProcessTableDelaysNoTask(t *testing.T) {
 			if d := b.await(i + 1)[0]; d.Status != waybill.Succeeded {
 				t.Errorf("got %+v", d)
 			}
+		}
+	})
+}
+
+// frozenOnce is the store of a server that freezes after its first take.
+type frozenOnce struct {
+	store.Store
+	done atomic.Bool
+}
+
+func (s *frozenOnce) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
+	if !s.done.Swap(true) {
+		defer time.Sleep(4600 * time.Millisecond)
+	}
+	return s.Store.Take(ctx, worker, messages)
+}
+
+func TestNoTaskStartsAfterItsLease(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		var seen diary
+		b.config.ErrorHandler = hibiken.ErrorHandlerFunc(func(_ context.Context, _ *hibiken.Task, err error) { seen.add("%v", err) })
+		b.mux.HandleFunc("sync", func(context.Context, *hibiken.Task) error {
+			seen.add("ran")
+			return nil
+		})
+		var err error
+		options := asynq.OutboxOptions{Lease: 5 * time.Second, Logger: slog.New(slog.DiscardHandler)}
+		b.outbox, err = asynq.NewOutbox(&frozenOnce{Store: b.store}, connection{b.redis}, b.config, options)
+		b.must(err)
+		b.enqueue(hibiken.NewTask("sync", nil), hibiken.MaxRetry(0))
+		b.start()
+		time.Sleep(9 * time.Second)
+		early := seen.inOrder()
+		if d := b.await(1)[0]; len(early) > 0 || d.Attempts != 1 || !slices.Equal(seen.inOrder(), []string{"ran"}) {
+			t.Errorf("the program saw %q after the freeze and %q in all, in %d attempts", early, seen.inOrder(), d.Attempts)
 		}
 	})
 }

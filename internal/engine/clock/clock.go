@@ -34,6 +34,13 @@ func (s Signal) Wait(ctx context.Context, limit time.Duration) bool {
 	return ctx.Err() == nil
 }
 
+// HasPassed reports whether a deadline has passed by the monotonic clock or by the wall clock. The monotonic clock
+// alone is not enough, because it stands still while the machine is suspended.
+func HasPassed(deadline time.Time) bool {
+	now := time.Now()
+	return !now.Before(deadline) || !now.Round(0).Before(deadline)
+}
+
 // Latest returns the last of the times.
 func Latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 

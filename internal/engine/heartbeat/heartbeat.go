@@ -47,7 +47,7 @@ func Start(st store.Store, log *slog.Logger, describe func() store.Process, tall
 		store: st, log: cmp.Or(log, slog.Default()), describe: describe, tally: tally,
 		same: store.Process{
 			StartedAt: time.Now().UTC().Truncate(time.Microsecond),
-			Digest:    digest(st.Info().Registry),
+			Digest:    Digest(st.Info().Registry),
 			Version:   buildinfo.Read().Version,
 		},
 	}
@@ -85,10 +85,11 @@ type heartbeat struct {
 	warnedAt time.Time // of a SharedName
 }
 
-// end writes the last counts and deletes the row.
+// end writes the last counts and deletes the row. A worker that leaves a hanging run behind keeps its row, like a killed
+// one, so that the status names that run and an operator can free it.
 func (h *heartbeat) end(ctx context.Context) {
 	process := h.process()
-	process.Stopped = true
+	process.Stopped = process.Running == 0
 	if err := h.tally.write(ctx, h.store); err != nil {
 		h.log.Debug("the last counts of the process are lost", "error", err)
 	}
@@ -106,9 +107,9 @@ func (h *heartbeat) process() store.Process {
 	return process
 }
 
-// digest identifies the declared receivers with their options, so that operators see which
+// Digest identifies the declared receivers with their options, so that operators see which
 // processes have another receivers file.
-func digest(registry *waybill.Registry) string {
+func Digest(registry *waybill.Registry) string {
 	receivers := slices.DeleteFunc(registry.Receivers(""), func(r *waybill.Receiver) bool {
 		return stored.OfOutbox(r.Key)
 	})

@@ -17,6 +17,7 @@ type Reports struct {
 	foreign    recent // lanes with messages of other programs
 	undeclared recent // receivers
 	fallback   string
+	hanging    map[string]int // see store.QueueState
 	keyless    map[string]int // see store.QueueState
 	keyed      sync.Map       // has the receivers that have had a key
 }
@@ -44,6 +45,23 @@ func (r *Reports) Undeclared(receiver string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.undeclared.add(receiver, 0)
+}
+
+// Hanging records a run that has outlasted its lease, until done is called.
+func (r *Reports) Hanging(receiver string) (done func()) {
+	add := func(n int) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.hanging == nil {
+			r.hanging = map[string]int{}
+		}
+		r.hanging[receiver] += n
+		if r.hanging[receiver] == 0 {
+			delete(r.hanging, receiver)
+		}
+	}
+	add(1)
+	return func() { add(-1) }
 }
 
 // Watch returns the context for the Consume of a lane.
@@ -92,8 +110,9 @@ func (r *Reports) State() *store.QueueState {
 	defer r.mu.Unlock()
 	state := store.QueueState{
 		Foreign: r.foreign.names(), Undeclared: r.undeclared.names(), Fallback: r.fallback, Keyless: maps.Clone(r.keyless),
+		Hanging: maps.Clone(r.hanging),
 	}
-	if len(state.Foreign)+len(state.Undeclared)+len(state.Keyless) == 0 && r.fallback == "" {
+	if len(state.Foreign)+len(state.Undeclared)+len(state.Keyless)+len(state.Hanging) == 0 && r.fallback == "" {
 		return nil
 	}
 	return &state
