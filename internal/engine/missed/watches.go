@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 )
@@ -59,7 +60,7 @@ func (c *Checker) Begin(ctx context.Context) {
 	}
 }
 
-// addWatches adds the watches of each receiver only once. So if two releases differ, the last start decides.
+// addWatches adds the watches of each receiver only once. So while two releases run, the last start decides.
 func (c *Checker) addWatches(ctx context.Context, tables port.MissTables) error {
 	starting, err := c.starting(ctx)
 	if err != nil {
@@ -140,6 +141,12 @@ func (c *Checker) ownWatches(ctx context.Context, tables port.MissTables) (own [
 	if err != nil {
 		return nil, err
 	}
+	switch restarted, err := c.restartAfterRollback(ctx, all); {
+	case err != nil:
+		return nil, err
+	case restarted:
+		return c.ownWatches(ctx, tables)
+	}
 	for _, watch := range all {
 		switch stage := c.stages[watch.Receiver]; {
 		case stage == added && !c.declares(watch):
@@ -154,6 +161,42 @@ func (c *Checker) ownWatches(ctx context.Context, tables port.MissTables) (own [
 		c.stages[name] = started
 	}
 	return own, nil
+}
+
+// restartAfterRollback sets the receivers back to their start whose watches are those of a release that no longer runs,
+// such as a canary. Otherwise each event that only that release has declared would count as missed.
+func (c *Checker) restartAfterRollback(ctx context.Context, all []port.Watch) (restarted bool, err error) {
+	changed := slices.DeleteFunc(c.registry.Receivers(""), func(r *waybill.Receiver) bool {
+		if c.stages[r.Key] != started || r.RenamedTo() != "" {
+			return true
+		}
+		own := slices.DeleteFunc(slices.Clone(all), func(w port.Watch) bool { return w.Receiver != r.Key })
+		return len(own) == len(c.declared(r)) && !slices.ContainsFunc(own, func(w port.Watch) bool { return !c.declares(w) })
+	})
+	if len(changed) == 0 {
+		return false, nil
+	}
+	processes, err := c.store.Processes(ctx)
+	if err != nil {
+		return false, err
+	}
+	now, err := c.store.Now(ctx)
+	if err != nil {
+		return false, err
+	}
+	for _, receiver := range changed {
+		digests := map[string]bool{}
+		for _, p := range processes {
+			if now.Sub(p.SeenAt) < heartbeat.Alive && slices.Contains(p.Receivers, receiver.Key) {
+				digests[p.Digest] = true
+			}
+		}
+		if len(digests) == 1 && digests[heartbeat.Digest(c.registry)] {
+			delete(c.stages, receiver.Key)
+			restarted = true
+		}
+	}
+	return restarted, nil
 }
 
 func (c *Checker) declares(watch port.Watch) bool {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/port"
@@ -119,6 +120,13 @@ func (r routes) isMiss(watch port.Watch, event int64) bool {
 	return !slices.ContainsFunc(watch.Names, func(name string) bool { return has(name) || has(stored.PlaceholderReceiver(name)) })
 }
 
+// hasNewName reports whether another release has renamed the receiver of a watch, and has a delivery of the event.
+func (r routes) hasNewName(old port.Watch, event int64, all []port.Watch) bool {
+	return old.Kind == port.Missed && slices.ContainsFunc(all, func(w port.Watch) bool {
+		return w.Kind == port.Missed && slices.Contains(w.Names, old.Receiver) && !r.isMiss(w, event)
+	})
+}
+
 // missRow is a new row of table missed.
 type missRow struct {
 	Receiver   string        `json:"receiver"`
@@ -134,6 +142,8 @@ func (t MissTables) record(ctx context.Context, found routes, watches []port.Wat
 	write := func() error {
 		return t.DB.Write(ctx, Exec(t.SQL.Record, named.Args{"misses": jsonList(misses), "confirmed": confirmed}))
 	}
+	// A release adds its watches before it uses a new name, so a read after the routes knows each name in them.
+	allWatches := sync.OnceValues(func() ([]port.Watch, error) { return t.Watches(ctx) })
 	matching := map[string][]port.Watch{} // by the name of an event
 	for _, event := range found.events {
 		if _, known := matching[event.name]; !known {
@@ -142,7 +152,14 @@ func (t MissTables) record(ctx context.Context, found routes, watches []port.Wat
 			})
 		}
 		for _, watch := range matching[event.name] {
-			if event.id > watch.Checked && found.isMiss(watch, event.id) {
+			if event.id <= watch.Checked || !found.isMiss(watch, event.id) {
+				continue
+			}
+			all, err := allWatches()
+			if err != nil {
+				return err
+			}
+			if !found.hasNewName(watch, event.id, all) {
 				at := event.recordedAt.UnixMicro()
 				misses = append(misses, missRow{watch.Receiver, watch.Kind, event.id, event.name, at})
 			}
