@@ -76,9 +76,28 @@ func (r *Relay) sent(ctx context.Context, messages []waybill.Message, err error)
 	return queued, releaseErr
 }
 
+// recheckAfter is longer than the time between two enqueues while rows wait for a queue that is down.
+const recheckAfter = 30 * time.Second
+
+// recheckQueue ends the report of an outage in a lane that has nothing left to enqueue, unless the queue still does
+// not answer.
+func (r *Relay) recheckQueue(ctx context.Context) {
+	if !r.queueDown || time.Since(r.queueFailedAt) < recheckAfter {
+		return
+	}
+	var err error
+	if r.queue.depther != nil {
+		ctx, cancel := context.WithTimeout(ctx, enqueueTimeout)
+		defer cancel()
+		_, err = r.queue.depther.Depth(ctx, r.queue.name)
+	}
+	r.setQueueDown(err)
+}
+
 // setQueueDown records why the queue does not work, or that it works again.
 func (r *Relay) setQueueDown(err error) {
 	r.queueDown = err != nil
+	r.queueFailedAt = time.Now()
 	if answer, ok := errors.AsType[*backend.EnqueueError](err); ok && answer.Err != nil {
 		err = answer.Err // without the number of messages
 	}

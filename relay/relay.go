@@ -101,18 +101,19 @@ type Relay struct {
 	services services // new for each Run and Once
 
 	// Only the loop uses these.
-	lane        laneState
-	window      *window.Window // nil outside Run, and for a queue that limits its room itself
-	full        fullQueue
-	joint       jointState
-	queueDown   bool
-	depthAt     time.Time      // when to ask the queue for its depth again after an error
-	rejected    map[int64]int  // how often in a row the queue rejected a delivery
-	recent      map[int64]bool // deliveries that were enqueued since the lane was read
-	enqueued    int            // messages so far
-	failures    int            // polls in a row
-	expecting   time.Time      // the last notification or claimed row; zero when that is long ago
-	wasNotified bool           // a notification has caused the last poll
+	lane          laneState
+	window        *window.Window // nil outside Run, and for a queue that limits its room itself
+	full          fullQueue
+	joint         jointState
+	queueDown     bool
+	queueFailedAt time.Time
+	depthAt       time.Time      // when to ask the queue for its depth again after an error
+	rejected      map[int64]int  // how often in a row the queue rejected a delivery
+	recent        map[int64]bool // deliveries that were enqueued since the lane was read
+	enqueued      int            // messages so far
+	failures      int            // polls in a row
+	expecting     time.Time      // the last notification or claimed row; zero when that is long ago
+	wasNotified   bool           // a notification has caused the last poll
 
 	// These connect the loop with other goroutines.
 	shared    *shared        // nil outside Run
@@ -266,6 +267,7 @@ func (r *Relay) pollAndWait(ctx context.Context) {
 		began := time.Now()
 		claimed, more, err := r.poll(ctx, r.config.BatchSize)
 		r.polled(claimed, time.Since(began), err)
+		r.recheckQueue(ctx)
 		if pass == r.config.Passes {
 			return
 		}
