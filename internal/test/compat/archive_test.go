@@ -19,6 +19,7 @@ func TestListsKeepTheArchivedFacts(t *testing.T) {
 	t.Parallel()
 	checkArchive(t, "6de434f", "582e1afaa4c0592b4b1b9c5e78b239f6dae8bb2245ea57e022fc9ed85b713e4f")
 	checkArchive(t, "2994695", "dd486c797805b9571fb122c25ed7c423e4232b0aa798d480ee9c046abd552628")
+	checkArchive(t, "a690c3e7", "ee16ac060e1b9b49307e25e9ddd7a358af585da0a088db550607fef4c2435fea")
 }
 
 func checkArchive(t *testing.T, commit, checksum string) {

@@ -1,10 +1,12 @@
 package upgrade_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
@@ -57,17 +59,38 @@ func TestLastStepKeepsItsColumnsWhenRepeated(t *testing.T) {
 
 // The rows of testdata/format6/due.go are due in 2040.
 func TestFormat6(t *testing.T) {
-	onBothStores(t, func(b *testBundle) {
-		b.load(6).migrate()
-		b.expectNewDefinitions()
-		p := b.subscriberProgram()
-		p.got = arrivals{}
-		p.start(10 * 365 * 24 * time.Hour)
-		b.runUntil(p.store, func() bool {
-			return b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'subscriber'")[0] == "3"
+	t.Parallel()
+	for _, format := range []string{"6", "6-a690c3e7"} {
+		t.Run(format, func(t *testing.T) {
+			onBothStores(t, func(b *testBundle) {
+				b.load(format).migrate()
+				b.expectNewDefinitions()
+				p := b.subscriberProgram()
+				p.got = arrivals{}
+				p.start(10 * 365 * 24 * time.Hour)
+				b.runUntil(p.store, func() bool {
+					return b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'subscriber'")[0] == "3"
+				})
+				b.equal("early arrivals", p.got, arrivals{})
+				afterTheRecording(p.store)
+				p.expect(arrivals{"subscriber planned": "1", "subscriber noted": "1", "subscriber incoming": "1"})
+			})
 		})
-		b.equal("early arrivals", p.got, arrivals{})
-		afterTheRecording(p.store)
-		p.expect(arrivals{"subscriber planned": "1", "subscriber noted": "1", "subscriber incoming": "1"})
+	}
+}
+
+func TestMarkedRunOfCommitA690c3e7(t *testing.T) {
+	onBothStores(t, func(b *testBundle) {
+		b.load("6-a690c3e7").migrate()
+		var ran []string
+		b.options.Registry = waybill.NewRegistry()
+		b.options.Registry.Add(waybill.Receiver{Key: "export", Event: "export", Run: func(_ context.Context, d *waybill.Delivery) error {
+			ran = append(ran, string(d.Event.Payload))
+			return nil
+		}})
+		b.runUntil(b.open(), func() bool { return b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'export'")[0] == "0" })
+		outcomes := b.rows("SELECT outcome FROM new.history WHERE receiver = 'export' ORDER BY delivery_id")
+		b.equal("runs", ran, []string{`"lost"`})
+		b.equal("outcomes", outcomes, []string{"cancelled", "succeeded"})
 	})
 }
