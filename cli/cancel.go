@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -85,6 +86,10 @@ row with that id has not been fired yet, the command names the row and exits wit
 				}
 				if busy > 0 {
 					fmt.Fprintf(cmd.OutOrStdout(), busyFormat(c.Action), busy)
+					fmt.Fprintln(cmd.OutOrStdout(), advice.StillRunning(c.Running))
+				}
+				if own.DedupeKey != "" && cancelled > 0 {
+					fmt.Fprintln(cmd.OutOrStdout(), advice.KeyStaysInUse)
 				}
 				if found.Incoming != nil { // a script must not assume that nothing will be sent
 					return errors.New(found.Note)

@@ -43,7 +43,7 @@ replaces an earlier one.`,
 				if err != nil {
 					return err
 				}
-				effect.Warnings = append(effect.Warnings, subject.warnings...)
+				effect.Warnings = slices.Concat(effect.Warnings, subject.warnings, subject.stillRunning(cmd.Context(), st))
 				return a.printEffect(cmd, effect)
 			})
 		},
@@ -132,6 +132,28 @@ func (s pauseSubject) pause(
 	request := store.PauseRequest{Lane: s.lane, Receiver: s.receiver, For: length, By: action.By, Reason: action.Reason}
 	pause, err := ops.Pause(ctx, st, request)
 	return ops.Effect{Changed: true, Text: pauseText(pause, now)}, err
+}
+
+// stillRunning has a warning for each paused receiver with runs, because a pause does not end them.
+func (s pauseSubject) stillRunning(ctx context.Context, st store.Store) (warnings []string) {
+	slots, err := ops.Running(ctx, st)
+	if err != nil {
+		return []string{"runs that have started continue, and they could not be counted: " + err.Error()}
+	}
+	runs := map[string]int{}
+	for _, run := range slots.Runs {
+		if !run.Lost && (s.target == "" || run.Target == s.target) {
+			runs[run.Receiver]++
+		}
+	}
+	for _, r := range slots.Receivers {
+		inLane := s.receiver == "" && r.Pause != nil && r.Pause.Lane == s.lane
+		if n := runs[r.Receiver]; n > 0 && (inLane || r.Receiver == s.receiver) {
+			warnings = append(warnings, fmt.Sprintf("%s of %s will continue; `bridge cancel --running` interrupts and cancels runs",
+				plural(n, "run", "runs"), ops.ReceiverName(r.Receiver)))
+		}
+	}
+	return warnings
 }
 
 func targetText(lane, receiver string) string {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -125,10 +126,12 @@ func (r *retry) run(cmd *cobra.Command) error {
 	case r.Lost:
 		fmt.Fprintln(cmd.OutOrStdout(), "a worker that is only cut off could still be running them")
 	case r.filter.IDs != nil:
-		if err := explainDeliveries(cmd, r.store, r.filter.IDs, retried); err != nil || retried >= len(r.filter.IDs) {
+		if err := explainDeliveries(cmd, r.store, r.filter.IDs, retried); err != nil {
 			return err
 		}
-		return cmp.Or(r.suggestStatus(cmd), r.suggestEarly(cmd))
+		if retried < len(r.filter.IDs) {
+			return cmp.Or(r.suggestStatus(cmd), r.suggestEarly(cmd))
+		}
 	case retried == 0:
 		return r.explainNone(cmd)
 	}
@@ -185,10 +188,18 @@ func (r *retry) suggestEarly(cmd *cobra.Command) error {
 
 // explainPause says that the retried deliveries wait, if their receiver is paused.
 func (r *retry) explainPause(cmd *cobra.Command) error {
-	if r.filter.Receiver == "" {
+	receiver := r.filter.Receiver
+	if receiver == "" && len(r.filter.IDs) > 0 {
+		found, err := r.store.Deliveries(cmd.Context(), store.Filter{IDs: r.filter.IDs, Limit: -1})
+		if len(found) == 0 || slices.ContainsFunc(found, func(d store.Delivery) bool { return d.Receiver != found[0].Receiver }) {
+			return err
+		}
+		receiver = found[0].Receiver
+	}
+	if receiver == "" {
 		return nil
 	}
-	why, fix, err := ops.Paused(cmd.Context(), r.store, r.filter.Receiver)
+	why, fix, err := ops.Paused(cmd.Context(), r.store, receiver)
 	if err == nil && why != "" {
 		wait := "they wait"
 		if r.DryRun {

@@ -234,7 +234,7 @@ func footer(report *ops.Report) string {
 	}
 	var busy int64
 	for _, receiver := range report.Receivers {
-		busy += receiver.Running - receiver.LostRuns
+		busy += receiver.Running - receiver.LostRuns + receiver.Hanging
 	}
 	slices.Sort(digests)
 	digests = slices.Compact(digests)

@@ -62,10 +62,8 @@ func Running(ctx context.Context, st store.Store) (*Slots, error) {
 	}
 	slices.SortStableFunc(slots.Runs, func(a, b Run) int { return a.TakenAt.Compare(b.TakenAt) })
 	for _, receiver := range now.Receivers {
-		if receiver.Running+receiver.Due == 0 {
-			continue
-		}
 		held := ReceiverSlots{Receiver: receiver.Key, Pause: now.PauseOf(receiver.Key), Limited: receiver.WithoutSlots()}
+		held.Running = now.Hanging(receiver.Key)
 		if receiver.Due > 0 {
 			held.Waiting, held.WaitingSince = receiver.Due, cmp.Or(receiver.WaitsSince, receiver.Oldest)
 		}

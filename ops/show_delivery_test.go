@@ -112,7 +112,7 @@ func TestDeliveryInOneSentence(t *testing.T) {
 		{"its worker was killed", func(b *testBundle) {
 			b.run()
 			time.Sleep(time.Minute)
-		}, "Not delivered to crm yet: worker-1 took it at 00:00:00 UTC and then stopped its heartbeats; it runs again after 00:05:00 UTC", "bridge status"},
+		}, "Not delivered to crm yet: worker-1 took it at 00:00:00 UTC and then stopped its heartbeats; it runs again after 00:05:00 UTC, or after `bridge retry --lost`", "bridge status"},
 		{"delivered after its worker was killed", func(b *testBundle) {
 			b.run()
 			time.Sleep(10 * time.Minute)

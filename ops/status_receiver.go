@@ -30,6 +30,7 @@ type Receiver struct {
 	Scheduled  int64 `json:"scheduled"`            // for a later time, without a failed attempt
 	Running    int64 `json:"running"`
 	LostRuns   int64 `json:"lost_runs,omitempty"` // of those that run: their worker has stopped its heartbeats
+	Hanging    int64 `json:"hanging,omitempty"`   // runs that keep a slot after their leases; not in Running
 	Retrying   int64 `json:"retrying"`            // for another attempt
 	Failed     int64 `json:"failed"`
 	Ready      int64 `json:"ready"` // due for a run, and not paused, blocked or beyond a limit
@@ -86,7 +87,7 @@ func receiverOf(state *read.State, r *read.Receiver, outlook find.Outlook) *Rece
 		Key: r.Key, Lane: r.Lane, Name: r.Name, AsynqQueue: stored.AsynqQueue(r.Key), RenamedTo: state.Renames[r.Key],
 		Declared: r.Declared, Subscribed: r.Subscribed,
 		Waiting: r.Waiting, Unplanned: r.Unplanned, Scheduled: r.Scheduled, Running: r.Running,
-		LostRuns: int64(len(r.LostRuns)), Retrying: r.Retrying, Failed: r.Failed,
+		LostRuns: int64(len(r.LostRuns)), Hanging: int64(state.Hanging(r.Key)), Retrying: r.Retrying, Failed: r.Failed,
 		Oldest: clock.EarliestSet(r.Oldest, r.UnplannedSince), LastError: cmp.Or(r.LastError, r.PlanError), Pause: r.Pause,
 		Forecast: Forecast{
 			InPerMinute: r.InPerMinute, DonePerMinute: r.DonePerMinute,

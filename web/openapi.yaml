@@ -1115,6 +1115,9 @@ components:
               flow:
                   $ref: '#/components/schemas/ops.Flow'
                   description: the order and the limits in force
+              hanging:
+                  description: runs that keep a slot after their leases; not in Running
+                  type: integer
               in_per_minute:
                   anyOf:
                       - type: number
@@ -1643,6 +1646,11 @@ components:
                   type: array
                   items:
                       type: string
+              hanging:
+                  description: Hanging counts the runs of each receiver that have outlasted their leases, and still hold a slot.
+                  type: object
+                  additionalProperties:
+                      type: integer
               incoming:
                   description: Incoming reports that the relay fires the rows of table incoming. Earlier releases and outboxes do not.
                   type: boolean
@@ -2182,6 +2190,9 @@ components:
               flow:
                   $ref: '#/components/schemas/ops.Flow'
                   description: the order and the limits in force
+              hanging:
+                  description: runs that keep a slot after their leases; not in Running
+                  type: integer
               in_per_minute:
                   anyOf:
                       - type: number

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -185,15 +186,26 @@ func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	}
 	a.Failed = filter.IDs != nil // as in the command: an id also names a failed delivery
 	a.Running = r.given.running
-	if filter.Status == waybill.Running && !a.Running && a.DryRun && !r.api { // the page then offers the checkbox
-		return Change{Text: "nothing would be cancelled, because running deliveries are interrupted only on request"}, nil
+	offersInterruption := !a.Running && a.DryRun && !r.api
+	onlyRuns := Change{Note: "these deliveries are running: to cancel them, choose below to interrupt their runs"}
+	if offersInterruption && filter.Status == waybill.Running {
+		return onlyRuns, nil
 	}
 	n, busy, err := ops.Cancel(ctx, st, filter.Filter, a)
+	if offersInterruption && n == 0 && busy > 0 {
+		return onlyRuns, err
+	}
 	text := subject(a, n, "", filter.Receiver) + " cancelled"
 	if busy > 0 && a.Running {
 		text += fmt.Sprintf(" or interrupted; %d running, and a run that still succeeds stays a success", busy)
 	} else if busy > 0 {
 		text += fmt.Sprintf("; %d running, which %s", busy, tense(a, "go on", "would go on"))
+	}
+	if busy > 0 {
+		text += "; " + advice.StillRunning(a.Running)
+	}
+	if filter.own.DedupeKey != "" && n > 0 {
+		text += "; " + advice.KeyStaysInUse
 	}
 	if filter.found.Incoming == nil { // the period leaves out nothing that can be cancelled
 		filter.found.Note = ""

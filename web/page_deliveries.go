@@ -31,8 +31,9 @@ type Deliveries struct {
 // deliveriesPage adds what only a browser shows.
 type deliveriesPage struct {
 	Deliveries
-	Tabs    []tab    `json:"-"`
-	Choices []choice `json:"-"` // if a plain word has several meanings
+	Tabs    []tab          `json:"-"`
+	Choices []choice       `json:"-"` // if a plain word has several meanings
+	Lost    map[int64]bool `json:"-"` // the running deliveries without a worker
 }
 
 // Rows returns the deliveries that the search has found.
@@ -93,9 +94,26 @@ func (r *request) list(search string) (any, error) {
 		if len(page.Rows()) == 0 && len(q.named) == 1 && q.found.Events != nil && q.found.Incoming == nil {
 			return redirect(fmt.Sprintf("event/%d", q.Events[0])), nil // it has no deliveries
 		}
-		page.Tabs, err = r.tabs(q)
+		if page.Tabs, err = r.tabs(q); err == nil {
+			page.Lost, err = r.lostRuns(page.Rows())
+		}
 	}
 	return page, err
+}
+
+func (r *request) lostRuns(rows []store.Delivery) (map[int64]bool, error) {
+	if !slices.ContainsFunc(rows, func(d store.Delivery) bool { return d.Status == waybill.Running }) {
+		return nil, nil
+	}
+	slots, err := ops.Running(r.Context(), r.Store)
+	if err != nil {
+		return nil, err
+	}
+	lost := map[int64]bool{}
+	for _, run := range slots.Runs {
+		lost[run.ID] = run.Lost
+	}
+	return lost, nil
 }
 
 // findID leads to the delivery or to the event with an id. If there is none, the number can be a key.
@@ -233,9 +251,9 @@ func countByWord(
 	return counts, err
 }
 
-// Scheduled reports whether the page has only scheduled deliveries.
-func (p *deliveriesPage) Scheduled() bool {
-	return slices.ContainsFunc(p.Tabs, func(t tab) bool { return t.Current && t.Status == stored.Scheduled })
+// OnTab reports whether the page shows the tab of a status.
+func (p *deliveriesPage) OnTab(status string) bool {
+	return slices.ContainsFunc(p.Tabs, func(t tab) bool { return t.Current && t.Status == status })
 }
 
 // isRetry reports whether an owed delivery has had an attempt that failed or was deferred.

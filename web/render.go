@@ -90,6 +90,7 @@ var functions = template.FuncMap{
 
 	// The parts of render_parts.go.
 	"ago":         ago,
+	"past":        past,
 	"badge":       badge,
 	"status":      statusBadge,
 	"prose":       prose,

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -30,6 +31,9 @@ func ago(now, at time.Time) template.HTML {
 	return template.HTML(fmt.Sprintf(`<time datetime="%s" title="%s UTC">%s</time>`,
 		at.Format(time.RFC3339), at.Format(time.DateTime), text))
 }
+
+// past is ago for something that has happened. That can be later than now, because a page has several reads.
+func past(now, at time.Time) template.HTML { return ago(clock.Latest(now, at), at) }
 
 // badge writes a word with the colour of a tone. style.css lists the tones.
 func badge(tone, word string) template.HTML {

@@ -141,7 +141,7 @@ var table = []Row{{
 	Buttons: failingButtons,
 }, {
 	Kind:    SlotsHeld,
-	Meaning: "A receiver has held the slots of others for 2 minutes.",
+	Meaning: "A receiver has held the slots of others for 2 minutes, or its runs hang beyond their leases.",
 	Effect:  NamesState,
 	Remedy:  always("workers keep a slot free for other receivers; this shows its runs:", command.Running),
 	Buttons: showDeliveries,

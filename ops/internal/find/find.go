@@ -26,15 +26,15 @@ type Verdict struct {
 // explainers say why the work of receivers waits. Each gets the receivers that no earlier one has explained, because
 // one cause must not look like several. So their order goes from the specific to the general.
 var explainers = []func(s *read.State, open []*read.Receiver) []problem.Finding{
-	noStandby, queueDown, sharedNames, absentSubscribers, unserved, crashing, oldRelays, slotsHeld,
-	silentEndpoints, failing, throttled, sharedLanes, stuck, lostMessages, late, refusals, limited, quiet,
+	noStandby, queueDown, sharedNames, absentSubscribers, unserved, crashing, oldRelays, hanging, slotsHeld,
+	silentEndpoints, failing, throttled, sharedLanes, lostRuns, stuck, lostMessages, late, refusals, limited, quiet,
 	overdue,
 }
 
 // reporters find the problems that are independent of these causes, and of each other.
 var reporters = []func(s *read.State) []problem.Finding{
 	// Work was dropped, was never created, or waits outside of a receiver's backlog.
-	lostRuns, blocked, failed, missed, firedElsewhere, unmatched, lateIncoming, failedIncoming, unplanned,
+	blocked, failed, missed, firedElsewhere, unmatched, lateIncoming, failedIncoming, unplanned,
 	stoppedSchedules, firedAhead,
 	// An operator's pause or a subscription is forgotten.
 	forgottenPauses, keyPauses, abandoned,
@@ -47,7 +47,7 @@ func Problems(s *read.State) Verdict {
 	v := Verdict{Causes: map[string]problem.Finding{}}
 	for _, explain := range explainers {
 		open := read.Where(s.Receivers, func(r *read.Receiver) bool { return v.Causes[r.Key].Kind == "" })
-		for _, found := range explain(s, open) {
+		for _, found := range slices.DeleteFunc(explain(s, open), v.repeats) {
 			v.Findings = append(v.Findings, found)
 			for _, key := range found.Explains {
 				v.Causes[key] = found

@@ -136,14 +136,19 @@ func undeclared(s *read.State, l lack, waiting []*read.Receiver) problem.Finding
 
 // lostRuns finds the runs that a killed worker has left. They start again when their leases end. After that they
 // only wait for a relay, like other deliveries. During a pause they would not start anyway.
-func lostRuns(s *read.State) (found []problem.Finding) {
+//
+// It reports them alongside any other cause. Once they are old, they also explain why their receiver is late.
+func lostRuns(s *read.State, open []*read.Receiver) (found []problem.Finding) {
 	for _, r := range s.Receivers {
-		var ids, workers []string
+		var ids, workers, explains []string
 		var since, restart time.Time
 		for _, run := range slices.Backward(r.LostRuns) {
 			if run.LeaseEndsAt.After(s.At) && !r.IsPausedByOperator() && !r.IsPausedKey(run.Target) {
 				ids, workers = append(ids, fmt.Sprint(run.ID)), append(workers, phrase.ProcessName(run.ClaimedBy))
 				since, restart = clock.EarliestSet(since, run.TakenAt), clock.Latest(restart, run.LeaseEndsAt)
+				if slices.Contains(open, r) && s.IsOlder(run.DueAt, read.LateAfter) {
+					explains = []string{r.Key}
+				}
 			}
 		}
 		if len(ids) == 0 {
@@ -154,7 +159,7 @@ func lostRuns(s *read.State) (found []problem.Finding) {
 			which = "deliveries " + phrase.List(ids) + " run again by "
 		}
 		found = append(found, about(r, problem.Finding{
-			Kind: problem.LostRuns, Since: since, Deliveries: int64(len(ids)),
+			Kind: problem.LostRuns, Explains: explains, Since: since, Deliveries: int64(len(ids)),
 			What: fmt.Sprintf("%s was killed or lost the database during %s of %s",
 				phrase.List(read.SortedSet(workers)), words.Count(len(ids), "run", "runs"), r.Name),
 			Details: []string{which + s.Clock(restart) + ", when the lease ends"},

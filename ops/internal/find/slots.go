@@ -45,6 +45,32 @@ func slotsHeld(s *read.State, open []*read.Receiver) (found []problem.Finding) {
 	return found
 }
 
+// hanging finds workers with runs that ignore the end of their context. Only a restart frees these slots.
+func hanging(s *read.State, open []*read.Receiver) (found []problem.Finding) {
+	for _, worker := range s.Processes {
+		runs, total := s.Reports[worker.ID].Hanging, 0
+		for _, n := range runs {
+			total += n
+		}
+		if total == 0 {
+			continue
+		}
+		keys := slices.Sorted(maps.Keys(runs))
+		heldUp := read.Where(open, func(r *read.Receiver) bool {
+			return runs[r.Key] > 0 || (total >= worker.Slots && slices.Contains(worker.Lanes, r.Lane))
+		})
+		since, deliveries, wait := wait(s, heldUp...)
+		found = append(found, problem.Finding{
+			Kind: problem.SlotsHeld, Receivers: keys, Explains: read.KeysOf(heldUp), Since: since, Deliveries: deliveries,
+			What: fmt.Sprintf("runs of %s hang in %d of the %d slots of worker %s: %s",
+				phrase.Receivers(keys), total, worker.Slots, phrase.ProcessName(worker.ID), wait),
+			Details: []string{"their leases have ended, but the receiver does not return when its context ends"},
+			Remedy:  problem.Remedy{Advice: "restart that worker to free the slots; this lists the processes:", Command: command.Processes},
+		})
+	}
+	return found
+}
+
 func heldSlots(r *read.Receiver) int64 { return max(0, r.Running-int64(len(r.LostRuns))) }
 
 // slowKey is a key with long runs.

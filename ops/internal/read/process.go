@@ -80,6 +80,14 @@ func (o *Overview) IsLost(process string) bool {
 	return slices.ContainsFunc(o.Lost, func(p store.Process) bool { return p.ID == process })
 }
 
+// Hanging counts the runs of a receiver that keep a slot after their leases. No row shows them any more.
+func (o *Overview) Hanging(receiver string) (runs int) {
+	for _, report := range o.Reports {
+		runs += report.Hanging[receiver]
+	}
+	return runs
+}
+
 // HoldsSlot reports whether a worker still runs the row, as far as its last heartbeat shows.
 func (o *Overview) HoldsSlot(row store.Delivery) bool {
 	leased := row.Status == waybill.Running && row.LeaseEndsAt.After(o.At)

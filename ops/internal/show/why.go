@@ -93,6 +93,9 @@ func describeRun(now *read.Overview, d *Explained) (text, fix string) {
 	if !now.IsAlive(d.ClaimedBy) {
 		text = fmt.Sprintf("%s took it at %s and then stopped its heartbeats; it %s after %s",
 			worker, now.UTC(d.TakenAt), next, now.UTC(d.LeaseEndsAt))
+		if now.IsLost(d.ClaimedBy) {
+			text += ", or after `bridge retry --lost`"
+		}
 		return text, command.Status
 	}
 	return text, ""
