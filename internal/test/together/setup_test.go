@@ -2,6 +2,7 @@ package together
 
 import (
 	"context"
+	"database/sql"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -25,6 +26,7 @@ import (
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 type clockStore interface {
@@ -59,12 +61,14 @@ func onBoth(t *testing.T, test func(*shop)) {
 	}
 	bubble.Run(t, "sqlite", func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "shop.db")
-		run(t, func(reg *waybill.Registry) clockStore { return sqlitetest.File(t, path, reg) })
+		run(t, func(reg *waybill.Registry) clockStore {
+			return sqlitetest.File(t, path, reg, sqlite.Options{Namespace: "shop"})
+		})
 	})
 	bubble.Run(t, "postgres", func(t *testing.T) {
-		pool := services.Pool(t, services.Migrated(t))
+		pool := services.Pool(t, services.MigratedIn(t, "shop"))
 		run(t, func(reg *waybill.Registry) clockStore {
-			options := postgres.Options{Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}
+			options := postgres.Options{Namespace: "shop", Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}
 			return must(postgres.Open(t.Context(), pool, reg, options))(t)
 		})
 	})
@@ -145,7 +149,14 @@ func (s *shop) open(declared ...declaration) store.Store {
 
 // start runs a service, and returns when its worker and all its relays have a heartbeat.
 func (s *shop) start(declared ...declaration) (st store.Store, stop func()) {
-	st, queue := s.open(declared...), s.queue
+	st = s.open(declared...)
+	return st, s.serve(st, bridge.Options{Poll: 20 * time.Millisecond})
+}
+
+// serve is start for an open store.
+func (s *shop) serve(st store.Store, options bridge.Options) (stop func()) {
+	queue := s.queue
+	options.Logger = s.logger
 	if queue == nil {
 		queue = local.New()
 	}
@@ -153,7 +164,7 @@ func (s *shop) start(declared ...declaration) (st store.Store, stop func()) {
 	ctx, cancel := context.WithCancel(s.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		err := bridge.Run(ctx, st, queue, bridge.Options{Poll: 20 * time.Millisecond, Logger: s.logger})
+		err := bridge.Run(ctx, st, queue, options)
 		if err != nil && ctx.Err() == nil {
 			s.Error(err)
 		}
@@ -166,7 +177,7 @@ func (s *shop) start(declared ...declaration) (st store.Store, stop func()) {
 	poll.Until(s, "the service runs", func() bool {
 		return len(must(s.tool.Processes(s.Context()))(s)) > before+len(st.Info().Registry.Lanes())
 	})
-	return st, stop
+	return stop
 }
 
 // advance moves the clocks of all programs, and returns when those that ran have a new heartbeat.
@@ -183,6 +194,27 @@ func (s *shop) fire(st store.Store, event string, names ...string) {
 	s.Helper()
 	for _, name := range names {
 		must(st.FireAll(s.Context(), eventOf(event, name)))(s)
+	}
+}
+
+// insert fires a job with SQL. dueAt and dedupeKey can be nil.
+func (s *shop) insert(event, name string, dueAt, dedupeKey any) {
+	s.Helper()
+	table := "shop.incoming"
+	if _, ok := s.tool.(*sqlite.Store); ok {
+		table = "shop_incoming"
+	}
+	must(0, s.tool.Transaction(s.Context(), "*sql.Tx", func(ctx context.Context, tx any, _ store.Store) error {
+		text := "INSERT INTO " + table + " (name, payload, due_at, dedupe_key) VALUES ($1, $2, $3, $4)"
+		_, err := tx.(*sql.Tx).ExecContext(ctx, text, event, string(eventOf(event, name).Payload), dueAt, dedupeKey)
+		return err
+	}))(s)
+}
+
+func (s *shop) wantRuns(want string) {
+	s.Helper()
+	if got := strings.Join(s.seen(), " "); got != want {
+		s.Fatalf("the receiver saw %q, want %q", got, want)
 	}
 }
 

@@ -1,0 +1,160 @@
+package together
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func TestRunsThatHangBeyondTheirLeases(t *testing.T) {
+	onBoth(t, func(s *shop) {
+		gate := make(chan struct{})
+		hangs := then(func(context.Context, string) error { <-gate; return nil })
+		st := s.open(s.receiver("crm", "placed", hangs, withLease(2*time.Second)))
+		s.queue = s.asynqOn(services.OwnRedis(s))
+		s.serve(st, bridge.Options{Slots: 3})
+		open := s.closeAtEnd(gate)
+		s.fire(st, "placed", "a1", "a2", "a3", "a4", "a5")
+		time.Sleep(21 * time.Second)
+		if slots := must(ops.Running(s.Context(), s.tool))(s); slots.Busy != 3 {
+			s.Errorf("%d slots are busy, want 3", slots.Busy)
+		}
+		s.wantProblem("slots_held", "hang in 3 of the 3 slots of worker ", "bridge processes")
+		open()
+		time.Sleep(11 * time.Second)
+		s.wantHealthy()
+	})
+}
+
+func TestRunOfAWorkerThatIsGoneIsOneProblem(t *testing.T) {
+	t.Parallel()
+	for _, end := range []string{"killed", "stopped"} {
+		t.Run(end, func(t *testing.T) {
+			onBoth(t, func(s *shop) {
+				st := s.open(s.receiver("crm", "placed", withLease(time.Hour)))
+				s.fire(st, "placed", "a1")
+				if end == "killed" {
+					claimed := must(st.Claim(s.Context(), store.ClaimRequest{Relay: "r", Receivers: []string{"crm"}, Limit: 1, Lease: time.Minute}))(s)
+					must(st.Take(s.Context(), "gone:1:aa", []waybill.Message{claimed[0].Message}))(s)
+					must(0, st.Heartbeat(s.Context(), store.Process{ID: "gone:1:aa", Kind: "worker"}))(s)
+				} else {
+					hangs := func(r *waybill.Receiver) {
+						r.Run = func(context.Context, *waybill.Delivery) error { <-s.Context().Done(); return nil }
+					}
+					stop := s.serve(s.open(s.receiver("crm", "placed", withLease(time.Hour), hangs)), bridge.Options{})
+					time.Sleep(time.Second)
+					stop()
+					s.logger, s.log = logtest.New() // the worker has logged the run that it left
+				}
+				time.Sleep(time.Minute)
+				s.serve(st, bridge.Options{})
+				for range 4 {
+					s.wantProblem("lost_runs", "retry --lost")
+					s.advance(5 * time.Minute)
+				}
+				if n := must(ops.Retry(s.Context(), s.tool, store.Filter{}, ops.Action{By: "ann", Lost: true}))(s); n != 1 {
+					s.Fatalf("retried %d lost runs", n)
+				}
+				s.awaitRuns("a1")
+				s.wantHealthy()
+			})
+		})
+	}
+}
+
+func TestWithdrawnCanaryLeavesNoWatch(t *testing.T) {
+	onBoth(t, func(s *shop) {
+		old := s.open(s.receiver("crm", "placed paid"))
+		s.serve(old, bridge.Options{})
+		withdraw := s.serve(s.open(s.receiver("crm", "placed refunded")), bridge.Options{})
+		time.Sleep(time.Second)
+		withdraw()
+		s.fire(old, "refunded", "a1")
+		time.Sleep(7 * time.Second)
+		s.wantHealthy()
+		s.fire(s.tool, "paid", "a2") // the canary had removed this watch
+		time.Sleep(7 * time.Second)
+		s.wantProblem("missed", "paid")
+	})
+}
+
+func TestRollingRenameMissesNothing(t *testing.T) {
+	onBoth(t, func(s *shop) {
+		inMail := func(r *waybill.Receiver) { r.Lane = "mail" }
+		renamed := s.receiver("mail.receipt", "placed", subscribes, inMail)
+		var names []string
+		send := func() {
+			for range 6 {
+				names = append(names, fmt.Sprint("a", len(names)), fmt.Sprint("b", len(names)))
+				s.fire(s.tool, "placed", names[len(names)-2])
+				s.insert("placed", names[len(names)-1], nil, nil)
+				time.Sleep(50 * time.Millisecond)
+			}
+		}
+		stop := s.serve(s.open(s.receiver("mail", "placed", subscribes, inMail)), bridge.Options{})
+		for _, release := range [][]declaration{{renamed, func(reg *waybill.Registry) { reg.Rename("mail", "mail.receipt") }}, {renamed}} {
+			send()
+			next := s.serve(s.open(release...), bridge.Options{})
+			send()
+			s.awaitRuns(names...)
+			stop()
+			stop = next
+		}
+		send()
+		must(ops.Unsubscribe(s.Context(), s.tool, "mail", byAnn))(s)
+		s.awaitRuns(names...)
+		time.Sleep(7 * time.Second)
+		s.wantHealthy()
+	})
+}
+
+// A relay of the old release starts after one of the new release, and checks an event that ran under the new name.
+func TestOldReleaseMissesNothingOfTheNewName(t *testing.T) {
+	onBoth(t, func(s *shop) {
+		old := s.open(s.receiver("mail", "placed", subscribes))
+		rename := func(reg *waybill.Registry) { reg.Rename("mail", "receipt") }
+		stopNew := s.serve(s.open(s.receiver("receipt", "placed", subscribes), rename), bridge.Options{})
+		stopOld := s.serve(old, bridge.Options{})
+		stopOld()
+		s.fire(s.tool, "placed", "a1")
+		s.awaitRuns("a1")
+		stopNew()
+		s.serve(old, bridge.Options{})
+		time.Sleep(7 * time.Second)
+		s.wantHealthy()
+	})
+}
+
+func TestOutageOfTheQueueEndsInAnIdleLane(t *testing.T) {
+	onBoth(t, func(s *shop) {
+		server := services.OwnRedis(s)
+		s.queue = s.asynqOn(server)
+		st := s.open(s.receiver("crm", "placed"))
+		s.serve(st, bridge.Options{})
+		server.Kill()
+		s.fire(st, "placed", "a1")
+		time.Sleep(time.Second)
+		n, _, err := ops.Cancel(s.Context(), s.tool, everything, byAnn)
+		must(n, err)(s)
+		time.Sleep(45 * time.Second)
+		s.wantProblem("queue_down")
+		server.Start()
+		time.Sleep(45 * time.Second)
+		if problems := s.problems(); problems != "" {
+			s.Errorf("after the outage: %s", problems)
+		}
+	})
+}
+
+func (s *shop) asynqOn(server *services.Server) *asynq.Backend {
+	return must(asynq.New(services.NewRedisClient(s, server.URL), asynq.Options{Logger: s.logger, CheckInterval: time.Second}))(s)
+}
