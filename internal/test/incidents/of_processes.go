@@ -72,7 +72,10 @@ var ofProcesses = []Incident{{
 	Advice: []Advice{{Command: "retry --lost", Delivers: 2}},
 }, {
 	Kind: problem.SlotsHeld, Cause: "runs hang", setups: nameless,
-	begin: func(s *Shop) { s.worker.Queue = &store.QueueState{Hanging: map[string]int{s.Receiver: slots}} }, repair: redeploy,
+	begin: fireAgo(time.Minute, func(s *Shop) {
+		s.worker.Queue = &store.QueueState{Hanging: map[string]int{s.Receiver: slots}}
+	}),
+	repair: redeploy,
 	Advice: []Advice{{Command: "processes", Shows: "host:2"}},
 }, {
 	Kind: problem.Undeclared, Cause: "another release",
