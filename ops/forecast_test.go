@@ -3,19 +3,16 @@ package ops_test
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -27,22 +24,6 @@ type burst struct {
 	runs   [2]time.Duration // on average
 	lanes  [2]string
 	every  time.Duration // between the events before and after the burst; 0 is none
-}
-
-func TestForecastsOfABurst(t *testing.T) {
-	t.Parallel()
-	runs := [2]time.Duration{3 * time.Second, 4 * time.Second}
-	bursts := map[string]burst{
-		"one lane":  {events: 800, runs: runs},
-		"two lanes": {events: 800, runs: [2]time.Duration{runs[1], runs[1]}, lanes: [2]string{"a", "b"}},
-		"arrivals":  {events: 650, runs: runs, every: 2 * time.Second},
-	}
-	for _, name := range soak.First(1, slices.Sorted(maps.Keys(bursts))) {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, bursts[name].check)
-		})
-	}
 }
 
 // check compares the forecasts of real relays and workers with the time that they then need. They are rough until

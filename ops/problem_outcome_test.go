@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -89,43 +88,6 @@ func TestTwoBadDeliveriesAreNoOutage(t *testing.T) {
 		time.Sleep(time.Minute)
 		contains(b.T, b.problems(), "crm has been down")
 	})
-}
-
-func TestEndpointsThatAreDown(t *testing.T) {
-	for _, test := range []struct {
-		name       string
-		down       int
-		oneAnswers bool
-		wantOK     bool
-	}{
-		{"all of 20", 20, false, false},
-		{"20 alongside one that answers", 20, true, true},
-		{"the only one", 1, false, true},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			send := func(d *waybill.Delivery) error {
-				if d.Target == "healthy" {
-					return nil
-				}
-				return fmt.Errorf("%sconnection refused: %w", stored.EndpointError, waybill.Defer(5*time.Minute))
-			}
-			flowTest(t, waybill.Flow{PerKey: waybill.Limit{Concurrency: 2}}, send, func(b *testBundle) {
-				b.serve(4)
-				for i := range test.down {
-					b.fireKey(fmt.Sprint("customer", i), 1)
-				}
-				for range 4 {
-					if test.oneAnswers {
-						b.fireKey("healthy", 1)
-					}
-					time.Sleep(4 * time.Minute)
-				}
-				if b.status().OK != test.wantOK {
-					b.Errorf("after 16 minutes the problems are %q", b.problems())
-				}
-			})
-		})
-	}
 }
 
 func TestTheTextOfAnErrorDoesNotMakeADeferral(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -278,7 +279,7 @@ func TestTransactionsRescheduleOneTask(t *testing.T) {
 		b.enqueue(task)
 		var all errgroup.Group
 		all.SetLimit(4)
-		for range 60 {
+		for range soak.Size(20, 60) {
 			all.Go(func() error {
 				tx, err := b.db.BeginTx(b.Context(), nil)
 				if err != nil {

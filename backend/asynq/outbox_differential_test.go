@@ -23,6 +23,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
@@ -31,7 +32,7 @@ import (
 // same. docs/asynq-outbox.md lists what the programs leave out.
 func TestRandomPrograms(t *testing.T) {
 	t.Parallel()
-	comparePrograms(t, 0, 4)
+	comparePrograms(t, 0, soak.Size[uint64](2, 4))
 }
 
 func comparePrograms(t *testing.T, first, n uint64) {

@@ -187,7 +187,10 @@ func (s *shop) advance(by time.Duration) {
 	for _, st := range s.stores {
 		st.SetClockOffset(s.offset)
 	}
-	poll.Until(s, "new heartbeats", func() bool { return len(s.status().Processes) == running })
+	poll.Until(s, "new heartbeats", func() bool {
+		time.Sleep(time.Second) // they come every 10 s, and a status is expensive
+		return len(s.status().Processes) == running
+	})
 }
 
 func (s *shop) fire(st store.Store, event string, names ...string) {

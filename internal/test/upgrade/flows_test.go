@@ -1,3 +1,5 @@
+//go:build system || soak
+
 package upgrade_test
 
 import (

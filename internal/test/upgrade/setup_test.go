@@ -1,3 +1,5 @@
+//go:build system || soak
+
 // Package upgrade_test migrates, copies and restores stores that earlier releases have filled.
 // testdata/record.sh has recorded them.
 package upgrade_test
