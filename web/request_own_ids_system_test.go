@@ -36,7 +36,7 @@ func TestCancelByOwnIDs(t *testing.T) {
 		b.shows(cancel("dedupe_key:row"), 400, remedy)
 		b.shows(b.get("oscar", "cancel?q=correlation_id:req"), 200, "2 deliveries would be cancelled", remedy)
 		b.shows(cancel("correlation_id:req"), 200, `"count":2`, `"note":"no relay has fired 1 incoming row`, remedy)
-		b.shows(b.get("oscar", "cancel?q=correlation_id:req"), 200, "nothing will change", remedy)
+		b.shows(b.get("oscar", "cancel?q=correlation_id:req"), 200, "Nothing will change", remedy)
 		b.shows(b.post("ada", "api/delete_incoming", "reason=r&id=1"), 200)
 		b.shows(b.post("oscar", "api/retry", "reason=r&q=dedupe_key:k+status:cancelled+receiver:crm.notify"), 200)
 
