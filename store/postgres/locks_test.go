@@ -140,6 +140,7 @@ func TestStricterIsolation(t *testing.T) {
 			for i := range relays {
 				wg.Go(func() {
 					for claimed.Load() < 2*orders && !t.Failed() {
+						time.Sleep(time.Millisecond) // simulated time must be able to pass
 						rows, err := claimOnce(t.Context(), s, i%2 == 0)
 						if err != nil {
 							t.Error(err)

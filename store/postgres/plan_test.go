@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -94,6 +95,7 @@ func TestRelaysOfOneLane(t *testing.T) {
 		for range relays {
 			wg.Go(func() {
 				for claimed.Load() < rows && t.Context().Err() == nil {
+					time.Sleep(time.Millisecond) // simulated time must be able to pass
 					messages := claimIn(t, s, planBatch, planLane[:3]...)
 					for _, message := range messages {
 						if _, twice := seen.LoadOrStore(message.DeliveryID, true); twice {

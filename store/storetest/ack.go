@@ -174,6 +174,7 @@ var ackCases = slices.Concat(outcomeCases(), []testCase{
 			}
 			wg.Go(func() {
 				for len(left) > 0 {
+					yield()
 					results, err := other.Store.Ack(b.ctx, left)
 					if err != nil || slices.Contains(results, store.Lost) {
 						b.Errorf("got %v and error %v", results, err)

@@ -154,6 +154,7 @@ func (b *testBundle) claimFromManyStores(rows int, expired bool) {
 		}
 		wg.Go(func() {
 			for !claim(i, other.Store) {
+				yield()
 			}
 		})
 	}

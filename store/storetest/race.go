@@ -3,6 +3,7 @@ package storetest
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
@@ -133,6 +134,7 @@ func (b *testBundle) raceWith(reg *waybill.Registry, first, second func(*testBun
 		wg.Go(func() {
 			<-begin
 			for more := true; more && !b.Failed(); {
+				yield()
 				var err error
 				if more, err = step(&other); err != nil {
 					b.Error(err)
@@ -143,6 +145,10 @@ func (b *testBundle) raceWith(reg *waybill.Registry, first, second func(*testBun
 	close(begin)
 	wg.Wait()
 }
+
+// yield belongs in each loop that waits for other sessions. A loop that never sleeps would stop simulated time, and a
+// session that sleeps between two tries for a lock would never wake.
+func yield() { time.Sleep(time.Millisecond) }
 
 // act changes rows as package ops does: in a transaction that also fires an event.
 func (b *testBundle) act(change func(ctx context.Context, in store.Store) error) error {

@@ -132,6 +132,7 @@ func work(b *testBundle, worker string) error {
 	}
 	var taken []*waybill.Delivery
 	for len(taken) < len(claimed) { // a take skips a row that another session locks
+		yield()
 		more, err := b.Store.Take(b.ctx, worker, messagesOf(claimed))
 		if err != nil {
 			return err
@@ -139,6 +140,7 @@ func work(b *testBundle, worker string) error {
 		taken = append(taken, more...)
 	}
 	for left := acksOf(taken, succeeded); len(left) > 0; {
+		yield()
 		results, err := b.Store.Ack(b.ctx, left)
 		if err != nil {
 			return err

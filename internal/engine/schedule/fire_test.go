@@ -166,6 +166,7 @@ func competitors(b *testBundle) {
 			firing.Go(func() {
 				err := fire(b.Context())
 				for err != nil && strings.Contains(err.Error(), "locks its row") { // the winner is slow
+					time.Sleep(time.Millisecond) // simulated time must be able to pass
 					err = fire(b.Context())
 				}
 				if err != nil {

@@ -8,7 +8,8 @@
 // SQLite needs nothing more. For PostgreSQL and Redis, use the clients of package services.
 //
 // If a test hangs, a goroutine probably keeps the clock from moving. Run the test with -timeout 10s, and look for a
-// goroutine of the bubble whose state is not "durable". It waits for a socket, a process or a mutex.
+// goroutine of the bubble whose state is not "durable". It waits for a socket, a process or a mutex, or it repeats a
+// step without sleeping.
 package bubble
 
 import (
