@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/soak"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -89,8 +91,15 @@ func TestOrderHoldsThroughFreezes(t *testing.T) {
 					want[j.key()] = append(want[j.key()], j.Name)
 				}
 				for began := time.Now(); len(s.deliveries(waybill.Succeeded)) < events; time.Sleep(time.Second) {
+					// Four freezes in one delivery look like a receiver that crashes its worker. The status advises a retry.
+					for _, d := range s.deliveries(waybill.Failed) {
+						if !strings.Contains(d.LastError, "4 runs ended without an outcome") {
+							s.Fatalf("a delivery has failed: %+v", d)
+						}
+						must(ops.Retry(s.Context(), s.tool, store.Filter{IDs: []int64{d.ID}}, byAnn))(s)
+					}
 					if time.Since(began) > 20*time.Minute {
-						s.Fatalf("only these have run: %q", s.seen())
+						s.Fatalf("only these have run: %q\nthe status: %s", s.seen(), s.problems())
 					}
 				}
 				time.Sleep(21 * time.Second) // the last worker wakes
