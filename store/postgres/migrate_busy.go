@@ -16,7 +16,8 @@ import (
 //     wait has begun.
 //   - It waits less than twice deadlock_timeout. It finds an earlier cycle itself, and leaves a later one in time.
 //
-// It also yields at once to a long transaction, such as a dump, because Fire would wait behind it in vain.
+// Fire waits behind the migration, so each wait stays below a second. The migration also yields at once to a long
+// transaction, such as a dump.
 const lockBusyTablesSQL = `
 DO $$
 DECLARE
@@ -28,7 +29,7 @@ BEGIN
     -- This lock delays no reader or writer. Autovacuum yields to it after deadlock_timeout.
     PERFORM set_config('lock_timeout', (deadlock + 1000)::text, true);
     EXECUTE 'LOCK TABLE ' || array_to_string(tables, ', ') || ' IN SHARE UPDATE EXCLUSIVE MODE';
-    PERFORM set_config('lock_timeout', LEAST(1800, deadlock * 1.8)::integer::text, true);
+    PERFORM set_config('lock_timeout', LEAST(900, deadlock * 1.8)::integer::text, true);
     FOR i IN 1..cardinality(locks) LOOP
         PERFORM pg_stat_clear_snapshot();
         IF EXISTS (SELECT FROM pg_locks JOIN pg_stat_activity USING (pid)
