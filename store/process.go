@@ -66,16 +66,20 @@ type QueueState struct {
 	// Fired are the events that the process has fired in the last day. Only one of its rows has them.
 	Fired []string `json:"fired,omitempty"`
 
-	// Workers set only Fallback, Fired and the following fields.
+	// Workers set only Down, Fallback, Fired and the following fields.
 
 	// Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
 	Cancels bool `json:"cancels,omitempty"`
 	// Foreign are the lanes in which a worker found messages of another program.
 	Foreign []string `json:"foreign,omitempty"`
+	// ForeignRelays are the relays of other stores from which a worker got a message in the last minute.
+	ForeignRelays []string `json:"foreign_relays,omitempty"`
 	// Hanging counts the runs of each receiver that have outlasted their leases, and still hold a slot.
 	Hanging map[string]int `json:"hanging,omitempty"`
 	// Keyless counts the deliveries of each receiver for which Flow.Key has not yet returned a key in this worker.
 	Keyless map[string]int `json:"keyless,omitempty"`
+	// Session is the number of a lock that ends with the process. Only the publisher of a RabbitMQ Outbox reports it.
+	Session int64 `json:"session,omitempty"`
 	// Undeclared are the receivers that a worker lacks, and for which it got a message in the last minute.
 	Undeclared []string `json:"undeclared,omitempty"`
 }

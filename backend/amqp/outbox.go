@@ -49,8 +49,7 @@ const (
 	// whose names begin with "waybill.". Package postgres keeps the order for this name.
 	outboxName = stored.RabbitMQOutbox
 	outboxLane = "rabbitmq"
-	// outboxLease is longer than a batch can take. If a process is killed, its messages are
-	// claimed again when it is over.
+	// outboxLease is longer than a batch can take.
 	outboxLease = 15 * time.Second
 )
 
@@ -100,7 +99,8 @@ var errNoTx = errors.New("there is no transaction: pass the one that writes your
 //
 // It returns an error if RabbitMQ would refuse the message in any case. If an exchange is missing, or
 // if a mandatory message has no queue, the message is retried, and bridge status shows it. A
-// message without a MessageId gets one that all of its copies have.
+// message without a MessageId gets one that all of its copies have. A message is persistent unless its
+// DeliveryMode is amqp091.Transient.
 func (o *Outbox) Publish(
 	ctx context.Context, tx waybill.Tx, exchange, key string, mandatory, immediate bool, msg amqp.Publishing,
 ) error {
@@ -178,6 +178,9 @@ func (o *Outbox) run(ctx context.Context) error {
 	relays, err := process.NewRelays(relay.Config{
 		BatchSize:   batchSize,
 		MaxLostRuns: math.MaxInt32, // publishing runs no code of the application, so a crash has other reasons
+		Hooks: relay.Hooks{
+			Listening: func(string, error) { heartbeat.Soon(o.store) }, // the session has changed
+		},
 	})
 	if err != nil {
 		return err

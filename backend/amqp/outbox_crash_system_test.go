@@ -3,15 +3,21 @@
 package amqp_test
 
 import (
+	"context"
 	"os"
 	"os/exec"
+	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
 )
 
 // The program and its connection are killed alternately. The consumer gets all committed orders,
@@ -39,6 +45,18 @@ func TestOutboxOfKilledProgram(t *testing.T) {
 		t.Cleanup(p.Kill)
 		return p
 	}
+	// Neither the heartbeat nor the leases of a killed program end, so only its session shows the kill.
+	kill := func(program *process.Process) {
+		poll.Until(t, "the program reports its session", func() (reported bool) {
+			const all = "SELECT bool_and(queue->>'session' IS NOT NULL) FROM waybill.process WHERE kind = 'worker'"
+			wantNoError(t, pool.QueryRow(t.Context(), all).Scan(&reported))
+			return reported
+		})
+		program.Kill()
+		_, err := pool.Exec(t.Context(), `UPDATE waybill.process SET seen_at = now() + '1h';
+			UPDATE waybill.delivery SET lease_expires_at = now() + '1h' WHERE status = 'claimed'`)
+		wantNoError(t, err)
+	}
 	program := start()
 	arrived := map[string]bool{}
 	for fault := 1; fault <= faults; fault++ {
@@ -53,17 +71,10 @@ func TestOutboxOfKilledProgram(t *testing.T) {
 			s.proxy.Restore()
 			continue
 		}
-		program.Kill()
-		// Otherwise the next program waits until the heartbeats of this one are too old.
-		if _, err := pool.Exec(t.Context(), "DELETE FROM waybill.process"); err != nil {
-			t.Fatal(err)
-		}
+		kill(program)
 		program = start()
 	}
-	program.Kill()
-	if _, err := pool.Exec(t.Context(), "DELETE FROM waybill.process"); err != nil {
-		t.Fatal(err)
-	}
+	kill(program)
 	s.run(s.Outbox)
 	rows, _ := pool.Query(t.Context(), "SELECT id::text FROM orders")
 	committed, err := pgx.CollectRows(rows, pgx.RowTo[string])
@@ -86,4 +97,39 @@ func TestOutboxOfKilledProgram(t *testing.T) {
 		}
 	}
 	t.Logf("%d orders", len(committed))
+}
+
+func TestSessionEndsWithItsListener(t *testing.T) {
+	t.Parallel()
+	pooled := services.OwnSessionPgBouncer(t, services.Postgres(t))
+	for name, c := range map[string]struct {
+		open func() store.Store
+		has  bool
+	}{
+		"postgres": {openPostgres(t, services.Postgres(t)), true},
+		"pooler":   {openPostgres(t, pooled), false},
+		"sqlite":   {openSQLite(t), runtime.GOOS == "linux"},
+	} {
+		first, other := c.open(), port.Of(c.open())
+		ctx, stop := context.WithCancel(t.Context())
+		listening, stopped := make(chan bool, 1), make(chan error, 1)
+		go func() { stopped <- first.Listen(ctx, "default", func() { listening <- true }) }()
+		select {
+		case <-listening:
+		case err := <-stopped:
+			t.Fatalf("%s: %v", name, err)
+		}
+		session := port.Of(first).Session()
+		hasEnded := func() bool {
+			_, ended, err := other.EndedSessions(t.Context(), []int64{session})
+			wantNoError(t, err)
+			return slices.Contains(ended, session)
+		}
+		if (session != 0) != c.has || (c.has && hasEnded()) {
+			t.Errorf("%s: the listener has the session %d, ended: %t", name, session, hasEnded())
+		}
+		stop()
+		wantNoError(t, <-stopped)
+		poll.Until(t, name+": the session ends", func() bool { return port.Of(first).Session() == 0 && (!c.has || hasEnded()) })
+	}
 }

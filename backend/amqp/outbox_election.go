@@ -9,37 +9,44 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
 // election decides which process publishes: of those that can use RabbitMQ, the one that has run
 // longest. Two at a time could split the messages of a transaction and change their order.
 //
-// The next process follows when the row of the first one is deleted at its stop. After a crash
-// it follows when the heartbeats have been missing for heartbeat.Alive. The leases of the
-// crashed process are over then, so its messages still come first.
+// The next process follows when the row of the first one is deleted at its stop. After a kill it follows
+// when the session of the first one has ended: see port.Driver. A frozen or cut-off process keeps its session.
+// Then, and without sessions, the next one follows when the heartbeats have been missing for heartbeat.Alive.
 type election struct {
 	store      store.Store
+	driver     port.Driver
 	id         string
 	mayHaveWon clock.Signal
 
-	mu    sync.Mutex
-	first string    // the id of the elected process, as of the last look
-	from  time.Time // not before
-	until time.Time // then other processes may count this one as crashed
+	// Only look uses these.
+	session int64               // of this process, as its row has shown it
+	endedAt map[int64]time.Time // when a look first found that a session had ended
+
+	mu     sync.Mutex
+	first  string    // the id of the elected process, as of the last look
+	from   time.Time // not before
+	until  time.Time // then other processes may find its heartbeat too old
+	looked time.Time // when the last successful look began
 }
 
 const (
 	lookInterval = time.Second
 	lookTimeout  = 5 * time.Second
-	// handover is how long a process waits after its election if another running process may still
-	// publish. That process notices the change at its next look.
-	handover = 3 * lookInterval
+	// handover is how long a look counts. So it is also how long a process waits if another one may still publish.
+	// That includes one whose session has ended, because it may only have lost that connection.
+	handover = 4 * lookInterval
 	firstGap = 20 * time.Millisecond // between looks for the first heartbeat of this process
 )
 
 func newElection(st store.Store, id string) *election {
-	return &election{store: st, id: id, mayHaveWon: clock.NewSignal()}
+	return &election{store: st, driver: port.Of(st), id: id, mayHaveWon: clock.NewSignal()}
 }
 
 // start looks once a second, until stop is called.
@@ -64,26 +71,13 @@ func (e *election) start() (stop func()) {
 	}
 }
 
-// look compares the rows of the processes. It returns false if this one has none yet. If the
-// database does not answer, the last look counts until the heartbeat of this process is too old.
+// look compares the rows of the processes. It returns false if this one has none yet.
 func (e *election) look(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
-	defer cancel()
 	asked := time.Now()
-	now, err := e.store.Now(ctx)
+	running, now, err := e.running(ctx)
 	if err != nil {
 		return true
 	}
-	all, err := e.store.Processes(ctx)
-	if err != nil {
-		return true
-	}
-	running := slices.DeleteFunc(all, func(p store.Process) bool {
-		return p.Kind != "worker" || !slices.Contains(p.Lanes, outboxLane) || now.Sub(p.SeenAt) > heartbeat.Alive
-	})
-	slices.SortStableFunc(running, func(a, b store.Process) int {
-		return cmp.Or(cmp.Compare(b.Slots, a.Slots), a.StartedAt.Compare(b.StartedAt)) // by the database's clock
-	})
 	find := func(id string) int {
 		return slices.IndexFunc(running, func(p store.Process) bool { return p.ID == id })
 	}
@@ -91,26 +85,75 @@ func (e *election) look(ctx context.Context) bool {
 	if own < 0 {
 		return false
 	}
+	session := sessionOf(running[own])
+	if _, ended := e.endedAt[session]; ended {
+		return true // the relay connects again, and then the row gets the new session
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	// Another process may still publish if it was elected at the last look, or if that look is too old.
-	outdated := asked.After(e.until)
-	contested := find(e.first) > 0 || (outdated && len(running) > 1)
+	// Another process may still publish if it was elected at the last look, or if it could count this one as killed.
+	seemedKilled := asked.After(e.until) || (session != e.session && asked.Sub(e.looked) > handover)
+	contested := find(e.first) > 0 || (seemedKilled && len(running) > 1)
 	if own == 0 && contested {
 		e.from = asked.Add(handover)
 	}
 	e.first = running[0].ID
 	e.until = asked.Add(heartbeat.Alive - outboxLease - now.Sub(running[own].SeenAt))
+	e.looked = asked
+	e.session = session
 	if own == 0 {
 		e.mayHaveWon.Send()
 	}
 	return true
 }
 
+// running returns the processes that do not count as killed, the elected one first, and the database's time.
+func (e *election) running(ctx context.Context) ([]store.Process, time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	all, err := e.store.Processes(ctx)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	all = slices.DeleteFunc(all, func(p store.Process) bool {
+		return p.Kind != "worker" || !slices.Contains(p.Lanes, outboxLane)
+	})
+	var sessions []int64
+	for _, p := range all {
+		if session := sessionOf(p); session != 0 {
+			sessions = append(sessions, session)
+		}
+	}
+	now, ended, err := e.driver.EndedSessions(ctx, sessions)
+	if err != nil {
+		return nil, now, err
+	}
+	endedAt := map[int64]time.Time{}
+	for _, session := range ended {
+		endedAt[session] = cmp.Or(e.endedAt[session], time.Now())
+	}
+	e.endedAt = endedAt
+	running := slices.DeleteFunc(all, func(p store.Process) bool {
+		at, ended := endedAt[sessionOf(p)]
+		killed := ended && time.Since(at) >= handover && p.ID != e.id
+		return killed || now.Sub(p.SeenAt) > heartbeat.Alive
+	})
+	slices.SortStableFunc(running, func(a, b store.Process) int {
+		return cmp.Or(cmp.Compare(b.Slots, a.Slots), a.StartedAt.Compare(b.StartedAt)) // by the database's clock
+	})
+	return running, now, nil
+}
+
+func sessionOf(p store.Process) int64 {
+	if p.Queue == nil {
+		return 0
+	}
+	return p.Queue.Session
+}
+
 // won reports whether this process may publish now.
 func (e *election) won() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	now := time.Now()
-	return e.first == e.id && now.After(e.from) && now.Before(e.until)
+	return e.first == e.id && time.Now().After(e.from) && !clock.HasPassed(clock.Earliest(e.until, e.looked.Add(handover)))
 }

@@ -3,6 +3,8 @@ package amqp
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
 )
@@ -20,11 +23,33 @@ type process struct {
 	offline atomic.Bool // the database does not answer it
 	down    atomic.Bool // RabbitMQ does not answer it
 	stop    func()
+
+	port.Driver
+	session atomic.Int64
+	ended   *sync.Map // the sessions of all processes that have ended
 }
 
-func startProcess(database *memstore.Store, id string) *process {
+func (p *process) EndedSessions(ctx context.Context, sessions []int64) (time.Time, []int64, error) {
+	now, _, err := p.Driver.EndedSessions(ctx, nil)
+	return now, slices.DeleteFunc(sessions, func(session int64) bool {
+		_, ended := p.ended.Load(session)
+		return !ended
+	}), err
+}
+
+func (p *process) endSession() { p.ended.Store(p.session.Load(), true) }
+
+// reconnect does what the relay does when it has lost its connection.
+func (p *process) reconnect() {
+	p.session.Add(100)
+	heartbeat.Soon(p.store)
+}
+
+func startProcess(database *memstore.Store, id string, session int64, ended *sync.Map) *process {
 	st := database.Second(waybill.NewRegistry())
-	p := &process{election: newElection(st, id)}
+	p := &process{election: newElection(st, id), Driver: port.Of(st), ended: ended}
+	p.election.driver = p
+	p.session.Store(session)
 	st.Before(func(context.Context, string, any) error {
 		if p.offline.Load() {
 			return errors.New("connection refused")
@@ -34,6 +59,7 @@ func startProcess(database *memstore.Store, id string) *process {
 	leaveElection := p.start()
 	stopHeartbeat := heartbeat.Start(st, nil, func() store.Process {
 		row := store.Process{ID: id, Kind: "worker", Lanes: []string{outboxLane}, Slots: 1}
+		row.Queue = &store.QueueState{Session: p.session.Load()}
 		if p.down.Load() {
 			row.Slots = 0
 		}
@@ -53,10 +79,20 @@ func TestElection(t *testing.T) {
 		change func(first *process) // of the process that publishes
 		gap    time.Duration
 	}{
-		"stop":        {func(p *process) { p.stop() }, lookInterval},
-		"crash":       {func(p *process) { p.offline.Store(true); p.stop() }, heartbeat.Alive + lookInterval},
+		"stop":         {func(p *process) { p.stop() }, lookInterval},
+		"crash":        {func(p *process) { p.offline.Store(true); p.stop() }, heartbeat.Alive + lookInterval},
+		"kill":         {func(p *process) { p.offline.Store(true); p.endSession(); p.stop() }, handover + 2*lookInterval},
+		"lost session": {func(p *process) { p.endSession(); time.Sleep(time.Second); p.reconnect() }, 0},
+		"lost session and short fault": {func(p *process) {
+			p.offline.Store(true)
+			p.endSession()
+			time.Sleep(8 * time.Second)
+			p.offline.Store(false)
+			time.Sleep(2 * time.Second)
+			p.reconnect()
+		}, handover + lookInterval},
 		"no rabbitmq": {func(p *process) { p.down.Store(true) }, handover + lookInterval},
-		"short fault": {func(p *process) { p.offline.Store(true); time.Sleep(4 * time.Second); p.offline.Store(false) }, 0},
+		"short fault": {func(p *process) { p.offline.Store(true); time.Sleep(4 * time.Second); p.offline.Store(false) }, lookInterval},
 		"long fault": {func(p *process) {
 			p.offline.Store(true)
 			time.Sleep(time.Minute)
@@ -68,8 +104,9 @@ func TestElection(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				database := memstore.New(waybill.NewRegistry())
 				var processes []*process
-				for _, id := range []string{"c", "b", "a"} { // the order of the names does not matter
-					p := startProcess(database, id)
+				ended := new(sync.Map)
+				for i, id := range []string{"c", "b", "a"} { // the order of the names does not matter
+					p := startProcess(database, id, int64(i+1), ended)
 					defer p.stop()
 					processes = append(processes, p)
 					time.Sleep(100 * time.Millisecond)
@@ -97,6 +134,27 @@ func TestElection(t *testing.T) {
 					t.Errorf("nothing was published for %s, want at most %s", longest, c.gap)
 				}
 			})
+		})
+	}
+}
+
+// A frozen or cut-off process keeps its session, and may still have a claim on its way to the database.
+func TestProcessWithASessionIsNotReplacedEarly(t *testing.T) {
+	t.Parallel()
+	for _, session := range []int64{0, 1} { // 0 is behind a pooler
+		synctest.Test(t, func(t *testing.T) {
+			database, ended := memstore.New(waybill.NewRegistry()), new(sync.Map)
+			ended.Store(int64(0), true)
+			first := startProcess(database, "a", session, ended)
+			defer first.stop()
+			time.Sleep(time.Second)
+			second := startProcess(database, "b", 2, ended)
+			defer second.stop()
+			first.offline.Store(true)
+			time.Sleep(heartbeat.Alive - 2*time.Second)
+			if second.won() {
+				t.Errorf("session %d: the second process publishes before the heartbeat of the first is too old", session)
+			}
 		})
 	}
 }

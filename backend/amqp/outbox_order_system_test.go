@@ -18,7 +18,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/amqp"
-	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
@@ -148,16 +147,14 @@ func TestOutboxAfterCrash(t *testing.T) {
 	t.Parallel()
 	onBothStores(t, func(s *shop) {
 		s.placeNumbered(0, 20)
-		request := store.ClaimRequest{Relay: "killed", Receivers: []string{"waybill.rabbitmq"}, Limit: 10, Lease: time.Second}
+		request := store.ClaimRequest{Relay: "killed", Receivers: []string{"waybill.rabbitmq"}, Limit: 10, Lease: time.Hour}
 		claimed, err := s.store.Claim(s.Context(), request)
 		if err != nil || len(claimed) != 10 {
 			s.Fatalf("%d rows claimed, %v", len(claimed), err)
 		}
-		// Another process follows after heartbeat.Alive, when the leases have expired.
-		poll.Until(s, "the leases expire", func() bool {
-			lane, err := s.store.Lane(s.Context(), "rabbitmq")
-			return err == nil && lane.Expired
-		})
+		s.store.Info().Registry.Receiver("waybill.rabbitmq").Lease = time.Hour
+		_, err = s.store.Take(s.Context(), "killed", []waybill.Message{claimed[0].Message, claimed[1].Message})
+		wantNoError(s, err)
 		s.run(s.Outbox)
 		a := arrivals{T: s.T, next: map[string]int{}}
 		for a.count() < 20 {

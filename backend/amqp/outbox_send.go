@@ -34,6 +34,9 @@ func newDelivery(taken waybill.Taken) *delivery {
 	if m.MessageId == "" {
 		m.MessageId = d.IdempotencyKey()
 	}
+	if m.DeliveryMode != amqp.Transient { // RabbitMQ would treat the zero value as transient
+		m.DeliveryMode = amqp.Persistent
+	}
 	if m.isAlwaysReturned() {
 		m.mandatory = false
 	}

@@ -42,6 +42,7 @@ type sender struct {
 	mu      sync.Mutex // for the fields below
 	routes  *routes
 	overdue bool // the last send had no time for all messages
+	elected bool // at the last call of Room
 
 	// Nothing else is published until these are written, because older messages come first.
 	writes []*record.Write
@@ -72,10 +73,47 @@ var _ backend.Limiter = (*sender)(nil)
 func (s *sender) Room(string) (n int, more <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.finish(context.Background()); err == nil && s.election.won() {
+	err := s.finish(context.Background())
+	won := s.election.won()
+	if err == nil && won && !s.elected {
+		if err = s.takeOver(); err != nil {
+			s.log.Warn("could not release the messages of the previous publisher, trying again", "error", err)
+		}
+	}
+	s.elected = err == nil && won
+	if s.elected && s.election.won() { // takeOver can be slow
 		return batchSize, nil
 	}
 	return 0, s.election.mayHaveWon
+}
+
+// takeOver releases the rows of the previous publisher, because later messages must not overtake them while
+// their leases last. If that process is still running, it can only repeat these messages.
+func (s *sender) takeOver() error {
+	ctx, cancel := context.WithTimeout(context.Background(), finishTimeout)
+	defer cancel()
+	var ids []int64
+	for _, status := range []waybill.Status{waybill.Queued, waybill.Running} {
+		claimed, err := s.store.Deliveries(ctx, store.Filter{Receiver: outboxName, Status: status, Limit: -1})
+		if err != nil {
+			return err
+		}
+		for _, d := range claimed {
+			ids = append(ids, d.ID)
+		}
+	}
+	rows, err := s.store.Lookup(ctx, ids)
+	if err != nil {
+		return err
+	}
+	var claims []waybill.Message
+	for _, row := range rows {
+		if row.ClaimedBy != s.id {
+			claims = append(claims, row.Message)
+		}
+	}
+	_, err = s.store.Release(ctx, claims, 0)
+	return err
 }
 
 // Consume is not called, because there are no workers.
@@ -277,6 +315,7 @@ func (s *sender) stop() {
 // and one that cannot use RabbitMQ has no slot.
 func (s *sender) process() store.Process {
 	p := store.Process{ID: s.id, Kind: "worker", Lanes: []string{outboxLane}}
+	p.Queue = &store.QueueState{Session: s.election.driver.Session()}
 	if !s.down.Load() {
 		p.Slots = 1
 	}

@@ -26,7 +26,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Consumers get exactly what they got from Channel.PublishWithContext.
+// Consumers get exactly what they got from Channel.PublishWithContext, except that persistent is the default.
 // The test is not parallel, because its large message keeps the processors busy.
 func TestOutboxPublishesTheSameMessage(t *testing.T) {
 	nested := amqp091.Table{
@@ -61,6 +61,9 @@ func TestOutboxPublishesTheSameMessage(t *testing.T) {
 		publishings := slices.Clone(publishings)
 		publishings[0].UserId = u.User.Username()
 		for _, p := range publishings {
+			if p.DeliveryMode == 0 {
+				p.DeliveryMode = amqp091.Persistent
+			}
 			if err := s.channel.PublishWithContext(s.Context(), exchange, "order.placed", true, false, p); err != nil {
 				s.Fatal(err)
 			}

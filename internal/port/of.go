@@ -96,6 +96,13 @@ func (foreign) InTransaction() bool { return false }
 
 func (foreign) HasOneWriter() bool { return false }
 
+func (foreign) Session() int64 { return 0 }
+
+func (f foreign) EndedSessions(ctx context.Context, _ []int64) (time.Time, []int64, error) {
+	now, err := f.store.Now(ctx)
+	return now, nil, err
+}
+
 func (foreign) Flows(context.Context) ([]flow.State, error) { return nil, nil }
 
 func (foreign) Wait(context.Context, string, string) (flow.Wait, error) { return flow.Wait{}, nil }

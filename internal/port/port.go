@@ -29,6 +29,12 @@ type Driver interface {
 	// HasOneWriter reports whether a transaction of the store blocks all other writers of the database.
 	HasOneWriter() bool
 
+	// Session returns the number of a lock that the store holds while it listens for notifications. The lock ends
+	// with the process, so others can see a kill at once. It returns 0 without such a lock, as behind a pooler.
+	Session() int64
+	// EndedSessions returns the database's time, and those of the sessions that no longer have their locks.
+	EndedSessions(ctx context.Context, sessions []int64) (now time.Time, ended []int64, err error)
+
 	// Flows returns the receivers that have rules or keys with a turn, sorted. Old tables have none.
 	// It reads all keys that have work.
 	Flows(ctx context.Context) ([]flow.State, error)

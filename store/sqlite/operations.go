@@ -49,6 +49,7 @@ type shared struct {
 	tempStore string     // where SQLite keeps temporary data
 
 	subscribers atomic.Pointer[rows.Subscribers] // nil until Fire has read them
+	session     atomic.Int64                     // see port.Driver
 
 	clock     testClock
 	notifier  *notifier

@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/named"
@@ -61,3 +62,10 @@ func (d *database) Processes(ctx context.Context) ([]store.Process, error) {
 const processesSQL = `
 SELECT id, kind, version, started_at, seen_at, lanes, receivers, slots, running, digest, queue
   FROM waybill_process WHERE seen_at > @now - @kept ORDER BY id`
+
+func (d *database) Session() int64 { return d.session.Load() }
+
+func (d *database) EndedSessions(ctx context.Context, sessions []int64) (time.Time, []int64, error) {
+	now, err := d.Now(ctx)
+	return now, endedSessions(d.path, sessions), err
+}

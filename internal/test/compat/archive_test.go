@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"slices"
 	"testing"
 )
 
@@ -21,6 +22,9 @@ func TestListsKeepTheArchivedFacts(t *testing.T) {
 	checkArchive(t, "2994695", "dd486c797805b9571fb122c25ed7c423e4232b0aa798d480ee9c046abd552628")
 	checkArchive(t, "a690c3e7", "ee16ac060e1b9b49307e25e9ddd7a358af585da0a088db550607fef4c2435fea")
 }
+
+// corrected has the wrong results that CHANGELOG.md names, by their list.
+var corrected = map[string]string{"outbox-rabbitmq.txt": "property delivery-mode=0"}
 
 func checkArchive(t *testing.T, commit, checksum string) {
 	packed, err := os.ReadFile("testdata/" + commit + ".tar.gz")
@@ -43,7 +47,8 @@ func checkArchive(t *testing.T, commit, checksum string) {
 		check(t, err)
 		current, err := os.ReadFile("testdata/" + file.Name)
 		check(t, err)
-		if err := describe(file.Name, "commit "+commit+" has it: restore it", lines(archived), lines(current)); err != nil {
+		released := slices.DeleteFunc(lines(archived), func(fact string) bool { return corrected[file.Name] == fact })
+		if err := describe(file.Name, "commit "+commit+" has it: restore it", released, lines(current)); err != nil {
 			t.Error(err)
 		}
 	}
