@@ -71,6 +71,9 @@ type Envelope struct {
 	CorrelationID string        // defaults to that of the context
 	Keep          time.Duration // defaults to EventOptions.Keep
 	Delete        Deletion      // defaults to EventOptions.Delete
+	// DueAt is when the deliveries are due. It replaces the Delay of their receivers, and a replay keeps it.
+	// A Target with a later time keeps its own. A time in the past means now.
+	DueAt time.Time
 }
 
 // ErrDuplicate means that an earlier event has the same DedupeKey, or that a delivery with the

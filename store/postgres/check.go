@@ -183,6 +183,9 @@ func (o *operations) withFormatAdvice(err error) error {
 	if sqlState(err) == noTable && !o.hasFlow() && turns.HasFlow(o.registry) {
 		return fmt.Errorf("%w: %w", err, flow.ErrOldTables)
 	}
+	if sqlState(err) == noColumn && !o.hasColumns() {
+		return fmt.Errorf("%w: DueAt needs newer tables: run `bridge migrate`", err)
+	}
 	if sqlState(err) == serializationFailure && o.format.Load() < schema.Serializable {
 		return fmt.Errorf("%w (%s)", err, serializableAdvice)
 	}

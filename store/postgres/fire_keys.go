@@ -142,8 +142,9 @@ func describeKeys(keys []string) string {
 }
 
 // keyHolderTexts return no row unless the guard holds, and 0 if the role cannot see the event.
-var keyHolderTexts = withGuards(
-	`SELECT COALESCE((SELECT id FROM waybill.event WHERE dedupe_key = @key::text), 0) WHERE {guard}`)
+var keyHolderTexts = withGuards(func(g guard) string {
+	return `SELECT COALESCE((SELECT id FROM waybill.event WHERE dedupe_key = @key::text), 0) WHERE ` + string(g)
+})
 
 // duplicate says why an event was not written. Unless the reason is the batch's guard, it returns the event that has
 // the dedupe key. A guard that has failed never holds again, because revisions do not repeat.

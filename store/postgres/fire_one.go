@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,29 +17,36 @@ import (
 // writeSQL. That one needs twice the server's time for one event, because its arrays, sorts and joins take longer to
 // set up than the rows to write. Arrays for the deliveries alone would cost 11 to 19 % more.
 //
-// {deliveries} has a deliverySQL for each delivery. The statement returns no row if the dedupe key exists, or if its
-// guard does not hold.
-const fireOneSQL = `
+// earliest is the available_at of a row that is not held. The statement returns no row if the dedupe key exists, or if
+// its guard does not hold.
+func fireOneSQL(g guard, deliveries int, earliest string) string {
+	values := make([]string, deliveries)
+	for i := range values {
+		values[i] = fmt.Sprintf(deliverySQL, i)
+	}
+	return `
 WITH written AS (
     INSERT INTO waybill.event (uid, name, version, payload, headers, dedupe_key, recorded_at,
            occurred_at, correlation_id, causation_id, keep_seconds)
     SELECT @uid::text::uuid, @name::text, @version::integer, @payload::text::json, @headers::text::json,
            @dedupe_key::text, now(), @occurred_at::timestamptz, COALESCE(@correlation_id::text, @uid::text),
            @causation_id::bigint, @keep_seconds::integer
-     WHERE {guard}
+     WHERE ` + string(g) + `
         ON CONFLICT (dedupe_key) WHERE dedupe_key IS NOT NULL DO NOTHING
     RETURNING id
 ), deliveries AS (
     INSERT INTO waybill.delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at)
-    SELECT id, receiver, target, digest, max_attempts, COALESCE(held_at, {earliest}), due_at
-      FROM written, (VALUES {deliveries}) AS d (receiver, target, digest, max_attempts, held_at, due_at)
+    SELECT id, receiver, target, digest, max_attempts, COALESCE(held_at, ` + earliest + `), due_at
+      FROM written, (VALUES ` + strings.Join(values, ",") + `) AS d (receiver, target, digest, max_attempts, held_at, due_at)
 )
 SELECT id FROM written`
+}
 
-// deliverySQL is one row of fireOneSQL. Its number replaces the #.
+// deliverySQL is the format of one row of fireOneSQL. It takes the row's number.
 const deliverySQL = `
-           (@receiver_#::text, @target_#::text, @digest_#::bytea, @max_attempts_#::integer, @held_at_#::timestamptz,
-            GREATEST(now(), COALESCE(@due_at_#::timestamptz, now() + @delay_#::interval)))`
+           (@receiver_%[1]d::text, @target_%[1]d::text, @digest_%[1]d::bytea, @max_attempts_%[1]d::integer,
+            @held_at_%[1]d::timestamptz,
+            GREATEST(now(), COALESCE(@due_at_%[1]d::timestamptz, now() + @delay_%[1]d::interval)))`
 
 // maxListed limits the deliveries of fireOneSQL, because connections prepare a statement for each number.
 const maxListed = 8
@@ -48,23 +56,13 @@ var (
 	fireOneTexts = func() map[int]guarded {
 		texts := map[int]guarded{}
 		for n := 1; n <= maxListed; n++ {
-			texts[n] = fireOneText(n, `due_at`)
+			texts[n] = withGuards(func(g guard) string { return fireOneSQL(g, n, `due_at`) })
 		}
 		return texts
 	}()
 	// fireOrderedSQL is for one delivery of orderedReceiver.
-	fireOrderedSQL = fireOneText(1, `GREATEST(due_at, clock_timestamp())`)
+	fireOrderedSQL = withGuards(func(g guard) string { return fireOneSQL(g, 1, `GREATEST(due_at, clock_timestamp())`) })
 )
-
-// fireOneText completes fireOneSQL. earliest is the available_at of a row that is not held.
-func fireOneText(deliveries int, earliest string) guarded {
-	values := make([]string, deliveries)
-	for i := range values {
-		values[i] = strings.ReplaceAll(deliverySQL, "#", strconv.Itoa(i))
-	}
-	parts := strings.NewReplacer("{deliveries}", strings.Join(values, ","), "{earliest}", earliest)
-	return withGuards(parts.Replace(fireOneSQL))
-}
 
 // oneEventSQL returns false if the batch needs the general statement.
 func (f *firedEvents) oneEventSQL() (texts guarded, ok bool) {

@@ -264,6 +264,7 @@ const (
 	invalidText          = "22021"
 	noPermission         = "42501"
 	noTable              = "42P01"
+	noColumn             = "42703"
 	lockNotAvailable     = "55P03"
 	deadlock             = "40P01"
 	serializationFailure = "40001"

@@ -38,8 +38,8 @@ func rowOf(given port.IncomingEvent) (row, error) {
 		OccurredAt:    occurredAt,
 		CorrelationID: given.CorrelationID,
 	}
-	envelope := waybill.Envelope{Event: event, DedupeKey: given.DedupeKey}
-	return row{given.ID, envelope, dueAt}, errors.Join(versionErr, headersErr, timeErr, dueErr)
+	envelope := waybill.Envelope{Event: event, DedupeKey: given.DedupeKey, DueAt: dueAt}
+	return row{given.ID, envelope}, errors.Join(versionErr, headersErr, timeErr, dueErr)
 }
 
 func versionOf(text string) (int, error) {

@@ -25,12 +25,6 @@ type Firing struct {
 // FromSQL reports whether the events are incoming rows.
 func (f Firing) FromSQL() bool { return f.Subscribed != nil }
 
-// Due is fired in place of an event whose incoming row has a due time.
-type Due struct {
-	Event any
-	At    time.Time
-}
-
 type key struct{}
 
 // With returns a context that has the description.

@@ -3,6 +3,7 @@ package together
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -123,4 +124,42 @@ func TestReminderMovesWithANewDedupeKey(t *testing.T) {
 		s.insert("reminder", "moved", nil, "reminder-7-v2")
 		s.awaitRuns("moved")
 	})
+}
+
+func TestDueAtOfAnEnvelope(t *testing.T) {
+	t.Parallel()
+	delayed := func(r *waybill.Receiver) { r.Delay = 3 * time.Hour }
+	for _, kind := range []string{"direct", "subscriber", "declared subscriber", "replay"} {
+		t.Run(kind, func(t *testing.T) {
+			onBoth(t, func(s *shop) {
+				subscribe := func(r *waybill.Receiver) { r.Subscribe = strings.HasSuffix(kind, "subscriber") }
+				cache := s.receiver("cache", "changed", inOrder, delayed, subscribe)
+				_, stop := s.start(cache)
+				stop()
+				producer := s.open()
+				if kind == "direct" || kind == "declared subscriber" {
+					producer = s.open(cache)
+				}
+				at := func(name string, in time.Duration) waybill.Envelope {
+					return waybill.Envelope{Event: eventOf("changed", name), DueAt: time.Now().Add(in)}
+				}
+				must(producer.FireAll(s.Context(), at("a1", time.Hour)))(s)
+				must(producer.FireAll(s.Context(), at("a2", time.Hour), at("b1", -time.Hour), eventOf("changed", "c1")))(s)
+				if kind == "replay" {
+					must(s.open(cache).Replay(s.Context(), "cache", store.EventFilter{}))(s)
+				}
+				for _, want := range []string{"b1", "b1 a1 a2", "b1 a1 a2 c1"} {
+					_, stop = s.start(cache)
+					time.Sleep(time.Second)
+					stop()
+					s.wantRuns(want)
+					time.Sleep(100 * time.Minute)
+				}
+				_, err := producer.FireAll(s.Context(), waybill.Envelope{Event: eventOf("changed", "d"), DueAt: time.Unix(1<<40, 0)})
+				if err == nil || !strings.Contains(err.Error(), "DueAt") {
+					s.Errorf("a time in the wrong unit: %v", err)
+				}
+			})
+		})
+	}
 }
