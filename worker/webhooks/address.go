@@ -47,6 +47,7 @@ var special = []netip.Prefix{
 	netip.MustParsePrefix("168.63.129.16/32"),      // Azure's platform
 	netip.MustParsePrefix("199.36.153.4/30"),       // restricted.googleapis.com
 	netip.MustParsePrefix("199.36.153.8/30"),       // private.googleapis.com
+	netip.MustParsePrefix("2600:2d00:0:4::/64"),    // Services of a GKE cluster
 	netip.MustParsePrefix("2600:2d00:2:1000::/56"), // restricted.googleapis.com
 	netip.MustParsePrefix("2600:2d00:2:2000::/56"), // private.googleapis.com
 }

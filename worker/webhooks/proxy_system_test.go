@@ -67,22 +67,23 @@ func TestProxyGetsOnlyCheckedAddresses(t *testing.T) {
 // Each delivery is in its last attempt, so a failure of the endpoint gives it up.
 func TestFailureOfTheProxyIsNotTheCustomers(t *testing.T) {
 	t.Parallel()
-	answers := func(status int) string {
+	answers := func(status int, challenge ...string) string {
 		url, _ := listen(t, func(w http.ResponseWriter, r *http.Request) {
 			if status == 0 {
 				panic(http.ErrAbortHandler)
 			}
+			w.Header()["Proxy-Authenticate"] = challenge
 			http.Error(w, "zq7password "+r.Header.Get("Proxy-Authorization"), status)
 		})
 		return withPassword(url)
 	}
 	url, connections := listen(t, func(http.ResponseWriter, *http.Request) {})
 	for proxy, ours := range map[string]bool{
-		answers(407): true, answers(405): true, answers(0): true,
+		answers(407, "Basic"): true, answers(405): true, answers(0): true,
 		strings.Replace(answers(200), "http:", "https:", 1):  true,
 		strings.Replace(answers(200), "http:", "socks5:", 1): true,
 		strings.Replace(answers(200), "zq7", "zq7/zq7", 1):   true,
-		answers(403): false, answers(502): false, answers(503): false, answers(504): false,
+		answers(403): false, answers(407): false, answers(502): false, answers(503): false, answers(504): false,
 	} {
 		options, givenUp := allowLoopback, false
 		options.Proxy, options.MaxAttempts = proxy, 1

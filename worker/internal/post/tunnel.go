@@ -69,11 +69,20 @@ func (t tunnel) connect(ctx context.Context, address string) (net.Conn, error) {
 		err = fmt.Errorf("%w: it gave no HTTP answer to CONNECT", ErrProxy)
 	case response.StatusCode/100 == 2:
 		return conn, conn.SetDeadline(time.Time{})
-	case response.StatusCode == http.StatusForbidden, response.StatusCode >= 500: // it refuses or cannot reach the address
+	case concernsAddress(response):
 		err = fmt.Errorf("the proxy answered %d to CONNECT %s", response.StatusCode, address)
 	default:
 		err = fmt.Errorf("%w: it answered %d %s", ErrProxy, response.StatusCode, http.StatusText(response.StatusCode))
 	}
 	conn.Close()
 	return nil, err
+}
+
+// concernsAddress reports whether the proxy refuses the address or cannot reach it. Smokescreen refuses with 407.
+// A request for a login has the same status, but must have a challenge.
+func concernsAddress(response *http.Response) bool {
+	if response.StatusCode == http.StatusProxyAuthRequired {
+		return response.Header.Get("Proxy-Authenticate") == ""
+	}
+	return response.StatusCode == http.StatusForbidden || response.StatusCode >= 500
 }
