@@ -14,7 +14,8 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 )
 
-// Migrate creates or updates River's tables, and reports whether it changed anything.
+// Migrate creates or updates River's tables, and reports whether it changed anything. It leaves tables alone that
+// have River's migration 6, because they suffice for Waybill and may be the application's.
 // Several processes may call it at once. It waits for up to a minute for other transactions on the
 // tables, and lets new ones pass in that time.
 func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed bool, err error) {
@@ -30,7 +31,7 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 	if err != nil {
 		return false, err
 	}
-	if version >= len(migrator.AllVersions()) {
+	if version >= oldestTables {
 		return false, nil
 	}
 	// A migration fails if another process finishes the same one first. That can happen once

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/riverqueue/river/riverdriver/riverpgxv5"
+	"github.com/riverqueue/river/rivermigrate"
 
 	"github.com/waybill-go/waybill/backend/river"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -37,6 +39,25 @@ func TestMigrate(t *testing.T) {
 		if err := b.Check(t.Context(), "waybill.mail"); err == nil {
 			t.Errorf("%s: check accepts a queue name that River does not allow", name)
 		}
+	}
+}
+
+// This matters with a River that has later migrations, as in make test-newest.
+func TestMigrateLeavesTablesThatSuffice(t *testing.T) {
+	t.Parallel()
+	pool := connect(t, services.Postgres(t))
+	migrator, err := rivermigrate.New(riverpgxv5.New(pool), nil)
+	if err == nil {
+		_, err = migrator.Migrate(t.Context(), rivermigrate.DirectionUp, &rivermigrate.MigrateOpts{TargetVersion: 6})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if changed, err := river.Migrate(t.Context(), pool); err != nil || changed {
+		t.Errorf("migrate: changed is %t, error %v", changed, err)
+	}
+	if err := open(t, pool, river.Options{}).Enqueue(t.Context(), queue, messages(1, 1)); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -19,8 +19,8 @@ func InStore(rawURL string) bool {
 
 var riverSchemaPattern = regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_]*$`)
 
-// RiverSQL returns River's migrations for the schema in the URL, or for public. Each runs only if
-// the database lacks it, because the application may have River's tables already.
+// RiverSQL returns the migrations of River that Waybill needs, for the schema in the URL or for public. Each runs
+// only if the database lacks it, because the application may have River's tables already.
 func RiverSQL(rawURL string) (string, error) {
 	_, err := url.Parse(rawURL)
 	severalHosts := strings.Contains(rawURL, ",") // which package url refuses
@@ -38,7 +38,8 @@ func RiverSQL(rawURL string) (string, error) {
 	}
 	schema := `"` + name + `"`
 	script := fmt.Sprintf(riverSchemaSQL, schema)
-	for _, migration := range migrator.AllVersions() {
+	const needed = 6 // as in package river
+	for _, migration := range migrator.AllVersions()[:needed] {
 		script += fmt.Sprintf(riverStepSQL, schema, migration.Version, literal(riverStep(migration, schema)))
 	}
 	return script, nil
