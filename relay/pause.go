@@ -23,15 +23,19 @@ type pauser interface {
 
 const (
 	pauseCheckEvery   = time.Second
+	idlePauseCheck    = 5 * time.Second // some providers charge for each command
 	pauseCheckTimeout = 5 * time.Second
 )
 
 func (r *Relay) watchPause(ctx context.Context) {
+	var checked time.Time
 	for clock.Sleep(ctx, pauseCheckEvery) {
 		state := r.state.get()
-		if !r.queue.mixed && state.Waiting == 0 && state.Paused == "" {
+		idle := state.Waiting == 0 && state.Paused == ""
+		if idle && (!r.queue.mixed || time.Since(checked) < idlePauseCheck) {
 			continue // an idle lane costs no request, unless the queue has the program's own tasks
 		}
+		checked = time.Now()
 		if err := r.checkPause(ctx); err != nil {
 			r.log.Debug("cannot check the pause of the queue", "error", err) // polls report a server that fails
 		}

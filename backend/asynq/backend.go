@@ -25,8 +25,8 @@ import (
 // An idle consumer waits for backend_group.go.
 type Backend struct {
 	client        redis.UniversalClient
-	opened        bool // the client is not borrowed
-	checkInterval time.Duration
+	opened        bool          // the client is not borrowed
+	checkInterval time.Duration // see group.interval
 	log           *slog.Logger
 	consuming     atomic.Int64 // calls of Consume
 	settingsRead  atomic.Bool  // by Check
@@ -43,8 +43,8 @@ var (
 
 // Options are optional properties of a Backend.
 type Options struct {
-	// CheckInterval is the time between two polls of an idle worker. Defaults to 100ms.
-	// Polls find the messages that came without a notification.
+	// CheckInterval is the time between two polls of an idle worker. Polls find the messages that came
+	// without a notification. Defaults to 900ms while the worker can get notifications, and else to 100ms.
 	CheckInterval time.Duration
 	Logger        *slog.Logger
 }
@@ -89,9 +89,6 @@ func NewFromRedisClient(client redis.UniversalClient, opts ...Options) (*Backend
 
 func newBackend(c redisClient, opts []Options) (*Backend, error) {
 	options := optional(opts)
-	if options.CheckInterval <= 0 {
-		options.CheckInterval = 100 * time.Millisecond
-	}
 	b := &Backend{
 		client:        c.client,
 		opened:        c.opened,

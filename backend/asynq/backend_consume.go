@@ -25,9 +25,9 @@ func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle b
 	defer b.consuming.Add(-1)
 	c := &consumer{queue: queue, slots: slots, handle: handle, log: b.log.With("queue", queue), ready: clock.NewSignal()}
 	c.empty.Store(true) // the first poll follows at once
-	leave := b.join(c)
+	g, leave := b.join(c)
 	defer leave()
-	c.run(ctx, &fetcher{queue: b.queue(queue).NewFetcher(), log: quiet.Logger(c.log)}, b.checkInterval)
+	c.run(ctx, &fetcher{queue: b.queue(queue).NewFetcher(), log: quiet.Logger(c.log)}, g)
 	return nil
 }
 
@@ -52,7 +52,7 @@ const errorPause = 250 * time.Millisecond
 // A request for each message would limit the rate. So one request completes all messages that have finished
 // since the last one, and fetches new ones for their slots. An idle consumer sends nothing: it waits until its
 // group has seen a task in the queue.
-func (c *consumer) run(ctx context.Context, f *fetcher, interval time.Duration) {
+func (c *consumer) run(ctx context.Context, f *fetcher, g *group) {
 	defer f.flush()
 	finished := make(chan string, c.slots)
 	stop := ctx.Done()
@@ -103,7 +103,7 @@ func (c *consumer) run(ctx context.Context, f *fetcher, interval time.Duration) 
 		case len(tasks) > 0:
 			c.ready.Send()
 		default: // the queue is paused, or its tasks are foreign
-			again = time.After(interval)
+			again = time.After(g.interval(1))
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -26,30 +27,33 @@ type group struct {
 	stop    context.CancelFunc
 	loops   sync.WaitGroup
 
+	checkInterval time.Duration // of the Options
+	subscribed    atomic.Bool
+
 	mu      sync.Mutex
 	members []*consumer // is replaced, never changed
 }
 
 // join adds a consumer to the group of the Backend.
-func (b *Backend) join(c *consumer) (leave func()) {
+func (b *Backend) join(c *consumer) (g *group, leave func()) {
 	b.joining.Lock()
 	defer b.joining.Unlock()
 	if b.group == nil {
 		ctx, stop := context.WithCancel(context.Background())
 		g := &group{
-			client: b.client, log: quiet.Logger(b.log), stop: stop,
+			client: b.client, log: quiet.Logger(b.log), stop: stop, checkInterval: b.checkInterval,
 			pollNow: clock.NewSignal(), beatNow: clock.NewSignal(),
 		}
 		g.loops.Go(func() { g.listen(ctx) })
-		g.loops.Go(func() { g.poll(ctx, b.checkInterval) })
+		g.loops.Go(func() { g.poll(ctx) })
 		g.loops.Go(func() { g.heartbeat(ctx) })
 		b.group = g
 	}
-	g := b.group
+	g = b.group
 	g.set(append(slices.Clone(g.consumers()), c))
 	g.pollNow.Send()
 	g.beatNow.Send()
-	return func() {
+	return g, func() {
 		b.joining.Lock()
 		defer b.joining.Unlock()
 		g.set(slices.DeleteFunc(slices.Clone(g.consumers()), func(other *consumer) bool { return other == c }))
@@ -114,6 +118,8 @@ func (g *group) subscribe(ctx context.Context) error {
 	if _, err := subscription.ReceiveTimeout(limited, subscribeTimeout); err != nil {
 		return err
 	}
+	g.subscribed.Store(true)
+	defer g.subscribed.Store(false)
 	g.pollNow.Send()
 	for event := range subscription.ChannelWithSubscriptions() {
 		switch event := event.(type) {
@@ -130,12 +136,25 @@ func (g *group) subscribe(ctx context.Context) error {
 	return nil
 }
 
+// interval returns the time until the next poll. A round is the polls that examine each queue once. It takes most of
+// a second while notifications arrive, because some providers charge for each command.
+func (g *group) interval(pollsPerRound int) time.Duration {
+	const round, shortest = 900 * time.Millisecond, 100 * time.Millisecond
+	switch {
+	case g.checkInterval > 0:
+		return g.checkInterval
+	case g.subscribed.Load():
+		return max(shortest, round/time.Duration(pollsPerRound))
+	}
+	return shortest
+}
+
 // fullPolls is how many polls examine all queues of a cluster after one has found a task.
 const fullPolls = 100
 
 // poll finds tasks that came without a notification: from older relays, stopped workers or Asynq's
 // tools. One command examines all empty queues. A cluster refuses that, so its queues are examined one by one.
-func (g *group) poll(ctx context.Context, interval time.Duration) {
+func (g *group) poll(ctx context.Context) {
 	var sharded bool
 	switch g.client.(type) {
 	case *redis.ClusterClient, *redis.Ring:
@@ -143,13 +162,17 @@ func (g *group) poll(ctx context.Context, interval time.Duration) {
 	}
 	fullUntil := 0 // the last round that examines all queues of a cluster
 	for round := 0; ; round++ {
+		pollsPerRound := 1
+		if sharded {
+			pollsPerRound = max(1, len(g.consumers()))
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-g.pollNow:
 			g.pollEach(ctx, g.consumers())
 			continue
-		case <-time.After(interval):
+		case <-time.After(g.interval(pollsPerRound)):
 		}
 		idle := slices.DeleteFunc(slices.Clone(g.consumers()), func(c *consumer) bool { return !c.empty.Load() })
 		switch {
