@@ -16,6 +16,8 @@ const (
 	// unableDelay is the time before a relay claims a row again that this worker cannot
 	// run. Another worker may be able to, as during a rolling restart.
 	unableDelay = 5 * time.Second
+	// canaryDelay replaces it while another worker is known to have the receiver.
+	canaryDelay = 500 * time.Millisecond
 	// warnAgain is how long equal warnings about a receiver are only debug lines.
 	warnAgain = 10 * time.Minute
 )
@@ -107,15 +109,22 @@ func (w *Worker) refused(taken waybill.Taken, took time.Duration) {
 	_, running := w.held.Load(keyOf(taken.Row.Message))
 	switch {
 	case taken.Refusal == waybill.RefusedHere && w.registry.Receiver(taken.Row.Receiver) == nil:
-		w.logUnable(log, "receiver is not declared in this worker, row released", taken.Row.Receiver, unableDelay)
+		delay := w.undeclaredDelay(taken.Row.Receiver)
+		w.logUnable(log, "receiver is not declared in this worker, row released", taken.Row.Receiver, delay)
 		if w.reports.Undeclared(taken.Row.Receiver) {
 			heartbeat.Soon(w.store)
 		}
 		reason := errors.New("a worker of its lane does not declare the receiver")
-		w.releaseBecause(log, taken.Message, unableDelay, reason)
+		w.releaseBecause(log, taken.Message, delay, reason)
 	case taken.Refusal == waybill.RefusedHere:
 		log.Debug("receiver is paused or row is locked, row released")
 		w.releaseLater(log, taken.Message, 0)
+	case w.isOfAnotherStore(taken):
+		if relay := store.CleanText(taken.Message.ClaimedBy); w.reports.ForeignRelay(relay) {
+			w.log.Warn("another store uses the same queue, so the deliveries of both are late: give each its own --namespace",
+				"other_relay", relay)
+			heartbeat.Soon(w.store)
+		}
 	case taken.Row.Status == waybill.Running && taken.Row.ClaimedBy == w.id && !running:
 		log.Info("the answer to an earlier take was lost, row released")
 		w.releaseBecause(log, taken.Row.Message, 0, errors.New("the database's answer did not reach the worker"))

@@ -14,14 +14,19 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
 const (
 	firstWait = 250 * time.Millisecond // before the second attempt to connect
 	longWait  = 5 * time.Second        // the longest wait
-	// slotsPerChannel limits the work of one channel.
-	slotsPerChannel = 200
+	// slotsPerChannel is the limit of Amazon MQ, which closes the connection at an 11th consumer. A channel for
+	// each slot would reach its limit of channels instead.
+	slotsPerChannel = 10
+	// The status reports this many failures in a row, until a connection has lasted for stableAfter.
+	reportedFailures = 3
+	stableAfter      = 15 * time.Second
 )
 
 // Consume subscribes once per slot, so that no message waits here while another worker has
@@ -61,21 +66,24 @@ func (c *consumer) run(ctx context.Context) {
 	defer c.goroutines.Wait()
 	var failures int
 	for {
-		begun := time.Now()
 		s, err := c.connect(ctx)
 		if err == nil {
 			if failures > 0 {
 				c.log.InfoContext(ctx, "connected to rabbitmq again")
 			}
+			stable := time.AfterFunc(stableAfter, func() { heartbeat.ReportDown(ctx, nil) })
 			err = c.consume(ctx, s)
+			if !stable.Stop() {
+				failures = 0
+			}
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		if time.Since(begun) > longWait {
-			failures = 0
-		}
 		failures++
+		if failures >= reportedFailures {
+			heartbeat.ReportDown(ctx, err)
+		}
 		c.backend.readable.Delete(c.queue)
 		c.quiet.WarnContext(ctx, "consuming from rabbitmq failed, trying again", "error", err)
 		wait := min(firstWait<<min(failures-1, 6), longWait)

@@ -64,7 +64,7 @@ var table = []Row{{
 	Buttons: noButtons,
 }, {
 	Kind:    QueueDown,
-	Meaning: "Relays cannot use the queue.",
+	Meaning: "Relays or workers cannot use the queue.",
 	Effect:  StopsClaims,
 	Remedy:  always("nothing is lost: repair the queue, and watch them go out:", command.WatchStatus),
 	Buttons: showDeliveries,
@@ -265,7 +265,7 @@ var table = []Row{{
 	Buttons: noButtons,
 }, {
 	Kind:    ForeignMessages,
-	Meaning: "Messages of another program wait in a lane's queue.",
+	Meaning: "A lane's queue has messages of another program, or of another store.",
 	Effect:  KeepsState,
 	Remedy:  always("declare the lane with its own queue, and then check:", command.WatchStatus),
 	Buttons: noButtons,

@@ -13,13 +13,15 @@ import (
 
 // Reports is what only a worker can see: the state of its consumers, and the keys of its deliveries.
 type Reports struct {
-	mu         sync.Mutex
-	foreign    recent // lanes with messages of other programs
-	undeclared recent // receivers
-	fallback   string
-	hanging    map[string]int // see store.QueueState
-	keyless    map[string]int // see store.QueueState
-	keyed      sync.Map       // has the receivers that have had a key
+	mu            sync.Mutex
+	foreign       recent // lanes with messages of other programs
+	undeclared    recent // receivers
+	foreignRelays recent // of other stores
+	fallback      string
+	down          map[string]string // reasons by lane
+	hanging       map[string]int    // see store.QueueState
+	keyless       map[string]int    // see store.QueueState
+	keyed         sync.Map          // has the receivers that have had a key
 }
 
 // recent has names, each until a time.
@@ -45,6 +47,17 @@ func (r *Reports) Undeclared(receiver string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.undeclared.add(receiver, 0)
+}
+
+// ForeignRelay records that the worker got a message from a relay of another store. It reports whether that is new.
+func (r *Reports) ForeignRelay(id string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	const most = 10
+	if _, has := r.foreignRelays[id]; !has && len(r.foreignRelays) >= most {
+		return false
+	}
+	return r.foreignRelays.add(id, 0)
 }
 
 // Hanging records a run that has outlasted its lease, until done is called.
@@ -84,6 +97,13 @@ func ReportFallback(ctx context.Context, reason error) {
 	}
 }
 
+// ReportDown records why a Consume keeps failing. Nil ends the report.
+func ReportDown(ctx context.Context, reason error) {
+	if reporter := hint.From(ctx).Reporter; reporter != nil {
+		reporter.Down(reason)
+	}
+}
+
 type laneReporter struct {
 	*Reports
 	lane string
@@ -104,15 +124,31 @@ func (r laneReporter) Fallback(reason error) {
 	}
 }
 
+func (r laneReporter) Down(reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.down == nil {
+		r.down = map[string]string{}
+	}
+	delete(r.down, r.lane)
+	if reason != nil {
+		r.down[r.lane] = store.CleanText(reason.Error())
+	}
+}
+
 // State returns Process.Queue of the worker. It is nil without a current report.
 func (r *Reports) State() *store.QueueState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state := store.QueueState{
 		Foreign: r.foreign.names(), Undeclared: r.undeclared.names(), Fallback: r.fallback, Keyless: maps.Clone(r.keyless),
-		Hanging: maps.Clone(r.hanging),
+		Hanging: maps.Clone(r.hanging), ForeignRelays: r.foreignRelays.names(),
 	}
-	if len(state.Foreign)+len(state.Undeclared)+len(state.Keyless)+len(state.Hanging) == 0 && r.fallback == "" {
+	for _, reason := range r.down {
+		state.Down = reason
+	}
+	reported := len(state.Foreign) + len(state.Undeclared) + len(state.Keyless) + len(state.Hanging) + len(state.ForeignRelays)
+	if reported == 0 && state.Fallback == "" && state.Down == "" {
 		return nil
 	}
 	return &state

@@ -137,6 +137,15 @@ var ofQueues = []Incident{{
 	begin: func(s *Shop) { s.worker.Queue = &store.QueueState{Foreign: []string{s.Lane}} }, repair: redeploy,
 	Advice: []Advice{{Command: "status --watch", Shows: "another program"}},
 }, {
+	Kind: problem.ForeignMessages, Cause: "another store", setups: nameless,
+	begin: func(s *Shop) { s.worker.Queue = &store.QueueState{ForeignRelays: []string{"staging:7"}} }, repair: redeploy,
+	Advice: []Advice{{Command: "status --watch", Shows: "staging:7"}},
+}, {
+	Kind: problem.QueueDown, Cause: "a broker that closes the connections of workers",
+	begin:  fireAgo(time.Minute, func(s *Shop) { s.worker.Queue = &store.QueueState{Down: "too many consumers"} }),
+	repair: redeploy,
+	Advice: []Advice{{Command: "status --watch", Shows: "too many consumers"}},
+}, {
 	Kind: problem.Late, Cause: "lost messages",
 	begin: fireAgo(3*time.Minute, func(s *Shop) { s.claim(2) }), repair: after(queueLease),
 	Advice: []Advice{

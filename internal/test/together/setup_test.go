@@ -53,25 +53,28 @@ var byAnn = ops.Action{By: "ann", Reason: "test"}
 
 func onBoth(t *testing.T, test func(*shop)) {
 	t.Parallel()
-	run := func(t *testing.T, open func(*waybill.Registry) clockStore) {
-		s := &shop{T: t, openStore: open}
-		s.logger, s.log = logtest.New()
-		s.tool = s.open()
-		test(s)
-	}
-	bubble.Run(t, "sqlite", func(t *testing.T) {
-		path := filepath.Join(t.TempDir(), "shop.db")
-		run(t, func(reg *waybill.Registry) clockStore {
-			return sqlitetest.File(t, path, reg, sqlite.Options{Namespace: "shop"})
-		})
-	})
+	bubble.Run(t, "sqlite", func(t *testing.T) { test(newShop(t, onSQLite(t))) })
 	bubble.Run(t, "postgres", func(t *testing.T) {
 		pool := services.Pool(t, services.MigratedIn(t, "shop"))
-		run(t, func(reg *waybill.Registry) clockStore {
+		test(newShop(t, func(reg *waybill.Registry) clockStore {
 			options := postgres.Options{Namespace: "shop", Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}
 			return must(postgres.Open(t.Context(), pool, reg, options))(t)
-		})
+		}))
 	})
+}
+
+func newShop(t *testing.T, open func(*waybill.Registry) clockStore) *shop {
+	s := &shop{T: t, openStore: open}
+	s.logger, s.log = logtest.New()
+	s.tool = s.open()
+	return s
+}
+
+func onSQLite(t *testing.T) func(*waybill.Registry) clockStore {
+	path := filepath.Join(t.TempDir(), "shop.db")
+	return func(reg *waybill.Registry) clockStore {
+		return sqlitetest.File(t, path, reg, sqlite.Options{Namespace: "shop"})
+	}
 }
 
 func must[T any](value T, err error) func(testing.TB) T {

@@ -28,19 +28,38 @@ func lanesWith(s *read.State, reasonOf func(relay store.Process) string) (lanes 
 	return read.SortedSet(lanes), phrase.Brief(reason)
 }
 
-// queueDown finds lanes whose relays report that the queue does not work.
+// queueDown finds lanes whose relays, or else whose workers, report that the queue does not work.
 func queueDown(s *read.State, open []*read.Receiver) []problem.Finding {
+	users := "relays"
 	lanes, reason := lanesWith(s, func(relay store.Process) string { return relay.Queue.Down })
+	waiting := read.Where(open, func(r *read.Receiver) bool { return slices.Contains(lanes, r.Lane) })
+	if len(lanes) == 0 {
+		users = "workers"
+		lanes, reason = lanesOfFailingWorkers(s)
+		waiting = read.Where(open, func(r *read.Receiver) bool { // other workers may be enough
+			return slices.Contains(lanes, r.Lane) && s.WaitsFor(r, read.GraceTime)
+		})
+	}
 	if len(lanes) == 0 {
 		return nil
 	}
-	waiting := read.Where(open, func(r *read.Receiver) bool { return slices.Contains(lanes, r.Lane) })
 	since, deliveries, wait := wait(s, waiting...)
 	return []problem.Finding{{
 		Kind: problem.QueueDown, Explains: read.KeysOf(waiting), Lane: single(lanes), Since: since, Deliveries: deliveries,
-		What:    fmt.Sprintf("relays cannot use the queue of %s: %s", s.ListLanes(lanes...), wait),
+		What:    fmt.Sprintf("%s cannot use the queue of %s: %s", users, s.ListLanes(lanes...), wait),
 		Details: []string{reason},
 	}}
+}
+
+// lanesOfFailingWorkers is lanesWith for the workers that cannot consume. It leaves out those with a fallback in use.
+func lanesOfFailingWorkers(s *read.State) (lanes []string, reason string) {
+	for _, p := range s.Processes {
+		if report := s.Reports[p.ID]; report.Down != "" && report.Fallback == "" {
+			lanes = append(lanes, p.Lanes...)
+			reason = report.Down
+		}
+	}
+	return read.SortedSet(lanes), phrase.Brief(reason)
 }
 
 // fallback finds lanes with messages that go to the fallback queue, if that works.
@@ -137,6 +156,26 @@ func foreignMessages(s *read.State) (found []problem.Finding) {
 		}
 	}
 	return found
+}
+
+// foreignRelays finds other stores that use the same queues. The workers of each drop the messages of the other.
+func foreignRelays(s *read.State) []problem.Finding {
+	var relays []string
+	for _, report := range s.Reports {
+		relays = append(relays, report.ForeignRelays...)
+	}
+	if len(relays) == 0 {
+		return nil
+	}
+	return []problem.Finding{{
+		Kind:    problem.ForeignMessages,
+		What:    "another store uses the same queue, so the deliveries of both are late",
+		Details: []string{"its messages come from the relay " + phrase.Brief(strings.Join(read.SortedSet(relays), ", "))},
+		Remedy: problem.Remedy{
+			Advice:  "nothing is lost: give each store its own --namespace or its own queue server, and then check:",
+			Command: command.WatchStatus,
+		},
+	}}
 }
 
 // polling finds relays that should get notifications and do not. Behind a pooler in

@@ -1,0 +1,74 @@
+package worker
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/store"
+)
+
+// peers is a copy of the process table. It explains messages that the worker cannot take, and only these cause a read.
+type peers struct {
+	mu     sync.Mutex
+	all    []store.Process // nil if the database has not answered
+	readAt time.Time
+}
+
+const peersKnownFor = 2 * time.Second
+
+// readPeers returns the rows of all relays and workers, or none while another slot reads them for the first time.
+func (w *Worker) readPeers() []store.Process {
+	p := &w.peers
+	p.mu.Lock()
+	all, outdated := p.all, time.Since(p.readAt) >= peersKnownFor
+	if outdated {
+		p.readAt = time.Now()
+	}
+	p.mu.Unlock()
+	if !outdated {
+		return all
+	}
+	ctx, cancel := context.WithTimeout(w.stopping, peersKnownFor)
+	defer cancel()
+	all, _ = w.store.Processes(ctx) // takes report a database that fails
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.all = all
+	return all
+}
+
+// undeclaredDelay returns the delay for a row whose receiver this worker lacks. A row can meet many such workers
+// before it reaches a canary, so the delay is short while a running worker has the receiver.
+func (w *Worker) undeclaredDelay(receiver string) time.Duration {
+	all := w.readPeers()
+	var now time.Time // by the database's clock
+	for _, p := range all {
+		now = clock.Latest(now, p.SeenAt)
+	}
+	for _, p := range all {
+		servesLane := slices.ContainsFunc(p.Lanes, func(lane string) bool { return slices.Contains(w.config.Lanes, lane) })
+		if p.Kind == "worker" && servesLane && slices.Contains(p.Receivers, receiver) && now.Sub(p.SeenAt) <= heartbeat.Alive {
+			return canaryDelay
+		}
+	}
+	return unableDelay
+}
+
+// isOfAnotherStore reports whether a refused message was sent for another database. The claims of a row only grow, so
+// this store has never made the claim. But that is also true after a failover, a restore or a prune. So the claim
+// must be new, and from a relay that the store does not list.
+func (w *Worker) isOfAnotherStore(taken waybill.Taken) bool {
+	message := taken.Message
+	neverMade := taken.Refusal == waybill.RefusedMissing ||
+		(taken.Refusal != waybill.RefusedUnexplained && message.ClaimedAt.After(taken.Row.ClaimedAt))
+	if !neverMade || time.Since(message.ClaimedAt) > time.Minute {
+		return false
+	}
+	all := w.readPeers()
+	return len(all) > 0 && !slices.ContainsFunc(all, func(p store.Process) bool { return p.ID == message.ClaimedBy })
+}
