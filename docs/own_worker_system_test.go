@@ -33,20 +33,21 @@ import (
 	"github.com/waybill-go/waybill/worker"
 )
 
-func withWorker(st store.Store, serve func(*worker.Worker) error) error {
-	w, err := worker.New(worker.Config{Store: st, Lanes: []string{"mail"}, Slots: 10, Unlimited: true})
+func withWorker(ctx context.Context, st store.Store, serve func(context.Context, *worker.Worker) error) error {
+	config := worker.Config{Store: st, Lanes: []string{"mail"}, Slots: 10, Unlimited: true, Drain: 5 * time.Second}
+	w, err := worker.New(config)
 	if err != nil {
 		return err
 	}
-	running, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(ctx) // ends at SIGTERM, or when the consumer fails
 	stopped := make(chan error, 1)
-	go func() { stopped <- w.Run(running) }()
-	err = serve(w) // runs your consumer until it has stopped
+	go func() { stopped <- w.Run(ctx) }()
+	err = serve(ctx, w)
 	stop()
 	return errors.Join(err, <-stopped)
 }
 
-func addToAsynq(config *hibiken.Config, mux *hibiken.ServeMux, w *worker.Worker) {
+func serveAsynq(ctx context.Context, redis hibiken.RedisConnOpt, config hibiken.Config, mux *hibiken.ServeMux, w *worker.Worker) error {
 	config.Queues["waybill-mail"] = 1
 	mux.HandleFunc("waybill:deliver", func(ctx context.Context, task *hibiken.Task) error {
 		var message waybill.Message
@@ -55,18 +56,35 @@ func addToAsynq(config *hibiken.Config, mux *hibiken.ServeMux, w *worker.Worker)
 		}
 		return w.Deliver(ctx, message)
 	})
+	server := hibiken.NewServer(redis, config)
+	if err := server.Start(mux); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	server.Shutdown()
+	return nil
 }
 
 type deliveryArgs struct{ waybill.Message }
 
 func (deliveryArgs) Kind() string { return "waybill.delivery" }
 
-func addToRiver(config *riverqueue.Config, w *worker.Worker) {
+func serveRiver(ctx context.Context, pool *pgxpool.Pool, config *riverqueue.Config, w *worker.Worker) error {
 	config.Queues["waybill-mail"] = riverqueue.QueueConfig{MaxWorkers: 10}
 	work := func(ctx context.Context, job *riverqueue.Job[deliveryArgs]) error {
 		return w.Deliver(ctx, job.Args.Message)
 	}
 	riverqueue.AddWorker(config.Workers, riverqueue.WorkFunc(work))
+	client, err := riverqueue.NewClient(riverpgxv5.New(pool), config)
+	if err != nil {
+		return err
+	}
+	lasting := context.WithoutCancel(ctx) // its end would cancel your own jobs
+	if err := client.Start(lasting); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return client.Stop(lasting)
 }
 
 func consumeLane(ctx context.Context, channel *amqp091.Channel, w *worker.Worker) error {
@@ -139,14 +157,7 @@ func (b *consumerBundle) useAsynq() {
 			b.ownTasks.Add(1)
 			return nil
 		})
-		addToAsynq(&config, mux, w)
-		server := hibiken.NewServer(connection, config)
-		if err := server.Start(mux); err != nil {
-			return err
-		}
-		<-ctx.Done()
-		server.Shutdown()
-		return nil
+		return serveAsynq(ctx, connection, config, mux, w)
 	}
 }
 
@@ -173,16 +184,7 @@ func (b *consumerBundle) useRiver() {
 			b.ownTasks.Add(1)
 			return nil
 		}))
-		addToRiver(config, w)
-		client, err := riverqueue.NewClient(riverpgxv5.New(b.pool), config)
-		if err != nil {
-			return err
-		}
-		if err := client.Start(b.Context()); err != nil {
-			return err
-		}
-		<-ctx.Done()
-		return client.Stop(b.Context())
+		return serveRiver(ctx, b.pool, config, w)
 	}
 }
 
@@ -217,7 +219,7 @@ func (b *consumerBundle) useRabbitMQ() {
 }
 
 // start runs a function in the background. stop ends its context and returns its error.
-func (b *consumerBundle) start(run func(context.Context) error) (cancel func(), stop func() error) {
+func (b *consumerBundle) start(run func(context.Context) error) (stop func() error) {
 	ctx, cancel := context.WithCancel(b.Context())
 	done := make(chan error, 1)
 	go func() { done <- run(ctx) }()
@@ -226,7 +228,7 @@ func (b *consumerBundle) start(run func(context.Context) error) (cancel func(), 
 		return <-done
 	})
 	b.Cleanup(func() { _ = stop() })
-	return cancel, stop
+	return stop
 }
 
 // awaitEmptyQueue waits until the consumer has fetched all messages.
@@ -265,7 +267,7 @@ func (b *consumerBundle) deliverBesideOwnTasks() {
 	const released, copied, retried, orders, slow = 1, 2, 3, 20, 21
 	ctx := b.Context()
 	var runs [slow + 1]atomic.Int64
-	finish := make(chan struct{})
+	interrupted := make(chan error, 1)
 	reg := waybill.NewRegistry()
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", func(ctx context.Context, order OrderPlaced) error {
@@ -273,10 +275,8 @@ func (b *consumerBundle) deliverBesideOwnTasks() {
 		case order.ID == retried && run == 1:
 			return waybill.RetryAfter(time.Millisecond)
 		case order.ID == slow:
-			select {
-			case <-finish:
-			case <-ctx.Done():
-			}
+			<-ctx.Done()
+			interrupted <- context.Cause(ctx)
 		}
 		return ctx.Err()
 	}, waybill.Options{Lane: "mail"})
@@ -308,9 +308,9 @@ func (b *consumerBundle) deliverBesideOwnTasks() {
 	}
 	r, err := relay.New(relay.Config{Store: st, Backend: b.queue, Lane: "mail", Poll: 50 * time.Millisecond, Logger: silent})
 	b.must(err)
-	b.start(r.Run)
-	beginStop, stop := b.start(func(ctx context.Context) error {
-		return withWorker(st, func(w *worker.Worker) error { return b.serve(ctx, w) })
+	stopRelay := b.start(r.Run)
+	stop := b.start(func(ctx context.Context) error {
+		return withWorker(ctx, st, b.serve)
 	})
 	poll.Until(b.T, "the deliveries succeed", func() bool { return succeeded() == orders-1 })
 
@@ -327,12 +327,14 @@ func (b *consumerBundle) deliverBesideOwnTasks() {
 		return len(report.Problems) == 0 && slices.ContainsFunc(report.Lanes, func(l *ops.Lane) bool { return l.Name == "mail" && l.Workers == 1 })
 	})
 
-	beginStop()
-	close(finish)
+	b.must(stopRelay()) // it would send the interrupted delivery again
 	b.must(stop())
+	if cause := <-interrupted; !errors.Is(cause, waybill.ErrStopping) {
+		b.Errorf("the slow run ended with %v, and not with the drain", cause)
+	}
 	b.awaitEmptyQueue() // no message has come back
-	if got := succeeded(); got != slow-1 || b.ownTasks.Load() != slow {
-		b.Errorf("%d successes and %d own tasks after the stop, want %d and %d", got, b.ownTasks.Load(), slow-1, slow)
+	if got := succeeded(); got != orders-1 || b.ownTasks.Load() != slow {
+		b.Errorf("%d successes and %d own tasks after the stop, want %d and %d", got, b.ownTasks.Load(), orders-1, slow)
 	}
 	for id := 1; id <= slow; id++ {
 		want, special := map[int]int64{released: 0, retried: 2}[id]

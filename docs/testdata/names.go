@@ -25,6 +25,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"github.com/redis/go-redis/v9"
 	riverqueue "github.com/riverqueue/river"
+	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 	gormpostgres "gorm.io/driver/postgres"
 	"gorm.io/gorm"
 
