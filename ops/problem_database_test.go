@@ -9,7 +9,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -109,8 +108,8 @@ func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
 		relay := func(id string, schedules map[string]string) {
 			b.must(b.Heartbeat(b.Context(), store.Process{ID: id, Kind: "relay", Queue: &store.QueueState{Schedules: schedules}}))
 		}
-		_, err := port.Of(b.Store).WriteSchedule(b.Context(),
-			port.ScheduleRow{Name: "tick", Current: port.ScheduleLine{Spec: "@every 10s", Next: time.Now()}})
+		_, err := schedule.TableOf(b.Store).Write(b.Context(),
+			schedule.Row{Name: "tick", Current: schedule.Line{Spec: "@every 10s", Next: time.Now()}})
 		b.must(err)
 		equal(b, "at its time", b.problems("schedule_failing"), "")
 		b.setClock(72 * time.Hour)

@@ -5,17 +5,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 func TestSchedulesShowTheSpecsOfRunningRelays(t *testing.T) {
 	onBothStores(t, func(b *storeBundle) {
-		_, err := port.Of(b.Store).WriteSchedule(b.Context(), port.ScheduleRow{
+		_, err := schedule.TableOf(b.Store).Write(b.Context(), schedule.Row{
 			Name:    "report",
-			Current: port.ScheduleLine{Spec: "@daily", Next: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)},
-			Former:  port.ScheduleLine{Spec: "@yearly", Next: time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC)},
+			Current: schedule.Line{Spec: "@daily", Next: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)},
+			Former:  schedule.Line{Spec: "@yearly", Next: time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC)},
 		})
 		b.must(err)
 		for _, step := range []struct{ starts, want string }{

@@ -16,7 +16,7 @@ import (
 // unwrapped are the methods with texts that concealed leaves to the store.
 var unwrapped = strings.Fields(
 	"Ack Claim Take Lane LockIncoming PlanPlaceholders ReadQueued " + // only relays and workers call these
-		"Info ScheduleTableName " + // they read no row
+		"Info Tables " + // they read no row
 		"FindByOwnIDs " + // it returns only ids; Port.Select writes the note from those
 		"MissTables TaskRows") // package ops reads only ids and names from these
 

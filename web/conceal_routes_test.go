@@ -21,7 +21,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/admin"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/metrics"
@@ -94,8 +94,8 @@ func (b *testBundle) quoteEverywhere() http.Handler {
 	other := sqlitetest.File(t, file, waybill.NewRegistry())
 	must(other.FireAll(ctx, marked("unplanned", "unplanned"), marked("missed", "missed"), marked("targets", "replay")))
 	must(b.store.DB().Exec(`INSERT INTO waybill_incoming (name, payload) VALUES ('targets', '{"card":"SECRETincoming"}')`))
-	former := port.ScheduleRow{Name: "former", Current: port.ScheduleLine{Spec: "@daily", Next: time.Now()}}
-	must(port.Of(b.store).WriteSchedule(ctx, former))
+	former := schedule.Row{Name: "former", Current: schedule.Line{Spec: "@daily", Next: time.Now()}}
+	must(schedule.TableOf(b.store).Write(ctx, former))
 	time.Sleep(6 * time.Minute)
 
 	handler, err := admin.Handler(admin.Config{

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 )
 
 // declareReport declares a schedule, and returns how often its receiver has run.
@@ -33,8 +33,8 @@ func (b *testBundle) declareReport() *atomic.Int64 {
 // formerSchedule stores a schedule that no program declares, and returns its name.
 func (b *testBundle) formerSchedule(name string) string {
 	b.t.Helper()
-	row := port.ScheduleRow{Name: name, Current: port.ScheduleLine{Spec: "@daily", Next: time.Now()}}
-	if _, err := port.Of(b.store).WriteSchedule(b.t.Context(), row); err != nil {
+	row := schedule.Row{Name: name, Current: schedule.Line{Spec: "@daily", Next: time.Now()}}
+	if _, err := schedule.TableOf(b.store).Write(b.t.Context(), row); err != nil {
 		b.t.Fatal(err)
 	}
 	return name

@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -23,7 +24,7 @@ func TestForeignStoreHasAStatusAndRefusesTheRest(t *testing.T) {
 		}
 		p := port.Of(st)
 		_, tasksErr := p.TaskRows(nil)
-		_, scheduleErr := p.WriteSchedule(t.Context(), port.ScheduleRow{Name: "tick"})
+		_, _, scheduleErr := schedule.TableOf(st).Read(t.Context(), "tick")
 		for want, err := range map[string]error{
 			"cannot look up tasks": tasksErr, "has no schedules": scheduleErr, "has no limits": p.SetLimit(t.Context(), flow.Setting{}),
 		} {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -92,6 +92,8 @@ func (p Port) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Q
 // nothing. Where that would be a wrong answer, its error matches errors.ErrUnsupported.
 type foreign struct{ store store.Store }
 
+func (foreign) Tables() sqldb.Tables { return nil }
+
 func (foreign) InTransaction() bool { return false }
 
 func (foreign) HasOneWriter() bool { return false }
@@ -112,7 +114,7 @@ func (foreign) AckStartsOthers(string) bool { return true }
 func (foreign) HasMarks() bool { return false }
 
 func (foreign) MarkRuns(context.Context, store.Filter) (int, error) {
-	return 0, unsupported("this store cannot cancel a running delivery: use PostgreSQL or SQLite")
+	return 0, Unsupported("this store cannot cancel a running delivery: use PostgreSQL or SQLite")
 }
 
 func (foreign) Marked(context.Context, []int64) ([]int64, error) { return nil, nil }
@@ -122,31 +124,10 @@ func (foreign) Deferrals(context.Context) ([]Deferral, error) { return nil, nil 
 func (foreign) EndDeferrals(context.Context, []Deferral) error { return nil }
 
 func (foreign) SetLimit(context.Context, flow.Setting) error {
-	return unsupported("this store has no limits: use PostgreSQL or SQLite")
+	return Unsupported("this store has no limits: use PostgreSQL or SQLite")
 }
 
 func (foreign) LockKeys(context.Context, func(func(any) error) error) error { return nil }
-
-func (f foreign) ScheduleRows(context.Context, string) (time.Time, []ScheduleRow, error) {
-	return time.Time{}, nil, f.noSchedules()
-}
-
-func (f foreign) WriteSchedule(context.Context, ScheduleRow) (bool, error) {
-	return false, f.noSchedules()
-}
-
-func (f foreign) WriteCommand(context.Context, string, stored.CommandKind, Command) error {
-	return f.noSchedules()
-}
-
-func (f foreign) DeleteSchedule(context.Context, string) error { return f.noSchedules() }
-
-func (f foreign) noSchedules() error {
-	const text = "the store %T has no schedules: use one of package postgres or sqlite, or a type that embeds one"
-	return unsupported(fmt.Sprintf(text, f.store))
-}
-
-func (foreign) ScheduleTableName() string { return "" }
 
 func (foreign) AwaitReplays(context.Context, store.Filter) error { return nil }
 
@@ -154,7 +135,7 @@ func (foreign) RetryTimes(context.Context, int64) ([]time.Time, error) { return 
 
 func (f foreign) TaskRows(waybill.Tx) (taskrows.Store, error) {
 	const text = "the store %T cannot look up tasks: pass a store of package postgres or sqlite, or a type that embeds one"
-	return nil, unsupported(fmt.Sprintf(text, f.store))
+	return nil, Unsupported(fmt.Sprintf(text, f.store))
 }
 
 func (foreign) ReadQueued(context.Context, []int64) (map[int64]taskrows.Queued, error) {
@@ -165,8 +146,8 @@ func (foreign) TaskTypes(context.Context, []string, []string) ([]taskrows.TypeCo
 	return nil, nil
 }
 
-// unsupported is errors.ErrUnsupported with a text that says what to do.
-type unsupported string
+// Unsupported is errors.ErrUnsupported with a text that says what to do.
+type Unsupported string
 
-func (u unsupported) Error() string { return string(u) }
-func (unsupported) Unwrap() error   { return errors.ErrUnsupported }
+func (u Unsupported) Error() string { return string(u) }
+func (Unsupported) Unwrap() error   { return errors.ErrUnsupported }

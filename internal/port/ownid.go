@@ -83,5 +83,5 @@ func (p Port) Select(ctx context.Context, ids OwnIDs, filter *store.Filter) (fou
 }
 
 func (foreign) FindByOwnIDs(context.Context, OwnIDs, time.Time) (Matches, error) {
-	return Matches{}, input.Errorf("%w", unsupported("this store cannot find events by such ids: use PostgreSQL or SQLite"))
+	return Matches{}, input.Errorf("%w", Unsupported("this store cannot find events by such ids: use PostgreSQL or SQLite"))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
@@ -23,6 +24,9 @@ type Driver interface {
 	Subscriptions
 	Misses
 	Figures
+
+	// Tables returns nil for a store that a program has written itself.
+	Tables() sqldb.Tables
 
 	// InTransaction reports whether the store works inside a transaction.
 	InTransaction() bool
@@ -54,19 +58,6 @@ type Driver interface {
 	// need several calls of FireAll, because each of those sorts only its own keys. It calls events only
 	// if a receiver is ordered.
 	LockKeys(ctx context.Context, events func(each func(event any) error) error) error
-
-	// ScheduleRows returns the database's time and the row with a name. The empty name selects all,
-	// sorted. For tables without schedules the error is flow.ErrOldTables.
-	ScheduleRows(ctx context.Context, name string) (now time.Time, rows []ScheduleRow, err error)
-	// WriteSchedule stores a row with the next version, unless its version has changed. A store
-	// inside a transaction keeps the row locked until its end.
-	WriteSchedule(ctx context.Context, row ScheduleRow) (written bool, err error)
-	// WriteCommand replaces a command for a schedule.
-	WriteCommand(ctx context.Context, schedule string, kind stored.CommandKind, command Command) error
-	// DeleteSchedule deletes the row and the commands of a schedule.
-	DeleteSchedule(ctx context.Context, name string) error
-	// ScheduleTableName returns the table of schedules, as an operator writes it in SQL.
-	ScheduleTableName() string
 
 	// FindByOwnIDs finds a dedupe key in all events. It finds a correlation id in the newest SearchedEvents, in those
 	// since a time unless that is zero, and in all with owed or failed deliveries. Callers use Port.Select.
@@ -106,35 +97,4 @@ type Batcher interface {
 type Deferral struct {
 	Receiver string
 	Key      stored.Key
-}
-
-// ScheduleRow is the state of one schedule.
-type ScheduleRow struct {
-	Name     string
-	Version  int64        // 0 if the row does not exist
-	FiredFor time.Time    // the latest time that has fired, by any spec
-	Current  ScheduleLine // of the process that started last
-	Former   ScheduleLine // the one before, because two releases can alternate
-
-	Pause, Run Command // the last of each kind; WriteSchedule ignores them
-}
-
-// Command is an operator's pause of a schedule, or a request to run it now. The zero value is no command.
-type Command struct {
-	By, Reason string
-	Since      time.Time
-	Until      time.Time // when the pause ends, or when the run has fired; zero if that is open
-	Omitted    string    // why the run has fired no event
-}
-
-// IsOpen reports whether there is a command without an end.
-func (c Command) IsOpen() bool { return !c.Since.IsZero() && c.Until.IsZero() }
-
-// EndsAfter reports whether there is a command that is open, or ends after a time.
-func (c Command) EndsAfter(t time.Time) bool { return c.IsOpen() || c.Until.After(t) }
-
-// ScheduleLine is a spec with its first time that has not fired.
-type ScheduleLine struct {
-	Spec string
-	Next time.Time
 }

@@ -6,8 +6,9 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 func (o *operations) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
@@ -105,7 +106,7 @@ func (o *operations) AwaitReplays(ctx context.Context, filter store.Filter) erro
 		wait = exec(awaitEventsSQL, filter.Events)
 	}
 	err := o.awaitLocks(ctx, wait)
-	if sqlState(err) == noPermission { // only a role that may update events can lock them
+	if sqldb.State(err) == sqldb.NoPermission { // only a role that may update events can lock them
 		err = o.awaitLocks(ctx, byReceiver)
 	}
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -23,7 +23,7 @@ const unmarkedSQL = `cancelled_at IS NULL`
 
 func (o *operations) withoutMarks(ctx context.Context, text string) string {
 	if o.format.Load() == 0 { // this is the first call of a store from New
-		_, _ = o.findFormat(ctx, schema.PostgresColumns) // after an error, the statement reports it again
+		_, _ = o.HasFormat(ctx, schema.PostgresColumns) // after an error, the statement reports it again
 	}
 	if o.HasMarks() || o.format.Load() == 0 {
 		return text
@@ -42,7 +42,7 @@ UPDATE waybill.delivery SET cancelled_at = COALESCE(cancelled_at, now())
 RETURNING id`
 
 func (o *operations) MarkRuns(ctx context.Context, filter store.Filter) (int, error) {
-	hasMarks, err := o.findFormat(ctx, schema.PostgresColumns)
+	hasMarks, err := o.HasFormat(ctx, schema.PostgresColumns)
 	if err != nil {
 		return 0, fmt.Errorf("mark running deliveries: %w", err)
 	}

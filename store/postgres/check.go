@@ -12,7 +12,8 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/schema"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -157,7 +158,7 @@ func (o *operations) checkTables(ctx context.Context) (format int, err error) {
 		return found, err
 	})
 	switch {
-	case sqlState(err) == noPermission:
+	case sqldb.State(err) == sqldb.NoPermission:
 		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)
 	case err == nil && state.Format == 0:
 		return 0, fmt.Errorf("schema %q has no tables: "+
@@ -177,16 +178,24 @@ func (o *operations) checkTables(ctx context.Context) (format int, err error) {
 const serializableAdvice = "SERIALIZABLE transactions that fire events conflict until the tables have format 3: " +
 	"run `bridge migrate`"
 
+// checkSchedules refuses tables in which the declared schedules could not fire.
+func (o *operations) checkSchedules(format int) error {
+	if declared := o.registry.Schedules(); len(declared) > 0 && format < schema.PostgresFlow {
+		return fmt.Errorf("schedule %q: %w", declared[0].Name, flow.ErrOldTables)
+	}
+	return nil
+}
+
 // withFormatAdvice explains an error of Fire that newer tables would avoid.
 func (o *operations) withFormatAdvice(err error) error {
 	// An Outbox declares its flows after the check.
-	if sqlState(err) == noTable && !o.hasFlow() && turns.HasFlow(o.registry) {
+	if sqldb.State(err) == sqldb.NoTable && !o.hasFlow() && turns.HasFlow(o.registry) {
 		return fmt.Errorf("%w: %w", err, flow.ErrOldTables)
 	}
-	if sqlState(err) == noColumn && !o.hasColumns() {
+	if sqldb.State(err) == noColumn && !o.hasColumns() {
 		return fmt.Errorf("%w: DueAt needs newer tables: run `bridge migrate`", err)
 	}
-	if sqlState(err) == serializationFailure && o.format.Load() < schema.Serializable {
+	if sqldb.State(err) == serializationFailure && o.format.Load() < schema.Serializable {
 		return fmt.Errorf("%w (%s)", err, serializableAdvice)
 	}
 	return err

@@ -46,7 +46,7 @@ func (o *operations) FindEvents(ctx context.Context, search store.Search) ([]*wa
 }
 
 func (o *operations) FindByOwnIDs(ctx context.Context, ids port.OwnIDs, since time.Time) (port.Matches, error) {
-	exists, err := o.findFormat(ctx, schema.PostgresIncoming)
+	exists, err := o.HasFormat(ctx, schema.PostgresIncoming)
 	if err != nil {
 		return port.Matches{}, err
 	}

@@ -11,10 +11,11 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -116,7 +117,7 @@ func withKeys(err error, keys []string) error {
 	if len(keys) == 0 {
 		return err
 	}
-	code, which := sqlState(err), describeKeys(keys)
+	code, which := sqldb.State(err), describeKeys(keys)
 	switch {
 	case code == "40P01": // a deadlock
 		return fmt.Errorf("%w: the call locks %s: fire keys sorted as text, or all in one FireAll", err, which)

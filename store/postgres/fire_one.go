@@ -8,9 +8,10 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // fireOneSQL writes one event for a few receivers, as most transactions do. It is close to the plain statement at
@@ -85,10 +86,10 @@ func (f *firedEvents) oneEventArgs() named.Args {
 	args["version"] = int32(plan.Event.Version)
 	args["payload"] = string(plan.Event.Payload)
 	args["headers"] = f.headers[0]
-	args["dedupe_key"] = orNull(plan.DedupeKey)
-	args["occurred_at"] = orNull(plan.Event.OccurredAt)
-	args["correlation_id"] = orNull(plan.Event.CorrelationID)
-	args["causation_id"] = orNull(plan.Event.CausationID)
+	args["dedupe_key"] = sqldb.OrNull(plan.DedupeKey)
+	args["occurred_at"] = sqldb.OrNull(plan.Event.OccurredAt)
+	args["correlation_id"] = sqldb.OrNull(plan.Event.CorrelationID)
+	args["causation_id"] = sqldb.OrNull(plan.Event.CausationID)
 	args["keep_seconds"] = keepSeconds(plan)
 	for i, d := range f.deliveries {
 		n := strconv.Itoa(i)
@@ -97,7 +98,7 @@ func (f *firedEvents) oneEventArgs() named.Args {
 		args["digest_"+n] = store.TargetDigest(d.Target)
 		args["max_attempts_"+n] = d.maxAttempts()
 		args["held_at_"+n] = d.heldAt()
-		args["due_at_"+n] = orNull(d.DueAt)
+		args["due_at_"+n] = sqldb.OrNull(d.DueAt)
 		args["delay_"+n] = d.Delay
 	}
 	return args

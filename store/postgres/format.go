@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // A store also works with tables of an older format. Check reads the format, and noticeMigration follows it afterwards.
@@ -50,8 +50,7 @@ func (o *operations) noticeMigration() []statement {
 	return []statement{{Text: addedFormatsSQL, Reset: func() {}, Each: each}}
 }
 
-// findFormat reports whether the tables have at least this format now. It asks the database only if they had not.
-func (o *operations) findFormat(ctx context.Context, format int64) (found bool, err error) {
+func (o *operations) HasFormat(ctx context.Context, format int64) (found bool, err error) {
 	if o.format.Load() < format {
 		err = o.send(ctx, o.noticeMigration()...)
 	}

@@ -6,7 +6,8 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
-	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -94,7 +95,7 @@ const countHeldSQL = `(
        SELECT count(*) FROM waybill.delivery AS d
         WHERE status = 'pending' AND d.receiver = k.receiver AND available_at = k.held_at)`
 
-// flowTables is the rows.DB for the tables of order and limits, which older formats lack.
+// flowTables is the sqldb.DB for the tables of order and limits, which older formats lack.
 type flowTables struct{ *operations }
 
 func (t flowTables) Read(ctx context.Context, statements ...statement) error {
@@ -104,7 +105,7 @@ func (t flowTables) Read(ctx context.Context, statements ...statement) error {
 	return t.searching().Read(ctx, statements...)
 }
 
-func (t flowTables) WriteInSteps(ctx context.Context, f func(context.Context, rows.Writer) error) error {
+func (t flowTables) WriteInSteps(ctx context.Context, f func(context.Context, sqldb.Writer) error) error {
 	if err := t.checkExist(ctx); err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func (t flowTables) WriteInSteps(ctx context.Context, f func(context.Context, ro
 }
 
 func (t flowTables) checkExist(ctx context.Context) error {
-	found, err := t.findFormat(ctx, schema.PostgresFlow)
+	found, err := t.HasFormat(ctx, schema.PostgresFlow)
 	if err == nil && !found {
 		return flow.ErrOldTables
 	}

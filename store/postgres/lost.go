@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // A relay sends a message again if a later one was taken. The plain statement for that is:

@@ -13,8 +13,9 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // Migrate creates, updates or repairs the tables, and reports whether it changed anything.
@@ -39,7 +40,7 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 			return err
 		})
 		switch {
-		case sqlState(err) == noPermission && before.Err() == nil:
+		case sqldb.State(err) == sqldb.NoPermission && before.Err() == nil:
 			options.Logger.WarnContext(ctx, "the tables keep their older format: run `bridge migrate` as their owner",
 				"schema", options.Namespace, "format", before.Format, "error", err)
 			return changed, nil

@@ -6,11 +6,12 @@ import (
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 func (o *operations) MissTables(ctx context.Context) (port.MissTables, error) {
-	if migrated, err := o.findFormat(ctx, schema.PostgresIncoming); !migrated {
+	if migrated, err := o.HasFormat(ctx, schema.PostgresIncoming); !migrated {
 		return nil, err
 	}
 	return o.missTables(), nil
@@ -22,10 +23,10 @@ func (o *operations) missTables() rows.MissTables {
 
 // checkBeforePrune lets a role prune that has no rights for the tables of missed events.
 func (o *operations) checkBeforePrune(ctx context.Context, ids []int64) error {
-	if migrated, err := o.findFormat(ctx, schema.PostgresIncoming); !migrated {
+	if migrated, err := o.HasFormat(ctx, schema.PostgresIncoming); !migrated {
 		return err
 	}
-	if err := o.missTables().CheckBeforePrune(ctx, ids); sqlState(err) != noPermission {
+	if err := o.missTables().CheckBeforePrune(ctx, ids); sqldb.State(err) != sqldb.NoPermission {
 		return err
 	}
 	return nil

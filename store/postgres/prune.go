@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // The defaults of a prune: how many events it looks at, and how many rows it deletes.
@@ -98,7 +99,7 @@ func (o *operations) planPrune(
 		"keep":     request.Keep.Microseconds(),
 		"rows":     request.Rows,
 		"dry_run":  request.DryRun,
-		"at":       orNull(request.At),
+		"at":       sqldb.OrNull(request.At),
 		"blocking": blocking,
 	})
 	if err != nil {

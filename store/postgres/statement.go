@@ -14,20 +14,20 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
-type statement = rows.Statement
+type statement = sqldb.Statement
 
 // exec returns a statement without rows. Its arguments are named.Args, or the values of $1, $2 and so on.
-func exec(text string, args ...any) statement { return bind(rows.Exec(text, args...)) }
+func exec(text string, args ...any) statement { return bind(sqldb.Exec(text, args...)) }
 
 // query is exec for a statement that puts its rows into a slice.
 func query[T any](into *[]T, read func(scan.Row, *T) error, text string, args ...any) statement {
-	return bind(rows.Query(into, read, text, args...))
+	return bind(sqldb.Query(into, read, text, args...))
 }
 
 // bind replaces the names of parameters by numbers.
@@ -42,13 +42,13 @@ func bind(s statement) statement {
 func find[T any](
 	ctx context.Context, o *operations, what string, read func(scan.Row, *T) error, text string, args ...any,
 ) ([]T, error) {
-	return rows.Find(ctx, o, what, read, text, args...)
+	return sqldb.Find(ctx, o, what, read, text, args...)
 }
 
 func findOne[T any](
 	ctx context.Context, o *operations, what string, read func(scan.Row, *T) error, text string, args ...any,
 ) (T, error) {
-	return rows.FindOne(ctx, o, what, read, text, args...)
+	return sqldb.FindOne(ctx, o, what, read, text, args...)
 }
 
 // column returns an array of what each row has. Statements read one parameter for each column.
@@ -259,31 +259,15 @@ func sessionOf(tx waybill.Tx) (session, any, error) {
 	return sqlSession{conn}, conn, nil
 }
 
-// Codes of the server's errors.
+// Further codes of the server's errors.
 const (
 	invalidText          = "22021"
-	noPermission         = "42501"
-	noTable              = "42P01"
 	noColumn             = "42703"
-	lockNotAvailable     = "55P03"
-	deadlock             = "40P01"
 	serializationFailure = "40001"
 )
 
 // isConflict reports whether the database ended a transaction because of another one.
 func isConflict(err error) bool {
-	code := sqlState(err)
-	return code == deadlock || code == serializationFailure
-}
-
-// sqlState returns the code of an error from the server, with any driver.
-func sqlState(err error) string {
-	var answer interface {
-		error
-		SQLState() string
-	}
-	if errors.As(err, &answer) {
-		return answer.SQLState()
-	}
-	return ""
+	code := sqldb.State(err)
+	return code == sqldb.Deadlock || code == serializationFailure
 }

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 func (o *operations) Counts(ctx context.Context) ([]store.Count, error) {

@@ -13,8 +13,9 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // A store works in three ways. Usually each call is its own transaction on the pool: see send. Transaction
@@ -333,7 +334,7 @@ func connState(conn *pgconn.PgConn) error {
 // explainTx adds store.ErrTxUnusable to the error of a call, if the receiver has caused it.
 func (o *operations) explainTx(ctx context.Context, tx openTx, began time.Time, err error) error {
 	var fix string
-	switch code := sqlState(err); {
+	switch code := sqldb.State(err); {
 	case errors.Is(err, pgx.ErrTxClosed), errors.Is(err, sql.ErrTxDone), code == "25P01":
 		fix = "do not commit it or roll it back"
 	case code == "25006" && holds(ctx, tx.session, writableSQL):

@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -37,7 +37,7 @@ func (d *database) MarkRuns(ctx context.Context, filter store.Filter) (int, erro
 }
 
 func (d *database) Marked(ctx context.Context, ids []int64) ([]int64, error) {
-	return rows.Find(ctx, d, "look for cancelled runs", scan.One[int64], markedSQL, named.Args{"ids": jsonArray(ids)})
+	return sqldb.Find(ctx, d, "look for cancelled runs", scan.One[int64], markedSQL, named.Args{"ids": jsonArray(ids)})
 }
 
 // cancelMarked settles the row of a claim if it is marked. held reports whether it was.

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
-	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // The plain claim is one UPDATE … WHERE id IN (SELECT … LIMIT @limit) RETURNING *. Here it is a read, and then an update

@@ -3,10 +3,10 @@ package sqlite
 import (
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // These claims have two reads. A search lists the ids for many claims, and each claim checks its rows from that list:

@@ -1,10 +1,10 @@
 package sqlite
 
 import (
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -50,5 +50,5 @@ DELETE FROM waybill_flow_key WHERE receiver = @receiver AND held_at IN (
 
 func (c claimer) ForgetMarks() error {
 	args := named.Args{"receiver": stored.MarkReceiver, "limit": turns.MarksForgotten}
-	return c.Write(c.ctx, rows.Exec(forgetMarksSQL, args))
+	return c.Write(c.ctx, sqldb.Exec(forgetMarksSQL, args))
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
 )
 
 const extendSQL = `

@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // prepareFile creates the file unless it exists. Several processes may call it at once.

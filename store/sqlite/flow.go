@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -46,8 +46,8 @@ SELECT value, @now,
 func (c claimer) Peek(receivers []string) (peek turns.Peek, err error) {
 	args := named.Args{"receivers": jsonArray(receivers)}
 	err = c.Read(c.ctx,
-		rows.Query(&peek.Rules, turns.ScanRuleRow, ownRulesSQL, args),
-		rows.Query(&peek.Next, turns.ScanNext, peekSQL, args))
+		sqldb.Query(&peek.Rules, turns.ScanRuleRow, ownRulesSQL, args),
+		sqldb.Query(&peek.Next, turns.ScanNext, peekSQL, args))
 	if err != nil {
 		return peek, fmt.Errorf("look for turns: %w", err)
 	}
@@ -86,8 +86,8 @@ func (c claimer) Declare(receiver, rules string) error {
 	defer c.requester.Forget()
 	freed := named.Args{"receiver": receiver, "limit": turns.FreedSearched, "minute": time.Minute.Microseconds()}
 	return c.Write(c.ctx,
-		rows.Exec(declareSQL, named.Args{"receiver": receiver, "rules": rules}),
-		rows.Exec(requestFreedSQL, freed))
+		sqldb.Exec(declareSQL, named.Args{"receiver": receiver, "rules": rules}),
+		sqldb.Exec(requestFreedSQL, freed))
 }
 
 // forgetPausesSQL compares whole seconds.
@@ -98,7 +98,7 @@ DELETE FROM waybill_flow
    AND COALESCE(rules ->> 'concurrency', rules ->> 'rate', rules ->> 'burst') IS NULL`
 
 func (c claimer) ForgetPauses(receiver string) error {
-	return c.Write(c.ctx, rows.Exec(forgetPausesSQL, named.Args{"receiver": receiver}))
+	return c.Write(c.ctx, sqldb.Exec(forgetPausesSQL, named.Args{"receiver": receiver}))
 }
 
 // requestTurnsSQL leaves out a key without a state. With @if_share, the key must wait for its share.

@@ -5,11 +5,12 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
-	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // laneSQL describes the claimed rows of each receiver, in all lanes. It is the plain statement, except that it leaves
@@ -75,7 +76,7 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 }
 
 // findWork returns the statements that fill in work.
-func (d *database) findWork(work *hint.Work) (statements []rows.Statement) {
+func (d *database) findWork(work *hint.Work) (statements []sqldb.Statement) {
 	statements = append(statements, findIncoming(work))
 	statements = append(statements, rows.NextEvent(work, newestEventSQL))
 	statements = append(statements, d.findPlaceholders(work)...)

@@ -5,7 +5,8 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/store/internal/named"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -90,5 +91,5 @@ SELECT @receiver, scope, held_at, rules, @now, seen_at FROM waybill_flow
    AND NOT EXISTS (SELECT 1 FROM waybill_flow WHERE receiver = @receiver AND scope = 'receiver')`
 
 func (c claimer) CopySettings(former, receiver string) error {
-	return c.Write(c.ctx, rows.Exec(copyRulesSQL, named.Args{"former": former, "receiver": receiver}))
+	return c.Write(c.ctx, sqldb.Exec(copyRulesSQL, named.Args{"former": former, "receiver": receiver}))
 }

@@ -3,10 +3,11 @@ package sqlite
 import (
 	"context"
 
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 func (d *database) Pause(ctx context.Context, request store.PauseRequest) (store.Pause, error) {
@@ -44,7 +45,7 @@ func (d *database) Pauses(ctx context.Context) ([]store.Pause, error) {
 // pauses is Pauses inside a step.
 func (s *step) pauses() ([]store.Pause, error) {
 	var pauses []store.Pause
-	err := s.run(rows.Query(&pauses, scan.Pause, allPausesSQL))
+	err := s.run(sqldb.Query(&pauses, scan.Pause, allPausesSQL))
 	return lanes.Pauses(s.db.registry, pauses), err
 }
 

@@ -11,9 +11,10 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // A statement that reads a whole table is fast in every other test, and stops a system that
@@ -199,7 +200,7 @@ type explainingDB struct {
 	plan string
 }
 
-func (e *explainingDB) Read(_ context.Context, statements ...rows.Statement) error {
+func (e *explainingDB) Read(_ context.Context, statements ...sqldb.Statement) error {
 	e.plan = explain(e.t, e.pool, statements[0].Text, statements[0].Args...)
 	return nil
 }

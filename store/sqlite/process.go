@@ -5,10 +5,11 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // Heartbeats is plumbing for relays and workers: Heartbeat for several of them in one transaction.
@@ -20,15 +21,15 @@ func (d *database) Heartbeat(ctx context.Context, p store.Process) error {
 	return rows.Heartbeat(ctx, d, heartbeatStatements, p)
 }
 
-func heartbeatStatements(processes []store.Process) []rows.Statement {
-	statements := []rows.Statement{rows.Exec(forgetProcessesSQL, named.Args{"kept": rows.ProcessesKept.Microseconds()})}
+func heartbeatStatements(processes []store.Process) []sqldb.Statement {
+	statements := []sqldb.Statement{sqldb.Exec(forgetProcessesSQL, named.Args{"kept": rows.ProcessesKept.Microseconds()})}
 	for _, p := range processes {
 		if p.Stopped {
-			statements = append(statements, rows.Exec(stoppedSQL, p.ID))
+			statements = append(statements, sqldb.Exec(stoppedSQL, p.ID))
 			continue
 		}
 		queue, _ := json.Marshal(p.Queue) // it has only numbers and text
-		statements = append(statements, rows.Exec(heartbeatSQL, named.Args{
+		statements = append(statements, sqldb.Exec(heartbeatSQL, named.Args{
 			"id":        p.ID,
 			"kind":      p.Kind,
 			"version":   p.Version,

@@ -8,11 +8,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -154,23 +155,23 @@ DELETE FROM waybill_tally WHERE minute < ?1 AND (minute, receiver) NOT IN (` + l
 
 // prune deletes a batch, and old figures.
 func (s *step) prune(batch rows.PruneBatch) error {
-	var statements []rows.Statement
+	var statements []sqldb.Statement
 	events := batch.Whole
 	if batch.Large != 0 {
 		events = []int64{batch.Large}
-		statements = append(statements, rows.Exec(markDeletingSQL, batch.Large))
+		statements = append(statements, sqldb.Exec(markDeletingSQL, batch.Large))
 	}
 	if batch.Attempts > 0 {
 		attempts := named.Args{"events": jsonArray(events), "large": batch.Large, "attempts": batch.Attempts}
-		statements = append(statements, rows.Exec(keepSuccessesSQL, attempts), rows.Exec(deleteAttemptsSQL, attempts))
+		statements = append(statements, sqldb.Exec(keepSuccessesSQL, attempts), sqldb.Exec(deleteAttemptsSQL, attempts))
 	}
 	for _, id := range batch.Whole {
-		statements = append(statements, rows.Exec(pruneEventsSQL, id))
+		statements = append(statements, sqldb.Exec(pruneEventsSQL, id))
 	}
 	for _, id := range batch.Emptied {
-		statements = append(statements, rows.Exec(prunePayloadsSQL, id))
+		statements = append(statements, sqldb.Exec(prunePayloadsSQL, id))
 	}
-	statements = append(statements, rows.Exec(deleteTalliesSQL, s.now-rows.TalliesKept.Microseconds()))
+	statements = append(statements, sqldb.Exec(deleteTalliesSQL, s.now-rows.TalliesKept.Microseconds()))
 	return s.run(statements...)
 }
 

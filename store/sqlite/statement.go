@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
 
 // step is the transaction of one call. It changes rows one by one, by primary key. There is no
@@ -69,7 +69,7 @@ func (s *step) prepare(text string) (*sql.Stmt, error) {
 
 // change runs a statement and returns how many rows it has changed. See bind for its arguments.
 func (s *step) change(text string, args ...any) (int64, error) {
-	bound := bind(rows.Exec(text, args...), s.now)
+	bound := bind(sqldb.Exec(text, args...), s.now)
 	if bound.Err != nil {
 		return 0, bound.Err
 	}
@@ -150,10 +150,24 @@ func readRows[T any](s *step, into *[]T, read func(scan.Row, *T) error, text str
 	return result.Err()
 }
 
-// Read, Write, WriteAndNotify and WriteInSteps implement rows.DB. Their statements can use @now, which is
-// the store's clock. A write reads it under the write lock.
+// The following methods implement sqldb.Tables. Their statements can use @now, which is the store's clock. A write
+// reads it under the write lock.
 
-func (d *database) Read(ctx context.Context, statements ...rows.Statement) error {
+func (d *database) Tables() sqldb.Tables { return d }
+
+func (d *database) IsSQLite() bool { return true }
+
+func (d *database) Name(table string) string { return d.sql("waybill_" + table) }
+
+func (d *database) HasFormat(context.Context, int64) (bool, error) { return true, nil }
+
+func (d *database) Searching() sqldb.Tables { return d.searching() }
+
+func (d *database) WriteAndLock(ctx context.Context, statements ...sqldb.Statement) error {
+	return d.Write(ctx, statements...)
+}
+
+func (d *database) Read(ctx context.Context, statements ...sqldb.Statement) error {
 	now := d.now()
 	for _, statement := range statements {
 		if err := d.read(ctx, bind(statement, now)); err != nil {
@@ -163,7 +177,7 @@ func (d *database) Read(ctx context.Context, statements ...rows.Statement) error
 	return nil
 }
 
-func (d *database) read(ctx context.Context, statement rows.Statement) error {
+func (d *database) read(ctx context.Context, statement sqldb.Statement) error {
 	if statement.Long {
 		d = d.searching()
 	}
@@ -172,32 +186,32 @@ func (d *database) read(ctx context.Context, statement rows.Statement) error {
 	return d.query(ctx, d.reader(), statement)
 }
 
-func (d *database) Write(ctx context.Context, statements ...rows.Statement) error {
+func (d *database) Write(ctx context.Context, statements ...sqldb.Statement) error {
 	return d.step(ctx, func(s *step) error { return s.run(statements...) })
 }
 
-func (d *database) WriteAndNotify(ctx context.Context, lane string, statements ...rows.Statement) error {
+func (d *database) WriteAndNotify(ctx context.Context, lane string, statements ...sqldb.Statement) error {
 	return d.step(ctx, func(s *step) error { return stepWriter{s}.WriteAndNotify(ctx, lane, statements...) })
 }
 
-func (d *database) WriteInSteps(ctx context.Context, f func(context.Context, rows.Writer) error) error {
+func (d *database) WriteInSteps(ctx context.Context, f func(context.Context, sqldb.Writer) error) error {
 	return d.step(ctx, func(s *step) error { return f(s.ctx, stepWriter{s}) })
 }
 
-// stepWriter is a step as a rows.Writer. It uses the context of the step, which has the timeout.
+// stepWriter is a step as a sqldb.Writer. It uses the context of the step, which has the timeout.
 type stepWriter struct{ step *step }
 
-func (w stepWriter) Write(_ context.Context, statements ...rows.Statement) error {
+func (w stepWriter) Write(_ context.Context, statements ...sqldb.Statement) error {
 	return w.step.run(statements...)
 }
 
-func (w stepWriter) WriteAndNotify(ctx context.Context, lane string, statements ...rows.Statement) error {
+func (w stepWriter) WriteAndNotify(ctx context.Context, lane string, statements ...sqldb.Statement) error {
 	w.step.db.notifier.add(lane, changedRows)
 	return w.Write(ctx, statements...)
 }
 
 // run runs statements in order.
-func (s *step) run(statements ...rows.Statement) error {
+func (s *step) run(statements ...sqldb.Statement) error {
 	for _, statement := range statements {
 		if err := s.runOne(statement); err != nil {
 			return err
@@ -206,7 +220,7 @@ func (s *step) run(statements ...rows.Statement) error {
 	return nil
 }
 
-func (s *step) runOne(statement rows.Statement) error {
+func (s *step) runOne(statement sqldb.Statement) error {
 	if statement.Each != nil {
 		return s.db.query(s.ctx, s, bind(statement, s.now))
 	}
@@ -218,7 +232,7 @@ func (s *step) runOne(statement rows.Statement) error {
 }
 
 // query runs a statement from bind.
-func (d *database) query(ctx context.Context, from queries, statement rows.Statement) error {
+func (d *database) query(ctx context.Context, from queries, statement sqldb.Statement) error {
 	if statement.Err != nil {
 		return statement.Err
 	}
@@ -228,7 +242,7 @@ func (d *database) query(ctx context.Context, from queries, statement rows.State
 
 // bind supplies @now, replaces the names of parameters by numbers, and converts the values to what the
 // tables hold.
-func bind(s rows.Statement, now int64) rows.Statement {
+func bind(s sqldb.Statement, now int64) sqldb.Statement {
 	if s.Err != nil {
 		return s
 	}
@@ -264,13 +278,13 @@ func hasNow(arg any) bool {
 func find[T any](
 	ctx context.Context, d *database, what string, read func(scan.Row, *T) error, text string, args ...any,
 ) ([]T, error) {
-	return rows.Find(ctx, d, what, read, text, args...)
+	return sqldb.Find(ctx, d, what, read, text, args...)
 }
 
 func findOne[T any](
 	ctx context.Context, d *database, what string, read func(scan.Row, *T) error, text string, args ...any,
 ) (T, error) {
-	return rows.FindOne(ctx, d, what, read, text, args...)
+	return sqldb.FindOne(ctx, d, what, read, text, args...)
 }
 
 // queries is a pool or a transaction.
@@ -295,13 +309,13 @@ func collect[T any](
 	if err != nil {
 		return nil, err
 	}
-	if err := eachRow(ctx, from, rows.Query(&all, read, text, args...)); err != nil {
+	if err := eachRow(ctx, from, sqldb.Query(&all, read, text, args...)); err != nil {
 		return nil, err
 	}
 	return all, nil
 }
 
-func eachRow(ctx context.Context, from queries, statement rows.Statement) error {
+func eachRow(ctx context.Context, from queries, statement sqldb.Statement) error {
 	result, err := from.QueryContext(ctx, statement.Text, statement.Args...)
 	if err != nil {
 		return err

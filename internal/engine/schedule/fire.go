@@ -37,7 +37,6 @@ const (
 type entry struct {
 	waybill.Schedule
 	store store.Store
-	table port.Port
 	log   *slog.Logger
 	slots chan struct{}    // limits the connections in use; nil is no limit
 	now   func() time.Time // replaces the clock of the database; nil outside of tests
@@ -55,7 +54,7 @@ type entry struct {
 
 func newEntry(st store.Store, log *slog.Logger, declared waybill.Schedule) *entry {
 	return &entry{
-		Schedule: declared, store: st, table: port.Of(st), log: log.With("schedule", declared.Name),
+		Schedule: declared, store: st, log: log.With("schedule", declared.Name),
 		calls: make(chan struct{}, 1), requested: clock.NewSignal(),
 	}
 }
@@ -147,7 +146,7 @@ func (e *entry) checkReceivers(ctx context.Context, event any) {
 func (e *entry) mayHaveSubscriber(ctx context.Context, event string) bool {
 	var all []port.Subscription
 	err := e.inSlot(ctx, func(ctx context.Context) (err error) {
-		all, err = e.table.Subscriptions(ctx)
+		all, err = port.Of(e.store).Subscriptions(ctx)
 		return err
 	})
 	return err != nil || slices.ContainsFunc(all, func(s port.Subscription) bool { return stored.Includes(s.Events, event) })
@@ -168,17 +167,17 @@ func nameIfIgnored(ctx context.Context, registry *waybill.Registry, event any) s
 	return named.Name
 }
 
-func (e *entry) read(ctx context.Context) (now time.Time, row port.ScheduleRow, err error) {
-	var rows []port.ScheduleRow
+func (e *entry) read(ctx context.Context) (now time.Time, row Row, err error) {
+	var rows []Row
 	err = e.inSlot(ctx, func(ctx context.Context) (err error) {
-		now, rows, err = e.table.ScheduleRows(ctx, e.Name)
+		now, rows, err = TableOf(e.store).Read(ctx, e.Name)
 		return err
 	})
 	if e.now != nil {
 		now = e.now()
 	}
 	if len(rows) == 0 {
-		return now, port.ScheduleRow{Name: e.Name}, err
+		return now, Row{Name: e.Name}, err
 	}
 	return now, rows[0], err
 }
@@ -194,12 +193,12 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 	var duplicate error
 	err = e.inSlot(ctx, func(ctx context.Context) error {
 		return e.store.Transaction(ctx, "", func(ctx context.Context, tx any, in store.Store) (err error) {
-			written, err = port.Of(in).WriteSchedule(ctx, s.row)
+			written, err = TableOf(in).Write(ctx, s.row)
 			if err != nil || !written || s.at.IsZero() {
 				return err
 			}
 			var firing relayed.Firing
-			if e.table.HasOneWriter() {
+			if port.Of(in).HasOneWriter() {
 				firing.Deadline = time.Now().Add(relayed.WriteLockFor)
 			}
 			err = fireIn(relayed.With(ctx, firing), tx, in, event, s.at)
@@ -210,7 +209,7 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 			if err != nil || !s.run {
 				return err
 			}
-			return port.Of(in).WriteCommand(ctx, e.Name, stored.ScheduleRun, s.row.Run)
+			return TableOf(in).WriteCommand(ctx, e.Name, stored.ScheduleRun, s.row.Run)
 		})
 	})
 	if err != nil || !written || s.at.IsZero() {

@@ -4,7 +4,7 @@
 // An operator's pause, or request for a run, changes the row's version too. So no time fires after the commit of a
 // pause, and a request fires once.
 //
-// row.go decides what is due, fire.go fires it, and run.go waits for the next time.
+// table.go stores the rows. row.go decides what is due, fire.go fires it, and run.go waits for the next time.
 package schedule
 
 import (
@@ -15,12 +15,12 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/cronspec"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/store"
 )
 
 // Rows returns all rows, by name. Old tables and foreign stores have none.
-func Rows(ctx context.Context, table port.Port) ([]port.ScheduleRow, error) {
-	_, rows, err := table.ScheduleRows(ctx, "")
+func Rows(ctx context.Context, st store.Store) ([]Row, error) {
+	_, rows, err := TableOf(st).Read(ctx, "")
 	if errors.Is(err, flow.ErrOldTables) || errors.Is(err, errors.ErrUnsupported) {
 		return nil, nil
 	}
@@ -32,7 +32,7 @@ const formerFor = 24 * time.Hour
 
 // LeavesOutTimes reports whether the spec has times between now and Next. That happens after the clock
 // was set back, because no time before FiredFor fires. Two minutes of that are harmless.
-func LeavesOutTimes(l port.ScheduleLine, now time.Time) bool {
+func LeavesOutTimes(l Line, now time.Time) bool {
 	spec, err := cronspec.Parse(l.Spec)
 	return err == nil && leavesOutTimes(spec, l.Next, now)
 }
@@ -43,15 +43,15 @@ func leavesOutTimes(spec *cronspec.Spec, next, now time.Time) bool {
 
 // step is what a process does with a row.
 type step struct {
-	row     port.ScheduleRow // to be written, if it differs
-	at      time.Time        // to be fired; zero if no time is due
-	skipped time.Time        // the first time that an outage has cost, or zero
+	row     Row       // to be written, if it differs
+	at      time.Time // to be fired; zero if no time is due
+	skipped time.Time // the first time that an outage has cost, or zero
 	next    time.Time
 	run     bool // at is the time of an operator's request, and no time of the spec
 }
 
 // plan returns the step of a process. own is step.next of its last step, and zero at its start.
-func plan(row port.ScheduleRow, spec *cronspec.Spec, own, now time.Time) step {
+func plan(row Row, spec *cronspec.Spec, own, now time.Time) step {
 	text := spec.String()
 	starts := own.IsZero()
 	pending := spec.Next(now) // a new spec fires nothing from before its declaration
@@ -77,7 +77,7 @@ func plan(row port.ScheduleRow, spec *cronspec.Spec, own, now time.Time) step {
 			s.skipped = first
 		}
 	}
-	line := port.ScheduleLine{Spec: text, Next: s.next}
+	line := Line{Spec: text, Next: s.next}
 	switch {
 	case row.Version == 0 || row.Current.Spec == text:
 		row.Current = line
@@ -92,7 +92,7 @@ func plan(row port.ScheduleRow, spec *cronspec.Spec, own, now time.Time) step {
 
 // pausedUntil returns the last time that a pause has cost so far, or zero. It also counts after the pause, because no
 // relay may have run to skip those times.
-func pausedUntil(pause port.Command, now time.Time) time.Time {
+func pausedUntil(pause Command, now time.Time) time.Time {
 	if pause.EndsAfter(now) {
 		return now
 	}
@@ -100,13 +100,13 @@ func pausedUntil(pause port.Command, now time.Time) time.Time {
 }
 
 // planRun returns the step for an operator's request. It leaves the times in the row as they are.
-func planRun(row port.ScheduleRow, now time.Time) step {
+func planRun(row Row, now time.Time) step {
 	row.Run.Until = now
 	return step{row: row, at: row.Run.Since.UTC(), run: true}
 }
 
-func sameRow(a, b port.ScheduleRow) bool {
+func sameRow(a, b Row) bool {
 	return a.FiredFor.Equal(b.FiredFor) && sameLine(a.Current, b.Current) && sameLine(a.Former, b.Former)
 }
 
-func sameLine(a, b port.ScheduleLine) bool { return a.Spec == b.Spec && a.Next.Equal(b.Next) }
+func sameLine(a, b Line) bool { return a.Spec == b.Spec && a.Next.Equal(b.Next) }

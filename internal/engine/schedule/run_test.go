@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -28,9 +29,18 @@ type counted struct {
 	reads atomic.Int64
 }
 
-func (c *counted) ScheduleRows(ctx context.Context, name string) (time.Time, []port.ScheduleRow, error) {
-	c.reads.Add(1)
-	return c.Driver.ScheduleRows(ctx, name)
+func (c *counted) Tables() sqldb.Tables { return countedTables{c.Driver.Tables(), &c.reads} }
+
+type countedTables struct {
+	sqldb.Tables
+	reads *atomic.Int64
+}
+
+func (c countedTables) Read(ctx context.Context, statements ...sqldb.Statement) error {
+	if strings.Contains(statements[0].Text, "waybill_schedule") {
+		c.reads.Add(1)
+	}
+	return c.Tables.Read(ctx, statements...)
 }
 
 // program runs relays for two lanes and a worker, in a bubble that begins at midnight.

@@ -10,7 +10,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/cronspec"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
@@ -33,7 +32,7 @@ func RunSchedule(ctx context.Context, st store.Store, name string, action Action
 			return action.noEffect(fmt.Sprintf("a run of %s is already requested, by %s at %s",
 				c.subject(), phrase.Brief(s.Row.Run.By), c.UTC(s.Row.Run.Since))), nil
 		}
-		c.kind, c.request = stored.ScheduleRun, port.Command{By: action.By, Reason: action.Reason, Since: c.At}
+		c.kind, c.request = stored.ScheduleRun, schedule.Command{By: action.By, Reason: action.Reason, Since: c.At}
 		effect := action.effect("a run of "+c.subject(), "requested: a relay fires it at its next poll")
 		if c.schedule.Error != "" {
 			effect.Warnings = []string{"the schedule has an error: " + phrase.Brief(c.schedule.Error)}
@@ -48,7 +47,7 @@ func PauseSchedule(
 ) (Effect, error) {
 	return changeSchedule(ctx, st, "pause", name, action, func(c *scheduleChange) (Effect, error) {
 		c.kind = stored.SchedulePause
-		c.request = port.Command{By: action.By, Reason: action.Reason, Since: c.At, Until: endAfter(c.Overview, length)}
+		c.request = schedule.Command{By: action.By, Reason: action.Reason, Since: c.At, Until: endAfter(c.Overview, length)}
 		if c.schedule.Paused {
 			c.request.Since = c.schedule.Row.Pause.Since
 		}
@@ -101,7 +100,7 @@ type scheduleChange struct {
 
 	// These say what to write.
 	kind    stored.CommandKind
-	request port.Command
+	request schedule.Command
 	remove  bool
 }
 
@@ -131,7 +130,7 @@ func changeSchedule(
 				Schedule string    `json:"schedule"`
 				Until    time.Time `json:"until,omitzero"`
 			}{name, c.request.Until}
-			return &recorded{Action: verb + "_schedule", Filter: filter}, c.write(ctx, port.Of(in))
+			return &recorded{Action: verb + "_schedule", Filter: filter}, c.write(ctx, schedule.TableOf(in))
 		})
 		switch {
 		case err == nil:
@@ -167,9 +166,9 @@ func readSchedule(ctx context.Context, st store.Store, name string) (*scheduleCh
 
 // write first gives the row its next version. So a relay that has read it before cannot fire, and of two operators
 // only one succeeds.
-func (c *scheduleChange) write(ctx context.Context, table port.Port) error {
+func (c *scheduleChange) write(ctx context.Context, table schedule.Table) error {
 	if c.schedule.Row.Version != 0 {
-		written, err := table.WriteSchedule(ctx, c.schedule.Row)
+		written, err := table.Write(ctx, c.schedule.Row)
 		if err != nil {
 			return err
 		}
@@ -178,7 +177,7 @@ func (c *scheduleChange) write(ctx context.Context, table port.Port) error {
 		}
 	}
 	if c.remove {
-		return table.DeleteSchedule(ctx, c.schedule.Row.Name)
+		return table.Delete(ctx, c.schedule.Row.Name)
 	}
 	return table.WriteCommand(ctx, c.schedule.Row.Name, c.kind, c.request)
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/ops/internal/read"
@@ -16,7 +15,7 @@ import (
 func stoppedSchedules(s *read.State) (found []problem.Finding) {
 	var failing []read.Schedule
 	for _, one := range s.Schedules {
-		if !one.Paused && schedule.LeavesOutTimes(port.ScheduleLine{Spec: one.Spec, Next: one.Next}, s.At) {
+		if !one.Paused && schedule.LeavesOutTimes(schedule.Line{Spec: one.Spec, Next: one.Next}, s.At) {
 			found = append(found, scheduleAhead(s, one))
 		}
 		switch {

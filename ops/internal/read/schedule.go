@@ -11,7 +11,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/cronspec"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/store"
 )
@@ -26,31 +25,31 @@ type Schedule struct {
 	Error                 string
 	Declared              bool
 
-	Row       port.ScheduleRow // has the version 0 until a relay has started the schedule
-	Paused    bool             // by Row.Pause
-	OldRelays []string         // fire it, and ignore its pauses and requests
-	DueSince  time.Time        // the first time that has not fired, or the time of a request that waits
-	Failure   string           // why it has not fired or started
-	NoEffect  bool             // its event has no receiver, or OneKey is set
-	OneKey    bool             // it fires nothing, because all its events have the same dedupe key
+	Row       schedule.Row // has the version 0 until a relay has started the schedule
+	Paused    bool         // by Row.Pause
+	OldRelays []string     // fire it, and ignore its pauses and requests
+	DueSince  time.Time    // the first time that has not fired, or the time of a request that waits
+	Failure   string       // why it has not fired or started
+	NoEffect  bool         // its event has no receiver, or OneKey is set
+	OneKey    bool         // it fires nothing, because all its events have the same dedupe key
 }
 
 // Schedules returns the schedules of the store, of running relays and of this program, by name.
 func Schedules(ctx context.Context, st store.Store, now *Overview) (all []Schedule, err error) {
-	rows, err := schedule.Rows(ctx, port.Of(st))
+	rows, err := schedule.Rows(ctx, st)
 	if err != nil {
 		return nil, err
 	}
-	byName := map[string]port.ScheduleRow{}
+	byName := map[string]schedule.Row{}
 	for _, declared := range now.Registry.Schedules() {
-		byName[declared.Name] = port.ScheduleRow{Name: declared.Name}
+		byName[declared.Name] = schedule.Row{Name: declared.Name}
 	}
 	for _, process := range now.Processes {
 		if process.Queue == nil {
 			continue
 		}
 		for name := range process.Queue.Schedules {
-			byName[name] = port.ScheduleRow{Name: name}
+			byName[name] = schedule.Row{Name: name}
 		}
 	}
 	for _, row := range rows {
@@ -62,7 +61,7 @@ func Schedules(ctx context.Context, st store.Store, now *Overview) (all []Schedu
 	return all, nil
 }
 
-func (o *Overview) schedule(row port.ScheduleRow) Schedule {
+func (o *Overview) schedule(row schedule.Row) Schedule {
 	s, running := o.declaredSchedule(row.Name)
 	s.Row = row
 	if row.Version != 0 {

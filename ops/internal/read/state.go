@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
@@ -42,7 +43,7 @@ func StateOf(ctx context.Context, st store.Store, queue backend.TaskBackend) (*S
 	if err != nil {
 		return nil, err
 	}
-	s := &State{Backlog: *backlog, Differences: backlog.differences(), ScheduleTable: port.Of(st).ScheduleTableName()}
+	s := &State{Backlog: *backlog, Differences: backlog.differences(), ScheduleTable: schedule.TableOf(st).Name()}
 	for _, step := range []func(context.Context, store.Store) error{
 		s.readDatabase, s.readTaskTypes, s.readDetails, s.readFiredAhead, s.readUsualHours, s.readChangedLimits,
 		s.readMisses, s.readKeyless,

@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
 
 // MinutesSQL has the statements of Minutes. Both have @begin and @end, and return the fields of port.Minute.
@@ -19,7 +20,7 @@ type MinutesSQL struct {
 
 // Minutes is port.Figures.Minutes.
 func Minutes(
-	ctx context.Context, db DB, sql MinutesSQL, receivers []string, begin, end time.Time,
+	ctx context.Context, db sqldb.DB, sql MinutesSQL, receivers []string, begin, end time.Time,
 ) ([]port.Minute, error) {
 	text, args := sql.OfAll, named.Args{"begin": begin, "end": end}
 	if receivers != nil {
@@ -29,17 +30,17 @@ func Minutes(
 	read := func(r scan.Row, m *port.Minute) error {
 		return r.Scan(scan.Time(&m.At), &m.Succeeded, &m.Failed, &m.Retried, &m.Sampled, &m.Owed)
 	}
-	return Find(ctx, db, "read the figures since "+begin.UTC().Format(time.DateTime), read, text, args)
+	return sqldb.Find(ctx, db, "read the figures since "+begin.UTC().Format(time.DateTime), read, text, args)
 }
 
 // QueuedSince is port.Figures.QueuedSince. Its statement returns the receiver and the time.
-func QueuedSince(ctx context.Context, db DB, text string) (map[string]time.Time, error) {
+func QueuedSince(ctx context.Context, db sqldb.DB, text string) (map[string]time.Time, error) {
 	type oldest struct {
 		receiver string
 		enqueued time.Time
 	}
 	read := func(r scan.Row, o *oldest) error { return r.Scan(&o.receiver, scan.Time(&o.enqueued)) }
-	found, err := Find(ctx, db, "find the oldest queued deliveries", read, text)
+	found, err := sqldb.Find(ctx, db, "find the oldest queued deliveries", read, text)
 	since := map[string]time.Time{}
 	for _, o := range found {
 		since[o.receiver] = o.enqueued
@@ -49,12 +50,12 @@ func QueuedSince(ctx context.Context, db DB, text string) (map[string]time.Time,
 
 // BusyKeys is port.Figures.BusyKeys. Its statement has @receivers and @limit, and returns the fields of
 // port.BusyKey.
-func BusyKeys(ctx context.Context, db DB, text string, receivers []string, limit int) ([]port.BusyKey, error) {
+func BusyKeys(ctx context.Context, db sqldb.DB, text string, receivers []string, limit int) ([]port.BusyKey, error) {
 	read := func(r scan.Row, k *port.BusyKey) error {
 		return r.Scan(&k.Target, &k.Owed, &k.Running, scan.Time(&k.FirstDue))
 	}
 	args := named.Args{"receivers": receivers, "limit": limit}
-	return Find(ctx, db, "count the deliveries of each key", read, text, args)
+	return sqldb.Find(ctx, db, "count the deliveries of each key", read, text, args)
 }
 
 // payloadStartsSQL limits what the database reads, because neither database can read a part of a payload. Both know
@@ -66,7 +67,7 @@ SELECT id, CASE WHEN size <= 16000 OR sum(size) OVER (ORDER BY size, id) - size 
   FROM (%s) AS sized WHERE size IS NOT NULL`
 
 // PayloadStarts is port.Figures.PayloadStarts. The query sizes returns the id and the size of @events from the table.
-func PayloadStarts(ctx context.Context, db DB, table, sizes string, events []int64) (map[int64]string, error) {
+func PayloadStarts(ctx context.Context, db sqldb.DB, table, sizes string, events []int64) (map[int64]string, error) {
 	starts := map[int64]string{}
 	read := func(r scan.Row, id *int64) error {
 		var start *string
@@ -75,6 +76,6 @@ func PayloadStarts(ctx context.Context, db DB, table, sizes string, events []int
 		return err
 	}
 	text := fmt.Sprintf(payloadStartsSQL, port.PayloadStart+1, table, sizes)
-	_, err := Find(ctx, db, "read the start of payloads", read, text, named.Args{"events": events})
+	_, err := sqldb.Find(ctx, db, "read the start of payloads", read, text, named.Args{"events": events})
 	return starts, err
 }

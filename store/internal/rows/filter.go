@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // Where builds the WHERE clause of a filter. It gets a condition only for the fields that are set, because
@@ -119,31 +120,31 @@ func MatchesSettled(filter store.Filter) bool {
 }
 
 // Deliveries runs the statement that a store has built for a store.Filter.
-func Deliveries(ctx context.Context, db DB, text string, where *Where) ([]store.Delivery, error) {
-	return Find(ctx, db, "read deliveries", scan.Delivery, text, where.Args...)
+func Deliveries(ctx context.Context, db sqldb.DB, text string, where *Where) ([]store.Delivery, error) {
+	return sqldb.Find(ctx, db, "read deliveries", scan.Delivery, text, where.Args...)
 }
 
 // Matching is Deliveries for a statement that counts them.
-func Matching(ctx context.Context, db DB, text string, where *Where) (int, error) {
-	return FindOne(ctx, db, "count matching deliveries", scan.One[int], text, where.Args...)
+func Matching(ctx context.Context, db sqldb.DB, text string, where *Where) (int, error) {
+	return sqldb.FindOne(ctx, db, "count matching deliveries", scan.One[int], text, where.Args...)
 }
 
 // History runs the statement that a store has built for a store.HistoryFilter.
-func History(ctx context.Context, db DB, text string, where *Where) ([]store.Attempt, error) {
-	return Find(ctx, db, "read the history", scan.Attempt, text, where.Args...)
+func History(ctx context.Context, db sqldb.DB, text string, where *Where) ([]store.Attempt, error) {
+	return sqldb.Find(ctx, db, "read the history", scan.Attempt, text, where.Args...)
 }
 
 // Events runs the statement that a store has built for a store.EventFilter.
-func Events(ctx context.Context, db DB, text string, where *Where) ([]*waybill.Event, error) {
-	return Find(ctx, db, "read events", scan.Event, text, where.Args...)
+func Events(ctx context.Context, db sqldb.DB, text string, where *Where) ([]*waybill.Event, error) {
+	return sqldb.Find(ctx, db, "read events", scan.Event, text, where.Args...)
 }
 
 // FindEvents runs the statement that a store has built for a store.Search.
-func FindEvents(ctx context.Context, db DB, text string, where *Where) ([]*waybill.Event, error) {
-	return Find(ctx, db, "search events", scan.Event, text, where.Args...)
+func FindEvents(ctx context.Context, db sqldb.DB, text string, where *Where) ([]*waybill.Event, error) {
+	return sqldb.Find(ctx, db, "search events", scan.Event, text, where.Args...)
 }
 
 // RetryTimes returns when each settled attempt of @delivery was replaced.
-func RetryTimes(ctx context.Context, db DB, text string, delivery int64) ([]time.Time, error) {
-	return Find(ctx, db, "read the times of retries", scan.OneTime, text, named.Args{"delivery": delivery})
+func RetryTimes(ctx context.Context, db sqldb.DB, text string, delivery int64) ([]time.Time, error) {
+	return sqldb.Find(ctx, db, "read the times of retries", scan.OneTime, text, named.Args{"delivery": delivery})
 }

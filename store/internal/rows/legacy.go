@@ -4,8 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
 
 // Releases from before the Asynq Inspector recorded tasks without a label, so no index finds them by their id.
@@ -19,12 +20,12 @@ type UnlabelledSQL struct {
 
 // Unlabelled is taskrows.Store.Unlabelled.
 func Unlabelled(
-	ctx context.Context, db DB, sql UnlabelledSQL, receiver string, after int64,
+	ctx context.Context, db sqldb.DB, sql UnlabelledSQL, receiver string, after int64,
 ) (events []int64, last int64, err error) {
 	var largest []int64
-	search := Query(&events, scan.One, sql.Events, named.Args{"receiver": receiver, "after": after})
+	search := sqldb.Query(&events, scan.One, sql.Events, named.Args{"receiver": receiver, "after": after})
 	search.Long = true
-	if err := db.Read(ctx, Query(&largest, scan.One, sql.Last), search); err != nil {
+	if err := db.Read(ctx, sqldb.Query(&largest, scan.One, sql.Last), search); err != nil {
 		return nil, 0, fmt.Errorf("look for tasks of earlier releases: %w", err)
 	}
 	return events, largest[0], nil

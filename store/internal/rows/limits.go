@@ -9,9 +9,10 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -44,15 +45,15 @@ type LimitsSQL struct {
 }
 
 // Flows returns the receivers that have rules or keys with a turn. Old tables have none.
-func Flows(ctx context.Context, db DB, sql LimitsSQL) ([]flow.State, error) {
+func Flows(ctx context.Context, db sqldb.DB, sql LimitsSQL) ([]flow.State, error) {
 	var all turns.Overview
 	var now []time.Time
 	err := db.Read(ctx,
-		Query(&now, scan.OneTime, sql.Now),
-		Query(&all.Rules, turns.ScanRuleRow, sql.AllRules),
-		Query(&all.Own, turns.ScanOwnState, sql.OwnStates),
-		Query(&all.Waits, turns.ScanWaitCount, sql.WaitCounts),
-		Query(&all.Blocked, turns.ScanBlockedKey, sql.BlockedKeys, named.Args{"limit": turns.BlockedShown}))
+		sqldb.Query(&now, scan.OneTime, sql.Now),
+		sqldb.Query(&all.Rules, turns.ScanRuleRow, sql.AllRules),
+		sqldb.Query(&all.Own, turns.ScanOwnState, sql.OwnStates),
+		sqldb.Query(&all.Waits, turns.ScanWaitCount, sql.WaitCounts),
+		sqldb.Query(&all.Blocked, turns.ScanBlockedKey, sql.BlockedKeys, named.Args{"limit": turns.BlockedShown}))
 	switch {
 	case errors.Is(err, flow.ErrOldTables):
 		return nil, nil
@@ -64,7 +65,7 @@ func Flows(ctx context.Context, db DB, sql LimitsSQL) ([]flow.State, error) {
 }
 
 // Wait returns why the due deliveries of a key wait.
-func Wait(ctx context.Context, db DB, sql LimitsSQL, receiver, target string) (flow.Wait, error) {
+func Wait(ctx context.Context, db sqldb.DB, sql LimitsSQL, receiver, target string) (flow.Wait, error) {
 	var (
 		now    []time.Time
 		states []turns.State
@@ -72,12 +73,12 @@ func Wait(ctx context.Context, db DB, sql LimitsSQL, receiver, target string) (f
 		held   []int64
 	)
 	key := named.Args{"receiver": receiver, "key": stored.KeyOf(target).Time()}
-	countHeld := Query(&held, scan.One, sql.CountHeld, key)
+	countHeld := sqldb.Query(&held, scan.One, sql.CountHeld, key)
 	countHeld.Long = true
 	err := db.Read(ctx,
-		Query(&now, scan.OneTime, sql.Now),
-		Query(&states, turns.ScanState, sql.States, key),
-		Query(&rules, turns.ScanRuleRow, sql.Rules, key),
+		sqldb.Query(&now, scan.OneTime, sql.Now),
+		sqldb.Query(&states, turns.ScanState, sql.States, key),
+		sqldb.Query(&rules, turns.ScanRuleRow, sql.Rules, key),
 		countHeld)
 	switch {
 	case errors.Is(err, flow.ErrOldTables):
@@ -89,14 +90,14 @@ func Wait(ctx context.Context, db DB, sql LimitsSQL, receiver, target string) (f
 }
 
 // Deferrals is that of port.Driver. Old tables have none.
-func Deferrals(ctx context.Context, db DB, sql LimitsSQL) ([]port.Deferral, error) {
+func Deferrals(ctx context.Context, db sqldb.DB, sql LimitsSQL) ([]port.Deferral, error) {
 	read := func(r scan.Row, d *port.Deferral) error {
 		var key time.Time
 		err := r.Scan(&d.Receiver, scan.Time(&key))
 		d.Key = stored.Key(key.UnixMicro())
 		return err
 	}
-	found, err := Find(ctx, db, "read the deferred keys", read, sql.Deferrals)
+	found, err := sqldb.Find(ctx, db, "read the deferred keys", read, sql.Deferrals)
 	if errors.Is(err, flow.ErrOldTables) {
 		return nil, nil
 	}
@@ -104,10 +105,10 @@ func Deferrals(ctx context.Context, db DB, sql LimitsSQL) ([]port.Deferral, erro
 }
 
 // EndDeferrals is that of port.Driver.
-func EndDeferrals(ctx context.Context, db DB, sql LimitsSQL, keys []port.Deferral) error {
-	requests := make([]Statement, len(keys))
+func EndDeferrals(ctx context.Context, db sqldb.DB, sql LimitsSQL, keys []port.Deferral) error {
+	requests := make([]sqldb.Statement, len(keys))
 	for i, d := range keys {
-		requests[i] = Exec(sql.EndDeferral, named.Args{"receiver": d.Receiver, "key": d.Key.Time()})
+		requests[i] = sqldb.Exec(sql.EndDeferral, named.Args{"receiver": d.Receiver, "key": d.Key.Time()})
 	}
 	if err := db.WriteAndNotify(ctx, "", requests...); err != nil {
 		return fmt.Errorf("end the deferral of %d keys: %w", len(keys), err)
@@ -118,7 +119,7 @@ func EndDeferrals(ctx context.Context, db DB, sql LimitsSQL, keys []port.Deferra
 // SetLimit stores an operator's values for all names of a receiver. It makes receivers and requester forget the
 // rules that they have read, so that this process applies the new ones at once.
 func SetLimit(
-	ctx context.Context, db DB, sql LimitsSQL, receivers *turns.Receivers, requester *turns.Requester, setting flow.Setting,
+	ctx context.Context, db sqldb.DB, sql LimitsSQL, receivers *turns.Receivers, requester *turns.Requester, setting flow.Setting,
 ) error {
 	key, err := turns.SettingKey(setting)
 	if err == nil {
@@ -141,13 +142,13 @@ type limitChange struct {
 	key      time.Time
 }
 
-func (c limitChange) write(ctx context.Context, tx Writer) error {
+func (c limitChange) write(ctx context.Context, tx sqldb.Writer) error {
 	for _, receiver := range c.registry.Keys(c.setting.Receiver) {
 		key := named.Args{"receiver": receiver, "key": c.key}
 		var before []turns.RuleRow
 		err := tx.Write(ctx,
-			Exec(c.sql.TouchRules, named.Args{"receiver": receiver}),
-			Query(&before, turns.ScanRuleRow, c.sql.Rules, key))
+			sqldb.Exec(c.sql.TouchRules, named.Args{"receiver": receiver}),
+			sqldb.Query(&before, turns.ScanRuleRow, c.sql.Rules, key))
 		if err != nil {
 			return err
 		}
@@ -156,9 +157,9 @@ func (c limitChange) write(ctx context.Context, tx Writer) error {
 			return err
 		}
 		scope := named.Args{"scope": string(c.setting.Scope)}
-		write := Exec(c.sql.SetRules, key, scope, named.Args{"rules": rules})
+		write := sqldb.Exec(c.sql.SetRules, key, scope, named.Args{"rules": rules})
 		if rules == "" {
-			write = Exec(c.sql.DeleteRules, key, scope)
+			write = sqldb.Exec(c.sql.DeleteRules, key, scope)
 		}
 		if err := tx.WriteAndNotify(ctx, ReceiverLane(c.registry, receiver), write); err != nil {
 			return err

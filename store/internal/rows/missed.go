@@ -7,8 +7,9 @@ import (
 
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
 
 // missesAtOnce is how many rows of table missed one statement changes.
@@ -40,12 +41,12 @@ type MissSQL struct {
 
 // MissTables implements port.MissTables.
 type MissTables struct {
-	DB  DB
+	DB  sqldb.DB
 	SQL *MissSQL
 }
 
 func (t MissTables) Watches(ctx context.Context) ([]port.Watch, error) {
-	return Find(ctx, t.DB, "read how far events are checked", scanWatch, t.SQL.Watches)
+	return sqldb.Find(ctx, t.DB, "read how far events are checked", scanWatch, t.SQL.Watches)
 }
 
 func scanWatch(r scan.Row, w *port.Watch) error {
@@ -59,14 +60,14 @@ func scanWatch(r scan.Row, w *port.Watch) error {
 
 func (t MissTables) AddWatches(ctx context.Context, watches []port.Watch, checked int64) error {
 	args := named.Args{"watches": jsonList(watches), "checked": checked}
-	if err := t.DB.Write(ctx, Exec(t.SQL.AddWatches, args)); err != nil {
+	if err := t.DB.Write(ctx, sqldb.Exec(t.SQL.AddWatches, args)); err != nil {
 		return fmt.Errorf("record which events the receivers declare: %w", err)
 	}
 	return nil
 }
 
 func (t MissTables) RemoveWatches(ctx context.Context, watches []port.Watch) error {
-	if err := t.DB.Write(ctx, Exec(t.SQL.RemoveWatches, named.Args{"watches": jsonList(watches)})); err != nil {
+	if err := t.DB.Write(ctx, sqldb.Exec(t.SQL.RemoveWatches, named.Args{"watches": jsonList(watches)})); err != nil {
 		return fmt.Errorf("record which events the receivers no longer declare: %w", err)
 	}
 	return nil
@@ -74,9 +75,9 @@ func (t MissTables) RemoveWatches(ctx context.Context, watches []port.Watch) err
 
 func (t MissTables) Firing(ctx context.Context) (firing port.Firing, err error) {
 	var newest []int64
-	statements := []Statement{Query(&newest, scan.One, t.SQL.NewestEvent)}
+	statements := []sqldb.Statement{sqldb.Query(&newest, scan.One, t.SQL.NewestEvent)}
 	if t.SQL.OpenFires != "" {
-		statements = append(statements, Query(&firing.Open, scan.One, t.SQL.OpenFires))
+		statements = append(statements, sqldb.Query(&firing.Open, scan.One, t.SQL.OpenFires))
 	}
 	if err := t.DB.Read(ctx, statements...); err != nil {
 		return port.Firing{}, fmt.Errorf("find the newest event: %w", err)
@@ -88,7 +89,7 @@ func (t MissTables) Firing(ctx context.Context) (firing port.Firing, err error) 
 func (t MissTables) Advance(ctx context.Context, watches []port.Watch, checked int64) (bool, error) {
 	var changed []bool
 	args := named.Args{"watches": jsonList(watches), "from": watches[0].Checked, "to": checked}
-	if err := t.DB.Write(ctx, Query(&changed, scan.One, t.SQL.Advance, args)); err != nil {
+	if err := t.DB.Write(ctx, sqldb.Query(&changed, scan.One, t.SQL.Advance, args)); err != nil {
 		return false, fmt.Errorf("record that the events up to %d are checked: %w", checked, err)
 	}
 	return len(changed) == len(watches), nil
@@ -100,18 +101,18 @@ func (t MissTables) RecordUnmatched(ctx context.Context, events []int64) ([]stri
 
 func (t MissTables) recordByID(ctx context.Context, kind port.MissKind, events []int64) (names []string, err error) {
 	args := named.Args{"kind": string(kind), "ids": jsonList(events)}
-	if err := t.DB.Write(ctx, Query(&names, scan.One, t.SQL.RecordByID, args)); err != nil {
+	if err := t.DB.Write(ctx, sqldb.Query(&names, scan.One, t.SQL.RecordByID, args)); err != nil {
 		return nil, fmt.Errorf("record %d events without a receiver: %w", len(events), err)
 	}
 	return names, nil
 }
 
 func (t MissTables) Receivers(ctx context.Context) ([]string, error) {
-	return Find(ctx, t.DB, "find receivers with missed events", scan.One[string], t.SQL.Receivers)
+	return sqldb.Find(ctx, t.DB, "find receivers with missed events", scan.One[string], t.SQL.Receivers)
 }
 
 func (t MissTables) Confirm(ctx context.Context, receivers []string) error {
-	if err := t.DB.Write(ctx, Exec(t.SQL.Confirm, named.Args{"receivers": receivers})); err != nil {
+	if err := t.DB.Write(ctx, sqldb.Exec(t.SQL.Confirm, named.Args{"receivers": receivers})); err != nil {
 		return fmt.Errorf("confirm the missed events that a prune has found: %w", err)
 	}
 	return nil
@@ -128,7 +129,7 @@ func (t MissTables) Read(ctx context.Context, receiver string, names []string, n
 		return err
 	}
 	args := named.Args{"receiver": receiver, "names": names, "n": n}
-	return Find(ctx, t.DB, "read the missed events of "+receiver, read, t.SQL.Read, args)
+	return sqldb.Find(ctx, t.DB, "read the missed events of "+receiver, read, t.SQL.Read, args)
 }
 
 func (t MissTables) Clear(ctx context.Context, receiver string, names []string, after int64) (next int64, err error) {
@@ -142,7 +143,7 @@ func (t MissTables) Clear(ctx context.Context, receiver string, names []string, 
 		kind = port.Unmatched
 	}
 	args := named.Args{"receiver": receiver, "names": names, "kind": string(kind), "after": after, "n": missesAtOnce}
-	found, err := Find(ctx, t.DB, "find the replayed events of "+receiver, read, t.SQL.Delivered, args)
+	found, err := sqldb.Find(ctx, t.DB, "find the replayed events of "+receiver, read, t.SQL.Delivered, args)
 	if err != nil {
 		return 0, err
 	}
@@ -163,7 +164,7 @@ func (t MissTables) Dismiss(ctx context.Context, d port.Dismissal) ([]int64, err
 	if kind == port.MissedPruned {
 		kind = port.Missed
 	}
-	events, err := Find(ctx, t.DB, "read the missed events of "+d.Receiver, scan.One[int64], t.SQL.Dismissed, named.Args{
+	events, err := sqldb.Find(ctx, t.DB, "read the missed events of "+d.Receiver, scan.One[int64], t.SQL.Dismissed, named.Args{
 		"receiver": d.Receiver, "names": d.Names, "kind": string(kind), "pruned": d.Kind == port.MissedPruned,
 		"event": d.Event, "after": d.After, "until": d.Until, "n": missesAtOnce,
 	})
@@ -181,21 +182,21 @@ func (t MissTables) delete(ctx context.Context, receiver string, kind port.MissK
 		return nil
 	}
 	args := named.Args{"receiver": receiver, "kind": string(kind), "ids": jsonList(events)}
-	if err := t.DB.Write(ctx, Exec(t.SQL.Delete, args)); err != nil {
+	if err := t.DB.Write(ctx, sqldb.Exec(t.SQL.Delete, args)); err != nil {
 		return fmt.Errorf("delete %d records of missed events of %s: %w", len(events), receiver, err)
 	}
 	return nil
 }
 
 // NextEvent is the statement of a poll that sets hint.Work.NextEvent. Its text returns the last id that was drawn.
-func NextEvent(work *hint.Work, text string) Statement {
+func NextEvent(work *hint.Work, text string) sqldb.Statement {
 	each := func(r scan.Row) error {
 		var newest int64
 		err := r.Scan(&newest)
 		work.NextEvent = newest + 1
 		return err
 	}
-	return Statement{Text: text, Reset: func() {}, Each: each}
+	return sqldb.Statement{Text: text, Reset: func() {}, Each: each}
 }
 
 // jsonList puts a list into one parameter that both databases can read.

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // One step of a check reads that many events, and that many rows each of delivery and history. It never
@@ -23,7 +24,7 @@ const (
 
 func (t MissTables) Check(ctx context.Context, check port.Check) (last int64, err error) {
 	what := fmt.Sprintf("check the events after %d", check.After)
-	last, err = FindOne(ctx, t.DB, what, scan.One[int64], t.SQL.StepEnd,
+	last, err = sqldb.FindOne(ctx, t.DB, what, scan.One[int64], t.SQL.StepEnd,
 		named.Args{"after": check.After, "until": check.Until, "events": checkedEvents, "rows": checkedRows})
 	if err != nil {
 		return 0, err
@@ -48,7 +49,7 @@ func (t MissTables) CheckBeforePrune(ctx context.Context, ids []int64) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	behind, err := Find(ctx, t.DB, "read how far events are checked", scanWatch, t.SQL.WatchesBehind,
+	behind, err := sqldb.Find(ctx, t.DB, "read how far events are checked", scanWatch, t.SQL.WatchesBehind,
 		named.Args{"event": slices.Max(ids), "unconfirmed": port.MaxUnconfirmed})
 	if err != nil || len(behind) == 0 {
 		return err
@@ -105,7 +106,7 @@ func (t MissTables) readRoutes(ctx context.Context, text string, args named.Args
 		return err
 	}
 	reset := func() { found = routes{has: map[route]bool{}} }
-	err = t.DB.Read(ctx, Statement{Text: text, Args: []any{args}, Reset: reset, Each: each, Long: true})
+	err = t.DB.Read(ctx, sqldb.Statement{Text: text, Args: []any{args}, Reset: reset, Each: each, Long: true})
 	return found, err
 }
 
@@ -140,7 +141,7 @@ type missRow struct {
 func (t MissTables) record(ctx context.Context, found routes, watches []port.Watch, confirmed bool) error {
 	var misses []missRow
 	write := func() error {
-		return t.DB.Write(ctx, Exec(t.SQL.Record, named.Args{"misses": jsonList(misses), "confirmed": confirmed}))
+		return t.DB.Write(ctx, sqldb.Exec(t.SQL.Record, named.Args{"misses": jsonList(misses), "confirmed": confirmed}))
 	}
 	// A release adds its watches before it uses a new name, so a read after the routes knows each name in them.
 	allWatches := sync.OnceValues(func() ([]port.Watch, error) { return t.Watches(ctx) })

@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/store/internal/scan"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
 
 // One statement reads all tables, because a relay can fire an incoming row between two. Each query returns the kind
@@ -33,7 +34,7 @@ SELECT 'incoming', id FROM (
 
 // FindByOwnIDs is port.Driver.FindByOwnIDs. since selects the events of the period, and is empty without one.
 func FindByOwnIDs(
-	ctx context.Context, db DB, prefix string, hasIncoming bool, ids port.OwnIDs, since *Where,
+	ctx context.Context, db sqldb.DB, prefix string, hasIncoming bool, ids port.OwnIDs, since *Where,
 ) (port.Matches, error) {
 	var queries []string
 	var where Where
@@ -62,7 +63,7 @@ func FindByOwnIDs(
 		found[kind] = append(found[kind], id)
 		return err
 	}
-	err := db.Read(ctx, Statement{Text: text, Args: where.Args, Reset: func() { clear(found) }, Each: each})
+	err := db.Read(ctx, sqldb.Statement{Text: text, Args: where.Args, Reset: func() { clear(found) }, Each: each})
 	if err != nil {
 		return port.Matches{}, fmt.Errorf("search for %s: %w", ids, err)
 	}

@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // PauseSQL has the statements of Pause. @receivers are all names of the receiver, or the empty name for a
@@ -25,7 +26,7 @@ type PauseSQL struct {
 
 // Pause is store.Store.Pause.
 func Pause(
-	ctx context.Context, db DB, sql PauseSQL, reg *waybill.Registry, request store.PauseRequest,
+	ctx context.Context, db sqldb.DB, sql PauseSQL, reg *waybill.Registry, request store.PauseRequest,
 ) (store.Pause, error) {
 	if err := request.Check(); err != nil {
 		return store.Pause{}, err
@@ -35,7 +36,7 @@ func Pause(
 		length = max(request.For.Microseconds(), 1)
 	}
 	receivers := named.Args{"receivers": reg.Keys(request.Receiver)}
-	write := Exec(sql.Write, receivers, named.Args{
+	write := sqldb.Exec(sql.Write, receivers, named.Args{
 		"lane":    request.Lane,
 		"length":  length,
 		"by":      store.CleanText(request.By),
@@ -44,7 +45,7 @@ func Pause(
 		"replace": request.Replace,
 	})
 	var pauses []store.Pause
-	if err := db.Write(ctx, write, Query(&pauses, scan.Pause, sql.Read, receivers)); err != nil {
+	if err := db.Write(ctx, write, sqldb.Query(&pauses, scan.Pause, sql.Read, receivers)); err != nil {
 		return store.Pause{}, fmt.Errorf("pause lane %s: %w", request.Lane, err)
 	}
 	pause, found := lanes.PauseFor(reg, pauses, request)
@@ -56,9 +57,9 @@ func Pause(
 
 // Resume is store.Store.Resume. Its statement deletes the pauses of @receivers in any lane, or that of the
 // whole @lane. It returns for each whether it was still in force.
-func Resume(ctx context.Context, db DB, text string, reg *waybill.Registry, lane, receiver string) (bool, error) {
+func Resume(ctx context.Context, db sqldb.DB, text string, reg *waybill.Registry, lane, receiver string) (bool, error) {
 	var inForce []bool
-	resume := Query(&inForce, scan.One, text, named.Args{"lane": lane, "receivers": reg.Keys(receiver)})
+	resume := sqldb.Query(&inForce, scan.One, text, named.Args{"lane": lane, "receivers": reg.Keys(receiver)})
 	if err := db.WriteAndNotify(ctx, lane, resume); err != nil {
 		return false, fmt.Errorf("resume lane %s: %w", lane, err)
 	}
@@ -66,7 +67,7 @@ func Resume(ctx context.Context, db DB, text string, reg *waybill.Registry, lane
 }
 
 // ReadPauses is store.Store.Pauses. Its statement returns all pauses that are not over.
-func ReadPauses(ctx context.Context, db DB, text string, reg *waybill.Registry) ([]store.Pause, error) {
-	pauses, err := Find(ctx, db, "read the pauses", scan.Pause, text)
+func ReadPauses(ctx context.Context, db sqldb.DB, text string, reg *waybill.Registry) ([]store.Pause, error) {
+	pauses, err := sqldb.Find(ctx, db, "read the pauses", scan.Pause, text)
 	return lanes.Pauses(reg, pauses), err
 }

@@ -3,8 +3,8 @@ package rows
 import (
 	"cmp"
 
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // A prune has three steps. The store reads the oldest events, and store.PruneRequest.Choose picks the old ones.

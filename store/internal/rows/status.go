@@ -5,27 +5,28 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // Errors is store.Store.Errors. Its statement has @since.
-func Errors(ctx context.Context, db DB, text string, since time.Time) ([]store.ErrorCount, error) {
+func Errors(ctx context.Context, db sqldb.DB, text string, since time.Time) ([]store.ErrorCount, error) {
 	what := "read the errors since " + since.UTC().Format(time.DateTime)
-	return Find(ctx, db, what, scan.ErrorCount, text, named.Args{"since": since})
+	return sqldb.Find(ctx, db, what, scan.ErrorCount, text, named.Args{"since": since})
 }
 
 // Tallies is store.Store.Tallies. Its statement has @since.
-func Tallies(ctx context.Context, db DB, text string, since time.Time) ([]store.Tally, error) {
+func Tallies(ctx context.Context, db sqldb.DB, text string, since time.Time) ([]store.Tally, error) {
 	what := "read the figures since " + since.UTC().Format(time.DateTime)
-	return Find(ctx, db, what, scan.Tally, text, named.Args{"since": since})
+	return sqldb.Find(ctx, db, what, scan.Tally, text, named.Args{"since": since})
 }
 
 // TallyHour is store.Store.TallyHour. Its statement has @begin and @end.
-func TallyHour(ctx context.Context, db DB, text string, begin time.Time) ([]store.Tally, error) {
+func TallyHour(ctx context.Context, db sqldb.DB, text string, begin time.Time) ([]store.Tally, error) {
 	hour := named.Args{"begin": begin, "end": begin.Add(time.Hour)}
-	return Find(ctx, db, "read the figures of an hour", scan.Tally, text, hour)
+	return sqldb.Find(ctx, db, "read the figures of an hour", scan.Tally, text, hour)
 }
 
 // TalliesKept is how long the figures of a minute stay. Status compares the last hour with the same hour
@@ -38,10 +39,10 @@ const ProcessesKept = 24 * time.Hour
 
 // HeartbeatSQL returns the statements that write the rows of running processes, and delete those of stopped
 // and long silent ones.
-type HeartbeatSQL func([]store.Process) []Statement
+type HeartbeatSQL func([]store.Process) []sqldb.Statement
 
 // Heartbeat is store.Store.Heartbeat.
-func Heartbeat(ctx context.Context, db DB, statements HeartbeatSQL, process store.Process) error {
+func Heartbeat(ctx context.Context, db sqldb.DB, statements HeartbeatSQL, process store.Process) error {
 	if err := db.Write(ctx, statements([]store.Process{process})...); err != nil {
 		return fmt.Errorf("write the heartbeat of %s: %w", process.ID, err)
 	}
@@ -49,7 +50,7 @@ func Heartbeat(ctx context.Context, db DB, statements HeartbeatSQL, process stor
 }
 
 // Heartbeats is Heartbeat for several relays and workers in one transaction.
-func Heartbeats(ctx context.Context, db DB, statements HeartbeatSQL, processes []store.Process) error {
+func Heartbeats(ctx context.Context, db sqldb.DB, statements HeartbeatSQL, processes []store.Process) error {
 	if err := db.Write(ctx, statements(processes)...); err != nil {
 		return fmt.Errorf("write the heartbeat of %d relays and workers: %w", len(processes), err)
 	}

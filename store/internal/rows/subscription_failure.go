@@ -7,9 +7,10 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/named"
 )
 
 // These say how long a placeholder of an ordered receiver keeps its place while it fails. All keys wait for it, because
@@ -69,7 +70,7 @@ func (b *PlanBatch) undeclared(p OwedPlaceholder, event *waybill.Event) (failure
 // postpone records failures, and adds them to the result. It is not part of the batch's transaction, because that
 // can fail.
 func (b *PlanBatch) postpone(ctx context.Context, planned port.Planned, failed []failedPlaceholder) (port.Planned, error) {
-	var statements []Statement
+	var statements []sqldb.Statement
 	for _, p := range failed {
 		err := fmt.Errorf("event %d: %w", p.event, p.err)
 		switch {
@@ -81,7 +82,7 @@ func (b *PlanBatch) postpone(ctx context.Context, planned port.Planned, failed [
 		if p.inPlace && p.attempts >= triesInPlace {
 			continue // its row has the error, and a higher count would only lengthen its later waits
 		}
-		statements = append(statements, Exec(b.planning.PostponeSQL, named.Args{
+		statements = append(statements, sqldb.Exec(b.planning.PostponeSQL, named.Args{
 			"id":       p.id,
 			"error":    store.CleanText(p.err.Error()),
 			"wait":     p.wait.Microseconds(),

@@ -8,8 +8,8 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // BlockedShown is the length of flow.State.Blocked.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // This file has the two rules of waybill.Flow.Latest. Both compare the ids of events, because a replay gives an old

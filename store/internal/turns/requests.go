@@ -9,9 +9,9 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // Ended is a delivery that no longer counts against a limit, or no longer blocks its key.

@@ -14,8 +14,8 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
 	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/store/internal/scan"
 )
 
 // declared is the scope of the row that relays write.

@@ -1,0 +1,147 @@
+// Package sqldb is what a store offers to the features that own tables: statements, and transactions of several.
+//
+// A statement is only text, so a feature needs no driver. It has the text for each database side by side, in
+// sql_postgres.go and sql_sqlite.go, and the Go around them once, in table.go. Package schedule is an example.
+//
+// A text names tables as the default namespace has them: waybill.event in PostgreSQL, and waybill_event in SQLite.
+// Its parameters have names: see package named. In SQLite, @now is the store's clock.
+package sqldb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+)
+
+// Tables is the database of a store. Features get it from port.Driver.
+type Tables interface {
+	DB
+	// IsSQLite is false for PostgreSQL.
+	IsSQLite() bool
+	// Name returns the name of a table as an operator writes it in SQL.
+	Name(table string) string
+	// HasFormat reports whether PostgreSQL's tables have at least a format of package schema. It asks the database
+	// only if they had not. SQLite's tables always have the newest one.
+	HasFormat(ctx context.Context, format int64) (bool, error)
+	// Searching returns the tables for statements that can read many rows. They get more time, and PostgreSQL
+	// plans them for their arguments.
+	Searching() Tables
+	// WriteAndLock is Write for the locks that a transaction of the store holds until its commit. The server ends
+	// that transaction if the client is lost.
+	WriteAndLock(ctx context.Context, statements ...Statement) error
+}
+
+// Pick returns the value for the database of the tables.
+func Pick[T any](tables Tables, postgres, sqlite T) T {
+	if tables.IsSQLite() {
+		return sqlite
+	}
+	return postgres
+}
+
+// DB runs the statements of one store, within its timeout. If the store is inside a transaction, they
+// are part of it.
+//
+// Besides the usual types, a value can be a time.Time, a *time.Time that is nil for NULL, a []string or a []int64.
+type DB interface {
+	// Read runs statements that change nothing. They need not see the same snapshot.
+	Read(ctx context.Context, statements ...Statement) error
+	Writer
+	// WriteInSteps calls f in one transaction. It is for a write that depends on the result of an earlier one.
+	WriteInSteps(ctx context.Context, f func(context.Context, Writer) error) error
+}
+
+// Writer changes rows.
+type Writer interface {
+	// Write runs statements in order, all or none.
+	Write(ctx context.Context, statements ...Statement) error
+	// WriteAndNotify is Write for a change that makes deliveries due. The commit notifies the relays of
+	// the lane, or of all lanes if the name is empty.
+	WriteAndNotify(ctx context.Context, lane string, statements ...Statement) error
+}
+
+// Statement is one SQL statement and what becomes of its rows.
+type Statement struct {
+	Text  string
+	Args  []any                // named.Args, or the values of numbered parameters
+	Reset func()               // called before each try, if Each is set
+	Each  func(scan.Row) error // called for each row; nil if there are none
+
+	// Long marks the one statement of a Read that can read many rows. A store that runs statements one
+	// by one gives it a LongTimeout. A store that sends them together does that for the whole call.
+	Long bool
+	// Err is why the statement could not be built. The call returns it, and changes nothing.
+	Err error
+}
+
+// Exec returns a statement without rows.
+func Exec(text string, args ...any) Statement { return Statement{Text: text, Args: args} }
+
+// Query returns a statement that puts its rows into a slice.
+func Query[T any](into *[]T, read func(scan.Row, *T) error, text string, args ...any) Statement {
+	return Statement{
+		Text:  text,
+		Args:  args,
+		Reset: func() { *into = nil },
+		Each: func(r scan.Row) error {
+			var value T
+			if err := read(r, &value); err != nil {
+				return err
+			}
+			*into = append(*into, value)
+			return nil
+		},
+	}
+}
+
+// Find reads the rows of one statement. what describes the call in errors.
+func Find[T any](
+	ctx context.Context, db DB, what string, read func(scan.Row, *T) error, text string, args ...any,
+) (found []T, err error) {
+	if err := db.Read(ctx, Query(&found, read, text, args...)); err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	return found, nil
+}
+
+// FindOne is Find for a statement that always returns one row.
+func FindOne[T any](
+	ctx context.Context, db DB, what string, read func(scan.Row, *T) error, text string, args ...any,
+) (one T, err error) {
+	found, err := Find(ctx, db, what, read, text, args...)
+	if err != nil {
+		return one, err
+	}
+	return found[0], nil
+}
+
+// Codes of PostgreSQL's errors.
+const (
+	NoPermission     = "42501"
+	NoTable          = "42P01"
+	LockNotAvailable = "55P03"
+	Deadlock         = "40P01"
+)
+
+// State returns the code of an error from PostgreSQL, with any driver. It returns "" for other errors.
+func State(err error) string {
+	var answer interface {
+		error
+		SQLState() string
+	}
+	if errors.As(err, &answer) {
+		return answer.SQLState()
+	}
+	return ""
+}
+
+// OrNull returns nil, which is NULL, for the zero value.
+func OrNull[T comparable](value T) *T {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return new(value) // &value would allocate for the zero value too
+}
