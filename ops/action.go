@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/ops/internal/act"
 	"github.com/waybill-go/waybill/store"
 )
@@ -92,13 +92,13 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 //
 // It returns the number even with an error.
 func Dismiss(ctx context.Context, st store.Store, kind, receiver string, action Action) (events int, err error) {
-	return result(act.Dismiss(ctx, st, port.Dismissal{Kind: port.MissKind(kind), Receiver: receiver}, action.internal()))
+	return result(act.Dismiss(ctx, st, missed.Dismissal{Kind: missed.Kind(kind), Receiver: receiver}, action.internal()))
 }
 
 // DismissUnmatched is Dismiss for the unmatched events with one name. If there are any, always also keeps later
 // incoming rows with that name from being reported.
 func DismissUnmatched(ctx context.Context, st store.Store, event string, always bool, action Action) (int, error) {
-	asked := port.Dismissal{Kind: port.Unmatched, Event: event, Always: always}
+	asked := missed.Dismissal{Kind: missed.Unmatched, Event: event, Always: always}
 	return result(act.Dismiss(ctx, st, asked, action.internal()))
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -157,7 +156,7 @@ func TestMissedRemovedReceiverFillsNoTable(t *testing.T) {
 	missedOnBoth(t, func(b *missedBundle) {
 		worker := b.started(crmOfOrders)
 		for range 2 {
-			b.fire(b.tool, "order.placed", port.MaxUnconfirmed)
+			b.fire(b.tool, "order.placed", missed.MaxUnconfirmed)
 			b.pruneAll()
 		}
 		b.want()

@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -31,7 +32,7 @@ func (b *missedBundle) insert(program store.Store, name string, n int) *logtest.
 		b.must(err)
 	}
 	logger, log := logtest.New()
-	_, err := port.Of(program).MissTables(b.Context()) // finds the format, as a relay's start does
+	_, err := missed.TableOf(b.Context(), program) // finds the format, as a relay's start does
 	b.must(err)
 	incoming.New(program, waybill.DefaultLane, logger).Once(b.Context())
 	state, err := port.Of(program).IncomingState(b.Context())

@@ -22,7 +22,6 @@ import (
 type Driver interface {
 	Incoming
 	Subscriptions
-	Misses
 	Figures
 
 	// Tables returns nil for a store that a program has written itself.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -90,7 +91,9 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 // they must also run on old tables and without new grants.
 func (o *operations) findWork(work *hint.Work) (statements []statement) {
 	statements = append(statements, o.findIncoming(work)...)
-	statements = append(statements, o.findNextEvent(work)...)
+	if o.hasIncoming() {
+		statements = append(statements, missed.Poll(o, &work.NextEvent))
+	}
 	statements = append(statements, o.findPlaceholders(work)...)
 	return statements
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
@@ -20,13 +20,13 @@ func TestMissedReadsOnlyItsOwnEvents(t *testing.T) {
 	p.run(analyzeSQL)
 	p.fillSettled(planLane, fired)
 	pool := newPool(t, url, 1)
-	tables := newPlanStore(t, pool).operations.missTables()
+	tables := must(missed.TableOf(t.Context(), newPlanStore(t, pool)))(t)
 	names := []string{"crm"}
-	watches := []port.Watch{{Receiver: "crm", Kind: port.Missed, Event: "filled", Names: names, Checked: old}}
-	must(tables.Check(t.Context(), port.Check{Watches: watches, After: old, Until: old + fired}))(t)
+	watches := []missed.Watch{{Receiver: "crm", Kind: missed.Missed, Event: "filled", Names: names, Checked: old}}
+	must(tables.Check(t.Context(), missed.Check{Watches: watches, After: old, Until: old + fired}))(t)
 	read := must(tables.Read(t.Context(), "crm", names, fired))(t)
 	must(tables.Clear(t.Context(), "crm", names, 0))(t)
-	dismissal := port.Dismissal{Receiver: "crm", Names: names, Kind: port.Missed, Until: time.Now().Add(time.Hour)}
+	dismissal := missed.Dismissal{Receiver: "crm", Names: names, Kind: missed.Missed, Until: time.Now().Add(time.Hour)}
 	if dismissed := must(tables.Dismiss(t.Context(), dismissal))(t); len(read) != fired || len(dismissed) != fired {
 		t.Errorf("read %d and dismissed %d events, want %d", len(read), len(dismissed), fired)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -63,7 +64,7 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 	if batch.Large != 0 {
 		ids = append(ids, batch.Large)
 	}
-	if err := o.checkBeforePrune(ctx, ids); err != nil {
+	if err := missed.CheckBeforePrune(ctx, o, ids); err != nil {
 		return pruned, err
 	}
 	if err := o.send(ctx, append(o.endAbandoned(), query(&locked, scan.One, lockEventsSQL, ids))...); err != nil {

@@ -5,7 +5,6 @@ package postgres
 import (
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -39,8 +38,8 @@ func TestTaskRowsReadFewRows(t *testing.T) {
 			call func() ([]int64, error)
 			want int
 		}{
-			{"find", func() ([]int64, error) { return sqldb.Find(ctx, taskrows.Search{ID: "task", Event: "filled"}) }, 1},
-			{"find an unknown id", func() ([]int64, error) { return sqldb.Find(ctx, taskrows.Search{ID: "other", UniqueKey: "key"}) }, 0},
+			{"find", func() ([]int64, error) { return rows.Find(ctx, taskrows.Search{ID: "task", Event: "filled"}) }, 1},
+			{"find an unknown id", func() ([]int64, error) { return rows.Find(ctx, taskrows.Search{ID: "other", UniqueKey: "key"}) }, 0},
 			{"new owed rows", unlabelled(false, 2*each-5), 0},
 			{"new archived rows", unlabelled(true, each-5), 0},
 			{"archive", move(taskrows.Pending, taskrows.Archived), 1},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
@@ -78,7 +79,7 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 // findWork returns the statements that fill in work.
 func (d *database) findWork(work *hint.Work) (statements []sqldb.Statement) {
 	statements = append(statements, findIncoming(work))
-	statements = append(statements, rows.NextEvent(work, newestEventSQL))
+	statements = append(statements, missed.Poll(d, &work.NextEvent))
 	statements = append(statements, d.findPlaceholders(work)...)
 	return statements
 }

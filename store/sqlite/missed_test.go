@@ -4,14 +4,16 @@ import (
 	"fmt"
 	"regexp"
 	"testing"
+
+	"github.com/waybill-go/waybill/internal/engine/missed"
 )
 
 func TestMissedReadsNoWholeTable(t *testing.T) {
 	t.Parallel()
 	db := openForPlans(t)
 	statements := []string{
-		missSQL.StepEnd, missSQL.RoutesOfRange, missSQL.RoutesOfIDs, missSQL.WatchesBehind, missSQL.Receivers,
-		missSQL.Read, missSQL.Delivered, missSQL.Dismissed, missSQL.Delete, missSQL.RecordByID,
+		missed.SQLite.StepEnd, missed.SQLite.RoutesOfRange, missed.SQLite.RoutesOfIDs, missed.SQLite.WatchesBehind, missed.SQLite.Receivers,
+		missed.SQLite.Read, missed.SQLite.Delivered, missed.SQLite.Dismissed, missed.SQLite.Delete, missed.SQLite.RecordByID,
 	}
 	wholeTable := regexp.MustCompile(`SCAN waybill_(delivery|event|history|missed)\b`)
 	for _, rows := range []int{0, 1, 1000} {
@@ -21,7 +23,7 @@ func TestMissedReadsNoWholeTable(t *testing.T) {
 		}
 		t.Run(fmt.Sprint(rows), func(t *testing.T) {
 			for _, statement := range statements {
-				if rows == 1 && statement == missSQL.RoutesOfRange { // as for a prune, SQLite then reads no range of ids
+				if rows == 1 && statement == missed.SQLite.RoutesOfRange { // as for a prune, SQLite then reads no range of ids
 					continue
 				}
 				if plan := explain(t, db.pool, statement, nil); wholeTable.MatchString(plan) {

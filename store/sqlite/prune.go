@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -35,7 +36,7 @@ func (d *database) Prune(ctx context.Context, request store.PruneRequest) (store
 		return store.Pruned{Next: next}, err
 	}
 	if !request.DryRun { // before the write lock, because it reads the history
-		if err := d.missTables().CheckBeforePrune(ctx, ids); err != nil {
+		if err := missed.CheckBeforePrune(ctx, d, ids); err != nil {
 			return store.Pruned{}, err
 		}
 	}

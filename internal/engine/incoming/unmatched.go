@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
@@ -30,7 +31,7 @@ func (s *source) recordUnmatched(ctx context.Context, b *batch) (names []string)
 		return nil
 	}
 	err := b.in.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
-		tables, err := port.Of(in).MissTables(ctx)
+		tables, err := missed.TableOf(ctx, in)
 		if tables != nil {
 			names, err = tables.RecordUnmatched(ctx, b.unmatched)
 		}

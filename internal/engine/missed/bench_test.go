@@ -1,4 +1,4 @@
-package missed
+package missed_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
@@ -54,7 +55,7 @@ func openBench(b *testing.B, name string, reg *waybill.Registry) store.Store {
 }
 
 func benchmarkCheck(b *testing.B, st store.Store, receivers []string, events []any) {
-	checker := New(st, slog.Default())
+	checker := missed.New(st, slog.Default())
 	checker.Once(b.Context())
 	var delivering, checking time.Duration
 	for b.Loop() {
@@ -64,9 +65,8 @@ func benchmarkCheck(b *testing.B, st store.Store, receivers []string, events []a
 		}
 		delivering += time.Since(began)
 		began = time.Now()
-		_, err := checker.pass(b.Context())
+		checker.Once(b.Context())
 		checking += time.Since(began)
-		must(b, err)
 	}
 	b.ReportMetric(float64(checking.Nanoseconds())/float64(b.N*5000), "ns/delivery")
 	b.ReportMetric(100*checking.Seconds()/delivering.Seconds(), "%")

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/port"
 )
 
 // commitWait is the time in which most transactions commit after they have fired.
@@ -20,10 +19,10 @@ type horizon struct {
 	complete int64
 	newest   int64
 	stuck    bool // a transaction has been open since the move before
-	mark     port.Firing
+	mark     Firing
 }
 
-func (h *horizon) move(ctx context.Context, tables port.MissTables) error {
+func (h *horizon) move(ctx context.Context, tables *Table) error {
 	if err := h.look(ctx, tables); err != nil || h.stuck || h.complete >= h.newest {
 		return err
 	}
@@ -34,14 +33,14 @@ func (h *horizon) move(ctx context.Context, tables port.MissTables) error {
 	return err
 }
 
-func (h *horizon) look(ctx context.Context, tables port.MissTables) error {
+func (h *horizon) look(ctx context.Context, tables *Table) error {
 	now, err := tables.Firing(ctx)
 	if err != nil {
 		return err
 	}
 	h.newest = now.Newest
 	h.stuck = slices.ContainsFunc(now.Open, func(open string) bool {
-		return slices.Contains(h.mark.Open, open) || (open == port.Prepared && len(h.mark.Open) > 0)
+		return slices.Contains(h.mark.Open, open) || (open == Prepared && len(h.mark.Open) > 0)
 	})
 	if h.stuck {
 		return nil

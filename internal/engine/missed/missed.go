@@ -4,10 +4,10 @@
 // missing. The receiver's program can, but the tools of operators have only the store. Therefore the relays that
 // declare a receiver compare new events with their deliveries, and record each miss in a row.
 //
-// A port.Watch stores how far they have come, so they continue after downtime, and share the work. There is one for
+// A Watch stores how far they have come, so they continue after downtime, and share the work. There is one for
 // each name or pattern of a receiver (watches.go). Transactions do not commit in the order of their ids, so a watch
 // advances only over ids that no open transaction can have (horizon.go). A prune checks the events that it deletes
-// before a watch has reached them.
+// before a watch has reached them. table.go has the rows, and table_check.go compares events with deliveries.
 package missed
 
 import (
@@ -21,7 +21,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -37,7 +36,6 @@ const (
 // Checker checks the events of a store for the receivers of its registry. Only Notice is safe for concurrent use.
 type Checker struct {
 	store    store.Store
-	driver   port.Port
 	registry *waybill.Registry
 	log      *slog.Logger
 
@@ -57,7 +55,7 @@ type Checker struct {
 // New does not connect.
 func New(st store.Store, log *slog.Logger) *Checker {
 	return &Checker{
-		store: st, driver: port.Of(st), registry: st.Info().Registry, log: log,
+		store: st, registry: st.Info().Registry, log: log,
 		signal: clock.NewSignal(), stages: map[string]stage{},
 	}
 }
@@ -115,7 +113,7 @@ func (c *Checker) warn(ctx context.Context, err error) {
 
 // pass checks the events until now. done reports that there is no work before the next event.
 func (c *Checker) pass(ctx context.Context) (done bool, err error) {
-	tables, err := c.driver.MissTables(ctx)
+	tables, err := TableOf(ctx, c.store)
 	if tables == nil {
 		return true, err
 	}
@@ -148,8 +146,8 @@ func (c *Checker) pass(ctx context.Context) (done bool, err error) {
 }
 
 // byPosition groups watches, so that one read serves all that have come equally far.
-func byPosition(watches []port.Watch) map[int64][]port.Watch {
-	groups := map[int64][]port.Watch{}
+func byPosition(watches []Watch) map[int64][]Watch {
+	groups := map[int64][]Watch{}
 	for _, watch := range watches {
 		groups[watch.Checked] = append(groups[watch.Checked], watch)
 	}
@@ -158,14 +156,14 @@ func byPosition(watches []port.Watch) map[int64][]port.Watch {
 
 // advance checks the events up to the horizon, and stores the position after each step. It stops if another relay
 // has been faster, because both would do the same work.
-func (c *Checker) advance(ctx context.Context, tables port.MissTables, group []port.Watch) (reached bool, err error) {
+func (c *Checker) advance(ctx context.Context, tables *Table, group []Watch) (reached bool, err error) {
 	until := c.horizon.complete
 	if group[0].Checked > c.horizon.newest { // a restore has set the ids back
 		return tables.Advance(ctx, group, c.horizon.newest)
 	}
 	for group[0].Checked < until {
 		began := time.Now()
-		last, err := tables.Check(ctx, port.Check{Watches: group, After: group[0].Checked, Until: until})
+		last, err := tables.Check(ctx, Check{Watches: group, After: group[0].Checked, Until: until})
 		if err != nil {
 			return false, err
 		}
@@ -184,10 +182,10 @@ func (c *Checker) advance(ctx context.Context, tables port.MissTables, group []p
 
 // checkAhead checks the events beyond the horizon, because one forgotten transaction must not hide the misses of
 // all others. They are checked again after its end.
-func (c *Checker) checkAhead(ctx context.Context, tables port.MissTables, watches []port.Watch) error {
-	last := slices.MinFunc(watches, func(a, b port.Watch) int { return cmp.Compare(a.Checked, b.Checked) })
+func (c *Checker) checkAhead(ctx context.Context, tables *Table, watches []Watch) error {
+	last := slices.MinFunc(watches, func(a, b Watch) int { return cmp.Compare(a.Checked, b.Checked) })
 	after := max(last.Checked, c.horizon.complete, c.ahead)
-	if err := checkAll(ctx, tables, port.Check{Watches: watches, After: after, Until: c.horizon.newest}); err != nil {
+	if err := checkAll(ctx, tables, Check{Watches: watches, After: after, Until: c.horizon.newest}); err != nil {
 		return err
 	}
 	c.ahead = c.horizon.newest
@@ -195,7 +193,7 @@ func (c *Checker) checkAhead(ctx context.Context, tables port.MissTables, watche
 }
 
 // checkAll checks events without storing a position.
-func checkAll(ctx context.Context, tables port.MissTables, check port.Check) (err error) {
+func checkAll(ctx context.Context, tables *Table, check Check) (err error) {
 	for err == nil && check.After < check.Until {
 		check.After, err = tables.Check(ctx, check)
 	}
@@ -203,10 +201,10 @@ func checkAll(ctx context.Context, tables port.MissTables, check port.Check) (er
 }
 
 // tendMisses confirms the misses that prunes have recorded for declared receivers, and clears some replayed ones.
-func (c *Checker) tendMisses(ctx context.Context, tables port.MissTables) error {
+func (c *Checker) tendMisses(ctx context.Context, tables *Table) error {
 	receivers, err := tables.Receivers(ctx)
 	receivers = slices.DeleteFunc(receivers, func(name string) bool {
-		return name != "" && c.registry.Receiver(name) == nil // each relay clears port.Unmatched
+		return name != "" && c.registry.Receiver(name) == nil // each relay clears Unmatched
 	})
 	if err != nil || len(receivers) == 0 {
 		return err
@@ -219,7 +217,7 @@ func (c *Checker) tendMisses(ctx context.Context, tables port.MissTables) error 
 
 // clearReplayed looks at the next misses of one receiver. ops.Replay clears its own, but an earlier release does
 // not. Such a row would look like a lost event as soon as a prune has deleted the delivery.
-func (c *Checker) clearReplayed(ctx context.Context, tables port.MissTables, receivers []string) (err error) {
+func (c *Checker) clearReplayed(ctx context.Context, tables *Table, receivers []string) (err error) {
 	if c.clearedUntil == 0 {
 		c.clearing = receivers[(slices.Index(receivers, c.clearing)+1)%len(receivers)]
 	}

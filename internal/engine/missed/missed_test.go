@@ -1,4 +1,4 @@
-package missed
+package missed_test
 
 import (
 	"context"
@@ -11,7 +11,10 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -23,7 +26,6 @@ import (
 // testBundle is a store that counts the work of its Checkers.
 type testBundle struct {
 	*testing.T
-	port.Driver
 	store store.Store
 	log   *logtest.Log
 
@@ -36,45 +38,54 @@ func setup(t *testing.T) *testBundle {
 	reg := waybill.NewRegistry()
 	reg.Add(waybill.Receiver{Key: "crm", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	st := sqlitetest.Memory(t, reg)
-	return &testBundle{T: t, Driver: port.Of(st).Driver, store: st}
+	return &testBundle{T: t, store: st}
 }
 
-func (b *testBundle) MissTables(ctx context.Context) (port.MissTables, error) {
-	b.passes.Add(1)
-	switch {
-	case b.old.Load():
-		return nil, nil
-	case b.broken.Load():
-		return nil, errors.New("permission denied")
-	}
-	tables, err := b.Driver.MissTables(ctx)
-	return countingTables{tables, b}, err
-}
-
-type countingTables struct {
-	port.MissTables
+// countedStore is the store of the Checkers.
+type countedStore struct {
+	store.Store
+	port.Driver
 	b *testBundle
 }
 
-func (t countingTables) Check(ctx context.Context, check port.Check) (int64, error) {
-	last, err := t.MissTables.Check(ctx, check)
-	t.b.checked.Add(last - check.After)
-	if f := t.b.beforeAdvance; f != nil {
-		t.b.beforeAdvance = nil
-		f()
-	}
-	return last, err
+func (s countedStore) Tables() sqldb.Tables { return countedTables{s.Driver.Tables(), s.b} }
+
+type countedTables struct {
+	sqldb.Tables
+	b *testBundle
 }
 
-func (b *testBundle) checker() *Checker {
+func (t countedTables) Searching() sqldb.Tables { return t }
+
+// HasFormat is the first call of each pass.
+func (t countedTables) HasFormat(context.Context, int64) (bool, error) {
+	t.b.passes.Add(1)
+	if t.b.broken.Load() {
+		return false, errors.New("permission denied")
+	}
+	return !t.b.old.Load(), nil
+}
+
+func (t countedTables) Read(ctx context.Context, statements ...sqldb.Statement) error {
+	err := t.Tables.Read(ctx, statements...)
+	if statements[0].Text == missed.SQLite.RoutesOfRange {
+		args := statements[0].Args[0].(named.Args)
+		t.b.checked.Add(args["until"].(int64) - args["after"].(int64))
+		if f := t.b.beforeAdvance; f != nil {
+			t.b.beforeAdvance = nil
+			f()
+		}
+	}
+	return err
+}
+
+func (b *testBundle) checker() *missed.Checker {
 	logger, log := logtest.New()
 	b.log = log
-	c := New(b.store, logger)
-	c.driver.Driver = b
-	return c
+	return missed.New(countedStore{b.store, port.Of(b.store).Driver, b}, logger)
 }
 
-func (b *testBundle) run() *Checker {
+func (b *testBundle) run() *missed.Checker {
 	c := b.checker()
 	var running sync.WaitGroup
 	running.Go(func() { c.Run(b.Context()) })
@@ -161,7 +172,7 @@ func TestFailureIsLoggedOnceAndRetried(t *testing.T) {
 		time.Sleep(time.Hour)
 		b.want(1+12, 0)
 		b.broken.Store(false)
-		time.Sleep(longestRetry)
+		time.Sleep(10 * time.Minute)
 		b.want(1+13, 2)
 		b.log.Want(t, 1, "events not checked")
 	})

@@ -31,20 +31,20 @@ func Detectable(receiver *waybill.Receiver) bool {
 }
 
 // declared returns the watches that a receiver needs.
-func (c *Checker) declared(receiver *waybill.Receiver) (watches []port.Watch) {
-	var kinds []port.MissKind
+func (c *Checker) declared(receiver *waybill.Receiver) (watches []Watch) {
+	var kinds []Kind
 	if Detectable(receiver) {
-		kinds = append(kinds, port.Missed)
+		kinds = append(kinds, Missed)
 	}
 	if receiver.Flow != nil && receiver.Flow.Ordered && !stored.OfOutbox(receiver.Key) {
-		kinds = append(kinds, port.Unordered)
+		kinds = append(kinds, Unordered)
 	}
 	names := c.registry.Keys(receiver.Key)
 	events := slices.Concat([]string{receiver.Event}, receiver.Events)
 	slices.Sort(events)
 	for _, event := range slices.Compact(events) {
 		for _, kind := range kinds {
-			watches = append(watches, port.Watch{Receiver: receiver.Key, Kind: kind, Event: event, Names: names})
+			watches = append(watches, Watch{Receiver: receiver.Key, Kind: kind, Event: event, Names: names})
 		}
 	}
 	return watches
@@ -55,18 +55,18 @@ func (c *Checker) declared(receiver *waybill.Receiver) (watches []port.Watch) {
 func (c *Checker) Begin(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, beginTimeout)
 	defer cancel()
-	if tables, _ := c.driver.MissTables(ctx); tables != nil {
+	if tables, _ := TableOf(ctx, c.store); tables != nil {
 		_ = c.addWatches(ctx, tables)
 	}
 }
 
 // addWatches adds the watches of each receiver only once. So while two releases run, the last start decides.
-func (c *Checker) addWatches(ctx context.Context, tables port.MissTables) error {
+func (c *Checker) addWatches(ctx context.Context, tables *Table) error {
 	starting, err := c.starting(ctx)
 	if err != nil {
 		return err
 	}
-	var watches []port.Watch
+	var watches []Watch
 	var names []string
 	for _, receiver := range starting {
 		watches = append(watches, c.declared(receiver)...)
@@ -92,7 +92,7 @@ func (c *Checker) addWatches(ctx context.Context, tables port.MissTables) error 
 
 // keepFormerNames adds the names that this release has dropped to its watches, because events from before its start
 // can have their delivery under such a name. dropFormerNames removes them when those events are checked.
-func (c *Checker) keepFormerNames(ctx context.Context, tables port.MissTables, own []port.Watch, newest int64) error {
+func (c *Checker) keepFormerNames(ctx context.Context, tables *Table, own []Watch, newest int64) error {
 	all, err := tables.Watches(ctx)
 	for i, watch := range own {
 		for _, old := range all {
@@ -104,7 +104,7 @@ func (c *Checker) keepFormerNames(ctx context.Context, tables port.MissTables, o
 	return err
 }
 
-func (c *Checker) dropFormerNames(ctx context.Context, tables port.MissTables, own []port.Watch) error {
+func (c *Checker) dropFormerNames(ctx context.Context, tables *Table, own []Watch) error {
 	for i, watch := range own {
 		own[i].Names = c.registry.Keys(watch.Receiver)
 	}
@@ -124,7 +124,7 @@ func (c *Checker) starting(ctx context.Context) ([]*waybill.Receiver, error) {
 	if !slices.ContainsFunc(receivers, func(r *waybill.Receiver) bool { return r.Subscribe }) {
 		return receivers, nil
 	}
-	subscriptions, err := c.driver.Subscriptions(ctx)
+	subscriptions, err := port.Of(c.store).Subscriptions(ctx)
 	subscribed := map[string]bool{} // by current name
 	for _, subscription := range subscriptions {
 		subscribed[c.registry.Keys(subscription.Receiver)[0]] = true
@@ -133,7 +133,7 @@ func (c *Checker) starting(ctx context.Context) ([]*waybill.Receiver, error) {
 }
 
 // ownWatches returns the stored watches of the declared receivers. At the start it removes the outdated ones.
-func (c *Checker) ownWatches(ctx context.Context, tables port.MissTables) (own []port.Watch, err error) {
+func (c *Checker) ownWatches(ctx context.Context, tables *Table) (own []Watch, err error) {
 	if err := c.addWatches(ctx, tables); err != nil {
 		return nil, err
 	}
@@ -165,13 +165,13 @@ func (c *Checker) ownWatches(ctx context.Context, tables port.MissTables) (own [
 
 // restartAfterRollback sets the receivers back to their start whose watches are those of a release that no longer runs,
 // such as a canary. Otherwise each event that only that release has declared would count as missed.
-func (c *Checker) restartAfterRollback(ctx context.Context, all []port.Watch) (restarted bool, err error) {
+func (c *Checker) restartAfterRollback(ctx context.Context, all []Watch) (restarted bool, err error) {
 	changed := slices.DeleteFunc(c.registry.Receivers(""), func(r *waybill.Receiver) bool {
 		if c.stages[r.Key] != started || r.RenamedTo() != "" {
 			return true
 		}
-		own := slices.DeleteFunc(slices.Clone(all), func(w port.Watch) bool { return w.Receiver != r.Key })
-		return len(own) == len(c.declared(r)) && !slices.ContainsFunc(own, func(w port.Watch) bool { return !c.declares(w) })
+		own := slices.DeleteFunc(slices.Clone(all), func(w Watch) bool { return w.Receiver != r.Key })
+		return len(own) == len(c.declared(r)) && !slices.ContainsFunc(own, func(w Watch) bool { return !c.declares(w) })
 	})
 	if len(changed) == 0 {
 		return false, nil
@@ -199,16 +199,16 @@ func (c *Checker) restartAfterRollback(ctx context.Context, all []port.Watch) (r
 	return restarted, nil
 }
 
-func (c *Checker) declares(watch port.Watch) bool {
+func (c *Checker) declares(watch Watch) bool {
 	receiver := c.registry.Receiver(watch.Receiver)
-	return receiver.RenamedTo() == "" && slices.ContainsFunc(c.declared(receiver), func(w port.Watch) bool {
+	return receiver.RenamedTo() == "" && slices.ContainsFunc(c.declared(receiver), func(w Watch) bool {
 		return w.Kind == watch.Kind && w.Event == watch.Event
 	})
 }
 
 // finish removes a watch that a new name or pattern has replaced. It first checks the events from the downtime
 // that both declarations include.
-func (c *Checker) finish(ctx context.Context, tables port.MissTables, old port.Watch) error {
+func (c *Checker) finish(ctx context.Context, tables *Table, old Watch) error {
 	firing, err := tables.Firing(ctx)
 	if err != nil {
 		return err
@@ -216,10 +216,10 @@ func (c *Checker) finish(ctx context.Context, tables port.MissTables, old port.W
 	old.Names = c.registry.Keys(old.Receiver)
 	declared := c.declared(c.registry.Receiver(old.Names[0]))
 	stillWanted := func(event string) bool {
-		return slices.ContainsFunc(declared, func(w port.Watch) bool { return w.Kind == old.Kind && w.Matches(event) })
+		return slices.ContainsFunc(declared, func(w Watch) bool { return w.Kind == old.Kind && w.Matches(event) })
 	}
-	watches := []port.Watch{old}
-	rest := port.Check{Watches: watches, After: old.Checked, Until: firing.Newest, Only: stillWanted}
+	watches := []Watch{old}
+	rest := Check{Watches: watches, After: old.Checked, Until: firing.Newest, Only: stillWanted}
 	if err := checkAll(ctx, tables, rest); err != nil {
 		return err
 	}

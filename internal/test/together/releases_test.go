@@ -7,7 +7,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/missed"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store"
 )
@@ -43,12 +42,12 @@ func TestFormerNameIsRemovedSoonAfterARename(t *testing.T) {
 		begin(receipt, func(reg *waybill.Registry) { reg.Rename("mail", "mail.receipt") })
 		s.fire(first, "placed", "a1")
 		_, checker := begin(receipt)
-		tables := must(port.Of(s.tool).MissTables(s.Context()))(s)
+		tables := must(missed.TableOf(s.Context(), s.tool))(s)
 		checkAll := func() {
 			poll.Until(s, "all events are checked under the new name alone", func() bool {
 				checker.Once(s.Context())
 				newest := must(tables.Firing(s.Context()))(s).Newest
-				return slices.ContainsFunc(must(tables.Watches(s.Context()))(s), func(w port.Watch) bool {
+				return slices.ContainsFunc(must(tables.Watches(s.Context()))(s), func(w missed.Watch) bool {
 					return w.Checked == newest && slices.Equal(w.Names, []string{"mail.receipt"})
 				})
 			})

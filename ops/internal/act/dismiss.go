@@ -5,19 +5,19 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
 
 // Dismiss is ops.Dismiss and ops.DismissUnmatched. It uses Kind, Receiver, Event and Always of asked.
-func Dismiss(ctx context.Context, st store.Store, asked port.Dismissal, action Action) (events int, err error) {
+func Dismiss(ctx context.Context, st store.Store, asked missed.Dismissal, action Action) (events int, err error) {
 	switch {
-	case !slices.Contains([]port.MissKind{port.Missed, port.MissedPruned, port.Unordered, port.Unmatched}, asked.Kind):
+	case !slices.Contains([]missed.Kind{missed.Missed, missed.MissedPruned, missed.Unordered, missed.Unmatched}, asked.Kind):
 		return 0, input.Errorf("dismiss %q: no such problem can be dismissed: "+
 			"use missed, missed_pruned, unordered or unmatched", asked.Kind)
-	case asked.Kind == port.Unmatched && asked.Receiver != "":
+	case asked.Kind == missed.Unmatched && asked.Receiver != "":
 		return 0, input.Errorf("dismiss unmatched: these events have no receiver: select them by their name")
 	case asked.Always && asked.Event == "":
 		return 0, input.Errorf("dismiss unmatched: only one name can be dismissed permanently: name the event")
@@ -39,8 +39,8 @@ func Dismiss(ctx context.Context, st store.Store, asked port.Dismissal, action A
 
 // findDismissals returns one for each name of the receiver that has recorded misses.
 func findDismissals(
-	ctx context.Context, st store.Store, asked port.Dismissal, action Action,
-) (dismissals []port.Dismissal, err error) {
+	ctx context.Context, st store.Store, asked missed.Dismissal, action Action,
+) (dismissals []missed.Dismissal, err error) {
 	until, err := action.asOf(ctx, st, "dismiss")
 	if err != nil {
 		return nil, err
@@ -61,11 +61,11 @@ func findDismissals(
 }
 
 // dismiss uses one transaction for each batch.
-func dismiss(ctx context.Context, st store.Store, dismissal port.Dismissal, action Action) (total int, err error) {
+func dismiss(ctx context.Context, st store.Store, dismissal missed.Dismissal, action Action) (total int, err error) {
 	for {
 		var events []int64
 		err := action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
-			tables, err := port.Of(in).MissTables(ctx)
+			tables, err := missed.TableOf(ctx, in)
 			if tables == nil {
 				return nil, err
 			}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -225,7 +225,7 @@ func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error 
 // clearReplayed deletes the records of missed events that a batch has replayed. It ignores errors, such as a missing
 // grant, because the status skips such records, and relays delete them later.
 func clearReplayed(ctx context.Context, st store.Store, receiver string, after int64) {
-	if tables, _ := port.Of(st).MissTables(ctx); tables != nil {
+	if tables, _ := missed.TableOf(ctx, st); tables != nil {
 		names := st.Info().Registry.Keys(receiver)
 		for _, name := range append([]string{""}, names...) { // "" has the unmatched events
 			_, _ = tables.Clear(ctx, name, names, after)

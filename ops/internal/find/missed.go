@@ -9,15 +9,15 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/ops/internal/read"
 )
 
-// missed finds events that gave a receiver no delivery, or one without its key.
-func missed(s *read.State) (found []problem.Finding) {
-	for _, kind := range []port.MissKind{port.Missed, port.MissedPruned, port.Unordered} {
+// missedEvents finds events that gave a receiver no delivery, or one without its key.
+func missedEvents(s *read.State) (found []problem.Finding) {
+	for _, kind := range []missed.Kind{missed.Missed, missed.MissedPruned, missed.Unordered} {
 		for _, group := range groupMisses(s.Misses, kind) {
 			found = append(found, describeMisses(s, kind, group))
 		}
@@ -28,14 +28,14 @@ func missed(s *read.State) (found []problem.Finding) {
 // missGroup is one problem.
 type missGroup struct {
 	receivers []string
-	events    map[int64]port.Miss
+	events    map[int64]missed.Miss
 	since     time.Time
 	partial   bool
 }
 
 // groupMisses joins the receivers that have missed events since the same time, because the cause is probably one
 // program. Others need their own replay, or they would get events from before their first start.
-func groupMisses(all map[string]*read.Misses, kind port.MissKind) (groups []*missGroup) {
+func groupMisses(all map[string]*read.Misses, kind missed.Kind) (groups []*missGroup) {
 	for _, receiver := range slices.Sorted(maps.Keys(all)) {
 		own := missesOfKind(all[receiver], kind)
 		if len(own.events) == 0 {
@@ -44,7 +44,7 @@ func groupMisses(all map[string]*read.Misses, kind port.MissKind) (groups []*mis
 		i := slices.IndexFunc(groups, func(g *missGroup) bool { return g.since.Equal(own.since) })
 		if i < 0 {
 			i = len(groups)
-			groups = append(groups, &missGroup{events: map[int64]port.Miss{}, since: own.since})
+			groups = append(groups, &missGroup{events: map[int64]missed.Miss{}, since: own.since})
 		}
 		groups[i].receivers = append(groups[i].receivers, receiver)
 		groups[i].partial = groups[i].partial || own.partial
@@ -53,22 +53,22 @@ func groupMisses(all map[string]*read.Misses, kind port.MissKind) (groups []*mis
 	return groups
 }
 
-func missesOfKind(m *read.Misses, kind port.MissKind) missGroup {
-	own := missGroup{events: map[int64]port.Miss{}, partial: m.Partial}
+func missesOfKind(m *read.Misses, kind missed.Kind) missGroup {
+	own := missGroup{events: map[int64]missed.Miss{}, partial: m.Partial}
 	for _, miss := range m.ByEvent {
 		if miss.Kind == kind {
 			own.events[miss.EventID] = miss
 		}
 		// The first event that can be replayed may be among those that were not read.
-		if miss.Kind == kind || (m.Partial && kind == port.Missed && miss.Kind == port.MissedPruned) {
+		if miss.Kind == kind || (m.Partial && kind == missed.Missed && miss.Kind == missed.MissedPruned) {
 			own.since = clock.EarliestSet(own.since, miss.RecordedAt)
 		}
 	}
-	own.partial = own.partial || (kind == port.MissedPruned && len(own.events) >= port.MaxUnconfirmed)
+	own.partial = own.partial || (kind == missed.MissedPruned && len(own.events) >= missed.MaxUnconfirmed)
 	return own
 }
 
-func describeMisses(s *read.State, kind port.MissKind, group *missGroup) problem.Finding {
+func describeMisses(s *read.State, kind missed.Kind, group *missGroup) problem.Finding {
 	newest := group.events[slices.Max(slices.Collect(maps.Keys(group.events)))]
 	count := words.Count(len(group.events), "event", "events")
 	if group.partial {
@@ -78,11 +78,11 @@ func describeMisses(s *read.State, kind port.MissKind, group *missGroup) problem
 	var details []string
 	var otherwise string
 	switch kind {
-	case port.Unordered:
+	case missed.Unordered:
 		got = "a delivery without a key, and so without order,"
-	case port.MissedPruned:
+	case missed.MissedPruned:
 		details = append(details, "a prune has deleted them or their payloads")
-	case port.Missed:
+	case missed.Missed:
 		if absent := slices.DeleteFunc(slices.Clone(group.receivers), s.Declares); len(absent) > 0 {
 			details = append(details, "no running process declares "+absent[0])
 			otherwise = "if it is removed, use `" + command.DismissEvents(string(kind), absent[0]) + "`"

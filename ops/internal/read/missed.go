@@ -10,7 +10,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/missed"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -20,20 +19,20 @@ const missesRead = 10_000
 
 // Misses are the events that gave a receiver no delivery, or one without its key.
 type Misses struct {
-	ByEvent map[MissID]port.Miss
+	ByEvent map[MissID]missed.Miss
 	Partial bool // there can be more
 }
 
 // MissID identifies one miss of a receiver.
 type MissID struct {
-	Kind  port.MissKind
+	Kind  missed.Kind
 	Event int64
 }
 
 // Watched is what relays have checked for misses.
 type Watched struct {
-	Tables    port.MissTables // nil if they are too old, and relays check nothing
-	Watches   []port.Watch
+	Tables    *missed.Table // nil if they are too old, and relays check nothing
+	Watches   []missed.Watch
 	Receivers []string // the names with recorded misses
 	Renames   Renames  // with those that only the watches show, because the row of a relay ends with the relay
 }
@@ -41,7 +40,7 @@ type Watched struct {
 // WatchedOf reads the watches. The result has the renames even with an error.
 func WatchedOf(ctx context.Context, st store.Store, now *Overview) (w Watched, err error) {
 	w.Renames = maps.Clone(now.Renames)
-	if w.Tables, err = port.Of(st).MissTables(ctx); w.Tables == nil {
+	if w.Tables, err = missed.TableOf(ctx, st); w.Tables == nil {
 		return w, err
 	}
 	if w.Watches, err = w.Tables.Watches(ctx); err != nil {
@@ -80,9 +79,9 @@ func (s *State) readMisses(ctx context.Context, st store.Store) error {
 	return s.readUncheckedMisses(ctx, st, watched)
 }
 
-func (s *State) addMiss(receiver string, miss port.Miss) {
+func (s *State) addMiss(receiver string, miss missed.Miss) {
 	if s.Misses[receiver] == nil {
-		s.Misses[receiver] = &Misses{ByEvent: map[MissID]port.Miss{}}
+		s.Misses[receiver] = &Misses{ByEvent: map[MissID]missed.Miss{}}
 	}
 	s.Misses[receiver].ByEvent[MissID{miss.Kind, miss.EventID}] = miss
 }
@@ -129,7 +128,7 @@ func (s *State) readUncheckedMisses(ctx context.Context, st store.Store, watched
 			key, _ := owedTo(name)
 			route.Receivers[i] = watched.Renames.Current(key)
 		}
-		miss := port.Miss{Kind: port.Missed, EventID: route.EventID, Event: route.Event, RecordedAt: route.RecordedAt}
+		miss := missed.Miss{Kind: missed.Missed, EventID: route.EventID, Event: route.Event, RecordedAt: route.RecordedAt}
 		for _, receiver := range receivers {
 			isUnchecked := route.EventID > checked[receiver.Key] && !route.RecordedAt.Before(since[receiver.Key])
 			if isUnchecked && !slices.Contains(route.Receivers, receiver.Key) &&
@@ -156,14 +155,14 @@ func (s *State) Unmatched() (names []*UnmatchedName) {
 	events := maps.Clone(all.ByEvent)
 	for _, misses := range s.Misses {
 		for id := range misses.ByEvent {
-			if id.Kind != port.Unmatched {
-				delete(events, MissID{port.Unmatched, id.Event})
+			if id.Kind != missed.Unmatched {
+				delete(events, MissID{missed.Unmatched, id.Event})
 			}
 		}
 	}
 	byName := map[string]*UnmatchedName{}
 	var first time.Time
-	byID := func(a, b port.Miss) int { return cmp.Compare(a.EventID, b.EventID) }
+	byID := func(a, b missed.Miss) int { return cmp.Compare(a.EventID, b.EventID) }
 	for _, miss := range slices.SortedFunc(maps.Values(events), byID) {
 		name := byName[miss.Event]
 		if name == nil {

@@ -1,76 +1,34 @@
-package postgres
-
-import (
-	"context"
-
-	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/port/hint"
-	"github.com/waybill-go/waybill/internal/schema"
-	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/store/internal/rows"
-)
-
-func (o *operations) MissTables(ctx context.Context) (port.MissTables, error) {
-	if migrated, err := o.HasFormat(ctx, schema.PostgresIncoming); !migrated {
-		return nil, err
-	}
-	return o.missTables(), nil
-}
-
-func (o *operations) missTables() rows.MissTables {
-	return rows.MissTables{DB: o.searching(), SQL: &missSQL}
-}
-
-// checkBeforePrune lets a role prune that has no rights for the tables of missed events.
-func (o *operations) checkBeforePrune(ctx context.Context, ids []int64) error {
-	if migrated, err := o.HasFormat(ctx, schema.PostgresIncoming); !migrated {
-		return err
-	}
-	if err := o.missTables().CheckBeforePrune(ctx, ids); sqldb.State(err) != sqldb.NoPermission {
-		return err
-	}
-	return nil
-}
-
-// findNextEvent is a part of the poll.
-func (o *operations) findNextEvent(work *hint.Work) []statement {
-	if !o.hasIncoming() {
-		return nil
-	}
-	return []statement{rows.NextEvent(work, pollNewestEventSQL)}
-}
+package missed
 
 const (
 	// The sequence also shows events that are not committed or are deleted. Its value is null before its first use.
-	drawnEventSQL      = `COALESCE(pg_sequence_last_value('waybill.event_id_seq'), 0)`
-	pollNewestEventSQL = `SELECT ` + drawnEventSQL + `
- WHERE has_sequence_privilege('waybill.event_id_seq', 'USAGE, SELECT')`
+	postgresDrawnEvent = `COALESCE(pg_sequence_last_value('waybill.event_id_seq'), 0)`
 
-	watchesSQL = `SELECT receiver, kind, event, names, checked_id FROM waybill.watch`
+	postgresWatches = `SELECT receiver, kind, event, names, checked_id FROM waybill.watch`
 
-	givenWatchesSQL = `json_to_recordset(@watches::text::json) AS given (receiver text, kind text, event text, names json)`
-	givenEventsSQL  = `ARRAY(SELECT json_array_elements_text(@ids::text::json)::bigint)`
+	postgresGivenWatches = `json_to_recordset(@watches::text::json) AS given (receiver text, kind text, event text, names json)`
+	postgresGivenEvents  = `ARRAY(SELECT json_array_elements_text(@ids::text::json)::bigint)`
 
 	// These two describe a row of missed. OFFSET 0 keeps the planner from a join, which would read a whole table.
-	missDeliveredSQL = `(
+	postgresDelivered = `(
        EXISTS (SELECT FROM waybill.delivery AS d
                 WHERE d.event_id = missed.event_id
                   AND (missed.kind = 'unmatched' OR d.receiver || '' = ANY(@names::text[])) OFFSET 0) OR
        EXISTS (SELECT FROM waybill.history AS h
                 WHERE h.event_id = missed.event_id
                   AND (missed.kind = 'unmatched' OR h.receiver = ANY(@names::text[])) OFFSET 0))`
-	missPrunedSQL = `NOT EXISTS (
+	postgresPruned = `NOT EXISTS (
        SELECT FROM waybill.event WHERE id = missed.event_id AND payload IS NOT NULL AND suppressed IS NULL OFFSET 0)`
 
-	// openMissesSQL has the misses of one kind that are a problem.
-	openMissesSQL = `waybill.missed
+	// postgresOpenMisses has the misses of one kind that are a problem.
+	postgresOpenMisses = `waybill.missed
        WHERE receiver = @receiver::text AND kind = asked.kind AND confirmed
-         AND (kind = 'unordered' OR NOT ` + missDeliveredSQL + `)`
+         AND (kind = 'unordered' OR NOT ` + postgresDelivered + `)`
 )
 
-// missedRoutesSQL returns a row for each receiver and not for each delivery, because there can be 200 of those for
+// postgresRoutes returns a row for each receiver and not for each delivery, because there can be 200 of those for
 // an event. condition compares the id of an event.
-func missedRoutesSQL(condition string) string {
+func postgresRoutes(condition string) string {
 	return `
 SELECT id, name, recorded_at, false, '' FROM waybill.event WHERE suppressed IS NULL AND id ` + condition + `
  UNION ALL
@@ -81,28 +39,31 @@ SELECT 0, receiver, NULL, keyless, array_to_json(array_agg(event_id))::text
  GROUP BY receiver, keyless`
 }
 
-var missSQL = rows.MissSQL{
-	Watches: watchesSQL,
+// Postgres has the statements for PostgreSQL.
+var Postgres = Statements{
+	Watches: postgresWatches,
 	AddWatches: `
 INSERT INTO waybill.watch (receiver, kind, event, names, checked_id)
-SELECT receiver, kind, event, names::text, @checked::bigint FROM ` + givenWatchesSQL + `
+SELECT receiver, kind, event, names::text, @checked::bigint FROM ` + postgresGivenWatches + `
  ORDER BY receiver, kind, event
     ON CONFLICT (receiver, kind, event) DO UPDATE SET names = excluded.names`,
 	RemoveWatches: `
-DELETE FROM waybill.watch WHERE (receiver, kind, event) IN (SELECT receiver, kind, event FROM ` + givenWatchesSQL + `)`,
+DELETE FROM waybill.watch WHERE (receiver, kind, event) IN (SELECT receiver, kind, event FROM ` + postgresGivenWatches + `)`,
 	// A row that is locked belongs to a relay that advances it.
 	Advance: `
 UPDATE waybill.watch SET checked_id = @to::bigint
  WHERE ctid = ANY(ARRAY(
-       SELECT w.ctid FROM ` + givenWatchesSQL + ` JOIN waybill.watch AS w USING (receiver, kind, event)
+       SELECT w.ctid FROM ` + postgresGivenWatches + ` JOIN waybill.watch AS w USING (receiver, kind, event)
         WHERE checked_id = @from::bigint FOR UPDATE OF w SKIP LOCKED))
 RETURNING true`,
-	NewestEvent: `SELECT GREATEST(` + drawnEventSQL + `, max(id)) FROM waybill.event`,
+	NewestEvent: `SELECT GREATEST(` + postgresDrawnEvent + `, max(id)) FROM waybill.event`,
+	Poll: `SELECT ` + postgresDrawnEvent + `
+ WHERE has_sequence_privilege('waybill.event_id_seq', 'USAGE, SELECT')`,
 	// A transaction locks the sequence before it draws an id, and until its end. Transaction ids would not do: one
 	// is assigned only after the draw, and each long transaction of the server would delay the check. PREPARE
 	// TRANSACTION changes how pg_locks names a transaction, so all prepared ones have the same name.
 	OpenFires: `
-SELECT CASE WHEN pid IS NULL THEN '` + port.Prepared + `' ELSE virtualtransaction END FROM pg_locks
+SELECT CASE WHEN pid IS NULL THEN '` + Prepared + `' ELSE virtualtransaction END FROM pg_locks
  WHERE relation = 'waybill.event_id_seq'::regclass AND mode = 'RowExclusiveLock'
    AND pid IS DISTINCT FROM pg_backend_pid()
    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`,
@@ -115,11 +76,11 @@ SELECT LEAST(until,
          ORDER BY event_id OFFSET @rows::integer LIMIT 1))
   FROM (SELECT LEAST(@until::bigint, min(id) + @events::integer - 1) FROM waybill.event WHERE id > @after::bigint
        ) AS step (until)`,
-	RoutesOfRange: missedRoutesSQL(`BETWEEN @after::bigint + 1 AND @until::bigint`),
+	RoutesOfRange: postgresRoutes(`BETWEEN @after::bigint + 1 AND @until::bigint`),
 	// It leaves out an event that is being deleted, because each batch of the prune would read its whole history.
-	RoutesOfIDs: missedRoutesSQL(`= ANY(ARRAY(
-       SELECT id FROM waybill.event WHERE suppressed IS NULL AND id = ANY(` + givenEventsSQL + `)))`),
-	WatchesBehind: watchesSQL + `
+	RoutesOfIDs: postgresRoutes(`= ANY(ARRAY(
+       SELECT id FROM waybill.event WHERE suppressed IS NULL AND id = ANY(` + postgresGivenEvents + `)))`),
+	WatchesBehind: postgresWatches + `
  WHERE checked_id < @event::bigint AND NOT EXISTS (
        SELECT FROM waybill.missed WHERE receiver = watch.receiver AND NOT confirmed OFFSET @unconfirmed::integer - 1)`,
 	Record: `
@@ -130,7 +91,7 @@ SELECT receiver, kind, event_id, event, 'epoch'::timestamptz + recorded_at * int
     ON CONFLICT DO NOTHING`,
 	RecordByID: `
 INSERT INTO waybill.missed (receiver, kind, event_id, event, recorded_at, confirmed)
-SELECT '', @kind::text, id, name, recorded_at, true FROM waybill.event WHERE id = ANY(` + givenEventsSQL + `)
+SELECT '', @kind::text, id, name, recorded_at, true FROM waybill.event WHERE id = ANY(` + postgresGivenEvents + `)
    AND name NOT IN (SELECT event FROM waybill.missed WHERE receiver = '' AND kind = 'expected')
     ON CONFLICT DO NOTHING RETURNING event`,
 
@@ -144,23 +105,23 @@ WITH RECURSIVE found (name) AS (
 SELECT name FROM found WHERE name IS NOT NULL`,
 	Confirm: `UPDATE waybill.missed SET confirmed = true WHERE receiver = ANY(@receivers::text[]) AND NOT confirmed`,
 	Read: `
-SELECT asked.kind, event_id, event, recorded_at, ` + missPrunedSQL + `
+SELECT asked.kind, event_id, event, recorded_at, ` + postgresPruned + `
   FROM (VALUES ('missed'), ('unordered'), ('unmatched')) AS asked (kind) CROSS JOIN LATERAL (
-       (SELECT event_id, event, recorded_at FROM ` + openMissesSQL + ` ORDER BY event_id LIMIT @n::integer)
+       (SELECT event_id, event, recorded_at FROM ` + postgresOpenMisses + ` ORDER BY event_id LIMIT @n::integer)
         UNION
-       (SELECT event_id, event, recorded_at FROM ` + openMissesSQL + ` ORDER BY event_id DESC LIMIT @n::integer)
+       (SELECT event_id, event, recorded_at FROM ` + postgresOpenMisses + ` ORDER BY event_id DESC LIMIT @n::integer)
        ) AS missed`,
 	Delivered: `
-SELECT event_id, ` + missDeliveredSQL + ` FROM waybill.missed
+SELECT event_id, ` + postgresDelivered + ` FROM waybill.missed
  WHERE receiver = @receiver::text AND kind = @kind::text AND event_id > @after::bigint ORDER BY event_id LIMIT @n::integer`,
 	Dismissed: `
 SELECT event_id FROM (SELECT @kind::text) AS asked (kind) CROSS JOIN LATERAL (
-       SELECT event_id FROM ` + openMissesSQL + `
+       SELECT event_id FROM ` + postgresOpenMisses + `
           AND event_id > @after::bigint AND recorded_at <= @until::timestamptz AND @event::text IN ('', event)
-          AND (kind <> 'missed' OR (` + missPrunedSQL + `) = @pruned::boolean)
+          AND (kind <> 'missed' OR (` + postgresPruned + `) = @pruned::boolean)
         ORDER BY event_id LIMIT @n::integer) AS found
  ORDER BY event_id`,
 	Delete: `
 DELETE FROM waybill.missed
- WHERE receiver = @receiver::text AND kind = @kind::text AND event_id = ANY(` + givenEventsSQL + `)`,
+ WHERE receiver = @receiver::text AND kind = @kind::text AND event_id = ANY(` + postgresGivenEvents + `)`,
 }

@@ -1,4 +1,4 @@
-package rows
+package missed
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -22,14 +21,15 @@ const (
 	checkedRows   = 50_000
 )
 
-func (t MissTables) Check(ctx context.Context, check port.Check) (last int64, err error) {
+// Check records the misses among a limited number of events, and returns the last id that it has covered.
+func (t *Table) Check(ctx context.Context, check Check) (last int64, err error) {
 	what := fmt.Sprintf("check the events after %d", check.After)
-	last, err = sqldb.FindOne(ctx, t.DB, what, scan.One[int64], t.SQL.StepEnd,
+	last, err = sqldb.FindOne(ctx, t.db, what, scan.One[int64], t.sql.StepEnd,
 		named.Args{"after": check.After, "until": check.Until, "events": checkedEvents, "rows": checkedRows})
 	if err != nil {
 		return 0, err
 	}
-	found, err := t.readRoutes(ctx, t.SQL.RoutesOfRange, named.Args{"after": check.After, "until": last})
+	found, err := t.readRoutes(ctx, t.sql.RoutesOfRange, named.Args{"after": check.After, "until": last})
 	if err == nil {
 		if check.Only != nil {
 			found.events = slices.DeleteFunc(found.events, func(e routedEvent) bool { return !check.Only(e.name) })
@@ -45,16 +45,24 @@ func (t MissTables) Check(ctx context.Context, check port.Check) (last int64, er
 // CheckBeforePrune checks events that a prune is about to delete, for the watches that have not reached them. Such a
 // receiver is down or removed, and only its next start shows which. So the misses are not confirmed, and their
 // number is limited.
-func (t MissTables) CheckBeforePrune(ctx context.Context, ids []int64) error {
-	if len(ids) == 0 {
+func CheckBeforePrune(ctx context.Context, db sqldb.Tables, ids []int64) error {
+	t, err := tableIn(ctx, db)
+	if t != nil && len(ids) > 0 {
+		err = t.checkBeforePrune(ctx, ids)
+	}
+	if sqldb.State(err) == sqldb.NoPermission { // a role may prune without rights for these tables
 		return nil
 	}
-	behind, err := sqldb.Find(ctx, t.DB, "read how far events are checked", scanWatch, t.SQL.WatchesBehind,
-		named.Args{"event": slices.Max(ids), "unconfirmed": port.MaxUnconfirmed})
+	return err
+}
+
+func (t *Table) checkBeforePrune(ctx context.Context, ids []int64) error {
+	behind, err := sqldb.Find(ctx, t.db, "read how far events are checked", scanWatch, t.sql.WatchesBehind,
+		named.Args{"event": slices.Max(ids), "unconfirmed": MaxUnconfirmed})
 	if err != nil || len(behind) == 0 {
 		return err
 	}
-	found, err := t.readRoutes(ctx, t.SQL.RoutesOfIDs, named.Args{"ids": jsonList(ids)})
+	found, err := t.readRoutes(ctx, t.sql.RoutesOfIDs, named.Args{"ids": jsonList(ids)})
 	if err == nil {
 		err = t.record(ctx, found, behind, false)
 	}
@@ -86,7 +94,7 @@ type route struct {
 	keyless  bool
 }
 
-func (t MissTables) readRoutes(ctx context.Context, text string, args named.Args) (found routes, err error) {
+func (t *Table) readRoutes(ctx context.Context, text string, args named.Args) (found routes, err error) {
 	each := func(r scan.Row) error {
 		var row routedEvent
 		var keyless bool
@@ -106,13 +114,13 @@ func (t MissTables) readRoutes(ctx context.Context, text string, args named.Args
 		return err
 	}
 	reset := func() { found = routes{has: map[route]bool{}} }
-	err = t.DB.Read(ctx, sqldb.Statement{Text: text, Args: []any{args}, Reset: reset, Each: each, Long: true})
+	err = t.db.Read(ctx, sqldb.Statement{Text: text, Args: []any{args}, Reset: reset, Each: each, Long: true})
 	return found, err
 }
 
 // isMiss reports whether an event that matches a watch is what the watch looks for.
-func (r routes) isMiss(watch port.Watch, event int64) bool {
-	if watch.Kind == port.Unordered {
+func (r routes) isMiss(watch Watch, event int64) bool {
+	if watch.Kind == Unordered {
 		return r.has[route{event, watch.Receiver, true}] // an ordered receiver has no former names
 	}
 	has := func(receiver string) bool {
@@ -122,33 +130,33 @@ func (r routes) isMiss(watch port.Watch, event int64) bool {
 }
 
 // hasNewName reports whether another release has renamed the receiver of a watch, and has a delivery of the event.
-func (r routes) hasNewName(old port.Watch, event int64, all []port.Watch) bool {
-	return old.Kind == port.Missed && slices.ContainsFunc(all, func(w port.Watch) bool {
-		return w.Kind == port.Missed && slices.Contains(w.Names, old.Receiver) && !r.isMiss(w, event)
+func (r routes) hasNewName(old Watch, event int64, all []Watch) bool {
+	return old.Kind == Missed && slices.ContainsFunc(all, func(w Watch) bool {
+		return w.Kind == Missed && slices.Contains(w.Names, old.Receiver) && !r.isMiss(w, event)
 	})
 }
 
 // missRow is a new row of table missed.
 type missRow struct {
-	Receiver   string        `json:"receiver"`
-	Kind       port.MissKind `json:"kind"`
-	EventID    int64         `json:"event_id"`
-	Event      string        `json:"event"`
-	RecordedAt int64         `json:"recorded_at"` // in microseconds
+	Receiver   string `json:"receiver"`
+	Kind       Kind   `json:"kind"`
+	EventID    int64  `json:"event_id"`
+	Event      string `json:"event"`
+	RecordedAt int64  `json:"recorded_at"` // in microseconds
 }
 
 // record writes the misses in small transactions, because on SQLite a Fire waits for each.
-func (t MissTables) record(ctx context.Context, found routes, watches []port.Watch, confirmed bool) error {
+func (t *Table) record(ctx context.Context, found routes, watches []Watch, confirmed bool) error {
 	var misses []missRow
 	write := func() error {
-		return t.DB.Write(ctx, sqldb.Exec(t.SQL.Record, named.Args{"misses": jsonList(misses), "confirmed": confirmed}))
+		return t.db.Write(ctx, sqldb.Exec(t.sql.Record, named.Args{"misses": jsonList(misses), "confirmed": confirmed}))
 	}
 	// A release adds its watches before it uses a new name, so a read after the routes knows each name in them.
-	allWatches := sync.OnceValues(func() ([]port.Watch, error) { return t.Watches(ctx) })
-	matching := map[string][]port.Watch{} // by the name of an event
+	allWatches := sync.OnceValues(func() ([]Watch, error) { return t.Watches(ctx) })
+	matching := map[string][]Watch{} // by the name of an event
 	for _, event := range found.events {
 		if _, known := matching[event.name]; !known {
-			matching[event.name] = slices.DeleteFunc(slices.Clone(watches), func(w port.Watch) bool {
+			matching[event.name] = slices.DeleteFunc(slices.Clone(watches), func(w Watch) bool {
 				return !w.Matches(event.name)
 			})
 		}
