@@ -79,3 +79,13 @@ func TestUnknownFieldsAreHidden(t *testing.T) {
 		t.Errorf("hidden: %t (-want +got):\n%s", c.hid.Load(), diff)
 	}
 }
+
+// Without these reports, a user who may not see payloads would get a status without their problems.
+func TestReportsOfWorkersAreNames(t *testing.T) {
+	t.Parallel()
+	report := &store.QueueState{Hanging: map[string]int{"crm": 2}, ForeignRelays: []string{"staging:7"}}
+	var c concealed
+	if c.hideRest(report); c.hid.Load() {
+		t.Errorf("a part is hidden: %+v", report)
+	}
+}
