@@ -44,15 +44,7 @@ var layerRules = []layerRule{
 	},
 	{reason: "a relay needs no worker", packages: "@/relay", forbidden: "@/worker/... @/ops"},
 	{reason: "a worker needs no relay", packages: "@/worker/...", forbidden: "@/relay @/ops"},
-	{
-		reason: "the parts of ops share only what is read", packages: "@/ops/internal/act",
-		forbidden: "@/ops/internal/find @/ops/internal/show",
-	},
-	{
-		reason: "the parts of ops share only what is read", packages: "@/ops/internal/find",
-		forbidden: "@/ops/internal/act @/ops/internal/show",
-	},
-	{reason: "a query changes nothing", packages: "@/ops/internal/show", forbidden: "@/ops/internal/act"},
+	{reason: "the parts of ops share only what is read", packages: "@/ops/internal/find", forbidden: "@/ops/internal/show"},
 
 	// A program links only the clients that it uses.
 	{reason: "another client", packages: "@/store/postgres", forbidden: "modernc.org/... " + queueClients},

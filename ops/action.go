@@ -2,10 +2,15 @@ package ops
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/missed"
-	"github.com/waybill-go/waybill/ops/internal/act"
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -25,98 +30,144 @@ type Action struct {
 	Set     *Set    // optional: change only what a dry run has announced
 }
 
-func (a Action) internal() act.Action {
-	return act.Action{
-		By: a.By, Reason: a.Reason, DryRun: a.DryRun, Rate: a.Rate, Waiting: a.Waiting, Failed: a.Failed, Early: a.Early,
-		Lost: a.Lost, Running: a.Running, Set: (*act.Set)(a.Set),
+// Effect is the result of an action on a key or a schedule.
+type Effect struct {
+	Changed  bool     `json:"changed"` // after a dry run: it would change something
+	DryRun   bool     `json:"dry_run"`
+	Text     string   `json:"text"`               // what has happened, or what would happen
+	Warnings []string `json:"warnings,omitempty"` // why it may not hold
+}
+
+// effect returns the Effect of a change, with a text such as "schedule report is paused".
+func (a Action) effect(subject, done string) Effect {
+	verb := " is "
+	if a.DryRun {
+		verb = " would be "
+	}
+	return Effect{Changed: true, DryRun: a.DryRun, Text: subject + verb + done}
+}
+
+func (a Action) noEffect(text string) Effect { return Effect{DryRun: a.DryRun, Text: text} }
+
+// recorded is the payload of the event waybill.action.
+type recorded struct {
+	Action     string `json:"action"`
+	By         string `json:"by"`
+	Reason     string `json:"reason,omitempty"`
+	Filter     any    `json:"filter"`
+	Deliveries int    `json:"deliveries,omitempty"`
+	Reopened   int    `json:"reopened,omitempty"` // of the deliveries
+	Early      bool   `json:"early,omitempty"`
+	Events     int64  `json:"events,omitempty"`
+
+	label string // the dedupe key of the event, if relays must find it
+}
+
+var errDryRun = errors.New("dry run")
+
+// batch runs change in a transaction and records what it did. It records nothing if change
+// returns nil. After a dry run it rolls back.
+func (a Action) batch(
+	ctx context.Context, st store.Store, change func(ctx context.Context, in store.Store) (*recorded, error),
+) error {
+	err := st.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
+		did, err := change(ctx, in)
+		switch {
+		case err != nil:
+			return err
+		case a.DryRun:
+			return errDryRun
+		case did == nil:
+			return nil
+		}
+		did.By, did.Reason = store.CleanText(a.By), store.CleanText(a.Reason)
+		payload, err := json.Marshal(did)
+		if err == nil {
+			event := waybill.Event{Name: read.ActionEvent, Payload: payload}
+			_, err = in.FireAll(ctx, waybill.Envelope{Event: event, DedupeKey: did.label})
+		}
+		if err != nil {
+			return fmt.Errorf("record who did it: %w", err)
+		}
+		return nil
+	})
+	if errors.Is(err, errDryRun) {
+		return nil
+	}
+	return err
+}
+
+const (
+	batchSize = read.PageSize // rows that one transaction changes
+	maxFaults = 10            // rows at fault after which a change stops
+)
+
+// batches changes rows in small transactions. If one fails, it is split until the row at
+// fault is alone, so that a locked or refused row does not stop the others.
+type batches struct {
+	store  store.Store
+	row    string  // what the ids are, for errors
+	rate   float64 // rows a second; 0 is no limit
+	change func(ctx context.Context, ids []int64) error
+	wait   time.Duration // before the next batch
+	faults []error
+	ended  error // why the rest is not tried
+}
+
+// run changes all rows, and returns what went wrong.
+func (b *batches) run(ctx context.Context, ids []int64) error {
+	size := batchSize
+	if b.rate > 0 {
+		size = int(min(max(b.rate, 1), batchSize))
+	}
+	for batch := range slices.Chunk(ids, size) {
+		if b.ended != nil {
+			break
+		}
+		if b.rate > 0 {
+			clock.Sleep(ctx, b.wait) // try notices the end of ctx
+			b.wait = time.Duration(float64(len(batch)) / b.rate * float64(time.Second))
+		}
+		b.try(ctx, batch)
+	}
+	return b.err()
+}
+
+func (b *batches) err() error { return errors.Join(append(b.faults, b.ended)...) }
+
+func (b *batches) try(ctx context.Context, ids []int64) {
+	b.ended = ctx.Err()
+	if b.ended != nil {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, read.BatchTimeout)
+	err := b.change(limited, ids)
+	cancel()
+	switch {
+	case err == nil:
+		return
+	case ctx.Err() != nil:
+		b.ended = ctx.Err()
+		return
+	case len(ids) == 1:
+		b.faults = append(b.faults, fmt.Errorf("%s %d: %w", b.row, ids[0], err))
+		if len(b.faults) == maxFaults {
+			b.ended = fmt.Errorf("stopped after %d errors", maxFaults)
+		}
+		return
+	case b.databaseFails(ctx):
+		b.ended = err
+		return
+	}
+	for part := range slices.Chunk(ids, (len(ids)+9)/10) {
+		b.try(ctx, part)
+		if b.ended != nil {
+			return
+		}
 	}
 }
 
-// Set binds an action to the question before it. Give a new Set to the dry run, which fills it, and
-// then to the action. That changes only the members, and only if they still have the announced status.
-type Set act.Set
-
-// Len returns how many deliveries the dry run has announced.
-func (s *Set) Len() int { return (*act.Set)(s).Len() }
-
-// String returns a text for forms and URLs, which ParseSet reads in any process. It is empty until the
-// set is filled.
-func (s *Set) String() string { return (*act.Set)(s).String() }
-
-// ParseSet reads the text of Set.String, with at most 5 million deliveries.
-func ParseSet(text string) (*Set, error) {
-	set, err := act.ParseSet(text)
-	return (*Set)(set), typed(err)
-}
-
-// Retry sends deliveries again, the oldest first, and returns how many. Without a status in
-// the filter it takes the failed ones, which get all their attempts again. With status
-// pending it ends backoffs, and the deferrals of their keys. Without a limit it takes all that match now.
-//
-// A due time that is still ahead stays. With action.Early such deliveries are due now, even pending ones.
-// It takes a deleted Asynq task only if the filter has its id.
-//
-// With action.Lost it ends the leases of a killed worker's runs, so that relays send them again. The filter may then
-// be empty. A worker that is only cut off from the database could still be running them.
-//
-// It returns the number even with an error.
-func Retry(ctx context.Context, st store.Store, filter store.Filter, action Action) (retried int, err error) {
-	return result(act.Retry(ctx, st, filter, action.internal()))
-}
-
-// Cancel cancels pending and queued deliveries, the oldest first, and returns how many. It also
-// returns how many go on, because they are running. Without a limit it takes
-// all that match now. To cancel everything, set the filter's status to pending, which includes queued here. With status
-// failed it dismisses failed deliveries, so that Status no longer reports them.
-//
-// With action.Running it also marks running deliveries, and counts them in both numbers. The context of such a run
-// ends within 2 seconds, with the cause waybill.ErrCancelled. If the run still succeeds, so does the delivery.
-// After any other end it is cancelled. Cancel refuses this while a worker of an earlier release runs.
-//
-// It first waits for open replays and retries, so that it also cancels their deliveries. In the
-// caller's own transaction, that needs the isolation level READ COMMITTED.
-//
-// A target cannot select the events that a subscriber's relay has not planned yet. Cancel waits up to 2 seconds for
-// them, and then counts them among those that go on, and returns an error. In the caller's own transaction it only
-// counts them. There, an id or a name that matches nothing is not an error either.
-//
-// It returns the number of cancelled ones even with an error.
-func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Action) (cancelled, busy int, err error) {
-	cancelled, busy, err = act.Cancel(ctx, st, filter, action.internal())
-	return cancelled, busy, typed(err)
-}
-
-// Dismiss ends a problem of the kind missed, missed_pruned, unordered or unmatched without a repair, and returns how
-// many events it had. An event counts once for each receiver. The empty receiver stands for all. Dismiss changes no
-// event and no delivery, so a replay still works. Later events cause the problem again.
-//
-// It returns the number even with an error.
-func Dismiss(ctx context.Context, st store.Store, kind, receiver string, action Action) (events int, err error) {
-	return result(act.Dismiss(ctx, st, missed.Dismissal{Kind: missed.Kind(kind), Receiver: receiver}, action.internal()))
-}
-
-// DismissUnmatched is Dismiss for the unmatched events with one name. If there are any, always also keeps later
-// incoming rows with that name from being reported.
-func DismissUnmatched(ctx context.Context, st store.Store, event string, always bool, action Action) (int, error) {
-	asked := missed.Dismissal{Kind: missed.Unmatched, Event: event, Always: always}
-	return result(act.Dismiss(ctx, st, asked, action.internal()))
-}
-
-// Prune deletes events with their history, if their last delivery settled longer ago than
-// keep, or if their own time is over. Owed deliveries and their events always stay. It ends when limit
-// events are deleted, or never if limit is 0. Relays do the same every minute, unless that is turned off.
-//
-// It returns what it deleted even with an error.
-func Prune(
-	ctx context.Context, st store.Store, keep time.Duration, limit int, action Action,
-) (total store.Pruned, err error) {
-	return PruneInBatches(ctx, st, keep, limit, 0, action)
-}
-
-// PruneInBatches is Prune with at most rows events, attempts and payloads in each transaction.
-// 0 is the store's default.
-func PruneInBatches(
-	ctx context.Context, st store.Store, keep time.Duration, limit, rows int, action Action,
-) (total store.Pruned, err error) {
-	return result(act.PruneInBatches(ctx, st, keep, limit, rows, action.internal()))
+// databaseFails reports whether no transaction works.
+func (b *batches) databaseFails(ctx context.Context) bool {
+	return b.store.Transaction(ctx, "", func(context.Context, any, store.Store) error { return nil }) != nil
 }

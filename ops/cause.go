@@ -44,5 +44,6 @@ func FailedWith(ctx context.Context, st store.Store, receiver, text string) (ids
 func FailedBetween(
 	ctx context.Context, st store.Store, receiver, text string, first, last time.Time,
 ) (ids []int64, err error) {
-	return result(show.FailedBetween(ctx, st, receiver, text, first, last))
+	ids, err = show.FailedBetween(ctx, st, receiver, text, first, last)
+	return ids, typed(err)
 }

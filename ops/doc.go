@@ -19,10 +19,13 @@
 //
 // # Source
 //
-// This package has the public types. The work is done below ops/internal, where imports point only downwards:
+// The files action*.go change something, and record who did it. attempt.go retries one delivery and waits for the
+// result. The other files only read: each has public types, and the functions that fill them. page_*.go have the
+// plumbing.
 //
-//	act     changes something, and records who did it
-//	show    the queries of commands and pages, such as the reason why a delivery waits
+// Longer queries and the diagnosis are below ops/internal, where imports point only downwards:
+//
+//	show    queries for one command or page, such as the reason why a delivery waits
 //	find    judges a state; outcome.go has the rule of OK, and find.go lists the causes
 //	read    reads the store into a value that does not change afterwards
 //	phrase  texts that several of them need

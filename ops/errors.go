@@ -23,7 +23,8 @@ func (e *NotFoundError) Error() string { return fmt.Sprint(e.err) }
 
 func (e *NotFoundError) Unwrap() error { return e.err }
 
-// typed gives an error of the internal packages its public type.
+// typed gives an error of package input its public type. It wraps the whole error, so that a caller of errors.As gets
+// the whole text.
 func typed(err error) error {
 	switch wrong, isInput := errors.AsType[*input.Error](err); {
 	case !isInput:
@@ -34,7 +35,14 @@ func typed(err error) error {
 	return &InputError{err}
 }
 
-// result is typed for a function that also returns a value.
-func result[T any](value T, err error) (T, error) { return value, typed(err) }
+// setType is typed for a function with many returns. It must be deferred.
+func setType(err *error) { *err = typed(*err) }
+
+// wrapError is setType, and also begins the error with the name of its action.
+func wrapError(err *error, action string) {
+	if *err != nil {
+		*err = typed(fmt.Errorf("%s: %w", action, *err))
+	}
+}
 
 func wrongInput(format string, args ...any) error { return typed(input.Errorf(format, args...)) }

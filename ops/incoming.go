@@ -7,7 +7,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/ops/internal/act"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -75,16 +74,4 @@ func ListIncoming(
 		err = read.CheckIncoming(ctx, st, filter.IDs)
 	}
 	return page, next, typed(err)
-}
-
-// RetryIncoming makes relays try failed incoming rows now, and returns how many. Relays also try them
-// each minute. It returns the number even with an error.
-func RetryIncoming(ctx context.Context, st store.Store, filter IncomingFilter, action Action) (int, error) {
-	return result(act.RetryIncoming(ctx, st, filter.forStore(), action.internal()))
-}
-
-// DeleteIncoming deletes incoming rows, and returns how many. Their events are lost, so the filter needs
-// IDs or Failed. It leaves the rows that a relay is firing. It returns the number even with an error.
-func DeleteIncoming(ctx context.Context, st store.Store, filter IncomingFilter, action Action) (int, error) {
-	return result(act.DeleteIncoming(ctx, st, filter.forStore(), action.internal()))
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
-	"github.com/waybill-go/waybill/ops/internal/act"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
@@ -181,31 +180,4 @@ func limitOf(state *flow.State, scope flow.Scope, target string) LimitState {
 		s.By, s.Since = l.Set.By, l.Set.Since
 	}
 	return s
-}
-
-// LimitRequest changes one limit of a receiver. It keeps the values that are nil, except that a
-// new rate without a burst gets the default one.
-type LimitRequest struct {
-	Receiver string `json:"receiver"`
-	PerKey   bool   `json:"per_key,omitempty"` // limit each key separately
-	Target   string `json:"target,omitempty"`  // limit only this key
-	LimitValues
-	Reset bool `json:"reset,omitempty"` // delete the operators' values, so that the declared ones apply
-}
-
-// LimitChange is the result of SetLimit.
-type LimitChange struct {
-	Changed  bool     // false for a reset without anything to delete
-	Text     string   // the limit after the change
-	Warnings []string // why it may have no effect
-}
-
-// SetLimit changes a limit for all processes, which apply it within 2 seconds. The values replace
-// the declared ones until they are reset, even after a deployment. The receiver needs no Flow.
-func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action Action) (LimitChange, error) {
-	change, err := act.SetLimit(ctx, st, act.LimitRequest{
-		Receiver: request.Receiver, PerKey: request.PerKey, Target: request.Target,
-		Concurrency: request.Concurrency, Rate: request.Rate, Burst: request.Burst, Reset: request.Reset,
-	}, action.internal())
-	return LimitChange(change), typed(err)
 }

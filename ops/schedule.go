@@ -6,7 +6,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/ops/internal/act"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
@@ -99,30 +98,4 @@ func scheduleState(s read.Schedule) string {
 		return "undeclared"
 	}
 	return "active"
-}
-
-// RunSchedule asks for one extra event of a schedule, even of a paused one. Only a relay has the schedule's function,
-// so it fires the event, at its next poll. The regular times stay as they are. The request is refused if no running
-// relay can fire it. While it waits, another one changes nothing.
-func RunSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
-	return effect(act.RunSchedule(ctx, st, name, action.internal()))
-}
-
-// PauseSchedule makes relays skip the times of a schedule, and replaces an earlier pause. A length of 0 has no end.
-// The skipped times never fire, not even after the pause.
-func PauseSchedule(
-	ctx context.Context, st store.Store, name string, length time.Duration, action Action,
-) (Effect, error) {
-	return effect(act.PauseSchedule(ctx, st, name, length, action.internal()))
-}
-
-// ResumeSchedule ends the pause of a schedule. Its next time fires, and none from before.
-func ResumeSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
-	return effect(act.ResumeSchedule(ctx, st, name, action.internal()))
-}
-
-// RemoveSchedule forgets a former schedule, with its last time and its pause. It refuses one that this program or a
-// running relay declares, because that would write it again.
-func RemoveSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
-	return effect(act.RemoveSchedule(ctx, st, name, action.internal()))
 }

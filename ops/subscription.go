@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/ops/internal/act"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -49,11 +48,4 @@ func Subscriptions(ctx context.Context, st store.Store) ([]Subscription, error) 
 		})
 	}
 	return all, nil
-}
-
-// Unsubscribe ends the subscription of a receiver. It drops the events that are not planned for the receiver
-// yet, and returns how many. Deliveries that exist stay. The next start of a relay that declares the
-// receiver with Subscribe begins a new subscription.
-func Unsubscribe(ctx context.Context, st store.Store, receiver string, action Action) (dropped int64, err error) {
-	return result(act.Unsubscribe(ctx, st, receiver, action.internal()))
 }

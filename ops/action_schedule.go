@@ -1,4 +1,4 @@
-package act
+package ops
 
 import (
 	"context"
@@ -17,7 +17,9 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// RunSchedule is ops.RunSchedule.
+// RunSchedule asks for one extra event of a schedule, even of a paused one. Only a relay has the schedule's function,
+// so it fires the event, at its next poll. The regular times stay as they are. The request is refused if no running
+// relay can fire it. While it waits, another one changes nothing.
 func RunSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
 	return changeSchedule(ctx, st, "run", name, action, func(c *scheduleChange) (Effect, error) {
 		old := c.schedule.OldRelays
@@ -41,7 +43,8 @@ func RunSchedule(ctx context.Context, st store.Store, name string, action Action
 	})
 }
 
-// PauseSchedule is ops.PauseSchedule.
+// PauseSchedule makes relays skip the times of a schedule, and replaces an earlier pause. A length of 0 has no end.
+// The skipped times never fire, not even after the pause.
 func PauseSchedule(
 	ctx context.Context, st store.Store, name string, length time.Duration, action Action,
 ) (Effect, error) {
@@ -61,7 +64,7 @@ func PauseSchedule(
 	})
 }
 
-// ResumeSchedule is ops.ResumeSchedule.
+// ResumeSchedule ends the pause of a schedule. Its next time fires, and none from before.
 func ResumeSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
 	return changeSchedule(ctx, st, "resume", name, action, func(c *scheduleChange) (Effect, error) {
 		if !c.schedule.Paused {
@@ -77,7 +80,8 @@ func ResumeSchedule(ctx context.Context, st store.Store, name string, action Act
 	})
 }
 
-// RemoveSchedule is ops.RemoveSchedule.
+// RemoveSchedule forgets a former schedule, with its last time and its pause. It refuses one that this program or a
+// running relay declares, because that would write it again.
 func RemoveSchedule(ctx context.Context, st store.Store, name string, action Action) (Effect, error) {
 	return changeSchedule(ctx, st, "remove", name, action, func(c *scheduleChange) (Effect, error) {
 		const remedy = ": remove it from the declarations first, or pause it"

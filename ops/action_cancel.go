@@ -1,4 +1,4 @@
-package act
+package ops
 
 import (
 	"context"
@@ -13,8 +13,25 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Cancel is ops.Cancel.
+// Cancel cancels pending and queued deliveries, the oldest first, and returns how many. It also
+// returns how many go on, because they are running. Without a limit it takes
+// all that match now. To cancel everything, set the filter's status to pending, which includes queued here. With status
+// failed it dismisses failed deliveries, so that Status no longer reports them.
+//
+// With action.Running it also marks running deliveries, and counts them in both numbers. The context of such a run
+// ends within 2 seconds, with the cause waybill.ErrCancelled. If the run still succeeds, so does the delivery.
+// After any other end it is cancelled. Cancel refuses this while a worker of an earlier release runs.
+//
+// It first waits for open replays and retries, so that it also cancels their deliveries. In the
+// caller's own transaction, that needs the isolation level READ COMMITTED.
+//
+// A target cannot select the events that a subscriber's relay has not planned yet. Cancel waits up to 2 seconds for
+// them, and then counts them among those that go on, and returns an error. In the caller's own transaction it only
+// counts them. There, an id or a name that matches nothing is not an error either.
+//
+// It returns the number of cancelled ones even with an error.
 func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Action) (cancelled, busy int, err error) {
+	defer setType(&err)
 	if err := checkCancel(ctx, st, filter, action); err != nil {
 		return 0, 0, fmt.Errorf("cancel: %w", err)
 	}

@@ -1,25 +1,26 @@
-package act
+package ops
 
 import (
 	"context"
 
-	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
 
-// RetryIncoming is ops.RetryIncoming.
-func RetryIncoming(ctx context.Context, st store.Store, filter port.IncomingFilter, action Action) (int, error) {
+// RetryIncoming makes relays try failed incoming rows now, and returns how many. Relays also try them
+// each minute. It returns the number even with an error.
+func RetryIncoming(ctx context.Context, st store.Store, filter IncomingFilter, action Action) (int, error) {
 	filter.Failed = true
 	retry := incomingChange{Action: action, name: "retry_incoming", filter: filter, step: port.Port.RetryIncoming}
 	return retry.run(ctx, st)
 }
 
-// DeleteIncoming is ops.DeleteIncoming.
-func DeleteIncoming(ctx context.Context, st store.Store, filter port.IncomingFilter, action Action) (int, error) {
+// DeleteIncoming deletes incoming rows, and returns how many. Their events are lost, so the filter needs
+// IDs or Failed. It leaves the rows that a relay is firing. It returns the number even with an error.
+func DeleteIncoming(ctx context.Context, st store.Store, filter IncomingFilter, action Action) (int, error) {
 	if len(filter.IDs) == 0 && !filter.Failed {
-		return 0, input.Errorf("no incoming row is selected: name rows, or select the failed ones")
+		return 0, wrongInput("no incoming row is selected: name rows, or select the failed ones")
 	}
 	remove := incomingChange{Action: action, name: "delete_incoming", filter: filter, step: port.Port.DeleteIncoming}
 	return remove.run(ctx, st)
@@ -29,11 +30,12 @@ func DeleteIncoming(ctx context.Context, st store.Store, filter port.IncomingFil
 type incomingChange struct {
 	Action
 	name   string
-	filter port.IncomingFilter
+	filter IncomingFilter
 	step   func(port.Port, context.Context, port.IncomingFilter) (int, error)
 }
 
 func (c incomingChange) run(ctx context.Context, st store.Store) (changed int, err error) {
+	defer setType(&err)
 	if err := read.CheckLimit(c.filter.Limit); err != nil {
 		return 0, err
 	}
@@ -66,7 +68,7 @@ func (c incomingChange) find(ctx context.Context, st store.Store) (ids []int64, 
 		}
 		return ids, c.Set.check(c.name)
 	}
-	if ids, err = read.IncomingIDs(ctx, st, c.filter); err != nil {
+	if ids, err = read.IncomingIDs(ctx, st, c.filter.forStore()); err != nil {
 		return nil, err
 	}
 	var found Set
@@ -78,16 +80,12 @@ func (c incomingChange) find(ctx context.Context, st store.Store) (ids []int64, 
 }
 
 func (c incomingChange) apply(ctx context.Context, st store.Store, ids []int64) (n int, err error) {
-	batch := port.IncomingFilter{IDs: ids, Failed: c.filter.Failed, Limit: len(ids)}
+	batch := IncomingFilter{IDs: ids, Failed: c.filter.Failed, Limit: len(ids)}
 	err = c.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		if n, err = c.step(port.Of(in), ctx, batch); n == 0 {
+		if n, err = c.step(port.Of(in), ctx, batch.forStore()); n == 0 {
 			return nil, err
 		}
-		filter := struct {
-			IDs    []int64 `json:"ids,omitempty"`
-			Failed bool    `json:"failed,omitempty"`
-		}{ids, batch.Failed}
-		return &recorded{Action: c.name, Filter: filter, Events: int64(n)}, err
+		return &recorded{Action: c.name, Filter: batch, Events: int64(n)}, err
 	})
 	if err != nil {
 		return 0, err

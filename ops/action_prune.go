@@ -1,4 +1,4 @@
-package act
+package ops
 
 import (
 	"context"
@@ -9,10 +9,23 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// PruneInBatches is ops.PruneInBatches.
+// Prune deletes events with their history, if their last delivery settled longer ago than
+// keep, or if their own time is over. Owed deliveries and their events always stay. It ends when limit
+// events are deleted, or never if limit is 0. Relays do the same every minute, unless that is turned off.
+//
+// It returns what it deleted even with an error.
+func Prune(
+	ctx context.Context, st store.Store, keep time.Duration, limit int, action Action,
+) (total store.Pruned, err error) {
+	return PruneInBatches(ctx, st, keep, limit, 0, action)
+}
+
+// PruneInBatches is Prune with at most rows events, attempts and payloads in each transaction.
+// 0 is the store's default.
 func PruneInBatches(
 	ctx context.Context, st store.Store, keep time.Duration, limit, rows int, action Action,
 ) (total store.Pruned, err error) {
+	defer setType(&err)
 	if err := read.CheckLimit(limit); err != nil {
 		return total, fmt.Errorf("prune: %w", err)
 	}

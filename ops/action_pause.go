@@ -1,4 +1,4 @@
-package act
+package ops
 
 import (
 	"context"
@@ -14,8 +14,10 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Pause is ops.Pause.
+// Pause pauses a lane or one of its receivers, and replaces an earlier pause. The reason
+// is required, because other operators need it.
 func Pause(ctx context.Context, st store.Store, request store.PauseRequest) (pause store.Pause, err error) {
+	defer setType(&err)
 	if strings.TrimSpace(request.Reason) == "" {
 		return pause, input.Errorf("pause: the reason is missing: give one for other operators")
 	}
@@ -42,8 +44,10 @@ func Pause(ctx context.Context, st store.Store, request store.PauseRequest) (pau
 	return pause, err
 }
 
-// Resume is ops.Resume.
+// Resume ends the pause of a lane, or of one of its receivers. It reports whether there
+// was one. If Asynq's tools have paused the lane's queue, it also lets a relay end that pause.
 func Resume(ctx context.Context, st store.Store, lane, receiver string, action Action) (ended bool, err error) {
+	defer setType(&err)
 	known, err := read.NamesOf(ctx, st)
 	if err != nil {
 		return false, fmt.Errorf("resume: %w", err)

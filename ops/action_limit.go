@@ -1,4 +1,4 @@
-package act
+package ops
 
 import (
 	"context"
@@ -15,29 +15,29 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// LimitRequest has the fields of ops.LimitRequest.
+// LimitRequest changes one limit of a receiver. It keeps the values that are nil, except that a
+// new rate without a burst gets the default one.
 type LimitRequest struct {
-	Receiver    string   `json:"receiver"`
-	PerKey      bool     `json:"per_key,omitempty"`
-	Target      string   `json:"target,omitempty"`
-	Concurrency *int     `json:"concurrency,omitempty"`
-	Rate        *float64 `json:"rate_per_second,omitempty"`
-	Burst       *int     `json:"burst,omitempty"`
-	Reset       bool     `json:"reset,omitempty"`
+	Receiver string `json:"receiver"`
+	PerKey   bool   `json:"per_key,omitempty"` // limit each key separately
+	Target   string `json:"target,omitempty"`  // limit only this key
+	LimitValues
+	Reset bool `json:"reset,omitempty"` // delete the operators' values, so that the declared ones apply
 }
 
-// LimitChange has the fields of ops.LimitChange.
+// LimitChange is the result of SetLimit.
 type LimitChange struct {
-	Changed  bool
-	Text     string
-	Warnings []string
+	Changed  bool     // false for a reset without anything to delete
+	Text     string   // the limit after the change
+	Warnings []string // why it may have no effect
 }
 
-// SetLimit is ops.SetLimit.
+// SetLimit changes a limit for all processes, which apply it within 2 seconds. The values replace
+// the declared ones until they are reset, even after a deployment. The receiver needs no Flow.
 func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action Action) (change LimitChange, err error) {
 	defer func() {
 		if err != nil {
-			change, err = LimitChange{}, fmt.Errorf("limit: %w", err)
+			change, err = LimitChange{}, typed(fmt.Errorf("limit: %w", err))
 		}
 	}()
 	setting, err := request.setting()

@@ -1,4 +1,4 @@
-package act
+package ops
 
 import (
 	"context"
@@ -11,8 +11,23 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Dismiss is ops.Dismiss and ops.DismissUnmatched. It uses Kind, Receiver, Event and Always of asked.
-func Dismiss(ctx context.Context, st store.Store, asked missed.Dismissal, action Action) (events int, err error) {
+// Dismiss ends a problem of the kind missed, missed_pruned, unordered or unmatched without a repair, and returns how
+// many events it had. An event counts once for each receiver. The empty receiver stands for all. Dismiss changes no
+// event and no delivery, so a replay still works. Later events cause the problem again.
+//
+// It returns the number even with an error.
+func Dismiss(ctx context.Context, st store.Store, kind, receiver string, action Action) (events int, err error) {
+	return dismissAll(ctx, st, missed.Dismissal{Kind: missed.Kind(kind), Receiver: receiver}, action)
+}
+
+// DismissUnmatched is Dismiss for the unmatched events with one name. If there are any, always also keeps later
+// incoming rows with that name from being reported.
+func DismissUnmatched(ctx context.Context, st store.Store, event string, always bool, action Action) (int, error) {
+	return dismissAll(ctx, st, missed.Dismissal{Kind: missed.Unmatched, Event: event, Always: always}, action)
+}
+
+func dismissAll(ctx context.Context, st store.Store, asked missed.Dismissal, action Action) (events int, err error) {
+	defer setType(&err)
 	switch {
 	case !slices.Contains([]missed.Kind{missed.Missed, missed.MissedPruned, missed.Unordered, missed.Unmatched}, asked.Kind):
 		return 0, input.Errorf("dismiss %q: no such problem can be dismissed: "+

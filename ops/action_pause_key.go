@@ -1,4 +1,4 @@
-package act
+package ops
 
 import (
 	"cmp"
@@ -19,24 +19,6 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Effect has the fields of ops.Effect.
-type Effect struct {
-	Changed, DryRun bool
-	Text            string
-	Warnings        []string
-}
-
-// effect returns the Effect of a change, with a text such as "schedule report is paused".
-func (a Action) effect(subject, done string) Effect {
-	verb := " is "
-	if a.DryRun {
-		verb = " would be "
-	}
-	return Effect{Changed: true, DryRun: a.DryRun, Text: subject + verb + done}
-}
-
-func (a Action) noEffect(text string) Effect { return Effect{DryRun: a.DryRun, Text: text} }
-
 // checkPause refuses a pause without a reason, because other operators need it.
 func (a Action) checkPause(length time.Duration) error {
 	switch {
@@ -56,7 +38,8 @@ func endAfter(now *read.Overview, length time.Duration) time.Time {
 	return now.At.Add(length)
 }
 
-// PauseKey is ops.PauseKey.
+// PauseKey pauses one key of a receiver, and replaces an earlier pause. A length of 0 has no end. Relays apply it
+// within 2 seconds: they take back the key's queued deliveries, and claim no more. Runs that have begun finish.
 func PauseKey(
 	ctx context.Context, st store.Store, receiver, target string, length time.Duration, action Action,
 ) (effect Effect, err error) {
@@ -90,7 +73,7 @@ func PauseKey(
 	return effect, nil
 }
 
-// ResumeKey is ops.ResumeKey.
+// ResumeKey ends the pause of one key. Its limits stay.
 func ResumeKey(ctx context.Context, st store.Store, receiver, target string, action Action) (effect Effect, err error) {
 	defer wrapError(&err, "resume")
 	now, state, err := readKey(ctx, st, receiver, target)
@@ -112,13 +95,6 @@ func ResumeKey(ctx context.Context, st store.Store, receiver, target string, act
 		effect.Warnings = []string{"its deliveries still wait, because " + why}
 	}
 	return effect, nil
-}
-
-// wrapError begins an error with the name of its action. It must be deferred.
-func wrapError(err *error, action string) {
-	if *err != nil {
-		*err = fmt.Errorf("%s: %w", action, *err)
-	}
 }
 
 // readKey returns the state of a key's receiver, under its current name.

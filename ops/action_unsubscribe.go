@@ -1,4 +1,4 @@
-package act
+package ops
 
 import (
 	"context"
@@ -10,8 +10,11 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Unsubscribe is ops.Unsubscribe.
+// Unsubscribe ends the subscription of a receiver. It drops the events that are not planned for the receiver
+// yet, and returns how many. Deliveries that exist stay. The next start of a relay that declares the
+// receiver with Subscribe begins a new subscription.
 func Unsubscribe(ctx context.Context, st store.Store, receiver string, action Action) (dropped int64, err error) {
+	defer setType(&err)
 	all, err := port.Of(st).Subscriptions(ctx)
 	if err == nil && action.DryRun {
 		err = port.Of(st).CountPlaceholders(ctx, all)
