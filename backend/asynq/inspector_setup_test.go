@@ -11,6 +11,7 @@ import (
 	"time"
 
 	hibiken "github.com/hibiken/asynq"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
@@ -27,7 +28,8 @@ type inspectBundle struct {
 	*outboxBundle
 	store     store.Store
 	db        *sql.DB
-	tables    string // begins their names
+	pool      *pgxpool.Pool // nil for SQLite
+	tables    string        // begins their names
 	inspector *asynq.Inspector
 	plain     *hibiken.Inspector
 
@@ -49,6 +51,7 @@ func setupInspect(t *testing.T, kind string) *inspectBundle {
 	b := &inspectBundle{outboxBundle: base, store: base.store, db: base.store.DB(), tables: "waybill_"}
 	if kind == "postgres" {
 		pool := services.Pool(t, services.Migrated(t))
+		b.pool = pool
 		var err error
 		b.store, err = postgres.Open(t.Context(), pool, waybill.NewRegistry(), postgres.Options{Timeout: time.Minute, Logger: log})
 		b.ok(err)

@@ -62,7 +62,7 @@ func (o *operations) Marked(ctx context.Context, ids []int64) (marked []int64, e
 	if !o.HasMarks() {
 		return nil, nil
 	}
-	if err := o.sendSoon(ctx, query(&marked, scan.One, markedSQL, named.Args{"ids": ids})); err != nil {
+	if err := o.urgently().send(ctx, query(&marked, scan.One, markedSQL, named.Args{"ids": ids})); err != nil {
 		return nil, fmt.Errorf("look for cancelled runs: %w", err)
 	}
 	return marked, nil

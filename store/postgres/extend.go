@@ -22,45 +22,67 @@ RETURNING id`
 func (o *operations) Extend(ctx context.Context, claim waybill.Message, lease time.Duration) (held bool, err error) {
 	var ids []int64
 	args := named.Args{"id": claim.DeliveryID, "claimed_by": claim.ClaimedBy, "claimed_at": claim.ClaimedAt, "lease": lease}
-	if err := o.sendSoon(ctx, query(&ids, scan.One, extendSQL, args)); err != nil {
+	if err := o.urgently().send(ctx, query(&ids, scan.One, extendSQL, args)); err != nil {
 		return false, fmt.Errorf("extend the lease of delivery %d: %w", claim.DeliveryID, err)
 	}
 	return len(ids) > 0, nil
 }
 
-// sendSoon is send for a statement that must not wait for receivers. They can hold all
-// connections of the pool for longer than a lease. Then it uses one outside of the pool.
-func (o *operations) sendSoon(ctx context.Context, statement statement) error {
-	if o.tx != nil {
-		return o.send(ctx, statement)
-	}
-	return o.within(ctx, func(ctx context.Context) error {
-		waiting, cancel := context.WithTimeout(ctx, min(time.Second, o.timeout/4))
-		defer cancel()
-		conn, err := o.pool.Acquire(waiting)
-		if err == nil {
-			defer conn.Release()
-			return o.sendOn(ctx, pgxSession{conn}, statement)
-		}
-		if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
-			return err
-		}
-		return o.sendOutside(ctx, statement)
-	})
+// The application and its receivers can hold all connections of the pool for longer than a lease. A finished run would
+// then run again, and its process would count as killed. So the calls that prevent this are urgent: if the pool has
+// nothing for them, they open one spare connection outside of it.
+
+// fullPoolWait is how long an urgent call waits for a full pool, so that a busy one does not cause a login for each call.
+const fullPoolWait = 100 * time.Millisecond
+
+// spareLockWaitSQL keeps a locked row from delaying the other calls that need the spare connection.
+const spareLockWaitSQL = `SELECT set_config('lock_timeout', '100ms', true)`
+
+// urgently returns the store for calls that may use the spare connection.
+func (o *operations) urgently() *operations {
+	changed := *o
+	changed.urgent = true
+	return &changed
 }
 
-// sendOutside uses a new connection. There is one at a time, because the server limits them.
-func (o *operations) sendOutside(ctx context.Context, statement statement) error {
+func (o *operations) sendUrgent(ctx context.Context, statements []statement) error {
+	wait := time.Second // for a login or a ping, or if the pool fills right now
+	if pool := o.pool.Stat(); pool.AcquiredConns()+pool.ConstructingConns() == pool.MaxConns() {
+		wait = fullPoolWait
+	}
+	waiting, cancel := context.WithTimeout(ctx, min(wait, o.timeout/4))
+	defer cancel()
+	conn, err := o.pool.Acquire(waiting)
+	if err == nil {
+		defer conn.Release()
+		return o.sendOn(ctx, pgxSession{conn}, statements...)
+	}
+	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	if connected, err := o.sendOnSpare(ctx, statements); connected {
+		return err
+	}
+	return o.sendOn(ctx, pgxSession{o.pool}, statements...) // the server or a pooler may allow no further connection
+}
+
+// sendOnSpare uses a new connection. There is one at a time, because the server limits them.
+func (o *operations) sendOnSpare(ctx context.Context, statements []statement) (connected bool, err error) {
 	select {
 	case o.spare <- struct{}{}:
 		defer func() { <-o.spare }()
 	case <-ctx.Done():
-		return ctx.Err()
+		return false, ctx.Err()
 	}
-	conn, err := o.connect(ctx)
+	connecting, cancel := context.WithTimeout(ctx, o.timeout/4)
+	defer cancel()
+	conn, err := o.connect(connecting)
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer conn.Close(ctx)
-	return o.sendOn(ctx, pgxSession{conn}, statement)
+	if err := conn.Ping(connecting); err != nil { // a full pooler accepts the login, and holds the first statement
+		return false, err
+	}
+	return true, o.sendOn(ctx, pgxSession{conn}, append([]statement{exec(spareLockWaitSQL)}, statements...)...)
 }

@@ -2,13 +2,18 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
 )
 
 // Receivers that use the application's pool can hold all of its connections for longer than
@@ -46,4 +51,34 @@ func TestExtendWhileThePoolIsInUse(t *testing.T) {
 			t.Errorf("%d leases were extended, want %d", n, len(taken))
 		}
 	})
+}
+
+func TestOutcomeWaitsForThePoolWithoutASpareConnection(t *testing.T) {
+	t.Parallel()
+	for name, connect := range map[string]func(context.Context) error{
+		"refused": func(context.Context) error { return errors.New("too many connections") },
+		"silent":  func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			b := setup(t, 1)
+			b.fire(1)
+			taken := b.take(b.claim(1, "mail")...)
+			var full atomic.Bool
+			config := b.pool.Config()
+			config.BeforeConnect = func(ctx context.Context, _ *pgx.ConnConfig) error {
+				if full.Load() {
+					return connect(ctx)
+				}
+				return nil
+			}
+			pool := newPoolOf(t, config)
+			s := b.open(pool)
+			time.AfterFunc(2*time.Second, services.FillPool(t, pool))
+			full.Store(true)
+			results, err := s.Ack(t.Context(), []store.Ack{{Message: taken[0].Claim(), Status: waybill.Succeeded}})
+			if err != nil || results[0] != store.Recorded {
+				t.Errorf("results %v, %v", results, err)
+			}
+		})
+	}
 }

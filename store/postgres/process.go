@@ -15,11 +15,11 @@ import (
 
 // Heartbeats is plumbing for relays and workers: Heartbeat for several of them in one transaction.
 func (s *Store) Heartbeats(ctx context.Context, processes []store.Process) error {
-	return rows.Heartbeats(ctx, s.operations, s.operations.heartbeatStatements, processes)
+	return rows.Heartbeats(ctx, s.operations.urgently(), s.operations.heartbeatStatements, processes)
 }
 
 func (o *operations) Heartbeat(ctx context.Context, p store.Process) error {
-	return rows.Heartbeat(ctx, o, o.heartbeatStatements, p)
+	return rows.Heartbeat(ctx, o.urgently(), o.heartbeatStatements, p)
 }
 
 func (o *operations) heartbeatStatements(processes []store.Process) (statements []statement) {
@@ -59,7 +59,8 @@ DELETE FROM waybill.process
           FOR UPDATE SKIP LOCKED))`
 
 func (o *operations) Processes(ctx context.Context) ([]store.Process, error) {
-	return find(ctx, o, "read the relays and workers", scan.Process, processesSQL, rows.ProcessesKept.Microseconds())
+	kept := rows.ProcessesKept.Microseconds()
+	return find(ctx, o.urgently(), "read the relays and workers", scan.Process, processesSQL, kept)
 }
 
 // processesSQL returns arrays as JSON, because database/sql cannot read them.

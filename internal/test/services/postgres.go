@@ -77,6 +77,26 @@ func Pool(t testing.TB, databaseURL string) *pgxpool.Pool {
 	return pool
 }
 
+// FillPool holds all connections of a pool, as a busy application does, until free is called or the test ends.
+func FillPool(t testing.TB, pool *pgxpool.Pool) (free func()) {
+	t.Helper()
+	var held []*pgxpool.Conn
+	free = sync.OnceFunc(func() {
+		for _, conn := range held {
+			conn.Release()
+		}
+	})
+	t.Cleanup(free)
+	for range pool.Config().MaxConns {
+		conn, err := pool.Acquire(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		held = append(held, conn)
+	}
+	return free
+}
+
 // PostgresExec runs statements on a connection of their own.
 func PostgresExec(t testing.TB, databaseURL, sql string) {
 	t.Helper()

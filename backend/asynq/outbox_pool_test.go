@@ -1,0 +1,31 @@
+package asynq_test
+
+import (
+	"testing"
+	"time"
+
+	hibiken "github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/services"
+)
+
+func TestTaskEndsWhileThePoolIsFull(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupInspect(t, "postgres")
+		b.start()
+		_, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("block", nil), hibiken.Queue(b.queue), hibiken.TaskID("report"))
+		b.ok(err)
+		b.work()
+		id := b.deliveryOf("report").ID
+
+		services.FillPool(t, b.pool)
+		close(b.blocked[0])
+		time.Sleep(5 * time.Second)
+		if rows, err := b.store.Lookup(t.Context(), []int64{id}); err != nil || rows[0].Status != waybill.Succeeded {
+			t.Errorf("the row is %+v (%v), want a success", rows, err)
+		}
+	})
+}
