@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
 )
@@ -535,5 +537,62 @@ func TestDeferralThatCountsWaitsForTheBackoff(t *testing.T) {
 		if rows := b.store.Rows(); len(rows) != 1 {
 			t.Error("the delivery has failed after a minute of deferrals")
 		}
+	})
+}
+
+// The database can extend leases while outcomes wait, as when a session locks the history.
+func TestLeaseLastsUntilTheOutcomeIsRecorded(t *testing.T) {
+	t.Parallel()
+	for name, options := range map[string]waybill.Options{
+		"extended lease": {Lease: 4 * time.Second, Timeout: time.Hour},
+		"fixed lease":    {Lease: 4 * time.Second, Timeout: 4 * time.Second},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			var starts atomic.Int64
+			b := setup(t, receiver("a", func(context.Context, *waybill.Delivery) error {
+				starts.Add(1)
+				time.Sleep(3500 * time.Millisecond)
+				return nil
+			}, options))
+			unlocked := time.Now().Add(time.Minute)
+			b.fail("Ack", func(ctx context.Context) error {
+				clock.Sleep(ctx, time.Until(unlocked))
+				return ctx.Err()
+			})
+			b.fire(3)
+			stop := b.runAll(2)
+			time.Sleep(2 * time.Minute)
+			stop()
+			b.wantSucceeded(3)
+			if n := starts.Load(); n != 3 {
+				t.Errorf("%d starts, want 3", n)
+			}
+		})
+	}
+}
+
+// Each extension that waits for a lock holds a connection of the application.
+func TestLeasesOfFinishedRunsShareOneConnection(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, receiver("a", succeed, waybill.Options{Lease: 6 * time.Second}))
+		var extensions atomic.Int64
+		b.store.Before(func(ctx context.Context, method string, _ any) error {
+			if method == "Extend" {
+				extensions.Add(1)
+			} else if method != "Ack" {
+				return nil
+			}
+			return hang(ctx)
+		})
+		b.start()
+		b.enqueue(50)
+		time.Sleep(5 * time.Second)
+		if n := extensions.Load(); n != 1 {
+			t.Errorf("%d extensions wait for the database, want 1", n)
+		}
+		b.store.Before(nil)
+		time.Sleep(time.Minute)
+		b.stop()
 	})
 }
