@@ -151,6 +151,14 @@ func sessionOf(p store.Process) int64 {
 	return p.Queue.Session
 }
 
+// cannotLook reports whether the last look no longer counts. With a full pool, a process still writes its heartbeats,
+// but can neither look nor claim.
+func (e *election) cannotLook() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return !e.until.IsZero() && time.Now().After(e.until)
+}
+
 // won reports whether this process may publish now.
 func (e *election) won() bool {
 	e.mu.Lock()

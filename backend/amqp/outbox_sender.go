@@ -312,11 +312,11 @@ func (s *sender) stop() {
 }
 
 // process returns the row in the process table. The process that publishes has a running slot,
-// and one that cannot use RabbitMQ has no slot.
+// and one that cannot use RabbitMQ or its pool has no slot.
 func (s *sender) process() store.Process {
 	p := store.Process{ID: s.id, Kind: "worker", Lanes: []string{outboxLane}}
 	p.Queue = &store.QueueState{Session: s.election.driver.Session()}
-	if !s.down.Load() {
+	if !s.down.Load() && !s.election.cannotLook() {
 		p.Slots = 1
 	}
 	if s.election.won() {
