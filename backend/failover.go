@@ -24,7 +24,7 @@ const (
 	probesPerLimit = 4           // of all relays together
 	steadyLimits   = 10          // how long the first queue has to work before it is used again
 	longestSteady  = 600         // limits, if it fails each time
-	checkTimeout   = time.Second // of the first queue
+	checkTimeout   = time.Second // of a queue that the other one can replace
 )
 
 // Failover returns a queue that sends messages to the second queue while the first one is
@@ -273,7 +273,12 @@ func add(a, b *int) *int {
 func (f *failover) Check(ctx context.Context, queue string) error {
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	first, second := check(limited, f.first, queue), check(ctx, f.second, queue)
+	first := check(limited, f.first, queue)
+	if first == nil { // only a warning depends on the second queue
+		ctx, cancel = context.WithTimeout(ctx, checkTimeout)
+		defer cancel()
+	}
+	second := check(ctx, f.second, queue)
 	if first != nil && second != nil {
 		return errors.Join(first, second)
 	}

@@ -274,6 +274,24 @@ func TestCheckNeedsOneQueue(t *testing.T) {
 	})
 }
 
+func TestCheckDoesNotWaitForASilentQueue(t *testing.T) {
+	test(t, func(b *testBundle) {
+		for _, silent := range []*server{b.first, b.second} {
+			silent.is(time.Hour, nil)
+			began := time.Now()
+			if err := b.TaskBackend.(backend.Checker).Check(b.Context(), "queue"); err != nil || time.Since(began) > time.Second {
+				b.Errorf("the check took %s: %v", time.Since(began), err)
+			}
+			silent.is(0, nil)
+		}
+		b.first.is(0, errRefused)
+		b.second.is(5*time.Second, nil)
+		if err := b.TaskBackend.(backend.Checker).Check(b.Context(), "queue"); err != nil {
+			b.Errorf("check with only a slow fallback: %v", err)
+		}
+	})
+}
+
 // A worker that can never read one of the queues would look healthy.
 func TestConsumeEndsWithAnError(t *testing.T) {
 	test(t, func(b *testBundle) {
