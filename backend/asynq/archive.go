@@ -2,6 +2,7 @@ package asynq
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -65,6 +66,49 @@ func (o *Outbox) followArchive(ctx context.Context, queue string) {
 		}
 		wait = archiveWait + time.Duration(markers)*archiveWaitPerMarker
 	}
+}
+
+// pruneWait is the time between two looks for copies of pruned events. Each look reads the whole archive.
+const pruneWait = time.Minute
+
+// pruneArchive deletes the archived copies of pruned events until ctx ends, because they have the payloads. Any process
+// can prune, even one without Redis. So the Outbox looks for copies without a row.
+func (o *Outbox) pruneArchive(ctx context.Context, queue string) {
+	for clock.Sleep(ctx, pruneWait) {
+		if handlers.hasOther(o, queue) { // such a copy can have its row in the other store
+			continue
+		}
+		if err := o.removePruned(ctx, o.redis.queue(queue)); err != nil && ctx.Err() == nil {
+			o.log.Warn("archived tasks of old events not deleted, trying again later", "queue", queue, "error", err)
+		}
+	}
+}
+
+func (o *Outbox) removePruned(ctx context.Context, q layout.Queue) error {
+	ctx, cancel := context.WithTimeout(ctx, pruneWait)
+	defer cancel()
+	entries, err := q.FirstEntries(ctx, layout.Archived, layout.ArchiveSize)
+	if err != nil {
+		return err
+	}
+	entries = slices.DeleteFunc(entries, func(e layout.Entry) bool { return e.Delivery <= 0 })
+	for batch := range slices.Chunk(entries, inspectSize) {
+		copies := map[int64]layout.Copy{}
+		for _, e := range batch {
+			copies[e.Delivery] = layout.Copy{ID: e.ID, Delivery: e.Delivery, Event: e.Event}
+		}
+		rows, err := o.store.Lookup(ctx, slices.Collect(maps.Keys(copies)))
+		if err != nil {
+			return err
+		}
+		for _, row := range rows {
+			delete(copies, row.DeliveryID)
+		}
+		if err := q.RemoveCopies(ctx, slices.Collect(maps.Values(copies))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // cancelDeleted returns the number of all markers. foreign has the markers without a row in this store, so that each

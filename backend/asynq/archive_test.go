@@ -2,6 +2,7 @@ package asynq_test
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -11,9 +12,11 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -127,6 +130,82 @@ func TestTaskThatRedisLosesOrTrimsStaysFailed(t *testing.T) {
 			if got := b.deliveryOf(task).Status; got != waybill.Failed {
 				t.Errorf("task %s is %s, want failed", task, got)
 			}
+		}
+	})
+}
+
+// inRedis returns the ids of the tasks that Redis has in any form.
+func (b *inspectBundle) inRedis() (ids []string) {
+	prefix := "asynq:{" + b.queue + "}:"
+	for _, key := range b.redis.Keys(b.Context(), prefix+"t:*").Val() {
+		ids = append(ids, strings.TrimPrefix(key, prefix+"t:"))
+	}
+	ids = slices.Concat(ids, b.redis.HKeys(b.Context(), prefix+"waybill:archived:notes").Val(),
+		b.redis.ZRange(b.Context(), prefix+"waybill:archived", 0, -1).Val(), b.redis.ZRange(b.Context(), prefix+"archived", 0, -1).Val())
+	return slices.Compact(slices.Sorted(slices.Values(ids)))
+}
+
+func (b *inspectBundle) prune() {
+	b.Helper()
+	time.Sleep(2 * time.Second)
+	_, err := b.store.Prune(b.Context(), store.PruneRequest{Keep: time.Second})
+	b.ok(err)
+}
+
+func TestArchivedCopyIsDeletedWithItsEvent(t *testing.T) {
+	t.Parallel()
+	inspectStores(t, func(b *inspectBundle) {
+		b.start()
+		b.record("skip", "failed", "unmarked")
+		b.work()
+		b.record("skip", "archived")
+		b.awaitCopy("archived")
+		b.ok(b.inspector.ArchiveTask(b.queue, "archived"))
+		b.prune()
+		b.ok(b.redis.HDel(b.Context(), "asynq:{"+b.queue+"}:waybill:archived:notes", "unmarked").Err())
+
+		pruned, err := b.plain.GetTaskInfo(b.queue, "failed")
+		b.ok(err)
+		client := hibiken.NewClientFromRedisClient(b.redis)
+		for id, headers := range map[string]map[string]string{"plain": nil, "with copied headers": pruned.Headers} {
+			_, err := client.Enqueue(hibiken.NewTaskWithHeaders("skip", nil, headers), hibiken.Queue(b.queue), hibiken.TaskID(id))
+			b.ok(err)
+		}
+		b.record("skip", "recent")
+		b.work()
+
+		time.Sleep(time.Minute)
+		if got, want := b.inRedis(), []string{"plain", "recent", "with copied headers"}; !slices.Equal(got, want) {
+			b.Errorf("a minute after the prune, Redis has the tasks %q, want %q", got, want)
+		}
+		if got := b.deliveryOf("recent").Status; got != waybill.Failed {
+			b.Errorf("the task that was not pruned is %s", got)
+		}
+	})
+}
+
+// A copy without a row can be one of the other store.
+func TestArchivedCopyStaysInTheQueueOfTwoStores(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupInspect(t, "sqlite")
+		other, err := asynq.NewOutbox(sqlitetest.Memory(t, waybill.NewRegistry()), connection{connect(t, b.redisURL)}, b.config,
+			asynq.OutboxOptions{Logger: slog.New(slog.DiscardHandler)})
+		b.ok(err)
+		b.handler = other.Handler(b.handler)
+		b.run(other)
+		b.start()
+		b.record("skip", "failed")
+		b.work()
+		time.Sleep(61 * time.Second)
+		if got := b.inRedis(); len(got) != 1 {
+			t.Errorf("Redis has the tasks %q, want the failed one", got)
+		}
+
+		b.prune()
+		b.ok(b.plain.DeleteTask(b.queue, "failed")) // as docs/retention.md advises
+		if _, err := b.plain.GetTaskInfo(b.queue, "failed"); err == nil {
+			t.Error("the copy has stayed")
 		}
 	})
 }

@@ -155,14 +155,14 @@ type Copy struct {
 	Event    string // the UID
 }
 
-// RemoveCopies deletes copies with their locks. It leaves other tasks with those ids, and copies that a
+// RemoveCopies deletes copies with their locks and markers. It leaves other tasks with those ids, and copies that a
 // server has fetched.
 func (q Queue) RemoveCopies(ctx context.Context, copies []Copy) error {
 	if len(copies) == 0 {
 		return nil
 	}
 	var keys []string
-	args := []any{q.key("")}
+	args := []any{q.key(""), q.markedKey(), q.markersKey()}
 	for _, c := range copies {
 		keys = append(keys, q.taskKey(c.ID))
 		args = append(args, c.ID, c.Delivery, c.Event)
@@ -171,9 +171,9 @@ func (q Queue) RemoveCopies(ctx context.Context, copies []Copy) error {
 }
 
 var removeCopiesScript = redis.NewScript(originLua + `
-local queuePrefix = ARGV[1]
+local queuePrefix, marked, markers = unpack(ARGV, 1, 3)
 for n, key in ipairs(KEYS) do
-	local id, wantedDelivery, wantedEvent = unpack(ARGV, 3 * n - 1, 3 * n + 1)
+	local id, wantedDelivery, wantedEvent = unpack(ARGV, 3 * n + 1, 3 * n + 3)
 	local state = redis.call("HGET", key, "state")
 	local delivery, event = origin(key)
 	local same = delivery == wantedDelivery and (event == "" or event == wantedEvent)
@@ -188,6 +188,8 @@ for n, key in ipairs(KEYS) do
 			redis.call("DEL", lock)
 		end
 		redis.call("DEL", key)
+		redis.call("ZREM", marked, id)
+		redis.call("HDEL", markers, id)
 	end
 end
 return 0`)
