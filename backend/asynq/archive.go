@@ -2,6 +2,7 @@ package asynq
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -54,36 +55,27 @@ func (o *Outbox) forgetArchive(a arrival) {
 const (
 	archiveWait          = time.Second
 	archiveWaitPerMarker = time.Millisecond
+	pruneWait            = time.Minute // between two looks for pruned events, which read the whole archive
 )
 
-// followArchive cancels the rows of deleted tasks until ctx ends.
+// followArchive cancels the rows of deleted tasks, and deletes the copies of pruned events, until ctx ends.
 func (o *Outbox) followArchive(ctx context.Context, queue string) {
-	foreign := map[layout.Marker]bool{}
+	foreign, prunedAt := map[layout.Marker]bool{}, time.Now()
 	for wait := archiveWait; clock.Sleep(ctx, wait); {
 		markers, err := o.cancelDeleted(ctx, queue, foreign)
+		// In the queue of two stores, a copy without a row can be one of the other store.
+		if err == nil && time.Since(prunedAt) >= pruneWait && !handlers.hasOther(o, queue) {
+			prunedAt, err = time.Now(), o.removePruned(ctx, o.redis.queue(queue))
+		}
 		if err != nil && ctx.Err() == nil { // relays report a server that fails
-			o.log.Debug("cannot look for tasks that were deleted from the archive", "queue", queue, "error", err)
+			o.log.Debug("cannot compare the archive with the store", "queue", queue, "error", err)
 		}
 		wait = archiveWait + time.Duration(markers)*archiveWaitPerMarker
 	}
 }
 
-// pruneWait is the time between two looks for copies of pruned events. Each look reads the whole archive.
-const pruneWait = time.Minute
-
-// pruneArchive deletes the archived copies of pruned events until ctx ends, because they have the payloads. Any process
-// can prune, even one without Redis. So the Outbox looks for copies without a row.
-func (o *Outbox) pruneArchive(ctx context.Context, queue string) {
-	for clock.Sleep(ctx, pruneWait) {
-		if handlers.hasOther(o, queue) { // such a copy can have its row in the other store
-			continue
-		}
-		if err := o.removePruned(ctx, o.redis.queue(queue)); err != nil && ctx.Err() == nil {
-			o.log.Warn("archived tasks of old events not deleted, trying again later", "queue", queue, "error", err)
-		}
-	}
-}
-
+// removePruned deletes the archived copies without a row, because they have the payloads. The prune cannot do that
+// itself, because it can run in a process without Redis.
 func (o *Outbox) removePruned(ctx context.Context, q layout.Queue) error {
 	ctx, cancel := context.WithTimeout(ctx, pruneWait)
 	defer cancel()
@@ -91,24 +83,23 @@ func (o *Outbox) removePruned(ctx context.Context, q layout.Queue) error {
 	if err != nil {
 		return err
 	}
-	entries = slices.DeleteFunc(entries, func(e layout.Entry) bool { return e.Delivery <= 0 })
-	for batch := range slices.Chunk(entries, inspectSize) {
-		copies := map[int64]layout.Copy{}
-		for _, e := range batch {
+	copies := map[int64]layout.Copy{}
+	for _, e := range entries {
+		if e.Delivery > 0 {
 			copies[e.Delivery] = layout.Copy{ID: e.ID, Delivery: e.Delivery, Event: e.Event}
 		}
-		rows, err := o.store.Lookup(ctx, slices.Collect(maps.Keys(copies)))
-		if err != nil {
-			return err
-		}
-		for _, row := range rows {
-			delete(copies, row.DeliveryID)
-		}
-		if err := q.RemoveCopies(ctx, slices.Collect(maps.Values(copies))); err != nil {
-			return err
-		}
 	}
-	return nil
+	rows, err := o.store.Lookup(ctx, slices.Collect(maps.Keys(copies)))
+	if err != nil {
+		return err
+	}
+	for _, row := range rows {
+		delete(copies, row.DeliveryID)
+	}
+	for batch := range slices.Chunk(slices.Collect(maps.Values(copies)), inspectSize) {
+		err = errors.Join(err, q.RemoveCopies(ctx, batch))
+	}
+	return err
 }
 
 // cancelDeleted returns the number of all markers. foreign has the markers without a row in this store, so that each

@@ -174,7 +174,7 @@ func TestArchivedCopyIsDeletedWithItsEvent(t *testing.T) {
 		b.record("skip", "recent")
 		b.work()
 
-		time.Sleep(time.Minute)
+		time.Sleep(61 * time.Second)
 		if got, want := b.inRedis(), []string{"plain", "recent", "with copied headers"}; !slices.Equal(got, want) {
 			b.Errorf("a minute after the prune, Redis has the tasks %q, want %q", got, want)
 		}

@@ -79,10 +79,6 @@ func (o *Outbox) startServers(ctx context.Context, group *errgroup.Group, queue 
 						o.followArchive(ctx, name)
 						return nil
 					})
-					group.Go(func() error {
-						o.pruneArchive(ctx, name)
-						return nil
-					})
 				}
 			}
 			queue.checkInterval = server.config.TaskCheckInterval
