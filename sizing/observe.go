@@ -124,6 +124,9 @@ func (o *Observed) measure(r Running, runs []float64, ended []time.Time) {
 			return
 		}
 	}
+	if recent := ended[upTo(ended, r.SlotsSince):]; len(recent) >= minSamples { // without the outage before them
+		ended = recent
+	}
 	o.LowerBound = true
 	o.Load.Samples = len(ended)
 	o.Load.Drain = float64(len(ended)-1) / max(ended[len(ended)-1].Sub(ended[0]).Seconds(), 1e-6)
