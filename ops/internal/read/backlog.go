@@ -37,6 +37,10 @@ func BacklogOf(ctx context.Context, st store.Store) (*Backlog, error) {
 		return nil, err
 	}
 	b := &Backlog{Overview: *now}
+	tallies, err := st.Tallies(ctx, b.At.Add(-TallySpan)) // before the slow reads, so that they match the heartbeats
+	if err != nil {
+		return nil, err
+	}
 	if b.Counts, err = st.Counts(ctx); err != nil {
 		return nil, err
 	}
@@ -45,14 +49,15 @@ func BacklogOf(ctx context.Context, st store.Store) (*Backlog, error) {
 		return nil, err
 	}
 	b.addReceivers()
-	// The reason for a wait depends on the rates.
-	for _, step := range []func(context.Context, store.Store) error{b.readRuns, b.readTallies, b.readWaits} {
-		if err := step(ctx, st); err != nil {
-			return nil, err
-		}
+	if err := b.readRuns(ctx, st); err != nil {
+		return nil, err
+	}
+	b.addTallies(tallies)
+	if err := b.readWaits(ctx, st); err != nil { // the reason for a wait depends on the rates
+		return nil, err
 	}
 	for _, r := range b.Receivers {
-		r.forecastEnd(b.At, b.Samples)
+		r.forecastEnd()
 	}
 	return b, nil
 }
@@ -148,8 +153,7 @@ func (b *Backlog) readRuns(ctx context.Context, st store.Store) error {
 	return err
 }
 
-func (b *Backlog) readTallies(ctx context.Context, st store.Store) error {
-	tallies, err := st.Tallies(ctx, b.At.Add(-TallySpan))
+func (b *Backlog) addTallies(tallies []store.Tally) {
 	for _, tally := range tallies {
 		switch r := b.Receiver(tally.Receiver); {
 		case b.IsAhead(tally.Minute):
@@ -161,9 +165,8 @@ func (b *Backlog) readTallies(ctx context.Context, st store.Store) error {
 		}
 	}
 	for _, r := range b.Receivers {
-		r.Rates = r.ratesSince(b.At.Add(-RateSpan), b.At, b.Samples)
+		b.measure(r)
 	}
-	return err
 }
 
 // WaitsFor reports whether due deliveries have waited for a time. Those of a paused receiver

@@ -5,75 +5,170 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/store"
 )
 
 // RateSpan is the time that rates are measured over.
 const RateSpan = 5 * time.Minute
 
-// tallyDelay is the average time until a worker writes an outcome to the tally, which it does with each heartbeat.
-const tallyDelay = 5 * time.Second
+// writeEvery is the time between two heartbeats, with which a worker adds its outcomes to the tally.
+const writeEvery = heartbeat.Alive / 3
 
 // Rates are averages per minute.
 type Rates struct {
 	InPerMinute   *float64 // nil until relays have counted the deliveries twice
 	DonePerMinute float64  // successful deliveries
-	settled       float64  // what leaves the backlog, with what workers have not written yet
-	growth        float64  // of the backlog; known with InPerMinute
+	settled       float64  // what leaves the backlog
+	growth        *float64 // of the backlog since its oldest delivery came, because a burst does not come again
 }
 
-// ratesSince returns the averages from the minute of begin. samples has the minutes in which relays counted all
-// deliveries.
-func (r *Receiver) ratesSince(begin, now time.Time, samples []store.Tally) (rates Rates) {
-	begin = begin.Truncate(time.Minute)
-	counted := since(samples, begin)
-	recent := since(r.Tallies, begin)
-	first := now
-	for _, tally := range slices.Concat(counted, recent) {
-		first = clock.EarliestSet(first, tally.Minute)
+// The tally has whole minutes, and workers add their outcomes to it only with each heartbeat. That does not matter for
+// steady work. But after a start, a burst or an outage, an average would include the idle time, and the second in which
+// the work began would decide the forecast. So the rates of such work are measured from its beginning to the last
+// heartbeats. If no process and no delivery shows that beginning, they are measured from the next minute.
+
+// measure sets the rates of a receiver.
+func (b *Backlog) measure(r *Receiver) {
+	begin := b.At.Add(-RateSpan).Truncate(time.Minute)
+	samples, times := since(b.Samples, begin), b.timesOf(r.Lane)
+	first := b.At
+	for _, tally := range slices.Concat(samples, since(r.Tallies, begin)) {
+		first = clock.Earliest(first, tally.Minute)
 	}
-	span := max(now.Sub(first), 2*tallyDelay)
-	var succeeded, settled float64
-	for _, tally := range recent {
+	span := max(b.At.Sub(b.sampledAt(first, times)), writeEvery).Minutes()
+	succeeded, settled := r.settledSince(begin)
+	r.Rates = Rates{DonePerMinute: succeeded / span, settled: settled / span}
+	began := r.measureSpeedUp(begin, times)
+	if in, _ := b.arrivals(r, samples, began, times); len(samples) > 1 {
+		if in < r.settled/20 { // the backlog and the outcomes are not counted at the same moment
+			in = 0
+		}
+		r.InPerMinute = &in
+	}
+	later := Where(samples, func(s store.Tally) bool { return b.sampledAt(s.Minute, times).After(r.WaitsSince) })
+	if in, known := b.arrivals(r, later, began, times); known {
+		r.growth = new(in - r.settled)
+	}
+}
+
+// measureSpeedUp looks for the last minute since begin in which the work has begun, or has become a quarter faster.
+// It sets the rates since then, and returns when their measurement begins. For steady work it returns the zero time.
+func (r *Receiver) measureSpeedUp(begin time.Time, times laneTimes) (began time.Time) {
+	for minute := times.written.Truncate(time.Minute); !minute.Before(begin); minute = minute.Add(-time.Minute) {
+		succeeded, settled := r.settledSince(minute)
+		_, withPrevious := r.settledSince(minute.Add(-time.Minute))
+		previous, own := withPrevious-settled, settled
+		began = minute.Add(-times.lag)
+		start := clock.Latest(times.relays, times.workers, r.backlogBegan(settled))
+		hasStart := start.After(began) && start.Before(minute.Add(time.Minute))
+		if hasStart { // until then, the work went on as in the previous minute
+			own, began = own-previous*start.Sub(began).Minutes(), start
+		}
+		span := times.written.Sub(began)
+		rate := own / span.Minutes()
+		if rate > 1.25*previous && (r.isMeasurable(own, span) || (hasStart && span >= writeEvery/2)) {
+			r.settled = rate
+			if !r.WaitsSince.IsZero() && r.WaitsSince.Before(times.written) { // without a backlog, IN/MIN must match
+				r.DonePerMinute = rate * succeeded / settled
+			}
+			return began
+		}
+	}
+	return time.Time{}
+}
+
+// arrivals returns the arrivals per minute since the first of the samples: what was settled, plus the growth of the
+// backlog. began is the result of measureSpeedUp.
+func (b *Backlog) arrivals(r *Receiver, samples []store.Tally, began time.Time, times laneTimes) (in float64, known bool) {
+	if len(samples) == 0 {
+		return 0, false
+	}
+	first, last := samples[0].Minute, samples[len(samples)-1].Minute
+	if began.IsZero() {
+		return r.settled + (r.owedAt(last)-r.owedAt(first))/max(1, last.Sub(first).Minutes()), len(samples) > 1
+	}
+	span := max(b.At.Sub(b.sampledAt(first, times)), writeEvery)
+	settled := r.settled * span.Minutes()
+	if first.Before(began) {
+		_, settled = r.settledSince(first)
+		settled += r.settled * b.At.Sub(times.written).Minutes() // not written yet
+	}
+	grown := float64(r.Owed()-r.Unplanned) - r.owedAt(first)
+	return (settled + grown) / span.Minutes(), span >= time.Minute || r.isMeasurable(settled, span)
+}
+
+// isMeasurable reports whether a time had enough outcomes for a rate. All slots can end their runs at once.
+func (r *Receiver) isMeasurable(outcomes float64, span time.Duration) bool {
+	return span >= 2*writeEvery && outcomes >= float64(max(20, 5*r.Running))
+}
+
+// backlogBegan returns when the first of the settled deliveries came, if they came as fast as the running ones. After a
+// burst that is when the waiting ones came, but steady arrivals have begun earlier.
+func (r *Receiver) backlogBegan(settled float64) time.Time {
+	earlier := r.WaitsSince.Sub(r.Oldest).Minutes() * settled / float64(max(r.Running, 1))
+	return r.WaitsSince.Add(-time.Duration(min(max(0, earlier), TallySpan.Minutes()) * float64(time.Minute)))
+}
+
+// laneTimes says which time the tally of a lane covers. Workers add their outcomes with each heartbeat.
+type laneTimes struct {
+	relays, workers time.Time     // when the first running one started
+	written         time.Time     // the workers' last heartbeat, on average
+	lag             time.Duration // from their last heartbeat in a minute to its end, on average
+}
+
+func (b *Backlog) timesOf(lane string) laneTimes {
+	times := laneTimes{written: b.At}
+	for _, p := range b.RelaysOfLane(lane) {
+		times.relays = clock.EarliestSet(times.relays, p.StartedAt)
+	}
+	isWorker := func(p store.Process) bool { return p.Kind == "worker" && slices.Contains(p.Lanes, lane) }
+	workers := Where(b.Processes, isWorker)
+	for _, p := range workers {
+		times.workers = clock.EarliestSet(times.workers, p.StartedAt)
+		times.written = times.written.Add(-b.Age(p.SeenAt) / time.Duration(len(workers)))
+		times.lag += (writeEvery - p.SeenAt.Sub(p.SeenAt.Truncate(writeEvery))) / time.Duration(len(workers))
+	}
+	return times
+}
+
+// sampledAt returns when the deliveries of a minute were counted. The first relay counts them at its start.
+func (b *Backlog) sampledAt(minute time.Time, times laneTimes) time.Time {
+	isFirst := len(since(b.Samples, minute.Add(-time.Minute))) == len(since(b.Samples, minute))
+	if isFirst && times.relays.Truncate(time.Minute).Equal(minute) {
+		return times.relays
+	}
+	return minute
+}
+
+func (r *Receiver) settledSince(minute time.Time) (succeeded, settled float64) {
+	for _, tally := range since(r.Tallies, minute) {
 		succeeded += float64(tally.Succeeded)
 		settled += float64(tally.Succeeded + tally.Failed)
 	}
-	rates.DonePerMinute = succeeded / span.Minutes()
-	rates.settled = settled / (span - tallyDelay).Minutes()
-	if len(counted) > 1 {
-		rates.growth = backlogGrowth(recent, counted[0].Minute, counted[len(counted)-1].Minute)
-		in := max(0, settled/span.Minutes()+rates.growth)
-		rates.InPerMinute = &in
-	}
-	return rates
+	return succeeded, settled
 }
 
-// ratesOfBacklog leaves out the minutes up to the oldest delivery that waits. Workers were idle in them, and a
-// burst that came then does not come again. So arrivals are unknown in a backlog's first two minutes.
-func (r *Receiver) ratesOfBacklog(now time.Time, samples []store.Tally) Rates {
-	nextMinute := r.WaitsSince.Add(time.Minute)
-	if !nextMinute.After(now.Add(-RateSpan)) {
-		return r.Rates
+// owedAt returns the backlog in a minute with a sample.
+func (r *Receiver) owedAt(minute time.Time) float64 {
+	if later := since(r.Tallies, minute); len(later) > 0 && later[0].Minute.Equal(minute) {
+		return float64(max(0, later[0].Owed))
 	}
-	if later := r.ratesSince(nextMinute, now, samples); later.InPerMinute != nil {
-		return later
-	}
-	return Rates{settled: max(r.settled, r.ratesSince(r.WaitsSince, now, samples).settled)}
+	return 0
 }
 
 // forecastEnd sets DoneIn or Grows.
-func (r *Receiver) forecastEnd(now time.Time, samples []store.Tally) {
-	rates := r.ratesOfBacklog(now, samples)
+func (r *Receiver) forecastEnd() {
 	minutes := 0.0
 	switch waiting := float64(r.Waiting + r.Running + r.Retrying - r.Waits.Held); {
-	case waiting == 0 || rates.settled == 0:
-	case waiting <= rates.settled, rates.InPerMinute == nil: // a short queue is never empty while deliveries arrive
-		minutes = waiting / rates.settled
-	case rates.growth >= 0:
+	case waiting == 0 || r.settled == 0:
+	case waiting <= r.settled, r.growth == nil: // a short queue is never empty while deliveries arrive
+		minutes = waiting / r.settled
+	case *r.growth >= 0:
 		r.Grows = true
 		return
 	default:
-		minutes = waiting / min(rates.settled, -rates.growth)
+		minutes = waiting / min(r.settled, -*r.growth)
 	}
 	const longest = 1e8 // minutes; a Duration holds little more
 	r.DoneIn = time.Duration(min(r.atLeastTheRate(minutes), longest) * float64(time.Minute))
@@ -94,21 +189,6 @@ func (r *Receiver) atLeastTheRate(minutes float64) float64 {
 		return max(0, waiting) / whole.Rate / 60
 	}
 	return 0
-}
-
-// backlogGrowth returns by how many deliveries the backlog grew per minute between two minutes
-// in which relays counted them.
-func backlogGrowth(tallies []store.Tally, from, to time.Time) float64 {
-	var grew int64
-	for _, tally := range tallies {
-		switch owed := max(0, tally.Owed); {
-		case tally.Minute.Equal(from):
-			grew -= owed
-		case tally.Minute.Equal(to):
-			grew += owed
-		}
-	}
-	return float64(grew) / to.Sub(from).Minutes()
 }
 
 // since returns the tallies of a time and later. They are in order.
