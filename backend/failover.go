@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -64,7 +65,7 @@ type failover struct {
 	first, second TaskBackend
 	limit         time.Duration
 	log           *slog.Logger
-	warned        sync.Once
+	warned        atomic.Bool
 	probing       chan struct{} // is full while a call of Watch is probing
 	reporting     chan struct{} // is full while a Consume asks the first queue
 
@@ -274,7 +275,10 @@ func (f *failover) Check(ctx context.Context, queue string) error {
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	first := check(limited, f.first, queue)
-	if first == nil { // only a warning depends on the second queue
+	if first == nil { // only the warning depends on the second queue
+		if f.warned.Load() {
+			return nil
+		}
 		ctx, cancel = context.WithTimeout(ctx, checkTimeout)
 		defer cancel()
 	}
@@ -282,8 +286,8 @@ func (f *failover) Check(ctx context.Context, queue string) error {
 	if first != nil && second != nil {
 		return errors.Join(first, second)
 	}
-	if err := errors.Join(first, second); err != nil {
-		f.warned.Do(func() { f.log.Warn("one of the two queues does not work", "queue", queue, "error", err) })
+	if err := errors.Join(first, second); err != nil && !f.warned.Swap(true) {
+		f.log.Warn("one of the two queues does not work", "queue", queue, "error", err)
 	}
 	return nil
 }

@@ -276,13 +276,18 @@ func TestCheckNeedsOneQueue(t *testing.T) {
 
 func TestCheckDoesNotWaitForASilentQueue(t *testing.T) {
 	test(t, func(b *testBundle) {
-		for _, silent := range []*server{b.first, b.second} {
+		for _, silent := range []*server{b.second, b.first} {
 			silent.is(time.Hour, nil)
 			began := time.Now()
 			if err := b.TaskBackend.(backend.Checker).Check(b.Context(), "queue"); err != nil || time.Since(began) > time.Second {
 				b.Errorf("the check took %s: %v", time.Since(began), err)
 			}
 			silent.is(0, nil)
+		}
+		b.second.is(time.Hour, nil)
+		began := time.Now()
+		if err := b.TaskBackend.(backend.Checker).Check(b.Context(), "other"); err != nil || time.Since(began) > 0 {
+			b.Errorf("after the warning, the check of another lane took %s: %v", time.Since(began), err)
 		}
 		b.first.is(0, errRefused)
 		b.second.is(5*time.Second, nil)
