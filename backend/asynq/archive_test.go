@@ -184,6 +184,29 @@ func TestArchivedCopyIsDeletedWithItsEvent(t *testing.T) {
 	})
 }
 
+// docs/retention.md advises Asynq's own DeleteTask for the copies that outlast their events.
+func TestAsynqDeletesCopiesThatOutlastTheirEvents(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupInspect(t, "sqlite")
+		b.start()
+		_, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("mail", nil),
+			hibiken.Queue(b.queue), hibiken.TaskID("completed"), hibiken.Retention(time.Hour))
+		b.ok(err)
+		b.record("fail", "cancelled")
+		b.work()
+		_, _, err = ops.Cancel(t.Context(), b.store, store.Filter{IDs: []int64{b.deliveryOf("cancelled").ID}}, ops.Action{By: "ann"})
+		b.ok(err)
+		b.prune()
+		for _, id := range []string{"completed", "cancelled"} {
+			b.ok(b.plain.DeleteTask(b.queue, id))
+		}
+		if got := b.inRedis(); len(got) > 0 {
+			t.Errorf("Redis has the tasks %q", got)
+		}
+	})
+}
+
 // A copy without a row can be one of the other store.
 func TestArchivedCopyStaysInTheQueueOfTwoStores(t *testing.T) {
 	t.Parallel()
@@ -204,9 +227,6 @@ func TestArchivedCopyStaysInTheQueueOfTwoStores(t *testing.T) {
 
 		b.prune()
 		b.ok(b.plain.DeleteTask(b.queue, "failed")) // as docs/retention.md advises
-		if _, err := b.plain.GetTaskInfo(b.queue, "failed"); err == nil {
-			t.Error("the copy has stayed")
-		}
 	})
 }
 
