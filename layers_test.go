@@ -44,6 +44,10 @@ var layerRules = []layerRule{
 	},
 	{reason: "a relay needs no worker", packages: "@/relay", forbidden: "@/worker/... @/ops"},
 	{reason: "a worker needs no relay", packages: "@/worker/...", forbidden: "@/relay @/ops"},
+	{
+		reason: "only the tools of operators write command lines", packages: "@/store/... @/relay @/worker/...",
+		forbidden: "@/internal/advice/command",
+	},
 	{reason: "the parts of ops share only what is read", packages: "@/ops/internal/find", forbidden: "@/ops/internal/show"},
 
 	// A program links only the clients that it uses.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/selection"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
@@ -100,7 +101,7 @@ func addOwnIDFlags(flags *pflag.FlagSet, own *port.OwnIDs, verb string) {
 
 // selectOwn restricts a filter to the events with a producer's own ids, and prints what that leaves out.
 func (a *app) selectOwn(cmd *cobra.Command, st store.Store, own port.OwnIDs, filter *store.Filter) error {
-	found, err := port.Of(st).Select(cmd.Context(), own, filter)
+	found, err := selection.ByOwnIDs(cmd.Context(), st, own, filter)
 	if err == nil && found.Note != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), printable(a.named(found.Note)))
 	}

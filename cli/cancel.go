@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/selection"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -53,7 +54,7 @@ row with that id has not been fired yet, the command names the row and exits wit
 					"the other flags select some of these")
 			}
 			return a.withSelection(cmd, args, &filter, func(st store.Store) error {
-				found, err := port.Of(st).Select(cmd.Context(), own, &filter)
+				found, err := selection.ByOwnIDs(cmd.Context(), st, own, &filter)
 				if err != nil {
 					return err
 				}
@@ -62,8 +63,8 @@ row with that id has not been fired yet, the command names the row and exits wit
 				if c.Running {
 					c.done = "cancelled or interrupted"
 				}
-				c.Failed = filter.IDs != nil && filter.Status == ""
-				if !c.Failed {
+				selection.ForCancel(&filter, &c.Action)
+				if all && !c.Failed { // ops refuses an empty filter
 					filter.Status = status
 				}
 				c.question = func(rows string) string {
@@ -91,8 +92,8 @@ row with that id has not been fired yet, the command names the row and exits wit
 				if own.DedupeKey != "" && cancelled > 0 {
 					fmt.Fprintln(cmd.OutOrStdout(), advice.KeyStaysInUse)
 				}
-				if found.Incoming != nil { // a script must not assume that nothing will be sent
-					return errors.New(found.Note)
+				if note := found.CancelNote(); note != "" { // a script must not assume that nothing will be sent
+					return errors.New(note)
 				}
 				return explainDeliveries(cmd, st, filter.IDs, cancelled)
 			})

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/selection"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/ops"
@@ -120,10 +120,9 @@ func (s pauseSubject) pause(
 	if s.target != "" {
 		return ops.PauseKey(ctx, st, s.receiver, s.target, length, action)
 	}
-	if action.DryRun { // Pause has no dry run, but that of Resume checks the same names
-		_, err := ops.Resume(ctx, st, s.lane, s.receiver, action)
+	if action.DryRun {
 		effect := ops.Effect{Changed: true, DryRun: true, Text: targetText(s.lane, s.receiver) + " would be paused"}
-		return effect, input.Cause(err)
+		return effect, selection.CheckPause(ctx, st, s.lane, s.receiver)
 	}
 	now, err := st.Now(ctx)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -44,10 +44,7 @@ answer. This shows whether a destination works again.`,
 			if err := r.check(args); err != nil {
 				return err
 			}
-			if r.filter.State != "" {
-				r.filter.Status = waybill.Pending
-				r.Early = r.Early || r.filter.State == stored.Scheduled
-			}
+			selection.ForRetry(&r.filter, &r.Action)
 			a.unusedIf(!r.wait, cmd, "it needs --wait", "timeout")
 			a.unusedIf(r.wait, cmd, "--wait sends one delivery", "rate", "limit")
 			return a.withSelection(cmd, args, &r.filter, func(st store.Store) error {

@@ -17,7 +17,7 @@ import (
 var unwrapped = strings.Fields(
 	"Ack Claim Take Lane LockIncoming PlanPlaceholders ReadQueued " + // only relays and workers call these
 		"Info Tables " + // they read no row
-		"FindByOwnIDs " + // it returns only ids; Port.Select writes the note from those
+		"FindByOwnIDs " + // it returns only ids; selection.ByOwnIDs writes the note from those
 		"TaskRows") // package ops reads only ids and names from it
 
 // A new method of the stores, or a new text in the result of an old one, must not get past concealed.

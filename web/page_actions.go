@@ -13,8 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
@@ -108,15 +107,13 @@ func (r *request) filter(ctx context.Context) (st store.Store, q query, err erro
 	case err != nil:
 	case q.search != nil || q.id > 0:
 		err = refuse("mark deliveries, or search with words such as status:failed")
-	case q.State != "" && !r.Form.Has("cause"):
-		q.Status = waybill.Pending // the others cannot be changed
 	case r.Form.Has("cause"):
 		q.Status = cmp.Or(q.Status, waybill.Failed)
 		if q.IDs != nil || q.Status != waybill.Failed || q.State != "" {
 			return nil, q, refuse("cause selects failed deliveries: leave out id and status")
 		}
 		q.IDs, err = r.failedWith(ctx, q.Receiver, r.FormValue("cause"))
-	case slices.ContainsFunc([]string{"first", "last", "example"}, r.Form.Has):
+	case q.State == "" && slices.ContainsFunc([]string{"first", "last", "example"}, r.Form.Has):
 		err = refuse("first, last and example need cause")
 	}
 	return r.storeToSelect(q), q, err
@@ -155,7 +152,7 @@ func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) 
 	if a.Waiting && filter.Status.Settled() {
 		return c, refuse("now adds pending deliveries, but only %s ones are selected: remove one", filter.Status)
 	}
-	a.Early = a.Early || filter.State == stored.Scheduled
+	selection.ForRetry(&filter.Filter, &a)
 	a.Lost = r.given.lost
 	c.Count, err = ops.Retry(ctx, st, filter.Filter, a)
 	c.Text = subject(a, c.Count, "", filter.Receiver) + " sent again"
@@ -184,7 +181,7 @@ func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	if err != nil {
 		return Change{}, err
 	}
-	a.Failed = filter.IDs != nil // as in the command: an id also names a failed delivery
+	selection.ForCancel(&filter.Filter, &a)
 	a.Running = r.given.running
 	offersInterruption := !a.Running && a.DryRun && !r.api
 	onlyRuns := Change{Note: "these deliveries are running: to cancel them, choose below to interrupt their runs"}
@@ -207,10 +204,7 @@ func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	if filter.own.DedupeKey != "" && n > 0 {
 		text += "; " + advice.KeyStaysInUse
 	}
-	if filter.found.Incoming == nil { // the period leaves out nothing that can be cancelled
-		filter.found.Note = ""
-	}
-	return Change{Count: n, Text: text, Note: filter.found.Note}, err
+	return Change{Count: n, Text: text, Note: filter.found.CancelNote()}, err
 }
 
 func (r *request) replayRequest(ctx context.Context) (ops.ReplayRequest, error) {
@@ -301,9 +295,8 @@ func pause(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	if r.Form.Has("target") {
 		return changeOf(ops.PauseKey(ctx, r.Store, receiver, r.FormValue("target"), r.given.pauseFor, a))
 	}
-	if a.DryRun { // Pause has no dry run, but that of Resume checks the same names
-		_, err = ops.Resume(ctx, r.Store, lane, receiver, a)
-		return c, input.Cause(err)
+	if a.DryRun {
+		return c, selection.CheckPause(ctx, r.Store, lane, receiver)
 	}
 	request := store.PauseRequest{Lane: lane, Receiver: receiver, For: r.given.pauseFor, By: a.By, Reason: a.Reason}
 	if _, err = ops.Pause(ctx, r.Store, request); err == nil {

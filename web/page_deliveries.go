@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/selection"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -165,7 +166,7 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 	isWhole := func(name ops.Name) bool { return name.Value == q.plain || name.Value == stored.AsynqOutbox(q.plain) }
 	if !slices.ContainsFunc(names, isWhole) && q.own == (port.OwnIDs{}) {
 		for i, own := range []port.OwnIDs{{DedupeKey: q.plain}, {CorrelationID: q.plain}} {
-			found, err := port.Of(r.Store).Select(r.Context(), own, &store.Filter{Since: q.Since})
+			found, err := selection.ByOwnIDs(r.Context(), r.Store, own, &store.Filter{Since: q.Since})
 			if page.Note = found.Note; found.Events != nil || found.Incoming != nil {
 				names = slices.DeleteFunc(names, func(name ops.Name) bool { return !isWhole(name) })
 				names = append(names, ops.Name{Kind: []ops.NameKind{"dedupe key", "correlation id"}[i], Value: q.plain})

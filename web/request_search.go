@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/selection"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
@@ -32,11 +33,11 @@ func searchWords() (all []string) {
 type query struct {
 	store.Filter
 	own    port.OwnIDs
-	found  port.Matches  // for own
-	id     int64         // of a delivery or an event
-	search *store.Search // key=value: events by their payload
-	plain  string        // words without a name, as in acme
-	named  []string      // the other words, as in status:failed
+	found  selection.Found // for own
+	id     int64           // of a delivery or an event
+	search *store.Search   // key=value: events by their payload
+	plain  string          // words without a name, as in acme
+	named  []string        // the other words, as in status:failed
 }
 
 // search returns the parameter q, with the parameter receiver as one more word.
@@ -67,7 +68,7 @@ func (r *request) plainQuery(text string, now time.Time) (query, error) {
 	if q.Receiver, err = ops.ReceiverKey(r.Context(), r.Store, q.Receiver); err != nil {
 		return q, err
 	}
-	if q.found, err = port.Of(r.Store).Select(r.Context(), q.own, &q.Filter); err != nil {
+	if q.found, err = selection.ByOwnIDs(r.Context(), r.Store, q.own, &q.Filter); err != nil {
 		return q, err
 	}
 	return q, r.checkLane(q.Receiver)

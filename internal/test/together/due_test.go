@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/selection"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -117,7 +118,7 @@ func TestReminderMovesWithANewDedupeKey(t *testing.T) {
 		s.insert("reminder", "first", time.Now().Add(time.Hour), "reminder-7-v1")
 		poll.Until(s, "the row is fired", func() bool { return len(s.deliveries("")) == 1 })
 		var filter store.Filter
-		must(port.Of(s.tool).Select(s.Context(), port.OwnIDs{DedupeKey: "reminder-7-v1"}, &filter))(s)
+		must(selection.ByOwnIDs(s.Context(), s.tool, port.OwnIDs{DedupeKey: "reminder-7-v1"}, &filter))(s)
 		n, _, err := ops.Cancel(s.Context(), s.tool, filter, byAnn)
 		must(n, err)(s)
 		s.insert("reminder", "dropped", nil, "reminder-7-v1")
