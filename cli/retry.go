@@ -47,6 +47,7 @@ answer. This shows whether a destination works again.`,
 			selection.ForRetry(&r.filter, &r.Action)
 			a.unusedIf(!r.wait, cmd, "it needs --wait", "timeout")
 			a.unusedIf(r.wait, cmd, "--wait sends one delivery", "rate", "limit")
+			a.unusedIf(r.filter.Status.Settled(), cmd, "--status selects no pending delivery", "now")
 			return a.withSelection(cmd, args, &r.filter, func(st store.Store) error {
 				r.store = st
 				if err := a.selectOwn(cmd, st, r.own, &r.filter); err != nil {
