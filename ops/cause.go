@@ -1,11 +1,16 @@
 package ops
 
 import (
+	"cmp"
 	"context"
+	"regexp"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/ops/internal/read"
-	"github.com/waybill-go/waybill/ops/internal/show"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -19,7 +24,7 @@ type Cause struct {
 // same cause are one entry, which has the text of the newest one. Its Failed counts the
 // deliveries that FailedBetween returns for its First and Last.
 func Errors(ctx context.Context, st store.Store, since time.Time) ([]Cause, error) {
-	counts, err := show.Errors(ctx, st, since)
+	counts, err := countByCause(ctx, st, since)
 	if err != nil {
 		return nil, err
 	}
@@ -34,6 +39,67 @@ func Errors(ctx context.Context, st store.Store, since time.Time) ([]Cause, erro
 	return causes, nil
 }
 
+// countByCause merges the counts of the errors that have the same cause.
+func countByCause(ctx context.Context, st store.Store, since time.Time) ([]store.ErrorCount, error) {
+	counts, err := st.Errors(ctx, since)
+	if err != nil {
+		return nil, err
+	}
+	var causes []store.ErrorCount
+	index := map[causeKey]int{}
+	for _, count := range counts {
+		key := causeKey{count.Receiver, causeOf(count.Error)}
+		i, known := index[key]
+		if !known {
+			index[key] = len(causes)
+			causes = append(causes, count)
+			continue
+		}
+		causes[i] = sumErrors(causes[i], count)
+	}
+	if len(counts) < errorsRead { // then the store's limit on attempts also limits the next step
+		since = time.Time{}
+		for _, count := range counts {
+			since = clock.EarliestSet(since, count.First)
+		}
+	}
+	if err := countFailed(ctx, st, causes, index, since); err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(causes, func(a, b store.ErrorCount) int { return cmp.Compare(b.Attempts, a.Attempts) })
+	return causes, nil
+}
+
+// errorsRead is how many different texts a store returns.
+const errorsRead = 1000
+
+type causeKey struct{ receiver, text string }
+
+// countFailed counts the deliveries that are still failed, because a retry takes only those.
+func countFailed(
+	ctx context.Context, st store.Store, causes []store.ErrorCount, index map[causeKey]int, since time.Time,
+) error {
+	if len(causes) == 0 {
+		return nil
+	}
+	for i := range causes {
+		causes[i].Failed = 0
+	}
+	var text, cause string // of the last delivery, because causeOf is slow
+	return read.EachDelivery(ctx, st, store.Filter{Status: waybill.Failed, SettledSince: since}, func(d store.Delivery) {
+		if d.LastError != text {
+			text, cause = d.LastError, causeOf(d.LastError)
+		}
+		if i, listed := index[causeKey{d.Receiver, cause}]; listed {
+			c := &causes[i]
+			*c = sumErrors(*c, store.ErrorCount{
+				Receiver: d.Receiver, Error: text, Failed: 1, First: d.SettledAt, Last: d.SettledAt, Delivery: d.ID,
+			})
+			c.Attempts = max(c.Attempts, c.Failed)
+		}
+	})
+}
+
 // FailedWith returns the ids of a receiver's failed deliveries whose last error has the same cause
 // as an error.
 func FailedWith(ctx context.Context, st store.Store, receiver, text string) (ids []int64, err error) {
@@ -44,6 +110,37 @@ func FailedWith(ctx context.Context, st store.Store, receiver, text string) (ids
 func FailedBetween(
 	ctx context.Context, st store.Store, receiver, text string, first, last time.Time,
 ) (ids []int64, err error) {
-	ids, err = show.FailedBetween(ctx, st, receiver, text, first, last)
+	cause := causeOf(text)
+	filter := store.Filter{Receiver: receiver, Status: waybill.Failed, SettledSince: first, SettledUntil: last}
+	ids, err = read.DeliveryIDs(ctx, st, filter, func(d store.Delivery) bool { return causeOf(d.LastError) == cause })
 	return ids, typed(err)
+}
+
+// sumErrors returns the newer entry with the figures of both.
+func sumErrors(a, b store.ErrorCount) store.ErrorCount {
+	newer, older := a, b
+	if b.Last.After(a.Last) {
+		newer, older = b, a
+	}
+	newer.Attempts += older.Attempts
+	newer.Failed += older.Failed
+	newer.First = clock.EarliestSet(newer.First, older.First)
+	return newer
+}
+
+var (
+	quotedValue = regexp.MustCompile(`"[^"]*"|\B'[^']*'\B`)
+	jsonBegins  = regexp.MustCompile(`[{\[]\s*"`)
+	// numbered matches words with a digit: numbers, ids, times and addresses. It keeps the
+	// numbers of statuses, because they are causes.
+	numbered = regexp.MustCompile(`(?i)(\b(?:(?:status|code|http|sqlstate|answer was)[ :=(]*)+\w+)|[\w.:+-]*\d[\w.:+-]*`)
+)
+
+// causeOf returns an error text without what differs between two errors of the same cause.
+func causeOf(text string) string {
+	if !jsonBegins.MatchString(text) { // JSON has the cause itself in quotes
+		text = quotedValue.ReplaceAllString(text, `""`)
+	}
+	text = numbered.ReplaceAllString(text, "$1#")
+	return strings.Join(strings.Fields(text), " ")
 }

@@ -34,14 +34,6 @@ type DeliveryDetails struct {
 	behind int64 // deliveries that wait behind BlockedBy
 }
 
-// Done is what an operator did to a delivery.
-type Done struct {
-	Action string    `json:"action"` // retry or cancel
-	At     time.Time `json:"at"`
-	By     string    `json:"by,omitempty"` // empty if the record is deleted
-	Reason string    `json:"reason,omitempty"`
-}
-
 // List returns a page of deliveries, newest first. next is Filter.Before for the next page,
 // or 0 if this is the last one.
 func List(ctx context.Context, st store.Store, filter store.Filter) (page []store.Delivery, next int64, err error) {
@@ -105,10 +97,7 @@ func Delivery(ctx context.Context, st store.Store, id int64, payload bool) (*Del
 	if payload {
 		details.Payload = payloadOf(event)
 	}
-	done, err := show.DoneTo(ctx, st, &explained[0])
-	for _, one := range done {
-		details.Done = append(details.Done, Done(one))
-	}
+	details.Done, err = doneTo(ctx, st, &details)
 	return &details, err
 }
 

@@ -20,12 +20,12 @@
 // # Source
 //
 // The files action*.go change something, and record who did it. attempt.go retries one delivery and waits for the
-// result. The other files only read: each has public types, and the functions that fill them. page_*.go have the
-// plumbing.
+// result. The other files only read: each has public types, and the queries that fill them. page_*.go have the
+// plumbing. Package internal/selection turns an operator's selection into the arguments of these functions.
 //
-// Longer queries and the diagnosis are below ops/internal, where imports point only downwards:
+// Longer calculations and shared reads are below ops/internal, where imports point only downwards:
 //
-//	show    queries for one command or page, such as the reason why a delivery waits
+//	show    explains why a delivery waits, and calculates the traffic of each minute
 //	find    judges a state; outcome.go has the rule of OK, and find.go lists the causes
 //	read    reads the store into a value that does not change afterwards
 //	phrase  texts that several of them need

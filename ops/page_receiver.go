@@ -8,7 +8,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/ops/internal/read"
-	"github.com/waybill-go/waybill/ops/internal/show"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -45,7 +44,7 @@ func (r *Report) Details(ctx context.Context, st store.Store, key string) (*Rece
 		return nil, typed(input.NotFoundf("%w", read.UnknownReceiver(key, known)))
 	}
 	d := &ReceiverDetails{Receiver: r.Receivers[i], Limits: []LimitState{}, BusyKeys: []BusyKey{}}
-	attempts, err := st.History(ctx, store.HistoryFilter{Receivers: r.state.Renames.Keys(key), Limit: show.TimedAttempts})
+	attempts, err := st.History(ctx, store.HistoryFilter{Receivers: r.state.Renames.Keys(key), Limit: timedAttempts})
 	if err != nil {
 		return nil, err
 	}

@@ -1,50 +1,19 @@
 package ops
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/ops/internal/read"
-	"github.com/waybill-go/waybill/ops/internal/show"
 	"github.com/waybill-go/waybill/store"
 )
-
-// StatusCount is how many deliveries have a status. It is plumbing for the commands and the dashboard.
-type StatusCount struct {
-	Deliveries int
-	Exact      bool // otherwise there can be more
-}
-
-// Statuses returns the statuses of deliveries: failed, and then the others in the order of a delivery's life.
-// It is plumbing for the commands and the dashboard.
-func Statuses() []waybill.Status { return show.Statuses() }
-
-// CountByStatus counts the deliveries that a filter selects with each status. The empty status has their sum.
-// It is plumbing for the commands and the dashboard.
-func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (map[waybill.Status]StatusCount, error) {
-	found, err := show.CountByStatus(ctx, st, filter)
-	if err != nil {
-		return nil, typed(err)
-	}
-	counts := map[waybill.Status]StatusCount{}
-	for status, count := range found {
-		counts[status] = StatusCount(count)
-	}
-	return counts, nil
-}
-
-// CountIncoming returns how many incoming rows there are, and how many of them cannot be fired.
-// It is plumbing for the commands and the dashboard.
-func CountIncoming(ctx context.Context, st store.Store) (all, failed int64, err error) {
-	state, err := port.Of(st).IncomingState(ctx)
-	return state.Waiting + state.Failed, state.Failed, err
-}
 
 // Name is a value by which a store.Filter can select deliveries. It is plumbing for the commands and the dashboard.
 type Name struct {
@@ -64,15 +33,89 @@ const (
 	KindKey      NameKind = "key"
 )
 
+const (
+	sampledDeliveries = 1000 // how many of the newest deliveries, and of the failed ones, show the keys in use
+	maxNames          = 50
+)
+
 // FindNames returns what a word can mean: the names that are equal to it, or else at most 50 that contain it in
 // any case. It finds an old key only by its whole name, and a task type only among new or failed tasks, unless
 // its tasks have no keys. It is plumbing for the commands and the dashboard.
-func FindNames(ctx context.Context, st store.Store, word string) (names []Name, err error) {
-	found, err := show.FindNames(ctx, st, word)
-	for _, name := range found {
-		names = append(names, Name{NameKind(name.Kind), name.Value})
+func FindNames(ctx context.Context, st store.Store, word string) ([]Name, error) {
+	known, err := namesInUse(ctx, st, word)
+	if err != nil {
+		return nil, typed(err)
 	}
-	return names, typed(err)
+	var equal, similar []Name
+	for _, name := range known {
+		text := name.Value
+		if name.Kind == KindReceiver {
+			text = cmp.Or(stored.AsynqQueue(text), text)
+		}
+		switch {
+		case word == text || word == name.Value || (name.Kind == KindReceiver && word == stored.ShownName(name.Value)):
+			equal = append(equal, name)
+		case name.Kind != KindStatus && strings.Contains(strings.ToLower(text), strings.ToLower(word)):
+			similar = append(similar, name)
+		}
+	}
+	if len(equal) > 0 {
+		return equal, nil
+	}
+	return similar[:min(len(similar), maxNames)], nil
+}
+
+// namesInUse returns sorted names. They include key, if a delivery has it.
+func namesInUse(ctx context.Context, st store.Store, key string) ([]Name, error) {
+	names := map[Name]bool{}
+	add := func(kind NameKind, value string) {
+		if value != "" {
+			names[Name{Kind: kind, Value: value}] = true
+		}
+	}
+	for _, status := range stored.StatusWords {
+		add(KindStatus, status)
+	}
+	known, err := read.NamesOf(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	for _, receiver := range known.ReceiverKeys() {
+		add(KindReceiver, receiver)
+	}
+	events, err := read.EventNames(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+	for _, event := range events {
+		if !strings.Contains(event, "*") && !strings.HasPrefix(event, "waybill.") {
+			add(KindEvent, event)
+		}
+	}
+	for _, filter := range []store.Filter{
+		{Limit: sampledDeliveries},
+		{Status: waybill.Failed, Limit: sampledDeliveries},
+		{Target: key, Limit: 1},
+	} {
+		sample, err := st.Deliveries(ctx, filter)
+		if err != nil {
+			return nil, err
+		}
+		read.ShowPlaceholders(sample)
+		if err := read.ShowTasks(ctx, st, sample); err != nil {
+			return nil, err
+		}
+		for _, d := range sample {
+			add(KindReceiver, d.Receiver)
+			add(KindTaskType, d.TaskType)
+			if d.Target != d.TaskType { // a task without a key has its type as its target
+				add(KindKey, d.Target)
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Keys(names), func(a, b Name) int {
+		return cmp.Or(cmp.Compare(a.Value, b.Value), cmp.Compare(a.Kind, b.Kind))
+	}), nil
 }
 
 // LaneOrReceiver returns what a name means for Pause and Resume: a lane, or else a receiver. But a lane

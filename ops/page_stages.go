@@ -2,8 +2,10 @@ package ops
 
 import (
 	"context"
+	"math"
+	"slices"
+	"time"
 
-	"github.com/waybill-go/waybill/ops/internal/show"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -55,7 +57,7 @@ func (r *Report) LaneStages(ctx context.Context, st store.Store) ([]Stages, erro
 	if err != nil {
 		return nil, err
 	}
-	attempts, err := st.History(ctx, store.HistoryFilter{Limit: show.TimedAttempts})
+	attempts, err := st.History(ctx, store.HistoryFilter{Limit: timedAttempts})
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +97,36 @@ func (s *Stages) add(receiver *Receiver) {
 	s.Running += receiver.Running
 }
 
+// timedAttempts is how many attempts are read for Times.
+const timedAttempts = 1000
+
+// timesOf returns how long the attempts of the last hour were in the database, in the queue and in their run.
 func (r *Report) timesOf(attempts []store.Attempt) Times {
-	database, queue, run := show.Times(attempts, r.At)
-	return Times{Database: Spread(database), Queue: Spread(queue), Run: Spread(run)}
+	var database, queue, run []time.Duration
+	for _, attempt := range attempts {
+		if attempt.TakenAt.IsZero() || r.At.Sub(attempt.EndedAt) > time.Hour {
+			continue
+		}
+		run = append(run, attempt.EndedAt.Sub(attempt.TakenAt))
+		if attempt.EnqueuedAt.IsZero() {
+			continue
+		}
+		queue = append(queue, attempt.TakenAt.Sub(attempt.EnqueuedAt))
+		if attempt.Attempts == 1 {
+			database = append(database, attempt.EnqueuedAt.Sub(attempt.DueAt))
+		}
+	}
+	return Times{Database: spreadOf(database), Queue: spreadOf(queue), Run: spreadOf(run)}
+}
+
+func spreadOf(times []time.Duration) Spread {
+	if len(times) == 0 {
+		return Spread{}
+	}
+	slices.Sort(times)
+	quantile := func(share float64) float64 {
+		rank := int(math.Ceil(share * float64(len(times))))
+		return max(0, times[rank-1].Seconds())
+	}
+	return Spread{Count: len(times), Median: quantile(0.5), P99: quantile(0.99), Longest: quantile(1)}
 }

@@ -4,12 +4,10 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/ops/internal/read"
-	"github.com/waybill-go/waybill/ops/internal/show"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -88,58 +86,4 @@ func Reported(ctx context.Context, st store.Store) ([]Declaration, error) {
 		}
 	}
 	return reported, err
-}
-
-// Success says when a receiver last succeeded, under any of its keys.
-type Success struct {
-	Receiver string `json:"receiver"`
-	Lane     string `json:"lane,omitempty"`
-	// Last is null if no success is known. It can be rounded to the minute.
-	Last *time.Time `json:"last_success"`
-}
-
-// LastSuccesses returns the last success of each receiver, by key, even if its events are deleted.
-// With quietFor above 0 it returns only those without a success in that time.
-//
-// The receivers are the subscribers, and those that this program or a running process declares. If there are
-// none, they are all that ever succeeded.
-//
-// The time is exact to a minute. Workers record it every 10 seconds. Until then, or if the worker is killed, a
-// success is missing if its event is deleted or if 2,000 later attempts have ended.
-func LastSuccesses(ctx context.Context, st store.Store, quietFor time.Duration) ([]Success, error) {
-	if quietFor < 0 {
-		return nil, wrongInput("list the receivers that have been quiet for %s: the time is negative", quietFor)
-	}
-	now, err := read.OverviewOf(ctx, st)
-	if err != nil {
-		return nil, err
-	}
-	last, err := show.LastSuccesses(ctx, st, now)
-	if err != nil {
-		return nil, err
-	}
-	subscriptions, err := read.Subscriptions(ctx, st)
-	if err != nil {
-		return nil, err
-	}
-	keys := read.Where(now.DeclaredKeys(), func(key string) bool { return now.Renames[key] == "" })
-	for _, subscription := range subscriptions {
-		keys = append(keys, now.Renames.Current(subscription.Receiver))
-	}
-	keys = read.SortedSet(keys)
-	if len(keys) == 0 {
-		keys = slices.Sorted(maps.Keys(last))
-	}
-	list := []Success{}
-	for _, key := range keys {
-		success := Success{Receiver: key, Lane: now.LaneOf(key)}
-		if found, ok := last[key]; ok {
-			if quietFor > 0 && now.Age(found.At)-found.Precision < quietFor {
-				continue
-			}
-			success.Last = &found.At
-		}
-		list = append(list, success)
-	}
-	return list, nil
 }

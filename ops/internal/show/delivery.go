@@ -1,5 +1,5 @@
-// Package show has the queries of pages and commands that need more than one read, or a calculation. Package ops
-// gives their results the public types.
+// Package show has two longer calculations for pages and commands: why a delivery waits, and the traffic of each
+// minute. Package ops gives their results the public types.
 package show
 
 import (

@@ -1,17 +1,18 @@
-package show
+package ops
 
 import (
 	"context"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
-// StatusCount has the fields of ops.StatusCount.
+// StatusCount is how many deliveries have a status. It is plumbing for the commands and the dashboard.
 type StatusCount struct {
 	Deliveries int
-	Exact      bool
+	Exact      bool // otherwise there can be more
 }
 
 // A list can refresh every 2 seconds, and the history can have a hundred million rows. So each count stops at
@@ -21,11 +22,12 @@ const (
 	countedIDs  = 25_000
 )
 
-// CountByStatus is ops.CountByStatus.
+// CountByStatus counts the deliveries that a filter selects with each status. The empty status has their sum.
+// It is plumbing for the commands and the dashboard.
 func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (map[waybill.Status]StatusCount, error) {
 	above, err := lastUncountedID(ctx, st)
 	if err != nil {
-		return nil, err
+		return nil, typed(err)
 	}
 	counts := map[waybill.Status]StatusCount{}
 	sum := StatusCount{Exact: true}
@@ -41,7 +43,7 @@ func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (ma
 		filter.Status = status
 		n, err := st.Matching(bounded, filter)
 		if err != nil {
-			return nil, err
+			return nil, typed(err)
 		}
 		count := StatusCount{Deliveries: min(n, countedUpTo), Exact: n <= countedUpTo && leftOut == 0}
 		counts[status] = count
@@ -70,8 +72,16 @@ func lastUncountedID(ctx context.Context, st store.Store) (int64, error) {
 }
 
 // Statuses returns the statuses of deliveries: failed, and then the others in the order of a delivery's life.
+// It is plumbing for the commands and the dashboard.
 func Statuses() []waybill.Status {
 	return []waybill.Status{
 		waybill.Failed, waybill.Pending, waybill.Queued, waybill.Running, waybill.Succeeded, waybill.Cancelled,
 	}
+}
+
+// CountIncoming returns how many incoming rows there are, and how many of them cannot be fired.
+// It is plumbing for the commands and the dashboard.
+func CountIncoming(ctx context.Context, st store.Store) (all, failed int64, err error) {
+	state, err := port.Of(st).IncomingState(ctx)
+	return state.Waiting + state.Failed, state.Failed, err
 }

@@ -1,4 +1,4 @@
-package show
+package ops
 
 import (
 	"context"
@@ -9,26 +9,28 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/ops/internal/show"
 	"github.com/waybill-go/waybill/store"
 )
 
-// Done has the fields of ops.Done.
+// Done is what an operator did to a delivery.
 type Done struct {
-	Action     string
-	At         time.Time
-	By, Reason string
+	Action string    `json:"action"` // retry or cancel
+	At     time.Time `json:"at"`
+	By     string    `json:"by,omitempty"` // empty if the record is deleted
+	Reason string    `json:"reason,omitempty"`
 }
 
-// DoneTo returns what operators did to a delivery, oldest first. It leaves out retries that
+// doneTo returns what operators did to a delivery, oldest first. It leaves out retries that
 // only ended a backoff, because the history does not have them.
-func DoneTo(ctx context.Context, st store.Store, d *Explained) (all []Done, err error) {
+func doneTo(ctx context.Context, st store.Store, d *DeliveryDetails) (all []Done, err error) {
 	replaced, err := port.Of(st).RetryTimes(ctx, d.ID) // for each settled attempt but the current one
 	if err != nil {
 		return nil, err
 	}
 	runBegan := map[int]time.Time{} // of the cancels that have interrupted a run, by their place in all
 	for i, attempt := range d.History {
-		if attempt.Outcome == string(waybill.Cancelled) && ReplacedBy(attempt) == 0 {
+		if attempt.Outcome == string(waybill.Cancelled) && show.ReplacedBy(attempt) == 0 {
 			runBegan[len(all)] = attempt.TakenAt
 			all = append(all, Done{Action: "cancel", At: attempt.EndedAt})
 		}
