@@ -1646,6 +1646,11 @@ components:
                   type: array
                   items:
                       type: string
+              foreign_relays:
+                  description: ForeignRelays are the relays of other stores from which a worker got a message in the last minute.
+                  type: array
+                  items:
+                      type: string
               hanging:
                   description: Hanging counts the runs of each receiver that have outlasted their leases, and still hold a slot.
                   type: object
@@ -1704,6 +1709,9 @@ components:
                   type: object
                   additionalProperties:
                       type: string
+              session:
+                  description: Session is the number of a lock that ends with the process. Only the publisher of a RabbitMQ Outbox reports it.
+                  type: integer
               size:
                   description: how many of its messages may wait
                   type: integer
