@@ -32,7 +32,7 @@ func (o *operations) Extend(ctx context.Context, claim waybill.Message, lease ti
 // then run again, and its process would count as killed. So the calls that prevent this are urgent: if the pool has
 // nothing for them, they open one spare connection outside of it.
 
-// fullPoolWait is how long an urgent call waits for a full pool, so that a busy one does not cause a login for each call.
+// fullPoolWait is how long an urgent call waits for a full pool. Otherwise a busy pool would cost a login each time.
 const fullPoolWait = 100 * time.Millisecond
 
 // spareLockWaitSQL keeps a locked row from delaying the other calls that need the spare connection.

@@ -80,7 +80,9 @@ func (r *Receiver) measureSpeedUp(begin time.Time, times laneTimes) (began time.
 
 // arrivals returns the arrivals per minute since the first of the samples: what was settled, plus the growth of the
 // backlog. began is the result of measureSpeedUp.
-func (b *Backlog) arrivals(r *Receiver, samples []store.Tally, began time.Time, times laneTimes) (in float64, known bool) {
+func (b *Backlog) arrivals(
+	r *Receiver, samples []store.Tally, began time.Time, times laneTimes,
+) (in float64, known bool) {
 	if len(samples) == 0 {
 		return 0, false
 	}
