@@ -14,10 +14,8 @@ import (
 // or a receiver without keys. It leaves one more slot to other parties, so that two of them can hang.
 
 const (
-	// A spare slot costs much in a worker with fewer slots than smallWorker. There it is only for
-	// receivers with a recentRun.
-	smallWorker = 8
-	recentRun   = time.Minute
+	// In a worker with fewer slots than share.SmallWorker, the spare slot is only for receivers with a recentRun.
+	recentRun = time.Minute
 
 	// slowAfter is how long a party without room stops the takes of its lane at least.
 	slowAfter = 100 * time.Millisecond
@@ -220,7 +218,7 @@ func (s *shares) roomOf(l *lane, before int) room {
 }
 
 func (s *shares) getsSpare(r *receiverShare) bool {
-	return r.count == 0 && (s.size >= smallWorker || time.Since(r.ended) < recentRun)
+	return r.count == 0 && (s.size >= share.SmallWorker || time.Since(r.ended) < recentRun)
 }
 
 // freeFor returns the slots that a receiver may use now.
@@ -255,7 +253,7 @@ func (room room) fitsReceiver(r *receiverShare) bool {
 		return true
 	case r.keys != nil:
 		return room.fitsKey(r, 0)
-	case room.size >= smallWorker && room.declared > 2 && held >= share.Most(room.size):
+	case room.size >= share.SmallWorker && held >= room.size-share.Spare(room.size, room.declared):
 		return false
 	case room.otherKeys && held > 0:
 		return room.freeFor(r) > 1

@@ -1,5 +1,6 @@
 // Package share has the rule that divides slots among keys, and the times that belong to it. Workers apply
-// the rule to their slots, and claims apply it to the concurrency of a receiver.
+// the rule to their slots, and claims apply it to the concurrency of a receiver. Workers and the command size
+// also take the spare slots of receivers from here.
 //
 // A run cannot be interrupted, and any run can hang. So a key with a run leaves one slot free for keys
 // without one. It also never holds more than Most, so that this slot stays free when a second key hangs.
@@ -13,6 +14,19 @@ const (
 	// BlockingRun is how long a receiver or a key may block the queue of its lane.
 	BlockingRun = time.Second
 )
+
+// SmallWorker is the number of slots below which a spare slot costs much.
+const SmallWorker = 8
+
+// Spare returns how many slots of a worker with that many receivers stay free while only one of them has work.
+// A small worker uses its spare slot if the other receivers have been idle for long.
+func Spare(slots, receivers int) int {
+	most := 2
+	if slots < SmallWorker {
+		most = 1
+	}
+	return max(0, min(most, receivers-1, slots-1))
+}
 
 // fewSlots is the number below which only one key may hang, because a second spare slot costs too much.
 const fewSlots = 5
