@@ -8,7 +8,11 @@ import (
 )
 
 // Slots returns the smallest number of slots with which a backlog ends within a time, at the load's confidence. It
-// returns 0 if no number is enough, because a single run can take longer. The load needs Run, or Drain and Workers.
+// returns 0 if no number is enough, because a single run can take longer or the rate limit is too low. The load needs
+// Run, or Drain and Workers.
+//
+// With a time of 0, the slots are for the arrivals alone. At the confidence, these wait no longer than one average
+// run, or one second if runs are shorter.
 func Slots(load Load, within time.Duration) (int, error) {
 	if load.Workers == 0 && load.Drain == 0 {
 		load.Workers = 1 // gives the drain of a slot
@@ -16,26 +20,36 @@ func Slots(load Load, within time.Duration) (int, error) {
 	if err := load.complete(); err != nil && !errors.Is(err, ErrArrivals) { // more slots can keep up
 		return 0, err
 	}
-	if err := check(value{"within", within.Seconds(), 1e-9}, value{"workers", float64(load.Workers), 1}); err != nil {
+	if err := check(value{"within", within.Seconds(), 0}, value{"workers", float64(load.Workers), 1}); err != nil {
 		return 0, err
 	}
-	return load.fewestWorkers(func(other *Load) bool { return other.latestEnd() <= within.Seconds() }), nil
+	return load.fewestWorkers(func(other *Load) bool {
+		if within == 0 {
+			return other.slotWait(other.Drain, other.Confidence) <= max(1, float64(other.Workers)/other.Drain)
+		}
+		return other.latestEnd() <= within.Seconds()
+	}), nil
 }
 
 func (l *Load) latestEnd() float64 { return l.end(l.lowDrain(), l.Confidence) + l.steadyWait() }
 
-// end returns the seconds until the backlog is settled, at a confidence. Arrivals take their share of the drain all
-// the time, because receivers and keys take turns: a later row can start before the backlog has ended.
+// end returns the seconds until the backlog is gone, at a confidence. That includes the rows that arrive until then.
 func (l *Load) end(drain, confidence float64) float64 {
 	slots, rows := float64(max(1, l.Workers)), float64(l.Backlog)
-	spare, run := drain-l.Arrivals, slots/drain
-	arrived := l.Arrivals * rows / spare
+	run, rate := slots/drain, limited(drain, l.RateLimit)
+	arrived := func(rate float64) float64 { return l.Arrivals * rows / (rate - l.Arrivals) }
+	lastStartAt := func(rate, cv float64) float64 {
+		deviation := math.Sqrt((rows+arrived(rate))*cv*cv + arrived(rate)) // of the work, in average runs
+		return (rows + max(0, normalQuantile(confidence))*deviation) / (rate - l.Arrivals)
+	}
 	lastStart := 0.0
 	if rows > slots || l.Arrivals > 0 {
-		deviation := math.Sqrt((rows+arrived)*l.CV*l.CV + arrived) // of the work, in average runs
-		lastStart = (rows + max(0, normalQuantile(confidence))*deviation) / spare
+		lastStart = lastStartAt(drain, l.CV)
 	}
-	return l.Relay.Seconds() + lastStart + run*lastRun(max(1, rows+arrived), slots, l.CV, confidence)
+	if l.RateLimit > 0 { // it starts runs evenly, however long they take
+		lastStart = max(lastStart, lastStartAt(l.RateLimit, 0))
+	}
+	return l.Relay.Seconds() + lastStart + run*lastRun(max(1, rows+arrived(rate)), max(1, rate*run), l.CV, confidence)
 }
 
 // lastRun returns how long the slowest run goes on after the last start, in average runs. It decides the end if runs

@@ -76,8 +76,13 @@ type engine struct {
 	rows  []row
 	dueAt []time.Duration // of each row, in order
 	next  int             // the first row that was never claimed
+	later int             // the first row that is not due yet
 	busy  int             // workers that run a row
 	owed  int             // claimed rows that are not settled
+
+	allowedAt time.Duration // when the rate limit allows the next claim
+	notifyAt  time.Duration // the last time for which a relay was notified
+	polls     int           // after notifications; MaxEvents leaves them out, because a row causes at most one
 
 	queue   fifo[message]
 	sent    fifo[sending] // in their order, to find rows that expire and messages that are lost
@@ -137,11 +142,15 @@ func (e *engine) run() {
 	e.result.End = EndSettled
 	for n := 0; e.result.Settled < len(e.rows); n++ {
 		next := e.events.pop()
-		if n >= e.MaxEvents || next.at > longest {
+		if n-e.polls >= e.MaxEvents || next.at > longest {
 			e.result.End = EndLimit
 			break
 		}
 		e.now = next.at
+		for e.later < len(e.rows) && e.dueAt[e.later] <= e.now {
+			e.later++
+		}
+		e.result.LargestBacklog = max(e.result.LargestBacklog, e.later-e.result.Settled-e.busy)
 		e.happen(next)
 		if e.Watch != nil {
 			e.Watch(Sample{
@@ -159,6 +168,14 @@ func (e *engine) run() {
 		e.result.Finish = e.now.Seconds()
 		e.result.WritesPerRow = float64(e.writes) / float64(len(e.rows))
 	}
+	var waits []float64
+	for i, row := range e.rows {
+		if row.state == settled && (e.dueAt[i] > 0 || e.dueAt[len(e.rows)-1] == 0) {
+			waits = append(waits, (row.takenAt - e.dueAt[i]).Seconds())
+		}
+	}
+	slices.Sort(waits)
+	e.result.UsualWait, e.result.LongWait = quantile(waits, 0.5), quantile(waits, 0.99)
 }
 
 func (e *engine) happen(next event) {
@@ -276,7 +293,7 @@ func (s *Simulation) dueTimes() []time.Duration {
 		return slices.Sorted(slices.Values(s.DueAt))
 	}
 	times := make([]time.Duration, s.Rows)
-	until := float64(s.Rows) / (float64(s.Workers)/s.Run.Seconds() - s.Arrivals) // the backlog has ended
+	until := s.backlogEnds()
 	if s.Steady {
 		times = nil
 	}

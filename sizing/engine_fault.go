@@ -1,6 +1,7 @@
 package sizing
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -26,6 +27,11 @@ func (e *engine) beginFault(f Fault) {
 
 func (e *engine) endFault(f Fault) {
 	e.moved = e.now
+	for id := e.later - 1; e.working(f) < 1 && id >= 0 && e.dueAt[id] > f.At; id-- {
+		if e.rows[id].state == due { // it has arrived during the fault, and still waits
+			e.hit(&e.rows[id])
+		}
+	}
 	switch f.Kind {
 	case WorkersDown:
 		for id := range f.affected(len(e.workers)) {
@@ -41,6 +47,30 @@ func (e *engine) endFault(f Fault) {
 		}
 	}
 	e.serve()
+}
+
+// working returns the share of the workers' speed that is left during a fault.
+func (s *Simulation) working(f Fault) float64 {
+	switch {
+	case f.Kind == WorkersDown:
+		return 1 - float64(f.affected(s.Workers))/float64(s.Workers)
+	case f.Kind == SlowRuns:
+		return 1 / f.Slowdown
+	case f.Kind == RelaysDown && f.affected(s.Relays) < s.Relays:
+		return 1
+	}
+	return 0
+}
+
+// backlogEnds estimates the seconds until the faults are over and workers have caught up with the arrivals.
+func (s *Simulation) backlogEnds() float64 {
+	spare := s.drain(1) - s.Arrivals
+	end := float64(s.Rows) / spare
+	for _, f := range slices.SortedFunc(slices.Values(s.Faults), func(a, b Fault) int { return cmp.Compare(a.At, b.At) }) {
+		missed := f.For.Seconds() * (s.drain(1) - s.drain(s.working(f))) // rows
+		end = max(max(end, f.At.Seconds())+missed/spare, f.At.Seconds()+f.For.Seconds())
+	}
+	return end
 }
 
 // affected returns the number of affected workers or relays, of n.

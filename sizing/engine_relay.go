@@ -21,6 +21,9 @@ type relay struct {
 	pollAt time.Duration // next poll, after all messages are sent
 }
 
+// notifyGap is the shortest time between two notifications of new rows.
+const notifyGap = 5 * time.Millisecond
+
 // startRelay starts a relay without any state.
 func (e *engine) startRelay(id int, at time.Duration) {
 	e.relays[id] = relay{id: id, life: e.relays[id].life, window: e.newWindow(at), laneAt: at}
@@ -65,17 +68,25 @@ func (e *engine) poll(r *relay) {
 	for ; claimed < room && e.isDue(); claimed++ {
 		e.claim(r, int32(e.next))
 		e.next++
+		if e.RateLimit > 0 { // the burst is one second of the rate
+			gap := seconds(1 / e.RateLimit)
+			e.allowedAt = max(e.allowedAt, e.now-max(0, time.Second-gap)) + gap
+		}
 	}
 	if claimed > 0 && claimed == room {
 		r.pollAt = e.now
 	}
-	if claimed == 0 && e.owed == 0 { // skip the time until the next row is due
-		if e.next == len(e.rows) {
+	switch idle := claimed == 0 && e.owed == 0; {
+	case e.next == len(e.rows):
+		if idle {
 			return
 		}
-		if wait := e.dueAt[e.next] - r.pollAt; wait > 0 {
-			r.pollAt += (wait + e.Poll - 1) / e.Poll * e.Poll
-		}
+	case idle: // skip the time until the next row is due
+		r.pollAt = max(e.now, e.nextDue())
+	case claimed < room && e.notifyAt <= e.now && e.nextDue() < r.pollAt: // one relay is notified of the next row
+		e.notifyAt = max(e.nextDue(), e.now+notifyGap)
+		r.pollAt = e.notifyAt
+		e.polls++
 	}
 	e.send(r)
 }

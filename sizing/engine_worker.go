@@ -75,5 +75,7 @@ func (e *engine) free(id int) {
 	e.serve()
 }
 
-// isDue reports whether there are due rows that were never claimed.
-func (e *engine) isDue() bool { return e.next < len(e.rows) && e.dueAt[e.next] <= e.now }
+// isDue reports whether a row that was never claimed may start.
+func (e *engine) isDue() bool { return e.next < len(e.rows) && e.nextDue() <= e.now }
+
+func (e *engine) nextDue() time.Duration { return max(e.dueAt[e.next], e.allowedAt) }

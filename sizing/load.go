@@ -1,6 +1,6 @@
 // Package sizing calculates the slots that a backlog needs, when it ends, and the queue lease that it needs if relays
 // have no window. The queue lease is how long a message may wait in the queue before such a relay sends it again.
-// The commands "bridge size" and "bridge simulate" print the same answers, so use this package only to get them in
+// The commands "bridge size" and "bridge simulate" print its answers, so use this package only to get them in
 // Go, for example in a test of your settings. docs/lease-sizing.md explains the model.
 //
 //	load := sizing.NewLoad(28_000)
@@ -13,6 +13,7 @@
 package sizing
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -53,6 +54,8 @@ type Load struct {
 	Arrivals   float64 // rows per second that become due later
 	Confidence float64 // share of such backlogs in which the last row starts in time
 
+	RateLimit float64 // runs that may start per second, however many workers there are; 0 is no limit
+
 	Relay time.Duration // from the time a row is due until its message is in the queue
 
 	// StaleCost is the time that a worker spends on a stale message, or FullSlot. A message
@@ -74,6 +77,7 @@ func (l *Load) complete() error {
 		value{"backlog", float64(l.Backlog), 0}, value{"drain", l.Drain, 0}, value{"workers", float64(l.Workers), 0},
 		value{"run", l.Run.Seconds(), 0}, value{"cv", l.CV, 0}, value{"arrivals", l.Arrivals, 0},
 		value{"relay", l.Relay.Seconds(), 0}, value{"lease", l.Lease.Seconds(), 0}, value{"samples", float64(l.Samples), 0},
+		value{"rate limit", l.RateLimit, 0},
 	); err != nil {
 		return err
 	}
@@ -91,11 +95,14 @@ func (l *Load) complete() error {
 	case l.Workers == 0 && l.Run > 0:
 		l.Workers = max(1, int(math.Round(l.Drain*l.Run.Seconds())))
 	}
-	if l.Arrivals >= l.lowDrain() {
+	if l.Arrivals >= limited(l.lowDrain(), l.RateLimit) {
 		return ErrArrivals
 	}
 	return nil
 }
+
+// limited returns the rows per second that a rate limit leaves of a drain.
+func limited(drain, limit float64) float64 { return min(drain, cmp.Or(limit, drain)) }
 
 // lowDrain returns the drain that calculations rely on.
 func (l *Load) lowDrain() float64 {

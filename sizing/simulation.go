@@ -11,7 +11,7 @@ import (
 // Simulation describes a lane and its failures. Scenario returns one with all values set.
 type Simulation struct {
 	Rows     int             // due at the start
-	Arrivals float64         // rows per second that become due later, until the backlog has ended
+	Arrivals float64         // rows per second that become due later, until the faults and the backlog have ended
 	Steady   bool            // no rows are due at the start, all become due later
 	DueAt    []time.Duration // due time of each row; replaces the three fields above
 
@@ -21,6 +21,7 @@ type Simulation struct {
 	StaleCost time.Duration // see Load
 	Lease     time.Duration // the queue lease
 	RunLease  time.Duration // the receiver's own lease
+	RateLimit float64       // see Load
 
 	Relays   int
 	Poll     time.Duration
@@ -113,6 +114,12 @@ type Result struct {
 	WritesPerRow  float64 `json:"writes_per_row"`
 	End           End     `json:"end"`
 
+	LargestBacklog int `json:"largest_backlog"` // due rows that waited at the same time
+	// UsualWait is the median time from when a row is due until it starts. One row in 100 waits longer than LongWait.
+	// If rows arrive after the start, only these count.
+	UsualWait float64 `json:"usual_wait_seconds"`
+	LongWait  float64 `json:"long_wait_seconds"`
+
 	Rows    int `json:"rows"`
 	Settled int `json:"settled_rows"`
 	// Hit is the number of rows that a fault affected. Recovery is the time from the start
@@ -146,7 +153,7 @@ func Simulate(s Simulation) (Result, error) {
 	}
 	e := newEngine(s)
 	e.run()
-	if s.NoWindow && !s.Steady && s.Arrivals == 0 && s.DueAt == nil && len(s.Faults) == 0 {
+	if s.NoWindow && !s.Steady && s.Arrivals == 0 && s.DueAt == nil && len(s.Faults) == 0 && s.RateLimit == 0 {
 		prediction, err := Predict(s.burst())
 		if err != nil {
 			return Result{}, err
@@ -162,7 +169,7 @@ func (s *Simulation) check() error {
 		{"workers", float64(s.Workers), 1}, {"run", s.Run.Seconds(), 1e-9}, {"cv", s.CV, 0},
 		{"lease", s.Lease.Seconds(), 1e-6}, {"run lease", s.RunLease.Seconds(), 1e-6},
 		{"relays", float64(s.Relays), 1}, {"poll", s.Poll.Seconds(), 1e-3}, {"batch", float64(s.Batch), 1},
-		{"send", s.Send.Seconds(), 0}, {"max wait", s.MaxWait.Seconds(), 0},
+		{"send", s.Send.Seconds(), 0}, {"max wait", s.MaxWait.Seconds(), 0}, {"rate limit", s.RateLimit, 0},
 	}
 	for _, fault := range s.Faults {
 		values = append(values, value{"fault time", min(fault.At, fault.For).Seconds(), 0},
@@ -174,13 +181,12 @@ func (s *Simulation) check() error {
 	if err := check(values...); err != nil {
 		return err
 	}
-	drain := float64(s.Workers) / s.Run.Seconds()
 	rows := float64(max(s.Rows, len(s.DueAt)))
 	if !s.Steady && s.DueAt == nil {
-		rows *= drain / (drain - s.Arrivals)
+		rows += s.Arrivals * s.backlogEnds()
 	}
 	switch {
-	case s.Arrivals >= drain:
+	case s.Arrivals >= s.drain(1):
 		return ErrArrivals
 	case rows > mostRows:
 		return fmt.Errorf("%.0f rows, with those that arrive: %w: the limit is %d", rows, ErrInvalid, mostRows)
@@ -194,10 +200,15 @@ func (s *Simulation) check() error {
 	return nil
 }
 
+// drain returns the rows per second that a share of the workers settles.
+func (s *Simulation) drain(share float64) float64 {
+	return limited(share*float64(s.Workers)/s.Run.Seconds(), s.RateLimit)
+}
+
 // burst converts the simulation for Predict.
 func (s *Simulation) burst() Burst {
 	return Burst{
-		Rows: s.Rows, Drain: float64(s.Workers) / s.Run.Seconds(), Lease: s.Lease,
+		Rows: s.Rows, Drain: s.drain(1), Lease: s.Lease,
 		StaleShare: s.staleCost().Seconds() / s.Run.Seconds(),
 	}
 }

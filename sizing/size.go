@@ -14,6 +14,9 @@ type Answer struct {
 	End       float64 `json:"end_seconds"`        // when the backlog is usually settled
 	LatestEnd float64 `json:"latest_end_seconds"` // the same at the confidence
 
+	UsualWait float64 `json:"usual_wait_seconds"` // the median wait of an arrival, until the backlog is gone
+	LongWait  float64 `json:"long_wait_seconds"`  // the same at the confidence, or behind the whole backlog
+
 	MinLease float64 `json:"min_lease_seconds"` // the rule of thumb: backlog ÷ drain
 	Wait     float64 `json:"wait_seconds"`      // of the last row, at the confidence
 	Lease    float64 `json:"lease_seconds"`     // the recommended one: Wait, rounded up
@@ -32,11 +35,16 @@ func Size(load Load) (Answer, error) {
 	if err := load.complete(); err != nil {
 		return Answer{}, err
 	}
-	a := Answer{Load: load, MinLease: float64(load.Backlog) / load.Drain, Wait: load.wait(), LowDrain: load.lowDrain()}
-	if a.Wait > longest.Seconds() {
+	a := Answer{Load: load, LowDrain: load.lowDrain()}
+	a.End, a.LatestEnd = load.end(load.Drain, min(0.5, load.Confidence)), load.latestEnd()
+	a.UsualWait, a.LongWait = load.arrivalWaits()
+	if limited(a.LowDrain, load.RateLimit) < a.LowDrain { // rows wait for the limit in the database, without a lease
+		load.Backlog = min(load.Backlog, int(load.RateLimit)+1)
+	}
+	a.MinLease, a.Wait = float64(load.Backlog)/load.Drain, load.wait()
+	if !(max(a.Wait, a.End) <= longest.Seconds()) {
 		return Answer{}, ErrTooLong
 	}
-	a.End, a.LatestEnd = load.end(load.Drain, min(0.5, load.Confidence)), load.latestEnd()
 	a.Lease = roundLease(a.Wait)
 	a.Judged = a.Lease
 	if load.Lease > 0 {
@@ -70,23 +78,39 @@ func (l *Load) noise() float64 {
 	return max(0, normalQuantile(l.Confidence)) * l.CV * math.Sqrt(float64(l.Backlog)) / l.lowDrain()
 }
 
-// steadyWait returns the wait that arrivals cause without a backlog. It is the
-// exponential tail of a queue with many servers.
-func (l *Load) steadyWait() float64 {
-	if l.Arrivals == 0 {
-		return 0
-	}
-	low, workers := l.lowDrain(), max(1, l.Workers)
-	busy := l.Arrivals / low
+// steadyWait returns the wait that arrivals cause without a backlog.
+func (l *Load) steadyWait() float64 { return l.slotWait(l.lowDrain(), l.Confidence) }
+
+// slotWait returns how long arrivals wait for a slot without a backlog. It is the exponential tail of a queue with
+// many servers.
+func (l *Load) slotWait(drain, confidence float64) float64 {
+	busy, workers := l.Arrivals/drain, max(1, l.Workers)
 	waits := erlangC(workers, busy*float64(workers)) // share of the rows that have to wait
-	if waits <= 1-l.Confidence {
+	if waits <= 1-confidence {
 		return 0
 	}
-	wait := math.Log(waits/(1-l.Confidence)) * (1 + l.CV*l.CV) / (2 * (low - l.Arrivals))
+	wait := math.Log(waits/(1-confidence)) * (1 + l.CV*l.CV) / (2 * (drain - l.Arrivals))
 	if busy > 0.9 {
 		wait *= 1.1 // there the formula is a tenth too low
 	}
 	return wait
+}
+
+// arrivalWaits returns Answer.UsualWait and Answer.LongWait. The first arrival waits behind the whole backlog, and
+// the wait of later ones falls evenly.
+func (l *Load) arrivalWaits() (usual, long float64) {
+	if l.Arrivals == 0 {
+		return 0, 0
+	}
+	steady := func(confidence float64) float64 {
+		wait := l.slotWait(l.Drain, confidence)
+		if l.RateLimit > 0 { // a limit is like one server without variation, after its burst
+			wait = max(wait, -math.Log(1-confidence)/(2*(l.RateLimit-l.Arrivals))-max(1, 1/l.RateLimit))
+		}
+		return wait
+	}
+	behind := float64(l.Backlog) / limited(l.Drain, l.RateLimit)
+	return max(behind/2, steady(0.5)), max(behind, steady(l.Confidence))
 }
 
 // maxBacklog returns the largest backlog that fits a lease. It solves wait for the backlog.
@@ -116,7 +140,7 @@ func (l *Load) fewestWorkers(fits func(*Load) bool) int {
 	}
 	enough := func(workers int) bool {
 		other := l.withWorkers(workers)
-		return other.Arrivals < other.lowDrain() && fits(other)
+		return other.Arrivals < limited(other.lowDrain(), l.RateLimit) && fits(other)
 	}
 	high := 1
 	for !enough(high) {
