@@ -44,12 +44,15 @@ in a temporary file.`,
   bridge fire order.placed --payload @order.json
   bridge fire --file events.jsonl
   zcat events.jsonl.gz | bridge fire --file -`,
-		Args: cobra.MaximumNArgs(1),
+		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			f.event.Headers = a.mergeHeaders(f.headers)
 			switch hasPayload := cmd.Flags().Changed("payload"); {
 			case f.maxMiB < 1 || f.maxMiB > maxEventMiB:
 				return usagef("--max-mib %d: use 1 to %d", f.maxMiB, maxEventMiB)
+			case len(args) > 1:
+				return usagef("give one NAME, and the payload as a flag: %s %s --payload JSON",
+					cmd.CommandPath(), escape.Shell(printable(args[0])))
 			case f.file != "" && (len(args) > 0 || hasPayload):
 				return usagef("--file excludes NAME and --payload: remove them")
 			case f.file != "":
