@@ -212,7 +212,7 @@ func readerOf(flag *pflag.Flag) parse.Translator {
 		return parse.ToGo(parse.Int64)
 	case "float64":
 		switch flag.Name {
-		case "rate", "arrivals":
+		case "rate", "rate-limit", "arrivals":
 			return parse.ToGo(parse.Rate)
 		case "confidence", "fault-share", "cv":
 			return parse.ToGo(parse.Share)

@@ -76,7 +76,7 @@ func spellFlag(t *testing.T, name string, flag *pflag.Flag, set func(string) err
 		spell(t, name, spellings.Durations, read)
 	case is("occurred-at"):
 		spell(t, name, spellings.Times, read)
-	case is("rate", "arrivals"):
+	case is("rate", "rate-limit", "arrivals"):
 		spell(t, name, spellings.Rates, read)
 	case kind == "duration", is("keep", "older-than", "prune-every", "notify-interval"):
 		spell(t, name, spellings.Durations, read)

@@ -37,6 +37,9 @@ func (a *app) addOldFlags(name string, cmd *cobra.Command) {
 		old.String("window", "", "auto, or off for --no-window")
 		old.Duration("window-horizon", 0, "as --max-wait")
 	}
+	if in("size", "simulate") {
+		old.Int("workers", 0, "as --slots")
+	}
 	switch name {
 	case "relay":
 		old.Duration("orphan-after", 0, "deliveries to undeclared receivers stay pending")
@@ -98,6 +101,8 @@ func (a *app) applyOldFlag(cmd *cobra.Command, flag *pflag.Flag) error {
 			return nil
 		}
 		return set("max-wait", value)
+	case "workers":
+		return set("slots", value)
 	case "wake-interval", "strict", "orphan-after", "admin":
 		legacy.WarnIgnored(a.log, name, flag.Usage)
 	}
@@ -150,10 +155,10 @@ func (f *simulateFlags) applyOldFlags(flags *pflag.FlagSet) error {
 		return nil
 	case !(rate > 0) || math.IsInf(rate, 1):
 		return usagef("--rate %g: use a number above 0", rate)
-	case given("run") && !given("workers"):
+	case given("run") && !given("slots"):
 		s.Workers = max(1, int(math.Round(rate*s.Run.Seconds())))
 	case given("run") && math.Abs(float64(s.Workers)/s.Run.Seconds()-rate) > rate/100:
-		return usagef("--rate is not --workers ÷ --run: remove one")
+		return usagef("--rate is not --slots ÷ --run: remove one")
 	}
 	s.Run = time.Duration(float64(s.Workers) / rate * float64(time.Second))
 	if s.Steady && !given("arrivals") {
@@ -164,7 +169,7 @@ func (f *simulateFlags) applyOldFlags(flags *pflag.FlagSet) error {
 
 // asksForBatch reports whether size has only a lease and a run.
 func asksForBatch(flags *pflag.FlagSet) bool {
-	others := []string{"backlog", "arrivals", "rate", "workers", "within", "live", "table", "plot", "check"}
+	others := []string{"backlog", "arrivals", "rate", "rate-limit", "slots", "within", "live", "table", "plot", "check"}
 	return flags.Changed("lease") && flags.Changed("run") && !slices.ContainsFunc(others, flags.Changed)
 }
 

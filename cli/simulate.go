@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,12 +25,14 @@ import (
 type simulateFlags struct {
 	scenario     string
 	simulation   sizing.Simulation
+	workers      advice.Workers
 	fault        sizing.Fault
 	staleCost    string
 	arrivalsFrom string
 	lane         string
 	plot         string
 	newest       int // rows to read from the store
+	freeSlots    int // that the simulation leaves out
 }
 
 func (a *app) simulateCommand() *cobra.Command {
@@ -48,15 +51,15 @@ gives the same result. Scenarios:
   relays-down    a burst; all relays are down for 1m
   incident       a reported incident: a burst, a lease of 15m and no window
 
-Flags override the numbers of a scenario. --arrivals-from sets the time at which each row
-becomes due: "store" uses the newest rows of --lane, and a file has one time or number of
-seconds per line.
+Flags override the numbers of a scenario. --arrivals continue until the failure is over and
+its backlog is gone. --arrivals-from sets the time at which each row becomes due: "store"
+uses the newest rows of --lane, and a file has one time or number of seconds per line.
 
 The exit status is 0 if every row was settled, 5 if the backlog never ends, and 6 if the
 simulation became too long.`,
 		Example: `  bridge simulate --scenario incident --plot incident.svg
   bridge simulate --scenario workers-down --lease 1m --no-window
-  bridge simulate --arrivals-from store --lane mail --workers 20 --run 1s`,
+  bridge simulate --arrivals-from store --lane mail --slots 20 --run 1s`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.simulate(cmd, &f) },
 	})
@@ -64,7 +67,7 @@ simulation became too long.`,
 	flags.StringVar(&f.scenario, "scenario", "burst", "scenario to simulate")
 	flags.IntVar(&s.Rows, "backlog", 0, "`rows` due at the start")
 	flags.Float64Var(&s.Arrivals, "arrivals", 0, "`rows` per second that become due later")
-	flags.IntVar(&s.Workers, "workers", 0, "number of concurrent runs")
+	addWorkerFlags(flags, &f.workers, &s.Workers, &s.RateLimit)
 	flags.DurationVar(&s.Run, "run", 0, "average time of a run")
 	flags.Float64Var(&s.CV, "cv", 0, "run time's standard deviation ÷ its average")
 	flags.DurationVar(&s.Lease, "lease", 0, "the queue lease")
@@ -111,7 +114,7 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 		}
 	}
 	asJSON := legacy.SimulationJSON(cmd.Flags(), f.scenario, f.simulation, result)
-	err = printAs(cmd, asJSON, func(out io.Writer) { printSimulation(out, f.scenario, f.simulation, result) })
+	err = printAs(cmd, asJSON, func(out io.Writer) { f.print(out, result) })
 	switch {
 	case err != nil:
 		return err
@@ -188,21 +191,32 @@ func (f *simulateFlags) complete(cmd *cobra.Command) (err error) {
 	if s.StaleCost, err = parseStaleCost(f.staleCost); err != nil {
 		return err
 	}
-	return f.applyOldFlags(cmd.Flags())
+	if err := cmp.Or(checkWorkerFlags(cmd.Flags()), f.applyOldFlags(cmd.Flags())); err != nil {
+		return err
+	}
+	if s.Rows == 0 && s.Arrivals > 0 && len(s.Faults) == 0 { // otherwise nothing would have time to arrive
+		s.Steady, s.Rows = true, scenario.Rows
+	}
+	slots := s.Workers
+	if s.Workers, s.Run, s.CV, err = f.workers.Apply(slots, s.Run, s.CV); err != nil {
+		return usagef("%v", err)
+	}
+	f.freeSlots = slots - s.Workers
+	return nil
 }
 
 func simulationTitle(scenario string, s sizing.Simulation, rows int) string {
-	return fmt.Sprintf("%s: %s rows, %s workers, runs of %s, a queue lease of %s",
-		scenario, words.Grouped(rows), words.Grouped(s.Workers), advice.Short(s.Run.Seconds()),
+	return fmt.Sprintf("%s: %s rows, %s, runs of %s, a queue lease of %s",
+		scenario, words.Grouped(rows), words.Count(s.Workers, "slot", "slots"), advice.Short(s.Run.Seconds()),
 		advice.Span(s.Lease.Seconds()))
 }
 
-func printSimulation(out io.Writer, scenario string, s sizing.Simulation, result sizing.Result) {
-	window := "a window"
+func (f *simulateFlags) print(out io.Writer, result sizing.Result) {
+	s, window := f.simulation, "a window"
 	if s.NoWindow {
 		window = "no window"
 	}
-	fmt.Fprintf(out, "%s, %s\n\n", simulationTitle(scenario, s, result.Rows), window)
+	fmt.Fprintf(out, "%s, %s\n\n", simulationTitle(f.scenario, s, result.Rows), window)
 	lines := newTable(2)
 	switch result.End {
 	case sizing.EndSettled:
@@ -213,6 +227,14 @@ func printSimulation(out io.Writer, scenario string, s sizing.Simulation, result
 	case sizing.EndLimit:
 		lines.add("stopped early", fmt.Sprintf("%s rows were settled after %s, when the simulation became too long",
 			words.Grouped(result.Settled), advice.Short(result.Finish)))
+	}
+	if f.freeSlots > 0 {
+		lines.add("further slots kept free", words.Grouped(f.freeSlots))
+	}
+	if s.Arrivals > 0 || s.DueAt != nil {
+		lines.add("largest backlog", words.Grouped(result.LargestBacklog))
+		lines.add("wait of arrivals", fmt.Sprintf("usually %s, and in 99 of 100 cases at most %s",
+			advice.Short(result.UsualWait), advice.Short(result.LongWait)))
 	}
 	stale := words.Grouped(result.StaleMessages)
 	if result.Predicted != nil && result.Predicted.Converges {

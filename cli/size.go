@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,8 +31,7 @@ const (
 )
 
 type sizeFlags struct {
-	load      sizing.Load
-	within    time.Duration
+	advice.Question
 	staleCost string
 	live      bool
 	lane      string
@@ -40,11 +41,11 @@ type sizeFlags struct {
 }
 
 func (a *app) sizeCommand() *cobra.Command {
-	f := sizeFlags{load: sizing.NewLoad(0)}
+	f := sizeFlags{Question: advice.Question{Load: sizing.NewLoad(0)}}
 	cmd := withJSON(&cobra.Command{
 		Use:   "size",
-		Short: "Calculate the slots and leases that a backlog needs",
-		Long: `Calculate the slots and leases that a backlog needs, and when it ends.
+		Short: "Calculate the slots, the rate and the leases that a load needs",
+		Long: `Calculate the slots that a load needs, when its backlog ends, and how long arrivals wait.
 
 By default a relay has a window: the backlog waits in the database, and the default queue
 lease is long enough. With --no-window the backlog waits in the queue. If the lease expires
@@ -56,18 +57,21 @@ override the measured values.
 With --check the exit status is 0 if the queue lease is long enough, 4 if less than a fifth
 of it is left, 5 if it is too short or the slots are too few for --within, and 6 if there is
 no result. With --live it judges the relays as they run, and otherwise relays with --no-window.`,
-		Example: `  bridge size --backlog 50000 --run 2s --within 30m
-  bridge size --backlog 28000 --workers 20 --run 1s --lease 15m --table
-  bridge size --backlog 28000 --rate 20 --plot lease.svg
+		Example: `  bridge size --arrivals 50/s --run 1s --receiver-count 3
+  bridge size --backlog 200000 --arrivals 20/s --p50 1s --p99 20s --within 6h
+  bridge size --backlog 100000 --run 300ms --rate-limit 20/s --within 1h
+  bridge size --outage 1h --arrivals 20/s --run 500ms --slots 20
+  bridge size --backlog 28000 --slots 20 --run 1s --no-window --table --plot lease.svg
   bridge size --live --lane mail --check`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.size(cmd, &f) },
 	})
-	flags, load := cmd.Flags(), &f.load
+	flags, load := cmd.Flags(), &f.Load
 	flags.IntVar(&load.Backlog, "backlog", 0, "`rows` in the largest backlog")
-	flags.DurationVar(&f.within, "within", 0, "calculate the slots to finish within this time")
-	flags.Float64Var(&load.Drain, "rate", 0, "`rows` per second that all workers settle (default workers ÷ run)")
-	flags.IntVar(&load.Workers, "workers", 0, "number of concurrent runs in all processes")
+	flags.DurationVar(&f.Within, "within", 0, "calculate the slots to finish within this time")
+	flags.DurationVar(&f.Outage, "outage", 0, "time for which nothing is delivered")
+	flags.Float64Var(&load.Drain, "rate", 0, "`rows` per second that all workers settle (default slots ÷ run)")
+	addWorkerFlags(flags, &f.Workers, &load.Workers, &load.RateLimit)
 	flags.DurationVar(&load.Run, "run", 0, "average time of a run")
 	flags.Float64Var(&load.CV, "cv", load.CV, "run time's standard deviation ÷ its average")
 	flags.Float64Var(&load.Arrivals, "arrivals", 0, "`rows` per second that become due later")
@@ -79,6 +83,7 @@ no result. With --live it judges the relays as they run, and otherwise relays wi
 	flags.BoolVar(&f.live, "live", false, "measure a running lane")
 	flags.StringVar(&f.lane, "lane", waybill.DefaultLane, "`lane` to measure")
 	flags.BoolVar(&f.check, "check", false, "return the result as the exit status")
+	flags.BoolVar(&f.NoWindow, "no-window", false, "also calculate the queue lease without a window")
 	flags.BoolVar(&f.table, "table", false, "compare queue leases for --no-window")
 	flags.StringVar(&f.plot, "plot", "", "SVG `file` for a chart")
 	return cmd
@@ -87,27 +92,23 @@ no result. With --live it judges the relays as they run, and otherwise relays wi
 func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 	if asksForBatch(cmd.Flags()) {
 		a.unused(cmd, "it needs --backlog or --live", "cv", "confidence", "stale-cost", "lane")
-		return sizeBatch(cmd, f.load)
+		return sizeBatch(cmd, f.Load)
 	}
 	f.plot = legacy.PlotPath(a.log, f.plot)
-	if err := f.complete(cmd.Flags()); err != nil {
+	if err := cmp.Or(checkWorkerFlags(cmd.Flags()), f.complete(cmd.Flags())); err != nil {
 		return err
 	}
-	question := advice.Question{Load: f.load}
 	if f.live {
-		err := a.withStore(cmd, func(st store.Store) (err error) {
-			question, err = a.measure(cmd, st, f)
-			return err
-		})
-		if err != nil {
+		if err := a.withStore(cmd, func(st store.Store) error { return a.measure(cmd, st, f) }); err != nil {
 			return err
 		}
 	}
-	question.Within = f.within
-	report, err := advice.New(question)
+	// These flags ask about the lease without a window too.
+	f.NoWindow = f.NoWindow || f.table || f.plot != "" || (f.check && !f.live && f.Load.Lease > 0)
+	report, err := advice.New(f.Question)
 	if err != nil {
-		if f.live && question.Live.Limits != "" { // they can be the reason for too few runs
-			a.report(cmd.ErrOrStderr(), question.Live.Limits)
+		if f.live && f.Live.Limits != "" { // they can be the reason for too few runs
+			a.report(cmd.ErrOrStderr(), f.Live.Limits)
 		}
 		return f.noAnswer(cmd, err)
 	}
@@ -122,24 +123,59 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 		}
 	}
 	err = printAs(cmd, legacy.SizeJSON(cmd.Flags(), report), func(out io.Writer) { f.print(out, report) })
-	if err == nil && f.check {
-		err = exitOf(report)
+	switch {
+	case err != nil:
+		return err
+	case f.check:
+		return exitOf(report)
+	case report.Endless() && !f.live && f.Within == 0:
+		return errors.New("the backlog never ends, because rows arrive at least as fast as they are settled")
 	}
-	return err
+	return nil
+}
+
+// addWorkerFlags adds the flags that size and simulate share.
+func addWorkerFlags(flags *pflag.FlagSet, w *advice.Workers, slots *int, rateLimit *float64) {
+	flags.IntVar(slots, "slots", 0, "concurrent runs of all workers")
+	flags.IntVar(&w.Processes, "processes", 0, "workers that share the slots (default 1)")
+	flags.IntVar(&w.Receivers, "receiver-count", 0, "receivers of each worker (default 1)")
+	flags.Float64Var(rateLimit, "rate-limit", 0, "`runs` that may start, as in 20/s")
+	flags.DurationVar(&w.P50, "p50", 0, "time of most runs, instead of --run")
+	flags.DurationVar(&w.P99, "p99", 0, "time of one run in 100, instead of --cv")
+}
+
+func checkWorkerFlags(flags *pflag.FlagSet) error {
+	given := flags.Changed
+	if files, _ := flags.GetStringSlice("receivers"); len(files) == 1 && strings.Trim(files[0], "0123456789") == "" {
+		return usagef("--receivers names a file: for a number, write --receiver-count %s", files[0])
+	}
+	switch {
+	case given("p50") && given("run"):
+		return usagef("--p50 excludes --run: remove one")
+	case given("p99") && given("cv"):
+		return usagef("--p99 excludes --cv: remove one")
+	case given("p50") && !given("p99"):
+		return usagef("--p50 needs --p99, the time of one run in 100")
+	}
+	return nil
 }
 
 // complete checks the flags, and reads --stale-cost.
 func (f *sizeFlags) complete(flags *pflag.FlagSet) (err error) {
 	given := flags.Changed
+	hasRun := f.Load.Run != 0 || f.P50 != 0
+	steady := f.Load.Backlog == 0 && f.Outage == 0 && f.Load.Arrivals != 0
 	switch {
 	case !f.live && !given("backlog") && !given("arrivals"):
-		return usagef("--backlog is missing: give the largest backlog that you expect")
-	case given("within") && f.within <= 0:
-		return usagef("--within %s: use a time above 0, such as 30m", f.within)
-	case !f.live && given("within") && !given("run") && !(given("rate") && given("workers")):
+		return usagef("--backlog is missing: give the largest backlog that you expect, or --arrivals")
+	case given("within") && f.Within <= 0:
+		return usagef("--within %s: use a time above 0, such as 30m", f.Within)
+	case !f.live && given("within") && !hasRun && !(given("rate") && given("slots")):
 		return usagef("--within needs --run, the average time of a run")
-	case !f.live && !given("within") && !given("rate") && !(given("workers") && given("run")):
-		return usagef("the rate is missing: give --run with --within or --workers, or give --rate")
+	case !f.live && !given("rate") && !hasRun:
+		return usagef("--run is missing: give the average time of a run, or --p50 and --p99")
+	case !f.live && !steady && !slices.ContainsFunc([]string{"within", "slots", "rate", "rate-limit"}, given):
+		return usagef("a backlog needs --within or --slots: give the time that it may take, or the slots that you have")
 	case f.check && !f.live && !given("lease") && !given("within"):
 		return usagef("--check needs --lease or --within")
 	case given("lane") && !f.live:
@@ -148,7 +184,7 @@ func (f *sizeFlags) complete(flags *pflag.FlagSet) (err error) {
 	if err := checkPlotPath(f.plot); err != nil {
 		return err
 	}
-	f.load.StaleCost, err = parseStaleCost(f.staleCost)
+	f.Load.StaleCost, err = parseStaleCost(f.staleCost)
 	return err
 }
 
@@ -180,13 +216,13 @@ func (f *sizeFlags) noAnswer(cmd *cobra.Command, err error) error {
 	case errors.Is(err, sizing.ErrInvalid):
 		return usagef("%v", err)
 	case f.live && (errors.Is(err, sizing.ErrNoDrain) || errors.Is(err, sizing.ErrFewSamples)):
-		err = fmt.Errorf("lane %s has too few ended runs to measure its rate: give --rate, or --workers and --run", f.lane)
+		err = fmt.Errorf("lane %s has too few ended runs to measure its rate: give --rate, or --slots and --run", f.lane)
 	}
 	if !f.check {
 		return err
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s: %v\n", cmd.Root().Name(), err)
-	if errors.Is(err, sizing.ErrNoDrain) || errors.Is(err, sizing.ErrArrivals) {
+	if errors.Is(err, sizing.ErrNoDrain) {
 		return exitTooShort
 	}
 	return exitUnknown
@@ -202,28 +238,28 @@ func exitOf(r *advice.Report) error {
 	return nil
 }
 
-// measure returns the question for the running lane. Flags override its measurements.
-func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) (q advice.Question, err error) {
+// measure sets the question for the running lane. Flags override its measurements.
+func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) error {
 	queue, err := a.sharedQueue(cmd)
 	if err != nil {
-		return q, err
+		return err
 	}
 	running, err := ops.Measure(cmd.Context(), st, queue, f.lane)
 	if err != nil {
-		return q, err
+		return err
 	}
-	q = advice.Measured(f.lane, running, st.Info().Registry)
-	q.Load.StaleCost = f.load.StaleCost
-	keepGiven(cmd, func() { f.load = q.Load })
-	q.Load = f.load
+	q := advice.Measured(f.lane, running, st.Info().Registry)
+	q.Load.StaleCost = f.Load.StaleCost
+	keepGiven(cmd, func() { f.Question = q })
 	given := cmd.Flags().Changed
-	if given("rate") || ((given("workers") || given("run")) && q.Load.Workers > 0) { // the rate is not the measured one
-		q.Load.Samples, q.Live.LowerBound = 0, false
+	changesRate := slices.ContainsFunc([]string{"slots", "run", "p50", "receiver-count", "processes"}, given)
+	if given("rate") || (changesRate && f.Load.Workers > 0) { // the rate is not the measured one
+		f.Load.Samples, f.Live.LowerBound = 0, false
 		if !given("rate") {
-			q.Load.Drain = 0
+			f.Load.Drain = 0
 		}
 	}
-	return q, nil
+	return nil
 }
 
 func (f *sizeFlags) print(out io.Writer, r *advice.Report) {

@@ -25,19 +25,12 @@ func TestSizeText(t *testing.T) {
 		for _, test := range []struct{ args, want string }{
 			{"--backlog 50000 --run 2s --within 30m", `Use 64 slots to end within 30m.
   50,000 rows are settled after about 26m13s, and in 99 of 100 cases within 29m35s.
-
-With the window (the default): Keep the default queue lease of 5m.
-  The backlog waits in the database, and a message is not sent again while it waits in the queue.
-
-With --no-window: Use a queue lease of 1770s (29m30s).
-  By calculation, the last message waits at most 29m16s in 99 of 100 cases.
+  With several receivers, a worker keeps up to 2 slots free: give --receiver-count.
 
 for 50,000 rows, 32 rows/s (slots ÷ run time), 64 slots, runs of 2s
 `},
 			{"--backlog 28000 --workers 20 --run 1s --lease 900s --stale-cost full --table", `28,000 rows are settled after about 23m25s, and in 99 of 100 cases within 26m27s.
-
-With the window (the default): A queue lease of 900s (15m) is long enough.
-  The backlog waits in the database, and a message is not sent again while it waits in the queue.
+  With several receivers, a worker keeps up to 2 slots free: give --receiver-count.
 
 With --no-window: A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.
   By calculation, the last message waits at most 26m19s in 99 of 100 cases.
@@ -76,15 +69,16 @@ func TestSizeWithin(t *testing.T) {
 			mails + "--workers 100":                                            "The slots are enough to end within 30m. That needs 64 slots.\n",
 			"--backlog 50000 --rate 10 --workers 20 --within 30m":              "Use 64 slots",
 			"--backlog 10 --run 1m --cv 0 --within 90s":                        "Use 10 slots",
-			"--backlog 100 --run 5m --within 30m --workers 50":                 "Allow more time: no number of slots ends within 30m",
+			"--backlog 100 --run 5m --within 20m --workers 50":                 "Allow more time: no number of slots ends within 20m",
 			"--backlog 5000000 --run 20ms --within 1m":                         "Check that the database and the queue are that fast.",
-			"--backlog 50000 --workers 20 --run 2s --lease 1h34m --arrivals 5": "50,000 rows are settled after about 2h46m",
+			"--backlog 50000 --workers 20 --run 2s --lease 1h34m --arrivals 5": "50,000 rows is gone after about 2h46m",
+			mails + "--no-window":                                              "With --no-window: Use a queue lease of 1770s (29m30s).\n",
 		} {
 			if out := b.succeeds(strings.Fields("size " + args)...).out; !strings.Contains(out, want) {
 				t.Errorf("size %s: %q is missing in\n%s", args, want, out)
 			}
 		}
-		b.fails(1, []string{"no number of slots", "--cv"}, strings.Fields("size --backlog 100 --run 5m --within 30m")...)
+		b.fails(1, []string{"no number of slots", "--cv"}, strings.Fields("size --backlog 100 --run 5m --within 20m")...)
 	})
 }
 
@@ -114,7 +108,7 @@ func TestSizeExitStatus(t *testing.T) {
 		}
 		for args, want := range map[string]string{
 			"size":                                   "--backlog is missing",
-			"size --backlog 10":                      "the rate is missing",
+			"size --backlog 10":                      "--run is missing",
 			"size --backlog 10 --rate 1 --check":     "--check needs --lease",
 			"size --backlog 10 --rate 1 --lane mail": "--lane needs --live",
 			"size --backlog 10 --rate 1 --plot a":    "the name must end with .svg",
@@ -162,7 +156,7 @@ func TestSizeLive(t *testing.T) {
 		large := []string{"size", "--live", "--backlog", "28000", "--rate", "20", "--check"}
 		out := b.succeeds(large...).out
 		for _, want := range []string{
-			"With the window (the default): A queue lease of 300s (5m) is long enough", "lane default: 0 messages in the queue",
+			"A queue lease of 300s (5m) is long enough", "lane default: 0 messages in the queue",
 			"the last 210 runs waited", "a: Use a Lease of ",
 		} {
 			if !strings.Contains(out, want) {
@@ -183,7 +177,7 @@ func TestSimulateText(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		want := `incident: 28,000 rows, 20 workers, runs of 1s, a queue lease of 15m, no window
+		want := `incident: 28,000 rows, 20 slots, runs of 1s, a queue lease of 15m, no window
 
 all rows settled after      23m23s
 stale messages              10,000 (predicted: 10,000)

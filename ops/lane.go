@@ -50,6 +50,15 @@ type Measurement struct {
 	AsynqQueue string
 	// NoWindow reports that a running relay of the lane has no window.
 	NoWindow bool
+	// Workers is the number of the lane's workers, and Receivers the most that one of them runs in all its lanes.
+	Workers, Receivers int
+	// Limited is the receiver with most of the lane's work, if its Limit decides the speed. Its Due deliveries
+	// include those that wait for the limit.
+	Limited struct {
+		Receiver string
+		Limit    waybill.Limit
+		Due      int
+	}
 }
 
 // Measure measures a running lane. The queue may be nil. If it does not answer, package sizing
@@ -69,11 +78,16 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 	running.Slots, _ = now.Slots(name)
 	running.Counts = read.Where(now.Counts, func(count store.Count) bool { return slices.Contains(keys, count.Receiver) })
 	running.removeLimited(receivers)
+	running.findLimited(receivers)
+	running.Workers, running.Receivers = lane.Workers, len(receivers)
 	for _, process := range now.Processes {
 		if slices.Contains(process.Lanes, name) {
 			running.NoWindow = running.NoWindow || now.Reports[process.ID].NoWindow
 			if process.Kind == "worker" {
 				running.SlotsSince = clock.Latest(running.SlotsSince, process.StartedAt)
+				running.Receivers = max(running.Receivers, len(read.Where(process.Receivers, func(key string) bool {
+					return slices.Contains(process.Lanes, now.LaneOf(key)) && now.Renames.Current(key) == key
+				})))
 			}
 		}
 	}
@@ -124,6 +138,25 @@ func (m *Measurement) removeLimited(receivers []*read.Receiver) {
 	}
 	m.Limits = strings.Join(lines, "\n")
 	m.AtLimit = len(lines) > 0 && !others
+}
+
+func (m *Measurement) findLimited(receivers []*read.Receiver) {
+	work := func(r *read.Receiver) float64 { return float64(r.Due-r.Waits.Held) + r.DonePerMinute }
+	all := 0.0
+	for _, r := range receivers {
+		all += work(r)
+	}
+	for _, r := range receivers {
+		if r.Flow == nil || r.Flow.Rules.Limit.None() {
+			continue
+		}
+		rules := r.Flow.Rules
+		waitsForKeys := r.IsLimited() && r.Flow.Wait.Reason == "" && (rules.Ordered || !rules.PerKey.None())
+		if !waitsForKeys && (len(receivers) == 1 || work(r) > 0.9*all || (r.IsLimited() && work(r) > all/2)) {
+			m.Limited.Receiver, m.Limited.Due = r.Key, int(r.Due-r.Waits.Held)
+			m.Limited.Limit = waybill.Limit{Concurrency: rules.Limit.Concurrency, Rate: rules.Limit.Rate, Per: time.Second}
+		}
+	}
 }
 
 // DueTimes returns the due times of the newest deliveries of a lane, oldest first.

@@ -49,7 +49,10 @@ func (l *Load) end(drain, confidence float64) float64 {
 	if l.RateLimit > 0 { // it starts runs evenly, however long they take
 		lastStart = max(lastStart, lastStartAt(l.RateLimit, 0))
 	}
-	return l.Relay.Seconds() + lastStart + run*lastRun(max(1, rows+arrived(rate)), max(1, rate*run), l.CV, confidence)
+	if rows > 0 || l.Arrivals == 0 { // a backlog can wait for a poll, but arrivals notify their relay
+		lastStart += l.Relay.Seconds()
+	}
+	return lastStart + run*lastRun(max(1, rows+arrived(rate)), max(1, rate*run), l.CV, confidence)
 }
 
 // lastRun returns how long the slowest run goes on after the last start, in average runs. It decides the end if runs

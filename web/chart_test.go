@@ -213,7 +213,7 @@ func TestPauseAKeyFromThePageOfItsReceiver(t *testing.T) {
 func TestSizingBeginsWithTheBacklogOfItsLane(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.fire(120, order)
-		b.shows(b.get("rita", "sizing/crm"), 200, "Backlog: 120 rows")
+		b.shows(b.get("rita", "sizing/crm"), 200, "--backlog 120 ")
 	})
 }
 

@@ -102,10 +102,17 @@ paths:
       summary: One lane, and what a large backlog would need
       parameters:
         - {name: backlog, in: query, description: rows, schema: {type: number}}
-        - {name: workers, in: query, schema: {type: number}}
+        - {name: workers, in: query, description: slots of all workers; 0 calculates them, schema: {type: number}}
         - {name: run, in: query, description: seconds of one run, schema: {type: number}}
         - {name: within, in: query, description: seconds in which the backlog must end, schema: {type: number}}
         - {name: arrivals, in: query, description: rows per second that become due later, schema: {type: number}}
+        - {name: rate_limit, in: query, description: runs that may start per second, schema: {type: number}}
+        - {name: outage, in: query, description: seconds for which nothing is delivered, schema: {type: number}}
+        - {name: p50, in: query, description: seconds of most runs; replaces run, schema: {type: number}}
+        - {name: p99, in: query, description: seconds of one run in 100, schema: {type: number}}
+        - {name: receiver_count, in: query, description: receivers of each worker, schema: {type: number}}
+        - {name: processes, in: query, description: workers that share the slots, schema: {type: number}}
+        - {name: no_window, in: query, description: also show the lease without a window, schema: {type: boolean}}
       responses: {"200": {description: The lane, content: {application/json: {schema: {$ref: "#/components/schemas/web.Lane"}}}}}
   /api/retry:
     parameters:
@@ -419,7 +426,7 @@ components:
                   type: number
       advice.Report:
           type: object
-          required: [at_low_drain, collapse_from_rows, converges, end_seconds, finish_seconds, judged_lease_seconds, latest_end_seconds, lease_seconds, low_drain_per_second, max_backlog, min_lease_seconds, stale_messages, wait_seconds, workers_needed, writes_per_row]
+          required: [at_low_drain, collapse_from_rows, converges, end_seconds, finish_seconds, judged_lease_seconds, latest_end_seconds, lease_seconds, long_wait_seconds, low_drain_per_second, max_backlog, min_lease_seconds, stale_messages, usual_wait_seconds, wait_seconds, workers_needed, writes_per_row]
           properties:
               at_low_drain:
                   $ref: '#/components/schemas/sizing.Prediction'
@@ -435,6 +442,9 @@ components:
               finish_seconds:
                   description: 0 if never
                   type: number
+              free_slots:
+                  description: that workers keep for their other receivers
+                  type: integer
               judged_lease_seconds:
                   description: the fields below are for this lease
                   type: number
@@ -446,6 +456,9 @@ components:
                   type: number
               live:
                   $ref: '#/components/schemas/advice.Lane'
+              long_wait_seconds:
+                  description: the same at the confidence, or behind the whole backlog
+                  type: number
               low_drain_per_second:
                   description: the drain that calculations rely on
                   type: number
@@ -455,16 +468,22 @@ components:
               min_lease_seconds:
                   description: 'the rule of thumb: backlog ÷ drain'
                   type: number
+              rate_needed_per_second:
+                  description: RateNeeded is set if the given rate is too low. Then the needed slots are for this rate.
+                  type: number
               receivers:
                   type: array
                   items:
                       $ref: '#/components/schemas/advice.Receiver'
               saturated:
-                  description: arrivals take the slots, and the other values leave them out
+                  description: arrivals take the slots, and the leases leave them out
                   type: boolean
               slots_needed:
-                  description: to end within that time; missing if no number is enough
+                  description: Slots are needed to end within that time, or else for the arrivals. They are missing if no number is enough.
                   type: integer
+              spread:
+                  $ref: '#/components/schemas/advice.Spread'
+                  description: if the run time was given as percentiles
               stale_messages:
                   description: StaleMessages is the approximate number of stale messages. If Converges is false, it counts those until the calculation stopped.
                   type: integer
@@ -472,6 +491,15 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/advice.Row'
+              useful_slots:
+                  description: more do not help under the rate limit
+                  type: integer
+              usual_slots:
+                  description: to end within that time in half of all cases
+                  type: integer
+              usual_wait_seconds:
+                  description: the median wait of an arrival, until the backlog is gone
+                  type: number
               verdict:
                   description: 'of the given lease: as a measured lane runs, or else without a window'
                   type: string
@@ -508,6 +536,16 @@ components:
                   type: string
               stale_messages:
                   description: StaleMessages is the approximate number of stale messages. If Converges is false, it counts those until the calculation stopped.
+                  type: integer
+      advice.Spread:
+          type: object
+          required: [run_seconds]
+          properties:
+              run_seconds:
+                  description: the average
+                  type: number
+              slots_needed:
+                  description: as advised with that average
                   type: integer
       backend.Depth:
           type: object

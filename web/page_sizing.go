@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/plot"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
@@ -61,21 +60,21 @@ func lanes(r *request) (any, error) {
 }
 
 func lane(r *request) (any, error) {
-	lane, slots, err := r.measure(r.PathValue("lane"))
+	lane, measured, err := r.measure(r.PathValue("lane"))
 	if err != nil {
 		return nil, err
 	}
-	lane.Plan, err = r.plan(lane.Lane, slots)
+	lane.Plan, err = r.plan(lane.Lane, measured)
 	return lane, err
 }
 
-// measure does what the command size --live does. It also returns the slots of the workers.
-func (r *request) measure(name string) (page *lanePage, slots int, err error) {
+// measure does what the command size --live does. It also returns the measured question.
+func (r *request) measure(name string) (page *lanePage, question advice.Question, err error) {
 	running, err := ops.Measure(r.Context(), r.Store, r.Queue, name)
 	if err != nil {
-		return nil, 0, err
+		return nil, question, err
 	}
-	question := advice.Measured(name, running, r.Store.Info().Registry)
+	question = advice.Measured(name, running, r.Store.Info().Registry)
 	report, err := advice.New(question)
 	lane := &Lane{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}
 	switch {
@@ -89,7 +88,7 @@ func (r *request) measure(name string) (page *lanePage, slots int, err error) {
 	default:
 		lane.Missing = err.Error()
 	}
-	return &lanePage{Lane: lane, AsynqQueue: running.AsynqQueue}, running.Slots, nil
+	return &lanePage{Lane: lane, AsynqQueue: running.AsynqQueue}, question, nil
 }
 
 // Share returns a time as a share of the picture that compares the waits with the lease.
@@ -97,7 +96,7 @@ func (l *Lane) Share(seconds float64) string {
 	return fmt.Sprintf("%.1f", 100*seconds/max(l.QueueLease, l.WaitP99, l.OldestWait))
 }
 
-// Plan has the advice for a backlog that a user chooses.
+// Plan has the advice for a load that a user chooses.
 type Plan struct {
 	Backlog int            `json:"backlog"`
 	Workers int            `json:"workers"`
@@ -106,14 +105,15 @@ type Plan struct {
 	Command string         `json:"command"` // that gives the same advice
 	Burst   *Burst         `json:"burst"`
 	Sliders []slider       `json:"-"`
-	Leases  template.HTML  `json:"-"` // a chart
+	Leases  template.HTML  `json:"-"` // a chart; empty if relays have a window
 }
 
 // slider is an input of the form.
 type slider struct {
 	Name, Label, Unit string
 	Value, Max, Step  float64
-	Optional          bool // it can be 0
+	Optional          bool    // it can be 0
+	typical           float64 // gives the range if the value is 0
 }
 
 // Values for lanes without measurements.
@@ -122,51 +122,76 @@ const (
 	typicalWorkers = 20
 	typicalRun     = 1.0
 	typicalWithin  = 1800
-	typicalRate    = 20 // gives the range of a slider that begins at 0
 )
 
 // smallBacklog is the number of deliveries below which a backlog is too small to plan for.
 const smallBacklog = 100
 
-// plan reads the sliders. They begin with the measured values.
-func (r *request) plan(lane *Lane, slots int) (*Plan, error) {
-	workers := float64(cmp.Or(slots, lane.Load.Workers, typicalWorkers))
-	run := cmp.Or(lane.Load.Run.Seconds(), typicalRun)
-	backlog := float64(typicalBacklog)
-	if measured := lane.Queued + lane.Due; measured >= smallBacklog {
-		backlog = min(float64(measured), workers/run*(24*time.Hour).Seconds()) // the model refuses very long waits
+// sliders returns the inputs with the measured values.
+func sliders(measured advice.Question) []slider {
+	workers := float64(cmp.Or(measured.Load.Workers, typicalWorkers))
+	run := cmp.Or(roundTo(measured.Load.Run.Seconds(), 2), typicalRun)
+	backlog, receivers := float64(typicalBacklog), float64(measured.Receivers)
+	if rows := measured.Load.Backlog; rows >= smallBacklog {
+		backlog = min(float64(rows), workers/run*(24*time.Hour).Seconds()) // the model refuses very long waits
 	}
-	p := &Plan{Sliders: []slider{
-		{Name: "backlog", Label: "Backlog", Unit: "rows", Value: backlog, Max: 1e6, Step: 1},
-		{Name: "workers", Label: "Slots", Unit: "runs at the same time", Value: workers, Max: 1e4, Step: 1},
-		{Name: "run", Label: "Run time", Unit: "s on average", Value: run, Max: 3600, Step: 0.001},
-		{Name: "within", Label: "Must end within", Unit: "s", Value: typicalWithin, Max: 1e7, Step: 1},
-		{Name: "arrivals", Label: "Arrivals", Unit: "rows per second", Max: 1e5, Step: 0.001, Optional: true},
-	}}
+	return []slider{
+		{Name: "backlog", Label: "Backlog", Unit: "rows", Value: roundTo(backlog, 2), Max: 1e6, Step: 1, Optional: true},
+		{Name: "workers", Label: "Slots", Unit: "0 calculates them", Value: workers, Max: 1e4, Step: 1, Optional: true},
+		{Name: "run", Label: "Average run", Unit: "s", Value: run, Max: 3600, Step: 0.001},
+		{Name: "within", Label: "Must end within", Unit: "s", Value: typicalWithin, Max: 1e7, Step: 0.001, Optional: true},
+		{Name: "arrivals", Label: "Arrivals", Unit: "per second", Max: 1e5, Step: 0.001, Optional: true, typical: 20},
+		{
+			Name: "rate_limit", Label: "Rate limit", Unit: "per second", Value: roundTo(measured.Load.RateLimit, 4),
+			Max: 1e5, Step: 0.001, Optional: true, typical: 20,
+		},
+		{Name: "outage", Label: "Outage", Unit: "s", Max: 1e6, Step: 0.001, Optional: true, typical: 2000},
+		{
+			Name: "p50", Label: "Most runs, instead of the average", Unit: "s",
+			Max: 3600, Step: 0.001, Optional: true, typical: run,
+		},
+		{Name: "p99", Label: "One run in 100", Unit: "s", Max: 86400, Step: 0.001, Optional: true, typical: 10 * run},
+		{Name: "receiver_count", Label: "Receivers", Unit: "per worker", Value: receivers, Max: 1e4, Step: 1},
+		{Name: "processes", Label: "Workers", Unit: "processes", Value: float64(measured.Processes), Max: 1e4, Step: 1},
+	}
+}
+
+// plan answers the question of the form.
+func (r *request) plan(lane *Lane, measured advice.Question) (_ *Plan, err error) {
+	p, given, noWindow := &Plan{Sliders: sliders(measured)}, map[string]float64{}, lane.NoWindow
 	for i := range p.Sliders {
 		if err := p.Sliders[i].read(r); err != nil {
 			return nil, err
 		}
+		given[p.Sliders[i].Name] = p.Sliders[i].Value
 	}
-	p.Backlog, p.Workers, p.Run = int(p.Sliders[0].Value), int(p.Sliders[1].Value), p.Sliders[2].Value
-	load := sizing.NewLoad(p.Backlog)
-	load.Workers = p.Workers
-	load.Run = time.Duration(p.Run * float64(time.Second))
-	load.Lease = time.Duration(lane.QueueLease * float64(time.Second))
-	load.Arrivals = p.Sliders[4].Value
-	within := p.Sliders[3].Value
-	p.Command = command.Size(p.Backlog, p.Workers, load.Run, advice.Span(lane.QueueLease), advice.Span(within), load.Arrivals)
-	var err error
-	if p.Advice, err = advice.New(advice.Question{Load: load, Within: scale(time.Second, within)}); err != nil {
-		return nil, fail(http.StatusBadRequest, "%w", err)
+	if text := r.FormValue("no_window"); text != "" {
+		if noWindow, err = parse.Bool(text); err != nil {
+			return nil, refuse("no_window=%.60s: %w", text, err)
+		}
 	}
-	const points = 100
-	chart, err := p.Advice.Chart(points)
-	if err != nil {
+	seconds := func(name string) time.Duration { return time.Duration(math.Round(given[name] * 1e9)) }
+	p.Backlog, p.Workers, p.Run = int(given["backlog"]), int(given["workers"]), given["run"]
+	q := advice.Question{Load: sizing.NewLoad(p.Backlog), NoWindow: noWindow}
+	q.Within, q.Outage, q.P50, q.P99 = seconds("within"), seconds("outage"), seconds("p50"), seconds("p99")
+	q.Load.Workers, q.Load.Run, q.Load.Lease = p.Workers, seconds("run"), measured.Load.Lease
+	q.Load.Arrivals, q.Load.RateLimit = given["arrivals"], given["rate_limit"]
+	q.Receivers, q.Processes = int(given["receiver_count"]), int(given["processes"])
+	if p.Advice, err = advice.New(q); errors.Is(err, sizing.ErrNoDrain) {
+		return nil, refuse("give the slots, or the time within which the backlog must end")
+	} else if err != nil {
 		return nil, refuse("%w", err)
 	}
-	p.Leases = inline(chart)
-	p.Burst, err = simulate(load)
+	p.Command = q.Command()
+	if noWindow {
+		const points = 100
+		chart, err := p.Advice.Chart(points)
+		if err != nil {
+			return nil, refuse("%w", err)
+		}
+		p.Leases = inline(chart)
+	}
+	p.Burst, err = simulate(p.Advice.Load)
 	return p, err
 }
 
@@ -179,9 +204,9 @@ func (s *slider) read(r *request) error {
 	if s.Optional {
 		least = 0
 	}
-	s.Value = math.Min(most, math.Max(least, roundTo(s.Value, 2)))
-	s.Max = math.Min(most, plot.Limit(5*cmp.Or(s.Value, typicalRate), 5))
-	s.Step = math.Max(least, s.Max/200)
+	s.Value = math.Min(most, math.Max(least, s.Value))
+	s.Max = math.Min(most, plot.Limit(5*cmp.Or(s.Value, s.typical), 5))
+	s.Step = math.Max(s.Step, s.Max/200)
 	text := r.FormValue(s.Name)
 	if text == "" {
 		return nil
@@ -199,11 +224,14 @@ func (s *slider) read(r *request) error {
 }
 
 func (s *slider) parse(text string) (float64, error) {
-	if s.Name != "run" && s.Name != "within" {
-		return parse.Float(text) // a step of the slider can be a fraction
+	switch s.Unit {
+	case "s":
+		length, err := parse.Seconds(text)
+		return length.Seconds(), err
+	case "per second":
+		return parse.Rate(text)
 	}
-	run, err := parse.Seconds(text)
-	return run.Seconds(), err
+	return parse.Float(text) // a step of the slider can be a fraction
 }
 
 // roundTo rounds to a number of significant digits.
@@ -217,110 +245,4 @@ func inline(chart plot.Chart) template.HTML {
 	chart.Width = 440 // so that its text can be read on a phone
 	_, svg, _ := strings.Cut(chart.SVG(), "?>")
 	return template.HTML(svg) // package plot escapes all texts
-}
-
-// Burst is what happens to a backlog that relays without a window enqueue at once.
-type Burst struct {
-	Text    string          `json:"text"`
-	End     sizing.End      `json:"end"`
-	Samples []sizing.Sample `json:"samples"`
-	Chart   template.HTML   `json:"-"`
-}
-
-const (
-	simulatedRows   = 2000   // of which each can stand for many
-	simulatedEvents = 25_000 // take at most about 50 ms
-	burstSamples    = 400
-)
-
-// simulate simulates a burst. So that this is quick, one row and one worker can stand for
-// many: the rate of the workers, the variation of the total and the cost of stale messages stay
-// the same.
-func simulate(load sizing.Load) (*Burst, error) {
-	each := math.Max(1, float64(load.Backlog)/simulatedRows)
-	workers := math.Max(1, math.Round(float64(load.Workers)/each))
-	longer := workers * each / float64(load.Workers) // than a real run
-	s := sizing.Simulation{
-		Rows: int(math.Round(float64(load.Backlog) / each)), Workers: int(workers),
-		Run: scale(load.Run, longer), CV: load.CV / math.Sqrt(each), StaleCost: scale(load.StaleCost, longer),
-		Lease: load.Lease, RunLease: 24 * time.Hour,
-		Relays: 1, Batch: simulatedRows, NoWindow: true,
-		Poll:      max(time.Second, scale(load.Run, float64(load.Backlog)/float64(load.Workers)/simulatedRows)),
-		MaxEvents: simulatedEvents,
-	}
-	var all []sizing.Sample
-	s.Watch = func(sample sizing.Sample) {
-		sample.Settled = many(sample.Settled, each)
-		sample.Queued = many(sample.Queued, each)
-		sample.StaleMessages = many(sample.StaleMessages, each)
-		all = append(all, sample)
-	}
-	result, err := sizing.Simulate(s)
-	if err != nil {
-		return nil, refuse("%w", err)
-	}
-	b := &Burst{End: result.End}
-	last := all[len(all)-1]
-	for i := 0; i < len(all)-1; i += len(all)/burstSamples + 1 {
-		b.Samples = append(b.Samples, all[i])
-	}
-	b.Samples = append(b.Samples, last)
-	b.draw(load, last)
-	return b, nil
-}
-
-func scale(d time.Duration, by float64) time.Duration {
-	return time.Duration(math.Max(1, float64(d)*by))
-}
-
-func many(n int, each float64) int { return int(math.Round(float64(n) * each)) }
-
-func (b *Burst) draw(load sizing.Load, last sizing.Sample) {
-	open := plot.Line{Name: "not settled", Color: plot.Blue}
-	queued := plot.Line{Name: "in the queue", Color: plot.Blue}
-	stale := plot.Line{Name: "stale so far", Color: plot.Red}
-	most := 0
-	for _, sample := range b.Samples {
-		add := func(line *plot.Line, n int) {
-			line.Points = append(line.Points, plot.Point{X: sample.At, Y: float64(n)})
-		}
-		add(&open, load.Backlog-sample.Settled)
-		add(&queued, sample.Queued)
-		add(&stale, sample.StaleMessages)
-		most = max(most, sample.Queued, sample.StaleMessages)
-	}
-	b.Text = b.describe(last)
-	end := "end: "
-	if b.End != sizing.EndSettled {
-		end = "stopped: "
-	}
-	chart := plot.Chart{
-		Title: "A simulated burst", Subtitle: b.Text, XLabel: "seconds after the burst", XMax: plot.Limit(last.At, 5),
-		Panels: []plot.Panel{
-			{Label: "Rows", Max: plot.Limit(float64(load.Backlog), 5), Lines: []plot.Line{open}},
-			{Label: "Messages", Max: plot.Limit(float64(most), 5), Lines: []plot.Line{queued, stale}},
-		},
-		Marks: []plot.Mark{{X: last.At, Color: plot.Black, Label: end + advice.Short(last.At)}},
-	}
-	if lease := load.Lease.Seconds(); lease < last.At {
-		chart.Marks = append(chart.Marks, plot.Mark{
-			X: lease, Color: plot.Red, Label: "leases expire: " + advice.Short(lease),
-		})
-	}
-	b.Chart = inline(chart)
-}
-
-func (b *Burst) describe(last sizing.Sample) string {
-	settled := advice.Count(last.Settled) + " rows are settled"
-	stale := "no message is stale"
-	if last.StaleMessages > 0 {
-		stale = advice.Count(last.StaleMessages) + " messages are stale"
-	}
-	switch b.End {
-	case sizing.EndSettled:
-		return fmt.Sprintf("All rows are settled after %s, and %s.", advice.Short(last.At), stale)
-	case sizing.EndCollapsed:
-		return fmt.Sprintf("It never ends: %s, and then workers get only stale messages.", settled)
-	}
-	return fmt.Sprintf("The simulation ends after %s: %s, and %s.", advice.Short(last.At), settled, stale)
 }

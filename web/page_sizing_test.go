@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,7 +92,7 @@ func TestSizingMeasured(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "15 min", ">long enough<", "200</td>")
-		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough.", "the last 200 runs waited", `value="1"`,
+		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough", "the last 200 runs waited", `value="1"`,
 			"mail.receipt: Use a Lease of 30s and a Timeout of 30s.", "due again after up to 30s, instead of 5m")
 		var lane Lane
 		if err := json.Unmarshal([]byte(b.get(http.StatusOK, "/api/sizing/mail")), &lane); err != nil {
@@ -101,6 +102,53 @@ func TestSizingMeasured(t *testing.T) {
 			t.Errorf("as JSON: %+v", lane)
 		}
 	})
+}
+
+// The dashboard, like size --live, needs no declarations to find the limit and the receivers.
+func TestSizingReadsLimitsAndReceivers(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		limit waybill.Limit
+		want  []string
+	}{ // 400 runs of 4 s have had 100 s
+		"no limit":    {waybill.Limit{}, []string{"192 rows are settled after about 1m4", "up to 2 of the 10 slots"}},
+		"rate":        {waybill.Limit{Rate: 1}, []string{"settled after about 5m", "Under a limit of 1/s, more than 6 slots"}},
+		"concurrency": {waybill.Limit{Concurrency: 2}, []string{"settled after about 11m", "Under a limit of 30/min"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				reg := waybill.NewRegistry()
+				for _, key := range []string{"crm", "mail", "search"} {
+					receiver := waybill.Receiver{Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error {
+						time.Sleep(4 * time.Second)
+						return nil
+					}}
+					if key == "crm" && test.limit != (waybill.Limit{}) {
+						receiver.Flow = &waybill.Flow{Limit: test.limit}
+					}
+					reg.Add(receiver)
+				}
+				b := &sizingBundle{t: t, path: filepath.Join(t.TempDir(), "waybill.db")}
+				b.store = sqlitetest.File(t, b.path, reg)
+				_, err := b.store.FireAll(t.Context(), slices.Repeat([]any{waybill.Event{Name: "crm", Payload: []byte("{}")}}, 400)...)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry()), Who: Anyone}); err != nil {
+					t.Fatal(err)
+				}
+				ctx, stop := context.WithCancel(t.Context())
+				var running sync.WaitGroup
+				defer running.Wait()
+				defer stop()
+				logger, _ := logtest.New()
+				running.Go(func() { _ = bridge.Run(ctx, b.store, local.New(), bridge.Options{Logger: logger}) })
+				time.Sleep(101500 * time.Millisecond)
+				b.has("/sizing/default", append(test.want, "--receiver-count 3")...)
+			})
+		})
+	}
 }
 
 func TestSizingShowsTheWaitOfAMessageNotOfItsRow(t *testing.T) {
@@ -126,7 +174,11 @@ func TestSizingWithoutRuns(t *testing.T) {
 		b := setupSizing(t)
 		b.has("/sizing", "not measured")
 		b.has("/sizing/mail", "0 runs of this lane have ended, and a measurement needs 30",
-			`min="250" max="50000" step="250" value="10000"`, "<output>20</output>", "All rows are settled after")
+			`min="0" max="50000" step="250" value="10000"`, `name="workers" value="20"`)
+		if page := b.has("/sizing/mail"); strings.Contains(page, "--no-window") {
+			t.Errorf("the page is about --no-window, although the lane has a window:\n%s", page)
+		}
+		b.has("/sizing/mail?no_window=true", "All rows are settled after", "With --no-window")
 	})
 }
 
@@ -135,8 +187,8 @@ func TestSizingSliders(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
-		page := b.has("/sizing/mail?backlog=28000&workers=20&run=1", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
-			"15,886 rows start in time", "bridge size --backlog 28000 --workers 20 --run 1s --lease 15m")
+		page := b.has("/sizing/mail?backlog=28000&workers=20&run=1&no_window=true", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
+			"15,886 rows start in time", "bridge size --backlog 28000 --slots 20 --run 1s --within 30m --receiver-count 1 --lease 15m --no-window")
 		if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
 			t.Errorf("the page has %q, which its policy forbids", inline)
 		}
@@ -147,7 +199,7 @@ func TestSizingSliders(t *testing.T) {
 				t.Errorf("%s of a chart is not in charts.css, so it stays the same in the dark", color)
 			}
 		}
-		for _, query := range []string{"backlog=0", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1", "run=0", "within=0", "arrivals=-1", "backlog=1000000&workers=1&run=3600"} {
+		for _, query := range []string{"backlog=-1", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1", "run=0", "within=0&workers=0", "p50=1", "outage=1h", "rate_limit=-1", "processes=0", "no_window=2", "arrivals=-1", "backlog=1000000&workers=1&run=3600"} {
 			b.get(http.StatusBadRequest, "/sizing/mail?"+query)
 		}
 		b.get(http.StatusNotFound, "/sizing/crm")
@@ -161,15 +213,25 @@ func TestSizingAnswersThePlanner(t *testing.T) {
 		const path = "/sizing/mail?backlog=50000&run=2&within=30m&arrivals=10"
 		load := sizing.NewLoad(50_000)
 		load.Workers, load.Run, load.Arrivals, load.Lease = 86, 2*time.Second, 10, 15*time.Minute
-		want, err := advice.New(advice.Question{Load: load, Within: 30 * time.Minute})
+		want, err := advice.New(advice.Question{Load: load, Workers: advice.Workers{Receivers: 1}, Within: 30 * time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}
 		b.has(path+"&workers=86", append(slices.Concat(want.Paragraphs()...),
-			"bridge size --backlog 50000 --workers 86 --run 2s --lease 15m --within 30m --arrivals 10")...)
+			"bridge size --backlog 50000 --arrivals 10 --slots 86 --run 2s --within 30m")...)
 		b.has(path, "Use 86 slots to end within 30m.", "With 20 slots: Rows arrive about as fast")
 		b.has("/api"+path, `"slots_needed"`, `"latest_end_seconds"`)
 		b.has("/sizing/mail?backlog=100&run=600", "Allow more time")
+		for query, want := range map[string][]string{ // TestPlannersQuestions of package cli has these commands
+			"backlog=0&within=0&arrivals=50":                              {"Use 56 slots for 50 arrivals/s.", "size --arrivals 50 --run 1s "},
+			"backlog=200000&arrivals=20/s&within=6h":                      {"Use 33 slots", "up to 1h41m"},
+			"backlog=100000&p50=1s&p99=20s&within=1h":                     {"Use 38 slots", "size --backlog 100000 --p50 1s --p99 20s --within 1h"},
+			"backlog=1e5&run=0.3&rate_limit=20&within=1h":                 {"That needs 28/s", "--rate-limit 20 "},
+			"backlog=0&outage=1h&arrivals=20&run=0.5":                     {"Use 34 slots", "leaves 72,000 rows", "--outage 1h"},
+			"backlog=0&within=0&arrivals=50&receiver_count=3&processes=4": {"Use 64 slots", "--receiver-count 3 --processes 4"},
+		} {
+			b.has("/sizing/mail?workers=0&"+query, want...)
+		}
 	})
 }
 
@@ -240,7 +302,7 @@ func TestSizingOfOtherPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "10 min")
-		b.has("/sizing/mail", "The queue lease is 600s (10m)", "1 more rows due", "<output>7</output>")
+		b.has("/sizing/mail", "The queue lease is 600s (10m)", "1 more rows due", `name="workers" value="7"`)
 		b.get(http.StatusNotFound, "/sizing/male")
 	})
 }

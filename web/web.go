@@ -147,7 +147,8 @@ func views() []view {
 		readPage("/schedules", "schedules", sharingPages(schedules), ""),
 		readPage("/limits", "limits", sharingPages(limits), "receiver?"),
 		readPage("/sizing", "sizing", sharing(lanes), ""),
-		readPage("/sizing/{lane}", "sizing_lane", sharing(lane), "backlog? workers? run? within? arrivals?"),
+		readPage("/sizing/{lane}", "sizing_lane", sharing(lane),
+			"backlog? workers? run? within? arrivals? rate_limit? outage? p50? p99? receiver_count? processes? no_window?"),
 	)
 }
 

@@ -3,6 +3,7 @@
 package advice
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -11,27 +12,49 @@ import (
 	"github.com/waybill-go/waybill/sizing"
 )
 
-// Question is what a planner asks.
+// Question is what a planner asks. Load.Workers is all slots, including those that stay free.
 type Question struct {
-	Load      sizing.Load
-	Within    time.Duration // the time in which the backlog must end; 0 is any
-	Live      *Lane         // nil if the load was not measured
+	Load sizing.Load
+	Workers
+	Within   time.Duration // the time in which the backlog must end; 0 is any
+	Outage   time.Duration // the arrivals of this time join the backlog, and all other times count from its end
+	NoWindow bool          // the text also has the lease for relays without a window
+	Live     *Lane         // nil if the load was not measured
+
 	receivers []Receiver
 }
 
-// Report is the advice for a load. The leases and waits of its Answer are for relays without a window.
+// Report is the advice for a load. Its Load has only the slots that can run, and the leases of its Answer are for
+// relays without a window.
 type Report struct {
 	sizing.Answer
-	Verdict   Verdict    `json:"verdict,omitempty"` // of the given lease: as a measured lane runs, or else without a window
-	Within    float64    `json:"within_seconds,omitempty"`
-	Slots     int        `json:"slots_needed,omitempty"` // to end within that time; missing if no number is enough
-	Saturated bool       `json:"saturated,omitempty"`    // arrivals take the slots, and the other values leave them out
-	Receivers []Receiver `json:"receivers,omitempty"`
-	Table     []Row      `json:"table,omitempty"`
-	Live      *Lane      `json:"live,omitempty"`
+	Verdict Verdict `json:"verdict,omitempty"` // of the given lease: as a measured lane runs, or else without a window
+	Within  float64 `json:"within_seconds,omitempty"`
+	// Slots are needed to end within that time, or else for the arrivals. They are missing if no number is enough.
+	Slots      int `json:"slots_needed,omitempty"`
+	UsualSlots int `json:"usual_slots,omitempty"` // to end within that time in half of all cases
+	// RateNeeded is set if the given rate is too low. Then the needed slots are for this rate.
+	RateNeeded float64 `json:"rate_needed_per_second,omitempty"`
+
+	UsefulSlots int        `json:"useful_slots,omitempty"` // more do not help under the rate limit
+	FreeSlots   int        `json:"free_slots,omitempty"`   // that workers keep for their other receivers
+	Saturated   bool       `json:"saturated,omitempty"`    // arrivals take the slots, and the leases leave them out
+	Spread      *Spread    `json:"spread,omitempty"`       // if the run time was given as percentiles
+	Receivers   []Receiver `json:"receivers,omitempty"`
+	Table       []Row      `json:"table,omitempty"`
+	Live        *Lane      `json:"live,omitempty"`
 
 	question Question
-	measured bool // Wait is a measured one, because that is longer than the calculated one
+	limit    float64 // the rate that more slots do not raise
+	endless  bool    // rows arrive at least as fast as they are settled
+	measured bool    // Wait is a measured one, because that is longer than the calculated one
+}
+
+// Spread is the margin for many runs between the two percentiles.
+type Spread struct {
+	Run   float64 `json:"run_seconds"`            // the average
+	Slots int     `json:"slots_needed,omitempty"` // as advised with that average
+	text  string
 }
 
 // Lane has the measurements of a running lane.
@@ -48,27 +71,19 @@ var ErrIdle = errors.New("workers have kept up, so their rate is unknown: " +
 	"measure while rows wait, or give --rate")
 
 // New calculates the advice.
-func New(q Question) (_ *Report, err error) {
-	r, load, live := &Report{Within: q.Within.Seconds(), Receivers: q.receivers, Live: q.Live, question: q}, q.Load, q.Live
-	if live != nil && live.LowerBound && (load.Workers > 0 || q.Within != 0) {
+func New(q Question) (*Report, error) {
+	r, live := &Report{Within: q.Within.Seconds(), Receivers: q.receivers, Live: q.Live, question: q}, q.Live
+	load, err := q.load()
+	if err != nil {
+		return nil, err
+	}
+	if live != nil && live.LowerBound && (load.Workers > 0 || q.Within != 0 || (load.Backlog == 0 && load.Arrivals > 0)) {
 		load.Drain, load.Samples, live.LowerBound = 0, 0, false // the slots and the run time say more
 	}
-	if q.Within != 0 {
-		if r.Slots, err = sizing.Slots(load, q.Within); err != nil {
-			return nil, err
-		}
-		if load.Workers == 0 && load.Drain == 0 {
-			if load.Workers = r.Slots; r.Slots == 0 {
-				return nil, errors.New(r.impossible() + ": allow more time, or give a lower --cv if runs vary less")
-			}
-		}
+	if err := r.plan(&load); err != nil {
+		return nil, err
 	}
-	r.Answer, err = sizing.Size(load)
-	if errors.Is(err, sizing.ErrArrivals) && (live != nil || q.Within != 0) { // the rest of the advice is still useful
-		r.Saturated, load.Arrivals = live == nil || !live.LowerBound, 0
-		r.Answer, err = sizing.Size(load)
-	}
-	if err != nil {
+	if err := r.size(load); err != nil {
 		return nil, err
 	}
 	if live != nil {
@@ -80,7 +95,54 @@ func New(q Question) (_ *Report, err error) {
 		// Workers may be much faster than the measured rate, so no other verdict is certain.
 		return nil, ErrIdle
 	}
+	if q.P50 > 0 && q.P99 > q.P50 {
+		r.addSpread()
+	}
 	return r, nil
+}
+
+// size calculates the Answer. If arrivals take the slots, the rest of the advice is still useful.
+func (r *Report) size(load sizing.Load) (err error) {
+	if r.Answer, err = sizing.Size(load); errors.Is(err, sizing.ErrArrivals) {
+		r.Saturated = r.Live == nil || !r.Live.LowerBound
+		exact := load
+		exact.Samples = math.MaxInt32 // a drain that is this certain needs no reserve
+		load.Arrivals = 0
+		r.Answer, err = sizing.Size(load)
+		if a, err := sizing.Size(exact); err == nil && r.Live == nil {
+			r.End, r.LatestEnd, r.UsualWait, r.LongWait = a.End, a.LatestEnd, a.UsualWait, a.LongWait
+		} else {
+			r.endless = r.Saturated
+		}
+	}
+	if err != nil {
+		return err
+	}
+	q := r.question
+	if q.Within == 0 && load.Backlog > 0 && !r.Saturated {
+		r.Slots = 0 // those for the arrivals alone would hardly end the backlog
+	}
+	if q.Outage > 0 && !r.endless { // the first arrival waits for the whole outage
+		r.LongWait = q.Outage.Seconds() + r.LongWait*float64(q.Load.Backlog)/float64(load.Backlog)
+		r.UsualWait = r.LongWait / 2
+	}
+	r.WorkersNeeded = q.slotsFor(r.WorkersNeeded)
+	r.FreeSlots = cmp.Or(q.Load.Workers, q.slotsFor(r.Load.Workers)) - r.Load.Workers
+	return nil
+}
+
+// addSpread answers the question again for lognormal run times with the same percentiles.
+func (r *Report) addSpread() {
+	q := r.question
+	q.Load.Run, q.Load.CV = q.spread()
+	q.P50, q.P99 = 0, 0
+	other, err := New(q)
+	r.Spread = &Spread{Run: q.Load.Run.Seconds()}
+	if err != nil {
+		r.Spread.text = err.Error() + "."
+		return
+	}
+	r.Spread.Slots, r.Spread.text = other.advised(), other.answer()[0]
 }
 
 // judgeLane judges the lease of a running lane.
@@ -98,8 +160,19 @@ func (r *Report) judgeLane(live *Lane) {
 	}
 }
 
-// TooFewSlots reports whether the backlog may not end in time.
-func (r *Report) TooFewSlots() bool { return r.Within > 0 && (r.Saturated || r.LatestEnd > r.Within) }
+// TooFewSlots reports whether the backlog may not end in time, or the arrivals of a plan take the slots.
+func (r *Report) TooFewSlots() bool {
+	if r.Within == 0 {
+		return r.Saturated && r.question.Live == nil
+	}
+	return r.Saturated || r.LatestEnd > r.Within || r.RateNeeded > 0
+}
+
+// Endless reports whether rows arrive at least as fast as they are settled.
+func (r *Report) Endless() bool { return r.endless }
+
+// AllSlots returns the slots that the Answer is for, including those that stay free.
+func (r *Report) AllSlots() int { return r.Load.Workers + r.FreeSlots }
 
 // Verdict rates a lease.
 type Verdict string

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -10,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
+	"github.com/waybill-go/waybill/store"
 )
 
 // Measured returns the question for a running lane. Its backlog is all that waits for a slot.
@@ -22,6 +24,12 @@ func Measured(name string, m ops.Measurement, declared *waybill.Registry) Questi
 	if m.Slots > 0 && q.Load.Drain*q.Load.Run.Seconds() > 1.1*float64(m.Slots) { // workers have stopped since
 		q.Load.Drain, q.Load.Samples = 0, 0
 	}
+	if m.AsynqQueue == "" { // an Outbox leaves the slots to Asynq
+		q.Processes, q.Receivers = m.Workers, m.Receivers
+	}
+	if m.Limited.Receiver != "" {
+		q.limitTo(m)
+	}
 	runs := map[string][]float64{}
 	for _, attempt := range m.Attempts {
 		if !attempt.TakenAt.IsZero() && !stored.OfOutbox(attempt.Receiver) { // an Outbox has other options
@@ -32,6 +40,22 @@ func Measured(name string, m ops.Measurement, declared *waybill.Registry) Questi
 		q.receivers = append(q.receivers, newReceiver(key, runs[key], declared.Receiver(key)))
 	}
 	return q
+}
+
+// limitTo makes it the question for the receiver whose limit decides the speed of the lane.
+func (q *Question) limitTo(m ops.Measurement) {
+	ofOthers := func(attempt store.Attempt) bool { return attempt.Receiver != m.Limited.Receiver }
+	m.Attempts = slices.DeleteFunc(slices.Clone(m.Attempts), ofOthers)
+	own, limit := sizing.Observe(m.Running), m.Limited.Limit
+	q.Load.RateLimit = limit.Rate
+	if own.Load.Run == 0 {
+		return
+	}
+	if byRuns := float64(limit.Concurrency) / own.Load.Run.Seconds(); byRuns > 0 {
+		q.Load.RateLimit = min(byRuns, cmp.Or(limit.Rate, byRuns))
+	}
+	q.Load.Backlog, q.Load.Run, q.Load.CV, q.Load.Arrivals = m.Limited.Due, own.Load.Run, own.Load.CV, own.Arrivals
+	q.Load.Drain, q.Load.Samples, q.Live.LowerBound = 0, 0, false // the measured rate may be that of the limit
 }
 
 // Receiver is the advice for the options of a receiver.

@@ -57,7 +57,7 @@ func TestAdviceForARunningLane(t *testing.T) {
 		},
 		"a slow queue is no lack of slots": {
 			lane: steady(100*ms, 4500*ms, 100*ms), verdict: LongEnough,
-			want:  []string{"No backlog waits", "200 rows/s (slots ÷ run time)"},
+			want:  []string{"The slots are enough for 10", "200 rows/s (slots ÷ run time)"},
 			lacks: []string{"never end", "1.1s", "--no-window"},
 		},
 		"a measured wait beats the calculated one": {
@@ -78,6 +78,11 @@ func TestAdviceForARunningLane(t *testing.T) {
 			change: func(m *ops.Measurement) { burst(m); m.Slots, m.SlotsSince = 80, m.Now },
 			within: 30 * time.Minute, verdict: LongEnough, want: []string{"The slots are enough", "needs 62 slots"},
 		},
+		"a plan does not rely on spare slots that were in use": { // 61 must run
+			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
+			change: func(m *ops.Measurement) { burst(m); m.Workers, m.Receivers = 2, 3 },
+			within: 30 * time.Minute, verdict: LongEnough, want: []string{"Use 65 slots", "about 1h23m"},
+		},
 		"workers were stopped": {
 			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
 			change: func(m *ops.Measurement) { burst(m); m.Slots = 10 }, verdict: LongEnough, want: []string{"about 2h46m"},
@@ -85,6 +90,11 @@ func TestAdviceForARunningLane(t *testing.T) {
 		"all workers were stopped": {
 			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
 			change: func(m *ops.Measurement) { burst(m); m.Slots = 0 }, verdict: LongEnough, want: []string{"No worker runs"},
+		},
+		"the slots of stopped workers that had kept up come from the run time": {
+			lane:   steady(100*ms, ms, 2*time.Second),
+			change: func(m *ops.Measurement) { m.Slots = 0 }, verdict: LongEnough,
+			want: []string{"Use 23 slots for 10", "No worker runs", "slots ÷ run time"}, lacks: []string{"With "},
 		},
 		"each receiver has its own options": {
 			lane: steady(time.Minute, ms, time.Second), verdict: LongEnough,

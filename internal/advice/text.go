@@ -12,67 +12,28 @@ import (
 	"github.com/waybill-go/waybill/sizing"
 )
 
-// fastDrain is the number of rows per second from which servers can be slower than the slots.
-const fastDrain = 1000
-
 // Paragraphs returns the whole advice. The first line of each paragraph is an answer, and the others explain it.
 func (r *Report) Paragraphs() [][]string {
-	window := []string{
-		"With the window (the default): Keep the default queue lease of 5m.",
-		"The backlog waits in the database, and a message is not sent again while it waits in the queue.",
-	}
-	if r.Load.Lease > 0 {
-		window[0] = fmt.Sprintf("With the window (the default): A queue lease of %s is long enough.", Length(r.Judged))
-	}
+	all := [][]string{r.answer()}
 	without := []string{"With --no-window: " + r.Sentence(), r.Reason()}
 	if judge(r.Answer) != LongEnough && r.Load.Lease > 0 && !r.measured {
 		without = append(without, r.Effects()...)
 	}
-	all := [][]string{r.end(), window, without}
 	switch live := r.question.Live; {
 	case live != nil && live.NoWindow:
 		without[0] = "With --no-window, as a relay runs now: " + r.Sentence()
-		all[1], all[2] = without, window
-	case r.Saturated || (live != nil && r.Load.Backlog == 0):
-		all = all[:2]
+		all = append(all, without)
+	case r.question.NoWindow && !r.Saturated:
+		all = append(all, without)
+	case r.Load.Lease > 0:
+		all = append(all, []string{
+			fmt.Sprintf("A queue lease of %s is long enough, because a backlog waits in the database.", Length(r.Judged)),
+		})
 	}
 	for _, receiver := range r.Receivers {
 		all = append(all, receiver.lines())
 	}
 	return all
-}
-
-// end returns the slots to use, and when the backlog ends.
-func (r *Report) end() []string {
-	slots, within := words.Count(r.Slots, "slot", "slots"), Span(r.Within)
-	end := fmt.Sprintf("%s rows are settled after about %s, and in %g of 100 cases within %s.",
-		Count(r.Load.Backlog), Short(r.End), 100*r.Load.Confidence, Short(r.LatestEnd))
-	switch {
-	case r.Saturated:
-		end = "Rows arrive about as fast as workers settle them, so a backlog may never end."
-	case r.Load.Backlog == 0:
-		end = "No backlog waits for a slot."
-	case r.question.Live != nil && r.question.Load.Workers == 0:
-		end = "No worker runs now. Once they run, " + end
-	case r.Load.Drain > fastDrain && r.Load.Samples == 0:
-		end += " Check that the database and the queue are that fast."
-	}
-	given := fmt.Sprintf("With %s: %s", words.Count(r.Load.Workers, "slot", "slots"), end)
-	switch {
-	case r.Within == 0:
-		return []string{end}
-	case r.Slots == 0:
-		return []string{"Allow more time: " + r.impossible() + ".", given}
-	case r.Slots == r.Load.Workers:
-		return []string{fmt.Sprintf("Use %s to end within %s.", slots, within), end}
-	case r.TooFewSlots():
-		return []string{fmt.Sprintf("Use %s to end within %s.", slots, within), given}
-	}
-	return []string{fmt.Sprintf("The slots are enough to end within %s. That needs %s.", within, slots), given}
-}
-
-func (r *Report) impossible() string {
-	return fmt.Sprintf("no number of slots ends within %s, because the slowest run can take longer", Span(r.Within))
 }
 
 // Sentence returns the lease to use without a window.
@@ -89,7 +50,7 @@ func (r *Report) Sentence() string {
 			judged, Length(math.Ceil(r.Wait/tightShare)))
 	}
 	if r.WorkersNeeded > 0 {
-		recommended += ", or " + words.Count(r.WorkersNeeded, "slot", "slots")
+		recommended += ", or " + slotsText(r.WorkersNeeded)
 	}
 	return fmt.Sprintf("A queue lease of %s is too short. Use %s.", judged, recommended)
 }
@@ -137,14 +98,20 @@ func (r *Report) Input() string {
 		rate += " (slots ÷ run time)"
 	}
 	parts := []string{Count(load.Backlog) + " rows", rate}
+	if load.RateLimit > 0 {
+		parts[1] = "a limit of " + rateText(load.RateLimit)
+	}
+	if load.Backlog == 0 {
+		parts = parts[1:]
+	}
 	if load.Workers > 0 {
-		parts = append(parts, words.Count(load.Workers, "slot", "slots"))
+		parts = append(parts, slotsText(r.AllSlots()))
 	}
 	if load.Run > 0 {
 		parts = append(parts, "runs of "+Short(load.Run.Seconds()))
 	}
-	if arrivals := r.question.Load.Arrivals; arrivals > 0 {
-		parts = append(parts, plot.Number(arrivals)+" arrivals/s")
+	if r.question.Load.Arrivals > 0 {
+		parts = append(parts, r.arrivals())
 	}
 	return strings.Join(parts, ", ")
 }

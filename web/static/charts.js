@@ -70,8 +70,9 @@ async function draw(form) {
     const pause = new Promise((done) => setTimeout(done, 250));
     try {
       const page = new DOMParser().parseFromString(await (await fetch(to)).text(), "text/html");
-      for (const id of ["advice", "picture"]) {
-        document.getElementById(id).replaceChildren(...page.getElementById(id).childNodes);
+      for (const id of ["advice", "picture"]) { // the page of an error has only a reason
+        const parts = page.getElementById(id)?.childNodes ?? page.querySelectorAll(".reason");
+        document.getElementById(id).replaceChildren(...parts);
       }
       history.replaceState(null, "", to);
     } catch { /* the last picture stays, and the next move tries again */ }
@@ -81,8 +82,10 @@ async function draw(form) {
 }
 
 document.addEventListener("input", (event) => {
-  if (event.target.type !== "range") return;
-  event.target.parentElement.querySelector("output").value = event.target.value;
+  if (event.target.form?.id !== "sliders") return;
+  const [field, slider] = event.target.parentElement.querySelectorAll("input");
+  if (event.target === slider) field.value = slider.value;
+  else if (slider && Number.isFinite(+field.value)) slider.value = field.value;
   draw(event.target.form);
 });
 

@@ -41,7 +41,7 @@ func predictionJSON(p sizing.Prediction) extended {
 
 // inputFlags has the flags of the inputs that are not named like their flag.
 var inputFlags = map[string]string{
-	"ahead_rows": "backlog", "rows": "backlog", "drain_per_second": "rate",
+	"ahead_rows": "backlog", "rows": "backlog", "drain_per_second": "rate", "workers": "slots",
 	"service_seconds": "run", "per_row_seconds": "run",
 	"arrivals_per_second": "arrivals", "lease_seconds": "lease",
 	"stale_cost_seconds": "stale-cost", "stale_share": "stale-cost",
@@ -90,7 +90,7 @@ func SizeJSON(flags *pflag.FlagSet, r *advice.Report) any {
 	if r.Table != nil {
 		more["table"] = tableJSON(r)
 	}
-	workers := max(1, load.Workers)
+	workers := max(1, r.AllSlots())
 	inputs := inputKeys(flags, source, keys{"ahead_rows": load.Backlog, "workers": workers, "lease_seconds": r.Judged})
 	if r.Live != nil && r.Live.Load.Samples == 0 { // there were too few runs
 		source = "default"

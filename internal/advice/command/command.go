@@ -219,12 +219,6 @@ func lastArgument(name string) string {
 // SizeLane measures the queue lease that a running lane needs.
 func SizeLane(lane string) string { return "bridge size --live --lane " + escape.Shell(lane) }
 
-// Size plans a backlog.
-func Size(backlog, workers int, run time.Duration, lease, within string, arrivals float64) string {
-	return fmt.Sprintf("bridge size --backlog %d --workers %d --run %s --lease %s --within %s --arrivals %g",
-		backlog, workers, run, lease, within, arrivals)
-}
-
 const psql = `psql "$WAYBILL_STORE" -c `
 
 // PSQL runs a statement in the store's PostgreSQL.

@@ -1,0 +1,158 @@
+package cli
+
+import (
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
+)
+
+// The comments calculate the answers by hand. A plan relies on nine tenths of the slots.
+func TestPlannersQuestions(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		for _, test := range []struct {
+			args, first string
+			more        []string
+		}{
+			// 50 ÷ 0.9 = 55.6. By Erlang's formula 31 % wait, and 1 % for more than ln 31 ÷ (56 - 50) = 0.57 s.
+			{"--arrivals 50 --run 1s", "Use 56 slots for 50 arrivals/s.", []string{"usually waits 0s", "at most 57"}},
+			// With 3 slots, 1 in 11 waits, and 1 % for more than ln 9.1 ÷ 2 = 1.1 runs.
+			{"--arrivals 1/min --run 1m", "Use 4 slots for 1 arrivals/min.", nil},
+			{"--arrivals 50 --run 1s --slots 80", "The slots are enough for 50 arrivals/s. That needs 56 slots.", nil},
+			// At nine tenths of the speed, a run takes 1.11 s, and the long wait is 1.05 s with 58 slots and 0.7 s with 59.
+			{"--arrivals 50 --run 1s --cv 0 --within 2s", "Use 59 slots to settle each row within 2s.", nil},
+			// 78 % wait: half of all rows for more than ln 1.57 ÷ 1.5 = 0.3 s, and a tenth is added near the capacity.
+			{"--arrivals 50.5 --run 1s --slots 52", "Use 57 slots", []string{"With 52 slots:", "usually waits 3", "in reserve"}},
+
+			// (200,000 ÷ 21,600 + 20) ÷ 0.9 = 32.5. The end is after 200,000 ÷ 13, and the wait is 200,000 ÷ 33.
+			{
+				"--backlog 200000 --arrivals 20 --run 1s --within 6h", "Use 33 slots to end within 6h.",
+				[]string{"after about 4h16m", "up to 1h41m", "own lane"},
+			},
+
+			// The average is 1.19 s, and 100,000 × 1.19 ÷ 3,600 ÷ 0.9 = 36.7. A lognormal time has the average 2.29 s.
+			{
+				"--backlog 100000 --p50 1s --p99 20s --within 1h", "Use 38 slots to end within 1h.",
+				[]string{"the usual case needs 37", "runs of 1.2s", "average is about 2.3s"},
+			},
+			{"--backlog 100000 --run 1.19s --p99 20s --within 1h", "Use ", []string{"the usual case needs 38"}},
+			// The slowest of the last runs takes about a minute, and 2,000 × 2 ÷ 240 ÷ 0.9 = 18.5.
+			{"--backlog 2000 --run 2s --cv 3 --within 5m", "Use 19 slots to end within 5m in the usual case.", []string{"slowest run"}},
+
+			// 100,000 ÷ 3,600 = 27.8, and 100,000 ÷ 20 = 1h23m20s. The rates need 28 × 0.3 ÷ 0.9 and 20 × 0.3 ÷ 0.9 slots.
+			{
+				"--backlog 100000 --run 300ms --rate-limit 20/s --within 1h",
+				"20/s is too slow to end within 1h. That needs 28/s and 10 slots.", []string{"1h23m2", "more than 7 slots cannot help"},
+			},
+			{"--backlog 100000 --run 300ms --rate 20/s --within 1h", "20/s is too slow to end within 1h. That needs 28/s", nil},
+			{"--backlog 100000 --run 300ms --rate 20/s --slots 50 --within 1h", "20/s is too slow to end within 1h. That needs 28/s", nil},
+			{"--backlog 100000 --run 300ms --rate-limit 28/s --within 1h", "Use 10 slots to end within 1h.", []string{"59m3"}},
+			{"--backlog 100000 --run 300ms --rate-limit 20/s", "100,000 rows are settled after about 1h23m2", []string{"7 slots"}},
+			{"--backlog 100000 --run 300ms --rate-limit 20/s --slots 3", "100,000 rows are settled after about 2h46m", nil},
+			{"--backlog 600 --run 1s --rate-limit 5/min --within 1h", "5/min is too slow to end within 1h. That needs 11/min", nil},
+
+			// 20 × 3,600 rows, and 40 - 20 per second remain for them.
+			{
+				"--outage 1h --arrivals 20 --run 500ms --slots 20", "The outage leaves 72,000 rows, which are gone about 1h0m",
+				[]string{"up to 1h."},
+			},
+			// (72,000 ÷ 1,800 + 20) × 0.5 ÷ 0.9 = 33.3
+			{"--outage 1h --arrivals 20 --run 500ms --within 30m", "Use 34 slots to end within 30m after the outage.", nil},
+
+			// 160 × 4 ÷ 96 ÷ 0.9 = 7.4 slots must run.
+			{"--backlog 160 --run 4s --cv 0 --within 100s", "Use 8 slots", []string{"--receiver-count"}},
+			{"--backlog 160 --run 4s --cv 0 --within 100s --receiver-count 2", "Use 9 slots", []string{"1 of the 9 slots"}},
+			{"--backlog 160 --run 4s --cv 0 --within 100s --receiver-count 3", "Use 10 slots", []string{"2 of the 10 slots"}},
+			{"--arrivals 50 --run 1s --receiver-count 3 --processes 4", "Use 64 slots", []string{"8 of the 64 slots"}},
+			{"--backlog 160 --run 4s --cv 0 --slots 8 --receiver-count 3", "160 rows are settled after about 1m52s", nil},
+		} {
+			got := b.run(strings.Fields("size " + test.args)...)
+			if got.status != 0 || !strings.HasPrefix(got.out, test.first) || strings.Contains(got.out, "window") {
+				t.Errorf("size %s: want %q first, and nothing about the window: %+v", test.args, test.first, got)
+			}
+			for _, want := range test.more {
+				if !strings.Contains(got.out, want) {
+					t.Errorf("size %s: %q is missing in\n%s", test.args, want, got.out)
+				}
+			}
+		}
+	})
+}
+
+func TestPlannersQuestionsAsJSON(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		const outage = "simulate --scenario relays-down --fault-for 10m --arrivals 2 --run 5s --slots 20 --cv 0 "
+		for args, want := range map[string]map[string]float64{
+			"size --arrivals 50 --run 1s": {".slots_needed": 56, ".usual_wait_seconds": 0, ".long_wait_seconds": 0.57},
+			"size --backlog 100000 --run 300ms --rate-limit 20 --within 1h": {
+				".rate_needed_per_second": 28, ".useful_slots": 7, ".end_seconds": 5000,
+			},
+			"size --backlog 2000 --run 2s --cv 3 --within 5m":      {".usual_slots": 19},
+			"size --outage 1h --arrivals 20 --run 0.5s --slots 20": {".inputs.ahead_rows.value": 72_000, ".end_seconds": 3600},
+			"size --backlog 160 --run 4s --workers 10 --receiver-count 3 --lease 1m": {
+				".free_slots": 2, ".inputs.workers.value": 10, ".workers_needed": 17,
+			},
+			// 4 rows are settled per second. The failure begins after 300 s, and 2 per second arrive all the time.
+			outage + "--backlog 1000":                                             {".finish_seconds": (1000 + 4*600) / 2, ".largest_backlog": 400 + 1200, ".hit_rows": 1200},
+			outage + "--backlog 0":                                                {".finish_seconds": 300 + 4*600/2, ".largest_backlog": 1200},
+			"simulate --backlog 0 --arrivals 500 --run 20ms":                      {".finish_seconds": 28_000 / 500},
+			"simulate --backlog 1000 --run 300ms --rate-limit 5":                  {".finish_seconds": 200},
+			"simulate --backlog 160 --run 4s --cv 0 --slots 8 --receiver-count 3": {".finish_seconds": 110},
+			"simulate --backlog 4000 --p50 1s --p99 20s --slots 2":                {".finish_seconds": 2380},
+		} {
+			got := flatten(t, b.succeeds(strings.Fields(args+" --json")...).out)
+			for path, want := range want {
+				if number, ok := got[path].(float64); !ok || math.Abs(number-want) > 0.05*want {
+					t.Errorf("%s: %s = %v, want %v", args, path, got[path], want)
+				}
+			}
+		}
+	})
+}
+
+func TestPlannersMistakes(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		b.store, b.backend, b.receivers = "", "", ""
+		for args, want := range map[string]string{
+			"size --arrivals 5":                                 "--run",
+			"size --arrivals 5 --run 0s":                        "--run is missing",
+			"size --arrivals 1e6 --run 1h":                      "a billion slots",
+			"size --arrivals 0 --run 1s":                        "--within or --slots",
+			"size --backlog 10 --run 1s":                        "--within or --slots",
+			"size --backlog 10 --rate-limit 5":                  "--run",
+			"size --arrivals 5 --run 1s --rate-limit -1":        "rate limit -1",
+			"size --arrivals 5 --run 1s --slots -1":             "-1",
+			"size --arrivals 5 --p50 1s":                        "p99",
+			"size --arrivals 5 --p50 2s --p99 1s":               "p99",
+			"size --arrivals 5 --p99 1s":                        "--run",
+			"size --arrivals 5 --p50 1s --p99 2s --run 1s":      "remove one",
+			"size --arrivals 5 --run 1s --p99 2s --cv 1":        "remove one",
+			"size --backlog 5 --run 1s --slots 1 --outage 1h":   "arrivals",
+			"size --arrivals 5 --run 1s --slots 9 --outage -1h": "outage",
+			"size --arrivals 5 --run 1s --receivers 3":          "--receiver-count 3",
+			"size --arrivals 5 --run 1s --receiver-count -1":    "receivers",
+			"size --arrivals 5 --run 1s --processes 999999999":  "processes",
+			"simulate --receivers 3":                            "--receiver-count 3",
+			"simulate --p50 2s --p99 1s":                        "p99",
+			"fire order.placed {}":                              "fire order.placed --payload",
+		} {
+			b.fails(2, []string{want}, strings.Fields(args)...)
+		}
+		// A load that never ends is a failure, but the answer still has its remedy.
+		for args, want := range map[string]string{
+			"size --arrivals 50 --run 1s --slots 40":      "Use 56 slots",
+			"size --arrivals 50 --run 1s --rate-limit 20": "20/s is too slow for 50 arrivals/s. That needs 56/s",
+		} {
+			if got := b.run(strings.Fields(args)...); got.status != 1 || !strings.HasPrefix(got.out, want) {
+				t.Errorf("%s: %+v, want exit status 1 and %q", args, got, want)
+			}
+		}
+	})
+}

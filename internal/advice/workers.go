@@ -1,0 +1,69 @@
+package advice
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"sort"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/engine/share"
+	"github.com/waybill-go/waybill/sizing"
+)
+
+// Workers has what a planner knows about workers and their runs, and package sizing has no field for. 0 is unknown.
+type Workers struct {
+	Receivers int           // of each worker; only one of them has the load
+	Processes int           // that have equal parts of the slots
+	P50, P99  time.Duration // percentiles of the run time
+}
+
+const (
+	mostProcesses = 100_000
+	z99           = 2.326 // 1 in 100 normal values is this many deviations above the average
+	widestSpread  = 1.5   // of a run time's logarithm; above it, runs far beyond P99 would decide the end
+)
+
+// Apply returns the slots that can run, and the average and the variation of the run time.
+func (w Workers) Apply(slots int, run time.Duration, cv float64) (int, time.Duration, float64, error) {
+	switch {
+	case w.Receivers < 0:
+		return 0, 0, 0, fmt.Errorf("%d receivers: %w", w.Receivers, sizing.ErrInvalid)
+	case w.Processes < 0 || w.Processes > mostProcesses:
+		return 0, 0, 0, fmt.Errorf("%d processes: %w", w.Processes, sizing.ErrInvalid)
+	case w.P50 == 0 && w.P99 == 0:
+	case w.P50 < 0 || w.P99 < w.P50 || (w.P50 == 0 && w.P99 < run):
+		return 0, 0, 0, fmt.Errorf("p99 %s: %w: one run in 100 must take at least as long as the usual run of %s",
+			w.P99, sizing.ErrInvalid, cmp.Or(w.P50, run))
+	case w.P50 == 0 && run <= 0:
+		return 0, 0, 0, fmt.Errorf("p99 %s: %w: give --p50 or --run too", w.P99, sizing.ErrInvalid)
+	case w.P50 > 0: // 99 runs take P50, and one takes P99
+		run = w.P50 + (w.P99-w.P50)/100
+		cv = float64(w.P99-run) / float64(run) / math.Sqrt(99)
+	default: // lognormal, with this average and percentile
+		spread := z99 - math.Sqrt(max(0, z99*z99-2*math.Log(float64(w.P99)/float64(run))))
+		cv = lognormalCV(min(spread, widestSpread))
+	}
+	return w.usable(slots), run, cv, nil
+}
+
+// spread returns the average and the variation of a lognormal run time with the percentiles.
+func (w Workers) spread() (run time.Duration, cv float64) {
+	spread := math.Log(float64(w.P99)/float64(w.P50)) / z99
+	average := min(float64(w.P50)*math.Exp(spread*spread/2), float64(w.P99))
+	return time.Duration(average), lognormalCV(min(spread, widestSpread))
+}
+
+func lognormalCV(spread float64) float64 { return math.Sqrt(math.Expm1(spread * spread)) }
+
+// usable returns how many of all slots can run.
+func (w Workers) usable(slots int) int {
+	processes := max(1, w.Processes)
+	each, larger := slots/processes, slots%processes
+	return slots - larger*share.Spare(each+1, w.Receivers) - (processes-larger)*share.Spare(each, w.Receivers)
+}
+
+// slotsFor returns the smallest number of slots of which that many can run.
+func (w Workers) slotsFor(usable int) int {
+	return sort.Search(math.MaxInt32, func(slots int) bool { return w.usable(slots) >= usable })
+}
