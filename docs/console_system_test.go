@@ -8,18 +8,19 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 )
 
-var update = flag.Bool("update", false, "update the outputs of commands and the charts in lease-sizing.md")
+var update = flag.Bool("update", false, "update the outputs of commands and the chart in lease-sizing.md")
 
 var console = regexp.MustCompile("(?ms)^```console\n\\$ bridge ((?:size|simulate) [^\n]*)\n(.*?)^```$")
 
-// The page about leases shows the output of commands, and the charts that they draw. Run the test with -update to
-// change the page and the charts.
+// The page about leases shows the output of commands, and the chart that one of them draws. Run the test with -update to
+// change the page and the chart.
 func TestLeaseSizing(t *testing.T) {
 	t.Parallel()
 	const path = "lease-sizing.md"
@@ -30,9 +31,8 @@ func TestLeaseSizing(t *testing.T) {
 		return "```console\n$ bridge " + args + "\n" + outputOf(t, dir, args) + "```"
 	})
 	check(t, path, page, printed)
-	for _, chart := range []string{"lease-sizing.svg", "lease-collapse.svg"} {
-		check(t, chart, textOf(t, chart), textOf(t, filepath.Join(dir, chart)))
-	}
+	const chart = "lease-sizing.svg"
+	check(t, chart, textOf(t, chart), textOf(t, filepath.Join(dir, chart)))
 }
 
 func textOf(t *testing.T, path string) string {
@@ -44,9 +44,17 @@ func textOf(t *testing.T, path string) string {
 	return string(text)
 }
 
-// outputOf returns the output of a command. It ignores the exit status, which can be a result.
+// outputOf returns the output of a command, which can end with | head -N. It ignores the exit status, which can be
+// a result.
 func outputOf(t *testing.T, dir, args string) string {
 	t.Helper()
+	if args, lines, found := strings.Cut(args, " | head -"); found {
+		n, err := strconv.Atoi(lines)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Join(strings.SplitAfter(outputOf(t, dir, args), "\n")[:n], "")
+	}
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
