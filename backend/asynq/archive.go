@@ -55,7 +55,8 @@ func (o *Outbox) forgetArchive(a arrival) {
 const (
 	archiveWait          = time.Second
 	archiveWaitPerMarker = time.Millisecond
-	pruneWait            = time.Minute // between two looks for pruned events, which read the whole archive
+	emptyArchiveWait     = 5 * time.Second // some providers charge for each command
+	pruneWait            = time.Minute     // between two looks for pruned events, which read the whole archive
 )
 
 // followArchive cancels the rows of deleted tasks, and deletes the copies of pruned events, until ctx ends.
@@ -71,6 +72,9 @@ func (o *Outbox) followArchive(ctx context.Context, queue string) {
 			o.log.Debug("cannot compare the archive with the store", "queue", queue, "error", err)
 		}
 		wait = archiveWait + time.Duration(markers)*archiveWaitPerMarker
+		if markers == 0 {
+			wait = emptyArchiveWait
+		}
 	}
 }
 
