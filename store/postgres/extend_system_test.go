@@ -29,7 +29,7 @@ func TestLockedRowDoesNotKeepTheSpareConnection(t *testing.T) {
 		}
 		return err
 	})
-	if sqldb.State(err) != lockNotAvailable {
+	if sqldb.State(err) != sqldb.LockNotAvailable {
 		t.Errorf("the extension ended with %v, want a lock timeout", err)
 	}
 }
