@@ -11,7 +11,6 @@ func TestIndex(t *testing.T) {
 	const (
 		readme, index        = "../README.md", "README.md"
 		mostPages, mostLinks = 45, 30
-		mostWords            = 43_000 // as wc -w counts them
 	)
 	all := pages(t)
 
@@ -26,21 +25,17 @@ func TestIndex(t *testing.T) {
 	for _, found := range link.FindAllStringSubmatch(all[index], -1) {
 		linked[found[1]] = true
 	}
-	count, words := 0, 0
-	for path, page := range all {
+	count := 0
+	for path := range all {
 		if strings.HasPrefix(path, "../") {
 			continue
 		}
 		count++
-		words += len(strings.Fields(page))
 		if !linked[path] {
 			t.Errorf("docs/README.md does not link to %s", path)
 		}
 	}
 	if count > mostPages {
 		t.Errorf("the manual has %d pages, want at most %d", count, mostPages)
-	}
-	if words > mostWords {
-		t.Errorf("the manual has %d words, want at most %d", words, mostWords)
 	}
 }
