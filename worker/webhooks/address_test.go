@@ -27,8 +27,7 @@ func TestInnerAddressesAreRefused(t *testing.T) {
 		127.0.0.1 127.255.255.255 168.63.129.16 169.254.0.0 169.254.169.254 172.16.0.0 172.31.255.255 192.0.0.192
 		192.0.2.1 192.88.99.1 192.168.0.0 192.168.255.255 198.18.0.0 198.19.255.255 198.51.100.1 203.0.113.1
 		224.0.0.1 239.255.255.255 240.0.0.1 255.255.255.255
-		34.118.224.0 34.118.239.255 161.26.0.0 161.26.255.255 166.8.0.0 166.11.255.255 199.36.153.4 199.36.153.11
-		2600:2d00:0:4::1 2600:2d00:0:4:ffff:ffff:ffff:ffff`
+		34.118.224.0 34.118.239.255 161.26.0.0 161.26.255.255 166.8.0.0 166.11.255.255 199.36.153.4 199.36.153.11`
 	for address := range strings.FieldsSeq(ipv4) {
 		for _, prefix := range []string{"", "::ffff:", "64:ff9b::", "64:ff9b:1::", "::", "::ffff:0:"} {
 			wantAddresses(t, Options{}, errInner, prefix+address)
@@ -36,7 +35,7 @@ func TestInnerAddressesAreRefused(t *testing.T) {
 	}
 	wantAddresses(t, Options{}, errInner, `:: ::1 100::1 fc00::1 fd00:ec2::254 fe80::1 fec0::1 ff02::1 ff0e::1 5f00::1
 		2001::1 2001:2::1 2001:1ff::1 2001:db8::1 2002:7f00:1::1 2002:808:808::1 3fff::1 2600:2d00:2:1000:: 2600:2d00:2:2000::
-		fe80::1%eth0 ::1%lo 2600::1%eth0 ::ffff:10.0.0.1%eth0`)
+		2600:2d00:0:4::1 2600:2d00:0:4:ffff:ffff:ffff:ffff fe80::1%eth0 ::1%lo 2600::1%eth0 ::ffff:10.0.0.1%eth0`)
 	for _, text := range []string{"", "localhost:80", "8.8.8.8", "010.0.0.1:80", "2130706433:80"} {
 		if (Options{}).checkAddress(text) == nil {
 			t.Errorf("%q is no address with a port, and was accepted", text)
