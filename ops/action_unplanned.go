@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/input"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -87,7 +88,7 @@ func awaitKeys(ctx context.Context, st store.Store, filter store.Filter) (left [
 	driver := port.Of(st)
 	names := st.Info().Registry.Keys(filter.Receiver)
 	if filter.Receiver == "" {
-		subscriptions, err := driver.Subscriptions(ctx)
+		subscriptions, err := subscription.TableOf(st).Active(ctx)
 		if err != nil {
 			return nil, err
 		}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -15,9 +15,9 @@ import (
 // receiver with Subscribe begins a new subscription.
 func Unsubscribe(ctx context.Context, st store.Store, receiver string, action Action) (dropped int64, err error) {
 	defer setType(&err)
-	all, err := port.Of(st).Subscriptions(ctx)
+	all, err := subscription.TableOf(st).Active(ctx)
 	if err == nil && action.DryRun {
-		err = port.Of(st).CountPlaceholders(ctx, all)
+		err = subscription.TableOf(st).CountPlaceholders(ctx, all)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("unsubscribe: %w", err)
@@ -31,7 +31,7 @@ func Unsubscribe(ctx context.Context, st store.Store, receiver string, action Ac
 	}
 	err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
 		var found bool
-		if found, dropped, err = port.Of(in).EndSubscription(ctx, receiver); err != nil {
+		if found, dropped, err = subscription.TableOf(in).End(ctx, receiver); err != nil {
 			return nil, err
 		}
 		if !found && dropped == 0 { // a transaction can commit a placeholder after its subscription ends

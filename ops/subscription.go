@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -31,9 +31,9 @@ func Subscriptions(ctx context.Context, st store.Store) ([]Subscription, error) 
 	if err != nil {
 		return nil, err
 	}
-	rows, err := port.Of(st).Subscriptions(ctx)
+	rows, err := subscription.TableOf(st).Active(ctx)
 	if err == nil {
-		err = port.Of(st).CountPlaceholders(ctx, rows)
+		err = subscription.TableOf(st).CountPlaceholders(ctx, rows)
 	}
 	if err != nil {
 		return nil, err

@@ -320,16 +320,12 @@ func (c *concealed) Processes(ctx context.Context) ([]store.Process, error) {
 	return all, err
 }
 
-func (c *concealed) Subscriptions(ctx context.Context) ([]port.Subscription, error) {
-	all, err := c.Driver.Subscriptions(ctx)
-	c.hideRest(all)
-	return all, err
-}
+var _ port.Concealer = (*concealed)(nil)
 
-func (c *concealed) CountPlaceholders(ctx context.Context, subscriptions []port.Subscription) error {
-	err := c.Driver.CountPlaceholders(ctx, subscriptions)
-	c.hideRest(subscriptions)
-	return err
+// Conceal gets the results of the features' tables.
+func (c *concealed) Conceal(_ context.Context, result any) error {
+	c.hideRest(result)
+	return nil
 }
 
 func (c *concealed) IncomingRows(ctx context.Context, filter port.IncomingFilter) ([]port.IncomingRow, error) {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"os"
 	"reflect"
 	"slices"
@@ -9,13 +10,19 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/missed"
+	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 )
 
 // unwrapped are the methods with texts that concealed leaves to the store.
 var unwrapped = strings.Fields(
-	"Ack Claim Take Lane LockIncoming PlanPlaceholders ReadQueued " + // only relays and workers call these
+	"Ack Claim Take Lane LockIncoming ReadQueued " + // only relays and workers call these
 		"Info Tables " + // they read no row
 		"FindByOwnIDs " + // it returns only ids; selection.ByOwnIDs writes the note from those
 		"TaskRows") // package ops reads only ids and names from it
@@ -39,6 +46,85 @@ func TestEachMethodWithTextsIsConcealed(t *testing.T) {
 			}
 		}
 	}
+}
+
+// unconcealedInTables are the methods of features' tables that have texts and do not call Conceal.
+var unconcealedInTables = strings.Fields(
+	"subscription.Plan missed.Firing missed.RecordUnmatched " + // only relays call these
+		"missed.AddWatches missed.RemoveWatches missed.Advance " + // they only write their argument
+		"schedule.Name missed.Receivers missed.Watches") // they return names of tables and receivers
+
+// recordingConcealer keeps the types of the results that it gets.
+type recordingConcealer struct {
+	store.Store
+	port.Driver
+	got []reflect.Type
+}
+
+func (c *recordingConcealer) Conceal(_ context.Context, result any) error {
+	c.got = append(c.got, reflect.TypeOf(result))
+	return nil
+}
+
+// The tables of features read past concealed. So a new method of one, or a new text in a result, must reach Conceal.
+func TestEachMethodOfATableWithTextsCallsConceal(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		inner := sqlitetest.Memory(t, waybill.NewRegistry())
+		st := &recordingConcealer{Store: inner, Driver: port.Of(inner).Driver}
+		missedTable, err := missed.TableOf(t.Context(), st)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for feature, table := range map[string]any{
+			"missed":       missedTable,
+			"schedule":     schedule.TableOf(st),
+			"subscription": subscription.TableOf(st),
+		} {
+			for method, call := range reflect.ValueOf(table).Methods() {
+				name, results := feature+"."+method.Name, resultsWithTexts(call.Type())
+				if len(results) == 0 || slices.Contains(unconcealedInTables, name) {
+					continue
+				}
+				st.got = nil
+				call.Call(emptyArguments(t, call.Type()))
+				for _, result := range results {
+					if !slices.Contains(st.got, result) && !slices.Contains(st.got, reflect.PointerTo(result)) {
+						t.Errorf("%s returns the texts %q: pass the result to Port.Conceal, or add the fields to names",
+							name, textsIn(result, result.String()))
+					}
+				}
+			}
+		}
+	})
+}
+
+// resultsWithTexts includes the arguments that a method can fill in, which are pointers and slices of structs.
+func resultsWithTexts(method reflect.Type) []reflect.Type {
+	results := slices.Collect(method.Outs())
+	for in := range method.Ins() {
+		if in.Kind() == reflect.Pointer || (in.Kind() == reflect.Slice && in.Elem().Kind() == reflect.Struct) {
+			results = append(results, in)
+		}
+	}
+	return slices.DeleteFunc(results, func(result reflect.Type) bool {
+		return result == reflect.TypeFor[error]() || textsIn(result, "") == nil
+	})
+}
+
+// emptyArguments returns zero values. A slice has one element, so that a method does not return early.
+func emptyArguments(t *testing.T, method reflect.Type) (args []reflect.Value) {
+	for in := range method.Ins() {
+		switch {
+		case in == reflect.TypeFor[context.Context]():
+			args = append(args, reflect.ValueOf(t.Context()))
+		case in.Kind() == reflect.Slice:
+			args = append(args, reflect.MakeSlice(in, 1, 1))
+		default:
+			args = append(args, reflect.Zero(in))
+		}
+	}
+	return args
 }
 
 // textsIn returns the places in a type that can hold other texts than names.

@@ -21,7 +21,6 @@ import (
 // in that transaction. Type foreign has the answers for a store without a Driver.
 type Driver interface {
 	Incoming
-	Subscriptions
 	Figures
 
 	// Tables returns nil for a store that a program has written itself.
@@ -90,6 +89,21 @@ type Driver interface {
 type Batcher interface {
 	Lanes(ctx context.Context, names []string) (map[string]store.Lane, error)
 	Heartbeats(ctx context.Context, processes []store.Process) error
+}
+
+// Concealer is a Driver that wraps another, and hides texts from its caller. The tables of features read past the
+// wrappers of a store. So they pass each result that can quote a payload to Port.Conceal.
+type Concealer interface {
+	// Conceal changes a result, which is a pointer or a slice, in place.
+	Conceal(ctx context.Context, result any) error
+}
+
+// Conceal does nothing unless the Driver is a Concealer.
+func (p Port) Conceal(ctx context.Context, result any) error {
+	if concealer, ok := p.Driver.(Concealer); ok {
+		return concealer.Conceal(ctx, result)
+	}
+	return nil
 }
 
 // Deferral is a deferred key.

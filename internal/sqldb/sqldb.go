@@ -11,6 +11,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
+	"sync"
 
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
@@ -25,12 +27,25 @@ type Tables interface {
 	// HasFormat reports whether PostgreSQL's tables have at least a format of package schema. It asks the database
 	// only if they had not. SQLite's tables always have the newest one.
 	HasFormat(ctx context.Context, format int64) (bool, error)
+	// KnowsFormat is HasFormat without asking the database.
+	KnowsFormat(format int64) bool
 	// Searching returns the tables for statements that can read many rows. They get more time, and PostgreSQL
 	// plans them for their arguments.
 	Searching() Tables
+	// Planned returns the tables for statements with one good plan, which PostgreSQL then keeps.
+	Planned() Tables
 	// WriteAndLock is Write for the locks that a transaction of the store holds until its commit. The server ends
 	// that transaction if the client is lost.
 	WriteAndLock(ctx context.Context, statements ...Statement) error
+	// Memory has the values of Remembered.
+	Memory() *sync.Map
+}
+
+// Remembered returns the store's one value of a type, which begins as the zero value. All calls and transactions of the
+// store share it. A feature keeps the position of its polls there.
+func Remembered[T any](tables Tables) *T {
+	value, _ := tables.Memory().LoadOrStore(reflect.TypeFor[T](), new(T))
+	return value.(*T)
 }
 
 // Pick returns the value for the database of the tables.
@@ -135,6 +150,11 @@ func State(err error) string {
 		return answer.SQLState()
 	}
 	return ""
+}
+
+// IsLocked reports whether a statement has failed because another transaction holds a lock.
+func IsLocked(tables Tables, err error) bool {
+	return !tables.IsSQLite() && (State(err) == LockNotAvailable || State(err) == Deadlock)
 }
 
 // OrNull returns nil, which is NULL, for the zero value.

@@ -23,6 +23,15 @@ const PlaceholderPrefix = OwnPrefix + "plan."
 // PlaceholderReceiver returns the receiver of a subscriber's placeholders.
 func PlaceholderReceiver(subscriber string) string { return PlaceholderPrefix + subscriber }
 
+// PlaceholderReceivers is PlaceholderReceiver for all names of a subscriber.
+func PlaceholderReceivers(names []string) []string {
+	receivers := make([]string, len(names))
+	for i, name := range names {
+		receivers[i] = PlaceholderReceiver(name)
+	}
+	return receivers
+}
+
 // Subscriber is the inverse of PlaceholderReceiver.
 func Subscriber(receiver string) (subscriber string, isPlaceholder bool) {
 	return strings.CutPrefix(receiver, PlaceholderPrefix)

@@ -50,9 +50,11 @@ func (o *operations) noticeMigration() []statement {
 	return []statement{{Text: addedFormatsSQL, Reset: func() {}, Each: each}}
 }
 
+func (o *operations) KnowsFormat(format int64) bool { return o.format.Load() >= format }
+
 func (o *operations) HasFormat(ctx context.Context, format int64) (found bool, err error) {
-	if o.format.Load() < format {
+	if !o.KnowsFormat(format) {
 		err = o.send(ctx, o.noticeMigration()...)
 	}
-	return o.format.Load() >= format, err
+	return o.KnowsFormat(format), err
 }

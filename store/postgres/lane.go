@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/internal/engine/missed"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -94,6 +95,6 @@ func (o *operations) findWork(work *hint.Work) (statements []statement) {
 	if o.hasIncoming() {
 		statements = append(statements, missed.Poll(o, &work.NextEvent))
 	}
-	statements = append(statements, o.findPlaceholders(work)...)
+	statements = append(statements, column(subscription.Poll(o, o.registry, &work.Placeholders), bind)...)
 	return statements
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/replay"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -29,8 +30,8 @@ func (o *operations) Retry(ctx context.Context, filter store.Filter) (int, error
 func (o *operations) retrySettled(ctx context.Context, filter store.Filter) (int, error) {
 	where := o.settledConditions(filter)
 	text := lockSettledSQL(where.SQL(), "payload IS NOT NULL", filter.Limit) + fmt.Sprintf(retrySettledSQL, filter.Early)
-	var retried []rows.DeliveryKey
-	retry := query(&retried, rows.ScanDeliveryKey, text, where.Args...)
+	var retried []replay.DeliveryKey
+	retry := query(&retried, replay.ScanDeliveryKey, text, where.Args...)
 	err := o.searching().WriteAndNotify(ctx, o.laneOf(filter.Receiver), retry)
 	return len(retried), err
 }
@@ -114,3 +115,6 @@ RETURNING id`
 
 // unlessHeldSQL begins a new available_at. A held row keeps its place among those of its key.
 const unlessHeldSQL = `CASE WHEN ` + isHeldSQL + ` THEN available_at ELSE `
+
+// notNewPlaceholderSQL keeps a retry from new placeholders that are due, because they would lose their order.
+const notNewPlaceholderSQL = `(available_at <> ` + ownKeySQL + ` OR available_at = due_at OR target <> '')`

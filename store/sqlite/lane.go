@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/internal/engine/missed"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
@@ -80,6 +81,6 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 func (d *database) findWork(work *hint.Work) (statements []sqldb.Statement) {
 	statements = append(statements, findIncoming(work))
 	statements = append(statements, missed.Poll(d, &work.NextEvent))
-	statements = append(statements, d.findPlaceholders(work)...)
+	statements = append(statements, subscription.Poll(d, d.registry, &work.Placeholders)...)
 	return statements
 }

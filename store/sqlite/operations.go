@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -48,8 +50,9 @@ type shared struct {
 	library   library    // nil for a database in memory, which no other library can open
 	tempStore string     // where SQLite keeps temporary data
 
-	subscribers atomic.Pointer[rows.Subscribers] // nil until Fire has read them
-	session     atomic.Int64                     // see port.Driver
+	subscribers atomic.Pointer[subscription.Subscribers] // nil until Fire has read them
+	remembered  sync.Map                                 // see sqldb.Remembered
+	session     atomic.Int64                             // see port.Driver
 
 	clock     testClock
 	notifier  *notifier

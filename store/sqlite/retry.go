@@ -96,3 +96,6 @@ func (d *database) RetryTimes(ctx context.Context, delivery int64) ([]time.Time,
 
 const retryTimesSQL = `
 SELECT retried_at FROM waybill_history WHERE delivery_id = @delivery AND retried_at IS NOT NULL ORDER BY id`
+
+// notNewPlaceholderSQL keeps a retry from new placeholders that are due, because they would lose their order.
+const notNewPlaceholderSQL = `(available_at <> ` + ownKeySQL + ` OR available_at = due_at OR target <> '')`

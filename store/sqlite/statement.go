@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/sqldb"
@@ -161,7 +162,13 @@ func (d *database) Name(table string) string { return d.sql("waybill_" + table) 
 
 func (d *database) HasFormat(context.Context, int64) (bool, error) { return true, nil }
 
+func (d *database) KnowsFormat(int64) bool { return true }
+
 func (d *database) Searching() sqldb.Tables { return d.searching() }
+
+func (d *database) Planned() sqldb.Tables { return d }
+
+func (d *database) Memory() *sync.Map { return &d.remembered }
 
 func (d *database) WriteAndLock(ctx context.Context, statements ...sqldb.Statement) error {
 	return d.Write(ctx, statements...)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/escape"
@@ -34,7 +35,7 @@ type Written struct {
 
 // Subscribed returns the names and patterns of the events that subscribers get. A role that only fires finds none.
 func Subscribed(ctx context.Context, st store.Store) (events []string, err error) {
-	all, err := port.Of(st).Subscriptions(ctx)
+	all, err := subscription.TableOf(st).Active(ctx)
 	if isDenied(err) {
 		return nil, nil
 	}

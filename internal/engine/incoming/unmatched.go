@@ -7,7 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/missed"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
@@ -18,7 +18,7 @@ import (
 // findUnmatched compares names, because a receiver with targets can rightly have no delivery.
 func (b *batch) findUnmatched(receivers []*waybill.Receiver, name string, event int64) {
 	accepts := func(r *waybill.Receiver) bool { return r.Accepts(&waybill.Event{Name: name}) == nil }
-	includes := func(s port.Subscription) bool { return stored.Includes(s.Events, name) }
+	includes := func(s subscription.Subscription) bool { return stored.Includes(s.Events, name) }
 	if !slices.ContainsFunc(b.Subscriptions, includes) && !slices.ContainsFunc(receivers, accepts) {
 		b.unmatched = append(b.unmatched, event)
 	}

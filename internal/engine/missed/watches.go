@@ -7,7 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
@@ -124,7 +124,7 @@ func (c *Checker) starting(ctx context.Context) ([]*waybill.Receiver, error) {
 	if !slices.ContainsFunc(receivers, func(r *waybill.Receiver) bool { return r.Subscribe }) {
 		return receivers, nil
 	}
-	subscriptions, err := port.Of(c.store).Subscriptions(ctx)
+	subscriptions, err := subscription.TableOf(c.store).Active(ctx)
 	subscribed := map[string]bool{} // by current name
 	for _, subscription := range subscriptions {
 		subscribed[c.registry.Keys(subscription.Receiver)[0]] = true

@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/cronspec"
 	"github.com/waybill-go/waybill/internal/engine/panics"
 	"github.com/waybill-go/waybill/internal/engine/relayed"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
@@ -144,12 +145,12 @@ func (e *entry) checkReceivers(ctx context.Context, event any) {
 
 // mayHaveSubscriber reports whether another program subscribes to an event. After an error it reports true.
 func (e *entry) mayHaveSubscriber(ctx context.Context, event string) bool {
-	var all []port.Subscription
+	var all []subscription.Subscription
 	err := e.inSlot(ctx, func(ctx context.Context) (err error) {
-		all, err = port.Of(e.store).Subscriptions(ctx)
+		all, err = subscription.TableOf(e.store).Active(ctx)
 		return err
 	})
-	return err != nil || slices.ContainsFunc(all, func(s port.Subscription) bool { return stored.Includes(s.Events, event) })
+	return err != nil || slices.ContainsFunc(all, func(s subscription.Subscription) bool { return stored.Includes(s.Events, event) })
 }
 
 // nameIfIgnored returns the name of an event that no receiver accepts, and otherwise "".

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
@@ -161,9 +161,9 @@ func TestOnlyAnOperatorEndsASubscription(t *testing.T) {
 		got := b.subscriptions()[0]
 		b.equal("subscription", []any{got.ServedAt, got.Unplanned}, []any{served, int64(2)})
 
-		found, dropped, err := port.Of(b.api).EndSubscription(ctx, "crm")
+		found, dropped, err := subscription.TableOf(b.api).End(ctx, "crm")
 		b.equal("end", []any{found, dropped, err}, []any{true, int64(2), nil})
-		b.equal("active for the running relay", must(port.Of(crm).Subscribe(ctx, "crm", false))(b.T), false)
+		b.equal("active for the running relay", must(subscription.TableOf(crm).Subscribe(ctx, "crm", false))(b.T), false)
 		b.fire("between")
 		b.equal("subscriptions", len(b.subscriptions()), 0)
 

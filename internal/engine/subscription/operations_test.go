@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -100,7 +100,7 @@ func TestCancelInATransactionIgnoresAPrunedEvent(t *testing.T) {
 func TestPauseWhileTheSubscriberIsDown(t *testing.T) {
 	onBoth(t, func(b *testBundle) {
 		reg := b.crm(func(r *waybill.Receiver) { r.Lane = "sales" })
-		must(port.Of(b.program(reg)).Subscribe(b.Context(), "crm", true))(b.T)
+		must(subscription.TableOf(b.program(reg)).Subscribe(b.Context(), "crm", true))(b.T)
 		pause := must(ops.Pause(b.Context(), b.api, store.PauseRequest{Receiver: "crm", Reason: "test"}))(b.T)
 		b.equal("lane", pause.Lane, "sales")
 	})

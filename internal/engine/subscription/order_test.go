@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -206,11 +206,11 @@ func TestAnEventThatOnlyAnotherReleaseDeclares(t *testing.T) {
 		b.problems("unplanned")
 		must(b.api.FireAll(b.Context(), raw("job.new", "a1"), raw("job", "a2")))(b.T)
 		b.advance(time.Minute)
-		must(port.Of(newer).Subscribe(b.Context(), "crm", false))(b.T)
+		must(subscription.TableOf(newer).Subscribe(b.Context(), "crm", false))(b.T)
 		b.keepPlanning(older)
 		b.equal("deliveries while the newer release runs", len(b.pending("crm")), 0)
 
-		must(port.Of(older).Subscribe(b.Context(), "crm", false))(b.T)
+		must(subscription.TableOf(older).Subscribe(b.Context(), "crm", false))(b.T)
 		b.advance(time.Minute)
 		b.plan(older)
 		b.equal("deliveries a minute after its end", len(b.pending("crm")), 1)
@@ -260,7 +260,7 @@ func TestABatchIsBoundedInBytes(t *testing.T) {
 		}))
 		large := raw("job", strings.Repeat("x", 2<<20))
 		must(b.api.FireAll(b.Context(), slices.Repeat([]any{large}, 3)...))(b.T)
-		if planned := must(port.Of(crm).PlanPlaceholders(b.Context(), "crm"))(b.T); planned.Placeholders > 2 || !planned.More {
+		if planned := must(subscription.TableOf(crm).Plan(b.Context(), "crm"))(b.T); planned.Placeholders > 2 || !planned.More {
 			b.Errorf("the first batch of 6 MiB is %+v", planned)
 		}
 		b.plan(crm)

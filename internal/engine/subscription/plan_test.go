@@ -14,7 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store"
@@ -89,7 +89,7 @@ func TestOrderHoldsBesideStoppedPlannersAndReplays(t *testing.T) {
 				for range 2 {
 					ctx, cancel := context.WithCancel(b.Context())
 					kill.Store(&cancel)
-					if _, err := port.Of(st).PlanPlaceholders(ctx, "crm"); err != nil && ctx.Err() == nil {
+					if _, err := subscription.TableOf(st).Plan(ctx, "crm"); err != nil && ctx.Err() == nil {
 						b.Error(err)
 					}
 					cancel()

@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -278,7 +278,7 @@ func TestOnlyOnePlannerWorksForAReceiver(t *testing.T) {
 			return nil, nil
 		})))
 		b.fire("1")
-		must(port.Of(first).PlanPlaceholders(t.Context(), "crm"))(t)
+		must(subscription.TableOf(first).Plan(t.Context(), "crm"))(t)
 		b.equal("placeholders", len(b.placeholders()), 1)
 	})
 }
@@ -287,12 +287,12 @@ func TestPlaceholdersOfOpenTransactionsEndWithTheSubscription(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := onPostgres(t)
-		ctx, operator := t.Context(), port.Of(b.api)
+		ctx, operator := t.Context(), subscription.TableOf(b.api)
 		b.start(b.crm())
 		b.start(b.crm(func(r *waybill.Receiver) { r.Key = "control" }))
 		tx := b.begin(pgx.ReadCommitted)
 		b.fireIn(b.api, tx, "1")
-		_, _, err := operator.EndSubscription(ctx, "crm")
+		_, _, err := operator.End(ctx, "crm")
 		must(0, err)(t)
 		b.fireIn(b.api, tx, "2")
 		must(0, tx.Commit(ctx))(t)

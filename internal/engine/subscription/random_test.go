@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -122,11 +123,11 @@ func (s *shop) step(name string) {
 		})
 		must(s.twins.FireAll(ctx, twinJob{name}))(s.T)
 	case 5: // a restart
-		must(port.Of(release).Subscribe(ctx, service, true))(s.T)
+		must(subscription.TableOf(release).Subscribe(ctx, service, true))(s.T)
 	case 6: // a kill in the middle of a batch
 		killed, kill := context.WithCancel(ctx)
 		s.setOnKey(kill)
-		_, _ = port.Of(release).PlanPlaceholders(killed, service)
+		_, _ = subscription.TableOf(release).Plan(killed, service)
 		s.setOnKey(func() {})
 		kill()
 	case 7:

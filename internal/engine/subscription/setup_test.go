@@ -20,7 +20,6 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -199,7 +198,7 @@ func (b *testBundle) fireRows(st store.Store) {
 func (b *testBundle) plan(st store.Store) (failed []error) {
 	b.Helper()
 	for more := true; more; {
-		planned := must(port.Of(st).PlanPlaceholders(b.Context(), st.Info().Registry.Receivers("")[0].Key))(b.T)
+		planned := must(subscription.TableOf(st).Plan(b.Context(), st.Info().Registry.Receivers("")[0].Key))(b.T)
 		more, failed = planned.More, append(failed, planned.Failed...)
 	}
 	return failed
@@ -253,10 +252,10 @@ func (b *testBundle) placeholders() []store.Delivery {
 	return b.pending(stored.PlaceholderReceiver("crm"))
 }
 
-func (b *testBundle) subscriptions() []port.Subscription {
+func (b *testBundle) subscriptions() []subscription.Subscription {
 	b.Helper()
-	all := must(port.Of(b.api).Subscriptions(b.Context()))(b.T)
-	must(0, port.Of(b.api).CountPlaceholders(b.Context(), all))(b.T)
+	all := must(subscription.TableOf(b.api).Active(b.Context()))(b.T)
+	must(0, subscription.TableOf(b.api).CountPlaceholders(b.Context(), all))(b.T)
 	return all
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -33,7 +33,7 @@ func TestOnlyAnOrderIsAReasonToCancelAnUnplannedEvent(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
 		s, r := stateOfCRM(flow.Rules{Ordered: ordered})
 		r.Unplanned, r.UnplannedSince = 1, noon.Add(-3*time.Minute)
-		s.Subscriptions = []port.Subscription{{Receiver: r.Key}}
+		s.Subscriptions = []subscription.Subscription{{Receiver: r.Key}}
 		s.Subscriptions[0].Blocking = 7
 		if fix := unplanned(s)[0].Remedy.Command; strings.Contains(fix, "cancel") != ordered {
 			t.Errorf("ordered is %t, and the advice is %q", ordered, fix)

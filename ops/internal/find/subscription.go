@@ -6,7 +6,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/ops/internal/read"
@@ -75,7 +75,7 @@ func unplanned(s *read.State) (found []problem.Finding) {
 }
 
 // placeholdersOf combines the names of a subscriber. It takes the one with the first blocking placeholder.
-func placeholdersOf(s *read.State, receiver string) (combined port.Placeholders) {
+func placeholdersOf(s *read.State, receiver string) (combined subscription.Placeholders) {
 	for _, one := range s.Subscriptions {
 		if s.Renames.Current(one.Receiver) != receiver {
 			continue

@@ -9,7 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/store"
@@ -22,7 +22,7 @@ const TallySpan = time.Hour
 type Backlog struct {
 	Overview
 	Receivers     []*Receiver // by key, without former keys that have no owed or failed delivery
-	Subscriptions []port.Subscription
+	Subscriptions []subscription.Subscription
 	Counts        []store.Count
 	Samples       []store.Tally // one for each minute in which a relay counted the deliveries
 	Warnings      []string      // about what is left out
@@ -44,7 +44,7 @@ func BacklogOf(ctx context.Context, st store.Store) (*Backlog, error) {
 	if b.Counts, err = st.Counts(ctx); err != nil {
 		return nil, err
 	}
-	b.Subscriptions, err = port.Of(st).Subscriptions(ctx)
+	b.Subscriptions, err = subscription.TableOf(st).Active(ctx)
 	if err := b.unlessDenied(err); err != nil {
 		return nil, err
 	}

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/store"
@@ -23,9 +23,9 @@ type Names struct {
 	Registry *waybill.Registry
 	Renames  Renames
 
-	processes     []store.Process     // the most reliable first
-	subscriptions []port.Subscription // can be nil
-	pauses        []store.Pause       // can be nil
+	processes     []store.Process             // the most reliable first
+	subscriptions []subscription.Subscription // can be nil
+	pauses        []store.Pause               // can be nil
 }
 
 // NamesOf also reads the subscriptions, the pauses, and the processes that have ended today.
@@ -53,8 +53,8 @@ func NamesOf(ctx context.Context, st store.Store) (*Names, error) {
 }
 
 // Subscriptions returns none if the role may not read them.
-func Subscriptions(ctx context.Context, st store.Store) ([]port.Subscription, error) {
-	subscriptions, err := port.Of(st).Subscriptions(ctx)
+func Subscriptions(ctx context.Context, st store.Store) ([]subscription.Subscription, error) {
+	subscriptions, err := subscription.TableOf(st).Active(ctx)
 	if isDenied(err) {
 		return nil, nil
 	}

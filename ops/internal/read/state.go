@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
@@ -65,7 +66,7 @@ func (s *State) readDatabase(ctx context.Context, st store.Store) (err error) {
 	if err := s.unlessDenied(err); err != nil {
 		return err
 	}
-	if err := driver.CountPlaceholders(ctx, s.Subscriptions); err != nil {
+	if err := subscription.TableOf(st).CountPlaceholders(ctx, s.Subscriptions); err != nil {
 		return err
 	}
 	s.Schedules, err = Schedules(ctx, st, &s.Overview)

@@ -17,8 +17,8 @@
 // more like its database, and writes three things:
 //
 //   - Its connections and transactions: DB, and Transaction and Listen of store.Store.
-//   - Its tables in internal/schema, and the SQL for the functions of this package, for ReplayTables and
-//     for turns.Tables.
+//   - Its tables in internal/schema, and the SQL for the functions of this package, for replay.Tables,
+//     subscription.Store and turns.Tables.
 //   - The steps whose SQL decides their shape: fire, claim, take, ack, Retry, Cancel, Move, AddTally, Sample
 //     and the searches of Prune and Deliveries. PostgreSQL changes a batch with one statement, because round
 //     trips are slow. SQLite changes row by row under its write lock, because it plans joins badly.

@@ -1,4 +1,4 @@
-package rows
+package subscription
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -28,7 +27,7 @@ var planBackoff = waybill.Backoff{Base: time.Second, Max: 10 * time.Minute}
 
 // failedPlaceholder is a placeholder that stays.
 type failedPlaceholder struct {
-	OwedPlaceholder
+	owedPlaceholder
 	err      error
 	inPlace  bool          // later placeholders wait for it
 	wait     time.Duration // until its next try; 0 in place
@@ -36,20 +35,20 @@ type failedPlaceholder struct {
 	unwanted bool          // no running release declares its event
 }
 
-func (b *PlanBatch) fail(p OwedPlaceholder, err error, patience time.Duration) failedPlaceholder {
+func (b *Batch) fail(p owedPlaceholder, err error, patience time.Duration) failedPlaceholder {
 	canWait := b.rules.Ordered && !p.late && patience != noPatience
 	if canWait && (p.attempts < triesInPlace || p.now.Sub(p.delivery.DueAt) < patience) {
-		return failedPlaceholder{OwedPlaceholder: p, err: err, inPlace: true}
+		return failedPlaceholder{owedPlaceholder: p, err: err, inPlace: true}
 	}
 	// The wait has no jitter, so that placeholders that fail together keep their order.
-	return failedPlaceholder{OwedPlaceholder: p, err: err, wait: planBackoff.Wait(p.attempts+1, 0.5)}
+	return failedPlaceholder{owedPlaceholder: p, err: err, wait: planBackoff.Wait(p.attempts+1, 0.5)}
 }
 
 // undeclared decides about an event that this release does not declare. The placeholder waits while another release
 // confirms the event in the subscription. A minute later it is kept only for a rollback. After lackedFor, the result
 // has no error, and so the placeholder is dropped.
-func (b *PlanBatch) undeclared(p OwedPlaceholder, event *waybill.Event) (failure failedPlaceholder) {
-	err := b.Replay.Receiver.Accepts(event)
+func (b *Batch) undeclared(p owedPlaceholder, event *waybill.Event) (failure failedPlaceholder) {
+	err := b.replay.Receiver.Accepts(event)
 	for _, s := range b.subscriptions {
 		for name, lackedSince := range s.events {
 			switch lacked := p.now.Sub(lackedSince); {
@@ -60,7 +59,7 @@ func (b *PlanBatch) undeclared(p OwedPlaceholder, event *waybill.Event) (failure
 				failure.foreign = true
 				return failure
 			default:
-				failure = failedPlaceholder{OwedPlaceholder: p, err: err, wait: max(lackedFor-lacked, time.Hour), unwanted: true}
+				failure = failedPlaceholder{owedPlaceholder: p, err: err, wait: max(lackedFor-lacked, time.Hour), unwanted: true}
 			}
 		}
 	}
@@ -69,7 +68,7 @@ func (b *PlanBatch) undeclared(p OwedPlaceholder, event *waybill.Event) (failure
 
 // postpone records failures, and adds them to the result. It is not part of the batch's transaction, because that
 // can fail.
-func (b *PlanBatch) postpone(ctx context.Context, planned port.Planned, failed []failedPlaceholder) (port.Planned, error) {
+func (b *Batch) postpone(ctx context.Context, planned Planned, failed []failedPlaceholder) (Planned, error) {
 	var statements []sqldb.Statement
 	for _, p := range failed {
 		err := fmt.Errorf("event %d: %w", p.event, p.err)
@@ -82,7 +81,7 @@ func (b *PlanBatch) postpone(ctx context.Context, planned port.Planned, failed [
 		if p.inPlace && p.attempts >= triesInPlace {
 			continue // its row has the error, and a higher count would only lengthen its later waits
 		}
-		statements = append(statements, sqldb.Exec(b.planning.PostponeSQL, named.Args{
+		statements = append(statements, sqldb.Exec(sqlOf(b.db).postponePlaceholder, named.Args{
 			"id":       p.id,
 			"error":    store.CleanText(p.err.Error()),
 			"wait":     p.wait.Microseconds(),
@@ -93,8 +92,8 @@ func (b *PlanBatch) postpone(ctx context.Context, planned port.Planned, failed [
 	if len(statements) == 0 {
 		return planned, nil
 	}
-	if err := b.planning.DB.Write(ctx, statements...); err != nil {
-		return port.Planned{}, fmt.Errorf("record why event %d cannot be planned: %w", failed[0].event, err)
+	if err := b.db.Write(ctx, statements...); err != nil {
+		return Planned{}, fmt.Errorf("record why event %d cannot be planned: %w", failed[0].event, err)
 	}
 	return planned, nil
 }

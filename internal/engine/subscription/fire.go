@@ -1,4 +1,4 @@
-package rows
+package subscription
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
@@ -16,11 +17,14 @@ import (
 // in memory, and Fire's statement only compares Revision. If that differs, Fire reads the table again.
 type Subscribers struct {
 	Revision int64 // the sum of those of all rows
-	active   []Subscription
+	active   []Row
 }
 
+// SelectRows returns the statement with which Fire reads the table.
+func SelectRows(db sqldb.Tables) string { return sqlOf(db).all }
+
 // NewSubscribers takes all rows of the table.
-func NewSubscribers(all []Subscription) *Subscribers {
+func NewSubscribers(all []Row) *Subscribers {
 	s := &Subscribers{}
 	for _, row := range all {
 		s.Revision += row.revision
@@ -38,7 +42,7 @@ type Placeholder struct {
 	Key  stored.Key // its available_at; with 0 that is its due time
 }
 
-// Placeholders returns the placeholders of an event, by rules 1 and 2 of package subscription. If placeholders replace
+// Placeholders returns the placeholders of an event, by rules 1 and 2 of this package. If placeholders replace
 // some of the plan's deliveries, rest is a copy of the plan without those.
 func (s *Subscribers) Placeholders(
 	reg *waybill.Registry, plan *waybill.Plan, fromSQL bool, now time.Time,
@@ -78,7 +82,7 @@ func (s *Subscribers) Placeholders(
 // only the former name must see all placeholders, or its own would pass them.
 func (s *Subscribers) isOldestName(reg *waybill.Registry, name string) bool {
 	keys := reg.Keys(name)
-	isFormer := func(row Subscription) bool { return slices.Contains(keys[1:], row.receiver) }
+	isFormer := func(row Row) bool { return slices.Contains(keys[1:], row.receiver) }
 	return name != keys[0] || !slices.ContainsFunc(s.active, isFormer)
 }
 

@@ -1,6 +1,9 @@
-package rows
+// Package replay decides which deliveries a receiver gets of events that are stored already. The stores run it for
+// store.Store.Replay, and package subscription uses it to plan placeholders.
+package replay
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -14,24 +17,24 @@ import (
 
 // The sizes of a replay's reads and writes.
 const (
-	replayEventsAtOnce = 500 // their payloads are in memory
-	replayRowsAtOnce   = 5000
+	eventsAtOnce = 500 // their payloads are in memory
+	RowsAtOnce   = 5000
 )
 
-// ReplayTables are the rows of one receiver, inside a transaction.
-type ReplayTables interface {
-	// Lock locks and returns events that can run. With ReplayQuery.Missed, it omits those that have a delivery.
-	Lock(ctx context.Context, query ReplayQuery) ([]*waybill.Event, error)
+// Tables are the rows of one receiver, inside a transaction.
+type Tables interface {
+	// Lock locks and returns events that can run. With Query.Missed, it omits those that have a delivery.
+	Lock(ctx context.Context, query Query) ([]*waybill.Event, error)
 	// Plan calls Replay.Registry.Plan with the transaction in ctx.
 	Plan(ctx context.Context, event *waybill.Event) (*waybill.Plan, error)
 	// Existing reads both tables with one statement, because a delivery can move between two.
 	Existing(ctx context.Context, events []int64) ([]ExistingDelivery, error)
 	// Write returns the rows that it wrote. It omits those with a unique key that is in use.
-	Write(ctx context.Context, rows []ReplayRow) ([]DeliveryKey, error)
+	Write(ctx context.Context, rows []Row) ([]DeliveryKey, error)
 }
 
-// ReplayQuery selects the next events of a replay.
-type ReplayQuery struct {
+// Query selects the next events of a replay.
+type Query struct {
 	store.EventFilter
 	Names  []string // patterns in which * is any text; nil matches all events
 	Missed bool
@@ -54,8 +57,8 @@ type ExistingDelivery struct {
 	isPlaceholder bool
 }
 
-// standsForAll reports whether the row is a placeholder for all deliveries of its event.
-func (e ExistingDelivery) standsForAll() bool { return e.isPlaceholder && e.Target == "" }
+// StandsForAll reports whether the row is a placeholder for all deliveries of its event.
+func (e ExistingDelivery) StandsForAll() bool { return e.isPlaceholder && e.Target == "" }
 
 // ScanExisting reads the exported fields in their order, and then the receiver.
 func ScanExisting(r scan.Row, e *ExistingDelivery) error {
@@ -65,20 +68,15 @@ func ScanExisting(r scan.Row, e *ExistingDelivery) error {
 	return err
 }
 
-// ReplayRow is a delivery to write. It is due at the later of DueAt and now.
-type ReplayRow struct {
+// Row is a delivery to write. It is due at the later of DueAt and now.
+type Row struct {
 	waybill.PlannedDelivery
 	Event   int64
 	Reopens int64 // the id of a settled delivery, or 0 for a new one
-	// Ordinary keeps the row of a placeholder from being held, because a claim compares only ordinary rows with the mark
-	// of their key. See waybill.Flow.Latest in package turns.
-	Ordinary bool
-
-	placeholder OwedPlaceholder // that the row replaces; zero in a replay
 }
 
 // Replay is one call of store.Store.Replay. It decides which deliveries are added or reopened. A store calls
-// NewReplay, then Run inside a transaction, and returns Result.
+// New, then Run inside a transaction, and returns Result.
 type Replay struct {
 	Receiver *waybill.Receiver
 	Keys     []string          // its current and former names
@@ -93,8 +91,8 @@ type Replay struct {
 	skipped store.SkippedError
 }
 
-// NewReplay refuses a receiver that is not declared.
-func NewReplay(reg *waybill.Registry, receiver string, filter store.EventFilter) (*Replay, error) {
+// New refuses a receiver that is not declared.
+func New(reg *waybill.Registry, receiver string, filter store.EventFilter) (*Replay, error) {
 	declared, alone, err := store.ForReplay(reg, receiver)
 	if err != nil {
 		return nil, err
@@ -107,7 +105,7 @@ func NewReplay(reg *waybill.Registry, receiver string, filter store.EventFilter)
 		due:      map[int64]time.Time{},
 		filter:   filter,
 		options:  filter.Replay,
-		limit:    Limit(filter.Limit),
+		limit:    cmp.Or(filter.Limit, 100),
 	}
 	if r.limit < 0 {
 		r.limit = math.MaxInt
@@ -123,16 +121,18 @@ func (r *Replay) HasTargets() bool {
 }
 
 // AllReceivers returns the receivers of the rows that count as the receiver's deliveries.
-func (r *Replay) AllReceivers() []string { return append(placeholderReceivers(r.Keys), r.Keys...) }
+func (r *Replay) AllReceivers() []string {
+	return append(stored.PlaceholderReceivers(r.Keys), r.Keys...)
+}
 
 // Run writes the deliveries.
-func (r *Replay) Run(ctx context.Context, tables ReplayTables) error {
-	query := ReplayQuery{EventFilter: r.filter, Missed: !r.options.NewTargets}
+func (r *Replay) Run(ctx context.Context, tables Tables) error {
+	query := Query{EventFilter: r.filter, Missed: !r.options.NewTargets}
 	if r.Receiver.Event != "*" {
 		query.Names = append([]string{r.Receiver.Event}, r.Receiver.Events...)
 	}
 	for r.written < r.limit {
-		query.Limit = min(replayEventsAtOnce, r.limit-r.written)
+		query.Limit = min(eventsAtOnce, r.limit-r.written)
 		events, err := tables.Lock(ctx, query)
 		if err != nil || len(events) == 0 {
 			return err
@@ -154,8 +154,8 @@ func (r *Replay) Result(err error) (int, error) {
 }
 
 // replay ends with the event that reaches the limit.
-func (r *Replay) replay(ctx context.Context, tables ReplayTables, events []*waybill.Event) error {
-	var rows []ReplayRow
+func (r *Replay) replay(ctx context.Context, tables Tables, events []*waybill.Event) error {
+	var rows []Row
 	for _, event := range events {
 		plan, err := tables.Plan(ctx, event)
 		switch {
@@ -166,10 +166,10 @@ func (r *Replay) replay(ctx context.Context, tables ReplayTables, events []*wayb
 			continue
 		}
 		for _, planned := range plan.Deliveries {
-			planned.DueAt = r.dueAt(event, planned)
-			rows = append(rows, ReplayRow{PlannedDelivery: planned, Event: event.ID})
+			planned.DueAt = r.DueAt(event, planned)
+			rows = append(rows, Row{PlannedDelivery: planned, Event: event.ID})
 		}
-		if len(rows) >= min(replayRowsAtOnce, r.limit-r.written) {
+		if len(rows) >= min(RowsAtOnce, r.limit-r.written) {
 			if err := r.write(ctx, tables, rows); err != nil || r.written >= r.limit {
 				return err
 			}
@@ -189,8 +189,8 @@ func (r *Replay) ScanEvent(row scan.Row, event **waybill.Event) error {
 	return err
 }
 
-// dueAt returns the time that Fire would have chosen. Zero is now.
-func (r *Replay) dueAt(event *waybill.Event, planned waybill.PlannedDelivery) time.Time {
+// DueAt returns the time that Fire would have chosen. Zero is now.
+func (r *Replay) DueAt(event *waybill.Event, planned waybill.PlannedDelivery) time.Time {
 	switch {
 	case r.options.Early:
 		return time.Time{}
@@ -203,7 +203,7 @@ func (r *Replay) dueAt(event *waybill.Event, planned waybill.PlannedDelivery) ti
 }
 
 // write writes those of the planned rows that are missing, or that the options reopen.
-func (r *Replay) write(ctx context.Context, tables ReplayTables, planned []ReplayRow) error {
+func (r *Replay) write(ctx context.Context, tables Tables, planned []Row) error {
 	if len(planned) == 0 {
 		return nil
 	}
@@ -218,7 +218,7 @@ func (r *Replay) write(ctx context.Context, tables ReplayTables, planned []Repla
 		if _, twice := existing[delivery.DeliveryKey]; !twice || !delivery.isPlaceholder {
 			existing[delivery.DeliveryKey] = delivery
 		}
-		if delivery.standsForAll() && (delivery.SettledAt.IsZero() || !r.options.Reopen) {
+		if delivery.StandsForAll() && (delivery.SettledAt.IsZero() || !r.options.Reopen) {
 			leftToPlaceholder[delivery.Event] = true
 		}
 		hasDelivery[delivery.Event] = true
@@ -226,7 +226,7 @@ func (r *Replay) write(ctx context.Context, tables ReplayTables, planned []Repla
 	describe := func(key DeliveryKey) store.ReplayedDelivery {
 		return store.ReplayedDelivery{Event: key.Event, Target: key.Target, SettledAt: existing[key].SettledAt}
 	}
-	var rows []ReplayRow
+	var rows []Row
 	for _, row := range planned {
 		key := DeliveryKey{Event: row.Event, Target: row.Target}
 		old, exists := existing[key]
@@ -253,7 +253,7 @@ func (r *Replay) write(ctx context.Context, tables ReplayTables, planned []Repla
 }
 
 // eventsOfRows uses that the rows of an event are adjacent.
-func eventsOfRows(rows []ReplayRow) (events []int64) {
+func eventsOfRows(rows []Row) (events []int64) {
 	for i, row := range rows {
 		if i == 0 || row.Event != rows[i-1].Event {
 			events = append(events, row.Event)

@@ -1,0 +1,230 @@
+package subscription
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Subscription is the row of a receiver with waybill.Options.Subscribe.
+type Subscription = port.Subscription
+
+// Placeholders describes the events for which a subscriber's relay has not created the deliveries yet.
+type Placeholders = port.Placeholders
+
+// Table is the table subscription, and the placeholders in table delivery. Old tables have no subscriptions, and
+// neither has a store that a program has written itself.
+type Table struct {
+	store store.Store
+	port  port.Port
+	db    sqldb.Tables // nil for a program's own store
+}
+
+// TableOf returns the Table of a store. Inside a transaction it works in that transaction.
+func TableOf(st store.Store) Table {
+	p := port.Of(st)
+	return Table{st, p, p.Tables()}
+}
+
+// statements are the texts for one database.
+type statements struct {
+	all string // returns the columns of all rows, by receiver
+	// write stores a row, with a parameter for each column, unless its revision differs from @read_revision.
+	// It returns a row if it has.
+	write string
+	end   string // ends that of @receiver and sets its @revision; it returns a row unless it had ended
+
+	countPlaceholders       string // returns the fields of Placeholders for those of @placeholder_receiver
+	releasePlaceholders     string // makes those of @placeholder_receiver that have a key deliveries of @receiver
+	deletePlaceholders      string // of @placeholder_receiver, without a key; it returns a row for each
+	resetFailedPlaceholders string // gives those of @receivers the available_at of new placeholders
+
+	// nextPlaceholders returns up to @limit new placeholders of each of the @receivers by id, and as many that are
+	// due again. PostgreSQL reads the new ones @from an id: see position.
+	nextPlaceholders string
+	// postponePlaceholder counts an attempt of the placeholder @id and sets its @error. Unless @wait is 0, it sets the
+	// placeholder aside for that many microseconds. With @unwanted, the placeholder is not due before then.
+	postponePlaceholder string
+}
+
+func sqlOf(db sqldb.Tables) *statements { return sqldb.Pick(db, &postgres, &sqlite) }
+
+func (t Table) exists(ctx context.Context) (bool, error) {
+	if t.db == nil {
+		return false, nil
+	}
+	return t.db.HasFormat(ctx, schema.PostgresIncoming)
+}
+
+// isKnownToExist is exists without asking the database.
+func (t Table) isKnownToExist() bool { return t.db != nil && t.db.KnowsFormat(schema.PostgresIncoming) }
+
+// Active returns the subscriptions that have not ended, by receiver. It reads no deliveries.
+func (t Table) Active(ctx context.Context) (active []Subscription, err error) {
+	if exists, err := t.exists(ctx); !exists {
+		return nil, err
+	}
+	if err := t.db.Searching().Read(ctx, ReadActive(t.db, &active)); err != nil {
+		return nil, fmt.Errorf("read the subscriptions: %w", err)
+	}
+	return active, t.port.Conceal(ctx, active)
+}
+
+// ReadActive returns the statement of Table.Active, for a caller that sends it together with others.
+func ReadActive(db sqldb.Tables, into *[]Subscription) sqldb.Statement {
+	each := func(r scan.Row) error {
+		var s Row
+		if err := ScanRow(r, &s); err != nil || s.ended {
+			return err
+		}
+		*into = append(*into, Subscription{
+			Receiver: s.receiver, Lane: s.lane, Events: s.names, Since: s.since, ServedAt: s.servedAt,
+		})
+		return nil
+	}
+	return sqldb.Statement{Text: sqlOf(db).all, Reset: func() { *into = nil }, Each: each}
+}
+
+// CountPlaceholders sets the Placeholders of subscriptions.
+func (t Table) CountPlaceholders(ctx context.Context, subscriptions []Subscription) error {
+	if len(subscriptions) == 0 {
+		return nil
+	}
+	counts := make([]sqldb.Statement, len(subscriptions))
+	for i, s := range subscriptions {
+		args := named.Args{"placeholder_receiver": stored.PlaceholderReceiver(s.Receiver)}
+		counts[i] = sqldb.Exec(sqlOf(t.db).countPlaceholders, args)
+		counts[i].Reset = func() {}
+		counts[i].Each = func(r scan.Row) error {
+			n := &subscriptions[i].Placeholders
+			return r.Scan(&n.Unplanned, scan.Time(&n.UnplannedSince), &n.Error, &n.SetAside, &n.Blocking)
+		}
+	}
+	if err := t.db.Searching().Read(ctx, counts...); err != nil {
+		return fmt.Errorf("count the events that wait for subscribers: %w", err)
+	}
+	return t.port.Conceal(ctx, subscriptions)
+}
+
+// Subscribe confirms the subscription of a declared receiver. Only a relay that is starting renews one that
+// has ended. Such a call also gives the placeholders that have failed their places again.
+func (t Table) Subscribe(ctx context.Context, key string, starting bool) (active bool, err error) {
+	if t.db == nil {
+		const text = "the store %T has no subscriptions: use one of package postgres or sqlite, or a type that embeds one"
+		return false, port.Unsupported(fmt.Sprintf(text, t.store))
+	}
+	if starting {
+		defer sqldb.Remembered[position](t.db).forget() // old placeholders can be new again
+	}
+	db := t.db.Searching().(Store)
+	sql, reg := sqlOf(db), db.Info().Registry
+	keys := reg.Keys(key)
+	for range maxWrites {
+		now, err := db.Now(ctx)
+		if err != nil {
+			return false, err
+		}
+		all, err := sqldb.Find(ctx, db, "read the subscriptions", ScanRow, sql.all)
+		if err != nil {
+			return false, err
+		}
+		own := ownRows(all, keys, now, starting)
+		if len(own) == 0 {
+			return false, nil
+		}
+		written := make([]int64, len(own))
+		var statements []sqldb.Statement
+		retry := starting // this release may have the correction
+		for i, read := range own {
+			served := read.servedBy(reg.Receiver(key), now)
+			if !starting && served.revision == read.revision && now.Sub(read.servedAt).Abs() < servedEvery {
+				written[i] = 1
+				continue
+			}
+			retry = retry || read.lacksEventOf(reg.Receiver(key))
+			args := served.args()
+			args["read_revision"] = read.revision
+			statements = append(statements, counting(&written[i], sql.write, args))
+		}
+		if len(statements) == 0 {
+			return true, nil
+		}
+		if retry {
+			reset := sqldb.Exec(sql.resetFailedPlaceholders, named.Args{"receivers": stored.PlaceholderReceivers(keys)})
+			statements = append(statements, reset)
+		}
+		if err := db.Write(ctx, statements...); err != nil {
+			return false, fmt.Errorf("write the subscription of receiver %s: %w", key, err)
+		}
+		if !slices.Contains(written, 0) {
+			return true, nil
+		}
+	}
+	return false, fmt.Errorf("write the subscription of receiver %s: other relays changed it %d times", key, maxWrites)
+}
+
+// maxWrites limits the tries of Subscribe. Only a relay with another declaration makes one fail.
+const maxWrites = 5
+
+// End ends a subscription until the next start of its relay, and deletes the placeholders of events that are not
+// planned for it yet. Placeholders with a key become deliveries, and existing deliveries stay.
+func (t Table) End(ctx context.Context, receiver string) (found bool, dropped int64, err error) {
+	if exists, err := t.exists(ctx); !exists {
+		return false, 0, err
+	}
+	var ended int64
+	end := counting(&ended, sqlOf(t.db).end, named.Args{"receiver": receiver, "revision": newRevision()})
+	statements := append([]sqldb.Statement{end}, t.endPlaceholders(receiver, &dropped)...)
+	if err := t.db.Searching().Write(ctx, statements...); err != nil {
+		return false, 0, fmt.Errorf("end the subscription of receiver %s: %w", receiver, err)
+	}
+	return ended > 0, dropped, nil
+}
+
+// DeleteEndedPlaceholders does what End does, for transactions that were open when their subscription ended.
+func (t Table) DeleteEndedPlaceholders(ctx context.Context) error {
+	if !t.isKnownToExist() {
+		return nil
+	}
+	db := t.db.Searching()
+	all, err := sqldb.Find(ctx, db, "read the subscriptions", ScanRow, sqlOf(db).all)
+	var statements []sqldb.Statement
+	for _, s := range all {
+		if s.ended {
+			statements = append(statements, t.endPlaceholders(s.receiver, new(int64))...)
+		}
+	}
+	if len(statements) == 0 { // the role may lack the right to delete
+		return err
+	}
+	if err := db.Write(ctx, statements...); err != nil {
+		return fmt.Errorf("delete the placeholders of ended subscriptions: %w", err)
+	}
+	return nil
+}
+
+// endPlaceholders keeps those with a key, because their program declares the receiver and needs no subscription.
+func (t Table) endPlaceholders(receiver string, dropped *int64) []sqldb.Statement {
+	placeholders := named.Args{"placeholder_receiver": stored.PlaceholderReceiver(receiver)}
+	return []sqldb.Statement{
+		sqldb.Exec(sqlOf(t.db).releasePlaceholders, placeholders, named.Args{"receiver": receiver}),
+		counting(dropped, sqlOf(t.db).deletePlaceholders, placeholders),
+	}
+}
+
+// counting returns a statement that counts the rows of its answer.
+func counting(count *int64, text string, args named.Args) sqldb.Statement {
+	each := func(scan.Row) error {
+		*count++
+		return nil
+	}
+	return sqldb.Statement{Text: text, Args: []any{args}, Reset: func() { *count = 0 }, Each: each}
+}
