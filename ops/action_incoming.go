@@ -3,7 +3,7 @@ package ops
 import (
 	"context"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -12,7 +12,7 @@ import (
 // each minute. It returns the number even with an error.
 func RetryIncoming(ctx context.Context, st store.Store, filter IncomingFilter, action Action) (int, error) {
 	filter.Failed = true
-	retry := incomingChange{Action: action, name: "retry_incoming", filter: filter, step: port.Port.RetryIncoming}
+	retry := incomingChange{Action: action, name: "retry_incoming", filter: filter, step: incoming.Table.Retry}
 	return retry.run(ctx, st)
 }
 
@@ -22,7 +22,7 @@ func DeleteIncoming(ctx context.Context, st store.Store, filter IncomingFilter, 
 	if len(filter.IDs) == 0 && !filter.Failed {
 		return 0, wrongInput("no incoming row is selected: name rows, or select the failed ones")
 	}
-	remove := incomingChange{Action: action, name: "delete_incoming", filter: filter, step: port.Port.DeleteIncoming}
+	remove := incomingChange{Action: action, name: "delete_incoming", filter: filter, step: incoming.Table.Delete}
 	return remove.run(ctx, st)
 }
 
@@ -31,7 +31,7 @@ type incomingChange struct {
 	Action
 	name   string
 	filter IncomingFilter
-	step   func(port.Port, context.Context, port.IncomingFilter) (int, error)
+	step   func(incoming.Table, context.Context, incoming.Filter) (int, error)
 }
 
 func (c incomingChange) run(ctx context.Context, st store.Store) (changed int, err error) {
@@ -82,7 +82,7 @@ func (c incomingChange) find(ctx context.Context, st store.Store) (ids []int64, 
 func (c incomingChange) apply(ctx context.Context, st store.Store, ids []int64) (n int, err error) {
 	batch := IncomingFilter{IDs: ids, Failed: c.filter.Failed, Limit: len(ids)}
 	err = c.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		if n, err = c.step(port.Of(in), ctx, batch.forStore()); n == 0 {
+		if n, err = c.step(incoming.TableOf(in), ctx, batch.forStore()); n == 0 {
 			return nil, err
 		}
 		return &recorded{Action: c.name, Filter: batch, Events: int64(n)}, err

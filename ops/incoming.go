@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/incoming"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -28,8 +27,8 @@ type IncomingFilter struct {
 	Limit  int     `json:"-"`                // 0 is 100 for a list, and all for a change
 }
 
-func (f IncomingFilter) forStore() port.IncomingFilter {
-	return port.IncomingFilter{IDs: f.IDs, Failed: f.Failed, After: f.After, Limit: f.Limit}
+func (f IncomingFilter) forStore() incoming.Filter {
+	return incoming.Filter{IDs: f.IDs, Failed: f.Failed, After: f.After, Limit: f.Limit}
 }
 
 // IncomingRow is a row that no relay has fired yet.
@@ -53,7 +52,7 @@ func ListIncoming(
 	}
 	limit := cmp.Or(filter.Limit, 100)
 	filter.Limit = limit + 1
-	rows, err := port.Of(st).IncomingRows(ctx, filter.forStore())
+	rows, err := incoming.TableOf(st).Rows(ctx, filter.forStore())
 	if err != nil {
 		return nil, 0, err
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
@@ -82,6 +82,6 @@ func Statuses() []waybill.Status {
 // CountIncoming returns how many incoming rows there are, and how many of them cannot be fired.
 // It is plumbing for the commands and the dashboard.
 func CountIncoming(ctx context.Context, st store.Store) (all, failed int64, err error) {
-	state, err := port.Of(st).IncomingState(ctx)
+	state, err := incoming.TableOf(st).State(ctx)
 	return state.Waiting + state.Failed, state.Failed, err
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -35,7 +34,7 @@ func (b *missedBundle) insert(program store.Store, name string, n int) *logtest.
 	_, err := missed.TableOf(b.Context(), program) // finds the format, as a relay's start does
 	b.must(err)
 	incoming.New(program, waybill.DefaultLane, logger).Once(b.Context())
-	state, err := port.Of(program).IncomingState(b.Context())
+	state, err := incoming.TableOf(program).State(b.Context())
 	b.must(err)
 	equal(b, "rows that are left", state.Waiting+state.Failed, int64(0))
 	return log

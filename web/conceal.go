@@ -19,6 +19,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -323,39 +324,43 @@ func (c *concealed) Processes(ctx context.Context) ([]store.Process, error) {
 var _ port.Concealer = (*concealed)(nil)
 
 // Conceal gets the results of the features' tables.
-func (c *concealed) Conceal(_ context.Context, result any) error {
-	c.hideRest(result)
+func (c *concealed) Conceal(ctx context.Context, result any) error {
+	switch result := result.(type) {
+	case []incoming.Row:
+		c.incomingRows(result)
+	case *incoming.State:
+		return c.incomingState(ctx, result)
+	default:
+		c.hideRest(result)
+	}
 	return nil
 }
 
-func (c *concealed) IncomingRows(ctx context.Context, filter port.IncomingFilter) ([]port.IncomingRow, error) {
-	all, err := c.Driver.IncomingRows(ctx, filter)
+func (c *concealed) incomingRows(all []incoming.Row) {
 	for i, row := range all {
 		c.hideRest(&all[i])
 		if max(len(row.Payload), len(row.Headers)) < wholeIncoming {
 			all[i].Error = secrets.HideCopies(row.Error, row.Payload, row.Headers)
 		}
 	}
-	return all, err
 }
 
 // wholeIncoming is the length below which a store has not cut a text of an incoming row. It cuts at 2,000 bytes,
 // and not inside a character.
 const wholeIncoming = 2000 - utf8.UTFMax
 
-// IncomingState takes the error from its row, because only that has the payload.
-func (c *concealed) IncomingState(ctx context.Context) (port.IncomingState, error) {
-	state, err := c.Driver.IncomingState(ctx)
-	c.hideRest(&state)
+// incomingState takes the error from its row, because only that has the payload.
+func (c *concealed) incomingState(ctx context.Context, state *incoming.State) error {
+	c.hideRest(state)
 	if state.Error == "" {
-		return state, err
+		return nil
 	}
 	state.Error = ""
-	oldest, err := c.IncomingRows(ctx, port.IncomingFilter{Failed: true, Limit: 1})
+	oldest, err := incoming.TableOf(c).Rows(ctx, incoming.Filter{Failed: true, Limit: 1})
 	if len(oldest) > 0 {
 		state.Error = oldest[0].Error
 	}
-	return state, err
+	return err
 }
 
 // searchedError is in the filter of a recorded action, which all users see.

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
@@ -22,7 +23,7 @@ import (
 
 // unwrapped are the methods with texts that concealed leaves to the store.
 var unwrapped = strings.Fields(
-	"Ack Claim Take Lane LockIncoming ReadQueued " + // only relays and workers call these
+	"Ack Claim Take Lane ReadQueued " + // only relays and workers call these
 		"Info Tables " + // they read no row
 		"FindByOwnIDs " + // it returns only ids; selection.ByOwnIDs writes the note from those
 		"TaskRows") // package ops reads only ids and names from it
@@ -50,7 +51,7 @@ func TestEachMethodWithTextsIsConcealed(t *testing.T) {
 
 // unconcealedInTables are the methods of features' tables that have texts and do not call Conceal.
 var unconcealedInTables = strings.Fields(
-	"subscription.Plan missed.Firing missed.RecordUnmatched " + // only relays call these
+	"incoming.Lock subscription.Plan missed.Firing missed.RecordUnmatched " + // only relays call these
 		"missed.AddWatches missed.RemoveWatches missed.Advance " + // they only write their argument
 		"schedule.Name missed.Receivers missed.Watches") // they return names of tables and receivers
 
@@ -77,6 +78,7 @@ func TestEachMethodOfATableWithTextsCallsConceal(t *testing.T) {
 			t.Fatal(err)
 		}
 		for feature, table := range map[string]any{
+			"incoming":     incoming.TableOf(st),
 			"missed":       missedTable,
 			"schedule":     schedule.TableOf(st),
 			"subscription": subscription.TableOf(st),

@@ -22,7 +22,7 @@ func (r *request) incomingFilter() ops.IncomingFilter {
 	return ops.IncomingFilter{IDs: r.given.ids, Failed: r.given.failed, After: r.given.after, Limit: r.given.limit}
 }
 
-func incoming(r *request) (_ any, err error) {
+func incomingRows(r *request) (_ any, err error) {
 	filter := r.incomingFilter()
 	filter.Limit = pageSize
 	list := &incomingList{Failed: filter.Failed}

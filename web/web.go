@@ -140,7 +140,7 @@ func views() []view {
 			answer: attempt, accepts: "reason? early",
 		},
 		readPage("/event/{id}", "event", sharingPages(event), "payload?"),
-		readPage("/incoming", "incoming", sharingPages(incoming), "id+ failed? after? payload?"),
+		readPage("/incoming", "incoming", sharingPages(incomingRows), "id+ failed? after? payload?"),
 		readPage("/errors", "errors", sharing(failures), "since? receiver? lane?"),
 		readPage("/receivers", "receivers", lastSuccesses, "quiet_for?"),
 		readPage("/receiver", "receiver", receiver, "name range?"),

@@ -9,7 +9,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
-	"github.com/waybill-go/waybill/internal/port"
 )
 
 // incoming fires a backlog of rows from SQL, and the same events from Go. No deliveries run alongside them.
@@ -28,7 +27,7 @@ SELECT 'job', json_build_object('Keys', ARRAY[(i % $2::integer)::text]) FROM gen
 		began := time.Now()
 		incoming.New(p.store, waybill.DefaultLane, log).Once(ctx)
 		took := time.Since(began)
-		left, stateErr := port.Of(p.store).IncomingState(ctx)
+		left, stateErr := incoming.TableOf(p.store).State(ctx)
 		if left.Waiting+left.Failed > 0 {
 			err = fmt.Errorf("rows were not fired: %+v", left)
 		}

@@ -20,7 +20,6 @@ import (
 // Driver is what a store offers beyond store.Store. The Driver of a store inside a transaction works
 // in that transaction. Type foreign has the answers for a store without a Driver.
 type Driver interface {
-	Incoming
 	Figures
 
 	// Tables returns nil for a store that a program has written itself.

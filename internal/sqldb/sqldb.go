@@ -37,6 +37,9 @@ type Tables interface {
 	// WriteAndLock is Write for the locks that a transaction of the store holds until its commit. The server ends
 	// that transaction if the client is lost.
 	WriteAndLock(ctx context.Context, statements ...Statement) error
+	// LimitLockWaits sets PostgreSQL's lock_timeout for the rest of a transaction that the store has begun, as in "5ms".
+	// It applies to Fire and to the program's functions, but not to the statements of Read and Write.
+	LimitLockWaits(ctx context.Context, limit string) error
 	// Memory has the values of Remembered.
 	Memory() *sync.Map
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -73,8 +72,10 @@ func (t *turnTables) Replace(replacements []turns.Replacement) (replaced []int64
 	return replaced, err
 }
 
-const latestEventsSQL = `
-SELECT id, recorded_at, ` + rows.NotBeforeSQL + `, headers::text FROM waybill.event WHERE id = ANY(@ids::bigint[])`
+func latestEventsSQL(notBeforeSQL string) string {
+	return `
+SELECT id, recorded_at, ` + notBeforeSQL + `, headers::text FROM waybill.event WHERE id = ANY(@ids::bigint[])`
+}
 
 const deleteMarksSQL = `
 DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(

@@ -27,7 +27,7 @@ func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.
 	receivers := []string{receiver}
 	from := c.dueFrom(receivers)
 	t := &turnTables{request: request, receiver: receiver, dueFrom: from[0], requestsFrom: c.requestsFrom(receivers, from)[0]}
-	t.forFormat = c.forFormat
+	t.notBeforeSQL = c.notBeforeSQL
 	if c.tx != nil {
 		t.tx = joinedTurnTx{c}
 		err = f(t)
@@ -111,7 +111,7 @@ type turnTables struct {
 	request               store.ClaimRequest
 	receiver              string
 	dueFrom, requestsFrom time.Time
-	forFormat             func(string) string
+	notBeforeSQL          func() string
 
 	// These move the read positions after the turn.
 	claimed         []claimedRow
@@ -248,7 +248,7 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 		add(readStates(&found.Marks, stored.MarkReceiver, q.Marks))
 	}
 	if len(q.Events) > 0 {
-		add(query(&found.Events, turns.ScanEvent, t.forFormat(latestEventsSQL), named.Args{"ids": q.Events}))
+		add(query(&found.Events, turns.ScanEvent, latestEventsSQL(t.notBeforeSQL()), named.Args{"ids": q.Events}))
 	}
 	if len(q.IDs) > 0 {
 		add(query(&found.Rows, turns.ScanRow, turnRowsSQL, named.Args{"ids": q.IDs}))

@@ -2,11 +2,9 @@ package postgres
 
 import (
 	"context"
-	"strings"
 
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
-	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // A store also works with tables of an older format. Check reads the format, and noticeMigration follows it afterwards.
@@ -20,15 +18,12 @@ func (o *operations) hasIncoming() bool { return o.format.Load() >= schema.Postg
 // hasColumns reports whether the columns delivery.cancelled_at, event.not_before and incoming.due_at exist.
 func (o *operations) hasColumns() bool { return o.format.Load() >= schema.PostgresColumns }
 
-var withoutDueAt = strings.NewReplacer(
-	rows.WaitingSQL, `(retry_at IS NULL)`, rows.DueAtSQL, `NULL::timestamptz`, rows.NotBeforeSQL, `NULL::timestamptz`)
-
-// forFormat adapts a statement that reads the due times of events or incoming rows.
-func (o *operations) forFormat(text string) string {
+// notBeforeSQL returns the expression for the due time of an event.
+func (o *operations) notBeforeSQL() string {
 	if o.hasColumns() {
-		return text
+		return `(not_before)`
 	}
-	return withoutDueAt.Replace(text)
+	return `NULL::timestamptz`
 }
 
 var addedFormatsSQL = schema.PostgresAddedSQL()

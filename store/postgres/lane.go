@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port/hint"
@@ -91,7 +92,7 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 // findWork returns the statements that fill in work. An error of one of them would stop all deliveries, so
 // they must also run on old tables and without new grants.
 func (o *operations) findWork(work *hint.Work) (statements []statement) {
-	statements = append(statements, o.findIncoming(work)...)
+	statements = append(statements, column(incoming.Poll(o, &work.Incoming, &work.IncomingRetry), bind)...)
 	if o.hasIncoming() {
 		statements = append(statements, missed.Poll(o, &work.NextEvent))
 	}

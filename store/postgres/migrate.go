@@ -214,7 +214,7 @@ func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(cha
 	giveUp := time.Now().Add(options.Timeout)
 	for try := 1; ; try++ {
 		err := o.changeOnce(ctx, try, wait, f)
-		if !o.IsLocked(err) {
+		if !sqldb.IsLocked(o, err) {
 			return err
 		}
 		blocker := o.blocker(ctx)

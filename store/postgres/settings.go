@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"strings"
@@ -58,4 +59,17 @@ func (o *operations) settings() statement {
 		text += `, set_config('enable_sort', 'off', true)`
 	}
 	return exec(text)
+}
+
+// LimitLockWaits does not use send, because that restores the setting.
+func (o *operations) LimitLockWaits(ctx context.Context, limit string) error {
+	if o.tx.callers {
+		return nil
+	}
+	set := exec(`SELECT set_config('lock_timeout', $1::text, true)`, limit)
+	err := o.within(ctx, func(ctx context.Context) error { return o.tx.session.send(ctx, []statement{set}) })
+	if err != nil {
+		return fmt.Errorf("set lock_timeout: %w", err)
+	}
+	return nil
 }

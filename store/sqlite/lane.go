@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port/hint"
@@ -79,7 +80,7 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 
 // findWork returns the statements that fill in work.
 func (d *database) findWork(work *hint.Work) (statements []sqldb.Statement) {
-	statements = append(statements, findIncoming(work))
+	statements = append(statements, incoming.Poll(d, &work.Incoming, &work.IncomingRetry)...)
 	statements = append(statements, missed.Poll(d, &work.NextEvent))
 	statements = append(statements, subscription.Poll(d, d.registry, &work.Placeholders)...)
 	return statements

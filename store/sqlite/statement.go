@@ -168,6 +168,8 @@ func (d *database) Searching() sqldb.Tables { return d.searching() }
 
 func (d *database) Planned() sqldb.Tables { return d }
 
+func (d *database) LimitLockWaits(context.Context, string) error { return nil }
+
 func (d *database) Memory() *sync.Map { return &d.remembered }
 
 func (d *database) WriteAndLock(ctx context.Context, statements ...sqldb.Statement) error {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/documented"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -130,9 +130,9 @@ func TestFailedRowsAreTriedAgainEachMinuteAndOnRequest(t *testing.T) {
 		b.wantLeft(0, 3)
 
 		stop := b.serve(b.store, bridge.Options{Poll: 20 * time.Millisecond})
-		rows, table := b.rows(), port.Of(b.store)
-		retried, retryErr := table.RetryIncoming(b.Context(), port.IncomingFilter{IDs: []int64{rows[0].ID}})
-		deleted, deleteErr := table.DeleteIncoming(b.Context(), port.IncomingFilter{After: rows[1].ID, Failed: true})
+		rows, table := b.rows(), incoming.TableOf(b.store)
+		retried, retryErr := table.Retry(b.Context(), incoming.Filter{IDs: []int64{rows[0].ID}})
+		deleted, deleteErr := table.Delete(b.Context(), incoming.Filter{After: rows[1].ID, Failed: true})
 		if retried != 1 || deleted != 1 {
 			b.Fatalf("retried %d rows and deleted %d: %v, %v", retried, deleted, retryErr, deleteErr)
 		}
@@ -221,9 +221,9 @@ func TestBacklogLeavesSQLiteToOtherWriters(t *testing.T) {
 }
 
 func TestRowThatIsTooLargeFailsWithItsSize(t *testing.T) {
-	documented.CompareLimits(t, "incoming", map[string]int64{"incoming row": port.MaxIncomingSize})
+	documented.CompareLimits(t, "incoming", map[string]int64{"incoming row": incoming.MaxSize})
 	onBoth(t, func(b *testBundle) {
-		const size = port.MaxIncomingSize
+		const size = incoming.MaxSize
 		text := fmt.Sprintf(`printf('%%.%dc', 'x')`, size)
 		if b.pool != nil {
 			text = fmt.Sprintf(`repeat('x', %d)`, size)
@@ -232,7 +232,7 @@ func TestRowThatIsTooLargeFailsWithItsSize(t *testing.T) {
 		b.insert("a1")
 		b.once()
 		b.wantLeft(0, 1)
-		want := fmt.Sprintf(port.TooLarge, size+5)
+		want := fmt.Sprintf(incoming.TooLarge, size+5)
 		if got := b.state().Error; got != want || b.rows()[0].Error != want {
 			b.Errorf("the error is %q, want %q", got, want)
 		}

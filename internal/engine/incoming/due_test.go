@@ -12,7 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -188,7 +188,7 @@ func TestFailedRowKeepsItsDueTime(t *testing.T) {
 		b.exec(`UPDATE #incoming SET version = 1, retry_at = inserted_at`) // as the retry of an older release
 		b.wantHidden(friday)
 
-		_, err := port.Of(b.store).RetryIncoming(b.Context(), port.IncomingFilter{})
+		_, err := incoming.TableOf(b.store).Retry(b.Context(), incoming.Filter{})
 		b.check(err)
 		b.wantHidden(friday)
 		b.once()

@@ -12,19 +12,18 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/badjson"
 )
 
 // rowOf converts a producer's values. Fire checks the rest.
-func rowOf(given port.IncomingEvent) (row, error) {
-	if given.Size > port.MaxIncomingSize {
-		return row{}, fmt.Errorf(port.TooLarge, given.Size)
+func rowOf(given RawRow) (validRow, error) {
+	if given.Size > MaxSize {
+		return validRow{}, fmt.Errorf(TooLarge, given.Size)
 	}
 	// Such an event could forge an operator's action, or put any task into the queue of an outbox.
 	if strings.HasPrefix(given.Name, stored.OwnPrefix) {
-		return row{}, fmt.Errorf("names that begin with %q are Waybill's own: use another name", stored.OwnPrefix)
+		return validRow{}, fmt.Errorf("names that begin with %q are Waybill's own: use another name", stored.OwnPrefix)
 	}
 	version, versionErr := versionOf(given.Version)
 	headers, headersErr := headersOf(given.Headers)
@@ -39,7 +38,7 @@ func rowOf(given port.IncomingEvent) (row, error) {
 		CorrelationID: given.CorrelationID,
 	}
 	envelope := waybill.Envelope{Event: event, DedupeKey: given.DedupeKey, DueAt: dueAt}
-	return row{given.ID, envelope}, errors.Join(versionErr, headersErr, timeErr, dueErr)
+	return validRow{given.ID, envelope}, errors.Join(versionErr, headersErr, timeErr, dueErr)
 }
 
 func versionOf(text string) (int, error) {

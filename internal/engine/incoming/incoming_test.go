@@ -17,7 +17,6 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -107,7 +106,7 @@ func TestRelayReadsNoBatchWhileNoRowIsDue(t *testing.T) {
 		b.once()
 		var reads, polls atomic.Int64
 		hooks := relay.Hooks{Polled: func(string, int, time.Duration, error) { polls.Add(1) }}
-		counting := watched{b.store, func(port.IncomingRequest) { reads.Add(1) }}
+		counting := watched{b.store, func([]int64) { reads.Add(1) }}
 		b.serve(counting, bridge.Options{Poll: 10 * time.Millisecond, RelayHooks: hooks})
 		for _, name := range numbered("a", 5) {
 			_, err := b.store.FireAll(b.Context(), job{name})
@@ -245,7 +244,7 @@ func TestBatchesAreBoundedInRowsAndBytes(t *testing.T) {
 			full        bool
 		}{{nil, 100, 2, true}, {[]int64{1, 2}, 100, 3, false}, {[]int64{1, 2}, 2, 2, true}} {
 			b.check(b.store.Transaction(b.Context(), "", func(ctx context.Context, _ any, in store.Store) error {
-				batch, err := port.Of(in).LockIncoming(ctx, port.IncomingRequest{Except: c.except, Limit: c.limit})
+				batch, err := incoming.TableOf(in).Lock(ctx, incoming.Request{Except: c.except, Limit: c.limit})
 				if len(batch.Rows) != c.rows || batch.Full != c.full {
 					b.Errorf("%+v: the batch has %d rows, and Full is %t", c, len(batch.Rows), batch.Full)
 				}

@@ -14,7 +14,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store"
 )
@@ -112,8 +111,8 @@ func TestLockedKeyDelaysOnlyItsOwnRows(t *testing.T) {
 	// The key becomes free when the relay has passed its first row.
 	b.insert("a3", "d1")
 	commit := sync.OnceFunc(func() { b.check(program.Commit(t.Context())) })
-	b.newFirer(watched{b.store, func(request port.IncomingRequest) {
-		if len(request.Except) > 0 {
+	b.newFirer(watched{b.store, func(except []int64) {
+		if len(except) > 0 {
 			commit()
 		}
 	}}).Once(t.Context())

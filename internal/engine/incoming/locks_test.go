@@ -13,7 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -58,7 +58,7 @@ func TestSecondRelayDoesNotPassTheFirst(t *testing.T) {
 		first.Go(b.once)
 		poll.Until(t, "the first relay is in its batch", stopped.Load)
 		b.newFirer(b.open(b.pool, time.Minute)).Once(t.Context())
-		if n, err := port.Of(b.store).DeleteIncoming(t.Context(), port.IncomingFilter{IDs: []int64{1}}); n != 0 || err != nil {
+		if n, err := incoming.TableOf(b.store).Delete(t.Context(), incoming.Filter{IDs: []int64{1}}); n != 0 || err != nil {
 			t.Errorf("an operator has deleted %d rows of the batch: %v", n, err)
 		}
 		resume()

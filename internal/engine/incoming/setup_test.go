@@ -21,6 +21,8 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -163,9 +165,9 @@ func numbered(key string, n int) (jobs []string) {
 
 func (b *testBundle) once() { b.firer.Once(b.Context()) }
 
-func (b *testBundle) state() port.IncomingState {
+func (b *testBundle) state() incoming.State {
 	b.Helper()
-	state, err := port.Of(b.store).IncomingState(b.Context())
+	state, err := incoming.TableOf(b.store).State(b.Context())
 	b.check(err)
 	return state
 }
@@ -178,9 +180,9 @@ func (b *testBundle) wantLeft(waiting, failed int64) {
 	}
 }
 
-func (b *testBundle) rows() []port.IncomingRow {
+func (b *testBundle) rows() []incoming.Row {
 	b.Helper()
-	rows, err := port.Of(b.store).IncomingRows(b.Context(), port.IncomingFilter{Limit: -1})
+	rows, err := incoming.TableOf(b.store).Rows(b.Context(), incoming.Filter{Limit: -1})
 	b.check(err)
 	return rows
 }
@@ -246,10 +248,10 @@ func (b *testBundle) wantDelivered(jobs ...string) {
 	}
 }
 
-// watched calls onRead before each read of a batch.
+// watched calls onRead before each read of a batch, with the ids that it leaves out.
 type watched struct {
 	store.Store
-	onRead func(port.IncomingRequest)
+	onRead func(except []int64)
 }
 
 func (w watched) Transaction(ctx context.Context, kind string, f func(context.Context, any, store.Store) error) error {
@@ -261,10 +263,32 @@ func (w watched) Transaction(ctx context.Context, kind string, f func(context.Co
 type watchedTx struct {
 	store.Store
 	port.Driver
-	onRead func(port.IncomingRequest)
+	onRead func(except []int64)
 }
 
-func (w watchedTx) LockIncoming(ctx context.Context, request port.IncomingRequest) (port.IncomingBatch, error) {
-	w.onRead(request)
-	return w.Driver.LockIncoming(ctx, request)
+func (w watchedTx) Tables() sqldb.Tables { return watchedTables{w.Driver.Tables(), w.onRead} }
+
+type watchedTables struct {
+	sqldb.Tables
+	onRead func(except []int64)
+}
+
+func (w watchedTables) Planned() sqldb.Tables { return watchedTables{w.Tables.Planned(), w.onRead} }
+
+func (w watchedTables) Read(ctx context.Context, statements ...sqldb.Statement) error {
+	w.watch(statements)
+	return w.Tables.Read(ctx, statements...)
+}
+
+func (w watchedTables) WriteAndLock(ctx context.Context, statements ...sqldb.Statement) error {
+	w.watch(statements)
+	return w.Tables.WriteAndLock(ctx, statements...)
+}
+
+func (w watchedTables) watch(statements []sqldb.Statement) {
+	for _, statement := range statements {
+		if strings.Contains(statement.Text, "@except") {
+			w.onRead(statement.Args[0].(named.Args)["except"].([]int64))
+		}
+	}
 }

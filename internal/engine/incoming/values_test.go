@@ -11,7 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 )
 
 func TestHeadersThatProgramsWrite(t *testing.T) {
@@ -104,7 +104,7 @@ func TestRowsWithTheirOwnIDsAreFiredAndBlockNoOthers(t *testing.T) {
 
 		b.insertWithID(math.MaxInt64, `{"Name": 7}`)
 		b.once()
-		if n, err := port.Of(b.store).DeleteIncoming(b.Context(), port.IncomingFilter{Failed: true}); n != 1 {
+		if n, err := incoming.TableOf(b.store).Delete(b.Context(), incoming.Filter{Failed: true}); n != 1 {
 			b.Fatalf("deleted %d rows: %v", n, err)
 		}
 		b.insert("a7")

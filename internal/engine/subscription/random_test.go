@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/soak"
@@ -119,7 +119,7 @@ func (s *shop) step(name string) {
 			event.Payload, event.Version))
 		poll.Until(s.T, "the row is fired", func() bool {
 			s.fireRows(release)
-			return must(port.Of(s.api).IncomingState(ctx))(s.T).Waiting == 0
+			return must(incoming.TableOf(s.api).State(ctx))(s.T).Waiting == 0
 		})
 		must(s.twins.FireAll(ctx, twinJob{name}))(s.T)
 	case 5: // a restart

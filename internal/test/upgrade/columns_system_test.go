@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -28,10 +28,10 @@ func TestStep6BesideAnOpenProgram(t *testing.T) {
 	b.options.URL = relayURL
 	p.start(10 * 365 * 24 * time.Hour)
 	p.expect(arrivals{"subscriber planned": "1", "subscriber noted": "1 2", "subscriber incoming": "1 2"})
-	table := port.Of(p.store)
-	_, err := table.RetryIncoming(t.Context(), port.IncomingFilter{})
+	table := incoming.TableOf(p.store)
+	_, err := table.Retry(t.Context(), incoming.Filter{})
 	b.must(err)
-	rows, err := table.IncomingRows(t.Context(), port.IncomingFilter{Failed: true})
+	rows, err := table.Rows(t.Context(), incoming.Filter{Failed: true})
 	b.must(err)
 	b.equal("failed rows", len(rows), 1)
 	_, err = p.store.Replay(t.Context(), "subscriber", store.EventFilter{})

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
@@ -114,12 +114,12 @@ func IsDeletedTask(d store.Delivery) bool {
 
 // IncomingIDs returns the ids of matching rows, oldest first. A limit of 0 selects all. It reads pages, because rows
 // have payloads.
-func IncomingIDs(ctx context.Context, st store.Store, filter port.IncomingFilter) (ids []int64, err error) {
-	driver := port.Of(st)
+func IncomingIDs(ctx context.Context, st store.Store, filter incoming.Filter) (ids []int64, err error) {
+	table := incoming.TableOf(st)
 	page := filter
 	page.Limit = PageSize
 	for {
-		rows, err := driver.IncomingRows(ctx, page)
+		rows, err := table.Rows(ctx, page)
 		if err != nil {
 			return nil, err
 		}
@@ -139,7 +139,7 @@ func IncomingIDs(ctx context.Context, st store.Store, filter port.IncomingFilter
 // CheckIncoming returns an error if one of the ids has no row.
 func CheckIncoming(ctx context.Context, st store.Store, ids []int64) error {
 	for part := range slices.Chunk(ids, PageSize) {
-		found, err := IncomingIDs(ctx, st, port.IncomingFilter{IDs: part})
+		found, err := IncomingIDs(ctx, st, incoming.Filter{IDs: part})
 		if err != nil {
 			return err
 		}

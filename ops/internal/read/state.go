@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
@@ -24,7 +25,7 @@ const QueueTimeout = 2 * time.Second
 type State struct {
 	Backlog
 	Database      store.Database
-	Incoming      port.IncomingState
+	Incoming      incoming.State
 	Schedules     []Schedule // by name
 	ScheduleTable string     // as an operator writes it in SQL
 	Queues        map[string]Queue
@@ -58,11 +59,10 @@ func StateOf(ctx context.Context, st store.Store, queue backend.TaskBackend) (*S
 }
 
 func (s *State) readDatabase(ctx context.Context, st store.Store) (err error) {
-	driver := port.Of(st)
 	if s.Database, err = st.Database(ctx); err != nil {
 		return err
 	}
-	s.Incoming, err = driver.IncomingState(ctx)
+	s.Incoming, err = incoming.TableOf(st).State(ctx)
 	if err := s.unlessDenied(err); err != nil {
 		return err
 	}
