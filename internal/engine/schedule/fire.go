@@ -150,7 +150,8 @@ func (e *entry) mayHaveSubscriber(ctx context.Context, event string) bool {
 		all, err = subscription.TableOf(e.store).Active(ctx)
 		return err
 	})
-	return err != nil || slices.ContainsFunc(all, func(s subscription.Subscription) bool { return stored.Includes(s.Events, event) })
+	includes := func(s subscription.Subscription) bool { return stored.Includes(s.Events, event) }
+	return err != nil || slices.ContainsFunc(all, includes)
 }
 
 // nameIfIgnored returns the name of an event that no receiver accepts, and otherwise "".

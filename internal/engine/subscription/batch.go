@@ -232,7 +232,8 @@ func (b *Batch) Write(ctx context.Context, tables Writer) error {
 			events = append(events, p.event)
 		}
 	}
-	rows := slices.DeleteFunc(slices.Clone(b.rows), func(r Delivery) bool { return !slices.Contains(removed, r.placeholder.id) })
+	isSkipped := func(r Delivery) bool { return !slices.Contains(removed, r.placeholder.id) }
+	rows := slices.DeleteFunc(slices.Clone(b.rows), isSkipped)
 	if rows, err = withoutExisting(ctx, tables, events, rows); err != nil || len(rows) == 0 {
 		return err
 	}

@@ -59,7 +59,8 @@ func (b *Batch) undeclared(p owedPlaceholder, event *waybill.Event) (failure fai
 				failure.foreign = true
 				return failure
 			default:
-				failure = failedPlaceholder{owedPlaceholder: p, err: err, wait: max(lackedFor-lacked, time.Hour), unwanted: true}
+				wait := max(lackedFor-lacked, time.Hour)
+				failure = failedPlaceholder{owedPlaceholder: p, err: err, wait: wait, unwanted: true}
 			}
 		}
 	}
