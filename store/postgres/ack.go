@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -33,16 +32,17 @@ import (
 //     session changes during the statement counts as busy.
 //   - The time is the clock's, because the transaction of a receiver can be old.
 //   - It leaves out a row that a cancel has marked, unless the run has succeeded: see cancel_run.go.
-const settleSQL = `
+func settleSQL(lock rowLock, condition string) string {
+	return `
 WITH settled AS (
     DELETE FROM waybill.delivery
-     WHERE ctid = ANY(ARRAY(
-           SELECT ctid FROM waybill.delivery
+     WHERE ` + lock.column + ` = ANY(ARRAY(
+           SELECT ` + lock.column + ` FROM waybill.delivery
             WHERE id = ANY(@ids::bigint[]) AND status = 'claimed'
               AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], id)]
               AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], id)]
-              AND ` + unmarkedOrSucceededSQL + `
-              FOR UPDATE SKIP LOCKED))
+              AND ` + condition + `
+              ` + lock.clause + `))
     RETURNING *, array_position(@ids::bigint[], id) AS n
 )
 INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome,
@@ -55,13 +55,18 @@ SELECT id, event_id, receiver, target, target_digest, (@outcomes::text[])[n],
        unique_key_1, unique_key_2
   FROM settled
 RETURNING delivery_id, receiver, target`
+}
 
-const unmarkedOrSucceededSQL = `(` + unmarkedSQL + `
+// orSucceededSQL extends a condition of settleSQL to all acks of a success.
+func orSucceededSQL(condition string) string {
+	return `(` + condition + `
                    OR (@outcomes::text[])[array_position(@ids::bigint[], id)] = 'succeeded')`
+}
 
 // retryLaterSQL is settleSQL for rows that become pending again: it updates them instead of deleting them. A run that
 // does not count is neither an attempt nor a start. The SET has a subquery only to give the ack's place the name n.
-const retryLaterSQL = `
+func retryLaterSQL(lock rowLock, condition string) string {
+	return `
 WITH retried AS (
     UPDATE waybill.delivery AS d
        SET status = 'pending', lease_expires_at = NULL,
@@ -74,10 +79,10 @@ WITH retried AS (
              FROM array_position(@ids::bigint[], d.id) AS n)
      WHERE id = ANY(ARRAY(
            SELECT id FROM waybill.delivery
-            WHERE id = ANY(@ids::bigint[]) AND status = 'claimed' AND ` + unmarkedSQL + `
+            WHERE id = ANY(@ids::bigint[]) AND status = 'claimed' AND ` + condition + `
               AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], id)]
               AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], id)]
-              FOR UPDATE SKIP LOCKED))
+              ` + lock.clause + `))
     RETURNING *, array_position(@ids::bigint[], id) AS n
 )
 INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome,
@@ -88,12 +93,16 @@ SELECT id, event_id, receiver, target, target_digest, (@outcomes::text[])[n],
        clock_timestamp(), (@answers::text[])[n], last_error
   FROM retried
 RETURNING delivery_id, receiver, target`
+}
 
-// In the transaction of a receiver, an ack waits for the lock of its row. The answer "busy" would undo the run, and
-// an extension of the lease locks the row for a moment. After such a wait the row has another ctid.
+// rowLock is how an ack locks its row, and the column by which settleSQL then finds the row again.
+type rowLock struct{ clause, column string }
+
 var (
-	settleInRunSQL     = strings.NewReplacer(" SKIP LOCKED", "", "ctid", "id").Replace(settleSQL)
-	retryLaterInRunSQL = strings.Replace(retryLaterSQL, " SKIP LOCKED", "", 1)
+	skipLocked = rowLock{"FOR UPDATE SKIP LOCKED", "ctid"}
+	// awaitLocked is for the transaction of a receiver. The answer "busy" would undo the run, and an extension of the
+	// lease locks the row for a moment. After such a wait the row has another ctid.
+	awaitLocked = rowLock{"FOR UPDATE", "id"}
 )
 
 // findClaimsSQL looks for the claims of acks that have changed no row: on locked rows, and in the history.
@@ -179,20 +188,21 @@ func (o *operations) recordOutcomes(ctx context.Context, acks []store.Ack) ([]tu
 			final = append(final, ack)
 		}
 	}
-	settle, retryLater := settleSQL, retryLaterSQL
+	lock, unmarked := skipLocked, o.unmarkedSQL(ctx)
 	if o.inRunTx() {
-		settle, retryLater = settleInRunSQL, retryLaterInRunSQL
+		lock = awaitLocked
 	}
 	var settled, retried []turns.Ended
 	statements := o.endAbandoned()
 	if len(final) > 0 {
-		statements = append(statements, query(&settled, turns.ScanEnded, o.withoutMarks(ctx, settle), settleArgs(final)))
+		text := settleSQL(lock, orSucceededSQL(unmarked))
+		statements = append(statements, query(&settled, turns.ScanEnded, text, settleArgs(final)))
 	}
 	if len(retries) > 0 {
 		args := ackArgs(retries)
 		args["waits"] = column(retries, func(a store.Ack) time.Duration { return a.Wait })
 		args["counts"] = column(retries, store.Ack.IsAttempt)
-		statements = append(statements, query(&retried, turns.ScanEnded, o.withoutMarks(ctx, retryLater), args))
+		statements = append(statements, query(&retried, turns.ScanEnded, retryLaterSQL(lock, unmarked), args))
 	}
 	if err := o.planned().send(ctx, statements...); err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/input"
@@ -18,17 +17,15 @@ import (
 // wait for it. So it only marks the row. The take, the release and the ack leave out a marked row, except for a
 // success. The last two then call cancelMarked. So the usual run needs no further statement.
 
-// unmarkedSQL is the condition of these statements. withoutMarks removes it for old tables.
-const unmarkedSQL = `cancelled_at IS NULL`
-
-func (o *operations) withoutMarks(ctx context.Context, text string) string {
+// unmarkedSQL returns the condition of these statements. Old tables lack its column.
+func (o *operations) unmarkedSQL(ctx context.Context) string {
 	if o.format.Load() == 0 { // this is the first call of a store from New
 		_, _ = o.HasFormat(ctx, schema.PostgresColumns) // after an error, the statement reports it again
 	}
 	if o.HasMarks() || o.format.Load() == 0 {
-		return text
+		return `cancelled_at IS NULL`
 	}
-	return strings.ReplaceAll(text, unmarkedSQL, "true")
+	return `true`
 }
 
 func (o *operations) HasMarks() bool { return o.hasColumns() }
@@ -68,7 +65,7 @@ func (o *operations) Marked(ctx context.Context, ids []int64) (marked []int64, e
 	return marked, nil
 }
 
-var cancelMarkedSQL = strings.Replace(settleSQL, unmarkedOrSucceededSQL, "cancelled_at IS NOT NULL", 1)
+var cancelMarkedSQL = settleSQL(skipLocked, `cancelled_at IS NOT NULL`)
 
 // cancelMarked settles the marked rows that the claims of acks hold, and returns them.
 func (o *operations) cancelMarked(ctx context.Context, acks []store.Ack) ([]turns.Ended, error) {

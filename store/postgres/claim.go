@@ -47,40 +47,47 @@ import (
 //     empty table reads the whole table again and again (TestPlansInEachState).
 //   - The update finds a row by its ctid. A second lookup by id costs 9 to 14 % more with 100 rows. A row that another
 //     session changes during the statement is left to the next claim.
-const claimOneSQL = `
+const claimOneSQL = setClaimSQL + `
+ WHERE ctid = ANY(ARRAY(
+       SELECT ctid` + oldestDueSQL + `))` + returnClaimedSQL
+
+// claimOrderedSQL is claimOneSQL by id, because a row that is left to the next claim would lose its place.
+const claimOrderedSQL = setClaimSQL + `
+ WHERE id = ANY(ARRAY(
+       SELECT id` + oldestDueSQL + `))` + returnClaimedSQL
+
+const (
+	setClaimSQL = `
 UPDATE waybill.delivery
    SET status = 'claimed', claimed_by = @relay::text,
        claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
-       enqueued_at = now(), taken_at = NULL, lease_expires_at = now() + @lease::interval
- WHERE ctid = ANY(ARRAY(
-       SELECT ctid FROM waybill.delivery
+       enqueued_at = now(), taken_at = NULL, lease_expires_at = now() + @lease::interval`
+
+	oldestDueSQL = ` FROM waybill.delivery
         WHERE status = 'pending' AND receiver = (@receivers::text[])[1]
           AND available_at >= (@from::timestamptz[])[1] AND available_at <= now()
         ORDER BY available_at, id LIMIT @limit::integer
-          FOR UPDATE SKIP LOCKED))
-RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+          FOR UPDATE SKIP LOCKED`
 
-// claimOrderedSQL is claimOneSQL by id, because a row that is left to the next claim would lose its place.
-var claimOrderedSQL = strings.ReplaceAll(claimOneSQL, "ctid", "id")
+	returnClaimedSQL = `
+RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+)
 
 // claimMergedSQL claims for a few receivers. It differs from claimOneSQL in this:
 //
-//   - {candidates} is mergedSQL. PostgreSQL cannot lock the rows of a UNION, so each is then locked by its id.
+//   - PostgreSQL cannot lock the rows of the UNION in mergedSQL, so each is then locked by its id.
 //   - The empty string next to the status hides the condition from the planner. Otherwise it can look for each id in
 //     the whole index of due rows (TestPlansInEachState).
-const claimMergedSQL = `
-UPDATE waybill.delivery
-   SET status = 'claimed', claimed_by = @relay::text,
-       claimed_at = GREATEST(now(), claimed_at + interval '1 microsecond'),
-       enqueued_at = now(), taken_at = NULL, lease_expires_at = now() + @lease::interval
+func claimMergedSQL(receivers, candidates int) string {
+	return setClaimSQL + `
  WHERE ctid = ANY(ARRAY(
-       SELECT locked.ctid FROM ({candidates}) AS candidate
+       SELECT locked.ctid FROM (` + mergedSQL(receivers, candidates) + `) AS candidate
         CROSS JOIN LATERAL (
               SELECT ctid FROM waybill.delivery
                WHERE id = candidate.id AND status || '' = 'pending' AND available_at <= now()
                  FOR UPDATE SKIP LOCKED) AS locked
-        ORDER BY candidate.available_at, candidate.id LIMIT @limit::integer))
-RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+        ORDER BY candidate.available_at, candidate.id LIMIT @limit::integer))` + returnClaimedSQL
+}
 
 // mergedSQL selects the oldest due rows of several receivers. It has a branch for each, and the server reads from the
 // branches only as many rows as it needs. The limit of a branch keeps it in the order of the index.
@@ -135,7 +142,7 @@ func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
 	}
 	text := claimOneSQL
 	if len(receivers) > 1 {
-		text = strings.Replace(claimMergedSQL, "{candidates}", mergedSQL(len(receivers), candidatesFor(request.Limit)), 1)
+		text = claimMergedSQL(len(receivers), candidatesFor(request.Limit))
 	}
 	from := c.positions.Near(receivers, c.dueFrom(receivers))
 	var claimed []claimedRow

@@ -41,7 +41,8 @@ import (
 //   - The condition on the lane is always true. It lets the planner use the index of the pauses.
 //   - An event comes with only one of its deliveries. That saves 8 to 10 % with five deliveries for each event.
 //   - A worker with its own payloads gets none (@with_payloads). That halves a take of ten payloads of 10 kB.
-const takeSQL = `
+func takeSQL(unmarked string) string {
+	return `
 WITH paused AS MATERIALIZED (
     SELECT lane, receiver FROM waybill.pause WHERE lane >= '' AND (until IS NULL OR until > now())
 ), held AS (
@@ -52,7 +53,7 @@ WITH paused AS MATERIALIZED (
                   starts > attempts OR starts_with(last_error, '` + store.NotRun + `') AS suspect
              FROM waybill.delivery
             WHERE id = m.id AND status = 'claimed' AND claimed_by = m.claimed_by AND claimed_at = m.claimed_at
-              AND starts - attempts <= @max_lost_runs::integer AND ` + unmarkedSQL + `
+              AND starts - attempts <= @max_lost_runs::integer AND ` + unmarked + `
               FOR UPDATE SKIP LOCKED) AS d
      WHERE declared IS NOT NULL AND NOT EXISTS (
            SELECT FROM paused AS p
@@ -82,6 +83,7 @@ RETURNING id, event_id, receiver, target, attempts + 1, max_attempts, due_at, en
        claimed_by, claimed_at, starts - attempts - 1,
        COALESCE(uid::text, ''), COALESCE(name, ''), COALESCE(version, 0), payload, headers, recorded_at,
        COALESCE(occurred_at, recorded_at), COALESCE(correlation_id, ''), COALESCE(causation_id, 0)`
+}
 
 func (o *operations) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
 	declared := o.registry.Receivers("")
@@ -105,7 +107,8 @@ func (o *operations) Take(ctx context.Context, worker string, messages []waybill
 	}
 	var deliveries []*waybill.Delivery
 	take := func() error {
-		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, o.withoutMarks(ctx, takeSQL), claims, args))
+		text := takeSQL(o.unmarkedSQL(ctx))
+		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, text, claims, args))
 	}
 	var events []*waybill.Event
 	var eventsRead bool

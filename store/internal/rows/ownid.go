@@ -10,50 +10,67 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
 
-// One statement reads all tables, because a relay can fire an incoming row between two. Each query returns the kind
-// of a match and its id. {} is the prefix of the tables, and {matches} the condition for the ids.
-const (
-	byDedupeKeySQL = `SELECT 'event', id FROM {}event WHERE {matches} AND dedupe_key = `
+// ownIDQueries has the parts of one statement. That reads all tables, because a relay can fire an incoming row
+// between two statements. Each query returns the kind of a match and its id.
+type ownIDQueries struct {
+	prefix  string // of the tables
+	matches string // the condition for the ids
+}
 
-	// No index has the correlation ids. The subqueries keep the planner from a join, which would read all events.
-	byCorrelationSQL = `
-SELECT 'event', id FROM {}event WHERE id > COALESCE({older}, 0) AND {matches}
- UNION SELECT 'event', id FROM {}event WHERE %[1]s AND {matches}
- UNION SELECT 'event', event_id FROM {}delivery WHERE (SELECT {matches} FROM {}event WHERE id = event_id)
- UNION SELECT 'event', event_id FROM {}history
-        WHERE outcome = 'failed' AND retried_at IS NULL AND (SELECT {matches} FROM {}event WHERE id = event_id)
- UNION SELECT 'partial', id FROM {}event WHERE id = (SELECT min(id) FROM {}event) AND id <= {older} AND NOT (%[1]s)`
+func (q ownIDQueries) byDedupeKey(key string) string {
+	return `SELECT 'event', id FROM ` + q.prefix + `event WHERE ` + q.matches + ` AND dedupe_key = ` + key
+}
 
-	// A row with a dedupe key that is in use gives no event. In SQLite, a producer can write bytes into these columns.
-	amongIncomingSQL = `
+// byCorrelation has no index. The subqueries keep the planner from a join, which would read all events.
+func (q ownIDQueries) byCorrelation(inPeriod string) string {
+	event := q.prefix + `event`
+	older := fmt.Sprintf(`(SELECT id FROM %s ORDER BY id DESC LIMIT 1 OFFSET %d)`, event, port.SearchedEvents)
+	eventMatches := `(SELECT ` + q.matches + ` FROM ` + event + ` WHERE id = event_id)`
+	isOldest := `id = (SELECT min(id) FROM ` + event + `)`
+	return `
+SELECT 'event', id FROM ` + event + ` WHERE id > COALESCE(` + older + `, 0) AND ` + q.matches + `
+ UNION SELECT 'event', id FROM ` + event + ` WHERE ` + inPeriod + ` AND ` + q.matches + `
+ UNION SELECT 'event', event_id FROM ` + q.prefix + `delivery WHERE ` + eventMatches + `
+ UNION SELECT 'event', event_id FROM ` + q.prefix + `history
+        WHERE outcome = 'failed' AND retried_at IS NULL AND ` + eventMatches + `
+ UNION SELECT 'partial', id FROM ` + event + ` WHERE ` + isOldest + ` AND id <= ` + older + ` AND NOT (` + inPeriod + `)`
+}
+
+// amongIncoming leaves out a row with a dedupe key that is in use, because it gives no event. In SQLite, a producer can
+// write bytes into these columns.
+func (q ownIDQueries) amongIncoming() string {
+	return `
 SELECT 'incoming', id FROM (
        SELECT id, CAST(dedupe_key AS text) AS dedupe_key, CAST(correlation_id AS text) AS correlation_id
-         FROM {}incoming) AS i
- WHERE {matches} AND (SELECT id FROM {}event WHERE dedupe_key = i.dedupe_key) IS NULL`
-)
+         FROM ` + q.prefix + `incoming) AS i
+ WHERE ` + q.matches + ` AND (SELECT id FROM ` + q.prefix + `event WHERE dedupe_key = i.dedupe_key) IS NULL`
+}
 
 // FindByOwnIDs is port.Driver.FindByOwnIDs. since selects the events of the period, and is empty without one.
 func FindByOwnIDs(
 	ctx context.Context, db sqldb.DB, prefix string, hasIncoming bool, ids port.OwnIDs, since *Where,
 ) (port.Matches, error) {
-	var queries []string
+	byCorrelation := ids.DedupeKey == "" || ids.Either
 	var where Where
-	if ids.DedupeKey == "" || ids.Either {
+	if byCorrelation {
 		where.Args = since.Args
-		queries = append(queries, fmt.Sprintf(byCorrelationSQL, fmt.Sprint(since.Args != nil, " AND ", since.SQL())))
-	}
-	if ids.DedupeKey != "" {
-		queries = append(queries, byDedupeKeySQL+where.Param(ids.DedupeKey))
-	}
-	if hasIncoming {
-		queries = append(queries, amongIncomingSQL)
 	}
 	where.AddIf(ids.Either, "%s IN (dedupe_key, correlation_id)", ids.DedupeKey)
 	where.AddIf(!ids.Either && ids.DedupeKey != "", "dedupe_key = %s", ids.DedupeKey)
 	where.AddIf(!ids.Either && ids.CorrelationID != "", "correlation_id = %s", ids.CorrelationID)
-	older := fmt.Sprintf("(SELECT id FROM %sevent ORDER BY id DESC LIMIT 1 OFFSET %d)", prefix, port.SearchedEvents)
-	text := strings.NewReplacer("{}", prefix, "{matches}", where.SQL(), "{older}", older).Replace(
-		fmt.Sprint(strings.Join(queries, "\n UNION "), "\n ORDER BY 1, 2 DESC LIMIT ", port.SearchedEvents+2))
+
+	q := ownIDQueries{prefix, where.SQL()}
+	var queries []string
+	if byCorrelation {
+		queries = append(queries, q.byCorrelation(fmt.Sprint(since.Args != nil, " AND ", since.SQL())))
+	}
+	if ids.DedupeKey != "" {
+		queries = append(queries, q.byDedupeKey(where.Param(ids.DedupeKey)))
+	}
+	if hasIncoming {
+		queries = append(queries, q.amongIncoming())
+	}
+	text := fmt.Sprint(strings.Join(queries, "\n UNION "), "\n ORDER BY 1, 2 DESC LIMIT ", port.SearchedEvents+2)
 
 	var kind string
 	var id int64
