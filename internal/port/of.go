@@ -80,12 +80,13 @@ func (p Port) Heartbeats(ctx context.Context, processes []store.Process) (err er
 	return err
 }
 
-// ReadQueued returns no tasks of a wrapped store, because the wrapper can change events.
+// ReadQueued is taskrows.ReadQueued. It returns no tasks of a wrapped store, because the wrapper can change events.
+// Without tasks, the caller uses Deliveries and Events.
 func (p Port) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error) {
 	if p.wrapped {
 		return nil, nil
 	}
-	return p.Driver.ReadQueued(ctx, ids)
+	return taskrows.ReadQueued(ctx, p.Tables(), ids)
 }
 
 // foreign is the Driver of a store that is neither of package postgres nor of package sqlite. It finds
@@ -136,14 +137,6 @@ func (foreign) RetryTimes(context.Context, int64) ([]time.Time, error) { return 
 func (f foreign) TaskRows(waybill.Tx) (taskrows.Store, error) {
 	const text = "the store %T cannot look up tasks: pass a store of package postgres or sqlite, or a type that embeds one"
 	return nil, Unsupported(fmt.Sprintf(text, f.store))
-}
-
-func (foreign) ReadQueued(context.Context, []int64) (map[int64]taskrows.Queued, error) {
-	return nil, nil
-}
-
-func (foreign) TaskTypes(context.Context, []string, []string) ([]taskrows.TypeCount, error) {
-	return nil, nil
 }
 
 // Unsupported is errors.ErrUnsupported with a text that says what to do.

@@ -75,12 +75,6 @@ type Driver interface {
 
 	// TaskRows returns the operations on recorded Asynq tasks. They work inside tx unless that is nil.
 	TaskRows(tx waybill.Tx) (taskrows.Store, error)
-	// ReadQueued reads the tasks of claimed rows with one statement, by delivery id. It may return none,
-	// as when their payloads are too large for one answer. The caller then uses Deliveries and Events.
-	ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error)
-	// TaskTypes counts the owed and failed tasks of receivers, sorted by type. The target of a task is its type,
-	// unless it has a key. So for the receivers that are also in keyed, it reads the event of each task.
-	TaskTypes(ctx context.Context, receivers, keyed []string) ([]taskrows.TypeCount, error)
 }
 
 // Batcher does the work of Lane and Heartbeat for all relays and workers of a process, at the cost of one.

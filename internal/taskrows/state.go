@@ -44,27 +44,31 @@ func StateOf(d store.Delivery, now time.Time) State {
 // Condition selects rows with one index. At is the column by which they are listed.
 type Condition struct{ SQL, At string }
 
-// Conditions is StateOf in SQL. A row has the state if it meets one of them.
+// Conditions is StateOf in PostgreSQL's SQL. A row has the state if it meets one of them.
 // The available_at of a row that waits for the turn of its key is between the two times.
 func (s State) Conditions(heldFrom, heldUntil string) []Condition {
+	return s.conditions(`now()`, heldFrom, heldUntil)
+}
+
+func (s State) conditions(now, heldFrom, heldUntil string) []Condition {
 	held := `available_at > ` + heldFrom + ` AND available_at < ` + heldUntil
-	later := `status = 'pending' AND available_at > now() AND NOT (` + held + `)`
+	later := `status = 'pending' AND available_at > ` + now + ` AND NOT (` + held + `)`
 	switch s {
 	case Pending:
 		return []Condition{
-			{`status = 'pending' AND available_at <= now()`, "available_at"},
+			{`status = 'pending' AND available_at <= ` + now, "available_at"},
 			{`status = 'claimed' AND taken_at IS NULL`, "available_at"},
-			{`status = 'pending' AND ` + held + ` AND due_at <= now()`, "due_at"},
+			{`status = 'pending' AND ` + held + ` AND due_at <= ` + now, "due_at"},
 		}
 	case Active:
 		return []Condition{{`status = 'claimed' AND taken_at IS NOT NULL`, "available_at"}}
 	case Scheduled:
 		return []Condition{
-			{later + ` AND due_at > now()`, "available_at"},
-			{`status = 'pending' AND ` + held + ` AND due_at > now()`, "due_at"},
+			{later + ` AND due_at > ` + now, "available_at"},
+			{`status = 'pending' AND ` + held + ` AND due_at > ` + now, "due_at"},
 		}
 	case Retry:
-		return []Condition{{later + ` AND due_at <= now()`, "available_at"}}
+		return []Condition{{later + ` AND due_at <= ` + now, "available_at"}}
 	}
 	outcome, _ := s.Outcome()
 	return []Condition{{`outcome = '` + outcome + `' AND retried_at IS NULL`, "ended_at"}}
@@ -72,8 +76,12 @@ func (s State) Conditions(heldFrom, heldUntil string) []Condition {
 
 // SQL returns one condition for all rows of the state.
 func (s State) SQL(heldFrom, heldUntil string) string {
+	return anyOf(s.Conditions(heldFrom, heldUntil))
+}
+
+func anyOf(conditions []Condition) string {
 	var all []string
-	for _, condition := range s.Conditions(heldFrom, heldUntil) {
+	for _, condition := range conditions {
 		all = append(all, condition.SQL)
 	}
 	return strings.Join(all, ` OR `)

@@ -1,17 +1,17 @@
 // Package taskrows has the operations with which package backend/asynq reads and changes the rows of
-// recorded tasks. It is a part of package port, and has its own path because the exported API names it.
+// recorded tasks. The exported API names Store, so the types that its methods use cannot change.
 package taskrows
 
 import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
-// Store is a store with the operations on tasks.
+// Store is a store with the operations on tasks. It embeds a Table for all except Move, which is a step of the
+// protocol like Retry and Cancel.
 type Store interface {
 	store.Store
 	// Find returns the ids of the events that can be a task. It reads them by indexes.
@@ -59,15 +59,3 @@ const Newest = 20
 
 // Labels returns the first and the last label that the id can have.
 func (s Search) Labels() (first, last string) { return stored.TaskLabels(s.ID) }
-
-// Queued is a task that a relay has claimed. Its event has at least ID, UID, Payload and Headers.
-type Queued struct {
-	Attempts int
-	Event    *waybill.Event
-}
-
-// TypeCount is how many tasks of one type a receiver has in each state, with the meanings of ops.Receiver.
-type TypeCount struct {
-	Receiver, Type                                string
-	Waiting, Scheduled, Running, Retrying, Failed int64
-}

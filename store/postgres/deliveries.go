@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -144,11 +145,10 @@ func (o *operations) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, er
 	return find(ctx, o.planned().urgently(), fmt.Sprintf("look up %d deliveries", len(ids)), scan.State, lookupSQL, ids)
 }
 
-// nextAttemptSQL is when a pending row is due.
-const nextAttemptSQL = `CASE WHEN ` + isHeldSQL + ` THEN due_at ELSE available_at END`
-
-// owedStatusSQL is the status of a row of table delivery.
-const owedStatusSQL = `CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END`
+const (
+	nextAttemptSQL = stored.PostgresNextAttempt
+	owedStatusSQL  = stored.OwedStatus
+)
 
 // settledSQL selects the rows of table history that settled a delivery, and that no
 // operator has retried.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -103,7 +104,7 @@ func (e *explainer) planSteps(t *testing.T) {
 	}
 	none := waybill.Message{DeliveryID: -1}
 	_, takeErr := e.store.Take(t.Context(), "worker", []waybill.Message{none})
-	_, readErr := e.store.operations.ReadQueued(t.Context(), []int64{none.DeliveryID})
+	_, readErr := port.Of(e.store).ReadQueued(t.Context(), []int64{none.DeliveryID})
 	_, ackErr := e.store.Ack(t.Context(), []store.Ack{
 		{Message: none, Status: waybill.Succeeded}, {Message: none, Status: waybill.Pending},
 	})
@@ -247,7 +248,7 @@ func (e *explainer) steps(t *testing.T) map[string]cost {
 	})
 	ids := column(claims[20], func(m waybill.Message) int64 { return m.DeliveryID })
 	step("read queued", byID, planBatch, func() (int, error) {
-		tasks, err := e.store.operations.ReadQueued(ctx, ids)
+		tasks, err := port.Of(e.store).ReadQueued(ctx, ids)
 		return len(tasks), err
 	})
 	step("lookup", byID, planBatch, func() (int, error) {

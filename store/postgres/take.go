@@ -10,7 +10,6 @@ import (
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
-	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -203,38 +202,3 @@ SELECT id, uid::text, name, version, payload, headers, recorded_at,
         WHERE id = ANY(@ids::bigint[]) AND status = 'claimed'
           AND claimed_by = (@claimed_by::text[])[array_position(@ids::bigint[], id)]
           AND claimed_at = (@claimed_at::timestamptz[])[array_position(@ids::bigint[], id)]))`
-
-// queuedSQL reads the events of queued rows without taking them. Like takeSQL, it looks up each event by LATERAL, and
-// returns nothing if the payloads are too large.
-const queuedSQL = `
-WITH queued AS MATERIALIZED (
-    SELECT id, attempts, event_id, e.*
-      FROM waybill.delivery
-     CROSS JOIN LATERAL (SELECT uid::text, payload, headers FROM waybill.event WHERE id = event_id OFFSET 0) AS e
-     WHERE id = ANY(@ids::bigint[]) AND status = 'claimed' AND taken_at IS NULL
-)
-SELECT * FROM queued
- WHERE (SELECT COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0)
-          FROM queued) <= @max_bytes::bigint`
-
-func (o *operations) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error) {
-	type queuedRow struct {
-		id int64
-		taskrows.Queued
-	}
-	read := func(r scan.Row, row *queuedRow) error {
-		var headers []byte
-		e := &waybill.Event{}
-		err := r.Scan(&row.id, &row.Attempts, &e.ID, &e.UID, (*[]byte)(&e.Payload), &headers)
-		e.Headers = scan.Headers(headers)
-		row.Event = e
-		return err
-	}
-	args := named.Args{"ids": ids, "max_bytes": int64(rows.MaxTakenSize)}
-	found, err := find(ctx, o.planned(), "read queued tasks", read, queuedSQL, args)
-	tasks := make(map[int64]taskrows.Queued, len(found))
-	for _, row := range found {
-		tasks[row.id] = row.Queued
-	}
-	return tasks, err
-}

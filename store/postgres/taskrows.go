@@ -3,63 +3,28 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/taskrows"
-	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // TaskRows is for the Outbox and the Inspector of backend/asynq. Applications do not call it.
 func (s *Store) TaskRows(tx waybill.Tx) (taskrows.Store, error) { return s.operations.TaskRows(tx) }
 
 func (o *operations) TaskRows(tx waybill.Tx) (taskrows.Store, error) {
-	if tx == nil {
-		return taskRows{o}, nil
+	var err error
+	if tx != nil {
+		o = o.withTx(tx)
+		err = o.tx.err
 	}
-	in := o.withTx(tx)
-	return taskRows{in}, in.tx.err
+	return taskRows{o, taskrows.NewTable(o, o)}, err
 }
 
 // taskRows implements taskrows.Store, which describes its methods.
-type taskRows struct{ *operations }
-
-func (t taskRows) Find(ctx context.Context, search taskrows.Search) ([]int64, error) {
-	return rows.FindTask(ctx, t, findTaskSQL, search)
-}
-
-const findTaskSQL = `
-(SELECT id FROM waybill.event WHERE dedupe_key BETWEEN @first::text AND @last::text AND @event::text IN ('', name)
-  ORDER BY dedupe_key DESC LIMIT @limit::integer)
- UNION ALL
-SELECT event_id FROM waybill.delivery WHERE unique_key_1 = @unique_key::text`
-
-// entriesSQL selects the rows of @receiver in a state. end follows the query of each index.
-func entriesSQL(state taskrows.State, end string) string {
-	id, table := `id`, `waybill.delivery`
-	if state.Settled() {
-		id, table = `delivery_id`, `waybill.history`
-	}
-	queries := column(state.Conditions(ownKeySQL, endKeySQL), func(c taskrows.Condition) string {
-		return `(SELECT ` + id + `, ` + c.At + ` FROM ` + table + `
- WHERE receiver = @receiver::text AND ` + c.SQL + end + `)`
-	})
-	return `(` + strings.Join(queries, ` UNION ALL `) + `) AS entries` + end
-}
-
-func (t taskRows) List(ctx context.Context, s taskrows.Selection, limit int) ([]taskrows.Entry, error) {
-	text := `SELECT * FROM ` + entriesSQL(s.State, ` ORDER BY 2, 1 LIMIT NULLIF(@limit::bigint, -1)`)
-	return rows.ListTasks(ctx, t.searching(), text, s.Receiver, limit)
-}
-
-func (t taskRows) Count(ctx context.Context, s taskrows.Selection) (int, error) {
-	return rows.CountTasks(ctx, t.searching(), `SELECT count(*) FROM `+entriesSQL(s.State, ``), s.Receiver)
-}
-
-// inStateSQL is a condition that matches no index, so that rows are read by their ids.
-func inStateSQL(state taskrows.State) string {
-	return `COALESCE(` + state.SQL(ownKeySQL, endKeySQL) + `, false)`
+type taskRows struct {
+	*operations
+	taskrows.Table
 }
 
 func (t taskRows) Move(ctx context.Context, from taskrows.Selection, ids []int64, to taskrows.State) ([]int64, error) {
@@ -82,8 +47,8 @@ func (t taskRows) Move(ctx context.Context, from taskrows.Selection, ids []int64
 // moveSQL returns the statement that moves the deliveries $1. To settle them, it takes the outcome $2 and the answer $3.
 func moveSQL(from, to taskrows.State) string {
 	const noLimit = -1
-	lockOwed := fmt.Sprintf(lockTasksSQL, inStateSQL(from))
-	lockSettled := lockSettledSQL(`delivery_id = ANY($1::bigint[]) AND `+inStateSQL(from), "true", noLimit)
+	lockOwed := taskrows.PostgresLockOwed(`$1::bigint[]`, from)
+	lockSettled := lockSettledSQL(`delivery_id = ANY($1::bigint[]) AND `+taskrows.PostgresInState(from), "true", noLimit)
 	switch {
 	case from.Settled() && to.Settled():
 		return lockSettled + settleAgainSQL
@@ -96,11 +61,6 @@ func moveSQL(from, to taskrows.State) string {
 }
 
 const (
-	lockTasksSQL = `
-WITH locked AS MATERIALIZED (
-    SELECT id, event_id FROM waybill.delivery WHERE id = ANY($1::bigint[]) AND %s ORDER BY id FOR UPDATE
-)`
-
 	runOwedSQL = `
 UPDATE waybill.delivery
    SET available_at = ` + unlessHeldSQL + `
@@ -143,52 +103,4 @@ SELECT delivery_id, event_id, receiver, target, target_digest, $2::text,
        due_at, claimed_by, claimed_at, NULL, NULL, now(), $3::text, error, unique_key_1, unique_key_2
   FROM settled
 RETURNING delivery_id`
-
-	rewriteSQL = `
-UPDATE waybill.event SET payload = $2::text::json, headers = $3::text::json
- WHERE id = (SELECT event_id FROM locked) RETURNING id`
-)
-
-func (t taskRows) Rewrite(ctx context.Context, delivery int64, payload, headers string) (bool, error) {
-	text := fmt.Sprintf(lockTasksSQL, inStateSQL(taskrows.Scheduled)) + rewriteSQL
-	const what = "replace the payload of a task"
-	events, err := find(ctx, t.operations, what, scan.One[int64], text, []int64{delivery}, payload, headers)
-	return len(events) > 0, err
-}
-
-// FreeKey and Cancelled check their permissions first, because an error would end the caller's transaction.
-
-func (t taskRows) FreeKey(ctx context.Context, key string, expired func(headers map[string]string) bool) (bool, error) {
-	holders, err := find(ctx, t.operations, "find the event with a unique key", scan.Event, secondKeyEventSQL, key)
-	if err != nil || len(holders) == 0 {
-		return err == nil, err
-	}
-	if !expired(holders[0].Headers) {
-		return false, nil
-	}
-	if allowed, err := findOne(ctx, t.operations, "check a permission", scan.One[bool], mayFreeKeySQL); !allowed {
-		return false, err
-	}
-	if err := t.send(ctx, exec(freeKeySQL, key, holders[0].ID)); err != nil {
-		return false, fmt.Errorf("free the unique key of event %d: %w", holders[0].ID, err)
-	}
-	return true, nil
-}
-
-func (t taskRows) Cancelled(ctx context.Context, id int64) (bool, error) {
-	if allowed, err := findOne(ctx, t.operations, "check a permission", scan.One[bool], mayReadHistorySQL); !allowed {
-		return false, err
-	}
-	return rows.IsCancelled(ctx, t, id)
-}
-
-var secondKeyEventSQL = `
-SELECT ` + eventColumnsSQL("NULL") + `
-  FROM waybill.event WHERE id = (SELECT event_id FROM waybill.delivery WHERE unique_key_2 = $1::text)`
-
-const (
-	mayReadHistorySQL = `SELECT has_table_privilege('waybill.history', 'SELECT')`
-	mayFreeKeySQL     = `SELECT has_column_privilege('waybill.delivery', 'unique_key_2', 'UPDATE')`
-	freeKeySQL        = `
-UPDATE waybill.delivery SET unique_key_2 = NULL WHERE unique_key_2 = $1::text AND event_id = $2::bigint`
 )

@@ -15,7 +15,7 @@ func TestTaskRowsReadFewRows(t *testing.T) {
 	const each, most = 3_000, 50
 	url := services.Postgres(t)
 	p, pool := newPlanTables(t, url), newPool(t, url, 1)
-	rows, ctx := taskRows{newPlanStore(t, pool, "mail").operations}, t.Context()
+	rows, ctx := must(newPlanStore(t, pool, "mail").TaskRows(nil))(t), t.Context()
 	p.fillSettled([]string{"mail"}, each)
 	p.fillDue([]string{"mail"}, each, 1)
 	p.run("UPDATE waybill.history SET outcome = 'failed' WHERE id % 2 = 0")

@@ -9,15 +9,15 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
-// A claimed row is queued until a worker has taken its message.
-const owedStatus = `CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END`
-
-// nextAttemptSQL is when a pending row is due.
-const nextAttemptSQL = `CASE WHEN ` + isHeldSQL + ` THEN due_at ELSE available_at END`
+const (
+	nextAttemptSQL = stored.SQLiteNextAttempt
+	owedStatus     = stored.OwedStatus
+)
 
 // isSettled selects the attempts that settled a delivery which is not owed again.
 const isSettled = `outcome IN ('succeeded', 'failed', 'cancelled') AND retried_at IS NULL`

@@ -1,17 +1,45 @@
 package sqlite
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/taskrows"
 )
+
+// recordingTables keeps the text of the last statement of each call.
+type recordingTables struct {
+	sqldb.Tables
+	texts []string
+}
+
+func (r *recordingTables) Read(ctx context.Context, statements ...sqldb.Statement) error {
+	r.texts = append(r.texts, statements[len(statements)-1].Text)
+	return r.Tables.Read(ctx, statements...)
+}
+
+func (r *recordingTables) Write(ctx context.Context, statements ...sqldb.Statement) error {
+	r.texts = append(r.texts, statements[len(statements)-1].Text)
+	return r.Tables.Write(ctx, statements...)
+}
 
 func TestTaskRowsUseIndexes(t *testing.T) {
 	t.Parallel()
 	db := openForPlans(t)
 	fill(t, db, 2_000)
-	statements := []string{findTaskSQL, unlabelledSQL(false, 1).Events, unlabelledSQL(true, 1).Events}
+	sent := &recordingTables{Tables: db}
+	table := taskrows.NewTable(sent, db)
+	_, findErr := table.Find(t.Context(), taskrows.Search{ID: "task"})
+	_, rewriteErr := table.Rewrite(t.Context(), 1, "{}", "{}")
+	_, _, owedErr := table.Unlabelled(t.Context(), "mail", false, 1)
+	_, _, archivedErr := table.Unlabelled(t.Context(), "mail", true, 1)
+	if err := errors.Join(findErr, rewriteErr, owedErr, archivedErr); err != nil {
+		t.Fatal(err)
+	}
+	statements := sent.texts
 	for from, to := range map[taskrows.State]taskrows.State{
 		taskrows.Pending:   taskrows.Deleted,
 		taskrows.Scheduled: taskrows.Pending,

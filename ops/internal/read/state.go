@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/store"
 )
@@ -93,7 +94,7 @@ func (s *State) readTaskTypes(ctx context.Context, st store.Store) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	counts, err := port.Of(st).TaskTypes(ctx, keys, keyed)
+	counts, err := taskrows.CountTypes(ctx, port.Of(st).Tables(), keys, keyed)
 	if err != nil {
 		s.Warnings = append(s.Warnings, "the status has no task types: "+phrase.Brief(err.Error()))
 		return nil

@@ -1,0 +1,94 @@
+package taskrows
+
+import (
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/stored"
+)
+
+var postgres = statements{
+	find: `
+(SELECT id FROM waybill.event WHERE dedupe_key BETWEEN @first::text AND @last::text AND @event::text IN ('', name)
+  ORDER BY dedupe_key DESC LIMIT @limit::integer)
+ UNION ALL
+SELECT event_id FROM waybill.delivery WHERE unique_key_1 = @unique_key::text`,
+
+	entries: postgresEntries,
+	limit:   `NULLIF(@limit::bigint, -1)`,
+
+	rewrite: PostgresLockOwed(`ARRAY[@id::bigint]`, Scheduled) + `
+UPDATE waybill.event SET payload = @payload::text::json, headers = @headers::text::json
+ WHERE id = (SELECT event_id FROM locked) RETURNING id`,
+
+	secondKey: `
+SELECT id, headers FROM waybill.event
+ WHERE id = (SELECT event_id FROM waybill.delivery WHERE unique_key_2 = @key::text)`,
+	freeKey: `
+UPDATE waybill.delivery SET unique_key_2 = NULL WHERE unique_key_2 = @key::text AND event_id = @event::bigint`,
+
+	// Each part of the union matches one partial index.
+	types: `
+WITH tasks AS (
+    SELECT receiver, status, has_error, later,
+           COALESCE(CASE WHEN receiver = ANY(@keyed::text[]) THEN (
+               SELECT (headers->>'` + stored.AsynqHeader + `')::json->>'type' FROM waybill.event WHERE id = event_id)
+           END, target) AS type
+      FROM (SELECT receiver, target, event_id, 'pending' AS status, last_error <> '' AS has_error,
+                   ` + stored.PostgresNextAttempt + ` > now() AS later
+              FROM waybill.delivery WHERE status = 'pending'
+             UNION ALL
+            SELECT receiver, target, event_id, ` + stored.OwedStatus + `, false, false
+              FROM waybill.delivery WHERE status = 'claimed'
+             UNION ALL
+            SELECT receiver, target, event_id, 'failed', false, false
+              FROM waybill.history WHERE outcome = 'failed' AND retried_at IS NULL) AS counted
+     WHERE receiver = ANY(@receivers::text[])
+)` + countByType,
+
+	unlabelled: postgresUnlabelled,
+}
+
+func postgresEntries(state State, end string) string {
+	id, table := `id`, `waybill.delivery`
+	if state.Settled() {
+		id, table = `delivery_id`, `waybill.history`
+	}
+	var queries []string
+	for _, c := range state.Conditions(stored.PostgresOwnKey, stored.PostgresEndKey) {
+		queries = append(queries, `(SELECT `+id+`, `+c.At+` FROM `+table+`
+ WHERE receiver = @receiver::text AND `+c.SQL+end+`)`)
+	}
+	return `(` + strings.Join(queries, ` UNION ALL `) + `) AS entries` + end
+}
+
+// PostgresInState is a condition that matches no index, so that rows are read by their ids.
+func PostgresInState(state State) string {
+	return `COALESCE(` + state.SQL(stored.PostgresOwnKey, stored.PostgresEndKey) + `, false)`
+}
+
+// PostgresLockOwed begins a statement. It locks the deliveries of an array that are in a state, and calls them "locked".
+func PostgresLockOwed(ids string, state State) string {
+	return `
+WITH locked AS MATERIALIZED (
+    SELECT id, event_id FROM waybill.delivery WHERE id = ANY(` + ids + `) AND ` + PostgresInState(state) + `
+     ORDER BY id FOR UPDATE
+)`
+}
+
+const (
+	mayReadHistorySQL = `SELECT has_table_privilege('waybill.history', 'SELECT')`
+	mayFreeKeySQL     = `SELECT has_column_privilege('waybill.delivery', 'unique_key_2', 'UPDATE')`
+)
+
+// queuedSQL reads the events of queued rows without taking them. Like a take, it looks up each event by LATERAL, and
+// returns nothing if the payloads are too large.
+const queuedSQL = `
+WITH queued AS MATERIALIZED (
+    SELECT id, attempts, event_id, e.*
+      FROM waybill.delivery
+     CROSS JOIN LATERAL (SELECT uid::text, payload, headers FROM waybill.event WHERE id = event_id OFFSET 0) AS e
+     WHERE id = ANY(@ids::bigint[]) AND status = 'claimed' AND taken_at IS NULL
+)
+SELECT * FROM queued
+ WHERE (SELECT COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0)
+          FROM queued) <= @max_bytes::bigint`

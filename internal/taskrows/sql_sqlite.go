@@ -1,0 +1,66 @@
+package taskrows
+
+import (
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/stored"
+)
+
+var sqlite = statements{
+	find: `
+SELECT * FROM (
+    SELECT id FROM waybill_event INDEXED BY waybill_event_dedupe_key
+     WHERE dedupe_key BETWEEN @first AND @last AND @event IN ('', name) ORDER BY dedupe_key DESC LIMIT @limit)
+ UNION ALL
+SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_1 WHERE unique_key_1 = @unique_key`,
+
+	entries: sqliteEntries,
+	limit:   `@limit`,
+
+	rewrite: `
+UPDATE waybill_event SET payload = @payload, headers = @headers
+ WHERE id = (SELECT event_id FROM waybill_delivery WHERE id = @id AND ` + SQLiteInState(Scheduled) + `)
+RETURNING id`,
+
+	secondKey: `
+SELECT id, headers FROM waybill_event WHERE id = (SELECT event_id FROM waybill_delivery WHERE unique_key_2 = @key)`,
+	// The plus sign leaves the planner only the index of the key.
+	freeKey: `UPDATE waybill_delivery SET unique_key_2 = NULL WHERE unique_key_2 = @key AND +event_id = @event`,
+
+	types: `
+WITH tasks AS (
+    SELECT receiver, status, has_error, later,
+           COALESCE(CASE WHEN receiver IN (SELECT value FROM json_each(@keyed)) THEN (
+               SELECT (headers->>'$."` + stored.AsynqHeader + `"')->>'type' FROM waybill_event WHERE id = event_id)
+           END, target) AS type
+      FROM (SELECT receiver, target, event_id, ` + stored.OwedStatus + ` AS status, last_error <> '' AS has_error,
+                   ` + stored.SQLiteNextAttempt + ` > @now AS later
+              FROM waybill_delivery NOT INDEXED
+             UNION ALL
+            SELECT receiver, target, event_id, 'failed', false, false
+              FROM waybill_history INDEXED BY waybill_history_failed WHERE outcome = 'failed' AND retried_at IS NULL)
+     WHERE receiver IN (SELECT value FROM json_each(@receivers))
+)` + countByType,
+
+	unlabelled: sqliteUnlabelled,
+}
+
+func sqliteConditions(state State) []Condition {
+	return state.conditions(`@now`, stored.SQLiteOwnKey, stored.SQLiteEndKey)
+}
+
+func sqliteEntries(state State, end string) string {
+	id, table := `id`, `waybill_delivery`
+	if state.Settled() {
+		id, table = `delivery_id`, `waybill_history`
+	}
+	var queries []string
+	for _, c := range sqliteConditions(state) {
+		query := `SELECT ` + id + `, ` + c.At + ` FROM ` + table + ` WHERE receiver = @receiver AND ` + c.SQL + end
+		queries = append(queries, `SELECT * FROM (`+query+`)`)
+	}
+	return `(` + strings.Join(queries, ` UNION ALL `) + `)` + end
+}
+
+// SQLiteInState is the condition for the rows of a state.
+func SQLiteInState(state State) string { return `(` + anyOf(sqliteConditions(state)) + `)` }

@@ -1,0 +1,115 @@
+package taskrows
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+)
+
+// Table has the methods of Store that are only statements. Store describes them.
+type Table struct {
+	db         sqldb.Tables
+	deliveries waybill.Rows
+}
+
+// NewTable returns the Table of a store. Both arguments are that store.
+func NewTable(db sqldb.Tables, deliveries waybill.Rows) Table { return Table{db, deliveries} }
+
+// statements are the texts for one database.
+type statements struct {
+	// find returns the ids of the @limit newest events with a dedupe key from @first to @last and with the name
+	// @event, unless that is empty. It also returns the event that is owed with @unique_key.
+	find string
+	// entries selects the id and the time of the rows of @receiver in a state. end follows the query of each index.
+	entries func(state State, end string) string
+	limit   string // of entries; a @limit of -1 is no limit
+
+	rewrite    string
+	secondKey  string // returns the id and the headers of the event that is owed with @key
+	freeKey    string
+	types      string // ends with countByType
+	unlabelled func(archived bool, after int64) string
+}
+
+func sqlOf(db sqldb.Tables) *statements { return sqldb.Pick(db, &postgres, &sqlite) }
+
+func (t Table) Find(ctx context.Context, search Search) ([]int64, error) {
+	first, last := search.Labels()
+	return sqldb.Find(ctx, t.db, "look up a task", scan.One[int64], sqlOf(t.db).find, named.Args{
+		"first":      first,
+		"last":       last,
+		"event":      search.Event,
+		"limit":      Newest,
+		"unique_key": search.UniqueKey,
+	})
+}
+
+func (t Table) List(ctx context.Context, s Selection, limit int) ([]Entry, error) {
+	sql := sqlOf(t.db)
+	text := `SELECT * FROM ` + sql.entries(s.State, ` ORDER BY 2, 1 LIMIT `+sql.limit)
+	read := func(r scan.Row, e *Entry) error { return r.Scan(&e.ID, scan.Time(&e.At)) }
+	args := named.Args{"receiver": s.Receiver, "limit": max(limit, -1)}
+	return sqldb.Find(ctx, t.db.Searching(), "list tasks", read, text, args)
+}
+
+func (t Table) Count(ctx context.Context, s Selection) (int, error) {
+	text := `SELECT count(*) FROM ` + sqlOf(t.db).entries(s.State, ``)
+	return sqldb.FindOne(ctx, t.db.Searching(), "count tasks", scan.One[int], text, named.Args{"receiver": s.Receiver})
+}
+
+func (t Table) Rewrite(ctx context.Context, delivery int64, payload, headers string) (bool, error) {
+	var events []int64
+	args := named.Args{"id": delivery, "payload": payload, "headers": headers}
+	if err := t.db.Write(ctx, sqldb.Query(&events, scan.One, sqlOf(t.db).rewrite, args)); err != nil {
+		return false, fmt.Errorf("replace the payload of a task: %w", err)
+	}
+	return len(events) > 0, nil
+}
+
+func (t Table) FreeKey(ctx context.Context, key string, expired func(headers map[string]string) bool) (bool, error) {
+	sql := sqlOf(t.db)
+	var holders []waybill.Event
+	read := func(r scan.Row, e *waybill.Event) error {
+		var headers []byte
+		err := r.Scan(&e.ID, &headers)
+		e.Headers = scan.Headers(headers)
+		return err
+	}
+	// This is a Write, because a transaction of SQLite that begins with a read cannot wait for the write lock later.
+	if err := t.db.Write(ctx, sqldb.Query(&holders, read, sql.secondKey, named.Args{"key": key})); err != nil {
+		return false, fmt.Errorf("find the event with a unique key: %w", err)
+	}
+	if len(holders) == 0 {
+		return true, nil
+	}
+	if !expired(holders[0].Headers) {
+		return false, nil
+	}
+	if allowed, err := t.isAllowed(ctx, mayFreeKeySQL); !allowed {
+		return false, err
+	}
+	if err := t.db.Write(ctx, sqldb.Exec(sql.freeKey, named.Args{"key": key, "event": holders[0].ID})); err != nil {
+		return false, fmt.Errorf("free the unique key of event %d: %w", holders[0].ID, err)
+	}
+	return true, nil
+}
+
+func (t Table) Cancelled(ctx context.Context, id int64) (bool, error) {
+	if allowed, err := t.isAllowed(ctx, mayReadHistorySQL); !allowed {
+		return false, err
+	}
+	found, err := t.deliveries.Lookup(ctx, []int64{id})
+	return len(found) == 1 && found[0].Status == waybill.Cancelled, err
+}
+
+// isAllowed checks a permission of PostgreSQL before its use, because an error would end the caller's transaction.
+func (t Table) isAllowed(ctx context.Context, text string) (bool, error) {
+	if t.db.IsSQLite() {
+		return true, nil
+	}
+	return sqldb.FindOne(ctx, t.db, "check a permission", scan.One[bool], text)
+}

@@ -1,0 +1,38 @@
+package taskrows
+
+import (
+	"context"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+)
+
+// TypeCount is how many tasks of one type a receiver has in each state, with the meanings of ops.Receiver.
+type TypeCount struct {
+	Receiver, Type                                string
+	Waiting, Scheduled, Running, Retrying, Failed int64
+}
+
+// CountTypes counts the owed and failed tasks of receivers, sorted by type. The target of a task is its type, unless it
+// has a key. So for the receivers that are also in keyed, it reads the event of each task. It finds none if db is nil.
+func CountTypes(ctx context.Context, db sqldb.Tables, receivers, keyed []string) ([]TypeCount, error) {
+	if db == nil {
+		return nil, nil
+	}
+	read := func(r scan.Row, c *TypeCount) error {
+		return r.Scan(&c.Receiver, &c.Type, &c.Waiting, &c.Scheduled, &c.Running, &c.Retrying, &c.Failed)
+	}
+	args := named.Args{"receivers": receivers, "keyed": keyed}
+	return sqldb.Find(ctx, db.Searching(), "count tasks by type", read, sqlOf(db).types, args)
+}
+
+// countByType reads a table tasks with the columns receiver, type, status, has_error and later.
+const countByType = `
+SELECT receiver, type,
+       count(*) FILTER (WHERE status = 'queued' OR status = 'pending' AND NOT has_error AND NOT later),
+       count(*) FILTER (WHERE status = 'pending' AND NOT has_error AND later),
+       count(*) FILTER (WHERE status = 'running'),
+       count(*) FILTER (WHERE status = 'pending' AND has_error),
+       count(*) FILTER (WHERE status = 'failed')
+  FROM tasks GROUP BY receiver, type ORDER BY receiver, type`
