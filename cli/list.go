@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -40,7 +41,7 @@ func (a *app) listCommand() *cobra.Command {
 		}
 		page, next, err := ops.List(cmd.Context(), st, filter)
 		if err == nil && showPayload {
-			err = port.Of(st).AddPayloadStarts(cmd.Context(), page)
+			err = figures.TableOf(st).AddPayloadStarts(cmd.Context(), page)
 		}
 		if err != nil {
 			return err

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/ops/internal/show"
 	"github.com/waybill-go/waybill/store"
@@ -24,7 +24,7 @@ type Done struct {
 // doneTo returns what operators did to a delivery, oldest first. It leaves out retries that
 // only ended a backoff, because the history does not have them.
 func doneTo(ctx context.Context, st store.Store, d *DeliveryDetails) (all []Done, err error) {
-	replaced, err := port.Of(st).RetryTimes(ctx, d.ID) // for each settled attempt but the current one
+	replaced, err := figures.TableOf(st).RetryTimes(ctx, d.ID) // for each settled attempt but the current one
 	if err != nil {
 		return nil, err
 	}

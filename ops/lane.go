@@ -10,7 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -91,7 +91,7 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 			}
 		}
 	}
-	enqueued, err := port.Of(st).QueuedSince(ctx)
+	enqueued, err := figures.TableOf(st).QueuedSince(ctx)
 	if err != nil {
 		return running, err
 	}

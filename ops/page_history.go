@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/show"
 )
@@ -63,7 +63,7 @@ func (h *Histories) Read(ctx context.Context, r *Report, receiver string, span t
 	current := r.At.Truncate(time.Minute)
 	lastPeriod := current.Add(-time.Minute).Truncate(step)
 	begin := lastPeriod.Add(step - span.Truncate(step))
-	minutes, err := h.minutes.Read(ctx, r.driver, names, begin, current)
+	minutes, err := h.minutes.Read(ctx, figures.TableOf(r.store), names, begin, current)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func (r *Report) namesInFigures(receiver string) (names []string, owed int64) {
 }
 
 // add adds the minutes to their periods. owed is the backlog now.
-func (h *History) add(minutes []port.Minute, current time.Time, step time.Duration, owed int64) {
+func (h *History) add(minutes []figures.Minute, current time.Time, step time.Duration, owed int64) {
 	arrived, inGaps := show.Arrivals(minutes, current, owed)
 	h.ArrivedInGaps = inGaps
 	h.Total.Arrived = inGaps
@@ -145,7 +145,7 @@ func (r *Report) LastHour(receiver *Receiver) []Minute {
 	for i := range hour {
 		hour[i] = Minute{At: begin.Add(time.Duration(i) * time.Minute), Unknown: true}
 	}
-	minutes := port.SumMinutes(slices.Concat(r.state.Samples, receiver.state.Tallies), begin, current.Add(time.Minute))
+	minutes := figures.SumMinutes(slices.Concat(r.state.Samples, receiver.state.Tallies), begin, current.Add(time.Minute))
 	arrived, _ := show.Arrivals(minutes, current, receiver.Owed()-receiver.Unplanned)
 	var owed int64 // at the last sample
 	for i, minute := range minutes {

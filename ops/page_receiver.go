@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -61,12 +63,12 @@ func (r *Report) Details(ctx context.Context, st store.Store, key string) (*Rece
 }
 
 func (r *Report) addBusyKeys(ctx context.Context, d *ReceiverDetails) error {
-	keys, err := r.driver.BusyKeys(ctx, []string{d.Key}, shownKeys)
+	keys, err := figures.TableOf(r.store).BusyKeys(ctx, []string{d.Key}, shownKeys)
 	if err != nil {
 		return err
 	}
 	for _, key := range keys {
-		wait, err := r.driver.Wait(ctx, d.Key, key.Target)
+		wait, err := port.Of(r.store).Wait(ctx, d.Key, key.Target)
 		if err != nil {
 			return err
 		}

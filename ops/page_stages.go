@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -53,7 +54,7 @@ type Spread struct {
 // LaneStages returns the stages of each lane, in the order of Lanes. The counts are those of the report, so that
 // they agree with its other figures. It is plumbing for the commands and the dashboard.
 func (r *Report) LaneStages(ctx context.Context, st store.Store) ([]Stages, error) {
-	queuedSince, err := r.driver.QueuedSince(ctx)
+	queuedSince, err := figures.TableOf(r.store).QueuedSince(ctx)
 	if err != nil {
 		return nil, err
 	}

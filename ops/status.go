@@ -7,7 +7,6 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/advice/problem"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/find"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
@@ -32,8 +31,8 @@ type Report struct {
 	// Warnings name what the status leaves out, because the role may not read it.
 	Warnings []string `json:"warnings,omitempty"`
 
-	state  read.State // for the methods
-	driver port.Port
+	state read.State // for the methods
+	store store.Store
 }
 
 // Problem is something that an operator should look at. Kind is a word such as no_relay, failing or late.
@@ -95,7 +94,7 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 		// These are not null in JSON.
 		Problems: []Problem{}, Receivers: []*Receiver{}, Processes: []Process{}, Lost: []Process{},
 		Pauses: append([]store.Pause{}, state.Pauses...),
-		state:  *state, driver: port.Of(st),
+		state:  *state, store: st,
 	}
 	for _, found := range verdict.Findings {
 		r.Problems = append(r.Problems, problemOf(found))

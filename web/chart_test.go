@@ -14,6 +14,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -133,10 +135,22 @@ type spiedFigures struct {
 	delay   time.Duration
 }
 
-func (s *spiedFigures) Minutes(ctx context.Context, names []string, begin, end time.Time) ([]port.Minute, error) {
-	s.minutes.Add(int64(end.Sub(begin) / time.Minute))
-	time.Sleep(s.delay)
-	return s.Driver.Minutes(ctx, names, begin, end)
+func (s *spiedFigures) Tables() sqldb.Tables { return spiedTables{s.Driver.Tables(), s} }
+
+type spiedTables struct {
+	sqldb.Tables
+	spy *spiedFigures
+}
+
+func (t spiedTables) Searching() sqldb.Tables { return spiedTables{t.Tables.Searching(), t.spy} }
+
+func (t spiedTables) Read(ctx context.Context, statements ...sqldb.Statement) error {
+	if first := statements[0]; strings.Contains(first.Text, "FROM waybill_tally") {
+		args := first.Args[0].(named.Args)
+		t.spy.minutes.Add(int64(args["end"].(time.Time).Sub(args["begin"].(time.Time)) / time.Minute))
+		time.Sleep(t.spy.delay)
+	}
+	return t.Tables.Read(ctx, statements...)
 }
 
 func TestAWeekIsReadOnceAndHidesNoProblem(t *testing.T) {

@@ -383,10 +383,6 @@ func (c *concealed) Events(ctx context.Context, filter store.EventFilter) ([]*wa
 	return all, err
 }
 
-func (c *concealed) PayloadStarts(context.Context, []int64) (map[int64]string, error) {
-	return nil, nil
-}
-
 func (c *concealed) FindEvents(ctx context.Context, search store.Search) ([]*waybill.Event, error) {
 	all, err := c.Store.FindEvents(ctx, search)
 	c.hideRest(all)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/selection"
@@ -89,7 +90,7 @@ func (r *request) list(search string) (any, error) {
 	filter.Limit = pageSize
 	page.Deliveries.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, filter)
 	if err == nil && r.User.Payloads && (r.given.payload || !r.api) { // as for one delivery, scripts must ask
-		err = port.Of(r.Store).AddPayloadStarts(r.Context(), page.Rows())
+		err = figures.TableOf(r.Store).AddPayloadStarts(r.Context(), page.Rows())
 	}
 	if err == nil && !r.api {
 		if len(page.Rows()) == 0 && len(q.named) == 1 && q.found.Events != nil && q.found.Incoming == nil {

@@ -50,6 +50,9 @@ func driverOf(st store.Store) Driver {
 	return foreign{st}
 }
 
+// IsWrapped reports whether the store is inside a type of the program, which can change the results of its calls.
+func (p Port) IsWrapped() bool { return p.wrapped }
+
 // Batches reports whether Lanes and Heartbeats need only one call of the store.
 func (p Port) Batches() bool { return p.batcher != nil }
 
@@ -131,8 +134,6 @@ func (foreign) SetLimit(context.Context, flow.Setting) error {
 func (foreign) LockKeys(context.Context, func(func(any) error) error) error { return nil }
 
 func (foreign) AwaitReplays(context.Context, store.Filter) error { return nil }
-
-func (foreign) RetryTimes(context.Context, int64) ([]time.Time, error) { return nil, nil }
 
 func (f foreign) TaskRows(waybill.Tx) (taskrows.Store, error) {
 	const text = "the store %T cannot look up tasks: pass a store of package postgres or sqlite, or a type that embeds one"

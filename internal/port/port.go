@@ -20,8 +20,6 @@ import (
 // Driver is what a store offers beyond store.Store. The Driver of a store inside a transaction works
 // in that transaction. Type foreign has the answers for a store without a Driver.
 type Driver interface {
-	Figures
-
 	// Tables returns nil for a store that a program has written itself.
 	Tables() sqldb.Tables
 
@@ -70,8 +68,6 @@ type Driver interface {
 	MarkRuns(ctx context.Context, filter store.Filter) (int, error)
 	// Marked returns those of the deliveries that are marked.
 	Marked(ctx context.Context, ids []int64) ([]int64, error)
-	// RetryTimes returns when each settled attempt of a delivery was replaced, oldest first.
-	RetryTimes(ctx context.Context, delivery int64) ([]time.Time, error)
 
 	// TaskRows returns the operations on recorded Asynq tasks. They work inside tx unless that is nil.
 	TaskRows(tx waybill.Tx) (taskrows.Store, error)

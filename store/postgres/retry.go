@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/replay"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -45,13 +43,6 @@ func (o *operations) retryPending(ctx context.Context, filter store.Filter) (int
 	})
 	return len(ids), err
 }
-
-func (o *operations) RetryTimes(ctx context.Context, delivery int64) ([]time.Time, error) {
-	return rows.RetryTimes(ctx, o.searching(), retryTimesSQL, delivery)
-}
-
-const retryTimesSQL = `
-SELECT retried_at FROM waybill.history WHERE delivery_id = @delivery::bigint AND retried_at IS NOT NULL ORDER BY id`
 
 // lockSettledSQL begins a statement that changes settled deliveries, and calls their rows "settled". It locks
 // their events first, so that no prune deletes one at the same time. The two conditions select rows of the

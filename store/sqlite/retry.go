@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -89,13 +87,6 @@ func (s *step) oweAgain(id, dueAt int64) (changed bool, err error) {
 	}
 	return n > 0, err
 }
-
-func (d *database) RetryTimes(ctx context.Context, delivery int64) ([]time.Time, error) {
-	return rows.RetryTimes(ctx, d, retryTimesSQL, delivery)
-}
-
-const retryTimesSQL = `
-SELECT retried_at FROM waybill_history WHERE delivery_id = @delivery AND retried_at IS NOT NULL ORDER BY id`
 
 // notNewPlaceholderSQL keeps a retry from new placeholders that are due, because they would lose their order.
 const notNewPlaceholderSQL = `(available_at <> ` + ownKeySQL + ` OR available_at = due_at OR target <> '')`

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/figures"
 )
 
 // Arrivals returns how many deliveries arrived in each minute with a sample, and in all other minutes together.
@@ -13,7 +13,7 @@ import (
 // was settled, plus the growth of the backlog until the next sample. A cancelled delivery leaves the backlog
 // without an outcome, so the result can be negative. It arrived when the backlog grew, so the difference is
 // subtracted from the last minutes with a growth.
-func Arrivals(minutes []port.Minute, current time.Time, owedNow int64) (each []int64, inGaps int64) {
+func Arrivals(minutes []figures.Minute, current time.Time, owedNow int64) (each []int64, inGaps int64) {
 	var backlog layers
 	each = make([]int64, len(minutes))
 	for i, minute := range minutes {
@@ -22,8 +22,8 @@ func Arrivals(minutes []port.Minute, current time.Time, owedNow int64) (each []i
 			inGaps += settled
 			continue
 		}
-		next := port.Minute{At: current, Owed: owedNow}
-		if later := slices.IndexFunc(minutes[i+1:], func(m port.Minute) bool { return m.Sampled }); later >= 0 {
+		next := figures.Minute{At: current, Owed: owedNow}
+		if later := slices.IndexFunc(minutes[i+1:], func(m figures.Minute) bool { return m.Sampled }); later >= 0 {
 			next = minutes[i+1+later]
 		}
 		each[i] = settled

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/figures"
 )
 
 // LongestHistory is the longest time that Minutes keeps.
@@ -30,8 +30,8 @@ type Minutes struct {
 
 // Read returns the minutes of receivers from begin to the current one. nil selects all receivers.
 func (h *Minutes) Read(
-	ctx context.Context, from port.Figures, names []string, begin, current time.Time,
-) ([]port.Minute, error) {
+	ctx context.Context, from figures.Table, names []string, begin, current time.Time,
+) ([]figures.Minute, error) {
 	return h.find(names).read(ctx, from, names, begin, current)
 }
 
@@ -58,14 +58,14 @@ func (h *Minutes) find(names []string) *keptMinutes {
 type keptMinutes struct {
 	lock       chan struct{} // a channel, so that a caller can stop waiting for it
 	begin, end time.Time
-	minutes    []port.Minute
+	minutes    []figures.Minute
 }
 
 // read returns the minutes from begin to the current one. It reads older ones day by day, so that each
 // statement is short, and a call that runs out of time leaves less for the next one.
 func (k *keptMinutes) read(
-	ctx context.Context, from port.Figures, names []string, begin, current time.Time,
-) ([]port.Minute, error) {
+	ctx context.Context, from figures.Table, names []string, begin, current time.Time,
+) ([]figures.Minute, error) {
 	select {
 	case k.lock <- struct{}{}:
 		defer func() { <-k.lock }()
@@ -98,7 +98,7 @@ func (k *keptMinutes) read(
 }
 
 // indexOf returns the index of the first minute at or after a time.
-func indexOf(minutes []port.Minute, at time.Time) int {
-	i, _ := slices.BinarySearchFunc(minutes, at, func(m port.Minute, at time.Time) int { return m.At.Compare(at) })
+func indexOf(minutes []figures.Minute, at time.Time) int {
+	i, _ := slices.BinarySearchFunc(minutes, at, func(m figures.Minute, at time.Time) int { return m.At.Compare(at) })
 	return i
 }

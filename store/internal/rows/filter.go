@@ -7,11 +7,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
@@ -142,9 +140,4 @@ func Events(ctx context.Context, db sqldb.DB, text string, where *Where) ([]*way
 // FindEvents runs the statement that a store has built for a store.Search.
 func FindEvents(ctx context.Context, db sqldb.DB, text string, where *Where) ([]*waybill.Event, error) {
 	return sqldb.Find(ctx, db, "search events", scan.Event, text, where.Args...)
-}
-
-// RetryTimes returns when each settled attempt of @delivery was replaced.
-func RetryTimes(ctx context.Context, db sqldb.DB, text string, delivery int64) ([]time.Time, error) {
-	return sqldb.Find(ctx, db, "read the times of retries", scan.OneTime, text, named.Args{"delivery": delivery})
 }

@@ -1,4 +1,4 @@
-package port_test
+package figures_test
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -34,7 +34,7 @@ func startsOf(t *testing.T, st store.Store, payloads ...string) (starts []string
 	}
 	found, err := st.Deliveries(t.Context(), store.Filter{Limit: len(payloads)})
 	if err == nil {
-		err = port.Of(st).AddPayloadStarts(t.Context(), found)
+		err = figures.TableOf(st).AddPayloadStarts(t.Context(), found)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func TestPayloadStarts(t *testing.T) {
 			}
 			deleted := []store.Delivery{{EventID: 1 << 40}}
 			for _, list := range [][]store.Delivery{deleted, nil} {
-				if err := port.Of(st).AddPayloadStarts(t.Context(), list); err != nil || deleted[0].PayloadStart != "" {
+				if err := figures.TableOf(st).AddPayloadStarts(t.Context(), list); err != nil || deleted[0].PayloadStart != "" {
 					t.Errorf("without events: %v, %v", list, err)
 				}
 			}
@@ -88,6 +88,11 @@ func (r redacting) Events(ctx context.Context, filter store.EventFilter) ([]*way
 	}
 	return events, err
 }
+
+// hidden hides the store from reflection, as a type with a named field and its own methods does.
+type hidden struct{ inner }
+
+type inner = store.Store
 
 func TestPayloadStartsDoNotBypassAWrapper(t *testing.T) {
 	t.Parallel()
