@@ -12,7 +12,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -156,7 +156,7 @@ func TestRelayClaimsAtTheTimeOfTheRate(t *testing.T) {
 			t.Errorf("%d runs in 10s, want 50", started)
 		}
 
-		if err := port.Of(st).SetLimit(t.Context(), flow.Setting{Receiver: "webhook", Scope: flow.EachKey, Rate: new(0.0)}); err != nil {
+		if err := flowrows.TableOf(st).SetLimit(t.Context(), flow.Setting{Receiver: "webhook", Scope: flow.EachKey, Rate: new(0.0)}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Second)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/ops/internal/read"
@@ -82,10 +82,10 @@ func writeSetting(
 ) error {
 	keys := now.Renames.Keys(setting.Receiver)
 	return action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
-		driver := port.Of(in)
+		flows := flowrows.TableOf(in)
 		for _, key := range keys {
 			setting.Receiver = key
-			if err := driver.SetLimit(ctx, setting); err != nil {
+			if err := flows.SetLimit(ctx, setting); err != nil {
 				return nil, err
 			}
 		}

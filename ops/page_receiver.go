@@ -7,8 +7,8 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/figures"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -68,7 +68,7 @@ func (r *Report) addBusyKeys(ctx context.Context, d *ReceiverDetails) error {
 		return err
 	}
 	for _, key := range keys {
-		wait, err := port.Of(r.store).Wait(ctx, d.Key, key.Target)
+		wait, err := flowrows.TableOf(r.store).Wait(ctx, d.Key, key.Target)
 		if err != nil {
 			return err
 		}

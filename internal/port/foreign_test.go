@@ -8,6 +8,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -25,8 +26,9 @@ func TestForeignStoreHasAStatusAndRefusesTheRest(t *testing.T) {
 		p := port.Of(st)
 		_, tasksErr := p.TaskRows(nil)
 		_, _, scheduleErr := schedule.TableOf(st).Read(t.Context(), "tick")
+		limitErr := flowrows.TableOf(st).SetLimit(t.Context(), flow.Setting{})
 		for want, err := range map[string]error{
-			"cannot look up tasks": tasksErr, "has no schedules": scheduleErr, "has no limits": p.SetLimit(t.Context(), flow.Setting{}),
+			"cannot look up tasks": tasksErr, "has no schedules": scheduleErr, "has no limits": limitErr,
 		} {
 			if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want an error with %q", err, want)

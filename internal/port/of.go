@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
@@ -109,10 +108,6 @@ func (f foreign) EndedSessions(ctx context.Context, _ []int64) (time.Time, []int
 	return now, nil, err
 }
 
-func (foreign) Flows(context.Context) ([]flow.State, error) { return nil, nil }
-
-func (foreign) Wait(context.Context, string, string) (flow.Wait, error) { return flow.Wait{}, nil }
-
 func (foreign) AckStartsOthers(string) bool { return true }
 
 func (foreign) HasMarks() bool { return false }
@@ -123,13 +118,7 @@ func (foreign) MarkRuns(context.Context, store.Filter) (int, error) {
 
 func (foreign) Marked(context.Context, []int64) ([]int64, error) { return nil, nil }
 
-func (foreign) Deferrals(context.Context) ([]Deferral, error) { return nil, nil }
-
-func (foreign) EndDeferrals(context.Context, []Deferral) error { return nil }
-
-func (foreign) SetLimit(context.Context, flow.Setting) error {
-	return Unsupported("this store has no limits: use PostgreSQL or SQLite")
-}
+func (foreign) ForgetRules() {}
 
 func (foreign) LockKeys(context.Context, func(func(any) error) error) error { return nil }
 

@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
@@ -34,21 +32,11 @@ type Driver interface {
 	// EndedSessions returns the database's time, and those of the sessions that no longer have their locks.
 	EndedSessions(ctx context.Context, sessions []int64) (now time.Time, ended []int64, err error)
 
-	// Flows returns the receivers that have rules or keys with a turn, sorted. Old tables have none.
-	// It reads all keys that have work.
-	Flows(ctx context.Context) ([]flow.State, error)
-	// Wait says why the due deliveries of a key wait, as the last claim has found it.
-	Wait(ctx context.Context, receiver, target string) (flow.Wait, error)
 	// AckStartsOthers reports whether deliveries can wait for an ack of the receiver, because it has keys or a
 	// limit. It uses the rules that the last acks have read, and is true before the first one.
 	AckStartsOthers(receiver string) bool
-	// Deferrals returns the keys that wait because a run has returned waybill.Defer, including those without deliveries.
-	Deferrals(ctx context.Context) ([]Deferral, error)
-	// EndDeferrals lets such keys continue.
-	EndDeferrals(ctx context.Context, keys []Deferral) error
-	// SetLimit stores an operator's values for all keys of a renamed receiver. Relays apply them
-	// within 2 s. It refuses an impossible limit.
-	SetLimit(ctx context.Context, setting flow.Setting) error
+	// ForgetRules makes the next claim and the next ack read the rules of order and limits again.
+	ForgetRules()
 	// LockKeys locks the ordered keys of events until the store's transaction ends. It is for events that
 	// need several calls of FireAll, because each of those sorts only its own keys. It calls events only
 	// if a receiver is ordered.
@@ -93,10 +81,4 @@ func (p Port) Conceal(ctx context.Context, result any) error {
 		return concealer.Conceal(ctx, result)
 	}
 	return nil
-}
-
-// Deferral is a deferred key.
-type Deferral struct {
-	Receiver string
-	Key      stored.Key
 }

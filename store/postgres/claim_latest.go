@@ -7,6 +7,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -84,16 +85,13 @@ DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(
               SELECT ctid FROM waybill.flow_key
                WHERE receiver = @receiver::text AND held_at = k.key ORDER BY written_at DESC LIMIT 1) AS s))`
 
-func writeMarks(marks []turns.State) []statement {
-	keys := column(marks, func(s turns.State) time.Time { return s.Key.Time() })
+func writeMarks(marks []flowrows.State) []statement {
+	keys := column(marks, func(s flowrows.State) time.Time { return s.Key.Time() })
 	return []statement{
 		exec(deleteMarksSQL, named.Args{"receiver": stored.MarkReceiver, "keys": keys}),
 		insertStates(stored.MarkReceiver, marks),
 	}
 }
-
-// noMarkSQL lets a read of all states skip the marks by an index, because there can be millions.
-const noMarkSQL = `receiver > '` + stored.MarkReceiver + `'`
 
 const forgetMarksSQL = `
 DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(

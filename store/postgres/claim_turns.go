@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -176,10 +177,10 @@ func (t *turnTables) Begin(pending, requests, due int) (*turns.Inbox, error) {
 	statements := []statement{
 		query(&locked, scan.One, lockTurnSQL, named.Args{"receiver": t.receiver}),
 		query(&marks, readMark, markSQL),
-		query(&in.Rules, turns.ScanRuleRow, ownRulesSQL, named.Args{"receivers": []string{t.receiver}}),
+		query(&in.Rules, flowrows.ScanRuleRow, ownRulesSQL, named.Args{"receivers": []string{t.receiver}}),
 		readStates(&in.Own, t.receiver, []stored.Key{stored.OwnKey}),
 		t.readRequests(&in.Requests, oldestTurnRequestsSQL, requests),
-		query(&in.Turns, turns.ScanState, dueTurnsSQL, named.Args{"receiver": t.receiver, "limit": due}),
+		query(&in.Turns, flowrows.ScanState, dueTurnsSQL, named.Args{"receiver": t.receiver, "limit": due}),
 	}
 	if pending > 0 {
 		statements = append(statements, t.readUnheld(&in.Pending, oldestUnheldSQL, pending))
@@ -192,9 +193,9 @@ func (t *turnTables) Begin(pending, requests, due int) (*turns.Inbox, error) {
 	return in, nil
 }
 
-func readStates(into *[]turns.State, receiver string, keys []stored.Key) statement {
+func readStates(into *[]flowrows.State, receiver string, keys []stored.Key) statement {
 	args := named.Args{"receiver": receiver, "keys": column(keys, stored.Key.Time)}
-	return query(into, turns.ScanState, statesOfKeysSQL, args)
+	return query(into, flowrows.ScanState, statesOfKeysSQL, args)
 }
 
 func (t *turnTables) readRequests(into *[]turns.Request, text string, limit int) statement {
@@ -257,7 +258,7 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 		add(query(&found.Held, turns.ScanRow, heldOfKeysSQL, receiver, held, named.Args{"per_key": q.PerKey}))
 	}
 	if q.Settings {
-		add(query(&found.Settings, turns.ScanRuleRow, rulesOfKeysSQL, receiver, named.Args{"keys": held["keys"]}))
+		add(query(&found.Settings, flowrows.ScanRuleRow, rulesOfKeysSQL, receiver, named.Args{"keys": held["keys"]}))
 	}
 	if q.Oldest > 0 {
 		add(t.readUnheld(&found.Pending, lockUnheldSQL, q.Oldest))
@@ -378,19 +379,19 @@ func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
 	return turns.InOrder(claimedOf(t.claimed), c.Claim), len(held), nil
 }
 
-func insertStates(receiver string, states []turns.State) statement {
+func insertStates(receiver string, states []flowrows.State) statement {
 	return exec(insertStatesSQL, versionsOf(receiver, states), named.Args{
-		"turn_at": column(states, func(s turns.State) time.Time { return s.TurnAt }),
-		"waits":   column(states, func(s turns.State) string { return string(s.Waits) }),
-		"states":  column(states, turns.State.JSON),
+		"turn_at": column(states, func(s flowrows.State) time.Time { return s.TurnAt }),
+		"waits":   column(states, func(s flowrows.State) string { return string(s.Waits) }),
+		"states":  column(states, flowrows.State.JSON),
 	})
 }
 
 // versionsOf returns the primary keys of states.
-func versionsOf(receiver string, states []turns.State) named.Args {
+func versionsOf(receiver string, states []flowrows.State) named.Args {
 	return named.Args{
 		"receiver":   receiver,
-		"keys":       column(states, func(s turns.State) time.Time { return s.Key.Time() }),
-		"written_at": column(states, func(s turns.State) time.Time { return s.WrittenAt }),
+		"keys":       column(states, func(s flowrows.State) time.Time { return s.Key.Time() }),
+		"written_at": column(states, func(s flowrows.State) time.Time { return s.WrittenAt }),
 	}
 }

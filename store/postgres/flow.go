@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -57,7 +58,7 @@ SELECT r.receiver, now(),
         ORDER BY written_at DESC LIMIT 1) AS own ON true`
 
 func (c claimer) Peek(receivers []string) (peek turns.Peek, err error) {
-	err = c.planned().send(c.ctx, c.peekStatements(&peek, receivers, c.dueFrom(receivers), turns.Horizon)...)
+	err = c.planned().send(c.ctx, c.peekStatements(&peek, receivers, c.dueFrom(receivers), flowrows.Horizon)...)
 	return peek, err
 }
 
@@ -65,7 +66,7 @@ func (o *operations) peekStatements(
 	peek *turns.Peek, receivers []string, from []time.Time, horizon time.Duration,
 ) []statement {
 	return []statement{
-		query(&peek.Rules, turns.ScanRuleRow, ownRulesSQL, named.Args{"receivers": receivers}),
+		query(&peek.Rules, flowrows.ScanRuleRow, ownRulesSQL, named.Args{"receivers": receivers}),
 		query(&peek.Next, turns.ScanNext, peekSQL, named.Args{
 			"receivers": receivers, "due_from": from, "requests_from": o.requestsFrom(receivers, from), "horizon": horizon,
 		}),
@@ -126,8 +127,8 @@ func (o *operations) blockingReceivers(ctx context.Context) ([]string, error) {
 	if !o.hasFlow() {
 		return []string{}, nil
 	}
-	rows, err := find(ctx, o, "read which receivers are ordered", turns.ScanRuleRow, allRulesSQL)
-	return turns.Blocking(rows), err
+	rows, err := find(ctx, o, "read which receivers are ordered", flowrows.ScanRuleRow, allRulesSQL)
+	return flowrows.Blocking(rows), err
 }
 
 // requestTurnsSQL inserts a turn request for each key, and returns a row if it has inserted any. Its details:
@@ -187,8 +188,8 @@ const (
 )
 
 func (o *operations) writeTurnRequests(ctx context.Context, ended []turns.Ended, scope requestScope) error {
-	requests, err := o.requester.Requests(o.turns, ended, func() ([]turns.RuleRow, error) {
-		return find(ctx, o, "read the limits", turns.ScanRuleRow, allRulesSQL)
+	requests, err := o.requester.Requests(o.turns, ended, func() ([]flowrows.RuleRow, error) {
+		return find(ctx, o, "read the limits", flowrows.ScanRuleRow, allRulesSQL)
 	})
 	if err != nil || len(requests) == 0 {
 		return err
@@ -269,3 +270,19 @@ const keysOfDeliveriesSQL = `
 SELECT receiver, target FROM waybill.delivery WHERE id = ANY(@ids::bigint[])
  UNION
 SELECT receiver, target FROM waybill.history WHERE delivery_id = ANY(@ids::bigint[])`
+
+const copyRulesSQL = `
+INSERT INTO waybill.flow (receiver, scope, held_at, rules, changed_at, seen_at)
+SELECT @receiver::text, scope, held_at, rules, now(), seen_at FROM waybill.flow
+ WHERE receiver = @former::text AND scope <> 'declared'
+   AND NOT EXISTS (SELECT FROM waybill.flow WHERE receiver = @receiver::text AND scope = 'receiver')
+    ON CONFLICT DO NOTHING`
+
+func (c claimer) CopySettings(former, receiver string) error {
+	return c.send(c.ctx, exec(copyRulesSQL, named.Args{"former": former, "receiver": receiver}))
+}
+
+func (o *operations) ForgetRules() {
+	o.turns.Forget()
+	o.requester.Forget()
+}

@@ -9,7 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/ready"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -48,12 +48,12 @@ func TestFlowsNeedTheirMigration(t *testing.T) {
 			t.Fatal(err)
 		}
 		limit := flow.Setting{Receiver: "mail", Scope: flow.Receiver, Concurrency: new(1)}
-		if err := port.Of(b.store).SetLimit(t.Context(), limit); !errors.Is(err, flow.ErrOldTables) {
+		if err := flowrows.TableOf(b.store).SetLimit(t.Context(), limit); !errors.Is(err, flow.ErrOldTables) {
 			t.Errorf("a limit on old tables: %v", err)
 		}
 
 		migrate(t, b.pool)
-		if err := port.Of(b.store).SetLimit(t.Context(), limit); err != nil {
+		if err := flowrows.TableOf(b.store).SetLimit(t.Context(), limit); err != nil {
 			t.Fatal(err)
 		}
 		b.fire(3)

@@ -38,9 +38,6 @@ SELECT id, recorded_at, not_before, headers FROM waybill_event WHERE id IN (SELE
 
 var markReceiver = named.Args{"receiver": stored.MarkReceiver}
 
-// noMarkSQL lets a read of all states skip the marks by an index, because there can be millions.
-const noMarkSQL = `receiver > '` + stored.MarkReceiver + `'`
-
 const forgetMarksSQL = `
 DELETE FROM waybill_flow_key WHERE receiver = @receiver AND held_at IN (
        SELECT held_at FROM waybill_flow_key INDEXED BY waybill_flow_key_turn

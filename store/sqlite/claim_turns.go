@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -80,10 +81,10 @@ var (
 
 func (t *turnTables) Begin(pending, requests, due int) (*turns.Inbox, error) {
 	in := &turns.Inbox{Now: time.UnixMicro(t.now).UTC()}
-	readInto(t, &in.Rules, turns.ScanRuleRow, rulesOfReceiverSQL, t.receiver)
-	readInto(t, &in.Own, turns.ScanState, stateOfKeySQL, t.receiver, keyArg(stored.OwnKey))
+	readInto(t, &in.Rules, flowrows.ScanRuleRow, rulesOfReceiverSQL, t.receiver)
+	readInto(t, &in.Own, flowrows.ScanState, stateOfKeySQL, t.receiver, keyArg(stored.OwnKey))
 	readInto(t, &in.Requests, turns.ScanRequest, oldestTurnRequestsSQL, t.receiver, named.Args{"limit": requests})
-	readInto(t, &in.Turns, turns.ScanState, dueTurnsSQL, t.receiver, named.Args{"now": t.now, "limit": due})
+	readInto(t, &in.Turns, flowrows.ScanState, dueTurnsSQL, t.receiver, named.Args{"now": t.now, "limit": due})
 	readInto(t, &in.Pending, turns.ScanRow, oldestUnheldSQL, t.receiver, named.Args{"now": t.now, "limit": pending})
 	return in, t.err
 }
@@ -115,10 +116,10 @@ SELECT id, event_id, target, CASE WHEN taken_at IS NULL THEN 'queued' ELSE 'runn
 
 func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	for _, key := range q.States {
-		readInto(t, &found.States, turns.ScanState, stateOfKeySQL, t.receiver, keyArg(key))
+		readInto(t, &found.States, flowrows.ScanState, stateOfKeySQL, t.receiver, keyArg(key))
 	}
 	for _, key := range q.Marks {
-		readInto(t, &found.Marks, turns.ScanState, stateOfKeySQL, markReceiver, keyArg(key))
+		readInto(t, &found.Marks, flowrows.ScanState, stateOfKeySQL, markReceiver, keyArg(key))
 	}
 	if len(q.Events) > 0 {
 		readInto(t, &found.Events, turns.ScanEvent, latestEventsSQL, named.Args{"ids": jsonArray(q.Events)})
@@ -130,7 +131,7 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 		args := named.Args{"key": int64(from.Key), "from_id": from.ID, "limit": q.PerKey}
 		readInto(t, &found.Held, turns.ScanRow, heldOfKeySQL, t.receiver, args)
 		if q.Settings {
-			readInto(t, &found.Settings, turns.ScanRuleRow, settingOfKeySQL, t.receiver, keyArg(from.Key))
+			readInto(t, &found.Settings, flowrows.ScanRuleRow, settingOfKeySQL, t.receiver, keyArg(from.Key))
 		}
 	}
 	if q.Oldest > 0 {
@@ -206,7 +207,7 @@ func (t *turnTables) Write(c turns.Changes) (claimed []store.Claimed, held int, 
 	return claimed, held, t.err
 }
 
-func (t *turnTables) writeState(receiver named.Args, s turns.State) {
+func (t *turnTables) writeState(receiver named.Args, s flowrows.State) {
 	t.do(replaceStateSQL, receiver, named.Args{
 		"key": int64(s.Key), "written_at": s.WrittenAt.UnixMicro(), "turn_at": s.TurnAt.UnixMicro(),
 		"waits": string(s.Waits), "state": s.JSON(),

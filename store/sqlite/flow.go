@@ -1,9 +1,11 @@
 package sqlite
 
 import (
+	"context"
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -46,7 +48,7 @@ SELECT value, @now,
 func (c claimer) Peek(receivers []string) (peek turns.Peek, err error) {
 	args := named.Args{"receivers": jsonArray(receivers)}
 	err = c.Read(c.ctx,
-		sqldb.Query(&peek.Rules, turns.ScanRuleRow, ownRulesSQL, args),
+		sqldb.Query(&peek.Rules, flowrows.ScanRuleRow, ownRulesSQL, args),
 		sqldb.Query(&peek.Next, turns.ScanNext, peekSQL, args))
 	if err != nil {
 		return peek, fmt.Errorf("look for turns: %w", err)
@@ -54,8 +56,8 @@ func (c claimer) Peek(receivers []string) (peek turns.Peek, err error) {
 	return peek, nil
 }
 
-func (s *step) allRules() ([]turns.RuleRow, error) {
-	return collect(s.ctx, s, turns.ScanRuleRow, s.db.sql(allRulesSQL))
+func (s *step) allRules() ([]flowrows.RuleRow, error) {
+	return collect(s.ctx, s, flowrows.ScanRuleRow, s.db.sql(allRulesSQL))
 }
 
 // declareSQL makes changed_at grow with each change, even after the clock was set back.
@@ -157,3 +159,21 @@ func (s *step) requestTurnsOfChanged(ids []int64, postpone time.Duration) error 
 func (d *database) AckStartsOthers(receiver string) bool {
 	return d.requester.NeedsRequests(d.turns, receiver)
 }
+
+const copyRulesSQL = `
+INSERT OR IGNORE INTO waybill_flow (receiver, scope, held_at, rules, changed_at, seen_at)
+SELECT @receiver, scope, held_at, rules, @now, seen_at FROM waybill_flow
+ WHERE receiver = @former AND scope <> 'declared'
+   AND NOT EXISTS (SELECT 1 FROM waybill_flow WHERE receiver = @receiver AND scope = 'receiver')`
+
+func (c claimer) CopySettings(former, receiver string) error {
+	return c.Write(c.ctx, sqldb.Exec(copyRulesSQL, named.Args{"former": former, "receiver": receiver}))
+}
+
+func (d *database) ForgetRules() {
+	d.turns.Forget()
+	d.requester.Forget()
+}
+
+// LockKeys does nothing, because SQLite has only one writer at a time.
+func (d *database) LockKeys(context.Context, func(func(any) error) error) error { return nil }

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/missed"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 const (
@@ -89,7 +89,7 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (r
 		"at":       s.now,
 		"keep":     request.Keep.Microseconds(),
 		"rows":     request.Rows,
-		"blocking": jsonArray(turns.Blocking(rules)),
+		"blocking": jsonArray(flowrows.Blocking(rules)),
 	}
 	if !request.At.IsZero() {
 		args["at"] = min(s.now, request.At.UnixMicro())

@@ -1,5 +1,5 @@
-// Package flow describes the order and the limits of receivers as a store keeps them. Package
-// store/internal/turns applies them.
+// Package flow describes the order and the limits of receivers as a store keeps them. Package flowrows has their
+// rows, and package store/internal/turns applies them.
 package flow
 
 import (
@@ -144,6 +144,6 @@ type Wait struct {
 	Whole    bool      // the limit is that of the receiver, not of the key
 	Delivery int64     // Order and Failed: the delivery before
 	Until    time.Time // Rate and Deferred
-	Behind   int64     // held deliveries of the key; only from Store.Wait
-	Pause    *Pause    // of the key, if one is in force, whatever the reason is; only from Store.Wait
+	Behind   int64     // held deliveries of the key; only from flowrows.Table.Wait
+	Pause    *Pause    // of the key, if one is in force, whatever the reason is; only from flowrows.Table.Wait
 }

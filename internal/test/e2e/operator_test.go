@@ -12,7 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -42,7 +42,7 @@ func (b *bankBundle) operate(ctx, faulty context.Context) error {
 		case owed != last:
 			last, moved = owed, time.Now()
 		case time.Since(moved) > strandedAfter:
-			flows, err := port.Of(b.st).Flows(ctx)
+			flows, err := flowrows.TableOf(b.st).Flows(ctx)
 			return errors.Join(fmt.Errorf("%d deliveries have not moved for %s: %+v", owed, strandedAfter, flows), err)
 		}
 		time.Sleep(operatorGap)
@@ -116,5 +116,5 @@ func (b *bankBundle) lowerLimit(ctx context.Context) error {
 		setting = flow.Setting{Receiver: setting.Receiver, Scope: setting.Scope, Target: setting.Target, Reset: true}
 	}
 	b.tally("changes of limits", 1)
-	return port.Of(b.st).SetLimit(ctx, setting)
+	return flowrows.TableOf(b.st).SetLimit(ctx, setting)
 }

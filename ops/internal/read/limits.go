@@ -9,7 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
@@ -18,7 +18,7 @@ import (
 // written the declared rules, it adds those of this program.
 func Flows(ctx context.Context, st store.Store, now *Overview) (map[string]*flow.State, error) {
 	states := map[string]*flow.State{}
-	all, err := port.Of(st).Flows(ctx)
+	all, err := flowrows.TableOf(st).Flows(ctx)
 	if err != nil {
 		return nil, err
 	}

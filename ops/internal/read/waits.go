@@ -13,7 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/store"
@@ -43,7 +43,7 @@ func (b *Backlog) readWaits(ctx context.Context, st store.Store) error {
 			continue
 		}
 		r.Flow = state
-		if err := b.readPausedKeys(ctx, port.Of(st), r); err != nil {
+		if err := b.readPausedKeys(ctx, flowrows.TableOf(st), r); err != nil {
 			return err
 		}
 		if err := b.readHeld(ctx, st, r); err != nil {
@@ -55,9 +55,9 @@ func (b *Backlog) readWaits(ctx context.Context, st store.Store) error {
 }
 
 // readPausedKeys counts the deliveries of each paused key. Those behind a failed delivery count as blocked.
-func (b *Backlog) readPausedKeys(ctx context.Context, driver port.Port, r *Receiver) error {
+func (b *Backlog) readPausedKeys(ctx context.Context, flows flowrows.Table, r *Receiver) error {
 	for _, target := range slices.Sorted(maps.Keys(r.Flow.Pauses)) {
-		wait, err := driver.Wait(ctx, r.Key, target)
+		wait, err := flows.Wait(ctx, r.Key, target)
 		if err != nil {
 			return err
 		}

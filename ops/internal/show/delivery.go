@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/words"
@@ -112,7 +113,7 @@ func canWaitForKey(now *read.Overview, d store.Delivery) bool {
 // readWait finds what the key of a due or failed delivery waits for.
 func readWait(ctx context.Context, st store.Store, now *read.Overview, d *Explained) (err error) {
 	due := d.Status == waybill.Pending
-	if d.Wait, err = port.Of(st).Wait(ctx, d.Receiver, d.Target); err != nil {
+	if d.Wait, err = flowrows.TableOf(st).Wait(ctx, d.Receiver, d.Target); err != nil {
 		return err
 	}
 	d.KeyPause = now.KeyPause(d.Receiver, d.Target, d.Wait.Pause)

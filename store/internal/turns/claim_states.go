@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/flowrows"
 )
 
 // keep writes the state of a key after a look, unless it only continues waiting for its turn.
@@ -29,7 +30,7 @@ func (c *claim) keepTouched(keys []*key) {
 	}
 }
 
-func (c *claim) replace(stored *State, next State) {
+func (c *claim) replace(stored *flowrows.State, next flowrows.State) {
 	if stored != nil {
 		c.changes.Delete = append(c.changes.Delete, *stored)
 	}
@@ -60,7 +61,7 @@ func (c *claim) ownWait() (reason flow.Reason, notBefore time.Time) {
 	reason, notBefore = c.all.wait()
 	switch {
 	case reason == flow.Concurrency:
-		return reason, c.Now.Add(Horizon)
+		return reason, c.Now.Add(flowrows.Horizon)
 	case c.all.limit.Free(c.all.bucket()) > 0: // a whole burst is queued, so workers are the limit
 		return "", notBefore
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/limit"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
@@ -30,8 +31,8 @@ var unkeyed = stored.KeyOf("")
 // key is a key during a claim.
 type key struct {
 	allowance
-	all     *allowance // of the receiver
-	stored  *State     // as it was read; nil if there was none
+	all     *allowance      // of the receiver
+	stored  *flowrows.State // as it was read; nil if there was none
 	touched bool
 	setting flow.Setting
 	pending []Row // due and not held
@@ -85,7 +86,7 @@ func (k *key) changed() bool {
 // from returns where the key's held rows begin. The state of an idle key is about to be deleted, so the search
 // then starts at id 0. Otherwise a From that is too high would leave a held row that no claim ever finds.
 func (k *key) from() From {
-	if k.Waits == idle {
+	if k.Waits == flowrows.Idle {
 		return From{Key: k.Key}
 	}
 	return From{k.Key, k.From}
@@ -93,7 +94,7 @@ func (k *key) from() From {
 
 // look finds the rows that the key may claim. rows has its claimed rows and its head. held are its
 // first held rows.
-func (k *key) look(r rules, slots int, rows map[int64]Row, held []Row) {
+func (k *key) look(r flowrows.Rules, slots int, rows map[int64]Row, held []Row) {
 	k.decay()
 	k.ordered = r.Ordered && k.Key != unkeyed
 	k.limit = k.limitBy(r, slots)
@@ -111,7 +112,7 @@ func (k *key) look(r rules, slots int, rows map[int64]Row, held []Row) {
 
 // followHead lets no row of an ordered key pass the one that was claimed last. head is zero if that row
 // has succeeded or was cancelled.
-func (k *key) followHead(r rules, head Row) {
+func (k *key) followHead(r flowrows.Rules, head Row) {
 	switch {
 	case !k.ordered, head.Status == "", head.Status == waybill.Failed && r.SkipFailed:
 		k.Head = 0
@@ -127,7 +128,7 @@ func (k *key) followHead(r rules, head Row) {
 	}
 }
 
-func (k *key) limitBy(r rules, slots int) limit.Limit {
+func (k *key) limitBy(r flowrows.Rules, slots int) limit.Limit {
 	if k.Key == unkeyed {
 		return limit.Limit{}
 	}
@@ -165,7 +166,7 @@ func (k *key) take() int64 {
 //
 // A row that the claim finds locked counts as claimed here. The next turn then finds it again.
 func (k *key) plan() bool {
-	wasIdle := k.Waits == idle
+	wasIdle := k.Waits == flowrows.Idle
 	hasRows := len(k.next) > 0 || k.behind
 	switch {
 	case k.blocked:
@@ -176,7 +177,7 @@ func (k *key) plan() bool {
 		return false
 	case !hasRows:
 		refilled := k.limit.Until(k.bucket(), k.limit.Size())
-		k.Waits, k.TurnAt = idle, clock.Latest(k.Deferred, k.now.Add(max(idleFor, refilled)))
+		k.Waits, k.TurnAt = flowrows.Idle, clock.Latest(k.Deferred, k.now.Add(max(idleFor, refilled)))
 	case k.isPaused():
 		k.Waits, k.TurnAt = flow.Paused, clock.EarliestSet(k.setting.Pause.Until, k.now.Add(pausedWait))
 	case k.isDeferred():
@@ -187,7 +188,8 @@ func (k *key) plan() bool {
 			k.Waits = flow.Order
 		}
 	case k.holdsShare():
-		k.Waits, k.TurnAt = flow.Share, k.now.Add(Horizon) // workers can add slots, and runs of other keys can end
+		// Workers can add slots, and runs of other keys can end.
+		k.Waits, k.TurnAt = flow.Share, k.now.Add(flowrows.Horizon)
 	case len(k.next) > 0 && k.next[0].At.After(k.now):
 		k.Waits, k.TurnAt = flow.Order, k.next[0].At
 	case k.added > 0:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 )
@@ -194,7 +195,7 @@ func (b *backlog) goOn(r Replacement, gone map[int64]bool) {
 	k.behind = b.unread
 	switch {
 	case slices.ContainsFunc(r.Old, func(id int64) bool { return !gone[id] }): // it is locked
-		next.At = k.now.Add(Horizon)
+		next.At = k.now.Add(flowrows.Horizon)
 		k.next = []Row{next}
 	case b.unread:
 		k.next = nil
@@ -213,11 +214,11 @@ func (c *claim) replaceOutdated() error {
 	if err != nil {
 		return err
 	}
-	marks := map[stored.Key]State{}
+	marks := map[stored.Key]flowrows.State{}
 	for _, mark := range found.Marks {
 		marks[mark.Key] = mark
 	}
-	markOf := func(row Row) State { return marks[stored.MarkKey(c.receiver, row.Key)] }
+	markOf := func(row Row) flowrows.State { return marks[stored.MarkKey(c.receiver, row.Key)] }
 	var backlogs []*backlog
 	for _, row := range c.Pending {
 		if row.Event < markOf(row).Event {
@@ -258,7 +259,8 @@ func (c *claim) cancel(replacements []Replacement) (gone map[int64]bool, err err
 
 // mark records the row that a key claims.
 func (c *claim) mark(row Row) {
-	mark := State{Key: stored.MarkKey(c.receiver, row.Key), WrittenAt: c.Now, TurnAt: c.Now, Waits: idle}
+	key := stored.MarkKey(c.receiver, row.Key)
+	mark := flowrows.State{Key: key, WrittenAt: c.Now, TurnAt: c.Now, Waits: flowrows.Idle}
 	mark.Head = row.ID
 	mark.Event = row.Event
 	c.changes.Marks = append(c.changes.Marks, mark)

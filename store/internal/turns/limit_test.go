@@ -8,7 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
@@ -59,7 +59,7 @@ func TestRate(t *testing.T) {
 				b.claims("a4") // queued rows count against the burst
 				b.advance(50 * time.Minute)
 				b.claims("")
-				if wait := must(port.Of(b.store).Wait(b.Context(), receiver, "a"))(b.T); wait.Whole {
+				if wait := must(flowrows.TableOf(b.store).Wait(b.Context(), receiver, "a"))(b.T); wait.Whole {
 					b.Errorf("got %+v, although the rate is not used", wait)
 				}
 				b.take("a3 a4")
@@ -98,7 +98,7 @@ func TestOperatorLimitsABacklog(t *testing.T) {
 		}
 		b.limit(flow.Setting{Scope: flow.Receiver, Reset: true})
 		b.claims(series("a", 3, 6))
-		if states := must(port.Of(b.store).Flows(b.Context()))(b.T); len(states) > 0 {
+		if states := must(flowrows.TableOf(b.store).Flows(b.Context()))(b.T); len(states) > 0 {
 			b.Errorf("after the reset: %+v", states)
 		}
 	})
@@ -117,7 +117,7 @@ func TestOperatorsValuesWinUntilTheirReset(t *testing.T) {
 		b.take("a2")
 		b = b.process(perKey(4))
 		b.claims("")
-		state := must(port.Of(b.store).Flows(b.Context()))(b.T)[0]
+		state := must(flowrows.TableOf(b.store).Flows(b.Context()))(b.T)[0]
 		if state.Declared.PerKey.Concurrency != 4 || state.Rules.PerKey.Concurrency != 2 || len(state.Settings) != 1 || state.Settings[0].By != "ops" {
 			b.Errorf("got %+v, want 4 declared and 2 in force", state)
 		}
@@ -136,7 +136,7 @@ func TestImpossibleSettings(t *testing.T) {
 			"does not fit":      {Scope: flow.OneKey, Rate: new(1.0)},
 		} {
 			s.Receiver = receiver
-			if err := port.Of(b.store).SetLimit(b.Context(), s); err == nil || !strings.Contains(err.Error(), want) {
+			if err := flowrows.TableOf(b.store).SetLimit(b.Context(), s); err == nil || !strings.Contains(err.Error(), want) {
 				b.Errorf("%+v: got %v, want %q", s, err, want)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
@@ -71,7 +71,7 @@ func TestFailedDeliveryBlocksOnlyItsKey(t *testing.T) {
 			b.Errorf("pruned %d events, want only those of key b", pruned.Events)
 		}
 		b.claims("")
-		state := must(port.Of(b.store).Flows(b.Context()))(b.T)[0]
+		state := must(flowrows.TableOf(b.store).Flows(b.Context()))(b.T)[0]
 		if k := state.Blocked; len(k) != 1 || k[0].Target != "a" || k[0].Delivery != b.runs["a1"].ID || k[0].Behind != 2 ||
 			state.BlockedRows != 2 || state.Keys[flow.Failed] != 1 {
 			b.Errorf("got %+v, want 2 deliveries behind a1", state)

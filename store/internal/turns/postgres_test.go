@@ -14,7 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store"
@@ -144,7 +144,7 @@ func TestValuesAsText(t *testing.T) {
 			b.end("b1", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Postpone: time.Minute})
 			b.claims("")
 			b.waits("a", flow.Failed)
-			must(port.Of(b.store).Flows(b.Context()))(b.T)
+			must(flowrows.TableOf(b.store).Flows(b.Context()))(b.T)
 			b.cancel("a1", waybill.Failed)
 			b.claims("a2")
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
@@ -60,11 +61,13 @@ type NewRequest struct {
 type Requester struct {
 	mu     sync.Mutex
 	readAt time.Time
-	rules  map[string]rules
+	rules  map[string]flowrows.Rules
 }
 
 // Requests calls read for the rules of all receivers if they may be outdated.
-func (n *Requester) Requests(rs *Receivers, ended []Ended, read func() ([]RuleRow, error)) (requests []NewRequest, err error) {
+func (n *Requester) Requests(
+	rs *Receivers, ended []Ended, read func() ([]flowrows.RuleRow, error),
+) (requests []NewRequest, err error) {
 	all, err := n.current(read)
 	kinds := map[string]requestKind{}
 	places := map[ReceiverKey]int{} // in requests
@@ -111,21 +114,21 @@ type requestKind struct {
 	onlyShare bool // see NewRequest.IfShare
 }
 
-func (rs *Receivers) requestKind(name string, r rules) requestKind {
+func (rs *Receivers) requestKind(name string, r flowrows.Rules) requestKind {
 	own := flow.Declared(rs.Registry.Receiver(name))
 	return requestKind{
 		keyed:     r.Keyed || rs.HasTargets(name),
-		onlyShare: !r.perKeySettings && !limitsKeys(r.Rules) && !limitsKeys(own),
+		onlyShare: !r.PerKeySettings && !limitsKeys(r.Rules) && !limitsKeys(own),
 	}
 }
 
 func limitsKeys(r flow.Rules) bool { return r.Ordered || !r.PerKey.None() }
 
 // current returns the last rules after an error, and while another call reads them.
-func (n *Requester) current(read func() ([]RuleRow, error)) (map[string]rules, error) {
+func (n *Requester) current(read func() ([]flowrows.RuleRow, error)) (map[string]flowrows.Rules, error) {
 	n.mu.Lock()
 	all := n.rules
-	fresh := time.Since(n.readAt) < Horizon
+	fresh := time.Since(n.readAt) < flowrows.Horizon
 	if !fresh {
 		n.readAt = time.Now()
 	}
@@ -137,9 +140,9 @@ func (n *Requester) current(read func() ([]RuleRow, error)) (map[string]rules, e
 	if err != nil {
 		return all, err
 	}
-	all = map[string]rules{}
-	for receiver, own := range byReceiver(rows) {
-		all[receiver] = rulesOf(own)
+	all = map[string]flowrows.Rules{}
+	for receiver, own := range flowrows.ByReceiver(rows) {
+		all[receiver] = flowrows.RulesOf(own)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

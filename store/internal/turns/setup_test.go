@@ -15,7 +15,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -259,12 +259,12 @@ func (b *testBundle) limit(s flow.Setting) {
 	b.Helper()
 	bubble.Tick() // claims recognise new rules by their time
 	s.Receiver = receiver
-	must(0, port.Of(b.store).SetLimit(b.Context(), s))(b.T)
+	must(0, flowrows.TableOf(b.store).SetLimit(b.Context(), s))(b.T)
 }
 
 func (b *testBundle) waits(target string, want flow.Reason) flow.Wait {
 	b.Helper()
-	wait := must(port.Of(b.store).Wait(b.Context(), receiver, target))(b.T)
+	wait := must(flowrows.TableOf(b.store).Wait(b.Context(), receiver, target))(b.T)
 	if wait.Reason != want {
 		b.Fatalf("key %s waits for %+v, want %s", target, wait, want)
 	}

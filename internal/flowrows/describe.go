@@ -1,4 +1,4 @@
-package turns
+package flowrows
 
 import (
 	"cmp"
@@ -12,58 +12,57 @@ import (
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
-// BlockedShown is the length of flow.State.Blocked.
-const BlockedShown = 5
+// blockedShown is the length of flow.State.Blocked.
+const blockedShown = 5
 
-// Overview has the rows that port.Driver.Flows reads.
-type Overview struct {
+// overview has the rows that Table.Flows reads.
+type overview struct {
 	Now     time.Time
 	Rules   []RuleRow
-	Own     []OwnState
-	Waits   []WaitCount
-	Blocked []BlockedKey
+	Own     []ownState
+	Waits   []waitCount
+	Blocked []blockedKey
 }
 
-// OwnState is the state of a whole receiver.
-type OwnState struct {
+// ownState is the state of a whole receiver.
+type ownState struct {
 	receiver string
 	State
 }
 
-// ScanOwnState reads the receiver, waits and state.
-func ScanOwnState(r scan.Row, s *OwnState) error {
+// scanOwnState reads the receiver, waits and state.
+func scanOwnState(r scan.Row, s *ownState) error {
 	var waits string
 	var text []byte
 	err := r.Scan(&s.receiver, &waits, &text)
 	s.Waits = flow.Reason(waits)
-	s.decode(text)
+	s.Decode(text)
 	return err
 }
 
-// WaitCount counts the keys of a receiver with the same reason, and the held rows of blocked ones.
-type WaitCount struct {
+// waitCount counts the keys of a receiver with the same reason, and the held rows of blocked ones.
+type waitCount struct {
 	receiver, waits string
 	keys, rows      int64
 }
 
-// ScanWaitCount reads the fields in their order.
-func ScanWaitCount(r scan.Row, c *WaitCount) error {
+// scanWaitCount reads the fields in their order.
+func scanWaitCount(r scan.Row, c *waitCount) error {
 	return r.Scan(&c.receiver, &c.waits, &c.keys, &c.rows)
 }
 
-// BlockedKey is a key with a failed head.
-type BlockedKey struct {
+// blockedKey is a key with a failed head.
+type blockedKey struct {
 	receiver string
 	flow.Blocked
 }
 
-// ScanBlockedKey reads the receiver, and the fields of flow.Blocked in their order.
-func ScanBlockedKey(r scan.Row, b *BlockedKey) error {
+// scanBlockedKey reads the receiver, and the fields of flow.Blocked in their order.
+func scanBlockedKey(r scan.Row, b *blockedKey) error {
 	return r.Scan(&b.receiver, &b.Target, &b.Delivery, &b.Behind, scan.Time(&b.Since))
 }
 
-// States is port.Driver.Flows.
-func (o Overview) States() (all []flow.State) {
+func (o overview) states() (all []flow.State) {
 	states := map[string]*flow.State{}
 	of := func(receiver string) *flow.State {
 		if states[receiver] == nil {
@@ -71,19 +70,19 @@ func (o Overview) States() (all []flow.State) {
 		}
 		return states[receiver]
 	}
-	for receiver, rows := range byReceiver(o.Rules) {
-		r := rulesOf(rows)
+	for receiver, rows := range ByReceiver(o.Rules) {
+		r := RulesOf(rows)
 		settings := settingsOf(rows)
-		if !r.none() || len(settings) > 0 {
+		if !r.None() || len(settings) > 0 {
 			s := of(receiver)
-			s.Declared = r.declared
+			s.Declared = r.Declared
 			s.Rules = r.Rules
 			s.Settings = settings
 			s.Pauses = pausesOf(rows, o.Now)
 		}
 	}
 	for _, count := range o.Waits {
-		if reason := flow.Reason(count.waits); reason != idle {
+		if reason := flow.Reason(count.waits); reason != Idle {
 			s := of(count.receiver)
 			s.Keys[reason] = count.keys
 			s.BlockedRows += count.rows
@@ -109,7 +108,7 @@ func (o Overview) States() (all []flow.State) {
 
 func settingsOf(rows []RuleRow) (settings []flow.Setting) {
 	for _, row := range rows {
-		if s := row.setting(); row.Scope != declared && !isEmpty(s) {
+		if s := row.Setting(); row.Scope != declared && !isEmpty(s) {
 			settings = append(settings, s)
 		}
 	}
@@ -122,7 +121,7 @@ func settingsOf(rows []RuleRow) (settings []flow.Setting) {
 // pausesOf returns the pauses of keys that are in force, by target.
 func pausesOf(rows []RuleRow, now time.Time) (pauses map[string]flow.Pause) {
 	for _, row := range rows {
-		if s := row.setting(); s.Pause.Holds(now) {
+		if s := row.Setting(); s.Pause.Holds(now) {
 			if pauses == nil {
 				pauses = map[string]flow.Pause{}
 			}
@@ -146,24 +145,24 @@ func (s State) wholeWait(now time.Time) flow.Wait {
 
 // nextRun returns when the rate of a key allows a run. The key's turn can be earlier, because it is only a look.
 func (s State) nextRun(rows []RuleRow, now time.Time) time.Time {
-	l := rulesOf(rows).PerKey
+	l := RulesOf(rows).PerKey
 	for _, row := range rows {
 		if row.Key == s.Key {
-			l = row.setting().Over(l)
+			l = row.Setting().Over(l)
 		}
 	}
 	return now.Add(l.Until(l.Refill(s.Bucket, now), 1))
 }
 
-// WaitOf is port.Driver.Wait. states are those of the key and of its receiver, as far as they exist.
+// waitOf returns the result of Table.Wait. states are those of the key and of its receiver, as far as they exist.
 // rows are the receiver's own rules, and those of the key.
-func WaitOf(states []State, rows []RuleRow, held int64, now time.Time) (wait flow.Wait) {
+func waitOf(states []State, rows []RuleRow, held int64, now time.Time) (wait flow.Wait) {
 	var whole flow.Wait
 	for _, s := range states {
 		switch {
 		case s.Key == stored.OwnKey:
 			whole = s.wholeWait(now)
-		case s.Waits == idle:
+		case s.Waits == Idle:
 		case s.Waits == flow.Rate:
 			wait = flow.Wait{Reason: s.Waits, Until: clock.Latest(s.TurnAt, s.nextRun(rows, now))}
 		case s.Waits == flow.Deferred:
