@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/internal/engine/window"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
@@ -199,7 +200,7 @@ func (s *shared) names() (names []string) {
 // reading is one answer of the store about lanes.
 type reading struct {
 	lanes        map[string]store.Lane
-	work         hint.Work
+	work         port.Work
 	err          error
 	began, ended time.Time
 	survey       *survey // of this reading or an earlier one
@@ -252,11 +253,8 @@ func (r *Relay) usableSurvey(ctx context.Context, names []string, last *survey) 
 // ask reads lanes. It leaves out their claimed rows while a survey covers them.
 func (r *Relay) ask(ctx context.Context, names []string, last *survey) reading {
 	next := reading{began: time.Now(), survey: r.usableSurvey(ctx, names, last)}
-	ctx = hint.With(ctx, func(h *hint.Hints) {
-		h.Brief = next.survey != nil
-		h.Work = &next.work
-	})
-	next.lanes, next.err = r.port.Lanes(ctx, names)
+	ctx = hint.With(ctx, func(h *hint.Hints) { h.Brief = next.survey != nil })
+	next.lanes, next.work, next.err = r.port.Poll(ctx, names)
 	next.ended = time.Now()
 	if next.survey == nil {
 		next.survey = newSurvey(next.lanes, names, next.began)

@@ -12,7 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/sample"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
-	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -49,7 +49,7 @@ func (s services) start(ctx context.Context) (stop func()) {
 }
 
 // notice passes on what a poll has found. It does not block.
-func (s services) notice(work hint.Work) {
+func (s services) notice(work port.Work) {
 	s.schedules.Notice(work.ScheduleRuns)
 	s.incoming.Notice(work)
 	s.checker.Notice(work.NextEvent)

@@ -23,7 +23,7 @@ import (
 
 // unwrapped are the methods with texts that concealed leaves to the store.
 var unwrapped = strings.Fields(
-	"Ack Claim Take Lane " + // only relays and workers call these
+	"Ack Claim Take Lane Poll FindWork " + // only relays and workers call these
 		"Info Tables " + // they read no row
 		"FindByOwnIDs " + // it returns only ids; selection.ByOwnIDs writes the note from those
 		"TaskRows") // package ops reads only ids and names from it

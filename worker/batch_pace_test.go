@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/handover"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -95,7 +95,7 @@ func TestHandedOverOutcomesGather(t *testing.T) {
 		b.fail("Ack", func(context.Context) error { acks.Add(1); return nil })
 		b.start()
 		for _, message := range b.claim(40) {
-			go b.Deliver(hint.With(t.Context(), func(h *hint.Hints) { h.Recorded = new(<-chan struct{}) }), message)
+			go handover.Deliver(t.Context(), b.Worker, message)
 			time.Sleep(3 * time.Millisecond)
 		}
 		time.Sleep(time.Second)

@@ -15,7 +15,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
-	"github.com/waybill-go/waybill/internal/port/hint"
 )
 
 // call is a recorded task in the team's server.
@@ -38,13 +37,16 @@ var (
 	errRequeued = errors.New("the Asynq server stopped during the run")
 )
 
+// callKey has the call in the context of its run.
+type callKey struct{}
+
 // runCall is the receiver of recorded tasks.
 func runCall(ctx context.Context, d *waybill.Delivery) error {
-	task := hint.From(ctx).Task
-	if task == nil {
+	c, found := ctx.Value(callKey{}).(*call)
+	if !found {
 		return errors.New("asynq: only Outbox.Handler can run this task")
 	}
-	return task(ctx, d)
+	return c.receive(ctx, d)
 }
 
 // receive runs the task as the receiver of its delivery.

@@ -13,7 +13,7 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/engine/handover"
 	"github.com/waybill-go/waybill/worker"
 )
 
@@ -62,7 +62,7 @@ func (o *Outbox) handler(server *localServer, next asynq.Handler) asynq.Handler 
 // replace the context or the task.
 func (o *Outbox) nested(ctx context.Context, task *asynq.Task) bool {
 	_, running := o.running.Load(task)
-	return running || hint.From(ctx).Task != nil
+	return running || ctx.Value(callKey{}) != nil
 }
 
 // deliver takes the row of a task, runs next and records the outcome.
@@ -99,11 +99,7 @@ func (s *localServer) work(ctx context.Context, c *call) error {
 	var recorded <-chan struct{}
 	s.pending.enter()
 	defer func() { s.pending.leave(recorded) }()
-	ctx = hint.With(ctx, func(h *hint.Hints) {
-		h.Task = c.receive
-		h.Recorded = &recorded
-	})
-	err := s.worker.Deliver(ctx, c.arrival.message)
+	recorded, err := handover.Deliver(context.WithValue(ctx, callKey{}, c), s.worker, c.arrival.message)
 	if recorded != nil && !c.plainSuccess {
 		<-recorded
 	}

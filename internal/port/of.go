@@ -16,8 +16,8 @@ import (
 // Port is the Driver of a store that a program has passed to Waybill.
 //
 // A program can wrap its store, for example to trace calls or to decrypt payloads. Most methods of
-// Driver have no counterpart in store.Store, so they go to the inner store. Lanes, Heartbeats and
-// ReadQueued only replace calls of store.Store, and so they never bypass a wrapper.
+// Driver have no counterpart in store.Store, so they go to the inner store. Lanes, Poll, Heartbeats
+// and ReadQueued replace calls of store.Store, and so they never bypass a wrapper.
 type Port struct {
 	Driver // never nil
 
@@ -71,6 +71,19 @@ func (p Port) Lanes(ctx context.Context, names []string) (map[string]store.Lane,
 	return lanes, nil
 }
 
+// Poll is Driver.Poll. A wrapped store needs two calls, because the wrapper must get the one for the lanes.
+func (p Port) Poll(ctx context.Context, names []string) (map[string]store.Lane, Work, error) {
+	if !p.wrapped {
+		return p.Driver.Poll(ctx, names)
+	}
+	lanes, err := p.Lanes(ctx, names)
+	if err != nil {
+		return nil, Work{}, err
+	}
+	work, err := p.FindWork(ctx)
+	return lanes, work, err
+}
+
 // Heartbeats is store.Store.Heartbeat for several processes. It returns the first error.
 func (p Port) Heartbeats(ctx context.Context, processes []store.Process) (err error) {
 	if p.Batches() && len(processes) > 1 {
@@ -107,6 +120,13 @@ func (f foreign) EndedSessions(ctx context.Context, _ []int64) (time.Time, []int
 	now, err := f.store.Now(ctx)
 	return now, nil, err
 }
+
+func (f foreign) Poll(ctx context.Context, names []string) (map[string]store.Lane, Work, error) {
+	lanes, err := Of(f.store).Lanes(ctx, names)
+	return lanes, Work{}, err
+}
+
+func (foreign) FindWork(context.Context) (Work, error) { return Work{}, nil }
 
 func (foreign) AckStartsOthers(string) bool { return true }
 

@@ -2,7 +2,7 @@
 //
 // Programs implement and wrap store.Store, so that interface cannot get another method. New methods
 // go into Driver instead. Packages postgres and sqlite implement Driver, and callers get it from Of,
-// once, when they are constructed. A new argument for a method of store.Store goes into package hint.
+// once, when they are constructed.
 package port
 
 import (
@@ -31,6 +31,12 @@ type Driver interface {
 	Session() int64
 	// EndedSessions returns the database's time, and those of the sessions that no longer have their locks.
 	EndedSessions(ctx context.Context, sessions []int64) (now time.Time, ended []int64, err error)
+
+	// Poll is Batcher.Lanes for a relay. It also looks for the work of the relay's services, so that an idle
+	// service needs no round trip of its own. Callers use Port.Poll.
+	Poll(ctx context.Context, lanes []string) (map[string]store.Lane, Work, error)
+	// FindWork is Poll without lanes.
+	FindWork(ctx context.Context) (Work, error)
 
 	// AckStartsOthers reports whether deliveries can wait for an ack of the receiver, because it has keys or a
 	// limit. It uses the rules that the last acks have read, and is true before the first one.
@@ -81,4 +87,16 @@ func (p Port) Conceal(ctx context.Context, result any) error {
 		return concealer.Conceal(ctx, result)
 	}
 	return nil
+}
+
+// Work is what a poll has found for the services. A store without such tables leaves it empty.
+type Work struct {
+	Incoming      bool // incoming rows wait
+	IncomingRetry bool // incoming rows that have failed are due again
+
+	Placeholders []string // the subscribers of this program for which events wait to be planned
+
+	ScheduleRuns []string // the schedules that operators want to run now
+
+	NextEvent int64 // the id that the next event will get
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -51,15 +52,31 @@ SELECT lane, receiver, until, by, reason, cause, since, now() FROM waybill.pause
 
 // Lanes is plumbing for relays: Lane for several lanes in one transaction.
 func (s *Store) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
-	return s.operations.lanes(ctx, fmt.Sprintf("%d lanes", len(names)), names)
+	return s.operations.lanes(ctx, names, nil)
 }
 
 func (o *operations) Lane(ctx context.Context, lane string) (store.Lane, error) {
-	found, err := o.lanes(ctx, "lane "+lane, []string{lane})
+	found, err := o.lanes(ctx, []string{lane}, nil)
 	return found[lane], err
 }
 
-func (o *operations) lanes(ctx context.Context, what string, names []string) (map[string]store.Lane, error) {
+func (o *operations) Poll(ctx context.Context, names []string) (found map[string]store.Lane, work port.Work, err error) {
+	found, err = o.lanes(ctx, names, &work)
+	return found, work, err
+}
+
+func (o *operations) FindWork(ctx context.Context) (work port.Work, err error) {
+	var pauses []store.Pause
+	readPauses := query(&pauses, scan.Pause, lanePausesSQL, named.Args{"lanes": []string{}})
+	if err := o.planned().send(ctx, append(o.findWork(&work), readPauses)...); err != nil {
+		return work, fmt.Errorf("look for the work of services: %w", err)
+	}
+	work.ScheduleRuns = lanes.ScheduleRuns(pauses)
+	return work, nil
+}
+
+// lanes also fills in work, unless that is nil.
+func (o *operations) lanes(ctx context.Context, names []string, work *port.Work) (map[string]store.Lane, error) {
 	return rows.Lanes(o.registry, o.turns, names, func(receivers []string) (found rows.LaneRows, err error) {
 		statements, endSearch := o.idleSearch()
 		defer endSearch()
@@ -76,13 +93,13 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 		statements = append(statements,
 			query(&found.Next, lanes.ScanNext, nextDueSQL, named.Args{"receivers": receivers, "from": from}),
 			query(&found.Pauses, scan.Pause, lanePausesSQL, named.Args{"lanes": names}))
-		if work := hint.From(ctx).Work; work != nil {
+		if work != nil {
 			statements = append(statements, o.findWork(work)...)
 		}
 		if err := o.planned().send(ctx, statements...); err != nil {
-			return found, fmt.Errorf("read the state of %s: %w", what, err)
+			return found, fmt.Errorf("read the state of %s: %w", lanes.Describe(names), err)
 		}
-		if work := hint.From(ctx).Work; work != nil {
+		if work != nil {
 			work.ScheduleRuns = lanes.ScheduleRuns(found.Pauses)
 		}
 		return found, nil
@@ -91,7 +108,7 @@ func (o *operations) lanes(ctx context.Context, what string, names []string) (ma
 
 // findWork returns the statements that fill in work. An error of one of them would stop all deliveries, so
 // they must also run on old tables and without new grants.
-func (o *operations) findWork(work *hint.Work) (statements []statement) {
+func (o *operations) findWork(work *port.Work) (statements []statement) {
 	statements = append(statements, column(incoming.Poll(o, &work.Incoming, &work.IncomingRetry), bind)...)
 	if o.hasIncoming() {
 		statements = append(statements, missed.Poll(o, &work.NextEvent))

@@ -7,6 +7,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
@@ -41,15 +42,31 @@ SELECT value,
 
 // Lanes is plumbing for relays: Lane for several lanes at once.
 func (s *Store) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
-	return s.db.lanes(ctx, fmt.Sprintf("read %d lanes", len(names)), names)
+	return s.db.lanes(ctx, names, nil)
 }
 
 func (d *database) Lane(ctx context.Context, lane string) (store.Lane, error) {
-	found, err := d.lanes(ctx, "read lane "+lane, []string{lane})
+	found, err := d.lanes(ctx, []string{lane}, nil)
 	return found[lane], err
 }
 
-func (d *database) lanes(ctx context.Context, what string, names []string) (map[string]store.Lane, error) {
+func (d *database) Poll(ctx context.Context, names []string) (found map[string]store.Lane, work port.Work, err error) {
+	found, err = d.lanes(ctx, names, &work)
+	return found, work, err
+}
+
+func (d *database) FindWork(ctx context.Context) (work port.Work, err error) {
+	var pauses []store.Pause
+	if err := d.Read(ctx, append(d.findWork(&work), sqldb.Query(&pauses, scan.Pause, allPausesSQL))...); err != nil {
+		return work, fmt.Errorf("look for the work of services: %w", err)
+	}
+	work.ScheduleRuns = lanes.ScheduleRuns(pauses)
+	return work, nil
+}
+
+// lanes also fills in work, unless that is nil.
+func (d *database) lanes(ctx context.Context, names []string, work *port.Work) (map[string]store.Lane, error) {
+	what := "read " + lanes.Describe(names)
 	return rows.Lanes(d.registry, d.turns, names, func(receivers []string) (found rows.LaneRows, err error) {
 		found.Next, err = find(ctx, d, what, lanes.ScanNext, nextDueSQL, named.Args{"receivers": jsonArray(receivers)})
 		if err != nil {
@@ -68,7 +85,7 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 		if found.Pauses, err = find(ctx, d, what, scan.Pause, allPausesSQL); err != nil {
 			return found, err
 		}
-		if work := hint.From(ctx).Work; work != nil {
+		if work != nil {
 			work.ScheduleRuns = lanes.ScheduleRuns(found.Pauses)
 			if err := d.Read(ctx, d.findWork(work)...); err != nil {
 				return found, fmt.Errorf("%s: %w", what, err)
@@ -79,7 +96,7 @@ func (d *database) lanes(ctx context.Context, what string, names []string) (map[
 }
 
 // findWork returns the statements that fill in work.
-func (d *database) findWork(work *hint.Work) (statements []sqldb.Statement) {
+func (d *database) findWork(work *port.Work) (statements []sqldb.Statement) {
 	statements = append(statements, incoming.Poll(d, &work.Incoming, &work.IncomingRetry)...)
 	statements = append(statements, missed.Poll(d, &work.NextEvent))
 	statements = append(statements, subscription.Poll(d, d.registry, &work.Placeholders)...)

@@ -14,7 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
-	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -88,9 +88,9 @@ func TestRowThatCommitsLateKeepsItsPlace(t *testing.T) {
 	})
 }
 
-func (b *testBundle) findWork(st store.Store) (work hint.Work) {
+func (b *testBundle) findWork(st store.Store) port.Work {
 	b.Helper()
-	_, err := st.Lane(hint.With(b.Context(), func(h *hint.Hints) { h.Work = &work }), waybill.DefaultLane)
+	_, work, err := port.Of(st).Poll(b.Context(), []string{waybill.DefaultLane})
 	b.check(err)
 	return work
 }

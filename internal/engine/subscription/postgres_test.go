@@ -14,7 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
-	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -244,13 +244,14 @@ func TestPollSkipsPlannedPlaceholdersBesideAnOldSnapshot(t *testing.T) {
 		must(b.api.FireAll(t.Context(), slices.Repeat([]any{raw("job", "a")}, 500)...))(t)
 		must(b.begin(pgx.RepeatableRead).Exec(t.Context(), "SELECT FROM shop.delivery"))(t)
 		b.exec("DELETE FROM shop.delivery")
-		look := func() (entries int, work hint.Work) {
+		look := func() (entries int, work port.Work) {
 			must(0, crm.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
 				const text = `SELECT pg_stat_get_xact_tuples_returned('shop.delivery_due'::regclass)`
 				var before int
 				must(0, tx.(pgx.Tx).QueryRow(ctx, text).Scan(&before))(t)
-				must(in.Lane(hint.With(ctx, func(h *hint.Hints) { h.Work = &work }), waybill.DefaultLane))(t)
-				err := tx.(pgx.Tx).QueryRow(ctx, text).Scan(&entries)
+				_, found, err := port.Of(in).Poll(ctx, []string{waybill.DefaultLane})
+				work = must(found, err)(t)
+				err = tx.(pgx.Tx).QueryRow(ctx, text).Scan(&entries)
 				entries -= before
 				return err
 			}))(t)

@@ -1,10 +1,7 @@
 package hint
 
 import (
-	"context"
 	"testing"
-
-	"github.com/waybill-go/waybill"
 )
 
 func TestWithKeepsOtherHintsAndLeavesItsParent(t *testing.T) {
@@ -16,13 +13,9 @@ func TestWithKeepsOtherHintsAndLeavesItsParent(t *testing.T) {
 }
 
 func TestReceiverGetsNoHintsForTheWorkersCalls(t *testing.T) {
-	ctx := With(t.Context(), func(h *Hints) {
-		h.OwnPayloads = true
-		h.Recorded = new(<-chan struct{})
-		h.Task = func(context.Context, *waybill.Delivery) error { return nil }
-	})
+	ctx := With(t.Context(), func(h *Hints) { h.OwnPayloads = true })
 	got := From(ForReceiver(ctx, make(chan struct{})))
-	if got.OwnPayloads || got.Recorded != nil || got.Task == nil || got.Stopping == nil {
-		t.Errorf("got %+v, want only Task and Stopping", got)
+	if got.OwnPayloads || got.Stopping == nil {
+		t.Errorf("got %+v, want only Stopping", got)
 	}
 }

@@ -2,6 +2,7 @@
 package lanes
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -121,4 +122,12 @@ func Combine(
 		}
 	}
 	return lanes
+}
+
+// Describe names lanes in an error.
+func Describe(names []string) string {
+	if len(names) == 1 {
+		return "lane " + names[0]
+	}
+	return fmt.Sprintf("%d lanes", len(names))
 }
