@@ -18,7 +18,7 @@ import (
 // all that match now. To cancel everything, set the filter's status to pending, which includes queued here. With status
 // failed it dismisses failed deliveries, so that Status no longer reports them.
 //
-// With action.Running it also marks running deliveries, and counts them in both numbers. The context of such a run
+// With action.Running it also interrupts running deliveries, and counts them in both numbers. The context of such a run
 // ends within 2 seconds, with the cause waybill.ErrCancelled. If the run still succeeds, so does the delivery.
 // After any other end it is cancelled. Cancel refuses this while a worker of an earlier release runs.
 //
@@ -74,14 +74,14 @@ func checkCancel(ctx context.Context, st store.Store, filter store.Filter, actio
 	return checkWorkers(ctx, st, filter.Receiver)
 }
 
-// checkWorkers refuses to mark runs while a worker would ignore the marks, and run the deliveries again.
+// checkWorkers refuses to interrupt runs while a worker would ignore that, and run the deliveries again.
 func checkWorkers(ctx context.Context, st store.Store, receiver string) error {
 	now, err := read.OverviewOf(ctx, st)
 	if err != nil {
 		return err
 	}
-	if !port.Of(st).HasMarks() { // an empty call detects a recent migration, or returns the remedy
-		if _, err := port.Of(st).MarkRuns(ctx, store.Filter{IDs: []int64{}}); err != nil {
+	if !port.Of(st).CanInterrupt() { // an empty call detects a recent migration, or returns the remedy
+		if _, err := port.Of(st).InterruptRuns(ctx, store.Filter{IDs: []int64{}}); err != nil {
 			return err
 		}
 	}
@@ -110,15 +110,15 @@ func newCancel(filter store.Filter, action Action) change {
 		}
 		return d.Status != waybill.Running || action.Running
 	}
-	c.step = func(ctx context.Context, in store.Store, batch store.Filter) (marked int, err error) {
+	c.step = func(ctx context.Context, in store.Store, batch store.Filter) (interrupted int, err error) {
 		if action.Running && batch.Status == waybill.Pending {
-			if marked, err = port.Of(in).MarkRuns(ctx, batch); err != nil {
+			if interrupted, err = port.Of(in).InterruptRuns(ctx, batch); err != nil {
 				return 0, err
 			}
 		}
 		batch.AlsoQueued = true
 		cancelled, _, err := in.Cancel(ctx, batch)
-		return cancelled + marked, err
+		return cancelled + interrupted, err
 	}
 	return c
 }

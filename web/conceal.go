@@ -155,10 +155,10 @@ func (c *concealed) replace(text *string, shown string) {
 }
 
 func withoutCopies(text string, event *waybill.Event) string {
-	// Package ops finds problems by these marks.
-	for _, mark := range []string{store.NotRun, stored.EndpointError} {
-		if before, after, found := strings.Cut(text, mark); found {
-			return withoutCopies(before, event) + mark + withoutCopies(after, event)
+	// Package ops finds problems by these phrases.
+	for _, phrase := range []string{store.NotRun, stored.EndpointError} {
+		if before, after, found := strings.Cut(text, phrase); found {
+			return withoutCopies(before, event) + phrase + withoutCopies(after, event)
 		}
 	}
 	return secrets.HideCopies(text, append(slices.Collect(maps.Values(event.Headers)), string(event.Payload))...)

@@ -18,8 +18,8 @@ const (
 	watchEvery = 800 * time.Millisecond
 )
 
-// cancels ends the contexts of runs whose rows an operator has marked. It asks for all long runs with one statement.
-// It is only for speed, because the store decides the outcome of a marked row.
+// cancels ends the contexts of runs whose rows an operator has interrupted. It asks for all long runs with one
+// statement. It is only for speed, because the store decides the outcome of an interrupted row.
 type cancels struct {
 	driver port.Driver
 	log    *slog.Logger
@@ -56,14 +56,14 @@ func (c *cancels) watch(ctx context.Context, d *waybill.Delivery) (_ context.Con
 	}
 }
 
-// start looks for marks until stop is called.
+// start looks for interrupted rows until stop is called.
 func (c *cancels) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var looking sync.WaitGroup
 	looking.Go(func() {
 		for c.added.Wait(ctx, time.Hour) {
 			for ids := c.ids(); len(ids) > 0 && ctx.Err() == nil; ids = c.ids() {
-				c.endMarked(ctx, ids)
+				c.endInterrupted(ctx, ids)
 				clock.Sleep(ctx, watchEvery)
 			}
 		}
@@ -83,15 +83,15 @@ func (c *cancels) ids() (ids []int64) {
 	return ids
 }
 
-func (c *cancels) endMarked(ctx context.Context, ids []int64) {
-	marked, err := c.driver.Marked(ctx, ids)
+func (c *cancels) endInterrupted(ctx context.Context, ids []int64) {
+	interrupted, err := c.driver.Interrupted(ctx, ids)
 	if err != nil { // takes and acks already warn of an outage
 		c.log.Debug("the search for cancelled runs failed", "error", err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for d, cancel := range c.runs {
-		if slices.Contains(marked, d.ID) {
+		if slices.Contains(interrupted, d.ID) {
 			cancel(waybill.ErrCancelled)
 			delete(c.runs, d)
 		}

@@ -13,14 +13,14 @@ import (
 	"github.com/waybill-go/waybill/internal/port"
 )
 
-// marks has marked the deliveries with odd ids, and counts its statements.
-type marks struct {
+// interruptions reports the deliveries with odd ids as interrupted, and counts its statements.
+type interruptions struct {
 	port.Driver
 	mu    sync.Mutex
 	asked int
 }
 
-func (m *marks) Marked(_ context.Context, ids []int64) ([]int64, error) {
+func (m *interruptions) Interrupted(_ context.Context, ids []int64) ([]int64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.asked++
@@ -28,8 +28,8 @@ func (m *marks) Marked(_ context.Context, ids []int64) ([]int64, error) {
 	return slices.DeleteFunc(ids, func(id int64) bool { return id%2 == 0 }), nil
 }
 
-func watchMarks(t *testing.T) (*cancels, *marks) {
-	m := &marks{}
+func watchInterruptions(t *testing.T) (*cancels, *interruptions) {
+	m := &interruptions{}
 	c := &cancels{driver: m, added: clock.NewSignal(), runs: map[*waybill.Delivery]context.CancelCauseFunc{}}
 	t.Cleanup(c.start(t.Context()))
 	return c, m
@@ -38,7 +38,7 @@ func watchMarks(t *testing.T) (*cancels, *marks) {
 func TestShortRunsAreNotWatched(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, m := watchMarks(t)
+		c, m := watchInterruptions(t)
 		for id := range int64(20) {
 			_, stop := c.watch(t.Context(), &waybill.Delivery{ID: id})
 			time.Sleep(999 * time.Millisecond)
@@ -52,10 +52,10 @@ func TestShortRunsAreNotWatched(t *testing.T) {
 	})
 }
 
-func TestAMarkedRunEndsWithinTwoSeconds(t *testing.T) {
+func TestAnInterruptedRunEndsWithinTwoSeconds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c, m := watchMarks(t)
+		c, m := watchInterruptions(t)
 		var runs sync.WaitGroup
 		for id := range int64(100) {
 			time.Sleep(37 * time.Millisecond)

@@ -117,7 +117,7 @@ func TestTaskThatRedisLosesOrTrimsStaysFailed(t *testing.T) {
 		poll.Until(t, "a later second", func() bool { return time.Now().Unix() > filledAt })
 		b.ok(b.inspector.UnpauseQueue(b.queue))
 		b.record("skip", "deleted")
-		poll.Until(t, "the task has its marker", func() bool {
+		poll.Until(t, "the task has its record", func() bool {
 			return b.redis.ZScore(t.Context(), prefix+"waybill:archived", "deleted").Err() == nil
 		})
 		if _, err := b.plain.GetTaskInfo(b.queue, "trimmed"); err == nil {
@@ -156,13 +156,13 @@ func TestArchivedCopyIsDeletedWithItsEvent(t *testing.T) {
 	t.Parallel()
 	inspectStores(t, func(b *inspectBundle) {
 		b.start()
-		b.record("skip", "failed", "unmarked")
+		b.record("skip", "failed", "unrecorded")
 		b.work()
 		b.record("skip", "archived")
 		b.awaitCopy("archived")
 		b.ok(b.inspector.ArchiveTask(b.queue, "archived"))
 		b.prune()
-		b.ok(b.redis.HDel(b.Context(), "asynq:{"+b.queue+"}:waybill:archived:notes", "unmarked").Err())
+		b.ok(b.redis.HDel(b.Context(), "asynq:{"+b.queue+"}:waybill:archived:notes", "unrecorded").Err())
 
 		pruned, err := b.plain.GetTaskInfo(b.queue, "failed")
 		b.ok(err)

@@ -218,6 +218,6 @@ func (i *Inspector) archiveCopy(ctx context.Context, t *recordedTask) error {
 		return err
 	}
 	archived := layout.Copy{ID: t.options.ID, Delivery: t.row.ID, Event: t.event.UID}
-	_, err = q.AddMarker(ctx, layout.Marker{Copy: archived, ClaimedAt: message.ClaimedAt})
+	_, err = q.AddArchiveRecord(ctx, layout.ArchiveRecord{Copy: archived, ClaimedAt: message.ClaimedAt})
 	return err
 }

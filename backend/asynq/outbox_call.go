@@ -203,7 +203,7 @@ func (c *call) outcome(d *waybill.Delivery, err error) error {
 	}
 	retry := &retryError{error: err}
 	if d.Attempt < d.MaxAttempts {
-		c.outbox.markRetry(c.arrival)
+		c.outbox.setRetrying(c.arrival)
 		retry.wait = c.server.config.RetryDelayFunc(d.Attempt-1, err, c.task)
 		retry.free = !c.server.config.IsFailure(err)
 	}

@@ -73,7 +73,7 @@ func (o *Outbox) deliver(
 	defer o.running.Delete(task)
 	c := &call{outbox: o, server: server, ctx: ctx, task: task, arrival: a, next: next}
 	err := server.work(ctx, c)
-	o.markArchived(ctx, a, c.err)
+	o.recordArchived(ctx, a, c.err)
 	panicErr, panicked := errors.AsType[panicError](c.err)
 	switch {
 	case !c.ran && o.enqueuedAgain(ctx, a):

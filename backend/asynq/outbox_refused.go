@@ -42,18 +42,18 @@ func (o *Outbox) refused(ctx context.Context, task *asynq.Task, a arrival, next 
 	return nil
 }
 
-// markRetry marks a copy that Asynq retries. If a marked copy has no row, its task was deleted. A copy
-// without the mark and without a row was run by an operator.
-func (o *Outbox) markRetry(a arrival) {
+// setRetrying records in Redis that Asynq retries a copy. If such a copy has no row, its task was deleted. Any
+// other copy without a row was run by an operator.
+func (o *Outbox) setRetrying(a arrival) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	_ = o.redis.queue(a.queue).MarkRetry(ctx, a.id, claimedAt(a.message))
+	_ = o.redis.queue(a.queue).SetRetrying(ctx, a.id, claimedAt(a.message))
 }
 
 func (o *Outbox) isRetry(a arrival) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	return o.redis.queue(a.queue).HasRetryMark(ctx, a.id)
+	return o.redis.queue(a.queue).IsRetrying(ctx, a.id)
 }
 
 // redisCopy returns the task as Redis has it now, or nil if it is gone or was replaced.

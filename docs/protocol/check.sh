@@ -86,7 +86,7 @@ all() {
 	check I6 "ack: does not look for its claim in the history" -DWEAK_ACK_HISTORY
 	check I6 "ack: treats a locked row as lost" -DWEAK_ACK_BUSY
 	check I7 "cancel: also deletes running rows" -DWEAK_CANCEL
-	check I12 "take: ignores the mark of a cancel" -DWEAK_MARK_TAKE
+	check I12 "take: ignores an interruption" -DWEAK_INTERRUPTED_TAKE
 	check I7 "retry: also claimed rows" -DWEAK_RETRY
 	check I3 "retry: resets claimed_at" -DWEAK_RETRY_AT
 	check I8 "replay: does not lock the event" -DWEAK_REPLAY_LOCK

@@ -11,7 +11,7 @@
  *   I6  an ack is answered with "lost" only if its outcome will never count
  *   I7  operators neither settle nor retry a delivery that a worker runs
  *   I8  the event has one delivery for the receiver
- *   I12 no run starts after a cancel has marked the delivery, until an operator retries it
+ *   I12 no run starts after a cancel has interrupted the delivery, until an operator retries it
  *
  * Each step is one statement of store/postgres, or an action outside the database. Claims
  * have numbers, which only the invariants read. They identify a claim even if claimed_at
@@ -54,7 +54,7 @@
 mtype = { none, pending, claimed, moving, settled } /* the delivery; settled is in the history */
 mtype = { idle, looked, running, acking, asking }   /* a worker */
 
-typedef Row { mtype status = none; byte by, at, n; bool lease, taken, marked }
+typedef Row { mtype status = none; byte by, at, n; bool lease, taken, interrupted }
 typedef Message { byte by, at }
 typedef Claim { byte at, n; bool sent }
 typedef Run { mtype phase = idle; byte at, n; bool lease }
@@ -125,10 +125,10 @@ bool I1 = true, I2 = true, I3 = true, I4 = true, I6 = true, I7 = true, I8 = true
 #define CANCELS (row.status == pending || (row.status == claimed && !row.taken))
 #endif
 
-#ifdef WEAK_MARK_TAKE
-#define UNMARKED true
+#ifdef WEAK_INTERRUPTED_TAKE
+#define UNINTERRUPTED true
 #else
-#define UNMARKED (!row.marked)
+#define UNINTERRUPTED (!row.interrupted)
 #endif
 
 #ifdef WEAK_RETRY
@@ -171,12 +171,12 @@ inline make_claim(id) {
 #define SETTLED settled
 #endif
 
-/* A marked row is settled instead of becoming pending. The mark ends with the row. */
+/* An interrupted row is settled instead of becoming pending. The interruption ends with the row. */
 inline end_claim(next) {
-	row.status = (row.marked && next == pending -> settled : next);
+	row.status = (row.interrupted && next == pending -> settled : next);
 	row.lease = false;
 	row.taken = false;
-	row.marked = false
+	row.interrupted = false
 }
 
 inline record(claim, after) {
@@ -228,7 +228,7 @@ active [2] proctype Relay() {
 inline take(message) {
 	CHECK(I1, !(worker[1 - me].phase == running && worker[1 - me].lease));
 	CHECK(I3, message == row.n);
-	CHECK(I12, !row.marked);
+	CHECK(I12, !row.interrupted);
 #ifndef WEAK_TAKE_KEEPS
 	make_claim(WORKER_ID);
 #endif
@@ -241,11 +241,11 @@ inline take(message) {
 
 #define RECEIVES(k) (worker[me].phase == idle && queue[k].by && TAKES(queue[k].by, queue[k].at))
 #ifdef WEAK_TAKE_TWICE
-#define TAKE(k) d_step { RECEIVES(k) && UNMARKED -> worker[me].phase = looked; worker[me].n = k }
+#define TAKE(k) d_step { RECEIVES(k) && UNINTERRUPTED -> worker[me].phase = looked; worker[me].n = k }
 #else
-#define TAKE(k) d_step { RECEIVES(k) && UNMARKED && ROOM -> take(k) }
+#define TAKE(k) d_step { RECEIVES(k) && UNINTERRUPTED && ROOM -> take(k) }
 #endif
-#define REFUSE(k) d_step { RECEIVES(k) && !UNMARKED && !row.taken -> release() }
+#define REFUSE(k) d_step { RECEIVES(k) && !UNINTERRUPTED && !row.taken -> release() }
 
 #ifdef WEAK_TAKE_RUNS
 #define RUNS_HERE false
@@ -282,7 +282,7 @@ active [2] proctype Worker() {
 	byte me = _pid - 3;
 	do
 	:: EACH(TAKE)
-	/* A relay has claimed a marked row again, because its worker was killed. */
+	/* A relay has claimed an interrupted row again, because its worker was killed. */
 	:: EACH(REFUSE)
 #ifdef WEAK_TAKE_TWICE
 	:: d_step { worker[me].phase == looked && ROOM -> take(worker[me].n) }
@@ -321,7 +321,7 @@ active [2] proctype Operator() {
 	byte me = _pid - 5;
 	do
 	:: d_step { FAULTS && CANCELS -> CHECK(I7, !RUNS(0) && !RUNS(1)); end_claim(settled) }
-	:: d_step { FAULTS && row.status == claimed && row.taken && !late.locks -> row.marked = true }
+	:: d_step { FAULTS && row.status == claimed && row.taken && !late.locks -> row.interrupted = true }
 	:: d_step { FAULTS && RETRIES ->
 		CHECK(I7, !RUNS(0) && !RUNS(1));
 #ifdef WEAK_RETRY_AT

@@ -8,18 +8,18 @@ var postgres = statements{
 
 	ownStates: `
 SELECT receiver, waits, state FROM waybill.flow_key
- WHERE ` + noMarkSQL + ` AND held_at = ` + stored.PostgresOwnKey,
+ WHERE ` + notNewestEventSQL + ` AND held_at = ` + stored.PostgresOwnKey,
 
 	waitCounts: `
 SELECT receiver, waits, count(*), sum(CASE waits WHEN 'failed' THEN ` + postgresCountHeld + ` ELSE 0 END)::bigint
-  FROM waybill.flow_key AS k WHERE ` + noMarkSQL + ` AND held_at > ` + stored.PostgresOwnKey + `
+  FROM waybill.flow_key AS k WHERE ` + notNewestEventSQL + ` AND held_at > ` + stored.PostgresOwnKey + `
  GROUP BY 1, 2`,
 
 	blockedKeys: `
 SELECT k.receiver, target, head, ` + postgresCountHeld + `, ended_at
   FROM (SELECT receiver, held_at, head, row_number() OVER (PARTITION BY receiver ORDER BY head) AS n
           FROM waybill.flow_key, LATERAL (SELECT (state->>'head')::bigint) AS s (head)
-         WHERE ` + noMarkSQL + ` AND waits = 'failed') AS k
+         WHERE ` + notNewestEventSQL + ` AND waits = 'failed') AS k
  CROSS JOIN LATERAL (
        SELECT target, ended_at FROM waybill.history
         WHERE delivery_id = head AND outcome = 'failed' AND retried_at IS NULL LIMIT 1) AS h
@@ -39,7 +39,8 @@ SELECT s.* FROM (VALUES (@key::timestamptz), (` + stored.PostgresOwnKey + `)) AS
 SELECT ` + postgresCountHeld + ` FROM (SELECT @receiver::text, @key::timestamptz) AS k (receiver, held_at)`,
 
 	deferrals: `
-SELECT receiver, held_at FROM waybill.flow_key WHERE ` + noMarkSQL + ` AND (state->>'deferred')::timestamptz > now()
+SELECT receiver, held_at FROM waybill.flow_key
+ WHERE ` + notNewestEventSQL + ` AND (state->>'deferred')::timestamptz > now()
  UNION
 SELECT receiver, held_at FROM waybill.flow_note WHERE until > now()`,
 

@@ -8,18 +8,18 @@ var sqlite = statements{
 
 	ownStates: `
 SELECT receiver, waits, state FROM waybill_flow_key
- WHERE ` + noMarkSQL + ` AND held_at = ` + stored.SQLiteOwnKey,
+ WHERE ` + notNewestEventSQL + ` AND held_at = ` + stored.SQLiteOwnKey,
 
 	waitCounts: `
 SELECT receiver, waits, count(*), sum(CASE waits WHEN 'failed' THEN ` + sqliteCountHeld + ` ELSE 0 END)
-  FROM waybill_flow_key AS k WHERE ` + noMarkSQL + ` AND held_at > ` + stored.SQLiteOwnKey + `
+  FROM waybill_flow_key AS k WHERE ` + notNewestEventSQL + ` AND held_at > ` + stored.SQLiteOwnKey + `
  GROUP BY 1, 2`,
 
 	blockedKeys: `
 SELECT k.receiver, target, head, ` + sqliteCountHeld + `, ended_at
   FROM (SELECT receiver, held_at, state ->> 'head' AS head,
                row_number() OVER (PARTITION BY receiver ORDER BY state ->> 'head') AS n
-          FROM waybill_flow_key WHERE ` + noMarkSQL + ` AND waits = 'failed' AND json_valid(state)) AS k
+          FROM waybill_flow_key WHERE ` + notNewestEventSQL + ` AND waits = 'failed' AND json_valid(state)) AS k
  CROSS JOIN waybill_history INDEXED BY waybill_history_failed
     ON delivery_id = head AND outcome = 'failed' AND retried_at IS NULL
  WHERE n <= @limit`,
@@ -32,7 +32,7 @@ SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key
 
 	deferrals: `
 SELECT receiver, held_at FROM waybill_flow_key
- WHERE ` + noMarkSQL + ` AND json_valid(state) AND unixepoch(state ->> 'deferred') >= @now / 1000000
+ WHERE ` + notNewestEventSQL + ` AND json_valid(state) AND unixepoch(state ->> 'deferred') >= @now / 1000000
  UNION
 SELECT receiver, held_at FROM waybill_flow_note WHERE until > @now`,
 

@@ -35,7 +35,7 @@ type memory struct {
 	Ended    float64      `json:"ended,omitempty"`   // deliveries per second, at WrittenAt
 	Deferred time.Time    `json:"deferred,omitzero"` // until
 
-	Event int64 `json:"event,omitempty"` // of Head; only in a mark
+	Event int64 `json:"event,omitempty"` // of Head; only in the row of a newest event
 
 	// These are only for the whole receiver.
 	NotBefore time.Time `json:"not_before,omitzero"` // its limit allows no claim, unless a run ends

@@ -57,8 +57,8 @@ type statements struct {
 	setRules, deleteRules string
 }
 
-// noMarkSQL lets a read of all states skip the marks by an index, because there can be millions.
-const noMarkSQL = `receiver > '` + stored.MarkReceiver + `'`
+// notNewestEventSQL lets a read of all states skip the rows of newest events by an index. There can be millions.
+const notNewestEventSQL = `receiver > '` + stored.NewestEventReceiver + `'`
 
 func (t Table) sql() *statements { return sqldb.Pick(t.db, &postgres, &sqlite) }
 

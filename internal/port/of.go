@@ -130,13 +130,13 @@ func (foreign) FindWork(context.Context) (Work, error) { return Work{}, nil }
 
 func (foreign) AckStartsOthers(string) bool { return true }
 
-func (foreign) HasMarks() bool { return false }
+func (foreign) CanInterrupt() bool { return false }
 
-func (foreign) MarkRuns(context.Context, store.Filter) (int, error) {
+func (foreign) InterruptRuns(context.Context, store.Filter) (int, error) {
 	return 0, Unsupported("this store cannot cancel a running delivery: use PostgreSQL or SQLite")
 }
 
-func (foreign) Marked(context.Context, []int64) ([]int64, error) { return nil, nil }
+func (foreign) Interrupted(context.Context, []int64) ([]int64, error) { return nil, nil }
 
 func (foreign) ForgetRules() {}
 

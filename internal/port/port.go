@@ -54,14 +54,14 @@ type Driver interface {
 
 	// AwaitReplays waits for open replays and retries that can add deliveries to a filter.
 	AwaitReplays(ctx context.Context, filter store.Filter) error
-	// HasMarks reports whether the store has noticed that its tables can mark a running delivery as cancelled.
-	// A marked row is never taken again. Its release, and each ack except a success, settle it as cancelled.
-	HasMarks() bool
-	// MarkRuns marks the running deliveries of a filter, and returns how many. It ignores the status and the limit.
-	// It also locks the other owed ones, so that a Cancel in the same transaction finds all that are not marked.
-	MarkRuns(ctx context.Context, filter store.Filter) (int, error)
-	// Marked returns those of the deliveries that are marked.
-	Marked(ctx context.Context, ids []int64) ([]int64, error)
+	// CanInterrupt reports whether the store has noticed that its tables can interrupt a running delivery.
+	// An interrupted row is never taken again. Its release, and each ack except a success, settle it as cancelled.
+	CanInterrupt() bool
+	// InterruptRuns interrupts the runs of a filter, and returns how many. It ignores the status and the limit.
+	// It also locks the other owed rows, so that a Cancel in the same transaction finds all that are not interrupted.
+	InterruptRuns(ctx context.Context, filter store.Filter) (int, error)
+	// Interrupted returns those of the deliveries that are interrupted.
+	Interrupted(ctx context.Context, ids []int64) ([]int64, error)
 
 	// TaskRows returns the operations on recorded Asynq tasks. They work inside tx unless that is nil.
 	TaskRows(tx waybill.Tx) (taskrows.Store, error)

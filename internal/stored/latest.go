@@ -22,12 +22,13 @@ func ReplacedBy(answer string) int64 {
 	return by
 }
 
-// MarkReceiver is the receiver of all marks in table flow_key. A mark has the last event that a claim has chosen for
-// a key of a receiver with Flow.Latest. The empty name sorts first in every collation, so an index can skip all marks.
-const MarkReceiver = ""
+// NewestEventReceiver is the receiver of the rows in table flow_key that keep a key's newest event. That is the last
+// event that a claim has chosen for a key of a receiver with Flow.Latest. The empty name sorts first in every
+// collation, so an index can skip all these rows.
+const NewestEventReceiver = ""
 
-// MarkKey returns the held_at of a key's mark.
-func MarkKey(receiver string, key Key) Key { return KeyOf(fmt.Sprintf("%d %s", key, receiver)) }
+// NewestEventKey returns the held_at of the row with a key's newest event.
+func NewestEventKey(receiver string, key Key) Key { return KeyOf(fmt.Sprintf("%d %s", key, receiver)) }
 
 // TaskOptions are the options of an Asynq task that Flow.Latest needs.
 type TaskOptions struct {

@@ -14,7 +14,7 @@
 //	event.keep_seconds      1, with DeleteHeader                   KeepAtOnce
 //	event.name              begins with "waybill."                 an event of Waybill itself
 //	event.suppressed        Deleting                               a prune has deleted a part of the history
-//	flow_key.receiver       MarkReceiver                           the row is the mark of a key
+//	flow_key.receiver       NewestEventReceiver                    the row has a key's newest event
 //	history.answer          ArchivedAnswer                         an operator has archived the task
 //	history.answer          ReplacedAnswer                         a newer delivery has replaced this one
 //	history.answer          DeletedAnswer                          an operator has deleted the task

@@ -44,8 +44,8 @@ func TestGoldenValues(t *testing.T) {
 		{stored.ReplacedAnswer(7), "replaced by delivery 7"},
 		{stored.ReplacedBy("replaced by delivery 7"), "7"},
 		{stored.ReplacedBy("200"), "0"},
-		{stored.MarkReceiver, ""},
-		{stored.MarkKey("crm", stored.KeyOf("acme")), fmt.Sprint(stored.KeyOf("132256831927066953 crm"))},
+		{stored.NewestEventReceiver, ""},
+		{stored.NewestEventKey("crm", stored.KeyOf("acme")), fmt.Sprint(stored.KeyOf("132256831927066953 crm"))},
 		{stored.TaskOptionsOf([]byte(`{"waybill-asynq":"{\"key\":\"user-7\",\"delayed\":true}"}`)), "{user-7 true}"},
 		{stored.TaskOptionsOf([]byte(`{"waybill-asynq":"{\"id_key\":\"7\"}","key":"7"}`)), "{ false}"},
 		{

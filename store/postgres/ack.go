@@ -31,7 +31,7 @@ import (
 //   - The delete finds a row by its ctid. A second lookup by id costs 6 % more with 100 rows. A row that another
 //     session changes during the statement counts as busy.
 //   - The time is the clock's, because the transaction of a receiver can be old.
-//   - It leaves out a row that a cancel has marked, unless the run has succeeded: see cancel_run.go.
+//   - It leaves out a row that a cancel has interrupted, unless the run has succeeded: see cancel_run.go.
 func settleSQL(lock rowLock, condition string) string {
 	return `
 WITH settled AS (
@@ -166,7 +166,7 @@ func (o *operations) ackBatch(ctx context.Context, acks []store.Ack) (map[int64]
 	}
 	isAnswered := func(ack store.Ack) bool { return results[ack.DeliveryID] != "" }
 	missed := slices.DeleteFunc(acks, isAnswered)
-	cancelled, err := o.cancelMarked(ctx, missed)
+	cancelled, err := o.cancelInterrupted(ctx, missed)
 	if err != nil {
 		return nil, err
 	}
@@ -188,21 +188,21 @@ func (o *operations) recordOutcomes(ctx context.Context, acks []store.Ack) ([]tu
 			final = append(final, ack)
 		}
 	}
-	lock, unmarked := skipLocked, o.unmarkedSQL(ctx)
+	lock, uninterrupted := skipLocked, o.uninterruptedSQL(ctx)
 	if o.inRunTx() {
 		lock = awaitLocked
 	}
 	var settled, retried []turns.Ended
 	statements := o.endAbandoned()
 	if len(final) > 0 {
-		text := settleSQL(lock, orSucceededSQL(unmarked))
+		text := settleSQL(lock, orSucceededSQL(uninterrupted))
 		statements = append(statements, query(&settled, turns.ScanEnded, text, settleArgs(final)))
 	}
 	if len(retries) > 0 {
 		args := ackArgs(retries)
 		args["waits"] = column(retries, func(a store.Ack) time.Duration { return a.Wait })
 		args["counts"] = column(retries, store.Ack.IsAttempt)
-		statements = append(statements, query(&retried, turns.ScanEnded, retryLaterSQL(lock, unmarked), args))
+		statements = append(statements, query(&retried, turns.ScanEnded, retryLaterSQL(lock, uninterrupted), args))
 	}
 	if err := o.planned().send(ctx, statements...); err != nil {
 		return nil, err

@@ -14,23 +14,24 @@ import (
 )
 
 // A cancel cannot delete a running row, because the run may succeed in that moment, and the next run of its key must
-// wait for it. So it only marks the row. The take, the release and the ack leave out a marked row, except for a
-// success. The last two then call cancelMarked. So the usual run needs no further statement.
+// wait for it. So it only interrupts the run: it sets cancelled_at. The take, the release and the ack leave out an
+// interrupted row, except for a success. The last two then call cancelInterrupted. So the usual run needs no further
+// statement.
 
-// unmarkedSQL returns the condition of these statements. Old tables lack its column.
-func (o *operations) unmarkedSQL(ctx context.Context) string {
+// uninterruptedSQL returns the condition of these statements. Old tables lack its column.
+func (o *operations) uninterruptedSQL(ctx context.Context) string {
 	if o.format.Load() == 0 { // this is the first call of a store from New
 		_, _ = o.HasFormat(ctx, schema.PostgresColumns) // after an error, the statement reports it again
 	}
-	if o.HasMarks() || o.format.Load() == 0 {
+	if o.CanInterrupt() || o.format.Load() == 0 {
 		return `cancelled_at IS NULL`
 	}
 	return `true`
 }
 
-func (o *operations) HasMarks() bool { return o.hasColumns() }
+func (o *operations) CanInterrupt() bool { return o.hasColumns() }
 
-const markRunsSQL = `
+const interruptRunsSQL = `
 WITH locked AS MATERIALIZED (
     SELECT id, status = 'claimed' AND taken_at IS NOT NULL AS runs FROM waybill.delivery WHERE %s ORDER BY id FOR UPDATE
 )
@@ -38,47 +39,48 @@ UPDATE waybill.delivery SET cancelled_at = COALESCE(cancelled_at, now())
  WHERE id = ANY(ARRAY(SELECT id FROM locked WHERE runs))
 RETURNING id`
 
-func (o *operations) MarkRuns(ctx context.Context, filter store.Filter) (int, error) {
-	hasMarks, err := o.HasFormat(ctx, schema.PostgresColumns)
+func (o *operations) InterruptRuns(ctx context.Context, filter store.Filter) (int, error) {
+	canInterrupt, err := o.HasFormat(ctx, schema.PostgresColumns)
 	if err != nil {
-		return 0, fmt.Errorf("mark running deliveries: %w", err)
+		return 0, fmt.Errorf("interrupt running deliveries: %w", err)
 	}
-	if !hasMarks {
+	if !canInterrupt {
 		return 0, input.Errorf("the tables are too old to cancel a running delivery: run `bridge migrate`")
 	}
 	filter.Status = ""
 	where := o.owedConditions(filter)
-	text := fmt.Sprintf(markRunsSQL, where.SQL())
-	ids, err := find(ctx, o.searching(), "mark running deliveries", scan.One[int64], text, where.Args...)
+	text := fmt.Sprintf(interruptRunsSQL, where.SQL())
+	ids, err := find(ctx, o.searching(), "interrupt running deliveries", scan.One[int64], text, where.Args...)
 	return len(ids), err
 }
 
-const markedSQL = `SELECT id FROM waybill.delivery WHERE id = ANY(@ids::bigint[]) AND cancelled_at IS NOT NULL`
+const interruptedSQL = `SELECT id FROM waybill.delivery WHERE id = ANY(@ids::bigint[]) AND cancelled_at IS NOT NULL`
 
-func (o *operations) Marked(ctx context.Context, ids []int64) (marked []int64, err error) {
-	if !o.HasMarks() {
+func (o *operations) Interrupted(ctx context.Context, ids []int64) (interrupted []int64, err error) {
+	if !o.CanInterrupt() {
 		return nil, nil
 	}
-	if err := o.urgently().send(ctx, query(&marked, scan.One, markedSQL, named.Args{"ids": ids})); err != nil {
+	if err := o.urgently().send(ctx, query(&interrupted, scan.One, interruptedSQL, named.Args{"ids": ids})); err != nil {
 		return nil, fmt.Errorf("look for cancelled runs: %w", err)
 	}
-	return marked, nil
+	return interrupted, nil
 }
 
-var cancelMarkedSQL = settleSQL(skipLocked, `cancelled_at IS NOT NULL`)
+var cancelInterruptedSQL = settleSQL(skipLocked, `cancelled_at IS NOT NULL`)
 
-// cancelMarked settles the marked rows that the claims of acks hold, and returns them.
-func (o *operations) cancelMarked(ctx context.Context, acks []store.Ack) ([]turns.Ended, error) {
+// cancelInterrupted settles the interrupted rows that the claims of acks hold, and returns them.
+func (o *operations) cancelInterrupted(ctx context.Context, acks []store.Ack) ([]turns.Ended, error) {
 	var cancels []store.Ack
 	for _, ack := range acks {
 		if ack.Status != waybill.Succeeded {
 			cancels = append(cancels, store.Ack{Message: ack.Message, Status: waybill.Cancelled, Error: ack.Error})
 		}
 	}
-	if len(cancels) == 0 || !o.HasMarks() {
+	if len(cancels) == 0 || !o.CanInterrupt() {
 		return nil, nil
 	}
-	ended, err := find(ctx, o.planned(), "settle cancelled runs", turns.ScanEnded, cancelMarkedSQL, settleArgs(cancels))
+	args := settleArgs(cancels)
+	ended, err := find(ctx, o.planned(), "settle cancelled runs", turns.ScanEnded, cancelInterruptedSQL, args)
 	o.requestTurns(ctx, ended)
 	return ended, err
 }

@@ -166,8 +166,8 @@ func (c claimer) claimOrdered(request store.ClaimRequest) ([]store.Claimed, erro
 	if err != nil || len(claimed) == 0 {
 		return nil, err
 	}
-	mark := cursor.Mark{Transaction: own[0], Newest: claimed[len(claimed)-1].availableAt}
-	if complete := c.positions.PassOrdered(oldestOpen[0], mark); !complete.IsZero() {
+	checkpoint := cursor.Checkpoint{Transaction: own[0], Newest: claimed[len(claimed)-1].availableAt}
+	if complete := c.positions.PassOrdered(oldestOpen[0], checkpoint); !complete.IsZero() {
 		c.advance(request.Receivers, from, complete)
 	}
 	return claimedOf(claimed), nil

@@ -78,22 +78,22 @@ func latestEventsSQL(notBeforeSQL string) string {
 SELECT id, recorded_at, ` + notBeforeSQL + `, headers::text FROM waybill.event WHERE id = ANY(@ids::bigint[])`
 }
 
-const deleteMarksSQL = `
+const deleteNewestEventsSQL = `
 DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(
        SELECT s.ctid FROM unnest(@keys::timestamptz[]) AS k (key)
         CROSS JOIN LATERAL (
               SELECT ctid FROM waybill.flow_key
                WHERE receiver = @receiver::text AND held_at = k.key ORDER BY written_at DESC LIMIT 1) AS s))`
 
-func writeMarks(marks []flowrows.State) []statement {
-	keys := column(marks, func(s flowrows.State) time.Time { return s.Key.Time() })
+func writeNewestEvents(newest []flowrows.State) []statement {
+	keys := column(newest, func(s flowrows.State) time.Time { return s.Key.Time() })
 	return []statement{
-		exec(deleteMarksSQL, named.Args{"receiver": stored.MarkReceiver, "keys": keys}),
-		insertStates(stored.MarkReceiver, marks),
+		exec(deleteNewestEventsSQL, named.Args{"receiver": stored.NewestEventReceiver, "keys": keys}),
+		insertStates(stored.NewestEventReceiver, newest),
 	}
 }
 
-const forgetMarksSQL = `
+const forgetNewestEventsSQL = `
 DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(
        SELECT ctid FROM waybill.flow_key
         WHERE receiver = @receiver::text AND held_at > ` + ownKeySQL + `
@@ -101,7 +101,7 @@ DELETE FROM waybill.flow_key WHERE ctid = ANY(ARRAY(
         ORDER BY turn_at LIMIT @limit::integer
           FOR UPDATE SKIP LOCKED))`
 
-func (c claimer) ForgetMarks() error {
-	args := named.Args{"receiver": stored.MarkReceiver, "limit": turns.MarksForgotten}
-	return c.planned().send(c.ctx, exec(forgetMarksSQL, args))
+func (c claimer) ForgetNewestEvents() error {
+	args := named.Args{"receiver": stored.NewestEventReceiver, "limit": turns.NewestEventsForgotten}
+	return c.planned().send(c.ctx, exec(forgetNewestEventsSQL, args))
 }

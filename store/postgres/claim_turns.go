@@ -43,7 +43,7 @@ func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.
 		c.advance(receivers, from, t.readUntil)
 	}
 	if t.readAllRequests {
-		c.afterCommit(func() { c.positions.PassRequests(receiver, t.oldestOpen, t.mark) })
+		c.afterCommit(func() { c.positions.PassRequests(receiver, t.oldestOpen, t.checkpoint) })
 	}
 	c.positions.Include(t.released)
 	return nil
@@ -120,14 +120,14 @@ type turnTables struct {
 	readUntil       time.Time
 	readAllRequests bool
 	oldestOpen      int64 // transaction, before the turn requests were read
-	mark            cursor.Mark
+	checkpoint      cursor.Checkpoint
 }
 
 // lockTurnSQL has the table's OID, which separates the lock from other namespaces and from the application's locks.
 const lockTurnSQL = `
 SELECT pg_try_advisory_xact_lock('waybill.flow_key'::regclass::oid::integer, hashtext(@receiver::text))`
 
-const markSQL = `SELECT txid_current(), now(), txid_snapshot_xmin(txid_current_snapshot())`
+const checkpointSQL = `SELECT txid_current(), now(), txid_snapshot_xmin(txid_current_snapshot())`
 
 // dueTurnsSQL begins at the turn_at of the receiver's own row. No key has an earlier turn.
 const dueTurnsSQL = `
@@ -169,14 +169,14 @@ var (
 // Begin takes the lock with a statement of its own, because the snapshots of the others must be newer.
 func (t *turnTables) Begin(pending, requests, due int) (*turns.Inbox, error) {
 	var locked []bool
-	var marks []cursor.Mark
-	readMark := func(r scan.Row, m *cursor.Mark) error {
+	var checkpoints []cursor.Checkpoint
+	readCheckpoint := func(r scan.Row, m *cursor.Checkpoint) error {
 		return r.Scan(&m.Transaction, scan.Time(&m.Newest), &t.oldestOpen)
 	}
 	in := &turns.Inbox{}
 	statements := []statement{
 		query(&locked, scan.One, lockTurnSQL, named.Args{"receiver": t.receiver}),
-		query(&marks, readMark, markSQL),
+		query(&checkpoints, readCheckpoint, checkpointSQL),
 		query(&in.Rules, flowrows.ScanRuleRow, ownRulesSQL, named.Args{"receivers": []string{t.receiver}}),
 		readStates(&in.Own, t.receiver, []stored.Key{stored.OwnKey}),
 		t.readRequests(&in.Requests, oldestTurnRequestsSQL, requests),
@@ -188,8 +188,8 @@ func (t *turnTables) Begin(pending, requests, due int) (*turns.Inbox, error) {
 	if err := t.tx.send(statements...); err != nil || !locked[0] {
 		return nil, err
 	}
-	t.mark = marks[0]
-	in.Now = t.mark.Newest
+	t.checkpoint = checkpoints[0]
+	in.Now = t.checkpoint.Newest
 	return in, nil
 }
 
@@ -245,8 +245,8 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	if len(q.States) > 0 {
 		add(readStates(&found.States, t.receiver, q.States))
 	}
-	if len(q.Marks) > 0 {
-		add(readStates(&found.Marks, stored.MarkReceiver, q.Marks))
+	if len(q.NewestEvents) > 0 {
+		add(readStates(&found.NewestEvents, stored.NewestEventReceiver, q.NewestEvents))
 	}
 	if len(q.Events) > 0 {
 		add(query(&found.Events, turns.ScanEvent, latestEventsSQL(t.notBeforeSQL()), named.Args{"ids": q.Events}))
@@ -361,8 +361,8 @@ func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
 	if len(c.Insert) > 0 {
 		add(insertStates(t.receiver, c.Insert))
 	}
-	if len(c.Marks) > 0 {
-		statements = append(statements, writeMarks(c.Marks)...)
+	if len(c.NewestEvents) > 0 {
+		statements = append(statements, writeNewestEvents(c.NewestEvents)...)
 	}
 	if len(c.Forget) > 0 {
 		add(exec(forgetLocksSQL, named.Args{"keys": column(c.Forget, stored.Key.Time)}))

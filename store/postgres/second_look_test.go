@@ -33,8 +33,8 @@ func TestSecondLookAfterALock(t *testing.T) {
 			return n > 0, err
 		}
 	}
-	mark := func(b *testBundle, _ waybill.Message) (bool, error) {
-		n, err := b.store.operations.MarkRuns(b.Context(), mail)
+	interrupt := func(b *testBundle, _ waybill.Message) (bool, error) {
+		n, err := b.store.operations.InterruptRuns(b.Context(), mail)
 		return n > 0, err
 	}
 	retry := func(b *testBundle, _ waybill.Message) (bool, error) {
@@ -53,8 +53,8 @@ func TestSecondLookAfterALock(t *testing.T) {
 	}{
 		"cancel of a row that is taken":            {queued, "delivery SET taken_at = now()", cancel(store.Filter{Receiver: "mail", AlsoQueued: true}), false},
 		"cancel of a failure that is retried":      {ended(waybill.Failed), "history SET retried_at = now()", cancel(store.Filter{Status: waybill.Failed}), false},
-		"mark of a row that is taken":              {queued, "delivery SET taken_at = now()", mark, true},
-		"mark of a run that ends":                  {running, "delivery SET status = 'pending'", mark, false},
+		"interruption of a row that is taken":      {queued, "delivery SET taken_at = now()", interrupt, true},
+		"interruption of a run that ends":          {running, "delivery SET status = 'pending'", interrupt, false},
 		"retry of a row that is claimed":           {ended(waybill.Pending), "delivery SET status = 'claimed'", retry, false},
 		"retry of a row that becomes due":          {ended(waybill.Pending), "delivery SET available_at = now()", retry, false},
 		"extension of a row that is claimed again": {running, "delivery SET claimed_at = now() + '1s'", extend, false},

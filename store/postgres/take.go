@@ -26,7 +26,7 @@ import (
 // It compares the claim and not the lease, because an expired row can run until a relay claims it again.
 // The rules add this:
 //
-//   - held leaves out a row that another session locks, that has lost too many runs, that a cancel has marked, or
+//   - held leaves out a row that another session locks, that has lost too many runs, that a cancel has interrupted, or
 //     that has an undeclared or paused receiver. @receivers has the declared ones. A row's place in it, declared,
 //     selects its lease and lane.
 //   - claimed_at always grows, so that no old message matches again after the clock was set back.
@@ -40,7 +40,7 @@ import (
 //   - The condition on the lane is always true. It lets the planner use the index of the pauses.
 //   - An event comes with only one of its deliveries. That saves 8 to 10 % with five deliveries for each event.
 //   - A worker with its own payloads gets none (@with_payloads). That halves a take of ten payloads of 10 kB.
-func takeSQL(unmarked string) string {
+func takeSQL(uninterrupted string) string {
 	return `
 WITH paused AS MATERIALIZED (
     SELECT lane, receiver FROM waybill.pause WHERE lane >= '' AND (until IS NULL OR until > now())
@@ -52,7 +52,7 @@ WITH paused AS MATERIALIZED (
                   starts > attempts OR starts_with(last_error, '` + store.NotRun + `') AS suspect
              FROM waybill.delivery
             WHERE id = m.id AND status = 'claimed' AND claimed_by = m.claimed_by AND claimed_at = m.claimed_at
-              AND starts - attempts <= @max_lost_runs::integer AND ` + unmarked + `
+              AND starts - attempts <= @max_lost_runs::integer AND ` + uninterrupted + `
               FOR UPDATE SKIP LOCKED) AS d
      WHERE declared IS NOT NULL AND NOT EXISTS (
            SELECT FROM paused AS p
@@ -106,7 +106,7 @@ func (o *operations) Take(ctx context.Context, worker string, messages []waybill
 	}
 	var deliveries []*waybill.Delivery
 	take := func() error {
-		text := takeSQL(o.unmarkedSQL(ctx))
+		text := takeSQL(o.uninterruptedSQL(ctx))
 		return o.planned().send(ctx, query(&deliveries, scan.TakenWithEvent, text, claims, args))
 	}
 	var events []*waybill.Event

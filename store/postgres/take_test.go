@@ -194,7 +194,7 @@ func TestReadQueued(t *testing.T) {
 	})
 }
 
-func TestTheFirstCallOfANewStoreTakesNoMarkedRow(t *testing.T) {
+func TestTheFirstCallOfANewStoreTakesNoInterruptedRow(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		pool := newPool(t, services.Postgres(t), 2)

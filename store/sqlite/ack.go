@@ -26,7 +26,7 @@ SELECT id, event_id, receiver, target, target_digest, @outcome,
        unique_key_1, unique_key_2
   FROM waybill_delivery
  WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at
-   AND (@outcome = 'succeeded' OR @marked = (cancelled_at IS NOT NULL))`
+   AND (@outcome = 'succeeded' OR @interrupted = (cancelled_at IS NOT NULL))`
 
 const settleSQL = `
 DELETE FROM waybill_delivery
@@ -60,7 +60,7 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 			row, held, err := s.recordOutcome(ack, false)
 			if !held && err == nil {
 				results[i] = store.Cancelled
-				row, held, err = s.cancelMarked(ack)
+				row, held, err = s.cancelInterrupted(ack)
 				acks[i].Postpone = 0
 			}
 			if held {
@@ -76,13 +76,15 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 	})
 }
 
-// recordOutcome reports whether the claim still held the row. Except for a success, marked says which rows count.
-func (s *step) recordOutcome(ack store.Ack, marked bool) (row turns.Ended, held bool, err error) {
+// recordOutcome reports whether the claim still held the row. Except for a success, interrupted says which rows count.
+func (s *step) recordOutcome(ack store.Ack, interrupted bool) (row turns.Ended, held bool, err error) {
 	claim := claimOf(ack.Message)
 	outcome := named.Args{
 		"now": s.now, "outcome": ack.Outcome(), "counts": ack.IsAttempt(), "error": store.CleanText(ack.Error),
 	}
-	others := named.Args{"answer": store.CleanText(ack.Answer), "marked": marked, "withheld": ack.Withheld.Microseconds()}
+	others := named.Args{
+		"answer": store.CleanText(ack.Answer), "interrupted": interrupted, "withheld": ack.Withheld.Microseconds(),
+	}
 	recorded, err := s.changeRow(recordSQL, claim, outcome, others)
 	switch {
 	case err != nil || !recorded:

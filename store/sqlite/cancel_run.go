@@ -12,35 +12,35 @@ import (
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
-// A cancel only marks a running row. The file with this name in package postgres has the reason.
+// A cancel only interrupts a running row. The file with this name in package postgres has the reason.
 
 const (
-	markRunsSQL = `
+	interruptRunsSQL = `
 UPDATE waybill_delivery SET cancelled_at = COALESCE(cancelled_at, %s)
  WHERE id IN (SELECT id FROM (` + owedSQL + `) WHERE %s)
 RETURNING id`
 
-	markedSQL = `
+	interruptedSQL = `
 SELECT id FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)) AND cancelled_at IS NOT NULL`
 )
 
-func (d *database) HasMarks() bool { return true }
+func (d *database) CanInterrupt() bool { return true }
 
-func (d *database) MarkRuns(ctx context.Context, filter store.Filter) (int, error) {
+func (d *database) InterruptRuns(ctx context.Context, filter store.Filter) (int, error) {
 	filter.Status = waybill.Running
-	return write(ctx, d, "mark running deliveries", func(s *step) (int, error) {
+	return write(ctx, d, "interrupt running deliveries", func(s *step) (int, error) {
 		where := d.deliveryConditions(filter)
-		text := fmt.Sprintf(markRunsSQL, where.Param(s.now), where.SQL())
+		text := fmt.Sprintf(interruptRunsSQL, where.Param(s.now), where.SQL())
 		ids, err := collect(s.ctx, s, scan.One[int64], d.sql(text), where.Args...)
 		return len(ids), err
 	})
 }
 
-func (d *database) Marked(ctx context.Context, ids []int64) ([]int64, error) {
-	return sqldb.Find(ctx, d, "look for cancelled runs", scan.One[int64], markedSQL, named.Args{"ids": jsonArray(ids)})
+func (d *database) Interrupted(ctx context.Context, ids []int64) ([]int64, error) {
+	return sqldb.Find(ctx, d, "look for cancelled runs", scan.One[int64], interruptedSQL, named.Args{"ids": ids})
 }
 
-// cancelMarked settles the row of a claim if it is marked. held reports whether it was.
-func (s *step) cancelMarked(ack store.Ack) (row turns.Ended, held bool, err error) {
+// cancelInterrupted settles the row of a claim if it is interrupted. held reports whether it was.
+func (s *step) cancelInterrupted(ack store.Ack) (row turns.Ended, held bool, err error) {
 	return s.recordOutcome(store.Ack{Message: ack.Message, Status: waybill.Cancelled, Error: ack.Error}, true)
 }

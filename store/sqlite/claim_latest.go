@@ -36,16 +36,16 @@ func (t *turnTables) Replace(replacements []turns.Replacement) (replaced []int64
 const latestEventsSQL = `
 SELECT id, recorded_at, not_before, headers FROM waybill_event WHERE id IN (SELECT value FROM json_each(@ids))`
 
-var markReceiver = named.Args{"receiver": stored.MarkReceiver}
+var newestEventReceiver = named.Args{"receiver": stored.NewestEventReceiver}
 
-const forgetMarksSQL = `
+const forgetNewestEventsSQL = `
 DELETE FROM waybill_flow_key WHERE receiver = @receiver AND held_at IN (
        SELECT held_at FROM waybill_flow_key INDEXED BY waybill_flow_key_turn
         WHERE receiver = @receiver AND held_at > ` + ownKeySQL + `
           AND turn_at < COALESCE((SELECT recorded_at FROM waybill_event ORDER BY id LIMIT 1), @now)
         ORDER BY turn_at LIMIT @limit)`
 
-func (c claimer) ForgetMarks() error {
-	args := named.Args{"receiver": stored.MarkReceiver, "limit": turns.MarksForgotten}
-	return c.Write(c.ctx, sqldb.Exec(forgetMarksSQL, args))
+func (c claimer) ForgetNewestEvents() error {
+	args := named.Args{"receiver": stored.NewestEventReceiver, "limit": turns.NewestEventsForgotten}
+	return c.Write(c.ctx, sqldb.Exec(forgetNewestEventsSQL, args))
 }

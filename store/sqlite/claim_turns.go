@@ -118,8 +118,8 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	for _, key := range q.States {
 		readInto(t, &found.States, flowrows.ScanState, stateOfKeySQL, t.receiver, keyArg(key))
 	}
-	for _, key := range q.Marks {
-		readInto(t, &found.Marks, flowrows.ScanState, stateOfKeySQL, markReceiver, keyArg(key))
+	for _, key := range q.NewestEvents {
+		readInto(t, &found.NewestEvents, flowrows.ScanState, stateOfKeySQL, newestEventReceiver, keyArg(key))
 	}
 	if len(q.Events) > 0 {
 		readInto(t, &found.Events, turns.ScanEvent, latestEventsSQL, named.Args{"ids": jsonArray(q.Events)})
@@ -198,8 +198,8 @@ func (t *turnTables) Write(c turns.Changes) (claimed []store.Claimed, held int, 
 	for _, s := range c.Insert {
 		t.writeState(t.receiver, s)
 	}
-	for _, mark := range c.Marks {
-		t.writeState(markReceiver, mark)
+	for _, newest := range c.NewestEvents {
+		t.writeState(newestEventReceiver, newest)
 	}
 	if len(c.Wake) > 0 {
 		t.do(wakeSQL, t.receiver, named.Args{"now": t.now, "reasons": jsonArray(c.Wake)})

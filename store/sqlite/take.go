@@ -12,7 +12,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
-// offeredSQL reads a row before it is taken, unless a cancel has marked it. Go then decides about its claim, its
+// offeredSQL reads a row before it is taken, unless a cancel has interrupted it. Go then decides about its claim, its
 // receiver and its lost runs.
 const offeredSQL = `
 SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at,

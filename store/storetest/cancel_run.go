@@ -6,37 +6,37 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// withMarks runs a case only on a store that can cancel queued and running deliveries.
-func withMarks(run func(b *testBundle)) func(*testBundle) {
+// withInterruptions runs a case only on a store that can cancel queued and running deliveries.
+func withInterruptions(run func(b *testBundle)) func(*testBundle) {
 	return func(b *testBundle) {
 		b.setup("a")
 		b.must(b.Store.Check(b.ctx))
-		if port.Of(b.Store).HasMarks() {
+		if port.Of(b.Store).CanInterrupt() {
 			run(b)
 		}
 	}
 }
 
-// markRuns marks all running deliveries, and fails the test unless that is exactly this one.
-func (b *testBundle) markRuns(want *waybill.Delivery) {
+// interruptRuns interrupts all running deliveries, and fails the test unless that is exactly this one.
+func (b *testBundle) interruptRuns(want *waybill.Delivery) {
 	b.Helper()
-	n, err := port.Of(b.Store).MarkRuns(b.ctx, store.Filter{})
-	equal(b, "marked runs", valueOf(b, n, err), 1)
-	marked, err := port.Of(b.Store).Marked(b.ctx, deliveryIDs(b.find(store.Filter{})))
-	equal(b, "marked rows", valueOf(b, marked, err), []int64{want.ID})
+	n, err := port.Of(b.Store).InterruptRuns(b.ctx, store.Filter{})
+	equal(b, "interrupted runs", valueOf(b, n, err), 1)
+	interrupted, err := port.Of(b.Store).Interrupted(b.ctx, deliveryIDs(b.find(store.Filter{})))
+	equal(b, "interrupted rows", valueOf(b, interrupted, err), []int64{want.ID})
 }
 
 var cancelRunCases = []testCase{
-	{"deletes waiting rows, and only marks a running one", withMarks(func(b *testBundle) {
+	{"deletes waiting rows, and only interrupts a running one", withInterruptions(func(b *testBundle) {
 		d := b.running()
 		queued := b.claimed(1)
 		b.parcels(1)
-		b.markRuns(d)
+		b.interruptRuns(d)
 		b.cancel(store.Filter{AlsoQueued: true}, 2, 1)
 		equal(b, "taken rows", len(b.take(queued...)), 0)
 		equal(b, "status", b.delivery(d.ID).Status, waybill.Running)
 	})},
-	{"settles a marked row as cancelled, unless its run succeeds", withMarks(func(b *testBundle) {
+	{"settles an interrupted row as cancelled, unless its run succeeds", withInterruptions(func(b *testBundle) {
 		for _, c := range []struct {
 			outcome, status waybill.Status
 			answer          store.AckResult
@@ -46,14 +46,14 @@ var cancelRunCases = []testCase{
 			{waybill.Pending, waybill.Cancelled, store.Cancelled},
 		} {
 			d := b.running()
-			b.markRuns(d)
+			b.interruptRuns(d)
 			equal(b, "answer", b.ack(store.Ack{Message: d.Claim(), Status: c.outcome})[0], c.answer)
 			equal(b, "status", b.delivery(d.ID).Status, c.status)
 		}
 	})},
-	{"never runs a marked row again after its worker was lost", withMarks(func(b *testBundle) {
+	{"never runs an interrupted row again after its worker was lost", withInterruptions(func(b *testBundle) {
 		d := b.running()
-		b.markRuns(d)
+		b.interruptRuns(d)
 		b.SetClock(hour)
 		messages := messagesOf(b.expired("a"))
 		equal(b, "taken rows", len(b.take(messages...)), 0)

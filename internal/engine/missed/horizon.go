@@ -13,13 +13,14 @@ const commitWait = 100 * time.Millisecond
 
 // horizon finds the id up to which no further event can appear.
 //
-// A transaction can draw id 7, and commit an hour after event 8. So the horizon marks the newest event together
-// with the transactions that are firing at that time. When all of those have ended, the ids up to the mark are complete.
+// A transaction can draw id 7, and commit an hour after event 8. So the horizon keeps a checkpoint: the newest event,
+// and the transactions that are firing at that time. When all of those have ended, the ids up to that event are
+// complete.
 type horizon struct {
-	complete int64
-	newest   int64
-	stuck    bool // a transaction has been open since the move before
-	mark     Firing
+	complete   int64
+	newest     int64
+	stuck      bool // a transaction has been open since the move before
+	checkpoint Firing
 }
 
 func (h *horizon) move(ctx context.Context, tables *Table) error {
@@ -40,13 +41,13 @@ func (h *horizon) look(ctx context.Context, tables *Table) error {
 	}
 	h.newest = now.Newest
 	h.stuck = slices.ContainsFunc(now.Open, func(open string) bool {
-		return slices.Contains(h.mark.Open, open) || (open == Prepared && len(h.mark.Open) > 0)
+		return slices.Contains(h.checkpoint.Open, open) || (open == Prepared && len(h.checkpoint.Open) > 0)
 	})
 	if h.stuck {
 		return nil
 	}
-	h.complete = min(h.mark.Newest, now.Newest) // a restore can set the ids back
-	h.mark = now
+	h.complete = min(h.checkpoint.Newest, now.Newest) // a restore can set the ids back
+	h.checkpoint = now
 	if len(now.Open) == 0 {
 		h.complete = now.Newest
 	}

@@ -171,8 +171,8 @@ func TestTheNextRunOfAKeyWaitsForAnInterruptedOne(t *testing.T) {
 	})
 }
 
-// The worker of these runs is only a claim, so it never notices the mark.
-func TestAMarkedDeliveryNeverRunsAgain(t *testing.T) {
+// The worker of these runs is only a claim, so it never notices the interruption.
+func TestAnInterruptedDeliveryNeverRunsAgain(t *testing.T) {
 	for name, end := range map[string]func(s *shop, claim waybill.Message){
 		"its run fails at once": func(s *shop, claim waybill.Message) {
 			acks := []store.Ack{{Message: claim, Status: waybill.Pending, Error: "timeout"}}

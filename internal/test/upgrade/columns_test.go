@@ -82,7 +82,7 @@ func TestFormat6(t *testing.T) {
 	}
 }
 
-func TestMarkedRunOfCommitA690c3e7(t *testing.T) {
+func TestInterruptedRunOfCommitA690c3e7(t *testing.T) {
 	onBothStores(t, func(b *testBundle) {
 		b.load("6-a690c3e7").migrate()
 		var ran []string

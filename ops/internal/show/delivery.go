@@ -28,7 +28,7 @@ type Explained struct {
 	BlockedBy, ReplacedBy int64
 	KeyPause              *read.KeyPause
 	Wait                  flow.Wait
-	Marked                bool // an operator has cancelled its run
+	Interrupted           bool // an operator has cancelled its run
 }
 
 // Explain adds to the deliveries of an event what happened to them.
@@ -49,7 +49,7 @@ func Explain(
 	if err := read.ShowTasks(ctx, st, deliveries); err != nil {
 		return nil, err
 	}
-	marked, err := markedRuns(ctx, st, deliveries)
+	interrupted, err := interruptedRuns(ctx, st, deliveries)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func Explain(
 		d := &details[i]
 		d.Delivery = delivery
 		d.RecordedAt = recordedAt
-		d.Marked = slices.Contains(marked, delivery.ID)
+		d.Interrupted = slices.Contains(interrupted, delivery.ID)
 		d.History = append([]store.Attempt{}, history[delivery.ID]...) // not null in JSON
 		if n := len(d.History); n > 0 && d.Status.Settled() {
 			d.ReplacedBy = ReplacedBy(d.History[n-1])
@@ -80,7 +80,7 @@ func Explain(
 	return details, nil
 }
 
-func markedRuns(ctx context.Context, st store.Store, deliveries []store.Delivery) ([]int64, error) {
+func interruptedRuns(ctx context.Context, st store.Store, deliveries []store.Delivery) ([]int64, error) {
 	var running []int64
 	for _, d := range deliveries {
 		if d.Status == waybill.Running {
@@ -90,7 +90,7 @@ func markedRuns(ctx context.Context, st store.Store, deliveries []store.Delivery
 	if len(running) == 0 {
 		return nil, nil
 	}
-	return port.Of(st).Marked(ctx, running)
+	return port.Of(st).Interrupted(ctx, running)
 }
 
 // ReplacedBy returns 0 unless a claim has written the attempt. A destination could give the same answer.

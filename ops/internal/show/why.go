@@ -86,7 +86,7 @@ func lastError(d *Explained) string {
 func describeRun(now *read.Overview, d *Explained) (text, fix string) {
 	worker, next := phrase.ProcessName(d.ClaimedBy), "runs again"
 	text = fmt.Sprintf("running on %s for %s, %s", worker, phrase.Span(now.At.Sub(d.TakenAt)), nth(d.Attempts+1))
-	if d.Marked {
+	if d.Interrupted {
 		next = "counts as cancelled"
 		text += "; an operator has cancelled it, and the run has not returned yet"
 	}

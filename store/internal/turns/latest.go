@@ -17,8 +17,8 @@ import (
 //   - Among the pending rows of a key, the newest replaces the others. It is claimed only when all of them are gone.
 //     So a relay without these rules finds no older row that it could run later.
 //   - A retry, a replay or a subscriber's late placeholder can bring an old event back after weeks, and no index finds
-//     the history of a key. So each claim of a row leaves a mark with its event, and an ordinary row of an older event
-//     is replaced at once.
+//     the history of a key. So each claim of a row keeps its event as the key's newest event, and an ordinary row of
+//     an older event is replaced at once.
 
 // A claim reads firstRead rows of each key. It reads longRead rows of longKeys keys that have more. A key with further
 // rows keeps its turn, so the next claims continue with it.
@@ -28,8 +28,8 @@ const (
 	longKeys  = 2
 )
 
-// MarksForgotten is how many marks Store.ForgetMarks deletes at most.
-const MarksForgotten = 20_000
+// NewestEventsForgotten is how many rows Store.ForgetNewestEvents deletes at most.
+const NewestEventsForgotten = 20_000
 
 // Replacement cancels pending deliveries in favour of another one.
 type Replacement struct {
@@ -204,24 +204,24 @@ func (b *backlog) goOn(r Replacement, gone map[int64]bool) {
 	}
 }
 
-// replaceOutdated removes the ordinary rows from the inbox that are older than the mark of their key.
+// replaceOutdated removes the ordinary rows from the inbox that are older than the newest event of their key.
 func (c *claim) replaceOutdated() error {
 	var query Query
 	for _, row := range c.Pending {
-		query.Marks = append(query.Marks, stored.MarkKey(c.receiver, row.Key))
+		query.NewestEvents = append(query.NewestEvents, stored.NewestEventKey(c.receiver, row.Key))
 	}
 	found, err := c.tables.Read(query)
 	if err != nil {
 		return err
 	}
-	marks := map[stored.Key]flowrows.State{}
-	for _, mark := range found.Marks {
-		marks[mark.Key] = mark
+	byKey := map[stored.Key]flowrows.State{}
+	for _, newest := range found.NewestEvents {
+		byKey[newest.Key] = newest
 	}
-	markOf := func(row Row) flowrows.State { return marks[stored.MarkKey(c.receiver, row.Key)] }
+	newestOf := func(row Row) flowrows.State { return byKey[stored.NewestEventKey(c.receiver, row.Key)] }
 	var backlogs []*backlog
 	for _, row := range c.Pending {
-		if row.Event < markOf(row).Event {
+		if row.Event < newestOf(row).Event {
 			backlogs = append(backlogs, &backlog{rows: []Row{row}})
 		}
 	}
@@ -234,7 +234,7 @@ func (c *claim) replaceOutdated() error {
 	outdated := map[int64]bool{}
 	for _, b := range backlogs {
 		row := b.rows[0]
-		replacements = append(replacements, Replacement{Old: []int64{row.ID}, By: markOf(row).Head})
+		replacements = append(replacements, Replacement{Old: []int64{row.ID}, By: newestOf(row).Head})
 		outdated[row.ID] = true
 	}
 	c.Pending = slices.DeleteFunc(c.Pending, func(row Row) bool { return outdated[row.ID] })
@@ -257,11 +257,11 @@ func (c *claim) cancel(replacements []Replacement) (gone map[int64]bool, err err
 	return gone, err
 }
 
-// mark records the row that a key claims.
-func (c *claim) mark(row Row) {
-	key := stored.MarkKey(c.receiver, row.Key)
-	mark := flowrows.State{Key: key, WrittenAt: c.Now, TurnAt: c.Now, Waits: flowrows.Idle}
-	mark.Head = row.ID
-	mark.Event = row.Event
-	c.changes.Marks = append(c.changes.Marks, mark)
+// keepNewestEvent records the row that a key claims.
+func (c *claim) keepNewestEvent(row Row) {
+	key := stored.NewestEventKey(c.receiver, row.Key)
+	newest := flowrows.State{Key: key, WrittenAt: c.Now, TurnAt: c.Now, Waits: flowrows.Idle}
+	newest.Head = row.ID
+	newest.Event = row.Event
+	c.changes.NewestEvents = append(c.changes.NewestEvents, newest)
 }

@@ -223,7 +223,7 @@ func TestCancelOfTheNewestBringsNoOlderOneBack(t *testing.T) {
 	})
 }
 
-func TestMarksGoWithTheOldEvents(t *testing.T) {
+func TestRowsOfNewestEventsGoWithTheOldEvents(t *testing.T) {
 	onBoth(t, latest(0), func(b *testBundle) {
 		b.fire("a1")
 		b.claims("a1")
@@ -234,12 +234,12 @@ func TestMarksGoWithTheOldEvents(t *testing.T) {
 		b.claims("b1")
 		b.succeed("b1")
 		b.claims("")
-		for marks := 1; marks >= 0; marks-- {
+		for want := 1; want >= 0; want-- {
 			must(b.store.Prune(b.Context(), store.PruneRequest{Keep: time.Hour}))(b.T)
 			b.advance(2 * time.Hour)
 			b.claims("")
-			if got := b.count("flow_key") - 1; got != marks { // one is the receiver's own
-				b.Fatalf("%d marks are left, want %d", got, marks)
+			if got := b.count("flow_key") - 1; got != want { // one is the receiver's own
+				b.Fatalf("%d newest events are left, want %d", got, want)
 			}
 		}
 	})

@@ -14,8 +14,8 @@ func TestReplacedCopyDoesNotCountAsDeleted(t *testing.T) {
 		b := setup(t)
 		for _, id := range []string{"deleted", "replaced"} {
 			b.must(b.queue.Archive(b.ctx, b.copyOf("mail", id, "1000", CopyOptions{}), time.Now()))
-			marker := Marker{Copy: Copy{ID: id, Delivery: delivery, Event: id}, ClaimedAt: time.UnixMicro(1000)}
-			state, err := b.queue.AddMarker(b.ctx, marker)
+			record := ArchiveRecord{Copy: Copy{ID: id, Delivery: delivery, Event: id}, ClaimedAt: time.UnixMicro(1000)}
+			state, err := b.queue.AddArchiveRecord(b.ctx, record)
 			b.must(err)
 			b.equal("the state", Archived, state)
 		}
@@ -23,11 +23,11 @@ func TestReplacedCopyDoesNotCountAsDeleted(t *testing.T) {
 		b.must(b.inspector.DeleteTask(b.name, "replaced")) // as after its success
 		b.must(b.inspector.DeleteTask(b.name, "deleted"))
 
-		markers, err := b.queue.Deleted(b.ctx, time.Now())
+		records, err := b.queue.Deleted(b.ctx, time.Now())
 		b.must(err)
 		var ids []string
-		for _, marker := range markers {
-			ids = append(ids, marker.ID)
+		for _, record := range records {
+			ids = append(ids, record.ID)
 		}
 		b.equal("the deleted tasks", []string{"deleted"}, ids)
 	})

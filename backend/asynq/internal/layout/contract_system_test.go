@@ -21,21 +21,21 @@ import (
 func TestContract(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]func(*testBundle){
-		"Verify accepts the library":        func(b *testBundle) { b.must(Verify()) },
-		"Send leaves the keys of a client":  sendLikeClient,
-		"Fetch leaves the keys of a server": fetchLikeServer,
-		"Fetch obeys a pause":               fetchObeysPause,
-		"Fetch skips foreign tasks":         fetchSkipsForeign,
-		"the Inspector shows a Server":      serverEntry,
-		"Queue reads each state":            readEachState,
-		"a message replaces an ended one":   messageReplacesEnded,
-		"a server runs a copy":              serverRunsCopy,
-		"a server keeps the marks":          serverKeepsMarks,
-		"a copy replaces each state":        copyReplacesEachState,
-		"copies share the lock of Unique":   uniqueLock,
-		"the Inspector runs an archived":    archivedCopy,
-		"the size of the archive":           archiveSize,
-		"the private types":                 privateTypes,
+		"Verify accepts the library":          func(b *testBundle) { b.must(Verify()) },
+		"Send leaves the keys of a client":    sendLikeClient,
+		"Fetch leaves the keys of a server":   fetchLikeServer,
+		"Fetch obeys a pause":                 fetchObeysPause,
+		"Fetch skips foreign tasks":           fetchSkipsForeign,
+		"the Inspector shows a Server":        serverEntry,
+		"Queue reads each state":              readEachState,
+		"a message replaces an ended one":     messageReplacesEnded,
+		"a server runs a copy":                serverRunsCopy,
+		"a server keeps the field of a retry": serverKeepsRetrying,
+		"a copy replaces each state":          copyReplacesEachState,
+		"copies share the lock of Unique":     uniqueLock,
+		"the Inspector runs an archived":      archivedCopy,
+		"the size of the archive":             archiveSize,
+		"the private types":                   privateTypes,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -234,17 +234,17 @@ func serverRunsCopy(b *testBundle) {
 	b.equal("the run", []any{"a", "payload", 3, stampOf("id", "100")}, receive(b, seen))
 }
 
-func serverKeepsMarks(b *testBundle) {
+func serverKeepsRetrying(b *testBundle) {
 	b.fillStates(func(state State) {
 		b.must(b.send(b.copyOf(string(state), string(state), "100", CopyOptions{})))
-		b.must(b.queue.MarkRetry(b.ctx, string(state), "100"))
+		b.must(b.queue.SetRetrying(b.ctx, string(state), "100"))
 	})
 	for _, state := range []State{Pending, Active, Retry, Archived, Completed} {
 		id := string(state)
 		entries, err := b.queue.Entries(b.ctx, id)
 		b.must(err)
 		b.equal("the entry", Entry{ID: id, State: state, At: entries[0].At, Delivery: delivery, Event: id}, entries[0])
-		b.equal("the mark of "+id, true, b.queue.HasRetryMark(b.ctx, id))
+		b.equal("retrying "+id, true, b.queue.IsRetrying(b.ctx, id))
 	}
 	holders, err := b.queue.Holders(b.ctx, "archived", "")
 	b.must(err)

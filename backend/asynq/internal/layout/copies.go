@@ -27,7 +27,7 @@ const (
 
 const (
 	sentField = "waybill"
-	retryMark = "retry" // the value of sentField after MarkRetry
+	retrying  = "retry" // the value of sentField after SetRetrying
 )
 
 // Stamp binds the message in the headers to one task of one store.
@@ -54,8 +54,8 @@ func StampIn(headers map[string]string) (s Stamp, ok bool) {
 // texts for any other key. plain(key) reports whether a plain task has the key.
 var originLua = headersLua + `
 local function origin(key)
-	local task, marked = unpack(redis.call("HMGET", key, "msg", "` + sentField + `"))
-	if not task or not marked and not string.find(task, "` + DeliveryHeader + `", 1, true) then
+	local task, sent = unpack(redis.call("HMGET", key, "msg", "` + sentField + `"))
+	if not task or not sent and not string.find(task, "` + DeliveryHeader + `", 1, true) then
 		return "", ""
 	end
 	local header = headers(task)
@@ -63,7 +63,7 @@ local function origin(key)
 	local at, event = string.match(header["` + StampHeader + `"] or "", "^(%d+) %S+ %S+ (%S+)")
 	if header["` + ClaimedAtHeader + `"] and at ~= header["` + ClaimedAtHeader + `"] then
 		return delivery or "", "" -- release 0.2.0 sends no stamp
-	elseif marked then
+	elseif sent then
 		return delivery or "` + stripped + `", event or ""
 	end
 	return "", "" -- the headers were copied
@@ -155,14 +155,14 @@ type Copy struct {
 	Event    string // the UID
 }
 
-// RemoveCopies deletes copies with their locks and markers. It leaves other tasks with those ids, and copies that a
-// server has fetched.
+// RemoveCopies deletes copies with their locks and archive records. It leaves other tasks with those ids, and copies
+// that a server has fetched.
 func (q Queue) RemoveCopies(ctx context.Context, copies []Copy) error {
 	if len(copies) == 0 {
 		return nil
 	}
 	var keys []string
-	args := []any{q.key(""), q.markedKey(), q.markersKey()}
+	args := []any{q.key(""), q.recordTimesKey(), q.recordTextsKey()}
 	for _, c := range copies {
 		keys = append(keys, q.taskKey(c.ID))
 		args = append(args, c.ID, c.Delivery, c.Event)
@@ -171,7 +171,7 @@ func (q Queue) RemoveCopies(ctx context.Context, copies []Copy) error {
 }
 
 var removeCopiesScript = redis.NewScript(originLua + `
-local queuePrefix, marked, markers = unpack(ARGV, 1, 3)
+local queuePrefix, recordTimes, records = unpack(ARGV, 1, 3)
 for n, key in ipairs(KEYS) do
 	local id, wantedDelivery, wantedEvent = unpack(ARGV, 3 * n + 1, 3 * n + 3)
 	local state = redis.call("HGET", key, "state")
@@ -188,8 +188,8 @@ for n, key in ipairs(KEYS) do
 			redis.call("DEL", lock)
 		end
 		redis.call("DEL", key)
-		redis.call("ZREM", marked, id)
-		redis.call("HDEL", markers, id)
+		redis.call("ZREM", recordTimes, id)
+		redis.call("HDEL", records, id)
 	end
 end
 return 0`)
@@ -248,21 +248,21 @@ func (q Queue) IsPlainWithStamp(ctx context.Context, id string, stamp Stamp) boo
 	return fields[sentField] == "" && strings.Contains(fields["msg"], stamp.String())
 }
 
-// MarkRetry marks the copy of a claim as one that Asynq is about to retry.
-func (q Queue) MarkRetry(ctx context.Context, id, claimedAt string) error {
-	return markRetryScript.Run(ctx, q.client, []string{q.taskKey(id)}, claimedAt).Err()
+// SetRetrying records that Asynq is about to retry the copy of a claim.
+func (q Queue) SetRetrying(ctx context.Context, id, claimedAt string) error {
+	return setRetryingScript.Run(ctx, q.client, []string{q.taskKey(id)}, claimedAt).Err()
 }
 
-var markRetryScript = redis.NewScript(`
+var setRetryingScript = redis.NewScript(`
 if string.find(redis.call("HGET", KEYS[1], "msg") or "", ARGV[1], 1, true) then
-	redis.call("HSET", KEYS[1], "` + sentField + `", "` + retryMark + `")
+	redis.call("HSET", KEYS[1], "` + sentField + `", "` + retrying + `")
 end
 return 0
 `)
 
-// HasRetryMark reports whether MarkRetry has marked the copy. It returns false after an error.
-func (q Queue) HasRetryMark(ctx context.Context, id string) bool {
-	return q.client.HGet(ctx, q.taskKey(id), sentField).Val() == retryMark
+// IsRetrying reports whether SetRetrying was called for the copy. It returns false after an error.
+func (q Queue) IsRetrying(ctx context.Context, id string) bool {
+	return q.client.HGet(ctx, q.taskKey(id), sentField).Val() == retrying
 }
 
 // keptResultKey has the result of an event's task between two copies.

@@ -120,7 +120,7 @@ type CopyOptions struct {
 func (q Queue) AsCopy(c Command, o CopyOptions) Command {
 	c.wrapper = copyScript
 	c.keys = append(c.keys, q.stateKey(Active), q.leaseKey(), q.stateKey(Scheduled), q.stateKey(Retry),
-		q.stateKey(Archived), q.stateKey(Completed), q.markedKey(), q.markersKey(), q.keptResultKey(o.Stamp.Event))
+		q.stateKey(Archived), q.stateKey(Completed), q.recordTimesKey(), q.recordTextsKey(), q.keptResultKey(o.Stamp.Event))
 	task := c.task().withInteger(taskRetried, int64(o.Retried))
 	ttl := time.Until(o.LockUntil).Milliseconds()
 	if ttl > 0 {
@@ -146,7 +146,7 @@ func IsStillActive(err error) bool { return err != nil && strings.Contains(err.E
 // has lost its claim. The new copy keeps the result of earlier attempts. The script also takes Asynq's lock
 // for Unique, unless a plain task has it. Most tasks have no earlier copy and no lock, and return at the top.
 var copyScript = `
-local key, pending, active, lease, scheduled, retry, archived, completed, marked, markers, keptResult, lock = unpack(KEYS)
+local key, pending, active, lease, scheduled, retry, archived, completed, recordTimes, records, keptResult, lock = unpack(KEYS)
 if not lock and redis.call("EXISTS", keptResult) == 0 and enqueue() == 1 then
 	return redis.call("HSET", key, "` + sentField + `", 1)
 end` + originLua + `
@@ -163,7 +163,7 @@ end
 if keepActive == "1" and redis.call("HGET", key, "state") == "active" then
 	return redis.error_reply("` + stillActive + `")
 end
-if leased and redis.call("HGET", key, "` + sentField + `") == "` + retryMark + `" then
+if leased and redis.call("HGET", key, "` + sentField + `") == "` + retrying + `" then
 	return 0 -- a server still ends the failed attempt, so this message is sent again like a lost one
 end
 local result = redis.call("HGET", key, "result")
@@ -173,10 +173,10 @@ end
 if redis.call("DEL", key) == 1 then
 	redis.call("LREM", pending, -1, id)
 	redis.call("LREM", active, -1, id)
-	for _, set in ipairs({lease, scheduled, retry, archived, completed, marked}) do
+	for _, set in ipairs({lease, scheduled, retry, archived, completed, recordTimes}) do
 		redis.call("ZREM", set, id)
 	end
-	redis.call("HDEL", markers, id) -- else the earlier copy would count as deleted by an operator
+	redis.call("HDEL", records, id) -- else the earlier copy would count as deleted by an operator
 end
 local answer = enqueue()
 redis.call("HSET", key, "` + sentField + `", 1)

@@ -58,7 +58,7 @@ type Positions struct {
 	mu       sync.Mutex
 	due      map[string]time.Time       // by receiver
 	requests map[string]requestPosition // by receiver
-	ordered  Mark
+	ordered  Checkpoint
 	claimed  claimedPosition
 	load     load
 	wholeAt  map[string]time.Time // the last claim with the whole margin, by its first receiver
@@ -66,8 +66,8 @@ type Positions struct {
 }
 
 type requestPosition struct {
-	from time.Time
-	mark Mark
+	from       time.Time
+	checkpoint Checkpoint
 }
 
 // claimedPosition has ids of claimed rows.
@@ -90,8 +90,8 @@ type Row struct {
 	At       time.Time
 }
 
-// Mark is a past claim. A row before Newest that it could not see belongs to a transaction with a smaller id.
-type Mark struct {
+// Checkpoint is a past claim. A row before Newest that it could not see belongs to a transaction with a smaller id.
+type Checkpoint struct {
 	Transaction int64
 	Newest      time.Time
 }
@@ -220,7 +220,7 @@ func (p *Positions) Claimed(ids []int64) {
 
 // PassOrdered follows a claim of the RabbitMQ Outbox. oldestOpen is the oldest transaction that was open before it.
 // The result is the time up to which all rows are committed and claimed, or zero if no new time is known.
-func (p *Positions) PassOrdered(oldestOpen int64, claim Mark) time.Time {
+func (p *Positions) PassOrdered(oldestOpen int64, claim Checkpoint) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := p.ordered
@@ -232,7 +232,7 @@ func (p *Positions) PassOrdered(oldestOpen int64, claim Mark) time.Time {
 }
 
 // completeUntil returns the earlier time of two claims. It is zero if there was no last claim.
-func completeUntil(last, claim Mark) time.Time {
+func completeUntil(last, claim Checkpoint) time.Time {
 	if claim.Newest.Before(last.Newest) {
 		return claim.Newest
 	}
@@ -259,10 +259,10 @@ func (p *Positions) requestsFrom(receiver string, due time.Time) time.Time {
 
 // PassRequests follows a committed claim that has read all turn requests of a receiver. oldestOpen is the oldest
 // transaction that was open before it.
-func (p *Positions) PassRequests(receiver string, oldestOpen int64, claim Mark) {
+func (p *Positions) PassRequests(receiver string, oldestOpen int64, claim Checkpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	last := p.requests[receiver].mark
+	last := p.requests[receiver].checkpoint
 	clockWentBack := claim.Newest.Before(last.Newest)
 	if oldestOpen <= last.Transaction && !clockWentBack {
 		return
@@ -271,5 +271,5 @@ func (p *Positions) PassRequests(receiver string, oldestOpen int64, claim Mark) 
 	if !from.IsZero() {
 		from = from.Add(-requestMargin)
 	}
-	p.requests[receiver] = requestPosition{from: from, mark: claim}
+	p.requests[receiver] = requestPosition{from: from, checkpoint: claim}
 }

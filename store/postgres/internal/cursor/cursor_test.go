@@ -175,7 +175,7 @@ func TestOrderedStartWaitsForOpenTransactions(t *testing.T) {
 		{oldest: 15, own: 30, newest: 300, want: 100},
 		{oldest: 40, own: 40, newest: 150, want: 150}, // the claim got the first rows of transaction 15
 	} {
-		got := b.PassOrdered(claim.oldest, Mark{claim.own, time.Unix(claim.newest, 0)})
+		got := b.PassOrdered(claim.oldest, Checkpoint{claim.own, time.Unix(claim.newest, 0)})
 		if got.IsZero() != (claim.want == 0) || (!got.IsZero() && got.Unix() != claim.want) {
 			t.Errorf("%+v: got %d", claim, got.Unix())
 		}
@@ -190,7 +190,7 @@ func TestTurnRequestsWaitForOpenTransactions(t *testing.T) {
 		{oldest: 15, own: 30, at: 300, want: 100},
 		{oldest: 15, own: 40, at: 50, want: 50}, // the clock was set back
 	} {
-		b.PassRequests("mail", claim.oldest, Mark{claim.own, time.Unix(claim.at, 0)})
+		b.PassRequests("mail", claim.oldest, Checkpoint{claim.own, time.Unix(claim.at, 0)})
 		var want time.Time
 		if claim.want > 0 {
 			want = time.Unix(claim.want, 0).Add(-requestMargin)
