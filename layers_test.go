@@ -1,7 +1,10 @@
 package waybill_test
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +25,9 @@ const (
 	storeClients = "github.com/jackc/... modernc.org/..."
 	queueClients = "github.com/hibiken/... github.com/redis/... github.com/riverqueue/... github.com/rabbitmq/..."
 	adapters     = "@/store/postgres/... @/store/sqlite/... @/backend/asynq/... @/backend/river/... @/backend/amqp/..."
-	testSupport  = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
+	features     = "@/internal/engine/schedule @/internal/engine/missed @/internal/engine/incoming " +
+		"@/internal/engine/subscription @/internal/taskrows @/internal/flowrows @/internal/figures"
+	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
 )
 
 var layerRules = []layerRule{
@@ -36,6 +41,14 @@ var layerRules = []layerRule{
 		packages: "@ @/store @/backend @/backend/local @/relay @/worker/... @/bridge " +
 			"@/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/port/...",
 		forbidden: adapters + " " + storeClients + " " + queueClients,
+	},
+	{
+		reason: "a feature runs its own statements through package sqldb", packages: features + " @/internal/sqldb/...",
+		forbidden: adapters + " " + storeClients + " @/store/internal/...",
+	},
+	{
+		reason: "the protocol does not need this feature", packages: "@/store/...",
+		forbidden: "@/internal/engine/schedule @/internal/figures",
 	},
 	{
 		reason:    "stores, relays and workers meet only in the database",
@@ -98,6 +111,32 @@ func TestLayers(t *testing.T) {
 		i := slices.IndexFunc(all, func(path string) bool { return matches(path, testSupport) })
 		if i >= 0 && !matches(name, testSupport) {
 			t.Errorf("%s depends on %s, which is for tests", name, all[i])
+		}
+	}
+}
+
+func TestFeaturesOwnTheirTables(t *testing.T) {
+	t.Parallel()
+	table := regexp.MustCompile(`waybill[._](schedule|watch|missed|incoming|subscription)\b`)
+	allowed := map[string]string{
+		"fire_subscribers.go": "subscription", // the guard is a part of Fire's statement
+		"listen.go":           "incoming",     // SQLite has no notifications, so its store watches the table
+	}
+	for _, pattern := range []string{"store/postgres/*.go", "store/sqlite/*.go", "store/internal/*/*.go"} {
+		files, _ := filepath.Glob(pattern)
+		if len(files) == 0 {
+			t.Errorf("no file matches %s", pattern)
+		}
+		for _, file := range files {
+			source, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, found := range table.FindAllStringSubmatch(string(source), -1) {
+				if found[1] != allowed[filepath.Base(file)] && !strings.HasSuffix(file, "_test.go") {
+					t.Errorf("%s uses the table %s: move the statement to the package of its feature", file, found[1])
+				}
+			}
 		}
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
+	"github.com/waybill-go/waybill/internal/figures"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -53,6 +55,7 @@ func TestEachMethodWithTextsIsConcealed(t *testing.T) {
 var unconcealedInTables = strings.Fields(
 	"incoming.Lock subscription.Plan missed.Firing missed.RecordUnmatched " + // only relays call these
 		"missed.AddWatches missed.RemoveWatches missed.Advance " + // they only write their argument
+		"figures.AddPayloadStarts " + // it takes the texts of a wrapped store from its Events
 		"schedule.Name missed.Receivers missed.Watches") // they return names of tables and receivers
 
 // recordingConcealer keeps the types of the results that it gets.
@@ -78,6 +81,8 @@ func TestEachMethodOfATableWithTextsCallsConceal(t *testing.T) {
 			t.Fatal(err)
 		}
 		for feature, table := range map[string]any{
+			"figures":      figures.TableOf(st),
+			"flowrows":     flowrows.TableOf(st),
 			"incoming":     incoming.TableOf(st),
 			"missed":       missedTable,
 			"schedule":     schedule.TableOf(st),

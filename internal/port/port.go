@@ -1,8 +1,8 @@
 // Package port has everything that Waybill needs from a store beyond store.Store.
 //
-// Programs implement and wrap store.Store, so that interface cannot get another method. New methods
-// go into Driver instead. Packages postgres and sqlite implement Driver, and callers get it from Of,
-// once, when they are constructed.
+// Programs implement and wrap store.Store, so that interface cannot get another method. A new step of the
+// protocol goes into Driver instead. Packages postgres and sqlite implement Driver, and callers get it from Of.
+// A feature adds no method, but runs its own statements on Driver.Tables.
 package port
 
 import (
@@ -49,7 +49,7 @@ type Driver interface {
 	LockKeys(ctx context.Context, events func(each func(event any) error) error) error
 
 	// FindByOwnIDs finds a dedupe key in all events. It finds a correlation id in the newest SearchedEvents, in those
-	// since a time unless that is zero, and in all with owed or failed deliveries. Callers use Port.Select.
+	// since a time unless that is zero, and in all with owed or failed deliveries. See selection.ByOwnIDs.
 	FindByOwnIDs(ctx context.Context, ids OwnIDs, since time.Time) (Matches, error)
 
 	// AwaitReplays waits for open replays and retries that can add deliveries to a filter.

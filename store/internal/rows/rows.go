@@ -1,5 +1,5 @@
-// Package rows is the Go around the SQL, once for all stores. Its functions check a request, supply the
-// values of the parameters, read the results and describe errors. The store supplies the SQL. So most
+// Package rows is the Go around the SQL of store.Store, once for all stores. Its functions check a request, supply
+// the values of the parameters, read the results and describe errors. The store supplies the SQL. So many
 // methods of a store are one line next to their statement:
 //
 //	const talliesSQL = `SELECT … FROM waybill.tally WHERE minute >= @since::timestamptz`
@@ -16,13 +16,13 @@
 // The stores have the same file names for the same jobs. A third store copies those of the one that is
 // more like its database, and writes three things:
 //
-//   - Its connections and transactions: DB, and Transaction and Listen of store.Store.
+//   - Its connections and transactions: sqldb.Tables, and Transaction and Listen of store.Store.
 //   - Its tables in internal/schema, and the SQL for the functions of this package, for replay.Tables,
-//     subscription.Store and turns.Tables.
+//     subscription.Store and turns.Tables. Each feature with tables needs its statements too: see package sqldb.
 //   - The steps whose SQL decides their shape: fire, claim, take, ack, Retry, Cancel, Move, AddTally, Sample
 //     and the searches of Prune and Deliveries. PostgreSQL changes a batch with one statement, because round
 //     trips are slow. SQLite changes row by row under its write lock, because it plans joins badly.
 //     The rules that the steps of the protocol share are in protocol.go.
 //
-// The compiler lists missing methods through port.Driver, and package storetest checks their behaviour.
+// The compiler lists missing methods through port.Driver, and package storetest checks those of store.Store.
 package rows
