@@ -21,7 +21,7 @@ type peers struct {
 
 const peersKnownFor = 2 * time.Second
 
-// readPeers returns the rows of all relays and workers, or none while another slot reads them for the first time.
+// readPeers returns the rows of all relays and workers. While another slot reads them, it returns the previous copy.
 func (w *Worker) readPeers() []store.Process {
 	p := &w.peers
 	p.mu.Lock()
@@ -52,7 +52,8 @@ func (w *Worker) undeclaredDelay(receiver string) time.Duration {
 	}
 	for _, p := range all {
 		servesLane := slices.ContainsFunc(p.Lanes, func(lane string) bool { return slices.Contains(w.config.Lanes, lane) })
-		if p.Kind == "worker" && servesLane && slices.Contains(p.Receivers, receiver) && now.Sub(p.SeenAt) <= heartbeat.Alive {
+		running := p.Kind == "worker" && now.Sub(p.SeenAt) <= heartbeat.Alive
+		if running && servesLane && slices.Contains(p.Receivers, receiver) {
 			return canaryDelay
 		}
 	}

@@ -108,7 +108,9 @@ func (o *Outbox) removePruned(ctx context.Context, q layout.Queue) error {
 
 // cancelDeleted returns the number of all records. foreign has the records without a row in this store, so that each
 // costs one query. They stay in Redis, because another store can share the queue.
-func (o *Outbox) cancelDeleted(ctx context.Context, queue string, foreign map[layout.ArchiveRecord]bool) (records int, err error) {
+func (o *Outbox) cancelDeleted(
+	ctx context.Context, queue string, foreign map[layout.ArchiveRecord]bool,
+) (records int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	q := o.redis.queue(queue)
@@ -142,7 +144,9 @@ func (o *Outbox) cancelDeleted(ctx context.Context, queue string, foreign map[la
 }
 
 // cancelRows cancels the rows that are still failed as in their records. It returns the records of this store.
-func (o *Outbox) cancelRows(ctx context.Context, queue string, records []layout.ArchiveRecord) (own []layout.ArchiveRecord, err error) {
+func (o *Outbox) cancelRows(
+	ctx context.Context, queue string, records []layout.ArchiveRecord,
+) (own []layout.ArchiveRecord, err error) {
 	rows, err := o.port.TaskRows(nil)
 	if err != nil {
 		return nil, err

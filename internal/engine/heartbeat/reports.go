@@ -147,8 +147,8 @@ func (r *Reports) State() *store.QueueState {
 	for _, reason := range r.down {
 		state.Down = reason
 	}
-	reported := len(state.Foreign) + len(state.Undeclared) + len(state.Keyless) + len(state.Hanging) + len(state.ForeignRelays)
-	if reported == 0 && state.Fallback == "" && state.Down == "" {
+	names := len(state.Foreign) + len(state.Undeclared) + len(state.ForeignRelays)
+	if names+len(state.Keyless)+len(state.Hanging) == 0 && state.Fallback == "" && state.Down == "" {
 		return nil
 	}
 	return &state

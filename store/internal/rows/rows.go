@@ -1,6 +1,6 @@
 // Package rows is the Go around the SQL of store.Store, once for all stores. Its functions check a request, supply
-// the values of the parameters, read the results and describe errors. The store supplies the SQL. So many
-// methods of a store are one line next to their statement:
+// the values of the parameters, read the results and describe errors. The store supplies the SQL, so its
+// methods are often one line next to their statement:
 //
 //	const talliesSQL = `SELECT … FROM waybill.tally WHERE minute >= @since::timestamptz`
 //
