@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/postgres/internal/cursor"
 )
 
@@ -200,6 +201,7 @@ func (e *explainer) ack(t *testing.T, claims []waybill.Message, status waybill.S
 func (e *explainer) steps(t *testing.T) map[string]cost {
 	t.Helper()
 	ctx := t.Context()
+	e.store.operations.lists = ahead.Lists{} // otherwise the machine's speed decides whether the last list is still used
 	costs := map[string]cost{}
 	step := func(name string, may bounds, want int, call func() (int, error)) {
 		t.Helper()
