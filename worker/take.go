@@ -119,18 +119,13 @@ func (w *Worker) refused(taken waybill.Taken, took time.Duration) {
 	case taken.Refusal == waybill.RefusedHere:
 		log.Debug("receiver is paused or row is locked, row released")
 		w.releaseLater(log, taken.Message, 0)
-	case w.isOfAnotherStore(taken):
-		if relay := store.CleanText(taken.Message.ClaimedBy); w.reports.ForeignRelay(relay) {
-			w.log.Warn("another store uses the same queue, so the deliveries of both are late: give each its own --namespace",
-				"other_relay", relay)
-			heartbeat.Soon(w.store)
-		}
 	case taken.Row.Status == waybill.Running && taken.Row.ClaimedBy == w.id && !running:
 		log.Info("the answer to an earlier take was lost, row released")
 		w.releaseBecause(log, taken.Row.Message, 0, errors.New("the database's answer did not reach the worker"))
 	default:
 		log.Info("message refused", "reason", taken.Refusal,
 			"claimed_by", store.CleanText(taken.Message.ClaimedBy), "claimed_at", taken.Message.ClaimedAt)
+		w.reportOtherStore(taken)
 	}
 }
 

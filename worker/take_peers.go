@@ -60,6 +60,15 @@ func (w *Worker) undeclaredDelay(receiver string) time.Duration {
 	return unableDelay
 }
 
+// reportOtherStore warns once of each relay that sends the messages of another store to this queue.
+func (w *Worker) reportOtherStore(taken waybill.Taken) {
+	if relay := taken.Message.ClaimedBy; w.isOfAnotherStore(taken) && w.reports.ForeignRelay(relay) {
+		w.log.Warn("another store uses the same queue, so the deliveries of both are late: give each its own --namespace",
+			"other_relay", relay)
+		heartbeat.Soon(w.store)
+	}
+}
+
 // isOfAnotherStore reports whether a refused message was sent for another database. The claims of a row only grow, so
 // this store has never made the claim. But that is also true after a failover, a restore or a prune. So the claim
 // must be new, and from a relay that the store does not list.
@@ -67,7 +76,8 @@ func (w *Worker) isOfAnotherStore(taken waybill.Taken) bool {
 	message := taken.Message
 	neverMade := taken.Refusal == waybill.RefusedMissing ||
 		(taken.Refusal != waybill.RefusedUnexplained && message.ClaimedAt.After(taken.Row.ClaimedAt))
-	if !neverMade || time.Since(message.ClaimedAt) > time.Minute {
+	isRelay := message.ClaimedBy == store.CleanText(message.ClaimedBy)
+	if !neverMade || !isRelay || time.Since(message.ClaimedAt) > time.Minute {
 		return false
 	}
 	all := w.readPeers()
