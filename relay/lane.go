@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -12,7 +11,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -31,7 +29,6 @@ type laneState struct {
 	lastRead    time.Time
 	again       nextClaim
 	newLimits   bool     // see store.Lane
-	survey      *survey  // that was used last
 	receivers   []string // that are not paused
 	pause       *store.Pause
 	lookExpired bool      // expired rows have to be looked for
@@ -66,7 +63,11 @@ func (r *Relay) readLane(ctx context.Context) error {
 	}
 	clear(r.recent)
 	r.readPauses(read.ended, lane.Pauses)
-	r.useSurvey(ctx, read.survey)
+	r.lane.lookExpired = !lane.NoneExpired
+	if r.window != nil {
+		r.window.Lane(time.Now(), lane)
+		r.countForeign(ctx, lane)
+	}
 	r.services.notice(read.work)
 	return nil
 }
@@ -74,20 +75,6 @@ func (r *Relay) readLane(ctx context.Context) error {
 // readInterval is a little shorter than the poll interval. A pool of pgx checks a connection that
 // was idle for a second, which would double the transactions of an idle relay.
 func (r *Relay) readInterval() time.Duration { return r.config.Poll - r.config.Poll/100 }
-
-// useSurvey uses each survey once, because a search for expired or lost rows reads all claimed rows too.
-func (r *Relay) useSurvey(ctx context.Context, s *survey) {
-	if s == r.lane.survey {
-		return
-	}
-	lane := s.lanes[r.config.Lane]
-	r.lane.survey = s
-	r.lane.lookExpired = !lane.NoneExpired
-	if r.window != nil {
-		r.window.Lane(time.Now(), lane)
-		r.countForeign(ctx, lane)
-	}
-}
 
 // nextRead returns when the lane has to be read. A long poll interval must not delay lost messages.
 func (r *Relay) nextRead() time.Time {
@@ -203,62 +190,12 @@ type reading struct {
 	work         port.Work
 	err          error
 	began, ended time.Time
-	survey       *survey // of this reading or an earlier one
 }
 
-// survey is a reading that includes the claimed rows. The more they are, the longer it is used.
-//
-// Reading 200,000 claimed rows takes about 100 ms, and new deliveries must not wait for that. So a survey
-// of many rows is renewed outside the loop, and is used until its successor is ready.
-type survey struct {
-	lanes     map[string]store.Lane
-	manyRows  bool
-	until     time.Time
-	renewing  sync.Once
-	successor atomic.Pointer[survey]
-}
-
-func newSurvey(lanes map[string]store.Lane, names []string, began time.Time) *survey {
-	lasts := lanes[names[0]].RereadIn
-	return &survey{lanes: lanes, manyRows: lasts > 0, until: began.Add(lasts)}
-}
-
-func (s *survey) covers(names []string) bool {
-	return !slices.ContainsFunc(names, func(name string) bool {
-		_, has := s.lanes[name]
-		return !has
-	})
-}
-
-// usableSurvey returns the last survey or its successor. It returns nil if the next reading has to be a survey.
-func (r *Relay) usableSurvey(ctx context.Context, names []string, last *survey) *survey {
-	if last == nil || !last.manyRows || !last.covers(names) {
-		return nil
-	}
-	if next := last.successor.Load(); next != nil {
-		return r.usableSurvey(ctx, names, next)
-	}
-	if time.Until(last.until) < r.readInterval() { // the next reading needs the successor
-		last.renewing.Do(func() {
-			r.surveys.Go(func() {
-				began := time.Now()
-				lanes, _ := r.port.Lanes(ctx, names) // after an error the loop makes the survey, and reports its own
-				last.successor.Store(newSurvey(lanes, names, began))
-			})
-		})
-	}
-	return last
-}
-
-// ask reads lanes. It leaves out their claimed rows while a survey covers them.
-func (r *Relay) ask(ctx context.Context, names []string, last *survey) reading {
-	next := reading{began: time.Now(), survey: r.usableSurvey(ctx, names, last)}
-	ctx = hint.With(ctx, func(h *hint.Hints) { h.Brief = next.survey != nil })
+func (r *Relay) ask(ctx context.Context, names []string) reading {
+	next := reading{began: time.Now()}
 	next.lanes, next.work, next.err = r.port.Poll(ctx, names)
 	next.ended = time.Now()
-	if next.survey == nil {
-		next.survey = newSurvey(next.lanes, names, next.began)
-	}
 	return next
 }
 
@@ -267,7 +204,7 @@ func (r *Relay) ask(ctx context.Context, names []string, last *survey) reading {
 func (r *Relay) read(ctx context.Context, since time.Time) reading {
 	asked := time.Now()
 	if !r.port.Batches() || r.shared == nil || len(r.shared.names()) == 1 {
-		return r.ask(ctx, []string{r.config.Lane}, r.lane.survey)
+		return r.ask(ctx, []string{r.config.Lane})
 	}
 	select {
 	case r.shared.reading <- struct{}{}:
@@ -281,7 +218,7 @@ func (r *Relay) read(ctx context.Context, since time.Time) reading {
 	if (hasLane && last.began.After(since)) || justFailed {
 		return last
 	}
-	next := r.ask(ctx, r.shared.names(), last.survey)
+	next := r.ask(ctx, r.shared.names())
 	if ctx.Err() == nil {
 		r.shared.last = next
 	}

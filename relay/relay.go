@@ -116,8 +116,7 @@ type Relay struct {
 	wasNotified   bool           // a notification has caused the last poll
 
 	// These connect the loop with other goroutines.
-	shared    *shared        // nil outside Run
-	surveys   sync.WaitGroup // that run outside the loop
+	shared    *shared // nil outside Run
 	workers   laneSlots
 	state     queueState
 	tally     heartbeat.Tally
@@ -278,7 +277,6 @@ func (r *Relay) pollAndWait(ctx context.Context) {
 // pollAll is the loop of Once. It has finished when no row is due or limit rows are claimed.
 func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err error) {
 	r.lane = laneState{}
-	defer r.surveys.Wait()
 	for total := 0; ctx.Err() == nil; {
 		batch := r.config.BatchSize
 		if limit > 0 {
@@ -349,7 +347,6 @@ func (r *Relay) watch(ctx context.Context) (stop func()) {
 	stopWatchers := startAll(ctx, watchers...)
 	return func() {
 		stopWatchers()
-		r.surveys.Wait()
 		stopSharing()
 		r.window = nil
 		r.workers.asked = nil

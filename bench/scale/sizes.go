@@ -28,9 +28,7 @@ var (
 		return b.steady(b.load(b.rate), d), d.fillOwed(ctx, size, "bulk", pendingRow)
 	}}
 	claimed = growth{"claimed rows in the lane", 20_000, false, func(ctx context.Context, b *bench, d *database, size int) (trial, error) {
-		l := b.load(b.rate)
-		l.length *= 2 // a relay reads 200,000 claimed rows once in 10 s
-		return b.steady(l, d), d.fillOwed(ctx, size, waybill.DefaultLane, runningRow)
+		return b.steady(b.load(b.rate), d), d.fillOwed(ctx, size, waybill.DefaultLane, runningRow)
 	}}
 	expired = growth{"expired rows as a backlog", 20_000, false, func(_ context.Context, b *bench, d *database, size int) (trial, error) {
 		return b.drain(d, size, expiredRow), nil

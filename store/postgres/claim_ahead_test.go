@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -89,29 +87,5 @@ func TestAnOlderRowIsFoundBesideABacklog(t *testing.T) {
 			}
 		}
 		t.Error("the released row was not claimed")
-	})
-}
-
-func TestManyClaimedRowsAreReadSeldom(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		p := newPlanTables(t, services.Postgres(t))
-		p.fillDue([]string{"bulk"}, 20_000, 1)
-		p.run(expireAllSQL)
-		p.fillDue(planLane, 1, -1)
-		s := newPlanStore(t, p.pool, planLane...)
-		stopPositionsClock(s)
-		if lane, err := s.Lane(t.Context(), waybill.DefaultLane); lane.RereadIn != time.Second || lane.Queued != 0 {
-			t.Errorf("beside the rows of another lane: %+v, %v", lane, err)
-		}
-		_, entries := p.reads("delivery_claimed", func() {
-			brief := hint.With(t.Context(), func(h *hint.Hints) { h.Brief = true })
-			if lane, err := s.Lane(brief, waybill.DefaultLane); lane.DueIn <= 0 || lane.DueIn > time.Hour {
-				t.Errorf("the next row is due in %s, want an hour: %v", lane.DueIn, err)
-			}
-		})
-		if entries > 0 {
-			t.Errorf("a brief reading read %d claimed rows", entries)
-		}
 	})
 }

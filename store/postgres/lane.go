@@ -8,7 +8,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -26,8 +25,7 @@ SELECT receiver,
        count(*) FILTER (WHERE taken_at IS NULL),
        min(enqueued_at) FILTER (WHERE taken_at IS NULL),
        COALESCE(bool_or(taken_at IS NULL AND lease_expires_at <= now()), false),
-       COALESCE(bool_or(lease_expires_at <= now()), false),
-       count(*)
+       COALESCE(bool_or(lease_expires_at <= now()), false)
   FROM waybill.delivery
  WHERE status = 'claimed' AND id >= @from_id::bigint
  GROUP BY receiver`
@@ -80,10 +78,8 @@ func (o *operations) lanes(ctx context.Context, names []string, work *port.Work)
 	return rows.Lanes(o.registry, o.turns, names, func(receivers []string) (found rows.LaneRows, err error) {
 		statements, endSearch := o.idleSearch()
 		defer endSearch()
-		if !hint.From(ctx).Brief {
-			args := named.Args{"from_id": o.oldestClaimed(receivers)}
-			statements = append(statements, query(&found.Claimed, lanes.ScanClaimed, laneSQL, args))
-		}
+		args := named.Args{"from_id": o.oldestClaimed(receivers)}
+		statements = append(statements, query(&found.Claimed, lanes.ScanClaimed, laneSQL, args))
 		from := o.dueFrom(receivers)
 		if o.hasFlow() {
 			found.Peek = &turns.Peek{}

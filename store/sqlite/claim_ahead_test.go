@@ -12,7 +12,6 @@ import (
 	"modernc.org/sqlite"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -80,14 +79,5 @@ func TestCostsDoNotGrow(t *testing.T) {
 		if c.usual == 0 || c.large > 3*c.usual/2 {
 			t.Errorf("a row needs %d comparisons, and %d with ten times the %s", c.usual, c.large, name)
 		}
-	}
-
-	db, _ := openCounted(t, 20_000, 1, "claimed")
-	brief := hint.With(t.Context(), func(h *hint.Hints) { h.Brief = true })
-	if _, err := db.Lane(brief, waybill.DefaultLane); err != nil || comparisons.Load() > 0 {
-		t.Errorf("a brief reading made %d comparisons: %v", comparisons.Load(), err)
-	}
-	if lane, err := db.Lane(t.Context(), waybill.DefaultLane); lane.RereadIn != time.Second || lane.Queued != 0 {
-		t.Errorf("beside the rows of another lane: %+v, %v", lane, err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -26,8 +25,7 @@ SELECT receiver,
        count(*) FILTER (WHERE taken_at IS NULL),
        min(enqueued_at) FILTER (WHERE taken_at IS NULL),
        COALESCE(max(taken_at IS NULL AND lease_expires_at <= @now), 0),
-       COALESCE(max(lease_expires_at <= @now), 0),
-       count(*)
+       COALESCE(max(lease_expires_at <= @now), 0)
   FROM waybill_delivery INDEXED BY waybill_delivery_claimed
  WHERE status = 'claimed'
  GROUP BY receiver`
@@ -77,10 +75,8 @@ func (d *database) lanes(ctx context.Context, names []string, work *port.Work) (
 			return found, fmt.Errorf("%s: %w", what, err)
 		}
 		found.Peek = &peek
-		if !hint.From(ctx).Brief {
-			if found.Claimed, err = find(ctx, d, what, lanes.ScanClaimed, laneSQL); err != nil {
-				return found, err
-			}
+		if found.Claimed, err = find(ctx, d, what, lanes.ScanClaimed, laneSQL); err != nil {
+			return found, err
 		}
 		if found.Pauses, err = find(ctx, d, what, scan.Pause, allPausesSQL); err != nil {
 			return found, err

@@ -32,7 +32,6 @@ const (
 // losses is the state of that rule. Fields that end in At are times of the process.
 type losses struct {
 	lane     store.Lane
-	outdated bool // lane is read seldom, and was compared with noticed already
 	lastSent time.Time
 
 	overtaken time.Time // messages that were sent before it have left the queue
@@ -53,12 +52,10 @@ func (w *Window) Lane(now time.Time, lane store.Lane) {
 		w.takenAt = now
 	}
 	w.lane = lane
-	w.outdated = false
 	w.overtake(lane.EnqueuedAt)
 }
 
-// Watching reports whether messages wait. Then Lane has to be called once per Patience, or per
-// store.Lane.RereadIn.
+// Watching reports whether messages wait. Then Lane has to be called once per Patience.
 func (w *Window) Watching() bool { return len(w.sent) > 0 || w.anyQueued() }
 
 func (w *Window) anyQueued() bool { return w.lane.Queued > 0 || w.lane.Expired }
@@ -78,11 +75,10 @@ func (w *Window) Hold() time.Duration { return w.rules.Lease + longestHold }
 // adds Relay and Receivers, and passes the rows to Resent. depth is called only if it is needed.
 func (w *Window) Lost(now time.Time, limit int, depth func() backend.Depth) (request store.ClaimRequest, due bool) {
 	if now.Sub(w.noticedAt) >= Patience {
-		if !w.outdated && w.anyQueued() && w.lane.FirstQueued.Before(w.noticed) {
+		if w.anyQueued() && w.lane.FirstQueued.Before(w.noticed) {
 			w.lost = clock.Latest(w.lost, w.noticed.Add(-w.disorder(depth)))
 		}
 		w.noticed, w.noticedAt = w.overtaken, now
-		w.outdated = w.lane.RereadIn > 0
 	}
 	request = store.ClaimRequest{Expired: true, Lost: true, Lease: w.rules.Lease}
 	if !w.lost.IsZero() {
@@ -158,7 +154,6 @@ func (w *Window) checkProbe(row waybill.Row) {
 	if !row.TakenAt.IsZero() {
 		w.overtaken = clock.Latest(w.overtaken, w.probe.ResentAt)
 		w.backoff = 0
-		w.outdated = false
 		// The silence was the wait, so Lost may act at once. Lost messages go before new ones.
 		w.noticed, w.noticedAt = w.overtaken, time.Time{}
 	}

@@ -15,22 +15,6 @@ import (
 // Horizon is the longest store.Lane.DueIn.
 const Horizon = 24 * time.Hour
 
-// Reading the claimed rows takes long if there are many. So relays read at most rowsPerSecond, but all of them at least
-// once in longestReread.
-const (
-	rowsPerSecond = 20_000
-	longestReread = 30 * time.Second
-)
-
-// rereadIn returns store.Lane.RereadIn.
-func rereadIn(claimed []Claimed) time.Duration {
-	n := 0
-	for _, rows := range claimed {
-		n += rows.all
-	}
-	return min(time.Duration(n/rowsPerSecond)*time.Second, longestReread)
-}
-
 // Receivers returns the keys of the receivers of lanes.
 func Receivers(reg *waybill.Registry, names []string) []string {
 	keys := []string{}
@@ -46,14 +30,14 @@ func Receivers(reg *waybill.Registry, names []string) []string {
 type Claimed struct {
 	receiver                  string
 	enqueuedAt, takenAt       time.Time
-	all, queued               int
+	queued                    int
 	firstQueued               time.Time
 	queuedExpired, anyExpired bool
 }
 
 func ScanClaimed(r scan.Row, c *Claimed) error {
 	return r.Scan(&c.receiver, scan.Time(&c.enqueuedAt), scan.Time(&c.takenAt), &c.queued, scan.Time(&c.firstQueued),
-		&c.queuedExpired, &c.anyExpired, &c.all)
+		&c.queuedExpired, &c.anyExpired)
 }
 
 // Next is the first pending row of a receiver.
@@ -78,7 +62,7 @@ func Combine(
 ) map[string]store.Lane {
 	lanes := make(map[string]store.Lane, len(names))
 	for _, name := range names {
-		lanes[name] = store.Lane{DueIn: Horizon, NoneExpired: true, RereadIn: rereadIn(claimed)}
+		lanes[name] = store.Lane{DueIn: Horizon, NoneExpired: true}
 	}
 	for _, pause := range Pauses(reg, pauses) {
 		if lane, asked := lanes[pause.Lane]; asked {
