@@ -61,6 +61,9 @@ func OnEach[T any](
 // OnTx registers a receiver that runs in the transaction that records its success.
 // What it writes with tx happens exactly once. Tx is pgx.Tx or *sql.Tx with package
 // postgres, and *sql.Tx with package sqlite.
+//
+// Never commit or roll back tx. A pgx.Tx refuses Commit. With a *sql.Tx, the writes would stay, the attempt would
+// fail, and each retry would write again.
 func OnTx[Tx, T any](reg *Registry, key string, run func(ctx context.Context, tx Tx, event T) error, opts ...Options) {
 	reg.addTyped(reflect.TypeFor[T](), Receiver{
 		Key: key, Options: option(opts), TxType: reflect.TypeFor[Tx]().String(),
@@ -114,6 +117,24 @@ type Options struct {
 	//
 	// Rows from SQL always reach a subscriber in that way. For such an event, Delay still counts from the time of
 	// the event, and a target with a unique key that is in use gets no delivery.
+	//
+	// The rarer cases, which docs/subscriptions.md omits:
+	//
+	//   - A REPEATABLE READ or SERIALIZABLE transaction that began before the first start does not see the
+	//     subscription. Its events need a replay.
+	//   - In PostgreSQL, a targets function that hangs stops this relay's planning for the subscriber. In SQLite,
+	//     one that writes holds the write lock until it returns.
+	//   - With Flow.Latest, an event that was set aside never runs after a newer one.
+	//
+	// While an ordered subscriber cannot plan an event, later events wait:
+	//
+	//   - If the database refuses the deliveries, they wait until the event is a minute old.
+	//   - If the event has a newer version and this release can compute its key, only that key waits. It waits
+	//     until the newer release runs.
+	//   - If only another release declares the event, they wait until a minute after that release has stopped,
+	//     and at most 55 minutes.
+	//   - If an open transaction holds the event's unique key, they wait until the event is 55 minutes old.
+	//   - If an open transaction is cancelling the event or has locked a table, they wait until it ends.
 	Subscribe bool
 }
 

@@ -10,12 +10,14 @@ import (
 //
 // New deliveries get the new key. Existing ones keep the former key, and so their idempotency keys.
 // The receiver runs both kinds, and pauses, filters and replays cover both. Receiver and Receivers
-// return a copy of the receiver for each former key.
+// return a copy of the receiver for each former key. Limits and paused keys are copied to the new key.
 //
 // Logs, metrics and the header Waybill-Receiver show the former key for the existing deliveries. In a rolling
 // deployment, old processes fire and run only the former key. To go back, swap the two keys in the declaration.
 //
 // An ordered receiver can be renamed only if it has Options.Subscribe. docs/subscriptions.md has the steps.
+// If you roll back before you have unsubscribed the former key, unsubscribe the new one, or start the release with
+// Rename again before you continue. Programs that cancel by the receiver's key need the new key too.
 func (r *Registry) Rename(former, key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

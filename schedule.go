@@ -23,7 +23,7 @@ import (
 //
 // An interval is whole seconds, and 1d is 24 hours. These cron lines differ from Debian's cron:
 //
-//	"0 0 */2 * 1"   fires on all Mondays and on all odd dates, as in Asynq; cron requires both
+//	"0 0 */2 * 1"   fires on all Mondays and on all odd dates, as in Asynq; cron requires both, as "1&" does
 //	"0 22-2 * * *"  continues after midnight; cron never fires for such a range
 //	"0 */2 * * *"   fires once for a 02:00 that a time zone skips or repeats; cron fires never or twice
 //

@@ -87,7 +87,8 @@ type TxEnqueuer interface {
 // ErrOtherDatabase means that the store and the queue cannot share a transaction.
 var ErrOtherDatabase = errors.New("the queue is in another database")
 
-// Depther is a queue that can be measured. Status and the relay's window use it.
+// Depther is a queue that can be measured. Status and the relay's window use it. Without it, a relay also
+// sends its probes for lost messages while workers are stopped, at growing intervals.
 type Depther interface {
 	Depth(ctx context.Context, queue string) (Depth, error)
 }

@@ -35,7 +35,8 @@ const (
 //
 // Consume reads both queues, with up to slots messages of each, because a worker limits its
 // runs itself. Without backend.Depther in the first queue, only a failed Enqueue shows that
-// it does not work. A queue with backend.Limiter cannot be one of the two.
+// it does not work. A queue with backend.Limiter cannot be one of the two. If River is the first
+// queue, relays claim and enqueue in two transactions instead of one.
 func Failover(first, second TaskBackend, opts ...FailoverOptions) TaskBackend {
 	var options FailoverOptions
 	if len(opts) > 0 {

@@ -13,7 +13,8 @@ import (
 
 // Dismiss ends a problem of the kind missed, missed_pruned, unordered or unmatched without a repair, and returns how
 // many events it had. An event counts once for each receiver. The empty receiver stands for all. Dismiss changes no
-// event and no delivery, so a replay still works. Later events cause the problem again.
+// event and no delivery, so a replay still works. Later events cause the problem again, and so can those of a
+// transaction that is still open.
 //
 // It returns the number even with an error.
 func Dismiss(ctx context.Context, st store.Store, kind, receiver string, action Action) (events int, err error) {

@@ -34,6 +34,7 @@ type LimitChange struct {
 
 // SetLimit changes a limit for all processes, which apply it within 2 seconds. The values replace
 // the declared ones until they are reset, even after a deployment. The receiver needs no Flow.
+// Its queued deliveries become pending again, so workers refuse their old messages and log that.
 func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action Action) (change LimitChange, err error) {
 	defer func() {
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 // Prune deletes events with their history, if their last delivery settled longer ago than
 // keep, or if their own time is over. Owed deliveries and their events always stay. It ends when limit
 // events are deleted, or never if limit is 0. Relays do the same every minute, unless that is turned off.
+// An event that is larger than a batch is deleted in steps, and replays skip it after the first.
 //
 // It returns what it deleted even with an error.
 func Prune(

@@ -52,6 +52,9 @@ type Replayed struct {
 
 // ReplayAll is Replay for several receivers, later targets and settled deliveries. It never changes
 // a delivery that is owed.
+//
+// It commits in batches of up to 1,000, and a batch fails after 10 seconds. All targets of one event and receiver are
+// in the same batch, so it can fail for an event with very many targets. Retry can still run their existing deliveries.
 func ReplayAll(ctx context.Context, st store.Store, request ReplayRequest, action Action) (_ Replayed, err error) {
 	defer setType(&err)
 	request.Receivers = currentKeys(st.Info().Registry, request.Receivers)

@@ -60,6 +60,7 @@ const requestTimeout = 5 * time.Second
 //
 // For TLS, write rediss instead of redis. The parameters cacertfile, certfile and keyfile name a
 // private authority and a client certificate. Others, such as ?read_timeout=4s, are those of go-redis.
+// With the oldest supported go-redis, conn_max_lifetime_jitter and those that begin with pipeline_ have no effect.
 func Open(url string, opts ...Options) (*Backend, error) {
 	client, err := redisconn.Open(url)
 	if err != nil {

@@ -19,14 +19,18 @@ import (
 // asynq.Inspector. The rarer ones are:
 //
 //   - If a recorded and a plain task have the same id, a call by id takes the recorded one.
-//   - While Redis is down, an id without an owed or archived row returns the error of Redis, because a
-//     plain task may have that id.
+//   - While Redis is down, an owed or archived task can still be deleted, archived or run by its id. Any
+//     other id returns the error of Redis, because a plain task may have that id.
+//   - The copy of a deleted task can stay in Redis, mainly after DeleteTaskTx. It never runs, but
+//     asynq.Client cannot use its id until a server has skipped the copy.
 //   - The methods with All in their names work in batches of 500. After an error they return how many
 //     tasks they have changed.
 //   - Tasks within the same second, and plain tasks after RunTask, can have another place in a list.
 //   - MemoryUsage, Processed, Failed and History come from Redis, and include copies that were skipped.
+//     Processed can be higher by one for each retry.
 //   - An archived task has no copy in Asynq's archive if Redis was down, the archive was full, or the task
-//     was just being sent or fetched. Its TaskID and Unique are free then.
+//     was just being sent or fetched. Its TaskID and Unique are reserved only while that copy exists.
+//   - A completed task that is run again reserves its Unique key again, for the rest of the TTL.
 //   - Tasks that release 0.2.0 recorded are not in the index of ids. For an unknown id, the Inspector reads
 //     all owed and archived rows, at most once a minute. While that release still runs, a task from a long
 //     transaction can take that minute to be found.

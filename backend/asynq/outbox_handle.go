@@ -21,6 +21,10 @@ import (
 // passes all other tasks on to next, including those with copied headers. The Handlers of several
 // stores can wrap each other.
 //
+// If two stores share a queue, each server of that queue needs both handlers, and each task costs up to four
+// more queries. If both Outboxes are in one process, a copy in Redis runs as a plain task once its row has
+// been pruned. So the stores' Keep must be longer than any retry delay or pause.
+//
 // Wrap the mux instead of mounting the handler in it. Asynq runs the middleware of a mux for
 // every task, so a mounted handler would run it twice.
 //
@@ -30,6 +34,7 @@ func (o *Outbox) Handler(next asynq.Handler) asynq.Handler { return o.handler(o.
 
 // HandlerFor is Handler for a server with its own Config. Call it once for each server of the process.
 // NewOutbox needs the queues of all of them, and those to which the process only enqueues.
+// The Outbox cannot detect a server without a handler if another server of the process has one for that queue.
 func (o *Outbox) HandlerFor(config asynq.Config, next asynq.Handler) (asynq.Handler, error) {
 	server, err := o.newLocalServer(config)
 	if err != nil {

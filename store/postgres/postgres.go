@@ -56,6 +56,9 @@ type Options struct {
 	// NotifyInterval is the shortest time between two notifications of a lane from Fire or Notify.
 	// By default 10 are sent at once, and then one every 50ms, or more while events are 5ms apart and no
 	// other transaction does the same. A negative interval sends all.
+	//
+	// A transaction that sends more holds an advisory lock until it ends. An Outbox never sends more. If a firing
+	// transaction stays open for more than 10s, its deliveries can start about a second late.
 	NotifyInterval time.Duration
 	// Keep is how long relays keep events and their history after the last delivery has settled.
 	// The shortest time of all programs applies. Defaults to 30 days. A negative Keep deletes nothing.

@@ -8,7 +8,8 @@
 // a public address, and redirects are not followed.
 //
 // An endpoint that is down gets few requests. Its deliveries wait in the database, and other endpoints do not wait
-// for it. docs/webhooks.md has the rules.
+// for it. docs/webhooks.md has the rules. An endpoint that always times out on a few payloads also counts as down. Its
+// other deliveries can then wait until the failing ones are given up or cancelled.
 //
 // [httpreceiver]: https://pkg.go.dev/github.com/waybill-go/waybill/worker/httpreceiver
 package webhooks
@@ -58,6 +59,9 @@ type Options struct {
 	// Proxy is the URL of a proxy for all requests, as in "http://user:password@proxy.internal:3128". Its own address
 	// can be private. The worker still looks up and checks the address of an endpoint. It then asks for a tunnel to
 	// that address with CONNECT, even for http://. If the proxy cannot be used, deliveries wait for it.
+	//
+	// A 403, a 5xx or silence after CONNECT counts against the endpoint, because that is how a proxy reports an address
+	// that it cannot reach. So does a 407 without Proxy-Authenticate, with which Smokescreen denies an address.
 	Proxy string
 }
 
