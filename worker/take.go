@@ -45,11 +45,7 @@ func (w *Worker) take(takes *takeBatcher, message waybill.Message) (taken waybil
 	log := w.log.With("delivery_id", message.DeliveryID)
 	log.Error("the database refuses a delivery, so it is tried again later",
 		"again_in", record.RefusedDelay.String(), "error", store.CleanText(err.Error()))
-	release := record.Refuse(message, err)
-	w.background(func() {
-		w.awaitRelease(log, release)
-		w.delays.Watch(w.stopping, release)
-	})
+	w.releaseBecause(log, message, record.RefusedDelay, err)
 	return waybill.Taken{Message: message, Refusal: waybill.RefusedUnexplained}, nil
 }
 

@@ -531,10 +531,10 @@ func (b *testBundle) loseAnswers(id int64, lost func(method string) bool) {
 	})
 }
 
-func TestDelayEndsWithItsCause(t *testing.T) {
+func TestDeliveryRunsAfterTheDelayOfItsFailedTakes(t *testing.T) {
 	t.Parallel()
-	// The outage ends during the last take, soon after it, and in the second delay.
-	for _, outage := range []time.Duration{45 * time.Second, 62 * time.Second, 5 * time.Minute, 7 * time.Minute} {
+	// The outage ends soon after the last take, and in the second delay.
+	for _, outage := range []time.Duration{62 * time.Second, 7 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			var ran atomic.Int64
 			b := setup(t, receiver("a", func(context.Context, *waybill.Delivery) error { ran.Add(1); return nil }))
@@ -543,16 +543,16 @@ func TestDelayEndsWithItsCause(t *testing.T) {
 			end := time.Now().Add(outage)
 			b.loseAnswers(2, func(string) bool { return time.Now().Before(end) })
 			defer b.runAll(1)()
-			time.Sleep(outage + 15*time.Second)
+			time.Sleep(outage + record.RefusedDelay + 15*time.Second)
 			if ran.Load() != 1 {
-				t.Errorf("15 s after an outage of %s, the receiver has run %d times", outage, ran.Load())
+				t.Errorf("after an outage of %s and the delay, the receiver has run %d times", outage, ran.Load())
 			}
 		})
 	}
 }
 
 // Each failing take holds up the others for 10 s, so the row must not come back at once again and again.
-func TestDelayStaysIfTheEventIsNotTheCause(t *testing.T) {
+func TestRowWhoseTakesFailWaitsItsDelay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var takes atomic.Int64
@@ -561,9 +561,9 @@ func TestDelayStaysIfTheEventIsNotTheCause(t *testing.T) {
 		b.fire(1)
 		b.loseAnswers(2, func(method string) bool { return method == "Take" && takes.Add(1) > 0 })
 		defer b.runAll(1)()
-		time.Sleep(6 * time.Minute)
+		time.Sleep(7 * time.Minute)
 		if rounds := takes.Load() / record.Tries; rounds != 2 {
-			t.Errorf("%d rounds of takes in 6 minutes, want 2", rounds)
+			t.Errorf("%d rounds of takes in 7 minutes, want 2", rounds)
 		}
 	})
 }

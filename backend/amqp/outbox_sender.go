@@ -32,11 +32,10 @@ type sender struct {
 	log        *slog.Logger
 	tally      heartbeat.Tally
 	election   *election
-	delays     *record.Delays
 	down       atomic.Bool // RabbitMQ does not work, so that another process has to try
 
 	background sync.WaitGroup  // see sendAlone and finishAside
-	running    context.Context // of slow messages and of delays
+	running    context.Context // of slow messages
 	interrupt  context.CancelFunc
 
 	mu      sync.Mutex // for the fields below
@@ -61,7 +60,6 @@ func newSender(st store.Store, publishers *shared, log *slog.Logger) *sender {
 		publishers: publishers,
 		log:        log.With("worker", id, "lane", outboxLane),
 		election:   newElection(st, id),
-		delays:     record.NewDelays(st),
 		routes:     newRoutes(receiver.Backoff),
 	}
 }
@@ -236,7 +234,7 @@ func (s *sender) takeFailed(claims []waybill.Message, err error) {
 	}
 	s.log.Error("the database did not return a message, trying it again later",
 		"delivery_id", id, "again_in", record.RefusedDelay.String(), "error", err)
-	write := record.Refuse(claims[0], err)
+	write := record.Release(claims[0], record.RefusedDelay, err)
 	write.Taker = s.id
 	s.writes = append(s.writes, write)
 }
@@ -288,9 +286,7 @@ func (s *sender) finish(ctx context.Context) error {
 // written reports whether a write is done, and then counts it.
 func (s *sender) written(write *record.Write) bool {
 	switch {
-	case !write.Done:
-	case write.IsRelease() && write.Err == nil:
-		s.delays.Watch(s.running, write)
+	case !write.Done, write.IsRelease() && write.Err == nil:
 	case write.Lost, write.Err != nil:
 		s.log.Warn("outcome not recorded, so the message is published again",
 			"delivery_id", write.DeliveryID, "error", cmp.Or(write.Err, errors.New("the lease has expired")))
@@ -302,7 +298,6 @@ func (s *sender) written(write *record.Write) bool {
 
 // stop writes what is left when the relay has ended.
 func (s *sender) stop() {
-	defer s.delays.Wait()
 	defer s.interrupt()
 	defer time.AfterFunc(patience, s.interrupt).Stop()
 	s.background.Wait()

@@ -17,7 +17,7 @@ import (
 )
 
 // A message that the database does not return waits for 5 minutes after 5 tries, because the
-// relay always begins with the oldest one. The wait ends when the database returns it.
+// relay always begins with the oldest one.
 func TestMessageThatCannotBeTaken(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -35,7 +35,7 @@ func TestMessageThatCannotBeTaken(t *testing.T) {
 			}
 			return nil
 		})
-		s := &sender{store: database, id: "outbox", log: slog.Default(), delays: record.NewDelays(database)}
+		s := &sender{store: database, id: "outbox", log: slog.Default()}
 		s.running, s.interrupt = context.WithCancel(t.Context())
 		defer s.stop()
 		for try := 1; try <= record.Tries; try++ {
@@ -53,12 +53,6 @@ func TestMessageThatCannotBeTaken(t *testing.T) {
 		row := database.Rows()[0]
 		if wait := time.Until(row.AvailableAt); wait < record.RefusedDelay-time.Second || !strings.Contains(row.LastError, "timeout") || row.Attempts != 0 {
 			t.Errorf("after %d tries the row is %+v", record.Tries, row)
-		}
-		time.Sleep(time.Minute)
-		database.Before(nil)
-		time.Sleep(2 * time.Second)
-		if row := database.Rows()[0]; row.AvailableAt.After(time.Now()) {
-			t.Errorf("2 s after the fault the row is %+v", row)
 		}
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -237,7 +238,8 @@ func TestHiddenEventsFailNoDelivery(t *testing.T) {
 				count(t, b.pool, `SELECT count(*) FROM waybill.delivery WHERE last_error LIKE '%row-level security%'`) == 5
 		})
 		run(t, b.pool, `ALTER TABLE waybill.event DISABLE ROW LEVEL SECURITY`)
-		b.until("all deliveries, long before their delay ends", func() bool { return ran.Load() == 6 })
+		st.SetClockOffset(record.RefusedDelay)
+		b.until("all deliveries, after their delay", func() bool { return ran.Load() == 6 })
 	})
 }
 

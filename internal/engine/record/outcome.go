@@ -57,14 +57,18 @@ func Tally(receiver string, ack store.Ack) store.Tally {
 	return did
 }
 
+// RefusedDelay is the wait of a row whose take has failed alone Tries times. It is long, because each such take can
+// hold up the others until its timeout.
+const RefusedDelay = 5 * time.Minute
+
 // FailedTakes counts how often the take of one row has failed. The zero value is ready to use.
 type FailedTakes struct {
 	id    int64
 	count int
 }
 
-// Add counts a failure, and reports whether the row has used up its Tries. The caller then writes
-// Refuse, because other rows must not wait for it. The count begins again after that, and for another row.
+// Add counts a failure, and reports whether the row has used up its Tries. The caller then releases it for
+// RefusedDelay, because other rows must not wait for it. The count begins again after that, and for another row.
 func (f *FailedTakes) Add(id int64) (giveUp bool) {
 	if id != f.id || f.count == Tries {
 		*f = FailedTakes{id: id}

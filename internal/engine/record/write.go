@@ -25,7 +25,6 @@ type Write struct {
 	Err  error // of the last Send
 
 	refusals int
-	unread   bool // see Delays
 }
 
 // Release returns the write that frees a row. A reason becomes the row's last error.
