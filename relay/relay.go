@@ -113,7 +113,6 @@ type Relay struct {
 	enqueued      int            // messages so far
 	failures      int            // polls in a row
 	expecting     time.Time      // the last notification or claimed row; zero when that is long ago
-	wasNotified   bool           // a notification has caused the last poll
 
 	// These connect the loop with other goroutines.
 	shared    *shared // nil outside Run

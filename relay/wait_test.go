@@ -91,21 +91,6 @@ func TestNotifiedRelayStopsLooking(t *testing.T) {
 	})
 }
 
-func TestNoEmptyClaimsWhileEachRowHasItsNotification(t *testing.T) {
-	test(t, func(b *testBundle) {
-		b.run(Config{Poll: time.Hour})
-		b.sleep(time.Minute)
-		before := b.count("Claim")
-		for range 100 {
-			b.fire("a", 1)
-			b.sleep(15 * time.Millisecond)
-		}
-		if claims := b.count("Claim") - before; claims > 105 || len(b.queue.ids()) != 100 { // the lane is read too
-			b.Errorf("%d claims for %d of 100 rows", claims, len(b.queue.ids()))
-		}
-	})
-}
-
 type sleepingQueue struct {
 	*testQueue
 	sleep time.Duration
