@@ -32,12 +32,15 @@ func (a *app) lanesCommand() *cobra.Command {
 func (a *app) printLanes(out io.Writer, report *ops.Report) {
 	lanes := newTable(1, "LANE", "OWED", "RELAYS", "WORKERS", "QUEUE LEASE", "RECEIVERS")
 	for _, lane := range report.Lanes {
+		estimated := slices.ContainsFunc(report.Receivers, func(r *ops.Receiver) bool {
+			return r.Estimated && r.Lane == lane.Name
+		})
 		var receivers []string
 		for _, key := range lane.Receivers {
 			receivers = append(receivers, receiverCell(key))
 		}
-		lanes.add(lane.Name, lane.Owed, lane.Relays, lane.Workers, advice.Span(lane.QueueLease),
-			strings.Join(receivers, ", "))
+		lanes.add(lane.Name, fmt.Sprint(tildeIf(estimated), lane.Owed), lane.Relays, lane.Workers,
+			advice.Span(lane.QueueLease), strings.Join(receivers, ", "))
 	}
 	lanes.lastLeft = true
 	lanes.print(out)

@@ -51,7 +51,7 @@ func printSlots(out io.Writer, slots *ops.Slots) {
 				}
 			}
 			table.add(receiverCell(r.Receiver), r.Running, since(r.RunningSince, slots.At),
-				r.Waiting, since(r.WaitingSince, slots.At), note)
+				fmt.Sprint(tildeIf(r.Estimated), r.Waiting), since(r.WaitingSince, slots.At), note)
 		}
 		table.print(out)
 	}

@@ -34,8 +34,9 @@ func (a *app) statusCommand() *cobra.Command {
 
 The first line is OK or the number of problems. The table has a row for each receiver, and
 below an Asynq queue a row for each task type.
-IN/MIN and DONE/MIN are the deliveries that arrived and that succeeded, on average over 5
-minutes. DONE IN is when nothing will wait at the present rates, or why that is unknown.
+IN/MIN and DONE/MIN are the deliveries that arrived and that succeeded, on average over up
+to 5 minutes. DONE IN is when nothing will wait at the present rates, or why that is unknown.
+In a large backlog, a number with ~ is an estimate.
 
 With --check the exit status is 3 if there is a problem.`,
 		Example: `  bridge status
@@ -145,7 +146,20 @@ func (a *app) printReport(out io.Writer, report *ops.Report) {
 		fmt.Fprintln(out)
 		printReceivers(out, report)
 	}
+	if report.Estimated {
+		fmt.Fprintf(out, "\n%s\n", estimateNote)
+	}
 	fmt.Fprintf(out, "\n%s\n", footer(report))
+}
+
+const estimateNote = "~ is an estimate, because the backlog is too large to count quickly"
+
+// tildeIf returns the prefix of a number that can be an estimate.
+func tildeIf(estimated bool) string {
+	if estimated {
+		return "~"
+	}
+	return ""
 }
 
 func printReceivers(out io.Writer, report *ops.Report) {
@@ -157,9 +171,9 @@ func printReceivers(out io.Writer, report *ops.Report) {
 		heading = slices.Insert(heading, 3, "SCHEDULED")
 	}
 	table := newTable(2, heading...)
-	addRow := func(later int64, cells ...any) {
+	addRow := func(later string, cells ...any) {
 		if scheduled {
-			cells = slices.Insert(cells, 3, any(words.Grouped(later)))
+			cells = slices.Insert(cells, 3, any(later))
 		}
 		table.add(cells...)
 	}
@@ -173,15 +187,16 @@ func printReceivers(out io.Writer, report *ops.Report) {
 			done = ops.Span(time.Duration(math.Ceil(r.DoneIn)) * time.Second)
 		}
 		done = strings.ReplaceAll(cmp.Or(r.State, done), "_", " ")
+		pending := func(n int64) string { return tildeIf(r.Estimated && n > 0) + words.Grouped(n) }
 		cells := []any{
 			receiverCell(r.Key), cmp.Or(r.Lane, "-"),
-			words.Grouped(r.Waiting), words.Grouped(r.Running), words.Grouped(r.Retrying), words.Grouped(r.Failed),
+			pending(r.Waiting), words.Grouped(r.Running), pending(r.Retrying), words.Grouped(r.Failed),
 			in, rate(r.DonePerMinute), since(r.Oldest, report.At), done,
 		}
-		addRow(r.Scheduled, cells...)
+		addRow(pending(r.Scheduled), cells...)
 		for _, t := range busiestTypes(r.TaskTypes) {
-			addRow(t.Scheduled, "  "+ops.Brief(t.Type), "-",
-				words.Grouped(t.Waiting), words.Grouped(t.Running), words.Grouped(t.Retrying), words.Grouped(t.Failed))
+			addRow(pending(t.Scheduled), "  "+ops.Brief(t.Type), "-",
+				pending(t.Waiting), words.Grouped(t.Running), pending(t.Retrying), words.Grouped(t.Failed))
 		}
 	}
 	table.print(out)

@@ -19,8 +19,8 @@ const (
 	restFactor = 20
 )
 
-// backlog has the gauges of the status. A scrape starts their read. With millions of deliveries the
-// read takes longer than a scrape may. Then it goes on, and scrapes get the values of the last read.
+// backlog has the gauges of the status. A scrape starts their read. With millions of failed or blocked
+// deliveries the read takes longer than a scrape may. Then it goes on, and scrapes get the values of the last read.
 type backlog struct {
 	config Config
 
@@ -48,7 +48,7 @@ func newBacklog(c *Collector, config Config) *backlog {
 		"Deliveries affected by each problem of bridge status; can be 0.",
 		"kind", "lane", "receiver")
 	b.deliveries = gauge("deliveries",
-		"Deliveries as in bridge status: waiting, scheduled, running, retrying and failed.",
+		"Deliveries as in bridge status: waiting, scheduled, running, retrying and failed. Estimated in a large backlog.",
 		"lane", "receiver", "state")
 	b.ready = gauge("ready",
 		"Due deliveries waiting for a free slot, except paused, blocked or limited ones.",
@@ -65,8 +65,8 @@ func newBacklog(c *Collector, config Config) *backlog {
 	b.oldest = gauge("oldest_seconds",
 		"Time since the oldest delivery first became due; 0 if there is none.",
 		"lane", "receiver")
-	b.in = gauge("in_per_minute", "Arrivals per minute, averaged over 5 minutes.", "lane", "receiver")
-	b.done = gauge("done_per_minute", "Successful deliveries per minute, averaged over 5 minutes.", "lane", "receiver")
+	b.in = gauge("in_per_minute", "Arrivals per minute, averaged over up to 5 minutes.", "lane", "receiver")
+	b.done = gauge("done_per_minute", "Successful deliveries per minute, averaged over up to 5 minutes.", "lane", "receiver")
 	b.paused = gauge("paused", "1 for each pause. An empty receiver means the whole lane.", "lane", "receiver")
 	b.incoming = gauge("incoming_rows", "Rows from SQL that no relay has fired yet: waiting and failed.", "state")
 	b.unplanned = gauge("unplanned",

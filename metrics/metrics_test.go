@@ -181,7 +181,7 @@ func TestBacklog(t *testing.T) {
 # HELP waybill_database_up 1 while this process can read the database.
 # TYPE waybill_database_up gauge
 waybill_database_up 1
-# HELP waybill_deliveries Deliveries as in bridge status: waiting, scheduled, running, retrying and failed.
+# HELP waybill_deliveries Deliveries as in bridge status: waiting, scheduled, running, retrying and failed. Estimated in a large backlog.
 # TYPE waybill_deliveries gauge
 waybill_deliveries{lane="",receiver="undeclared",state="failed"} 0
 waybill_deliveries{lane="",receiver="undeclared",state="retrying"} 0

@@ -64,7 +64,7 @@ type Measurement struct {
 // Measure measures a running lane. The queue may be nil. If it does not answer, package sizing
 // estimates its depth from the rows.
 func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, name string) (running Measurement, err error) {
-	now, err := read.BacklogOf(ctx, st)
+	now, err := read.BacklogOf(ctx, st, read.Exact)
 	if err != nil {
 		return running, err
 	}

@@ -26,6 +26,7 @@ type ReceiverSlots struct {
 	Running      int       `json:"running"`
 	RunningSince time.Time `json:"running_since,omitzero"` // its longest run
 	Waiting      int64     `json:"waiting"`                // due deliveries
+	Estimated    bool      `json:"estimated,omitempty"`    // Waiting, because the backlog is too large to count
 	WaitingSince time.Time `json:"waiting_since,omitzero"`
 	// Pause is why they wait for no slot. Paused receivers are in the list only if they hold
 	// one.
@@ -44,7 +45,7 @@ type Run struct {
 
 // Running returns what the workers run now.
 func Running(ctx context.Context, st store.Store) (*Slots, error) {
-	now, err := read.BacklogOf(ctx, st)
+	now, err := read.BacklogOf(ctx, st, read.Quick)
 	if err != nil {
 		return nil, err
 	}
@@ -66,6 +67,7 @@ func Running(ctx context.Context, st store.Store) (*Slots, error) {
 		held.Running = now.Hanging(receiver.Key)
 		if receiver.Due > 0 {
 			held.Waiting, held.WaitingSince = receiver.Due, cmp.Or(receiver.WaitsSince, receiver.Oldest)
+			held.Estimated = receiver.Estimated
 		}
 		for _, run := range slots.Runs {
 			if run.Receiver == receiver.Key && !run.Lost {

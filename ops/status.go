@@ -17,6 +17,7 @@ type Report struct {
 	OK         bool          `json:"ok"` // there is no problem
 	At         time.Time     `json:"at"` // by the database's clock
 	Owed       int64         `json:"owed"`
+	Estimated  bool          `json:"estimated,omitempty"` // the numbers of some Receivers, and so their sums
 	Failed     int64         `json:"failed"`
 	OldestOwed float64       `json:"oldest_owed_seconds"` // since it was due for the first time
 	Problems   []Problem     `json:"problems"`            // most urgent first
@@ -88,7 +89,7 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	}
 	verdict := find.Problems(state)
 	r := &Report{
-		OK: len(verdict.Findings) == 0, At: state.At,
+		OK: len(verdict.Findings) == 0, At: state.At, Estimated: len(state.Estimated) > 0,
 		Database: Database{Database: state.Database, Growth: state.Growth()},
 		Incoming: Incoming(state.Incoming), Schedules: schedulesOf(state.Schedules, state.At), Warnings: state.Warnings,
 		// These are not null in JSON.

@@ -34,6 +34,9 @@ type Receiver struct {
 	Retrying   int64 `json:"retrying"`            // for another attempt
 	Failed     int64 `json:"failed"`
 	Ready      int64 `json:"ready"` // due for a run, and not paused, blocked or beyond a limit
+	// Estimated reports that the backlog is too large to count. Then the numbers of waiting, scheduled and retrying
+	// deliveries are estimates, and TaskTypes can lack rare types.
+	Estimated bool `json:"estimated,omitempty"`
 	// Oldest is when the oldest owed delivery was due for the first time, before its attempts.
 	Oldest time.Time `json:"oldest,omitzero"`
 	Forecast
@@ -85,7 +88,7 @@ type BlockedKey struct {
 func receiverOf(state *read.State, r *read.Receiver, outlook find.Outlook) *Receiver {
 	shown := &Receiver{
 		Key: r.Key, Lane: r.Lane, Name: r.Name, AsynqQueue: stored.AsynqQueue(r.Key), RenamedTo: state.Renames[r.Key],
-		Declared: r.Declared, Subscribed: r.Subscribed,
+		Declared: r.Declared, Subscribed: r.Subscribed, Estimated: r.Estimated,
 		Waiting: r.Waiting, Unplanned: r.Unplanned, Scheduled: r.Scheduled, Running: r.Running,
 		LostRuns: int64(len(r.LostRuns)), Hanging: int64(state.Hanging(r.Key)), Retrying: r.Retrying, Failed: r.Failed,
 		Oldest: clock.EarliestSet(r.Oldest, r.UnplannedSince), LastError: cmp.Or(r.LastError, r.PlanError), Pause: r.Pause,

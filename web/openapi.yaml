@@ -1148,6 +1148,9 @@ components:
               done_per_minute:
                   description: successful deliveries
                   type: number
+              estimated:
+                  description: Estimated reports that the backlog is too large to count. Then the numbers of waiting, scheduled and retrying deliveries are estimates, and TaskTypes can lack rare types.
+                  type: boolean
               failed:
                   type: integer
               flow:
@@ -1220,6 +1223,9 @@ components:
           type: object
           required: [receiver, running, waiting]
           properties:
+              estimated:
+                  description: Waiting, because the backlog is too large to count
+                  type: boolean
               limited:
                   description: 'Limited says why deliveries wait for no slot: for order, a limit or a failed delivery.'
                   type: string
@@ -2030,6 +2036,9 @@ components:
                       - type: "null"
               database:
                   $ref: '#/components/schemas/ops.Database'
+              estimated:
+                  description: the numbers of some Receivers, and so their sums
+                  type: boolean
               failed:
                   type: integer
               incoming:
@@ -2231,6 +2240,9 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/ops.Cause'
+              estimated:
+                  description: Estimated reports that the backlog is too large to count. Then the numbers of waiting, scheduled and retrying deliveries are estimates, and TaskTypes can lack rare types.
+                  type: boolean
               failed:
                   type: integer
               flow:

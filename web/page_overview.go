@@ -41,6 +41,7 @@ type totals struct {
 	LostRuns      int64    `json:"-"` // of those that run
 	Retrying      int64    `json:"retrying"`
 	Failed        int64    `json:"failed"`
+	Estimated     bool     `json:"-"`
 }
 
 func totalsOf(receivers ...*ops.Receiver) (sum totals) {
@@ -56,6 +57,7 @@ func totalsOf(receivers ...*ops.Receiver) (sum totals) {
 		sum.LostRuns += receiver.LostRuns
 		sum.Retrying += receiver.Retrying
 		sum.Failed += receiver.Failed
+		sum.Estimated = sum.Estimated || receiver.Estimated
 	}
 	return sum
 }

@@ -1,5 +1,7 @@
 package figures
 
+import "github.com/waybill-go/waybill/internal/stored"
+
 const postgresSumMinutes = `
 SELECT minute, sum(succeeded)::bigint, sum(failed)::bigint, sum(retried)::bigint,
        count(bytes) > 0, COALESCE(sum(owed), 0)::bigint
@@ -33,4 +35,10 @@ SELECT retried_at FROM waybill.history WHERE delivery_id = @delivery::bigint AND
 
 	payloadStarts: payloadStartsSQL("waybill.event",
 		`SELECT id, pg_column_size(payload) AS size FROM waybill.event WHERE id = ANY(@events::bigint[])`),
+
+	estimate: estimateSQL(dialect{
+		delivery: `waybill.delivery`, due: `waybill.delivery`, retrying: `waybill.delivery`, claimed: `waybill.delivery`,
+		history: `waybill.history`, failed: `waybill.history`,
+		now: `now()`, nextAttempt: stored.PostgresNextAttempt, inIDs: ` = ANY(@ids::bigint[])`,
+	}),
 }

@@ -1,5 +1,7 @@
 package figures
 
+import "github.com/waybill-go/waybill/internal/stored"
+
 const sqliteSumMinutes = `
 SELECT minute, sum(succeeded), sum(failed), sum(retried), count(bytes) > 0, COALESCE(sum(owed), 0)
   FROM waybill_tally`
@@ -35,4 +37,13 @@ SELECT retried_at FROM waybill_history WHERE delivery_id = @delivery AND retried
 
 	payloadStarts: payloadStartsSQL("waybill_event", `
 SELECT id, octet_length(payload) AS size FROM waybill_event WHERE id IN (SELECT value FROM json_each(@events))`),
+
+	estimate: estimateSQL(dialect{
+		delivery: `waybill_delivery`, history: `waybill_history`,
+		due:      `waybill_delivery INDEXED BY waybill_delivery_due`,
+		retrying: `waybill_delivery INDEXED BY waybill_delivery_retrying`,
+		claimed:  `waybill_delivery INDEXED BY waybill_delivery_claimed`,
+		failed:   `waybill_history INDEXED BY waybill_history_failed`,
+		now:      `@now`, nextAttempt: stored.SQLiteNextAttempt, inIDs: ` IN (SELECT value FROM json_each(@ids))`,
+	}),
 }

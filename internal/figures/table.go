@@ -1,4 +1,5 @@
-// Package figures reads what the dashboard draws and what lists add to their rows. It changes nothing.
+// Package figures reads what the dashboard draws and what lists add to their rows, and estimates a large backlog. It
+// changes nothing.
 package figures
 
 import (
@@ -13,7 +14,8 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Table reads the figures of a store. In a store that a program has written itself, it finds only Minutes.
+// Table reads the figures of a store. In a store that a program has written itself, it finds only Minutes
+// and exact counts.
 type Table struct {
 	store store.Store
 	db    sqldb.Tables
@@ -32,6 +34,7 @@ type statements struct {
 	busyKeys      string // has a part for each status, because each has its own index
 	retryTimes    string
 	payloadStarts string
+	estimate      estimateStatements
 }
 
 func (t Table) sql() *statements { return sqldb.Pick(t.db, &postgres, &sqlite) }

@@ -76,7 +76,10 @@ func deliveriesQuery(filter store.Filter, where *rows.Where, order string) strin
 
 // tablesOf returns the tables that can have such deliveries.
 func tablesOf(filter store.Filter) (tables []string) {
-	if rows.MatchesOwed(filter) {
+	isClaimed := filter.Status == waybill.Queued || filter.Status == waybill.Running
+	if isClaimed && filter.IDs == nil && filter.Events == nil { // SQLite finds no index for the computed status
+		tables = append(tables, owedSQL+` INDEXED BY waybill_delivery_claimed WHERE waybill_delivery.status = 'claimed'`)
+	} else if rows.MatchesOwed(filter) {
 		tables = append(tables, owedSQL)
 	}
 	if rows.MatchesSettled(filter) {

@@ -42,6 +42,9 @@ func (m Moment) Scan(value any) error {
 // shown reads a time for an operator. It limits the year, because JSON has four digits for it.
 type shown Moment
 
+// Shown is Time for a time that an operator sees.
+func Shown(into *time.Time) any { return shown{into} }
+
 var lastShown = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 
 func (s shown) Scan(value any) error {

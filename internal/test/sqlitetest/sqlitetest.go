@@ -90,3 +90,16 @@ func (s fewPolls) Claim(ctx context.Context, request store.ClaimRequest) ([]stor
 	}
 	return claimed, err
 }
+
+// AddBacklog writes more due deliveries than a status counts. They have no events.
+func AddBacklog(t testing.TB, st *sqlite.Store, receiver string) {
+	t.Helper()
+	_, err := st.DB().ExecContext(t.Context(), `
+PRAGMA foreign_keys = off;
+WITH RECURSIVE s (i) AS (SELECT 1000001 UNION ALL SELECT i + 1 FROM s WHERE i < 1106000)
+INSERT INTO waybill_delivery (id, event_id, receiver, target_digest, max_attempts, available_at, due_at)
+SELECT i, i, ?1, x'', 20, ?2, ?2 FROM s`, receiver, time.Now().Add(-time.Hour).UnixMicro())
+	if err != nil {
+		t.Fatal(err)
+	}
+}

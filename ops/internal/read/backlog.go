@@ -9,7 +9,9 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
+	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/store"
@@ -21,17 +23,26 @@ const TallySpan = time.Hour
 // Backlog has the deliveries of each receiver.
 type Backlog struct {
 	Overview
+	figures.Estimate
 	Receivers     []*Receiver // by key, without former keys that have no owed or failed delivery
 	Subscriptions []subscription.Subscription
-	Counts        []store.Count
 	Samples       []store.Tally // one for each minute in which a relay counted the deliveries
 	Warnings      []string      // about what is left out
 
 	hasTalliesAhead bool // some are in the future
 }
 
+// Precision says whether the numbers of a large backlog may be estimates.
+type Precision int
+
+// The values of Precision.
+const (
+	Quick Precision = iota
+	Exact
+)
+
 // BacklogOf reads a Backlog.
-func BacklogOf(ctx context.Context, st store.Store) (*Backlog, error) {
+func BacklogOf(ctx context.Context, st store.Store, precision Precision) (*Backlog, error) {
 	now, err := OverviewOf(ctx, st)
 	if err != nil {
 		return nil, err
@@ -41,7 +52,16 @@ func BacklogOf(ctx context.Context, st store.Store) (*Backlog, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.Counts, err = st.Counts(ctx); err != nil {
+	flows, err := Flows(ctx, st, now)
+	if err != nil {
+		return nil, err
+	}
+	if precision == Exact {
+		b.Counts, err = st.Counts(ctx)
+	} else {
+		b.Estimate, err = figures.TableOf(st).Estimate(ctx, b.At, withStoppedKeys(flows))
+	}
+	if err != nil {
 		return nil, err
 	}
 	b.Subscriptions, err = subscription.TableOf(st).Active(ctx)
@@ -53,13 +73,24 @@ func BacklogOf(ctx context.Context, st store.Store) (*Backlog, error) {
 		return nil, err
 	}
 	b.addTallies(tallies)
-	if err := b.readWaits(ctx, st); err != nil { // the reason for a wait depends on the rates
+	if err := b.readWaits(ctx, st, flows); err != nil { // the reason for a wait depends on the rates
 		return nil, err
 	}
 	for _, r := range b.Receivers {
 		r.forecastEnd()
 	}
 	return b, nil
+}
+
+// withStoppedKeys returns the receivers with blocked or paused keys. They need exact counts, because their alarms depend
+// on whether these keys have all of their deliveries.
+func withStoppedKeys(flows map[string]*flow.State) (receivers []string) {
+	for receiver, state := range flows {
+		if len(state.Blocked)+len(state.Pauses) > 0 {
+			receivers = append(receivers, receiver)
+		}
+	}
+	return receivers
 }
 
 // unlessDenied turns the refusal to read a table into a warning.
@@ -89,10 +120,15 @@ func (b *Backlog) addReceivers() {
 		receiver(b.Renames.Current(subscription.Receiver)).Subscribed = true
 	}
 	for _, count := range b.Counts {
-		if key, placeholder := owedTo(count.Receiver); placeholder {
-			receiver(b.Renames.Current(key)).addPlaceholders(count)
+		key, placeholder := owedTo(count.Receiver)
+		if placeholder {
+			key = b.Renames.Current(key)
+			receiver(key).addPlaceholders(count)
 		} else {
 			receiver(key).add(count)
+		}
+		if slices.Contains(b.Estimated, count.Receiver) {
+			receiver(key).Estimated = true
 		}
 	}
 	isHidden := func(key string) bool {

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
@@ -72,9 +73,14 @@ func (s *State) readFailingSince(ctx context.Context, st store.Store, r *Receive
 	if r.Flow == nil {
 		r.FailingSince = r.Oldest
 	}
-	rows, err := st.Deliveries(ctx, store.Filter{
-		Receiver: r.Key, Status: waybill.Pending, State: stored.Retrying, Limit: PageSize,
-	})
+	filter := store.Filter{Receiver: r.Key, Status: waybill.Pending, State: stored.Retrying, Limit: PageSize}
+	if len(s.Estimated) > 0 {
+		var err error
+		if filter.IDs, err = figures.TableOf(st).NextRetries(ctx, r.Key, PageSize); len(filter.IDs) == 0 {
+			return err
+		}
+	}
+	rows, err := st.Deliveries(ctx, filter)
 	rows = Where(rows, func(row store.Delivery) bool { return row.LastError != "" && !r.IsPausedKey(row.Target) })
 	if len(rows) == 0 {
 		return err

@@ -90,6 +90,16 @@ func (b *Backlog) arrivals(
 	if began.IsZero() {
 		return r.settled + (r.owedAt(last)-r.owedAt(first))/max(1, last.Sub(first).Minutes()), len(samples) > 1
 	}
+	if r.Estimated { // the error of an estimate would look like arrivals, but the samples are exact
+		_, sinceFirst := r.settledSince(first)
+		_, sinceLast := r.settledSince(last)
+		if first.Before(began) && last.After(began) {
+			sinceLast -= r.settled * times.lag.Minutes() // ended before the last sample, and written after it
+		}
+		grown := r.owedAt(last) - r.owedAt(first)
+		span := max(last.Sub(b.sampledAt(first, times)), writeEvery)
+		return (sinceFirst - sinceLast + grown) / span.Minutes(), span >= time.Minute
+	}
 	span := max(b.At.Sub(b.sampledAt(first, times)), writeEvery)
 	settled := r.settled * span.Minutes()
 	if first.Before(began) {

@@ -106,15 +106,20 @@ func (m *model) Processes(context.Context) (all []store.Process, err error) {
 // read returns the receiver some seconds after its work began in a second of a minute.
 func (m *model) read(t *testing.T, second, after int) *Receiver {
 	t.Helper()
+	return m.backlog(t, second, after).Receiver("a")
+}
+
+func (m *model) backlog(t *testing.T, second, after int) *Backlog {
+	t.Helper()
 	reg := waybill.NewRegistry()
 	reg.Add(waybill.Receiver{Key: "a", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	m.Store, m.began, m.now = memstore.New(reg), time.Date(2060, time.January, 1, 0, 0, second, 0, time.UTC), after
 	m.run()
-	backlog, err := BacklogOf(t.Context(), m)
+	backlog, err := BacklogOf(t.Context(), m, Quick)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return backlog.Receiver("a")
+	return backlog
 }
 
 func TestRatesAfterAStartInEachSecond(t *testing.T) {
@@ -180,3 +185,18 @@ func TestOverloadFromEachSecond(t *testing.T) {
 }
 
 func near(got, want float64) bool { return math.Abs(got-want) <= want/4 }
+
+func TestErrorOfAnEstimateIsNoArrival(t *testing.T) {
+	t.Parallel()
+	for second := range 60 {
+		m := model{fired: -800, workers: []int{0}, arrivals: 4}
+		b := m.backlog(t, second, 200)
+		r := b.Receiver("a")
+		r.Estimated = true
+		r.Waiting += 60 * speed * 5
+		b.measure(r)
+		if !near(*r.InPerMinute, 60*m.arrivals) || *r.growth >= 0 {
+			t.Errorf("after a start in second %d, %.0f arrive each minute, and the growth is %.0f", second, *r.InPerMinute, *r.growth)
+		}
+	}
+}

@@ -16,6 +16,7 @@ import (
 type Receiver struct {
 	Key, Name, Lane      string
 	Declared, Subscribed bool
+	Estimated            bool
 
 	Waiting, Unplanned, Scheduled, Running, Retrying, Failed int64
 

@@ -42,7 +42,7 @@ type Queue struct {
 
 // StateOf reads a State. The queue may be nil.
 func StateOf(ctx context.Context, st store.Store, queue backend.TaskBackend) (*State, error) {
-	backlog, err := BacklogOf(ctx, st)
+	backlog, err := BacklogOf(ctx, st, Quick)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (s *State) readTaskTypes(ctx context.Context, st store.Store) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	counts, err := taskrows.CountTypes(ctx, port.Of(st).Tables(), keys, keyed)
+	counts, err := taskrows.CountTypes(ctx, port.Of(st).Tables(), keys, keyed, s.Estimated, s.Probes)
 	if err != nil {
 		s.Warnings = append(s.Warnings, "the status has no task types: "+phrase.Brief(err.Error()))
 		return nil

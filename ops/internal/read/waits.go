@@ -32,11 +32,7 @@ type Waits struct {
 }
 
 // readWaits separates the deliveries that wait for a worker from those that wait for order or limits.
-func (b *Backlog) readWaits(ctx context.Context, st store.Store) error {
-	states, err := Flows(ctx, st, &b.Overview)
-	if err != nil {
-		return err
-	}
+func (b *Backlog) readWaits(ctx context.Context, st store.Store, states map[string]*flow.State) error {
 	for _, r := range b.Receivers {
 		state := states[r.Key]
 		if state == nil || (!HasRules(state) && len(state.Keys) == 0) {

@@ -1,0 +1,77 @@
+package figures
+
+import "github.com/waybill-go/waybill/internal/stored"
+
+// estimateStatements are the texts of an estimate for one database.
+type estimateStatements struct {
+	lastID   string // returns no row unless more than @skipped deliveries are owed
+	firstIDs string
+
+	// These return the columns of a sum. probe returns the part first. A part's statement begins where the times
+	// of the count are: at the earliest pending rows, and at the latest retries.
+	probe, pendingPart, retryingPart string
+
+	receivers        string // takes one step in the index for each receiver
+	claimedAndFailed string // uses that the ids of failed attempts are in the order of their times
+	nextRetries      string
+}
+
+// dialect has the words in which the databases differ.
+type dialect struct {
+	delivery, history              string
+	due, retrying, claimed, failed string // a table that is read by that index
+	now, nextAttempt               string
+	inIDs                          string // follows a column
+}
+
+func estimateSQL(d dialect) estimateStatements {
+	pending := d.due + ` WHERE status = 'pending'`
+	retrying := d.retrying + ` WHERE status = 'pending' AND last_error <> ''`
+	times := `min(next_attempt) FILTER (WHERE next_attempt <= ` + d.now + `),
+       min(due_at) FILTER (WHERE due_at <= ` + d.now + `), max(next_attempt)`
+	part := func(rows, order string) string {
+		return `
+SELECT 0, count(*), count(*) FILTER (WHERE next_attempt > ` + d.now + `), ` + times + `
+  FROM (SELECT ` + d.nextAttempt + ` AS next_attempt, due_at FROM ` + rows + `
+           AND receiver = @receiver AND available_at > @after AND available_at <= @until
+         ORDER BY available_at ` + order + ` LIMIT @limit) AS part`
+	}
+	return estimateStatements{
+		lastID:   `SELECT (SELECT max(id) FROM ` + d.delivery + `) FROM ` + d.delivery + ` ORDER BY id LIMIT 1 OFFSET @skipped`,
+		firstIDs: `SELECT id FROM ` + d.delivery + ` ORDER BY id LIMIT @limit`,
+
+		// A condition on the status would let a planner with old statistics read the index of all pending rows.
+		probe: `
+SELECT status = 'pending', receiver, last_error <> '',
+       CASE WHEN available_at <= @at THEN 0 WHEN available_at <= @held THEN 1 ELSE 2 END,
+       count(*) FILTER (WHERE id >= @from), CAST(sum(weight) AS bigint),
+       CAST(sum(CASE WHEN next_attempt > ` + d.now + ` THEN weight ELSE 0 END) AS bigint), ` + times + `
+  FROM (SELECT *, ` + d.nextAttempt + ` AS next_attempt, ` + stored.ProbeWeight + ` AS weight
+          FROM ` + d.delivery + ` WHERE id` + d.inIDs + `) AS probed
+ GROUP BY 1, 2, 3, 4`,
+
+		pendingPart:  part(pending, `ASC`),
+		retryingPart: part(retrying, `DESC`),
+
+		receivers: `
+WITH RECURSIVE found (name) AS (
+    SELECT min(receiver) FROM ` + pending + `
+     UNION ALL
+    SELECT (SELECT min(receiver) FROM ` + pending + ` AND receiver > name) FROM found WHERE name IS NOT NULL
+)
+SELECT name, COALESCE((SELECT id FROM ` + retrying + ` AND receiver = name ORDER BY available_at DESC LIMIT 1), 0)
+  FROM found WHERE name IS NOT NULL`,
+
+		claimedAndFailed: `
+SELECT receiver, ` + stored.OwedStatus + `, count(*), min(COALESCE(taken_at, available_at)), NULL, min(due_at), 0
+  FROM ` + d.claimed + ` WHERE status = 'claimed' GROUP BY 1, 2
+ UNION ALL
+SELECT failed.receiver, 'failed', rows, first.ended_at, last.ended_at, NULL, last.delivery_id
+  FROM (SELECT receiver, count(*) AS rows, min(id) AS first_id, max(id) AS last_id
+          FROM ` + d.failed + ` WHERE outcome = 'failed' AND retried_at IS NULL GROUP BY receiver) AS failed
+  JOIN ` + d.history + ` AS first ON first.id = first_id
+  JOIN ` + d.history + ` AS last ON last.id = last_id`,
+
+		nextRetries: `SELECT id FROM ` + retrying + ` AND receiver = @receiver ORDER BY available_at LIMIT @limit`,
+	}
+}
