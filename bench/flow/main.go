@@ -23,12 +23,10 @@ import (
 type bench struct {
 	postgres, redis, amqp string
 
-	cases   []string
-	scale   float64
-	runs    int
-	json    bool
-	against string // a commit
-	trial   string // see loneTrial
+	cases []string
+	scale float64
+	runs  int
+	json  bool
 }
 
 func (b bench) scaled(size int) int { return max(2, int(float64(size)*b.scale)) }
@@ -42,7 +40,6 @@ var cases = []struct {
 	measure func(bench, context.Context) ([]result, error)
 }{
 	{"hang", bench.hang}, {"backlog", bench.backlog}, {"slow-runs", bench.slowRuns}, {"stuck", bench.stuck},
-	{"lone", bench.lone},
 	{"rate", bench.rate}, {"new-key", bench.newKey}, {"ordered", bench.orderedKeys}, {"targets", bench.targets},
 	{"one-key", bench.oneKey}, {"blocked", bench.blocked}, {"snapshot", bench.snapshot},
 	{"incoming", bench.incoming},
@@ -80,8 +77,6 @@ func parse(args []string) (bench, error) {
 	flags.Float64Var(&b.scale, "scale", 1, "factor for the numbers of rows and for the measured times")
 	flags.IntVar(&b.runs, "runs", 3, "trials of each measurement; the report has their medians")
 	flags.BoolVar(&b.json, "json", false, "print the report as JSON")
-	flags.StringVar(&b.against, "against", "6de434f", "the commit that the case lone compares with")
-	flags.StringVar(&b.trial, "turn", "", "print only the rate of one load of the case lone, which uses this flag")
 	if err := flags.Parse(args); err != nil {
 		return b, err
 	}
@@ -106,9 +101,6 @@ func parse(args []string) (bench, error) {
 
 // run measures the cases. One that fails does not end the others.
 func (b bench) run(ctx context.Context, out, progress io.Writer) (err error) {
-	if b.trial != "" {
-		return b.loneTrial(ctx, out)
-	}
 	report := []result{}
 	for _, next := range cases {
 		if !slices.Contains(b.cases, next.name) || ctx.Err() != nil {
