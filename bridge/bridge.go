@@ -48,6 +48,8 @@ type Options struct {
 // goroutine.
 //
 // Run logs the errors of [Check] once. While the store's role lacks a grant, Run waits for that grant.
+//
+// A logger that blocks also blocks deliveries. A broken standard error ends the process, unless it handles SIGPIPE.
 func Run(ctx context.Context, st store.Store, queue backend.TaskBackend, opts ...Options) error {
 	var options Options
 	if len(opts) > 0 {

@@ -16,8 +16,9 @@
 // status --check finds a problem. The commands size --check and simulate also use 4 to 6.
 //
 // The first SIGTERM or SIGINT stops a command gracefully, which is a success for run, relay
-// and worker. The second one ends the process at once. These commands and ui also handle SIGHUP
-// and SIGPIPE, and go on if the reader of their log ends or blocks.
+// and worker. The second one ends the process at once, with the exit status 128 plus the signal's number. These
+// commands and ui also handle SIGHUP, which stops them only if they log to a terminal. If the reader of their log
+// ends or blocks, they continue, and drop and count the lines that overflow a buffer.
 package cli
 
 import (

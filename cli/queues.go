@@ -20,7 +20,8 @@ import (
 // Queues has a program's own queues by URL scheme, such as "nats". See docs/backends/own.md.
 //
 // A function gets the URL of --backend or --fallback-backend, and a logger for the adapter. The URL's secrets are
-// hidden in that log and in the adapter's errors. An adapter that is an [io.Closer] is closed after the command.
+// hidden in that log and in the adapter's errors, except where a value shorter than six characters appears on its own.
+// An adapter that is an [io.Closer] is closed after the command.
 type Queues map[string]func(ctx context.Context, url string, log *slog.Logger) (backend.TaskBackend, error)
 
 // Main is [Main] with these queues in addition to the built-in ones.

@@ -11,6 +11,16 @@
 // After any failure the package closes the connection and opens another one. It does not use the recovery of the
 // client library, because an acknowledgement could then settle another message.
 //
+// RabbitMQ 3.10 can lose a quorum queue that was declared seconds before the server was killed. Deliveries then wait
+// until you run "rabbitmqctl delete_queue".
+//
+// # Messages of other programs
+//
+// A worker returns a message of another program to the lane's queue, after at least a second. A quorum queue drops a
+// message that is returned too often. So from the second time on, the worker replaces the message with a copy at the
+// end of the queue, and a crash at that moment leaves both. The copy has its original exchange, routing key and user
+// id in the headers waybill-exchange, waybill-routing-key and waybill-user-id.
+//
 // # Source files
 //
 // The files backend_*.go are the queue for Waybill's own messages, and outbox_*.go publish the messages of

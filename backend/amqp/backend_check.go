@@ -13,7 +13,8 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/ready"
 )
 
-// Check connects and declares the queue. It also tries the permissions, and adds no message.
+// Check connects and declares the queue. It also tries the permissions, and adds no message. A worker's
+// check can mark one message as redelivered. Check does not notice a queue that rejects messages.
 func (b *Backend) Check(ctx context.Context, queue string) error {
 	s, err := b.dialer.dial(ctx, "check")
 	if err != nil {

@@ -101,6 +101,12 @@ var errNoTx = errors.New("there is no transaction: pass the one that writes your
 // if a mandatory message has no queue, the message is retried, and bridge status shows it. A
 // message without a MessageId gets one that all of its copies have. A message is persistent unless its
 // DeliveryMode is amqp091.Transient.
+//
+// RabbitMQ returns two kinds of mandatory messages although it delivers them, so each retry would be a duplicate.
+// The Outbox publishes these without the flag, and RabbitMQ drops them if no queue or consumer takes them:
+//
+//   - Direct replies, which have the default exchange and a key that begins with "amq.rabbitmq.reply-to.".
+//   - Delayed messages, which have a header x-delay above 0, on any exchange except the default one and amq.*.
 func (o *Outbox) Publish(
 	ctx context.Context, tx waybill.Tx, exchange, key string, mandatory, immediate bool, msg amqp.Publishing,
 ) error {
@@ -158,6 +164,9 @@ func (o *Outbox) record(
 // Run publishes recorded messages until ctx ends, and then finishes its batch. It may run in
 // any number of processes. One of them publishes at a time, so that messages keep their order.
 // Run also logs the error that it returns, because programs often start it with go.
+//
+// If the publishing process is killed, another one takes over after 5 seconds. That takes 30 seconds behind PgBouncer
+// or RDS Proxy, and with SQLite outside Linux, because no lock shows there that the process has ended.
 func (o *Outbox) Run(ctx context.Context) error {
 	err := o.run(ctx)
 	if err != nil {

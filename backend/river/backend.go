@@ -4,6 +4,7 @@
 //
 // A message is a job that runs once. Retries and outcomes are in the delivery's row, so completed jobs are deleted
 // after minutes. If River keeps its jobs in the store's database, a relay claims and enqueues in one transaction.
+// The job of a killed worker appears as running for an hour, which does not delay its delivery.
 //
 // # Source files
 //

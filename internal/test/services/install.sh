@@ -27,11 +27,11 @@ install_spin() {
 	require "${want[@]}"
 }
 
-# install_drivers installs what only the soak tests of examples/sql need. It unpacks the packages of Node's pg instead
+# install_drivers installs what only the soak tests of the manual need. It unpacks the packages of Node's pg instead
 # of installing them, because they conflict with a Node that is not Debian's.
 install_drivers() {
 	local want=() module dir=$state/node
-	for module in django sqlalchemy psycopg2; do
+	for module in django sqlalchemy alembic psycopg2; do
 		/usr/bin/python3 -c "import $module" 2>/dev/null || want+=("python3-$module")
 	done
 	command -v node >/dev/null || want+=(nodejs)

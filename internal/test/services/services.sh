@@ -7,7 +7,7 @@
 #   services.sh tools   install what the system tests need besides these servers
 #   services.sh cpu     print the CPU seconds of PostgreSQL's ended sessions, or 0 for your own server
 #   services.sh spin    install Spin, which checks docs/protocol
-#   services.sh drivers install Django, SQLAlchemy and Node's pg, and print the folder with pg
+#   services.sh drivers install Django, SQLAlchemy, Alembic and Node's pg, and print the folder with pg
 #
 # If WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS or WAYBILL_TEST_AMQP is set, "up" uses that
 # server and starts none. RabbitMQ needs its management plugin, on its port + 10000 or at
