@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	amqp "github.com/rabbitmq/amqp091-go"
+
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -20,7 +22,9 @@ const millionSQL = `
 WITH events AS (
     INSERT INTO new.event (name, version, payload) SELECT 'backlog', 1, '{}' FROM generate_series(1, 1000000) RETURNING id)
 INSERT INTO new.delivery (event_id, receiver, target_digest, max_attempts, available_at, due_at)
-SELECT id, 'backlog', '', 1, now(), now() FROM events;
+SELECT id, 'backlog', '', 1, now(), now() FROM events`
+
+const ordersSQL = `
 CREATE TABLE orders (id bigserial PRIMARY KEY, reserved int DEFAULT 0, mailed int DEFAULT 0);
 CREATE TABLE open AS SELECT true`
 
@@ -29,14 +33,7 @@ func TestRollingUpgrade(t *testing.T) {
 	b := setup(t, "postgres").load(2)
 	released, current := b.buildBoth("shop", "95ea729")
 	b.exec(millionSQL)
-	redis := services.OwnRedis(t)
-	start := func(program string) *process.Process {
-		p, err := process.Start(exec.Command(program, b.source, redis.URL, "shop"))
-		b.must(err)
-		t.Cleanup(p.Kill)
-		b.awaitOrders(300)
-		return p
-	}
+	start := b.shops("asynq")
 	first, second := start(released), start(released)
 	b.stop(start(current))
 
@@ -58,14 +55,79 @@ func TestRollingUpgrade(t *testing.T) {
 	b.stop(second)
 	second = start(current)
 	b.stop(first)
-	b.awaitOrders(300)
-
-	b.exec("DELETE FROM open")
-	poll.Until(t, "all orders are delivered", func() bool { return b.orders("reserved = 0 OR mailed = 0") == 0 })
+	b.closeShop()
 	b.stop(second)
 	b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
 	b.equal("backlog", b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'backlog'"), []string{"1000000"})
-	t.Logf("%d orders", b.orders("true"))
+}
+
+// Programs of release 0.6.0 are replaced one by one, with a rollback in between.
+func TestRollingUpgradeOnEachQueue(t *testing.T) {
+	released, current := setup(t, "postgres").buildBoth("shop", "a690c3e7")
+	for _, queue := range []string{"asynq", "river", "local", "rabbitmq"} {
+		t.Run(queue, func(t *testing.T) {
+			b := setup(t, "postgres").load("6-a690c3e7")
+			backend, awaitMessages := queue, func() {}
+			if queue == "rabbitmq" {
+				backend = services.RabbitMQ(t)
+				awaitMessages = b.consumeOrders(backend)
+			}
+			start := b.shops(backend)
+			older, newer := start(released), start(released)
+			for _, program := range []string{current, released, current, current} {
+				b.stop(older)
+				older, newer = newer, start(program)
+			}
+			b.closeShop()
+			awaitMessages()
+			b.stop(older)
+			b.stop(newer)
+			b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
+		})
+	}
+}
+
+// shops returns a function that starts a shop, and waits until it has had work.
+func (b *testBundle) shops(backend string) (start func(program string) *process.Process) {
+	b.exec(ordersSQL)
+	redis := services.OwnRedis(b)
+	return func(program string) *process.Process {
+		p, err := process.Start(exec.Command(program, b.source, redis.URL, "shop", backend))
+		b.must(err)
+		b.Cleanup(p.Kill)
+		b.awaitOrders(300)
+		return p
+	}
+}
+
+func (b *testBundle) closeShop() {
+	b.awaitOrders(300)
+	b.exec("DELETE FROM open")
+	poll.Until(b, "all orders are delivered", func() bool { return b.orders("reserved = 0 OR mailed = 0") == 0 })
+	b.Logf("%d orders", b.orders("true"))
+}
+
+// consumeOrders declares the queue of the RabbitMQ Outbox. await waits until each order has arrived there.
+func (b *testBundle) consumeOrders(url string) (await func()) {
+	conn, err := amqp.Dial(url)
+	b.must(err)
+	b.Cleanup(func() { conn.Close() })
+	channel, err := conn.Channel()
+	b.must(err)
+	_, err = channel.QueueDeclare("orders", true, false, false, false, nil)
+	b.must(err)
+	return func() {
+		messages, err := channel.Consume("orders", "", true, false, false, false, nil)
+		b.must(err)
+		for seen, want := map[string]bool{}, b.orders("true"); len(seen) < want; {
+			select {
+			case message := <-messages:
+				seen[string(message.Body)] = true
+			case <-time.After(time.Minute):
+				b.Fatalf("%d of %d orders have arrived in RabbitMQ", len(seen), want)
+			}
+		}
+	}
 }
 
 // buildBoth builds a program of testdata with a commit, and with the code of today. It needs the history

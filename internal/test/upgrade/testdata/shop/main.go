@@ -1,7 +1,10 @@
 // Shop places orders and delivers them, until it gets SIGTERM. It compiles with every release
 // since format 2. At the end it prints the time of its slowest Fire.
 //
-//	shop DATABASE_URL REDIS_URL QUEUE
+//	shop DATABASE_URL REDIS_URL QUEUE BACKEND
+//
+// BACKEND is that of the lane: asynq, river, local or the URL of RabbitMQ. With RabbitMQ, the shop also
+// publishes each order through that Outbox.
 package main
 
 import (
@@ -11,6 +14,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -18,9 +22,14 @@ import (
 	"github.com/hibiken/asynq"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
+	waybillamqp "github.com/waybill-go/waybill/backend/amqp"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/backend/local"
+	waybillriver "github.com/waybill-go/waybill/backend/river"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/store/postgres"
 )
@@ -57,13 +66,18 @@ func main() {
 	}))))
 
 	var running sync.WaitGroup
+	var publisher *waybillamqp.Outbox
+	if strings.HasPrefix(os.Args[4], "amqp://") {
+		publisher = must(waybillamqp.NewOutbox(st, os.Args[4]))
+		running.Go(func() { must(0, publisher.Run(ctx)) })
+	}
 	running.Go(func() { must(0, outbox.Run(ctx)) })
-	running.Go(func() { must(0, bridge.Run(ctx, st, must(waybillasynq.Open(os.Args[2])), bridge.Options{Slots: 4})) })
+	running.Go(func() { must(0, bridge.Run(ctx, st, openBackend(ctx, pool), bridge.Options{Slots: 4})) })
 	slowest := make([]time.Duration, 3)
 	for i := range slowest {
 		running.Go(func() {
 			for ctx.Err() == nil {
-				slowest[i] = max(slowest[i], place(context.Background(), pool, st, outbox))
+				slowest[i] = max(slowest[i], place(context.Background(), pool, st, outbox, publisher))
 			}
 		})
 	}
@@ -73,14 +87,32 @@ func main() {
 	fmt.Print(slices.Max(slowest))
 }
 
+func openBackend(ctx context.Context, pool *pgxpool.Pool) backend.TaskBackend {
+	switch os.Args[4] {
+	case "asynq":
+		return must(waybillasynq.Open(os.Args[2]))
+	case "river":
+		must(waybillriver.Migrate(ctx, pool))
+		return must(waybillriver.Open(ctx, pool))
+	case "local":
+		return local.New()
+	}
+	return must(waybillamqp.Open(os.Args[4]))
+}
+
 // place places an order while the shop is open, and returns the time of its Fire.
-func place(ctx context.Context, pool *pgxpool.Pool, st *postgres.Store, outbox *waybillasynq.Outbox) (took time.Duration) {
+func place(
+	ctx context.Context, pool *pgxpool.Pool, st *postgres.Store, outbox *waybillasynq.Outbox, publisher *waybillamqp.Outbox,
+) (took time.Duration) {
 	tx := must(pool.Begin(ctx))
 	for _, id := range must(pgx.CollectRows(must(tx.Query(ctx, "INSERT INTO orders SELECT FROM open RETURNING id")), pgx.RowTo[int64])) {
 		began := time.Now()
 		must(st.Fire(ctx, tx, placed{id}))
 		took = time.Since(began)
 		must(outbox.Enqueue(ctx, tx, asynq.NewTask("mail", fmt.Append(nil, id)), asynq.Queue(os.Args[3])))
+		if publisher != nil {
+			must(0, publisher.Publish(ctx, tx, "", "orders", true, false, amqp.Publishing{Body: fmt.Append(nil, id)}))
+		}
 	}
 	time.Sleep(30 * time.Millisecond) // the rest of the request, so that some transaction always has locks
 	must(0, tx.Commit(ctx))
