@@ -38,6 +38,8 @@ type run struct {
 	env      system.Env
 	database string // its URL
 	network  network
+	// worked has the CPU time of each thread of the machine. It keeps threads that have ended, so that no total falls.
+	worked map[string]time.Duration
 }
 
 // measure creates a database, calls f and removes everything.
@@ -46,6 +48,7 @@ func (l Load) measure(ctx context.Context, f func(context.Context, *run) (Sample
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the run did not end within %s", limit))
 	defer cancel()
 	r := &run{Load: l, env: system.Env{Redis: l.Redis, AMQP: l.AMQP, Name: "bench_" + scratch.Random(), Slots: l.Slots}}
+	r.worked = map[string]time.Duration{}
 	defer func() { err = errors.Join(err, r.env.End()) }()
 	if err := r.connect(ctx); err != nil {
 		return nil, err

@@ -65,21 +65,24 @@ func (r *run) costs(ctx context.Context) (Sample, error) {
 	var wal float64
 	err := r.env.Pool.QueryRow(ctx, "SELECT (pg_current_wal_insert_lsn() - '0/0')::float8").Scan(&wal)
 	costs := Sample{WAL: wal, CPU: float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1000}
-	if busy, known := machineBusy(); known {
+	if busy, known := r.machineBusy(); known {
 		costs[MachineCPU] = float64(busy.Microseconds())
 	}
 	return costs, err
 }
 
-// machineBusy returns how long the threads of all running processes have worked. Only Linux reports that.
+// machineBusy returns how long the threads of all processes have worked. Only Linux reports that.
 // Its totals in /proc/stat are samples at the ticks of a clock, which misjudge a load that follows a clock too.
-func machineBusy() (busy time.Duration, known bool) {
+func (r *run) machineBusy() (busy time.Duration, known bool) {
 	threads, _ := filepath.Glob("/proc/[0-9]*/task/*/schedstat") // the pattern is valid
 	for _, path := range threads {
 		var worked time.Duration
 		if stat, err := os.ReadFile(path); err == nil { // otherwise the thread has just ended
 			_, _ = fmt.Sscan(string(stat), &worked)
+			r.worked[path] = worked
 		}
+	}
+	for _, worked := range r.worked {
 		busy += worked
 	}
 	return busy, busy > 0
