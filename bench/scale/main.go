@@ -1,5 +1,5 @@
 // Command scale measures what one delivery costs, at a usual size and at ten times that size. It
-// also prints the tables of docs/performance.md.
+// also prints the capacity tables of docs/performance.md.
 //
 // It uses the servers in WAYBILL_TEST_POSTGRES and WAYBILL_TEST_REDIS, and removes everything that it
 // created there. PostgreSQL 15 or later must run on the same Linux machine and have no other work,

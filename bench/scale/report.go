@@ -15,7 +15,7 @@ type report struct {
 	Memory    []footprint  `json:"memory,omitempty"`
 }
 
-// print writes the tables of docs/performance.md.
+// print writes the tables in Markdown.
 func (r report) print(out io.Writer) {
 	table(out, r.Capacity, "deliveries a second | cores: PostgreSQL | program | Redis | connections: firing | Waybill | WAL a second | disk a day",
 		func(n need) []string {
