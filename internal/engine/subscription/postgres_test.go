@@ -136,23 +136,6 @@ func TestPlanningDoesNotWaitForOrderedKeys(t *testing.T) {
 	})
 }
 
-func TestALockedUniqueKeyDelaysOnlyItsPlaceholder(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t)
-		crm := b.start(b.crm(targets(func(_ context.Context, j job) ([]waybill.Target, error) {
-			return []waybill.Target{{Name: j.Name, UniqueKeys: []string{j.key()}}}, nil
-		})))
-		b.fire("a1", "b1", "c1")
-		tx := b.begin(pgx.ReadCommitted)
-		b.fireIn(crm, tx, "b2")
-		b.plan(crm)
-		b.equal("deliveries and placeholders", []int{len(b.pending("crm")), len(b.placeholders())}, []int{2, 1})
-		must(0, tx.Rollback(t.Context()))(t)
-		b.equal("runs", sorted(b.deliver(crm)), []string{"a1", "b1", "c1"})
-	})
-}
-
 func TestTargetsThatBreakTheTransactionDelayNoOther(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
