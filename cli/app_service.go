@@ -33,7 +33,6 @@ func (a *app) becomeService(cmd *cobra.Command, handler handlerFor) {
 	}
 
 	// With Notify, a write to a broken pipe only fails. Ignore would also change the commands of receivers.
-	brokenPipes := make(chan os.Signal, 1)
 	signal.Notify(brokenPipes, syscall.SIGPIPE)
 	stopHangups := a.handleHangups(cmd, isTerminal(stderr) && !signal.Ignored(syscall.SIGHUP))
 	a.last = func() {
@@ -42,6 +41,9 @@ func (a *app) becomeService(cmd *cobra.Command, handler handlerFor) {
 		signal.Stop(brokenPipes)
 	}
 }
+
+// brokenPipes is never read. It is global, because a signal for a channel of testing/synctest would end all tests.
+var brokenPipes = make(chan os.Signal, 1)
 
 // handleHangups makes SIGHUP a graceful stop on a terminal, where it means that the terminal was closed.
 // Elsewhere it asks for a reload, and systemd does not restart a process that it has ended.
