@@ -42,7 +42,8 @@ func (a *app) becomeService(cmd *cobra.Command, handler handlerFor) {
 	}
 }
 
-// brokenPipes is never read. It is global, because a signal for a channel of testing/synctest would end all tests.
+// brokenPipes is never read. A process runs one command, so one channel is enough. It is created here, because Go
+// crashes if a signal arrives for a channel that was created inside a test with testing/synctest.
 var brokenPipes = make(chan os.Signal, 1)
 
 // handleHangups makes SIGHUP a graceful stop on a terminal, where it means that the terminal was closed.

@@ -152,7 +152,7 @@ func (a *app) printReport(out io.Writer, report *ops.Report) {
 	fmt.Fprintf(out, "\n%s\n", footer(report))
 }
 
-const estimateNote = "~ is an estimate, as are sums of it: the backlog is too large to count quickly"
+const estimateNote = "~ is an estimate, because the backlog is too large to count quickly. Totals include these estimates."
 
 // tildeIf returns the prefix of a number that can be an estimate.
 func tildeIf(estimated bool) string {

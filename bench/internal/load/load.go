@@ -38,7 +38,7 @@ type run struct {
 	env      system.Env
 	database string // its URL
 	network  network
-	// worked has the CPU time of each thread of the machine. It keeps threads that have ended, so that no total falls.
+	// worked has the CPU time of each thread of the machine. Ended threads stay, or the sum would fall during a run.
 	worked map[string]time.Duration
 }
 

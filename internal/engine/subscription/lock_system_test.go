@@ -11,8 +11,8 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
-// This needs the lock_timeout of the server. In simulated time the client gives up first, and then its old session can
-// still have locks at the next try.
+// This test uses the real clock, because it waits for the server's lock_timeout. In simulated time the client's timeout
+// comes first, and the abandoned connection can still hold its locks during the next try.
 func TestALockedUniqueKeyDelaysOnlyItsPlaceholder(t *testing.T) {
 	t.Parallel()
 	b := onPostgres(t)
