@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
 )
 
 // destination is where a receiver sends its deliveries. It counts the runs at a time, and
@@ -188,31 +189,41 @@ func TestOneSlotServesAllReceivers(t *testing.T) {
 }
 
 // TestReceiverThatNeverReturnsLeavesSlots: its runs count when their leases are over, even
-// if no other receiver has had deliveries for a while.
+// if no other receiver has had deliveries for a while. No relay runs, because it would send the expired rows
+// again, and the last delivery would wait behind them for a random time.
 func TestReceiverThatNeverReturnsLeavesSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
+		var stuck atomic.Int64
 		fast := destination{takes: always(time.Millisecond)}
 		reg := waybill.NewRegistry()
 		reg.Add(waybill.Receiver{
 			Key: "stuck", Event: "parcel.sent", Options: waybill.Options{Lease: 30 * time.Second},
-			Run: func(context.Context, *waybill.Delivery) error { <-hold; return nil },
+			Run: func(context.Context, *waybill.Delivery) error {
+				stuck.Add(1)
+				<-hold
+				return nil
+			},
 		})
 		reg.Add(waybill.Receiver{Key: "fast", Event: "parcel.lost", Run: fast.run})
 		b := setupWith(t, reg)
-		stop := b.runAll(1)
-		for range 12 { // one more in each minute, and nothing else
-			b.fire(1)
+		b.start()
+		for range 10 { // one for each slot, and nothing else
+			b.enqueue(1)
 			time.Sleep(time.Minute)
 		}
+		if stuck.Load() != 9 {
+			t.Errorf("%d runs that never return hold a slot, want 9 of 10", stuck.Load())
+		}
 		b.store.FireAll(t.Context(), waybill.Event{Name: "parcel.lost", Payload: []byte(`{}`)})
+		b.queue.Enqueue(t.Context(), "", b.claimDue(store.ClaimRequest{})) // with the row that got no slot
 		time.Sleep(time.Second)
 		if _, ran := fast.longest(); ran != 1 {
 			t.Error("receivers that never return hold all slots")
 		}
 		close(hold)
-		stop()
+		b.stop()
 	})
 }
 
