@@ -2,12 +2,14 @@ package ops_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
 )
 
@@ -62,4 +64,46 @@ func TestForeignMessagesThatWorkersReport(t *testing.T) {
 			b.Error(err)
 		}
 	})
+}
+
+// idleProcesses have no runs, so the queue counts as empty.
+func idleProcesses() []store.Process {
+	idle := processes()
+	idle[0].Queue.Flow = true
+	idle[0].Queue.Lease = 300
+	idle[2].Running = 0
+	return idle
+}
+
+func TestNewMessageOfAnOldDeliveryIsNotLost(t *testing.T) {
+	check := func(b *testBundle) {
+		b.Helper()
+		b.claim()
+		time.Sleep(time.Second)
+		equal(b, "problems while the message is on its way", b.problems(), "")
+		b.minutes(1, idleProcesses(), func() {})
+		contains(b.T, b.problems(), "the queue has probably lost messages for crm")
+	}
+	t.Run("after a pause", func(t *testing.T) {
+		plainTest(t, takes(0), func(b *testBundle) {
+			b.fireKey("acme", 1)
+			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: 3 * time.Minute})
+			b.minutes(3, idleProcesses(), func() {})
+			check(b)
+		})
+	})
+	for _, minutes := range []int{3, 6, 11} {
+		t.Run(fmt.Sprintf("after its key has waited for %d minutes", minutes), func(t *testing.T) {
+			flowTest(t, perEndpoint, takes(0), func(b *testBundle) {
+				down := endpointDown
+				down.Wait = time.Duration(minutes)*time.Minute - time.Second
+				down.Postpone = down.Wait
+				b.fireKey("acme", 1)
+				b.end("crm", down)
+				b.fireKey("acme", 1)
+				b.minutes(minutes, idleProcesses(), func() { b.end("crm", down) })
+				check(b)
+			})
+		})
+	}
 }

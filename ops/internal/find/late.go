@@ -20,7 +20,8 @@ import (
 func late(s *read.State, open []*read.Receiver) (found []problem.Finding) {
 	for _, lane := range s.Lanes {
 		receivers := read.Where(open, func(r *read.Receiver) bool {
-			return r.Lane == lane.Name && s.WaitsFor(r, read.LateAfter) && !willBeDone(r) && !r.IsLimited()
+			wasLimited := r.Flow != nil && waitsInEmptyQueue(s, r, read.LateAfter) // its messages are new, not lost
+			return r.Lane == lane.Name && s.WaitsFor(r, read.LateAfter) && !willBeDone(r) && !r.IsLimited() && !wasLimited
 		})
 		if len(receivers) > 0 && s.HasWorked(lane.Name, read.GraceTime) {
 			found = append(found, lateLane(s, lane.Name, receivers))

@@ -25,7 +25,7 @@ func (v Verdict) Outlook(s *read.State, r *read.Receiver) Outlook {
 		Claims: s.Unserved(r.Key, read.Relay) == "" && cause.Kind.Effect() != problem.StopsClaims,
 	}
 	stalled := slices.ContainsFunc(v.Findings, func(f problem.Finding) bool { return f.Stalled && f.Receiver() == r.Key })
-	if stalled || o.State != "" || s.Unserved(r.Key, read.Worker) != "" || lostFromQueue(s, r, read.RestartTime) {
+	if stalled || o.State != "" || s.Unserved(r.Key, read.Worker) != "" || waitsInEmptyQueue(s, r, read.RestartTime) {
 		return o
 	}
 	if r.DoneIn == 0 && r.Waiting+heldSlots(r) > 0 { // their time is unknown

@@ -91,10 +91,15 @@ func queueError(s *read.State, lanes ...string) string {
 	return ""
 }
 
+// messageTime is how long a message may take from its claim to its take, if no other message is ahead of it.
+const messageTime = 15 * time.Second
+
 // lostMessages finds deliveries that wait for the end of their queue lease. The cause is
 // one queue, so they are one problem.
 func lostMessages(s *read.State, open []*read.Receiver) []problem.Finding {
-	waiting := read.Where(open, func(r *read.Receiver) bool { return lostFromQueue(s, r, read.GraceTime) })
+	waiting := read.Where(open, func(r *read.Receiver) bool {
+		return waitsInEmptyQueue(s, r, read.GraceTime) && hasMessageOlderThan(s, r, messageTime)
+	})
 	if len(waiting) == 0 {
 		return nil
 	}
@@ -110,15 +115,21 @@ func lostMessages(s *read.State, open []*read.Receiver) []problem.Finding {
 	}}
 }
 
-// lostFromQueue reports whether deliveries have waited in the queue for a time although it is
-// empty, or all workers are idle. So their messages are probably lost.
-func lostFromQueue(s *read.State, r *read.Receiver, length time.Duration) bool {
+// hasMessageOlderThan uses the time of the claim. After a pause, or with order or limits, an old delivery can be new
+// in the queue.
+func hasMessageOlderThan(s *read.State, r *read.Receiver, length time.Duration) bool {
+	return slices.ContainsFunc(r.QueuedRows, func(row store.Delivery) bool { return s.QueuedFor(row) >= length })
+}
+
+// waitsInEmptyQueue reports whether deliveries have been due for a time and are all queued, although the queue is
+// empty or all workers are idle. Their messages are either lost or new.
+func waitsInEmptyQueue(s *read.State, r *read.Receiver, length time.Duration) bool {
 	_, busy := s.Slots(r.Lane)
 	empty := busy == 0
 	if depth := s.Queues[r.Lane].Depth; depth != nil && depth.Ready != nil {
 		empty = *depth.Ready == 0
 	}
-	return empty && r.Queued > 0 && r.Queued == r.Waiting-r.Unplanned && s.WaitsFor(r, length)
+	return empty && r.IsAllQueued() && s.WaitsFor(r, length)
 }
 
 // shortLeases finds lanes whose messages wait longer in the queue than their lease.

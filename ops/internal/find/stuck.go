@@ -77,13 +77,10 @@ func causeOn(s *read.State, row store.Delivery) string {
 func missingStep(s *read.State, r *read.Receiver) (waybill.Status, string) {
 	slots, busy := s.Slots(r.Lane)
 	waitsForSlot := slots > 0 && (busy >= slots || !s.HasWorked(r.Lane, read.RestartTime))
-	if waitsForSlot || r.BacklogMoves || lostFromQueue(s, r, read.GraceTime) { // lostMessages reports the last
+	if waitsForSlot || r.BacklogMoves || waitsInEmptyQueue(s, r, read.GraceTime) { // lostMessages reports the last
 		return "", ""
 	}
-	// With order or limits, an old delivery can be new in the queue.
-	queueStalls := r.Flow == nil || slices.ContainsFunc(r.QueuedRows, func(row store.Delivery) bool {
-		return s.QueuedFor(row) >= read.GraceTime
-	})
+	queueStalls := r.Flow == nil || hasMessageOlderThan(s, r, read.GraceTime)
 	hasOtherWait := r.Retrying > 0 || r.IsLimited() || (r.Queued > 0 && !queueStalls)
 	switch {
 	case queueStalls && s.IsOlder(r.QueuedSince, read.PersistentAfter):

@@ -30,8 +30,8 @@ type Details struct {
 	Newest []store.Attempt
 
 	// These are known once the receiver has owed a delivery for PersistentAfter.
-	QueuedRows   []store.Delivery
-	BacklogMoves bool // its lane works, and not on much newer deliveries
+	QueuedRows   []store.Delivery // after GraceTime already, if all waiting deliveries are queued
+	BacklogMoves bool             // its lane works, and not on much newer deliveries
 
 	// OverdueKeys have a pending or queued delivery that is overdue. They are read only if there are paused keys or
 	// DownEndpoints.
@@ -185,14 +185,12 @@ func (s *State) readNewest(ctx context.Context, st store.Store, r *Receiver) (er
 }
 
 func (s *State) readProgress(ctx context.Context, st store.Store, r *Receiver) (err error) {
-	if !s.Owes(r, PersistentAfter) {
-		return nil
-	}
-	if r.Queued > 0 {
+	persistent := s.Owes(r, PersistentAfter)
+	if (persistent && r.Queued > 0) || (r.IsAllQueued() && s.WaitsFor(r, GraceTime)) {
 		r.QueuedRows, err = st.Deliveries(ctx, store.Filter{Receiver: r.Key, Status: waybill.Queued, Limit: PageSize})
-		if err != nil {
-			return err
-		}
+	}
+	if err != nil || !persistent {
+		return err
 	}
 	r.BacklogMoves, err = s.backlogMoves(ctx, st, r)
 	return err

@@ -115,6 +115,9 @@ func KeysOf(receivers []*Receiver) (keys []string) {
 	return keys
 }
 
+// IsAllQueued reports whether deliveries wait, and all planned ones among them are queued.
+func (r *Receiver) IsAllQueued() bool { return r.Queued > 0 && r.Queued == r.Waiting-r.Unplanned }
+
 // IsPaused reports whether the receiver or its lane is paused, for any cause.
 func (r *Receiver) IsPaused() bool { return r.Pause != nil || r.lanePause != nil }
 
