@@ -83,7 +83,7 @@ func (p *Proxy) Cut() {
 	defer p.mu.Unlock()
 	p.refuses = true
 	if p.listener != nil {
-		p.listener.Close()
+		_ = loopback.StopListening(p.listener)
 		p.listener = nil
 	}
 	for _, abort := range p.links {

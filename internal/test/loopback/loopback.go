@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"syscall"
 )
 
 // reservations keeps the sockets of Reserve open until the process ends.
@@ -34,7 +35,17 @@ func TryReserve(addr string) bool {
 	}
 	reservations.Store(addr, reservation)
 	listener, err := net.Listen("tcp", addr)
-	return err == nil && listener.Close() == nil
+	return err == nil && StopListening(listener) == nil
+}
+
+// StopListening closes a TCP listener, and frees its port at once. Close alone does not, because a process that a
+// parallel test is starting has a copy of each socket until its exec. On Linux, a shutdown also stops these copies.
+func StopListening(listener net.Listener) error {
+	socket, err := listener.(*net.TCPListener).SyscallConn()
+	if err == nil {
+		err = socket.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
+	}
+	return errors.Join(err, listener.Close())
 }
 
 // Closed returns a reserved address that refuses connections. All tests of a process share it, so none may listen there.
