@@ -48,7 +48,7 @@ func TestMigrateStatus(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 5, and are up to date") {
+		if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 6, and are up to date") {
 			t.Errorf("after a migration: %s", out)
 		}
 		path := filepath.Join(b.folder, "other.db")

@@ -13,6 +13,9 @@ type Postgres string
 // Serializable is the format from which Fire causes no conflicts between SERIALIZABLE transactions.
 const Serializable = 3
 
+// PostgresNewest returns the last format of this release.
+func PostgresNewest() int { return newest("postgres") }
+
 // Steps returns the steps after a format. The schema must exist.
 func (p Postgres) Steps(from int) []Step { return steps("postgres", from, p.named) }
 
@@ -47,6 +50,7 @@ var postgresAdditions = []addition{
 	{PostgresFlow, `flow flow_key flow_note flow_lock schedule`},
 	{PostgresIncoming, `incoming subscription watch missed`},
 	{PostgresColumns, `delivery.cancelled_at event.not_before incoming.due_at`},
+	{PostgresPrunedTasks, `pruned_task batch batch_member`},
 }
 
 // PostgresAddedSQL returns a cheap query for the formats that have added tables or columns. Like Inspect, it leaves
@@ -72,7 +76,7 @@ func PostgresAddedSQL() string {
 
 // Inspect returns an error if no migration can make the tables usable.
 func (p Postgres) Inspect(query Query) (State, error) {
-	state := State{Newest: newest("postgres")}
+	state := State{Newest: PostgresNewest()}
 	found, err := query(fmt.Sprintf(postgresObjectsSQL, p))
 	if err != nil {
 		return state, err

@@ -37,6 +37,8 @@ var sqliteAdditions = []addition{
 	{SQLiteColumns, `waybill_delivery.cancelled_at waybill_event.not_before waybill_incoming.due_at
 		waybill_incoming_next waybill_incoming_not_early waybill_incoming_due waybill_incoming_moved
 		waybill_delivery_not_early`},
+	{SQLitePrunedTasks, `waybill_pruned_task waybill_batch waybill_batch_member
+		waybill_pruned_task_age waybill_batch_ended waybill_batch_member_uncounted waybill_batch_member_event`},
 }
 
 const sqliteObjectsSQL = `

@@ -36,6 +36,12 @@ const (
 	SQLiteColumns   = 5
 )
 
+// The first formats with the table of pruned Asynq tasks. They also have two tables for batches, which nothing uses.
+const (
+	PostgresPrunedTasks = 7
+	SQLitePrunedTasks   = 6
+)
+
 // Step is one migration. Its SQL leaves the transaction and the session to its caller.
 type Step struct {
 	Format int

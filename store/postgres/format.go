@@ -26,12 +26,15 @@ func (o *operations) notBeforeSQL() string {
 	return `NULL::timestamptz`
 }
 
-var addedFormatsSQL = schema.PostgresAddedSQL()
+var (
+	addedFormatsSQL = schema.PostgresAddedSQL()
+	newestFormat    = int64(schema.PostgresNewest())
+)
 
 // noticeMigration lets a running process use tables that were added after its check. It returns no statement if the
 // tables have the newest format.
 func (o *operations) noticeMigration() []statement {
-	if o.hasColumns() {
+	if o.KnowsFormat(newestFormat) {
 		return nil
 	}
 	each := func(r scan.Row) error {
