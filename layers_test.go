@@ -117,7 +117,7 @@ func TestLayers(t *testing.T) {
 
 func TestFeaturesOwnTheirTables(t *testing.T) {
 	t.Parallel()
-	table := regexp.MustCompile(`waybill[._](schedule|watch|missed|incoming|subscription)\b`)
+	table := regexp.MustCompile(`waybill[._](schedule|watch|missed|incoming|subscription|pruned_task)\b`)
 	allowed := map[string]string{
 		"fire_subscribers.go": "subscription", // the guard is a part of Fire's statement
 		"listen.go":           "incoming",     // SQLite has no notifications, so its store watches the table

@@ -2,8 +2,7 @@ package asynq
 
 import (
 	"context"
-	"errors"
-	"maps"
+	"fmt"
 	"slices"
 	"time"
 
@@ -51,76 +50,71 @@ func (o *Outbox) forgetArchive(a arrival) {
 	_ = o.redis.queue(a.queue).RemoveArchiveRecords(ctx, a.archiveRecord())
 }
 
-// A look for deletes compares all records with the archive inside Redis. So the wait grows with their number.
 const (
-	archiveWait          = time.Second
-	archiveWaitPerRecord = time.Millisecond
-	emptyArchiveWait     = 5 * time.Second // some providers charge for each command
-	pruneWait            = time.Minute     // between two looks for pruned events, which read the whole archive
+	archiveWait = 5 * time.Second // between two looks for deletes; some providers charge for each command
+	pruneWait   = time.Minute     // between two looks for pruned tasks
 )
 
-// followArchive cancels the rows of deleted tasks, and deletes the copies of pruned events, until ctx ends.
-func (o *Outbox) followArchive(ctx context.Context, queue string) {
-	foreign, prunedAt := map[layout.ArchiveRecord]bool{}, time.Now()
-	for wait := archiveWait; clock.Sleep(ctx, wait); {
-		records, err := o.cancelDeleted(ctx, queue, foreign)
-		// In the queue of two stores, a copy without a row can be one of the other store.
-		if err == nil && time.Since(prunedAt) >= pruneWait && !handlers.hasOther(o, queue) {
-			prunedAt, err = time.Now(), o.removePruned(ctx, o.redis.queue(queue))
+// followPrunes deletes the archived copies of pruned events until ctx ends. Package taskrows explains the proof.
+func (o *Outbox) followPrunes(ctx context.Context) {
+	for wait := time.Second; clock.Sleep(ctx, wait); {
+		more, err := o.removePruned(ctx)
+		if err != nil && ctx.Err() == nil {
+			o.log.Warn("archived copies of pruned tasks not deleted, trying again later", "error", err)
 		}
-		if err != nil && ctx.Err() == nil { // relays report a server that fails
-			o.log.Debug("cannot compare the archive with the store", "queue", queue, "error", err)
-		}
-		wait = archiveWait + time.Duration(records)*archiveWaitPerRecord
-		if records == 0 {
-			wait = emptyArchiveWait
+		wait = pruneWait
+		if more && err == nil {
+			wait = 0
 		}
 	}
 }
 
-// removePruned deletes the archived copies without a row, because they have the payloads. The prune cannot do that
-// itself, because it can run in a process without Redis.
-func (o *Outbox) removePruned(ctx context.Context, q layout.Queue) error {
-	ctx, cancel := context.WithTimeout(ctx, pruneWait)
-	defer cancel()
-	entries, err := q.FirstEntries(ctx, layout.Archived, layout.ArchiveSize)
-	if err != nil {
-		return err
-	}
-	copies := map[int64]layout.Copy{}
-	for _, e := range entries {
-		if e.Delivery > 0 {
-			copies[e.Delivery] = layout.Copy{ID: e.ID, Delivery: e.Delivery, Event: e.Event}
-		}
-	}
-	rows, err := o.store.Lookup(ctx, slices.Collect(maps.Keys(copies)))
-	if err != nil {
-		return err
-	}
-	for _, row := range rows {
-		delete(copies, row.DeliveryID)
-	}
-	for batch := range slices.Chunk(slices.Collect(maps.Values(copies)), inspectSize) {
-		err = errors.Join(err, q.RemoveCopies(ctx, batch))
-	}
-	return err
-}
-
-// cancelDeleted returns the number of all records. foreign has the records without a row in this store, so that each
-// costs one query. They stay in Redis, because another store can share the queue.
-func (o *Outbox) cancelDeleted(
-	ctx context.Context, queue string, foreign map[layout.ArchiveRecord]bool,
-) (records int, err error) {
+// removePruned handles a limited number of tasks, and reports whether there can be more.
+func (o *Outbox) removePruned(ctx context.Context) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	q := o.redis.queue(queue)
-	records, err = q.CountArchiveRecords(ctx)
-	if records == 0 {
-		return 0, err
+	var queues []string
+	for _, server := range o.addedServers() {
+		queues = append(queues, server.queues...)
 	}
-	deleted, err := q.Deleted(ctx, time.Now())
+	tasks, err := taskrows.ReadPruned(ctx, o.port.Tables(), queues, inspectSize)
+	if len(tasks) == 0 {
+		return false, err
+	}
+	byQueue := map[string][]layout.Copy{}
+	for _, task := range tasks {
+		byQueue[task.Queue] = append(byQueue[task.Queue], layout.Copy{ID: task.ID, Event: task.Event})
+	}
+	for queue, copies := range byQueue {
+		if err := o.redis.queue(queue).RemoveArchived(ctx, copies); err != nil {
+			return false, fmt.Errorf("delete tasks from the archive of queue %q: %w", queue, err)
+		}
+	}
+	return len(tasks) == inspectSize, taskrows.ForgetPruned(ctx, o.port.Tables(), tasks)
+}
+
+// followArchive cancels the rows of deleted tasks until ctx ends.
+func (o *Outbox) followArchive(ctx context.Context, queue string) {
+	watch, foreign := o.redis.queue(queue).WatchArchive(), map[layout.ArchiveRecord]bool{}
+	for clock.Sleep(ctx, archiveWait) {
+		if err := o.cancelDeleted(ctx, queue, watch, foreign); err != nil && ctx.Err() == nil {
+			// Relays report a server that fails.
+			o.log.Debug("cannot compare the archive with the store", "queue", queue, "error", err)
+			watch = o.redis.queue(queue).WatchArchive() // a new one returns the same records again
+		}
+	}
+}
+
+// cancelDeleted adds the records without a row in this store to foreign, so that each costs one query. They stay in
+// Redis, because another store can share the queue.
+func (o *Outbox) cancelDeleted(
+	ctx context.Context, queue string, watch *layout.ArchiveWatch, foreign map[layout.ArchiveRecord]bool,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	deleted, err := watch.Deleted(ctx, time.Now())
 	if err != nil {
-		return records, err
+		return err
 	}
 	if len(foreign) > 2*layout.ArchiveSize { // most of them have left Redis
 		clear(foreign)
@@ -129,10 +123,10 @@ func (o *Outbox) cancelDeleted(
 	for batch := range slices.Chunk(deleted, inspectSize) {
 		own, err := o.cancelRows(ctx, queue, batch)
 		if err != nil {
-			return records, err
+			return err
 		}
-		if err := q.RemoveArchiveRecords(ctx, own...); err != nil {
-			return records, err
+		if err := o.redis.queue(queue).RemoveArchiveRecords(ctx, own...); err != nil {
+			return err
 		}
 		for _, n := range batch {
 			if !slices.Contains(own, n) {
@@ -140,7 +134,7 @@ func (o *Outbox) cancelDeleted(
 			}
 		}
 	}
-	return records, nil
+	return nil
 }
 
 // cancelRows cancels the rows that are still failed as in their records. It returns the records of this store.

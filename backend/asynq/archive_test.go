@@ -2,7 +2,6 @@ package asynq_test
 
 import (
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -12,11 +11,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -92,6 +89,39 @@ func TestTaskDeletedFromTheArchiveRunsOnlyByID(t *testing.T) {
 		b.retries(store.Filter{Receiver: receiver}, "kept", "run")
 		b.retries(store.Filter{Receiver: receiver, Status: waybill.Cancelled})
 		b.retries(store.Filter{IDs: []int64{deleted.ID}, Status: waybill.Cancelled}, "deleted")
+	})
+}
+
+// The Outbox compares the archive with its records only after a change. These deletes leave the archive's size as it was.
+func TestDeleteFromAnIdleArchiveIsNoticed(t *testing.T) {
+	t.Parallel()
+	inspectStores(t, func(b *inspectBundle) {
+		b.start()
+		archivePlain := func(id string, at time.Time) {
+			b.ok(b.redis.ZAdd(b.Context(), "asynq:{"+b.queue+"}:archived", redis.Z{Score: float64(at.Unix()), Member: id}).Err())
+		}
+		b.record("skip", "for a newer one", "for an older one", "run")
+		b.work()
+		time.Sleep(20 * time.Second)
+		b.ok(b.plain.DeleteTask(b.queue, "for a newer one"))
+		newest := time.Now()
+		archivePlain("z", newest)
+		b.awaitDeleted("for a newer one")
+		b.ok(b.plain.DeleteTask(b.queue, "for an older one"))
+		archivePlain("a", newest) // it sorts before the newest task
+		b.awaitDeleted("for an older one")
+
+		b.ok(b.plain.RunTask(b.queue, "run")) // it waits in the paused queue
+		time.Sleep(20 * time.Second)
+		b.ok(b.plain.DeleteTask(b.queue, "run"))
+		b.awaitDeleted("run")
+
+		time.Sleep(20 * time.Second)
+		b.record("skip", "at once")
+		b.awaitCopy("at once")
+		b.ok(b.inspector.ArchiveTask(b.queue, "at once"))
+		b.ok(b.plain.DeleteTask(b.queue, "at once"))
+		b.awaitDeleted("at once")
 	})
 }
 
@@ -204,29 +234,6 @@ func TestAsynqDeletesCopiesThatOutlastTheirEvents(t *testing.T) {
 		if got := b.inRedis(); len(got) > 0 {
 			t.Errorf("Redis has the tasks %q", got)
 		}
-	})
-}
-
-// A copy without a row can be one of the other store.
-func TestArchivedCopyStaysInTheQueueOfTwoStores(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setupInspect(t, "sqlite")
-		other, err := asynq.NewOutbox(sqlitetest.Memory(t, waybill.NewRegistry()), connection{connect(t, b.redisURL)}, b.config,
-			asynq.OutboxOptions{Logger: slog.New(slog.DiscardHandler)})
-		b.ok(err)
-		b.handler = other.Handler(b.handler)
-		b.run(other)
-		b.start()
-		b.record("skip", "failed")
-		b.work()
-		time.Sleep(61 * time.Second)
-		if got := b.inRedis(); len(got) != 1 {
-			t.Errorf("Redis has the tasks %q, want the failed one", got)
-		}
-
-		b.prune()
-		b.ok(b.plain.DeleteTask(b.queue, "failed")) // as docs/retention.md advises
 	})
 }
 

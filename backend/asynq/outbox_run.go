@@ -41,6 +41,10 @@ func (o *Outbox) run(ctx context.Context) error {
 	launch.Process{Store: o.store, Logger: o.log}.AwaitGrants(ctx)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return o.startServers(ctx, group, newSender(o.redis, o.store, others)) })
+	group.Go(func() error {
+		o.followPrunes(ctx)
+		return nil
+	})
 	return group.Wait()
 }
 

@@ -51,6 +51,24 @@ WITH tasks AS (
 )` + countByType,
 
 	unlabelled: postgresUnlabelled,
+
+	prunedEvents: `
+SELECT name, uid::text, headers FROM waybill.event
+ WHERE id = ANY(@events::bigint[]) AND starts_with(name, @prefix::text)
+   AND (suppressed IS NOT NULL OR EXISTS (
+       SELECT FROM waybill.history WHERE event_id = event.id AND ` + mayBeArchived + ` OFFSET 0))`,
+	recordPruned: `
+INSERT INTO waybill.pruned_task (queue, event_uid, task_id, pruned_at)
+VALUES (@queue::text, @event::text, @id::bytea, now()) ON CONFLICT DO NOTHING`,
+	expirePruned: `
+DELETE FROM waybill.pruned_task WHERE ctid = ANY(ARRAY(
+       SELECT ctid FROM waybill.pruned_task WHERE pruned_at < now() - @kept::bigint * interval '1 microsecond'
+        ORDER BY pruned_at LIMIT 5000))`,
+	readPruned: `
+SELECT queue, event_uid, task_id FROM waybill.pruned_task WHERE queue = ANY(@queues::text[])
+ ORDER BY queue, event_uid LIMIT @limit::integer`,
+	forgetPruned: `
+DELETE FROM waybill.pruned_task WHERE queue = @queue::text AND event_uid = @event::text AND task_id = @id::bytea`,
 }
 
 func postgresEntries(state State, end string) string {

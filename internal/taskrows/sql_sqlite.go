@@ -50,6 +50,24 @@ WITH tasks AS (
 )` + countByType,
 
 	unlabelled: sqliteUnlabelled,
+
+	prunedEvents: `
+SELECT name, uid, headers FROM waybill_event NOT INDEXED
+ WHERE id IN (SELECT value FROM json_each(@events)) AND instr(name, @prefix) = 1
+   AND (suppressed IS NOT NULL OR EXISTS (
+       SELECT * FROM waybill_history INDEXED BY waybill_history_event
+        WHERE event_id = waybill_event.id AND ` + mayBeArchived + `))`,
+	recordPruned: `
+INSERT INTO waybill_pruned_task (queue, event_uid, task_id, pruned_at)
+VALUES (@queue, @event, @id, @now) ON CONFLICT DO NOTHING`,
+	expirePruned: `
+DELETE FROM waybill_pruned_task WHERE (queue, event_uid) IN (
+       SELECT queue, event_uid FROM waybill_pruned_task INDEXED BY waybill_pruned_task_age
+        WHERE pruned_at < @now - @kept LIMIT 1000)`,
+	readPruned: `
+SELECT queue, event_uid, task_id FROM waybill_pruned_task
+ WHERE queue IN (SELECT value FROM json_each(@queues)) LIMIT @limit`,
+	forgetPruned: `DELETE FROM waybill_pruned_task WHERE queue = @queue AND event_uid = @event AND task_id = @id`,
 }
 
 func sqliteConditions(state State) []Condition {

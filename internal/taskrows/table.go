@@ -33,6 +33,14 @@ type statements struct {
 	freeKey    string
 	types      string // ends with countByType
 	unlabelled func(archived bool, after int64) string
+
+	// prunedEvents returns the name, UID and headers of the tasks among @events that can have an archived copy. A large
+	// event is suppressed and has lost its history by then, so it is always returned.
+	prunedEvents string
+	recordPruned string
+	expirePruned string // deletes a limited number of rows that are older than @kept microseconds
+	readPruned   string
+	forgetPruned string
 }
 
 func sqlOf(db sqldb.Tables) *statements { return sqldb.Pick(db, &postgres, &sqlite) }

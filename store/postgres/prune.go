@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -76,6 +77,9 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 	}
 	batch, err = o.planPrune(ctx, request, locked, next)
 	if err != nil {
+		return pruned, err
+	}
+	if err := taskrows.RecordPruned(ctx, o, o, batch.Whole); err != nil {
 		return pruned, err
 	}
 	if err := o.send(ctx, pruneStatements(batch)...); err != nil {

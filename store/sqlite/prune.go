@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -156,6 +157,9 @@ DELETE FROM waybill_tally WHERE minute < ?1 AND (minute, receiver) NOT IN (` + l
 
 // prune deletes a batch, and old figures.
 func (s *step) prune(batch rows.PruneBatch) error {
+	if err := taskrows.RecordPruned(s.ctx, s.db, stepWriter{s}, batch.Whole); err != nil {
+		return err
+	}
 	var statements []sqldb.Statement
 	events := batch.Whole
 	if batch.Large != 0 {

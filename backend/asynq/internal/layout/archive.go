@@ -81,23 +81,79 @@ for i = 1, #ARGV, 2 do
 end
 return 0`)
 
-// CountArchiveRecords returns the number of records.
-func (q Queue) CountArchiveRecords(ctx context.Context) (int, error) {
-	n, err := q.client.ZCard(ctx, q.recordTimesKey()).Result()
-	return int(n), err
+// RemoveArchived deletes the archived copies that have the ID and the Event of one of copies. It ignores Delivery.
+func (q Queue) RemoveArchived(ctx context.Context, copies []Copy) error {
+	var ids []string
+	for _, c := range copies {
+		ids = append(ids, c.ID)
+	}
+	entries, err := q.Entries(ctx, ids...)
+	if err != nil {
+		return err
+	}
+	var found []Copy
+	for i, e := range entries {
+		if e.State == Archived && e.Event == copies[i].Event {
+			found = append(found, Copy{ID: e.ID, Delivery: e.Delivery, Event: e.Event})
+		}
+	}
+	return q.RemoveCopies(ctx, found)
 }
 
-// Deleted returns the records of the copies that Asynq's tools have deleted. It removes the records of those that
-// Asynq can have trimmed: the very old ones, and the oldest ones of an archive that is nearly full.
-func (q Queue) Deleted(ctx context.Context, now time.Time) (deleted []ArchiveRecord, err error) {
+// ArchiveWatch looks for deleted copies. A comparison of the records with the archive takes longer the more tasks
+// there are. So it first reads a summary at a fixed cost, and compares only after that has changed. It then compares
+// in two looks, because Asynq's times are whole seconds: a task that is archived just after the first look need
+// not become the newest one, and could hide a delete from the next summary.
+type ArchiveWatch struct {
+	queue   Queue
+	last    [2]archiveSummary // of the last two looks
+	outside bool              // a copy with a record is outside the archive, where an operator can delete it too
+}
+
+type archiveSummary struct {
+	records, archived int64
+	newest            redis.Z // changes if a delete and a new task leave the same size
+	pending           int64   // only while a copy is outside
+}
+
+// WatchArchive returns a watch that has not looked yet.
+func (q Queue) WatchArchive() *ArchiveWatch { return &ArchiveWatch{queue: q} }
+
+func (w *ArchiveWatch) summary(ctx context.Context) (s archiveSummary, err error) {
+	q := w.queue
+	pipe := q.client.Pipeline()
+	records, archived := pipe.ZCard(ctx, q.recordTimesKey()), pipe.ZCard(ctx, q.stateKey(Archived))
+	newest := pipe.ZRangeWithScores(ctx, q.stateKey(Archived), -1, -1)
+	pending := &redis.IntCmd{}
+	if w.outside {
+		pending = pipe.LLen(ctx, q.stateKey(Pending))
+	}
+	_, err = pipe.Exec(ctx)
+	s = archiveSummary{records: records.Val(), archived: archived.Val(), pending: pending.Val()}
+	if len(newest.Val()) > 0 {
+		s.newest = newest.Val()[0]
+	}
+	return s, err
+}
+
+// Deleted returns the records of the copies that Asynq's tools have deleted, or none if the archive has not changed.
+// It removes the records of those that Asynq can have trimmed: the very old ones, and the oldest ones of an archive
+// that is nearly full.
+func (w *ArchiveWatch) Deleted(ctx context.Context, now time.Time) (deleted []ArchiveRecord, err error) {
+	summary, err := w.summary(ctx)
+	if err != nil || summary.records == 0 || w.last == [2]archiveSummary{summary, summary} {
+		return nil, err
+	}
 	const nearlyFull = ArchiveSize * 9 / 10
+	q := w.queue
 	keys := []string{q.recordTimesKey(), q.recordTextsKey(), q.stateKey(Archived)}
 	args := []any{q.taskPrefix(), now.Add(-archiveAge).Unix(), nearlyFull}
 	answer, err := deletedScript.Run(ctx, q.client, keys, args...).StringSlice()
-	if err := checkAnswer(err, len(answer)%2 == 0); err != nil {
+	if err := checkAnswer(err, len(answer)%2 == 1); err != nil {
 		return nil, err
 	}
-	for pair := range slices.Chunk(answer, 2) {
+	w.last, w.outside = [2]archiveSummary{w.last[1], summary}, answer[0] != ""
+	for pair := range slices.Chunk(answer[1:], 2) {
 		n := ArchiveRecord{Copy: Copy{ID: pair[0]}}
 		var claimedAt int64
 		if _, err := fmt.Sscanf(pair[1], recordFormat, &n.Delivery, &claimedAt, &n.Event); err == nil {
@@ -108,14 +164,15 @@ func (q Queue) Deleted(ctx context.Context, now time.Time) (deleted []ArchiveRec
 	return deleted, nil
 }
 
-// deletedScript returns an id and a text for each record. An operator has run a copy that exists outside the archive.
+// deletedScript first returns the id of any copy that exists outside the archive because an operator has run it, or "".
+// An id and a text follow for each record of a deleted copy.
 var deletedScript = redis.NewScript(`
 local recordTimes, records, archive = unpack(KEYS)
 local taskPrefix, trimmedUntil, nearlyFull = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
 if redis.call("ZCARD", archive) >= nearlyFull then
 	trimmedUntil = math.max(trimmedUntil, tonumber(redis.call("ZRANGE", archive, 0, 0, "WITHSCORES")[2]))
 end
-local deleted = {}
+local deleted = {""}
 local outside = redis.call("ZDIFF", 2, recordTimes, archive, "WITHSCORES")
 for i = 1, #outside, 2 do
 	local id, at = outside[i], tonumber(outside[i + 1])
@@ -125,6 +182,8 @@ for i = 1, #outside, 2 do
 	elseif redis.call("EXISTS", taskPrefix .. id) == 0 then
 		table.insert(deleted, id)
 		table.insert(deleted, redis.call("HGET", records, id) or "")
+	else
+		deleted[1] = id
 	end
 end
 return deleted`)

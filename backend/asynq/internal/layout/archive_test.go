@@ -23,7 +23,7 @@ func TestReplacedCopyDoesNotCountAsDeleted(t *testing.T) {
 		b.must(b.inspector.DeleteTask(b.name, "replaced")) // as after its success
 		b.must(b.inspector.DeleteTask(b.name, "deleted"))
 
-		records, err := b.queue.Deleted(b.ctx, time.Now())
+		records, err := b.queue.WatchArchive().Deleted(b.ctx, time.Now())
 		b.must(err)
 		var ids []string
 		for _, record := range records {
