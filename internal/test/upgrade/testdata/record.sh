@@ -10,6 +10,7 @@
 #   ./record.sh format5-2994695 2994695 format2/main.go format5-2994695/services.go
 #   ./record.sh format6 b28ece3 format2/main.go format6/due.go
 #   ./record.sh format6-a690c3e7 a690c3e7 format2/main.go format6/due.go format6-a690c3e7/marked.go
+#   ./record.sh format7 ef0b0bdf format2/main.go format7/pruned.go
 set -euo pipefail
 folder=$(cd "$(dirname "${BASH_SOURCE[0]}")/$1" && pwd)
 tree=$(mktemp -d)

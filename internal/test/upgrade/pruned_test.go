@@ -1,0 +1,32 @@
+//go:build system || soak
+
+package upgrade_test
+
+import (
+	"testing"
+
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/taskrows"
+)
+
+func TestFormat7(t *testing.T) {
+	onBothStores(t, func(b *testBundle) {
+		b.load(7).migrate()
+		b.expectNewDefinitions()
+		tasks, err := taskrows.ReadPruned(b.Context(), port.Of(b.works()).Tables(), []string{"default"}, 10)
+		b.must(err)
+		uid := b.rows("SELECT event_uid FROM new.pruned_task")[0]
+		b.equal("pruned tasks", tasks, []taskrows.Pruned{{Queue: "default", ID: "task-ü", Event: uid}})
+	})
+}
+
+func TestCopyWithoutATableOfFormat7(t *testing.T) {
+	onBothStores(t, func(b *testBundle) {
+		b.load(7)
+		for _, table := range []string{"pruned_task", "batch", "batch_member"} {
+			b.exec("DROP TABLE new." + table)
+			b.equal("changes without "+table, []bool{b.migrate(), b.migrate()}, []bool{true, false})
+		}
+		b.expectNewDefinitions()
+	})
+}
