@@ -51,8 +51,8 @@ func (o *Outbox) forgetArchive(a arrival) {
 }
 
 const (
-	archiveWait = 5 * time.Second // between two looks for deletes; some providers charge for each command
-	pruneWait   = time.Minute     // between two looks for pruned tasks
+	archiveWait = 10 * time.Second // between two looks for deletes; some providers charge for each command
+	pruneWait   = time.Minute      // between two looks for pruned tasks
 )
 
 // followPrunes deletes the archived copies of pruned events until ctx ends. Package taskrows explains the proof.
@@ -100,7 +100,7 @@ func (o *Outbox) followArchive(ctx context.Context, queue string) {
 		if err := o.cancelDeleted(ctx, queue, watch, foreign); err != nil && ctx.Err() == nil {
 			// Relays report a server that fails.
 			o.log.Debug("cannot compare the archive with the store", "queue", queue, "error", err)
-			watch = o.redis.queue(queue).WatchArchive() // a new one returns the same records again
+			watch.Reset()
 		}
 	}
 }
@@ -121,6 +121,7 @@ func (o *Outbox) cancelDeleted(
 	}
 	deleted = slices.DeleteFunc(deleted, func(n layout.ArchiveRecord) bool { return foreign[n] })
 	for batch := range slices.Chunk(deleted, inspectSize) {
+		watch.Reset() // the next delete can bring back the summary from before these records are removed
 		own, err := o.cancelRows(ctx, queue, batch)
 		if err != nil {
 			return err

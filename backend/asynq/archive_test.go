@@ -92,36 +92,50 @@ func TestTaskDeletedFromTheArchiveRunsOnlyByID(t *testing.T) {
 	})
 }
 
-// The Outbox compares the archive with its records only after a change. These deletes leave the archive's size as it was.
+// The Outbox compares the archive with its records only after a change. These deletes do not change the archive's size.
 func TestDeleteFromAnIdleArchiveIsNoticed(t *testing.T) {
 	t.Parallel()
+	const look = 10 * time.Second
 	inspectStores(t, func(b *inspectBundle) {
 		b.start()
 		archivePlain := func(id string, at time.Time) {
 			b.ok(b.redis.ZAdd(b.Context(), "asynq:{"+b.queue+"}:archived", redis.Z{Score: float64(at.Unix()), Member: id}).Err())
 		}
-		b.record("skip", "for a newer one", "for an older one", "run")
+		wantDeleted := func(id string) {
+			b.Helper()
+			time.Sleep(look)
+			if got := b.deliveryOf(id).Status; got != waybill.Cancelled {
+				b.Fatalf("task %q is %s, want cancelled", id, got)
+			}
+		}
+		b.record("skip", "kept", "for a newer one", "in the same second", "run")
 		b.work()
-		time.Sleep(20 * time.Second)
+
+		time.Sleep(2 * look)
 		b.ok(b.plain.DeleteTask(b.queue, "for a newer one"))
-		newest := time.Now()
-		archivePlain("z", newest)
-		b.awaitDeleted("for a newer one")
-		b.ok(b.plain.DeleteTask(b.queue, "for an older one"))
-		archivePlain("a", newest) // it sorts before the newest task
-		b.awaitDeleted("for an older one")
+		archivePlain("newer", time.Now())
+		wantDeleted("for a newer one")
+
+		second := time.Now()
+		archivePlain("z", second)
+		time.Sleep(look)
+		b.ok(b.plain.DeleteTask(b.queue, "in the same second"))
+		archivePlain("a", second) // it sorts before the newest task
+		wantDeleted("in the same second")
 
 		b.ok(b.plain.RunTask(b.queue, "run")) // it waits in the paused queue
-		time.Sleep(20 * time.Second)
+		time.Sleep(3 * look)
 		b.ok(b.plain.DeleteTask(b.queue, "run"))
-		b.awaitDeleted("run")
+		wantDeleted("run")
 
-		time.Sleep(20 * time.Second)
-		b.record("skip", "at once")
-		b.awaitCopy("at once")
-		b.ok(b.inspector.ArchiveTask(b.queue, "at once"))
-		b.ok(b.plain.DeleteTask(b.queue, "at once"))
-		b.awaitDeleted("at once")
+		ids := []string{"first", "second", "third"} // each is archived and deleted between two looks
+		b.record("skip", ids...)
+		time.Sleep(2 * look)
+		for _, id := range ids {
+			b.ok(b.inspector.ArchiveTask(b.queue, id))
+			b.ok(b.plain.DeleteTask(b.queue, id))
+			wantDeleted(id)
+		}
 	})
 }
 

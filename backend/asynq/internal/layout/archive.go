@@ -119,6 +119,9 @@ type archiveSummary struct {
 // WatchArchive returns a watch that has not looked yet.
 func (q Queue) WatchArchive() *ArchiveWatch { return &ArchiveWatch{queue: q} }
 
+// Reset makes the next two looks compare.
+func (w *ArchiveWatch) Reset() { w.last = [2]archiveSummary{} }
+
 func (w *ArchiveWatch) summary(ctx context.Context) (s archiveSummary, err error) {
 	q := w.queue
 	pipe := q.client.Pipeline()
@@ -141,8 +144,12 @@ func (w *ArchiveWatch) summary(ctx context.Context) (s archiveSummary, err error
 // that is nearly full.
 func (w *ArchiveWatch) Deleted(ctx context.Context, now time.Time) (deleted []ArchiveRecord, err error) {
 	summary, err := w.summary(ctx)
-	if err != nil || summary.records == 0 || w.last == [2]archiveSummary{summary, summary} {
+	if err != nil || summary.records == 0 {
+		w.Reset()
 		return nil, err
+	}
+	if w.last == [2]archiveSummary{summary, summary} {
+		return nil, nil
 	}
 	const nearlyFull = ArchiveSize * 9 / 10
 	q := w.queue
