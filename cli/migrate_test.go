@@ -17,16 +17,16 @@ func TestMigratePrintsSteps(t *testing.T) {
 		b.store, b.backend = "", ""
 		headings := regexp.MustCompile(`(?m)^-- (?:Waybill, step (\d+)|(River))$`)
 		for args, want := range map[string]string{
-			"":                          "2 3 4 5 6",
-			"--from 1":                  "2 3 4 5 6",
-			"--from 2":                  "3 4 5 6",
-			"--from 6":                  "",
+			"":                          "2 3 4 5 6 7",
+			"--from 1":                  "2 3 4 5 6 7",
+			"--from 2":                  "3 4 5 6 7",
+			"--from 7":                  "",
 			"--step 2":                  "2",
 			"--step river":              "River",
-			"--backend river:":          "River 2 3 4 5 6",
+			"--backend river:":          "River 2 3 4 5 6 7",
 			"--backend river: --step 3": "3",
-			"--store sqlite:none.db":    "2 3 4 5",
-			"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6",
+			"--store sqlite:none.db":    "2 3 4 5 6",
+			"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6 7",
 		} {
 			var got []string
 			for _, match := range headings.FindAllStringSubmatch(b.succeeds(strings.Fields("migrate --print "+args)...).out, -1) {
@@ -37,7 +37,7 @@ func TestMigratePrintsSteps(t *testing.T) {
 			}
 		}
 		for args, want := range map[string]string{
-			"--print --from 9": "from 1 to 6", "--print --step 1": "from 2 to 6", "--step 3": "need --print", "--print --status": "exclude",
+			"--print --from 9": "from 1 to 7", "--print --step 1": "from 2 to 7", "--step 3": "need --print", "--print --status": "exclude",
 		} {
 			b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
 		}
