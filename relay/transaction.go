@@ -23,7 +23,8 @@ type jointState struct {
 // inTransaction reports whether to claim and enqueue in one transaction.
 func (r *Relay) inTransaction() bool {
 	possible := r.queue.txEnqueuer != nil && !r.joint.otherDatabase
-	return possible && !r.queueDown && !time.Now().Before(r.joint.retryAt)
+	poolFull := !r.port.PoolFullSince().IsZero() // a transaction can have to wait for the pool, but two steps never do
+	return possible && !poolFull && !r.queueDown && !time.Now().Before(r.joint.retryAt)
 }
 
 // moveInTx claims and enqueues in one transaction, for a queue in the same database. If

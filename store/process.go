@@ -65,8 +65,11 @@ type QueueState struct {
 	Program string `json:"program,omitempty"`
 	// Fired are the events that the process has fired in the last day. Only one of its rows has them.
 	Fired []string `json:"fired,omitempty"`
+	// FullPool is the size of the process's pool, if each call of the last 30 seconds has had to wait for it. Only one
+	// of its rows has it.
+	FullPool int `json:"full_pool,omitempty"`
 
-	// Workers set only Down, Fallback, Fired and the following fields.
+	// Workers set only Down, Fallback, Fired, FullPool and the following fields.
 
 	// Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
 	Cancels bool `json:"cancels,omitempty"`

@@ -1695,6 +1695,9 @@ components:
                   type: array
                   items:
                       type: string
+              full_pool:
+                  description: FullPool is the size of the process's pool, if each call of the last 30 seconds has had to wait for it. Only one of its rows has it.
+                  type: integer
               hanging:
                   description: Hanging counts the runs of each receiver that have outlasted their leases, and still hold a slot.
                   type: object

@@ -29,3 +29,23 @@ func TestTaskEndsWhileThePoolIsFull(t *testing.T) {
 		}
 	})
 }
+
+func TestTasksRunWhileThePoolIsFull(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupInspect(t, "postgres")
+		for range 20 {
+			_, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("ok", nil), hibiken.Queue(b.queue))
+			b.ok(err)
+		}
+		b.ok(b.inspector.UnpauseQueue(b.queue))
+		services.FillPool(t, b.pool)
+		b.start()
+		time.Sleep(7 * time.Second)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if len(b.runs) != 20 {
+			t.Errorf("%d of 20 tasks have run", len(b.runs))
+		}
+	})
+}

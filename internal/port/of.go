@@ -114,6 +114,8 @@ func (foreign) InTransaction() bool { return false }
 
 func (foreign) HasOneWriter() bool { return false }
 
+func (foreign) PoolFullSince() time.Time { return time.Time{} }
+
 func (foreign) Session() int64 { return 0 }
 
 func (f foreign) EndedSessions(ctx context.Context, _ []int64) (time.Time, []int64, error) {

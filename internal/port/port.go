@@ -25,6 +25,9 @@ type Driver interface {
 	InTransaction() bool
 	// HasOneWriter reports whether a transaction of the store blocks all other writers of the database.
 	HasOneWriter() bool
+	// PoolFullSince returns since when each call has waited for a full pool, by the clock of this process. It is zero if
+	// the last call did not wait. See package spare.
+	PoolFullSince() time.Time
 
 	// Session returns the number of a lock that the store holds while it listens for notifications. The lock ends
 	// with the process, so others can see a kill at once. It returns 0 without such a lock, as behind a pooler.

@@ -125,7 +125,7 @@ func (o *operations) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResu
 	}
 	results := make([]store.AckResult, len(acks))
 	for _, round := range distinct(column(acks, messageOf)) {
-		byID, err := o.urgently().ackBatch(ctx, column(round, func(i int) store.Ack { return acks[i] }))
+		byID, err := o.ackBatch(ctx, column(round, func(i int) store.Ack { return acks[i] }))
 		if err != nil {
 			return nil, fmt.Errorf("acknowledge %d deliveries: %w", len(round), err)
 		}

@@ -60,7 +60,7 @@ func (o *operations) Interrupted(ctx context.Context, ids []int64) (interrupted 
 	if !o.CanInterrupt() {
 		return nil, nil
 	}
-	if err := o.urgently().send(ctx, query(&interrupted, scan.One, interruptedSQL, named.Args{"ids": ids})); err != nil {
+	if err := o.send(ctx, query(&interrupted, scan.One, interruptedSQL, named.Args{"ids": ids})); err != nil {
 		return nil, fmt.Errorf("look for cancelled runs: %w", err)
 	}
 	return interrupted, nil

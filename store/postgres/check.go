@@ -7,8 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
+	"github.com/waybill-go/waybill/internal/connect/spare"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/schema"
@@ -244,17 +243,13 @@ func (o *operations) awaitCheck(ctx context.Context) error {
 // checkOutside runs Check on a new connection, because the callers' transactions can hold all
 // connections of the pool.
 func (o *operations) checkOutside(ctx context.Context) error {
-	config := o.pool.Config()
-	config.MaxConns = 1
-	config.MinConns = 0
-	config.MinIdleConns = 0
-	pool, err := pgxpool.NewWithConfig(ctx, config)
+	pool, err := spare.Single(o.pool)
 	if err != nil {
 		return err
 	}
 	defer closePool(pool)
-	outside := o.outsideTx()
-	outside.connections = &connections{pool: pool, own: o.own, spare: o.spare}
+	outside := o.outsideTx().needingPool(true)
+	outside.connections = &connections{pool: pool, own: o.own}
 	if err := outside.adaptToPooler(ctx); err != nil {
 		return err
 	}

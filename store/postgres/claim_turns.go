@@ -89,14 +89,14 @@ SELECT set_config('idle_in_transaction_session_timeout', @timeout::text, true),
        set_config('synchronous_commit', 'off', true)`
 
 func (o *operations) inOwnTurn(ctx context.Context, t *turnTables, f func(turns.Tables) error) error {
-	conn, err := o.pool.Acquire(ctx)
+	conn, on, err := o.acquire(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Release() // the pool closes a connection that is still in a transaction
 	t.tx = &ownTurnTx{o: o, ctx: ctx, conn: pgxSession{conn}, begin: []statement{
 		exec(`BEGIN ISOLATION LEVEL READ COMMITTED`),
-		o.planned().settings(),
+		on.planned().settings(),
 		exec(turnSettingsSQL, named.Args{"timeout": o.timeoutText()}),
 	}}
 	err = f(t)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/connect/primary"
+	"github.com/waybill-go/waybill/internal/connect/spare"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -149,7 +150,7 @@ func (r *reconnects) allow(now time.Time) bool {
 // application, which could not write through these connections either.
 func (o *operations) reconnectAfter(err error) {
 	if o.pool != nil && isUnusable(err) && o.reconnects.allow(time.Now()) {
-		o.pool.Reset()
+		spare.Reset(o.pool)
 	}
 }
 
@@ -216,7 +217,7 @@ func (o *operations) isPooled(ctx context.Context) (bool, error) {
 	if o.tx != nil {
 		return false, nil
 	}
-	conn, err := o.pool.Acquire(ctx)
+	conn, _, err := o.acquire(ctx)
 	if err != nil {
 		return false, err
 	}

@@ -142,7 +142,7 @@ func (o *operations) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, er
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	return find(ctx, o.planned().urgently(), fmt.Sprintf("look up %d deliveries", len(ids)), scan.State, lookupSQL, ids)
+	return find(ctx, o.planned(), fmt.Sprintf("look up %d deliveries", len(ids)), scan.State, lookupSQL, ids)
 }
 
 const (

@@ -9,7 +9,7 @@ import (
 
 func (o *operations) Pause(ctx context.Context, request store.PauseRequest) (store.Pause, error) {
 	sql := rows.PauseSQL{Write: pauseSQL, Read: pausesSQL + ` AND receiver = ANY(@receivers::text[])`}
-	return rows.Pause(ctx, o.urgently(), sql, o.registry, request)
+	return rows.Pause(ctx, o, sql, o.registry, request)
 }
 
 // pauseSQL counts a pause without an end as later than all others, and one that is over as none.

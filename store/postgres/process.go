@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/waybill-go/waybill/internal/connect/spare"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -15,11 +16,14 @@ import (
 
 // Heartbeats is plumbing for relays and workers: Heartbeat for several of them in one transaction.
 func (s *Store) Heartbeats(ctx context.Context, processes []store.Process) error {
-	return rows.Heartbeats(ctx, s.operations.urgently(), s.operations.heartbeatStatements, processes)
+	return rows.Heartbeats(ctx, s.operations, s.operations.heartbeatStatements, processes)
 }
 
 func (o *operations) Heartbeat(ctx context.Context, p store.Process) error {
-	return rows.Heartbeat(ctx, o.urgently(), o.heartbeatStatements, p)
+	if p.Stopped { // the application can close its pool next, and no connection may outlast that
+		defer spare.Close(o.pool)
+	}
+	return rows.Heartbeat(ctx, o, o.heartbeatStatements, p)
 }
 
 func (o *operations) heartbeatStatements(processes []store.Process) (statements []statement) {
@@ -60,7 +64,7 @@ DELETE FROM waybill.process
 
 func (o *operations) Processes(ctx context.Context) ([]store.Process, error) {
 	kept := rows.ProcessesKept.Microseconds()
-	return find(ctx, o.urgently(), "read the relays and workers", scan.Process, processesSQL, kept)
+	return find(ctx, o, "read the relays and workers", scan.Process, processesSQL, kept)
 }
 
 // processesSQL returns arrays as JSON, because database/sql cannot read them.

@@ -6,6 +6,8 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/connect/spare"
 )
 
 // setting is a parameter of the server.
@@ -57,6 +59,9 @@ func (o *operations) settings() statement {
 		// A plan for an empty table may prefer the unique index, which also has the column receiver.
 		// In the next burst, that plan would sort all rows of a receiver.
 		text += `, set_config('enable_sort', 'off', true)`
+	}
+	if o.onSpare {
+		text += ", " + spare.LimitsSQL
 	}
 	return exec(text)
 }

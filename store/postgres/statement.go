@@ -263,6 +263,7 @@ func sessionOf(tx waybill.Tx) (session, any, error) {
 const (
 	invalidText          = "22021"
 	noColumn             = "42703"
+	cancelled            = "57014" // as by statement_timeout
 	serializationFailure = "40001"
 )
 

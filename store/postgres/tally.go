@@ -21,7 +21,7 @@ func (o *operations) AddTally(ctx context.Context, did []store.Tally) error {
 		"retried":   column(did, func(t store.Tally) int64 { return t.Retried }),
 		"expired":   column(did, func(t store.Tally) int64 { return t.Expired }),
 	})
-	if err := o.urgently().send(ctx, add); err != nil {
+	if err := o.send(ctx, add); err != nil {
 		return fmt.Errorf("add the figures of %d receivers: %w", len(did), err)
 	}
 	return nil

@@ -13,9 +13,11 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/connect/spare"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // A store works in three ways. Usually each call is its own transaction on the pool: see send. Transaction
@@ -32,7 +34,12 @@ const (
 // txFunc is what runs inside a transaction.
 type txFunc = func(ctx context.Context, tx any, in store.Store) error
 
+// Transaction waits for the pool if f is a receiver, or if it can call a targets function by firing an event.
 func (o *operations) Transaction(ctx context.Context, txType string, f txFunc) error {
+	return o.needingPool(txType != "" || rows.HasTargetsFunction(o.registry)).transaction(ctx, txType, f)
+}
+
+func (o *operations) transaction(ctx context.Context, txType string, f txFunc) error {
 	var level pgx.TxIsoLevel // a receiver gets the one that the application has chosen
 	forReceiver := txType != ""
 	if !forReceiver {
@@ -55,7 +62,7 @@ func (o *operations) Transaction(ctx context.Context, txType string, f txFunc) e
 	}
 	finish := context.WithoutCancel(ctx)
 	defer o.within(finish, tx.rollback) // without effect after a commit
-	in := o.in(boundTx{handle: tx.handle, txType: txType, session: tx.session, run: true})
+	in := tx.on.in(boundTx{handle: tx.handle, txType: txType, session: tx.session, run: true})
 	if forReceiver {
 		began := time.Now()
 		in.tx.state = tx.state
@@ -78,13 +85,14 @@ func (o *operations) Transaction(ctx context.Context, txType string, f txFunc) e
 
 // inTransaction is Transaction for the store's own calls.
 func (o *operations) inTransaction(ctx context.Context, f func(ctx context.Context, in *operations) error) error {
-	return o.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
+	return o.transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
 		return f(ctx, in.(*Store).operations)
 	})
 }
 
 // openTx is a transaction that the store has begun.
 type openTx struct {
+	on               *operations // see acquire
 	handle           any
 	session          session
 	commit, rollback func(context.Context) error
@@ -96,11 +104,15 @@ func (o *operations) begin(ctx context.Context, txType string, level pgx.TxIsoLe
 		return o.beginSQL(ctx)
 	}
 	// A transaction of the pool would pass its connection on at the receiver's Rollback.
-	conn, err := o.pool.Acquire(ctx)
+	conn, on, err := o.acquire(ctx)
 	if err != nil {
 		return tx, err
 	}
-	begun, err := conn.BeginTx(ctx, pgx.TxOptions{IsoLevel: level})
+	options := pgx.TxOptions{IsoLevel: level}
+	if on.onSpare {
+		options.BeginQuery = spare.BeginSQL
+	}
+	begun, err := conn.BeginTx(ctx, options)
 	if err != nil {
 		conn.Release()
 		return tx, err
@@ -112,6 +124,7 @@ func (o *operations) begin(ctx context.Context, txType string, level pgx.TxIsoLe
 		}
 	}
 	return openTx{
+		on:       on,
 		handle:   begun,
 		session:  pgxSession{begun},
 		commit:   finish(begun.Commit),
@@ -153,6 +166,7 @@ func (o *operations) beginSQL(ctx context.Context) (openTx, error) {
 		return openTx{}, err
 	}
 	return openTx{
+		on:       o.needingPool(false),
 		handle:   tx,
 		session:  sqlSession{tx},
 		commit:   finish(tx.Commit),

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/waybill-go/waybill/store"
 )
@@ -30,6 +31,8 @@ func (d *database) Transaction(
 func (d *database) InTransaction() bool { return d.bound != nil }
 
 func (d *database) HasOneWriter() bool { return true }
+
+func (d *database) PoolFullSince() time.Time { return time.Time{} }
 
 // inTx calls f in a transaction and commits it, unless f returns an error or panics. The
 // end of wait ends the wait for the write lock. The end of life rolls the transaction back.

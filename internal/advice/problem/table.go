@@ -11,6 +11,7 @@ import (
 const (
 	NoStandby          Kind = "no_standby"
 	RowSecurity        Kind = "row_security"
+	PoolFull           Kind = "pool_full"
 	QueueDown          Kind = "queue_down"
 	NoRelay            Kind = "no_relay"
 	NoWorker           Kind = "no_worker"
@@ -61,6 +62,13 @@ var table = []Row{{
 	Meaning: "Row-level security can hide rows from a role that delivers or reads.",
 	Effect:  KeepsState,
 	Remedy:  dependsOnCause,
+	Buttons: noButtons,
+}, {
+	Kind:    PoolFull,
+	Meaning: "For 30 seconds, each call of a process has had to wait for its pool of PostgreSQL connections.",
+	Effect:  KeepsState,
+	Remedy: always("nothing is lost: raise its pool_max_conns, or find what holds the connections; then check:",
+		command.WatchStatus),
 	Buttons: noButtons,
 }, {
 	Kind:    QueueDown,

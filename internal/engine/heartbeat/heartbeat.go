@@ -30,6 +30,9 @@ const (
 	compareEach = 6               // heartbeats between two comparisons, which read all rows
 )
 
+// fullPoolAfter is how long all calls must have waited for the pool, so that a peak is not reported.
+const fullPoolAfter = 30 * time.Second
+
 // Alive is how long a process counts as running after a heartbeat.
 const Alive = 3 * interval
 
@@ -216,6 +219,10 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 		compare = compare || (!h.compared && len(subscribersOf(own[i])) > 0) // the start of a subscriber must warn
 	}
 	addFired(w.store.Info().Registry, &own[0])
+	if since := w.port.PoolFullSince(); !since.IsZero() && time.Since(since) >= fullPoolAfter {
+		own[0].Queue = cmp.Or(own[0].Queue, &store.QueueState{})
+		own[0].Queue.FullPool = w.store.Info().MaxConns
+	}
 	if err := w.port.Heartbeats(ctx, own); err != nil {
 		return err
 	}

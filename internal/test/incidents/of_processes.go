@@ -112,6 +112,10 @@ var ofProcesses = []Incident{{
 	repair: redeploy,
 	Advice: []Advice{{Command: "processes", Shows: "host:3"}},
 }, {
+	Kind: problem.PoolFull, Cause: "held connections", setups: nameless,
+	begin: func(s *Shop) { s.relay.Queue.FullPool = 4 }, repair: redeploy,
+	Advice: []Advice{{Command: "status --watch", Shows: "host:1 (pool_max_conns=4)"}},
+}, {
 	Kind: problem.Polling, Cause: "no connection", setups: nameless,
 	begin: func(s *Shop) { s.relay.Queue.Polling = "too many connections" }, repair: redeploy,
 	Advice: []Advice{{Command: "processes", Shows: "host:1"}},

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -94,6 +95,27 @@ func FillPool(t testing.TB, pool *pgxpool.Pool) (free func()) {
 		}
 		held = append(held, conn)
 	}
+	return free
+}
+
+// CrowdPool lets requests queue for a pool, so that each caller waits about that long for a connection. They end when
+// free is called or the test ends.
+func CrowdPool(t testing.TB, pool *pgxpool.Pool, wait time.Duration) (free func()) {
+	const request = 250 * time.Millisecond
+	ctx, cancel := context.WithCancel(context.Background())
+	var requests sync.WaitGroup
+	for range int(pool.Config().MaxConns) * int(wait/request+1) {
+		requests.Go(func() {
+			for ctx.Err() == nil {
+				_ = pool.AcquireFunc(ctx, func(*pgxpool.Conn) error { time.Sleep(request); return nil })
+			}
+		})
+	}
+	free = func() {
+		cancel()
+		requests.Wait()
+	}
+	t.Cleanup(free)
 	return free
 }
 

@@ -40,6 +40,24 @@ func rowSecurity(s *read.State) []problem.Finding {
 	}}
 }
 
+// fullPools explains no wait, because most deliveries continue on the spare connection.
+func fullPools(s *read.State) []problem.Finding {
+	var pools []string
+	for id, report := range s.Reports {
+		if report.FullPool > 0 {
+			pools = append(pools, fmt.Sprintf("%s (pool_max_conns=%d)", phrase.ProcessName(id), report.FullPool))
+		}
+	}
+	if len(pools) == 0 {
+		return nil
+	}
+	return []problem.Finding{{
+		Kind:    problem.PoolFull,
+		What:    "all connections of the pool stay in use in " + phrase.List(read.SortedSet(pools)),
+		Details: []string{"deliveries share one spare connection, and receivers that need the pool wait for it"},
+	}}
+}
+
 // serverProcess matches only the end, because the name of an application can be any text.
 var serverProcess = regexp.MustCompile(`, pid (\d+)$`)
 

@@ -39,7 +39,8 @@ var reporters = []func(s *read.State) []problem.Finding{
 	// An operator's pause or a subscription is forgotten.
 	forgottenPauses, keyPauses, abandoned,
 	// A part is broken, or is set up in a way that harms deliveries.
-	rowSecurity, ignoredFlows, keyless, fallback, shortLeases, foreignMessages, foreignRelays, polling, oldTransaction,
+	rowSecurity, fullPools, ignoredFlows, keyless, fallback, shortLeases, foreignMessages, foreignRelays, polling,
+	oldTransaction,
 }
 
 // Problems judges a state.

@@ -30,6 +30,9 @@ func TestExtendWhileThePoolIsInUse(t *testing.T) {
 			return err
 		}
 		b.alter("SET default_transaction_read_only = on")
+		var prepared, logins atomic.Int64
+		config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error { logins.Add(1); return nil }
+		config.PrepareConn = func(context.Context, *pgx.Conn) (bool, error) { prepared.Add(1); return true, nil }
 		pool := newPoolOf(t, config)
 		s := b.open(pool)
 		conn, err := pool.Acquire(t.Context())
@@ -37,6 +40,8 @@ func TestExtendWhileThePoolIsInUse(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Release()
+		prepared.Store(0)
+		logins.Store(0)
 		var extensions sync.WaitGroup
 		for _, d := range taken {
 			extensions.Go(func() {
@@ -46,6 +51,9 @@ func TestExtendWhileThePoolIsInUse(t *testing.T) {
 			})
 		}
 		extensions.Wait()
+		if logins.Load() != 1 || prepared.Load() != int64(len(taken)) {
+			t.Errorf("%d logins and %d calls of the pool's hook for %d extensions", logins.Load(), prepared.Load(), len(taken))
+		}
 		const extended = "SELECT count(*) FROM waybill.delivery WHERE lease_expires_at > now() + interval '30 minutes'"
 		if n := count(t, conn, extended); n != len(taken) {
 			t.Errorf("%d leases were extended, want %d", n, len(taken))
@@ -81,4 +89,42 @@ func TestOutcomeWaitsForThePoolWithoutASpareConnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+// After a switchover, the spare connection leads to the old primary too.
+func TestSpareConnectionIsReplacedWhenWritesAreRefused(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		pool := newPoolOf(t, b.pool.Config())
+		s := b.open(pool)
+		services.FillPool(t, pool)
+		if err := s.operations.send(t.Context(), exec("SET default_transaction_read_only = on")); err != nil {
+			t.Fatal(err)
+		}
+		process := store.Process{ID: "worker", Kind: "worker"}
+		if err := s.Heartbeat(t.Context(), process); err == nil {
+			t.Fatal("the spare connection accepts writes")
+		}
+		if err := s.Heartbeat(t.Context(), process); err != nil {
+			t.Errorf("the next call: %v", err)
+		}
+	})
+}
+
+func TestSlowLoginOpensNoSpareConnection(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		var logins atomic.Int64
+		config := b.pool.Config()
+		config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error {
+			logins.Add(1)
+			time.Sleep(2 * time.Second)
+			return nil
+		}
+		if _, err := b.open(newPoolOf(t, config)).Now(t.Context()); err != nil || logins.Load() != 1 {
+			t.Errorf("%d logins (%v), want 1", logins.Load(), err)
+		}
+	})
 }

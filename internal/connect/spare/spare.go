@@ -1,0 +1,200 @@
+// Package spare keeps relays and workers going while the application holds all connections of a shared pool.
+//
+// Without a connection, leases expire, finished runs repeat, and no delivery starts. So a call that waits for a full
+// pool also waits for one spare connection outside of it, and takes the first that is free. Heartbeats and checks take
+// the same way as the work, because they would otherwise succeed while the work stands still.
+//
+// All stores and queues on a pool share its spare connection. It is a pool of size one with the configuration of the
+// application's pool, so it has the same hooks.
+package spare
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
+)
+
+const (
+	// firstWait is how long a call waits for a full pool alone, so that a short peak opens no connection.
+	firstWait = 100 * time.Millisecond
+	// nextWait replaces it while calls keep waiting, because each delivery needs several calls.
+	nextWait = 10 * time.Millisecond
+	// keepOpen is how long an unused spare connection stays. An idle worker calls the database every 10 s.
+	keepOpen = 15 * time.Second
+)
+
+// LimitsSQL is a select list for each transaction on the spare connection. It ends a statement that is slow or waits
+// for a lock, because the extensions of all leases wait behind it.
+const LimitsSQL = `set_config('lock_timeout', '100ms', true), set_config('statement_timeout', '1s', true)`
+
+// BeginSQL begins a transaction with those limits.
+const BeginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED; SELECT ` + LimitsSQL
+
+// spare is the spare connection of a pool.
+type spare struct {
+	pool      *pgxpool.Pool
+	unused    *time.Timer // closes it
+	waiting   int         // calls
+	fullSince time.Time   // zero if the last call did not wait
+}
+
+var (
+	mu     sync.Mutex                   // guards spares, and the fields of its values
+	spares = map[*pgxpool.Pool]*spare{} // by the application's pool
+)
+
+// Acquire returns a connection of the pool, or else the spare one. If the server refuses the spare connection, Acquire
+// only waits for the pool.
+func Acquire(ctx context.Context, pool *pgxpool.Pool) (conn *pgxpool.Conn, isSpare bool, err error) {
+	wait := firstWait
+	if !FullSince(pool).IsZero() {
+		wait = nextWait
+	}
+	ctx, endRace := context.WithCancel(ctx)
+	defer endRace()
+	var spareConn *pgxpool.Conn
+	wasFull, spareDone := false, make(chan struct{})
+	trySpare := time.AfterFunc(wait, func() {
+		defer close(spareDone)
+		if wasFull = awaitFull(ctx, pool, wait); !wasFull {
+			return
+		}
+		if spareConn = acquireSpare(ctx, pool); spareConn != nil {
+			endRace()
+		}
+	})
+	conn, err = pool.Acquire(ctx)
+	if !trySpare.Stop() {
+		endRace()
+		<-spareDone
+	}
+	switch {
+	case conn == nil && spareConn == nil:
+		return nil, false, err
+	case conn == nil:
+		conn, isSpare = spareConn, true
+	case spareConn != nil:
+		spareConn.Release()
+	}
+	recordWait(pool, wasFull)
+	return conn, isSpare, nil
+}
+
+// awaitFull returns false if ctx ends first. A pool that is not full is logging in, which the spare does no faster.
+func awaitFull(ctx context.Context, pool *pgxpool.Pool, gap time.Duration) bool {
+	for !IsFull(pool) {
+		if !clock.Sleep(ctx, gap) {
+			return false
+		}
+	}
+	return true
+}
+
+// IsFull reports whether all connections of a pool are in use.
+func IsFull(pool *pgxpool.Pool) bool {
+	stat := pool.Stat()
+	return stat.AcquiredConns() == stat.MaxConns()
+}
+
+// acquireSpare returns nil after an error, because the call can still get a connection of the pool.
+func acquireSpare(ctx context.Context, pool *pgxpool.Pool) *pgxpool.Conn {
+	s, err := join(pool)
+	if err != nil {
+		return nil
+	}
+	defer s.leave()
+	conn, _ := s.pool.Acquire(ctx)
+	return conn
+}
+
+// join returns the spare of a pool, which stays open until leave is called.
+func join(pool *pgxpool.Pool) (*spare, error) {
+	mu.Lock()
+	defer mu.Unlock()
+	if spares[pool] == nil {
+		single, err := Single(pool)
+		if err != nil {
+			return nil, err
+		}
+		spares[pool] = &spare{pool: single, unused: time.AfterFunc(keepOpen, func() { Close(pool) })}
+	}
+	spares[pool].waiting++
+	return spares[pool], nil
+}
+
+func (s *spare) leave() {
+	mu.Lock()
+	defer mu.Unlock()
+	s.waiting--
+	s.unused.Reset(keepOpen)
+}
+
+// Single returns a new pool for one connection like those of a pool.
+func Single(pool *pgxpool.Pool) (*pgxpool.Pool, error) {
+	config := pool.Config()
+	config.MaxConns, config.MinConns, config.MinIdleConns = 1, 0, 0
+	afterConnect := config.AfterConnect
+	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		if afterConnect != nil {
+			if err := afterConnect(ctx, conn); err != nil {
+				return err
+			}
+		}
+		return conn.Ping(ctx) // a full pooler accepts the login, and holds the first statement
+	}
+	return pgxpool.NewWithConfig(context.Background(), config)
+}
+
+func recordWait(pool *pgxpool.Pool, waited bool) {
+	mu.Lock()
+	defer mu.Unlock()
+	switch s := spares[pool]; {
+	case s == nil:
+	case !waited:
+		s.fullSince = time.Time{}
+	case s.fullSince.IsZero():
+		s.fullSince = time.Now()
+	}
+}
+
+// FullSince returns since when each call has waited for the full pool. It is zero if the last call did not wait.
+func FullSince(pool *pgxpool.Pool) time.Time {
+	mu.Lock()
+	defer mu.Unlock()
+	if s := spares[pool]; s != nil {
+		return s.fullSince
+	}
+	return time.Time{}
+}
+
+// Reset is pool.Reset for a pool and its spare connection.
+func Reset(pool *pgxpool.Pool) {
+	pool.Reset()
+	mu.Lock()
+	defer mu.Unlock()
+	if s := spares[pool]; s != nil {
+		s.pool.Reset()
+	}
+}
+
+// Close closes the spare connection of a pool, unless a call needs it. A later call opens it again.
+func Close(pool *pgxpool.Pool) {
+	mu.Lock()
+	defer mu.Unlock()
+	s := spares[pool]
+	if s == nil {
+		return
+	}
+	if s.waiting > 0 || s.pool.Stat().AcquiredConns() > 0 {
+		s.unused.Reset(keepOpen)
+		return
+	}
+	s.unused.Stop()
+	delete(spares, pool)
+	go s.pool.Close() // it waits for a server that does not answer
+}
