@@ -34,6 +34,7 @@ type election struct {
 	from   time.Time // not before
 	until  time.Time // then other processes may find its heartbeat too old
 	looked time.Time // when the last successful look began
+	steady time.Time // when a look last ended while the one before still counted
 }
 
 const (
@@ -99,6 +100,9 @@ func (e *election) look(ctx context.Context) bool {
 	}
 	e.first = running[0].ID
 	e.until = asked.Add(heartbeat.Alive - outboxLease - now.Sub(running[own].SeenAt))
+	if e.looked.IsZero() || time.Since(e.looked) <= handover {
+		e.steady = time.Now()
+	}
 	e.looked = asked
 	e.session = session
 	if own == 0 {
@@ -151,12 +155,12 @@ func sessionOf(p store.Process) int64 {
 	return p.Queue.Session
 }
 
-// cannotLook reports whether the last look no longer counts. With a full pool, a process still writes its heartbeats,
-// but can neither look nor claim.
+// cannotLook reports whether looks have been too slow for some time, so that this process could publish only with
+// gaps or not at all. Its heartbeats can still succeed, because they have more time.
 func (e *election) cannotLook() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return !e.until.IsZero() && time.Now().After(e.until)
+	return !e.steady.IsZero() && time.Since(e.steady) > outboxLease
 }
 
 // won reports whether this process may publish now.

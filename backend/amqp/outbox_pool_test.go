@@ -2,10 +2,14 @@ package amqp
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
@@ -21,11 +25,23 @@ type pooledSender struct {
 	*sender
 	outbox *Outbox
 	pool   *pgxpool.Pool
+	refuse *atomic.Bool // further connections
 }
 
 func startPooledSender(t *testing.T, url string) pooledSender {
 	t.Helper()
-	pool, log := services.Pool(t, url), slog.New(slog.DiscardHandler)
+	config, refuse, log := services.PoolConfig(t, url), new(atomic.Bool), slog.New(slog.DiscardHandler)
+	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error {
+		if refuse.Load() {
+			return errors.New("too many connections")
+		}
+		return nil
+	}
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(pool.Close)
 	st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry(), postgres.Options{Logger: log})
 	if err != nil {
 		t.Fatal(err)
@@ -39,7 +55,7 @@ func startPooledSender(t *testing.T, url string) pooledSender {
 	t.Cleanup(heartbeat.Start(st, log, s.process, &s.tally))
 	t.Cleanup(s.stop)
 	t.Cleanup(s.election.start())
-	return pooledSender{s, outbox, pool}
+	return pooledSender{s, outbox, pool, refuse}
 }
 
 func TestOutcomeIsRecordedWhileThePoolIsFull(t *testing.T) {
@@ -73,30 +89,42 @@ func TestOutcomeIsRecordedWhileThePoolIsFull(t *testing.T) {
 	})
 }
 
-// A process with a full pool keeps its heartbeats, but it cannot claim messages.
-func TestAnotherProcessPublishesWhileThePoolIsFull(t *testing.T) {
+func TestOneProcessPublishesWhileAPoolIsFull(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		url := services.Migrated(t)
-		first := startPooledSender(t, url)
-		time.Sleep(time.Second)
-		second := startPooledSender(t, url)
-		after := func(seconds int, want pooledSender) {
-			t.Helper()
-			for range 10 * seconds {
-				time.Sleep(100 * time.Millisecond)
-				if first.election.won() && second.election.won() {
-					t.Fatal("two processes publish")
+	const held = 0
+	for _, wait := range []time.Duration{held, 1750 * time.Millisecond, 2500 * time.Millisecond, 3500 * time.Millisecond, 4 * time.Second} {
+		for _, hasSpare := range []bool{true, false} {
+			bubble.Run(t, fmt.Sprintf("wait %s, spare %t", wait, hasSpare), func(t *testing.T) {
+				url := services.Migrated(t)
+				first := startPooledSender(t, url)
+				time.Sleep(time.Second)
+				second := startPooledSender(t, url)
+				// publishes checks that a process may publish without a gap for 10 s, after a time.
+				publishes := func(want pooledSender, after time.Duration) {
+					t.Helper()
+					for began := time.Now(); time.Since(began) < after+10*time.Second; time.Sleep(100 * time.Millisecond) {
+						one, two := first.election.won(), second.election.won()
+						if (one && two) || (time.Since(began) >= after && !want.election.won()) {
+							t.Fatalf("after %s, the first process publishes: %t, the second: %t", time.Since(began), one, two)
+						}
+					}
 				}
-			}
-			if !want.election.won() {
-				t.Fatalf("the first process publishes: %t, the second: %t", first.election.won(), second.election.won())
-			}
+				publishes(first, 0)
+				free := services.FillPool(t, first.pool)
+				if wait != held {
+					free()
+					free = services.CrowdPool(t, first.pool, wait)
+				}
+				first.refuse.Store(!hasSpare)
+				if hasSpare {
+					publishes(first, 0)
+				} else {
+					publishes(second, 35*time.Second)
+				}
+				free()
+				first.refuse.Store(false)
+				publishes(first, 20*time.Second)
+			})
 		}
-		after(5, first)
-		free := services.FillPool(t, first.pool)
-		after(35, second)
-		free()
-		after(20, first)
-	})
+	}
 }

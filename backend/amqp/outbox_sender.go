@@ -307,7 +307,7 @@ func (s *sender) stop() {
 }
 
 // process returns the row in the process table. The process that publishes has a running slot,
-// and one that cannot use RabbitMQ or its pool has no slot.
+// and one that cannot use RabbitMQ or reaches the database too slowly has no slot.
 func (s *sender) process() store.Process {
 	p := store.Process{ID: s.id, Kind: "worker", Lanes: []string{outboxLane}}
 	p.Queue = &store.QueueState{Session: s.election.driver.Session()}
