@@ -8,9 +8,9 @@
 //
 // # Source files
 //
-// River's client inserts the jobs (backend_enqueue.go). Workers use River's tables directly
-// (backend_consume.go, backend_maintain.go). Before River 0.48, a started client always tries to become
-// the leader and fetches jobs of all kinds. Both would harm the jobs of other programs.
+// Relays and workers use River's tables directly (backend_enqueue.go, backend_consume.go,
+// backend_maintain.go). Before River 0.48, a started client always tries to become the
+// leader and fetches jobs of all kinds. Both would harm the jobs of other programs.
 //
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 // [local]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/local
@@ -29,17 +29,16 @@ import (
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/text/quiet"
+	"github.com/waybill-go/waybill/internal/connect/spare"
 )
 
 // Backend is a connection to River's queues.
 type Backend struct {
-	pool     *pgxpool.Pool
-	server   *pgx.ConnConfig // of the pool
-	driver   *riverpgxv5.Driver
-	schema   string
-	log      *slog.Logger
-	riverLog *slog.Logger // for River's clients
+	pool   *pgxpool.Pool
+	server *pgx.ConnConfig // of the pool
+	driver *riverpgxv5.Driver
+	schema string
+	log    *slog.Logger
 
 	closeTimeout time.Duration
 
@@ -72,26 +71,16 @@ func Open(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (*Backend, e
 		pool: pool, server: pool.Config().ConnConfig, driver: riverpgxv5.New(pool), schema: options.Schema,
 		log: cmp.Or(options.Logger, slog.Default()).With("backend", "river"), closeTimeout: closeTimeout,
 	}
-	b.riverLog = quiet.Logger(b.log) // River repeats an error at every insert
 	if b.schema == "" {
 		var err error
 		if b.schema, err = findSchema(ctx, pool); err != nil {
 			return nil, fmt.Errorf("open River in %s: %w", b.place(), err)
 		}
 	}
-	if err := b.connect(ctx); err != nil {
+	if err := pool.Ping(ctx); err != nil {
 		return nil, fmt.Errorf("open River in %s: %w", b.place(), err)
 	}
 	return b, nil
-}
-
-// connect makes the first request. Newer versions of River would otherwise ask for the server's
-// version in the transaction of the first Enqueue.
-func (b *Backend) connect(ctx context.Context) error {
-	if executor, ok := b.driver.GetExecutor().(interface{ InitDriver(context.Context) error }); ok {
-		return executor.InitDriver(ctx)
-	}
-	return b.pool.Ping(ctx)
 }
 
 // Close does nothing, because the last Consume closes the connections.
@@ -147,10 +136,18 @@ func (b *Backend) Depth(ctx context.Context, queue string) (backend.Depth, error
 		return struct{}{}, row.Scan(&ready, &running, &seconds, &foreign, &readOnly)
 	}
 	statement := fmt.Sprintf(depthSQL, b.table("river_job"), readOnlySQL)
-	_, err := query(ctx, b.pool, byIndex, scan, statement, queue, maxCount, kind)
+	conn, isSpare, err := spare.Acquire(ctx, b.pool)
 	if err != nil {
-		if missing := b.checkTables(ctx, b.pool); missing != nil {
-			err = missing
+		return backend.Depth{}, fmt.Errorf("depth of queue %s: connect to River in %s: %w", queue, b.place(), err)
+	}
+	defer conn.Release()
+	with := byIndex
+	if isSpare {
+		with += ", " + spare.LimitsSQL
+	}
+	if _, err := queryOn(ctx, conn, with, scan, statement, queue, maxCount, kind); err != nil {
+		if sqlState(err) != "" { // otherwise the connection is broken
+			err = cmp.Or(b.checkTables(ctx, conn), err)
 		}
 		return backend.Depth{}, fmt.Errorf("depth of queue %s: %w", queue, err)
 	}

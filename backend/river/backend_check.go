@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/riverqueue/river"
 
+	"github.com/waybill-go/waybill/internal/connect/spare"
 	"github.com/waybill-go/waybill/internal/engine/ready"
 )
 
@@ -26,25 +27,37 @@ func (b *Backend) Check(ctx context.Context, queue string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := b.checkTables(ctx, b.pool); err != nil {
-		return err
+	conn, _, err := spare.Acquire(ctx, b.pool)
+	if err != nil {
+		return fmt.Errorf("connect to River in %s: %w", b.place(), err)
 	}
-	err := b.checkWrites(ctx)
+	defer conn.Release()
+	// Hidden migrations make the tables seem old. The check of the grants then names all hidden tables together.
+	tablesErr := b.checkTables(ctx, conn)
+	if tablesErr != nil && !b.hidesMigrations(ctx, conn) {
+		return tablesErr
+	}
+	err = b.checkWrites(ctx, conn)
 	if err == nil {
-		err = ready.TryQueue(ctx, func(role ready.Role) error { return b.checkGrants(ctx, role) })
+		err = ready.TryQueue(ctx, func(role ready.Role) error { return b.checkGrants(ctx, conn, role) })
 	}
 	if err == nil {
-		err = b.checkStandby(ctx)
+		err = checkStandby(ctx, conn)
 	}
 	if err != nil {
 		return fmt.Errorf("check River in %s: %w", b.place(), err)
 	}
-	return nil
+	return tablesErr
 }
 
-func (b *Backend) checkWrites(ctx context.Context) error {
+func (b *Backend) hidesMigrations(ctx context.Context, conn *pgxpool.Conn) (hidden bool) {
+	err := conn.QueryRow(ctx, "SELECT row_security_active($1::text)", b.table("river_migration")).Scan(&hidden)
+	return err == nil && hidden
+}
+
+func (b *Backend) checkWrites(ctx context.Context, conn *pgxpool.Conn) error {
 	var readOnly bool // true on a standby too
-	if err := b.pool.QueryRow(ctx, "SELECT "+readOnlySQL).Scan(&readOnly); err != nil || !readOnly {
+	if err := conn.QueryRow(ctx, "SELECT "+readOnlySQL).Scan(&readOnly); err != nil || !readOnly {
 		return err
 	}
 	b.reconnectAfter(errReadOnly)
@@ -53,14 +66,15 @@ func (b *Backend) checkWrites(ctx context.Context) error {
 
 // grants omits those of backend_maintain.go, because deliveries continue without them.
 var grants = []ready.Grant{
+	{Roles: ready.Relay | ready.Worker, Privilege: "SELECT", Table: "river_migration"},
 	{Roles: ready.Relay, Privilege: "INSERT", Table: "river_job"},
 	{Roles: ready.Worker, Privilege: "SELECT", Table: "river_job"},
 	{Roles: ready.Worker, Privilege: "UPDATE", Table: "river_job"},
 	{Roles: ready.Worker, Privilege: "SELECT", Table: "river_queue"},
 }
 
-func (b *Backend) checkGrants(ctx context.Context, role ready.Role) error {
-	rows, _ := b.pool.Query(ctx, ready.MissingSQL(grants, role), b.schema) // rows also have its error
+func (b *Backend) checkGrants(ctx context.Context, conn *pgxpool.Conn, role ready.Role) error {
+	rows, _ := conn.Query(ctx, ready.MissingSQL(grants, role), b.schema) // rows also have its error
 	missing, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if len(missing) > 0 {
 		return ready.Missing(missing)
@@ -68,7 +82,7 @@ func (b *Backend) checkGrants(ctx context.Context, role ready.Role) error {
 	if err != nil {
 		return err
 	}
-	rows, _ = b.pool.Query(ctx, ready.HiddenSQL, b.schema, ready.Tables(grants), "")
+	rows, _ = conn.Query(ctx, ready.HiddenSQL, b.schema, ready.Tables(grants), "")
 	hidden, err := pgx.CollectRows(rows, pgx.RowToStructByPos[ready.Hidden])
 	if err != nil {
 		return err
@@ -77,9 +91,9 @@ func (b *Backend) checkGrants(ctx context.Context, role ready.Role) error {
 }
 
 // checkStandby is needed in addition to the store's check, because River's tables can be on another server.
-func (b *Backend) checkStandby(ctx context.Context) error {
+func checkStandby(ctx context.Context, conn *pgxpool.Conn) error {
 	setting, err := ready.MissingStandby(func(text string, into ...any) error {
-		return b.pool.QueryRow(ctx, text).Scan(into...)
+		return conn.QueryRow(ctx, text).Scan(into...)
 	})
 	if setting != "" {
 		return ready.NoStandby(setting)
@@ -94,7 +108,7 @@ func (b *Backend) validate(queue string, slots int) error {
 		Schema:  b.schema,
 		Queues:  map[string]river.QueueConfig{queue: {MaxWorkers: slots}},
 		Workers: river.NewWorkers(),
-		Logger:  b.riverLog,
+		Logger:  b.log,
 	})
 	if err != nil {
 		return fmt.Errorf("queue %q with %d slots: %w", queue, slots, err)
@@ -102,8 +116,13 @@ func (b *Backend) validate(queue string, slots int) error {
 	return nil
 }
 
-func (b *Backend) checkTables(ctx context.Context, pool *pgxpool.Pool) error {
-	version, err := b.tablesVersion(ctx, pool)
+// rowReader is a pool or a connection.
+type rowReader interface {
+	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
+}
+
+func (b *Backend) checkTables(ctx context.Context, db rowReader) error {
+	version, err := b.tablesVersion(ctx, db)
 	if err == nil && version < oldestTables {
 		return fmt.Errorf("the tables of River in %s are missing or old: "+
 			"run `bridge migrate` with this backend (migration %d is missing)", b.place(), version+1)
@@ -113,9 +132,9 @@ func (b *Backend) checkTables(ctx context.Context, pool *pgxpool.Pool) error {
 
 // tablesVersion returns the last migration of River's tables, or 0. River's own functions for it
 // change their signatures, or fail on tables of a newer River.
-func (b *Backend) tablesVersion(ctx context.Context, pool *pgxpool.Pool) (version int, err error) {
+func (b *Backend) tablesVersion(ctx context.Context, db rowReader) (version int, err error) {
 	// The column line exists from migration 5 on.
-	err = pool.QueryRow(ctx, fmt.Sprintf(`
+	err = db.QueryRow(ctx, fmt.Sprintf(`
 SELECT coalesce(max(version), 0) FROM %s AS m WHERE coalesce(to_jsonb(m) ->> 'line', 'main') = 'main'`,
 		b.table("river_migration"))).Scan(&version)
 	switch {
@@ -147,7 +166,7 @@ func (b *Backend) reconnectAfter(err error) {
 		return
 	}
 	b.reconnectedAt = time.Now()
-	b.pool.Reset()
+	spare.Reset(b.pool)
 	if b.shared != nil {
 		b.shared.pool.Reset()
 	}

@@ -2,18 +2,17 @@ package river
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/riverqueue/river"
-	"github.com/riverqueue/river/rivertype"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/connect/spare"
 )
 
 // EnqueueTx inserts the messages as jobs in a pgx.Tx of the pool's database. The commit
@@ -71,7 +70,16 @@ func (b *Backend) enqueue(ctx context.Context, queue string, messages []waybill.
 // commit inserts the jobs in one transaction. After an error, unknown means that they may
 // have been committed.
 func (b *Backend) commit(ctx context.Context, queue string, messages []waybill.Message) (unknown bool, err error) {
-	tx, err := b.pool.BeginTx(ctx, readCommitted)
+	conn, isSpare, err := spare.Acquire(ctx, b.pool)
+	if err != nil {
+		return false, fmt.Errorf("connect to River in %s: %w", b.place(), err)
+	}
+	defer conn.Release()
+	options := readCommitted
+	if isSpare {
+		options.BeginQuery = spare.BeginSQL
+	}
+	tx, err := conn.BeginTx(ctx, options)
 	if err != nil {
 		return false, fmt.Errorf("connect to River in %s: %w", b.place(), err)
 	}
@@ -88,45 +96,36 @@ func (b *Backend) commit(ctx context.Context, queue string, messages []waybill.M
 	return false, nil
 }
 
-// insert inserts the jobs with a new client, which costs little. A client sends at most one
-// notification per queue and FetchCooldown. If the transaction of that notification is
-// rolled back, the jobs of the next transaction would wait for a poll.
+// insertSQL inserts jobs and notifies workers, as River's client does. That client needs either COPY, which row-level
+// security refuses, or the rights to read and update jobs.
+//
+// A job is due at the time of its claim, unless that is in the future of River's database.
+const insertSQL = `
+WITH inserted AS (
+    INSERT INTO %s (kind, queue, max_attempts, args, scheduled_at)
+    SELECT $1::text, $2::text, 1, message, LEAST((message ->> 'claimed_at')::timestamptz, now())
+      FROM jsonb_array_elements($3::text::jsonb) AS message)
+SELECT pg_notify($4::text, json_build_object('queue', $2::text)::text)`
+
 func (b *Backend) insert(ctx context.Context, tx pgx.Tx, queue string, messages []waybill.Message) error {
-	client, err := river.NewClient(b.driver, &river.Config{
-		Schema: b.schema, Logger: b.riverLog, Hooks: []rivertype.Hook{river.HookInsertBeginFunc(setDue)},
-	})
+	if len(messages) == 0 {
+		return nil
+	}
+	encoded, err := json.Marshal(messages)
+	if err == nil {
+		_, err = tx.Exec(ctx, fmt.Sprintf(insertSQL, b.table("river_job")), kind, queue, string(encoded), b.insertChannel())
+	}
 	if err != nil {
-		return err
-	}
-	jobs := make([]river.InsertManyParams, len(messages))
-	for i, message := range messages {
-		options := &river.InsertOpts{Queue: queue, MaxAttempts: 1}
-		jobs[i] = river.InsertManyParams{Args: args{message}, InsertOpts: options}
-	}
-	if _, err := client.InsertManyFastTx(ctx, tx, jobs); err != nil {
-		return fmt.Errorf("insert %d jobs into queue %s: %w", len(jobs), queue, err)
+		return fmt.Errorf("insert %d jobs into queue %s: %w", len(messages), queue, err)
 	}
 	return nil
 }
-
-// args are the arguments of a job: the message as JSON.
-type args struct{ waybill.Message }
-
-func (args) Kind() string { return kind }
 
 // kind is the kind of all of Waybill's jobs.
 const kind = "waybill.delivery"
 
-// setDue makes a job due at the time of its claim. River would use the relay's clock and
-// compare it with the database's. If the relay's clock were ahead, its jobs would wait.
-func setDue(_ context.Context, params *rivertype.JobInsertParams) error {
-	due := time.Now()
-	if claimed := params.Args.(args).ClaimedAt; claimed.Before(due) {
-		due = claimed
-	}
-	params.ScheduledAt = &due
-	return nil
-}
+// insertChannel is where River announces new jobs.
+func (b *Backend) insertChannel() string { return b.schema + ".river_insert" }
 
 // rejects reports whether an error is about the data (class 22) or a constraint (23), and
 // not about the database.

@@ -9,30 +9,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/riverqueue/river/rivertype"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 )
-
-// The clock of the database may be ahead. A job must never be due in the future of the
-// relay's clock.
-func TestSetDue(t *testing.T) {
-	t.Parallel()
-	now := time.Now()
-	for claimedAt, earliest := range map[time.Time]time.Time{
-		now.Add(-time.Hour): now.Add(-time.Hour),
-		now.Add(time.Hour):  now,
-	} {
-		params := &rivertype.JobInsertParams{Args: args{waybill.Message{ClaimedAt: claimedAt}}}
-		if err := setDue(t.Context(), params); err != nil {
-			t.Fatal(err)
-		}
-		if due := *params.ScheduledAt; due.Before(earliest) || due.After(time.Now()) {
-			t.Errorf("claimed at %s: due at %s", claimedAt, due)
-		}
-	}
-}
 
 func TestTimeOfNextFetch(t *testing.T) {
 	t.Parallel()

@@ -58,7 +58,7 @@ func (s *shared) subscribe(ctx context.Context, conn *pgx.Conn, notified bool) e
 	defer cancel()
 	statement := "SELECT WHERE " + readOnlySQL
 	if notified {
-		statement = "LISTEN " + pgx.Identifier{s.backend.schema + ".river_insert"}.Sanitize() + "; " + statement
+		statement = "LISTEN " + pgx.Identifier{s.backend.insertChannel()}.Sanitize() + "; " + statement
 	}
 	readOnly, err := conn.Exec(ctx, statement)
 	if readOnly.RowsAffected() > 0 {

@@ -2,7 +2,6 @@ package river
 
 import (
 	"context"
-
 	"errors"
 
 	"github.com/jackc/pgx/v5"
@@ -26,9 +25,21 @@ const (
 // readCommitted is the level of all transactions. With a stricter default, workers would fail each other.
 var readCommitted = pgx.TxOptions{IsoLevel: pgx.ReadCommitted}
 
-// query sends the settings and a statement in one round trip and one transaction.
+// query is queryOn with a connection of the consumers' pool.
 func query[T any](
 	ctx context.Context, pool *pgxpool.Pool, with settings, scan pgx.RowToFunc[T], sql string, args ...any,
+) ([]T, error) {
+	conn, err := pool.Acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Release()
+	return queryOn(ctx, conn, with, scan, sql, args...)
+}
+
+// queryOn sends the settings and a statement in one round trip and one transaction.
+func queryOn[T any](
+	ctx context.Context, conn *pgxpool.Conn, with settings, scan pgx.RowToFunc[T], sql string, args ...any,
 ) ([]T, error) {
 	var batch pgx.Batch
 	var found []T
@@ -41,11 +52,6 @@ func query[T any](
 		return err
 	})
 	batch.Queue("COMMIT")
-	conn, err := pool.Acquire(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Release()
 	if err := conn.SendBatch(ctx, &batch).Close(); err != nil {
 		const idle = 'I'
 		if conn.Conn().PgConn().TxStatus() != idle { // the pool would close the connection
