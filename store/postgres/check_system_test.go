@@ -126,6 +126,11 @@ func TestMissingStandbyIsNamed(t *testing.T) {
 	if err := b.open(b.pool).Check(ready.As(ctx, ready.Worker)); err != nil {
 		t.Errorf("commits that do not wait for standbys: %v", err)
 	}
+	// Neon's storage confirms commits under this name, and is in no view.
+	server.Exec(`ALTER SYSTEM SET synchronous_standby_names = 'walproposer'`, `SELECT pg_reload_conf()`)
+	awaitReady()
+	server.Exec(`ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (db2, WalReceiver)'`, `SELECT pg_reload_conf()`)
+	awaitNamed("ANY 1 (db2, WalReceiver)")
 	standby, _ := services.OwnStandby(t, server)
 	awaitReady()
 

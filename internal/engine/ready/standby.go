@@ -59,6 +59,9 @@ var (
 	standbyName = regexp.MustCompile(`"(?:[^"]|"")*"|[^\s,]+`)
 )
 
+// neonStandby is the process through which Neon's storage confirms commits. It is in no view.
+const neonStandby = "walproposer"
+
 // hasStandbys reports whether enough of the connected standbys are in the setting.
 func hasStandbys(setting string, connected []string) bool {
 	needed, list := 1, setting
@@ -72,6 +75,9 @@ func hasStandbys(setting string, connected []string) bool {
 			name = strings.ReplaceAll(name[1:len(name)-1], `""`, `"`)
 		}
 		names = append(names, name)
+	}
+	if slices.Contains(names, neonStandby) {
+		connected = append(connected, neonStandby)
 	}
 	for _, standby := range connected {
 		matches := func(name string) bool { return name == "*" || strings.EqualFold(name, standby) }

@@ -24,6 +24,8 @@ func TestHasStandbys(t *testing.T) {
 		{`"say""no"`, `say"no`, true},
 		{`"2 (a)"`, "a a", false},
 		{"1, 2", "2", true},
+		{"walproposer", "", true},
+		{"2 (walproposer, a)", "", false},
 	} {
 		if got := hasStandbys(c.setting, strings.Fields(c.connected)); got != c.want {
 			t.Errorf("%s with the standbys %q: got %t", c.setting, c.connected, got)
