@@ -21,8 +21,10 @@ func (o *operations) Check(ctx context.Context) error {
 	if err := o.awaitCheck(ready.As(ctx, 0)); err != nil { // calls of Fire share its result
 		return err
 	}
-	if err := o.within(ctx, o.checkPooler); err != nil {
-		return fmt.Errorf("check the connection: %w", err)
+	for _, check := range []func(context.Context) error{o.checkServer, o.checkPooler} {
+		if err := o.within(ctx, check); err != nil {
+			return fmt.Errorf("check the connection: %w", err)
+		}
 	}
 	found, err := findOne(ctx, o, "check the database", scanEnvironment, environmentSQL)
 	if err != nil {

@@ -115,7 +115,7 @@ func migrateOnce(ctx context.Context, tx changeTx, namespace schema.Postgres) (s
 		timeout = copyTimeout
 	}
 	// The commit is in the same request, so that a client that hangs holds no lock.
-	script := lockBusyTables(namespace, steps[0].Format, tx.try) + schema.Script(steps) + "COMMIT AND CHAIN"
+	script := lockBusyTables(namespace, steps[0].Format, tx.tries) + schema.Script(steps) + "COMMIT AND CHAIN"
 	return state, tx.runLong(ctx, timeout, exec(script))
 }
 
@@ -187,11 +187,17 @@ func Drop(ctx context.Context, pool *pgxpool.Pool, opts ...Options) error {
 // lockWait is how long a change waits for a lock, and the time until it tries again.
 const lockWait = time.Second
 
+// tries is what a change knows from its earlier tries.
+type tries struct {
+	try     int    // from 1 on
+	holders string // see lockHolders; after the last try
+}
+
 // changeTx is the transaction of a change.
 type changeTx struct {
 	operations *operations
 	tx         pgx.Tx
-	try        int // from 1 on
+	tries
 }
 
 // run runs a query, or a script without parameters.
@@ -212,12 +218,14 @@ func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(cha
 	options.Timeout = rows.LongTimeout(options.Timeout)
 	o := newOperations(pool, nil, options)
 	giveUp := time.Now().Add(options.Timeout)
+	holders := ""
 	for try := 1; ; try++ {
-		err := o.changeOnce(ctx, try, wait, f)
+		err := o.changeOnce(ctx, tries{try, holders}, wait, f)
 		if !sqldb.IsLocked(o, err) {
 			return err
 		}
 		blocker := o.blocker(ctx)
+		holders = o.lockHolders(ctx)
 		if time.Now().After(giveUp) || !clock.Sleep(ctx, wait) {
 			return fmt.Errorf("%w: %s", err, blocker)
 		}
@@ -227,9 +235,12 @@ func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(cha
 	}
 }
 
-func (o *operations) changeOnce(ctx context.Context, try int, wait time.Duration, f func(changeTx) error) error {
+func (o *operations) changeOnce(ctx context.Context, before tries, wait time.Duration, f func(changeTx) error) error {
 	var tx pgx.Tx
 	err := o.within(ctx, func(ctx context.Context) (err error) {
+		if err := checkProduct(ctx, o.pool); err != nil {
+			return err
+		}
 		// With a stricter isolation it would not see what committed while it waited.
 		tx, err = o.pool.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.ReadCommitted})
 		return err
@@ -238,7 +249,7 @@ func (o *operations) changeOnce(ctx context.Context, try int, wait time.Duration
 		return err
 	}
 	defer o.within(ctx, tx.Rollback) // does nothing after a commit
-	c := changeTx{operations: o, tx: tx, try: try}
+	c := changeTx{operations: o, tx: tx, tries: before}
 	if err := c.run(ctx, exec(fmt.Sprintf(changeLimitsSQL, max(1, wait.Milliseconds())))); err != nil {
 		return err
 	}

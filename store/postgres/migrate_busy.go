@@ -1,9 +1,12 @@
 package postgres
 
 import (
+	"context"
 	"fmt"
+	"strings"
 
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
 
 // Steps 3 and 6 wait at most 0.2 s for each lock, so they never pass transactions that overlap and take longer. Their
@@ -17,7 +20,8 @@ import (
 //   - It waits less than twice deadlock_timeout. It finds an earlier cycle itself, and leaves a later one in time.
 //
 // Fire waits behind the migration, so each wait stays below a second. The migration also yields at once to a long
-// transaction, such as a dump.
+// transaction, such as a dump. A role may not see when the transactions of other roles began. Such a transaction counts
+// as long if it already held a lock after the last try.
 const lockBusyTablesSQL = `
 DO $$
 DECLARE
@@ -34,7 +38,8 @@ BEGIN
         PERFORM pg_stat_clear_snapshot();
         IF EXISTS (SELECT FROM pg_locks JOIN pg_stat_activity USING (pid)
                     WHERE granted AND relation = ANY(tables) AND datname = current_database() AND pid <> pg_backend_pid()
-                      AND (i > 1 AND pg_blocking_pids(pid) <> '{}' OR xact_start < now() - interval '5 seconds')) THEN
+                      AND ((i > 1 AND pg_blocking_pids(pid) <> '{}')
+                           OR COALESCE(xact_start < now() - interval '5 seconds', virtualtransaction = ANY('{%[3]s}')))) THEN
             RAISE lock_not_available USING MESSAGE = 'other transactions keep the tables locked';
         END IF;
         EXECUTE 'LOCK TABLE "%[1]s".' || locks[i] || ' MODE';
@@ -43,8 +48,21 @@ BEGIN
 END $$;
 `
 
+// lockHolders returns the transactions that lock a table of the namespace, as in "3/17,5/2". After an error it returns
+// none, so the next try only waits a little longer.
+func (o *operations) lockHolders(ctx context.Context) string {
+	const holdersSQL = `
+SELECT DISTINCT virtualtransaction FROM pg_locks JOIN pg_class AS c ON c.oid = relation
+  JOIN pg_namespace AS n ON n.oid = relnamespace WHERE granted AND nspname = $1::text`
+	var holders []string
+	_ = o.within(ctx, func(ctx context.Context) error {
+		return runUnprepared(ctx, o.pool, query(&holders, scan.One, holdersSQL, o.namespace))
+	})
+	return strings.Join(holders, ",")
+}
+
 // lockBusyTables returns the SQL that goes before a step, or "".
-func lockBusyTables(namespace schema.Postgres, format, try int) string {
+func lockBusyTables(namespace schema.Postgres, format int, t tries) string {
 	// Fire locks event first, and a take locks delivery first. Takes can finish beside the first lock.
 	const (
 		firing    = "event IN EXCLUSIVE,"
@@ -53,14 +71,14 @@ func lockBusyTables(namespace schema.Postgres, format, try int) string {
 	)
 	var locks string
 	switch {
-	case try == 1 || (format != schema.Serializable && format != schema.PostgresColumns):
+	case t.try == 1 || (format != schema.Serializable && format != schema.PostgresColumns):
 		return ""
 	case format == schema.Serializable:
 		locks = firing + rest
-	case try%2 == 0: // a transaction can fire and insert an incoming row in either order
+	case t.try%2 == 0: // a transaction can fire and insert an incoming row in either order
 		locks = inserting + firing + rest
 	default:
 		locks = firing + inserting + rest
 	}
-	return fmt.Sprintf(lockBusyTablesSQL, namespace, locks)
+	return fmt.Sprintf(lockBusyTablesSQL, namespace, locks, t.holders)
 }

@@ -4,8 +4,11 @@ package postgres
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 // The step runs as in the team's own tool, without the limits that Migrate sets.
@@ -120,4 +124,27 @@ func TestMigratePassesABusyApplication(t *testing.T) {
 			application.Wait()
 		})
 	}
+}
+
+// Without pg_read_all_stats, a role cannot see when the transactions of other roles began.
+func TestMigrateYieldsToADumpOfAnotherRole(t *testing.T) {
+	t.Parallel()
+	url := services.Postgres(t)
+	owner, ownerURL := services.PostgresRole(t, url)
+	services.PostgresExec(t, url, "CREATE SCHEMA waybill AUTHORIZATION "+owner)
+	b := &testBundle{T: t, pool: newPool(t, ownerURL, 2)}
+	run(t, b.pool, schema.Script(schema.Postgres("waybill").Steps(0)[:schema.PostgresIncoming-1]))
+	dump, err := newPool(t, url, 1).Begin(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dump.Rollback(context.Background())
+	run(t, dump, "SELECT FROM waybill.event")
+	options := Options{Timeout: 500 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
+	b.until("the last try yields, and does not wait for the lock", func() bool {
+		_, err := Migrate(t.Context(), b.pool, options)
+		return err != nil && strings.Contains(err.Error(), "other transactions keep the tables locked")
+	})
+	dump.Rollback(t.Context())
+	migrate(t, b.pool)
 }
