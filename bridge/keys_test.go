@@ -204,12 +204,12 @@ func TestStuckWorkerDoesNotStopAKey(t *testing.T) {
 	for _, takes := range soak.First(1, []time.Duration{200 * ms, time.Second}) {
 		t.Run(takes.String(), func(t *testing.T) {
 			onQueues(t, waybill.Flow{}, false, func(b *tenants) {
-				synctest.Wait() // a relay that counts the slots between the two starts keeps that number for 5 s
 				b.addWorker()
+				time.Sleep(time.Second)
 				b.addWorker(func(func(context.Context, *waybill.Delivery) error) func(context.Context, *waybill.Delivery) error {
 					return func(ctx context.Context, _ *waybill.Delivery) error { return lasts(ctx, time.Hour) }
 				})
-				time.Sleep(time.Second)
+				time.Sleep(6 * time.Second) // the relay has counted the slots of one worker, and keeps that number for 5 s
 				b.fire(400, call{"a", takes})
 				time.Sleep(40 * takes)
 				runs, alone := len(b.waitsOf("a")), 8*40
