@@ -40,7 +40,6 @@ type sharingShop struct {
 	outside *postgres.Store
 	logins  atomic.Int64
 	open    atomic.Int64 // connections of the pool and of its copies
-	stop    func()
 
 	mu   sync.Mutex
 	seen map[string][]int // by receiver
@@ -93,11 +92,10 @@ func startSharingShop(t *testing.T, queueName string, declare func(*sharingShop,
 			t.Error(err)
 		}
 	})
-	s.stop = func() {
+	t.Cleanup(func() {
 		cancel()
 		running.Wait()
-	}
-	t.Cleanup(s.stop)
+	})
 	time.Sleep(2500 * time.Millisecond)
 	return s
 }
@@ -265,22 +263,4 @@ func TestCodeOfTheProgramWaitsForThePool(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestStopClosesTheSpareConnection(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		s := startSharingShop(t, "local", func(s *sharingShop, reg *waybill.Registry) { waybill.On(reg, "plain", s.record("plain")) })
-		services.FillPool(t, s.pool)
-		time.Sleep(5 * time.Second)
-		const listener, spare = 1, 1
-		if open := s.open.Load(); open != sharedConns+listener+spare {
-			t.Errorf("%d connections were opened", open)
-		}
-		s.stop()
-		time.Sleep(time.Millisecond)
-		if open := s.open.Load(); open != sharedConns+listener { // no hook sees the end of the listener
-			t.Errorf("%d connections are left after the stop", open)
-		}
-	})
 }

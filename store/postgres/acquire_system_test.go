@@ -4,6 +4,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -24,17 +25,24 @@ func TestLockedRowDoesNotKeepTheSpareConnection(t *testing.T) {
 	pool := newPoolOf(t, b.pool.Config())
 	s := b.open(pool).operations.withTimeout(time.Minute)
 	services.FillPool(t, pool)
-	err := pgx.BeginFunc(t.Context(), b.pool, func(tx pgx.Tx) error {
-		_, err := tx.Exec(t.Context(), "SELECT FROM waybill.delivery FOR UPDATE")
-		if err == nil {
-			_, err = s.Extend(t.Context(), taken[0].Claim(), time.Hour)
-		}
-		return err
-	})
-	if sqldb.State(err) != sqldb.LockNotAvailable {
-		t.Errorf("the extension ended with %v, want a lock timeout", err)
+	locking := b.beginAt(pgx.ReadCommitted)
+	run(t, locking, "SELECT FROM waybill.delivery FOR UPDATE")
+	extended := make(chan error, 1)
+	go func() {
+		_, err := s.Extend(t.Context(), taken[0].Claim(), time.Hour)
+		extended <- err
+	}()
+	b.until("the extension waits", func() bool { return len(extended) > 0 || count(t, locking, lockWaitsSQL) > 0 })
+	if _, err := s.Now(t.Context()); err != nil {
+		t.Errorf("the next call: %v", err)
+	}
+	// After an error, a worker would blame the row, because its other calls succeed.
+	if err := errors.Join(locking.Rollback(t.Context()), <-extended); err != nil {
+		t.Errorf("the extension: %v", err)
 	}
 }
+
+const lockWaitsSQL = `SELECT count(*) FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY(pg_blocking_pids(pid))`
 
 // Fire sets no limit of its own inside a transaction, as when a schedule fires an ordered event.
 func TestTransactionDoesNotKeepTheSpareConnection(t *testing.T) {

@@ -128,3 +128,24 @@ func TestSlowLoginOpensNoSpareConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestSpareConnectionEndsWithThePool(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		var closed atomic.Int64
+		config := b.pool.Config()
+		config.BeforeClose = func(*pgx.Conn) { closed.Add(1) }
+		pool := newPoolOf(t, config)
+		free := services.FillPool(t, pool)
+		if _, err := b.open(pool).Now(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		free()
+		pool.Close()
+		time.Sleep(200 * time.Millisecond)
+		if closed.Load() != 2 {
+			t.Errorf("%d connections are closed, want that of the pool and the spare one", closed.Load())
+		}
+	})
+}

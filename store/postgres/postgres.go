@@ -32,7 +32,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/connect/spare"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -132,10 +131,9 @@ func NewFromURL(url string, reg *waybill.Registry, opts ...Options) (*Store, err
 	return s, nil
 }
 
-// Close closes the pool of NewFromURL. Stop relays and workers first. It leaves the pool of other
-// stores open, and that of the result of WithTx.
+// Close closes the pool of NewFromURL. Stop relays and workers first. It does nothing for other
+// stores, or for the result of WithTx.
 func (s *Store) Close() error {
-	spare.Close(s.operations.pool)
 	if o := s.operations; o.own != nil && o.tx == nil {
 		closePool(o.pool)
 	}

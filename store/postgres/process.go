@@ -8,7 +8,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/waybill-go/waybill/internal/connect/spare"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -20,9 +19,6 @@ func (s *Store) Heartbeats(ctx context.Context, processes []store.Process) error
 }
 
 func (o *operations) Heartbeat(ctx context.Context, p store.Process) error {
-	if p.Stopped { // the application can close its pool next, and no connection may outlast that
-		defer spare.Close(o.pool)
-	}
 	return rows.Heartbeat(ctx, o, o.heartbeatStatements, p)
 }
 

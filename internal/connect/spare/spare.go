@@ -26,6 +26,8 @@ const (
 	nextWait = 10 * time.Millisecond
 	// keepOpen is how long an unused spare connection stays. An idle worker calls the database every 10 s.
 	keepOpen = 15 * time.Second
+	// closeCheck is how long the spare connection can outlast the application's pool.
+	closeCheck = 100 * time.Millisecond
 )
 
 // LimitsSQL is a select list for each transaction on the spare connection. It ends a statement that is slow or waits
@@ -38,9 +40,9 @@ const BeginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED; SELECT ` + LimitsSQL
 // spare is the spare connection of a pool.
 type spare struct {
 	pool      *pgxpool.Pool
-	unused    *time.Timer // closes it
-	waiting   int         // calls
-	fullSince time.Time   // zero if the last call did not wait
+	waiting   int       // calls
+	neededAt  time.Time // when the last call stopped waiting
+	fullSince time.Time // zero if the last call did not wait
 }
 
 var (
@@ -121,7 +123,8 @@ func join(pool *pgxpool.Pool) (*spare, error) {
 		if err != nil {
 			return nil, err
 		}
-		spares[pool] = &spare{pool: single, unused: time.AfterFunc(keepOpen, func() { Close(pool) })}
+		spares[pool] = &spare{pool: single}
+		go spares[pool].closeAfterUse(pool)
 	}
 	spares[pool].waiting++
 	return spares[pool], nil
@@ -131,7 +134,27 @@ func (s *spare) leave() {
 	mu.Lock()
 	defer mu.Unlock()
 	s.waiting--
-	s.unused.Reset(keepOpen)
+	s.neededAt = time.Now()
+}
+
+// closeAfterUse closes the spare connection when no call needs it any more. It polls, because the application's pool
+// does not report its Close.
+func (s *spare) closeAfterUse(pool *pgxpool.Pool) {
+	for !s.removeIfUnused(pool) {
+		time.Sleep(closeCheck)
+	}
+	s.pool.Close()
+}
+
+func (s *spare) removeIfUnused(pool *pgxpool.Pool) bool {
+	mu.Lock()
+	defer mu.Unlock()
+	poolClosed := pool.Stat().TotalConns() == 0
+	if s.waiting > 0 || (!poolClosed && time.Since(s.neededAt) < keepOpen) {
+		return false
+	}
+	delete(spares, pool)
+	return true
 }
 
 // Single returns a new pool for one connection like those of a pool.
@@ -180,21 +203,4 @@ func Reset(pool *pgxpool.Pool) {
 	if s := spares[pool]; s != nil {
 		s.pool.Reset()
 	}
-}
-
-// Close closes the spare connection of a pool, unless a call needs it. A later call opens it again.
-func Close(pool *pgxpool.Pool) {
-	mu.Lock()
-	defer mu.Unlock()
-	s := spares[pool]
-	if s == nil {
-		return
-	}
-	if s.waiting > 0 || s.pool.Stat().AcquiredConns() > 0 {
-		s.unused.Reset(keepOpen)
-		return
-	}
-	s.unused.Stop()
-	delete(spares, pool)
-	go s.pool.Close() // it waits for a server that does not answer
 }
