@@ -100,7 +100,8 @@ var errNoTx = errors.New("there is no transaction: pass the one that writes your
 // It returns an error if RabbitMQ would refuse the message in any case. If an exchange is missing, or
 // if a mandatory message has no queue, the message is retried, and bridge status shows it. A
 // message without a MessageId gets one that all of its copies have. A message is persistent unless its
-// DeliveryMode is amqp091.Transient.
+// DeliveryMode is amqp091.Transient. It gets the OpenTelemetry trace and baggage of ctx in the headers traceparent,
+// tracestate and baggage, unless it has its own.
 //
 // RabbitMQ returns two kinds of mandatory messages although it delivers them, so each retry would be a duplicate.
 // The Outbox publishes these without the flag, and RabbitMQ drops them if no queue or consumer takes them:

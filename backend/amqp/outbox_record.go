@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -108,8 +109,9 @@ func publishingOf(event *waybill.Event) (m *publishing, err error) {
 }
 
 const (
-	maxExpiration = 315_360_000_000 // ten years, in milliseconds
-	maxFrame      = 128 << 10       // all properties have to fit into one frame
+	maxExpiration  = 315_360_000_000       // ten years, in milliseconds
+	maxFrame       = 128 << 10             // all properties have to fit into one frame
+	maxWireHeaders = maxFrame - 10*maxText // the rest is for the other properties
 	// These are the defaults of max_message_size in RabbitMQ 3 and 4.
 	maxBody3, maxBody4 = 128 << 20, 16 << 20
 	versionTimeout     = 2 * time.Second
@@ -137,11 +139,33 @@ func (m *publishing) check() error {
 			return fmt.Errorf("the header %s is a %T: use []any with strings", name, value)
 		}
 	}
-	const limit = maxFrame - 10*maxText // the rest is for the other properties
-	if size := wireSize(m.Headers); size > limit {
-		return fmt.Errorf("the headers have %d bytes: the limit is %d, so move data to the body", size, limit)
+	if size := wireSize(m.Headers); size > maxWireHeaders {
+		return fmt.Errorf("the headers have %d bytes: the limit is %d, so move data to the body", size, maxWireHeaders)
 	}
 	return nil
+}
+
+// passOn adds headers of the event that belong together, unless m has one of them or has no room. Stores record a
+// trace there and not in the message's table, so messages that differ only in their trace have the same route.
+func (m *publishing) passOn(event *waybill.Event, names ...string) {
+	if event.Headers[names[0]] == "" {
+		return
+	}
+	headers := amqp.Table{}
+	for name, value := range m.Headers {
+		if slices.Contains(names, strings.ToLower(name)) {
+			return
+		}
+		headers[name] = value
+	}
+	for _, name := range names {
+		if value := event.Headers[name]; value != "" {
+			headers[name] = value
+		}
+	}
+	if wireSize(headers) <= maxWireHeaders {
+		m.Headers = headers
+	}
 }
 
 // wireSize returns the bytes of a header value in AMQP. It counts each number as the longest one.

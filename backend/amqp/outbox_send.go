@@ -40,6 +40,8 @@ func newDelivery(taken waybill.Taken) *delivery {
 	if m.isAlwaysReturned() {
 		m.mandatory = false
 	}
+	m.passOn(d.Event, "traceparent", "tracestate")
+	m.passOn(d.Event, "baggage")
 	m.leaseEnd = taken.Lease.Deadline()
 	return &delivery{Delivery: d, publishing: m, err: err}
 }
