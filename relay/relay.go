@@ -34,6 +34,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
@@ -225,6 +226,7 @@ func (r *Relay) ID() string { return r.id }
 // incoming, and deletes old events.
 func (r *Relay) Run(ctx context.Context) error {
 	defer r.log.Info("relay stopped")
+	ctx = tracing.Detach(ctx)
 	r.services = newServices(r.config, r.id, r.notified)
 	r.services.planner.Subscribe(ctx)
 

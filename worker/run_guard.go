@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/record"
+	"github.com/waybill-go/waybill/internal/engine/tracing"
 )
 
 var errGoexit = errors.New("ended its goroutine with runtime.Goexit: return an error instead")
@@ -69,24 +70,28 @@ func protect(run handler) handler {
 // code of the application, so they run only inside the guard.
 type failure struct {
 	record.Failure
-	err          error // for Hooks.Ran
-	disconnected bool  // it looks like the error of a broken connection
-	excused      bool  // the database is at fault
+	err          error  // for Hooks.Ran
+	errorType    string // for the span
+	disconnected bool   // it looks like the error of a broken connection
+	excused      bool   // the database is at fault
 }
 
-func (f *failure) Error() string { return f.Text }
+func (f *failure) Error() string     { return f.Text }
+func (f *failure) ErrorType() string { return f.errorType }
 
 // failureOf reads an error, and adds why the context of its run has ended. It returns nil for nil.
 func failureOf(ctx context.Context, err error) *failure {
 	if err == nil {
 		return nil
 	}
+	errorType := tracing.ErrorType(err)
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w (%w)", err, cause)
 	}
 	f := &failure{
 		Failure:      record.Failure{Text: err.Error(), Permanent: waybill.IsPermanent(err)},
 		err:          err,
+		errorType:    errorType,
 		disconnected: disconnected(err),
 	}
 	var retry interface{ Retry() (time.Duration, bool) }

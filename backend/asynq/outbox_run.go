@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill/internal/connect/launch"
+	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/relay"
 )
@@ -39,7 +40,7 @@ func (o *Outbox) run(ctx context.Context) error {
 		return nil
 	}
 	launch.Process{Store: o.store, Logger: o.log}.AwaitGrants(ctx)
-	group, ctx := errgroup.WithContext(ctx)
+	group, ctx := errgroup.WithContext(tracing.Detach(ctx))
 	group.Go(func() error { return o.startServers(ctx, group, newSender(o.redis, o.store, others)) })
 	group.Go(func() error {
 		o.followPrunes(ctx)

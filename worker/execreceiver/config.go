@@ -14,6 +14,7 @@
 //	WAYBILL_RECEIVER        the receiver's key
 //	WAYBILL_TARGET          the target or the key, if the delivery has one
 //	TRACEPARENT, TRACESTATE the W3C trace context of the run, if it has one
+//	BAGGAGE                 the event's header baggage, if it has one
 //
 // The program also gets Config.Env, PATH, HOME, USER, LOGNAME, SHELL, TZ, TMPDIR and the
 // locale. It gets no other variable of the worker, because those can contain passwords.

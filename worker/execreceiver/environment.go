@@ -66,7 +66,7 @@ func describe(d *waybill.Delivery) map[string]string {
 	if d.Target != "" {
 		all["WAYBILL_TARGET"] = d.Target
 	}
-	for _, name := range []string{"traceparent", "tracestate"} {
+	for _, name := range []string{"traceparent", "tracestate", "baggage"} {
 		if value := d.Event.Headers[name]; value != "" {
 			all[strings.ToUpper(name)] = value
 		}

@@ -27,7 +27,7 @@ func TestProgramGetsPayloadAndVariables(t *testing.T) {
 	config.Env = map[string]string{"CRM_TOKEN": "a b\nc", "LANG": "xx"}
 	d := delivery()
 	d.Target = "tenant 5/ü%\nx=y"
-	d.Event.Headers = map[string]string{"traceparent": "00-a-b-01", "tracestate": "x=1", "PATH": "/tmp"}
+	d.Event.Headers = map[string]string{"traceparent": "00-a-b-01", "tracestate": "x=1", "baggage": "tenant=acme", "PATH": "/tmp"}
 	if err := run(t, config, d); err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestProgramGetsPayloadAndVariables(t *testing.T) {
 		"WAYBILL_IDEMPOTENCY_KEY=" + d.IdempotencyKey() + "\n", "WAYBILL_DELIVERY_ID=42\n", "WAYBILL_EVENT=order.placed\n", "WAYBILL_EVENT_ID=7\n", "WAYBILL_ATTEMPT=3\n",
 		"WAYBILL_EVENT_VERSION=2\n", "WAYBILL_CORRELATION_ID=réq 1\n",
 		"WAYBILL_RECEIVER=crm sync\n", "WAYBILL_TARGET=tenant 5/ü%\nx=y\n", "CRM_TOKEN=a b\nc\n", "LANG=xx\n",
-		"TRACEPARENT=00-a-b-01\n", "TRACESTATE=x=1\n", "PATH=" + os.Getenv("PATH") + "\n",
+		"TRACEPARENT=00-a-b-01\n", "TRACESTATE=x=1\n", "BAGGAGE=tenant=acme\n", "PATH=" + os.Getenv("PATH") + "\n",
 	} {
 		if !strings.Contains(env, "\n"+want) {
 			t.Errorf("the environment lacks %q:\n%s", want, env)

@@ -1,12 +1,14 @@
 // Package tracing makes the OpenTelemetry spans of firing and running. It uses the global
 // tracer provider. Without one, it only passes on the trace context that it finds.
 //
-// Events carry their trace in the headers traceparent and tracestate of W3C Trace Context.
+// Events carry their trace in the headers traceparent and tracestate of W3C Trace Context, and their
+// baggage in the header baggage.
 package tracing
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"strconv"
 	"strings"
@@ -14,6 +16,7 @@ import (
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/baggage"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
@@ -30,8 +33,26 @@ func start(ctx context.Context, name string, options ...trace.SpanStartOption) (
 func end(span trace.Span, err error) {
 	if err != nil && span.IsRecording() {
 		span.SetStatus(codes.Error, store.CleanText(err.Error()))
+		span.SetAttributes(attribute.String("error.type", ErrorType(err)))
 	}
 	span.End()
+}
+
+// ErrorType returns the result of the error's own method ErrorType, or else the Go type of the innermost error.
+func ErrorType(err error) string {
+	if typed, ok := err.(interface{ ErrorType() string }); ok {
+		return typed.ErrorType()
+	}
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return fmt.Sprintf("%T", err)
+}
+
+// Detach removes the span and the baggage from the context of work that lasts as long as the process. Otherwise
+// the hooks of a borrowed pool would add every poll to that trace, and every scheduled event would continue it.
+func Detach(ctx context.Context) context.Context {
+	return trace.ContextWithSpanContext(baggage.ContextWithoutBaggage(ctx), trace.SpanContext{})
 }
 
 // Firing is the span of a call that fires events. All of them carry it.
@@ -60,15 +81,21 @@ func (f Firing) Plan(ctx context.Context, reg *waybill.Registry, fired any) (*wa
 		}
 	}
 	if event.Headers["traceparent"] == "" && f.span.SpanContext().IsValid() {
-		if event.Headers == nil {
-			event.Headers = map[string]string{}
-		}
-		propagation.TraceContext{}.Inject(ctx, propagation.MapCarrier(event.Headers))
+		propagation.TraceContext{}.Inject(ctx, headersOf(event))
 	}
+	recordBaggage(ctx, event)
 	if f.span.IsRecording() {
 		f.describe(event)
 	}
 	return plan, nil
+}
+
+// headersOf returns the headers of an event for writing.
+func headersOf(event *waybill.Event) propagation.MapCarrier {
+	if event.Headers == nil {
+		event.Headers = map[string]string{}
+	}
+	return event.Headers
 }
 
 // describe sets the attributes of OpenTelemetry's conventions for messaging.
@@ -100,8 +127,8 @@ func (f Firing) End(err error) {
 func Run(ctx context.Context, lane string, taken waybill.Taken) (context.Context, func(error)) {
 	d := taken.Delivery
 	fired := traceOf(d.Event)
-	// An empty span is set too, because ctx can have a span of the program's start.
-	parent := trace.ContextWithRemoteSpanContext(ctx, fired)
+	// An empty span is set too, because ctx can have a span of the queue's middleware.
+	parent := trace.ContextWithRemoteSpanContext(withBaggage(ctx, d.Event), fired)
 	ctx, span := start(parent, "run "+d.Receiver, trace.WithSpanKind(trace.SpanKindConsumer))
 	if !span.SpanContext().Equal(fired) {
 		event := *d.Event // other deliveries share it

@@ -3,6 +3,8 @@ package tracing_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -29,6 +31,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/waybilltest"
 	"github.com/waybill-go/waybill/worker/httpreceiver"
 )
 
@@ -44,6 +47,7 @@ const (
 // testBundle is a bridge whose receivers fail once, fire another event and send a request.
 type testBundle struct {
 	*testing.T
+	request  context.Context // in which events are fired
 	reg      *waybill.Registry
 	spans    *tracetest.InMemoryExporter
 	log      *logtest.Log
@@ -53,6 +57,7 @@ type testBundle struct {
 // setup records spans if recording is set.
 func setup(t *testing.T, recording bool) *testBundle {
 	b := &testBundle{T: t, reg: waybill.NewRegistry(), spans: tracetest.NewInMemoryExporter(), requests: make(chan http.Header, 10)}
+	b.request = propagation.TraceContext{}.Extract(t.Context(), propagation.MapCarrier{"traceparent": parent})
 	if recording {
 		otel.SetTracerProvider(sdk.NewTracerProvider(sdk.WithSyncer(b.spans)))
 		t.Cleanup(func() { otel.SetTracerProvider(noop.NewTracerProvider()) })
@@ -83,13 +88,13 @@ func event(name string) waybill.Event { return waybill.Event{Name: name, Payload
 // deliver fires an event in the trace of a request, and returns the headers that arrive.
 func (b *testBundle) deliver(st store.Store, fired waybill.Envelope) http.Header {
 	b.Helper()
-	ctx := propagation.TraceContext{}.Extract(b.Context(), propagation.MapCarrier{"traceparent": parent})
-	if _, err := st.FireAll(ctx, fired); err != nil {
+	if _, err := st.FireAll(b.request, fired); err != nil {
 		b.Fatal(err)
 	}
 	logger, log := logtest.New()
 	b.log = log
-	running, stop := context.WithCancel(ctx) // a program can start its worker inside a span
+	inSpan := trace.ContextWithSpanContext(b.Context(), trace.SpanContextFromContext(b.request))
+	running, stop := context.WithCancel(inSpan) // a program can start its worker inside a span
 	ended := make(chan error, 1)
 	go func() { ended <- bridge.Run(running, st, local.New(), bridge.Options{Logger: logger}) }()
 	var headers http.Header
@@ -267,6 +272,26 @@ func TestSpansOfFailedAndRepeatedFires(t *testing.T) {
 		}
 		if failed := b.one("fire"); failed.Status.Code != codes.Error {
 			t.Errorf("the span of a failure is %+v", failed)
+		}
+	})
+}
+
+func TestFailedSpansHaveTheTypeOfTheError(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, true)
+		b.reg.Add(waybill.Receiver{Key: "mail", Event: "order.paid", Run: func(context.Context, *waybill.Delivery) error {
+			return waybill.Permanent(fmt.Errorf("connect: %w", net.UnknownNetworkError("smtp")))
+		}})
+		st := waybilltest.SQLite(t, b.reg)
+		if _, err := st.FireNow(t.Context(), event("order.paid")); err != nil {
+			t.Fatal(err)
+		}
+		waybilltest.Deliver(t, st)
+		for name, want := range map[string]string{"run mail": "net.UnknownNetworkError", "fire order.paid": ""} {
+			attributes := attribute.NewSet(b.one(name).Attributes...)
+			if got, _ := attributes.Value("error.type"); got.AsString() != want {
+				t.Errorf("%q has the error.type %q, want %q", name, got.AsString(), want)
+			}
 		}
 	})
 }
