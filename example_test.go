@@ -39,7 +39,7 @@ func Example() {
 		fmt.Printf("receipt for order %d to %s, attempt %d\n", order.ID, order.Email, waybill.DeliveryFrom(ctx).Attempt)
 		return nil
 	})
-	store, err := sqlite.Open(ctx, ":memory:", reg)
+	store, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func ExampleOnTx() {
 		stop() // only because the example ends here
 		return nil
 	})
-	store, err := sqlite.Open(ctx, ":memory:", reg)
+	store, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func ExampleEnvelope() {
 	ctx := context.Background()
 	reg := waybill.NewRegistry()
 	waybill.Declare[OrderPlaced](reg, "order.placed")
-	store, err := sqlite.Open(ctx, ":memory:", reg)
+	store, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func ExampleFlow_ordered() {
 		Key:     waybill.KeyOf(func(order OrderPlaced) string { return order.Email }),
 		Ordered: true,
 	}})
-	store, err := sqlite.Open(ctx, ":memory:", reg)
+	store, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -273,7 +273,7 @@ func ExampleOptions_subscribe() {
 		fmt.Println("receipt for order", order.ID)
 		return nil
 	}, waybill.Options{Lane: "mail", Subscribe: true})
-	mail, err := sqlite.Open(ctx, database, mailReg)
+	mail, err := sqlite.Open(ctx, database, mailReg, sqlite.Options{StandardTimes: true})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -295,7 +295,7 @@ func ExampleOptions_subscribe() {
 	// The shop.
 	shopReg := waybill.NewRegistry()
 	waybill.Declare[OrderPlaced](shopReg, "order.placed")
-	shop, err := sqlite.Open(ctx, database, shopReg)
+	shop, err := sqlite.Open(ctx, database, shopReg, sqlite.Options{StandardTimes: true})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -326,7 +326,7 @@ func ExampleFlow_latest() {
 		Ordered: true,
 		Latest:  true,
 	}})
-	store, err := sqlite.Open(ctx, ":memory:", reg)
+	store, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -80,7 +80,7 @@ func sqliteExample(ctx context.Context, path string, sendReceipt func(context.Co
 	reg := waybill.NewRegistry()
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", sendReceipt)
-	st, err := sqlite.Open(ctx, path, reg) // creates the file and the tables
+	st, err := sqlite.Open(ctx, path, reg, sqlite.Options{StandardTimes: true}) // creates the file and the tables
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@
 package waybilltest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -43,7 +44,14 @@ import (
 // SQLite returns a store in memory. Receivers and targets that use a pgx.Tx need Postgres.
 func SQLite(t testing.TB, reg *waybill.Registry) *sqlite.Store {
 	t.Helper()
-	st, err := sqlite.Open(t.Context(), ":memory:", reg, sqlite.Options{Logger: newLogger(t)})
+	return SQLiteWith(t, reg, sqlite.Options{})
+}
+
+// SQLiteWith is SQLite with the options of your program, such as StandardTimes. Logger defaults to the test's output.
+func SQLiteWith(t testing.TB, reg *waybill.Registry, options sqlite.Options) *sqlite.Store {
+	t.Helper()
+	options.Logger = cmp.Or(options.Logger, newLogger(t))
+	st, err := sqlite.Open(t.Context(), ":memory:", reg, options)
 	if err != nil {
 		t.Fatal(err)
 	}

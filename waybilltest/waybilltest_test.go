@@ -365,3 +365,18 @@ func (f *fatalTest) Fatalf(format string, args ...any) {
 	f.message = fmt.Sprintf(format, args...)
 	runtime.Goexit()
 }
+
+func TestSQLiteWithHasTheProgramsFormatOfTimes(t *testing.T) {
+	t.Parallel()
+	at := time.Date(2026, 12, 29, 9, 5, 2, 0, time.UTC)
+	for want, st := range map[string]*sqlite.Store{
+		"2026-12-29 09:05:02 +0000 UTC": waybilltest.SQLite(t, waybill.NewRegistry()),
+		"2026-12-29 09:05:02+00:00":     waybilltest.SQLiteWith(t, waybill.NewRegistry(), sqlite.Options{StandardTimes: true}),
+	} {
+		var got string
+		if err := st.DB().QueryRow(`SELECT ?`, at).Scan(&got); err != nil || got != want {
+			t.Errorf("the time is written as %q, want %q: %v", got, want, err)
+		}
+		waybilltest.Advance(t, st, time.Hour)
+	}
+}

@@ -88,7 +88,7 @@ func run(ctx context.Context, listener net.Listener, path string, allowed ...net
 		GiveUp:        disable,
 		AllowNetworks: allowed,
 	})
-	store, err := sqlite.Open(ctx, path, reg)
+	store, err := sqlite.Open(ctx, path, reg, sqlite.Options{StandardTimes: true})
 	if err != nil {
 		return err
 	}

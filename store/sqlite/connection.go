@@ -73,6 +73,9 @@ func (d *database) newConnector() (*connector, error) {
 			fmt.Sprintf("journal_size_limit(%d)", journalLimit), fmt.Sprintf("temp_store(%s)", d.tempStore),
 		},
 	}
+	if d.standardTimes {
+		options.Set("_time_format", "sqlite")
+	}
 	name := filepath.ToSlash(d.path)
 	if d.path != memory {
 		options.Set("mode", "rw")

@@ -52,6 +52,10 @@ type Options struct {
 	// The shortest time of all programs applies. Defaults to 30 days. A negative Keep deletes nothing.
 	Keep   time.Duration
 	Logger *slog.Logger
+	// StandardTimes makes Store.DB write a time.Time as "2026-12-29 09:05:02.01+00:00", like mattn/go-sqlite3 and
+	// glebarez/sqlite. Set it in new programs. Otherwise a time is written as by its method String, for which SQLite's
+	// date functions return null. Both formats are read. docs/sqlite.md shows how to convert stored rows.
+	StandardTimes bool
 }
 
 // Open opens or creates the file, and creates, updates or repairs its tables. Only its owner can

@@ -23,7 +23,11 @@ func TestStoreOnAFile(t *testing.T) {
 }
 
 func newHarness(t *testing.T, path string, reg *waybill.Registry, namespace string) storetest.Harness {
-	st := openFile(t, path, reg, sqlite.Options{Namespace: namespace, Timeout: time.Minute}) // with -race, 20,000 rows take long
+	st := openFile(t, path, reg, sqlite.Options{
+		Namespace:     namespace,
+		Timeout:       time.Minute, // with -race, 20,000 rows take long
+		StandardTimes: true,        // most other tests have the other format
+	})
 	return storetest.Harness{
 		Store: st, SetClock: st.SetClockOffset,
 		Rows: func(ctx context.Context) ([]storetest.Row, error) { return readRows(ctx, st.DB(), st.Info().Namespace) },

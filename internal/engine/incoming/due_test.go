@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 var friday = time.Date(2090, 1, 6, 9, 0, 0, 123456000, time.UTC)
@@ -218,6 +219,20 @@ func TestWrongDueAtCanBeCorrected(t *testing.T) {
 		b.once()
 		b.wantLeft(0, 0)
 		b.wantPending(friday, "crm", "crm")
+	})
+}
+
+func TestStandardTimesInIncomingRows(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := onSQLiteWith(t, sqlite.Options{StandardTimes: true})
+		for _, zone := range []*time.Location{time.UTC, time.FixedZone("", 19800), time.FixedZone("my zone", -3600)} {
+			b.exec(`INSERT INTO #incoming (name, payload, due_at, occurred_at) VALUES ('job', '{"Name": "a1"}', $1, $1)`, friday.In(zone))
+		}
+		b.wantHidden(friday)
+		b.once()
+		b.wantLeft(0, 0)
+		b.wantPending(friday, "crm", "crm", "crm")
 	})
 }
 

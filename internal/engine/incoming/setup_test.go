@@ -86,8 +86,12 @@ func setup(t *testing.T, declare []func(*testBundle)) *testBundle {
 }
 
 func onSQLite(t *testing.T, declare ...func(*testBundle)) *testBundle {
+	return onSQLiteWith(t, sqlite.Options{}, declare...)
+}
+
+func onSQLiteWith(t *testing.T, options sqlite.Options, declare ...func(*testBundle)) *testBundle {
 	b := setup(t, declare)
-	options := sqlite.Options{Namespace: "shop", Timeout: time.Minute, Logger: b.logger}
+	options.Namespace, options.Timeout, options.Logger = "shop", time.Minute, b.logger
 	st, err := sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "shop.db"), b.registry, options)
 	b.check(err)
 	t.Cleanup(func() { st.Close() })
