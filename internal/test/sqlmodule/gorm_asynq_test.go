@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 	gormpostgres "gorm.io/driver/postgres"
+	gormsqlite "gorm.io/driver/sqlite"
 	"gorm.io/gorm"
 	"gorm.io/gorm/logger"
 
@@ -26,11 +27,21 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 func openOnPool(pool *pgxpool.Pool) (*gorm.DB, error) {
 	db, err := gorm.Open(gormpostgres.New(gormpostgres.Config{Conn: stdlib.OpenDBFromPool(pool)}))
 	return db, err
+}
+
+func openShop(ctx context.Context, path string) (store.Store, *gorm.DB, error) {
+	st, err := sqlite.Open(ctx, path, waybill.NewRegistry(), sqlite.Options{StandardTimes: true})
+	if err != nil {
+		return nil, nil, err
+	}
+	db, err := gorm.Open(gormsqlite.Dialector{Conn: st.DB()}) // in place of gormsqlite.Open(path)
+	return st, db, err
 }
 
 // lines collects texts from several goroutines.
@@ -62,15 +73,7 @@ func TestGORMWithAsynqOutboxOnOnePool(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	page, err := os.ReadFile("../../../docs/from-asynq.md")
-	check(err)
-	source, err := os.ReadFile("gorm_asynq_test.go")
-	check(err)
-	_, section, _ := strings.Cut(string(page), "## With GORM")
-	_, block, _ := strings.Cut(section, "```go\n")
-	if block, _, _ = strings.Cut(block, "```"); block == "" || !strings.Contains(string(source), block) {
-		t.Errorf("the page's example differs from openOnPool: %s", block)
-	}
+	expectExample(t, "gorm_asynq_test.go", "from-asynq.md", "With GORM")
 
 	pool, err := pgxpool.New(ctx, services.Postgres(t)+"&pool_max_conns=12")
 	check(err)
@@ -137,4 +140,54 @@ func TestGORMWithAsynqOutboxOnOnePool(t *testing.T) {
 	if len(logged) != 2 || strings.Count(strings.Join(logged, ""), "lamp") != 2 {
 		t.Errorf("GORM logged %q, want only its two inserts", logged)
 	}
+}
+
+func TestGORMWithAsynqOutboxOnSQLite(t *testing.T) {
+	t.Parallel()
+	expectExample(t, "gorm_asynq_test.go", "from-asynq.md", "With GORM and SQLite")
+	ctx := t.Context()
+	st, db, err := openShop(ctx, filepath.Join(t.TempDir(), "shop.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	pool := must(db.DB())
+	defer pool.Close()
+	type sale struct {
+		ID        int64
+		CreatedAt time.Time
+	}
+	must(0, migrateModels(db, &sale{}))
+
+	redis := must(asynq.ParseRedisURI(services.OwnRedis(t).URL))
+	config := asynq.Config{TaskCheckInterval: 20 * time.Millisecond, LogLevel: asynq.FatalLevel}
+	outbox := must(waybillasynq.NewOutbox(st, redis, config))
+	running, stop := context.WithCancel(ctx)
+	ended := make(chan error)
+	go func() { ended <- outbox.Run(running) }()
+	server := asynq.NewServer(redis, config)
+	defer func() {
+		stop()
+		server.Shutdown()
+		must(0, <-ended)
+	}()
+	var ran lines
+	must(0, server.Start(outbox.Handler(asynq.HandlerFunc(func(_ context.Context, task *asynq.Task) error {
+		_, err := ran.Write(task.Payload())
+		return err
+	}))))
+
+	for payload, end := range map[string]error{"committed": nil, "rolled back": errRefused} {
+		if err := db.Transaction(func(tx *gorm.DB) error {
+			must(0, tx.Create(&sale{}).Error)
+			must(outbox.Enqueue(ctx, waybill.FromSQL(tx.Statement.ConnPool), asynq.NewTask("email:receipt", []byte(payload))))
+			return end
+		}); !errors.Is(err, end) {
+			t.Fatalf("the transaction returned %v, want %v", err, end)
+		}
+	}
+	poll.Until(t, "nothing is owed", func() bool { return len(must(st.Deliveries(ctx, store.Filter{State: "owed"}))) == 0 })
+	if got := ran.get(); !slices.Equal(got, []string{"committed"}) {
+		t.Errorf("the handler saw %q, want only the committed task", got)
+	}
+	expectTrue(t, pool, "count(*) = 1 AND count(date(created_at)) = 1 FROM sales")
 }

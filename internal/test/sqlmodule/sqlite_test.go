@@ -34,7 +34,7 @@ func openSQLite(t *testing.T, path string) (st *sqlite.Store, warnings string) {
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	var log bytes.Buffer
 	handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})
-	st = must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Logger: slog.New(handler)}))
+	st = must(sqlite.Open(t.Context(), path, reg, sqlite.Options{StandardTimes: true, Logger: slog.New(handler)}))
 	t.Cleanup(func() { st.Close() })
 	return st, log.String()
 }
@@ -122,7 +122,7 @@ func placeWithGORM(ctx context.Context, st *sqlite.Store, id int64) error {
 	if err != nil {
 		return err
 	}
-	if err := db.AutoMigrate(&order{}); err != nil {
+	if err := migrateModels(db, &order{}); err != nil { // see "Migrate without foreign keys"
 		return err
 	}
 	return db.Transaction(func(tx *gorm.DB) error {
