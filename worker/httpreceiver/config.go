@@ -7,7 +7,7 @@
 //
 // The body is the payload, byte for byte. docs/other-languages.md lists the headers that describe the delivery.
 //
-// The headers of the event are sent as well, and with them the traceparent of the run. Those in
+// The headers of the event are sent as well, and with them its baggage and the traceparent of the run. Those in
 // Config.Headers have precedence. Authorization, Cookie and headers that describe a connection
 // or a body are not sent, nor are values with control characters.
 //
