@@ -23,7 +23,8 @@ type jointState struct {
 // inTransaction reports whether to claim and enqueue in one transaction.
 func (r *Relay) inTransaction() bool {
 	possible := r.queue.txEnqueuer != nil && !r.joint.otherDatabase
-	poolFull := !r.port.PoolFullSince().IsZero() // a transaction can have to wait for the pool, but two steps never do
+	// Some programs get a transaction only from their pool. Two separate steps can always use the spare connection.
+	poolFull := !r.port.PoolFullSince().IsZero()
 	return possible && !poolFull && !r.queueDown && !time.Now().Before(r.joint.retryAt)
 }
 
@@ -35,7 +36,7 @@ func (r *Relay) moveInTx(ctx context.Context, room int) (claimed int, done bool,
 	lane := r.lane
 	var rows []store.Claimed
 	var refused error
-	err = r.store.Transaction(ctx, "", func(ctx context.Context, tx any, in store.Store) (err error) {
+	err = r.port.RelayTransaction(ctx, func(ctx context.Context, tx any, in store.Store) (err error) {
 		// The store may call this function again.
 		r.lane = lane
 		refused = nil

@@ -34,7 +34,7 @@ type election struct {
 	from   time.Time // not before
 	until  time.Time // then other processes may find its heartbeat too old
 	looked time.Time // when the last successful look began
-	steady time.Time // when a look last ended while the one before still counted
+	steady time.Time // when a look last ended within handover of the beginning of the one before
 }
 
 const (

@@ -29,7 +29,6 @@ import (
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/connect/spare"
 )
 
 // Backend is a connection to River's queues.
@@ -136,19 +135,14 @@ func (b *Backend) Depth(ctx context.Context, queue string) (backend.Depth, error
 		return struct{}{}, row.Scan(&ready, &running, &seconds, &foreign, &readOnly)
 	}
 	statement := fmt.Sprintf(depthSQL, b.table("river_job"), readOnlySQL)
-	conn, isSpare, err := spare.Acquire(ctx, b.pool)
-	if err != nil {
-		return backend.Depth{}, fmt.Errorf("depth of queue %s: connect to River in %s: %w", queue, b.place(), err)
-	}
-	defer conn.Release()
-	with := byIndex
-	if isSpare {
-		with += ", " + spare.LimitsSQL
-	}
-	if _, err := queryOn(ctx, conn, with, scan, statement, queue, maxCount, kind); err != nil {
+	err := b.read(ctx, func(ctx context.Context, conn *pgxpool.Conn) error {
+		_, err := queryOn(ctx, conn, byIndex, scan, statement, queue, maxCount, kind)
 		if sqlState(err) != "" { // otherwise the connection is broken
 			err = cmp.Or(b.checkTables(ctx, conn), err)
 		}
+		return err
+	})
+	if err != nil {
 		return backend.Depth{}, fmt.Errorf("depth of queue %s: %w", queue, err)
 	}
 	if readOnly {

@@ -27,17 +27,16 @@ func (b *Backend) Check(ctx context.Context, queue string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	conn, _, err := spare.Acquire(ctx, b.pool)
-	if err != nil {
-		return fmt.Errorf("connect to River in %s: %w", b.place(), err)
-	}
-	defer conn.Release()
+	return b.read(ctx, b.checkOn)
+}
+
+func (b *Backend) checkOn(ctx context.Context, conn *pgxpool.Conn) error {
 	// Hidden migrations make the tables seem old. The check of the grants then names all hidden tables together.
 	tablesErr := b.checkTables(ctx, conn)
 	if tablesErr != nil && !b.hidesMigrations(ctx, conn) {
 		return tablesErr
 	}
-	err = b.checkWrites(ctx, conn)
+	err := b.checkWrites(ctx, conn)
 	if err == nil {
 		err = ready.TryQueue(ctx, func(role ready.Role) error { return b.checkGrants(ctx, conn, role) })
 	}

@@ -3,10 +3,13 @@ package river
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill/internal/connect/spare"
 )
 
 // settings is a statement that changes settings for one transaction.
@@ -24,6 +27,21 @@ const (
 
 // readCommitted is the level of all transactions. With a stricter default, workers would fail each other.
 var readCommitted = pgx.TxOptions{IsoLevel: pgx.ReadCommitted}
+
+// read calls f with a connection of the borrowed pool, or else with its spare connection.
+func (b *Backend) read(ctx context.Context, f func(context.Context, *pgxpool.Conn) error) error {
+	conn, isSpare, err := spare.Acquire(ctx, b.pool)
+	if err != nil {
+		return fmt.Errorf("connect to River in %s: %w", b.place(), err)
+	}
+	defer conn.Release()
+	if isSpare {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, spare.ReadTimeout)
+		defer cancel()
+	}
+	return f(ctx, conn)
+}
 
 // query is queryOn with a connection of the consumers' pool.
 func query[T any](

@@ -16,8 +16,8 @@ import (
 // Port is the Driver of a store that a program has passed to Waybill.
 //
 // A program can wrap its store, for example to trace calls or to decrypt payloads. Most methods of
-// Driver have no counterpart in store.Store, so they go to the inner store. Lanes, Poll, Heartbeats
-// and ReadQueued replace calls of store.Store, and so they never bypass a wrapper.
+// Driver have no counterpart in store.Store, so they go to the inner store. Lanes, Poll, Heartbeats,
+// RelayTransaction and ReadQueued replace calls of store.Store, and so they never bypass a wrapper.
 type Port struct {
 	Driver // never nil
 
@@ -95,6 +95,15 @@ func (p Port) Heartbeats(ctx context.Context, processes []store.Process) (err er
 	return err
 }
 
+// RelayTransaction is Driver.RelayTransaction. A wrapped store gets an ordinary transaction, because the wrapper can
+// change the events that are fired in it.
+func (p Port) RelayTransaction(ctx context.Context, f TxFunc) error {
+	if p.wrapped {
+		return p.given.Transaction(ctx, "", f)
+	}
+	return p.Driver.RelayTransaction(ctx, f)
+}
+
 // ReadQueued is taskrows.ReadQueued. It returns no tasks of a wrapped store, because the wrapper can change events.
 // Without tasks, the caller uses Deliveries and Events.
 func (p Port) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error) {
@@ -113,6 +122,10 @@ func (foreign) Tables() sqldb.Tables { return nil }
 func (foreign) InTransaction() bool { return false }
 
 func (foreign) HasOneWriter() bool { return false }
+
+func (f foreign) RelayTransaction(ctx context.Context, run TxFunc) error {
+	return f.store.Transaction(ctx, "", run)
+}
 
 func (foreign) PoolFullSince() time.Time { return time.Time{} }
 

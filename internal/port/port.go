@@ -25,6 +25,10 @@ type Driver interface {
 	InTransaction() bool
 	// HasOneWriter reports whether a transaction of the store blocks all other writers of the database.
 	HasOneWriter() bool
+	// RelayTransaction is store.Store.Transaction for a function of Waybill that only claims or fires. Unlike a
+	// transaction of the program, it can use the spare connection, unless firing can call a targets function.
+	// Callers use Port.RelayTransaction.
+	RelayTransaction(ctx context.Context, f TxFunc) error
 	// PoolFullSince returns since when each call has waited for a full pool, by the clock of this process. It is zero if
 	// the last call did not wait. See package spare.
 	PoolFullSince() time.Time
@@ -69,6 +73,9 @@ type Driver interface {
 	// TaskRows returns the operations on recorded Asynq tasks. They work inside tx unless that is nil.
 	TaskRows(tx waybill.Tx) (taskrows.Store, error)
 }
+
+// TxFunc is what runs in a transaction.
+type TxFunc = func(ctx context.Context, tx any, in store.Store) error
 
 // Batcher does the work of Lane and Heartbeat for all relays and workers of a process, at the cost of one.
 // The exported Store types implement it, so a wrapper that embeds one of them is a Batcher too.

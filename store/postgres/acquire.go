@@ -25,8 +25,8 @@ func (o *operations) acquire(ctx context.Context) (conn *pgxpool.Conn, on *opera
 }
 
 // needingPool returns the store for a call that must not get the spare connection, if needed is true. That applies to
-// the program's own code, such as a receiver in a transaction. It can take long or wait for the pool, and all other
-// calls would wait behind it.
+// a transaction that runs code of the program, because that can take long or wait for the pool. All other calls would
+// wait behind it.
 func (o *operations) needingPool(needed bool) *operations {
 	changed := *o
 	changed.needsPool = needed
@@ -49,7 +49,7 @@ func (o *operations) sendAlone(ctx context.Context, statements []statement) erro
 		err = on.sendOn(ctx, conn, statements)
 		switch {
 		case on.onSpare && sqldb.State(err) == sqldb.LockNotAvailable: // it waits again behind the other calls
-		case on.onSpare && sqldb.State(err) == cancelled: // it is too slow for that connection
+		case on.onSpare && sqldb.State(err) == cancelled: // by searchLimitSQL
 			o = o.needingPool(true)
 		case isConflict(err) && try < maxTries:
 			try++
@@ -59,13 +59,39 @@ func (o *operations) sendAlone(ctx context.Context, statements []statement) erro
 	}
 }
 
+// searchLimitSQL ends a search that would keep the spare connection for long. Relays make only quick ones.
+const searchLimitSQL = `SELECT set_config('statement_timeout', '200ms', true)`
+
 // sendOn sends statements with their settings, and releases the connection.
 func (o *operations) sendOn(ctx context.Context, conn *pgxpool.Conn, statements []statement) error {
-	defer conn.Release()
-	statements = append([]statement{o.settings()}, statements...)
-	if o.strict.Load() { // otherwise the calls of several relays and workers fail each other
-		statements = slices.Insert(statements, 0, exec(`BEGIN ISOLATION LEVEL READ COMMITTED`))
-		statements = append(statements, exec(`COMMIT`))
+	defer release(ctx, conn)
+	if !o.onSpare && !o.strict.Load() {
+		return pgxSession{conn}.send(ctx, append([]statement{o.settings()}, statements...))
 	}
-	return pgxSession{conn}.send(ctx, statements)
+	first, err := o.beginOn(ctx, conn)
+	if err != nil {
+		return err
+	}
+	if o.onSpare && o.plans == customPlans {
+		first = append(first, exec(searchLimitSQL))
+	}
+	return pgxSession{conn}.send(ctx, slices.Concat(first, statements, []statement{exec(`COMMIT`)}))
+}
+
+// beginOn returns the first statements of a transaction. It is READ COMMITTED, because with a stricter default the
+// calls of several relays and workers would fail each other.
+func (o *operations) beginOn(ctx context.Context, conn *pgxpool.Conn) (first []statement, err error) {
+	if !o.onSpare {
+		return []statement{exec(`BEGIN ISOLATION LEVEL READ COMMITTED`), o.settings()}, nil
+	}
+	_, err = conn.Exec(ctx, spare.BeginSQL)
+	return []statement{o.settings()}, err
+}
+
+// release ends an open transaction first, because the pool would otherwise close the connection.
+func release(ctx context.Context, conn *pgxpool.Conn) {
+	if idle := conn.Conn().PgConn().TxStatus() == 'I'; !idle {
+		_, _ = conn.Exec(ctx, `ROLLBACK`)
+	}
+	conn.Release()
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 func TestLockedRowDoesNotKeepTheSpareConnection(t *testing.T) {
@@ -44,47 +45,66 @@ func TestLockedRowDoesNotKeepTheSpareConnection(t *testing.T) {
 
 const lockWaitsSQL = `SELECT count(*) FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY(pg_blocking_pids(pid))`
 
-// Fire sets no limit of its own inside a transaction, as when a schedule fires an ordered event.
-func TestTransactionDoesNotKeepTheSpareConnection(t *testing.T) {
+// pgx prepares a statement before it sends the settings of its call, and preparing waits for a locked table too.
+func TestLockedTableDoesNotKeepTheSpareConnection(t *testing.T) {
 	t.Parallel()
-	bubble.WallClock(t)
-	b := setup(t, 1)
-	pool := newPoolOf(t, b.pool.Config())
-	s := b.open(pool).operations.withTimeout(time.Minute)
-	services.FillPool(t, pool)
-	run(t, b.beginAt(pgx.ReadCommitted), "LOCK TABLE waybill.event")
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	err := s.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
-		_, err := in.FireAll(ctx, orderPlaced{1})
-		return err
-	})
-	if state := sqldb.State(err); state != sqldb.LockNotAvailable && state != cancelled {
-		t.Errorf("the transaction ended with %v, want a timeout of the server", err)
+	for name, call := range map[string]func(context.Context, *operations) error{
+		"statement": func(ctx context.Context, s *operations) error { return s.send(ctx, exec("SELECT FROM waybill.event")) },
+		"turn": func(ctx context.Context, s *operations) error {
+			turn := new(turnTables)
+			return s.inOwnTurn(ctx, turn, func(turns.Tables) error { return turn.tx.sendLast(exec("SELECT FROM waybill.event")) })
+		},
+		"schedule": func(ctx context.Context, s *operations) error {
+			return s.RelayTransaction(ctx, func(ctx context.Context, _ any, in store.Store) error {
+				_, err := in.FireAll(ctx, orderPlaced{1})
+				return err
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble.WallClock(t)
+			b := setup(t, 1)
+			pool := newPoolOf(t, b.pool.Config())
+			s := b.open(pool).operations.withTimeout(time.Minute)
+			services.FillPool(t, pool)
+			locking := b.beginAt(pgx.ReadCommitted)
+			run(t, locking, "LOCK TABLE waybill.event")
+			ended := make(chan error, 1)
+			go func() { ended <- call(t.Context(), s.withTimeout(time.Hour)) }()
+			b.until("the call waits", func() bool { return len(ended) > 0 || count(t, locking, lockWaitsSQL) > 0 })
+			if _, err := s.Now(t.Context()); err != nil {
+				t.Errorf("the next call: %v", err)
+			}
+			locking.Rollback(t.Context())
+			if err := <-ended; err != nil && sqldb.State(err) != sqldb.LockNotAvailable {
+				t.Error(err)
+			}
+		})
 	}
 }
 
-func TestSlowStatementLeavesTheSpareConnectionForThePool(t *testing.T) {
+func TestOnlyASearchLeavesTheSpareConnectionIfItIsSlow(t *testing.T) {
 	t.Parallel()
 	bubble.WallClock(t)
 	b := setup(t, 1)
 	pool := newPoolOf(t, b.pool.Config())
 	s := b.open(pool).operations.withTimeout(5 * time.Minute)
-	run(t, b.pool, "CREATE SEQUENCE tries")
 	free := services.FillPool(t, pool)
 	slow := make(chan error, 1)
-	go func() { // only its first try is slow
-		slow <- s.send(t.Context(), exec("SELECT pg_sleep(CASE nextval('tries') WHEN 1 THEN 3600 ELSE 0 END)"))
+	go func() { // it is quick only on a connection of the pool
+		slow <- s.searching().send(t.Context(), exec("SELECT pg_sleep(CASE current_setting('lock_timeout') WHEN '0' THEN 0 ELSE 3600 END)"))
 	}()
-	b.until("the statement runs", func() bool { return count(t, b.pool, "SELECT is_called::int FROM tries") == 1 })
-	if _, err := s.Now(t.Context()); err != nil {
-		t.Errorf("the next call: %v", err)
-	}
-	if tries := count(t, b.pool, "SELECT last_value FROM tries"); tries != 1 {
-		t.Errorf("%d tries on the spare connection", tries)
+	b.until("the search has the spare connection", func() bool { return !s.PoolFullSince().IsZero() })
+
+	// After an error, a relay would blame its rows for a slow server.
+	if err := s.RelayTransaction(t.Context(), func(ctx context.Context, _ any, in store.Store) error {
+		return in.(*Store).operations.searching().send(ctx, exec("SELECT pg_sleep(1.2)"))
+	}); err != nil {
+		t.Errorf("a slow transaction: %v", err)
 	}
 	free()
 	if err := <-slow; err != nil {
-		t.Errorf("the slow call: %v", err)
+		t.Errorf("the search: %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -146,6 +147,75 @@ func TestSpareConnectionEndsWithThePool(t *testing.T) {
 		time.Sleep(200 * time.Millisecond)
 		if closed.Load() != 2 {
 			t.Errorf("%d connections are closed, want that of the pool and the spare one", closed.Load())
+		}
+	})
+}
+
+func TestTransactionOfTheProgramWaitsForThePool(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		pool := newPoolOf(t, b.pool.Config())
+		s, began := b.open(pool), time.Now()
+		time.AfterFunc(2*time.Second, services.FillPool(t, pool))
+		err := s.Transaction(t.Context(), "", func(context.Context, any, store.Store) error { return nil })
+		if err != nil || time.Since(began) < 2*time.Second {
+			t.Errorf("it has ended after %s with %v", time.Since(began), err)
+		}
+	})
+}
+
+func TestCallsShareTheTriesOfARefusedSpareConnection(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		var refuse atomic.Bool
+		var refused atomic.Int64
+		config := b.pool.Config()
+		config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error {
+			if refuse.Load() {
+				refused.Add(1)
+				return errors.New("the database system is starting up")
+			}
+			return nil
+		}
+		pool := newPoolOf(t, config)
+		s := b.open(pool)
+		services.FillPool(t, pool)
+		refuse.Store(true)
+		time.AfterFunc(3*time.Second, func() { refuse.Store(false) })
+		var calls sync.WaitGroup
+		for range 20 {
+			calls.Go(func() {
+				if _, err := s.Now(t.Context()); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		calls.Wait()
+		if refused.Load() > 6 {
+			t.Errorf("%d logins in 3 s, want at most two a second", refused.Load())
+		}
+	})
+}
+
+// While its hook runs, the only connection of the pool counts as in use.
+func TestPoolOfOneWithASlowHookRecovers(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 1)
+		config := b.pool.Config()
+		config.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) {
+			return clock.Sleep(ctx, 15*time.Millisecond), nil
+		}
+		pool := newPoolOf(t, config)
+		s := b.open(pool).operations
+		free := services.FillPool(t, pool)
+		for _, full := range []bool{true, false} {
+			if _, err := s.Now(t.Context()); err != nil || s.PoolFullSince().IsZero() == full {
+				t.Errorf("the pool is full: %t, and has been reported since %s (%v)", full, s.PoolFullSince(), err)
+			}
+			free()
 		}
 	})
 }

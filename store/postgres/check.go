@@ -281,7 +281,8 @@ const (
 // hiddenRows returns where row-level security concerns roles.
 func (o *operations) hiddenRows(ctx context.Context, of roles) ([]ready.Hidden, error) {
 	tables := ready.Tables(slices.Concat(grants, flowGrants))
-	tables = append(tables, "process", "tally", "schedule", "version", "incoming", "subscription")
+	tables = append(tables, "process", "tally", "schedule", "version", "incoming", "subscription", "watch", "missed",
+		"pruned_task")
 	updated := ""
 	if of == allDeliveringRoles {
 		updated = "delivery"

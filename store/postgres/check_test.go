@@ -207,6 +207,13 @@ func TestRowSecurityIsNamed(t *testing.T) {
 			run(t, b.pool, expand(`DROP POLICY IF EXISTS p ON T ; DROP POLICY IF EXISTS q ON T ; DROP POLICY IF EXISTS waybill_ROLE ON T ;
 			ALTER TABLE T DISABLE ROW LEVEL SECURITY`))
 		}
+		for _, table := range []string{"pruned_task", "watch", "missed"} { // the prune needs them
+			run(t, b.pool, `ALTER TABLE waybill.`+table+` ENABLE ROW LEVEL SECURITY`)
+			if text := problemOf(t, b.store, "row_security"); !strings.Contains(text, "table "+table+" has no policy") {
+				t.Errorf("with the table %s secured, the status has %q", table, text)
+			}
+			run(t, b.pool, `ALTER TABLE waybill.`+table+` DISABLE ROW LEVEL SECURITY`)
+		}
 		run(t, b.pool, `ALTER TABLE waybill.event OWNER TO CURRENT_USER; ALTER TABLE waybill.version ENABLE ROW LEVEL SECURITY`)
 		if err := st.Check(ctx); err == nil || !strings.Contains(err.Error(), "table version has no policy") {
 			t.Errorf("with a hidden version the check returns %v", err)

@@ -93,17 +93,14 @@ func (o *operations) inOwnTurn(ctx context.Context, t *turnTables, f func(turns.
 	if err != nil {
 		return err
 	}
-	defer conn.Release() // the pool closes a connection that is still in a transaction
-	t.tx = &ownTurnTx{o: o, ctx: ctx, conn: pgxSession{conn}, begin: []statement{
-		exec(`BEGIN ISOLATION LEVEL READ COMMITTED`),
-		on.planned().settings(),
-		exec(turnSettingsSQL, named.Args{"timeout": o.timeoutText()}),
-	}}
-	err = f(t)
-	if idle := conn.Conn().PgConn().TxStatus() == 'I'; !idle {
-		_, _ = conn.Exec(ctx, `ROLLBACK`)
+	defer release(ctx, conn)
+	first, err := on.planned().beginOn(ctx, conn)
+	if err != nil {
+		return err
 	}
-	return err
+	first = append(first, exec(turnSettingsSQL, named.Args{"timeout": o.timeoutText()}))
+	t.tx = &ownTurnTx{o: o, ctx: ctx, conn: pgxSession{conn}, begin: first}
+	return f(t)
 }
 
 // turnTables implements turns.Tables.

@@ -187,10 +187,10 @@ func Drop(ctx context.Context, pool *pgxpool.Pool, opts ...Options) error {
 // lockWait is how long a change waits for a lock, and the time until it tries again.
 const lockWait = time.Second
 
-// tries is what a change knows from its earlier tries.
+// tries has the number of a try, and the transactions that held locks after the previous one.
 type tries struct {
 	try     int    // from 1 on
-	holders string // see lockHolders; after the last try
+	holders string // see lockHolders
 }
 
 // changeTx is the transaction of a change.

@@ -61,7 +61,7 @@ func (o *operations) settings() statement {
 		text += `, set_config('enable_sort', 'off', true)`
 	}
 	if o.onSpare {
-		text += ", " + spare.LimitsSQL
+		text += ", " + spare.LockLimitSQL
 	}
 	return exec(text)
 }

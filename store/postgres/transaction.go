@@ -34,9 +34,12 @@ const (
 // txFunc is what runs inside a transaction.
 type txFunc = func(ctx context.Context, tx any, in store.Store) error
 
-// Transaction waits for the pool if f is a receiver, or if it can call a targets function by firing an event.
 func (o *operations) Transaction(ctx context.Context, txType string, f txFunc) error {
-	return o.needingPool(txType != "" || rows.HasTargetsFunction(o.registry)).transaction(ctx, txType, f)
+	return o.needingPool(true).transaction(ctx, txType, f)
+}
+
+func (o *operations) RelayTransaction(ctx context.Context, f txFunc) error {
+	return o.needingPool(rows.HasTargetsFunction(o.registry)).transaction(ctx, "", f)
 }
 
 func (o *operations) transaction(ctx context.Context, txType string, f txFunc) error {
@@ -85,7 +88,7 @@ func (o *operations) transaction(ctx context.Context, txType string, f txFunc) e
 
 // inTransaction is Transaction for the store's own calls.
 func (o *operations) inTransaction(ctx context.Context, f func(ctx context.Context, in *operations) error) error {
-	return o.transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
+	return o.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
 		return f(ctx, in.(*Store).operations)
 	})
 }

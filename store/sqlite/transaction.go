@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -31,6 +32,10 @@ func (d *database) Transaction(
 func (d *database) InTransaction() bool { return d.bound != nil }
 
 func (d *database) HasOneWriter() bool { return true }
+
+func (d *database) RelayTransaction(ctx context.Context, f port.TxFunc) error {
+	return d.Transaction(ctx, "", f)
+}
 
 func (d *database) PoolFullSince() time.Time { return time.Time{} }
 

@@ -24,37 +24,45 @@ const (
 	firstWait = 100 * time.Millisecond
 	// nextWait replaces it while calls keep waiting, because each delivery needs several calls.
 	nextWait = 10 * time.Millisecond
+	// retryWait follows a failure of the spare connection, as when the server restarts or allows no more connections.
+	retryWait = 500 * time.Millisecond
 	// keepOpen is how long an unused spare connection stays. An idle worker calls the database every 10 s.
 	keepOpen = 15 * time.Second
 	// closeCheck is how long the spare connection can outlast the application's pool.
 	closeCheck = 100 * time.Millisecond
 )
 
-// LimitsSQL is a select list for each transaction on the spare connection. It ends a statement that is slow or waits
-// for a lock, because the extensions of all leases wait behind it.
-const LimitsSQL = `set_config('lock_timeout', '100ms', true), set_config('statement_timeout', '1s', true)`
-
-// BeginSQL begins a transaction with those limits.
-const BeginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED; SELECT ` + LimitsSQL
+// The extensions of all leases wait behind a call on the spare connection. So each call there has one of these limits.
+const (
+	// LockLimitSQL is an element of a select list. It ends the waits for locks until the end of the transaction.
+	LockLimitSQL = `set_config('lock_timeout', '100ms', true)`
+	// BeginSQL begins a transaction with that limit. It needs its own round trip, because pgx prepares all statements of
+	// a batch before it runs the first, and preparing waits for locks too.
+	BeginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED; SELECT ` + LockLimitSQL
+	// ReadTimeout is for reads outside of such a transaction.
+	ReadTimeout = time.Second
+)
 
 // spare is the spare connection of a pool.
 type spare struct {
-	pool      *pgxpool.Pool
+	pool    *pgxpool.Pool
+	asking  chan struct{} // has room for the one call that asks this pool, and guards retryAt
+	retryAt time.Time
+
 	waiting   int       // calls
 	neededAt  time.Time // when the last call stopped waiting
 	fullSince time.Time // zero if the last call did not wait
 }
 
 var (
-	mu     sync.Mutex                   // guards spares, and the fields of its values
+	mu     sync.Mutex                   // guards spares, and the last three fields of its values
 	spares = map[*pgxpool.Pool]*spare{} // by the application's pool
 )
 
-// Acquire returns a connection of the pool, or else the spare one. If the server refuses the spare connection, Acquire
-// only waits for the pool.
+// Acquire returns a connection of the pool, or else the spare one. It returns only the errors of the pool.
 func Acquire(ctx context.Context, pool *pgxpool.Pool) (conn *pgxpool.Conn, isSpare bool, err error) {
 	wait := firstWait
-	if !FullSince(pool).IsZero() {
+	if !FullSince(pool).IsZero() && IsFull(pool) {
 		wait = nextWait
 	}
 	ctx, endRace := context.WithCancel(ctx)
@@ -87,7 +95,8 @@ func Acquire(ctx context.Context, pool *pgxpool.Pool) (conn *pgxpool.Conn, isSpa
 	return conn, isSpare, nil
 }
 
-// awaitFull returns false if ctx ends first. A pool that is not full is logging in, which the spare does no faster.
+// awaitFull waits until the pool is full, and returns false if ctx ends first. Until then the call only waits for a
+// login, and that of the spare connection would be no faster.
 func awaitFull(ctx context.Context, pool *pgxpool.Pool, gap time.Duration) bool {
 	for !IsFull(pool) {
 		if !clock.Sleep(ctx, gap) {
@@ -103,15 +112,27 @@ func IsFull(pool *pgxpool.Pool) bool {
 	return stat.AcquiredConns() == stat.MaxConns()
 }
 
-// acquireSpare returns nil after an error, because the call can still get a connection of the pool.
+// acquireSpare tries until ctx ends, and then returns nil.
 func acquireSpare(ctx context.Context, pool *pgxpool.Pool) *pgxpool.Conn {
 	s, err := join(pool)
 	if err != nil {
 		return nil
 	}
 	defer s.leave()
-	conn, _ := s.pool.Acquire(ctx)
-	return conn
+	select {
+	case s.asking <- struct{}{}:
+		defer func() { <-s.asking }()
+	case <-ctx.Done():
+		return nil
+	}
+	for clock.Sleep(ctx, time.Until(s.retryAt)) {
+		conn, err := s.pool.Acquire(ctx)
+		if err == nil || ctx.Err() != nil {
+			return conn
+		}
+		s.retryAt = time.Now().Add(retryWait)
+	}
+	return nil
 }
 
 // join returns the spare of a pool, which stays open until leave is called.
@@ -123,7 +144,7 @@ func join(pool *pgxpool.Pool) (*spare, error) {
 		if err != nil {
 			return nil, err
 		}
-		spares[pool] = &spare{pool: single}
+		spares[pool] = &spare{pool: single, asking: make(chan struct{}, 1)}
 		go spares[pool].closeAfterUse(pool)
 	}
 	spares[pool].waiting++

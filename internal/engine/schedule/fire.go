@@ -194,7 +194,7 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 	}
 	var duplicate error
 	err = e.inSlot(ctx, func(ctx context.Context) error {
-		return e.store.Transaction(ctx, "", func(ctx context.Context, tx any, in store.Store) (err error) {
+		return port.Of(e.store).RelayTransaction(ctx, func(ctx context.Context, tx any, in store.Store) (err error) {
 			written, err = TableOf(in).Write(ctx, s.row)
 			if err != nil || !written || s.at.IsZero() {
 				return err

@@ -40,7 +40,7 @@ func rowSecurity(s *read.State) []problem.Finding {
 	}}
 }
 
-// fullPools explains no wait, because most deliveries continue on the spare connection.
+// fullPools is reported alongside other causes, because most deliveries continue on the spare connection.
 func fullPools(s *read.State) []problem.Finding {
 	var pools []string
 	for id, report := range s.Reports {
