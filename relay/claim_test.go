@@ -27,6 +27,16 @@ func TestExpiredRowsGoFirst(t *testing.T) {
 	})
 }
 
+func TestExpiredAndDueRowsShareOneLimit(t *testing.T) {
+	test(t, func(b *testBundle) {
+		ids := b.fire("a", 10)
+		b.claim(2)
+		b.sleep(2 * time.Minute)
+		b.once(b.new(Config{}), 5, 5)
+		b.wantIDs("enqueued", b.queue.ids(), ids[:5])
+	})
+}
+
 // withoutHints is a store that leaves the optional fields of a lane zero.
 type withoutHints struct{ store.Store }
 
