@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,7 +15,7 @@ import (
 )
 
 // Cancel cancels pending and queued deliveries, the oldest first, and returns how many. It also
-// returns how many go on, because they are running. Without a limit it takes
+// returns how many go on, because a worker has started them. Without a limit it takes
 // all that match now. To cancel everything, set the filter's status to pending, which includes queued here. With status
 // failed it dismisses failed deliveries, so that Status no longer reports them.
 //
@@ -45,6 +46,7 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 			return 0, 0, fmt.Errorf("cancel: %w", err)
 		}
 	}
+	cancel.Set = cmp.Or(cancel.Set, new(Set)) // goingOn needs the selected deliveries
 	filter.Status = waybill.Pending
 	keyless, err := awaitKeys(ctx, st, filter)
 	if err != nil {
@@ -52,7 +54,7 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 	}
 	cancelled, err = runTwice(ctx, st, cancel)
 	if err == nil { // now, because workers take deliveries at the same time
-		busy, err = goingOn(ctx, st, filter, action)
+		busy, err = goingOn(ctx, st, cancel)
 	}
 	actionFollows := action.DryRun && cancelled > 0
 	if err == nil && len(keyless) > 0 && !actionFollows && !port.Of(st).InTransaction() {
@@ -144,14 +146,32 @@ func runTwice(ctx context.Context, st store.Store, cancel change) (cancelled int
 	return cancelled + released, err
 }
 
-// goingOn returns how many matching deliveries are still queued or running.
-func goingOn(ctx context.Context, st store.Store, filter store.Filter, action Action) (int, error) {
-	filter.Status = waybill.Running
-	running, err := st.Matching(ctx, filter)
-	if err != nil || action.DryRun {
-		return running, err
+// goingOn counts the deliveries that a cancel has selected but not ended, and the other matching ones that are queued or
+// running. Their status can change at any time, as when a run fails. So it reads all owed statuses together.
+func goingOn(ctx context.Context, st store.Store, cancel change) (int, error) {
+	filter := cancel.filter
+	if cancel.DryRun {
+		filter.Status = waybill.Running
+		return st.Matching(ctx, filter)
 	}
-	filter.Status = waybill.Queued
-	queued, err := st.Matching(ctx, filter)
-	return running + queued, err
+	owed := map[int64]bool{}
+	// The set lacks the deliveries that were running at the selection. One that is pending again still has its claim.
+	selectsAll := filter.Limit <= 0 && cmp.Or(filter.Status, waybill.Pending) == waybill.Pending
+	cancel.keep = func(d store.Delivery) bool { return d.Status != waybill.Pending || (selectsAll && d.ClaimedBy != "") }
+	filter.Status = waybill.Pending
+	if err := cancel.each(ctx, st, filter, func(d store.Delivery) { owed[d.ID] = true }); err != nil {
+		return 0, err
+	}
+	selected, err := cancel.find(ctx, st)
+	if err != nil {
+		return 0, err
+	}
+	cancel.keep = func(store.Delivery) bool { return true }
+	for ids := range slices.Chunk(idsWith(selected.members, waybill.Pending), batchSize) {
+		byID := store.Filter{IDs: ids, Status: waybill.Pending}
+		if err := cancel.each(ctx, st, byID, func(d store.Delivery) { owed[d.ID] = true }); err != nil {
+			return 0, err
+		}
+	}
+	return len(owed), nil
 }
