@@ -33,6 +33,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/internal/engine/window"
@@ -179,6 +180,9 @@ func New(config Config) (*Relay, error) {
 	if err := config.check(info.Registry); err != nil {
 		return nil, fmt.Errorf("relay: %w", err)
 	}
+	if err := config.checkFlows(); err != nil {
+		return nil, fmt.Errorf("relay: %w", err)
+	}
 	lane := info.Registry.Lanes()[config.Lane]
 	id := store.NewProcessID(config.ID)
 	r := &Relay{
@@ -213,6 +217,20 @@ func (c Config) check(registry *waybill.Registry) error {
 	case c.MaxWait > lane.QueueLease/4:
 		return fmt.Errorf("the longest wait %s is more than a quarter of the queue lease %s of lane %s: "+
 			"lower it, or raise the lease", c.MaxWait, lane.QueueLease, c.Lane)
+	}
+	return nil
+}
+
+// checkFlows refuses order and limits on a store that a program has written itself, because its claims would ignore them.
+func (c Config) checkFlows() error {
+	if port.Of(c.Store).Tables() != nil {
+		return nil
+	}
+	for _, receiver := range c.Store.Info().Registry.Receivers(c.Lane) {
+		if rules := flow.Declared(receiver); rules.Ordered || !rules.Limit.None() || !rules.PerKey.None() {
+			return fmt.Errorf("receiver %q has order or a limit, which the store %T cannot apply: "+
+				"pass a store of package postgres or sqlite, or a type that embeds one", receiver.Key, c.Store)
+		}
 	}
 	return nil
 }

@@ -22,6 +22,10 @@ import (
 
 // Store keeps events and deliveries. It is safe for use by many goroutines.
 //
+// To change or observe its calls, wrap a store of package postgres or sqlite: embed it in your type, or return its Info.
+// Waybill then finds that store's tables, which most features need. A store of your own lacks them. Relays refuse order
+// and limits with it, and it has no schedules, subscriptions, rows from SQL, cancel of a run or Asynq Inspector.
+//
 // Each step of the protocol is atomic and commits alone. A step after a claim changes a row only if the row still
 // has that claim. Every method bounds its own time. The clock is always the database's. All times are in UTC and
 // have microseconds.
