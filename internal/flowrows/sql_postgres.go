@@ -44,6 +44,16 @@ SELECT receiver, held_at FROM waybill.flow_key
  UNION
 SELECT receiver, held_at FROM waybill.flow_note WHERE until > now()`,
 
+	// OFFSET 0 keeps the planner from the index of all pending rows.
+	delayedRows: `
+SELECT id, receiver, target FROM (SELECT * FROM waybill.delivery WHERE event_id = ANY(@events::bigint[]) OFFSET 0) AS d
+ WHERE status = 'pending' AND target <> '' AND available_at = due_at AND due_at > now()`,
+	hold: `UPDATE waybill.delivery SET available_at = @key::timestamptz WHERE id = @id::bigint`,
+	requestHeld: `
+INSERT INTO waybill.flow_note (receiver, held_at, noted_at, first_id)
+SELECT receiver, @key::timestamptz, now() + (statement_timestamp() - transaction_timestamp()), id
+  FROM waybill.delivery WHERE id = @id::bigint`,
+
 	endDeferral: `
 INSERT INTO waybill.flow_note (receiver, held_at, noted_at, until)
 SELECT @receiver::text, @key::timestamptz, clock.at, clock.at - interval '1 microsecond'

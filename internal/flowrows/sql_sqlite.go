@@ -36,6 +36,15 @@ SELECT receiver, held_at FROM waybill_flow_key
  UNION
 SELECT receiver, held_at FROM waybill_flow_note WHERE until > @now`,
 
+	// CROSS JOIN makes SQLite go through the events, and not through all pending rows.
+	delayedRows: `
+SELECT d.id, receiver, target FROM json_each(@events) AS listed CROSS JOIN waybill_delivery AS d ON event_id = listed.value
+ WHERE +status = 'pending' AND target <> '' AND available_at = due_at AND due_at > @now`,
+	hold: `UPDATE waybill_delivery SET available_at = @key WHERE id = @id`,
+	requestHeld: `
+INSERT INTO waybill_flow_note (receiver, held_at, noted_at, first_id)
+SELECT receiver, @key, @now, id FROM waybill_delivery WHERE id = @id`,
+
 	endDeferral: `
 INSERT INTO waybill_flow_note (receiver, held_at, noted_at, until) VALUES (@receiver, @key, @now, @now - 1)`,
 

@@ -48,6 +48,11 @@ type statements struct {
 	states    string // also that of the whole receiver
 	countHeld string // deliveries
 
+	// delayedRows returns the id, receiver and target of the ordinary rows of @events that have a key and were never due.
+	delayedRows string
+	// hold holds the row @id for its @key. requestHeld inserts the turn request that makes a claim find it.
+	hold, requestHeld string
+
 	// endDeferral inserts a turn request with turns.Resume for a @key of a @receiver.
 	endDeferral string
 	// touchRules changes the own row of @receiver. That locks its settings, and shows claims that a limit

@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/replay"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/turns"
@@ -30,7 +31,12 @@ func (o *operations) retrySettled(ctx context.Context, filter store.Filter) (int
 	text := lockSettledSQL(where.SQL(), "payload IS NOT NULL", filter.Limit) + fmt.Sprintf(retrySettledSQL, filter.Early)
 	var retried []replay.DeliveryKey
 	retry := query(&retried, replay.ScanDeliveryKey, text, where.Args...)
-	err := o.searching().WriteAndNotify(ctx, o.laneOf(filter.Receiver), retry)
+	err := o.inTransaction(ctx, func(ctx context.Context, in *operations) error {
+		if err := in.searching().WriteAndNotify(ctx, o.laneOf(filter.Receiver), append(in.endAbandoned(), retry)...); err != nil {
+			return err
+		}
+		return flowrows.HoldDelayed(ctx, in, in, o.registry, replay.EventsOf(retried))
+	})
 	return len(retried), err
 }
 

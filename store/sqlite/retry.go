@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/replay"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
@@ -51,6 +53,7 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 		}
 		receivers := map[string]bool{}
 		var pending []int64
+		var reopened []replay.DeliveryKey
 		for _, delivery := range found {
 			changed, err := s.retryDelivery(delivery, filter)
 			if err != nil {
@@ -59,10 +62,16 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 			if changed && delivery.Status == waybill.Pending {
 				pending = append(pending, delivery.ID)
 			}
+			if changed && delivery.Status.Settled() {
+				reopened = append(reopened, replay.DeliveryKey{Event: delivery.EventID})
+			}
 			if changed {
 				retried++
 				receivers[delivery.Receiver] = true
 			}
+		}
+		if err := flowrows.HoldDelayed(s.ctx, d, stepWriter{s}, d.registry, replay.EventsOf(reopened)); err != nil {
+			return 0, err
 		}
 		d.notifyAtCommit(receivers, changedRows)
 		return retried, s.requestTurnsOfChanged(pending, turns.Resume)

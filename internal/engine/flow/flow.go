@@ -42,6 +42,18 @@ func Declared(r *waybill.Receiver) Rules {
 	}
 }
 
+// Holds is the rule by which all writers hold a row with a key: see stored.Key. A claim sees an ordinary row only once
+// it is due. So a delayed row must be held if later ones may not pass it, and must not be held if they may.
+//
+// A row is late if newer events of its key can already have run, as in a replay. With Latest it stays ordinary, because
+// a claim compares only ordinary rows with the newest event of their key.
+func (r Rules) Holds(delayed, late bool) bool {
+	if late && r.Latest {
+		return false
+	}
+	return r.Ordered || !delayed
+}
+
 // Scope says which deliveries a Setting limits.
 type Scope string
 

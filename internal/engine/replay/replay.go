@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -250,6 +251,15 @@ func (r *Replay) write(ctx context.Context, tables Tables, planned []Row) error 
 		r.count(describe(key))
 	}
 	return err
+}
+
+// EventsOf returns the events of deliveries, each once.
+func EventsOf(keys []DeliveryKey) (events []int64) {
+	for _, key := range keys {
+		events = append(events, key.Event)
+	}
+	slices.Sort(events)
+	return slices.Compact(events)
 }
 
 // eventsOfRows uses that the rows of an event are adjacent.

@@ -209,7 +209,7 @@ func (b *Batch) call(ctx context.Context, tables Reader, event *waybill.Event) (
 // other placeholders, because an older event can commit late, and a receiver that reads the state needs its run.
 func (b *Batch) rowOf(p owedPlaceholder, planned waybill.PlannedDelivery) Delivery {
 	planned.Receiver = b.replay.Receiver.Key
-	ordinary := b.rules.Latest && (p.late || p.attempts > 0)
+	ordinary := !b.rules.Holds(false, p.late || p.attempts > 0) // the store knows whether the row is delayed
 	return Delivery{PlannedDelivery: planned, Event: p.event, Ordinary: ordinary, placeholder: p}
 }
 

@@ -66,8 +66,7 @@ type Writer interface {
 type Delivery struct {
 	waybill.PlannedDelivery
 	Event int64
-	// Ordinary keeps the row from being held, because a claim compares only ordinary rows with the newest event of
-	// their key. See waybill.Flow.Latest in package turns.
+	// Ordinary keeps the row from being held: see flow.Rules.Holds.
 	Ordinary bool
 
 	placeholder owedPlaceholder

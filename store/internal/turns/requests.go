@@ -166,8 +166,7 @@ type ReceiverKey struct {
 // Fired collects the keys for which Fire holds rows. The values say whether they are ordered.
 type Fired map[ReceiverKey]bool
 
-// Hold returns the key of a delivery that Fire holds, or 0. A delayed delivery without order stays an
-// ordinary row, so that later ones can pass it.
+// Hold returns the key of a delivery that Fire holds, or 0.
 func (f *Fired) Hold(reg *waybill.Registry, d waybill.PlannedDelivery) stored.Key {
 	if d.Target == "" {
 		return 0
@@ -177,7 +176,7 @@ func (f *Fired) Hold(reg *waybill.Registry, d waybill.PlannedDelivery) stored.Ke
 		return 0
 	}
 	delayed := d.DueAt.After(time.Now()) || (d.DueAt.IsZero() && d.Delay > 0)
-	if delayed && !receiver.Flow.Ordered {
+	if !flow.Declared(receiver).Holds(delayed, false) {
 		return 0
 	}
 	if *f == nil {
