@@ -24,8 +24,8 @@ func TestPlannersQuestions(t *testing.T) {
 			{"--arrivals 50 --run 1s --slots 80", "The slots are enough for 50 arrivals/s. That needs 56 slots.", nil},
 			// At nine tenths of the speed, a run takes 1.11 s, and the long wait is 1.05 s with 58 slots and 0.7 s with 59.
 			{"--arrivals 50 --run 1s --cv 0 --within 2s", "Use 59 slots to settle each row within 2s.", nil},
-			// 78 % wait: half of all rows for more than ln 1.57 ÷ 1.5 = 0.3 s, and a tenth is added near the capacity.
-			{"--arrivals 50.5 --run 1s --slots 52", "Use 57 slots", []string{"With 52 slots:", "usually waits 3", "in reserve"}},
+			// 77 % wait: half of all rows for more than ln 1.54 ÷ 1.5 = 0.29 s.
+			{"--arrivals 50.5 --run 1s --slots 52", "Use 57 slots", []string{"With 52 slots:", "usually waits 287ms", "in reserve"}},
 
 			// (200,000 ÷ 21,600 + 20) ÷ 0.9 = 32.5. The end is after 200,000 ÷ 13, and the wait is 200,000 ÷ 33.
 			{
@@ -35,12 +35,13 @@ func TestPlannersQuestions(t *testing.T) {
 
 			// The average is 1.19 s, and 100,000 × 1.19 ÷ 3,600 ÷ 0.9 = 36.7. A lognormal time has the average 2.29 s.
 			{
-				"--backlog 100000 --p50 1s --p99 20s --within 1h", "Use 38 slots to end within 1h.",
-				[]string{"the usual case needs 37", "runs of 1.2s", "average is about 2.3s"},
+				"--backlog 100000 --p50 1s --p99 20s --within 1h",
+				"Use 38 slots to end within 1h if slow runs are rare, and 81 if many take 1s to 20s.\n",
+				[]string{"the usual case needs 37", "runs of 1.2s", "average is about 2.3s: 100,000 rows are settled after about 1h4"},
 			},
 			{"--backlog 100000 --run 1.19s --p99 20s --within 1h", "Use ", []string{"the usual case needs 38"}},
-			// The slowest of the last runs takes about a minute, and 2,000 × 2 ÷ 240 ÷ 0.9 = 18.5.
-			{"--backlog 2000 --run 2s --cv 3 --within 5m", "Use 19 slots to end within 5m in the usual case.", []string{"slowest run"}},
+			// The slowest of the last runs takes about 50 s, and 2,000 × 2 ÷ 250 ÷ 0.9 = 17.8.
+			{"--backlog 2000 --run 2s --cv 3 --within 5m", "Use 18 slots to end within 5m in the usual case.", []string{"slowest run"}},
 
 			// 100,000 ÷ 3,600 = 27.8, and 100,000 ÷ 20 = 1h23m20s. The rates need 28 × 0.3 ÷ 0.9 and 20 × 0.3 ÷ 0.9 slots.
 			{
@@ -58,6 +59,11 @@ func TestPlannersQuestions(t *testing.T) {
 			{
 				"--outage 1h --arrivals 20 --run 500ms --slots 20", "The outage leaves 72,000 rows, which are gone about 1h0m",
 				[]string{"up to 1h."},
+			},
+			// 180,000 ÷ (56 - 50) = 8h20m
+			{
+				"--outage 1h --arrivals 50/s --run 1s --slots 56", "The outage leaves 180,000 rows, which are gone about 8h20m",
+				[]string{"within 8h31m"},
 			},
 			// (72,000 ÷ 1,800 + 20) × 0.5 ÷ 0.9 = 33.3
 			{"--outage 1h --arrivals 20 --run 500ms --within 30m", "Use 34 slots to end within 30m after the outage.", nil},
@@ -92,7 +98,10 @@ func TestPlannersQuestionsAsJSON(t *testing.T) {
 			"size --backlog 100000 --run 300ms --rate-limit 20 --within 1h": {
 				".rate_needed_per_second": 28, ".useful_slots": 7, ".end_seconds": 5000,
 			},
-			"size --backlog 2000 --run 2s --cv 3 --within 5m":      {".usual_slots": 19},
+			"size --backlog 100 --arrivals 50 --run 1s --slots 40 --within 1h": {
+				".end_seconds": 100 * 365 * 86400, ".lease_seconds": 100 * 365 * 86400,
+			},
+			"size --backlog 2000 --run 2s --cv 3 --within 5m":      {".usual_slots": 18},
 			"size --outage 1h --arrivals 20 --run 0.5s --slots 20": {".inputs.ahead_rows.value": 72_000, ".end_seconds": 3600},
 			"size --backlog 160 --run 4s --workers 10 --receiver-count 3 --lease 1m": {
 				".free_slots": 2, ".inputs.workers.value": 10, ".workers_needed": 17,

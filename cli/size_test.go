@@ -24,12 +24,12 @@ func TestSizeText(t *testing.T) {
 		b := setup(t, oneReceiver)
 		for _, test := range []struct{ args, want string }{
 			{"--backlog 50000 --run 2s --within 30m", `Use 64 slots to end within 30m.
-  50,000 rows are settled after about 26m13s, and in 99 of 100 cases within 29m35s.
+  50,000 rows are settled after about 26m16s, and in 99 of 100 cases within 26m59s.
   With several receivers, a worker keeps up to 2 slots free: give --receiver-count.
 
 for 50,000 rows, 32 rows/s (slots ÷ run time), 64 slots, runs of 2s
 `},
-			{"--backlog 28000 --workers 20 --run 1s --lease 900s --stale-cost full --table", `28,000 rows are settled after about 23m25s, and in 99 of 100 cases within 26m27s.
+			{"--backlog 28000 --workers 20 --run 1s --lease 900s --stale-cost full --table", `28,000 rows are settled after about 23m25s, and in 99 of 100 cases within 23m56s.
   With several receivers, a worker keeps up to 2 slots free: give --receiver-count.
 
 With --no-window: A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.
@@ -63,9 +63,9 @@ func TestSizeWithin(t *testing.T) {
 		b := setup(t, oneReceiver)
 		const mails = "--backlog 50000 --run 2s --within 30m "
 		for args, want := range map[string]string{
-			mails + "--arrivals 10":                                            "Use 86 slots to end within 30m.\n",
-			mails + "--workers 20":                                             "Use 64 slots to end within 30m.\n  With 20 slots: 50,000 rows are settled after about 1h23m28s",
-			mails + "--workers 20 --arrivals 10":                               "Use 86 slots to end within 30m.\n  With 20 slots: Rows arrive about as fast",
+			mails + "--arrivals 10":                                            "Use 87 slots to end within 30m.\n",
+			mails + "--workers 20":                                             "Use 64 slots to end within 30m.\n  With 20 slots: 50,000 rows are settled after about 1h23m29s",
+			mails + "--workers 20 --arrivals 10":                               "Use 87 slots to end within 30m.\n  With 20 slots: Rows arrive about as fast",
 			mails + "--workers 100":                                            "The slots are enough to end within 30m. That needs 64 slots.\n",
 			"--backlog 50000 --rate 10 --workers 20 --within 30m":              "Use 64 slots",
 			"--backlog 10 --run 1m --cv 0 --within 90s":                        "Use 10 slots",

@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/test/soak"
 )
 
 // plan is a random question of a planner.
@@ -81,7 +83,7 @@ func TestAdvisedSlotsEndInTime(t *testing.T) {
 // With few long runs, the slowest one decides the end.
 func TestAdvisedSlotsAllowForTheSlowestRun(t *testing.T) {
 	t.Parallel()
-	for cv, within := range map[float64]time.Duration{0: 5 * time.Second, 0.5: 9 * time.Second, 1: 15 * time.Second, 2: 70 * time.Second} {
+	for cv, within := range map[float64]time.Duration{0: 5 * time.Second, 0.5: 9 * time.Second, 1: 20 * time.Second, 2: 70 * time.Second} {
 		p := plan{Load: NewLoad(100), within: within}
 		p.Run, p.CV = time.Second, cv
 		slots, err := Slots(p.Load, within)
@@ -97,6 +99,38 @@ func TestAdvisedSlotsAllowForTheSlowestRun(t *testing.T) {
 		if late > 1 {
 			t.Errorf("%+v: with %d slots, %d of 50 are late", p, slots, late)
 		}
+	}
+}
+
+// Arrivals take 88 to 96 % of the slots, so a tenth more or less would change the end several times over.
+func TestForecastsHoldCloseToTheCapacity(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(soak.Size(4, 40)) {
+		p := plan{Load: NewLoad(4000), seed: seed}
+		p.Workers, p.Run, p.CV = 20, time.Second, 0.3
+		p.Arrivals = 17.6 + 1.6*random(seed, 0).Float64()
+		a, end := mustSize(t, p.Load), p.end(t, p.Workers)
+		if end > a.LatestEnd || a.LatestEnd > 1.3*end {
+			t.Errorf("%v arrivals/s end after %.0f s, and the forecast is at most %.0f s", p.Arrivals, end, a.LatestEnd)
+		}
+	}
+}
+
+// The queue grows only by the difference between a rate limit and the drain, and the lease covers that wait.
+func TestLeaseUnderARateLimit(t *testing.T) {
+	t.Parallel()
+	for _, limit := range []float64{10, 17.9, 18.1, 20, 22, 40, 400} {
+		load := NewLoad(4000)
+		load.Workers, load.Run, load.RateLimit = 20, time.Second, limit
+		a := mustSize(t, load)
+		s, _ := Scenario("burst")
+		s.Rows, s.Workers, s.Run, s.CV = load.Backlog, load.Workers, seconds(1/typedShare), load.CV
+		s.RateLimit, s.NoWindow, s.Lease = limit, true, time.Hour
+		got, err := Simulate(s)
+		if err != nil || got.LongestWait > a.Lease || a.Lease > got.LongestWait+0.1*a.End {
+			t.Errorf("%v/s: a wait of %.1f s (%v), and a lease of %v s", limit, got.LongestWait, err, a.Lease)
+		}
+		wantNear(t, "finish", a.Finish, a.End, 0.05)
 	}
 }
 

@@ -31,7 +31,7 @@ var (
 
 const (
 	minSamples = 30
-	typedShare = 0.9 // calculations rely on this share of a drain that was not measured
+	typedShare = 0.9 // advised slots and leases rely on this share of a drain that was not measured
 	longest    = 100 * 365 * 24 * time.Hour
 
 	// FullSlot is the StaleCost if a stale message takes as long as a run, for example
@@ -95,7 +95,7 @@ func (l *Load) complete() error {
 	case l.Workers == 0 && l.Run > 0:
 		l.Workers = max(1, int(math.Round(l.Drain*l.Run.Seconds())))
 	}
-	if l.Arrivals >= limited(l.lowDrain(), l.RateLimit) {
+	if l.Arrivals >= limited(l.sureDrain(), l.RateLimit) {
 		return ErrArrivals
 	}
 	return nil
@@ -104,10 +104,19 @@ func (l *Load) complete() error {
 // limited returns the rows per second that a rate limit leaves of a drain.
 func limited(drain, limit float64) float64 { return min(drain, cmp.Or(limit, drain)) }
 
-// lowDrain returns the drain that calculations rely on.
+// lowDrain returns the drain that advised slots and leases rely on. Forecasts have no such reserve, because with one
+// they would be endless when arrivals take nine tenths of the drain.
 func (l *Load) lowDrain() float64 {
 	if l.Samples == 0 {
 		return typedShare * l.Drain
+	}
+	return l.sureDrain()
+}
+
+// sureDrain returns the drain less the error of its measurement, at the confidence.
+func (l *Load) sureDrain() float64 {
+	if l.Samples == 0 {
+		return l.Drain
 	}
 	deviation := normalQuantile(l.Confidence) * max(l.CV, 1) / math.Sqrt(float64(l.Samples))
 	return l.Drain * min(max(0.5, 1-deviation), 1)

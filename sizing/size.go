@@ -26,7 +26,7 @@ type Answer struct {
 	WorkersNeeded int     `json:"workers_needed"`       // to start the backlog within the lease; 0 if unknown or impossible
 	WritesPerRow  float64 `json:"writes_per_row"`       // claim, take and ack, and a claim for each stale message
 	Prediction
-	LowDrain   float64    `json:"low_drain_per_second"` // the drain that calculations rely on
+	LowDrain   float64    `json:"low_drain_per_second"` // the drain that advised slots and leases rely on
 	AtLowDrain Prediction `json:"at_low_drain"`
 }
 
@@ -36,13 +36,10 @@ func Size(load Load) (Answer, error) {
 		return Answer{}, err
 	}
 	a := Answer{Load: load, LowDrain: load.lowDrain()}
-	a.End, a.LatestEnd = load.end(load.Drain, min(0.5, load.Confidence)), load.latestEnd()
+	a.End, a.LatestEnd = load.end(load.Drain, min(0.5, load.Confidence)), load.latestEnd(load.sureDrain())
 	a.UsualWait, a.LongWait = load.arrivalWaits()
-	if limited(a.LowDrain, load.RateLimit) < a.LowDrain { // rows wait for the limit in the database, without a lease
-		load.Backlog = min(load.Backlog, int(load.RateLimit)+1)
-	}
-	a.MinLease, a.Wait = float64(load.Backlog)/load.Drain, load.wait()
-	if !(max(a.Wait, a.End) <= longest.Seconds()) {
+	a.MinLease, a.Wait = load.queued()/load.Drain, load.wait()
+	if !(max(a.Wait, a.LatestEnd) <= longest.Seconds()) {
 		return Answer{}, ErrTooLong
 	}
 	a.Lease = roundLease(a.Wait)
@@ -53,16 +50,34 @@ func Size(load Load) (Answer, error) {
 	a.MaxBacklog = load.maxBacklog(a.Judged)
 	a.WorkersNeeded = load.workersFor(a.Judged)
 
-	burst := Burst{Rows: load.Backlog, Drain: load.Drain, Lease: seconds(a.Judged), StaleShare: load.staleShare()}
 	var err error
-	if a.Prediction, err = Predict(burst); err != nil {
+	if a.Prediction, err = load.predict(load.Drain, a.Judged); err != nil {
 		return Answer{}, err
 	}
 	a.WritesPerRow = 3 + float64(a.StaleMessages)/float64(max(1, load.Backlog))
-	// A stale message takes as long with slower workers, so it is a smaller share of a run.
-	burst.Drain, burst.StaleShare = a.LowDrain, burst.StaleShare*a.LowDrain/load.Drain
-	a.AtLowDrain, err = Predict(burst)
+	a.AtLowDrain, err = load.predict(a.LowDrain, a.Judged)
 	return a, err
+}
+
+func (l *Load) predict(drain, lease float64) (Prediction, error) {
+	// A stale message takes as long with slower workers, so it is a smaller share of a run.
+	share := l.staleShare() * (drain / l.Drain)
+	p, err := Predict(Burst{Rows: int(l.queued()), Drain: drain, Lease: seconds(lease), StaleShare: share})
+	if p.Converges {
+		p.Finish += (float64(l.Backlog) - math.Floor(l.queued())) / limited(drain, l.RateLimit)
+	}
+	return p, err
+}
+
+// queued returns the most rows that are in the queue at once. Rows wait for a rate limit in the database, without a
+// lease. So the queue gets the limit's burst, and grows only while the limit is faster than the workers.
+func (l *Load) queued() float64 {
+	rows := float64(l.Backlog)
+	if l.RateLimit == 0 {
+		return rows
+	}
+	burst := min(rows, l.RateLimit+1)
+	return burst + (rows-burst)*min(1, max(0, l.RateLimit-l.lowDrain())/(l.RateLimit-l.Arrivals))
 }
 
 // The formulas below are in seconds. The wait of the last row does not depend on later
@@ -70,16 +85,19 @@ func Size(load Load) (Answer, error) {
 
 // wait returns the longest time that the last row waits for a worker, at the confidence.
 func (l *Load) wait() float64 {
-	return float64(l.Backlog)/l.lowDrain() + l.noise() + l.steadyWait() + l.Relay.Seconds()
+	return l.queued()/l.lowDrain() + l.noise() + l.steadyWait() + l.Relay.Seconds()
 }
 
 // noise returns the extra time that a backlog may take compared with the average.
 func (l *Load) noise() float64 {
-	return max(0, normalQuantile(l.Confidence)) * l.CV * math.Sqrt(float64(l.Backlog)) / l.lowDrain()
+	return max(0, normalQuantile(l.Confidence)) * l.CV * math.Sqrt(l.queued()) / l.lowDrain()
 }
 
-// steadyWait returns the wait that arrivals cause without a backlog.
-func (l *Load) steadyWait() float64 { return l.slotWait(l.lowDrain(), l.Confidence) }
+// steadyWait returns the wait that arrivals cause without a backlog. Its reserve is at most half of the drain that
+// they leave, so that the wait is finite while workers keep up.
+func (l *Load) steadyWait() float64 {
+	return l.slotWait(max(l.lowDrain(), (l.sureDrain()+l.Arrivals)/2), l.Confidence)
+}
 
 // slotWait returns how long arrivals wait for a slot without a backlog. It is the exponential tail of a queue with
 // many servers.
@@ -89,11 +107,7 @@ func (l *Load) slotWait(drain, confidence float64) float64 {
 	if waits <= 1-confidence {
 		return 0
 	}
-	wait := math.Log(waits/(1-confidence)) * (1 + l.CV*l.CV) / (2 * (drain - l.Arrivals))
-	if busy > 0.9 {
-		wait *= 1.1 // there the formula is a tenth too low
-	}
-	return wait
+	return math.Log(waits/(1-confidence)) * (1 + l.CV*l.CV) / (2 * (drain - l.Arrivals))
 }
 
 // arrivalWaits returns Answer.UsualWait and Answer.LongWait. The first arrival waits behind the whole backlog, and

@@ -117,7 +117,7 @@ func TestSizeErrors(t *testing.T) {
 		text   string
 	}{
 		"no drain":             {func(l *Load) { l.Workers = 0 }, ErrNoDrain, ""},
-		"arrivals":             {func(l *Load) { l.Arrivals = 18 }, ErrArrivals, ""},
+		"arrivals":             {func(l *Load) { l.Arrivals = 20 }, ErrArrivals, ""},
 		"few samples":          {func(l *Load) { l.Samples = 29 }, ErrFewSamples, ""},
 		"three thousand years": {func(l *Load) { l.Backlog, l.Drain = 1_000_000_000, 0.01 }, ErrTooLong, ""},
 		"negative":             {func(l *Load) { l.Backlog = -1 }, ErrInvalid, "backlog -1"},
@@ -223,7 +223,8 @@ func TestErlangC(t *testing.T) {
 	}
 }
 
-// The 99th percentiles of the wait were simulated for 1.5 million rows each.
+// The 99th percentiles of the wait were simulated for 1.5 million rows each. That is too few for workers that are 95 %
+// busy, so that case has 200 million. With a CV of 1 the formula is exact.
 func TestSteadyWait(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -233,7 +234,7 @@ func TestSteadyWait(t *testing.T) {
 		within             float64
 	}{
 		{20, 0.8, 1, 0.81, 0.82, 1.05},
-		{20, 0.95, 1, 4.32 * 1.1, 4.78, 1.05},
+		{20, 0.95, 1, 4.32, 4.35, 1.05},
 		{20, 0.9, 0, 1.00, 0.97, 1.05},
 		{20, 0.9, 2, 5.01, 4.71, 1.1},
 		{4, 0.9, 2, 5.46, 5.84, 1.1},
@@ -241,9 +242,8 @@ func TestSteadyWait(t *testing.T) {
 	} {
 		load := NewLoad(0)
 		load.Workers, load.CV = c.workers, c.cv
-		load.Drain = 20 / typedShare // all of 20 per second counts
 		load.Arrivals = c.busy * 20
-		got := load.steadyWait()
+		got := load.slotWait(20, 0.99)
 		if math.Abs(got-c.formula) > 0.01*c.formula+0.01 || got > c.simulated*c.within || got < c.simulated/c.within {
 			t.Errorf("%+v: %v s", c, got)
 		}

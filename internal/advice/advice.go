@@ -38,7 +38,7 @@ type Report struct {
 
 	UsefulSlots int        `json:"useful_slots,omitempty"` // more do not help under the rate limit
 	FreeSlots   int        `json:"free_slots,omitempty"`   // that workers keep for their other receivers
-	Saturated   bool       `json:"saturated,omitempty"`    // arrivals take the slots, and the leases leave them out
+	Saturated   bool       `json:"saturated,omitempty"`    // arrivals leave less than a tenth of the slots free
 	Spread      *Spread    `json:"spread,omitempty"`       // if the run time was given as percentiles
 	Receivers   []Receiver `json:"receivers,omitempty"`
 	Table       []Row      `json:"table,omitempty"`
@@ -101,48 +101,46 @@ func New(q Question) (*Report, error) {
 	return r, nil
 }
 
-// size calculates the Answer. If arrivals take the slots, the rest of the advice is still useful.
+// never is each time of an endless load, in seconds. It is the 100 years up to which package sizing calculates.
+const never = 100 * 365 * 24 * 3600
+
+// size calculates the Answer. If the load is endless, the rest of the advice is still useful.
 func (r *Report) size(load sizing.Load) (err error) {
-	if r.Answer, err = sizing.Size(load); errors.Is(err, sizing.ErrArrivals) {
-		r.Saturated = r.Live == nil || !r.Live.LowerBound
-		exact := load
-		exact.Samples = math.MaxInt32 // a drain that is this certain needs no reserve
-		load.Arrivals = 0
+	q, known := r.question, r.Live == nil || !r.Live.LowerBound // or else workers may be much faster
+	if r.Answer, err = sizing.Size(load); errors.Is(err, sizing.ErrArrivals) || errors.Is(err, sizing.ErrTooLong) {
+		r.endless, load.Arrivals = known, 0
 		r.Answer, err = sizing.Size(load)
-		if a, err := sizing.Size(exact); err == nil && r.Live == nil {
-			r.End, r.LatestEnd, r.UsualWait, r.LongWait = a.End, a.LatestEnd, a.UsualWait, a.LongWait
-		} else {
-			r.endless = r.Saturated
-		}
 	}
 	if err != nil {
 		return err
 	}
-	q := r.question
+	r.Saturated = r.endless || (known && load.Arrivals >= r.LowDrain)
 	if q.Within == 0 && load.Backlog > 0 && !r.Saturated {
 		r.Slots = 0 // those for the arrivals alone would hardly end the backlog
 	}
-	if q.Outage > 0 && !r.endless { // the first arrival waits for the whole outage
-		r.LongWait = q.Outage.Seconds() + r.LongWait*float64(q.Load.Backlog)/float64(load.Backlog)
-		r.UsualWait = r.LongWait / 2
+	if r.endless {
+		r.End, r.LatestEnd, r.UsualWait, r.LongWait, r.Wait, r.Lease = never, never, never, never, never, never
+	} else if q.Outage > 0 { // the first arrival waits for the whole outage
+		first := q.Outage.Seconds() + float64(q.Load.Backlog)/r.rate()
+		r.UsualWait, r.LongWait = max(r.UsualWait, first/2), max(r.LongWait, first)
 	}
 	r.WorkersNeeded = q.slotsFor(r.WorkersNeeded)
 	r.FreeSlots = cmp.Or(q.Load.Workers, q.slotsFor(r.Load.Workers)) - r.Load.Workers
 	return nil
 }
 
-// addSpread answers the question again for lognormal run times with the same percentiles.
+// addSpread answers the question again for the same slots, and lognormal run times with the same percentiles.
 func (r *Report) addSpread() {
 	q := r.question
 	q.Load.Run, q.Load.CV = q.spread()
-	q.P50, q.P99 = 0, 0
+	q.P50, q.P99, q.Load.Workers = 0, 0, r.AllSlots()
 	other, err := New(q)
 	r.Spread = &Spread{Run: q.Load.Run.Seconds()}
 	if err != nil {
 		r.Spread.text = err.Error() + "."
 		return
 	}
-	r.Spread.Slots, r.Spread.text = other.advised(), other.answer()[0]
+	r.Spread.Slots, r.Spread.text = other.advised(), other.outcome()[0]
 }
 
 // judgeLane judges the lease of a running lane.
@@ -160,12 +158,12 @@ func (r *Report) judgeLane(live *Lane) {
 	}
 }
 
-// TooFewSlots reports whether the backlog may not end in time, or the arrivals of a plan take the slots.
+// TooFewSlots reports whether a deadline, or the arrivals of a plan, leave the slots without their reserve.
 func (r *Report) TooFewSlots() bool {
 	if r.Within == 0 {
 		return r.Saturated && r.question.Live == nil
 	}
-	return r.Saturated || r.LatestEnd > r.Within || r.RateNeeded > 0
+	return r.endless || r.Slots == 0 || r.AllSlots() < r.Slots || r.RateNeeded > 0
 }
 
 // Endless reports whether rows arrive at least as fast as they are settled.
@@ -210,6 +208,9 @@ var commonLeases = []float64{1, 5, 10, 30, 60, 300, 600, 900, 1200, 1800, 2700, 
 // Compare adds the table. It compares the recommended and the given lease with up to five
 // shorter ones.
 func (r *Report) Compare() error {
+	if r.endless { // no lease is long enough
+		return nil
+	}
 	below := slices.DeleteFunc(slices.Clone(commonLeases), func(lease float64) bool { return lease >= r.Lease })
 	leases := append(below[max(0, len(below)-5):], r.Lease, r.Judged)
 	slices.Sort(leases)

@@ -12,6 +12,10 @@ import (
 // Chart returns a chart for leases of different lengths, with some hundred points. It shows the
 // number of stale messages, and the time until all rows are settled.
 func (r *Report) Chart(points int) (chart plot.Chart, err error) {
+	if r.endless { // draw the backlog alone
+		alone, _ := sizing.Size(r.Load) // it has accepted this load
+		r = &Report{Answer: alone}
+	}
 	most := plot.Limit(1.15*max(r.Lease, min(r.Judged, 3*r.Lease)), 10)
 	rows := float64(r.Load.Backlog)
 	finish := plot.Line{Name: "all settled", Color: plot.Red}

@@ -67,7 +67,7 @@ func TestAdviceForARunningLane(t *testing.T) {
 		},
 		"full slots": {
 			lane: steady(100*ms, time.Second, 1950*ms), verdict: LongEnough,
-			want: []string{"Rows arrive about as fast", "mail: Use a Lease"},
+			want: []string{"Use 22 slots", "Less than a tenth", "mail: Use a Lease"},
 		},
 		"a plan for idle workers counts their arrivals": {
 			lane: steady(100*ms, ms, 2*time.Second), change: backlog, within: 30 * time.Minute, verdict: LongEnough,

@@ -16,14 +16,16 @@ import (
 func (r *Report) Paragraphs() [][]string {
 	all := [][]string{r.answer()}
 	without := []string{"With --no-window: " + r.Sentence(), r.Reason()}
-	if judge(r.Answer) != LongEnough && r.Load.Lease > 0 && !r.measured {
+	if r.endless {
+		without = without[:1]
+	} else if judge(r.Answer) != LongEnough && r.Load.Lease > 0 && !r.measured {
 		without = append(without, r.Effects()...)
 	}
 	switch live := r.question.Live; {
 	case live != nil && live.NoWindow:
 		without[0] = "With --no-window, as a relay runs now: " + r.Sentence()
 		all = append(all, without)
-	case r.question.NoWindow && !r.Saturated:
+	case r.question.NoWindow:
 		all = append(all, without)
 	case r.Load.Lease > 0:
 		all = append(all, []string{
@@ -39,6 +41,9 @@ func (r *Report) Paragraphs() [][]string {
 // Sentence returns the lease to use without a window.
 func (r *Report) Sentence() string {
 	recommended, judged := Length(r.Lease), Length(r.Judged)
+	if r.endless {
+		return "No queue lease is long enough, because the queue keeps growing."
+	}
 	if r.Load.Lease == 0 {
 		return fmt.Sprintf("Use a queue lease of %s.", recommended)
 	}
@@ -49,7 +54,7 @@ func (r *Report) Sentence() string {
 		return fmt.Sprintf("A queue lease of %s is tight. Use %s to have a fifth of it in reserve.",
 			judged, Length(math.Ceil(r.Wait/tightShare)))
 	}
-	if r.WorkersNeeded > 0 {
+	if r.WorkersNeeded > 0 && r.AllSlots() > r.advised() { // or else the first line has the slots to use
 		recommended += ", or " + slotsText(r.WorkersNeeded)
 	}
 	return fmt.Sprintf("A queue lease of %s is too short. Use %s.", judged, recommended)

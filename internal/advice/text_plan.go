@@ -67,13 +67,17 @@ func (r *Report) advice() string {
 	if r.Slots == 0 {
 		goal += " in the usual case"
 	}
-	switch {
-	case r.RateNeeded > 0:
-		return fmt.Sprintf("%s is too slow %s. That needs %s and %s.", rateText(r.limit), goal, rateText(r.RateNeeded), slots)
-	case r.AllSlots() <= r.advised() || (r.Slots > 0 && r.TooFewSlots()):
-		return fmt.Sprintf("Use %s %s.", slots, goal)
+	text := fmt.Sprintf("The slots are enough %s. That needs %s", goal, slots)
+	if r.RateNeeded > 0 {
+		text = fmt.Sprintf("%s is too slow %s. That needs %s and %s", rateText(r.limit), goal, rateText(r.RateNeeded), slots)
+	} else if r.AllSlots() <= r.advised() {
+		text = fmt.Sprintf("Use %s %s", slots, goal)
 	}
-	return fmt.Sprintf("The slots are enough %s. That needs %s.", goal, slots)
+	if r.Spread != nil && r.Spread.Slots > r.advised() {
+		text += fmt.Sprintf(" if slow runs are rare, and %s if many take %s to %s",
+			Count(r.Spread.Slots), Span(r.question.P50.Seconds()), Span(r.question.P99.Seconds()))
+	}
+	return text + "."
 }
 
 // outcome returns when the backlog ends, and how long arrivals wait.
@@ -93,7 +97,7 @@ func (r *Report) outcome() (lines []string) {
 			rows, Short(r.End), latest), fmt.Sprintf("Rows that arrive until then wait up to %s.", Short(r.LongWait)))
 	case r.LongWait > 0:
 		lines = append(lines, fmt.Sprintf("The backlog of %s rows is gone after about %s, %s", rows, Short(r.End), latest),
-			fmt.Sprintf("Arrivals wait behind it, usually %s and up to %s, unless it has its own lane or key.",
+			fmt.Sprintf("New rows wait about %s behind the backlog, and up to %s. Give the backlog its own lane to avoid that.",
 				Short(r.UsualWait), Short(r.LongWait)))
 	default:
 		lines = append(lines, fmt.Sprintf("%s rows are settled after about %s, %s", rows, Short(r.End), latest))
