@@ -263,7 +263,11 @@ func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) error {
 }
 
 func (f *sizeFlags) print(out io.Writer, r *advice.Report) {
-	for _, lines := range r.Paragraphs() {
+	paragraphs := r.Paragraphs()
+	if r.Live != nil && r.Live.Limits != "" {
+		paragraphs = slices.Insert(paragraphs, 0, strings.Split(r.Live.Limits, "\n"))
+	}
+	for _, lines := range paragraphs {
 		for i := range lines {
 			lines[i] = printable(lines[i])
 		}

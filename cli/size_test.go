@@ -173,6 +173,20 @@ func TestSizeLive(t *testing.T) {
 	})
 }
 
+func TestSizeLiveSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "receivers:\n- {key: a, event: '*', exec: ['true'], flow: {limit: {rate: 1/h}}}\n")
+		b.backend = "local:"
+		b.fire(3)
+		b.succeeds("relay", "--once")
+		out := b.succeeds("size", "--live", "--slots", "2", "--run", "1s").out
+		if !strings.HasPrefix(out, "a: 2 deliveries are waiting for the rate of 1/h") {
+			t.Errorf("the answer is:\n%s", out)
+		}
+	})
+}
+
 func TestSimulateText(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

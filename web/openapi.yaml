@@ -460,7 +460,7 @@ components:
                   description: the same at the confidence, or behind the whole backlog
                   type: number
               low_drain_per_second:
-                  description: the drain that calculations rely on
+                  description: the drain that advised slots and leases rely on
                   type: number
               max_backlog:
                   description: the largest one that fits the lease, at the confidence
@@ -476,7 +476,7 @@ components:
                   items:
                       $ref: '#/components/schemas/advice.Receiver'
               saturated:
-                  description: arrivals take the slots, and the leases leave them out
+                  description: arrivals leave less than a tenth of the slots free
                   type: boolean
               slots_needed:
                   description: Slots are needed to end within that time, or else for the arrivals. They are missing if no number is enough.

@@ -140,7 +140,10 @@ func sliders(measured advice.Question) []slider {
 		{Name: "workers", Label: "Slots", Unit: "0 calculates them", Value: workers, Max: 1e4, Step: 1, Optional: true},
 		{Name: "run", Label: "Average run", Unit: "s", Value: run, Max: 3600, Step: 0.001},
 		{Name: "within", Label: "Must end within", Unit: "s", Value: typicalWithin, Max: 1e7, Step: 0.001, Optional: true},
-		{Name: "arrivals", Label: "Arrivals", Unit: "per second", Max: 1e5, Step: 0.001, Optional: true, typical: 20},
+		{
+			Name: "arrivals", Label: "Arrivals", Unit: "per second", Value: roundTo(measured.Load.Arrivals, 3),
+			Max: 1e5, Step: 0.001, Optional: true, typical: 20,
+		},
 		{
 			Name: "rate_limit", Label: "Rate limit", Unit: "per second", Value: roundTo(measured.Load.RateLimit, 4),
 			Max: 1e5, Step: 0.001, Optional: true, typical: 20,

@@ -21,6 +21,14 @@ func TestSizingFollowsItsForm(t *testing.T) {
 	defer server.CloseClientConnections() // pages wait for changes
 	tab := browser.Start(t).NewPage(browser.Options{})
 	tab.Open(server.URL + "/sizing/crm?backlog=100000&run=0.3&workers=0&receiver_count=1")
+	for _, width := range []int{400, 1280} {
+		tab.Emulate(browser.Options{Width: width})
+		gap := tab.Eval(`document.querySelector("#advice").getBoundingClientRect().top -
+			Math.max(...[...document.querySelectorAll("#sliders *")].map(part => part.getBoundingClientRect().bottom))`)
+		if gap.(float64) < 12 {
+			t.Errorf("at %d px, the answer is %v px below the form", width, gap)
+		}
+	}
 	enter := func(selector, value string) {
 		tab.Eval(fmt.Sprintf(`{ const input = document.querySelector(%q); input.value = %q;
 			input.dispatchEvent(new Event("input", {bubbles: true})) }`, selector, value))

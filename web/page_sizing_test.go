@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -111,7 +112,7 @@ func TestSizingReadsLimitsAndReceivers(t *testing.T) {
 		limit waybill.Limit
 		want  []string
 	}{ // 400 runs of 4 s have had 100 s
-		"no limit":    {waybill.Limit{}, []string{"192 rows are settled after about 1m4", "up to 2 of the 10 slots"}},
+		"no limit":    {waybill.Limit{}, []string{"Calculated for 10 slots: 192 rows are settled after about 1m4", "up to 2 of the 10 slots"}},
 		"rate":        {waybill.Limit{Rate: 1}, []string{"settled after about 5m", "Under a limit of 1/s, more than 6 slots"}},
 		"concurrency": {waybill.Limit{Concurrency: 2}, []string{"settled after about 11m", "Under a limit of 30/min"}},
 	} {
@@ -149,6 +150,65 @@ func TestSizingReadsLimitsAndReceivers(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A key's rate holds back a backlog while slots are free, and other keys send a delivery every two seconds.
+func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		reg := waybill.NewRegistry()
+		type changed struct{ Seller int }
+		waybill.Declare[changed](reg, "changed")
+		waybill.On(reg, "partner", func(context.Context, changed) error {
+			time.Sleep(time.Second)
+			return nil
+		}, waybill.Options{Flow: &waybill.Flow{
+			Key:    waybill.KeyOf(func(e changed) string { return strconv.Itoa(e.Seller) }),
+			PerKey: waybill.Limit{Rate: 1, Per: time.Hour},
+		}})
+		b := &sizingBundle{t: t, path: filepath.Join(t.TempDir(), "waybill.db")}
+		b.store = sqlitetest.File(t, b.path, reg)
+		var err error
+		if b.handler, err = New(Config{Store: b.store, Who: Anyone}); err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer stop()
+		logger, _ := logtest.New()
+		running.Go(func() { _ = bridge.Run(ctx, b.store, local.New(), bridge.Options{Logger: logger}) })
+		fire := func(seller int) {
+			if _, err := b.store.FireAll(t.Context(), changed{seller}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		saysFirst := func(path string) string {
+			page := b.has(path)
+			_, first, _ := strings.Cut(page, `class="notice`)
+			if first, _, _ = strings.Cut(first, "</p>"); !strings.Contains(first, "50 deliveries are waiting for the rate") {
+				t.Errorf("GET %s: the first notice is %q", path, first)
+			}
+			return page
+		}
+		for range 51 {
+			fire(0)
+		}
+		time.Sleep(30 * time.Second)
+		saysFirst("/sizing/default") // too few runs for advice
+		for seller := range 100 {
+			fire(seller + 1)
+			time.Sleep(2 * time.Second)
+		}
+		saysFirst("/sizing")
+		measured, form, _ := strings.Cut(saysFirst("/sizing/default"), "<form class=\"sliders\"")
+		if wrong := regexp.MustCompile(`notice good|usually waits`).FindString(measured); wrong != "" {
+			t.Errorf("the page has %q:\n%s", wrong, measured)
+		}
+		if !regexp.MustCompile(`name="arrivals" value="0\.(49\d?|5|50\d)"`).MatchString(form) {
+			t.Errorf("the form does not start with about 0.5 arrivals per second:\n%s", form)
+		}
+	})
 }
 
 func TestSizingShowsTheWaitOfAMessageNotOfItsRow(t *testing.T) {
@@ -212,14 +272,14 @@ func TestSizingAnswersThePlanner(t *testing.T) {
 		b := setupSizing(t)
 		const path = "/sizing/mail?backlog=50000&run=2&within=30m&arrivals=10"
 		load := sizing.NewLoad(50_000)
-		load.Workers, load.Run, load.Arrivals, load.Lease = 86, 2*time.Second, 10, 15*time.Minute
+		load.Workers, load.Run, load.Arrivals, load.Lease = 87, 2*time.Second, 10, 15*time.Minute
 		want, err := advice.New(advice.Question{Load: load, Workers: advice.Workers{Receivers: 1}, Within: 30 * time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.has(path+"&workers=86", append(slices.Concat(want.Paragraphs()...),
-			"bridge size --backlog 50000 --arrivals 10 --slots 86 --run 2s --within 30m")...)
-		b.has(path, "Use 86 slots to end within 30m.", "With 20 slots: Rows arrive about as fast")
+		b.has(path+"&workers=87", append(slices.Concat(want.Paragraphs()...),
+			"bridge size --backlog 50000 --arrivals 10 --slots 87 --run 2s --within 30m")...)
+		b.has(path, "Use 87 slots to end within 30m.", "With 20 slots: Rows arrive about as fast")
 		b.has("/api"+path, `"slots_needed"`, `"latest_end_seconds"`)
 		b.has("/sizing/mail?backlog=100&run=600", "Allow more time")
 		for query, want := range map[string][]string{ // TestPlannersQuestions of package cli has these commands

@@ -137,7 +137,7 @@ func (l *Lane) Lines() []string {
 		lines = append(lines, fmt.Sprintf("no run has begun or ended for %s: check the workers", Short(l.Quiet)))
 	}
 	if l.Limits != "" {
-		lines = append(lines, strings.Split(l.Limits, "\n")...)
+		lines[0] += ", apart from those that wait for order or limits"
 	}
 	if l.LowerBound {
 		lines = append(lines, "workers have kept up, so they may be faster than the measured rate")

@@ -19,6 +19,8 @@ func (r *Report) answer() []string {
 	switch {
 	case r.RateNeeded > 0:
 		lines[0] = fmt.Sprintf("With %s at %s: %s", slotsText(r.AllSlots()), rateText(r.limit), lines[0])
+	case q.Live != nil && r.AllSlots() > 0:
+		lines[0] = fmt.Sprintf("Calculated for %s: %s", slotsText(r.AllSlots()), lines[0])
 	case advice != "" && r.advised() != r.AllSlots() && r.AllSlots() > 0:
 		lines[0] = fmt.Sprintf("With %s: %s", slotsText(r.AllSlots()), lines[0])
 	}
@@ -30,6 +32,7 @@ func (r *Report) answer() []string {
 			lines = append(lines, fmt.Sprintf(format, values...))
 		}
 	}
+	add(r.omitsWaiting(), "That leaves out the deliveries that wait for order or limits.")
 	add(q.Live != nil && q.Load.Workers == 0, "No worker runs now.")
 	margin := r.Slots - r.UsualSlots
 	add(r.UsualSlots > 0 && margin > 0 && (q.P99 > 0 || margin > r.Slots/10),
@@ -87,7 +90,7 @@ func (r *Report) outcome() (lines []string) {
 	switch {
 	case r.endless:
 		return []string{"Rows arrive about as fast as workers settle them, or faster, so a backlog may never end."}
-	case r.Load.Backlog == 0 && q.Load.Arrivals == 0:
+	case r.Load.Backlog == 0 && (q.Load.Arrivals == 0 || (r.omitsWaiting() && !r.Saturated)):
 		return []string{"No backlog waits for a slot."}
 	case r.Load.Backlog == 0:
 		lines = append(lines, fmt.Sprintf("A row usually waits %s, and in %.10g of 100 cases at most %s.",
@@ -137,6 +140,11 @@ func (q *Question) Command() string {
 
 func (r *Report) impossible() string {
 	return fmt.Sprintf("no number of slots ends within %s, because the slowest run usually takes longer", Span(r.Within))
+}
+
+// omitsWaiting reports whether deliveries wait for something that the model lacks, such as the limit of a key.
+func (r *Report) omitsWaiting() bool {
+	return r.question.Live != nil && r.question.Live.Limits != "" && r.Load.RateLimit == 0
 }
 
 func (r *Report) rate() float64 { return min(r.Load.Drain, cmp.Or(r.limit, r.Load.Drain)) }
