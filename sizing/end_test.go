@@ -47,7 +47,7 @@ func (p plan) end(t *testing.T, slots int) float64 {
 }
 
 func checkPlans(t *testing.T, plans int, mostRows, longestRun float64) {
-	inTime, withFewer, nearEnd := 0, 0, 0
+	inTime, withFewer, nearEnd, late := 0, 0, 0, 0
 	for seed := range uint64(plans) {
 		p := randomPlan(seed, mostRows, longestRun)
 		slots, err := Slots(p.Load, p.within)
@@ -64,9 +64,17 @@ func checkPlans(t *testing.T, plans int, mostRows, longestRun float64) {
 			withFewer++
 		}
 		p.Workers = slots
-		if math.Abs(mustSize(t, p.Load).End-end) <= 0.1*end {
+		a := mustSize(t, p.Load)
+		if math.Abs(a.End-end) <= 0.1*end {
 			nearEnd++
 		}
+		if end > a.LatestEnd {
+			late++
+		}
+	}
+	t.Logf("%d plans end after their latest end", late)
+	if 50*late > plans { // 1 in 100 may, and a sample can have more by chance
+		t.Error("want at most 2 in 100")
 	}
 	t.Logf("of %d plans, %d end in time, and %d with a quarter fewer slots; %d end within a tenth of the usual end",
 		plans, inTime, withFewer, nearEnd)

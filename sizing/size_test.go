@@ -170,6 +170,34 @@ func TestHarderLoadWaitsLonger(t *testing.T) {
 	})
 }
 
+// An error stands for times without an end. Package advice has such tests for all kinds of questions.
+func TestAnotherWorkerNeverTakesLonger(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		random := random(seed, 0)
+		load := NewLoad(random.IntN(1 << random.IntN(18)))
+		load.Run, load.CV, load.Samples = seconds(0.1+random.Float64()), 2*random.Float64(), 500*random.IntN(2)
+		load.Arrivals, load.RateLimit = 30*random.Float64(), 40*float64(random.IntN(2))
+		var before []float64
+		for load.Workers = 1; load.Workers <= 100; load.Workers++ {
+			a, err := Size(load)
+			drain := float64(load.Workers) / load.Run.Seconds()
+			if err != nil && (before != nil || (load.Samples == 0 && drain > load.Arrivals)) {
+				t.Fatalf("%+v: %v", load, err)
+			} else if err != nil {
+				continue
+			}
+			after := []float64{a.End, a.LatestEnd, a.UsualWait, a.LongWait, a.Wait, a.Lease}
+			for i := range before {
+				if after[i] > before[i]*(1+1e-6) {
+					t.Fatalf("%+v takes %v s, and with one worker less %v s", load, after, before)
+				}
+			}
+			before = after
+		}
+	}
+}
+
 // maxBacklog and workersFor are exact.
 func TestBacklogAndWorkersFitTheLease(t *testing.T) {
 	t.Parallel()

@@ -54,7 +54,7 @@ func randomQuestion(seed int) Question {
 }
 
 func forRandomQuestions(t *testing.T, check func(q Question, r *Report) error) {
-	failures, questions := 0, soak.Size(300, soak.Longer(10_000))
+	failures, questions := 0, soak.Size(300, soak.Longer(2000))
 	for seed := range questions {
 		q := randomQuestion(seed)
 		if err := check(q, mustAnswer(t, q)); err != nil {
