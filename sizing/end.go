@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"sort"
 	"time"
 )
 
@@ -51,11 +52,8 @@ func (l *Load) end(drain, confidence float64) float64 {
 	if l.RateLimit > 0 { // it starts runs evenly, however long they take
 		lastStart = max(lastStart, lastStartAt(l.RateLimit, 0))
 	}
-	end := lastStart + run*lastRun(max(1, rows+arrived(rate)), lastStart/run, l.CV, confidence)
-	if rows > 0 { // a backlog can wait for a poll, but arrivals notify their relay
-		end += l.Relay.Seconds()
-	}
-	return end
+	poll := min(1, rows) * l.Relay.Seconds() // a backlog can wait for a poll, but arrivals notify their relay
+	return poll + lastStart + run*lastRun(max(1, rows+arrived(rate)), lastStart/run, l.CV, confidence)
 }
 
 // lastRun returns how long the slowest run goes on after the last start, if the rows start evenly during a period. It
@@ -68,13 +66,8 @@ func lastRun(rows, period, cv, confidence float64) float64 {
 		return (math.Erfc((z-spread)/math.Sqrt2) - t*math.Erfc(z/math.Sqrt2)) / 2
 	}
 	period = max(period, 1e-4)
-	low, high := 1.0, 1e9
-	for high > low*(1+1e-9) {
-		if t := math.Sqrt(low * high); rows*(beyond(t)-beyond(t+period))/period > late {
-			low = t
-		} else {
-			high = t
-		}
-	}
-	return low
+	at := func(step int) float64 { return math.Exp(2e-8 * float64(step)) } // from one run to two billion
+	return at(sort.Search(1<<30, func(step int) bool {
+		return rows*(beyond(at(step))-beyond(at(step)+period))/period <= late
+	}))
 }

@@ -47,6 +47,7 @@ type Report struct {
 	question Question
 	limit    float64 // the rate that more slots do not raise
 	endless  bool    // rows arrive at least as fast as they are settled
+	partial  bool    // deliveries wait for something that the model lacks, such as the limit of a key
 	measured bool    // Wait is a measured one, because that is longer than the calculated one
 }
 
@@ -101,9 +102,6 @@ func New(q Question) (*Report, error) {
 	return r, nil
 }
 
-// never is each time of an endless load, in seconds. It is the 100 years up to which package sizing calculates.
-const never = 100 * 365 * 24 * 3600
-
 // size calculates the Answer. If the load is endless, the rest of the advice is still useful.
 func (r *Report) size(load sizing.Load) (err error) {
 	q, known := r.question, r.Live == nil || !r.Live.LowerBound // or else workers may be much faster
@@ -119,6 +117,7 @@ func (r *Report) size(load sizing.Load) (err error) {
 		r.Slots = 0 // those for the arrivals alone would hardly end the backlog
 	}
 	if r.endless {
+		const never = 100 * 365 * 24 * 3600 // seconds, the longest time that package sizing calculates
 		r.End, r.LatestEnd, r.UsualWait, r.LongWait, r.Wait, r.Lease = never, never, never, never, never, never
 	} else if q.Outage > 0 { // the first arrival waits for the whole outage
 		first := q.Outage.Seconds() + float64(q.Load.Backlog)/r.rate()
@@ -149,6 +148,7 @@ func (r *Report) judgeLane(live *Lane) {
 	if wait := max(live.WaitP99, live.OldestWait); asMeasured && wait > r.Wait {
 		r.Wait, r.Lease, r.measured = wait, math.Ceil(wait), true
 	}
+	r.partial = live.Limits != "" && r.Load.RateLimit == 0
 	if live.AtLimit || r.measured {
 		r.WorkersNeeded = 0
 	}

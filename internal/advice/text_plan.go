@@ -32,7 +32,7 @@ func (r *Report) answer() []string {
 			lines = append(lines, fmt.Sprintf(format, values...))
 		}
 	}
-	add(r.omitsWaiting(), "That leaves out the deliveries that wait for order or limits.")
+	add(r.partial, "That leaves out the deliveries that wait for order or limits.")
 	add(q.Live != nil && q.Load.Workers == 0, "No worker runs now.")
 	margin := r.Slots - r.UsualSlots
 	add(r.UsualSlots > 0 && margin > 0 && (q.P99 > 0 || margin > r.Slots/10),
@@ -90,7 +90,7 @@ func (r *Report) outcome() (lines []string) {
 	switch {
 	case r.endless:
 		return []string{"Rows arrive about as fast as workers settle them, or faster, so a backlog may never end."}
-	case r.Load.Backlog == 0 && (q.Load.Arrivals == 0 || (r.omitsWaiting() && !r.Saturated)):
+	case r.Load.Backlog == 0 && (q.Load.Arrivals == 0 || (r.partial && !r.Saturated)):
 		return []string{"No backlog waits for a slot."}
 	case r.Load.Backlog == 0:
 		lines = append(lines, fmt.Sprintf("A row usually waits %s, and in %.10g of 100 cases at most %s.",
@@ -100,8 +100,8 @@ func (r *Report) outcome() (lines []string) {
 			rows, Short(r.End), latest), fmt.Sprintf("Rows that arrive until then wait up to %s.", Short(r.LongWait)))
 	case r.LongWait > 0:
 		lines = append(lines, fmt.Sprintf("The backlog of %s rows is gone after about %s, %s", rows, Short(r.End), latest),
-			fmt.Sprintf("New rows wait about %s behind the backlog, and up to %s. Give the backlog its own lane to avoid that.",
-				Short(r.UsualWait), Short(r.LongWait)))
+			fmt.Sprintf("New rows wait about %s behind the backlog, and up to %s. "+
+				"Give the backlog its own lane to avoid that.", Short(r.UsualWait), Short(r.LongWait)))
 	default:
 		lines = append(lines, fmt.Sprintf("%s rows are settled after about %s, %s", rows, Short(r.End), latest))
 	}
@@ -140,11 +140,6 @@ func (q *Question) Command() string {
 
 func (r *Report) impossible() string {
 	return fmt.Sprintf("no number of slots ends within %s, because the slowest run usually takes longer", Span(r.Within))
-}
-
-// omitsWaiting reports whether deliveries wait for something that the model lacks, such as the limit of a key.
-func (r *Report) omitsWaiting() bool {
-	return r.question.Live != nil && r.question.Live.Limits != "" && r.Load.RateLimit == 0
 }
 
 func (r *Report) rate() float64 { return min(r.Load.Drain, cmp.Or(r.limit, r.Load.Drain)) }
