@@ -88,26 +88,33 @@ SELECT i, i, %s, %s, %s, 20, %s, %s, %s, %s FROM s`, r.first, r.last, table,
 	})))
 }
 
-// BenchmarkStatus shows whether the time grows with the backlog. It has 19 receivers and an Asynq queue, and is three
-// hours old. Every third row is held, for one of 1,000 keys, and the first 2,000 are retrying.
+// BenchmarkStatus shows whether the time grows with the backlog. It has 20 receivers, and is three hours old. The first
+// 2,000 rows are retrying. In the mixed backlog, one receiver is an Asynq queue, and every third row is held, for one of
+// 1,000 keys.
 func BenchmarkStatus(b *testing.B) {
-	all, owed := setupBacklogs(b), 0
-	for _, last := range []int{200_000, 2_000_000} {
-		all.add(rows{
-			first: owed + 1, last: last, due: -3 * time.Hour, held: `i % 3 = 0`,
-			receiver: `CASE WHEN i % 20 = 0 THEN ` + asynqQueueSQL + ` ELSE 'r' || (i % 20) END`,
-			err:      `CASE WHEN i <= 2000 THEN 'refused' ELSE '' END`,
-		})
-		owed = last
-		for name, st := range all.stores() {
-			b.Run(fmt.Sprint(name, "/", owed), func(b *testing.B) {
-				for b.Loop() {
-					report, err := ops.Status(b.Context(), st, nil)
-					if err != nil || math.Abs(float64(report.Owed)/float64(owed)-1) > 0.01 || len(report.Warnings) > 0 {
-						b.Fatalf("%+v, %v", report, err)
-					}
+	for kind, r := range map[string]rows{
+		"plain": {receiver: `'r' || (i % 20)`},
+		"mixed": {receiver: `CASE WHEN i % 20 = 0 THEN ` + asynqQueueSQL + ` ELSE 'r' || (i % 20) END`, held: `i % 3 = 0`},
+	} {
+		b.Run(kind, func(b *testing.B) {
+			all := setupBacklogs(b)
+			r.due, r.err = -3*time.Hour, `CASE WHEN i <= 2000 THEN 'refused' ELSE '' END`
+			for _, owed := range []int{200_000, 2_000_000} {
+				r.first, r.last = r.last+1, owed
+				all.add(r)
+				for name, st := range all.stores() {
+					b.Run(fmt.Sprint(name, "/", owed), func(b *testing.B) { benchmarkStatus(b, st, owed) })
 				}
-			})
+			}
+		})
+	}
+}
+
+func benchmarkStatus(b *testing.B, st store.Store, owed int) {
+	for b.Loop() {
+		report, err := ops.Status(b.Context(), st, nil)
+		if err != nil || math.Abs(float64(report.Owed)/float64(owed)-1) > 0.01 || len(report.Warnings) > 0 {
+			b.Fatalf("%+v, %v", report, err)
 		}
 	}
 }

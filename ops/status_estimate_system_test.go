@@ -79,11 +79,10 @@ func TestStatusEstimatesALargeBacklog(t *testing.T) {
 
 		queue := got[stored.AsynqOutbox("default")]
 		near("the tasks", queue.Waiting, 30_000)
-		near("the type mail", queue.TaskTypes[0].Waiting, 10_000)
-		near("the type sms", queue.TaskTypes[1].Waiting, 20_000)
-		near("the held deliveries", got["keyed"].Waiting, 30_007)
+		equal(t, "the types", []int64{queue.TaskTypes[0].Waiting, queue.TaskTypes[1].Waiting}, []int64{10_000, 20_000})
+		equal(t, "the held deliveries", got["keyed"].Waiting, int64(30_007))
 		equal(t, "the oldest held one", got["keyed"].Oldest, b.began.Add(-48*time.Hour))
-		near("the retries", got["down"].Retrying, 30_000)
+		equal(t, "the retries", got["down"].Retrying, int64(30_000))
 		equal(t, "besides the retries", []any{got["down"].Waiting, got["down"].LastError}, []any{int64(0), "refused"})
 
 		later := got["later"]
@@ -101,7 +100,20 @@ func TestStatusEstimatesALargeBacklog(t *testing.T) {
 
 		b.must(ops.PauseKey(ctx, st, "keyed", "mail", 0, byAnn))
 		_, got = status(st)
-		equal(t, "with a paused key", []any{got["keyed"].Estimated, got["keyed"].Waiting, got["down"].Estimated}, []any{false, int64(30_007), true})
+		equal(t, "with a paused key", []any{got["keyed"].Estimated, got["keyed"].Waiting, got["later"].Estimated}, []any{false, int64(30_007), true})
+	}
+}
+
+func TestFewOverdueAmongManyScheduledOfOneOrder(t *testing.T) {
+	t.Parallel()
+	b := setupBacklogs(t)
+	b.add(rows{first: 1, last: 60_000, receiver: `'keyed'`, due: 24 * time.Hour, held: "true"})
+	b.add(rows{first: 60_001, last: 60_001, receiver: `'keyed'`, due: -time.Hour, held: "true"})
+	b.add(rows{first: 60_002, last: 110_001, receiver: `'keyed'`, due: 24 * time.Hour, held: "true"})
+	for name, st := range b.stores() {
+		report, err := ops.Status(t.Context(), st, nil)
+		b.must(nil, err)
+		equal(t, name, kindsAndTimes(report), []string{"no_relay keyed " + b.began.Add(-time.Hour).UTC().String()})
 	}
 }
 

@@ -21,31 +21,49 @@ import (
 // Fire, and the planner's statistics are out of date after a burst. So an estimate looks up a fixed number of ids.
 //
 // Such probes miss a few overdue rows among millions of scheduled ones, and a diagnosis depends on those. So the pending
-// rows are divided into parts, which are ranges of an index. Only a part that many probes hit is estimated. The others
-// are small, and are counted.
+// rows are divided into parts, and only a part that many probes hit is estimated. The others are counted.
+//
+// All rows of an estimated part must be of one class, and an index must show the oldest. Retrying and held rows are not
+// in the order of their due times, and held ones can be due or scheduled. So these are always counted.
 const (
-	countedUpTo = 100_000 // owed deliveries
-	oldestRows  = 10_000  // are all read, because their ids can be far apart
-	probedIDs   = 32_000
-	enoughHits  = 100 // for a standard error of at most 10 %
-	edgeRows    = 100 // of an estimated part are read for their times
+	enoughHits = 100 // for a standard error of at most 10 %
+	edgeRows   = 100 // of an estimated part are read for their times
+)
+
+// Tests lower these.
+var (
+	countedUpTo int64 = 100_000 // owed deliveries
+	oldestRows  int64 = 10_000  // are all read, because their ids can be far apart
+	probedIDs   int64 = 32_000
 )
 
 // Estimate is the result of store.Store.Counts, with estimates for the pending deliveries of some receivers.
 type Estimate struct {
 	Counts    []store.Count // in any order
 	Estimated []string      // receivers
-	Probes    stored.Probes
 }
 
-// part is a range of available_at in the index of a receiver's pending rows, or of those that are retrying.
+// probes are ids that stand for all rows of table delivery. An id before from stands only for its own row, and each
+// later one for step ids.
+type probes struct {
+	ids        []int64
+	from, step int64
+}
+
+// part has those pending rows of a receiver in a range of available_at that are retrying, or those that are not.
 type part struct {
 	receiver string
 	retrying bool
-	span     int // 0 for due rows, 1 for later ones, and 2 for held ones
+	span     int
 }
 
-const spans = 3
+// The ranges of available_at.
+const (
+	dueSpan = iota
+	laterSpan
+	heldSpan
+	spans
+)
 
 // Both databases can store these times.
 var beginOfTime, endOfTime = time.Time{}.AddDate(-4000, 0, 0), time.Time{}.AddDate(200_000, 0, 0)
@@ -75,8 +93,9 @@ func (s sum) plus(other sum) sum {
 // Estimate counts a small backlog, and estimates a large one. It always counts the deliveries of the exact receivers.
 func (t Table) Estimate(ctx context.Context, now time.Time, exact []string) (e Estimate, err error) {
 	var large map[part]sum
-	if e.Probes, err = t.chooseProbes(ctx); len(e.Probes.IDs) > 0 {
-		large, err = t.largeParts(ctx, e.Probes, now, exact)
+	chosen, err := t.chooseProbes(ctx)
+	if len(chosen.ids) > 0 {
+		large, err = t.largeParts(ctx, chosen, now, exact)
 	}
 	switch {
 	case err != nil:
@@ -95,7 +114,7 @@ func (t Table) Estimate(ctx context.Context, now time.Time, exact []string) (e E
 }
 
 // chooseProbes returns none for a small backlog.
-func (t Table) chooseProbes(ctx context.Context) (p stored.Probes, err error) {
+func (t Table) chooseProbes(ctx context.Context) (p probes, err error) {
 	if t.db == nil {
 		return p, nil
 	}
@@ -105,24 +124,24 @@ func (t Table) chooseProbes(ctx context.Context) (p stored.Probes, err error) {
 	if len(last) == 0 {
 		return p, err
 	}
-	p.IDs, err = sqldb.Find(ctx, db, what, scan.One[int64], sql.firstIDs, named.Args{"limit": oldestRows})
-	if len(p.IDs) == 0 {
+	p.ids, err = sqldb.Find(ctx, db, what, scan.One[int64], sql.firstIDs, named.Args{"limit": oldestRows})
+	if len(p.ids) == 0 {
 		return p, err
 	}
-	p.From = slices.Max(p.IDs) + 1
-	p.Step = max(0, last[0]-p.From)/probedIDs + 1
+	p.from = slices.Max(p.ids) + 1
+	p.step = max(0, last[0]-p.from)/probedIDs + 1
 	// With equal distances, all probes could hit the same receiver of each event. The fixed seed gives an unchanged
 	// backlog the same figures.
 	random := rand.New(rand.NewPCG(1, 1))
-	for id := p.From; id <= last[0]; id += p.Step {
-		p.IDs = append(p.IDs, id+random.Int64N(p.Step))
+	for id := p.from; id <= last[0]; id += p.step {
+		p.ids = append(p.ids, id+random.Int64N(p.step))
 	}
 	return p, nil
 }
 
 // largeParts returns the parts to estimate. It returns none if these have less than half of the rows, because one pass
 // over the table is then faster than counting the rest by an index.
-func (t Table) largeParts(ctx context.Context, p stored.Probes, now time.Time, exact []string) (map[part]sum, error) {
+func (t Table) largeParts(ctx context.Context, p probes, now time.Time, exact []string) (map[part]sum, error) {
 	type group struct {
 		part
 		sum
@@ -131,26 +150,18 @@ func (t Table) largeParts(ctx context.Context, p stored.Probes, now time.Time, e
 	read := func(r scan.Row, g *group) error {
 		return r.Scan(append([]any{&g.pending, &g.receiver, &g.retrying, &g.span}, g.columns()...)...)
 	}
-	args := named.Args{"ids": p.IDs, "from": p.From, "step": p.Step, "at": now, "held": stored.OwnKey.Time()}
+	args := named.Args{"ids": p.ids, "from": p.from, "step": p.step, "at": now, "held": stored.OwnKey.Time()}
 	groups, err := sqldb.Find(ctx, t.db.Searching(), "probe the backlog", read, t.sql().estimate.probe, args)
 	parts := map[part]sum{}
-	for _, g := range groups {
-		if !g.pending {
-			continue
-		}
-		all := part{receiver: g.receiver, span: g.span}
-		parts[all] = parts[all].plus(g.sum)
-		if g.retrying {
-			parts[g.part] = g.sum
-		}
-	}
 	var estimated, counted int64
-	for p, s := range parts {
-		if s.hits < enoughHits || slices.Contains(exact, p.receiver) {
-			counted += s.rows
-			delete(parts, p)
-		} else {
-			estimated += s.rows
+	for _, g := range groups {
+		switch {
+		case !g.pending:
+		case g.retrying || g.span == heldSpan || g.hits < enoughHits || slices.Contains(exact, g.receiver):
+			counted += g.rows
+		default:
+			estimated += g.rows
+			parts[g.part] = g.sum
 		}
 	}
 	if estimated < counted {
@@ -220,19 +231,18 @@ func (sql estimateStatements) readPart(found map[part]sum, p part, probed sum, n
 	return statement
 }
 
-// pendingCount adds up the parts of a receiver. No estimate is smaller than a number that it includes.
+// pendingCount adds up the parts of a receiver.
 func pendingCount(receiver string, found map[part]sum) store.Count {
 	var all, retrying sum
 	for span := range spans {
 		all = all.plus(found[part{receiver, false, span}])
 		retrying = retrying.plus(found[part{receiver, true, span}])
 	}
-	retryingDue := retrying.rows - retrying.later
-	due, later := max(all.rows-all.later, retryingDue), max(all.later, retrying.later)
+	all = all.plus(retrying)
 	return store.Count{
-		Receiver: receiver, Status: waybill.Pending, Rows: due + later, Later: later,
-		Retrying: retrying.rows, RetryingDue: retryingDue, RetriesUntil: retrying.lastAttempt,
-		Oldest: all.firstAttempt, OwedSince: clock.EarliestSet(all.firstDue, retrying.firstDue),
+		Receiver: receiver, Status: waybill.Pending, Rows: all.rows, Later: all.later,
+		Retrying: retrying.rows, RetryingDue: retrying.rows - retrying.later, RetriesUntil: retrying.lastAttempt,
+		Oldest: all.firstAttempt, OwedSince: all.firstDue,
 	}
 }
 
@@ -254,9 +264,12 @@ func (t Table) withErrors(ctx context.Context, examples []example) (counts []sto
 	return counts, err
 }
 
-// NextRetries returns the ids of a receiver's retrying deliveries with the earliest next attempts. It is for a
-// backlog with estimates, where a search for the newest ones could read all rows.
+// NextRetries returns the ids of a receiver's retrying deliveries with the earliest next attempts. In a large
+// backlog, a search for the newest ones could read all rows.
 func (t Table) NextRetries(ctx context.Context, receiver string, limit int) ([]int64, error) {
+	if t.db == nil {
+		return nil, nil
+	}
 	args := named.Args{"receiver": receiver, "limit": limit}
 	return sqldb.Find(ctx, t.db.Planned(), "find retrying deliveries", scan.One[int64], t.sql().estimate.nextRetries, args)
 }

@@ -7,8 +7,8 @@ type estimateStatements struct {
 	lastID   string // returns no row unless more than @skipped deliveries are owed
 	firstIDs string
 
-	// These return the columns of a sum. probe returns the part first. A part's statement begins where the times
-	// of the count are: at the earliest pending rows, and at the latest retries.
+	// These return the columns of a sum. probe returns the part first. A part's statement begins at its
+	// earliest rows.
 	probe, pendingPart, retryingPart string
 
 	receivers        string // takes one step in the index for each receiver
@@ -29,12 +29,12 @@ func estimateSQL(d dialect) estimateStatements {
 	retrying := d.retrying + ` WHERE status = 'pending' AND last_error <> ''`
 	times := `min(next_attempt) FILTER (WHERE next_attempt <= ` + d.now + `),
        min(due_at) FILTER (WHERE due_at <= ` + d.now + `), max(next_attempt)`
-	part := func(rows, order string) string {
+	part := func(rows string) string {
 		return `
 SELECT 0, count(*), count(*) FILTER (WHERE next_attempt > ` + d.now + `), ` + times + `
   FROM (SELECT ` + d.nextAttempt + ` AS next_attempt, due_at FROM ` + rows + `
            AND receiver = @receiver AND available_at > @after AND available_at <= @until
-         ORDER BY available_at ` + order + ` LIMIT @limit) AS part`
+         ORDER BY available_at LIMIT @limit) AS part`
 	}
 	return estimateStatements{
 		lastID:   `SELECT (SELECT max(id) FROM ` + d.delivery + `) FROM ` + d.delivery + ` ORDER BY id LIMIT 1 OFFSET @skipped`,
@@ -46,12 +46,12 @@ SELECT status = 'pending', receiver, last_error <> '',
        CASE WHEN available_at <= @at THEN 0 WHEN available_at <= @held THEN 1 ELSE 2 END,
        count(*) FILTER (WHERE id >= @from), CAST(sum(weight) AS bigint),
        CAST(sum(CASE WHEN next_attempt > ` + d.now + ` THEN weight ELSE 0 END) AS bigint), ` + times + `
-  FROM (SELECT *, ` + d.nextAttempt + ` AS next_attempt, ` + stored.ProbeWeight + ` AS weight
+  FROM (SELECT *, ` + d.nextAttempt + ` AS next_attempt, CASE WHEN id < @from THEN 1 ELSE CAST(@step AS bigint) END AS weight
           FROM ` + d.delivery + ` WHERE id` + d.inIDs + `) AS probed
  GROUP BY 1, 2, 3, 4`,
 
-		pendingPart:  part(pending, `ASC`),
-		retryingPart: part(retrying, `DESC`),
+		pendingPart:  part(pending + ` AND last_error = ''`),
+		retryingPart: part(retrying),
 
 		receivers: `
 WITH RECURSIVE found (name) AS (

@@ -64,13 +64,3 @@ const (
 	// OwedStatus is its waybill.Status. A claimed row is queued until a worker has taken its message.
 	OwedStatus = `CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END`
 )
-
-// Probes are ids that stand for all rows of table delivery in an estimate. An id before From stands only for its own
-// row, and each later one for Step ids.
-type Probes struct {
-	IDs        []int64
-	From, Step int64
-}
-
-// ProbeWeight is the number of rows that a probed row stands for.
-const ProbeWeight = `CASE WHEN id < @from THEN 1 ELSE CAST(@step AS bigint) END`

@@ -29,23 +29,18 @@ UPDATE waybill.delivery SET unique_key_2 = NULL WHERE unique_key_2 = @key::text 
 	// Each part of the union matches one partial index.
 	types: `
 WITH tasks AS (
-    SELECT receiver, status, has_error, later, weight,
+    SELECT receiver, status, has_error, later,
            COALESCE(CASE WHEN receiver = ANY(@keyed::text[]) THEN (
                SELECT (headers->>'` + stored.AsynqHeader + `')::json->>'type' FROM waybill.event WHERE id = event_id)
            END, target) AS type
       FROM (SELECT receiver, target, event_id, 'pending' AS status, last_error <> '' AS has_error,
-                   ` + stored.PostgresNextAttempt + ` > now() AS later, weight
-              FROM (SELECT *, 1 AS weight FROM waybill.delivery
-                     WHERE status = 'pending' AND receiver = ANY(@counted::text[])
-                     UNION ALL
-                    SELECT *, ` + stored.ProbeWeight + `
-                      FROM (SELECT * FROM waybill.delivery WHERE id = ANY(@ids::bigint[]) OFFSET 0) AS probed
-                     WHERE status = 'pending' AND receiver = ANY(@estimated::text[])) AS pending
+                   ` + stored.PostgresNextAttempt + ` > now() AS later
+              FROM waybill.delivery WHERE status = 'pending'
              UNION ALL
-            SELECT receiver, target, event_id, ` + stored.OwedStatus + `, false, false, 1
+            SELECT receiver, target, event_id, ` + stored.OwedStatus + `, false, false
               FROM waybill.delivery WHERE status = 'claimed'
              UNION ALL
-            SELECT receiver, target, event_id, 'failed', false, false, 1
+            SELECT receiver, target, event_id, 'failed', false, false
               FROM waybill.history WHERE outcome = 'failed' AND retried_at IS NULL) AS counted
      WHERE receiver = ANY(@receivers::text[])
 )` + countByType,

@@ -29,22 +29,18 @@ SELECT id, headers FROM waybill_event WHERE id = (SELECT event_id FROM waybill_d
 
 	types: `
 WITH tasks AS (
-    SELECT receiver, status, has_error, later, weight,
+    SELECT receiver, status, has_error, later,
            COALESCE(CASE WHEN receiver IN (SELECT value FROM json_each(@keyed)) THEN (
                SELECT (headers->>'$."` + stored.AsynqHeader + `"')->>'type' FROM waybill_event WHERE id = event_id)
            END, target) AS type
       FROM (SELECT receiver, target, event_id, ` + stored.OwedStatus + ` AS status, last_error <> '' AS has_error,
-                   ` + stored.SQLiteNextAttempt + ` > @now AS later, weight
-              FROM (SELECT *, 1 AS weight FROM waybill_delivery INDEXED BY waybill_delivery_due
-                     WHERE status = 'pending' AND receiver IN (SELECT value FROM json_each(@counted))
+                   ` + stored.SQLiteNextAttempt + ` > @now AS later
+              FROM (SELECT * FROM waybill_delivery INDEXED BY waybill_delivery_due
+                     WHERE status = 'pending' AND receiver IN (SELECT value FROM json_each(@receivers))
                      UNION ALL
-                    SELECT *, ` + stored.ProbeWeight + ` FROM waybill_delivery NOT INDEXED
-                     WHERE id IN (SELECT value FROM json_each(@ids))
-                       AND status = 'pending' AND receiver IN (SELECT value FROM json_each(@estimated))
-                     UNION ALL
-                    SELECT *, 1 FROM waybill_delivery INDEXED BY waybill_delivery_claimed WHERE status = 'claimed')
+                    SELECT * FROM waybill_delivery INDEXED BY waybill_delivery_claimed WHERE status = 'claimed')
              UNION ALL
-            SELECT receiver, target, event_id, 'failed', false, false, 1
+            SELECT receiver, target, event_id, 'failed', false, false
               FROM waybill_history INDEXED BY waybill_history_failed WHERE outcome = 'failed' AND retried_at IS NULL)
      WHERE receiver IN (SELECT value FROM json_each(@receivers))
 )` + countByType,

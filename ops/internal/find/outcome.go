@@ -15,9 +15,6 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// doneSoon is the time in which a backlog must be done.
-const doneSoon = 30 * time.Minute
-
 // isOverdue is the rule of OK, which docs/operate/monitor.md states for users: a delivery that has been due for
 // 15 minutes must have succeeded. It lists the only excuses. It needs no cause, so it also holds for a fault that
 // no other function knows.
@@ -77,7 +74,7 @@ func drainsInTime(s *read.State, r *read.Receiver) bool {
 }
 
 // willBeDone reports whether nothing will wait soon.
-func willBeDone(r *read.Receiver) bool { return r.DoneIn > 0 && r.DoneIn <= doneSoon }
+func willBeDone(r *read.Receiver) bool { return r.DoneIn > 0 && r.DoneIn <= read.DoneSoon }
 
 // overdue reports the overdue work for which no cause is known.
 func overdue(s *read.State, open []*read.Receiver) (found []problem.Finding) {

@@ -73,13 +73,11 @@ func (s *State) readFailingSince(ctx context.Context, st store.Store, r *Receive
 	if r.Flow == nil {
 		r.FailingSince = r.Oldest
 	}
-	filter := store.Filter{Receiver: r.Key, Status: waybill.Pending, State: stored.Retrying, Limit: PageSize}
-	if len(s.Estimated) > 0 {
-		var err error
-		if filter.IDs, err = figures.TableOf(st).NextRetries(ctx, r.Key, PageSize); len(filter.IDs) == 0 {
-			return err
-		}
+	next, err := figures.TableOf(st).NextRetries(ctx, r.Key, PageSize)
+	if err != nil {
+		return err
 	}
+	filter := store.Filter{IDs: next, Receiver: r.Key, Status: waybill.Pending, State: stored.Retrying, Limit: PageSize}
 	rows, err := st.Deliveries(ctx, filter)
 	rows = Where(rows, func(row store.Delivery) bool { return row.LastError != "" && !r.IsPausedKey(row.Target) })
 	if len(rows) == 0 {

@@ -38,6 +38,8 @@ const (
 	DeploymentTime = 10 * time.Minute
 	// OverdueAfter is how long due work may go without success, whatever the cause is.
 	OverdueAfter = 15 * time.Minute
+	// DoneSoon is the time in which a backlog must be done.
+	DoneSoon = 30 * time.Minute
 	// RecentTime is how long failed deliveries and an operator's pause count as new.
 	RecentTime = 24 * time.Hour
 

@@ -94,7 +94,7 @@ func (s *State) readTaskTypes(ctx context.Context, st store.Store) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	counts, err := taskrows.CountTypes(ctx, port.Of(st).Tables(), keys, keyed, s.Estimated, s.Probes)
+	counts, err := taskrows.CountTypes(ctx, port.Of(st).Tables(), keys, keyed)
 	if err != nil {
 		s.Warnings = append(s.Warnings, "the status has no task types: "+phrase.Brief(err.Error()))
 		return nil

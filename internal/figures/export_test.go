@@ -1,0 +1,9 @@
+package figures
+
+// WithThreshold calls f while backlogs of more than rows deliveries are estimated, from few probes.
+func WithThreshold(rows int64, f func()) {
+	counted, oldest, probed := countedUpTo, oldestRows, probedIDs
+	defer func() { countedUpTo, oldestRows, probedIDs = counted, oldest, probed }()
+	countedUpTo, oldestRows, probedIDs = rows, 5, 250
+	f()
+}
