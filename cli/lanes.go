@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/cli/internal/legacy"
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -62,7 +63,7 @@ func (a *app) printPauses(out io.Writer, report *ops.Report) {
 			continue
 		}
 		fmt.Fprint(out, separator, pauseText(*pause, report.At), "\n")
-		if pause.AsynqQueue != "" { // the operator who paused it may not know this command
+		if pause.AsynqQueue != "" || pause.By == stored.PausedByRiver { // the operator who paused it may not know this command
 			a.printFix(out, report.ResumeCommand(*pause))
 		}
 		separator = ""

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -45,7 +46,7 @@ func Pause(ctx context.Context, st store.Store, request store.PauseRequest) (pau
 }
 
 // Resume ends the pause of a lane, or of one of its receivers. It reports whether there
-// was one. If Asynq's tools have paused the lane's queue, it also lets a relay end that pause.
+// was one. If the tools of Asynq or River have paused the lane's queue, it also lets a relay end that pause.
 func Resume(ctx context.Context, st store.Store, lane, receiver string, action Action) (ended bool, err error) {
 	defer setType(&err)
 	known, err := read.NamesOf(ctx, st)
@@ -86,7 +87,7 @@ type paused struct {
 // queueResumeWait is longer than the time between two heartbeats.
 const queueResumeWait = 15 * time.Second
 
-// resumeQueue asks the relays to end Asynq's pause of a lane's queue, and waits for their report. It reports
+// resumeQueue asks the relays to end the own pause of a lane's queue, and waits for their report. It reports
 // whether there was such a pause. A receiver stands for its lane only if it is a queue of an Outbox.
 func resumeQueue(ctx context.Context, st store.Store, lane, receiver string, action Action) (ended bool, err error) {
 	if receiver != "" && stored.AsynqQueue(receiver) == "" {
@@ -119,5 +120,6 @@ func resumeQueue(ctx context.Context, st store.Store, lane, receiver string, act
 		}
 	}
 	return false, fmt.Errorf("resume: no relay has ended the pause of queue %s within %s: "+
-		"they keep trying, so check that they reach Redis", pause.AsynqQueue, phrase.Span(queueResumeWait))
+		"they keep trying, so check that they reach the queue's server and may change it", cmp.Or(pause.AsynqQueue, lane),
+		phrase.Span(queueResumeWait))
 }

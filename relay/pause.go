@@ -11,7 +11,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Asynq's tools can pause a queue in Redis. The status and the dashboard often have only the store, and would
+// The tools of Asynq and River can pause a queue. The status and the dashboard often have only the store, and would
 // report a late lane. So the relay reports such a pause in its heartbeat. For the same reason they cannot end
 // it. They record a request as an event, and the relay ends the pause for them.
 
@@ -79,9 +79,13 @@ func (r *Relay) reportPause(since time.Time) {
 		return
 	}
 	r.state.update(func(state *store.QueueState) {
-		state.Paused, state.PausedSince = "", since
-		if !since.IsZero() {
-			state.Paused = r.queue.name
+		state.Paused, state.PausedBy, state.PausedSince = "", "", since
+		if since.IsZero() {
+			return
+		}
+		state.Paused = r.queue.name
+		if named, ok := r.queue.pauser.(interface{ PausedBy() string }); ok {
+			state.PausedBy = named.PausedBy()
 		}
 	})
 	heartbeat.Soon(r.store)

@@ -37,9 +37,10 @@ type QueueState struct {
 	NoWindow bool `json:"no_window,omitempty"`
 	// Fallback is why messages go to the second queue.
 	Fallback string `json:"fallback,omitempty"`
-	// Paused is the name of the queue while Asynq's tools have paused it in Redis.
+	// Paused is the name of the queue while the tools of Asynq or River have paused it.
 	Paused      string    `json:"paused,omitempty"`
 	PausedSince time.Time `json:"paused_since,omitzero"`
+	PausedBy    string    `json:"paused_by,omitempty"` // River, or empty for Asynq
 	// Receivers are those of the relay's lane, because status can run without their declarations.
 	Receivers []string `json:"receivers,omitempty"`
 	// Renamed has the current key for each former key among Receivers.
@@ -68,8 +69,10 @@ type QueueState struct {
 	// FullPool is the size of the process's pool, if each call of the last 30 seconds has had to wait for it. Only one
 	// of its rows has it.
 	FullPool int `json:"full_pool,omitempty"`
+	// Refused is the database's error while it keeps refusing other writes of the process. Only one of its rows has it.
+	Refused string `json:"refused,omitempty"`
 
-	// Workers set only Down, Fallback, Fired, FullPool and the following fields.
+	// Workers set only Down, Fallback, Fired, FullPool, Refused and the following fields.
 
 	// Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
 	Cancels bool `json:"cancels,omitempty"`

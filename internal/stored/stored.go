@@ -106,6 +106,9 @@ func ResumeRequest(lane string, pausedSince time.Time) string {
 	return fmt.Sprintf("%sresume %s %d", OwnPrefix, lane, pausedSince.Unix())
 }
 
+// PausedByRiver is the author of a pause that River's tools have set.
+const PausedByRiver = "River"
+
 // TaskLabels returns the first and the last label that an id can have.
 func TaskLabels(id string) (first, last string) {
 	const digits = 14 + 10

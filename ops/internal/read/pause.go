@@ -14,7 +14,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// addPauses shows the pause of a receiver in its current lane, and for each of its keys. A pause that Asynq's tools
+// addPauses shows the pause of a receiver in its current lane, and for each of its keys. A pause that a queue's tools
 // have set counts like an operator's pause of the lane, unless the lane has one.
 func (o *Overview) addPauses(pauses []store.Pause) {
 	o.Pauses = pauses
@@ -41,8 +41,8 @@ func (o *Overview) addPauses(pauses []store.Pause) {
 	}
 }
 
-// QueuePause returns the pause that Asynq's tools have set for the queue of a lane, or nil. The newest heartbeat
-// of the lane's relays decides, because a killed relay leaves an old report.
+// QueuePause returns the pause that the tools of Asynq or River have set for the queue of a lane, or nil. The newest
+// heartbeat of the lane's relays decides, because a killed relay leaves an old report.
 func (o *Overview) QueuePause(lane string) *store.Pause {
 	var newest store.Process
 	for _, relay := range o.RelaysOfLane(lane) {
@@ -52,6 +52,10 @@ func (o *Overview) QueuePause(lane string) *store.Pause {
 	}
 	if newest.Queue == nil || newest.Queue.Paused == "" {
 		return nil
+	}
+	if by := newest.Queue.PausedBy; by != "" {
+		reason := "its UI or QueuePause has paused the queue " + newest.Queue.Paused
+		return &store.Pause{Lane: lane, Since: newest.Queue.PausedSince, By: by, Reason: reason}
 	}
 	return &store.Pause{
 		Lane: lane, AsynqQueue: newest.Queue.Paused, Since: newest.Queue.PausedSince,
