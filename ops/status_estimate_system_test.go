@@ -65,6 +65,7 @@ func TestStatusEstimatesALargeBacklog(t *testing.T) {
 	b.add(rows{first: burst + 120_006, last: burst + 150_005, receiver: `'down'`, due: -time.Hour, err: `'refused'`})
 	b.add(rows{first: burst + 150_006, last: burst + 150_016, receiver: `'small'`, due: -time.Minute})
 	b.add(rows{first: burst + 150_017, last: burst + 150_020, receiver: `'small'`, due: -time.Hour, claim: `'claimed'`})
+	b.add(rows{first: burst + 150_022, last: burst + 350_021, receiver: `'later'`, due: 48 * time.Hour})
 	b.add(rows{first: burst + 150_021, last: burst + 150_021, receiver: `'gone'`, due: -time.Minute})
 	b.must(b.pool.Exec(ctx, `INSERT INTO waybill.event (id, name, version, payload) VALUES (50150021, 'a', 1, '{}')`))
 	b.must(b.sqlite.DB().ExecContext(ctx,
@@ -75,7 +76,7 @@ func TestStatusEstimatesALargeBacklog(t *testing.T) {
 		endDue(t, st, "gone", store.Ack{Status: waybill.Failed, Error: "no such secret"})
 		report, got := status(hidingErrors{st})
 		equal(t, "estimated", report.Estimated, true)
-		near("the backlog", report.Owed, 150_027)
+		near("the backlog", report.Owed, 350_027)
 
 		queue := got[stored.AsynqOutbox("default")]
 		near("the tasks", queue.Waiting, 30_000)
@@ -86,7 +87,7 @@ func TestStatusEstimatesALargeBacklog(t *testing.T) {
 		equal(t, "besides the retries", []any{got["down"].Waiting, got["down"].LastError}, []any{int64(0), "refused"})
 
 		later := got["later"]
-		near("the scheduled deliveries", later.Scheduled, 60_000)
+		near("the scheduled deliveries", later.Scheduled, 260_000)
 		equal(t, "the few among them", []any{later.Estimated, later.Waiting, later.Retrying, later.Oldest, later.LastError},
 			[]any{true, int64(3), int64(2), b.began.Add(-2 * time.Hour), "a ***"})
 		small, gone := got["small"], got["gone"]
@@ -95,7 +96,7 @@ func TestStatusEstimatesALargeBacklog(t *testing.T) {
 
 		// A status that must count finds the same problems.
 		exact, _ := status(foreignStore{hiddenStore{st}})
-		equal(t, "counted", []any{exact.Estimated, exact.Owed}, []any{false, int64(150_027)})
+		equal(t, "counted", []any{exact.Estimated, exact.Owed}, []any{false, int64(350_027)})
 		equal(t, "the problems", kindsAndTimes(report), kindsAndTimes(exact))
 
 		b.must(ops.PauseKey(ctx, st, "keyed", "mail", 0, byAnn))

@@ -139,8 +139,8 @@ func (t Table) chooseProbes(ctx context.Context) (p probes, err error) {
 	return p, nil
 }
 
-// largeParts returns the parts to estimate. It returns none if these have less than half of the rows, because one pass
-// over the table is then faster than counting the rest by an index.
+// largeParts returns the parts to estimate. It returns none if the others have more than a fifth of the rows, because one
+// pass over the table is then faster than counting those by an index.
 func (t Table) largeParts(ctx context.Context, p probes, now time.Time, exact []string) (map[part]sum, error) {
 	type group struct {
 		part
@@ -164,7 +164,7 @@ func (t Table) largeParts(ctx context.Context, p probes, now time.Time, exact []
 			parts[g.part] = g.sum
 		}
 	}
-	if estimated < counted {
+	if estimated < 4*counted {
 		return nil, err
 	}
 	return parts, err

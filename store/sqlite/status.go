@@ -28,7 +28,7 @@ WITH pending AS MATERIALIZED (
      GROUP BY receiver
 ), retrying AS MATERIALIZED (
     SELECT receiver, count(*) AS failing, count(*) FILTER (WHERE ` + nextAttemptSQL + ` <= @now) AS due,
-           max(` + nextAttemptSQL + `) AS until
+           max(` + nextAttemptSQL + `) AS until, min(due_at) AS due_at
       FROM waybill_delivery INDEXED BY waybill_delivery_retrying
      WHERE status = 'pending' AND last_error <> '' GROUP BY receiver
 )
@@ -40,9 +40,7 @@ SELECT d.receiver, 'pending' AS status, rows, d.later + COALESCE(held.later, 0),
              UNION ALL
            SELECT held.due_at
              UNION ALL
-           SELECT * FROM (SELECT due_at FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
-             WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver
-             ORDER BY available_at DESC LIMIT 100)) WHERE due_at <= @now),
+           SELECT retrying.due_at) WHERE due_at <= @now),
        COALESCE((SELECT last_error FROM waybill_delivery AS r INDEXED BY waybill_delivery_retrying
          WHERE status = 'pending' AND last_error <> '' AND r.receiver = d.receiver
          ORDER BY available_at DESC LIMIT 1), ''),
