@@ -63,7 +63,7 @@ func (w *Worker) undeclaredDelay(receiver string) time.Duration {
 // reportOtherStore warns once of each relay that sends the messages of another store to this queue.
 func (w *Worker) reportOtherStore(taken waybill.Taken) {
 	if relay := taken.Message.ClaimedBy; w.isOfAnotherStore(taken) && w.reports.ForeignRelay(relay) {
-		w.log.Warn("another store uses the same queue, so the deliveries of both are late: give each its own --namespace",
+		w.log.Warn("another store uses the same queue, so the deliveries of both are late: give each its own queue",
 			"other_relay", relay)
 		heartbeat.Soon(w.store)
 	}
@@ -71,7 +71,8 @@ func (w *Worker) reportOtherStore(taken waybill.Taken) {
 
 // isOfAnotherStore reports whether a refused message was sent for another database. The claims of a row only grow, so
 // this store has never made the claim. But that is also true after a failover, a restore or a prune. So the claim
-// must be new, and from a relay that the store does not list.
+// must be new, and from a relay that the store does not list. If the row is missing, the claim must also be newer than
+// this worker, because a relay may have stopped and its row may have been pruned while no worker ran.
 func (w *Worker) isOfAnotherStore(taken waybill.Taken) bool {
 	message := taken.Message
 	neverMade := taken.Refusal == waybill.RefusedMissing ||
@@ -81,5 +82,9 @@ func (w *Worker) isOfAnotherStore(taken waybill.Taken) bool {
 		return false
 	}
 	all := w.readPeers()
+	precedesClaim := func(p store.Process) bool { return p.ID == w.id && !p.StartedAt.After(message.ClaimedAt) }
+	if taken.Refusal == waybill.RefusedMissing && !slices.ContainsFunc(all, precedesClaim) {
+		return false
+	}
 	return len(all) > 0 && !slices.ContainsFunc(all, func(p store.Process) bool { return p.ID == message.ClaimedBy })
 }

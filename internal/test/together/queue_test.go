@@ -70,14 +70,16 @@ func TestOwnStaleMessagesAreNoOtherStore(t *testing.T) {
 		request := store.ClaimRequest{Relay: "stopped", Receivers: []string{"mail"}, Limit: 1, Lease: time.Hour}
 		copied := must(st.Claim(s.Context(), request))(s)[0].Message
 		pruned := waybill.Message{DeliveryID: 99, ClaimedBy: "stopped", ClaimedAt: time.Now().Add(-time.Hour)}
+		justPruned := waybill.Message{DeliveryID: 97, ClaimedBy: "once", ClaimedAt: time.Now()}
+		time.Sleep(time.Second)
 		s.serve(st, bridge.Options{})
 		afterFailover := waybill.Message{DeliveryID: 98, ClaimedBy: must(st.Processes(s.Context()))(s)[0].ID, ClaimedAt: time.Now()}
-		for _, message := range []waybill.Message{copied, copied, pruned, afterFailover} {
+		for _, message := range []waybill.Message{copied, copied, pruned, justPruned, afterFailover} {
 			must(0, s.queue.Enqueue(s.Context(), "shop-"+lane, []waybill.Message{message}))(s)
 			time.Sleep(time.Second)
 		}
 		s.wantRuns("a")
-		s.log.Want(s.T, 3, "message refused")
+		s.log.Want(s.T, 4, "message refused")
 		s.wantHealthy()
 	})
 }

@@ -172,8 +172,13 @@ func foreignMessages(s *read.State) (found []problem.Finding) {
 // foreignRelays finds other stores that use the same queues. The workers of each drop the messages of the other.
 func foreignRelays(s *read.State) []problem.Finding {
 	var relays []string
-	for _, report := range s.Reports {
-		relays = append(relays, report.ForeignRelays...)
+	own := "its own --namespace or its own queue server"
+	for _, p := range s.Processes {
+		found := s.Reports[p.ID].ForeignRelays
+		relays = append(relays, found...)
+		if len(found) > 0 && slices.ContainsFunc(p.Lanes, func(lane string) bool { return s.AsynqQueueOf(lane) != "" }) {
+			own = "its own Asynq queues or its own Redis database" // a namespace does not name the queues of an Outbox
+		}
 	}
 	if len(relays) == 0 {
 		return nil
@@ -183,7 +188,7 @@ func foreignRelays(s *read.State) []problem.Finding {
 		What:    "another store uses the same queue, so the deliveries of both are late",
 		Details: []string{"its messages come from the relay " + phrase.Brief(strings.Join(read.SortedSet(relays), ", "))},
 		Remedy: problem.Remedy{
-			Advice:  "nothing is lost: give each store its own --namespace or its own queue server, and then check:",
+			Advice:  "nothing is lost: give each store " + own + ", and then check:",
 			Command: command.WatchStatus,
 		},
 	}}
