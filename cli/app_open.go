@@ -71,13 +71,22 @@ func (a *app) storeOptions(conns int) (wire.StoreOptions, error) {
 	}, nil
 }
 
+// access says whether a command is refused at its start if the database accepts no writes.
+type access int
+
+const (
+	mayOnlyRead access = iota // a change then fails with the server's error
+	mustWrite
+)
+
 // openStore connects to the store and checks its schema. conns is the number of
 // connections that the command needs.
-func (a *app) openStore(cmd *cobra.Command, conns int) (store.Store, error) {
+func (a *app) openStore(cmd *cobra.Command, conns int, need access) (store.Store, error) {
 	options, err := a.storeOptions(conns)
 	if err != nil {
 		return nil, err
 	}
+	options.AllowReadOnly = need == mayOnlyRead
 	a.warnOfMinutes("--keep", a.keepText, a.keep)
 	st, closeStore, err := wire.OpenStore(cmd.Context(), options)
 	if err != nil {
@@ -96,7 +105,7 @@ func (a *app) withStore(cmd *cobra.Command, f func(st store.Store) error) error 
 	if err := a.declare(nil); err != nil {
 		return err
 	}
-	st, err := a.openStore(cmd, 0)
+	st, err := a.openStore(cmd, 0, mayOnlyRead)
 	if err != nil {
 		return err
 	}

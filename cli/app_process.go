@@ -98,7 +98,7 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 			return err
 		}
 	}
-	if p.store, err = a.openStore(cmd, a.conns(len(p.relays), p.slots, p.here)); err != nil {
+	if p.store, err = a.openStore(cmd, a.conns(len(p.relays), p.slots, p.here), mustWrite); err != nil {
 		return err
 	}
 	switch err := p.plan().Check(cmd.Context()); {

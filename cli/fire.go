@@ -110,7 +110,7 @@ func (a *app) fire(cmd *cobra.Command, events *fire.Events) error {
 	if undeclared && a.store == "" {
 		return errNoReceivers
 	}
-	st, err := a.openStore(cmd, 0)
+	st, err := a.openStore(cmd, 0, mustWrite)
 	if err != nil {
 		return err
 	}

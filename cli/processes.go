@@ -64,7 +64,7 @@ const missedHeartbeat = 15 * time.Second
 func processNote(report *ops.Report, process ops.Process) string {
 	var notes []string
 	if process.Lost {
-		notes = append(notes, fmt.Sprintf("ENDED: no heartbeat since %s, it was killed or lost the database",
+		notes = append(notes, fmt.Sprintf("ENDED: no heartbeat since %s, it was killed or cannot write to the database",
 			ops.Clock(process.SeenAt, report.At)))
 	}
 	if silent := report.At.Sub(process.SeenAt); !process.Lost && silent > missedHeartbeat {

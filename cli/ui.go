@@ -117,7 +117,7 @@ func (a *app) serveUI(cmd *cobra.Command, f uiFlags) error {
 	if err != nil {
 		return err
 	}
-	st, err := a.openStore(cmd, uiConns)
+	st, err := a.openStore(cmd, uiConns, mayOnlyRead)
 	if err != nil {
 		return err
 	}

@@ -113,6 +113,24 @@ func TestAlerts(t *testing.T) {
 			repair()
 			s.pass(5*time.Minute, 1)
 		}, []firing{{"WaybillDatabaseDown", "", ""}}},
+		{"writes refused", func(s *site) {
+			s.relay()
+			s.worker(10)
+			s.pass(2*time.Minute, 1)
+			s.exec("PRAGMA query_only = on")
+			s.pass(15*time.Minute, 0)
+			s.exec("PRAGMA query_only = off")
+			s.pass(2*time.Minute, 1)
+		}, []firing{{"WaybillDatabaseUnusable", "", ""}}},
+		{"writes refused during a switchover", func(s *site) {
+			s.relay()
+			s.worker(10)
+			s.pass(2*time.Minute, 1)
+			s.exec("PRAGMA query_only = on")
+			s.pass(time.Minute, 0)
+			s.exec("PRAGMA query_only = off")
+			s.pass(5*time.Minute, 1)
+		}, nil},
 		{"queue down", func(s *site) {
 			s.relay()
 			s.worker(10)
@@ -235,6 +253,28 @@ func TestAlerts(t *testing.T) {
 		if !tested[rule.Alert] {
 			t.Errorf("no incident causes %s", rule.Alert)
 		}
+	}
+}
+
+func (s *site) exec(statement string) {
+	s.Helper()
+	if _, err := s.store.DB().Exec(statement); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// These problems can stop all deliveries, and then the status has no other.
+func TestProblemsOfTheDatabaseAreCritical(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"no_standby", "writes_refused", "row_security"} {
+		promtool(t, promTest{
+			Name: kind, Interval: "30s",
+			Series: []promSeries{{`waybill_problems{job="shop",kind="` + kind + `"}`, "0x40"}},
+			Queries: []promQuery{{
+				Expr: `count by (severity) (ALERTS{alertstate="firing",alertname!="WaybillNoMetrics"})`, At: "15m",
+				Samples: []promSample{{`{severity="critical"}`, 1}},
+			}},
+		})
 	}
 }
 

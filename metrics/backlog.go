@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -138,9 +139,9 @@ func (b *backlog) ping(ctx context.Context) error {
 	return err
 }
 
-// read returns nil if relays report the status instead of this process.
+// read returns nil if relays report the status instead of this process. They may not see that its writes are refused.
 func (b *backlog) read(ctx context.Context) (*ops.Report, error) {
-	if !b.config.Backlog {
+	if !b.config.Backlog && port.Of(b.config.Store).Refusals().Current() == "" {
 		if runs, err := ops.RelayRuns(ctx, b.config.Store); runs || err != nil {
 			return nil, err
 		}

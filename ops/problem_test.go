@@ -94,8 +94,8 @@ $ bridge status --watch
 			b.minutes(10, processes()[1:], func() { b.ends("mail", succeeded) })
 		}, `no_relay crm crm-lane 3
 no relay is running for the lane crm-lane: 3 deliveries are waiting, the oldest since 00:05:00
-host:1 was killed or lost the database: its last heartbeat was at 00:05:00
-start one:
+host:1 was killed or cannot write to the database: its last heartbeat was at 00:05:00
+if it still runs, its log has the cause; otherwise start one:
 $ bridge relay --lane crm-lane
 `},
 		{"no_worker", func(b *testBundle) {
@@ -148,8 +148,8 @@ $ bridge processes
 			time.Sleep(31 * time.Second)
 		}, `no_relay 2
 no relay or worker is running: 2 deliveries are waiting, the oldest since 00:00:00
-host:1 was killed or lost the database: its last heartbeat was at 00:00:00
-start one:
+host:1 was killed or cannot write to the database: its last heartbeat was at 00:00:00
+if it still runs, its log has the cause; otherwise start one:
 $ bridge run
 `},
 		{"undeclared", func(b *testBundle) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
@@ -115,10 +117,10 @@ func TestABacklogAtItsLimitIsNoProblem(t *testing.T) {
 		text, show string
 	}{
 		{"rate", waybill.Flow{Limit: rate}, 0, "the rate of 6/m", "the rate of the receiver"},
-		{"rate per key", waybill.Flow{PerKey: rate}, time.Millisecond, "the rate of 1 key", "the rate of its key"},
+		{"rate per key", waybill.Flow{PerKey: rate}, time.Millisecond, "the rate of key acme", "the rate of its key"},
 		{"concurrency", waybill.Flow{Limit: waybill.Limit{Concurrency: 3}}, 20 * time.Second, "the concurrency of 3", "the concurrency of the receiver"},
-		{"concurrency per key", waybill.Flow{PerKey: two}, 20 * time.Second, "the concurrency of 1 key", "the concurrency of its key"},
-		{"order", waybill.Flow{Ordered: true}, 10 * time.Second, "earlier ones, in the order of 1 key", "which is before it in the order of its key"},
+		{"concurrency per key", waybill.Flow{PerKey: two}, 20 * time.Second, "the concurrency of key acme", "the concurrency of its key"},
+		{"order", waybill.Flow{Ordered: true}, 10 * time.Second, "earlier ones, in the order of key acme", "which is before it in the order of its key"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			flowTest(t, test.flow, takes(test.run), func(b *testBundle) {
@@ -420,5 +422,43 @@ func TestWrappedStoreShowsLimitsAndBlockedKeys(t *testing.T) {
 		equal(b, "blocked deliveries", want.Receivers[0].Waits.Blocked, int64(2))
 		equal(b, "waits", got.Receivers[0].Waits, want.Receivers[0].Waits)
 		equal(b, "problems", got.Problems, want.Problems)
+	})
+}
+
+// The backlog has grown while its key was blocked, and the rates show the end of that only after some heartbeats.
+func TestAFreedKeyIsNotCalledTooSlow(t *testing.T) {
+	var repaired atomic.Bool
+	run := func(d *waybill.Delivery) error {
+		if d.ID == 1 && !repaired.Load() {
+			return errRefused
+		}
+		time.Sleep(time.Second)
+		return nil
+	}
+	flowTest(t, waybill.Flow{Ordered: true}, run, func(b *testBundle) {
+		b.serve(2)
+		for range 14 {
+			b.fireKey("acme", 10)
+			time.Sleep(30 * time.Second)
+		}
+		contains(b.T, b.problems(), "blocked crm")
+		repaired.Store(true)
+		if _, err := ops.Retry(b.Context(), b, store.Filter{IDs: []int64{1}}, byAnn); err != nil {
+			b.Fatal(err)
+		}
+		for range 40 {
+			time.Sleep(2 * time.Second)
+			equal(b, "problems", b.problems(), "")
+		}
+	})
+}
+
+func TestOutboxesThatShareAQueueGetNoAdviceOfNamespaces(t *testing.T) {
+	onBothStores(t, func(b *storeBundle) {
+		tasks := []string{stored.AsynqOutbox("default")}
+		for kind, queue := range map[string]store.QueueState{"relay": {Receivers: tasks}, "worker": {ForeignRelays: []string{"staging:7"}}} {
+			b.must(b.Heartbeat(b.Context(), store.Process{ID: kind, Kind: kind, Lanes: tasks, Receivers: tasks, Queue: &queue}))
+		}
+		contains(b.T, b.problems("foreign_messages"), "its own Asynq queues or its own Redis database")
 	})
 }

@@ -146,6 +146,7 @@ func (r *Relay) detectReturns(queued []waybill.Message) {
 
 // databaseError records that the database failed.
 func (r *Relay) databaseError(err error) error {
+	r.port.Refusals().Note(err)
 	r.lane.failed = true
 	r.lane.readAt = time.Time{}
 	return err

@@ -33,6 +33,13 @@ type Database struct {
 	// and Transaction is who has it. Zero if there is none.
 	OldestTransaction time.Time `json:"oldest_transaction,omitzero"`
 	Transaction       string    `json:"transaction,omitempty"`
+	// HeldBy is empty for a session. Otherwise it is "prepared" for a prepared transaction, "replica" for the feedback of a
+	// replica, or "slot" for an unused replication slot. Transaction is then its name.
+	HeldBy string `json:"held_by,omitempty"`
+	// Standby reports that the server is a standby. ReadOnly reports that default_transaction_read_only is on for the
+	// server or the database, and not only for a role or a session.
+	Standby  bool `json:"standby,omitempty"`
+	ReadOnly bool `json:"read_only,omitempty"`
 	// MissingStandby is PostgreSQL's setting synchronous_standby_names, if commits wait for a
 	// standby that does not answer.
 	MissingStandby string `json:"missing_standby,omitempty"`
@@ -63,7 +70,7 @@ type Count struct {
 	Oldest   time.Time      `json:"oldest,omitzero"`    // when the oldest was due (Pending and Queued), taken or failed
 	Newest   time.Time      `json:"newest,omitzero"`    // Failed: when the last one failed
 	// OwedSince is when the oldest was due for the first time, before attempts and releases. Of
-	// many pending ones, stores look only at those with the first and the last next attempts.
+	// many pending ones that are neither retrying nor held, stores may look only at the next ones.
 	OwedSince time.Time `json:"owed_since,omitzero"`
 	// LastError is set for Pending and Failed. It is of the newest that failed, or of the
 	// pending one with the latest next attempt.

@@ -51,7 +51,8 @@ var names = strings.Fields(`
 	Receiver Receivers Renamed Keyed Unchecked Undeclared Idle Lane Lanes Foreign Target Event Events Name UID CorrelationID
 	Status Outcome Cause Kind Scope By Reason Omitted Spec Schedules AsynqQueue TaskType TaskID Type
 	Deduplicated Subscribers Program Keyless Fired DueAt Hanging ForeignRelays
-	ID Worker ClaimedBy Version Digest Down Polling Fallback Paused Transaction MissingStandby RowSecurity RowSecurityFix`)
+	ID Worker ClaimedBy Version Digest Down Polling Fallback Paused Transaction MissingStandby RowSecurity RowSecurityFix
+	HeldBy PausedBy Refused`)
 
 // hideRest hides all texts in a result, except in names and in the fields that its caller conceals. So a new field
 // is hidden until it is known to be a name.

@@ -631,6 +631,9 @@ components:
               bytes_per_day:
                   description: as in the last hour
                   type: integer
+              held_by:
+                  description: HeldBy is empty for a session. Otherwise it is "prepared" for a prepared transaction, "replica" for the feedback of a replica, or "slot" for an unused replication slot. Transaction is then its name.
+                  type: string
               missing_standby:
                   description: MissingStandby is PostgreSQL's setting synchronous_standby_names, if commits wait for a standby that does not answer.
                   type: string
@@ -638,9 +641,14 @@ components:
                   description: OldestTransaction is when the oldest open transaction began, if it slows down claims, and Transaction is who has it. Zero if there is none.
                   type: string
                   format: date-time
+              read_only:
+                  type: boolean
               row_security:
                   description: RowSecurity names the tables and roles for which row-level security can hide rows.
                   type: string
+              standby:
+                  description: Standby reports that the server is a standby. ReadOnly reports that default_transaction_read_only is on for the server or the database, and not only for a role or a session.
+                  type: boolean
               transaction:
                   type: string
       ops.DeliveryDetails:
@@ -1723,7 +1731,10 @@ components:
                   description: NoWindow reports that the relay enqueues all due rows at once. Earlier releases do not report it.
                   type: boolean
               paused:
-                  description: Paused is the name of the queue while Asynq's tools have paused it in Redis.
+                  description: Paused is the name of the queue while the tools of Asynq or River have paused it.
+                  type: string
+              paused_by:
+                  description: River, or empty for Asynq
                   type: string
               paused_since:
                   type: string
@@ -1742,6 +1753,9 @@ components:
                   type: array
                   items:
                       type: string
+              refused:
+                  description: Refused is the database's error while it keeps refusing other writes of the process. Only one of its rows has it.
+                  type: string
               renamed:
                   description: Renamed has the current key for each former key among Receivers.
                   type: object

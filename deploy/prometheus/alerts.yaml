@@ -22,6 +22,16 @@ groups:
           description: Their deliveries wait until the database answers.
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#the-database-is-down
 
+      - alert: WaybillDatabaseUnusable
+        expr: max by (job, kind) (waybill_problems{kind=~"writes_refused|no_standby|row_security"})
+        for: 2m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The database answers, but has the problem {{ $labels.kind }}
+          description: It refuses writes, does not confirm them, or can hide rows. `bridge status` says what to do.
+          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#the-database-answers-and-nothing-is-delivered
+
       # Without these metrics, no other alert works. A job that has vanished is remembered for a day.
       - alert: WaybillNoMetrics
         expr: |
@@ -156,7 +166,7 @@ groups:
       - alert: WaybillProblem
         expr: |
           max by (job, kind, lane, receiver) (waybill_problems{
-            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked|unplanned|incoming_late|incoming_failed|schedule_failing"})
+            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked|unplanned|incoming_late|incoming_failed|schedule_failing|writes_refused|no_standby|row_security"})
         for: 10m
         keep_firing_for: 5m
         labels: {severity: warning}

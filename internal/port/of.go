@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
@@ -128,6 +129,8 @@ func (f foreign) RelayTransaction(ctx context.Context, run TxFunc) error {
 }
 
 func (foreign) PoolFullSince() time.Time { return time.Time{} }
+
+func (foreign) Refusals() *ready.Refusals { return nil }
 
 func (foreign) Session() int64 { return 0 }
 

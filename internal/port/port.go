@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
@@ -32,6 +33,8 @@ type Driver interface {
 	// PoolFullSince returns since when each call has waited for a full pool, by the clock of this process. It is zero if
 	// the last call did not wait. See package spare.
 	PoolFullSince() time.Time
+	// Refusals has the writes that the database has refused to the relays and workers of this store. It can be nil.
+	Refusals() *ready.Refusals
 
 	// Session returns the number of a lock that the store holds while it listens for notifications. The lock ends
 	// with the process, so others can see a kill at once. It returns 0 without such a lock, as behind a pooler.

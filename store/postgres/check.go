@@ -30,6 +30,9 @@ func (o *operations) Check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if o.allowReadOnly && ready.RoleOf(ctx) == 0 {
+		found.standby, found.readOnly = false, false
+	}
 	if err := found.check(); err != nil {
 		o.reconnectAfter(err)
 		return fmt.Errorf("check the database: %w", err)
@@ -57,6 +60,8 @@ func (o *operations) Check(ctx context.Context) error {
 	}
 	return nil
 }
+
+func (o *operations) Refusals() *ready.Refusals { return &o.refusals }
 
 // environment is what a call cannot change.
 type environment struct {

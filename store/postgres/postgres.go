@@ -64,6 +64,9 @@ type Options struct {
 	// The shortest time of all programs applies. Defaults to 30 days. A negative Keep deletes nothing.
 	Keep   time.Duration
 	Logger *slog.Logger
+	// AllowReadOnly opens the store even on a standby, in a read-only database, or for a read-only role. It is for
+	// programs such as a dashboard. Their writes then fail with the server's error.
+	AllowReadOnly bool
 }
 
 // optionsOf returns the options with their defaults.

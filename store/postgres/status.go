@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -125,10 +126,13 @@ SELECT id, name, recorded_at, COALESCE(receiver, '')
 
 func (o *operations) Database(ctx context.Context) (store.Database, error) {
 	read := func(r scan.Row, d *store.Database) error {
-		return r.Scan(&d.Bytes, scan.Time(&d.OldestTransaction), &d.Transaction)
+		return r.Scan(&d.Bytes, scan.Time(&d.OldestTransaction), &d.Transaction, &d.HeldBy, &d.Standby, &d.ReadOnly)
 	}
 	state, err := findOne(ctx, o, "read the state of the database", read, databaseSQL)
 	if err != nil {
+		return store.Database{}, err
+	}
+	if err := o.addReplicas(ctx, &state); err != nil {
 		return store.Database{}, err
 	}
 	state.MissingStandby, err = o.missingStandby(ctx)
@@ -154,11 +158,12 @@ SELECT sum(pg_total_relation_size(oid))::bigint FROM pg_class
 // while an old change is open, so only the change counts then.
 const databaseSQL = `
 WITH activity AS MATERIALIZED (SELECT * FROM pg_stat_activity)
-SELECT size.bytes, oldest.began, COALESCE(oldest.who, '')
+SELECT size.bytes, oldest.began, COALESCE(oldest.who, ''), COALESCE(oldest.kind, ''),
+       pg_is_in_recovery(), ` + readOnlySettingSQL + `
   FROM (` + sizeSQL + `) AS size (bytes)
   LEFT JOIN LATERAL (
        SELECT began,
-              format('%s, application %s, pid %s', usename, COALESCE(NULLIF(application_name, ''), 'unknown'), pid)
+              format('%s, application %s, pid %s', usename, COALESCE(NULLIF(application_name, ''), 'unknown'), pid), ''
          FROM activity AS a
         CROSS JOIN LATERAL (SELECT COALESCE(xact_start, (
               SELECT minute FROM waybill.tally
@@ -170,6 +175,52 @@ SELECT size.bytes, oldest.began, COALESCE(oldest.who, '')
           AND COALESCE(backend_type, 'client backend') = 'client backend'
           AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum)
           AND (xact_start IS NOT NULL OR NOT EXISTS (
-              SELECT FROM activity AS change WHERE change.backend_xid = a.backend_xmin AND change.pid <> a.pid))
+              SELECT FROM activity AS change WHERE change.backend_xid = a.backend_xmin AND change.pid <> a.pid
+               UNION ALL
+              SELECT FROM pg_prepared_xacts WHERE transaction = a.backend_xmin))
           AND began < now() - interval '1 minute'
-        ORDER BY began LIMIT 1) AS oldest (began, who) ON true`
+        UNION ALL
+       SELECT prepared, gid, 'prepared' FROM pg_prepared_xacts
+        WHERE database = current_database() AND prepared < now() - interval '1 minute'
+        ORDER BY 1 LIMIT 1) AS oldest (began, who, kind) ON true`
+
+// readOnlySettingSQL reads the database's setting from the catalog, because a session keeps the value of its start.
+// The server's setting is invisible to a session that overrides it.
+const readOnlySettingSQL = `COALESCE(
+       (SELECT split_part(setting, '=', 2)::boolean FROM pg_db_role_setting, unnest(setconfig) AS setting
+         WHERE setrole = 0 AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+           AND setting LIKE 'default_transaction_read_only=%' ORDER BY setdatabase DESC LIMIT 1),
+       (SELECT setting::boolean AND source IN ('configuration file', 'command line')
+          FROM pg_settings WHERE name = 'default_transaction_read_only'))`
+
+// addReplicas replaces the oldest transaction of a state, if a replica or a slot has kept rows for longer.
+func (o *operations) addReplicas(ctx context.Context, state *store.Database) error {
+	read := func(r scan.Row, d *store.Database) error {
+		return r.Scan(scan.Time(&d.OldestTransaction), &d.Transaction, &d.HeldBy)
+	}
+	found, err := find(ctx, o, "look for replicas that keep dead rows", read, replicasSQL)
+	for _, d := range found {
+		if state.OldestTransaction.IsZero() || d.OldestTransaction.Before(state.OldestTransaction) {
+			state.OldestTransaction, state.Transaction, state.HeldBy = d.OldestTransaction, d.Transaction, d.HeldBy
+		}
+	}
+	if sqldb.State(err) == sqldb.NoPermission { // some administrators revoke the statistics views
+		return nil
+	}
+	return err
+}
+
+// replicasSQL has only transaction ids, so it takes the end of the first minute whose sample is newer. A replica that
+// keeps up has no such sample. An old transaction of this server holds back all replicas too, but has an earlier time.
+const replicasSQL = `
+SELECT began, name, kind
+  FROM (SELECT application_name, 'replica', backend_xmin FROM pg_stat_replication
+         UNION ALL
+        SELECT slot_name::text, CASE WHEN active THEN 'replica' ELSE 'slot' END, xmin FROM pg_replication_slots
+       ) AS holder (name, kind, oldest)
+ CROSS JOIN LATERAL (
+       SELECT min(minute) + interval '1 minute' FROM waybill.tally
+        WHERE receiver = '' AND minute > COALESCE((
+              SELECT max(minute) FROM waybill.tally WHERE receiver = '' AND age(tally.xmin) > age(oldest)), '-infinity')
+       ) AS t (began)
+ WHERE oldest IS NOT NULL AND began < now() - interval '1 minute'`

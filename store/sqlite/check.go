@@ -32,6 +32,8 @@ func (d *database) Check(ctx context.Context) error {
 	return nil
 }
 
+func (d *database) Refusals() *ready.Refusals { return &d.refusals }
+
 // checkLockWait leaves a readiness probe time for the queue.
 const checkLockWait = 2 * time.Second
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
@@ -51,6 +52,7 @@ type shared struct {
 	tempStore string     // where SQLite keeps temporary data
 
 	standardTimes bool
+	refusals      ready.Refusals
 
 	subscribers atomic.Pointer[subscription.Subscribers] // nil until Fire has read them
 	remembered  sync.Map                                 // see sqldb.Remembered

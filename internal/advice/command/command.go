@@ -32,6 +32,7 @@ const (
 	ShowByValue    = "bridge show --payload KEY=VALUE"
 	ShowPayload    = "bridge show event ID --show-payload"
 	ListStandbys   = psql + "'SELECT application_name, state, sync_state FROM pg_stat_replication'"
+	ListSnapshots  = psql + "'SELECT pid, xact_start, query FROM pg_stat_activity WHERE backend_xmin IS NOT NULL'"
 )
 
 // programName matches the program at the start of a text, of a quoted command or of a second command.
@@ -227,7 +228,17 @@ func PSQL(statement string) string { return psql + escape.Shell(statement) }
 // EndConnection ends the server process of PostgreSQL with a pid.
 func EndConnection(pid string) string { return PSQL("SELECT pg_terminate_backend(" + pid + ")") }
 
+// RollbackPrepared ends a prepared transaction of PostgreSQL.
+func RollbackPrepared(id string) string { return PSQL("ROLLBACK PREPARED " + literal(id)) }
+
+// DropSlot deletes a replication slot of PostgreSQL.
+func DropSlot(name string) string {
+	return PSQL("SELECT pg_drop_replication_slot(" + literal(name) + ")")
+}
+
+func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
 // DeleteSchedule is the SQL that deletes the row of a schedule. It works in both stores.
 func DeleteSchedule(table, name string) string {
-	return fmt.Sprintf("DELETE FROM %s WHERE name = '%s'", table, strings.ReplaceAll(name, "'", "''"))
+	return fmt.Sprintf("DELETE FROM %s WHERE name = %s", table, literal(name))
 }

@@ -10,6 +10,7 @@ import (
 // The kinds of problems.
 const (
 	NoStandby          Kind = "no_standby"
+	WritesRefused      Kind = "writes_refused"
 	RowSecurity        Kind = "row_security"
 	PoolFull           Kind = "pool_full"
 	QueueDown          Kind = "queue_down"
@@ -56,6 +57,13 @@ var table = []Row{{
 	Effect:  StopsClaims,
 	Remedy: always("nothing is lost: start the standby, or change the setting; this lists the connected ones:",
 		command.ListStandbys),
+	Buttons: showDeliveries,
+}, {
+	Kind:    WritesRefused,
+	Meaning: "The database is read-only, a standby or full, or a relay or worker has lost a grant.",
+	Effect:  StopsClaims,
+	Remedy: always("nothing is lost, and processes continue by themselves when they can write; watch them:",
+		command.WatchStatus),
 	Buttons: showDeliveries,
 }, {
 	Kind:    RowSecurity,
@@ -285,7 +293,7 @@ var table = []Row{{
 	Buttons: noButtons,
 }, {
 	Kind:    OldTransaction,
-	Meaning: "A transaction has been open for 5 minutes, which slows down claims.",
+	Meaning: "A transaction, a replica or a replication slot has kept dead rows for 5 minutes, which slows down claims.",
 	Effect:  KeepsState,
 	Remedy:  always("end it in the program that has it, and watch the claims:", command.WatchStatus),
 	Buttons: noButtons,

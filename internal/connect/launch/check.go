@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/port"
 )
 
 // Check returns why the process cannot deliver. It returns ready.Busy only if nothing else is wrong.
@@ -41,6 +42,9 @@ func (p Process) roleIn(lane string) (role ready.Role) {
 func (p Process) checkStore(ctx context.Context, role ready.Role) error {
 	if err := p.Store.Check(ready.As(ctx, role)); err != nil {
 		return fmt.Errorf("store: %w", err)
+	}
+	if refused := port.Of(p.Store).Refusals().Current(); refused != "" {
+		return ready.Busy{Err: fmt.Errorf("store: the database refuses writes: %s", refused)}
 	}
 	return nil
 }

@@ -29,11 +29,13 @@ type StoreOptions struct {
 	NotifyInterval time.Duration
 	Keep           time.Duration
 	Logger         *slog.Logger
+	AllowReadOnly  bool
 }
 
 func (o StoreOptions) postgres() postgres.Options {
 	return postgres.Options{
 		Namespace: o.Namespace, PollOnly: o.PollOnly, NotifyInterval: o.NotifyInterval, Keep: o.Keep, Logger: o.Logger,
+		AllowReadOnly: o.AllowReadOnly,
 	}
 }
 

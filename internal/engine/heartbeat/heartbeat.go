@@ -19,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
@@ -223,7 +224,14 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 		own[0].Queue = cmp.Or(own[0].Queue, &store.QueueState{})
 		own[0].Queue.FullPool = w.store.Info().MaxConns
 	}
+	if refused := w.port.Refusals().Current(); refused != "" {
+		own[0].Queue = cmp.Or(own[0].Queue, &store.QueueState{})
+		own[0].Queue.Refused = store.CleanText(refused)
+	}
 	if err := w.port.Heartbeats(ctx, own); err != nil {
+		if sqldb.State(err) != sqldb.NoPermission { // deliveries continue without this grant
+			w.port.Refusals().Note(err)
+		}
 		return err
 	}
 	for _, h := range heartbeats {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
@@ -70,6 +71,7 @@ func ack(ctx context.Context, st store.Store, writes []*Write) error {
 	}
 	results, err := st.Ack(ctx, acks)
 	if err != nil {
+		port.Of(st).Refusals().Note(err)
 		return err
 	}
 	for i, w := range writes {

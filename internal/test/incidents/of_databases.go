@@ -53,6 +53,10 @@ var ofDatabases = []Incident{{
 	repair: func(s *Shop) { s.wantStandby("") },
 	Advice: []Advice{{Command: "psql", Shows: "sync_state"}},
 }, {
+	Kind: problem.WritesRefused, Cause: "a full disk", setups: nameless,
+	begin: func(s *Shop) { s.relay.Queue.Refused = "database or disk is full (13)" }, repair: redeploy,
+	Advice: []Advice{{Command: "status --watch", Shows: "disk is full"}},
+}, {
 	Kind: problem.RowSecurity, Cause: "a policy", setups: nameless,
 	begin: func(s *Shop) {
 		s.moveTo(services.Postgres(s.t))

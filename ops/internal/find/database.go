@@ -1,8 +1,10 @@
 package find
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
+	"time"
 
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/problem"
@@ -22,6 +24,39 @@ func noStandby(s *read.State, open []*read.Receiver) []problem.Finding {
 		What:    "commits wait for a synchronous standby that does not answer: " + wait,
 		Details: []string{phrase.Brief(fmt.Sprintf("synchronous_standby_names = '%s'", setting))},
 	}}
+}
+
+// writesRefused explains the wait of every receiver. A process that cannot write may have no heartbeat, so the errors
+// of this process count too.
+func writesRefused(s *read.State, open []*read.Receiver) []problem.Finding {
+	const silentAfter = 20 * time.Second // before the processes count as lost
+	var refused []string
+	var isWriting bool // then the status reads from a replica, or the processes override the setting
+	reason := s.Refused
+	for _, p := range s.Processes {
+		isWriting = isWriting || s.Age(p.SeenAt) < silentAfter
+		if text := s.Reports[p.ID].Refused; text != "" {
+			refused, reason = append(refused, phrase.ProcessName(p.ID)), text
+		}
+	}
+	found := problem.Finding{Kind: problem.WritesRefused, Explains: read.KeysOf(open)}
+	cannotWrite := s.Refused != "" || !isWriting
+	switch {
+	case s.Database.Standby && cannotWrite:
+		found.What = "the server is a standby, and accepts no writes"
+		found.Details = []string{"promote it, or connect to the primary; the primary's status can differ from this one"}
+	case s.Database.ReadOnly && cannotWrite:
+		found.What = "the database accepts no writes, because default_transaction_read_only is on"
+		found.Details = []string{"look at the free disk space before you turn it off, because providers set it for a full disk"}
+	case reason != "":
+		found.What = "the database refuses the writes of " + cmp.Or(phrase.List(read.SortedSet(refused)), "this process")
+		found.Details = []string{phrase.Brief(reason)}
+	default:
+		return nil
+	}
+	since, deliveries, wait := wait(s, open...)
+	found.Since, found.Deliveries, found.What = since, deliveries, found.What+": "+wait
+	return []problem.Finding{found}
 }
 
 // rowSecurity explains no wait, because a policy may pass all rows.
@@ -73,7 +108,24 @@ func oldTransaction(s *read.State) []problem.Finding {
 		What:    fmt.Sprintf("a transaction has been open since %s, which slows down all claims", s.Clock(since)),
 		Details: []string{phrase.Brief(s.Database.Transaction)},
 	}
-	if pid := serverProcess.FindStringSubmatch(s.Database.Transaction); pid != nil {
+	name, slows := s.Database.Transaction, fmt.Sprintf(" since %s, which slows down all claims", s.Clock(since))
+	switch pid := serverProcess.FindStringSubmatch(name); {
+	case s.Database.HeldBy == "prepared":
+		found.What = "a prepared transaction has been open" + slows
+		found.Remedy = problem.Remedy{
+			Advice:  "let its transaction manager end it; if its changes are not needed, roll it back:",
+			Command: command.RollbackPrepared(name),
+		}
+	case s.Database.HeldBy == "replica":
+		found.What = "a replica has kept PostgreSQL from removing dead rows" + slows
+		found.Remedy = problem.Remedy{
+			Advice:  "end its long query, or let it catch up; with the replica's URL, this lists its queries:",
+			Command: command.ListSnapshots,
+		}
+	case s.Database.HeldBy == "slot":
+		found.What = "an unused replication slot has kept PostgreSQL from removing dead rows" + slows
+		found.Remedy = problem.Remedy{Advice: "start its replica; if that is gone for good:", Command: command.DropSlot(name)}
+	case pid != nil:
 		found.Remedy = problem.Remedy{Advice: "if it is not needed, end it:", Command: command.EndConnection(pid[1])}
 	}
 	return []problem.Finding{found}

@@ -26,9 +26,9 @@ type Verdict struct {
 // explainers say why the work of receivers waits. Each gets the receivers that no earlier one has explained, because
 // one cause must not look like several. So their order goes from the specific to the general.
 var explainers = []func(s *read.State, open []*read.Receiver) []problem.Finding{
-	noStandby, queueDown, sharedNames, absentSubscribers, unserved, crashing, oldRelays, hanging, slotsHeld,
-	silentEndpoints, failing, throttled, sharedLanes, lostRuns, stuck, lostMessages, late, refusals, limited, quiet,
-	overdue,
+	noStandby, writesRefused, queueDown, sharedNames, absentSubscribers, unserved, crashing, oldRelays, hanging,
+	slotsHeld, silentEndpoints, failing, throttled, sharedLanes, lostRuns, stuck, lostMessages, late, refusals, limited,
+	quiet, overdue,
 }
 
 // reporters find the problems that are independent of these causes, and of each other.
@@ -66,8 +66,14 @@ func Problems(s *read.State) Verdict {
 
 // repeats reports whether a finding only says again what a cause says.
 func (v Verdict) repeats(found problem.Finding) bool {
-	if found.Kind == problem.LostRuns { // a crashing worker would only lose them again
-		return slices.ContainsFunc(v.Findings, func(f problem.Finding) bool { return f.Kind == problem.Crashing })
+	has := func(kind problem.Kind) bool {
+		return slices.ContainsFunc(v.Findings, func(f problem.Finding) bool { return f.Kind == kind })
+	}
+	switch found.Kind {
+	case problem.LostRuns: // a crashing worker would only lose them again
+		return has(problem.Crashing) || has(problem.WritesRefused)
+	case problem.NoRelay, problem.Crashing, problem.IncomingLate, problem.Unplanned, problem.ScheduleFailing:
+		return has(problem.WritesRefused) // these would blame a process
 	}
 	return found.Kind == problem.Failed && v.Causes[found.Receiver()].Kind == problem.Failing
 }

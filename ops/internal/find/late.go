@@ -92,7 +92,7 @@ func moreWorkers(s *read.State, lane, receiver string) problem.Remedy {
 func limited(s *read.State, open []*read.Receiver) (found []problem.Finding) {
 	for _, r := range open {
 		hasOtherCause := r.IsBlocked() || r.Waits.Held > 0 || (r.EndpointsFail && r.Waits.Reason == flow.Deferred)
-		if !r.IsLimited() || !s.WaitsFor(r, read.LateAfter) || !r.Grows || hasOtherCause {
+		if !r.IsLimited() || !s.WaitsFor(r, read.LateAfter) || !r.Grows || r.JustFreed || hasOtherCause {
 			continue
 		}
 		grows := problem.Finding{

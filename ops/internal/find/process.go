@@ -90,11 +90,15 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) problem.Finding 
 		what += " for " + phrase.Receivers(keys)
 		remedy.Command = command.RelayAll
 	}
+	last := lastOf(s, l.role, lanes)
+	if last != "" {
+		remedy.Advice = "if it still runs, its log has the cause; otherwise " + remedy.Advice
+	}
 	since, deliveries, wait := wait(s, waiting...)
 	return problem.Finding{
 		Kind: l.kind, Receivers: keys, Explains: keys, Lane: single(lanes), Since: since, Deliveries: deliveries,
 		What:    what + ": " + wait,
-		Details: []string{lastOf(s, l.role, lanes), queueError(s, lanes...)},
+		Details: []string{last, queueError(s, lanes...)},
 		Remedy:  remedy,
 	}
 }
@@ -112,7 +116,7 @@ func lastOf(s *read.State, role read.Role, lanes []string) string {
 	if last.ID == "" {
 		return ""
 	}
-	return fmt.Sprintf("%s was killed or lost the database: its last heartbeat was at %s",
+	return fmt.Sprintf("%s was killed or cannot write to the database: its last heartbeat was at %s",
 		phrase.ProcessName(last.ID), s.Clock(last.SeenAt))
 }
 
@@ -160,7 +164,7 @@ func lostRuns(s *read.State, open []*read.Receiver) (found []problem.Finding) {
 		}
 		found = append(found, about(r, problem.Finding{
 			Kind: problem.LostRuns, Explains: explains, Since: since, Deliveries: int64(len(ids)),
-			What: fmt.Sprintf("%s was killed or lost the database during %s of %s",
+			What: fmt.Sprintf("%s was killed or could no longer write to the database during %s of %s",
 				phrase.List(read.SortedSet(workers)), words.Count(len(ids), "run", "runs"), r.Name),
 			Details: []string{which + s.Clock(restart) + ", when the lease ends"},
 		}))

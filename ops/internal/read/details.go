@@ -42,6 +42,7 @@ type Details struct {
 
 	FiredAhead     FiredAhead
 	UnusuallyQuiet bool
+	JustFreed      bool // an operator may have freed one of its keys in the last minute
 	RulesChanged   bool // within the time in which its stale messages were sent
 }
 

@@ -26,6 +26,7 @@ const QueueTimeout = 2 * time.Second
 type State struct {
 	Backlog
 	Database      store.Database
+	Refused       string // the database's error while it keeps refusing the writes of this process
 	Incoming      incoming.State
 	Schedules     []Schedule // by name
 	ScheduleTable string     // as an operator writes it in SQL
@@ -49,7 +50,7 @@ func StateOf(ctx context.Context, st store.Store, queue backend.TaskBackend) (*S
 	s := &State{Backlog: *backlog, Differences: backlog.differences(), ScheduleTable: schedule.TableOf(st).Name()}
 	for _, step := range []func(context.Context, store.Store) error{
 		s.readDatabase, s.readTaskTypes, s.readDetails, s.readFiredAhead, s.readUsualHours, s.readChangedLimits,
-		s.readMisses, s.readKeyless,
+		s.readFreedKeys, s.readMisses, s.readKeyless,
 	} {
 		if err := step(ctx, st); err != nil {
 			return nil, err
@@ -63,6 +64,7 @@ func (s *State) readDatabase(ctx context.Context, st store.Store) (err error) {
 	if s.Database, err = st.Database(ctx); err != nil {
 		return err
 	}
+	s.Refused = port.Of(st).Refusals().Current()
 	s.Incoming, err = incoming.TableOf(st).State(ctx)
 	if err := s.unlessDenied(err); err != nil {
 		return err
@@ -170,7 +172,7 @@ func (s *State) readChangedLimits(ctx context.Context, st store.Store) error {
 			continue
 		}
 		begin := s.At.Add(-StaleSpan - lane.QueueLease)
-		limited, err := s.limitedSince(ctx, st, begin)
+		limited, err := s.changedSince(ctx, st, begin, func(a action) bool { return a.Action == "limit" })
 		if err != nil {
 			return err
 		}
@@ -185,20 +187,41 @@ func (s *State) readChangedLimits(ctx context.Context, st store.Store) error {
 	return nil
 }
 
-// limitedSince returns the receivers whose limits an operator has changed. The records of actions also have the
-// resets, which leave no setting.
-func (s *State) limitedSince(ctx context.Context, st store.Store, begin time.Time) (keys []string, err error) {
+// readFreedKeys finds the growing backlogs for which an operator may just have freed a blocked or paused key. Their
+// rates are still those of the time before.
+func (s *State) readFreedKeys(ctx context.Context, st store.Store) error {
+	growing := Where(s.Receivers, func(r *Receiver) bool { return r.Grows && r.IsLimited() })
+	if len(growing) == 0 {
+		return nil
+	}
+	freed, err := s.changedSince(ctx, st, s.At.Add(-time.Minute), func(a action) bool {
+		return a.Action == "retry" || a.Action == "resume" || a.Filter.Status == "failed"
+	})
+	for _, r := range growing {
+		r.JustFreed = slices.Contains(freed, r.Key) || slices.Contains(freed, "")
+	}
+	return err
+}
+
+// action is a part of the record of an operator's action.
+type action struct {
+	Action string
+	Filter struct{ Receiver, Status string }
+}
+
+// changedSince returns the receivers of the actions that match, and "" for an action that names none. The records also
+// have the resets of limits, which leave no setting.
+func (s *State) changedSince(
+	ctx context.Context, st store.Store, begin time.Time, matches func(action) bool,
+) (keys []string, err error) {
 	after, err := IDBefore(ctx, st, begin)
 	if err != nil {
 		return nil, err
 	}
 	events, err := st.Events(ctx, store.EventFilter{Name: ActionEvent, After: after, Limit: -1})
 	for _, event := range events {
-		var record struct {
-			Action string
-			Filter struct{ Receiver string }
-		}
-		if json.Unmarshal(event.Payload, &record) == nil && record.Action == "limit" {
+		var record action
+		if json.Unmarshal(event.Payload, &record) == nil && matches(record) {
 			keys = append(keys, s.Renames.Keys(record.Filter.Receiver)...)
 		}
 	}

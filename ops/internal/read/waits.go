@@ -1,7 +1,6 @@
 package read
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -45,7 +44,9 @@ func (b *Backlog) readWaits(ctx context.Context, st store.Store, states map[stri
 		if err := b.readHeld(ctx, st, r); err != nil {
 			return err
 		}
-		b.addLimited(r)
+		if err := b.addLimited(ctx, flowrows.TableOf(st), r); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -102,10 +103,10 @@ func (b *Backlog) readHeld(ctx context.Context, st store.Store, r *Receiver) err
 // has found is not enough to decide that: a receiver also reaches its limit for a moment while it really waits
 // for slots. So the limit is the reason only if the lane has free slots, or if the limits would allow less than
 // a tenth more deliveries than are done now.
-func (b *Backlog) addLimited(r *Receiver) {
+func (b *Backlog) addLimited(ctx context.Context, flows flowrows.Table, r *Receiver) error {
 	pending := r.Ready - r.Queued
 	if pending == 0 || r.IsPaused() {
-		return
+		return nil
 	}
 	reason, whole := b.limitReached(r)
 	turns := r.Keys(flow.Turn) + r.Keys(flow.Share)
@@ -117,12 +118,14 @@ func (b *Backlog) addLimited(r *Receiver) {
 		if turns > 0 && r.hasKeys() {
 			r.Waits.Text = words.Count(turns, "key is waiting for its turn", "keys are waiting for their turns")
 		}
-		return
+		return nil
 	}
 	r.Ready = r.Queued
 	r.Waits.Reason = reason
 	r.Waits.Limited = pending
-	r.Waits.Text = words.Count(pending, "delivery is waiting", "deliveries are waiting") + " for " + r.limitText(reason, whole)
+	limit, err := r.limitText(ctx, flows, reason, whole)
+	r.Waits.Text = words.Count(pending, "delivery is waiting", "deliveries are waiting") + " for " + limit
+	return err
 }
 
 // limitReached returns the limit that the last claim has found, and whether it is that of the whole
@@ -230,17 +233,31 @@ func (r *Receiver) usesRate() bool {
 }
 
 // limitText ends the sentence "deliveries wait for".
-func (r *Receiver) limitText(reason flow.Reason, whole bool) string {
-	keys := words.Count(cmp.Or(r.Keys(reason), r.Keys(flow.Share)), "key", "keys")
-	switch {
-	case whole:
-		return describeLimit(LimitOf(r.Flow, flow.Receiver, ""), reason)
-	case reason == flow.Order:
-		return "earlier ones, in the order of " + keys
-	case reason == flow.Deferred:
-		return "a destination that has deferred " + keys
+func (r *Receiver) limitText(ctx context.Context, flows flowrows.Table, reason flow.Reason, whole bool) (string, error) {
+	if whole {
+		return describeLimit(LimitOf(r.Flow, flow.Receiver, ""), reason), nil
 	}
-	return fmt.Sprintf("the %s of %s", reason, keys)
+	ofKeys := reason
+	if r.Keys(reason) == 0 {
+		ofKeys = flow.Share
+	}
+	keys := words.Count(r.Keys(ofKeys), "key", "keys")
+	if r.Keys(ofKeys) == 1 {
+		target, err := flows.WaitingKey(ctx, r.Key, ofKeys)
+		if err != nil {
+			return "", err
+		}
+		if target != "" {
+			keys = phrase.Key(target)
+		}
+	}
+	switch reason {
+	case flow.Order:
+		return "earlier ones, in the order of " + keys, nil
+	case flow.Deferred:
+		return "a destination that has deferred " + keys, nil
+	}
+	return fmt.Sprintf("the %s of %s", reason, keys), nil
 }
 
 // describeLimit returns a text such as "the rate of 20/s, set by ann@host".
