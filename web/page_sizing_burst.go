@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/sizing"
 )
 
@@ -104,7 +105,7 @@ func (b *Burst) draw(load sizing.Load, last sizing.Sample) {
 }
 
 func (b *Burst) describe(last sizing.Sample) string {
-	settled := advice.Count(last.Settled) + " rows are settled"
+	settled := words.Count(last.Settled, "row is", "rows are") + " settled"
 	stale := "no message is stale"
 	if last.StaleMessages > 0 {
 		stale = advice.Count(last.StaleMessages) + " messages are stale"

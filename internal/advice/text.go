@@ -71,7 +71,7 @@ func (r *Report) Reason() string {
 
 // Effects returns what happens with the judged lease.
 func (r *Report) Effects() []string {
-	effects := []string{Count(r.MaxBacklog) + " rows start in time", staleText(r.Prediction, r.AtLowDrain)}
+	effects := []string{words.Count(r.MaxBacklog, "row starts", "rows start") + " in time", staleText(r.Prediction, r.AtLowDrain)}
 	if r.CollapseFrom > 0 && r.CollapseFrom < 2*r.Load.Backlog { // a larger one is unlikely
 		effects = append(effects, fmt.Sprintf("a backlog of %s rows or more never ends, "+
 			"because workers get only stale messages", Count(r.CollapseFrom)))
@@ -102,7 +102,7 @@ func (r *Report) Input() string {
 	} else if r.question.Load.Drain == 0 || r.question.Load.Samples > 0 {
 		rate += " (slots ÷ run time)"
 	}
-	parts := []string{Count(load.Backlog) + " rows", rate}
+	parts := []string{words.Count(load.Backlog, "row", "rows"), rate}
 	if load.RateLimit > 0 {
 		parts[1] = "a limit of " + rateText(load.RateLimit)
 	}

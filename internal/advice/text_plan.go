@@ -103,7 +103,8 @@ func (r *Report) outcome() (lines []string) {
 			fmt.Sprintf("New rows wait about %s behind the backlog, and up to %s. "+
 				"Give the backlog its own lane to avoid that.", Short(r.UsualWait), Short(r.LongWait)))
 	default:
-		lines = append(lines, fmt.Sprintf("%s rows are settled after about %s, %s", rows, Short(r.End), latest))
+		lines = append(lines, fmt.Sprintf("%s settled after about %s, %s",
+			words.Count(r.Load.Backlog, "row is", "rows are"), Short(r.End), latest))
 	}
 	if r.Saturated {
 		lines = append(lines, "Less than a tenth of the slots is in reserve, so slower runs can cause an endless backlog.")
