@@ -206,8 +206,8 @@ func (f *simulateFlags) complete(cmd *cobra.Command) (err error) {
 }
 
 func simulationTitle(scenario string, s sizing.Simulation, rows int) string {
-	return fmt.Sprintf("%s: %s rows, %s, runs of %s, a queue lease of %s",
-		scenario, words.Grouped(rows), words.Count(s.Workers, "slot", "slots"), advice.Short(s.Run.Seconds()),
+	return fmt.Sprintf("%s: %s, %s, runs of %s, a queue lease of %s",
+		scenario, words.Count(rows, "row", "rows"), words.Count(s.Workers, "slot", "slots"), advice.Short(s.Run.Seconds()),
 		advice.Span(s.Lease.Seconds()))
 }
 
@@ -222,11 +222,11 @@ func (f *simulateFlags) print(out io.Writer, result sizing.Result) {
 	case sizing.EndSettled:
 		lines.add("all rows settled after", advice.Short(result.Finish))
 	case sizing.EndCollapsed:
-		lines.add("never ends", fmt.Sprintf("%s rows were settled after %s, and then workers got only stale messages",
-			words.Grouped(result.Settled), advice.Short(result.Finish)))
+		lines.add("never ends", fmt.Sprintf("%s settled after %s, and then workers got only stale messages",
+			words.Count(result.Settled, "row was", "rows were"), advice.Short(result.Finish)))
 	case sizing.EndLimit:
-		lines.add("stopped early", fmt.Sprintf("%s rows were settled after %s, when the simulation became too long",
-			words.Grouped(result.Settled), advice.Short(result.Finish)))
+		lines.add("stopped early", fmt.Sprintf("%s settled after %s, when the simulation became too long",
+			words.Count(result.Settled, "row was", "rows were"), advice.Short(result.Finish)))
 	}
 	if f.freeSlots > 0 {
 		lines.add("further slots kept free", words.Grouped(f.freeSlots))

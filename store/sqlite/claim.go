@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -58,7 +59,7 @@ func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
 func (c claimer) claimFound(
 	request store.ClaimRequest, read func(*step) ([]store.Claimed, error),
 ) ([]store.Claimed, error) {
-	what := fmt.Sprintf("claim up to %d rows", request.Limit)
+	what := "claim up to " + words.Count(request.Limit, "row", "rows")
 	return write(c.ctx, c.database, what, func(s *step) ([]store.Claimed, error) {
 		found, err := read(s)
 		if err != nil {
