@@ -44,7 +44,7 @@ func TestRunbookSections(t *testing.T) {
 	sections := map[string]bool{}
 	for line := range strings.Lines(string(runbook)) {
 		if title, ok := strings.CutPrefix(strings.TrimSpace(line), "## "); ok {
-			sections[strings.ReplaceAll(strings.ToLower(title), " ", "-")] = true
+			sections[strings.NewReplacer(" ", "-", ",", "").Replace(strings.ToLower(title))] = true
 		}
 	}
 	for _, rule := range readAlerts(t) {

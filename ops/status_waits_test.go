@@ -315,7 +315,7 @@ func TestADeferredKey(t *testing.T) {
 		b.serve(2)
 		time.Sleep(30 * time.Second)
 		equal(b, "problems", b.problems(), "")
-		equal(b, "text", b.crm().Waits.Text, "9 deliveries are waiting for a destination that has deferred 1 key")
+		equal(b, "text", b.crm().Waits.Text, "9 deliveries are waiting for a destination that has deferred key acme")
 		contains(b.T, b.show(10), "its key is postponed until 00:14:0", "$ bridge retry --now --receiver crm --target acme")
 		time.Sleep(time.Minute)
 		contains(b.T, b.problems(), "throttled crm", "throttled by its destination, for 1 key", "$ bridge retry --now --receiver crm")

@@ -98,15 +98,18 @@ func (t Table) Flows(ctx context.Context) ([]flow.State, error) {
 	return all.states(), nil
 }
 
-// WaitingKey returns the target of a key whose held deliveries wait for a reason, or "".
-func (t Table) WaitingKey(ctx context.Context, receiver string, reason flow.Reason) (string, error) {
+// Key names a key of a flow.
+type Key struct{ Target string }
+
+// WaitingKey returns a key that has held deliveries and waits for a reason. Its target is empty if there is none.
+func (t Table) WaitingKey(ctx context.Context, receiver string, reason flow.Reason) (Key, error) {
 	text := `
 SELECT COALESCE((SELECT target FROM ` + t.db.Name("delivery") + `
                   WHERE status = 'pending' AND receiver = k.receiver AND available_at = k.held_at LIMIT 1), '')
   FROM ` + t.db.Name("flow_key") + ` AS k WHERE receiver = @receiver AND waits = @reason ORDER BY held_at DESC LIMIT 1`
 	args := named.Args{"receiver": receiver, "reason": string(reason)}
 	found, err := sqldb.Find(ctx, t.db.Searching(), "find the key that waits", scan.One[string], text, args)
-	return cmp.Or(found...), err
+	return Key{cmp.Or(found...)}, err
 }
 
 // Wait says why the due deliveries of a key wait, as the last claim has found it.

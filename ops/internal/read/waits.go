@@ -243,12 +243,12 @@ func (r *Receiver) limitText(ctx context.Context, flows flowrows.Table, reason f
 	}
 	keys := words.Count(r.Keys(ofKeys), "key", "keys")
 	if r.Keys(ofKeys) == 1 {
-		target, err := flows.WaitingKey(ctx, r.Key, ofKeys)
+		key, err := flows.WaitingKey(ctx, r.Key, ofKeys)
 		if err != nil {
 			return "", err
 		}
-		if target != "" {
-			keys = phrase.Key(target)
+		if key.Target != "" {
+			keys = phrase.Key(key.Target)
 		}
 	}
 	switch reason {
