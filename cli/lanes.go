@@ -63,7 +63,8 @@ func (a *app) printPauses(out io.Writer, report *ops.Report) {
 			continue
 		}
 		fmt.Fprint(out, separator, pauseText(*pause, report.At), "\n")
-		if pause.AsynqQueue != "" || pause.By == stored.PausedByRiver { // the operator who paused it may not know this command
+		// The operator who paused a queue with its own tools may not know this command.
+		if pause.AsynqQueue != "" || pause.By == stored.PausedByRiver {
 			a.printFix(out, report.ResumeCommand(*pause))
 		}
 		separator = ""

@@ -33,8 +33,8 @@ type Database struct {
 	// and Transaction is who has it. Zero if there is none.
 	OldestTransaction time.Time `json:"oldest_transaction,omitzero"`
 	Transaction       string    `json:"transaction,omitempty"`
-	// HeldBy is empty for a session. Otherwise it is "prepared" for a prepared transaction, "replica" for the feedback of a
-	// replica, or "slot" for an unused replication slot. Transaction is then its name.
+	// HeldBy is empty for a session. Otherwise it is "prepared" for a prepared transaction, "replica" for the
+	// feedback of a replica, or "slot" for an unused replication slot. Transaction is then its name.
 	HeldBy string `json:"held_by,omitempty"`
 	// Standby reports that the server is a standby. ReadOnly reports that default_transaction_read_only is on for the
 	// server or the database, and not only for a role or a session.

@@ -46,7 +46,8 @@ SELECT status = 'pending', receiver, last_error <> '',
        CASE WHEN available_at <= @at THEN 0 WHEN available_at <= @held THEN 1 ELSE 2 END,
        count(*) FILTER (WHERE id >= @from), CAST(sum(weight) AS bigint),
        CAST(sum(CASE WHEN next_attempt > ` + d.now + ` THEN weight ELSE 0 END) AS bigint), ` + times + `
-  FROM (SELECT *, ` + d.nextAttempt + ` AS next_attempt, CASE WHEN id < @from THEN 1 ELSE CAST(@step AS bigint) END AS weight
+  FROM (SELECT *, ` + d.nextAttempt + ` AS next_attempt,
+               CASE WHEN id < @from THEN 1 ELSE CAST(@step AS bigint) END AS weight
           FROM ` + d.delivery + ` WHERE id` + d.inIDs + `) AS probed
  GROUP BY 1, 2, 3, 4`,
 

@@ -60,12 +60,13 @@ type (
 )
 
 func refusalIn(err error) string {
-	// A read-only transaction, a full disk, and a missing grant.
-	if e, ok := errors.AsType[postgresError](err); ok && slices.Contains([]string{"25006", "53100", "42501"}, e.SQLState()) {
+	states := []string{"25006", "53100", "42501"} // a read-only transaction, a full disk, and a missing grant
+	if e, ok := errors.AsType[postgresError](err); ok && slices.Contains(states, e.SQLState()) {
 		return e.Error()
 	}
 	const readOnly, full, failedWrite = 8, 13, 778 // the last one is the result of a limit on the file's size
-	if e, ok := errors.AsType[sqliteError](err); ok && (e.Code()&0xff == readOnly || e.Code() == full || e.Code() == failedWrite) {
+	e, ok := errors.AsType[sqliteError](err)
+	if ok && (e.Code()&0xff == readOnly || e.Code() == full || e.Code() == failedWrite) {
 		return e.Error()
 	}
 	return ""

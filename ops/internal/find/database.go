@@ -47,7 +47,7 @@ func writesRefused(s *read.State, open []*read.Receiver) []problem.Finding {
 		found.Details = []string{"promote it, or connect to the primary; the primary's status can differ from this one"}
 	case s.Database.ReadOnly && cannotWrite:
 		found.What = "the database accepts no writes, because default_transaction_read_only is on"
-		found.Details = []string{"look at the free disk space before you turn it off, because providers set it for a full disk"}
+		found.Details = []string{"check the free space before you turn it off: providers set it for a full disk"}
 	case reason != "":
 		found.What = "the database refuses the writes of " + cmp.Or(phrase.List(read.SortedSet(refused)), "this process")
 		found.Details = []string{phrase.Brief(reason)}
@@ -124,7 +124,7 @@ func oldTransaction(s *read.State) []problem.Finding {
 		}
 	case s.Database.HeldBy == "slot":
 		found.What = "an unused replication slot has kept PostgreSQL from removing dead rows" + slows
-		found.Remedy = problem.Remedy{Advice: "start its replica; if that is gone for good:", Command: command.DropSlot(name)}
+		found.Remedy = problem.Remedy{Advice: "start its replica; if that is gone:", Command: command.DropSlot(name)}
 	case pid != nil:
 		found.Remedy = problem.Remedy{Advice: "if it is not needed, end it:", Command: command.EndConnection(pid[1])}
 	}

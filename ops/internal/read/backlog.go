@@ -78,7 +78,7 @@ func BacklogOf(ctx context.Context, st store.Store, precision Precision) (*Backl
 	}
 	for _, r := range b.Receivers {
 		r.forecastEnd()
-		if r.Estimated && (r.DoneIn-DoneSoon).Abs() < DoneSoon/3 { // the error of the estimate could decide whether it is late
+		if r.Estimated && (r.DoneIn-DoneSoon).Abs() < DoneSoon/3 { // the estimate could decide whether it is late
 			return BacklogOf(ctx, st, Exact)
 		}
 	}
