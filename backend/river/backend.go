@@ -135,7 +135,7 @@ func (b *Backend) Depth(ctx context.Context, queue string) (backend.Depth, error
 		return struct{}{}, row.Scan(&ready, &running, &seconds, &foreign, &readOnly)
 	}
 	statement := fmt.Sprintf(depthSQL, b.table("river_job"), readOnlySQL)
-	err := b.read(ctx, func(ctx context.Context, conn *pgxpool.Conn) error {
+	err := b.borrow(ctx, func(ctx context.Context, conn *pgxpool.Conn) error {
 		_, err := queryOn(ctx, conn, byIndex, scan, statement, queue, maxCount, kind)
 		if sqlState(err) != "" { // otherwise the connection is broken
 			err = cmp.Or(b.checkTables(ctx, conn), err)

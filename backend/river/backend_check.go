@@ -27,7 +27,7 @@ func (b *Backend) Check(ctx context.Context, queue string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return b.read(ctx, b.checkOn)
+	return b.borrow(ctx, b.checkOn)
 }
 
 func (b *Backend) checkOn(ctx context.Context, conn *pgxpool.Conn) error {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/riverqueue/river"
 
-	"github.com/waybill-go/waybill/internal/connect/spare"
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
@@ -18,12 +18,10 @@ func (b *Backend) PausedBy() string { return stored.PausedByRiver }
 
 // PausedSince returns when River's tools paused the queue, or the zero time. Relays report it to the status.
 func (b *Backend) PausedSince(ctx context.Context, queue string) (since time.Time, err error) {
-	conn, _, err := spare.Acquire(ctx, b.pool)
-	if err == nil {
-		defer conn.Release()
-		statement := "SELECT paused_at FROM " + b.table("river_queue") + " WHERE name = $1 AND paused_at IS NOT NULL"
-		err = conn.QueryRow(ctx, statement, queue).Scan(&since)
-	}
+	statement := "SELECT paused_at FROM " + b.table("river_queue") + " WHERE name = $1 AND paused_at IS NOT NULL"
+	err = b.borrow(ctx, func(ctx context.Context, conn *pgxpool.Conn) error {
+		return conn.QueryRow(ctx, statement, queue).Scan(&since)
+	})
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return time.Time{}, fmt.Errorf("read the pause of queue %s: %w", queue, err)
 	}
@@ -36,13 +34,11 @@ func (b *Backend) Unpause(ctx context.Context, queue string) error {
 	if err != nil {
 		return err
 	}
-	conn, _, err := spare.Acquire(ctx, b.pool)
-	if err == nil {
-		defer conn.Release()
-		err = pgx.BeginTxFunc(ctx, conn, readCommitted, func(tx pgx.Tx) error {
+	err = b.borrow(ctx, func(ctx context.Context, conn *pgxpool.Conn) error {
+		return pgx.BeginTxFunc(ctx, conn, readCommitted, func(tx pgx.Tx) error {
 			return client.QueueResumeTx(ctx, tx, queue, nil)
 		})
-	}
+	})
 	if err != nil && !errors.Is(err, river.ErrNotFound) {
 		return fmt.Errorf("end the pause of queue %s: %w", queue, err)
 	}

@@ -28,8 +28,8 @@ const (
 // readCommitted is the level of all transactions. With a stricter default, workers would fail each other.
 var readCommitted = pgx.TxOptions{IsoLevel: pgx.ReadCommitted}
 
-// read calls f with a connection of the borrowed pool, or else with its spare connection.
-func (b *Backend) read(ctx context.Context, f func(context.Context, *pgxpool.Conn) error) error {
+// borrow calls f with a connection of the application's pool, or else with its spare connection.
+func (b *Backend) borrow(ctx context.Context, f func(context.Context, *pgxpool.Conn) error) error {
 	conn, isSpare, err := spare.Acquire(ctx, b.pool)
 	if err != nil {
 		return fmt.Errorf("connect to River in %s: %w", b.place(), err)
@@ -37,7 +37,7 @@ func (b *Backend) read(ctx context.Context, f func(context.Context, *pgxpool.Con
 	defer conn.Release()
 	if isSpare {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, spare.ReadTimeout)
+		ctx, cancel = context.WithTimeout(ctx, spare.Timeout)
 		defer cancel()
 	}
 	return f(ctx, conn)

@@ -39,8 +39,8 @@ const (
 	// BeginSQL begins a transaction with that limit. It needs its own round trip, because pgx prepares all statements of
 	// a batch before it runs the first, and preparing waits for locks too.
 	BeginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED; SELECT ` + LockLimitSQL
-	// ReadTimeout is for reads outside of such a transaction.
-	ReadTimeout = time.Second
+	// Timeout is for calls outside of such a transaction.
+	Timeout = time.Second
 )
 
 // spare is the spare connection of a pool.
