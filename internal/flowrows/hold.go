@@ -37,7 +37,8 @@ func HoldDelayed(ctx context.Context, db sqldb.Tables, tx sqldb.Writer, reg *way
 	var holds []sqldb.Statement
 	for _, row := range delayed {
 		own, ofRelays := flow.Declared(reg.Receiver(row.receiver)), RulesOf(byReceiver[row.receiver])
-		if own.Holds(true, true) || ofRelays.Holds(true, true) {
+		either := flow.Rules{Ordered: own.Ordered || ofRelays.Ordered, Latest: own.Latest || ofRelays.Latest}
+		if either.Holds(true, true) {
 			args := named.Args{"id": row.id, "key": stored.KeyOf(row.target).Time()}
 			holds = append(holds, sqldb.Exec(sql.hold, args), sqldb.Exec(sql.requestHeld, args))
 		}

@@ -77,3 +77,21 @@ func TestOrderHoldsForEachWriter(t *testing.T) {
 		}
 	})
 }
+
+// A rollout begins with the relays, so a command can still have the declaration without Latest.
+func TestRetryWithAnOlderDeclarationRunsNoOutdatedEvent(t *testing.T) {
+	onBoth(t, with(waybill.Flow{Key: byLetters, Ordered: true, Latest: true}), func(b *testBundle) {
+		b.claims("")
+		ids := must(b.store.FireAll(b.Context(), waybill.Envelope{Event: job{"a1"}, DueAt: time.Now().Add(time.Minute)}))(b.T)
+		_, _, err := b.store.Cancel(b.Context(), store.Filter{Events: ids})
+		must(0, err)(b.T)
+		b.fire("a2")
+		b.claims("a2")
+		b.succeed("a2")
+		b.process(ordered()).retry(store.Filter{Events: ids, Status: waybill.Cancelled}, 1)
+		for range 4 {
+			b.advance(20 * time.Second)
+			b.claims("")
+		}
+	})
+}
