@@ -147,7 +147,7 @@ func runTwice(ctx context.Context, st store.Store, cancel change) (cancelled int
 }
 
 // goingOn counts the deliveries that a cancel has selected but not ended, and the other matching ones that are queued or
-// running. Their status can change at any time, as when a run fails. So it reads all owed statuses together.
+// running. Their status can change at any time, as when a run fails. So it reads the selected ones by id.
 func goingOn(ctx context.Context, st store.Store, cancel change) (int, error) {
 	filter := cancel.filter
 	if cancel.DryRun {
@@ -155,12 +155,18 @@ func goingOn(ctx context.Context, st store.Store, cancel change) (int, error) {
 		return st.Matching(ctx, filter)
 	}
 	owed := map[int64]bool{}
+	count := func(d store.Delivery) { owed[d.ID] = true }
 	// The set lacks the deliveries that were running at the selection. One that is pending again still has its claim.
-	selectsAll := filter.Limit <= 0 && cmp.Or(filter.Status, waybill.Pending) == waybill.Pending
-	cancel.keep = func(d store.Delivery) bool { return d.Status != waybill.Pending || (selectsAll && d.ClaimedBy != "") }
-	filter.Status = waybill.Pending
-	if err := cancel.each(ctx, st, filter, func(d store.Delivery) { owed[d.ID] = true }); err != nil {
-		return 0, err
+	statuses := []waybill.Status{waybill.Pending}
+	if selectsSome := filter.Limit > 0 || cmp.Or(filter.Status, waybill.Pending) != waybill.Pending; selectsSome {
+		statuses = []waybill.Status{waybill.Queued, waybill.Running}
+	}
+	cancel.keep = func(d store.Delivery) bool { return d.Status != waybill.Pending || d.ClaimedBy != "" }
+	for _, status := range statuses {
+		filter.Status = status
+		if err := cancel.each(ctx, st, filter, count); err != nil {
+			return 0, err
+		}
 	}
 	selected, err := cancel.find(ctx, st)
 	if err != nil {
@@ -169,7 +175,7 @@ func goingOn(ctx context.Context, st store.Store, cancel change) (int, error) {
 	cancel.keep = func(store.Delivery) bool { return true }
 	for ids := range slices.Chunk(idsWith(selected.members, waybill.Pending), batchSize) {
 		byID := store.Filter{IDs: ids, Status: waybill.Pending}
-		if err := cancel.each(ctx, st, byID, func(d store.Delivery) { owed[d.ID] = true }); err != nil {
+		if err := cancel.each(ctx, st, byID, count); err != nil {
 			return 0, err
 		}
 	}
