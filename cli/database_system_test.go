@@ -49,16 +49,27 @@ func TestCommandsThatOnlyReadNeedNoWrites(t *testing.T) {
 		b.fails(1, []string{"read-only"}, "cancel", "1")
 	}
 	reads(reader, "")
-	reads(standby.URL, "is a standby")
+	reads(standby.URL, "")
 
-	// The standby of a primary that works has no fault. A heartbeat in the future stays new on a slow machine.
-	server.Exec(`INSERT INTO waybill.process (id, kind, version, started_at, seen_at, lanes, receivers, slots, running, digest, queue)
-		VALUES ('r', 'relay', '', now(), now() + interval '1 hour', '{}', '{}', 0, 0, '', 'null')`)
-	poll.Until(t, "the standby has the heartbeat", func() bool { return !strings.Contains(b.run("status").out, "is a standby") })
-	server.Exec(`DELETE FROM waybill.process`, `ALTER SYSTEM SET default_transaction_read_only = on`)
+	// A standby cannot show whether the primary accepts writes, so nothing advises to promote it.
+	server.Exec(`UPDATE waybill.delivery SET available_at = now() - interval '10 minutes', due_at = now() - interval '10 minutes'`)
+	poll.Until(t, "the standby has the old delivery", func() bool { return strings.Contains(b.run("status").out, "is a standby") })
+	if status := b.run("status", "--json").out; !strings.Contains(status, "no_relay") || strings.Contains(status, "promote") {
+		t.Errorf("on the standby:\n%s", status)
+	}
+
+	b.store = reader
+	server.Exec(`REVOKE SELECT ON pg_prepared_xacts, pg_db_role_setting FROM PUBLIC`)
+	b.says(b.run("status", "--json").out, "no_relay")
+	server.Exec(`GRANT SELECT ON pg_prepared_xacts, pg_db_role_setting TO PUBLIC`,
+		`ALTER ROLE `+role+` SET default_transaction_read_only = off`, `ALTER SYSTEM SET default_transaction_read_only = on`)
 	server.Stop()
 	server.Start()
 	reads(server.URL, "default_transaction_read_only")
+	server.Exec(`BEGIN READ WRITE; ALTER DATABASE postgres SET default_transaction_read_only = on; COMMIT`)
+	b.store = reader // its role accepts writes
+	b.says(b.run("status", "--json").out, "no_relay")
+	server.Exec(`BEGIN READ WRITE; ALTER DATABASE postgres RESET default_transaction_read_only; COMMIT`)
 	server.Exec(`ALTER SYSTEM RESET default_transaction_read_only`) // the role is dropped at the end
 	server.Stop()
 	server.Start()
@@ -134,6 +145,31 @@ func TestStatusNamesAReplicaThatKeepsDeadRows(t *testing.T) {
 				b.awaitNoOldTransaction()
 			}
 		})
+	}
+}
+
+// The feedback of a replica only repeats the oldest open change of the primary.
+func TestStatusBlamesNoReplicaForAnotherDatabase(t *testing.T) {
+	b, server := onOwnPostgres(t, `ALTER SYSTEM SET hot_standby_feedback = on`, `ALTER SYSTEM SET wal_receiver_status_interval = 1`)
+	services.OwnStandby(t, server)
+	server.Exec(`CREATE DATABASE other`)
+	other, err := services.Pool(t, strings.Replace(server.URL, "/postgres?", "/other?", 1)).Begin(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Rollback(t.Context())
+	var id string
+	if err := other.QueryRow(t.Context(), `SELECT pg_current_xact_id()::text`).Scan(&id); err != nil {
+		t.Fatal(err)
+	}
+	server.Exec(sampleLongAgo)
+	pool := services.Pool(t, server.URL)
+	poll.Until(t, "the feedback has that transaction", func() (has bool) {
+		const feedback = `SELECT EXISTS (SELECT FROM pg_stat_replication WHERE backend_xmin::text = $1)`
+		return pool.QueryRow(t.Context(), feedback, id).Scan(&has) == nil && has
+	})
+	if status := b.run("status").out; strings.Contains(status, "a replica") {
+		t.Error(status)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
@@ -146,7 +147,7 @@ func (r *Relay) detectReturns(queued []waybill.Message) {
 
 // databaseError records that the database failed.
 func (r *Relay) databaseError(err error) error {
-	r.port.Refusals().Note(err)
+	r.port.Refusals().Note(ready.Claim, err)
 	r.lane.failed = true
 	r.lane.readAt = time.Time{}
 	return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/store"
 )
@@ -118,6 +119,9 @@ func (r *Relay) countForeign(ctx context.Context, lane store.Lane) {
 
 // count adds new messages to the window. A switch during their enqueue has not lost them.
 func (r *Relay) count(queued []waybill.Message) {
+	if len(queued) > 0 {
+		r.port.Refusals().Note(ready.Claim, nil)
+	}
 	if r.window != nil {
 		r.checkSwitch()
 		r.window.Sent(time.Now(), queued)

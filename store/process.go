@@ -69,7 +69,7 @@ type QueueState struct {
 	// FullPool is the size of the process's pool, if each call of the last 30 seconds has had to wait for it. Only one
 	// of its rows has it.
 	FullPool int `json:"full_pool,omitempty"`
-	// Refused is the database's error while it keeps refusing other writes of the process. Only one of its rows has it.
+	// Refused is the database's error while it keeps refusing claims, takes or acks. Only one of its rows has it.
 	Refused string `json:"refused,omitempty"`
 
 	// Workers set only Down, Fallback, Fired, FullPool, Refused and the following fields.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/store"
 )
@@ -76,7 +77,7 @@ func (w *Worker) takeBatchAlone(messages []waybill.Message) ([]waybill.Taken, er
 
 func (w *Worker) takeAll(ctx context.Context, messages []waybill.Message) ([]waybill.Taken, error) {
 	answers, err := waybill.Take(ctx, w.store, w.id, messages)
-	w.driver.Refusals().Note(err)
+	w.driver.Refusals().Note(ready.Take, err)
 	// Before any slot sees an answer, because a copy must not release a row that runs.
 	for _, taken := range answers {
 		if taken.Delivery != nil {

@@ -15,7 +15,9 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/engine/record"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -186,7 +188,7 @@ func (s *sender) takeAndSend(ctx context.Context, claims []waybill.Message) (fai
 			return nil
 		}
 		taken, err := waybill.Take(ctx, s.store, s.id, part)
-		s.election.driver.Refusals().Note(err)
+		port.Of(s.store).Refusals().Note(ready.Take, err)
 		if err == nil {
 			failure = s.sendTaken(ctx, taken)
 			stopped = s.overdue || slices.ContainsFunc(taken, func(t waybill.Taken) bool { return t.Delivery == nil })

@@ -128,7 +128,11 @@ func (o *operations) Database(ctx context.Context) (store.Database, error) {
 	read := func(r scan.Row, d *store.Database) error {
 		return r.Scan(&d.Bytes, scan.Time(&d.OldestTransaction), &d.Transaction, &d.HeldBy, &d.Standby, &d.ReadOnly)
 	}
-	state, err := findOne(ctx, o, "read the state of the database", read, databaseSQL)
+	const what = "read the state of the database"
+	state, err := findOne(ctx, o, what, read, databaseSQL("pg_prepared_xacts", readOnlySettingSQL))
+	if sqldb.State(err) == sqldb.NoPermission { // some administrators revoke views of the catalog
+		state, err = findOne(ctx, o, what, read, databaseSQL(noPreparedSQL, "false"))
+	}
 	if err != nil {
 		return store.Database{}, err
 	}
@@ -156,10 +160,11 @@ SELECT sum(pg_total_relation_size(oid))::bigint FROM pg_class
 // A role sees when its own transactions began, and of others only transaction ids. Then the
 // newest sample that is older says when it began, to the minute. A new snapshot has an old id
 // while an old change is open, so only the change counts then.
-const databaseSQL = `
-WITH activity AS MATERIALIZED (SELECT * FROM pg_stat_activity)
+func databaseSQL(prepared, readOnly string) string {
+	return `
+WITH activity AS MATERIALIZED (SELECT * FROM pg_stat_activity), prepared_xacts AS (SELECT * FROM ` + prepared + `)
 SELECT size.bytes, oldest.began, COALESCE(oldest.who, ''), COALESCE(oldest.kind, ''),
-       pg_is_in_recovery(), ` + readOnlySettingSQL + `
+       pg_is_in_recovery(), ` + readOnly + `
   FROM (` + sizeSQL + `) AS size (bytes)
   LEFT JOIN LATERAL (
        SELECT began,
@@ -177,16 +182,24 @@ SELECT size.bytes, oldest.began, COALESCE(oldest.who, ''), COALESCE(oldest.kind,
           AND (xact_start IS NOT NULL OR NOT EXISTS (
               SELECT FROM activity AS change WHERE change.backend_xid = a.backend_xmin AND change.pid <> a.pid
                UNION ALL
-              SELECT FROM pg_prepared_xacts WHERE transaction = a.backend_xmin))
+              SELECT FROM prepared_xacts WHERE transaction = a.backend_xmin))
           AND began < now() - interval '1 minute'
         UNION ALL
-       SELECT prepared, gid, 'prepared' FROM pg_prepared_xacts
+       SELECT prepared, gid, 'prepared' FROM prepared_xacts
         WHERE database = current_database() AND prepared < now() - interval '1 minute'
         ORDER BY 1 LIMIT 1) AS oldest (began, who, kind) ON true`
+}
+
+// noPreparedSQL is an empty table like pg_prepared_xacts.
+const noPreparedSQL = `
+(SELECT NULL::xid AS transaction, '' AS gid, now() AS prepared, ''::name AS database WHERE false) AS none`
 
 // readOnlySettingSQL reads the database's setting from the catalog, because a session keeps the value of its start.
-// The server's setting is invisible to a session that overrides it.
+// It is false if the role or the URL turns the setting off. The server's setting is invisible to a session that
+// overrides it.
 const readOnlySettingSQL = `COALESCE(
+       (SELECT false FROM pg_settings
+         WHERE name = 'default_transaction_read_only' AND setting = 'off' AND source IN ('user', 'database user', 'client')),
        (SELECT split_part(setting, '=', 2)::boolean FROM pg_db_role_setting, unnest(setconfig) AS setting
          WHERE setrole = 0 AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
            AND setting LIKE 'default_transaction_read_only=%' ORDER BY setdatabase DESC LIMIT 1),
@@ -211,7 +224,7 @@ func (o *operations) addReplicas(ctx context.Context, state *store.Database) err
 }
 
 // replicasSQL has only transaction ids, so it takes the end of the first minute whose sample is newer. A replica that
-// keeps up has no such sample. An old transaction of this server holds back all replicas too, but has an earlier time.
+// keeps up has no such sample. It leaves out a replica that only repeats an open change of this server.
 const replicasSQL = `
 SELECT began, name, kind
   FROM (SELECT application_name, 'replica', backend_xmin FROM pg_stat_replication
@@ -223,4 +236,6 @@ SELECT began, name, kind
         WHERE receiver = '' AND minute > COALESCE((
               SELECT max(minute) FROM waybill.tally WHERE receiver = '' AND age(tally.xmin) > age(oldest)), '-infinity')
        ) AS t (began)
- WHERE oldest IS NOT NULL AND began < now() - interval '1 minute'`
+ WHERE oldest IS NOT NULL AND began < now() - interval '1 minute'
+   AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_xid = oldest)
+   AND NOT EXISTS (SELECT FROM pg_prepared_xacts WHERE transaction = oldest)`

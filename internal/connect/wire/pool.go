@@ -135,7 +135,7 @@ func explain(rawURL string, config *pgx.ConnConfig, err error) error {
 	switch {
 	case strings.Contains(err.Error(), "read only connection"): // pgx has no type for it
 		reason, remedy = "no host accepts writes", "promote one of the servers, or add the primary to the URL; "+
-			"only to read, add target_session_attrs=any"
+			"if you only want to read, add target_session_attrs=any"
 	case errors.As(err, &refused):
 		reason, remedy = refused.Message, remedyFor(refused, config)
 	case errors.As(err, &dns):

@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -228,10 +229,11 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 		own[0].Queue = cmp.Or(own[0].Queue, &store.QueueState{})
 		own[0].Queue.Refused = store.CleanText(refused)
 	}
-	if err := w.port.Heartbeats(ctx, own); err != nil {
-		if sqldb.State(err) != sqldb.NoPermission { // deliveries continue without this grant
-			w.port.Refusals().Note(err)
-		}
+	err := w.port.Heartbeats(ctx, own)
+	if sqldb.State(err) != sqldb.NoPermission { // deliveries continue without this grant
+		w.port.Refusals().Note(ready.Heartbeat, err)
+	}
+	if err != nil {
 		return err
 	}
 	for _, h := range heartbeats {

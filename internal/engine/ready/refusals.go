@@ -8,31 +8,52 @@ import (
 )
 
 // A full disk refuses only the writes that need a new page, and a grant can be missing for one table. No test write
-// shows that, so a process remembers the errors of its claims, takes, acks and heartbeats.
+// shows that, so a process remembers the results of its own writes.
 const (
 	refusedAfter = 15 * time.Second // a switchover is faster
 	refusedFor   = 30 * time.Second // after the last error; relays and workers try again sooner
 )
 
+// Write is a kind of write. One kind can be refused while the others succeed.
+type Write int
+
+// The kinds of writes.
+const (
+	Claim Write = iota
+	Take
+	Ack
+	Heartbeat
+	writes
+)
+
 // Refusals has the writes that a database has refused to this process. A nil value remembers nothing.
 type Refusals struct {
-	mu          sync.Mutex
+	mu     sync.Mutex
+	byKind [writes]refusal
+}
+
+// refusal is a series of errors without a success between them.
+type refusal struct {
 	first, last time.Time
 	text        string
 }
 
-// Note remembers an error if it is a refusal.
-func (r *Refusals) Note(err error) {
-	text := refusalIn(err)
-	if r == nil || text == "" {
+// Note records the result of a write. A claim without rows is no success, because it writes nothing.
+func (r *Refusals) Note(kind Write, err error) {
+	if r == nil {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.last) > refusedFor {
-		r.first = time.Now()
+	series := &r.byKind[kind]
+	if err == nil {
+		*series = refusal{}
+	} else if text := refusalIn(err); text != "" {
+		if time.Since(series.last) > refusedFor {
+			series.first = time.Now()
+		}
+		series.last, series.text = time.Now(), text
 	}
-	r.last, r.text = time.Now(), text
 }
 
 // Current returns the database's error while refusals continue, or "".
@@ -42,10 +63,12 @@ func (r *Refusals) Current() string {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.last.Sub(r.first) < refusedAfter || time.Since(r.last) > refusedFor {
-		return ""
+	for _, series := range r.byKind {
+		if series.last.Sub(series.first) >= refusedAfter && time.Since(series.last) <= refusedFor {
+			return series.text
+		}
 	}
-	return r.text
+	return ""
 }
 
 type (

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
 	"github.com/waybill-go/waybill/store"
@@ -70,8 +71,8 @@ func ack(ctx context.Context, st store.Store, writes []*Write) error {
 		acks[i] = w.Ack
 	}
 	results, err := st.Ack(ctx, acks)
+	port.Of(st).Refusals().Note(ready.Ack, err)
 	if err != nil {
-		port.Of(st).Refusals().Note(err)
 		return err
 	}
 	for i, w := range writes {

@@ -122,6 +122,39 @@ func TestRefusedWritesAreNamed(t *testing.T) {
 	}
 }
 
+func TestRefusalsBetweenSuccessesAreNoProblem(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s, _, exec := withRole(t)
+		exec(`CREATE FUNCTION shop.refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE insufficient_privilege; END';
+			CREATE TRIGGER one BEFORE INSERT ON shop.history FOR EACH ROW WHEN (NEW.delivery_id % 5 = 0) EXECUTE FUNCTION shop.refuse()`)
+		defer exec(`DROP FUNCTION shop.refuse CASCADE`)
+		st, _ := s.start(s.receiver("crm", "placed"))
+		for n := range 30 {
+			s.fire(st, "placed", fmt.Sprint(n))
+			time.Sleep(2 * time.Second)
+			must(0, bridge.Check(t.Context(), st, local.New()))(t)
+		}
+	})
+}
+
+func TestRefusedWritesOfOneProcessHideNoOtherProblem(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s, _, exec := withRole(t)
+		st, _ := s.start(s.receiver("crm", "placed"))
+		inOwnLane := func(r *waybill.Receiver) { r.Lane = "mail" }
+		s.fire(s.open(s.receiver("mail", "sent", inOwnLane)), "sent", "a")
+		exec(`REVOKE UPDATE ON shop.delivery FROM ROLE_`)
+		defer exec(grantAll)
+		s.fire(st, "placed", "a")
+		time.Sleep(3 * time.Minute)
+		if got := s.seenBy(s.tool); !strings.HasPrefix(got, "writes_refused") || !strings.Contains(got, "mail") {
+			t.Errorf("the status has:\n%s", got)
+		}
+	})
+}
+
 // Deliveries continue without heartbeats.
 func TestAMissingGrantForHeartbeatsIsNoRefusal(t *testing.T) {
 	t.Parallel()

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/store"
 )
 
 // noStandby explains the wait of every receiver, because no take or outcome can commit.
@@ -26,12 +28,12 @@ func noStandby(s *read.State, open []*read.Receiver) []problem.Finding {
 	}}
 }
 
-// writesRefused explains the wait of every receiver. A process that cannot write may have no heartbeat, so the errors
-// of this process count too.
+// writesRefused explains the wait of the receivers that a refused process serves. A process that cannot write may have
+// no heartbeat. So the errors of this process count too, and so does a read-only database. These explain every receiver.
 func writesRefused(s *read.State, open []*read.Receiver) []problem.Finding {
 	const silentAfter = 20 * time.Second // before the processes count as lost
 	var refused []string
-	var isWriting bool // then the status reads from a replica, or the processes override the setting
+	var isWriting bool // then the processes override the read-only setting
 	reason := s.Refused
 	for _, p := range s.Processes {
 		isWriting = isWriting || s.Age(p.SeenAt) < silentAfter
@@ -39,23 +41,29 @@ func writesRefused(s *read.State, open []*read.Receiver) []problem.Finding {
 			refused, reason = append(refused, phrase.ProcessName(p.ID)), text
 		}
 	}
-	found := problem.Finding{Kind: problem.WritesRefused, Explains: read.KeysOf(open)}
-	cannotWrite := s.Refused != "" || !isWriting
+	found := problem.Finding{Kind: problem.WritesRefused, Down: true}
 	switch {
-	case s.Database.Standby && cannotWrite:
+	case s.Database.Standby && s.Refused != "":
 		found.What = "the server is a standby, and accepts no writes"
-		found.Details = []string{"promote it, or connect to the primary; the primary's status can differ from this one"}
-	case s.Database.ReadOnly && cannotWrite:
+		found.Details = []string{"connect to the primary; if that is lost, promote this server"}
+	case s.Database.ReadOnly && (s.Refused != "" || !isWriting):
 		found.What = "the database accepts no writes, because default_transaction_read_only is on"
 		found.Details = []string{"check the free space before you turn it off: providers set it for a full disk"}
 	case reason != "":
 		found.What = "the database refuses the writes of " + cmp.Or(phrase.List(read.SortedSet(refused)), "this process")
 		found.Details = []string{phrase.Brief(reason)}
+		found.Down = s.Refused != ""
 	default:
 		return nil
 	}
-	since, deliveries, wait := wait(s, open...)
-	found.Since, found.Deliveries, found.What = since, deliveries, found.What+": "+wait
+	affected := read.Where(open, func(r *read.Receiver) bool {
+		return found.Down || slices.ContainsFunc(s.Processes, func(p store.Process) bool {
+			return slices.Contains(p.Lanes, r.Lane) && slices.Contains(refused, phrase.ProcessName(p.ID))
+		})
+	})
+	since, deliveries, wait := wait(s, affected...)
+	found.Explains, found.Since, found.Deliveries = read.KeysOf(affected), since, deliveries
+	found.What += ": " + wait
 	return []problem.Finding{found}
 }
 

@@ -69,11 +69,14 @@ func (v Verdict) repeats(found problem.Finding) bool {
 	has := func(kind problem.Kind) bool {
 		return slices.ContainsFunc(v.Findings, func(f problem.Finding) bool { return f.Kind == kind })
 	}
+	allRefused := slices.ContainsFunc(v.Findings, func(f problem.Finding) bool {
+		return f.Kind == problem.WritesRefused && f.Down
+	})
 	switch found.Kind {
 	case problem.LostRuns: // a crashing worker would only lose them again
 		return has(problem.Crashing) || has(problem.WritesRefused)
 	case problem.NoRelay, problem.Crashing, problem.IncomingLate, problem.Unplanned, problem.ScheduleFailing:
-		return has(problem.WritesRefused) // these would blame a process
+		return allRefused // these would blame a process
 	}
 	return found.Kind == problem.Failed && v.Causes[found.Receiver()].Kind == problem.Failing
 }

@@ -94,11 +94,15 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) problem.Finding 
 	if last != "" {
 		remedy.Advice = "if it still runs, its log has the cause; otherwise " + remedy.Advice
 	}
+	standby := ""
+	if s.Database.Standby {
+		standby = "this server is a standby: processes need the primary, and its status can differ"
+	}
 	since, deliveries, wait := wait(s, waiting...)
 	return problem.Finding{
 		Kind: l.kind, Receivers: keys, Explains: keys, Lane: single(lanes), Since: since, Deliveries: deliveries,
 		What:    what + ": " + wait,
-		Details: []string{last, queueError(s, lanes...)},
+		Details: []string{last, standby, queueError(s, lanes...)},
 		Remedy:  remedy,
 	}
 }
