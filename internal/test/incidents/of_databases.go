@@ -2,6 +2,7 @@ package incidents
 
 import (
 	"context"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -54,7 +55,7 @@ var ofDatabases = []Incident{{
 	Advice: []Advice{{Command: "psql", Shows: "sync_state"}},
 }, {
 	Kind: problem.WritesRefused, Cause: "a full disk", setups: nameless,
-	begin: func(s *Shop) { s.relay.Queue.Refused = "database or disk is full (13)" }, repair: redeploy,
+	begin: fireAgo(time.Minute, func(s *Shop) { s.relay.Queue.Refused = "database or disk is full (13)" }), repair: redeploy,
 	Advice: []Advice{{Command: "status --watch", Shows: "disk is full"}},
 }, {
 	Kind: problem.RowSecurity, Cause: "a policy", setups: nameless,
