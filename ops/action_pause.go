@@ -87,8 +87,8 @@ type paused struct {
 // queueResumeWait is longer than the time between two heartbeats.
 const queueResumeWait = 15 * time.Second
 
-// resumeQueue asks the relays to end a pause that the tools of Asynq or River have made, and waits for their report. It reports
-// whether there was such a pause. A receiver stands for its lane only if it is a queue of an Outbox.
+// resumeQueue asks the relays to end a pause that the tools of Asynq or River have made, and waits for their report.
+// It reports whether there was such a pause. A receiver stands for its lane only if it is a queue of an Outbox.
 func resumeQueue(ctx context.Context, st store.Store, lane, receiver string, action Action) (ended bool, err error) {
 	if receiver != "" && stored.AsynqQueue(receiver) == "" {
 		return false, nil

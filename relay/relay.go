@@ -229,7 +229,8 @@ func (c Config) checkFlows() error {
 	for _, receiver := range c.Store.Info().Registry.Receivers(c.Lane) {
 		if rules := flow.Declared(receiver); rules.Ordered || !rules.Limit.None() || !rules.PerKey.None() {
 			return fmt.Errorf("receiver %q has order or a limit, which the store %T cannot apply: "+
-				"use package postgres or sqlite, and return that store's Info from a type that wraps it", receiver.Key, c.Store)
+				"use package postgres or sqlite, and return that store's Info from a type that wraps it",
+				receiver.Key, c.Store)
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -158,17 +159,22 @@ func TestListenBehindPgBouncer(t *testing.T) {
 	}
 }
 
-// The pool had no connection for a proof when Listen began. It finds out after a silence.
+// Neither the pool nor the server had a connection for a proof when Listen began. It finds out after a silence.
 func TestListenProvesNotificationsLater(t *testing.T) {
 	t.Parallel()
 	b, through := behindPgBouncer(t)
-	pool := pooled(t, through, 1, pgx.QueryExecModeExec)
-	conn, err := pool.Acquire(t.Context())
-	if err != nil {
-		t.Fatal(err)
+	var logins atomic.Int64
+	config := pooled(t, through, 1, pgx.QueryExecModeExec).Config()
+	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error {
+		if logins.Add(1) > 2 { // after those of the pool and the listener
+			return errors.New("too many connections")
+		}
+		return nil
 	}
+	pool := newPoolOf(t, config)
+	free := services.FillPool(t, pool)
 	l := listen(t, b.open(pool, Options{Timeout: 2 * time.Second}), "mail")
-	conn.Release()
+	free()
 	if err := l.waitForError(); !errors.Is(err, store.ErrNoNotifications) {
 		t.Errorf("Listen returned %v", err)
 	}

@@ -38,6 +38,7 @@ func newExplainer(t *testing.T, url, mode string) *explainer {
 	config.ConnConfig.RuntimeParams["plan_cache_mode"] = mode
 	e.pool = newPoolOf(t, config)
 	e.store = newPlanStore(t, e.pool, planLane...)
+	e.store.operations.needsPool = true // the plans belong to its one connection
 	stopPositionsClock(e.store)
 	return e
 }
@@ -56,15 +57,22 @@ func (e *explainer) TraceBatchStart(ctx context.Context, conn *pgx.Conn, data pg
 	}
 	e.on = false // for the statements that follow here
 	defer func() { e.on = true }()
-	e.exec(ctx, conn, "BEGIN")
+	begin, undo := "BEGIN", "ROLLBACK"
+	if inTransaction := conn.PgConn().TxStatus() != 'I'; inTransaction {
+		begin, undo = "SAVEPOINT explained", "ROLLBACK TO explained; RELEASE explained"
+	}
+	e.exec(ctx, conn, begin)
 	for _, q := range data.Batch.QueuedQueries {
-		if strings.HasPrefix(q.SQL, "SELECT set_config(") {
+		switch {
+		case q.SQL == savepointSQL, q.SQL == releaseSQL:
+		case strings.HasPrefix(q.SQL, "SELECT set_config(") && len(q.Arguments) > 0: // it changes no plan
+		case strings.HasPrefix(q.SQL, "SELECT set_config("):
 			e.exec(ctx, conn, q.SQL)
-		} else if !strings.Contains(q.SQL, "waybill.flow") { // these follow the clock; package turns tests what they read
+		case !strings.Contains(q.SQL, "waybill.flow"): // these follow the clock; package turns tests what they read
 			e.plans = append(e.plans, e.explainOne(ctx, conn, q))
 		}
 	}
-	e.exec(ctx, conn, "ROLLBACK")
+	e.exec(ctx, conn, undo)
 	return ctx
 }
 

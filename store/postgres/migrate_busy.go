@@ -39,7 +39,8 @@ BEGIN
         IF EXISTS (SELECT FROM pg_locks JOIN pg_stat_activity USING (pid)
                     WHERE granted AND relation = ANY(tables) AND datname = current_database() AND pid <> pg_backend_pid()
                       AND ((i > 1 AND pg_blocking_pids(pid) <> '{}')
-                           OR COALESCE(xact_start < now() - interval '5 seconds', virtualtransaction = ANY('{%[3]s}')))) THEN
+                           OR COALESCE(xact_start < now() - interval '5 seconds',
+                                       virtualtransaction = ANY('{%[3]s}')))) THEN
             RAISE lock_not_available USING MESSAGE = 'other transactions keep the tables locked';
         END IF;
         EXECUTE 'LOCK TABLE "%[1]s".' || locks[i] || ' MODE';

@@ -32,7 +32,8 @@ func (o *operations) retrySettled(ctx context.Context, filter store.Filter) (int
 	var retried []replay.DeliveryKey
 	retry := query(&retried, replay.ScanDeliveryKey, text, where.Args...)
 	err := o.inTransaction(ctx, func(ctx context.Context, in *operations) error {
-		if err := in.searching().WriteAndNotify(ctx, o.laneOf(filter.Receiver), append(in.endAbandoned(), retry)...); err != nil {
+		statements := append(in.endAbandoned(), retry)
+		if err := in.searching().WriteAndNotify(ctx, o.laneOf(filter.Receiver), statements...); err != nil {
 			return err
 		}
 		return flowrows.HoldDelayed(ctx, in, in, o.registry, replay.EventsOf(retried))

@@ -199,7 +199,8 @@ const noPreparedSQL = `
 // overrides it.
 const readOnlySettingSQL = `COALESCE(
        (SELECT false FROM pg_settings
-         WHERE name = 'default_transaction_read_only' AND setting = 'off' AND source IN ('user', 'database user', 'client')),
+         WHERE name = 'default_transaction_read_only' AND setting = 'off'
+           AND source IN ('user', 'database user', 'client')),
        (SELECT split_part(setting, '=', 2)::boolean FROM pg_db_role_setting, unnest(setconfig) AS setting
          WHERE setrole = 0 AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
            AND setting LIKE 'default_transaction_read_only=%' ORDER BY setdatabase DESC LIMIT 1),
