@@ -1754,7 +1754,7 @@ components:
                   items:
                       type: string
               refused:
-                  description: Refused is the database's error while it keeps refusing other writes of the process. Only one of its rows has it.
+                  description: Refused is the database's error while it keeps refusing claims, takes or acks. Only one of its rows has it.
                   type: string
               renamed:
                   description: Renamed has the current key for each former key among Receivers.
