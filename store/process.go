@@ -66,10 +66,11 @@ type QueueState struct {
 	Program string `json:"program,omitempty"`
 	// Fired are the events that the process has fired in the last day. Only one of its rows has them.
 	Fired []string `json:"fired,omitempty"`
-	// FullPool is the size of the process's pool, if each call of the last 30 seconds has had to wait for it. Only one
-	// of its rows has it.
+	// FullPool is the size of the process's pool, if each call of the last 30 seconds has had to wait for it. A process
+	// with several heartbeats sets it in only one.
 	FullPool int `json:"full_pool,omitempty"`
-	// Refused is the database's error while it keeps refusing claims, takes or acks. Only one of its rows has it.
+	// Refused is the database's error while it keeps refusing claims, takes or acks. A process with several
+	// heartbeats sets it in only one.
 	Refused string `json:"refused,omitempty"`
 
 	// Workers set only Down, Fallback, Fired, FullPool, Refused and the following fields.

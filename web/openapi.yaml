@@ -1704,7 +1704,7 @@ components:
                   items:
                       type: string
               full_pool:
-                  description: FullPool is the size of the process's pool, if each call of the last 30 seconds has had to wait for it. Only one of its rows has it.
+                  description: FullPool is the size of the process's pool, if each call of the last 30 seconds has had to wait for it. A process with several heartbeats sets it in only one.
                   type: integer
               hanging:
                   description: Hanging counts the runs of each receiver that have outlasted their leases, and still hold a slot.
@@ -1754,7 +1754,7 @@ components:
                   items:
                       type: string
               refused:
-                  description: Refused is the database's error while it keeps refusing claims, takes or acks. Only one of its rows has it.
+                  description: Refused is the database's error while it keeps refusing claims, takes or acks. A process with several heartbeats sets it in only one.
                   type: string
               renamed:
                   description: Renamed has the current key for each former key among Receivers.
