@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -171,12 +170,4 @@ func (d *database) now() int64 {
 type testClock struct {
 	offset    atomic.Int64 // a time.Duration
 	stoppedAt atomic.Int64 // in microseconds; 0 while the clock runs
-}
-
-// sql returns a statement with the names of this store's tables.
-func (d *database) sql(query string) string {
-	if d.namespace == rows.DefaultNamespace {
-		return query
-	}
-	return strings.ReplaceAll(query, rows.DefaultNamespace+"_", d.namespace+"_")
 }

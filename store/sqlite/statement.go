@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/sqldb"
@@ -149,31 +148,6 @@ func readRows[T any](s *step, into *[]T, read func(scan.Row, *T) error, text str
 		*into = append(*into, row)
 	}
 	return result.Err()
-}
-
-// The following methods implement sqldb.Tables. Their statements can use @now, which is the store's clock. A write
-// reads it under the write lock.
-
-func (d *database) Tables() sqldb.Tables { return d }
-
-func (d *database) IsSQLite() bool { return true }
-
-func (d *database) Name(table string) string { return d.sql("waybill_" + table) }
-
-func (d *database) HasFormat(context.Context, int64) (bool, error) { return true, nil }
-
-func (d *database) KnowsFormat(int64) bool { return true }
-
-func (d *database) Searching() sqldb.Tables { return d.searching() }
-
-func (d *database) Planned() sqldb.Tables { return d }
-
-func (d *database) LimitLockWaits(context.Context, string) error { return nil }
-
-func (d *database) Memory() *sync.Map { return &d.remembered }
-
-func (d *database) WriteAndLock(ctx context.Context, statements ...sqldb.Statement) error {
-	return d.Write(ctx, statements...)
 }
 
 func (d *database) Read(ctx context.Context, statements ...sqldb.Statement) error {

@@ -1,0 +1,43 @@
+package sqlite
+
+import (
+	"context"
+	"strings"
+	"sync"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// These methods and those in statement.go implement sqldb.Tables. Their statements can use @now, which is the store's
+// clock. A write reads it under the write lock.
+
+func (d *database) Tables() sqldb.Tables { return d }
+
+func (d *database) IsSQLite() bool { return true }
+
+func (d *database) Name(table string) string { return d.sql("waybill_" + table) }
+
+func (d *database) HasFormat(context.Context, int64) (bool, error) { return true, nil }
+
+func (d *database) KnowsFormat(int64) bool { return true }
+
+func (d *database) Searching() sqldb.Tables { return d.searching() }
+
+func (d *database) Planned() sqldb.Tables { return d }
+
+func (d *database) LimitLockWaits(context.Context, string) error { return nil }
+
+func (d *database) Memory() *sync.Map { return &d.remembered }
+
+func (d *database) WriteAndLock(ctx context.Context, statements ...sqldb.Statement) error {
+	return d.Write(ctx, statements...)
+}
+
+// sql returns a statement with the names of this store's tables.
+func (d *database) sql(query string) string {
+	if d.namespace == rows.DefaultNamespace {
+		return query
+	}
+	return strings.ReplaceAll(query, rows.DefaultNamespace+"_", d.namespace+"_")
+}
