@@ -90,7 +90,7 @@ func (s *workedStore) all() map[int64]store.Delivery {
 
 // whileWorkersRun calls test for each seed, with a new receiver that has deliveries in all states.
 func whileWorkersRun(t *testing.T, test func(s *workedStore, seed uint64, events []int64)) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		for seed := range soak.Size[uint64](40, 300) {
 			s := &workedStore{Store: b.Store, b: b, random: rand.New(rand.NewPCG(seed, 0)), receiver: "crm"}
 			events := b.fire(8)

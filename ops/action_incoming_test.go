@@ -1,53 +1,34 @@
 package ops_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 // producer inserts rows as a program without Go does.
-type producer struct {
-	storeBundle
-	insert func(n int, failure string) // the rows have failed unless failure is empty
-}
+type producer struct{ *storeBundle }
 
 func withProducers(t *testing.T, test func(p *producer)) {
 	t.Parallel()
-	bubble.Run(t, "SQLite", func(t *testing.T) {
-		test(sqliteProducer(t))
-	})
-	bubble.Run(t, "PostgreSQL", func(t *testing.T) {
-		pool, st := openPostgres(t, registry(t, "crm"))
-		p := &producer{storeBundle: storeBundle{T: t, Store: st}}
-		p.insert = func(n int, failure string) {
-			_, err := pool.Exec(t.Context(), `
-INSERT INTO waybill.incoming (name, payload, error, retry_at)
-SELECT 'order.placed', '{"id": 7}', NULLIF($2, ''), CASE WHEN $2 <> '' THEN now() + interval '1 hour' END
-  FROM generate_series(1, $1::integer)`, n, failure)
-			p.must(err)
-		}
-		test(p)
-	})
+	stores.Each(t, func(t *testing.T, db *stores.Database) { test(&producer{setupStore(t, db)}) })
 }
 
-func sqliteProducer(t *testing.T) *producer {
-	b := setupReceivers(t, "crm")
-	p := &producer{storeBundle: storeBundle{T: t, Store: b.Store}}
-	p.insert = func(n int, failure string) {
-		_, err := b.DB().ExecContext(t.Context(), `
-WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < ?1)
-INSERT INTO waybill_incoming (name, payload, inserted_at, error, retry_at)
-SELECT 'order.placed', '{"id": 7}', ?3, NULLIF(?2, ''), CASE WHEN ?2 <> '' THEN ?3 + 3600000000 END FROM numbers`,
-			n, failure, time.Now().UnixMicro())
-		p.must(err)
+// insert inserts n rows, which have failed unless failure is empty.
+func (p *producer) insert(n int, failure string) {
+	p.Helper()
+	failed := "NULL, NULL"
+	if failure != "" {
+		failed = "'" + failure + "', " + p.db.Time(time.Now().Add(time.Hour))
 	}
-	return p
+	row := `, ('order.placed', '{"id": 7}', ` + p.db.Time(time.Now()) + ", " + failed + ")"
+	p.db.Exec("INSERT INTO #incoming (name, payload, inserted_at, error, retry_at) VALUES" + strings.Repeat(row, n)[1:])
 }
 
 func (p *producer) rows(filter ops.IncomingFilter) (ids []int64, next int64) {
@@ -149,7 +130,7 @@ func TestStatusSaysWhyIncomingRowsWait(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				p := sqliteProducer(t)
+				p := &producer{setupStore(t, stores.SQLite(t))}
 				p.insert(2, "")
 				time.Sleep(59 * time.Second)
 				if c.relay != nil {

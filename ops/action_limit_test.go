@@ -40,7 +40,7 @@ func limitsText(t *testing.T, st store.Store, receiver string) (lines []string) 
 }
 
 func TestSetLimit(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		set := func(values ops.LimitValues, action ops.Action) string {
 			return setLimit(b.Context(), b, ops.LimitRequest{LimitValues: values}, action)
 		}

@@ -57,7 +57,7 @@ func (s lateClock) Now(ctx context.Context) (time.Time, error) {
 }
 
 func TestARelayClaimsFreedRunsAtOnce(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.fire(2)
 		take(b.T, b.Store, "killed:7:aa")
 		n, err := ops.Retry(b.Context(), lateClock{b.Store}, store.Filter{Limit: 1}, ops.Action{Lost: true})
@@ -70,7 +70,7 @@ func TestARelayClaimsFreedRunsAtOnce(t *testing.T) {
 }
 
 func TestARelayClaimsAKeyAfterItsDeferralHasBeenEnded(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		receiver := *b.reg.Receiver("crm")
 		receiver.Key, receiver.Flow = "api", &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(any) string { return "acme" })}
 		b.reg.Add(receiver)

@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -91,7 +92,7 @@ func TestReplayNamesTheProgram(t *testing.T) {
 }
 
 func TestScheduledDeliveriesKeepTheirTime(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		const week = 7 * 24 * time.Hour
 		events := store.EventFilter{IDs: b.fire(1)}
 		event, err := ops.Event(b.Context(), b, events.IDs[0], false)
@@ -145,7 +146,7 @@ func TestScheduledDeliveriesKeepTheirTime(t *testing.T) {
 }
 
 func TestReplayToTodaysTargets(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		targets := []waybill.Target{{Name: "gone"}, {Name: "stays"}}
 		b.declare("fan", 0, &targets)
 		events := store.EventFilter{IDs: b.fire(1)}
@@ -165,7 +166,7 @@ func TestReplayToTodaysTargets(t *testing.T) {
 }
 
 func TestReplayToSeveralReceivers(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		events := b.fire(3)
 		for _, key := range []string{"a", "b", "c"} {
 			b.declare(key, 0, nil)
@@ -182,18 +183,15 @@ func TestReplayToSeveralReceivers(t *testing.T) {
 
 func TestCancelWaitsForOpenTransaction(t *testing.T) {
 	t.Parallel()
-	bubble.Run(t, "PostgreSQL", func(t *testing.T) {
-		pool, st := openPostgres(t, registry(t, "crm"))
-		cancelWaits(&storeBundle{T: t, Store: st}, func() (waits bool) {
-			const query = `SELECT count(*) > 0 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
-			return pool.QueryRow(t.Context(), query).Scan(&waits) == nil && waits
-		})
-	})
-	bubble.Run(t, "SQLite", func(t *testing.T) {
-		st := setupShared(t).program(registry(t, "crm")).Store
-		st.DB().SetMaxOpenConns(2) // readers do not wait
-		cancelWaits(&storeBundle{T: t, Store: st}, func() bool { return st.DB().Stats().InUse == 2 })
-	})
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		cancelWaits(setupStore(t, db), stores.Pick(db, map[string]func() bool{
+			"postgres": func() (waits bool) {
+				const query = `SELECT count(*) > 0 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
+				return db.Pool.QueryRow(t.Context(), query).Scan(&waits) == nil && waits
+			},
+			"sqlite": func() bool { return db.SQL().Stats().InUse == 2 }, // readers do not wait
+		}))
+	}, stores.Options{Shared: true, Conns: 4})
 }
 
 func cancelWaits(b *storeBundle, waits func() bool) {

@@ -172,7 +172,7 @@ func TestAttempt(t *testing.T) {
 
 // Held rows have times in these years too.
 func TestEarlyRetryOfADeliveryInTheYear6000(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.declare("parked", 0, &[]waybill.Target{{Name: "a", DueAt: time.Date(6000, 1, 1, 0, 0, 0, 0, time.UTC)}})
 		b.fire(1)
 		equal(b, "runs before the retry", len(b.end("parked", store.Ack{Status: waybill.Succeeded})), 0)

@@ -23,7 +23,7 @@ func (b *storeBundle) confirm(asked ops.Action) ops.Action {
 var toCRM = store.Filter{Receiver: "crm"}
 
 func TestRetryTakesTheAnnouncedSet(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		none, asked := question(), question()
 		b.retries(0, toCRM, none)
 		b.fire(2)
@@ -50,7 +50,7 @@ func TestRetryTakesTheAnnouncedSet(t *testing.T) {
 }
 
 func TestCancelTakesTheAnnouncedSet(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		asked := question()
 		b.fire(3)
 		b.cancels(3, toCRM, asked)
@@ -62,7 +62,7 @@ func TestCancelTakesTheAnnouncedSet(t *testing.T) {
 }
 
 func TestReplayTakesTheAnnouncedSet(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		targets := []waybill.Target{{Name: "x"}}
 		b.declare("fan", 0, &targets)
 		b.fire(2)
@@ -83,7 +83,7 @@ func TestReplayTakesTheAnnouncedSet(t *testing.T) {
 
 // A failed delivery that is retried and fails again is pending, and so would match a second time.
 func TestRetryOfTwoStatusesTakesEachOnce(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.fire(60)
 		b.end("crm", failed)
 		b.fire(5)
@@ -96,7 +96,7 @@ func TestRetryOfTwoStatusesTakesEachOnce(t *testing.T) {
 }
 
 func TestDryRunOmitsKeysInUse(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.declare("fan", 0, &[]waybill.Target{{Name: "x", UniqueKeys: []string{"k"}}, {Name: "y"}})
 		events := b.fire(1)
 		b.end("fan", failed)
@@ -108,7 +108,7 @@ func TestDryRunOmitsKeysInUse(t *testing.T) {
 }
 
 func TestListedCauseIsTheRetriedOne(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		fail := func(n int, text string) []int64 {
 			b.fire(n)
 			return b.end("crm", store.Ack{Status: waybill.Failed, Error: text})

@@ -11,8 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/bubble"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -20,28 +19,20 @@ import (
 // withKeys runs a test on each store. Its receiver crm has keys, and deliveries that are failed and pending.
 func withKeys(t *testing.T, test func(t *testing.T, st store.Store)) {
 	t.Parallel()
-	for name, open := range map[string]func(*testing.T, *waybill.Registry) store.Store{
-		"sqlite": func(t *testing.T, reg *waybill.Registry) store.Store { return sqlitetest.Memory(t, reg) },
-		"postgres": func(t *testing.T, reg *waybill.Registry) store.Store {
-			_, st := openPostgres(t, reg)
-			return st
-		},
-	} {
-		bubble.Run(t, name, func(t *testing.T) {
-			reg := waybill.NewRegistry()
-			reg.Add(waybill.Receiver{
-				Key: "crm", Event: "order.placed", Run: func(context.Context, *waybill.Delivery) error { return nil },
-				Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
-					return []waybill.Target{{Name: "acme"}}, nil
-				},
-			})
-			st := open(t, reg)
-			fireOrders(t, st, 2)
-			endDue(t, st, "crm", failed)
-			fireOrders(t, st, 2)
-			test(t, st)
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		reg := waybill.NewRegistry()
+		reg.Add(waybill.Receiver{
+			Key: "crm", Event: "order.placed", Run: func(context.Context, *waybill.Delivery) error { return nil },
+			Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
+				return []waybill.Target{{Name: "acme"}}, nil
+			},
 		})
-	}
+		st := db.Open(reg)
+		fireOrders(t, st, 2)
+		endDue(t, st, "crm", failed)
+		fireOrders(t, st, 2)
+		test(t, st)
+	})
 }
 
 // errorOf calls a function of package ops, and returns its last result.

@@ -13,10 +13,6 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-func (b *storeBundle) setClock(offset time.Duration) {
-	b.Store.(interface{ SetClockOffset(time.Duration) }).SetClockOffset(offset)
-}
-
 func (b *storeBundle) report() *ops.Report {
 	b.Helper()
 	report, err := ops.Status(b.Context(), b, nil)
@@ -48,13 +44,13 @@ func (b *storeBundle) fireSchedules() {
 }
 
 func TestStatusNamesDeliveriesThatAWrongClockHasDated(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.declare("reminder", 72*time.Hour, nil)
 		b.fire(1)
 		equal(b, "with a scheduled delivery", b.problems("clock"), "")
-		b.setClock(24 * time.Hour)
+		b.db.SetClockOffset(24 * time.Hour)
 		b.fire(2)
-		b.setClock(0)
+		b.db.SetClockOffset(0)
 		contains(b.T, b.problems("clock"), "deliveries to crm were fired at", "in the future", "$ bridge retry --early --receiver crm --since")
 		if text := b.problems("clock"); strings.Contains(text, "reminder") {
 			b.Errorf("deliveries with a delay would run early: %s", text)
@@ -65,14 +61,14 @@ func TestStatusNamesDeliveriesThatAWrongClockHasDated(t *testing.T) {
 }
 
 func TestFiguresOfAWrongClockHideNothing(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.fire(1)
-		b.setClock(24 * time.Hour)
+		b.db.SetClockOffset(24 * time.Hour)
 		b.must(b.Sample(b.Context()))
 		b.must(b.AddTally(b.Context(), []store.Tally{{Receiver: "crm", Succeeded: 1}}))
 		_, err := b.Pause(b.Context(), store.PauseRequest{Lane: "crm-lane", For: time.Minute, By: "ann", Reason: "a test"})
 		b.must(err)
-		b.setClock(0)
+		b.db.SetClockOffset(0)
 
 		contains(b.T, b.problems("paused"), "$ bridge resume crm-lane")
 		quiet, err := ops.LastSuccesses(b.Context(), b, time.Hour)
@@ -87,14 +83,14 @@ func TestFiguresOfAWrongClockHideNothing(t *testing.T) {
 }
 
 func TestStatusNamesAScheduleThatAWrongClockHasStopped(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.every("ann's", "@every 1m")
 		b.every("yearly", "@yearly")
 		b.fireSchedules()
 		equal(b, "before", b.problems("clock"), "")
-		b.setClock(time.Hour)
+		b.db.SetClockOffset(time.Hour)
 		b.fireSchedules()
-		b.setClock(0)
+		b.db.SetClockOffset(0)
 		b.fireSchedules()
 		contains(b.T, b.problems("clock"), "the schedule ann's fires nothing until", "schedule WHERE name = 'ann''s'")
 		if text := b.problems("clock"); strings.Contains(text, "yearly") {
@@ -104,7 +100,7 @@ func TestStatusNamesAScheduleThatAWrongClockHasStopped(t *testing.T) {
 }
 
 func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		relay := func(id string, schedules map[string]string) {
 			b.must(b.Heartbeat(b.Context(), store.Process{ID: id, Kind: "relay", Queue: &store.QueueState{Schedules: schedules}}))
 		}
@@ -112,7 +108,7 @@ func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
 			schedule.Row{Name: "tick", Current: schedule.Line{Spec: "@every 10s", Next: time.Now()}})
 		b.must(err)
 		equal(b, "at its time", b.problems("schedule_failing"), "")
-		b.setClock(72 * time.Hour)
+		b.db.SetClockOffset(72 * time.Hour)
 		contains(b.T, b.problems("schedule_failing"), "the schedule tick has been due since", "no running relay declares it")
 
 		relay("without", nil)
@@ -124,7 +120,7 @@ func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
 
 		b.every("new", "@daily")
 		equal(b, "during a deployment", b.problems("schedule_failing"), "")
-		b.setClock(72*time.Hour + 11*time.Minute)
+		b.db.SetClockOffset(72*time.Hour + 11*time.Minute)
 		relay("without", nil)
 		contains(b.T, b.problems("schedule_failing"), "the schedule new cannot start; 1 more fails", "no running relay declares it")
 	})
@@ -132,7 +128,7 @@ func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
 
 func TestStatusAndLimitsNameAFlowThatNoRelayApplies(t *testing.T) {
 	key := waybill.KeyOf(func(key string) string { return key })
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		for name, flow := range map[string]waybill.Flow{"ledger": {Key: key, Ordered: true}, "mail": {Limit: waybill.Limit{Rate: 1}}} {
 			b.reg.Add(waybill.Receiver{
 				Key: name, Event: "a", Options: waybill.Options{Flow: &flow}, Run: func(context.Context, *waybill.Delivery) error { return nil },
@@ -154,7 +150,7 @@ func TestStatusAndLimitsNameAFlowThatNoRelayApplies(t *testing.T) {
 		b.must(b.Heartbeat(b.Context(), store.Process{
 			ID: "relay", Kind: "relay", Lanes: []string{"default"}, Receivers: receivers, Queue: &store.QueueState{Flow: true, Receivers: receivers},
 		}))
-		b.setClock(5 * time.Second)
+		b.db.SetClockOffset(5 * time.Second)
 		want := []string{
 			"this program declares order for ledger, and no running relay applies that",
 			"this program declares limits for mail, and no running relay applies that",

@@ -3,63 +3,36 @@ package ops_test
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
-	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 )
 
 // missedBundle is one database, which programs with different receivers open.
 type missedBundle struct {
 	*testing.T
-	open func(*waybill.Registry) store.Store
+	db   *stores.Database
 	tool store.Store // declares nothing
-	url  string      // of PostgreSQL
-	pool *pgxpool.Pool
 }
 
-func setupMissedSQLite(t *testing.T) *missedBundle {
-	path := filepath.Join(t.TempDir(), "waybill.db")
-	b := &missedBundle{T: t, open: func(reg *waybill.Registry) store.Store { return sqlitetest.File(t, path, reg) }}
-	b.tool = b.program()
-	return b
+var shared = stores.Options{Shared: true}
+
+func setupMissed(t *testing.T, db *stores.Database) *missedBundle {
+	return &missedBundle{T: t, db: db, tool: db.Open(waybill.NewRegistry())}
 }
 
-func setupMissedPostgres(t *testing.T) *missedBundle {
-	b := &missedBundle{T: t, url: services.Migrated(t)}
-	b.connect(b.url)
-	b.tool = b.program()
-	return b
-}
-
-// connect sets the role of later programs.
-func (b *missedBundle) connect(url string) {
-	pool := services.Pool(b, url)
-	b.pool = pool
-	b.open = func(reg *waybill.Registry) store.Store {
-		st, err := postgres.New(pool, reg)
-		b.must(err)
-		return st
-	}
-}
-
-func missedOnBoth(t *testing.T, test func(b *missedBundle)) {
+func missedOnEachStore(t *testing.T, test func(b *missedBundle)) {
 	t.Parallel()
-	bubble.Run(t, "SQLite", func(t *testing.T) { test(setupMissedSQLite(t)) })
-	bubble.Run(t, "PostgreSQL", func(t *testing.T) { test(setupMissedPostgres(t)) })
+	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setupMissed(t, db)) }, shared)
 }
 
 func (b *missedBundle) must(err error) {
@@ -81,7 +54,7 @@ func (b *missedBundle) program(receivers ...waybill.Receiver) store.Store {
 		reg.Add(receiver)
 	}
 	b.must(reg.Err())
-	return b.open(reg)
+	return b.db.Open(reg)
 }
 
 // check does what a relay of the program does after its start.

@@ -19,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -26,7 +27,7 @@ import (
 func TestMissedEventsOfAnotherProgramStayUntilTheReplay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := setupMissedSQLite(t)
+		b := setupMissed(t, stores.SQLite(t, shared))
 		var runs atomic.Int64
 		crm := crmOfOrders
 		crm.Run = func(context.Context, *waybill.Delivery) error { runs.Add(1); return nil }
@@ -67,7 +68,7 @@ func TestMissedEventsOfAnotherProgramStayUntilTheReplay(t *testing.T) {
 }
 
 func TestMissedPartialReplayLeavesTheRest(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		worker := b.started(mailOfOrders, crmOfOrders)
 		ids := b.fire(b.tool, "order.placed", 4)
 		b.check(worker)
@@ -90,7 +91,7 @@ func TestMissedPartialReplayLeavesTheRest(t *testing.T) {
 }
 
 func TestMissedRelaysClearWhatAnEarlierReleaseReplays(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		worker := b.started(crmOfOrders)
 		b.fire(b.tool, "order.placed", 2)
 		b.check(worker)
@@ -104,7 +105,7 @@ func TestMissedRelaysClearWhatAnEarlierReleaseReplays(t *testing.T) {
 }
 
 func TestMissedDismissal(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		worker := b.started(mailOfOrders, crmOfOrders)
 		b.fire(b.tool, "order.placed", 1002)
 		b.check(worker)
@@ -133,7 +134,7 @@ func TestMissedDismissal(t *testing.T) {
 }
 
 func TestMissedEventsThatArePrunedStayAProblem(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		worker := b.started(crmOfOrders)
 		b.fire(b.tool, "order.placed", 2)
 		b.check(worker)
@@ -153,7 +154,7 @@ func TestMissedEventsThatArePrunedStayAProblem(t *testing.T) {
 }
 
 func TestMissedRemovedReceiverFillsNoTable(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		worker := b.started(crmOfOrders)
 		for range 2 {
 			b.fire(b.tool, "order.placed", missed.MaxUnconfirmed)
@@ -168,7 +169,7 @@ func TestMissedRemovedReceiverFillsNoTable(t *testing.T) {
 }
 
 func TestMissedNoFalseAlarms(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		hooks := receiverOf("hooks", "*")
 		hooks.Targets = func(context.Context, *waybill.Event) ([]waybill.Target, error) { return nil, nil }
 		b.fire(b.tool, "order.placed", 1) // before the first start
@@ -199,7 +200,7 @@ func TestMissedNoFalseAlarms(t *testing.T) {
 }
 
 func TestMissedPlaceholderOfASubscriberIsNoMiss(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		subscriber := crmOfOrders
 		subscriber.Subscribe = true
 		b.started(subscriber) // a relay of another lane starts first
@@ -214,13 +215,13 @@ func TestMissedPlaceholderOfASubscriberIsNoMiss(t *testing.T) {
 }
 
 func TestMissedFollowsARename(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		old := b.started(crmOfOrders)
 		oldPass := b.relay(old)
 		reg := waybill.NewRegistry()
 		reg.Add(receiverOf("sales", "order.*"))
 		reg.Rename("crm", "sales")
-		renamed := b.open(reg)
+		renamed := b.db.Open(reg)
 		b.fire(b.tool, "order.placed", 1)
 		b.fire(renamed, "order.placed", 2) // the old relay cannot know the new name
 		oldPass()
@@ -240,7 +241,7 @@ func TestMissedFollowsARename(t *testing.T) {
 }
 
 func TestMissedOrderStaysUntilTheDismissal(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		ordered := crmOfOrders
 		key := func(*waybill.Registry, *waybill.Event) (string, error) { return "7", nil }
 		ordered.Flow = &waybill.Flow{Ordered: true, Key: key}
@@ -264,10 +265,10 @@ func TestMissedOrderStaysUntilTheDismissal(t *testing.T) {
 func TestMissedEventOfALongTransaction(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupMissedPostgres(t)
+		b := setupMissed(t, stores.Postgres(t, shared))
 		worker := b.started(crmOfOrders)
 		pass := b.relay(worker)
-		tx, err := b.pool.Begin(t.Context())
+		tx, err := b.db.Pool.Begin(t.Context())
 		b.must(err)
 		defer tx.Rollback(context.WithoutCancel(t.Context()))
 		var id int64 // the transaction has written nothing yet
@@ -289,12 +290,12 @@ func TestMissedEventOfALongTransaction(t *testing.T) {
 func TestMissedAfterTheIDsAreSetBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupMissedPostgres(t)
+		b := setupMissed(t, stores.Postgres(t, shared))
 		worker := b.started(crmOfOrders)
 		pass := b.relay(worker)
 		b.fire(b.tool, "page.viewed", 10)
 		pass()
-		services.PostgresExec(t, b.url, `TRUNCATE waybill.event RESTART IDENTITY`)
+		b.db.Exec(`TRUNCATE waybill.event RESTART IDENTITY`)
 		pass()
 		b.fire(b.tool, "order.placed", 2)
 		pass()
@@ -305,9 +306,9 @@ func TestMissedAfterTheIDsAreSetBack(t *testing.T) {
 func TestMissedLargeBacklogIsReadInPart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupMissedPostgres(t)
+		b := setupMissed(t, stores.Postgres(t, shared))
 		worker := b.started(crmOfOrders)
-		services.PostgresExec(t, b.url, `
+		b.db.Exec(`
 		INSERT INTO waybill.event (name, version, payload, recorded_at)
 		SELECT 'order.placed', 1, CASE WHEN n > 5500 THEN '{}'::json END, '2020-01-01'::timestamptz + n * interval '1 s'
 		  FROM generate_series(1, 11000) AS n`)
@@ -324,14 +325,14 @@ func TestMissedLargeBacklogIsReadInPart(t *testing.T) {
 func TestMissedRoleWithoutTheGrantsKeepsWorking(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupMissedPostgres(t)
+		b := setupMissed(t, stores.Postgres(t, shared))
 		b.started(crmOfOrders)
-		role, url := services.PostgresRole(t, b.url)
-		services.PostgresExec(t, b.url, strings.ReplaceAll(`
+		role, url := services.PostgresRole(t, b.db.URL())
+		b.db.Exec(strings.ReplaceAll(`
 		GRANT USAGE ON SCHEMA waybill TO ROLE; GRANT ALL ON ALL TABLES IN SCHEMA waybill TO ROLE;
 		GRANT USAGE ON ALL SEQUENCES IN SCHEMA waybill TO ROLE; REVOKE ALL ON waybill.watch, waybill.missed FROM ROLE`,
 			"ROLE", role))
-		b.connect(url)
+		b.db.Connect(services.PoolConfig(t, url))
 		b.tool = b.program()
 		worker := b.program(crmOfOrders)
 		b.fire(b.tool, "order.placed", 1)

@@ -15,21 +15,16 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 // insert adds incoming rows, and lets a new relay of the program fire them.
 func (b *missedBundle) insert(program store.Store, name string, n int) *logtest.Log {
 	b.Helper()
 	values := " (name, payload) VALUES " + strings.Repeat(fmt.Sprintf(",('%s', '{}')", name), n)[1:]
-	if b.pool != nil {
-		services.PostgresExec(b.T, b.url, "INSERT INTO waybill.incoming"+values)
-	} else {
-		_, err := b.tool.(*sqlite.Store).DB().ExecContext(b.Context(), "INSERT INTO waybill_incoming"+values)
-		b.must(err)
-	}
+	b.db.Exec("INSERT INTO #incoming" + values)
 	logger, log := logtest.New()
 	_, err := missed.TableOf(b.Context(), program) // finds the format, as a relay's start does
 	b.must(err)
@@ -59,7 +54,7 @@ func (b *missedBundle) wantUnmatched(want ...string) (problems []ops.Problem) {
 }
 
 func TestUnmatchedRowsAreReportedUntilTheirReplay(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		mail := b.started(mailOfOrders)
 		b.insert(mail, "order.palced", 50).Want(b, 1, "WARN", "match no receiver", "event=order.palced")
 		b.insert(mail, "user.created", 1)
@@ -80,7 +75,7 @@ func TestUnmatchedRowsAreReportedUntilTheirReplay(t *testing.T) {
 }
 
 func TestRowsWithoutDeliveriesCanBeMatched(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		push, billing := receiverOf("push", "user.*"), receiverOf("billing", "invoice.*")
 		push.Targets = func(context.Context, *waybill.Event) ([]waybill.Target, error) { return nil, nil }
 		billing.Subscribe = true
@@ -102,18 +97,18 @@ func TestRowsWithoutDeliveriesCanBeMatched(t *testing.T) {
 func TestRoleWithoutRightsForMissesFiresUnmatchedRows(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupMissedPostgres(t)
-		role, url := services.PostgresRole(t, b.url)
-		services.PostgresExec(t, b.url, strings.ReplaceAll(`
+		b := setupMissed(t, stores.Postgres(t, shared))
+		role, url := services.PostgresRole(t, b.db.URL())
+		b.db.Exec(strings.ReplaceAll(`
 		GRANT USAGE ON SCHEMA waybill TO ROLE; GRANT ALL ON ALL TABLES IN SCHEMA waybill TO ROLE;
 		GRANT USAGE ON ALL SEQUENCES IN SCHEMA waybill TO ROLE; REVOKE ALL ON waybill.missed FROM ROLE`, "ROLE", role))
-		b.connect(url)
+		b.db.Connect(services.PoolConfig(t, url))
 		b.insert(b.program(mailOfOrders), "order.palced", 2).Want(b, 1, "ERROR", "match no receiver", "permission denied")
 	})
 }
 
 func TestDismissUnmatched(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		mail := b.started(mailOfOrders)
 		dismiss := func(want int, event string, always bool, action ops.Action) {
 			b.Helper()
@@ -146,7 +141,7 @@ func TestDismissUnmatched(t *testing.T) {
 }
 
 func TestReplayedUnmatchedRowsStayRepairedAfterAPrune(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		b.insert(b.started(mailOfOrders), "order.paid", 2)
 		crm := b.started(crmOfOrders)
 		_, err := ops.Replay(b.Context(), crm, "crm", store.EventFilter{Limit: 1}, byAnn)
@@ -162,7 +157,7 @@ func TestReplayedUnmatchedRowsStayRepairedAfterAPrune(t *testing.T) {
 }
 
 func TestManyUnmatchedNamesAreFewProblems(t *testing.T) {
-	missedOnBoth(t, func(b *missedBundle) {
+	missedOnEachStore(t, func(b *missedBundle) {
 		mail := b.started(mailOfOrders)
 		var want []string
 		for i := range 7 {

@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -169,18 +170,18 @@ var errOutage = errors.New("connection refused")
 type storeBundle struct {
 	*testing.T
 	store.Store
+	db  *stores.Database
 	reg *waybill.Registry
 }
 
-func onBothStores(t *testing.T, test func(b *storeBundle)) {
+func onEachStore(t *testing.T, test func(b *storeBundle)) {
 	t.Parallel()
-	for name, open := range map[string]func(*testing.T, *waybill.Registry) (store.Store, beginTx){"SQLite": openSQLite, "PostgreSQL": openPgx} {
-		bubble.Run(t, name, func(t *testing.T) {
-			b := &storeBundle{T: t, reg: registry(t, "crm")}
-			b.Store, _ = open(t, b.reg)
-			test(b)
-		})
-	}
+	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setupStore(t, db)) }, stores.Options{Namespace: "shop"})
+}
+
+func setupStore(t *testing.T, db *stores.Database) *storeBundle {
+	reg := registry(t, "crm")
+	return &storeBundle{T: t, Store: db.Open(reg), db: db, reg: reg}
 }
 
 func (b *storeBundle) must(err error) {

@@ -21,7 +21,7 @@ func TestCountsAreExactOrALowerBound(t *testing.T) {
 	exactly := func(n int) ops.StatusCount { return ops.StatusCount{Deliveries: n, Exact: true} }
 	atLeast := func(n int) ops.StatusCount { return ops.StatusCount{Deliveries: n} }
 	succeeded := store.Ack{Status: waybill.Succeeded}
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.fire(3)
 		b.end("crm", failed)
 		b.fire(2)

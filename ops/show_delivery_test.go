@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -338,7 +339,7 @@ func TestRunning(t *testing.T) {
 }
 
 func TestLargeEventShowsEverything(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		ctx := b.Context()
 		var targets []waybill.Target
 		for i := range 300 {
@@ -377,7 +378,7 @@ func (c *countedEvents) Events(ctx context.Context, filter store.EventFilter) ([
 }
 
 func TestLookupsReadFewEvents(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		events := b.fire(50)
 		id := b.end("crm", failed)[0]
 		b.retries(1, store.Filter{IDs: []int64{id}}, ops.Action{By: "ann"})
@@ -399,58 +400,46 @@ func TestLookupsReadFewEvents(t *testing.T) {
 // What operators did is found by its time, even among other events and changes.
 func TestDoneByOperators(t *testing.T) {
 	t.Parallel()
-	stores := map[string]func(t *testing.T, reg *waybill.Registry) store.Store{
-		"SQLite": func(t *testing.T, reg *waybill.Registry) store.Store {
-			st, _ := openSQLite(t, reg)
-			return st
-		},
-		"PostgreSQL": func(t *testing.T, reg *waybill.Registry) store.Store {
-			_, st := openPostgres(t, reg)
-			return st
-		},
-	}
-	for name, open := range stores {
-		bubble.Run(t, name, func(t *testing.T) {
-			st := open(t, registry(t, "mail", "crm"))
-			for range 3 {
-				if _, err := st.FireAll(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte(`{"id":1}`)}); err != nil {
-					t.Fatal(err)
-				}
-			}
-			found, err := st.Deliveries(t.Context(), store.Filter{Receiver: "crm"})
-			if err != nil {
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		st := db.Open(registry(t, "mail", "crm"))
+		for range 3 {
+			if _, err := st.FireAll(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte(`{"id":1}`)}); err != nil {
 				t.Fatal(err)
 			}
-			id := found[1].ID
-			act := func(by string, filter store.Filter, wanted int) {
-				t.Helper()
-				action := ops.Action{By: by, Reason: by + " knows why"}
-				bubble.Tick()
-				cancelled, _, err := ops.Cancel(t.Context(), st, filter, action)
-				filter.Status = waybill.Cancelled
-				bubble.Tick()
-				retried, err2 := ops.Retry(t.Context(), st, filter, action)
-				equal(t, "cancelled and retried", []any{cancelled, retried, err, err2}, []any{wanted, wanted, nil, nil})
-			}
-			act("ann", store.Filter{Receiver: "crm"}, 3)
-			act("eve", store.Filter{Receiver: "mail"}, 3)
-			act("eve", store.Filter{IDs: []int64{found[0].ID}}, 1)
-			act("ben", store.Filter{IDs: []int64{id}}, 1)
-			details, err := ops.Delivery(t.Context(), st, id, true)
-			if err != nil {
-				t.Fatal(err)
-			}
-			var done [][3]string
-			for _, d := range details.Done {
-				done = append(done, [3]string{d.Action, d.By, d.Reason})
-			}
-			equal(t, "done", done, [][3]string{
-				{"cancel", "ann", "ann knows why"}, {"retry", "ann", "ann knows why"},
-				{"cancel", "ben", "ben knows why"}, {"retry", "ben", "ben knows why"},
-			})
-			equal(t, "payload", string(details.Payload), `{"id":1}`)
+		}
+		found, err := st.Deliveries(t.Context(), store.Filter{Receiver: "crm"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		id := found[1].ID
+		act := func(by string, filter store.Filter, wanted int) {
+			t.Helper()
+			action := ops.Action{By: by, Reason: by + " knows why"}
+			bubble.Tick()
+			cancelled, _, err := ops.Cancel(t.Context(), st, filter, action)
+			filter.Status = waybill.Cancelled
+			bubble.Tick()
+			retried, err2 := ops.Retry(t.Context(), st, filter, action)
+			equal(t, "cancelled and retried", []any{cancelled, retried, err, err2}, []any{wanted, wanted, nil, nil})
+		}
+		act("ann", store.Filter{Receiver: "crm"}, 3)
+		act("eve", store.Filter{Receiver: "mail"}, 3)
+		act("eve", store.Filter{IDs: []int64{found[0].ID}}, 1)
+		act("ben", store.Filter{IDs: []int64{id}}, 1)
+		details, err := ops.Delivery(t.Context(), st, id, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var done [][3]string
+		for _, d := range details.Done {
+			done = append(done, [3]string{d.Action, d.By, d.Reason})
+		}
+		equal(t, "done", done, [][3]string{
+			{"cancel", "ann", "ann knows why"}, {"retry", "ann", "ann knows why"},
+			{"cancel", "ben", "ben knows why"}, {"retry", "ben", "ben knows why"},
 		})
-	}
+		equal(t, "payload", string(details.Payload), `{"id":1}`)
+	})
 }
 
 func TestFindOwed(t *testing.T) {

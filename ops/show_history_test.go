@@ -21,8 +21,7 @@ func newTimeline(b *storeBundle) *timeline {
 }
 
 func (l *timeline) at(minute int) {
-	clock := l.Store.(interface{ SetClockOffset(time.Duration) })
-	clock.SetClockOffset(time.Until(l.begin.Add(time.Duration(minute)*time.Minute + time.Second)))
+	l.db.SetClockOffset(time.Until(l.begin.Add(time.Duration(minute)*time.Minute + time.Second)))
 }
 
 func (l *timeline) sampleAt(minute int) {
@@ -62,7 +61,7 @@ func (f foreignStore) Info() store.Info {
 }
 
 func TestHistory(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.declare("mail", 0, nil)
 		l := newTimeline(b)
 		l.sampleAt(0)
@@ -110,7 +109,7 @@ func TestHistory(t *testing.T) {
 
 // The receiver mail is the control: none of its deliveries is cancelled.
 func TestCancelledDeliveriesAreNoArrivals(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.declare("mail", 0, nil)
 		l := newTimeline(b)
 		l.sampleAt(0)
@@ -142,7 +141,7 @@ func TestCancelledDeliveriesAreNoArrivals(t *testing.T) {
 }
 
 func TestCancelOfAnOldBacklogKeepsLaterArrivals(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		l := newTimeline(b)
 		l.at(-70)
 		b.fire(20)
@@ -159,7 +158,7 @@ func TestCancelOfAnOldBacklogKeepsLaterArrivals(t *testing.T) {
 }
 
 func TestStagesAndDetails(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		targets := []waybill.Target{{Name: "acme"}, {Name: "globex"}}
 		b.declare("hook", 0, &targets)
 		l := newTimeline(b)

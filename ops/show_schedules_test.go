@@ -11,7 +11,7 @@ import (
 )
 
 func TestSchedulesShowTheSpecsOfRunningRelays(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		_, err := schedule.TableOf(b.Store).Write(b.Context(), schedule.Row{
 			Name:    "report",
 			Current: schedule.Line{Spec: "@daily", Next: time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)},

@@ -9,7 +9,7 @@ import (
 )
 
 func TestFindNamesOfTasks(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		plain, keyed := b.declareQueue("bulk", nil), b.declareQueue("ledger", &waybill.Flow{Ordered: true})
 		b.enqueue(2, plain, "email:send", "email:send", false)
 		b.enqueue(1, plain, "email:send:later", "email:send:later", false)

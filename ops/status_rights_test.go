@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -17,19 +18,13 @@ func TestStatusWithoutTheNewTables(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const tables = "waybill.incoming, waybill.subscription, waybill.watch, waybill.missed"
-		pool, owner := openPostgres(t, registry(t, "crm"))
-		fireOrders(t, owner, 2)
-		exec := func(statement string) {
-			t.Helper()
-			if _, err := pool.Exec(t.Context(), statement); err != nil {
-				t.Fatal(err)
-			}
-		}
-		config := pool.Config()
+		db := stores.Postgres(t)
+		fireOrders(t, db.Open(registry(t, "crm")), 2)
+		config := db.Pool.Config()
 		role := config.ConnConfig.Database + "_reader"
-		exec("CREATE ROLE " + role + "; GRANT USAGE ON SCHEMA waybill TO " + role +
+		db.Exec("CREATE ROLE " + role + "; GRANT USAGE ON SCHEMA waybill TO " + role +
 			"; GRANT SELECT ON ALL TABLES IN SCHEMA waybill TO " + role)
-		defer exec("DROP OWNED BY " + role + "; DROP ROLE " + role)
+		defer db.Exec("DROP OWNED BY " + role + "; DROP ROLE " + role)
 		config.ConnConfig.RuntimeParams["role"] = role
 		reader, err := pgxpool.NewWithConfig(t.Context(), config)
 		if err != nil {
@@ -53,14 +48,14 @@ func TestStatusWithoutTheNewTables(t *testing.T) {
 		}
 
 		equal(t, "warnings with all rights", warnings(), "")
-		exec("REVOKE ALL ON " + tables + " FROM PUBLIC, " + role)
+		db.Exec("REVOKE ALL ON " + tables + " FROM PUBLIC, " + role)
 		got := warnings()
 		for _, table := range []string{"incoming", "subscription"} {
 			if !strings.Contains(got, "permission denied for table "+table) {
 				t.Errorf("the warnings do not name the table %s:\n%s", table, got)
 			}
 		}
-		exec("DROP TABLE " + tables + "; DELETE FROM waybill.version WHERE version = '5'")
+		db.Exec("DROP TABLE " + tables + "; DELETE FROM waybill.version WHERE version = '5'")
 		equal(t, "warnings before the migration", warnings(), "")
 	})
 }

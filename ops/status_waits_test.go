@@ -454,7 +454,7 @@ func TestAFreedKeyIsNotCalledTooSlow(t *testing.T) {
 }
 
 func TestOutboxesThatShareAQueueGetNoAdviceOfNamespaces(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		tasks := []string{stored.AsynqOutbox("default")}
 		for kind, queue := range map[string]store.QueueState{"relay": {Receivers: tasks}, "worker": {ForeignRelays: []string{"staging:7"}}} {
 			b.must(b.Heartbeat(b.Context(), store.Process{ID: kind, Kind: kind, Lanes: tasks, Receivers: tasks, Queue: &queue}))

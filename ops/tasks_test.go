@@ -59,7 +59,7 @@ func (b *storeBundle) receiverInStatus(key string) *ops.Receiver {
 }
 
 func TestFiguresAreExactWithDueRetries(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		key := b.declareQueue("bulk", nil)
 		b.enqueue(3, key, "mail", "mail", false)
 		b.end(key, failed)
@@ -83,7 +83,7 @@ func TestFiguresAreExactWithDueRetries(t *testing.T) {
 }
 
 func TestTasksWithKeysShowTheirTypes(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		key := b.declareQueue("bulk", &waybill.Flow{Ordered: true})
 		b.enqueue(2, key, `say "hi"`, "acme", false)
 		b.enqueue(1, key, "sync", "acme", false)
@@ -97,7 +97,7 @@ func TestTasksWithKeysShowTheirTypes(t *testing.T) {
 }
 
 func TestReceiverKeyPrefersAReceiverToAQueue(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		bulk, crm := b.declareQueue("bulk", nil), b.declareQueue("crm", nil)
 		for typed, want := range map[string]string{
 			"bulk": bulk, "queue bulk": bulk, bulk: bulk, "crm": "crm", "queue crm": crm, "bluk": "bluk", "": "",
@@ -110,7 +110,7 @@ func TestReceiverKeyPrefersAReceiverToAQueue(t *testing.T) {
 }
 
 func TestDoneInWaitsForRetries(t *testing.T) {
-	onBothStores(t, func(b *storeBundle) {
+	onEachStore(t, func(b *storeBundle) {
 		b.fire(2)
 		b.end("crm", store.Ack{Status: waybill.Pending, Error: "busy", Wait: time.Hour})
 		b.must(b.AddTally(b.Context(), []store.Tally{{Receiver: "crm", Succeeded: 30}}))

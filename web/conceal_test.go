@@ -13,42 +13,26 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
-// onBothStores runs a test with a dashboard, a relay and a worker.
-func onBothStores(t *testing.T, reg *waybill.Registry, test func(b *testBundle, st store.Store)) {
+// onEachStore runs a test with a dashboard, a relay and a worker.
+func onEachStore(t *testing.T, reg *waybill.Registry, test func(b *testBundle, st store.Store)) {
 	t.Parallel()
-	for name, open := range map[string]func(*testing.T) store.Store{
-		"sqlite": func(t *testing.T) store.Store { return sqlitetest.Memory(t, reg, sqlite.Options{Namespace: "shop"}) },
-		"postgres": func(t *testing.T) store.Store {
-			pool := services.Pool(t, services.MigratedIn(t, "shop"))
-			st, err := postgres.Open(t.Context(), pool, reg, postgres.Options{Namespace: "shop"})
-			if err != nil {
-				t.Fatal(err)
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		b, st := setup(t), db.Open(reg)
+		b.serve(st)
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		running.Go(func() {
+			if err := bridge.Run(t.Context(), st, local.New(), bridge.Options{Logger: slog.New(slog.DiscardHandler)}); err != nil {
+				t.Error(err)
 			}
-			return st
-		},
-	} {
-		bubble.Run(t, name, func(t *testing.T) {
-			b, st := setup(t), open(t)
-			b.serve(st)
-			var running sync.WaitGroup
-			t.Cleanup(running.Wait)
-			running.Go(func() {
-				if err := bridge.Run(t.Context(), st, local.New(), bridge.Options{Logger: slog.New(slog.DiscardHandler)}); err != nil {
-					t.Error(err)
-				}
-			})
-			test(b, st)
 		})
-	}
+		test(b, st)
+	}, stores.Options{Namespace: "shop"})
 }
 
 func TestCopiesOfPayloadsAreHidden(t *testing.T) {
@@ -68,7 +52,7 @@ func TestCopiesOfPayloadsAreHidden(t *testing.T) {
 	} {
 		reg.Add(waybill.Receiver{Key: key, Event: "e", Options: waybill.Options{MaxAttempts: 1}, Run: func(_ context.Context, d *waybill.Delivery) error { return run(d) }})
 	}
-	onBothStores(t, reg, func(b *testBundle, st store.Store) {
+	onEachStore(t, reg, func(b *testBundle, st store.Store) {
 		t, ctx := b.t, b.t.Context()
 		event := waybill.Event{Name: "e", Payload: []byte(`{"card":"SECRETcard"}`), Headers: map[string]string{"Authorization": "Bearer SECRETtoken"}}
 		if _, err := st.FireAll(ctx, event); err != nil {

@@ -40,7 +40,7 @@ func TestListQuestionAndActionHaveOneSet(t *testing.T) {
 		}
 		return errors.New(d.Event.Name)
 	}})
-	onBothStores(t, reg, func(b *testBundle, st store.Store) {
+	onEachStore(t, reg, func(b *testBundle, st store.Store) {
 		total := 0
 		fail := func(n int, text string) {
 			for range n {

@@ -27,7 +27,7 @@ func TestAPlainWordFindsWhatItNames(t *testing.T) {
 			return []waybill.Target{{Name: "acme"}, {Name: "acme-eu"}, {Name: "customer 42"}, {Name: "9000"}}, nil
 		},
 	})
-	onBothStores(t, reg, func(b *testBundle, st store.Store) {
+	onEachStore(t, reg, func(b *testBundle, st store.Store) {
 		if _, err := st.FireAll(b.t.Context(), order, waybill.Event{Name: "invoice:paid", Payload: []byte("{}")}); err != nil {
 			b.t.Fatal(err)
 		}

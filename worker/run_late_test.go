@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/bubble"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -40,8 +39,9 @@ func TestNoRunStartsAfterItsLease(t *testing.T) {
 		"before the transaction": {"tx", lateStore{afterTake: 3 * time.Second}},
 		"in the transaction":     {"tx", lateStore{afterBegin: 3 * time.Second}},
 	} {
-		for _, database := range []string{"sqlite", "postgres"} {
-			bubble.Run(t, name+"/"+database, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			stores.Each(t, func(t *testing.T, db *stores.Database) {
 				run := func(context.Context, *waybill.Delivery) error {
 					t.Error("the run has started")
 					return nil
@@ -51,16 +51,12 @@ func TestNoRunStartsAfterItsLease(t *testing.T) {
 				reg.Add(waybill.Receiver{Key: "plain", Event: "plain", Run: run, Options: options})
 				reg.Add(waybill.Receiver{Key: "tx", Event: "tx", TxType: "*sql.Tx", RunTx: runTx, Options: options})
 				st := c.store
-				if database == "sqlite" {
-					st.Store = sqlitetest.Memory(t, reg)
-				} else {
-					st.Store, _ = openPostgres(t, reg)
-				}
+				st.Store = db.Open(reg)
 				d := deliverOne(t, st, c.receiver)
 				if d.Status != waybill.Pending || d.Attempts+d.LostRuns != 0 || !strings.Contains(d.LastError, "before the run could start") {
 					t.Errorf("the delivery is %+v", d)
 				}
 			})
-		}
+		})
 	}
 }

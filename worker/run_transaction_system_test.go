@@ -5,20 +5,16 @@ package worker_test
 import (
 	"context"
 	"database/sql"
-	"fmt"
 	"io"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
-	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 func (a anyTx) rollback() error {
@@ -96,32 +92,29 @@ var transactionFaults = []struct {
 // A run counts as an attempt if its receiver made the transaction fail, and only then.
 func TestFaultsInTransactions(t *testing.T) {
 	t.Parallel()
-	for _, on := range []struct{ database, txType string }{{"postgres", "pgx.Tx"}, {"postgres", "*sql.Tx"}, {"sqlite", "*sql.Tx"}} {
-		t.Run(fmt.Sprint(on), func(t *testing.T) {
-			t.Parallel()
-			var pool *pgxpool.Pool
-			reg := waybill.NewRegistry()
-			for _, c := range transactionFaults {
-				reg.Add(waybill.Receiver{
-					Key: c.name, Event: c.name, TxType: on.txType, Options: waybill.Options{MaxAttempts: 1},
-					RunTx: func(_ context.Context, tx any, _ *waybill.Delivery) error { return c.run(anyTx{t, tx, pool}) },
-				})
-			}
-			var st store.Store
-			if on.database == "sqlite" {
-				st = sqlitetest.File(t, filepath.Join(t.TempDir(), "waybill.db"), reg)
-			} else {
-				st, pool = openPostgres(t, reg)
-			}
-			for _, c := range transactionFaults {
-				if pool == nil && !c.sqlite {
-					continue
-				}
-				d := deliverOne(t, st, c.name)
-				if d.Attempts != c.attempts || d.Status != []waybill.Status{waybill.Pending, waybill.Failed}[c.attempts] || !strings.Contains(d.LastError, c.says) {
-					t.Errorf("%s: %s after %d attempts with %q, want %d attempts and %q", c.name, d.Status, d.Attempts, d.LastError, c.attempts, c.says)
-				}
-			}
+	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) { testFaults(t, db, "*sql.Tx") }, stores.Options{Shared: true})
+	t.Run("pgx", func(t *testing.T) {
+		t.Parallel()
+		testFaults(t, stores.Postgres(t), "pgx.Tx")
+	})
+}
+
+func testFaults(t *testing.T, db *stores.Database, txType string) {
+	reg := waybill.NewRegistry()
+	for _, c := range transactionFaults {
+		reg.Add(waybill.Receiver{
+			Key: c.name, Event: c.name, TxType: txType, Options: waybill.Options{MaxAttempts: 1},
+			RunTx: func(_ context.Context, tx any, _ *waybill.Delivery) error { return c.run(anyTx{t, tx, db.Pool}) },
 		})
+	}
+	st := db.Open(reg)
+	for _, c := range transactionFaults {
+		if db.Pool == nil && !c.sqlite {
+			continue
+		}
+		d := deliverOne(t, st, c.name)
+		if d.Attempts != c.attempts || d.Status != []waybill.Status{waybill.Pending, waybill.Failed}[c.attempts] || !strings.Contains(d.LastError, c.says) {
+			t.Errorf("%s: %s after %d attempts with %q, want %d attempts and %q", c.name, d.Status, d.Attempts, d.LastError, c.attempts, c.says)
+		}
 	}
 }

@@ -13,9 +13,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/worker"
 )
 
@@ -57,22 +56,10 @@ func TestCommitOfAReceiverWritesNothing(t *testing.T) {
 		reg.Add(waybill.Receiver{Key: "a", Event: "a", TxType: "pgx.Tx", RunTx: func(_ context.Context, tx any, _ *waybill.Delivery) error {
 			return then(statement("CREATE TABLE stock ()"), anyTx.commit)(anyTx{T: t, tx: tx})
 		}})
-		st, pool := openPostgres(t, reg)
-		deliverOne(t, st, "a")
-		if _, err := pool.Exec(t.Context(), "CREATE TABLE stock ()"); err != nil {
-			t.Error(err)
-		}
+		db := stores.Postgres(t)
+		deliverOne(t, db.Open(reg), "a")
+		db.Exec("CREATE TABLE stock ()")
 	})
-}
-
-func openPostgres(t *testing.T, reg *waybill.Registry) (store.Store, *pgxpool.Pool) {
-	t.Helper()
-	pool := services.Pool(t, services.Migrated(t))
-	st, err := postgres.Open(t.Context(), pool, reg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return st, pool
 }
 
 // deliverOne fires an event, and runs the receiver of the same name once.

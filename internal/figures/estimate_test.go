@@ -17,12 +17,10 @@ import (
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/soak"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 )
 
 // backlog is a store with random deliveries.
@@ -30,11 +28,7 @@ type backlog struct {
 	*testing.T
 	store.Store
 	random *rand.Rand
-	exec   func(text string) error
-	// The databases write these differently.
-	prefix, digest string
-	at             func(micros int64) string
-
+	db     *stores.Database
 	lastID int
 }
 
@@ -44,29 +38,13 @@ var (
 	declared    = []string{"plain", "ordered", tasks}
 )
 
-func openBacklog(t *testing.T, database string, seed int) *backlog {
+func openBacklog(t *testing.T, db *stores.Database, seed int) *backlog {
 	reg := waybill.NewRegistry()
 	run := func(context.Context, *waybill.Delivery) error { return nil }
 	flow := waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(key string) string { return key })}
 	reg.Add(waybill.Receiver{Key: "plain", Event: "a", Run: run})
 	reg.Add(waybill.Receiver{Key: "ordered", Event: "b", Run: run, Options: waybill.Options{Flow: &flow}})
-	b := &backlog{T: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), lastID: 100}
-	if database == "sqlite" {
-		st := sqlitetest.Memory(t, reg)
-		b.Store, b.prefix, b.digest = st, "waybill_", "x''"
-		b.exec = func(text string) error { _, err := st.DB().Exec(text); return err }
-		b.at = func(micros int64) string { return fmt.Sprint(micros) }
-		return b
-	}
-	pool := services.Pool(t, services.Migrated(t))
-	st, err := postgres.Open(t.Context(), pool, reg)
-	b.must(nil, err)
-	b.Store, b.prefix, b.digest = st, "waybill.", "''"
-	b.exec = func(text string) error { _, err := pool.Exec(t.Context(), text); return err }
-	b.at = func(micros int64) string {
-		return "'" + time.UnixMicro(micros).UTC().Format("2006-01-02 15:04:05.999999Z") + "'::timestamptz"
-	}
-	return b
+	return &backlog{T: t, Store: db.Open(reg), db: db, random: rand.New(rand.NewPCG(uint64(seed), 0)), lastID: 100}
 }
 
 func (b *backlog) must(_ any, err error) {
@@ -89,7 +67,7 @@ type class struct {
 func (b *backlog) add(c class) {
 	b.Helper()
 	b.Logf("%+v", c)
-	after := func(d time.Duration) string { return b.at(time.Now().Add(d).UnixMicro()) }
+	after := func(d time.Duration) string { return b.db.Time(time.Now().Add(d)) }
 	available, status, taken := after(c.next), "pending", "NULL"
 	switch {
 	case c.running:
@@ -97,20 +75,18 @@ func (b *backlog) add(c class) {
 	case c.queued:
 		status = "claimed"
 	case c.held:
-		available = b.at(int64(stored.KeyOf(c.target)))
+		available = b.db.Time(time.UnixMicro(int64(stored.KeyOf(c.target))))
 	}
 	ids := fmt.Sprintf(`WITH RECURSIVE s (i) AS (SELECT %d UNION ALL SELECT i + 1 FROM s WHERE i < %d)`, b.lastID+1, b.lastID+c.rows)
 	b.lastID += c.rows
-	uid := `gen_random_uuid()`
-	if b.prefix == "waybill_" {
-		uid = `'u' || i`
-	}
-	b.must(nil, b.exec(fmt.Sprintf(`
+	uid := stores.Pick(b.db, map[string]string{"postgres": `gen_random_uuid()`, "sqlite": `'u' || i`})
+	digest := stores.Pick(b.db, map[string]string{"postgres": `''`, "sqlite": `x''`})
+	b.db.Exec(fmt.Sprintf(`
 %[1]s INSERT INTO %[2]sevent (id, uid, name, version, payload, recorded_at) SELECT i, %[3]s, 'a', 1, '{}', %[4]s FROM s;
 %[1]s INSERT INTO %[2]sdelivery (id, event_id, receiver, target, target_digest, max_attempts, last_error, status,
                                  available_at, due_at, taken_at)
 SELECT i, i, '%[5]s', '%[6]s', %[7]s, 20, '%[8]s', '%[9]s', %[10]s, %[11]s, %[12]s FROM s`,
-		ids, b.prefix, uid, after(-2*time.Hour), c.receiver, c.target, b.digest, c.lastError, status, available, after(c.due), taken)))
+		ids, b.db.Prefix, uid, after(-2*time.Hour), c.receiver, c.target, digest, c.lastError, status, available, after(c.due), taken))
 }
 
 func (b *backlog) randomClass(receiver string, rows int) class {
@@ -238,11 +214,11 @@ func inTurn(t *testing.T, name string, test func(t *testing.T)) {
 }
 
 func TestAnEstimateNeverChangesAVerdict(t *testing.T) {
-	for _, database := range []string{"sqlite", "postgres"} {
+	for _, kind := range stores.Kinds() {
 		seeds, estimates := soak.Size(30, 400), 0
 		for seed := range seeds {
-			inTurn(t, fmt.Sprint(database, "/", seed), func(t *testing.T) {
-				b := openBacklog(t, database, seed)
+			inTurn(t, fmt.Sprint(kind.Name, "/", seed), func(t *testing.T) {
+				b := openBacklog(t, kind.New(t), seed)
 				b.fill()
 				if _, estimated := b.compare(); estimated {
 					estimates++
@@ -250,7 +226,7 @@ func TestAnEstimateNeverChangesAVerdict(t *testing.T) {
 			})
 		}
 		if estimates < seeds/4 {
-			t.Errorf("%s: only %d of %d stores were estimated", database, estimates, seeds)
+			t.Errorf("%s: only %d of %d stores were estimated", kind.Name, estimates, seeds)
 		}
 	}
 }
@@ -260,7 +236,7 @@ func TestAnEstimateDoesNotDecideWhetherABacklogIsLate(t *testing.T) {
 	late := map[bool]bool{}
 	for rows := 1170; rows < 1230; rows += 3 {
 		inTurn(t, fmt.Sprint(rows), func(t *testing.T) {
-			b := openBacklog(t, "sqlite", 0)
+			b := openBacklog(t, stores.SQLite(t), 0)
 			for i := range 10 {
 				b.add(class{receiver: "plain", rows: (rows + i) / 10, due: -time.Minute, next: -time.Minute})
 				b.add(class{receiver: "ordered", rows: 27, due: time.Hour, next: time.Hour})

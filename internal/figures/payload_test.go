@@ -11,10 +11,9 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/figures"
 	"github.com/waybill-go/waybill/internal/test/bubble"
-	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 
@@ -47,35 +46,24 @@ func startsOf(t *testing.T, st store.Store, payloads ...string) (starts []string
 
 func TestPayloadStarts(t *testing.T) {
 	t.Parallel()
-	for name, open := range map[string]func(*testing.T) store.Store{
-		"sqlite": func(t *testing.T) store.Store { return sqlitetest.Memory(t, oneReceiver()) },
-		"postgres": func(t *testing.T) store.Store {
-			st, err := postgres.Open(t.Context(), services.Pool(t, services.Migrated(t)), oneReceiver())
-			if err != nil {
-				t.Fatal(err)
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		st := db.Open(oneReceiver())
+		whole := `"` + strings.Repeat("😀", 198) + `"`
+		random := make([]byte, 900_000) // a database cannot compress it
+		_, _ = rand.Read(random)
+		large := `"` + base64.StdEncoding.EncodeToString(random) + `"`
+		got := startsOf(t, st, `{"nul":"\u0000"}`, whole, `"x`+whole[1:], large, large, "null")
+		want := []string{`{"nul":"\u0000"}`, whole, `"x` + strings.Repeat("😀", 197) + "…", large[:199] + "…", "…", "null"}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q\nwant %q", got, want)
+		}
+		deleted := []store.Delivery{{EventID: 1 << 40}}
+		for _, list := range [][]store.Delivery{deleted, nil} {
+			if err := figures.TableOf(st).AddPayloadStarts(t.Context(), list); err != nil || deleted[0].PayloadStart != "" {
+				t.Errorf("without events: %v, %v", list, err)
 			}
-			return st
-		},
-	} {
-		bubble.Run(t, name, func(t *testing.T) {
-			st := open(t)
-			whole := `"` + strings.Repeat("😀", 198) + `"`
-			random := make([]byte, 900_000) // a database cannot compress it
-			_, _ = rand.Read(random)
-			large := `"` + base64.StdEncoding.EncodeToString(random) + `"`
-			got := startsOf(t, st, `{"nul":"\u0000"}`, whole, `"x`+whole[1:], large, large, "null")
-			want := []string{`{"nul":"\u0000"}`, whole, `"x` + strings.Repeat("😀", 197) + "…", large[:199] + "…", "…", "null"}
-			if !slices.Equal(got, want) {
-				t.Errorf("got %q\nwant %q", got, want)
-			}
-			deleted := []store.Delivery{{EventID: 1 << 40}}
-			for _, list := range [][]store.Delivery{deleted, nil} {
-				if err := figures.TableOf(st).AddPayloadStarts(t.Context(), list); err != nil || deleted[0].PayloadStart != "" {
-					t.Errorf("without events: %v, %v", list, err)
-				}
-			}
-		})
-	}
+		}
+	})
 }
 
 // redacting replaces payloads, as a wrapper that decrypts or hides them does.

@@ -9,12 +9,13 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 // The key function returns only at the end of the test, so each write shows that the relay has released the lock.
 func TestFunctionThatHangsLeavesSQLiteToOtherWriters(t *testing.T) {
 	t.Parallel()
-	b := onSQLite(t)
+	b := setup(t, stores.SQLite(t, shop))
 	var hangs atomic.Bool
 	b.onKey = func(j job) {
 		if j.Name == "hangs" {

@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/documented"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -27,7 +28,7 @@ func withFaultyTargets(b *testBundle) {
 		switch {
 		case j.Name == "error":
 			err = errors.New("no such customer")
-		case j.Name == "query" && b.pool != nil:
+		case j.Name == "query" && b.db.Pool != nil:
 			_, err = postgres.TxFrom(ctx).Exec(ctx, `SELECT * FROM no_such_table`)
 		case j.Name == "query":
 			_, err = sqlite.TxFrom(ctx).ExecContext(ctx, `SELECT * FROM no_such_table`)
@@ -42,18 +43,17 @@ func withFaultyTargets(b *testBundle) {
 }
 
 func TestRowsThatCannotBeFiredStayAndDelayNoOther(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.onKey = func(j job) {
 			if j.Name == "panic" {
 				panic("out of range")
 			}
 		}
-		if b.pool != nil {
-			b.exec(`ALTER TABLE #event ADD CONSTRAINT no_secrets CHECK (name <> 'secret')`)
-		} else {
-			b.exec(`CREATE TRIGGER t BEFORE INSERT ON #event WHEN new.name = 'secret'
-				BEGIN SELECT RAISE(ABORT, 'no_secrets'); END`)
-		}
+		b.db.Exec(stores.Pick(b.db, map[string]string{
+			"postgres": `ALTER TABLE #event ADD CONSTRAINT no_secrets CHECK (name <> 'secret')`,
+			"sqlite": `CREATE TRIGGER t BEFORE INSERT ON #event WHEN new.name = 'secret'
+				BEGIN SELECT RAISE(ABORT, 'no_secrets'); END`,
+		}))
 		type badRow struct{ columns, values, wantError string }
 		bad := []badRow{
 			{"", `'', '{}'`, "event name"},
@@ -73,7 +73,7 @@ func TestRowsThatCannotBeFiredStayAndDelayNoOther(t *testing.T) {
 			{", occurred_at", `'other', '{}', 'infinity'`, "occurred_at"},
 			{", dedupe_key", `'other', '{}', '` + strings.Repeat("k", 5000) + `'`, "dedupe key"},
 		}
-		if b.pool == nil { // PostgreSQL refuses these at once
+		if b.db.Name == "sqlite" { // other databases refuse these at once
 			bad = append(bad,
 				badRow{"", `'other', '{'`, "not JSON"},
 				badRow{"", `x'ff00', '{}'`, "event name"},
@@ -81,7 +81,7 @@ func TestRowsThatCannotBeFiredStayAndDelayNoOther(t *testing.T) {
 		}
 		good := numbered("a", len(bad))
 		for i, row := range bad {
-			b.exec(`INSERT INTO #incoming (name, payload` + row.columns + `) VALUES (` + row.values + `)`)
+			b.db.Exec(`INSERT INTO #incoming (name, payload` + row.columns + `) VALUES (` + row.values + `)`)
 			b.insert(good[i])
 		}
 		b.insert("unique1", "unique2")
@@ -102,7 +102,7 @@ func TestRowsThatCannotBeFiredStayAndDelayNoOther(t *testing.T) {
 func TestRowThatBreaksItsTransactionFails(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, withFaultyTargets)
+		b := setup(t, stores.Postgres(t, shop), withFaultyTargets)
 		b.insert("a1", "disconnect", "a2")
 		poll.Until(t, "no row waits", func() bool {
 			b.once()
@@ -116,7 +116,7 @@ func TestRowThatBreaksItsTransactionFails(t *testing.T) {
 }
 
 func TestFailedRowsAreTriedAgainEachMinuteAndOnRequest(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		var mended atomic.Bool
 		b.onKey = func(job) {
 			if !mended.Load() {
@@ -137,7 +137,7 @@ func TestFailedRowsAreTriedAgainEachMinuteAndOnRequest(t *testing.T) {
 			b.Fatalf("retried %d rows and deleted %d: %v, %v", retried, deleted, retryErr, deleteErr)
 		}
 		poll.Until(b, "the retried row", func() bool { return b.state().Failed <= 1 })
-		b.store.SetClockOffset(time.Minute)
+		b.db.SetClockOffset(time.Minute)
 		poll.Until(b, "the next try", func() bool { return b.state().Failed == 0 })
 		stop()
 		b.wantDelivered("a1", "b1")
@@ -147,7 +147,7 @@ func TestFailedRowsAreTriedAgainEachMinuteAndOnRequest(t *testing.T) {
 func TestManyFailedRowsAreTriedFewAtATime(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onSQLite(t)
+		b := setup(t, stores.SQLite(t, shop))
 		tried := map[job]bool{}
 		b.onKey = func(j job) {
 			tried[j] = true
@@ -157,7 +157,7 @@ func TestManyFailedRowsAreTriedFewAtATime(t *testing.T) {
 		b.once()
 		b.wantLeft(0, 600)
 		clear(tried)
-		b.store.SetClockOffset(time.Minute)
+		b.db.SetClockOffset(time.Minute)
 		b.once()
 		if len(tried) < 100 || len(tried) > 300 { // a look ends with the batch of the 100th failure
 			t.Errorf("one look tried %d of 600 failed rows", len(tried))
@@ -171,14 +171,14 @@ func TestManyFailedRowsAreTriedFewAtATime(t *testing.T) {
 func TestFormsOfTimeInSQLite(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onSQLite(t)
+		b := setup(t, stores.SQLite(t, shop))
 		good := []string{
 			`'2024-02-03T04:05:06Z'`, `'2024-02-03 04:05:06'`, `'2024-02-03T06:05:06.000000+02:00'`,
 			`'2024-02-03T06:05:06+0200'`, `1706933106`, `1706933106.0`, `datetime(1706933106, 'unixepoch')`,
 		}
 		bad := []string{`1706933106000`, `20240203`, `julianday('now')`, `'yesterday'`, `'NaN'`}
 		for _, value := range slices.Concat(good, bad) {
-			b.exec(`INSERT INTO #incoming (name, payload, occurred_at)
+			b.db.Exec(`INSERT INTO #incoming (name, payload, occurred_at)
 			VALUES ('job', CAST('{"Name": "a"}' AS BLOB), ` + value + `)`)
 		}
 		b.once()
@@ -195,7 +195,7 @@ func TestFormsOfTimeInSQLite(t *testing.T) {
 func TestBacklogLeavesSQLiteToOtherWriters(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onSQLite(t)
+		b := setup(t, stores.SQLite(t, shop))
 		b.insert(numbered("a", 100)...)
 		sleepUntil := func(part time.Duration) {
 			time.Sleep((time.Second + part - time.Duration(time.Now().Nanosecond())) % time.Second)
@@ -222,13 +222,10 @@ func TestBacklogLeavesSQLiteToOtherWriters(t *testing.T) {
 
 func TestRowThatIsTooLargeFailsWithItsSize(t *testing.T) {
 	documented.CompareLimits(t, "incoming", map[string]int64{"incoming row": incoming.MaxSize})
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		const size = incoming.MaxSize
-		text := fmt.Sprintf(`printf('%%.%dc', 'x')`, size)
-		if b.pool != nil {
-			text = fmt.Sprintf(`repeat('x', %d)`, size)
-		}
-		b.exec(`INSERT INTO #incoming (name, payload, correlation_id) VALUES ('job', '{}', ` + text + `)`)
+		text := fmt.Sprintf(stores.Pick(b.db, map[string]string{"postgres": `repeat('x', %d)`, "sqlite": `printf('%%.%dc', 'x')`}), size)
+		b.db.Exec(`INSERT INTO #incoming (name, payload, correlation_id) VALUES ('job', '{}', ` + text + `)`)
 		b.insert("a1")
 		b.once()
 		b.wantLeft(0, 1)

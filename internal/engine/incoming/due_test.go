@@ -16,16 +16,16 @@ import (
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 var friday = time.Date(2090, 1, 6, 9, 0, 0, 123456000, time.UTC)
 
 func (b *testBundle) insertDue(name, dueAt string) {
 	b.Helper()
-	b.exec(fmt.Sprintf(`INSERT INTO #incoming (name, payload, due_at) VALUES ('job', '{"Name": "%s"}', '%s')`, name, dueAt))
+	b.db.Exec(fmt.Sprintf(`INSERT INTO #incoming (name, payload, due_at) VALUES ('job', '{"Name": "%s"}', '%s')`, name, dueAt))
 }
 
 // receiver declares a receiver of jobs.
@@ -52,7 +52,7 @@ func (b *testBundle) wantPending(at time.Time, want ...string) {
 }
 
 func TestDueAtIsTheTimeOfEachDelivery(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.insertDue("a1", friday.Format(time.RFC3339Nano))
 		if rows, _, err := ops.ListIncoming(b.Context(), b.store, ops.IncomingFilter{}, false); err != nil ||
 			!rows[0].DueAt.Equal(friday) || !rows[0].RetryAt.IsZero() {
@@ -68,7 +68,7 @@ func TestDueAtIsTheTimeOfEachDelivery(t *testing.T) {
 		_, _, err := ops.Cancel(b.Context(), b.store, filter, ops.Action{By: "ann"})
 		b.check(err)
 		b.wantPending(friday, "crm", "targets")
-		b.exec(`DELETE FROM #history`)
+		b.db.Exec(`DELETE FROM #history`)
 		_, err = b.store.Replay(b.Context(), "delayed", store.EventFilter{})
 		b.check(err)
 		b.wantPending(friday, "crm", "delayed", "targets")
@@ -93,13 +93,9 @@ func TestDueAtWithOrderAndLatest(t *testing.T) {
 				Subscribe: subscribe, Delay: time.Minute, Flow: &waybill.Flow{Key: key, Ordered: true, Latest: true},
 			}))
 	}
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		stop := b.serve(b.store, bridge.Options{Poll: 20 * time.Millisecond})
-		poll.Until(b, "the subscriptions", func() bool {
-			var n int
-			b.check(b.db.QueryRow(`SELECT count(*) FROM ` + b.prefix + `subscription`).Scan(&n))
-			return n == 2
-		})
+		poll.Until(b, "the subscriptions", func() bool { return b.db.Count("subscription") == 2 })
 		stop()
 		b.insertDue("a1", friday.Format(time.RFC3339Nano))
 		b.insert("a2", "b1")
@@ -107,14 +103,9 @@ func TestDueAtWithOrderAndLatest(t *testing.T) {
 		b.insertDue("c1", "2020-01-01")
 		b.once()
 		// An older release does this at its start, and then plans those placeholders without their due time.
-		newPlaceholder := stored.SQLiteOwnKey
-		if b.url != "" {
-			newPlaceholder = stored.PostgresOwnKey
-		}
-		b.exec(`UPDATE #delivery SET available_at = ` + newPlaceholder + ` WHERE receiver LIKE 'waybill.plan.%'`)
-		var waiting int
-		b.check(b.db.QueryRow(`SELECT count(*) FROM ` + b.prefix + `delivery WHERE available_at = due_at`).Scan(&waiting))
-		if waiting != 4 {
+		newPlaceholder := stores.Pick(b.db, map[string]string{"postgres": stored.PostgresOwnKey, "sqlite": stored.SQLiteOwnKey})
+		b.db.Exec(`UPDATE #delivery SET available_at = ` + newPlaceholder + ` WHERE receiver LIKE 'waybill.plan.%'`)
+		if waiting := b.db.Count("delivery WHERE available_at = due_at"); waiting != 4 {
 			b.Errorf("%d placeholders wait for their due time, want those of a1 and b2 for both subscribers", waiting)
 		}
 		b.serve(b.store, bridge.Options{Poll: 20 * time.Millisecond})
@@ -141,11 +132,11 @@ func TestDueAtWithOrderAndLatest(t *testing.T) {
 			})
 		}
 		expect("b1 c1", "c1")
-		b.store.SetClockOffset(2 * time.Minute)
+		b.db.SetClockOffset(2 * time.Minute)
 		expect("b1 c1", "a2 c1")
 		b.wantPending(friday, "crm", "crm", "latest", "latest.subscriber",
 			"ordered", "ordered", "ordered.subscriber", "ordered.subscriber")
-		b.store.SetClockOffset(time.Until(friday) + time.Second)
+		b.db.SetClockOffset(time.Until(friday) + time.Second)
 		expect("a1 a2 b1 b2 c1", "a2 b2 c1")
 	}, receivers...)
 }
@@ -168,25 +159,19 @@ func (b *testBundle) jobsByReceiver() map[string]string {
 // wantHidden checks that an older relay finds no row before a time. It reads those without a later retry_at.
 func (b *testBundle) wantHidden(until time.Time) {
 	b.Helper()
-	var n int
-	var before any = until
-	if b.url == "" {
-		before = until.UnixMicro()
-	}
-	b.check(b.db.QueryRow(`SELECT count(*) FROM `+b.prefix+`incoming WHERE retry_at IS NULL OR retry_at < $1`, before).Scan(&n))
-	if n > 0 {
+	if n := b.db.Count("incoming WHERE retry_at IS NULL OR retry_at < " + b.db.Time(until)); n > 0 {
 		b.Errorf("an older relay would fire %d rows before %s", n, until)
 	}
 }
 
 func TestFailedRowKeepsItsDueTime(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.insertDue("a1", friday.Format(time.RFC3339Nano))
-		b.exec(`UPDATE #incoming SET version = -1`)
+		b.db.Exec(`UPDATE #incoming SET version = -1`)
 		b.once()
 		b.wantLeft(0, 1)
 		b.wantHidden(friday)
-		b.exec(`UPDATE #incoming SET version = 1, retry_at = inserted_at`) // as the retry of an older release
+		b.db.Exec(`UPDATE #incoming SET version = 1, retry_at = inserted_at`) // as the retry of an older release
 		b.wantHidden(friday)
 
 		_, err := incoming.TableOf(b.store).Retry(b.Context(), incoming.Filter{})
@@ -199,7 +184,7 @@ func TestFailedRowKeepsItsDueTime(t *testing.T) {
 }
 
 func TestWrongDueAtCanBeCorrected(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.insertDue("a1", "infinity")
 		b.insertDue("b1", "12090-01-06")
 		b.insertDue("c1", "9999-12-31T23:00:00-05:00")
@@ -214,8 +199,8 @@ func TestWrongDueAtCanBeCorrected(t *testing.T) {
 				b.Errorf("listed %+v", row)
 			}
 		}
-		b.exec(`UPDATE #incoming SET due_at = '2090-01-06T09:00:00.123456Z' WHERE id < 3`)
-		b.exec(`UPDATE #incoming SET due_at = NULL WHERE id = 3`)
+		b.db.Exec(`UPDATE #incoming SET due_at = '2090-01-06T09:00:00.123456Z' WHERE id < 3`)
+		b.db.Exec(`UPDATE #incoming SET due_at = NULL WHERE id = 3`)
 		b.once()
 		b.wantLeft(0, 0)
 		b.wantPending(friday, "crm", "crm")
@@ -225,9 +210,11 @@ func TestWrongDueAtCanBeCorrected(t *testing.T) {
 func TestStandardTimesInIncomingRows(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onSQLiteWith(t, sqlite.Options{StandardTimes: true})
+		db := stores.SQLite(t, shop)
+		db.StandardTimes = true
+		b := setup(t, db)
 		for _, zone := range []*time.Location{time.UTC, time.FixedZone("", 19800), time.FixedZone("my zone", -3600)} {
-			b.exec(`INSERT INTO #incoming (name, payload, due_at, occurred_at) VALUES ('job', '{"Name": "a1"}', $1, $1)`, friday.In(zone))
+			b.db.Exec(`INSERT INTO #incoming (name, payload, due_at, occurred_at) VALUES ('job', '{"Name": "a1"}', $1, $1)`, friday.In(zone))
 		}
 		b.wantHidden(friday)
 		b.once()
@@ -239,7 +226,7 @@ func TestStandardTimesInIncomingRows(t *testing.T) {
 func TestTimesThatProgramsWriteToSQLite(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onSQLite(t)
+		b := setup(t, stores.SQLite(t, shop))
 		at := friday.Truncate(time.Second)
 		texts := []string{
 			"2090-01-06 09:00:00",            // Django and PHP
@@ -257,7 +244,7 @@ func TestTimesThatProgramsWriteToSQLite(t *testing.T) {
 		texts = append(texts, "2090-01-06 10:00:00 +0100 CET m=+0.001200001")
 		b.insertDue("a1", texts[len(texts)-1])
 		for _, zone := range []*time.Location{time.UTC, time.FixedZone("", 19800), time.FixedZone("my zone", -3600)} {
-			b.exec(`INSERT INTO #incoming (name, payload, due_at, occurred_at) VALUES ('job', '{"Name": "a1"}', $1, $1)`, at.In(zone))
+			b.db.Exec(`INSERT INTO #incoming (name, payload, due_at, occurred_at) VALUES ('job', '{"Name": "a1"}', $1, $1)`, at.In(zone))
 			texts = append(texts, zone.String())
 		}
 		b.insertDue("b1", "")

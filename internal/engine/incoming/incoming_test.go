@@ -20,6 +20,7 @@ import (
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 )
@@ -35,8 +36,8 @@ func TestRowGivesTheDeliveriesOfFire(t *testing.T) {
 		b.registry.Add(waybill.Receiver{Key: "other", Event: "order.*", Run: run})
 		b.registry.Add(waybill.Receiver{Key: "later", Event: "job", Run: run, Options: waybill.Options{Delay: time.Hour}})
 	}
-	onBoth(t, func(b *testBundle) {
-		b.exec(`INSERT INTO #incoming (name, payload, version, headers, correlation_id, occurred_at)
+	onEachStore(t, func(b *testBundle) {
+		b.db.Exec(`INSERT INTO #incoming (name, payload, version, headers, correlation_id, occurred_at)
 			VALUES ('job', '{"Name":  "ä1"}', 2, '{"tenant": "7"}', 'request', '2024-02-03 04:05:06.789+01:00')`)
 		b.once()
 		_, err := b.store.FireAll(b.Context(), waybill.Event{
@@ -47,7 +48,7 @@ func TestRowGivesTheDeliveriesOfFire(t *testing.T) {
 		if early := b.deliver(); len(early) != 8 {
 			b.Fatalf("%d deliveries ran before the delay was over, want 8", len(early))
 		}
-		b.store.SetClockOffset(2 * time.Hour)
+		b.db.SetClockOffset(2 * time.Hour)
 		byEvent := map[int64][]string{}
 		for _, d := range b.deliver() {
 			e := d.Event
@@ -62,7 +63,7 @@ func TestRowGivesTheDeliveriesOfFire(t *testing.T) {
 }
 
 func TestPollFindsRowsThroughAWrappedStore(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		stop := b.serve(pollOnly{b.store}, bridge.Options{Poll: 20 * time.Millisecond})
 		for _, name := range numbered("a", 3) {
 			b.insert(name)
@@ -80,15 +81,15 @@ func (pollOnly) Listen(context.Context, string, func()) error { return store.Err
 
 // SQLite needs no statement for it, because its store watches the file.
 func TestNotificationStartsARowBeforeThePoll(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		var listens atomic.Bool
 		hooks := relay.Hooks{Listening: func(_ string, err error) { listens.Store(err == nil) }}
 		b.serve(b.store, bridge.Options{Poll: time.Hour, RelayHooks: hooks})
 		poll.Until(b, "the relay listens", listens.Load)
 		for _, name := range numbered("a", 4) {
 			b.insert(name)
-			if b.pool != nil {
-				b.exec(`NOTIFY shop_due`)
+			if b.db.Pool != nil {
+				b.db.Exec(`NOTIFY shop_due`)
 			}
 			b.awaitIdle()
 		}
@@ -101,8 +102,8 @@ func TestNotificationStartsARowBeforeThePoll(t *testing.T) {
 }
 
 func TestRelayReadsNoBatchWhileNoRowIsDue(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
-		b.exec(`INSERT INTO #incoming (name, payload) VALUES ('', '{}')`)
+	onEachStore(t, func(b *testBundle) {
+		b.db.Exec(`INSERT INTO #incoming (name, payload) VALUES ('', '{}')`)
 		b.once()
 		var reads, polls atomic.Int64
 		hooks := relay.Hooks{Polled: func(string, int, time.Duration, error) { polls.Add(1) }}
@@ -123,17 +124,17 @@ func TestRelayReadsNoBatchWhileNoRowIsDue(t *testing.T) {
 func TestModesOfPgxWithoutPreparedStatements(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t)
+		b := setup(t, stores.Postgres(t, shop))
 		for _, mode := range []string{"exec", "simple_protocol"} {
-			address, err := url.Parse(b.url)
+			address, err := url.Parse(b.db.URL())
 			b.check(err)
 			query := address.Query()
 			query.Set("default_query_exec_mode", mode)
 			address.RawQuery = query.Encode()
-			b.store = b.open(b.connect(address.String()), time.Minute)
+			b.store = b.connect(address.String())
 			stop := b.serve(b.store, bridge.Options{Poll: 20 * time.Millisecond})
 			for _, name := range numbered(mode, 2) {
-				b.exec(insertSQL(name) + `, ('', '{}')`)
+				b.db.Exec(insertSQL(name) + `, ('', '{}')`)
 				b.awaitIdle()
 			}
 			stop()
@@ -151,7 +152,7 @@ type sink struct{ backend.TaskBackend }
 func (sink) Enqueue(context.Context, string, []waybill.Message) error { return nil }
 
 func TestOnceOfARelayFiresAndMovesRows(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.insert("a1", "b1")
 		r, err := relay.New(relay.Config{Store: b.store, Backend: sink{}, Logger: b.logger})
 		b.check(err)
@@ -172,7 +173,7 @@ func TestRelayOfAnOutboxFiresNoRows(t *testing.T) {
 				Run: func(context.Context, *waybill.Delivery) error { return nil },
 			})
 		}
-		b := onSQLite(t, declare)
+		b := setup(t, stores.SQLite(t, shop), declare)
 		b.insert("a1")
 		for _, lane := range []string{"tasks", "empty"} {
 			incoming.New(b.store, lane, b.logger).Once(t.Context())
@@ -207,7 +208,7 @@ func (u unreliable) Transaction(
 }
 
 func TestLostTransactionsAndAnswersGiveOneEventForEachRow(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		jobs := slices.Concat(numbered("a", 10), numbered("b", 10))
 		b.insert(jobs...)
 		firer := b.newFirer(unreliable{b.store, new(int)})
@@ -220,10 +221,10 @@ func TestLostTransactionsAndAnswersGiveOneEventForEachRow(t *testing.T) {
 }
 
 func TestDuplicatesAreDropped(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		_, err := b.store.FireAll(b.Context(), waybill.Envelope{Event: job{"a1"}, DedupeKey: "go"})
 		b.check(err)
-		b.exec(`INSERT INTO #incoming (name, payload, dedupe_key) VALUES
+		b.db.Exec(`INSERT INTO #incoming (name, payload, dedupe_key) VALUES
 			('job', '{"Name": "a2"}', 'go'), ('job', '{"Name": "a3"}', 'sql'), ('job', '{"Name": "a4"}', 'sql'),
 			('job', '{"Name": 5}', 'bad'), ('job', '{"Name": "a6"}', 'bad'), ('job', '{"Name": "a7"}', NULL)`)
 		b.once()
@@ -233,9 +234,9 @@ func TestDuplicatesAreDropped(t *testing.T) {
 }
 
 func TestBatchesAreBoundedInRowsAndBytes(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		for range 3 {
-			b.exec(`INSERT INTO #incoming (name, payload) VALUES ('large', $1)`, `"`+strings.Repeat("x", 3<<20)+`"`)
+			b.db.Exec(`INSERT INTO #incoming (name, payload) VALUES ('large', $1)`, `"`+strings.Repeat("x", 3<<20)+`"`)
 		}
 		b.insert("a1", "a2")
 		for _, c := range []struct {

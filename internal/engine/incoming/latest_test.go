@@ -9,7 +9,7 @@ import (
 )
 
 func TestLatestRowOfAKeyRuns(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.insert("a1", "b1", "a2", "a3")
 		b.once()
 		var ran []string

@@ -15,14 +15,16 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
 func TestRelayThatHangsLosesTheLock(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t)
+	b := setup(t, stores.Postgres(t, shop))
 	b.insert("a1", "a2")
-	hanging := b.newFirer(b.open(b.pool, time.Second))
+	b.db.Timeout = time.Second
+	hanging := b.newFirer(b.db.Open(b.registry))
 	stopped, resume := b.stopInKey()
 	var first sync.WaitGroup
 	first.Go(func() {
@@ -73,7 +75,7 @@ func TestGoTransactionWithTwoKeysMeetsNoDeadlock(t *testing.T) {
 		}
 		t.Run(kind+"/control with FireAll", func(t *testing.T) {
 			t.Parallel()
-			b := onPostgres(t)
+			b := setup(t, stores.Postgres(t, shop))
 			err := meet(b, func() error {
 				_, err := b.store.FireAll(t.Context(), event("a"), event("b"), event("c"))
 				return err
@@ -84,8 +86,8 @@ func TestGoTransactionWithTwoKeysMeetsNoDeadlock(t *testing.T) {
 		})
 		t.Run(kind+"/relay", func(t *testing.T) {
 			t.Parallel()
-			b := onPostgres(t)
-			b.exec(`INSERT INTO #incoming (name, payload, dedupe_key)
+			b := setup(t, stores.Postgres(t, shop))
+			b.db.Exec(`INSERT INTO #incoming (name, payload, dedupe_key)
 				SELECT 'job', json_build_object('Name', key || '2'), key FROM unnest('{a,b,c}'::text[]) AS key`)
 			b.check(meet(b, func() error { b.once(); return nil }))
 			poll.Until(t, "no row waits", func() bool { b.once(); return b.state().Waiting == 0 })
@@ -96,13 +98,13 @@ func TestGoTransactionWithTwoKeysMeetsNoDeadlock(t *testing.T) {
 
 func (b *testBundle) waiters() (n int) {
 	const text = `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'transactionid'`
-	b.check(b.pool.QueryRow(b.Context(), text).Scan(&n))
+	b.check(b.db.Pool.QueryRow(b.Context(), text).Scan(&n))
 	return n
 }
 
 func TestLockedKeyDelaysOnlyItsOwnRows(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t)
+	b := setup(t, stores.Postgres(t, shop))
 	program := b.begin(job{"a0"})
 	b.insert("b1", "a1", "c1", "a2", "b2")
 	poll.Until(t, "the other keys are fired", func() bool { b.once(); return b.state().Waiting <= 2 })
@@ -122,13 +124,13 @@ func TestLockedKeyDelaysOnlyItsOwnRows(t *testing.T) {
 
 func TestPollSkipsDeadRowsBesideAnOldSnapshot(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t)
-	b.exec(`INSERT INTO #incoming (name, payload) SELECT 'other', '{}' FROM generate_series(1, 2000)`)
+	b := setup(t, stores.Postgres(t, shop))
+	b.db.Exec(`INSERT INTO #incoming (name, payload) SELECT 'other', '{}' FROM generate_series(1, 2000)`)
 	backup := b.begin()
 	_, err := backup.Exec(t.Context(), `SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT FROM shop.incoming`)
 	b.check(err)
-	b.exec(`DELETE FROM #incoming`)
-	b.exec(`SELECT setval('#incoming_id_seq', 20000)`)
+	b.db.Exec(`DELETE FROM #incoming`)
+	b.db.Exec(`SELECT setval('#incoming_id_seq', 20000)`)
 	entriesRead := func() (n int) {
 		b.check(b.store.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
 			const text = `SELECT pg_stat_get_xact_tuples_returned('shop.incoming_next'::regclass)`

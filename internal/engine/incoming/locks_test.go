@@ -18,12 +18,13 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
 // begin returns an open transaction of a Go program that has fired these events.
 func (b *testBundle) begin(events ...any) pgx.Tx {
-	tx, err := b.pool.Begin(b.Context())
+	tx, err := b.db.Pool.Begin(b.Context())
 	b.check(err)
 	b.Cleanup(func() { tx.Rollback(context.Background()) })
 	for _, event := range events {
@@ -50,14 +51,14 @@ func (b *testBundle) stopInKey() (stopped *atomic.Bool, resume func()) {
 func TestSecondRelayDoesNotPassTheFirst(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t)
+		b := setup(t, stores.Postgres(t, shop))
 		jobs := numbered("a", 20) // more than the first batch
 		b.insert(jobs...)
 		stopped, resume := b.stopInKey()
 		var first sync.WaitGroup
 		first.Go(b.once)
 		poll.Until(t, "the first relay is in its batch", stopped.Load)
-		b.newFirer(b.open(b.pool, time.Minute)).Once(t.Context())
+		b.newFirer(b.db.Open(b.registry)).Once(t.Context())
 		if n, err := incoming.TableOf(b.store).Delete(t.Context(), incoming.Filter{IDs: []int64{1}}); n != 0 || err != nil {
 			t.Errorf("an operator has deleted %d rows of the batch: %v", n, err)
 		}
@@ -70,11 +71,11 @@ func TestSecondRelayDoesNotPassTheFirst(t *testing.T) {
 func TestRowThatCommitsLateKeepsItsPlace(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t)
+		b := setup(t, stores.Postgres(t, shop))
 		late := b.begin()
-		_, err := late.Exec(t.Context(), strings.ReplaceAll(insertSQL("a1"), "#", b.prefix))
+		_, err := late.Exec(t.Context(), strings.ReplaceAll(insertSQL("a1"), "#", b.db.Prefix))
 		b.check(err)
-		b.exec(`SELECT setval('#incoming_id_seq', 1000000)`)
+		b.db.Exec(`SELECT setval('#incoming_id_seq', 1000000)`)
 		for _, name := range numbered("b", 5) {
 			b.insert(name)
 			b.once()
@@ -98,24 +99,24 @@ func (b *testBundle) findWork(st store.Store) port.Work {
 func TestGrants(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t)
-		producer, producerURL := services.PostgresRole(t, b.url)
-		b.exec(`GRANT USAGE ON SCHEMA shop TO ` + producer + `; GRANT INSERT ON #incoming TO ` + producer)
+		b := setup(t, stores.Postgres(t, shop))
+		producer, producerURL := services.PostgresRole(t, b.db.URL())
+		b.db.Exec(`GRANT USAGE ON SCHEMA shop TO ` + producer + `; GRANT INSERT ON #incoming TO ` + producer)
 		services.PostgresExec(t, producerURL,
-			"BEGIN ISOLATION LEVEL SERIALIZABLE; "+strings.ReplaceAll(insertSQL("a1"), "#", b.prefix)+"; COMMIT")
+			"BEGIN ISOLATION LEVEL SERIALIZABLE; "+strings.ReplaceAll(insertSQL("a1"), "#", b.db.Prefix)+"; COMMIT")
 
-		role, roleURL := services.PostgresRole(t, b.url)
-		b.exec(`GRANT USAGE ON SCHEMA shop TO ` + role + `; GRANT ALL ON ALL TABLES IN SCHEMA shop TO ` + role +
+		role, roleURL := services.PostgresRole(t, b.db.URL())
+		b.db.Exec(`GRANT USAGE ON SCHEMA shop TO ` + role + `; GRANT ALL ON ALL TABLES IN SCHEMA shop TO ` + role +
 			`; GRANT USAGE ON #event_id_seq, #delivery_id_seq TO ` + role + `; REVOKE ALL ON #incoming FROM ` + role)
 		_, err := b.store.FireAll(t.Context(), job{"b1"})
 		b.check(err)
-		stop := b.serve(b.open(b.connect(roleURL), time.Minute), bridge.Options{Poll: 20 * time.Millisecond})
+		stop := b.serve(b.connect(roleURL), bridge.Options{Poll: 20 * time.Millisecond})
 		poll.Until(t, "a relay without the grant delivers, and logs the remedy", func() bool {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			return len(b.ran) == 1 && len(b.log.Lines("permission denied for table incoming", "grant the role")) == 1
 		})
-		b.exec(`GRANT SELECT, UPDATE, DELETE ON #incoming TO ` + role)
+		b.db.Exec(`GRANT SELECT, UPDATE, DELETE ON #incoming TO ` + role)
 		b.awaitIdle()
 		stop()
 		b.log.Want(t, 0, "poll failed")

@@ -2,10 +2,8 @@ package incoming_test
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,8 +11,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/jackc/pgx/v5/pgxpool"
-	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
@@ -23,13 +19,11 @@ import (
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
-	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 // job is an event such as "a1", of the key "a".
@@ -37,24 +31,15 @@ type job struct{ Name string }
 
 func (j job) key() string { return strings.TrimRight(j.Name, "0123456789") }
 
-type clockStore interface {
-	store.Store
-	SetClockOffset(time.Duration)
-}
-
 // testBundle is a program with an ordered receiver of jobs, and a producer that has only SQL.
 type testBundle struct {
 	*testing.T
 	registry *waybill.Registry
-	store    clockStore
+	db       *stores.Database
+	store    store.Store
 	firer    *incoming.Firer
 	logger   *slog.Logger
 	log      *logtest.Log
-
-	db     *sql.DB
-	prefix string        // of the tables
-	url    string        // empty for SQLite
-	pool   *pgxpool.Pool // nil for SQLite
 
 	onKey func(job) // is called by Flow.Key
 
@@ -62,15 +47,16 @@ type testBundle struct {
 	ran []*waybill.Delivery
 }
 
-// onBoth runs a test on each store. declare can add receivers.
-func onBoth(t *testing.T, test func(*testBundle), declare ...func(*testBundle)) {
+var shop = stores.Options{Namespace: "shop", Shared: true, Conns: 8, Timeout: time.Minute}
+
+// onEachStore runs a test on each store. declare can add receivers.
+func onEachStore(t *testing.T, test func(*testBundle), declare ...func(*testBundle)) {
 	t.Parallel()
-	bubble.Run(t, "sqlite", func(t *testing.T) { test(onSQLite(t, declare...)) })
-	bubble.Run(t, "postgres", func(t *testing.T) { test(onPostgres(t, declare...)) })
+	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setup(t, db, declare...)) }, shop)
 }
 
-func setup(t *testing.T, declare []func(*testBundle)) *testBundle {
-	b := &testBundle{T: t, registry: waybill.NewRegistry(), onKey: func(job) {}}
+func setup(t *testing.T, db *stores.Database, declare ...func(*testBundle)) *testBundle {
+	b := &testBundle{T: t, db: db, registry: waybill.NewRegistry(), onKey: func(job) {}}
 	b.logger, b.log = logtest.New()
 	waybill.Declare[job](b.registry, "job", waybill.EventOptions{Version: 2})
 	key := waybill.KeyOf(func(j job) string {
@@ -82,50 +68,16 @@ func setup(t *testing.T, declare []func(*testBundle)) *testBundle {
 	for _, f := range declare {
 		f(b)
 	}
-	return b
-}
-
-func onSQLite(t *testing.T, declare ...func(*testBundle)) *testBundle {
-	return onSQLiteWith(t, sqlite.Options{}, declare...)
-}
-
-func onSQLiteWith(t *testing.T, options sqlite.Options, declare ...func(*testBundle)) *testBundle {
-	b := setup(t, declare)
-	options.Namespace, options.Timeout, options.Logger = "shop", time.Minute, b.logger
-	st, err := sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "shop.db"), b.registry, options)
-	b.check(err)
-	t.Cleanup(func() { st.Close() })
-	b.store, b.db, b.prefix = st, st.DB(), "shop_"
-	b.firer = b.newFirer(st)
-	return b
-}
-
-func onPostgres(t *testing.T, declare ...func(*testBundle)) *testBundle {
-	b := setup(t, declare)
-	b.url, b.prefix = services.MigratedIn(t, "shop"), "shop."
-	b.pool = b.connect(b.url)
-	b.db = stdlib.OpenDBFromPool(b.pool)
-	t.Cleanup(func() { b.db.Close() })
-	b.store = b.open(b.pool, time.Minute)
+	db.Logger = b.logger
+	b.store = db.Open(b.registry)
 	b.firer = b.newFirer(b.store)
 	return b
 }
 
-func (b *testBundle) connect(url string) *pgxpool.Pool {
-	config := services.PoolConfig(b, url)
-	config.MaxConns = 8
-	pool, err := pgxpool.NewWithConfig(context.Background(), config)
-	b.check(err)
-	b.Cleanup(pool.Close)
-	return pool
-}
-
-// open returns the store of another process.
-func (b *testBundle) open(pool *pgxpool.Pool, timeout time.Duration) *postgres.Store {
-	st, err := postgres.New(pool, b.registry, postgres.Options{Namespace: "shop", Timeout: timeout, Logger: b.logger})
-	b.check(err)
-	b.check(st.Check(b.Context()))
-	return st
+// connect returns the store of another process on PostgreSQL.
+func (b *testBundle) connect(url string) store.Store {
+	b.db.Connect(services.PoolConfig(b, url))
+	return b.db.Open(b.registry)
 }
 
 func (b *testBundle) newFirer(st store.Store) *incoming.Firer {
@@ -139,13 +91,6 @@ func (b *testBundle) check(err error) {
 	}
 }
 
-// exec runs a statement in which # is the prefix of the tables.
-func (b *testBundle) exec(text string, args ...any) {
-	b.Helper()
-	_, err := b.db.ExecContext(b.Context(), strings.ReplaceAll(text, "#", b.prefix), args...)
-	b.check(err)
-}
-
 func insertSQL(jobs ...string) string {
 	var rows []string
 	for _, name := range jobs {
@@ -156,7 +101,7 @@ func insertSQL(jobs ...string) string {
 
 func (b *testBundle) insert(jobs ...string) {
 	b.Helper()
-	b.exec(insertSQL(jobs...))
+	b.db.Exec(insertSQL(jobs...))
 }
 
 // numbered returns the jobs key1 to keyN.

@@ -12,11 +12,12 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 func TestHeadersThatProgramsWrite(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
-		b.exec(`INSERT INTO #incoming (name, payload, headers) VALUES
+	onEachStore(t, func(b *testBundle) {
+		b.db.Exec(`INSERT INTO #incoming (name, payload, headers) VALUES
 			('job', '{"Name": "a1"}', '{"id": 9007199254740993, "test": true, "user": null, "text": "\u00e4"}'),
 			('job', '{"Name": "a2"}', '[]')`) // PHP writes an empty object so
 		b.once()
@@ -31,10 +32,10 @@ func TestHeadersThatProgramsWrite(t *testing.T) {
 
 // A relay can fire the row long after the INSERT.
 func TestEventOccurredWhenItsRowWasInserted(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.insert("a1")
 		inserted := b.rows()[0].InsertedAt
-		b.store.SetClockOffset(time.Hour)
+		b.db.SetClockOffset(time.Hour)
 		if got := b.deliver()[0].Event.OccurredAt; !got.Equal(inserted) {
 			b.Errorf("the event occurred at %s, want %s", got, inserted)
 		}
@@ -42,8 +43,8 @@ func TestEventOccurredWhenItsRowWasInserted(t *testing.T) {
 }
 
 func TestVersionZeroIsNoVersion(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
-		b.exec(`INSERT INTO #incoming (name, payload, version) VALUES ('job', '{"Name": "a1"}', 0)`)
+	onEachStore(t, func(b *testBundle) {
+		b.db.Exec(`INSERT INTO #incoming (name, payload, version) VALUES ('job', '{"Name": "a1"}', 0)`)
 		b.once()
 		b.wantLeft(0, 0)
 		if got := b.deliver()[0].Event.Version; got != 1 {
@@ -54,13 +55,13 @@ func TestVersionZeroIsNoVersion(t *testing.T) {
 
 // A program can fire such strings on purpose, so they arrive unchanged.
 func TestPayloadThatIsEncodedTwiceCausesAWarning(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		payloads := [][2]string{
 			{"object", `"{\"id\": 7}"`}, {"object", `"{}"`}, {"array", ` "\n[1]"`},
 			{"text", `"[draft] order 7"`}, {"text", `"7"`}, {"text", `{"id": "{}"}`}, {"text", `null`},
 		}
 		for _, p := range payloads {
-			b.exec(`INSERT INTO #incoming (name, payload) VALUES ($1, $2)`, p[0], p[1])
+			b.db.Exec(`INSERT INTO #incoming (name, payload) VALUES ($1, $2)`, p[0], p[1])
 			b.once()
 		}
 		b.log.Want(b, 2, "encoded twice")
@@ -83,15 +84,12 @@ func TestPayloadThatIsEncodedTwiceCausesAWarning(t *testing.T) {
 // insertWithID does what COPY can do with the grants of a producer.
 func (b *testBundle) insertWithID(id int64, payload string) {
 	b.Helper()
-	overriding := ""
-	if b.pool != nil {
-		overriding = "OVERRIDING SYSTEM VALUE"
-	}
-	b.exec(fmt.Sprintf(`INSERT INTO #incoming (id, name, payload) %s VALUES (%d, 'job', '%s')`, overriding, id, payload))
+	overriding := stores.Pick(b.db, map[string]string{"postgres": "OVERRIDING SYSTEM VALUE", "sqlite": ""})
+	b.db.Exec(fmt.Sprintf(`INSERT INTO #incoming (id, name, payload) %s VALUES (%d, 'job', '%s')`, overriding, id, payload))
 }
 
 func TestRowsWithTheirOwnIDsAreFiredAndBlockNoOthers(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		stop := b.serve(b.store, bridge.Options{Poll: 20 * time.Millisecond})
 		for i, id := range []int64{5000, 0, -1, math.MinInt64, math.MaxInt64} {
 			b.insertWithID(id, fmt.Sprintf(`{"Name": "a%d"}`, i+1))

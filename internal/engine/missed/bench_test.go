@@ -4,16 +4,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/missed"
-	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 )
 
 // BenchmarkCheck compares the time of a pass with that of its 5,000 deliveries, which are fired, claimed, taken and
@@ -21,9 +18,9 @@ import (
 //
 //	go test -run - -bench . -benchtime 5x ./internal/engine/missed
 func BenchmarkCheck(b *testing.B) {
-	for _, name := range []string{"PostgreSQL", "SQLite"} {
+	for _, kind := range stores.Kinds() {
 		for _, size := range []struct{ receivers, perEvent int }{{1, 1}, {200, 1}, {200, 200}} {
-			b.Run(fmt.Sprintf("%s/receivers=%d/per-event=%d", name, size.receivers, size.perEvent), func(b *testing.B) {
+			b.Run(fmt.Sprintf("%s/receivers=%d/per-event=%d", kind.Name, size.receivers, size.perEvent), func(b *testing.B) {
 				names := size.receivers / size.perEvent
 				reg := waybill.NewRegistry()
 				var keys []string
@@ -36,22 +33,10 @@ func BenchmarkCheck(b *testing.B) {
 				for i := range 200 / size.perEvent {
 					events = append(events, waybill.Event{Name: fmt.Sprint("event", i%names), Payload: []byte(`{"id": 7}`)})
 				}
-				benchmarkCheck(b, openBench(b, name, reg), keys, events)
+				benchmarkCheck(b, kind.New(b, stores.Options{Shared: true}).Open(reg), keys, events)
 			})
 		}
 	}
-}
-
-func openBench(b *testing.B, name string, reg *waybill.Registry) store.Store {
-	if name == "SQLite" {
-		return sqlitetest.File(b, filepath.Join(b.TempDir(), "waybill.db"), reg)
-	}
-	st, err := postgres.NewFromURL(services.Postgres(b), reg)
-	must(b, err)
-	b.Cleanup(func() { st.Close() })
-	_, err = st.Migrate(b.Context())
-	must(b, err)
-	return st
 }
 
 func benchmarkCheck(b *testing.B, st store.Store, receivers []string, events []any) {

@@ -2,18 +2,14 @@ package record_test
 
 import (
 	"context"
-	"database/sql"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/record"
-	"github.com/waybill-go/waybill/internal/test/bubble"
-	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 )
 
 func must(t *testing.T, err error) {
@@ -23,76 +19,58 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func open(t *testing.T, database string) store.Store {
-	reg := waybill.NewRegistry()
-	reg.Add(waybill.Receiver{Key: "a", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	if database == "sqlite" {
-		return sqlitetest.Memory(t, reg)
-	}
-	pool := services.Pool(t, services.Migrated(t))
-	st, err := postgres.Open(t.Context(), pool, reg)
-	must(t, err)
-	return st
-}
-
 func TestRefusedWritesAffectOnlyThemselves(t *testing.T) {
 	t.Parallel()
 	const refused = `new.answer = 'text' OR new.delivery_id = 2 AND new.outcome = 'succeeded' OR new.delivery_id = 3`
-	for database, c := range map[string]struct{ refuse, history string }{
-		"postgres": {`ALTER TABLE waybill.history ADD CHECK (NOT (` + strings.ReplaceAll(refused, "new.", "") + `))`, "waybill.history"},
-		"sqlite":   {`CREATE TRIGGER refuse BEFORE INSERT ON waybill_history WHEN ` + refused + ` BEGIN SELECT RAISE(ABORT, 'no'); END`, "waybill_history"},
-	} {
-		bubble.Run(t, database, func(t *testing.T) {
-			ctx, st := t.Context(), open(t, database)
-			exec := func(text string) {
-				must(t, st.Transaction(ctx, "*sql.Tx", func(ctx context.Context, tx any, _ store.Store) error {
-					_, err := tx.(*sql.Tx).ExecContext(ctx, text)
-					return err
-				}))
-			}
-			want := []waybill.Status{waybill.Succeeded, waybill.Failed, waybill.Running, waybill.Succeeded, waybill.Pending}
-			var writes []*record.Write
-			var queued waybill.Message
-			for range want {
-				_, err := st.FireAll(ctx, waybill.Event{Name: "e", Payload: []byte(`{}`)})
-				must(t, err)
-				rows, err := st.Claim(ctx, store.ClaimRequest{Relay: "relay", Receivers: []string{"a"}, Limit: 1, Lease: time.Hour})
-				must(t, err)
-				queued = rows[0].Message
-				taken, err := st.Take(ctx, "worker", []waybill.Message{queued})
-				must(t, err)
-				writes = append(writes, &record.Write{Ack: store.Ack{Message: taken[0].Claim(), Status: waybill.Succeeded}})
-			}
-			writes[0].Answer = "text"
-			writes[4] = record.Release(queued, 0, nil) // as after a take without an answer
-			writes[4].Taker = "worker"
-			send := func(times int) {
-				for range times {
-					var left []*record.Write
-					for _, w := range writes {
-						if !w.Done {
-							left = append(left, w)
-						}
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		reg := waybill.NewRegistry()
+		reg.Add(waybill.Receiver{Key: "a", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		ctx, st := t.Context(), db.Open(reg)
+		want := []waybill.Status{waybill.Succeeded, waybill.Failed, waybill.Running, waybill.Succeeded, waybill.Pending}
+		var writes []*record.Write
+		var queued waybill.Message
+		for range want {
+			_, err := st.FireAll(ctx, waybill.Event{Name: "e", Payload: []byte(`{}`)})
+			must(t, err)
+			rows, err := st.Claim(ctx, store.ClaimRequest{Relay: "relay", Receivers: []string{"a"}, Limit: 1, Lease: time.Hour})
+			must(t, err)
+			queued = rows[0].Message
+			taken, err := st.Take(ctx, "worker", []waybill.Message{queued})
+			must(t, err)
+			writes = append(writes, &record.Write{Ack: store.Ack{Message: taken[0].Claim(), Status: waybill.Succeeded}})
+		}
+		writes[0].Answer = "text"
+		writes[4] = record.Release(queued, 0, nil) // as after a take without an answer
+		writes[4].Taker = "worker"
+		send := func(times int) {
+			for range times {
+				var left []*record.Write
+				for _, w := range writes {
+					if !w.Done {
+						left = append(left, w)
 					}
-					record.Send(ctx, st, left)
 				}
+				record.Send(ctx, st, left)
 			}
+		}
 
-			exec(`ALTER TABLE ` + c.history + ` RENAME answer TO gone`) // every outcome fails, so none is at fault
-			send(3 * record.Tries)
-			exec(`ALTER TABLE ` + c.history + ` RENAME gone TO answer`)
-			exec(c.refuse)
-			if send(1); !writes[3].Done {
-				t.Errorf("an outcome waits for refused ones: %v", writes[3].Err)
+		db.Exec(`ALTER TABLE #history RENAME answer TO gone`) // every outcome fails, so none is at fault
+		send(3 * record.Tries)
+		db.Exec(`ALTER TABLE #history RENAME gone TO answer`)
+		db.Exec(stores.Pick(db, map[string]string{
+			"postgres": `ALTER TABLE #history ADD CHECK (NOT (` + strings.ReplaceAll(refused, "new.", "") + `))`,
+			"sqlite":   `CREATE TRIGGER refuse BEFORE INSERT ON #history WHEN ` + refused + ` BEGIN SELECT RAISE(ABORT, 'no'); END`,
+		}))
+		if send(1); !writes[3].Done {
+			t.Errorf("an outcome waits for refused ones: %v", writes[3].Err)
+		}
+		send(3 * record.Tries)
+		for i, w := range writes {
+			found, err := st.Deliveries(ctx, store.Filter{IDs: []int64{w.DeliveryID}})
+			must(t, err)
+			if d := found[0]; !w.Done || d.Status != want[i] || strings.Contains(d.LastError, "refuses the outcome") != (i < 2) {
+				t.Errorf("%+v left its row %s with error %q, want %s", w, d.Status, d.LastError, want[i])
 			}
-			send(3 * record.Tries)
-			for i, w := range writes {
-				found, err := st.Deliveries(ctx, store.Filter{IDs: []int64{w.DeliveryID}})
-				must(t, err)
-				if d := found[0]; !w.Done || d.Status != want[i] || strings.Contains(d.LastError, "refuses the outcome") != (i < 2) {
-					t.Errorf("%+v left its row %s with error %q, want %s", w, d.Status, d.LastError, want[i])
-				}
-			}
-		})
-	}
+		}
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -186,7 +187,7 @@ func olderRelay(b *testBundle) {
 func TestRunningRelayFindsARequest(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupPostgres(t)
+		b := setup(t, stores.Postgres(t, shared))
 		b.at("01-01T00:30")
 		var runs atomic.Int64
 		reg := ticking("@daily")

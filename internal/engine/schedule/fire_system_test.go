@@ -9,17 +9,18 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 func TestLockedRowHarmsNoOtherSchedule(t *testing.T) {
 	t.Parallel()
-	b := setupPostgres(t)
+	b := setup(t, stores.Postgres(t, shared))
 	reg := ticking("@hourly")
 	waybill.Every(reg, "locked", "15 * * * *", tick)
 	b.at("01-01T00:30")
 	runner := schedule.NewRunner(b.store(reg), b.logger)
 	runner.Once(t.Context())
-	tx, err := b.pool.Begin(t.Context())
+	tx, err := b.db.Pool.Begin(t.Context())
 	b.must(err)
 	defer tx.Rollback(context.Background())
 	_, err = tx.Exec(t.Context(), "SELECT FROM waybill.schedule WHERE name = 'locked' FOR UPDATE")

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,7 +12,6 @@ import (
 	"time"
 	_ "time/tzdata"
 
-	"github.com/jackc/pgx/v5/pgxpool"
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
@@ -21,46 +19,26 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
-	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-type clocked interface {
-	store.Store
-	SetClockOffset(time.Duration)
-}
-
 // testBundle is a database with processes. The clocks keep running, so tests stay 10 minutes away from each time.
 type testBundle struct {
 	*testing.T
-	open   func(*waybill.Registry) clocked
-	stores []clocked
-	offset time.Duration
+	db     *stores.Database
+	stores []store.Store
 	logger *slog.Logger
 	log    *logtest.Log
-	pool   *pgxpool.Pool // nil with SQLite
 }
 
-func setup(t *testing.T) *testBundle {
-	b := &testBundle{T: t}
+var shared = stores.Options{Shared: true}
+
+func setup(t *testing.T, db *stores.Database) *testBundle {
+	b := &testBundle{T: t, db: db}
 	b.logger, b.log = logtest.New()
-	path := filepath.Join(t.TempDir(), "test.db")
-	b.open = func(reg *waybill.Registry) clocked { return sqlitetest.File(t, path, reg) }
-	return b
-}
-
-func setupPostgres(t *testing.T) *testBundle {
-	b := setup(t)
-	b.pool = services.Pool(t, services.Migrated(t))
-	b.open = func(reg *waybill.Registry) clocked {
-		st, err := postgres.Open(t.Context(), b.pool, reg)
-		b.must(err)
-		return st
-	}
 	return b
 }
 
@@ -77,15 +55,11 @@ const layout = "01-02T15:04"
 func (b *testBundle) at(text string) {
 	now, err := time.Parse("2006-"+layout, "2027-"+text)
 	b.must(err)
-	b.offset = time.Until(now)
-	for _, st := range b.stores {
-		st.SetClockOffset(b.offset)
-	}
+	b.db.SetClockOffset(time.Until(now))
 }
 
 func (b *testBundle) store(reg *waybill.Registry) store.Store {
-	st := b.open(reg)
-	st.SetClockOffset(b.offset)
+	st := b.db.Open(reg)
 	b.stores = append(b.stores, st)
 	return st
 }
@@ -124,7 +98,7 @@ func (b *testBundle) fired(want string) {
 	}
 }
 
-func TestOnBothStores(t *testing.T) {
+func TestOnEachStore(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]func(*testBundle){
 		"competitors": competitors, "outage": outage, "summer_time": summerTime, "change": change, "two_releases": twoReleases,
@@ -132,11 +106,9 @@ func TestOnBothStores(t *testing.T) {
 		"pause": pause, "pause_without_a_relay": pauseWithoutARelay, "pause_while_firing": pauseWhileFiring,
 		"run_now": runNow, "remove": remove, "older_relay": olderRelay,
 	} {
-		bubble.Run(t, name+"/SQLite", func(t *testing.T) {
-			test(setup(t))
-		})
-		bubble.Run(t, name+"/PostgreSQL", func(t *testing.T) {
-			test(setupPostgres(t))
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			stores.Each(t, func(t *testing.T, db *stores.Database) { test(setup(t, db)) }, shared)
 		})
 	}
 }
@@ -295,7 +267,7 @@ func duplicate(b *testBundle) {
 func TestScheduleThatStartedWithAWrongClockGoesOn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setup(t)
+		b := setup(t, stores.SQLite(t, shared))
 		b.at("01-05T00:30")
 		wake := b.start("@hourly")
 		b.at("01-01T00:30")
@@ -309,7 +281,7 @@ func TestScheduleThatStartedWithAWrongClockGoesOn(t *testing.T) {
 func TestKeyFunctionThatHangsReleasesSQLite(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b, reg := setup(t), ticking("0 * * * *")
+		b, reg := setup(t, stores.SQLite(t, shared)), ticking("0 * * * *")
 		hang := func(*waybill.Registry, *waybill.Event) (string, error) {
 			<-t.Context().Done()
 			return "", nil

@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -55,7 +56,7 @@ type program struct {
 func inBubble(t *testing.T, test func(*program)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := &program{testBundle: setup(t), reg: waybill.NewRegistry()}
+		p := &program{testBundle: setup(t, stores.SQLite(t, shared)), reg: waybill.NewRegistry()}
 		p.reg.Add(waybill.Receiver{Key: "r", Event: "tick", Options: waybill.Options{Lane: "other"}, Run: func(context.Context, *waybill.Delivery) error {
 			p.mu.Lock()
 			defer p.mu.Unlock()

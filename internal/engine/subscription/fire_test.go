@@ -38,7 +38,7 @@ func otherReceivers() *waybill.Registry {
 }
 
 func TestEachWayToFireReachesTheSubscriberOnce(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		ctx := b.Context()
 		once := waybill.Envelope{Event: raw("job", "deduped"), DedupeKey: "key"}
 		calls := [][]any{
@@ -51,7 +51,7 @@ func TestEachWayToFireReachesTheSubscriberOnce(t *testing.T) {
 		}
 		var programs []store.Store
 		for range calls { // each has read the table before the subscription
-			programs = append(programs, b.program(otherReceivers()))
+			programs = append(programs, b.db.Open(otherReceivers()))
 			must(programs[len(programs)-1].FireAll(ctx, raw("job", "early")))(b.T)
 		}
 		crm := b.start(b.crm(events("job*")))
@@ -59,7 +59,7 @@ func TestEachWayToFireReachesTheSubscriberOnce(t *testing.T) {
 			must(programs[i].FireAll(ctx, call...))(b.T)
 		}
 		for _, duplicate := range []any{once, raw("job", "unique1")} {
-			if _, err := b.program(otherReceivers()).FireAll(ctx, duplicate); !errors.Is(err, waybill.ErrDuplicate) {
+			if _, err := b.db.Open(otherReceivers()).FireAll(ctx, duplicate); !errors.Is(err, waybill.ErrDuplicate) {
 				b.Errorf("error of a duplicate = %v", err)
 			}
 		}
@@ -74,7 +74,7 @@ func TestEachWayToFireReachesTheSubscriberOnce(t *testing.T) {
 }
 
 func TestPatternsMatchAsInTheRegistry(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		random := rand.New(rand.NewPCG(1, 2))
 		name := func(parts ...string) string {
 			var text strings.Builder
@@ -115,8 +115,8 @@ func TestPatternsMatchAsInTheRegistry(t *testing.T) {
 }
 
 func TestAProgramWithAnOlderDeclaration(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
-		older := b.program(b.crm(func(r *waybill.Receiver) { r.Subscribe = false }))
+	onEachStore(t, func(b *testBundle) {
+		older := b.db.Open(b.crm(func(r *waybill.Receiver) { r.Subscribe = false }))
 		crm := b.start(b.crm(events("job", "job.new")))
 		must(older.FireAll(b.Context(), raw("job", "known"), raw("job.new", "new")))(b.T)
 		b.equal("placeholders", len(b.placeholders()), 1)
@@ -125,7 +125,7 @@ func TestAProgramWithAnOlderDeclaration(t *testing.T) {
 }
 
 func TestTwoReleasesAlternate(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		both := events("job", "job.new")
 		b.start(b.crm(both))
 		older := b.start(b.crm())
@@ -136,10 +136,10 @@ func TestTwoReleasesAlternate(t *testing.T) {
 		// After a day with only the older release, the event is no longer subscribed.
 		b.start(b.crm())
 		must(b.api.FireAll(b.Context(), raw("job.new", "dropped")))(b.T)
-		b.advance(23 * time.Hour)
+		b.db.Advance(23 * time.Hour)
 		b.start(b.crm())
 		b.equal("placeholders after 23 hours", len(b.placeholders()), 1)
-		b.advance(2 * time.Hour)
+		b.db.Advance(2 * time.Hour)
 		b.start(b.crm())
 		must(b.api.FireAll(b.Context(), raw("job.new", "later")))(b.T)
 		b.equal("events", b.subscriptions()[0].Events, []string{"job"})
@@ -148,13 +148,13 @@ func TestTwoReleasesAlternate(t *testing.T) {
 }
 
 func TestOnlyAnOperatorEndsASubscription(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		ctx := b.Context()
 		crm := b.start(b.crm())
 		served := b.subscriptions()[0].ServedAt
 		b.fire("planned")
 		b.plan(crm)
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.fire("dropped1")
 		b.start(b.crm(func(r *waybill.Receiver) { r.Subscribe = false }))
 		b.fire("dropped2")

@@ -30,7 +30,7 @@ func (p planningAfterRead) Deliveries(ctx context.Context, filter store.Filter) 
 }
 
 func TestCancelFollowsAnEventThatIsPlannedAtTheSameTime(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		crm := b.start(b.crm())
 		b.start(b.crm(func(r *waybill.Receiver) { r.Key = "audit" }))
 		for _, events := range []int{1, 1100} { // the second has two pages
@@ -44,7 +44,7 @@ func TestCancelFollowsAnEventThatIsPlannedAtTheSameTime(t *testing.T) {
 }
 
 func TestCancelFollowsAnEventThatIsPlannedAfterTheQuestion(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		crm := b.start(b.crm())
 		b.fire("announced")
 		all, question := store.Filter{Status: waybill.Pending}, ops.Action{DryRun: true, Set: new(ops.Set)}
@@ -60,7 +60,7 @@ func TestCancelFollowsAnEventThatIsPlannedAfterTheQuestion(t *testing.T) {
 
 // The test follows the remedy of the error.
 func TestCancelByKeyWhileTheSubscriberIsDown(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		ctx, key := b.Context(), store.Filter{Receiver: "crm", Target: "a"}
 		crm := b.start(b.crm(ordered))
 		b.fire("a1", "b1", "a2")
@@ -84,7 +84,7 @@ func TestCancelByKeyWhileTheSubscriberIsDown(t *testing.T) {
 }
 
 func TestCancelInATransactionIgnoresAPrunedEvent(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		pruned := store.Filter{Events: []int64{7}, Receiver: "crm"}
 		b.start(b.crm())
 		must(0, b.api.Transaction(b.Context(), "", func(ctx context.Context, _ any, payment store.Store) error {
@@ -98,16 +98,16 @@ func TestCancelInATransactionIgnoresAPrunedEvent(t *testing.T) {
 }
 
 func TestPauseWhileTheSubscriberIsDown(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		reg := b.crm(func(r *waybill.Receiver) { r.Lane = "sales" })
-		must(subscription.TableOf(b.program(reg)).Subscribe(b.Context(), "crm", true))(b.T)
+		must(subscription.TableOf(b.db.Open(reg)).Subscribe(b.Context(), "crm", true))(b.T)
 		pause := must(ops.Pause(b.Context(), b.api, store.PauseRequest{Receiver: "crm", Reason: "test"}))(b.T)
 		b.equal("lane", pause.Lane, "sales")
 	})
 }
 
 func TestReplayLeavesAnEventToItsPlaceholder(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		crm := b.start(b.crm(keysAsTargets(func(job) bool { return false })))
 		b.fire("a1", "a2", "a3")
 		_, _, err := ops.Cancel(b.Context(), b.api, store.Filter{IDs: []int64{b.placeholders()[0].ID}}, operator)
@@ -130,7 +130,7 @@ func (b *testBundle) renamed(changes ...func(*waybill.Receiver)) *waybill.Regist
 }
 
 func TestARenameLosesAndDoublesNothing(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		before := b.start(b.crm())
 		b.fire("1")
 		during := b.start(b.renamed())
@@ -151,7 +151,7 @@ func TestARenameLosesAndDoublesNothing(t *testing.T) {
 
 // The steps are those of docs/subscriptions.md.
 func TestAnOrderedSubscriberGetsANewName(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		before := b.start(b.crm(ordered))
 		during := b.start(b.renamed(ordered))
 		for i, st := range []store.Store{before, during, b.api} {
@@ -171,7 +171,7 @@ func TestAnOrderedSubscriberGetsANewName(t *testing.T) {
 }
 
 func TestAPausedKeyFollowsARename(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		keyed := func(r *waybill.Receiver) { r.Flow = &waybill.Flow{Key: waybill.KeyOf(job.key)} }
 		must(ops.PauseKey(b.Context(), b.start(b.crm(keyed)), "crm", "a", 0, operator))(b.T)
 		during := b.start(b.renamed(keyed))

@@ -68,20 +68,20 @@ func keysAsTargets(fails func(job) bool) func(*waybill.Receiver) {
 }
 
 func TestOnlyTheKeyOfANewerVersionWaits(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		older := b.start(b.release(1))
 		b.fireVersion(2, "a1")
 		b.fire("a2", "b1")
 		stop := b.run(older, 10*time.Millisecond)
 		poll.Until(b.T, "the other key runs", func() bool { return len(b.seen()) > 0 })
 		stop()
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.equal("runs", b.deliver(b.start(b.release(2))), []string{"b1", "a1", "a2"})
 	})
 }
 
 func TestANewerVersionWithoutAKeyStopsAllKeysForLessThanAnHour(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		older := b.start(b.release(1))
 		// A relay's first claim stores that the receiver is ordered.
 		must(older.Claim(b.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{"crm"}, Limit: 1, Lease: time.Hour}))(b.T)
@@ -91,41 +91,41 @@ func TestANewerVersionWithoutAKeyStopsAllKeysForLessThanAnHour(t *testing.T) {
 		b.keepPlanning(older)
 		b.equal("problems at once", len(b.problems("unplanned")), 0)
 
-		b.advance(2 * time.Minute)
+		b.db.Advance(2 * time.Minute)
 		b.keepPlanning(older)
 		skip := fmt.Sprint("bridge cancel ", b.placeholders()[0].ID)
 		if got := b.problems("unplanned"); len(got) != 1 || !strings.Contains(got[0], skip) {
 			b.Errorf("problems = %q, want one with %q", got, skip)
 		}
 		b.equal("deliveries after 2 minutes", len(b.pending("crm")), 0)
-		b.advance(55 * time.Minute)
+		b.db.Advance(55 * time.Minute)
 		b.plan(older)
 		b.equal("deliveries after 57 minutes", len(b.pending("crm")), 1)
 	})
 }
 
 func TestFailingTargetsKeepTheirPlaceForAMinute(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		failing := "a1"
 		crm := b.start(b.crm(keysAsTargets(func(j job) bool { return j.Name == failing })))
 		b.fire("a1", "a2")
-		b.advance(24 * time.Hour) // one failure is not enough, even in an old backlog
+		b.db.Advance(24 * time.Hour) // one failure is not enough, even in an old backlog
 		b.plan(crm)
 		failing = "a3"
 		b.fire("a3", "a4")
 		b.keepPlanning(crm)
 		b.equal("deliveries", len(b.pending("crm")), 2)
-		b.advance(time.Minute)
+		b.db.Advance(time.Minute)
 		b.plan(crm)
 		b.equal("deliveries after a minute", len(b.pending("crm")), 3)
 		failing = ""
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.equal("runs", b.deliver(crm), []string{"a1", "a2", "a4", "a3"})
 	})
 }
 
 func TestAnEventWithoutAKeyIsReportedAtOnce(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		crm := b.start(b.crm(ordered))
 		b.insert("", "a1")
 		b.run(crm, 10*time.Millisecond)
@@ -137,7 +137,7 @@ func TestAnEventWithoutAKeyIsReportedAtOnce(t *testing.T) {
 }
 
 func TestLatestDropsAnOldEventAfterARestart(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		index := func(failing string) *waybill.Registry {
 			return b.crm(func(r *waybill.Receiver) {
 				r.Flow = &waybill.Flow{Ordered: true, Latest: true, Key: waybill.KeyOf(func(j job) string {
@@ -158,9 +158,9 @@ func TestLatestDropsAnOldEventAfterARestart(t *testing.T) {
 }
 
 func TestAllWaysToFireShareOneOrder(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		crm := b.start(b.crm(ordered))
-		earlier := b.program(b.crm(ordered, func(r *waybill.Receiver) { r.Subscribe = false }))
+		earlier := b.db.Open(b.crm(ordered, func(r *waybill.Receiver) { r.Subscribe = false }))
 		b.fire("a1")
 		must(crm.FireAll(b.Context(), raw("job", "a2")))(b.T)
 		must(earlier.FireAll(b.Context(), raw("job", "a3")))(b.T)
@@ -179,7 +179,7 @@ func TestAllWaysToFireShareOneOrder(t *testing.T) {
 }
 
 func TestOwnEventsOfAnOrderedSubscriberKeepWhatFireComputed(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		later := time.Now().Add(time.Hour).Truncate(time.Second)
 		calls := 0
 		crm := b.start(b.crm(keysAsTargets(nil), targets(func(context.Context, job) ([]waybill.Target, error) {
@@ -199,29 +199,29 @@ func TestOwnEventsOfAnOrderedSubscriberKeepWhatFireComputed(t *testing.T) {
 }
 
 func TestAnEventThatOnlyAnotherReleaseDeclares(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		both := events("job", "job.new")
 		newer := b.start(b.crm(ordered, both))
 		older := b.start(b.crm(ordered))
 		b.problems("unplanned")
 		must(b.api.FireAll(b.Context(), raw("job.new", "a1"), raw("job", "a2")))(b.T)
-		b.advance(time.Minute)
+		b.db.Advance(time.Minute)
 		must(subscription.TableOf(newer).Subscribe(b.Context(), "crm", false))(b.T)
 		b.keepPlanning(older)
 		b.equal("deliveries while the newer release runs", len(b.pending("crm")), 0)
 
 		must(subscription.TableOf(older).Subscribe(b.Context(), "crm", false))(b.T)
-		b.advance(time.Minute)
+		b.db.Advance(time.Minute)
 		b.plan(older)
 		b.equal("deliveries a minute after its end", len(b.pending("crm")), 1)
-		b.advance(12 * time.Hour)
+		b.db.Advance(12 * time.Hour)
 		b.equal("problems", b.problems("unplanned"), []string(nil))
 		b.equal("runs after its return", sorted(b.deliver(b.start(b.crm(ordered, both)))), []string{"a1", "a2"})
 	})
 }
 
 func TestNoSubscriberDecidesAboutARowForOthers(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		crm := b.start(b.crm(ordered))
 		digest := b.start(b.crm(func(r *waybill.Receiver) { r.Key = "digest" },
 			targets(func(_ context.Context, j job) ([]waybill.Target, error) {
@@ -239,7 +239,7 @@ func TestNoSubscriberDecidesAboutARowForOthers(t *testing.T) {
 }
 
 func TestFunctionsOfThePlannerHoldNoWriteLock(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		crm := b.start(b.crm(keysAsTargets(func(j job) bool {
 			if j.Name != "a1" {
 				return false
@@ -253,7 +253,7 @@ func TestFunctionsOfThePlannerHoldNoWriteLock(t *testing.T) {
 }
 
 func TestABatchIsBoundedInBytes(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		var calls atomic.Int64
 		crm := b.start(b.crm(func(r *waybill.Receiver) {
 			r.Targets = func(context.Context, *waybill.Event) ([]waybill.Target, error) { calls.Add(1); return nil, nil }

@@ -21,7 +21,7 @@ import (
 )
 
 func TestDeliveriesAreThoseOfFire(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		later := time.Now().Add(48 * time.Hour).Truncate(time.Second)
 		reg := waybill.NewRegistry()
 		upgrade := func(json.RawMessage, int) (json.RawMessage, error) { return []byte(`{"Name":"new1"}`), nil }
@@ -35,7 +35,7 @@ func TestDeliveriesAreThoseOfFire(t *testing.T) {
 		crm := b.start(reg)
 		must(crm.FireAll(b.Context(), raw("job", "old1")))(b.T)
 		b.fire("old1")
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.start(reg)
 
 		recorded := map[int64]time.Time{}
@@ -56,7 +56,7 @@ func TestDeliveriesAreThoseOfFire(t *testing.T) {
 }
 
 func TestOrderHoldsBesideStoppedPlannersAndReplays(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		var kill atomic.Pointer[context.CancelFunc]
 		var calls atomic.Int64
 		keys := targets(func(_ context.Context, j job) ([]waybill.Target, error) {
@@ -84,7 +84,7 @@ func TestOrderHoldsBesideStoppedPlannersAndReplays(t *testing.T) {
 			}
 		})
 		for range 3 {
-			st := b.program(declared())
+			st := b.db.Open(declared())
 			running.Go(func() {
 				for range 2 {
 					ctx, cancel := context.WithCancel(b.Context())
@@ -106,7 +106,7 @@ func TestOrderHoldsBesideStoppedPlannersAndReplays(t *testing.T) {
 }
 
 func TestAPlaceholderThatFailsDelaysNoOther(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		var mended atomic.Bool
 		reg := waybill.NewRegistry()
 		waybill.Declare[job](reg, "job")
@@ -137,14 +137,14 @@ func TestAPlaceholderThatFailsDelaysNoOther(t *testing.T) {
 		}
 
 		mended.Store(true)
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.run(crm, 10*time.Millisecond)
 		poll.Until(b.T, "only the newer event is left", func() bool { return len(b.placeholders()) == 1 })
 	})
 }
 
 func TestOperatorsRetryAndCancelPlaceholders(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		ctx, placeholders := b.Context(), stored.PlaceholderReceiver("crm")
 		fails := true
 		crm := b.start(b.crm(targets(func(_ context.Context, j job) ([]waybill.Target, error) {
@@ -155,7 +155,7 @@ func TestOperatorsRetryAndCancelPlaceholders(t *testing.T) {
 		})))
 		b.fire("failed")
 		for range 12 { // so that its wait is long
-			b.advance(time.Hour)
+			b.db.Advance(time.Hour)
 			b.plan(crm)
 		}
 		fails = false
@@ -174,12 +174,12 @@ func TestOperatorsRetryAndCancelPlaceholders(t *testing.T) {
 }
 
 func TestEventsWaitForLongerThanTheyAreKept(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		crm := b.start(b.crm())
 		must(b.api.FireAll(b.Context(), raw("job", "plain"), raw("else", "control"),
 			waybill.Envelope{Event: raw("job", "keep"), Keep: time.Minute},
 			waybill.Envelope{Event: raw("job", "delete"), Delete: waybill.WhenSettled}))(b.T)
-		b.advance(100 * 24 * time.Hour)
+		b.db.Advance(100 * 24 * time.Hour)
 		must(b.api.Prune(b.Context(), store.PruneRequest{Keep: time.Hour}))(b.T)
 		b.equal("events", len(must(b.api.Events(b.Context(), store.EventFilter{}))(b.T)), 3)
 		b.equal("runs", sorted(b.deliver(crm)), []string{"delete", "keep", "plain"})
@@ -187,8 +187,8 @@ func TestEventsWaitForLongerThanTheyAreKept(t *testing.T) {
 }
 
 func TestARelaySubscribesAndPlansAfterANotification(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
-		b.run(b.program(b.crm(func(r *waybill.Receiver) { r.Lane = "sales" })), time.Hour)
+	onEachStore(t, func(b *testBundle) {
+		b.run(b.db.Open(b.crm(func(r *waybill.Receiver) { r.Lane = "sales" })), time.Hour)
 		poll.Until(b.T, "the relay has subscribed", func() bool { return len(b.subscriptions()) == 1 })
 		for _, name := range []string{"1", "2", "3"} {
 			b.fire(name)
@@ -198,11 +198,11 @@ func TestARelaySubscribesAndPlansAfterANotification(t *testing.T) {
 }
 
 func TestIncomingRowsKeepTheirOrderBetweenTwoPrograms(t *testing.T) {
-	onBoth(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		crm := b.start(b.crm(ordered))
-		other := b.program(b.crm(func(r *waybill.Receiver) { r.Key, r.Event = "other", "else" }))
+		other := b.db.Open(b.crm(func(r *waybill.Receiver) { r.Key, r.Event = "other", "else" }))
 		for i, st := range []store.Store{other, crm, other} {
-			b.exec(fmt.Sprintf(`INSERT INTO shop.incoming (name, payload) VALUES ('job', '{"Name": "a%d"}')`, i))
+			b.db.Exec(fmt.Sprintf(`INSERT INTO #incoming (name, payload) VALUES ('job', '{"Name": "a%d"}')`, i))
 			incoming.New(st, waybill.DefaultLane, quiet).Once(b.Context())
 		}
 		b.equal("runs", b.deliver(crm), []string{"a0", "a1", "a2"})

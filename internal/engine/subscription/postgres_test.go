@@ -25,7 +25,7 @@ import (
 )
 
 func (b *testBundle) begin(level pgx.TxIsoLevel) pgx.Tx {
-	tx := must(b.pool.BeginTx(b.Context(), pgx.TxOptions{IsoLevel: level}))(b.T)
+	tx := must(b.db.Pool.BeginTx(b.Context(), pgx.TxOptions{IsoLevel: level}))(b.T)
 	b.Cleanup(func() { _ = tx.Rollback(context.Background()) }) // it may have ended
 	return tx
 }
@@ -58,9 +58,9 @@ func TestAProgramWithFewGrantsFromBeforeTheMigration(t *testing.T) {
 		b := onPostgres(t)
 		ctx, options := t.Context(), postgres.Options{Namespace: "old", Logger: quiet}
 		steps := schema.Postgres("old").Steps(0)[:schema.PostgresIncoming-1] // the first is step 2
-		role, url := services.PostgresRole(t, b.url)
-		services.PostgresExec(t, b.url, "CREATE SCHEMA old;"+schema.Script(steps[:len(steps)-1]))
-		services.PostgresExec(t, b.url, strings.ReplaceAll(`
+		role, url := services.PostgresRole(t, b.db.URL())
+		services.PostgresExec(t, b.db.URL(), "CREATE SCHEMA old;"+schema.Script(steps[:len(steps)-1]))
+		services.PostgresExec(t, b.db.URL(), strings.ReplaceAll(`
 		GRANT USAGE ON SCHEMA old TO web; GRANT SELECT ON old.event, old.version TO web;
 		GRANT INSERT ON old.event, old.delivery TO web; GRANT USAGE ON SEQUENCE old.event_id_seq TO web`, "web", role))
 		config := services.PoolConfig(t, url)
@@ -79,12 +79,12 @@ func TestAProgramWithFewGrantsFromBeforeTheMigration(t *testing.T) {
 			return roundTrips
 		}
 		b.equal("round trips on old tables", fire("early"), 1)
-		if _, err := postgres.Open(ctx, b.pool, b.crm(), options); !strings.Contains(fmt.Sprint(err), "bridge migrate") {
+		if _, err := postgres.Open(ctx, b.db.Pool, b.crm(), options); !strings.Contains(fmt.Sprint(err), "bridge migrate") {
 			t.Errorf("error of a subscriber on old tables = %v, want the remedy", err)
 		}
 
-		must(postgres.Migrate(ctx, b.pool, options))(t)
-		b.open = func(reg *waybill.Registry) clockStore { return must(postgres.Open(ctx, b.pool, reg, options))(t) }
+		must(postgres.Migrate(ctx, b.db.Pool, options))(t)
+		b.db.Namespace = "old"
 		b.api = b.start(b.crm())
 		fire("first")
 		b.start(b.crm()) // a restart changes nothing
@@ -98,7 +98,7 @@ func TestSerializableTransactionsDoNotConflict(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := onPostgres(t)
 		b.start(b.crm())
-		other := b.program(waybill.NewRegistry())
+		other := b.db.Open(waybill.NewRegistry())
 		overlap := func(between func(pgx.Tx)) error {
 			first, second := b.begin(pgx.Serializable), b.begin(pgx.Serializable)
 			b.fireIn(b.api, first, "1")
@@ -178,7 +178,7 @@ func TestALockedTableChangesNoOrder(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := onPostgres(t)
 		crm := b.start(b.crm(ordered))
-		other := b.program(b.crm(func(r *waybill.Receiver) { r.Key, r.Event = "other", "else" }))
+		other := b.db.Open(b.crm(func(r *waybill.Receiver) { r.Key, r.Event = "other", "else" }))
 		b.fire("a1")
 		tx := b.begin(pgx.ReadCommitted)
 		must(tx.Exec(t.Context(), "LOCK shop.flow_note IN SHARE MODE"))(t)
@@ -188,7 +188,7 @@ func TestALockedTableChangesNoOrder(t *testing.T) {
 		// The relay of another service meets a lock for the first row, but not for the second.
 		tx = b.begin(pgx.ReadCommitted)
 		must(b.api.(*postgres.Store).Fire(t.Context(), tx, waybill.Envelope{Event: raw("else", ""), DedupeKey: "k"}))(t)
-		b.exec(`INSERT INTO shop.incoming (name, payload, dedupe_key)
+		b.db.Exec(`INSERT INTO #incoming (name, payload, dedupe_key)
 		VALUES ('job', '{"Name": "a2"}', 'k'), ('job', '{"Name": "a3"}', NULL)`)
 		b.fireRows(other)
 		must(0, tx.Rollback(t.Context()))(t)
@@ -204,7 +204,7 @@ func TestCancelInATransactionReadsNoBacklogOfOthers(t *testing.T) {
 		b.start(b.crm(func(r *waybill.Receiver) { r.Key = "audit" }))
 		must(b.api.FireAll(t.Context(), slices.Repeat([]any{raw("job", "a")}, 500)...))(t)
 		b.start(b.crm())
-		conn := must(pgx.Connect(t.Context(), b.url))(t) // its counters have only this transaction
+		conn := must(pgx.Connect(t.Context(), b.db.URL()))(t) // its counters have only this transaction
 		defer conn.Close(t.Context())
 		tx := must(conn.Begin(t.Context()))(t)
 		pruned := store.Filter{Events: []int64{9999}, Receiver: "crm"}
@@ -226,7 +226,7 @@ func TestPollSkipsPlannedPlaceholdersBesideAnOldSnapshot(t *testing.T) {
 		crm := b.start(b.crm())
 		must(b.api.FireAll(t.Context(), slices.Repeat([]any{raw("job", "a")}, 500)...))(t)
 		must(b.begin(pgx.RepeatableRead).Exec(t.Context(), "SELECT FROM shop.delivery"))(t)
-		b.exec("DELETE FROM shop.delivery")
+		b.db.Exec("DELETE FROM #delivery")
 		look := func() (entries int, work port.Work) {
 			must(0, crm.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
 				const text = `SELECT pg_stat_get_xact_tuples_returned('shop.delivery_due'::regclass)`
@@ -255,7 +255,7 @@ func TestOnlyOnePlannerWorksForAReceiver(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := onPostgres(t)
 		second := b.start(b.crm())
-		first := b.program(b.crm(targets(func(context.Context, job) ([]waybill.Target, error) {
+		first := b.db.Open(b.crm(targets(func(context.Context, job) ([]waybill.Target, error) {
 			b.fire("2")
 			b.plan(second)
 			b.equal("deliveries of the second planner", len(b.pending("crm")), 0)

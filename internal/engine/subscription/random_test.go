@@ -66,7 +66,7 @@ func TestRandomDeploysChangeNothingForSubscribers(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(soak.Longer(1)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			onBoth(t, func(b *testBundle) {
+			onEachStore(t, func(b *testBundle) {
 				s := newShop(b, seed)
 				for n := range 150 {
 					s.step(fmt.Sprintf("%c%d", 'a'+s.random.IntN(4), n))
@@ -91,7 +91,7 @@ func newShop(b *testBundle, seed uint64) *shop {
 			s.releases[service] = append(s.releases[service], b.start(reg))
 		}
 	}
-	s.twins = b.program(twins)
+	s.twins = b.db.Open(twins)
 	return s
 }
 
@@ -115,7 +115,7 @@ func (s *shop) step(name string) {
 			must(0, err)(s.T)
 		}
 	case 3, 4:
-		s.exec(fmt.Sprintf(`INSERT INTO shop.incoming (name, payload, version) VALUES ('job', '%s', %d)`,
+		s.db.Exec(fmt.Sprintf(`INSERT INTO #incoming (name, payload, version) VALUES ('job', '%s', %d)`,
 			event.Payload, event.Version))
 		poll.Until(s.T, "the row is fired", func() bool {
 			s.fireRows(release)
@@ -131,14 +131,14 @@ func (s *shop) step(name string) {
 		s.setOnKey(func() {})
 		kill()
 	case 7:
-		if s.pool != nil && s.random.IntN(3) == 0 {
+		if s.db.Pool != nil && s.random.IntN(3) == 0 {
 			tx := s.begin(pgx.ReadCommitted)
 			defer tx.Rollback(ctx)
 			must(tx.Exec(ctx, "LOCK shop.flow_note IN SHARE MODE"))(s.T)
 		}
 		s.plan(release)
 	default:
-		s.advance(time.Duration(s.random.IntN(90)) * time.Second)
+		s.db.Advance(time.Duration(s.random.IntN(90)) * time.Second)
 		s.plan(release)
 	}
 }
@@ -150,7 +150,7 @@ func (s *shop) setOnKey(f func()) {
 }
 
 func (s *shop) compare() {
-	s.advance(time.Hour)
+	s.db.Advance(time.Hour)
 	for _, service := range shopServices {
 		stop := s.run(s.releases[service][1], 10*time.Millisecond)
 		poll.Until(s.T, service+" is done", func() bool {

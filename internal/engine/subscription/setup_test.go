@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
@@ -21,12 +19,9 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 // job is an event such as "a1", of the key "a".
@@ -36,55 +31,27 @@ func (j job) key() string { return strings.TrimRight(j.Name, "0123456789") }
 
 var quiet = slog.New(slog.DiscardHandler)
 
-type clockStore interface {
-	store.Store
-	SetClockOffset(time.Duration)
-}
-
 // testBundle is a database with a program that fires and declares no receiver.
 type testBundle struct {
 	*testing.T
-	open   func(*waybill.Registry) clockStore
-	api    clockStore
-	url    string        // empty for SQLite
-	pool   *pgxpool.Pool // nil for SQLite
-	stores []clockStore
-	offset time.Duration
+	db  *stores.Database
+	api store.Store
 
 	mu   sync.Mutex
 	runs []string // what receivers have seen
 }
 
-func onBoth(t *testing.T, test func(*testBundle)) {
+var testDatabase = stores.Options{Namespace: "shop", Shared: true, Conns: 10, Timeout: time.Minute}
+
+func onEachStore(t *testing.T, test func(*testBundle)) {
 	t.Parallel()
-	bubble.Run(t, "sqlite", func(t *testing.T) { test(onSQLite(t)) })
-	bubble.Run(t, "postgres", func(t *testing.T) { test(onPostgres(t)) })
+	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setup(t, db)) }, testDatabase)
 }
 
-func onSQLite(t *testing.T) *testBundle {
-	b := &testBundle{T: t}
-	path := filepath.Join(t.TempDir(), "waybill.db")
-	b.open = func(reg *waybill.Registry) clockStore {
-		st := must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Namespace: "shop", Timeout: time.Minute, Logger: quiet}))(t)
-		t.Cleanup(func() { st.Close() })
-		return st
-	}
-	b.api = b.program(waybill.NewRegistry())
-	return b
-}
+func onPostgres(t *testing.T) *testBundle { return setup(t, stores.Postgres(t, testDatabase)) }
 
-func onPostgres(t *testing.T) *testBundle {
-	b := &testBundle{T: t, url: services.MigratedIn(t, "shop")}
-	config := services.PoolConfig(t, b.url)
-	config.MaxConns = 10
-	b.pool = must(pgxpool.NewWithConfig(context.Background(), config))(t)
-	t.Cleanup(b.pool.Close)
-	options := postgres.Options{Namespace: "shop", Timeout: time.Minute, Logger: quiet}
-	b.open = func(reg *waybill.Registry) clockStore {
-		return must(postgres.Open(t.Context(), b.pool, reg, options))(t)
-	}
-	b.api = b.program(waybill.NewRegistry())
-	return b
+func setup(t *testing.T, db *stores.Database) *testBundle {
+	return &testBundle{T: t, db: db, api: db.Open(waybill.NewRegistry())}
 }
 
 func must[T any](value T, err error) func(*testing.T) T {
@@ -102,31 +69,6 @@ func (b *testBundle) equal(what string, got, want any) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		b.Errorf("%s (-want +got):\n%s", what, diff)
 	}
-}
-
-// program opens another store on the database.
-func (b *testBundle) program(reg *waybill.Registry) clockStore {
-	st := b.open(reg)
-	st.SetClockOffset(b.offset)
-	b.stores = append(b.stores, st)
-	return st
-}
-
-func (b *testBundle) advance(by time.Duration) {
-	b.offset += by
-	for _, st := range b.stores {
-		st.SetClockOffset(b.offset)
-	}
-}
-
-// exec runs a statement that has the table names of PostgreSQL.
-func (b *testBundle) exec(text string) {
-	b.Helper()
-	if b.pool != nil {
-		must(b.pool.Exec(b.Context(), text))(b.T)
-		return
-	}
-	must(b.api.(*sqlite.Store).DB().Exec(strings.ReplaceAll(text, "shop.", "shop_")))(b.T)
 }
 
 // crm returns a registry with a receiver that subscribes to jobs, or to other events.
@@ -176,8 +118,8 @@ func (b *testBundle) fire(names ...string) {
 }
 
 // start does what a relay does at its start: it subscribes, and plans the placeholders.
-func (b *testBundle) start(reg *waybill.Registry) clockStore {
-	st := b.program(reg)
+func (b *testBundle) start(reg *waybill.Registry) store.Store {
+	st := b.db.Open(reg)
 	subscription.New(st, waybill.DefaultLane, slog.New(slog.NewTextHandler(b.Output(), nil)), nil).Once(b.Context())
 	return st
 }
@@ -186,7 +128,7 @@ func (b *testBundle) start(reg *waybill.Registry) clockStore {
 func (b *testBundle) insert(names ...string) {
 	b.Helper()
 	for _, name := range names {
-		b.exec(fmt.Sprintf(`INSERT INTO shop.incoming (name, payload) VALUES ('job', '{"Name": "%s"}')`, name))
+		b.db.Exec(fmt.Sprintf(`INSERT INTO #incoming (name, payload) VALUES ('job', '{"Name": "%s"}')`, name))
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/waybilltest"
 )
@@ -52,20 +53,18 @@ func (b3) Inject(ctx context.Context, carrier propagation.TextMapCarrier) {
 
 // The second event is fired by a Go receiver, so its request shows that the baggage was in that receiver's context.
 func TestBaggageFromRequestToReceiver(t *testing.T) {
-	for name, open := range stores {
-		for _, recording := range []bool{true, false} {
-			t.Run(fmt.Sprint(name, "/", recording), func(t *testing.T) {
-				bubble.Test(t, func(t *testing.T) {
-					propagate(t, b3{}, propagation.Baggage{})
-					b := setup(t, recording)
-					b.request = withMember(t, b.request, "tenant", "acme")
-					headers := b.deliver(open(t, b.reg), waybill.Envelope{Event: event("order.placed")})
-					if headers.Get("Baggage") != "tenant=acme" || headers.Get("B3") != "" {
-						t.Errorf("the request has the headers %v, want the baggage and no B3", headers)
-					}
-				})
+	for _, recording := range []bool{true, false} {
+		t.Run(fmt.Sprint(recording), func(t *testing.T) {
+			onEachStore(t, func(t *testing.T, db *stores.Database) {
+				propagate(t, b3{}, propagation.Baggage{})
+				b := setup(t, recording)
+				b.request = withMember(t, b.request, "tenant", "acme")
+				headers := b.deliver(db.Open(b.reg), waybill.Envelope{Event: event("order.placed")})
+				if headers.Get("Baggage") != "tenant=acme" || headers.Get("B3") != "" {
+					t.Errorf("the request has the headers %v, want the baggage and no B3", headers)
+				}
 			})
-		}
+		})
 	}
 }
 

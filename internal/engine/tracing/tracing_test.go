@@ -27,10 +27,9 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
-	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/waybilltest"
 	"github.com/waybill-go/waybill/worker/httpreceiver"
 )
@@ -125,55 +124,47 @@ func (b *testBundle) one(name string) tracetest.SpanStub {
 	return found[0]
 }
 
-// stores opens each kind of store.
-var stores = map[string]func(*testing.T, *waybill.Registry) store.Store{
-	"sqlite": func(t *testing.T, reg *waybill.Registry) store.Store { return sqlitetest.Memory(t, reg) },
-	"postgres": func(t *testing.T, reg *waybill.Registry) store.Store {
-		pool := services.Pool(t, services.Migrated(t)+"&pool_max_conns=20")
-		st, err := postgres.Open(t.Context(), pool, reg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return st
-	},
+// onEachStore runs its subtests one after the other, because the tracer and the propagator are global.
+func onEachStore(t *testing.T, test func(*testing.T, *stores.Database)) {
+	for _, kind := range stores.Kinds() {
+		t.Run(kind.Name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) { test(t, kind.New(t, stores.Options{Conns: 20})) })
+		})
+	}
 }
 
 func TestTraceFromRequestToReceiver(t *testing.T) {
-	for name, open := range stores {
-		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
-				b := setup(t, true)
-				headers := b.deliver(open(t, b.reg), waybill.Envelope{Event: event("order.placed"), Headers: map[string]string{"tenant": "blue"}})
+	onEachStore(t, func(t *testing.T, db *stores.Database) {
+		b := setup(t, true)
+		headers := b.deliver(db.Open(b.reg), waybill.Envelope{Event: event("order.placed"), Headers: map[string]string{"tenant": "blue"}})
 
-				fire, runs := b.one("fire order.placed"), b.named("run stock")
-				if fire.Parent.SpanID().String() != "00f067aa0ba902b7" || fire.SpanKind != trace.SpanKindProducer || fire.Status.Code != codes.Unset {
-					t.Errorf("the span of firing is %+v", fire)
-				}
-				if len(runs) != 2 || runs[0].Status.Code != codes.Error || !strings.Contains(runs[0].Status.Description, "sold out") || runs[1].Status.Code != codes.Unset {
-					t.Fatalf("the runs are %+v, want a failed one and a good one", runs)
-				}
-				again, last := b.one("fire stock.changed"), b.one("run shop")
-				for _, pair := range [][2]tracetest.SpanStub{{runs[0], fire}, {runs[1], fire}, {again, runs[1]}, {last, again}} {
-					if pair[0].Parent.SpanID() != pair[1].SpanContext.SpanID() {
-						t.Errorf("the parent of %q is not %q", pair[0].Name, pair[1].Name)
-					}
-				}
-				queued := b.named("enqueue default")
-				if len(queued) != 3 || queued[0].Parent.SpanID() != fire.SpanContext.SpanID() || queued[0].EndTime.Before(queued[0].StartTime) {
-					t.Errorf("the spans of the messages are %+v", queued)
-				}
-				for _, span := range b.spans.GetSpans() {
-					if span.SpanContext.TraceID().String() != traceID {
-						t.Errorf("%q is in trace %s", span.Name, span.SpanContext.TraceID())
-					}
-				}
-				if want := "00-" + traceID + "-" + last.SpanContext.SpanID().String() + "-01"; headers.Get("Traceparent") != want {
-					t.Errorf("the request has traceparent %q, want that of the run, %q", headers.Get("Traceparent"), want)
-				}
-				b.wantIDs()
-			})
-		})
-	}
+		fire, runs := b.one("fire order.placed"), b.named("run stock")
+		if fire.Parent.SpanID().String() != "00f067aa0ba902b7" || fire.SpanKind != trace.SpanKindProducer || fire.Status.Code != codes.Unset {
+			t.Errorf("the span of firing is %+v", fire)
+		}
+		if len(runs) != 2 || runs[0].Status.Code != codes.Error || !strings.Contains(runs[0].Status.Description, "sold out") || runs[1].Status.Code != codes.Unset {
+			t.Fatalf("the runs are %+v, want a failed one and a good one", runs)
+		}
+		again, last := b.one("fire stock.changed"), b.one("run shop")
+		for _, pair := range [][2]tracetest.SpanStub{{runs[0], fire}, {runs[1], fire}, {again, runs[1]}, {last, again}} {
+			if pair[0].Parent.SpanID() != pair[1].SpanContext.SpanID() {
+				t.Errorf("the parent of %q is not %q", pair[0].Name, pair[1].Name)
+			}
+		}
+		queued := b.named("enqueue default")
+		if len(queued) != 3 || queued[0].Parent.SpanID() != fire.SpanContext.SpanID() || queued[0].EndTime.Before(queued[0].StartTime) {
+			t.Errorf("the spans of the messages are %+v", queued)
+		}
+		for _, span := range b.spans.GetSpans() {
+			if span.SpanContext.TraceID().String() != traceID {
+				t.Errorf("%q is in trace %s", span.Name, span.SpanContext.TraceID())
+			}
+		}
+		if want := "00-" + traceID + "-" + last.SpanContext.SpanID().String() + "-01"; headers.Get("Traceparent") != want {
+			t.Errorf("the request has traceparent %q, want that of the run, %q", headers.Get("Traceparent"), want)
+		}
+		b.wantIDs()
+	})
 }
 
 // wantIDs looks for the ids in every line about a run.

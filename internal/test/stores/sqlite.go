@@ -13,12 +13,12 @@ import (
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 
-// SQLite returns a database in memory, or in a file if it is shared or needs several connections.
+// SQLite returns a database in memory, or in a file if it is shared.
 func SQLite(t testing.TB, opts ...Options) *Database {
 	t.Helper()
 	db := newDatabase(t, "sqlite", opts)
 	d := &sqliteDriver{db: db, path: ":memory:"}
-	if db.Shared || db.Conns > 0 {
+	if db.Shared {
 		d.path = filepath.Join(t.TempDir(), db.Namespace+".db")
 	}
 	db.driver, db.Prefix = d, db.Namespace+"_"
@@ -34,7 +34,9 @@ type sqliteDriver struct {
 func (d *sqliteDriver) open(reg *waybill.Registry) Store {
 	db := d.db
 	db.t.Helper()
-	options := sqlite.Options{Namespace: db.Namespace, Timeout: db.Timeout, Logger: db.Logger}
+	options := sqlite.Options{
+		Namespace: db.Namespace, Timeout: db.Timeout, Logger: db.Logger, StandardTimes: db.StandardTimes,
+	}
 	st, err := sqlite.Open(db.t.Context(), d.path, reg, options)
 	db.check(err)
 	db.t.Cleanup(func() { db.check(st.Close()) })

@@ -57,12 +57,14 @@ type Options struct {
 	Namespace string // defaults to "waybill"
 	// Shared allows several stores, and other processes. Without it, SQLite is in memory.
 	Shared bool
-	// Conns is for tests whose calls must overlap. PostgreSQL's pool gets this size, and SQLite is no longer
-	// limited to one connection.
+	// Conns is for tests whose calls must overlap. PostgreSQL's pool gets this size, and a store on a shared
+	// SQLite file is no longer limited to one connection.
 	Conns int
 	// Timeout limits each call. It defaults to the store's own limit in simulated time, and otherwise to a minute.
 	Timeout time.Duration
 	Logger  *slog.Logger // defaults to no output
+
+	StandardTimes bool // of SQLite
 }
 
 // Store is a store whose clock a test can move.

@@ -13,7 +13,7 @@ import (
 
 // The history is the source of the run times from which the tools advise slots.
 func TestWithheldAckDoesNotLengthenTheRun(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		st := s.open(s.receiver("plain", "placed"))
 		s.fire(st, "placed", "a1")
 		claim := store.ClaimRequest{Relay: "relay", Receivers: []string{"plain"}, Limit: 1, Lease: time.Hour}
@@ -30,7 +30,7 @@ func TestWithheldAckDoesNotLengthenTheRun(t *testing.T) {
 
 // A worker delays an ack only if no delivery waits for it.
 func TestAcksOfKeysAndLimitsAreNotDelayed(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		st, _ := s.start(s.receiver("plain", "placed"), s.receiver("targets", "other", withTargets),
 			s.receiver("ordered", "other", withFlow(waybill.Flow{Ordered: true})))
 		driver := port.Of(st)

@@ -13,7 +13,7 @@ import (
 )
 
 func TestRollingRenameMissesNothing(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		inMail := func(r *waybill.Receiver) { r.Lane = "mail" }
 		renamed := s.receiver("mail.receipt", "placed", subscribes, inMail)
 		var names []string

@@ -15,7 +15,7 @@ import (
 )
 
 func TestRunsThatHangBeyondTheirLeases(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		gate := make(chan struct{})
 		hangs := then(func(context.Context, string) error { <-gate; return nil })
 		st := s.open(s.receiver("crm", "placed", hangs, withLease(2*time.Second)))
@@ -38,7 +38,7 @@ func TestRunOfAWorkerThatIsGoneIsOneProblem(t *testing.T) {
 	t.Parallel()
 	for _, end := range []string{"killed", "stopped"} {
 		t.Run(end, func(t *testing.T) {
-			onBoth(t, func(s *shop) {
+			onEachStore(t, func(s *shop) {
 				st := s.open(s.receiver("crm", "placed", withLease(time.Hour)))
 				s.fire(st, "placed", "a1")
 				if end == "killed" {
@@ -71,7 +71,7 @@ func TestRunOfAWorkerThatIsGoneIsOneProblem(t *testing.T) {
 }
 
 func TestWithdrawnCanaryLeavesNoWatch(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		old := s.open(s.receiver("crm", "placed paid"))
 		s.serve(old, bridge.Options{})
 		withdraw := s.serve(s.open(s.receiver("crm", "placed refunded")), bridge.Options{})
@@ -88,7 +88,7 @@ func TestWithdrawnCanaryLeavesNoWatch(t *testing.T) {
 
 // A relay of the old release starts after one of the new release, and checks an event that ran under the new name.
 func TestOldReleaseMissesNothingOfTheNewName(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		old := s.open(s.receiver("mail", "placed", subscribes))
 		rename := func(reg *waybill.Registry) { reg.Rename("mail", "receipt") }
 		stopNew := s.serve(s.open(s.receiver("receipt", "placed", subscribes), rename), bridge.Options{})
@@ -104,7 +104,7 @@ func TestOldReleaseMissesNothingOfTheNewName(t *testing.T) {
 }
 
 func TestOutageOfTheQueueEndsInAnIdleLane(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		server := services.OwnRedis(s)
 		s.queue = s.asynqOn(server)
 		st := s.open(s.receiver("crm", "placed"))

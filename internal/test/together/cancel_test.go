@@ -13,9 +13,9 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/test/bubble"
-	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -75,7 +75,7 @@ func TestAfterACancelOnlyWhatHasStartedGoesOn(t *testing.T) {
 		"subscriber": {subscribes},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onBoth(t, func(s *shop) {
+			onEachStore(t, func(s *shop) {
 				s.queue = must(asynq.New(services.NewRedisClient(s, services.OwnRedis(s).URL), asynq.Options{Logger: s.logger}))(s)
 				gate := make(chan struct{})
 				waits := then(func(context.Context, string) error { <-gate; return nil })
@@ -107,7 +107,7 @@ func TestAfterACancelOnlyWhatHasStartedGoesOn(t *testing.T) {
 }
 
 func TestAnInterruptedRunSucceedsOrIsCancelled(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		ends := then(func(ctx context.Context, name string) error {
 			<-ctx.Done()
 			if cause := context.Cause(ctx); !errors.Is(cause, waybill.ErrCancelled) {
@@ -139,7 +139,7 @@ func TestAnInterruptedRunSucceedsOrIsCancelled(t *testing.T) {
 }
 
 func TestTheNextRunOfAKeyWaitsForAnInterruptedOne(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		gate, interrupted := make(chan struct{}), make(chan struct{})
 		lingers := then(func(ctx context.Context, name string) error {
 			if name == "a1" {
@@ -186,7 +186,7 @@ func TestAnInterruptedDeliveryNeverRunsAgain(t *testing.T) {
 		"its worker is killed": func(s *shop, claim waybill.Message) { must(s.tool.Extend(s.Context(), claim, 0))(s) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			onBoth(t, func(s *shop) {
+			onEachStore(t, func(s *shop) {
 				mail := s.receiver("mail", "sent")
 				st := s.open(mail)
 				s.fire(st, "sent", "a1")
@@ -208,7 +208,7 @@ func TestAnInterruptedDeliveryNeverRunsAgain(t *testing.T) {
 }
 
 func TestRunsAreNotInterruptedBesideAnOlderWorker(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.fire(s.open(s.receiver("mail", "sent"), s.receiver("crm", "sent")), "sent", "a1")
 		older := store.Process{ID: "old:7:aa", Kind: "worker", Lanes: []string{"mail"}, Receivers: []string{"mail"}}
 		if err := s.tool.Heartbeat(s.Context(), older); err != nil {
@@ -228,11 +228,9 @@ func TestRunsAreNotInterruptedBesideAnOlderWorker(t *testing.T) {
 func TestOldTablesCancelOnlyWhatHasNotStarted(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		pool := services.Pool(t, services.Migrated(t))
-		must(pool.Exec(t.Context(), `ALTER TABLE waybill.delivery DROP COLUMN cancelled_at; DELETE FROM waybill.version WHERE version = '6'`))(t)
-		s := &shop{T: t, openStore: func(reg *waybill.Registry) clockStore { return must(postgres.Open(t.Context(), pool, reg))(t) }}
-		s.logger, s.log = logtest.New()
-		s.tool = s.open()
+		db := stores.Postgres(t, stores.Options{Shared: true})
+		db.Exec(`ALTER TABLE #delivery DROP COLUMN cancelled_at; DELETE FROM #version WHERE version = '6'`)
+		s := newShop(t, db)
 		waits := then(func(ctx context.Context, name string) error {
 			if name == "waits" {
 				<-ctx.Done()
@@ -248,7 +246,7 @@ func TestOldTablesCancelOnlyWhatHasNotStarted(t *testing.T) {
 			t.Errorf("with old tables: %v", err)
 		}
 
-		must(postgres.Migrate(t.Context(), pool))(t)
+		must(postgres.Migrate(t.Context(), db.Pool))(t)
 		poll.Until(s, "the worker has noticed the migration", func() bool {
 			s.status()
 			n, _, _ := ops.Cancel(t.Context(), s.tool, everything, interrupt)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -15,19 +14,17 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/bubble"
-	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 )
 
 // withRole returns a shop whose services have a role and a pool of their own. exec runs statements as the owner, and
 // replaces ROLE_ and THIS_ by the names of the role and of the database.
 func withRole(t *testing.T) (s *shop, pool *pgxpool.Pool, exec func(statements string)) {
-	url := services.MigratedIn(t, "shop")
-	owner := services.Pool(t, url)
-	config := services.PoolConfig(t, url)
+	db := stores.Postgres(t, testDatabase)
+	owner, config := db.Pool, db.Pool.Config()
 	config.ConnConfig.RuntimeParams["role"] = config.ConnConfig.Database + "_worker"
 	names := strings.NewReplacer("ROLE_", config.ConnConfig.RuntimeParams["role"], "THIS_", config.ConnConfig.Database)
 	exec = func(statements string) {
@@ -36,14 +33,9 @@ func withRole(t *testing.T) (s *shop, pool *pgxpool.Pool, exec func(statements s
 	}
 	exec(`CREATE ROLE ROLE_; GRANT USAGE ON SCHEMA shop TO ROLE_; GRANT USAGE ON ALL SEQUENCES IN SCHEMA shop TO ROLE_;` + grantAll)
 	t.Cleanup(func() { exec(`DROP OWNED BY ROLE_; DROP ROLE ROLE_`) })
-	pool = must(pgxpool.NewWithConfig(t.Context(), config))(t)
-	t.Cleanup(pool.Close)
-	next := owner // for the tool
-	return newShop(t, func(reg *waybill.Registry) clockStore {
-		defer func() { next = pool }()
-		options := postgres.Options{Namespace: "shop", Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}
-		return must(postgres.Open(t.Context(), next, reg, options))(t)
-	}), pool, exec
+	s = newShop(t, db) // the tool keeps the owner's pool
+	db.Connect(config)
+	return s, db.Pool, exec
 }
 
 const grantAll = `GRANT ALL ON ALL TABLES IN SCHEMA shop TO ROLE_`
@@ -170,7 +162,7 @@ func TestAMissingGrantForHeartbeatsIsNoRefusal(t *testing.T) {
 func TestAFullSQLiteFileIsNamed(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		s := newShop(t, onSQLite(t))
+		s := newShop(t, stores.SQLite(t, testDatabase))
 		reg := waybill.NewRegistry()
 		fails := then(func(context.Context, string) error { return errors.New(strings.Repeat("long ", 400)) })
 		s.receiver("crm", "placed", fails)(reg)

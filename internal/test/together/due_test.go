@@ -55,7 +55,7 @@ func TestResultDoesNotDependOnTheFirstRelay(t *testing.T) {
 	} {
 		for _, kind := range []string{"direct", "subscriber", "subscriber that was down"} {
 			t.Run(name+"/"+kind, func(t *testing.T) {
-				onBoth(t, func(s *shop) {
+				onEachStore(t, func(s *shop) {
 					keep := func(reg *waybill.Registry) { reg.SetRetention("changed", 0, waybill.WhenSucceeded) } // in each service
 					subscribe := func(r *waybill.Receiver) { r.Subscribe = kind != "direct" }
 					cache := s.receiver("cache", "changed", append([]option{subscribe}, c.options...)...)
@@ -87,7 +87,7 @@ func TestResultDoesNotDependOnTheFirstRelay(t *testing.T) {
 }
 
 func TestCancelOfScheduledWorkLeavesASubscribersDueWork(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		mail := s.receiver("mail", "placed", subscribes)
 		_, stop := s.start(mail)
 		stop()
@@ -113,7 +113,7 @@ func TestCancelOfScheduledWorkLeavesASubscribersDueWork(t *testing.T) {
 
 // docs/other-languages.md advises this.
 func TestReminderMovesWithANewDedupeKey(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.start(s.receiver("mail", "reminder"))
 		s.insert("reminder", "first", time.Now().Add(time.Hour), "reminder-7-v1")
 		poll.Until(s, "the row is fired", func() bool { return len(s.deliveries("")) == 1 })
@@ -132,7 +132,7 @@ func TestDueAtOfAnEnvelope(t *testing.T) {
 	delayed := func(r *waybill.Receiver) { r.Delay = 3 * time.Hour }
 	for _, kind := range []string{"direct", "subscriber", "declared subscriber", "replay"} {
 		t.Run(kind, func(t *testing.T) {
-			onBoth(t, func(s *shop) {
+			onEachStore(t, func(s *shop) {
 				subscribe := func(r *waybill.Receiver) { r.Subscribe = strings.HasSuffix(kind, "subscriber") }
 				cache := s.receiver("cache", "changed", inOrder, delayed, subscribe)
 				_, stop := s.start(cache)

@@ -69,7 +69,7 @@ func TestOrderHoldsThroughFreezes(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(soak.Size(1, soak.Longer(10))) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			onBoth(t, func(s *shop) {
+			onEachStore(t, func(s *shop) {
 				events := soak.Size(15, 60)
 				cache := s.receiver("cache", "changed", inOrder, withLease(2*time.Second))
 				for process := range uint64(3) {
@@ -117,7 +117,7 @@ func TestOrderHoldsThroughFreezes(t *testing.T) {
 }
 
 func TestLeaseThatEachTakeUsesUpIsAProblem(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		slow := &frozen{Store: s.open(s.receiver("cache", "changed", withLease(time.Second))), length: func(step string) time.Duration {
 			return map[string]time.Duration{"take": 950 * time.Millisecond}[step]
 		}}

@@ -14,7 +14,7 @@ import (
 
 // Each program has the default lane, even if all its receivers are in others.
 func TestServiceLeavesTheDefaultLaneToItsUsers(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.queue = local.New()
 		s.start(s.receiver("mail", "placed", subscribes))
 		s.start(hourly)
@@ -44,7 +44,7 @@ func (s *shop) holdUp(beside ...declaration) {
 }
 
 func TestServicesShareALane(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.queue = local.New()
 		_, stop := s.start(s.receiver("mail", "placed", inLane("shared")))
 		s.holdUp()
@@ -56,7 +56,7 @@ func TestServicesShareALane(t *testing.T) {
 }
 
 func TestReleasesShareALane(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.queue = local.New()
 		mail := s.receiver("mail", "placed", inLane("shared"))
 		s.start(mail)

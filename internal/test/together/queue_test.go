@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -31,7 +32,7 @@ func (s *shop) useRedis() (lane string) {
 }
 
 func TestStoresThatShareAQueueAreNamed(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		mail := s.receiver("mail", "placed", inLane(s.useRedis()))
 		production := s.open(mail)
 		s.serve(production, bridge.Options{})
@@ -63,7 +64,7 @@ func TestStoresThatShareAQueueAreNamed(t *testing.T) {
 
 // No other store has sent these messages, although no running relay has, and their rows do not show their claims.
 func TestOwnStaleMessagesAreNoOtherStore(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		lane := s.useRedis()
 		st := s.open(s.receiver("mail", "placed", inLane(lane)))
 		s.fire(st, "placed", "a")
@@ -106,7 +107,7 @@ func TestCanaryGetsItsDeliveriesSoon(t *testing.T) {
 	for _, canaries := range []int{1, 0} {
 		bubble.Run(t, fmt.Sprint(canaries, " canaries"), func(t *testing.T) {
 			const events = 20
-			s := newShop(t, onSQLite(t))
+			s := newShop(t, stores.SQLite(t, testDatabase))
 			old, added := s.receiver("mail", "placed"), s.receiver("crm", "changed", inLane("mail"))
 			queue := new(randomQueue)
 			t.Cleanup(queue.running.Wait)

@@ -8,7 +8,7 @@ import (
 )
 
 func TestServicesHaveTheirOwnReceivers(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		mail, _ := s.start(s.receiver("mail", "placed paid", subscribes))
 		api, _ := s.start(s.receiver("thumbnail", "uploaded"), s.receiver("hooks", "placed", withTargets))
 		s.fire(api, "uploaded", "a1")
@@ -27,7 +27,7 @@ func TestServicesHaveTheirOwnReceivers(t *testing.T) {
 
 // Relays cannot find such a miss, because an event may have no targets.
 func TestAnotherServiceFiresForAReceiverWithTargets(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		mail, _ := s.start(s.receiver("mail", "order.placed", subscribes))
 		_, stop := s.start(s.receiver("hooks", "order.*", withTargets))
 		s.wantHealthy()
@@ -42,7 +42,7 @@ func TestAnotherServiceFiresForAReceiverWithTargets(t *testing.T) {
 }
 
 func TestReleaseAddsAReceiverWithTargets(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		mail := s.receiver("mail", "placed")
 		old, _ := s.start(mail)
 		s.start(mail, s.receiver("hooks", "placed", withTargets))

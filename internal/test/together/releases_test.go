@@ -12,7 +12,7 @@ import (
 )
 
 func TestEventIsRemovedFromASubscriber(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		_, stop := s.start(s.receiver("mail", "placed paid", subscribes))
 		stop()
 		s.start(s.receiver("mail", "placed", subscribes))
@@ -30,7 +30,7 @@ func TestEventIsRemovedFromASubscriber(t *testing.T) {
 
 // The second release ends before it has checked the events of the first.
 func TestFormerNameIsRemovedSoonAfterARename(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		begin := func(declared ...declaration) (store.Store, *missed.Checker) {
 			st := s.open(declared...)
 			checker := missed.New(st, s.logger)

@@ -26,7 +26,7 @@ func (s *shop) startSchedule(declared ...declaration) (stop func()) {
 }
 
 func TestScheduleFiresForASubscriberOfAnotherService(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.start(s.receiver("report", "due", subscribes))
 		s.startSchedule()
 		must(ops.RunSchedule(s.Context(), s.tool, "tick", byAnn))(s)
@@ -38,7 +38,7 @@ func TestScheduleFiresForASubscriberOfAnotherService(t *testing.T) {
 }
 
 func TestScheduleOfAServiceThatIsDown(t *testing.T) {
-	onBoth(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.start(s.receiver("mail", "placed", subscribes))
 		s.startSchedule(s.receiver("report", "due"))()
 		s.wantHealthy()

@@ -2,11 +2,9 @@ package together
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,32 +16,22 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
-	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
-
-type clockStore interface {
-	store.Store
-	SetClockOffset(time.Duration)
-}
 
 // shop is one database.
 type shop struct {
 	*testing.T
-	openStore func(*waybill.Registry) clockStore
-	tool      store.Store         // declares nothing
-	queue     backend.TaskBackend // of all services; nil gives each its own
-	logger    *slog.Logger
-	log       *logtest.Log
-	stores    []clockStore
-	offset    time.Duration
+	db     *stores.Database
+	tool   store.Store         // declares nothing
+	queue  backend.TaskBackend // of all services; nil gives each its own
+	logger *slog.Logger
+	log    *logtest.Log
+	stores []stores.Store
 
 	mu   sync.Mutex
 	runs []string
@@ -51,30 +39,18 @@ type shop struct {
 
 var byAnn = ops.Action{By: "ann", Reason: "test"}
 
-func onBoth(t *testing.T, test func(*shop)) {
+var testDatabase = stores.Options{Namespace: "shop", Shared: true, Timeout: time.Minute}
+
+func onEachStore(t *testing.T, test func(*shop)) {
 	t.Parallel()
-	bubble.Run(t, "sqlite", func(t *testing.T) { test(newShop(t, onSQLite(t))) })
-	bubble.Run(t, "postgres", func(t *testing.T) {
-		pool := services.Pool(t, services.MigratedIn(t, "shop"))
-		test(newShop(t, func(reg *waybill.Registry) clockStore {
-			options := postgres.Options{Namespace: "shop", Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}
-			return must(postgres.Open(t.Context(), pool, reg, options))(t)
-		}))
-	})
+	stores.Each(t, func(t *testing.T, db *stores.Database) { test(newShop(t, db)) }, testDatabase)
 }
 
-func newShop(t *testing.T, open func(*waybill.Registry) clockStore) *shop {
-	s := &shop{T: t, openStore: open}
+func newShop(t *testing.T, db *stores.Database) *shop {
+	s := &shop{T: t, db: db}
 	s.logger, s.log = logtest.New()
 	s.tool = s.open()
 	return s
-}
-
-func onSQLite(t *testing.T) func(*waybill.Registry) clockStore {
-	path := filepath.Join(t.TempDir(), "shop.db")
-	return func(reg *waybill.Registry) clockStore {
-		return sqlitetest.File(t, path, reg, sqlite.Options{Namespace: "shop"})
-	}
 }
 
 func must[T any](value T, err error) func(testing.TB) T {
@@ -144,8 +120,7 @@ func (s *shop) open(declared ...declaration) store.Store {
 	for _, declare := range declared {
 		declare(reg)
 	}
-	st := s.openStore(reg)
-	st.SetClockOffset(s.offset)
+	st := s.db.Open(reg)
 	s.stores = append(s.stores, st)
 	return st
 }
@@ -186,10 +161,7 @@ func (s *shop) serve(st store.Store, options bridge.Options) (stop func()) {
 // advance moves the clocks of all programs, and returns when those that ran have a new heartbeat.
 func (s *shop) advance(by time.Duration) {
 	running := len(s.status().Processes)
-	s.offset += by
-	for _, st := range s.stores {
-		st.SetClockOffset(s.offset)
-	}
+	s.db.Advance(by)
 	poll.Until(s, "new heartbeats", func() bool {
 		time.Sleep(time.Second) // they come every 10 s, and a status is expensive
 		return len(s.status().Processes) == running
@@ -206,15 +178,8 @@ func (s *shop) fire(st store.Store, event string, names ...string) {
 // insert fires a job with SQL. dueAt and dedupeKey can be nil.
 func (s *shop) insert(event, name string, dueAt, dedupeKey any) {
 	s.Helper()
-	table := "shop.incoming"
-	if _, ok := s.tool.(*sqlite.Store); ok {
-		table = "shop_incoming"
-	}
-	must(0, s.tool.Transaction(s.Context(), "*sql.Tx", func(ctx context.Context, tx any, _ store.Store) error {
-		text := "INSERT INTO " + table + " (name, payload, due_at, dedupe_key) VALUES ($1, $2, $3, $4)"
-		_, err := tx.(*sql.Tx).ExecContext(ctx, text, event, string(eventOf(event, name).Payload), dueAt, dedupeKey)
-		return err
-	}))(s)
+	s.db.Exec("INSERT INTO #incoming (name, payload, due_at, dedupe_key) VALUES ($1, $2, $3, $4)",
+		event, string(eventOf(event, name).Payload), dueAt, dedupeKey)
 }
 
 func (s *shop) wantRuns(want string) {

@@ -19,7 +19,7 @@ func withDailyRate(t *testing.T, burst int, test func(b *testBundle, scope flow.
 	rate := waybill.Limit{Rate: 1, Per: day, Burst: burst}
 	for scope, f := range map[flow.Scope]waybill.Flow{flow.Receiver: {Limit: rate}, flow.EachKey: {Key: byLetters, PerKey: rate}} {
 		t.Run(string(scope), func(t *testing.T) {
-			onBoth(t, with(f), func(b *testBundle) { test(b, scope) })
+			onEachStore(t, with(f), func(b *testBundle) { test(b, scope) })
 		})
 	}
 }
@@ -36,14 +36,14 @@ func TestOnlyARunSpendsARate(t *testing.T) {
 		b.fire("a1 a2")
 		b.claims("a1")
 		b.release(b.Context(), b.queued["a1"], 0)
-		b.advance(time.Second)
+		b.db.Advance(time.Second)
 		b.claims("a1")
 
 		b.take("a1")
-		b.advance(time.Second)
+		b.db.Advance(time.Second)
 		b.claims("")
 		b.release(b.Context(), b.runs["a1"].Claim(), 0)
-		b.advance(time.Second)
+		b.db.Advance(time.Second)
 		b.claims("a1")
 
 		b.limit(flow.Setting{Scope: flow.Receiver, Concurrency: new(9)}) // releases the queued row
@@ -55,7 +55,7 @@ func TestOnlyARunSpendsARate(t *testing.T) {
 
 		b.take("a1")
 		b.release(hint.With(b.Context(), func(h *hint.Hints) { h.AfterRun = true }), b.runs["a1"].Claim(), 0)
-		b.advance(time.Minute)
+		b.db.Advance(time.Minute)
 		b.claims("")
 	})
 }
@@ -69,13 +69,13 @@ func TestChangedLimitKeepsTheAllowance(t *testing.T) {
 		b.claims("")
 		b.limit(flow.Setting{Scope: scope, Reset: true})
 		b.claims("")
-		b.advance(day)
+		b.db.Advance(day)
 		b.claims("a4")
 	})
 }
 
 func TestDeferralReleasesTheQueuedRowsOfItsKey(t *testing.T) {
-	onBoth(t, with(waybill.Flow{Key: byLetters, Limit: waybill.Limit{Rate: 1, Per: day, Burst: 4}}), func(b *testBundle) {
+	onEachStore(t, with(waybill.Flow{Key: byLetters, Limit: waybill.Limit{Rate: 1, Per: day, Burst: 4}}), func(b *testBundle) {
 		b.slots = 10
 		b.fire("a1 a2 a3 b1")
 		b.claims("a1 a2 a3 b1")
@@ -84,13 +84,13 @@ func TestDeferralReleasesTheQueuedRowsOfItsKey(t *testing.T) {
 		if queued := must(b.store.Matching(b.Context(), store.Filter{Status: waybill.Queued}))(b.T); queued != 1 {
 			b.Fatalf("%d rows are queued, want only that of the other key", queued)
 		}
-		b.advance(time.Minute)
+		b.db.Advance(time.Minute)
 		b.claims("a2 a3")
 	})
 }
 
 func TestTwoKeysLeaveSomeOfTheConcurrency(t *testing.T) {
-	onBoth(t, with(waybill.Flow{Key: byLetters, Limit: waybill.Limit{Concurrency: 5}}), func(b *testBundle) {
+	onEachStore(t, with(waybill.Flow{Key: byLetters, Limit: waybill.Limit{Concurrency: 5}}), func(b *testBundle) {
 		b.fire(series("a", 1, 9))
 		b.claims("a1 a2 a3")
 		b.waits("a", flow.Concurrency)
@@ -102,33 +102,33 @@ func TestTwoKeysLeaveSomeOfTheConcurrency(t *testing.T) {
 }
 
 func TestDelayedRowIsNotReplaced(t *testing.T) {
-	onBoth(t, withTargets(), func(b *testBundle) {
+	onEachStore(t, withTargets(), func(b *testBundle) {
 		b.slots = 4
 		b.fire(series("a", 1, 9))
 		b.claims("a1 a2 a3")
 		b.release(b.Context(), b.queued["a3"], 5*time.Second)
-		b.advance(time.Second)
+		b.db.Advance(time.Second)
 		b.claims("")
-		b.advance(5 * time.Second)
+		b.db.Advance(5 * time.Second)
 		b.claims("a3")
 	})
 }
 
 func TestKeysGoOnAfterTheClockIsCorrected(t *testing.T) {
-	onBoth(t, with(waybill.Flow{Key: byLetters, PerKey: waybill.Limit{Rate: 1, Per: 10 * time.Minute}}), func(b *testBundle) {
+	onEachStore(t, with(waybill.Flow{Key: byLetters, PerKey: waybill.Limit{Rate: 1, Per: 10 * time.Minute}}), func(b *testBundle) {
 		defers := store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Postpone: 15 * time.Minute}
 		b.fire("a1 a2 b1 b2 c1 c2")
-		b.advance(day)
+		b.db.Advance(day)
 		b.claims("a1 b1 c1")
 		b.succeed("a1")
 		b.end("b1", defers)
 		b.claims("")
 		b.end("c1", defers) // no claim reads this turn request before the correction
-		b.advance(-day)
+		b.db.Advance(-day)
 		b.claims("")
-		b.advance(10 * time.Minute)
+		b.db.Advance(10 * time.Minute)
 		b.claims("a2")
-		b.advance(5 * time.Minute)
+		b.db.Advance(5 * time.Minute)
 		b.claims("b2 c2")
 	})
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 // withReminder has an ordered receiver for which a1 is due tomorrow.
@@ -30,20 +29,10 @@ func withReminder() *waybill.Registry {
 	return reg
 }
 
-// byHand runs a statement on a table of the store.
-func (b *testBundle) byHand(before, table, after string) {
-	b.Helper()
-	if b.pool != nil {
-		must(b.pool.Exec(b.Context(), before+" shop."+table+" "+after))(b.T)
-		return
-	}
-	must(b.store.(*sqlite.Store).DB().Exec(before + " shop_" + table + " " + after))(b.T)
-}
-
 func TestCancelBeforeTheFirstClaimFreesTheKey(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, withReminder(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, withReminder())
 		b.fire("a1 a2")
 		tx := b.begin(pgx.ReadCommitted)
 		n, _, err := b.store.(*postgres.Store).WithTx(tx).Cancel(t.Context(), store.Filter{IDs: []int64{1}})
@@ -58,27 +47,27 @@ func TestCancelBeforeTheFirstClaimFreesTheKey(t *testing.T) {
 
 // The commands of a release without order leave no turn request, like these statements.
 func TestChangeWithoutATurnRequestFreesTheKey(t *testing.T) {
-	onBoth(t, withReminder(), func(b *testBundle) {
+	onEachStore(t, withReminder(), func(b *testBundle) {
 		b.fire("a1 a2 b1 b2 c1 c2")
 		b.claims("b1 c1")
 		b.fail("b1")
 		b.end("c1", store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "refused"})
 		b.claims("")
-		b.advance(21 * time.Second)
+		b.db.Advance(21 * time.Second)
 		b.claims("")
-		if requests := b.count("flow_note"); requests != 0 {
+		if requests := b.db.Count("flow_note"); requests != 0 {
 			b.Errorf("keys that still wait have %d requests", requests)
 		}
 
-		b.byHand("UPDATE", "history", "SET retried_at = ended_at WHERE outcome = 'failed'")
-		b.byHand("DELETE FROM", "delivery", "WHERE id IN (1, 5)")
-		b.advance(21 * time.Second)
+		b.db.Exec("UPDATE #history SET retried_at = ended_at WHERE outcome = 'failed'")
+		b.db.Exec("DELETE FROM #delivery WHERE id IN (1, 5)")
+		b.db.Advance(21 * time.Second)
 		b.claims("a2 b2 c2")
 	})
 }
 
 func TestWaitHasTheNextTimeOfARate(t *testing.T) {
-	onBoth(t, with(waybill.Flow{Key: byLetters, PerKey: waybill.Limit{Rate: 1, Per: 24 * time.Hour}}), func(b *testBundle) {
+	onEachStore(t, with(waybill.Flow{Key: byLetters, PerKey: waybill.Limit{Rate: 1, Per: 24 * time.Hour}}), func(b *testBundle) {
 		b.limit(flow.Setting{Scope: flow.OneKey, Target: "b", Rate: new(1.0 / (48 * 60 * 60))})
 		b.fire("a1 a2 b1 b2")
 		b.claims("a1 b1")
@@ -91,7 +80,7 @@ func TestWaitHasTheNextTimeOfARate(t *testing.T) {
 					b.Errorf("the next run of %s is %s after the last one, want %s", key, got, want)
 				}
 			}
-			b.advance(3 * time.Hour)
+			b.db.Advance(3 * time.Hour)
 		}
 	})
 }
@@ -109,9 +98,9 @@ func TestRelayWithoutTheFlowWarns(t *testing.T) {
 			"targets and no flow": {withTargets(), withTargets(), false},
 		} {
 			logger, log := logtest.New()
-			b := onPostgres(t, test.fires, pgx.QueryExecModeCacheStatement)
+			b := onPostgres(t, test.fires)
 			b.fire("a1")
-			b.store = must(postgres.Open(t.Context(), b.pool, test.relay, postgres.Options{Namespace: "shop", Logger: logger}))(t)
+			b.store = must(postgres.Open(t.Context(), b.db.Pool, test.relay, postgres.Options{Namespace: "shop", Logger: logger}))(t)
 			b.claims("a1")
 			if lines := log.Lines("level=WARN", "no relay declares", "receiver=crm"); (len(lines) > 0) != test.warns {
 				t.Errorf("%s: the warnings are %q", name, lines)

@@ -53,7 +53,7 @@ func (b *testBundle) withoutReceiver() *testBundle {
 }
 
 func TestEventsDuringARunCauseOneMoreRun(t *testing.T) {
-	onBoth(t, latest(0), func(b *testBundle) {
+	onEachStore(t, latest(0), func(b *testBundle) {
 		b.fire("a1 a2 b1 a3")
 		b.claims("a3 b1")
 		b.replaced("a1", "a3")
@@ -73,31 +73,31 @@ func TestEventsDuringARunCauseOneMoreRun(t *testing.T) {
 
 func TestManyEventsWithinTheDelayCauseOneRun(t *testing.T) {
 	const events = 10_000
-	onBoth(t, latest(time.Hour), func(b *testBundle) {
+	onEachStore(t, latest(time.Hour), func(b *testBundle) {
 		b.claims("")
 		b.fire(series("a", 1, events))
 		b.fire("b1 b2")
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 
 		// One claim does a bounded part of the work, and the other key does not wait for the rest.
 		request := store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 100, Lease: time.Hour}
 		rows := must(b.store.Claim(b.Context(), request))(b.T)
-		if replaced := b.count("history"); len(rows) != 1 || b.nameOf(rows[0].DeliveryID) != "b2" || replaced > 1000 {
+		if replaced := b.db.Count("history"); len(rows) != 1 || b.nameOf(rows[0].DeliveryID) != "b2" || replaced > 1000 {
 			b.Fatalf("the first claim has %d rows and replaced %d, want b2 and at most 1,000", len(rows), replaced)
 		}
 		b.claims(fmt.Sprint("a", events))
-		if owed := b.count("delivery"); owed != 2 {
+		if owed := b.db.Count("delivery"); owed != 2 {
 			b.Errorf("%d deliveries are owed, want the two queued ones", owed)
 		}
 	})
 }
 
 func TestKeyThatNeverRestsRunsOnceForEachDelay(t *testing.T) {
-	onBoth(t, latest(time.Hour), func(b *testBundle) {
+	onEachStore(t, latest(time.Hour), func(b *testBundle) {
 		for n := 1; n <= 12; n++ {
 			name := fmt.Sprint("a", n)
 			b.fire(name)
-			b.advance(20 * time.Minute)
+			b.db.Advance(20 * time.Minute)
 			if n%3 != 0 {
 				b.claims("")
 				continue
@@ -109,7 +109,7 @@ func TestKeyThatNeverRestsRunsOnceForEachDelay(t *testing.T) {
 }
 
 func TestBusyKeyRunsBesideOtherBusyKeys(t *testing.T) {
-	onBoth(t, latest(0), func(b *testBundle) {
+	onEachStore(t, latest(0), func(b *testBundle) {
 		b.claims("")
 		request := store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 100, Lease: time.Hour}
 		claimed := 0
@@ -126,7 +126,7 @@ func TestBusyKeyRunsBesideOtherBusyKeys(t *testing.T) {
 }
 
 func TestNewerEventReplacesOneThatWaitsForItsRetry(t *testing.T) {
-	onBoth(t, latest(0), func(b *testBundle) {
+	onEachStore(t, latest(0), func(b *testBundle) {
 		b.fire("a1 b1 c1")
 		b.claims("a1 b1 c1")
 		b.end("a1 b1", store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "refused"})
@@ -135,14 +135,14 @@ func TestNewerEventReplacesOneThatWaitsForItsRetry(t *testing.T) {
 		b.claims("a2 c2")
 		b.replaced("a1", "a2")
 		b.replaced("c1", "c2")
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.claims("b1")
 	})
 }
 
 func TestNewerEventWaitsForTheDeferralAndTheRateOfItsKey(t *testing.T) {
 	f := waybill.Flow{Key: byLetters, Ordered: true, Latest: true, PerKey: waybill.Limit{Rate: 1, Per: time.Hour}}
-	onBoth(t, with(f), func(b *testBundle) {
+	onEachStore(t, with(f), func(b *testBundle) {
 		b.fire("a1 b1")
 		b.claims("a1 b1")
 		b.succeed("a1")
@@ -151,15 +151,15 @@ func TestNewerEventWaitsForTheDeferralAndTheRateOfItsKey(t *testing.T) {
 		b.claims("")
 		b.waits("a", flow.Rate)
 		b.waits("b", flow.Deferred)
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.claims("a3")
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.claims("b3")
 	})
 }
 
 func TestFailedDeliveryDoesNotBlockALatestKey(t *testing.T) {
-	onBoth(t, latest(0), func(b *testBundle) {
+	onEachStore(t, latest(0), func(b *testBundle) {
 		b.fire("a1 b1")
 		b.claims("a1 b1")
 		b.fail("a1 b1")
@@ -174,7 +174,7 @@ func TestFailedDeliveryDoesNotBlockALatestKey(t *testing.T) {
 }
 
 func TestOldEventNeverRunsAfterANewerOne(t *testing.T) {
-	onBoth(t, latest(0), func(b *testBundle) {
+	onEachStore(t, latest(0), func(b *testBundle) {
 		b.withoutReceiver().fire("a1 b1")
 		b.fire("a2")
 		b.claims("a2")
@@ -184,7 +184,7 @@ func TestOldEventNeverRunsAfterANewerOne(t *testing.T) {
 		b.succeed("a4")
 		for range 3 { // the state of the key is deleted
 			b.claims("")
-			b.advance(24 * time.Hour)
+			b.db.Advance(24 * time.Hour)
 		}
 
 		must(b.store.Replay(b.Context(), receiver, store.EventFilter{}))(b.T)
@@ -200,7 +200,7 @@ func TestOldEventNeverRunsAfterANewerOne(t *testing.T) {
 }
 
 func TestReplayedEventReplacesNoNewerOne(t *testing.T) {
-	onBoth(t, latest(0), func(b *testBundle) {
+	onEachStore(t, latest(0), func(b *testBundle) {
 		b.withoutReceiver().fire(series("a", 1, 1100))
 		b.fire("a1101")
 		must(b.store.Replay(b.Context(), receiver, store.EventFilter{Limit: -1}))(b.T)
@@ -211,12 +211,12 @@ func TestReplayedEventReplacesNoNewerOne(t *testing.T) {
 }
 
 func TestCancelOfTheNewestBringsNoOlderOneBack(t *testing.T) {
-	onBoth(t, latest(time.Hour), func(b *testBundle) {
+	onEachStore(t, latest(time.Hour), func(b *testBundle) {
 		b.fire("a1 a2")
 		b.claims("")
 		_, _, err := b.store.Cancel(b.Context(), store.Filter{IDs: []int64{b.delivery("a2").ID}})
 		must(0, err)(b.T)
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.claims("")
 		b.runAgain("a1")
 		b.claims("a1")
@@ -224,21 +224,21 @@ func TestCancelOfTheNewestBringsNoOlderOneBack(t *testing.T) {
 }
 
 func TestRowsOfNewestEventsGoWithTheOldEvents(t *testing.T) {
-	onBoth(t, latest(0), func(b *testBundle) {
+	onEachStore(t, latest(0), func(b *testBundle) {
 		b.fire("a1")
 		b.claims("a1")
 		b.succeed("a1")
 		b.claims("")
-		b.advance(2 * time.Hour)
+		b.db.Advance(2 * time.Hour)
 		b.fire("b1")
 		b.claims("b1")
 		b.succeed("b1")
 		b.claims("")
 		for want := 1; want >= 0; want-- {
 			must(b.store.Prune(b.Context(), store.PruneRequest{Keep: time.Hour}))(b.T)
-			b.advance(2 * time.Hour)
+			b.db.Advance(2 * time.Hour)
 			b.claims("")
-			if got := b.count("flow_key") - 1; got != want { // one is the receiver's own
+			if got := b.db.Count("flow_key") - 1; got != want { // one is the receiver's own
 				b.Fatalf("%d newest events are left, want %d", got, want)
 			}
 		}
@@ -246,13 +246,13 @@ func TestRowsOfNewestEventsGoWithTheOldEvents(t *testing.T) {
 }
 
 func TestNothingIsReplacedBesideARelayThatWantsEveryEvent(t *testing.T) {
-	onBoth(t, with(waybill.Flow{Key: byLetters, Ordered: true, SkipFailed: true}), func(b *testBundle) {
+	onEachStore(t, with(waybill.Flow{Key: byLetters, Ordered: true, SkipFailed: true}), func(b *testBundle) {
 		b.claims("")
 		b = b.process(latest(0))
 		b.fire("a1 a2 a3")
 		b.claims("a1")
 		b.succeed("a1")
-		b.advance(time.Minute) // the other relay has ended
+		b.db.Advance(time.Minute) // the other relay has ended
 		b.claims("a3")
 	})
 }
@@ -260,15 +260,15 @@ func TestNothingIsReplacedBesideARelayThatWantsEveryEvent(t *testing.T) {
 func TestNewestRowWaitsForALockedOlderOne(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, latest(0), pgx.QueryExecModeExec)
+		b := onPostgresInMode(t, latest(0), pgx.QueryExecModeExec)
 		b.fire("a1 a2 a3 b1 b2")
 		tx := b.begin(pgx.ReadCommitted)
 		must(tx.Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
 		b.claims("b2")
-		b.advance(time.Second)
+		b.db.Advance(time.Second)
 		b.claims("")
 		must(0, tx.Rollback(t.Context()))(t)
-		b.advance(time.Second)
+		b.db.Advance(time.Second)
 		b.claims("a3")
 		b.replaced("a1", "a3")
 	})
@@ -277,7 +277,7 @@ func TestNewestRowWaitsForALockedOlderOne(t *testing.T) {
 func TestEventOfARollbackReplacesNothing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, latest(0), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, latest(0))
 		b.fire("a1")
 		tx := b.begin(pgx.ReadCommitted)
 		b.fireIn(tx, "a2")
@@ -293,7 +293,7 @@ func TestLateCommitStillRuns(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f := waybill.Flow{Key: byLetters, Ordered: true, Latest: true}
-		b := onPostgres(t, declare(waybill.Options{Subscribe: true, Flow: &f}), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, declare(waybill.Options{Subscribe: true, Flow: &f}))
 		planner := subscription.New(b.store, waybill.DefaultLane, slog.New(slog.DiscardHandler), nil)
 		planner.Once(t.Context())
 		producer := b.withoutReceiver()
@@ -332,11 +332,11 @@ func (*statementLog) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEnd
 func TestFireSendsTheStatementsOfOrderAlone(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, ordered())
 		b.fire(series("a", 1, 10))
 		statementsOf := func(reg *waybill.Registry) []string {
 			log := &statementLog{}
-			config := b.pool.Config().ConnConfig
+			config := b.db.Pool.Config().ConnConfig
 			config.Tracer = log
 			conn := must(pgx.ConnectConfig(t.Context(), config))(t)
 			defer conn.Close(t.Context())
@@ -358,7 +358,7 @@ func TestPlaceholderThatIsPlannedLateIsReplaced(t *testing.T) {
 	for name, delay := range map[string]func(b *testBundle, plan func()) (makeDue func()){
 		"after a failure": func(b *testBundle, plan func()) func() {
 			plan()
-			return func() { b.advance(time.Minute) }
+			return func() { b.db.Advance(time.Minute) }
 		},
 		"after a cancel and a retry": func(b *testBundle, _ func()) func() {
 			placeholders := store.Filter{IDs: []int64{b.delivery("a1").ID, b.delivery("b1").ID}}
@@ -369,7 +369,7 @@ func TestPlaceholderThatIsPlannedLateIsReplaced(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onBoth(t, waybill.NewRegistry(), func(b *testBundle) {
+			onEachStore(t, waybill.NewRegistry(), func(b *testBundle) {
 				broken := true
 				key := waybill.KeyOf(func(j job) string {
 					if broken && j.Name != "a2" {
@@ -392,7 +392,7 @@ func TestPlaceholderThatIsPlannedLateIsReplaced(t *testing.T) {
 				makeDue()
 				plan()
 				b.claims("b1") // its key has no newer event
-				if owed := b.count("delivery"); owed != 1 {
+				if owed := b.db.Count("delivery"); owed != 1 {
 					b.Errorf("%d deliveries are owed, want only b1", owed)
 				}
 			})
@@ -409,15 +409,15 @@ func TestOnlyADelayIsInherited(t *testing.T) {
 		return []waybill.Target{{Name: j.Name[:1], DueAt: dueAt[j.Name]}}, nil
 	}, func(context.Context, job, string) error { return nil },
 		waybill.Options{Delay: 2 * time.Hour, Flow: &waybill.Flow{Ordered: true, Latest: true}})
-	onBoth(t, reg, func(b *testBundle) {
+	onEachStore(t, reg, func(b *testBundle) {
 		b.fire("a1 c1")
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.fire("a2 c2")
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.claims("c2")
 		b.succeed("c2")
 		b.replaced("a1", "a2")
-		b.advance(22 * time.Hour)
+		b.db.Advance(22 * time.Hour)
 		b.claims("a2")
 	})
 }

@@ -10,12 +10,13 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
 func TestConcurrencyOfAllProcesses(t *testing.T) {
 	limited := func() *waybill.Registry { return with(waybill.Flow{Limit: waybill.Limit{Concurrency: 2}}) }
-	onBoth(t, limited(), func(b *testBundle) {
+	onEachStore(t, limited(), func(b *testBundle) {
 		b.fire(series("a", 1, 5))
 		b.claims("a1 a2")
 		other := b.process(limited())
@@ -30,7 +31,7 @@ func TestConcurrencyOfAllProcesses(t *testing.T) {
 }
 
 func TestLimitsPerKey(t *testing.T) {
-	onBoth(t, with(waybill.Flow{Key: byLetters, Limit: waybill.Limit{Concurrency: 7}, PerKey: waybill.Limit{Concurrency: 2}}), func(b *testBundle) {
+	onEachStore(t, with(waybill.Flow{Key: byLetters, Limit: waybill.Limit{Concurrency: 7}, PerKey: waybill.Limit{Concurrency: 2}}), func(b *testBundle) {
 		b.limit(flow.Setting{Scope: flow.OneKey, Target: "b", Concurrency: new(3)})
 		b.fire(series("a", 1, 9) + " " + series("b", 1, 9))
 		b.claims("a1 a2 b1 b2 b3")
@@ -46,24 +47,24 @@ func TestRate(t *testing.T) {
 	rate := waybill.Limit{Rate: 1, Per: 10 * time.Minute, Burst: 2}
 	for name, f := range map[string]waybill.Flow{"receiver": {Limit: rate}, "key": {Key: byLetters, PerKey: rate}} {
 		t.Run(name, func(t *testing.T) {
-			onBoth(t, with(f), func(b *testBundle) {
+			onEachStore(t, with(f), func(b *testBundle) {
 				b.fire(series("a", 1, 9))
 				b.claims("a1 a2")
 				b.succeed("a1 a2")
-				b.advance(8 * time.Minute)
+				b.db.Advance(8 * time.Minute)
 				b.claims("")
 				b.waits("a", flow.Rate)
-				b.advance(2 * time.Minute)
+				b.db.Advance(2 * time.Minute)
 				b.claims("a3")
-				b.advance(50 * time.Minute)
+				b.db.Advance(50 * time.Minute)
 				b.claims("a4") // queued rows count against the burst
-				b.advance(50 * time.Minute)
+				b.db.Advance(50 * time.Minute)
 				b.claims("")
 				if wait := must(flowrows.TableOf(b.store).Wait(b.Context(), receiver, "a"))(b.T); wait.Whole {
 					b.Errorf("got %+v, although the rate is not used", wait)
 				}
 				b.take("a3 a4")
-				b.advance(50 * time.Minute)
+				b.db.Advance(50 * time.Minute)
 				b.claims("a5 a6")
 			})
 		})
@@ -71,7 +72,7 @@ func TestRate(t *testing.T) {
 }
 
 func TestClaimNamesTheTimeOfTheNextRun(t *testing.T) {
-	onBoth(t, with(waybill.Flow{Limit: waybill.Limit{Rate: 1, Per: time.Hour}}), func(b *testBundle) {
+	onEachStore(t, with(waybill.Flow{Limit: waybill.Limit{Rate: 1, Per: time.Hour}}), func(b *testBundle) {
 		b.fire("a1 a2")
 		b.claims("a1")
 		b.succeed("a1")
@@ -87,7 +88,7 @@ func TestClaimNamesTheTimeOfTheNextRun(t *testing.T) {
 }
 
 func TestOperatorLimitsABacklog(t *testing.T) {
-	onBoth(t, declare(waybill.Options{}), func(b *testBundle) {
+	onEachStore(t, declare(waybill.Options{}), func(b *testBundle) {
 		b.fire(series("a", 1, 6))
 		b.claims(series("a", 1, 6))
 		b.take("a1")
@@ -108,7 +109,7 @@ func TestOperatorsValuesWinUntilTheirReset(t *testing.T) {
 	perKey := func(n int) *waybill.Registry {
 		return with(waybill.Flow{Key: byLetters, PerKey: waybill.Limit{Concurrency: n}})
 	}
-	onBoth(t, perKey(1), func(b *testBundle) {
+	onEachStore(t, perKey(1), func(b *testBundle) {
 		b.fire(series("a", 1, 9))
 		b.claims("a1")
 		b.take("a1")
@@ -127,7 +128,7 @@ func TestOperatorsValuesWinUntilTheirReset(t *testing.T) {
 }
 
 func TestImpossibleSettings(t *testing.T) {
-	onBoth(t, ordered(), func(b *testBundle) {
+	onEachStore(t, ordered(), func(b *testBundle) {
 		for want, s := range map[string]flow.Setting{
 			"set a concurrency": {Scope: flow.Receiver},
 			"needs a rate":      {Scope: flow.Receiver, Burst: new(5)},
@@ -140,14 +141,14 @@ func TestImpossibleSettings(t *testing.T) {
 				b.Errorf("%+v: got %v, want %q", s, err, want)
 			}
 		}
-		if n := b.count("flow"); n != 0 {
+		if n := b.db.Count("flow"); n != 0 {
 			b.Errorf("%d rows were written", n)
 		}
 	})
 }
 
 func TestDeferralPostponesOnlyItsKey(t *testing.T) {
-	onBoth(t, with(waybill.Flow{Key: byLetters}), func(b *testBundle) {
+	onEachStore(t, with(waybill.Flow{Key: byLetters}), func(b *testBundle) {
 		b.fire("a1")
 		b.claims("a1")
 		b.end("a1", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Postpone: 10 * time.Minute})
@@ -155,7 +156,7 @@ func TestDeferralPostponesOnlyItsKey(t *testing.T) {
 		b.fire("a2 b1")
 		b.claims("b1")
 		b.waits("a", flow.Deferred)
-		b.advance(10 * time.Minute)
+		b.db.Advance(10 * time.Minute)
 		b.claims("a2")
 
 		b.end("a2", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Postpone: 10 * time.Minute})
@@ -168,7 +169,7 @@ func TestDeferralPostponesOnlyItsKey(t *testing.T) {
 func TestKeysTakeTurns(t *testing.T) {
 	for name, reg := range map[string]*waybill.Registry{"flow": with(waybill.Flow{Key: byLetters}), "targets": withTargets()} {
 		t.Run(name, func(t *testing.T) {
-			onBoth(t, reg, func(b *testBundle) {
+			onEachStore(t, reg, func(b *testBundle) {
 				b.slots = 1000
 				b.fire(series("a", 1, 3000))
 				b.fire("b1 b2 c1")
@@ -182,7 +183,7 @@ func TestKeysTakeTurns(t *testing.T) {
 }
 
 func TestKeyLeavesSlotsToOthers(t *testing.T) {
-	onBoth(t, withTargets(), func(b *testBundle) {
+	onEachStore(t, withTargets(), func(b *testBundle) {
 		b.slots = 8
 		b.fire(series("a", 1, 20))
 		b.claims(series("a", 1, 6))
@@ -191,7 +192,7 @@ func TestKeyLeavesSlotsToOthers(t *testing.T) {
 		b.claims("b1")
 
 		b.slots = 0 // as relay --once
-		b.advance(time.Second)
+		b.db.Advance(time.Second)
 		b.claims(series("a", 7, 20))
 	})
 }
@@ -200,7 +201,7 @@ func TestKeyLeavesSlotsToOthers(t *testing.T) {
 func TestShareFollowsTheSpeedOfAKey(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onSQLite(t, withTargets())
+		b := setup(t, stores.SQLite(t, shop), withTargets())
 		clock, now := b.store.(interface{ StopClock(time.Time) }), time.Now()
 		clock.StopClock(now)
 		b.slots = 4
@@ -226,7 +227,7 @@ func TestShareFollowsTheSpeedOfAKey(t *testing.T) {
 func TestReceiversShareAClaim(t *testing.T) {
 	reg := with(waybill.Flow{Key: byLetters})
 	reg.Add(waybill.Receiver{Key: "plain", Event: "job", Run: reg.Receiver(receiver).Run})
-	onBoth(t, reg, func(b *testBundle) {
+	onEachStore(t, reg, func(b *testBundle) {
 		b.claims("")
 		b.fire(series("a", 1, 50))
 		claimed := map[string]int{}

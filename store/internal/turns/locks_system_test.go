@@ -17,7 +17,7 @@ import (
 
 func TestWaitNamesItsKey(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+	b := onPostgres(t, ordered())
 	names := func(what string, err error, code string) {
 		t.Helper()
 		if refusal, ok := errors.AsType[*pgconn.PgError](err); code != "" && (!ok || refusal.Code != code) {
@@ -61,7 +61,7 @@ func TestWaitNamesItsKey(t *testing.T) {
 	names("the caller's deadline", fire(short, b.begin(pgx.ReadCommitted)), "")
 
 	options := postgres.Options{Namespace: "shop", Timeout: 2 * time.Second}
-	_, err := must(postgres.Open(t.Context(), b.pool, ordered(), options))(t).FireAll(t.Context(), job{"b1"}, job{"acme3"})
+	_, err := must(postgres.Open(t.Context(), b.db.Pool, ordered(), options))(t).FireAll(t.Context(), job{"b1"}, job{"acme3"})
 	if names("the store's timeout", err, ""); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("the error is %v, want a deadline", err)
 	}

@@ -16,14 +16,14 @@ func (b *testBundle) awaitLockWait() {
 	b.Helper()
 	poll.Until(b.T, "a call waits for a lock", func() (waits bool) {
 		const text = `SELECT count(*) = 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
-		return b.pool.QueryRow(b.Context(), text).Scan(&waits) == nil && waits
+		return b.db.Pool.QueryRow(b.Context(), text).Scan(&waits) == nil && waits
 	})
 }
 
 func TestFireAllLocksKeysSortedAsText(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, ordered())
 		large := waybill.Envelope{Event: job{"z1"}, Headers: map[string]string{"filler": strings.Repeat("x", 8<<20)}}
 		for name, events := range map[string][]any{
 			"one statement":  {job{"z1"}, job{"e1"}, job{"d1"}, job{"c1"}, job{"b1"}, job{"a1"}},
@@ -53,7 +53,7 @@ func TestFireAllLocksKeysSortedAsText(t *testing.T) {
 func TestFireWaitsForTheRowOfTheKeysHash(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, ordered())
 		tx := b.begin(pgx.ReadCommitted)
 		must(tx.Exec(t.Context(), "INSERT INTO shop.flow_lock VALUES ($1)", stored.KeyOf("a").Time()))(t)
 		fired := make(chan error, 1)

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/flowrows"
@@ -15,7 +13,7 @@ import (
 )
 
 func TestOrderedKeyRunsOneAtATime(t *testing.T) {
-	onBoth(t, ordered(), func(b *testBundle) {
+	onEachStore(t, ordered(), func(b *testBundle) {
 		b.fire("a1 a2 b1")
 		b.fire("a3")
 		b.claims("a1 b1")
@@ -31,16 +29,16 @@ func TestOrderedKeyRunsOneAtATime(t *testing.T) {
 }
 
 func TestHeadKeepsItsPlace(t *testing.T) {
-	onBoth(t, ordered(), func(b *testBundle) {
+	onEachStore(t, ordered(), func(b *testBundle) {
 		b.fire("a1 a2")
 		b.claims("a1")
 		for _, ack := range []store.Ack{{Wait: time.Hour}, {Wait: time.Hour, Deferred: true}} {
 			ack.Status = waybill.Pending
 			b.end("a1", ack)
 			b.claims("")
-			b.advance(59 * time.Minute)
+			b.db.Advance(59 * time.Minute)
 			b.claims("")
-			b.advance(time.Minute)
+			b.db.Advance(time.Minute)
 			b.claims("a1")
 		}
 
@@ -48,7 +46,7 @@ func TestHeadKeepsItsPlace(t *testing.T) {
 		b.claims("a1")
 
 		b.take("a1") // and the worker is killed
-		b.advance(2 * time.Hour)
+		b.db.Advance(2 * time.Hour)
 		b.claims("")
 		request := store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 9, Lease: time.Hour, Expired: true}
 		b.queued["a1"] = must(b.store.Claim(b.Context(), request))(b.T)[0].Message
@@ -59,14 +57,14 @@ func TestHeadKeepsItsPlace(t *testing.T) {
 }
 
 func TestFailedDeliveryBlocksOnlyItsKey(t *testing.T) {
-	onBoth(t, ordered(), func(b *testBundle) {
+	onEachStore(t, ordered(), func(b *testBundle) {
 		b.fire("a1 a2 a3 b1 b2")
 		b.claims("a1 b1")
 		b.fail("a1")
 		b.succeed("b1")
 		b.claims("b2")
 		b.succeed("b2")
-		b.advance(40 * 24 * time.Hour)
+		b.db.Advance(40 * 24 * time.Hour)
 		if pruned := must(b.store.Prune(b.Context(), store.PruneRequest{Keep: time.Hour}))(b.T); pruned.Events != 2 {
 			b.Errorf("pruned %d events, want only those of key b", pruned.Events)
 		}
@@ -92,7 +90,7 @@ func TestFailedDeliveryBlocksOnlyItsKey(t *testing.T) {
 }
 
 func TestSkippedDeliveryRunsLateButAlone(t *testing.T) {
-	onBoth(t, with(waybill.Flow{Key: byLetters, Ordered: true, SkipFailed: true}), func(b *testBundle) {
+	onEachStore(t, with(waybill.Flow{Key: byLetters, Ordered: true, SkipFailed: true}), func(b *testBundle) {
 		b.fire("a1 a2 a3")
 		b.claims("a1")
 		b.fail("a1")
@@ -107,7 +105,7 @@ func TestSkippedDeliveryRunsLateButAlone(t *testing.T) {
 }
 
 func TestDelayedDeliveriesKeepTheirOrder(t *testing.T) {
-	onBoth(t, declare(waybill.Options{Delay: time.Hour, Flow: &waybill.Flow{Key: byLetters, Ordered: true}}), func(b *testBundle) {
+	onEachStore(t, declare(waybill.Options{Delay: time.Hour, Flow: &waybill.Flow{Key: byLetters, Ordered: true}}), func(b *testBundle) {
 		b.fire("a1 a2 b1")
 		b.claims("")
 		if count := must(b.store.Counts(b.Context()))(b.T)[0]; count.Later != 3 || !count.Oldest.IsZero() {
@@ -115,13 +113,13 @@ func TestDelayedDeliveriesKeepTheirOrder(t *testing.T) {
 		}
 		b.retry(store.Filter{Status: waybill.Pending, Target: "a", Early: true}, 2)
 		b.claims("a1")
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.claims("b1")
 	})
 }
 
 func TestHeldDeliveriesLookPending(t *testing.T) {
-	onBoth(t, ordered(), func(b *testBundle) {
+	onEachStore(t, ordered(), func(b *testBundle) {
 		b.fire("a1 a2")
 		for _, d := range must(b.store.Deliveries(b.Context(), store.Filter{}))(b.T) {
 			if d.Status != waybill.Pending || !d.AvailableAt.Equal(d.DueAt) {
@@ -139,7 +137,7 @@ func TestHeldDeliveriesLookPending(t *testing.T) {
 }
 
 func TestReplayAndBacklogAreOrdered(t *testing.T) {
-	onBoth(t, waybill.NewRegistry(), func(b *testBundle) {
+	onEachStore(t, waybill.NewRegistry(), func(b *testBundle) {
 		reg := waybill.NewRegistry()
 		waybill.Declare[job](reg, "job")
 		b.process(reg).fire(series("a", 1, 1500) + " b1")
@@ -158,33 +156,33 @@ func TestUniqueKeysKeepTheOrderOfOneCall(t *testing.T) {
 	waybill.OnEach(reg, receiver, func(_ context.Context, j job) ([]waybill.Target, error) {
 		return []waybill.Target{{Name: "a", UniqueKeys: []string{j.Name}}}, nil
 	}, func(context.Context, job, string) error { return nil }, waybill.Options{Flow: &waybill.Flow{Ordered: true}})
-	onBoth(t, reg, func(b *testBundle) {
+	onEachStore(t, reg, func(b *testBundle) {
 		b.fire("z y x")
 		b.claims("z")
 	})
 }
 
 func TestOrderSurvivesARollingDeploy(t *testing.T) {
-	onBoth(t, ordered(), func(b *testBundle) {
+	onEachStore(t, ordered(), func(b *testBundle) {
 		b.fire("a1 a2 a3")
 		b.claims("a1")
 		b.take("a1")
 		earlier := b.process(declare(waybill.Options{}))
 		for range 4 { // the new relay confirms its declaration
 			earlier.claims("")
-			b.advance(30 * time.Second)
+			b.db.Advance(30 * time.Second)
 			b.claims("")
 		}
-		b.advance(time.Minute) // after a rollback
+		b.db.Advance(time.Minute) // after a rollback
 		earlier.claims("a2 a3")
 	})
 }
 
 func TestOrderReturnsAfterAPauseDuringADeploy(t *testing.T) {
-	onBoth(t, ordered(), func(b *testBundle) {
+	onEachStore(t, ordered(), func(b *testBundle) {
 		b.claims("")
 		earlier := b.process(with(waybill.Flow{Key: byLetters}))
-		b.advance(2 * time.Minute) // no relay claims, so none confirms
+		b.db.Advance(2 * time.Minute) // no relay claims, so none confirms
 		earlier.claims("")
 		b.claims("")
 		b.fire("a1 a2")
@@ -196,25 +194,25 @@ func TestOrderReturnsAfterAPauseDuringADeploy(t *testing.T) {
 func TestKeyGoesOnWithoutTheTurnRequestOfAnAck(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, ordered())
 		b.fire("a1 a2")
 		b.claims("a1")
 		b.succeed("a1")
-		must(b.pool.Exec(t.Context(), "DELETE FROM shop.flow_note"))(t)
-		b.advance(5 * time.Second)
+		must(b.db.Pool.Exec(t.Context(), "DELETE FROM shop.flow_note"))(t)
+		b.db.Advance(5 * time.Second)
 		b.claims("a2")
 	})
 }
 
 func TestIdleKeysLeaveNoRows(t *testing.T) {
-	onBoth(t, ordered(), func(b *testBundle) {
+	onEachStore(t, ordered(), func(b *testBundle) {
 		b.fire("a1 b1")
 		b.claims("a1 b1")
 		b.succeed("a1 b1")
 		b.claims("")
-		b.advance(2 * time.Minute)
+		b.db.Advance(2 * time.Minute)
 		b.claims("")
-		if keys, requests := b.count("flow_key"), b.count("flow_note"); keys != 1 || requests != 0 || (b.pool != nil && b.count("flow_lock") != 0) {
+		if keys, requests := b.db.Count("flow_key"), b.db.Count("flow_note"); keys != 1 || requests != 0 || (b.db.Pool != nil && b.db.Count("flow_lock") != 0) {
 			b.Errorf("%d states and %d requests are left, or locks; want only the receiver's state", keys, requests)
 		}
 		if lane := must(b.store.Lane(b.Context(), waybill.DefaultLane))(b.T); lane.DueIn < time.Hour {

@@ -23,7 +23,7 @@ func (b *testBundle) resume(key string) {
 }
 
 func TestPausedKeyKeepsItsOrder(t *testing.T) {
-	onBoth(t, ordered(), func(b *testBundle) {
+	onEachStore(t, ordered(), func(b *testBundle) {
 		b.fire("a1 a2 b1 b2")
 		b.claims("a1 b1")
 		b.pause("a", 0)
@@ -34,7 +34,7 @@ func TestPausedKeyKeepsItsOrder(t *testing.T) {
 			b.Fatal("a worker can still take the queued delivery of the paused key")
 		}
 		b.succeed("b1")
-		b.advance(48 * time.Hour)
+		b.db.Advance(48 * time.Hour)
 		b = b.process(ordered())
 		b.fire("a3 c1")
 		b.claims("b2")
@@ -52,7 +52,7 @@ func TestPausedKeyKeepsItsOrder(t *testing.T) {
 }
 
 func TestPauseAndLimitOfAKeyKeepEachOther(t *testing.T) {
-	onBoth(t, withTargets(), func(b *testBundle) {
+	onEachStore(t, withTargets(), func(b *testBundle) {
 		b.fire("a1 a2 a3 b1")
 		b.pause("a", 0)
 		b.limit(flow.Setting{Scope: flow.OneKey, Target: "a", Concurrency: new(2)})
@@ -67,19 +67,19 @@ func TestPauseAndLimitOfAKeyKeepEachOther(t *testing.T) {
 }
 
 func TestPauseOfAKeyEnds(t *testing.T) {
-	onBoth(t, withTargets(), func(b *testBundle) {
+	onEachStore(t, withTargets(), func(b *testBundle) {
 		b.fire("a1 a2")
 		b.pause("a", time.Hour)
 		b.claims("")
-		b.advance(50 * time.Minute)
+		b.db.Advance(50 * time.Minute)
 		b.claims("")
-		b.advance(10 * time.Minute)
+		b.db.Advance(10 * time.Minute)
 		b.claims("a1 a2")
 	})
 }
 
 func TestExpiredPauseLeavesNothing(t *testing.T) {
-	onBoth(t, withTargets(), func(b *testBundle) {
+	onEachStore(t, withTargets(), func(b *testBundle) {
 		b.fire("a1 a2 b1")
 		b = b.process(declare(waybill.Options{})) // as for an Outbox, only the pause makes keys take turns
 		b.pause("a", time.Hour)
@@ -87,16 +87,16 @@ func TestExpiredPauseLeavesNothing(t *testing.T) {
 		b.pause("c", time.Hour)
 		b.limit(flow.Setting{Scope: flow.OneKey, Target: "c", Concurrency: new(0)})
 		b.claims("")
-		b.advance(time.Hour + time.Minute)
+		b.db.Advance(time.Hour + time.Minute)
 		b.claims("a1 a2")
 		b.succeed("a1 a2")
-		if n := b.count("flow WHERE scope = 'key'"); n != 2 {
+		if n := b.db.Count("flow WHERE scope = 'key'"); n != 2 {
 			b.Errorf("%d keys have a row, want the paused one and the one with a limit", n)
 		}
 		b.limit(flow.Setting{Scope: flow.OneKey, Target: "c", Reset: true})
-		b.advance(time.Hour)
+		b.db.Advance(time.Hour)
 		b.claims("b1")
-		if n := b.count("flow WHERE scope = 'key'"); n != 0 {
+		if n := b.db.Count("flow WHERE scope = 'key'"); n != 0 {
 			b.Errorf("%d keys have a row after all pauses have expired", n)
 		}
 	})

@@ -16,21 +16,21 @@ import (
 
 func TestOldSnapshotDoesNotSlowClaims(t *testing.T) {
 	t.Parallel()
-	b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+	b := onPostgres(t, ordered())
 	must(b.begin(pgx.RepeatableRead).Exec(t.Context(), "SELECT FROM shop.delivery"))(t)
 	b.claims("")
 	b.fire(series("a", 1, 150))
 	var entries []int
 	for n := 1; n <= 150; n++ {
 		entries = append(entries, b.entriesRead(1))
-		b.advance(6 * time.Second)
+		b.db.Advance(6 * time.Second)
 		b.claims("") // a change of the clock has reset where reads begin
 		b.succeed(fmt.Sprint("a", n))
 	}
 	if early, late := entries[10], entries[149]; late > early+10 {
 		t.Errorf("a claim reads %d entries after 150 deliveries, and %d after 10", late, early)
 	}
-	b.advance(time.Minute)
+	b.db.Advance(time.Minute)
 	b.fire("b1")
 	b.claims("b1") // moves the starts
 	const text = `SELECT pg_stat_get_xact_tuples_returned('shop.delivery_due'::regclass)`

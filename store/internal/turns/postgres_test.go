@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
@@ -22,7 +21,7 @@ import (
 )
 
 func (b *testBundle) begin(level pgx.TxIsoLevel) pgx.Tx {
-	tx := must(b.pool.BeginTx(b.Context(), pgx.TxOptions{IsoLevel: level}))(b.T)
+	tx := must(b.db.Pool.BeginTx(b.Context(), pgx.TxOptions{IsoLevel: level}))(b.T)
 	b.Cleanup(func() { tx.Rollback(b.Context()) })
 	return tx
 }
@@ -35,7 +34,7 @@ func (b *testBundle) fireIn(tx waybill.Tx, name string) {
 func TestFireWaitsForTheSameKey(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, ordered())
 		for n := 1; n <= 3; n += 2 { // the second time, the row of the lock exists
 			first, second := fmt.Sprint("a", n), fmt.Sprint("a", n+1)
 			tx := b.begin(pgx.ReadCommitted)
@@ -47,7 +46,7 @@ func TestFireWaitsForTheSameKey(t *testing.T) {
 			}()
 			poll.Until(t, "the second Fire waits", func() (waits bool) {
 				const text = `SELECT count(*) = 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
-				return b.pool.QueryRow(t.Context(), text).Scan(&waits) == nil && waits
+				return b.db.Pool.QueryRow(t.Context(), text).Scan(&waits) == nil && waits
 			})
 			b.fire(fmt.Sprint("b", n))
 			b.claims(fmt.Sprint("b", n))
@@ -64,7 +63,7 @@ func TestFireWaitsForTheSameKey(t *testing.T) {
 func TestLateCommitOfAnUnorderedKey(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, with(waybill.Flow{Key: byLetters}), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, with(waybill.Flow{Key: byLetters}))
 		tx := b.begin(pgx.ReadCommitted)
 		b.fireIn(tx, "a1")
 		b.fire("a2")
@@ -77,7 +76,7 @@ func TestLateCommitOfAnUnorderedKey(t *testing.T) {
 func TestSerializableTransactionsOfOtherKeysDoNotConflict(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, ordered())
 		for n := range 2 {
 			one, other := b.begin(pgx.Serializable), b.begin(pgx.Serializable)
 			b.fireIn(one, fmt.Sprint("a", n))
@@ -93,15 +92,15 @@ func TestSerializableTransactionsOfOtherKeysDoNotConflict(t *testing.T) {
 func TestLockedRowDelaysOnlyItsKey(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, ordered())
 		b.fire("a1 a2 b1")
 		tx := b.begin(pgx.ReadCommitted)
 		must(tx.Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
 		b.claims("b1")
-		b.advance(5 * time.Second)
+		b.db.Advance(5 * time.Second)
 		b.claims("")
 		must(0, tx.Rollback(t.Context()))(t)
-		b.advance(5 * time.Second)
+		b.db.Advance(5 * time.Second)
 		b.claims("a1")
 	})
 }
@@ -109,7 +108,7 @@ func TestLockedRowDelaysOnlyItsKey(t *testing.T) {
 func TestLockedRowLeavesTheLimitToOthers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, with(waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, with(waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}))
 		b.fire("a1 a2")
 		must(b.begin(pgx.ReadCommitted).Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
 		b.claims("a2")
@@ -119,7 +118,7 @@ func TestLockedRowLeavesTheLimitToOthers(t *testing.T) {
 func TestOneClaimAtATime(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, with(waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, with(waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}))
 		b.claims("")
 		b.fire("a1 a2")
 		tx, inside := b.begin(pgx.ReadCommitted), *b
@@ -149,14 +148,12 @@ func TestValuesAsText(t *testing.T) {
 			b.claims("a2")
 		}
 		for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
-			scenario(onPostgres(t, ordered(), mode))
+			scenario(onPostgresInMode(t, ordered(), mode))
 		}
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-		db := stdlib.OpenDBFromPool(b.pool)
-		defer db.Close()
-		tx := must(db.Begin())(t)
+		b := onPostgres(t, ordered())
+		in, tx := b.db.Begin(b.store)
 		defer tx.Rollback()
-		b.store = b.store.(*postgres.Store).WithTx(waybill.FromSQL(tx))
+		b.store = in
 		scenario(b)
 	})
 }
@@ -164,12 +161,12 @@ func TestValuesAsText(t *testing.T) {
 func TestCancelIsUndoneWithoutItsTurnRequest(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, ordered())
 		b.fire("a1 a2")
 		b.claims("a1")
 		b.fail("a1")
 		b.claims("")
-		must(b.pool.Exec(t.Context(), "ALTER TABLE shop.flow_note ADD CHECK (false)"))(t)
+		must(b.db.Pool.Exec(t.Context(), "ALTER TABLE shop.flow_note ADD CHECK (false)"))(t)
 		if _, _, err := b.store.Cancel(t.Context(), store.Filter{Status: waybill.Failed}); err == nil {
 			t.Error("the cancel reports success, and its key stays blocked")
 		}
@@ -202,8 +199,8 @@ func (b *testBundle) entriesRead(limit int) (entries int) {
 func TestClaimReadsOnlyItsKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
-		must(b.pool.Exec(t.Context(), "ANALYZE"))(t) // the connections keep their plans for empty tables
+		b := onPostgres(t, ordered())
+		must(b.db.Pool.Exec(t.Context(), "ANALYZE"))(t) // the connections keep their plans for empty tables
 		b.fire("a1")
 		b.claims("a1")
 		var names []string
@@ -212,12 +209,12 @@ func TestClaimReadsOnlyItsKeys(t *testing.T) {
 			names = append(names, key+"1", key+"2")
 		}
 		b.fire(strings.Join(names, " "))
-		for b.count("flow_note") > 0 {
+		for b.db.Count("flow_note") > 0 {
 			b.claim(1)
 		}
 		for _, statistics := range []string{"SELECT", "ANALYZE"} {
-			must(b.pool.Exec(t.Context(), statistics))(t)
-			b.advance(time.Minute)
+			must(b.db.Pool.Exec(t.Context(), statistics))(t)
+			b.db.Advance(time.Minute)
 			b.claim(20) // moves the starts
 			if entries := b.entriesRead(10); entries > 300 {
 				t.Errorf("after %s, a claim of 10 rows among 3,000 keys reads %d entries, want at most 300", statistics, entries)
@@ -229,7 +226,7 @@ func TestClaimReadsOnlyItsKeys(t *testing.T) {
 func TestTurnRequestOfALongTransactionIsRead(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, ordered())
 		b.claims("")
 		tx := b.begin(pgx.ReadCommitted)
 		b.fireIn(tx, "a1")
@@ -248,9 +245,9 @@ func TestReceiversShareTheLockOfAKey(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		reg := ordered()
 		reg.Add(waybill.Receiver{Key: "feed", Event: "job", Options: reg.Receiver(receiver).Options, Run: reg.Receiver(receiver).Run})
-		b := onPostgres(t, reg, pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, reg)
 		b.fire("a1")
-		if locks := b.count("flow_lock"); locks != 1 {
+		if locks := b.db.Count("flow_lock"); locks != 1 {
 			t.Errorf("one key has %d locks, which two transactions can take in opposite order", locks)
 		}
 	})
@@ -259,7 +256,7 @@ func TestReceiversShareTheLockOfAKey(t *testing.T) {
 func TestAckNotifiesARelay(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered(), pgx.QueryExecModeCacheStatement)
+		b := onPostgres(t, ordered())
 		b.fire("a1 a2 a3")
 		b.claims("a1")
 		var running sync.WaitGroup
@@ -275,7 +272,7 @@ func TestAckNotifiesARelay(t *testing.T) {
 		poll.Until(t, "the relay of another process is notified", func() bool { return other.Load() == 2 })
 
 		// With this interval, the database sends only one notification.
-		b.store = must(postgres.Open(t.Context(), b.pool, ordered(), postgres.Options{Namespace: "shop", NotifyInterval: time.Hour}))(t)
+		b.store = must(postgres.Open(t.Context(), b.db.Pool, ordered(), postgres.Options{Namespace: "shop", NotifyInterval: time.Hour}))(t)
 		own := listen(b.store)
 		b.claims("a2")
 		b.succeed("a2")

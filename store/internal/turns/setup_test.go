@@ -3,24 +3,19 @@ package turns_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 // job is an event such as "a1", of the key "a".
@@ -52,76 +47,42 @@ func withTargets() *waybill.Registry {
 	return reg
 }
 
-type clockStore interface {
-	store.Store
-	SetClockOffset(time.Duration)
-}
-
 // testBundle is one process. The copies from process share the database and the clock.
 type testBundle struct {
 	*testing.T
-	store clockStore
+	db    *stores.Database
+	store store.Store
 	slots int
-	*database
-}
 
-type database struct {
-	open   func(*waybill.Registry) clockStore
-	count  func(table string) int
-	pool   *pgxpool.Pool // nil for SQLite
-	stores []clockStore
-	offset time.Duration
 	names  map[int64]string // by delivery
 	queued map[string]waybill.Message
 	runs   map[string]*waybill.Delivery
 }
 
-func onBoth(t *testing.T, reg *waybill.Registry, test func(*testBundle)) {
+var shop = stores.Options{Namespace: "shop", Shared: true, Conns: 10}
+
+func onEachStore(t *testing.T, reg *waybill.Registry, test func(*testBundle)) {
 	t.Parallel()
-	bubble.Run(t, "sqlite", func(t *testing.T) {
-		test(onSQLite(t, reg))
-	})
-	bubble.Run(t, "postgres", func(t *testing.T) {
-		test(onPostgres(t, reg, pgx.QueryExecModeCacheStatement))
-	})
+	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setup(t, db, reg)) }, shop)
 }
 
-func onSQLite(t *testing.T, reg *waybill.Registry) *testBundle {
-	path := filepath.Join(t.TempDir(), "waybill.db")
-	var last *sqlite.Store
-	return setup(t, reg, &database{
-		open: func(reg *waybill.Registry) clockStore {
-			last = must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Namespace: "shop", Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}))(t)
-			opened := last
-			t.Cleanup(func() { opened.Close() })
-			return opened
-		},
-		count: func(table string) (n int) {
-			must(0, last.DB().QueryRow("SELECT count(*) FROM shop_"+table).Scan(&n))(t)
-			return n
-		},
-	})
+func onPostgres(t *testing.T, reg *waybill.Registry) *testBundle {
+	return setup(t, stores.Postgres(t, shop), reg)
 }
 
-func onPostgres(t *testing.T, reg *waybill.Registry, mode pgx.QueryExecMode) *testBundle {
-	config := services.PoolConfig(t, services.MigratedIn(t, "shop"))
-	config.MaxConns, config.ConnConfig.DefaultQueryExecMode = 10, mode
-	pool := must(pgxpool.NewWithConfig(context.Background(), config))(t)
-	t.Cleanup(pool.Close)
-	options := postgres.Options{Namespace: "shop", Logger: slog.New(slog.DiscardHandler)}
-	return setup(t, reg, &database{
-		pool: pool,
-		open: func(reg *waybill.Registry) clockStore { return must(postgres.Open(t.Context(), pool, reg, options))(t) },
-		count: func(table string) (n int) {
-			must(0, pool.QueryRow(t.Context(), "SELECT count(*) FROM shop."+table).Scan(&n))(t)
-			return n
-		},
-	})
+func onPostgresInMode(t *testing.T, reg *waybill.Registry, mode pgx.QueryExecMode) *testBundle {
+	db := stores.Postgres(t, shop)
+	config := db.Pool.Config()
+	config.ConnConfig.DefaultQueryExecMode = mode
+	db.Connect(config)
+	return setup(t, db, reg)
 }
 
-func setup(t *testing.T, reg *waybill.Registry, db *database) *testBundle {
-	db.names, db.queued, db.runs = map[int64]string{}, map[string]waybill.Message{}, map[string]*waybill.Delivery{}
-	return (&testBundle{T: t, database: db}).process(reg)
+func setup(t *testing.T, db *stores.Database, reg *waybill.Registry) *testBundle {
+	return &testBundle{
+		T: t, db: db, store: db.Open(reg),
+		names: map[int64]string{}, queued: map[string]waybill.Message{}, runs: map[string]*waybill.Delivery{},
+	}
 }
 
 func must[T any](value T, err error) func(*testing.T) T {
@@ -137,17 +98,8 @@ func must[T any](value T, err error) func(*testing.T) T {
 // process opens another store on the same database.
 func (b *testBundle) process(reg *waybill.Registry) *testBundle {
 	other := *b
-	other.store = b.open(reg)
-	other.store.SetClockOffset(b.offset)
-	b.stores = append(b.stores, other.store)
+	other.store = b.db.Open(reg)
 	return &other
-}
-
-func (b *testBundle) advance(by time.Duration) {
-	b.offset += by
-	for _, s := range b.stores {
-		s.SetClockOffset(b.offset)
-	}
 }
 
 func (b *testBundle) fire(names string) {

@@ -15,7 +15,7 @@ import (
 
 // The rows of a key run in the order of their ids, whichever call has written them, and whenever they are due.
 func TestOrderHoldsForEachWriter(t *testing.T) {
-	onBoth(t, ordered(), func(b *testBundle) {
+	onEachStore(t, ordered(), func(b *testBundle) {
 		ctx := b.Context()
 		undeclared := waybill.NewRegistry()
 		waybill.Declare[job](undeclared, "job")
@@ -80,7 +80,7 @@ func TestOrderHoldsForEachWriter(t *testing.T) {
 
 // A rollout begins with the relays, so a command can still have the declaration without Latest.
 func TestRetryWithAnOlderDeclarationRunsNoOutdatedEvent(t *testing.T) {
-	onBoth(t, with(waybill.Flow{Key: byLetters, Ordered: true, Latest: true}), func(b *testBundle) {
+	onEachStore(t, with(waybill.Flow{Key: byLetters, Ordered: true, Latest: true}), func(b *testBundle) {
 		b.claims("")
 		ids := must(b.store.FireAll(b.Context(), waybill.Envelope{Event: job{"a1"}, DueAt: time.Now().Add(time.Minute)}))(b.T)
 		_, _, err := b.store.Cancel(b.Context(), store.Filter{Events: ids})
@@ -90,7 +90,7 @@ func TestRetryWithAnOlderDeclarationRunsNoOutdatedEvent(t *testing.T) {
 		b.succeed("a2")
 		b.process(ordered()).retry(store.Filter{Events: ids, Status: waybill.Cancelled}, 1)
 		for range 4 {
-			b.advance(20 * time.Second)
+			b.db.Advance(20 * time.Second)
 			b.claims("")
 		}
 	})
