@@ -26,7 +26,7 @@ import (
 const dueSQL = `
 SELECT id, claimed_at, receiver, starts - attempts FROM waybill_delivery INDEXED BY waybill_delivery_due
  WHERE status = 'pending' AND available_at <= @now AND receiver IN (SELECT value FROM json_each(@receivers))
- ORDER BY available_at, id LIMIT @limit`
+ ORDER BY available_at, id LIMIT +@limit`
 
 const claimSQL = `
 UPDATE waybill_delivery
@@ -46,12 +46,13 @@ type claimer struct {
 
 // Plain claims the oldest due rows.
 func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
-	return c.claimFound(request, func(s *step) ([]store.Claimed, error) {
+	return c.claimFound(request, func(s *step) (due []store.Claimed, err error) {
 		if len(request.Receivers) > ahead.FewReceivers {
 			return s.dueOfManyReceivers(request)
 		}
 		args := named.Args{"now": s.now, "receivers": jsonArray(request.Receivers), "limit": request.Limit}
-		return collect(s.ctx, s, scanClaimed, c.sql(dueSQL), args)
+		err = readRows(s, &due, scanClaimed, dueSQL, args)
+		return due, err
 	})
 }
 

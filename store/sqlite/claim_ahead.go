@@ -16,7 +16,7 @@ import (
 const searchDueSQL = `
 SELECT id FROM waybill_delivery INDEXED BY waybill_delivery_due
  WHERE status = 'pending' AND available_at <= @now AND receiver IN (SELECT value FROM json_each(@receivers))
- ORDER BY available_at, id LIMIT @limit`
+ ORDER BY available_at, id LIMIT +@limit`
 
 const listedDueSQL = `
 SELECT id, claimed_at, receiver, starts - attempts FROM waybill_delivery
@@ -38,7 +38,7 @@ SELECT id FROM waybill_delivery INDEXED BY waybill_delivery_claimed
  WHERE status = 'claimed' AND lease_expires_at <= @now
    AND (@max_wait = 0 OR taken_at IS NOT NULL OR enqueued_at < @passed OR enqueued_at < @now - @max_wait)
    AND receiver IN (SELECT value FROM json_each(@receivers))
- ORDER BY available_at, id LIMIT @limit`
+ ORDER BY available_at, id LIMIT +@limit`
 
 const listedExpiredSQL = `
 SELECT id, claimed_at, receiver, starts - attempts FROM waybill_delivery

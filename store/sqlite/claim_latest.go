@@ -43,7 +43,7 @@ DELETE FROM waybill_flow_key WHERE receiver = @receiver AND held_at IN (
        SELECT held_at FROM waybill_flow_key INDEXED BY waybill_flow_key_turn
         WHERE receiver = @receiver AND held_at > ` + ownKeySQL + `
           AND turn_at < COALESCE((SELECT recorded_at FROM waybill_event ORDER BY id LIMIT 1), @now)
-        ORDER BY turn_at LIMIT @limit)`
+        ORDER BY turn_at LIMIT +@limit)`
 
 func (c claimer) ForgetNewestEvents() error {
 	args := named.Args{"receiver": stored.NewestEventReceiver, "limit": turns.NewestEventsForgotten}

@@ -58,19 +58,19 @@ SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key WHERE re
 const dueTurnsSQL = `
 SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key INDEXED BY waybill_flow_key_turn
  WHERE receiver = @receiver AND held_at > ` + ownKeySQL + ` AND turn_at <= @now
- ORDER BY turn_at LIMIT @limit`
+ ORDER BY turn_at LIMIT +@limit`
 
 const turnRequestsSQL = `
 SELECT CAST(id AS TEXT), held_at, noted_at, first_id, until FROM waybill_flow_note INDEXED BY waybill_flow_note_order
  WHERE receiver = @receiver
- ORDER BY noted_at %s LIMIT @limit`
+ ORDER BY noted_at %s LIMIT +@limit`
 
 // unheldSQL reads due rows that are not sorted into their keys yet.
 const unheldSQL = `
 SELECT id, event_id, target, status, available_at, due_at, enqueued_at
   FROM waybill_delivery INDEXED BY waybill_delivery_due
  WHERE status = 'pending' AND receiver = @receiver AND available_at <= @now
- ORDER BY available_at %[1]s, id %[1]s LIMIT @limit`
+ ORDER BY available_at %[1]s, id %[1]s LIMIT +@limit`
 
 var (
 	oldestTurnRequestsSQL = fmt.Sprintf(turnRequestsSQL, "ASC")
@@ -102,7 +102,7 @@ const heldOfKeySQL = `
 SELECT id, event_id, target, status, available_at, due_at, enqueued_at
   FROM waybill_delivery INDEXED BY waybill_delivery_due
  WHERE status = 'pending' AND receiver = @receiver AND available_at = @key AND id >= @from_id
- ORDER BY id LIMIT @limit`
+ ORDER BY id LIMIT +@limit`
 
 const settingOfKeySQL = `
 SELECT receiver, scope, held_at, rules, changed_at, seen_at FROM waybill_flow

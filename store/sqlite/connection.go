@@ -132,6 +132,7 @@ type driverConn interface {
 type conn struct {
 	driverConn
 	connector *connector
+	kept      map[string]driverStmt // by text: see prepared.go
 }
 
 func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
@@ -142,7 +143,7 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{driverConn: opened.(driverConn), connector: c}, nil
+	return &conn{driverConn: opened.(driverConn), connector: c, kept: map[string]driverStmt{}}, nil
 }
 
 // Unwrap returns the driver's own connection, as sqlite.Limit expects.
@@ -161,7 +162,7 @@ func (c *conn) BeginTx(ctx context.Context, opts driver.TxOptions) (driver.Tx, e
 	case <-wait.Done():
 		return nil, c.connector.locked(wait)
 	}
-	begun, err := c.begin(ctx, wait, opts)
+	begun, err := c.begin(wait, opts)
 	if err != nil {
 		<-c.connector.lock
 		return nil, err
@@ -170,14 +171,14 @@ func (c *conn) BeginTx(ctx context.Context, opts driver.TxOptions) (driver.Tx, e
 	return &tx{begun, c.connector}, nil
 }
 
-// begin repeats BEGIN while another process has the lock. ctx is that of the transaction.
-func (c *conn) begin(ctx, wait context.Context, opts driver.TxOptions) (driver.Tx, error) {
+// begin repeats BEGIN while another process has the lock.
+func (c *conn) begin(wait context.Context, opts driver.TxOptions) (driver.Tx, error) {
 	if err := c.setBusyTimeout(0); err != nil {
 		return nil, err
 	}
 	defer c.setBusyTimeout(c.connector.timeout) // for statements outside of transactions
 	for pause := firstLockWait; ; pause = min(2*pause, maxLockWait) {
-		begun, err := c.driverConn.BeginTx(ctx, opts)
+		begun, err := c.driverConn.BeginTx(context.Background(), opts) // does not wait, so it needs no interrupt
 		if err == nil || !isBusy(err) {
 			return begun, err
 		}

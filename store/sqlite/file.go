@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -149,17 +150,29 @@ func (h holder) Close() error {
 // library is the list of compile options of one copy of SQLite.
 type library []string
 
-// libraryOf does not read the file, so it takes no lock in the caller's transaction.
+// libraryOf does not read the file, so it takes no lock in the caller's transaction. It does not pass
+// keepPrepared, because the driver of another library may refuse a surplus argument.
 func libraryOf(ctx context.Context, from queries) (library, error) {
-	return collect(ctx, from, scan.One[string], `PRAGMA compile_options`)
+	var options []string
+	err := eachRow(ctx, from, sqldb.Query(&options, scan.One[string], `PRAGMA compile_options`))
+	return options, err
 }
 
 var errOtherLibrary = errors.New("the transaction is of another SQLite library, such as mattn/go-sqlite3, and two " +
 	"libraries on one file lose commits: use Store.DB instead, including for GORM and migrations (docs/sqlite.md)")
 
+// libraryProbe is an argument that every connection refuses, and those of this package with errOwnLibrary. Their compile
+// options then need not be read, which would take 3 % of a delivery's CPU time (BenchmarkCPU).
+type libraryProbe struct{}
+
+var errOwnLibrary = errors.New("the connection is of this package")
+
 // check returns an error if the transaction is of another library. The nil library accepts all.
 func (l library) check(tx *sql.Tx) error {
 	if l == nil {
+		return nil
+	}
+	if _, err := tx.Exec(`SELECT 1`, libraryProbe{}); errors.Is(err, errOwnLibrary) {
 		return nil
 	}
 	other, err := libraryOf(context.Background(), tx) // an interrupt could end the caller's transaction

@@ -140,6 +140,48 @@ func (wrappedDriver) Open(name string) (driver.Conn, error) {
 // Programs with ent register the store's library under the name that other libraries use.
 func init() { sql.Register("sqlite3", wrappedDriver{}) }
 
+// strictDriver is another library that refuses surplus arguments.
+type strictDriver struct{}
+
+type strictConn struct{ driver.Conn }
+
+type strictStmt struct{ driver.Stmt }
+
+func (strictDriver) Open(name string) (driver.Conn, error) {
+	conn, err := new(modernc.Driver).Open(name)
+	return strictConn{conn}, err
+}
+
+func (c strictConn) Prepare(text string) (driver.Stmt, error) {
+	statement, err := c.Conn.Prepare(strings.Replace(text, "PRAGMA compile_options", "SELECT 'OTHER'", 1))
+	return strictStmt{statement}, err
+}
+
+func (strictStmt) NumInput() int { return 0 }
+
+func init() { sql.Register("strict", strictDriver{}) }
+
+func TestFireRecognizesALibraryThatCountsArguments(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		st, path := newFile(t)
+		db, err := sql.Open("strict", path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		tx, err := db.Begin()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer tx.Rollback()
+		_, err = st.Fire(t.Context(), waybill.FromSQL(tx), waybill.Event{Name: "fired", Payload: []byte("{}")})
+		if err == nil || !strings.Contains(err.Error(), "is of another SQLite library") {
+			t.Errorf("got %v, want the error for another library", err)
+		}
+	})
+}
+
 // Package internal/test/sqlmodule tests another library.
 func TestWrappedDriverIsNoSecondLibrary(t *testing.T) {
 	t.Parallel()

@@ -73,7 +73,7 @@ INSERT INTO waybill_flow_note (receiver, held_at, noted_at)
 SELECT @receiver, held_at, @now
   FROM (SELECT held_at, waits, state FROM waybill_flow_key INDEXED BY waybill_flow_key_turn
          WHERE receiver = @receiver AND held_at > ` + ownKeySQL + ` AND turn_at > @now + @minute AND json_valid(state)
-         ORDER BY turn_at DESC LIMIT @limit) AS k
+         ORDER BY turn_at DESC LIMIT +@limit) AS k
  WHERE CASE waits
        WHEN 'failed' THEN NOT EXISTS (
             SELECT * FROM waybill_history INDEXED BY waybill_history_failed

@@ -220,16 +220,18 @@ func (w *watch) look(ctx context.Context) (lanes []string, err error) {
 	if w.conn == nil {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, w.db.timeout)
-	defer cancel()
+	// The statements read only new rows, and busy_timeout limits their wait. With a context that can end, each would
+	// start two goroutines, and an idle process would need 20 % more CPU time (BenchmarkCPU).
+	ctx = context.WithoutCancel(ctx)
 	var version, newest, requested, incoming int64
-	if err := w.conn.QueryRowContext(ctx, dataVersionSQL).Scan(&version); err != nil {
+	if err := w.conn.QueryRowContext(ctx, dataVersionSQL, keepPrepared{}).Scan(&version); err != nil {
 		return nil, err
 	}
 	if version == w.version {
 		return nil, nil
 	}
-	if err := w.conn.QueryRowContext(ctx, w.db.sql(newestSQL)).Scan(&newest, &requested, &incoming); err != nil {
+	err = w.conn.QueryRowContext(ctx, w.db.sql(newestSQL), keepPrepared{}).Scan(&newest, &requested, &incoming)
+	if err != nil {
 		return nil, err
 	}
 	seen := *w

@@ -23,7 +23,7 @@ SELECT id FROM waybill_delivery INDEXED BY waybill_delivery_claimed
  WHERE status = 'claimed' AND taken_at IS NULL
    AND max(enqueued_at, lease_expires_at - @lease) < @passed AND @passed <= @now
    AND receiver IN (SELECT value FROM json_each(@receivers))
- ORDER BY available_at, id LIMIT @limit`
+ ORDER BY available_at, id LIMIT +@limit`
 
 const listedOvertakenSQL = `
 SELECT id, claimed_by, claimed_at, receiver, starts - attempts, enqueued_at > @now - @lease AS keeps_claim
@@ -43,7 +43,7 @@ WITH queued AS (
 SELECT id, claimed_by, claimed_at, receiver, starts - attempts, enqueued_at > @now - @lease AS keeps_claim
   FROM queued
  WHERE (SELECT max(sent_at) FROM queued) <= @now - @silent
- ORDER BY sent_at DESC, available_at DESC, id DESC LIMIT @limit`
+ ORDER BY sent_at DESC, available_at DESC, id DESC LIMIT +@limit`
 
 const renewLeaseSQL = `UPDATE waybill_delivery SET lease_expires_at = @now + @lease WHERE id = @id`
 

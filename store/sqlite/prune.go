@@ -117,11 +117,11 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (r
 
 // dueEvent returns the zero value for an event that must stay.
 func (s *step) dueEvent(id int64, args named.Args) (event rows.PruneEvent, err error) {
-	due, values, err := s.prepareNamed(dueEventSQL, []named.Args{args, {"id": id}})
+	due, values, err := s.number(dueEventSQL, args, named.Args{"id": id})
 	if err != nil {
 		return event, err
 	}
-	err = rows.ScanPruneEvent(due.QueryRowContext(s.ctx, values...), &event)
+	err = rows.ScanPruneEvent(s.QueryRowContext(s.ctx, due, values...), &event)
 	if errors.Is(err, sql.ErrNoRows) {
 		return event, nil
 	}

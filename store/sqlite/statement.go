@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -20,10 +21,9 @@ import (
 // may read the whole table for each row of a join.
 type step struct {
 	*sql.Tx
-	ctx      context.Context
-	db       *database
-	now      int64 // read under the write lock
-	prepared map[string]*sql.Stmt
+	ctx context.Context
+	db  *database
+	now int64 // read under the write lock
 }
 
 // write calls f in a transaction of its own, or in a savepoint of the bound one. what describes
@@ -44,27 +44,17 @@ func (d *database) step(ctx context.Context, f func(*step) error) error {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	return d.inTx(ctx, ctx, func(tx *sql.Tx) error {
-		s := &step{Tx: tx, ctx: ctx, db: d, now: d.now(), prepared: map[string]*sql.Stmt{}}
-		defer func() { // because the caller's transaction may continue
-			for _, statement := range s.prepared {
-				statement.Close()
-			}
-		}()
-		return f(s)
+		return f(&step{Tx: tx, ctx: ctx, db: d, now: d.now()})
 	})
 }
 
-// prepare prepares a statement once for many rows. The end of the call is noticed between two of
-// them, because watching it during each costs as much as the row.
-func (s *step) prepare(text string) (*sql.Stmt, error) {
-	if s.prepared[text] == nil {
-		statement, err := s.PrepareContext(context.WithoutCancel(s.ctx), s.db.sql(text))
-		if err != nil {
-			return nil, err
-		}
-		s.prepared[text] = statement
+// exec runs a statement with numbered parameters. The end of the call is noticed between two statements, because
+// watching it during each costs as much as the row.
+func (s *step) exec(text string, values []any) (sql.Result, error) {
+	if err := s.ctx.Err(); err != nil {
+		return nil, err
 	}
-	return s.prepared[text], s.ctx.Err()
+	return s.ExecContext(context.WithoutCancel(s.ctx), s.db.sql(text), prepared(values)...)
 }
 
 // change runs a statement and returns how many rows it has changed. See bind for its arguments.
@@ -73,36 +63,29 @@ func (s *step) change(text string, args ...any) (int64, error) {
 	if bound.Err != nil {
 		return 0, bound.Err
 	}
-	statement, err := s.prepare(bound.Text)
-	if err != nil {
-		return 0, err
-	}
-	result, err := statement.ExecContext(context.WithoutCancel(s.ctx), bound.Args...)
+	result, err := s.exec(bound.Text, bound.Args)
 	if err != nil {
 		return 0, err
 	}
 	return result.RowsAffected()
 }
 
-// The steps of the protocol run a statement for each row, so these functions prepare it once for a step. They take
-// named.Args and not any, because the maps then need no memory on the heap.
+// The steps of the protocol run a statement for each row. So these functions take named.Args and not any, because the
+// maps then need no memory on the heap.
 
-func (s *step) prepareNamed(text string, args []named.Args) (*sql.Stmt, []any, error) {
+// number returns a query and its arguments for the driver, or the error of a call that has ended.
+func (s *step) number(text string, args ...named.Args) (string, []any, error) {
 	numbered, values, err := named.SQLite.Number(text, args...)
-	if err != nil {
-		return nil, nil, err
-	}
-	statement, err := s.prepare(numbered)
-	return statement, values, err
+	return s.db.sql(numbered), prepared(values), cmp.Or(err, s.ctx.Err())
 }
 
 // execute runs a statement without rows.
 func (s *step) execute(text string, args ...named.Args) (sql.Result, error) {
-	statement, values, err := s.prepareNamed(text, args)
+	numbered, values, err := named.SQLite.Number(text, args...)
 	if err != nil {
 		return nil, err
 	}
-	return statement.ExecContext(context.WithoutCancel(s.ctx), values...)
+	return s.exec(numbered, values)
 }
 
 // changeRow runs a statement for one row, and reports whether it has changed the row.
@@ -119,9 +102,9 @@ func (s *step) changeRow(text string, args ...named.Args) (changed bool, err err
 func readRow[T any](
 	s *step, read func(scan.Row, *T) error, text string, args ...named.Args,
 ) (row T, found bool, err error) {
-	statement, values, err := s.prepareNamed(text, args)
+	text, values, err := s.number(text, args...)
 	if err == nil {
-		err = read(statement.QueryRowContext(context.WithoutCancel(s.ctx), values...), &row)
+		err = read(s.QueryRowContext(context.WithoutCancel(s.ctx), text, values...), &row)
 	}
 	if errors.Is(err, sql.ErrNoRows) {
 		return row, false, nil
@@ -131,11 +114,11 @@ func readRow[T any](
 
 // readRows adds the rows of a statement to a list.
 func readRows[T any](s *step, into *[]T, read func(scan.Row, *T) error, text string, args ...named.Args) error {
-	statement, values, err := s.prepareNamed(text, args)
+	text, values, err := s.number(text, args...)
 	if err != nil {
 		return err
 	}
-	result, err := statement.QueryContext(context.WithoutCancel(s.ctx), values...)
+	result, err := s.QueryContext(context.WithoutCancel(s.ctx), text, values...)
 	if err != nil {
 		return err
 	}
@@ -219,7 +202,7 @@ func (d *database) query(ctx context.Context, from queries, statement sqldb.Stat
 	if statement.Err != nil {
 		return statement.Err
 	}
-	statement.Text = d.sql(statement.Text)
+	statement.Text, statement.Args = d.sql(statement.Text), prepared(statement.Args)
 	return eachRow(ctx, from, statement)
 }
 
@@ -292,7 +275,7 @@ func collect[T any](
 	if err != nil {
 		return nil, err
 	}
-	if err := eachRow(ctx, from, sqldb.Query(&all, read, text, args...)); err != nil {
+	if err := eachRow(ctx, from, sqldb.Query(&all, read, text, prepared(args)...)); err != nil {
 		return nil, err
 	}
 	return all, nil
