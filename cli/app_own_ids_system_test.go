@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"database/sql"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -16,8 +15,7 @@ import (
 
 	_ "github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -25,55 +23,31 @@ import (
 // producer is a program that gives its events its own ids. Receiver a gets all orders, and b the placed ones.
 type producer struct {
 	*testBundle
-	db       *sql.DB
-	postgres bool
+	db *stores.Database
 
 	mu  sync.Mutex
 	got []string // the receiver and the payload of each request
 }
 
-func inBothStores(t *testing.T, test func(p *producer)) {
-	t.Parallel()
-	for _, name := range []string{"SQLite", "PostgreSQL"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			p := &producer{postgres: name == "PostgreSQL"}
-			to := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				body, _ := io.ReadAll(r.Body)
-				p.mu.Lock()
-				defer p.mu.Unlock()
-				p.got = append(p.got, r.URL.Path[1:]+string(body))
-				if string(body) == "400" {
-					w.WriteHeader(http.StatusBadRequest)
-				}
-			}))
-			t.Cleanup(to.Close)
-			p.testBundle = setup(t, fmt.Sprintf(`receivers:
+func withProducer(t *testing.T, test func(p *producer)) {
+	onEachStore(t, "", func(t *testing.T, b *testBundle, db *stores.Database) {
+		p := &producer{testBundle: b, db: db}
+		to := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.got = append(p.got, r.URL.Path[1:]+string(body))
+			if string(body) == "400" {
+				w.WriteHeader(http.StatusBadRequest)
+			}
+		}))
+		t.Cleanup(to.Close)
+		p.receivers = p.file("receivers.yaml", fmt.Sprintf(`receivers:
 - {key: a, event: 'order.*', http: '%[1]s/a', max_attempts: 1}
 - {key: b, event: order.placed, http: '%[1]s/b', subscribe: true}`, to.URL))
-			p.backend = "local:"
-			if p.postgres {
-				p.store = services.Postgres(t)
-				p.succeeds("migrate")
-				p.db, _ = sql.Open("pgx", p.store) // it does not connect
-				t.Cleanup(func() { p.db.Close() })
-			} else {
-				p.db = p.openSQLite(waybill.NewRegistry()).DB()
-			}
-			test(p)
-		})
-	}
-}
-
-// sql runs a statement with the table names of SQLite.
-func (p *producer) sql(text string) {
-	p.t.Helper()
-	if p.postgres {
-		text = strings.ReplaceAll(text, "waybill_", "waybill.")
-	}
-	if _, err := p.db.ExecContext(p.t.Context(), text); err != nil {
-		p.t.Fatal(err)
-	}
+		p.backend = "local:"
+		test(p)
+	})
 }
 
 func (p *producer) order(name string, n int, flags ...string) {
@@ -119,10 +93,10 @@ func (p *producer) finds(want []int64, args ...string) (stderr string) {
 }
 
 func TestFindByOwnIDs(t *testing.T) {
-	inBothStores(t, func(p *producer) {
+	withProducer(t, func(p *producer) {
 		// Event 1 has neither id, so "1" must not find it.
 		p.order("placed", 0)
-		values := []string{"req-77", "1", "007", "%", "req_77", `it's "a b"`, "Bestellung-ü-注文", "%s $1 @id waybill_event waybill.event"}
+		values := []string{"req-77", "1", "007", "%", "req_77", `it's "a b"`, "Bestellung-ü-注文", "%s $1 @id #event waybill.event"}
 		for i, value := range values {
 			p.order("placed", i, "--dedupe-key", value, "--correlation-id", "c"+value)
 			p.order("paid", i, "--correlation-id", value)
@@ -145,7 +119,7 @@ func TestFindByOwnIDs(t *testing.T) {
 		p.outputHas("show alone", "unwanted", "no deliveries")
 		p.outputHas("list --dedupe-key alone", "no deliveries")
 		p.outputHas("cancel --dedupe-key alone", "cancelled: 0")
-		p.sql(`UPDATE waybill_event SET payload = NULL WHERE id = 2`)
+		p.db.Exec(`UPDATE #event SET payload = NULL WHERE id = 2`)
 		p.outputHas("show --dedupe-key req-77 --show-payload", "event 2", "payload deleted")
 
 		p.fails(1, []string{`no matching event has the dedupe key or the correlation id "req"`, "no Asynq task"}, "show", "req")
@@ -167,7 +141,7 @@ func TestFindByOwnIDs(t *testing.T) {
 }
 
 func TestCancelAndRetryByOwnIDs(t *testing.T) {
-	inBothStores(t, func(p *producer) {
+	withProducer(t, func(p *producer) {
 		p.arrives("") // b subscribes
 		p.order("placed", 1, "--dedupe-key", "k1", "--correlation-id", "kept")
 		p.order("placed", 2, "--dedupe-key", "k2")
@@ -202,9 +176,9 @@ func TestCancelAndRetryByOwnIDs(t *testing.T) {
 }
 
 func TestOwnIDsOfIncomingRows(t *testing.T) {
-	inBothStores(t, func(p *producer) {
+	withProducer(t, func(p *producer) {
 		p.order("paid", 1, "--correlation-id", "req", "--dedupe-key", "used")
-		p.sql(`INSERT INTO waybill_incoming (name, payload, dedupe_key, correlation_id, due_at) VALUES
+		p.db.Exec(`INSERT INTO #incoming (name, payload, dedupe_key, correlation_id, due_at) VALUES
 			('order.paid', '2', '42', 'req', NULL), ('order.paid', '3', 'used', 'req', NULL), ('order.paid', '4', NULL, NULL, NULL),
 			('order.paid', '5', 'friday', NULL, '2090-01-06T09:00:00Z'), ('', '6', 'broken', NULL, NULL)`)
 		const remedy = "`bridge incoming delete 1`"
@@ -230,18 +204,18 @@ func TestOwnIDsOfIncomingRows(t *testing.T) {
 }
 
 func TestOwnIDsOfOldEvents(t *testing.T) {
-	inBothStores(t, func(p *producer) {
+	withProducer(t, func(p *producer) {
 		p.order("paid", 1, "--correlation-id", "req", "--dedupe-key", "old")
 		p.order("paid", 400, "--correlation-id", "req")
 		p.order("paid", 3, "--correlation-id", "done")
-		p.sql(`INSERT INTO waybill_incoming (name, payload, correlation_id, due_at)
+		p.db.Exec(`INSERT INTO #incoming (name, payload, correlation_id, due_at)
 			VALUES ('order.paid', '4', 'req', '2090-01-06T09:00:00Z'), ('order.paid', '5', 'other', '2090-01-06T09:00:00Z')`)
 		p.arrives("a1 a3 a400")
-		month := map[bool]string{true: "interval '30 days'", false: "30 * 86400000000"}[p.postgres]
-		p.sql(`UPDATE waybill_event SET recorded_at = recorded_at - ` + month)
-		p.sql(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
-			INSERT INTO waybill_event (name, version, uid, recorded_at)
-			SELECT 'filler', 1, uid, recorded_at + ` + month + ` FROM n, waybill_event WHERE id = 1`)
+		month := stores.Pick(p.db, map[string]string{"postgres": "interval '30 days'", "sqlite": "30 * 86400000000"})
+		p.db.Exec(`UPDATE #event SET recorded_at = recorded_at - ` + month)
+		p.db.Exec(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
+			INSERT INTO #event (name, version, uid, recorded_at)
+			SELECT 'filler', 1, uid, recorded_at + ` + month + ` FROM n, #event WHERE id = 1`)
 
 		p.finds([]int64{1}, "--dedupe-key", "old")
 		if stderr := p.finds([]int64{4, 2}, "--correlation-id", "req"); !strings.Contains(stderr, "newest 100,000 events") {

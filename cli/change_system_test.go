@@ -11,31 +11,23 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 )
 
 func withChangingReceiver(t *testing.T, test func(b *changing)) {
-	t.Parallel()
-	for _, name := range []string{"sqlite", "postgres"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := &changing{testBundle: setup(t, oneReceiver)}
-			destination := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-				b.mu.Lock()
-				defer b.mu.Unlock()
-				b.keys = append(b.keys, r.Header.Get("Idempotency-Key"))
-			}))
-			t.Cleanup(destination.Close)
-			b.url, b.backend = destination.URL, "local:"
-			if name == "postgres" {
-				b.store = services.Postgres(t)
-				b.succeeds("migrate")
-			}
-			b.release("key: crm", "")
-			test(b)
-		})
-	}
+	onEachStore(t, oneReceiver, func(t *testing.T, base *testBundle, _ *stores.Database) {
+		b := &changing{testBundle: base}
+		destination := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			b.keys = append(b.keys, r.Header.Get("Idempotency-Key"))
+		}))
+		t.Cleanup(destination.Close)
+		b.url, b.backend = destination.URL, "local:"
+		b.release("key: crm", "")
+		test(b)
+	})
 }
 
 func (b *changing) release(fields, rest string) {

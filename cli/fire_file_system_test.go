@@ -7,26 +7,21 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill/cli/internal/fire"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
-func fireOnBothStores(t *testing.T, test func(t *testing.T, b *testBundle)) {
+// onEachStore runs a system test whose commands use each kind of database.
+func onEachStore(t *testing.T, receivers string, test func(*testing.T, *testBundle, *stores.Database)) {
 	t.Parallel()
-	for _, name := range []string{"SQLite", "PostgreSQL"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := setup(t, twoReceivers)
-			if name == "PostgreSQL" {
-				b.store = services.Postgres(t)
-				b.succeeds("migrate")
-			}
-			test(t, b)
-		})
-	}
+	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
+		b := setup(t, receivers)
+		b.store = db.URL()
+		test(t, b, db)
+	}, stores.Options{Shared: true})
 }
 
 func TestFireLateMistakeWritesNothing(t *testing.T) {
-	fireOnBothStores(t, func(t *testing.T, b *testBundle) {
+	onEachStore(t, twoReceivers, func(t *testing.T, b *testBundle, _ *stores.Database) {
 		keyed := `{"name":"order.placed","payload":1,"dedupe_key":"k"}` + "\n"
 		for last, want := range map[string]string{keyed: `standard input:3: dedupe key "k"`, "{": "standard input:3: the JSON object"} {
 			got := b.runIn(t.Context(), &output{}, keyed+lineOfSize(max(fire.BatchBytes, fire.SpoolMemory))+last, "fire", "--file", "-")
@@ -38,7 +33,7 @@ func TestFireLateMistakeWritesNothing(t *testing.T) {
 }
 
 func TestFireDeepestPayload(t *testing.T) {
-	fireOnBothStores(t, func(_ *testing.T, b *testBundle) {
+	onEachStore(t, twoReceivers, func(_ *testing.T, b *testBundle, _ *stores.Database) {
 		deepest := strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000)
 		b.succeeds("fire", "order.placed", "--payload", deepest)
 		b.fails(1, []string{"10,000 levels"}, "fire", "--file", b.file("deep", strings.Replace(placedLine, "1", deepest, 1)))

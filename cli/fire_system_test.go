@@ -14,34 +14,26 @@ import (
 	"github.com/waybill-go/waybill/cli/internal/fire"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
 func TestFireManyFromStandardInput(t *testing.T) {
-	t.Parallel()
-	for name, store := range map[string]string{"SQLite": "", "PostgreSQL": services.Postgres(t)} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := setup(t, twoReceivers)
-			if store != "" {
-				b.store = store
-				b.succeeds("migrate")
+	onEachStore(t, twoReceivers, func(t *testing.T, b *testBundle, _ *stores.Database) {
+		var text strings.Builder
+		for i := range 1203 { // more than two chunks
+			fmt.Fprintf(&text, `{"name":"order.placed","payload":%d}`+"\n", i)
+		}
+		got := b.runIn(t.Context(), &output{}, text.String(), "fire", "--file", "-")
+		if got.status != 0 || got.out != "fired 1203 events, 2406 deliveries\n" {
+			t.Fatalf("fire = %+v", got)
+		}
+		for i, event := range b.events() {
+			if string(event.Payload) != fmt.Sprint(i) {
+				t.Fatalf("event %d has payload %s", i, event.Payload)
 			}
-			var text strings.Builder
-			for i := range 1203 { // more than two chunks
-				fmt.Fprintf(&text, `{"name":"order.placed","payload":%d}`+"\n", i)
-			}
-			got := b.runIn(t.Context(), &output{}, text.String(), "fire", "--file", "-")
-			if got.status != 0 || got.out != "fired 1203 events, 2406 deliveries\n" {
-				t.Fatalf("fire = %+v", got)
-			}
-			for i, event := range b.events() {
-				if string(event.Payload) != fmt.Sprint(i) {
-					t.Fatalf("event %d has payload %s", i, event.Payload)
-				}
-			}
-		})
-	}
+		}
+	})
 }
 
 // The file has its keys in descending order, and more of them than one batch.

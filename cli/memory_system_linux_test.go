@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 // capped runs the program with 256 MiB for its heap and stacks. Its output is in err.
@@ -40,7 +42,7 @@ func (e *endless) Read(p []byte) (int, error) {
 
 // The input is larger than the cap. A part of each line is white space, because that costs no time.
 func TestFireUnderMemoryCap(t *testing.T) {
-	fireOnBothStores(t, func(t *testing.T, b *testBundle) {
+	onEachStore(t, twoReceivers, func(t *testing.T, b *testBundle, _ *stores.Database) {
 		line := strings.Repeat(" ", 180_000) + lineOfSize(20_000)
 		got := b.capped(io.LimitReader(&endless{text: line}, 1400*int64(len(line))), "fire", "--file", "-")
 		if got.status != 0 || got.err != "fired 1400 events, 2800 deliveries\n" {

@@ -26,6 +26,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 func TestCheckDeclaresQueue(t *testing.T) {
@@ -311,7 +312,7 @@ func TestErrorNamesThePermissionToInspect(t *testing.T) {
 // RabbitMQ logs an error for each refusal.
 func TestOutboxWithoutPermissionToInspect(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, services.RabbitMQ(t), openSQLite(t))
+	s := newShop(t, services.RabbitMQ(t), stores.SQLite(t, shared))
 	writer, declarations := withStrictPassive(t, services.BrokerOf(t, s.url).User("^$", exchange, "^$"))
 	outbox, err := amqp.NewOutbox(s.open(), writer, amqp.OutboxOptions{Logger: slog.New(slog.DiscardHandler)})
 	wantNoError(t, err)

@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/backend/amqp"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 // These tests change or kill the server, so they do not use the shared one.
@@ -174,7 +175,7 @@ func deleteQueue(t *testing.T, node *services.RabbitMQNode) {
 
 // An alarm delays the messages. It is in the status, and uses up no attempts.
 func outboxDuringAlarm(t *testing.T, node *services.RabbitMQNode) {
-	s := newShop(t, node.URL, openPostgres(t, services.Postgres(t)))
+	s := newShop(t, node.URL, stores.Postgres(t, shared))
 	s.store.Info().Registry.Receiver("waybill.rabbitmq").MaxAttempts = 1
 	s.run(s.Outbox)
 	s.place("a", "0/0")

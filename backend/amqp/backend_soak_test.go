@@ -121,7 +121,7 @@ func TestCheckDuringAlarm(t *testing.T) {
 // The process that publishes loses its connection to RabbitMQ. Another one takes over.
 func TestOutboxWithoutRabbitMQInOneProcess(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.run(s.Outbox)
 		s.place("a", "1")
 		s.want("1")

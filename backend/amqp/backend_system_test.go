@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 func TestConformance(t *testing.T) {
@@ -86,7 +87,7 @@ func countConnections(t *testing.T, brokerURL string) (proxied string, open *ato
 // An Outbox has connections only during Run, so it needs no Close.
 func TestOutboxKeepsNoConnection(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, services.RabbitMQ(t), openSQLite(t))
+	s := newShop(t, services.RabbitMQ(t), stores.SQLite(t, shared))
 	proxied, connections := countConnections(t, s.url)
 	st := s.open()
 	outbox, err := amqp.NewOutbox(st, proxied)

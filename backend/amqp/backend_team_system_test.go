@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 // The team's publishers and consumers have the same result with and without Waybill. Waybill runs
@@ -25,7 +26,7 @@ import (
 func TestTeamWorkload(t *testing.T) {
 	t.Parallel()
 	run := func(t *testing.T, order string) map[string][]string {
-		s := newShop(t, services.RabbitMQ(t), openPostgres(t, services.Postgres(t)))
+		s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
 		work := func() {}
 		if order == "Waybill first" {
 			work = startWaybill(s)

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 // Two quorum queues lose their majority: one its leader, and one its follower. The outbox has used
@@ -20,7 +21,7 @@ func TestOutboxBesideQueuesWithoutMajority(t *testing.T) {
 	t.Parallel()
 	node := services.OwnRabbitMQ(t)
 	other := node.AddNode()
-	s := newShop(t, node.URL, openPostgres(t, services.Postgres(t)))
+	s := newShop(t, node.URL, stores.Postgres(t, shared))
 	s.store.Info().Registry.Receiver("waybill.rabbitmq").Backoff = waybill.Backoff{Base: 2 * time.Second, Max: 8 * time.Second}
 	wantNoError(t, s.channel.ExchangeDeclare("stock", "topic", true, false, false, false, nil))
 	queues := map[string]string{"leader": other.URL, "follower": node.URL}

@@ -13,11 +13,12 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 // The program and its connection are killed alternately. The consumer gets all committed orders,
@@ -25,8 +26,8 @@ import (
 func TestOutboxOfKilledProgram(t *testing.T) {
 	t.Parallel()
 	orders, faults := size(200, 2000), size(2, 8)
-	databaseURL := services.Postgres(t)
-	s := newShop(t, services.RabbitMQ(t), openPostgres(t, databaseURL))
+	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
+	databaseURL := s.db.URL()
 	pool, err := pgxpool.New(t.Context(), databaseURL)
 	if err != nil {
 		t.Fatal(err)
@@ -101,35 +102,36 @@ func TestOutboxOfKilledProgram(t *testing.T) {
 
 func TestSessionEndsWithItsListener(t *testing.T) {
 	t.Parallel()
-	pooled := services.OwnSessionPgBouncer(t, services.Postgres(t))
-	for name, c := range map[string]struct {
-		open func() store.Store
-		has  bool
-	}{
-		"postgres": {openPostgres(t, services.Postgres(t)), true},
-		"pooler":   {openPostgres(t, pooled), false},
-		"sqlite":   {openSQLite(t), runtime.GOOS == "linux"},
-	} {
-		first, other := c.open(), port.Of(c.open())
-		ctx, stop := context.WithCancel(t.Context())
-		listening, stopped := make(chan bool, 1), make(chan error, 1)
-		go func() { stopped <- first.Listen(ctx, "default", func() { listening <- true }) }()
-		select {
-		case <-listening:
-		case err := <-stopped:
-			t.Fatalf("%s: %v", name, err)
-		}
-		session := port.Of(first).Session()
-		hasEnded := func() bool {
-			_, ended, err := other.EndedSessions(t.Context(), []int64{session})
-			wantNoError(t, err)
-			return slices.Contains(ended, session)
-		}
-		if (session != 0) != c.has || (c.has && hasEnded()) {
-			t.Errorf("%s: the listener has the session %d, ended: %t", name, session, hasEnded())
-		}
-		stop()
-		wantNoError(t, <-stopped)
-		poll.Until(t, name+": the session ends", func() bool { return port.Of(first).Session() == 0 && (!c.has || hasEnded()) })
+	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
+		testSession(t, db, stores.Pick(db, map[string]bool{"postgres": true, "sqlite": runtime.GOOS == "linux"}))
+	}, shared)
+	t.Run("pooler", func(t *testing.T) {
+		db := stores.Postgres(t, shared)
+		db.Connect(services.PoolConfig(t, services.OwnSessionPgBouncer(t, db.URL())))
+		testSession(t, db, false)
+	})
+}
+
+func testSession(t *testing.T, db *stores.Database, has bool) {
+	first, other := db.Open(waybill.NewRegistry()), port.Of(db.Open(waybill.NewRegistry()))
+	ctx, stop := context.WithCancel(t.Context())
+	listening, stopped := make(chan bool, 1), make(chan error, 1)
+	go func() { stopped <- first.Listen(ctx, "default", func() { listening <- true }) }()
+	select {
+	case <-listening:
+	case err := <-stopped:
+		t.Fatal(err)
 	}
+	session := port.Of(first).Session()
+	hasEnded := func() bool {
+		_, ended, err := other.EndedSessions(t.Context(), []int64{session})
+		wantNoError(t, err)
+		return slices.Contains(ended, session)
+	}
+	if (session != 0) != has || (has && hasEnded()) {
+		t.Errorf("the listener has the session %d, ended: %t", session, hasEnded())
+	}
+	stop()
+	wantNoError(t, <-stopped)
+	poll.Until(t, "the session ends", func() bool { return port.Of(first).Session() == 0 && (!has || hasEnded()) })
 }

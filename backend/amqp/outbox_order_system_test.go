@@ -19,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/amqp"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -64,9 +65,9 @@ func (s *shop) placeNumbered(transaction, n int) {
 // messages arrive once and in order.
 func TestOutboxesKeepTheOrder(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		large := 60
-		if strings.HasSuffix(s.Name(), "postgres") { // on SQLite it takes too long to place several batches
+		if s.db.Name != "sqlite" { // on SQLite it takes too long to place several batches
 			large = 600
 		}
 		var stops []func()
@@ -97,7 +98,7 @@ func TestOutboxesKeepTheOrder(t *testing.T) {
 // A message without a confirm is published again, with the same MessageId.
 func TestOutboxWithConfirmLost(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.run(s.Outbox)
 		s.place("a", "confirmed")
 		s.want("confirmed")
@@ -118,7 +119,7 @@ func TestOutboxWithConfirmLost(t *testing.T) {
 // attempt is used up.
 func TestOutboxWithConnectionLost(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		transactions, size := size(5, 15), 20
 		for i := range transactions {
 			s.placeNumbered(i, size)
@@ -145,7 +146,7 @@ func TestOutboxWithConnectionLost(t *testing.T) {
 // before the others.
 func TestOutboxAfterCrash(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.placeNumbered(0, 20)
 		request := store.ClaimRequest{Relay: "killed", Receivers: []string{"waybill.rabbitmq"}, Limit: 10, Lease: time.Hour}
 		claimed, err := s.store.Claim(s.Context(), request)
@@ -196,7 +197,7 @@ func (s flakyStore) Release(ctx context.Context, claims []waybill.Message, delay
 
 func TestOutboxWithDatabaseErrors(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		const transactions, size = 5, 20
 		for i := range transactions {
 			s.placeNumbered(i, size)
@@ -218,7 +219,7 @@ func text(body string) amqp091.Publishing { return amqp091.Publishing{Body: []by
 // SQLite is left out of the next two tests, because it has one writing transaction at a time.
 func TestOutboxIgnoresWhenTransactionsBegan(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, services.RabbitMQ(t), openPostgres(t, services.Postgres(t)))
+	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
 	wantNoError(t, s.transact(func(ctx context.Context, tx waybill.Tx) error {
 		s.place("a", "first")
 		return s.Publish(ctx, tx, exchange, "a", true, false, text("second"))
@@ -229,7 +230,7 @@ func TestOutboxIgnoresWhenTransactionsBegan(t *testing.T) {
 
 func TestOutboxKeepsThePlaceOfLongTransactions(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, services.RabbitMQ(t), openPostgres(t, services.Postgres(t)))
+	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
 	wantNoError(t, s.transact(func(ctx context.Context, tx waybill.Tx) error {
 		wantNoError(t, s.Publish(ctx, tx, exchange, "a", true, false, text("long")))
 		_, err := tx.(pgx.Tx).Exec(ctx, `UPDATE waybill.delivery SET available_at = available_at - interval '1 minute'`) // it was open so long
@@ -247,7 +248,7 @@ func TestOutboxKeepsThePlaceOfLongTransactions(t *testing.T) {
 // Processes commit alternately while the one that publishes stops.
 func TestOutboxesKeepTheOrderOfCommits(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		outboxes := []*amqp.Outbox{s.Outbox, s.newOutbox(s.open()), s.newOutbox(s.open())}
 		stop := s.run(s.Outbox)
 		s.place("a", "started")
@@ -302,7 +303,7 @@ func (l *lateAck) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult,
 func TestOutboxBacklog(t *testing.T) {
 	t.Parallel()
 	const total = 1500
-	s := newShop(t, services.RabbitMQ(t), openPostgres(t, services.Postgres(t)))
+	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
 	for transaction := range total / 100 {
 		s.placeNumbered(transaction, 100)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -54,7 +55,7 @@ func TestOutboxBesideFullQueue(t *testing.T) {
 	for name, c := range map[string]struct{ keys, copies int }{"one key": {1, 1}, "a key each": {n, 4}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			onBothStores(t, func(s *shop) {
+			onEachStore(t, func(s *shop) {
 				s.store.Info().Registry.Receiver("waybill.rabbitmq").Backoff = waybill.Backoff{Base: time.Hour, Max: time.Hour}
 				s.declareLimited(0)
 				s.placeMany(n, func(i int) (string, string) { return exchange, fmt.Sprint("order.", i%c.keys) })
@@ -85,7 +86,7 @@ func (s *shop) declareLimited(length int) {
 
 func TestOutboxFillsQueueThatHasRoomAgain(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		const n = 30
 		s.declareLimited(5)
 		s.placeMany(n, func(int) (string, string) { return exchange, "order.placed" })
@@ -106,7 +107,7 @@ func TestOutboxFillsQueueThatHasRoomAgain(t *testing.T) {
 // Every second message would close the channel. Only one of them is tried alone.
 func TestOutboxBesideRefusingExchange(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.store.Info().Registry.Receiver("waybill.rabbitmq").Backoff = waybill.Backoff{Base: time.Hour, Max: time.Hour}
 		wantNoError(s, s.channel.ExchangeDeclare("internal", "fanout", true, false, true, false, nil))
 		s.run(s.Outbox)
@@ -134,7 +135,7 @@ func (s *shop) firstError() string {
 // Before version 4.2, RabbitMQ delivers a mandatory reply and also returns it.
 func TestOutboxSendsDirectReplyOnce(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		const direct = "amq.rabbitmq.reply-to"
 		replies, err := s.channel.Consume(direct, "", true, false, false, false, nil)
 		wantNoError(s, err)
@@ -168,7 +169,7 @@ func TestOutboxSendsDelayedMessageOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newShop(t, services.RabbitMQ(t), openSQLite(t))
+			s := newShop(t, services.RabbitMQ(t), stores.SQLite(t, shared))
 			wantNoError(s, s.channel.ExchangeDeclare("later", "direct", true, false, false, false, nil))
 			message := amqp091.Publishing{Headers: amqp091.Table{"x-delay": c.delay}}
 			wantNoError(s, s.PublishNow(s.Context(), c.exchange, "mail", true, false, message))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"net/url"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -20,9 +19,8 @@ import (
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 // shop is a program with an Outbox, and a consumer of a queue that is bound to its exchange.
@@ -30,7 +28,7 @@ type shop struct {
 	*testing.T
 	*amqp.Outbox
 	store store.Store
-	open  func() store.Store // another connection to the same database, with its own registry
+	db    *stores.Database
 	proxy *fault.Proxy
 	url   string // of RabbitMQ, without the proxy
 	log   *logtest.Log
@@ -41,55 +39,22 @@ type shop struct {
 
 const exchange = "orders"
 
-// storeTimeout is long enough for a large message with the race detector, on a busy machine.
-const storeTimeout = time.Minute
+var shared = stores.Options{Shared: true, Conns: 4}
 
-// onBothStores runs a test on PostgreSQL and on SQLite.
-func onBothStores(t *testing.T, test func(s *shop)) {
-	t.Run("postgres", func(t *testing.T) {
-		t.Parallel()
-		test(newShop(t, services.RabbitMQ(t), openPostgres(t, services.Postgres(t))))
-	})
-	t.Run("sqlite", func(t *testing.T) {
-		t.Parallel()
-		test(newShop(t, services.RabbitMQ(t), openSQLite(t)))
-	})
+func onEachStore(t *testing.T, test func(s *shop)) {
+	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) { test(newShop(t, services.RabbitMQ(t), db)) }, shared)
 }
 
-func openSQLite(t *testing.T) func() store.Store {
-	path := filepath.Join(t.TempDir(), "shop.db")
-	return func() store.Store {
-		st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry(), sqlite.Options{Timeout: storeTimeout})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { st.Close() })
-		return st
-	}
-}
+// open returns another store on the same database, with its own registry.
+func (s *shop) open() store.Store { return s.db.Open(waybill.NewRegistry()) }
 
-func openPostgres(t *testing.T, databaseURL string) func() store.Store {
-	t.Helper()
-	pool := services.Pool(t, databaseURL)
-	if _, err := postgres.Migrate(t.Context(), pool); err != nil {
-		t.Fatal(err)
-	}
-	return func() store.Store {
-		st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry(), postgres.Options{Timeout: storeTimeout})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return st
-	}
-}
-
-func newShop(t *testing.T, brokerURL string, open func() store.Store) *shop {
+func newShop(t *testing.T, brokerURL string, db *stores.Database) *shop {
 	t.Helper()
 	u, err := url.Parse(brokerURL)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &shop{T: t, store: open(), open: open, proxy: fault.NewProxy(t, u.Host), url: brokerURL}
+	s := &shop{T: t, store: db.Open(waybill.NewRegistry()), db: db, proxy: fault.NewProxy(t, u.Host), url: brokerURL}
 	s.Outbox = s.newOutbox(s.store)
 	s.channel = (&testBundle{url: brokerURL}).connect(t)
 	if err := s.channel.ExchangeDeclare(exchange, "topic", true, false, false, false, nil); err != nil {

@@ -55,7 +55,7 @@ func TestOutboxPublishesTheSameMessage(t *testing.T) {
 		{MessageId: "8", Body: []byte(`"text"`)},
 		{MessageId: "9", Body: []byte(strings.Repeat("large ", 500_000))},
 	}
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		var want []amqp091.Delivery
 		u, _ := url.Parse(s.url)
 		publishings := slices.Clone(publishings)
@@ -92,7 +92,7 @@ func TestOutboxPublishesTheSameMessage(t *testing.T) {
 
 func TestOutboxFollowsTheTransaction(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.run(s.Outbox)
 		msg := func(body string) amqp091.Publishing { return amqp091.Publishing{Body: []byte(body)} }
 		undone := errors.New("the card was refused")
@@ -131,7 +131,7 @@ func TestOutboxFollowsTheTransaction(t *testing.T) {
 func TestOutboxRefusesAtPublish(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 256)
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		for name, c := range map[string]struct {
 			exchange, key string
 			immediate     bool
@@ -170,7 +170,7 @@ func TestOutboxRefusesAtPublish(t *testing.T) {
 // RabbitMQ's reason. The others arrive in order.
 func TestOutboxSeparatesMessagesAtFault(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.store.Info().Registry.Receiver("waybill.rabbitmq").MaxAttempts = 2
 		if err := s.channel.ExchangeDeclare("internal", "fanout", true, false, true, false, nil); err != nil {
 			s.Fatal(err)
@@ -237,7 +237,7 @@ func TestOutboxSeparatesMessagesAtFault(t *testing.T) {
 // A mandatory message waits until a queue takes it.
 func TestOutboxRetriesMandatoryMessage(t *testing.T) {
 	t.Parallel()
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.run(s.Outbox)
 		if err := s.PublishNow(s.Context(), "", "mails", true, false, amqp091.Publishing{Body: []byte("early")}); err != nil {
 			s.Fatal(err)

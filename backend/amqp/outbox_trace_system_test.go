@@ -57,7 +57,7 @@ func TestOutboxPassesOnTheTrace(t *testing.T) {
 		{"no room for the baggage", large, amqp091.Table{"text": text}, trace},
 		{"no room at all", "tenant=acme", amqp091.Table{"text": text[:88_490], "n": slices.Repeat([]any{""}, 8000)}, nil},
 	}
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		s.run(s.Outbox)
 		for _, c := range cases {
 			msg := amqp091.Publishing{Headers: maps.Clone(c.own)}
@@ -86,7 +86,7 @@ func TestOutboxPassesOnTheTrace(t *testing.T) {
 // The recorded table selects the route of a message without a key, and is all that older releases publish.
 func TestOutboxRecordsTheTraceOutsideTheTable(t *testing.T) {
 	carryBaggage(t)
-	onBothStores(t, func(s *shop) {
+	onEachStore(t, func(s *shop) {
 		msg := amqp091.Publishing{Headers: amqp091.Table{"country": "de"}}
 		for _, ctx := range []context.Context{s.Context(), request(s.Context(), "tenant=acme")} {
 			if err := s.PublishNow(ctx, exchange, "", true, false, msg); err != nil {

@@ -2,7 +2,6 @@ package asynq_test
 
 import (
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -18,23 +17,14 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 )
-
-// exec runs statements in which "tables." begins the name of a table.
-func (b *inspectBundle) exec(text string) {
-	b.Helper()
-	_, err := b.db.ExecContext(b.Context(), strings.ReplaceAll(text, "tables.", b.tables))
-	b.ok(err)
-}
 
 func (b *inspectBundle) wantPrunedTasks(want int) {
 	b.Helper()
-	var got int
-	b.ok(b.db.QueryRowContext(b.Context(), "SELECT count(*) FROM "+b.tables+"pruned_task").Scan(&got))
-	if got != want {
+	if got := b.db.Count("pruned_task"); got != want {
 		b.Errorf("table pruned_task has %d rows, want %d", got, want)
 	}
 }
@@ -53,12 +43,11 @@ func TestArchivedCopyStaysAfterARestore(t *testing.T) {
 		b.start()
 		b.record("skip", "a", "b")
 		b.work()
-		b.exec("DELETE FROM tables.history; DELETE FROM tables.event") // as in an earlier backup
-		if b.pool == nil {
-			b.exec("DELETE FROM sqlite_sequence")
-		} else {
-			b.exec("ALTER TABLE tables.event ALTER id RESTART; ALTER TABLE tables.delivery ALTER id RESTART")
-		}
+		b.db.Exec("DELETE FROM #history; DELETE FROM #event") // as in an earlier backup
+		b.db.Exec(stores.Pick(b.db, map[string]string{
+			"postgres": "ALTER TABLE #event ALTER id RESTART; ALTER TABLE #delivery ALTER id RESTART",
+			"sqlite":   "DELETE FROM sqlite_sequence",
+		}))
 		b.record("skip", "with the ids of a")
 		b.work()
 		b.prune()
@@ -177,7 +166,7 @@ func TestDamagedTaskStopsNoPrune(t *testing.T) {
 	inspectStores(t, func(b *inspectBundle) {
 		b.record("skip", "damaged")
 		b.ok(b.inspector.ArchiveTask(b.queue, "damaged"))
-		b.exec(`UPDATE tables.event SET headers = '{"waybill-asynq":"\u0000"}'`)
+		b.db.Exec(`UPDATE #event SET headers = '{"waybill-asynq":"\u0000"}'`)
 		b.prune()
 		b.wantPrunedTasks(0)
 	})
@@ -186,9 +175,9 @@ func TestDamagedTaskStopsNoPrune(t *testing.T) {
 func TestManyPrunedTasksNeedOneLook(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupInspect(t, "sqlite")
-		b.exec(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1200)
-INSERT INTO tables.pruned_task SELECT iif(i = 1, 'not served', '` + b.queue + `'), i, CAST(i AS BLOB), 0 FROM n`)
+		b := setupInspect(t, stores.SQLite(t, shared))
+		b.db.Exec(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1200)
+INSERT INTO #pruned_task SELECT iif(i = 1, 'not served', '` + b.queue + `'), i, CAST(i AS BLOB), 0 FROM n`)
 		b.start()
 		time.Sleep(2 * time.Second)
 		b.wantPrunedTasks(1)
@@ -199,24 +188,21 @@ INSERT INTO tables.pruned_task SELECT iif(i = 1, 'not served', '` + b.queue + `'
 func TestCopiesAreDeletedFromTheMigrationOn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupInspect(t, "postgres")
-		url := b.pool.Config().ConnString()
-		role, roleURL := services.PostgresRole(t, url)
-		b.exec(strings.ReplaceAll(`
-DROP TABLE tables.pruned_task; DELETE FROM tables.version WHERE version = '7';
+		b := setupInspect(t, stores.Postgres(t, shared))
+		role, roleURL := services.PostgresRole(t, b.db.URL())
+		b.db.Exec(strings.ReplaceAll(`
+DROP TABLE #pruned_task; DELETE FROM #version WHERE version = '7';
 GRANT USAGE ON SCHEMA waybill TO ROLE; GRANT USAGE ON ALL SEQUENCES IN SCHEMA waybill TO ROLE;
 GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA waybill TO ROLE`, "ROLE", role))
-		var err error
-		options := postgres.Options{Logger: slog.New(slog.DiscardHandler)}
-		b.store, err = postgres.Open(t.Context(), services.Pool(t, roleURL), waybill.NewRegistry(), options)
-		b.ok(err)
+		b.db.Connect(services.PoolConfig(t, roleURL))
+		b.store = b.db.Open(waybill.NewRegistry())
 		b.outbox = b.outboxOn(b.store, b.config)
 		b.start()
 		b.record("skip", "before")
 		b.work()
 		b.prune()
 
-		b.exec(schema.Postgres("waybill").Steps(schema.PostgresPrunedTasks - 1)[0].SQL)
+		b.db.Exec(schema.Postgres("waybill").Steps(schema.PostgresPrunedTasks - 1)[0].SQL)
 		b.record("skip", "after")
 		b.work()
 		b.prune()

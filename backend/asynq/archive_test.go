@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -142,7 +143,7 @@ func TestDeleteFromAnIdleArchiveIsNoticed(t *testing.T) {
 func TestTaskThatRedisLosesOrTrimsStaysFailed(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupInspect(t, "sqlite")
+		b := setupInspect(t, stores.SQLite(t, shared))
 		b.start()
 		prefix := "asynq:{" + b.queue + "}:"
 		b.record("skip", "lost")
@@ -232,7 +233,7 @@ func TestArchivedCopyIsDeletedWithItsEvent(t *testing.T) {
 func TestAsynqDeletesCopiesThatOutlastTheirEvents(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupInspect(t, "sqlite")
+		b := setupInspect(t, stores.SQLite(t, shared))
 		b.start()
 		_, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("mail", nil),
 			hibiken.Queue(b.queue), hibiken.TaskID("completed"), hibiken.Retention(time.Hour))

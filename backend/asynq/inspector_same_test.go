@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	hibiken "github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 var inspectSeeds = flag.Int("inspector-seeds", 1, "how many programs TestInspectorIsLikeAsynq runs on each store")
@@ -24,7 +26,7 @@ func TestInspectorIsLikeAsynq(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			inspectStores(t, func(b *inspectBundle) {
-				p := &inspectPair{inspectBundle: b, control: setupInspect(b.T, "sqlite"), random: rand.New(rand.NewPCG(uint64(seed), 1)), begun: time.Now()}
+				p := &inspectPair{inspectBundle: b, control: setupInspect(b.T, stores.SQLite(b.T, shared)), random: rand.New(rand.NewPCG(uint64(seed), 1)), begun: time.Now()}
 				p.run()
 			})
 		})

@@ -4,32 +4,26 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"log/slog"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	hibiken "github.com/hibiken/asynq"
-	"github.com/jackc/pgx/v5/pgxpool"
-	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
-	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 )
 
 // inspectBundle is a program with a paused queue. Tasks run only during work.
 type inspectBundle struct {
 	*outboxBundle
 	store     store.Store
-	db        *sql.DB
-	pool      *pgxpool.Pool // nil for SQLite
-	tables    string        // begins their names
+	db        *stores.Database
 	inspector *asynq.Inspector
 	plain     *hibiken.Inspector
 
@@ -38,31 +32,19 @@ type inspectBundle struct {
 	blocked []chan struct{}
 }
 
+var shared = stores.Options{Shared: true, Conns: 4, Timeout: time.Minute}
+
 func inspectStores(t *testing.T, test func(*inspectBundle)) {
-	for _, kind := range []string{"sqlite", "postgres"} {
-		bubble.Run(t, kind, func(t *testing.T) {
-			test(setupInspect(t, kind))
-		})
-	}
+	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setupInspect(t, db)) }, shared)
 }
 
-func setupInspect(t *testing.T, kind string) *inspectBundle {
-	base, log := setupOutbox(t), slog.New(slog.DiscardHandler)
-	b := &inspectBundle{outboxBundle: base, store: base.store, db: base.store.DB(), tables: "waybill_"}
-	if kind == "postgres" {
-		pool := services.Pool(t, services.Migrated(t))
-		b.pool = pool
-		var err error
-		b.store, err = postgres.Open(t.Context(), pool, waybill.NewRegistry(), postgres.Options{Timeout: time.Minute, Logger: log})
-		b.ok(err)
-		b.db, b.tables = stdlib.OpenDBFromPool(pool), "waybill."
-		t.Cleanup(func() { b.db.Close() })
-	}
+func setupInspect(t *testing.T, db *stores.Database) *inspectBundle {
+	b := &inspectBundle{outboxBundle: setupWithoutStore(t, services.Redis(t)), store: db.Open(waybill.NewRegistry()), db: db}
 	b.config.Concurrency, b.config.ShutdownTimeout = 40, 100*time.Millisecond
 	b.config.RetryDelayFunc = func(int, error, *hibiken.Task) time.Duration { return 1000 * time.Hour }
 	b.handler = hibiken.HandlerFunc(b.handle)
 	var err error
-	b.outbox, err = asynq.NewOutbox(b.store, connection{connect(t, b.redisURL)}, b.config, asynq.OutboxOptions{Logger: log})
+	b.outbox, err = asynq.NewOutbox(b.store, connection{connect(t, b.redisURL)}, b.config, asynq.OutboxOptions{Logger: db.Logger})
 	b.ok(err)
 	b.inspector, err = asynq.NewInspector(struct{ store.Store }{b.store}, connection{b.redis})
 	b.ok(err)
@@ -153,7 +135,7 @@ func (b *inspectBundle) wantState(id, want string) {
 
 func (b *inspectBundle) begin(level sql.IsolationLevel) *sql.Tx {
 	b.Helper()
-	tx, err := b.db.BeginTx(b.Context(), &sql.TxOptions{Isolation: level})
+	tx, err := b.db.SQL().BeginTx(b.Context(), &sql.TxOptions{Isolation: level})
 	b.ok(err)
 	return tx
 }

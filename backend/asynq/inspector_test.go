@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/soak"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -158,7 +159,7 @@ func TestInspectorArchivesForAsynqsTools(t *testing.T) {
 func TestInspectorLeavesTasksOfAnotherStore(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b, other := setupInspect(t, "sqlite"), setupInspect(t, "sqlite")
+		b, other := setupInspect(t, stores.SQLite(t, shared)), setupInspect(t, stores.SQLite(t, shared))
 		b.start()
 		id := b.enqueue(hibiken.NewTask("ok", nil)).ID
 		b.awaitCopy(id)
@@ -217,8 +218,7 @@ func TestInspectorFindsTasksOfEarlierReleases(t *testing.T) {
 				}
 				states[b.enqueue(later).ID], states[b.enqueue(later, hibiken.TaskID(fmt.Sprint(state, round))).ID] = state, state
 			}
-			_, err := b.db.Exec("UPDATE " + b.tables + "event SET dedupe_key = NULL")
-			b.ok(err)
+			b.db.Exec("UPDATE #event SET dedupe_key = NULL")
 			for id, state := range states {
 				b.wantState(id, state)
 				b.ok(b.inspector.DeleteTask(b.queue, id))
@@ -235,8 +235,7 @@ func TestInspectorLabelFindsTaskForShow(t *testing.T) {
 			b.enqueue(hibiken.NewTask("ok", nil), hibiken.TaskID("mail"))
 			b.ok(b.inspector.DeleteTask(b.queue, "mail"))
 		}
-		_, err := b.db.Exec("UPDATE " + b.tables + "event SET headers = NULL") // a search without the index needs them
-		b.ok(err)
+		b.db.Exec("UPDATE #event SET headers = NULL") // a search without the index needs them
 		if delivery, err := ops.FindTask(b.Context(), b.store, "mail"); delivery != 2 {
 			b.Errorf("found delivery %d, want the newest: %v", delivery, err)
 		}
@@ -246,7 +245,7 @@ func TestInspectorLabelFindsTaskForShow(t *testing.T) {
 func TestInspectorLabelKeepsTransactionsSerializable(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupInspect(t, "postgres")
+		b := setupInspect(t, stores.Postgres(t, shared))
 		txs := []*sql.Tx{b.begin(sql.LevelSerializable), b.begin(sql.LevelSerializable)}
 		for n := range 6 {
 			_, err := b.outbox.Enqueue(t.Context(), waybill.FromSQL(txs[n%2]), hibiken.NewTask("ok", nil), hibiken.Queue(b.queue))
@@ -259,7 +258,7 @@ func TestInspectorLabelKeepsTransactionsSerializable(t *testing.T) {
 func TestInspectorChangesRowsWithoutRedis(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupInspect(t, "sqlite")
+		b := setupInspect(t, stores.SQLite(t, shared))
 		id := b.enqueue(hibiken.NewTask("ok", nil)).ID
 		b.ok(b.redis.Close())
 		b.ok(b.inspector.ArchiveTask(b.queue, id))
@@ -281,7 +280,7 @@ func TestTransactionsRescheduleOneTask(t *testing.T) {
 		all.SetLimit(4)
 		for range soak.Size(20, 60) {
 			all.Go(func() error {
-				tx, err := b.db.BeginTx(b.Context(), nil)
+				tx, err := b.db.SQL().BeginTx(b.Context(), nil)
 				if err != nil {
 					return err
 				}

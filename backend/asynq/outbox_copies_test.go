@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -72,7 +73,7 @@ func TestHeldTaskGetsNoSecondCopy(t *testing.T) {
 func TestPayloadMakesNoCopyOfPlainTask(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupInspect(t, "sqlite")
+		b := setupInspect(t, stores.SQLite(t, shared))
 		b.outbox.AwaitRedis()
 		for id, payload := range map[string]string{"json": `{"waybill-delivery-id":"7"}`, "protobuf": "\x7a\x18\x0a\x13waybill-delivery-id\x12\x017"} {
 			b.enqueuePlain(hibiken.NewTask("a", []byte(payload)), hibiken.TaskID(id), hibiken.MaxRetry(1<<30))

@@ -9,19 +9,20 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 func TestTaskEndsWhileThePoolIsFull(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupInspect(t, "postgres")
+		b := setupInspect(t, stores.Postgres(t, shared))
 		b.start()
 		_, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("block", nil), hibiken.Queue(b.queue), hibiken.TaskID("report"))
 		b.ok(err)
 		b.work()
 		id := b.deliveryOf("report").ID
 
-		services.FillPool(t, b.pool)
+		services.FillPool(t, b.db.Pool)
 		close(b.blocked[0])
 		time.Sleep(5 * time.Second)
 		if rows, err := b.store.Lookup(t.Context(), []int64{id}); err != nil || rows[0].Status != waybill.Succeeded {
@@ -33,13 +34,13 @@ func TestTaskEndsWhileThePoolIsFull(t *testing.T) {
 func TestTasksRunWhileThePoolIsFull(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupInspect(t, "postgres")
+		b := setupInspect(t, stores.Postgres(t, shared))
 		for range 20 {
 			_, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("ok", nil), hibiken.Queue(b.queue))
 			b.ok(err)
 		}
 		b.ok(b.inspector.UnpauseQueue(b.queue))
-		services.FillPool(t, b.pool)
+		services.FillPool(t, b.db.Pool)
 		b.start()
 		time.Sleep(7 * time.Second)
 		b.mu.Lock()

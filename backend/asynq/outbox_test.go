@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"errors"
 	"log/slog"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,6 +21,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -44,12 +44,13 @@ func setupOutbox(t *testing.T) *outboxBundle { return setupOutboxOn(t, services.
 
 func setupOutboxOn(t *testing.T, redisURL string) *outboxBundle {
 	t.Helper()
-	st, err := sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "test.db"), waybill.NewRegistry(), sqlite.Options{Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { st.Close() })
-	b := &outboxBundle{T: t, store: st, redis: connect(t, redisURL), redisURL: redisURL, queue: uniqueQueue(t), mux: hibiken.NewServeMux()}
+	b := setupWithoutStore(t, redisURL)
+	b.store = stores.SQLite(t, shared).Open(waybill.NewRegistry()).(*sqlite.Store)
+	return b
+}
+
+func setupWithoutStore(t *testing.T, redisURL string) *outboxBundle {
+	b := &outboxBundle{T: t, redis: connect(t, redisURL), redisURL: redisURL, queue: uniqueQueue(t), mux: hibiken.NewServeMux()}
 	b.handler = b.mux
 	b.config = hibiken.Config{
 		Queues: map[string]int{b.queue: 1}, Concurrency: 4, TaskCheckInterval: checkInterval, DelayedTaskCheckInterval: 100 * time.Millisecond,

@@ -19,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 // journal returns an ordered receiver of postings.
@@ -44,10 +45,10 @@ func journal(path string) *waybill.Registry {
 // in the order of its key, and no transaction of a producer may fail.
 func TestFireFromSQL(t *testing.T) {
 	t.Parallel()
-	for _, database := range []string{"postgres", "pgbouncer", "sqlite"} {
-		t.Run(database, func(t *testing.T) {
+	for _, kind := range append(stores.Kinds(), stores.Kind{Name: "pgbouncer"}) {
+		t.Run(kind.Name, func(t *testing.T) {
 			t.Parallel()
-			b := setupPostings(t, database, "sql", "serializable")
+			b := setupPostings(t, kind.Name, "sql", "serializable")
 			b.env = append(b.env, "WAYBILL_BACKEND="+services.OwnRedis(t).URL)
 			worker := b.start("journal", "worker")
 			relays := &relayFleet{postingsBundle: b}

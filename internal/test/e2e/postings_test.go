@@ -103,10 +103,13 @@ func setupPostings(t *testing.T, database string, kinds ...string) *postingsBund
 	dir := t.TempDir()
 	b := &postingsBundle{testBundle: &testBundle{T: t}, path: filepath.Join(dir, "record")}
 	b.must(os.WriteFile(b.path, nil, 0o600))
-	if database == "sqlite" {
-		b.useSQLite(filepath.Join(dir, "postings.db"))
-	} else {
+	switch database {
+	case "postgres", "pgbouncer":
 		b.usePostgres(database == "pgbouncer")
+	case "sqlite":
+		b.useSQLite(filepath.Join(dir, "postings.db"))
+	default:
+		t.Fatalf("the test has no producer for %s: add one", database)
 	}
 	for _, kind := range kinds {
 		for i := range accountsOfKind {

@@ -23,6 +23,7 @@ import (
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 // serviceVariable is the environment variable with a release as JSON.
@@ -146,12 +147,12 @@ func (b *postingsBundle) total(kind string) (sum int) {
 // From its first start on, each receiver must get each posting once.
 func TestServicesWithSubscriptions(t *testing.T) {
 	t.Parallel()
-	for _, database := range []string{"postgres", "sqlite"} {
+	for _, kind := range stores.Kinds() {
 		for seed := range uint64(serviceSeeds) {
-			t.Run(fmt.Sprint(database, " with seed ", seed), func(t *testing.T) {
+			t.Run(fmt.Sprint(kind.Name, " with seed ", seed), func(t *testing.T) {
 				t.Parallel()
 				d := &deployment{
-					postingsBundle: setupPostings(t, database, "mail", "stock", "sql"),
+					postingsBundle: setupPostings(t, kind.Name, "mail", "stock", "sql"),
 					releases:       map[string]release{},
 					running:        map[string]*process.Process{},
 					expected:       map[string]expectation{},
@@ -268,10 +269,10 @@ func (b *postingsBundle) keepPostingFromSQL(random *rand.Rand) (stop func()) {
 // shows that after both have stopped, until a replay has created the deliveries.
 func TestServicesWithoutSubscriptions(t *testing.T) {
 	t.Parallel()
-	for _, database := range []string{"postgres", "sqlite"} {
-		t.Run(database, func(t *testing.T) {
+	for _, kind := range stores.Kinds() {
+		t.Run(kind.Name, func(t *testing.T) {
 			t.Parallel()
-			b := setupPostings(t, database, "stock")
+			b := setupPostings(t, kind.Name, "stock")
 			mail := release{Service: "mail", Receivers: 1}
 			b.stop(b.startService(mail))
 			stock := b.startService(release{Service: "stock", Receivers: 1, Fires: true})

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -31,9 +32,8 @@ import (
 	"github.com/waybill-go/waybill/declare"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/waybilltest"
 	"github.com/waybill-go/waybill/worker/webhooks"
 )
@@ -147,9 +147,11 @@ func (c *customer) hasAll() bool {
 }
 
 func TestStandardLibraryVerifiesEachRequestDuringARotation(t *testing.T) {
-	for _, names := range []string{
-		"sqlite local", "sqlite asynq", "postgres local", "postgres asynq", "postgres river", "postgres rabbitmq",
-	} {
+	all := []string{"postgres river", "postgres rabbitmq"}
+	for _, kind := range stores.Kinds() {
+		all = append(all, kind.Name+" local", kind.Name+" asynq")
+	}
+	for _, names := range all {
 		t.Run(names, func(t *testing.T) {
 			t.Parallel()
 			ids := []string{"a", "b", "c", "d", "e"}
@@ -191,20 +193,10 @@ func serveWebhooks(
 	reg.AddLane(waybill.DefaultLane, waybill.LaneOptions{External: true}) // other tests have a queue of that name
 
 	storeName, queueName, _ := strings.Cut(names, " ")
-	var pool *pgxpool.Pool
-	var err error
-	if storeName == "sqlite" {
-		st = sqlitetest.Memory(t, reg)
-	} else {
-		pool, err = pgxpool.New(t.Context(), services.Postgres(t))
-		wantNoError(t, err)
-		t.Cleanup(pool.Close)
-		_, err = postgres.Migrate(t.Context(), pool)
-		wantNoError(t, err)
-		st, err = postgres.Open(t.Context(), pool, reg)
-		wantNoError(t, err)
-	}
-	queue := openQueue(t, queueName, pool)
+	kinds := stores.Kinds()
+	db := kinds[slices.IndexFunc(kinds, func(k stores.Kind) bool { return k.Name == storeName })].New(t)
+	st = db.Open(reg)
+	queue := openQueue(t, queueName, db.Pool)
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() {

@@ -113,7 +113,7 @@ func (p *flowProgram) expect(want arrivals) {
 }
 
 func TestFlowsOfFormat4(t *testing.T) {
-	onBothStores(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.load(4).migrate()
 		p := b.flowProgram()
 

@@ -34,7 +34,7 @@ var fromFormat1 = [][2]string{
 }
 
 func TestFormat1(t *testing.T) {
-	onBothStores(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.load(1)
 		b.says(b.openError(), "format 1", "bridge migrate")
 		var want [][]string
@@ -57,7 +57,7 @@ func TestFormat1(t *testing.T) {
 }
 
 func TestFormat2(t *testing.T) {
-	onBothStores(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		want := b.load(2).allRows()
 		version := map[string]string{"postgres": "SELECT version FROM new.version", "sqlite": "SELECT version FROM new.schema"}[b.kind]
 		released := b.rows(version)
@@ -76,7 +76,7 @@ func TestFormats3And4(t *testing.T) {
 	t.Parallel()
 	for _, format := range []int{3, 4} {
 		t.Run(fmt.Sprint("format ", format), func(t *testing.T) {
-			onBothStores(t, func(b *testBundle) {
+			onEachStore(t, func(b *testBundle) {
 				want := b.load(format).allRows()
 				b.migrate()
 				b.equal("rows", b.allRows(), want)
@@ -85,13 +85,13 @@ func TestFormats3And4(t *testing.T) {
 			})
 		})
 		t.Run(fmt.Sprint("format ", format, " without migration"), func(t *testing.T) {
-			onBothStores(t, func(b *testBundle) { b.load(format).works() })
+			onEachStore(t, func(b *testBundle) { b.load(format).works() })
 		})
 	}
 }
 
 func TestFormat2WithoutMigration(t *testing.T) {
-	onBothStores(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		want := b.load(2).definitions()
 		st := b.works()
 		_, err := st.Retry(b.Context(), store.Filter{})
@@ -131,7 +131,7 @@ SELECT concat_ws(' ', table_name, ordinal_position, column_name, data_type, is_n
 }
 
 func TestPrintedStepsFromFormat1(t *testing.T) {
-	onBothStores(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		steps, err := wire.Steps(b.load(1).options, 1)
 		b.must(err)
 		_, err = b.db.Exec("BEGIN;\n" + schema.Script(steps) + "COMMIT")
@@ -143,7 +143,7 @@ func TestPrintedStepsFromFormat1(t *testing.T) {
 
 // Ids of deleted rows were idempotency keys, and other systems can still have them.
 func TestFormat1KeepsItsSequences(t *testing.T) {
-	onBothStores(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.load(1).exec("DELETE FROM old.delivery; DELETE FROM old.event")
 		b.migrate()
 		_, err := b.open().FireAll(b.Context(), newEvent)
@@ -153,7 +153,7 @@ func TestFormat1KeepsItsSequences(t *testing.T) {
 }
 
 func TestFormat1KeepsTheApplicationsRows(t *testing.T) {
-	onBothStores(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.load(1).exec("CREATE TABLE orders (event bigint REFERENCES old.event ON DELETE CASCADE); INSERT INTO orders VALUES (1)")
 		want := b.definitions()
 		b.says(b.migrateError(), "remove that", "key")
@@ -163,7 +163,7 @@ func TestFormat1KeepsTheApplicationsRows(t *testing.T) {
 }
 
 func TestApplicationsTablesAreNotFormat1(t *testing.T) {
-	onBothStores(t, func(b *testBundle) {
+	onEachStore(t, func(b *testBundle) {
 		b.options.Namespace = "shop" // is not in the search path
 		for _, table := range []string{"event", "delivery", "lane_pause", "schema_version"} {
 			b.exec("CREATE TABLE " + table + " AS SELECT 1 AS id")

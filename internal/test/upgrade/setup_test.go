@@ -29,6 +29,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
@@ -51,25 +52,28 @@ func setup(t *testing.T, kind string) *testBundle {
 	b := &testBundle{T: t, kind: kind}
 	b.options = wire.StoreOptions{Registry: b.registry(), Keep: -1, Logger: quiet}
 	var err error
-	if kind == "postgres" {
+	switch kind {
+	case "postgres":
 		b.source = services.Postgres(t)
 		b.options.URL = b.source
 		b.db = stdlib.OpenDB(*services.PoolConfig(t, b.source).ConnConfig)
-	} else {
+	case "sqlite":
 		b.source = filepath.Join(t.TempDir(), "my shop.db")
 		b.options.URL = "sqlite:" + b.source
 		b.db, err = sql.Open("sqlite", b.source+"?_pragma=busy_timeout(30000)")
+	default:
+		t.Fatalf("there are no recordings of %s: add them with testdata/record.sh", kind)
 	}
 	b.must(err)
 	t.Cleanup(func() { b.db.Close() })
 	return b
 }
 
-func onBothStores(t *testing.T, test func(b *testBundle)) {
+func onEachStore(t *testing.T, test func(b *testBundle)) {
 	t.Parallel()
-	for _, kind := range []string{"postgres", "sqlite"} {
-		bubble.Run(t, kind, func(t *testing.T) {
-			test(setup(t, kind))
+	for _, kind := range stores.Kinds() {
+		bubble.Run(t, kind.Name, func(t *testing.T) {
+			test(setup(t, kind.Name))
 		})
 	}
 }
@@ -251,7 +255,7 @@ func (b *testBundle) count(st store.Store, status waybill.Status) int {
 var newEvent = waybill.Event{Name: "new", Payload: []byte(`{"ID":1}`)}
 
 func setClock(st store.Store, now time.Time) {
-	st.(interface{ SetClockOffset(time.Duration) }).SetClockOffset(time.Until(now))
+	st.(stores.Store).SetClockOffset(time.Until(now))
 }
 
 // afterTheRecording sets a time at which all recorded leases have expired, and delays of a century have not.
@@ -276,13 +280,13 @@ func (b *testBundle) works() store.Store {
 	return st
 }
 
-// onTheWallClock is onBothStores for tests with other processes, RabbitMQ or the server's timers.
+// onTheWallClock is onEachStore for tests with other processes, RabbitMQ or the server's timers.
 func onTheWallClock(t *testing.T, test func(b *testBundle)) {
 	t.Parallel()
-	for _, kind := range []string{"postgres", "sqlite"} {
-		t.Run(kind, func(t *testing.T) {
+	for _, kind := range stores.Kinds() {
+		t.Run(kind.Name, func(t *testing.T) {
 			t.Parallel()
-			test(setup(t, kind))
+			test(setup(t, kind.Name))
 		})
 	}
 }

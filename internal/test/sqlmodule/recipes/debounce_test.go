@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 func awaitQuiet(ctx context.Context, quiet time.Duration) error {
@@ -50,7 +51,7 @@ func TestDebounceRunsAfterTheLastEvent(t *testing.T) {
 			Delay: delay, Flow: &waybill.Flow{Key: byCustomer, Ordered: true, Latest: true},
 			GiveUpAfter: 2 * quiet, MaxAttempts: 1, // the changes last longer, but each event has its own time
 		})
-		b := setup(t, "sqlite", reg)
+		b := setup(t, stores.SQLite(t, shared), reg)
 		for version := 1; version <= changes; version++ {
 			must(b.store.FireAll(t.Context(), CustomerChanged{"busy", version}))
 			if version == 2 {

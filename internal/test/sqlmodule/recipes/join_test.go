@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -69,60 +70,57 @@ func (b *testBundle) addAlbum(album int64) {
 
 func TestNextStepRunsOnceAfterAllPhotos(t *testing.T) {
 	t.Parallel()
-	for _, kind := range stores {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			var (
-				mu        sync.Mutex
-				attempts  = map[PhotoAdded]int{}
-				resized   = map[int64]map[int64]bool{1: {}, 2: {}}
-				published = map[int64][]int{} // for each run of the next step, the resized photos of its album
-			)
-			broken := PhotoAdded{Album: 2, Photo: 207}
-			reg := waybill.NewRegistry()
-			declareAlbums(reg, func(_ context.Context, added PhotoAdded) error {
-				mu.Lock()
-				defer mu.Unlock()
-				attempts[added]++
-				switch {
-				case attempts[added] == 1 && added == broken:
-					return waybill.Permanent(errors.New("no decoder for this format"))
-				case attempts[added] == 1 && added.Photo%3 == 0:
-					return errors.New("the disk is busy")
-				}
-				resized[added.Album][added.Photo] = true
-				return nil
-			})
-			waybill.On(reg, "album.publish", func(_ context.Context, done AlbumResized) error {
-				mu.Lock()
-				defer mu.Unlock()
-				published[done.Album] = append(published[done.Album], len(resized[done.Album]))
-				return nil
-			})
-			b := setup(t, kind, reg)
-			expect := func(when string, want map[int64][]int) {
-				t.Helper()
-				b.await()
-				mu.Lock()
-				defer mu.Unlock()
-				if diff := cmp.Diff(want, published); diff != "" {
-					t.Fatalf("the next step %s (-want +got):\n%s", when, diff)
-				}
+	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
+		var (
+			mu        sync.Mutex
+			attempts  = map[PhotoAdded]int{}
+			resized   = map[int64]map[int64]bool{1: {}, 2: {}}
+			published = map[int64][]int{} // for each run of the next step, the resized photos of its album
+		)
+		broken := PhotoAdded{Album: 2, Photo: 207}
+		reg := waybill.NewRegistry()
+		declareAlbums(reg, func(_ context.Context, added PhotoAdded) error {
+			mu.Lock()
+			defer mu.Unlock()
+			attempts[added]++
+			switch {
+			case attempts[added] == 1 && added == broken:
+				return waybill.Permanent(errors.New("no decoder for this format"))
+			case attempts[added] == 1 && added.Photo%3 == 0:
+				return errors.New("the disk is busy")
 			}
-			retry := func(status waybill.Status) {
-				filter := store.Filter{Receiver: "photo.resize", Status: status}
-				must(ops.Retry(t.Context(), b.store, filter, ops.Action{By: "test"}))
-			}
-
-			must(b.db.Exec("CREATE TABLE album (id bigint PRIMARY KEY, photos_left integer NOT NULL)"))
-			must(b.db.Exec("CREATE TABLE photo (id bigint PRIMARY KEY, resized boolean NOT NULL)"))
-			b.addAlbum(1)
-			b.addAlbum(2)
-			expect("beside a failed photo", map[int64][]int{1: {photosOfAlbum}})
-			retry(waybill.Succeeded)
-			expect("after repeated runs", map[int64][]int{1: {photosOfAlbum}})
-			retry(waybill.Failed)
-			expect("after the retry", map[int64][]int{1: {photosOfAlbum}, 2: {photosOfAlbum}})
+			resized[added.Album][added.Photo] = true
+			return nil
 		})
-	}
+		waybill.On(reg, "album.publish", func(_ context.Context, done AlbumResized) error {
+			mu.Lock()
+			defer mu.Unlock()
+			published[done.Album] = append(published[done.Album], len(resized[done.Album]))
+			return nil
+		})
+		b := setup(t, db, reg)
+		expect := func(when string, want map[int64][]int) {
+			t.Helper()
+			b.await()
+			mu.Lock()
+			defer mu.Unlock()
+			if diff := cmp.Diff(want, published); diff != "" {
+				t.Fatalf("the next step %s (-want +got):\n%s", when, diff)
+			}
+		}
+		retry := func(status waybill.Status) {
+			filter := store.Filter{Receiver: "photo.resize", Status: status}
+			must(ops.Retry(t.Context(), b.store, filter, ops.Action{By: "test"}))
+		}
+
+		must(b.db.Exec("CREATE TABLE album (id bigint PRIMARY KEY, photos_left integer NOT NULL)"))
+		must(b.db.Exec("CREATE TABLE photo (id bigint PRIMARY KEY, resized boolean NOT NULL)"))
+		b.addAlbum(1)
+		b.addAlbum(2)
+		expect("beside a failed photo", map[int64][]int{1: {photosOfAlbum}})
+		retry(waybill.Succeeded)
+		expect("after repeated runs", map[int64][]int{1: {photosOfAlbum}})
+		retry(waybill.Failed)
+		expect("after the retry", map[int64][]int{1: {photosOfAlbum}, 2: {photosOfAlbum}})
+	}, shared)
 }

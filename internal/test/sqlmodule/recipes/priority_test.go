@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 type Export struct{ Class string } // "urgent" or "bulk"
@@ -33,7 +34,7 @@ func TestUrgentClassOvertakesTheBacklog(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			return nil
 		}, waybill.Options{Flow: flow})
-		b := setup(t, "sqlite", reg)
+		b := setup(t, stores.SQLite(t, shared), reg)
 		for _, class := range []string{"bulk", "urgent"} {
 			must(b.store.FireAll(t.Context(), slices.Repeat([]any{Export{class}}, each)...))
 			time.Sleep(100 * time.Millisecond)

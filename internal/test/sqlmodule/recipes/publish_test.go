@@ -20,6 +20,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 type InvoiceChanged struct {
@@ -77,7 +78,7 @@ func (u *unreliable) Publish(
 
 // publishInvoices fires six changes of five invoices, and returns the statuses of each invoice in the stream.
 // The broker restarts after the first messages.
-func publishInvoices(t *testing.T, kind string, withoutIDs bool) map[string][]string {
+func publishInvoices(t *testing.T, db *stores.Database, withoutIDs bool) map[string][]string {
 	ctx, server := t.Context(), services.OwnNATS(t)
 	conn := must(nats.Connect(server.URL, nats.MaxReconnects(-1), nats.ReconnectWait(20*time.Millisecond)))
 	t.Cleanup(conn.Close)
@@ -87,7 +88,7 @@ func publishInvoices(t *testing.T, kind string, withoutIDs bool) map[string][]st
 	broker := &unreliable{Publisher: client, withoutIDs: withoutIDs}
 	reg := waybill.NewRegistry()
 	declarePublisher(reg, broker)
-	b := setup(t, kind, reg)
+	b := setup(t, db, reg)
 
 	change := func(status int) {
 		for invoice := range 5 {
@@ -120,17 +121,14 @@ func TestStreamHasEachEventOnceAndInOrder(t *testing.T) {
 	for invoice := range 5 {
 		want[fmt.Sprint("invoice-", invoice)] = []string{"1", "2", "3", "4", "5", "6"}
 	}
-	for _, kind := range stores {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			if diff := cmp.Diff(want, publishInvoices(t, kind, false)); diff != "" {
-				t.Errorf("the stream (-want +got):\n%s", diff)
-			}
-		})
-	}
+	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
+		if diff := cmp.Diff(want, publishInvoices(t, db, false)); diff != "" {
+			t.Errorf("the stream (-want +got):\n%s", diff)
+		}
+	}, shared)
 	t.Run("control without message ids", func(t *testing.T) {
 		t.Parallel()
-		if got := publishInvoices(t, "sqlite", true)["invoice-0"]; len(got) <= 6 {
+		if got := publishInvoices(t, stores.SQLite(t, shared), true)["invoice-0"]; len(got) <= 6 {
 			t.Errorf("the stream has %v, want a repeated message", got)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -28,36 +29,33 @@ func TestResultIsTheAnswerOfTheSuccess(t *testing.T) {
 		Answer string
 		Fails  bool
 	}
-	for _, kind := range stores {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
-			var runs atomic.Int64
-			reg := waybill.NewRegistry()
-			waybill.Declare[requested](reg, "export.requested")
-			waybill.On(reg, "export.run", func(ctx context.Context, e requested) error {
-				runs.Add(1)
-				waybill.DeliveryFrom(ctx).Answer = e.Answer
-				if e.Fails {
-					return waybill.Permanent(errors.New("the disk is full"))
-				}
-				return nil
-			})
-			b := setup(t, kind, reg)
-			longest := strings.Repeat("x", 300)
-			ids := must(b.store.FireAll(t.Context(), requested{Answer: "exports/7.csv"}, requested{Answer: longest},
-				requested{Answer: "half.csv", Fails: true}, requested{}, requested{Answer: longest + "y"}))
-			b.await()
-			for i, want := range []string{"exports/7.csv", longest, "", ""} {
-				if got := must(result(t.Context(), b.store, ids[i])); got != want {
-					t.Errorf("result %d is %q, want %q", i, got, want)
-				}
+	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
+		var runs atomic.Int64
+		reg := waybill.NewRegistry()
+		waybill.Declare[requested](reg, "export.requested")
+		waybill.On(reg, "export.run", func(ctx context.Context, e requested) error {
+			runs.Add(1)
+			waybill.DeliveryFrom(ctx).Answer = e.Answer
+			if e.Fails {
+				return waybill.Permanent(errors.New("the disk is full"))
 			}
-			if got := must(result(t.Context(), b.store, ids[4])); len(got) > 300 || !strings.HasPrefix(got, longest[:290]) {
-				t.Errorf("got %d bytes, %q, want the answer cut to 300", len(got), got)
-			}
-			if got := runs.Load(); got != int64(len(ids)) {
-				t.Errorf("%d runs, want %d", got, len(ids))
-			}
+			return nil
 		})
-	}
+		b := setup(t, db, reg)
+		longest := strings.Repeat("x", 300)
+		ids := must(b.store.FireAll(t.Context(), requested{Answer: "exports/7.csv"}, requested{Answer: longest},
+			requested{Answer: "half.csv", Fails: true}, requested{}, requested{Answer: longest + "y"}))
+		b.await()
+		for i, want := range []string{"exports/7.csv", longest, "", ""} {
+			if got := must(result(t.Context(), b.store, ids[i])); got != want {
+				t.Errorf("result %d is %q, want %q", i, got, want)
+			}
+		}
+		if got := must(result(t.Context(), b.store, ids[4])); len(got) > 300 || !strings.HasPrefix(got, longest[:290]) {
+			t.Errorf("got %d bytes, %q, want the answer cut to 300", len(got), got)
+		}
+		if got := runs.Load(); got != int64(len(ids)) {
+			t.Errorf("%d runs, want %d", got, len(ids))
+		}
+	}, shared)
 }

@@ -1,6 +1,6 @@
 //go:build system || soak
 
-// Package recipes_test runs the examples of docs/recipes.md on both stores.
+// Package recipes_test runs the examples of docs/recipes.md on each store.
 package recipes_test
 
 import (
@@ -8,7 +8,6 @@ import (
 	"database/sql"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,11 +19,9 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 type testBundle struct {
@@ -33,22 +30,12 @@ type testBundle struct {
 	db    *sql.DB
 }
 
-var stores = []string{"postgres", "sqlite"}
+var shared = stores.Options{Shared: true, Conns: 20}
 
 // setup opens a store, and delivers until the end of the test.
-func setup(t *testing.T, kind string, reg *waybill.Registry) *testBundle {
-	b := &testBundle{T: t}
-	if kind == "postgres" {
-		url := services.Postgres(t)
-		st := must(postgres.NewFromURL(url+"&pool_max_conns=20", reg))
-		must(st.Migrate(t.Context()))
-		b.store, b.db = st, must(sql.Open("pgx", url))
-		t.Cleanup(func() { st.Close(); b.db.Close() })
-	} else {
-		st := must(sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "app.db"), reg))
-		b.store, b.db = st, st.DB()
-		t.Cleanup(func() { st.Close() })
-	}
+func setup(t *testing.T, db *stores.Database, reg *waybill.Registry) *testBundle {
+	b := &testBundle{T: t, store: db.Open(reg)}
+	b.db = db.SQL()
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() {
