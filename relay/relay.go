@@ -33,7 +33,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/internal/engine/window"
@@ -180,7 +179,7 @@ func New(config Config) (*Relay, error) {
 	if err := config.check(info.Registry); err != nil {
 		return nil, fmt.Errorf("relay: %w", err)
 	}
-	if err := config.checkFlows(); err != nil {
+	if err := config.checkFeatures(); err != nil {
 		return nil, fmt.Errorf("relay: %w", err)
 	}
 	lane := info.Registry.Lanes()[config.Lane]
@@ -217,21 +216,6 @@ func (c Config) check(registry *waybill.Registry) error {
 	case c.MaxWait > lane.QueueLease/4:
 		return fmt.Errorf("the longest wait %s is more than a quarter of the queue lease %s of lane %s: "+
 			"lower it, or raise the lease", c.MaxWait, lane.QueueLease, c.Lane)
-	}
-	return nil
-}
-
-// checkFlows refuses order and limits on a store that a program has written itself, because its claims would ignore them.
-func (c Config) checkFlows() error {
-	if port.Of(c.Store).Tables() != nil {
-		return nil
-	}
-	for _, receiver := range c.Store.Info().Registry.Receivers(c.Lane) {
-		if rules := flow.Declared(receiver); rules.Ordered || !rules.Limit.None() || !rules.PerKey.None() {
-			return fmt.Errorf("receiver %q has order or a limit, which the store %T cannot apply: "+
-				"use package postgres or sqlite, and return that store's Info from a type that wraps it",
-				receiver.Key, c.Store)
-		}
 	}
 	return nil
 }

@@ -2,16 +2,19 @@ package relay
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/buildinfo"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/prune"
 	"github.com/waybill-go/waybill/internal/engine/sample"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/store"
 )
@@ -40,6 +43,32 @@ func newServices(config Config, relayID string, notified clock.Signal) services 
 		pruner:    prune.New(config.Store, laneLog, pruning),
 		checker:   missed.New(config.Store, log),
 	}
+}
+
+// checkFeatures refuses declarations that the store would ignore.
+func (c Config) checkFeatures() error {
+	registry := c.Store.Info().Registry
+	if schedules := registry.Schedules(); len(schedules) > 0 {
+		if err := schedule.Require(c.Store); err != nil {
+			return fmt.Errorf("schedule %q: %w", schedules[0].Name, err)
+		}
+	}
+	for _, receiver := range registry.Receivers(c.Lane) {
+		rules := flow.Declared(receiver)
+		hasRules := rules.Ordered || !rules.Limit.None() || !rules.PerKey.None()
+		if hasRules && port.Of(c.Store).Tables() == nil {
+			return fmt.Errorf("receiver %q has order or a limit, which the store %T cannot apply: "+
+				"use package postgres or sqlite, and return that store's Info from a type that wraps it",
+				receiver.Key, c.Store)
+		}
+		if err := flowrows.Require(c.Store); hasRules && err != nil {
+			return fmt.Errorf("receiver %q: %w", receiver.Key, err)
+		}
+		if err := subscription.Require(c.Store); receiver.Subscribe && err != nil {
+			return fmt.Errorf("receiver %q: %w", receiver.Key, err)
+		}
+	}
+	return nil
 }
 
 // start runs all services until stop is called.

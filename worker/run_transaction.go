@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/record"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -59,19 +60,19 @@ func (w *Worker) callInTransaction(ctx context.Context, r *result) {
 
 // receiverCaused reports whether a receiver that returned nil has made its transaction fail.
 func (w *Worker) receiverCaused(err error) bool {
-	return errors.Is(err, store.ErrTxUnusable) || (record.FaultOf(err) == record.Request && w.databaseWorks())
+	return errors.Is(err, store.ErrTxUnusable) || (sqldb.KindOf(err).OfRequest() && w.databaseWorks())
 }
 
 func disconnected(err error) bool {
 	network, ok := errors.AsType[*net.OpError](err)
 	return (ok && !network.Timeout()) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, driver.ErrBadConn) ||
-		record.FaultOf(err) == record.Server
+		sqldb.KindOf(err).OfServer()
 }
 
 // lostConnection reports whether the server or the network has ended a transaction. The
 // receiver's error does not prove that, because it can be about another connection.
 func lostConnection(ctx context.Context, in store.Store) bool {
 	_, err := in.Now(ctx)
-	ownFault := errors.Is(err, store.ErrTxUnusable) || errors.Is(err, sql.ErrTxDone) || record.FaultOf(err) == record.Request
+	ownFault := errors.Is(err, store.ErrTxUnusable) || errors.Is(err, sql.ErrTxDone) || sqldb.KindOf(err).OfRequest()
 	return err != nil && ctx.Err() == nil && !ownFault
 }

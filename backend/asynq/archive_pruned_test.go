@@ -202,7 +202,7 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA waybill TO ROLE`, "
 		b.work()
 		b.prune()
 
-		b.db.Exec(schema.Postgres("waybill").Steps(schema.PostgresPrunedTasks - 1)[0].SQL)
+		b.db.Exec(schema.Postgres("waybill").Steps(schema.PostgresFormatWith("pruned_task") - 1)[0].SQL)
 		b.record("skip", "after")
 		b.work()
 		b.prune()

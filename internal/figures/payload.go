@@ -20,7 +20,7 @@ const startLength = 200
 // AddPayloadStarts sets PayloadStart in deliveries. A wrapper can decrypt or hide payloads, so a wrapped store is
 // asked for the whole events, except those that are too large for readStarts.
 func (t Table) AddPayloadStarts(ctx context.Context, deliveries []store.Delivery) error {
-	if t.db == nil {
+	if t.sql() == nil {
 		return nil
 	}
 	var events []int64

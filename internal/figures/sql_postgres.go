@@ -1,6 +1,11 @@
 package figures
 
-import "github.com/waybill-go/waybill/internal/stored"
+import (
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/stored"
+)
+
+func init() { feature.Add(sqldb.Postgres, &postgres) }
 
 const postgresSumMinutes = `
 SELECT minute, sum(succeeded)::bigint, sum(failed)::bigint, sum(retried)::bigint,

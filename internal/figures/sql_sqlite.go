@@ -1,6 +1,11 @@
 package figures
 
-import "github.com/waybill-go/waybill/internal/stored"
+import (
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/stored"
+)
+
+func init() { feature.Add(sqldb.SQLite, &sqlite) }
 
 const sqliteSumMinutes = `
 SELECT minute, sum(succeeded), sum(failed), sum(retried), count(bytes) > 0, COALESCE(sum(owed), 0)

@@ -14,8 +14,8 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Table reads the figures of a store. In a store that a program has written itself, it finds only Minutes
-// and exact counts.
+// Table reads the figures of a store. Without statements for its database, as in a store that a program has written
+// itself, it finds only Minutes and exact counts.
 type Table struct {
 	store store.Store
 	db    sqldb.Tables
@@ -37,11 +37,9 @@ type statements struct {
 	estimate      estimateStatements
 }
 
-func (t Table) sql() *statements { return sqldb.Pick(t.db, &postgres, &sqlite) }
+var feature = sqldb.Feature[statements]{Name: "figures"}
 
-// customPlanned returns the tables for a statement that PostgreSQL must plan for its arguments. In SQLite, it reads few
-// rows by an index.
-func (t Table) customPlanned() sqldb.Tables { return sqldb.Pick(t.db, t.db.Searching(), t.db) }
+func (t Table) sql() *statements { return feature.SQL(t.db) }
 
 // Minute is the sum of several store.Tally of one minute.
 type Minute struct {
@@ -54,7 +52,7 @@ type Minute struct {
 // Minutes returns the sums of receivers for each minute from begin to before end, oldest first. Both are full
 // minutes. nil selects all receivers. A minute is missing if it has neither a sample nor their figures.
 func (t Table) Minutes(ctx context.Context, receivers []string, begin, end time.Time) ([]Minute, error) {
-	if t.db == nil {
+	if t.sql() == nil {
 		tallies, err := t.store.Tallies(ctx, begin)
 		tallies = slices.DeleteFunc(tallies, func(tally store.Tally) bool {
 			return receivers != nil && tally.Receiver != "" && !slices.Contains(receivers, tally.Receiver)
@@ -95,7 +93,7 @@ func SumMinutes(tallies []store.Tally, begin, end time.Time) (minutes []Minute) 
 
 // QueuedSince returns for each receiver with queued deliveries when the oldest one was enqueued.
 func (t Table) QueuedSince(ctx context.Context) (map[string]time.Time, error) {
-	if t.db == nil {
+	if t.sql() == nil {
 		return nil, nil
 	}
 	type oldest struct {
@@ -103,7 +101,7 @@ func (t Table) QueuedSince(ctx context.Context) (map[string]time.Time, error) {
 		enqueued time.Time
 	}
 	read := func(r scan.Row, o *oldest) error { return r.Scan(&o.receiver, scan.Time(&o.enqueued)) }
-	found, err := sqldb.Find(ctx, t.customPlanned(), "find the oldest queued deliveries", read, t.sql().queuedSince)
+	found, err := sqldb.Find(ctx, t.db.PlannedForArgs(), "find the oldest queued deliveries", read, t.sql().queuedSince)
 	since := map[string]time.Time{}
 	for _, o := range found {
 		since[o.receiver] = o.enqueued
@@ -120,7 +118,7 @@ type BusyKey struct {
 
 // BusyKeys returns the keys of receivers with the most owed deliveries, most first. It reads all their deliveries.
 func (t Table) BusyKeys(ctx context.Context, receivers []string, limit int) ([]BusyKey, error) {
-	if t.db == nil {
+	if t.sql() == nil {
 		return nil, nil
 	}
 	read := func(r scan.Row, k *BusyKey) error {
@@ -132,9 +130,9 @@ func (t Table) BusyKeys(ctx context.Context, receivers []string, limit int) ([]B
 
 // RetryTimes returns when each settled attempt of a delivery was replaced, oldest first.
 func (t Table) RetryTimes(ctx context.Context, delivery int64) ([]time.Time, error) {
-	if t.db == nil {
+	if t.sql() == nil {
 		return nil, nil
 	}
 	args := named.Args{"delivery": delivery}
-	return sqldb.Find(ctx, t.customPlanned(), "read the times of retries", scan.OneTime, t.sql().retryTimes, args)
+	return sqldb.Find(ctx, t.db.PlannedForArgs(), "read the times of retries", scan.OneTime, t.sql().retryTimes, args)
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -18,7 +17,7 @@ import (
 //
 // It also reads the rules that relays have stored, because a command can retry without the declarations.
 func HoldDelayed(ctx context.Context, db sqldb.Tables, tx sqldb.Writer, reg *waybill.Registry, events []int64) error {
-	if len(events) == 0 || !db.KnowsFormat(schema.PostgresFlow) {
+	if len(events) == 0 || !feature.Knows(db, "flow") {
 		return nil
 	}
 	type delayedRow struct {
@@ -27,7 +26,7 @@ func HoldDelayed(ctx context.Context, db sqldb.Tables, tx sqldb.Writer, reg *way
 	}
 	var delayed []delayedRow
 	var rules []RuleRow
-	sql := Table{db: db}.sql()
+	sql := feature.SQL(db)
 	read := func(r scan.Row, row *delayedRow) error { return r.Scan(&row.id, &row.receiver, &row.target) }
 	err := tx.Write(ctx, sqldb.Query(&delayed, read, sql.delayedRows, named.Args{"events": events}))
 	if err == nil && len(delayed) > 0 {

@@ -1,6 +1,11 @@
 package flowrows
 
-import "github.com/waybill-go/waybill/internal/stored"
+import (
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/stored"
+)
+
+func init() { feature.Add(sqldb.Postgres, &postgres) }
 
 var postgres = statements{
 	now:      `SELECT now()`,
@@ -45,6 +50,11 @@ SELECT receiver, held_at FROM waybill.flow_key
 SELECT receiver, held_at FROM waybill.flow_note WHERE until > now()`,
 
 	// OFFSET 0 keeps the planner from the index of all pending rows.
+	waitingKey: `
+SELECT COALESCE((SELECT target FROM waybill.delivery
+                  WHERE status = 'pending' AND receiver = k.receiver AND available_at = k.held_at LIMIT 1), '')
+  FROM waybill.flow_key AS k WHERE receiver = @receiver::text AND waits = @reason::text ORDER BY held_at DESC LIMIT 1`,
+
 	delayedRows: `
 SELECT id, receiver, target FROM (SELECT * FROM waybill.delivery WHERE event_id = ANY(@events::bigint[]) OFFSET 0) AS d
  WHERE status = 'pending' AND target <> '' AND available_at = due_at AND due_at > now()`,

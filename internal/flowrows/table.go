@@ -10,7 +10,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -48,6 +47,9 @@ type statements struct {
 	states    string // also that of the whole receiver
 	countHeld string // deliveries
 
+	// waitingKey returns the target of a key of @receiver that waits for @reason.
+	waitingKey string
+
 	// delayedRows returns the id, receiver and target of the ordinary rows of @events that have a key and were never due.
 	delayedRows string
 	// hold holds the row @id for its @key. requestHeld inserts the turn request that makes a claim find it.
@@ -65,14 +67,14 @@ type statements struct {
 // notNewestEventSQL lets a read of all states skip the rows of newest events by an index. There can be millions.
 const notNewestEventSQL = `receiver > '` + stored.NewestEventReceiver + `'`
 
-func (t Table) sql() *statements { return sqldb.Pick(t.db, &postgres, &sqlite) }
+var feature = sqldb.Feature[statements]{Name: "order and limits"}
 
-func (t Table) exists(ctx context.Context) (bool, error) {
-	if t.db == nil {
-		return false, nil
-	}
-	return t.db.HasFormat(ctx, schema.PostgresFlow)
-}
+func (t Table) sql() *statements { return feature.SQL(t.db) }
+
+func (t Table) exists(ctx context.Context) (bool, error) { return feature.Has(ctx, t.db, "flow") }
+
+// Require returns an error if the database of a store has no SQL for this package.
+func Require(st store.Store) error { return feature.Require(port.Of(st).Tables()) }
 
 // Flows returns the receivers that have rules or keys with a turn, sorted. It reads all keys that have work.
 func (t Table) Flows(ctx context.Context) ([]flow.State, error) {
@@ -103,12 +105,8 @@ type Key struct{ Target string }
 
 // WaitingKey returns a key that has held deliveries and waits for a reason. Its target is empty if there is none.
 func (t Table) WaitingKey(ctx context.Context, receiver string, reason flow.Reason) (Key, error) {
-	text := `
-SELECT COALESCE((SELECT target FROM ` + t.db.Name("delivery") + `
-                  WHERE status = 'pending' AND receiver = k.receiver AND available_at = k.held_at LIMIT 1), '')
-  FROM ` + t.db.Name("flow_key") + ` AS k WHERE receiver = @receiver AND waits = @reason ORDER BY held_at DESC LIMIT 1`
 	args := named.Args{"receiver": receiver, "reason": string(reason)}
-	found, err := sqldb.Find(ctx, t.db.Searching(), "find the key that waits", scan.One[string], text, args)
+	found, err := sqldb.Find(ctx, t.db.Searching(), "find the key that waits", scan.One[string], t.sql().waitingKey, args)
 	return Key{cmp.Or(found...)}, err
 }
 
@@ -126,7 +124,7 @@ func (t Table) Wait(ctx context.Context, receiver, target string) (flow.Wait, er
 		key := named.Args{"receiver": receiver, "key": stored.KeyOf(target).Time()}
 		countHeld := sqldb.Query(&held, scan.One, sql.countHeld, key)
 		countHeld.Long = true
-		err = sqldb.Pick(t.db, t.db.Searching(), t.db).Read(ctx,
+		err = t.db.PlannedForArgs().Read(ctx,
 			sqldb.Query(&now, scan.OneTime, sql.now),
 			sqldb.Query(&states, ScanState, sql.states, key),
 			sqldb.Query(&rules, ScanRuleRow, sql.rules, key),
@@ -167,7 +165,7 @@ func (t Table) Deferrals(ctx context.Context) ([]Deferral, error) {
 
 // EndDeferrals lets such keys continue.
 func (t Table) EndDeferrals(ctx context.Context, keys []Deferral) error {
-	if t.db == nil {
+	if t.sql() == nil {
 		return nil
 	}
 	requests := make([]sqldb.Statement, len(keys))
@@ -184,7 +182,7 @@ func (t Table) EndDeferrals(ctx context.Context, keys []Deferral) error {
 // other relays within 2 s. It refuses an impossible limit.
 func (t Table) SetLimit(ctx context.Context, setting flow.Setting) error {
 	if t.db == nil {
-		return port.Unsupported("this store has no limits: use PostgreSQL or SQLite")
+		return sqldb.Unsupported("this store has no limits: use PostgreSQL or SQLite")
 	}
 	if err := t.writeSetting(ctx, setting); err != nil {
 		return fmt.Errorf("limit receiver %s: %w", setting.Receiver, err)
@@ -199,7 +197,7 @@ func (t Table) writeSetting(ctx context.Context, setting flow.Setting) error {
 		return err
 	}
 	if exists, err := t.exists(ctx); !exists {
-		return cmp.Or(err, flow.ErrOldTables)
+		return cmp.Or(err, feature.Require(t.db), flow.ErrOldTables)
 	}
 	return t.db.WriteInSteps(ctx, func(ctx context.Context, tx sqldb.Writer) error {
 		for _, receiver := range t.store.Info().Registry.Keys(setting.Receiver) {

@@ -3,7 +3,6 @@ package port
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -151,7 +150,7 @@ func (foreign) AckStartsOthers(string) bool { return true }
 func (foreign) CanInterrupt() bool { return false }
 
 func (foreign) InterruptRuns(context.Context, store.Filter) (int, error) {
-	return 0, Unsupported("this store cannot cancel a running delivery: use PostgreSQL or SQLite")
+	return 0, sqldb.Unsupported("this store cannot cancel a running delivery: use PostgreSQL or SQLite")
 }
 
 func (foreign) Interrupted(context.Context, []int64) ([]int64, error) { return nil, nil }
@@ -164,11 +163,5 @@ func (foreign) AwaitReplays(context.Context, store.Filter) error { return nil }
 
 func (f foreign) TaskRows(waybill.Tx) (taskrows.Store, error) {
 	const text = "the store %T cannot look up tasks: pass a store of package postgres or sqlite, or a type that embeds one"
-	return nil, Unsupported(fmt.Sprintf(text, f.store))
+	return nil, sqldb.Unsupported(fmt.Sprintf(text, f.store))
 }
-
-// Unsupported is errors.ErrUnsupported with a text that says what to do.
-type Unsupported string
-
-func (u Unsupported) Error() string { return string(u) }
-func (Unsupported) Unwrap() error   { return errors.ErrUnsupported }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/sqldb"
 )
 
 // OwnIDs select events by the ids that their producer gave them.
@@ -37,5 +38,5 @@ type Matches struct {
 }
 
 func (foreign) FindByOwnIDs(context.Context, OwnIDs, time.Time) (Matches, error) {
-	return Matches{}, input.Errorf("%w", Unsupported("this store cannot find events by such ids: use PostgreSQL or SQLite"))
+	return Matches{}, input.Errorf("%w", sqldb.Unsupported("this store cannot find events by such ids: use PostgreSQL or SQLite"))
 }

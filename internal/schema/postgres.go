@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // Postgres is a valid namespace in PostgreSQL.
@@ -28,6 +29,7 @@ func (p Postgres) StepsWithSchema(from int) []Step {
 	return found
 }
 
+// named also changes literals, because those of this package only name tables. A test checks that for the migrations.
 func (p Postgres) named(text string) string {
 	return strings.ReplaceAll(text, "waybill.", `"`+string(p)+`".`)
 }
@@ -46,38 +48,68 @@ var postgresRequired = strings.Fields(`event delivery history tally process paus
 	event_pkey delivery_pkey tally_pkey process_pkey pause_pkey
 	event_dedupe_key delivery_event_id_receiver_target_digest_key delivery_unique_key_1 delivery_unique_key_2`)
 
-var postgresAdditions = []addition{
-	{PostgresFlow, `flow flow_key flow_note flow_lock schedule`},
-	{PostgresIncoming, `incoming subscription watch missed`},
-	{PostgresColumns, `delivery.cancelled_at event.not_before incoming.due_at`},
-	{PostgresPrunedTasks, `pruned_task batch batch_member`},
+// postgresAdditions has no indexes and triggers, because a store gives correct results without them.
+var postgresAdditions = sync.OnceValue(func() []addition {
+	return slices.DeleteFunc(additionsOf(steps("postgres", Oldest, unchanged)), func(added addition) bool {
+		return added.kind != "TABLE" && added.kind != "COLUMN"
+	})
+})
+
+// PostgresFormatWith returns the first format with a table, or with a column such as "incoming.due_at". It panics for
+// a name that no migration creates.
+func PostgresFormatWith(name string) int {
+	for _, added := range postgresAdditions() {
+		if added.name == name {
+			return added.format
+		}
+	}
+	if !slices.Contains(postgresRequired, name) {
+		panic("no migration creates " + name)
+	}
+	return Oldest
 }
 
-// PostgresAddedSQL returns a cheap query for the formats that have added tables or columns. Like Inspect, it leaves
-// out a format if one of them is missing. The query is for the default namespace.
+// PostgresAddedTables returns the tables that the oldest format lacks.
+func PostgresAddedTables() (tables []string) {
+	for _, added := range postgresAdditions() {
+		if added.kind == "TABLE" {
+			tables = append(tables, added.name)
+		}
+	}
+	return tables
+}
+
+// PostgresAddedSQL returns a cheap query for the formats that exist. Like Inspect, it leaves out a format if one of its
+// tables or columns is missing. The query is for the default namespace.
 func PostgresAddedSQL() string {
 	var queries []string
 	var allExist string
-	for _, added := range postgresAdditions {
-		for name := range strings.FieldsSeq(added.names) {
-			exists := " AND to_regclass('waybill.%[1]s') IS NOT NULL"
-			table, column, isColumn := strings.Cut(name, ".")
-			if isColumn {
-				exists = " AND EXISTS (SELECT FROM pg_attribute" +
-					" WHERE attrelid = to_regclass('waybill.%[1]s') AND attname = '%[2]s')"
+	for format := postgresAdditions()[0].format; format <= PostgresNewest(); format++ {
+		for _, added := range postgresAdditions() {
+			if added.format == format {
+				allExist += " AND " + postgresExists(added.name)
 			}
-			allExist += fmt.Sprintf(exists, table, column)
 		}
 		const recorded = "SELECT %[1]d FROM waybill.version WHERE version = '%[1]d'"
-		queries = append(queries, fmt.Sprintf(recorded, added.format)+allExist)
+		queries = append(queries, fmt.Sprintf(recorded, format)+allExist)
 	}
 	return strings.Join(queries, " UNION ALL ")
+}
+
+// postgresExists returns the condition that a table or a column exists.
+func postgresExists(name string) string {
+	table, column, isColumn := strings.Cut(name, ".")
+	relation := "to_regclass(/*name*/'waybill." + table + "')"
+	if isColumn {
+		return "EXISTS (SELECT FROM pg_attribute WHERE attrelid = " + relation + " AND attname = '" + column + "')"
+	}
+	return relation + " IS NOT NULL"
 }
 
 // Inspect returns an error if no migration can make the tables usable.
 func (p Postgres) Inspect(query Query) (State, error) {
 	state := State{Newest: PostgresNewest()}
-	found, err := query(fmt.Sprintf(postgresObjectsSQL, p))
+	found, err := query(fmt.Sprintf(postgresObjectsSQL, p, extendedTables(postgresAdditions())))
 	if err != nil {
 		return state, err
 	}
@@ -95,7 +127,7 @@ func (p Postgres) Inspect(query Query) (State, error) {
 	if err := requireAll(postgresRequired, found); err != nil {
 		return state, err
 	}
-	state.lowerFormat(postgresAdditions, p.named, found)
+	state.lowerFormat(postgresAdditions(), p.named, found)
 	if !slices.Contains(found, "event_owed") { // a dump of single tables lacks the trigger's function
 		state.Format = Serializable - 1
 	}
@@ -107,7 +139,7 @@ func (p Postgres) Inspect(query Query) (State, error) {
 const postgresObjectsSQL = `
 SELECT relname::text FROM pg_class WHERE relnamespace = to_regnamespace('"%[1]s"')
  UNION ALL
-SELECT name || '.' || attname FROM (VALUES ('event'), ('delivery'), ('incoming')) AS tables (name)
+SELECT name || '.' || attname FROM (VALUES %[2]s) AS tables (name)
   JOIN pg_attribute ON attrelid = to_regclass('"%[1]s".' || name)
  UNION ALL
 SELECT tgname::text FROM pg_trigger WHERE tgrelid = to_regclass('"%[1]s".event')`

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // SQLite is a valid namespace in SQLite.
@@ -29,29 +30,21 @@ const sqliteRequired = `waybill_event waybill_delivery waybill_history waybill_t
 	waybill_delivery_due waybill_delivery_retrying waybill_delivery_claimed
 	waybill_delivery_unique_key_1 waybill_delivery_unique_key_2`
 
-var sqliteAdditions = []addition{
-	{SQLiteFlow, `waybill_flow waybill_flow_key waybill_flow_note waybill_schedule
-		waybill_flow_key_turn waybill_flow_note_order`},
-	{SQLiteIncoming, `waybill_incoming waybill_subscription waybill_watch waybill_missed
-		waybill_incoming_retry waybill_missed_unconfirmed`},
-	{SQLiteColumns, `waybill_delivery.cancelled_at waybill_event.not_before waybill_incoming.due_at
-		waybill_incoming_next waybill_incoming_not_early waybill_incoming_due waybill_incoming_moved
-		waybill_delivery_not_early`},
-	{SQLitePrunedTasks, `waybill_pruned_task waybill_batch waybill_batch_member
-		waybill_pruned_task_age waybill_batch_ended waybill_batch_member_uncounted waybill_batch_member_event`},
-}
+var sqliteAdditions = sync.OnceValue(func() []addition { return additionsOf(steps("sqlite", Oldest, unchanged)) })
 
-const sqliteObjectsSQL = `
+// objects returns the names of all tables, indexes and triggers, and the columns of the tables that steps extend.
+func (s SQLite) objects(query Query) ([]string, error) {
+	return query(s.named(`
 SELECT name FROM sqlite_schema
  UNION ALL
-SELECT column1 || '.' || name
-  FROM (VALUES ('waybill_event'), ('waybill_delivery'), ('waybill_incoming')), pragma_table_info(column1)`
+SELECT column1 || '.' || name FROM (VALUES ` + extendedTables(sqliteAdditions()) + `), pragma_table_info(column1)`))
+}
 
 var addColumn = regexp.MustCompile(`(?m)^ALTER TABLE (\w+) ADD COLUMN (\w+) .*;$`)
 
 // Repeatable returns the SQL of a step without the columns that exist, because SQLite has no ADD COLUMN IF NOT EXISTS.
 func (s SQLite) Repeatable(step Step, query Query) (string, error) {
-	found, err := query(s.named(sqliteObjectsSQL))
+	found, err := s.objects(query)
 	return addColumn.ReplaceAllStringFunc(step.SQL, func(statement string) string {
 		if slices.Contains(found, addColumn.ReplaceAllString(statement, "${1}.${2}")) {
 			return ""
@@ -63,7 +56,7 @@ func (s SQLite) Repeatable(step Step, query Query) (string, error) {
 // Inspect returns an error if no migration can make the tables usable.
 func (s SQLite) Inspect(query Query) (State, error) {
 	state := State{Newest: newest("sqlite")}
-	found, err := query(s.named(sqliteObjectsSQL))
+	found, err := s.objects(query)
 	if err != nil {
 		return state, err
 	}
@@ -85,7 +78,7 @@ func (s SQLite) Inspect(query Query) (State, error) {
 	if err := requireAll(required, found); err != nil {
 		return state, err
 	}
-	state.lowerFormat(sqliteAdditions, s.named, found)
+	state.lowerFormat(sqliteAdditions(), s.named, found)
 	repairs, err := s.sequenceRepairs(query, found)
 	state.Repairs = append(state.Repairs, repairs...)
 	return state, err

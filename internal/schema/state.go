@@ -70,22 +70,6 @@ func (s *State) readVersions(query Query, table string, versionOf func(format in
 		versions[len(versions)-1])
 }
 
-// addition has the tables, indexes and columns that a step adds.
-type addition struct {
-	format int
-	names  string // with spaces between them; a column is table.column
-}
-
-// lowerFormat goes back before the first step of which something is missing, so that a migration repeats that step.
-// A copy of single tables can lack the later ones.
-func (s *State) lowerFormat(additions []addition, named func(string) string, found []string) {
-	for _, added := range additions {
-		if requireAll(strings.Fields(named(added.names)), found) != nil {
-			s.Format = min(s.Format, added.format-1)
-		}
-	}
-}
-
 // requireAll returns an error that names the missing tables, indexes and sequences.
 func requireAll(required, found []string) error {
 	missing := slices.DeleteFunc(slices.Clone(required), func(name string) bool { return slices.Contains(found, name) })

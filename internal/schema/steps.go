@@ -18,30 +18,6 @@ var files embed.FS
 // Oldest is the oldest format that this release uses without a migration.
 const Oldest = 2
 
-// The first formats with the tables for order, limits and schedules.
-const (
-	PostgresFlow = 4
-	SQLiteFlow   = 3
-)
-
-// The first formats with the tables for incoming rows, subscriptions and missed events.
-const (
-	PostgresIncoming = 5
-	SQLiteIncoming   = 4
-)
-
-// The first formats with the columns delivery.cancelled_at, event.not_before and incoming.due_at.
-const (
-	PostgresColumns = 6
-	SQLiteColumns   = 5
-)
-
-// The first formats with the table of pruned Asynq tasks. They also have two tables for batches, which nothing uses.
-const (
-	PostgresPrunedTasks = 7
-	SQLitePrunedTasks   = 6
-)
-
 // Step is one migration. Its SQL leaves the transaction and the session to its caller.
 type Step struct {
 	Format int
@@ -62,6 +38,8 @@ func steps(folder string, from int, named func(string) string) (found []Step) {
 	}
 	return found
 }
+
+func unchanged(text string) string { return text }
 
 func newest(folder string) int { return Oldest + len(stepFiles(folder)) - 1 }
 

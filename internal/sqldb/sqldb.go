@@ -1,15 +1,16 @@
 // Package sqldb is what a store offers to the features that own tables: statements, and transactions of several.
 //
 // A statement is only text, so a feature needs no driver. It has the text for each database side by side, in
-// sql_postgres.go and sql_sqlite.go, and the Go around them once, in table.go. Package schedule is an example.
+// sql_postgres.go and sql_sqlite.go, and the Go around them once, in table.go: see Feature. Package schedule is an
+// example.
 //
-// A text names tables as the default namespace has them: waybill.event in PostgreSQL, and waybill_event in SQLite.
-// Its parameters have names: see package named. In SQLite, @now is the store's clock.
+// A text names tables as the default namespace has them: waybill.event in PostgreSQL, and waybill_event in SQLite. A
+// literal with such a name needs a mark: see named.InNamespace. Parameters have names too. In SQLite, @now is the
+// store's clock.
 package sqldb
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"sync"
@@ -20,24 +21,25 @@ import (
 // Tables is the database of a store. Features get it from port.Driver.
 type Tables interface {
 	DB
-	// IsSQLite is false for PostgreSQL.
-	IsSQLite() bool
+	Dialect() *Dialect
 	// Name returns the name of a table as an operator writes it in SQL.
 	Name(table string) string
-	// HasFormat reports whether PostgreSQL's tables have at least a format of package schema. It asks the database
-	// only if they had not. SQLite's tables always have the newest one.
-	HasFormat(ctx context.Context, format int64) (bool, error)
-	// KnowsFormat is HasFormat without asking the database.
-	KnowsFormat(format int64) bool
-	// Searching returns the tables for statements that can read many rows. They get more time, and PostgreSQL
-	// plans them for their arguments.
+	// Has reports whether a table exists, or a column such as "incoming.due_at", because a store can work with an older
+	// format. It asks the database only if the last answer was no. The name must be one that a migration creates.
+	Has(ctx context.Context, name string) (bool, error)
+	// Knows is Has without asking the database.
+	Knows(name string) bool
+	// Searching returns the tables for statements that can read many rows. They get more time, and are planned for their
+	// arguments.
 	Searching() Tables
-	// Planned returns the tables for statements with one good plan, which PostgreSQL then keeps.
+	// PlannedForArgs is Searching for statements that read many rows only with a plan that ignores their arguments.
+	PlannedForArgs() Tables
+	// Planned returns the tables for statements with one good plan, which the database then keeps.
 	Planned() Tables
 	// WriteAndLock is Write for the locks that a transaction of the store holds until its commit. The server ends
 	// that transaction if the client is lost.
 	WriteAndLock(ctx context.Context, statements ...Statement) error
-	// LimitLockWaits sets PostgreSQL's lock_timeout for the rest of a transaction that the store has begun, as in "5ms".
+	// LimitLockWaits limits each wait for a lock in the rest of a transaction that the store has begun, as in "5ms".
 	// It applies to Fire and to the program's functions, but not to the statements of Read and Write.
 	LimitLockWaits(ctx context.Context, limit string) error
 	// Memory has the values of Remembered.
@@ -49,14 +51,6 @@ type Tables interface {
 func Remembered[T any](tables Tables) *T {
 	value, _ := tables.Memory().LoadOrStore(reflect.TypeFor[T](), new(T))
 	return value.(*T)
-}
-
-// Pick returns the value for the database of the tables.
-func Pick[T any](tables Tables, postgres, sqlite T) T {
-	if tables.IsSQLite() {
-		return sqlite
-	}
-	return postgres
 }
 
 // DB runs the statements of one store, within its timeout. If the store is inside a transaction, they
@@ -135,29 +129,16 @@ func FindOne[T any](
 	return found[0], nil
 }
 
-// Codes of PostgreSQL's errors.
-const (
-	NoPermission     = "42501"
-	NoTable          = "42P01"
-	LockNotAvailable = "55P03"
-	Deadlock         = "40P01"
-)
-
-// State returns the code of an error from PostgreSQL, with any driver. It returns "" for other errors.
-func State(err error) string {
-	var answer interface {
-		error
-		SQLState() string
+// ReadLocked runs reads after a statement that tries to take a lock, and reports whether that has returned true. The
+// text of that statement is empty for a database in which the transaction of db already excludes all other writers.
+func ReadLocked(ctx context.Context, db Tables, tryLock Statement, reads ...Statement) (locked bool, err error) {
+	if tryLock.Text == "" {
+		return true, db.Read(ctx, reads...)
 	}
-	if errors.As(err, &answer) {
-		return answer.SQLState()
-	}
-	return ""
-}
-
-// IsLocked reports whether a statement has failed because another transaction holds a lock.
-func IsLocked(tables Tables, err error) bool {
-	return !tables.IsSQLite() && (State(err) == LockNotAvailable || State(err) == Deadlock)
+	var answers []bool
+	lock := Query(&answers, scan.One, tryLock.Text, tryLock.Args...)
+	err = db.Planned().WriteAndLock(ctx, append([]Statement{lock}, reads...)...)
+	return err == nil && answers[0], err
 }
 
 // OrNull returns nil, which is NULL, for the zero value.

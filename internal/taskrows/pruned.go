@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -31,10 +30,10 @@ const prunedKept = 90 * 24 * time.Hour
 // RecordPruned records the tasks among the events that tx is about to delete, and deletes some expired rows. It leaves
 // out most tasks that have succeeded: see mayBeArchived.
 func RecordPruned(ctx context.Context, db sqldb.Tables, tx sqldb.Writer, events []int64) error {
-	if migrated, err := db.HasFormat(ctx, schema.PostgresPrunedTasks); !migrated {
+	if exists, err := feature.Has(ctx, db, "pruned_task"); !exists {
 		return err
 	}
-	sql := sqlOf(db)
+	sql := feature.SQL(db)
 	var tasks []Pruned
 	statements := []sqldb.Statement{sqldb.Exec(sql.expirePruned, named.Args{"kept": prunedKept.Microseconds()})}
 	if len(events) > 0 {
@@ -69,7 +68,7 @@ func scanPrunedEvent(r scan.Row, task *Pruned) error {
 
 // ReadPruned returns up to limit tasks of the queues. It finds none if db is nil or lacks the table.
 func ReadPruned(ctx context.Context, db sqldb.Tables, queues []string, limit int) ([]Pruned, error) {
-	if db == nil || !db.KnowsFormat(schema.PostgresPrunedTasks) {
+	if !feature.Knows(db, "pruned_task") {
 		return nil, nil
 	}
 	read := func(r scan.Row, task *Pruned) error {
@@ -79,12 +78,12 @@ func ReadPruned(ctx context.Context, db sqldb.Tables, queues []string, limit int
 		return err
 	}
 	args := named.Args{"queues": queues, "limit": limit}
-	return sqldb.Find(ctx, db, "read the pruned Asynq tasks", read, sqlOf(db).readPruned, args)
+	return sqldb.Find(ctx, db, "read the pruned Asynq tasks", read, feature.SQL(db).readPruned, args)
 }
 
 // ForgetPruned deletes the rows of tasks that no longer have an archived copy.
 func ForgetPruned(ctx context.Context, db sqldb.Tables, tasks []Pruned) error {
-	if err := db.Write(ctx, forEach(tasks, sqlOf(db).forgetPruned)...); err != nil {
+	if err := db.Write(ctx, forEach(tasks, feature.SQL(db).forgetPruned)...); err != nil {
 		return fmt.Errorf("delete the rows of %d pruned Asynq tasks: %w", len(tasks), err)
 	}
 	return nil

@@ -19,9 +19,9 @@ type Queued struct {
 const maxQueuedSize = 4 << 20
 
 // ReadQueued reads the tasks of claimed rows with one statement, by delivery id. It returns none if their payloads are
-// too large for one answer. It only saves round trips, so it also returns none for SQLite, and if db is nil.
+// too large for one answer. It only saves round trips, so it also returns none without a server, and if db is nil.
 func ReadQueued(ctx context.Context, db sqldb.Tables, ids []int64) (map[int64]Queued, error) {
-	if db == nil || db.IsSQLite() {
+	if sql := feature.SQL(db); sql == nil || sql.queued == "" {
 		return nil, nil
 	}
 	type queuedRow struct {
@@ -37,7 +37,7 @@ func ReadQueued(ctx context.Context, db sqldb.Tables, ids []int64) (map[int64]Qu
 		return err
 	}
 	args := named.Args{"ids": ids, "max_bytes": int64(maxQueuedSize)}
-	found, err := sqldb.Find(ctx, db.Planned(), "read queued tasks", read, queuedSQL, args)
+	found, err := sqldb.Find(ctx, db.Planned(), "read queued tasks", read, feature.SQL(db).queued, args)
 	tasks := make(map[int64]Queued, len(found))
 	for _, row := range found {
 		tasks[row.id] = row.Queued

@@ -3,8 +3,11 @@ package taskrows
 import (
 	"strings"
 
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
 )
+
+func init() { feature.Add(sqldb.Postgres, &postgres) }
 
 var postgres = statements{
 	find: `
@@ -45,7 +48,13 @@ WITH tasks AS (
      WHERE receiver = ANY(@receivers::text[])
 )` + countByType,
 
-	unlabelled: postgresUnlabelled,
+	unlabelled:   postgresUnlabelled,
+	lastDelivery: `SELECT COALESCE(max(id), 0) FROM waybill.delivery`,
+	lastHistory:  `SELECT COALESCE(max(id), 0) FROM waybill.history`,
+
+	queued:         postgresQueued,
+	mayReadHistory: `SELECT has_table_privilege(/*name*/'waybill.history', 'SELECT')`,
+	mayFreeKey:     `SELECT has_column_privilege(/*name*/'waybill.delivery', 'unique_key_2', 'UPDATE')`,
 
 	prunedEvents: `
 SELECT name, uid::text, headers FROM waybill.event
@@ -93,14 +102,9 @@ WITH locked AS MATERIALIZED (
 )`
 }
 
-const (
-	mayReadHistorySQL = `SELECT has_table_privilege('waybill.history', 'SELECT')`
-	mayFreeKeySQL     = `SELECT has_column_privilege('waybill.delivery', 'unique_key_2', 'UPDATE')`
-)
-
-// queuedSQL reads the events of queued rows without taking them. Like a take, it looks up each event by LATERAL, and
+// postgresQueued reads the events of queued rows without taking them. Like a take, it looks up each event by LATERAL, and
 // returns nothing if the payloads are too large.
-const queuedSQL = `
+const postgresQueued = `
 WITH queued AS MATERIALIZED (
     SELECT id, attempts, event_id, e.*
       FROM waybill.delivery
@@ -110,3 +114,16 @@ WITH queued AS MATERIALIZED (
 SELECT * FROM queued
  WHERE (SELECT COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0)
           FROM queued) <= @max_bytes::bigint`
+
+func postgresUnlabelled(archived bool, after int64) string {
+	source, condition := `waybill.delivery`, `true`
+	if archived {
+		source, condition = `waybill.history`, Archived.SQL(stored.PostgresOwnKey, stored.PostgresEndKey)
+	}
+	if after > 0 { // OFFSET leaves the planner only the primary key
+		source = `(SELECT * FROM ` + source + ` WHERE id > @after::bigint ORDER BY id OFFSET 0) AS newer`
+	}
+	return `
+SELECT event_id FROM ` + source + ` WHERE ` + condition + ` AND receiver = @receiver::text AND id > @after::bigint
+   AND (SELECT dedupe_key IS NULL FROM waybill.event AS e WHERE e.id = event_id)`
+}

@@ -3,8 +3,11 @@ package taskrows
 import (
 	"strings"
 
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
 )
+
+func init() { feature.Add(sqldb.SQLite, &sqlite) }
 
 var sqlite = statements{
 	find: `
@@ -45,7 +48,9 @@ WITH tasks AS (
      WHERE receiver IN (SELECT value FROM json_each(@receivers))
 )` + countByType,
 
-	unlabelled: sqliteUnlabelled,
+	unlabelled:   sqliteUnlabelled,
+	lastDelivery: `SELECT COALESCE(max(id), 0) FROM waybill_delivery`,
+	lastHistory:  `SELECT COALESCE(max(id), 0) FROM waybill_history`,
 
 	prunedEvents: `
 SELECT name, uid, headers FROM waybill_event NOT INDEXED
@@ -85,3 +90,17 @@ func sqliteEntries(state State, end string) string {
 
 // SQLiteInState is the condition for the rows of a state.
 func SQLiteInState(state State) string { return `(` + anyOf(sqliteConditions(state)) + `)` }
+
+func sqliteUnlabelled(archived bool, after int64) string {
+	table, condition := `waybill_delivery`, `true`
+	index := `NOT INDEXED` // leaves the primary key
+	if archived {
+		table, condition = `waybill_history`, SQLiteInState(Archived)
+		if after == 0 {
+			index = `INDEXED BY waybill_history_failed`
+		}
+	}
+	return `
+SELECT event_id FROM ` + table + ` ` + index + ` WHERE ` + condition + ` AND receiver = @receiver AND id > @after
+   AND (SELECT dedupe_key IS NULL FROM waybill_event AS e WHERE e.id = event_id)`
+}

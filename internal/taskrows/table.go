@@ -17,7 +17,9 @@ type Table struct {
 }
 
 // NewTable returns the Table of a store. Both arguments are that store.
-func NewTable(db sqldb.Tables, deliveries waybill.Rows) Table { return Table{db, deliveries} }
+func NewTable(db sqldb.Tables, deliveries waybill.Rows) (Table, error) {
+	return Table{db, deliveries}, feature.Require(db)
+}
 
 // statements are the texts for one database.
 type statements struct {
@@ -28,11 +30,18 @@ type statements struct {
 	entries func(state State, end string) string
 	limit   string // of entries; a @limit of -1 is no limit
 
-	rewrite    string
-	secondKey  string // returns the id and the headers of the event that is owed with @key
-	freeKey    string
-	types      string // ends with countByType
-	unlabelled func(archived bool, after int64) string
+	rewrite   string
+	secondKey string // returns the id and the headers of the event that is owed with @key
+	freeKey   string
+	types     string // ends with countByType
+
+	unlabelled                func(archived bool, after int64) string
+	lastDelivery, lastHistory string // return the largest id of that table, or 0
+
+	// queued only saves round trips: see ReadQueued.
+	queued string `sql:"optional"`
+	// These return whether the role has a permission. They are empty for a database without permissions.
+	mayReadHistory, mayFreeKey string `sql:"optional"`
 
 	// prunedEvents returns the name, UID and headers of the tasks among @events that can have an archived copy. A large
 	// event is suppressed and has lost its history by then, so it is always returned.
@@ -43,11 +52,11 @@ type statements struct {
 	forgetPruned string
 }
 
-func sqlOf(db sqldb.Tables) *statements { return sqldb.Pick(db, &postgres, &sqlite) }
+var feature = sqldb.Feature[statements]{Name: "tasks of the Asynq Outbox"}
 
 func (t Table) Find(ctx context.Context, search Search) ([]int64, error) {
 	first, last := search.Labels()
-	return sqldb.Find(ctx, t.db, "look up a task", scan.One[int64], sqlOf(t.db).find, named.Args{
+	return sqldb.Find(ctx, t.db, "look up a task", scan.One[int64], feature.SQL(t.db).find, named.Args{
 		"first":      first,
 		"last":       last,
 		"event":      search.Event,
@@ -57,7 +66,7 @@ func (t Table) Find(ctx context.Context, search Search) ([]int64, error) {
 }
 
 func (t Table) List(ctx context.Context, s Selection, limit int) ([]Entry, error) {
-	sql := sqlOf(t.db)
+	sql := feature.SQL(t.db)
 	text := `SELECT * FROM ` + sql.entries(s.State, ` ORDER BY 2, 1 LIMIT `+sql.limit)
 	read := func(r scan.Row, e *Entry) error { return r.Scan(&e.ID, scan.Time(&e.At)) }
 	args := named.Args{"receiver": s.Receiver, "limit": max(limit, -1)}
@@ -65,21 +74,21 @@ func (t Table) List(ctx context.Context, s Selection, limit int) ([]Entry, error
 }
 
 func (t Table) Count(ctx context.Context, s Selection) (int, error) {
-	text := `SELECT count(*) FROM ` + sqlOf(t.db).entries(s.State, ``)
+	text := `SELECT count(*) FROM ` + feature.SQL(t.db).entries(s.State, ``)
 	return sqldb.FindOne(ctx, t.db.Searching(), "count tasks", scan.One[int], text, named.Args{"receiver": s.Receiver})
 }
 
 func (t Table) Rewrite(ctx context.Context, delivery int64, payload, headers string) (bool, error) {
 	var events []int64
 	args := named.Args{"id": delivery, "payload": payload, "headers": headers}
-	if err := t.db.Write(ctx, sqldb.Query(&events, scan.One, sqlOf(t.db).rewrite, args)); err != nil {
+	if err := t.db.Write(ctx, sqldb.Query(&events, scan.One, feature.SQL(t.db).rewrite, args)); err != nil {
 		return false, fmt.Errorf("replace the payload of a task: %w", err)
 	}
 	return len(events) > 0, nil
 }
 
 func (t Table) FreeKey(ctx context.Context, key string, expired func(headers map[string]string) bool) (bool, error) {
-	sql := sqlOf(t.db)
+	sql := feature.SQL(t.db)
 	var holders []waybill.Event
 	read := func(r scan.Row, e *waybill.Event) error {
 		var headers []byte
@@ -97,7 +106,7 @@ func (t Table) FreeKey(ctx context.Context, key string, expired func(headers map
 	if !expired(holders[0].Headers) {
 		return false, nil
 	}
-	if allowed, err := t.isAllowed(ctx, mayFreeKeySQL); !allowed {
+	if allowed, err := t.isAllowed(ctx, sql.mayFreeKey); !allowed {
 		return false, err
 	}
 	if err := t.db.Write(ctx, sqldb.Exec(sql.freeKey, named.Args{"key": key, "event": holders[0].ID})); err != nil {
@@ -107,16 +116,16 @@ func (t Table) FreeKey(ctx context.Context, key string, expired func(headers map
 }
 
 func (t Table) Cancelled(ctx context.Context, id int64) (bool, error) {
-	if allowed, err := t.isAllowed(ctx, mayReadHistorySQL); !allowed {
+	if allowed, err := t.isAllowed(ctx, feature.SQL(t.db).mayReadHistory); !allowed {
 		return false, err
 	}
 	found, err := t.deliveries.Lookup(ctx, []int64{id})
 	return len(found) == 1 && found[0].Status == waybill.Cancelled, err
 }
 
-// isAllowed checks a permission of PostgreSQL before its use, because an error would end the caller's transaction.
+// isAllowed checks a permission before its use, because an error would end the caller's transaction.
 func (t Table) isAllowed(ctx context.Context, text string) (bool, error) {
-	if t.db.IsSQLite() {
+	if text == "" {
 		return true, nil
 	}
 	return sqldb.FindOne(ctx, t.db, "check a permission", scan.One[bool], text)

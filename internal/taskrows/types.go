@@ -19,14 +19,14 @@ type TypeCount struct {
 //
 // It reads all their tasks, because no index has the types, and a sample would miss a rare one.
 func CountTypes(ctx context.Context, db sqldb.Tables, receivers, keyed []string) ([]TypeCount, error) {
-	if db == nil {
+	if feature.SQL(db) == nil {
 		return nil, nil
 	}
 	read := func(r scan.Row, c *TypeCount) error {
 		return r.Scan(&c.Receiver, &c.Type, &c.Waiting, &c.Scheduled, &c.Running, &c.Retrying, &c.Failed)
 	}
 	args := named.Args{"receivers": receivers, "keyed": keyed}
-	return sqldb.Find(ctx, db.Searching(), "count tasks by type", read, sqlOf(db).types, args)
+	return sqldb.Find(ctx, db.Searching(), "count tasks by type", read, feature.SQL(db).types, args)
 }
 
 // countByType reads a table tasks with the columns receiver, type, status, has_error and later.

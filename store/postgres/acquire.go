@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill/internal/connect/spare"
-	"github.com/waybill-go/waybill/internal/sqldb"
 )
 
 // acquire is the way of all calls to the server: the pool, or else its spare connection. It also returns the store for
@@ -48,8 +47,8 @@ func (o *operations) sendAlone(ctx context.Context, statements []statement) erro
 		}
 		err = on.sendOn(ctx, conn, statements)
 		switch {
-		case on.onSpare && sqldb.State(err) == sqldb.LockNotAvailable: // it waits again behind the other calls
-		case on.onSpare && sqldb.State(err) == cancelled: // by searchLimitSQL
+		case on.onSpare && sqlState(err) == lockNotAvailable: // it waits again behind the other calls
+		case on.onSpare && sqlState(err) == cancelled: // by searchLimitSQL
 			o = o.needingPool(true)
 		case isConflict(err) && try < maxTries:
 			try++

@@ -10,7 +10,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -77,7 +76,7 @@ func TestLockedTableDoesNotKeepTheSpareConnection(t *testing.T) {
 				t.Errorf("the next call: %v", err)
 			}
 			locking.Rollback(t.Context())
-			if err := <-ended; err != nil && sqldb.State(err) != sqldb.LockNotAvailable {
+			if err := <-ended; err != nil && sqlState(err) != lockNotAvailable {
 				t.Error(err)
 			}
 		})

@@ -106,7 +106,7 @@ func (o *operations) AwaitReplays(ctx context.Context, filter store.Filter) erro
 		wait = exec(awaitEventsSQL, filter.Events)
 	}
 	err := o.awaitLocks(ctx, wait)
-	if sqldb.State(err) == sqldb.NoPermission { // only a role that may update events can lock them
+	if sqldb.IsDenied(err) { // only a role that may update events can lock them
 		err = o.awaitLocks(ctx, byReceiver)
 	}
 	if err != nil {
@@ -147,7 +147,7 @@ SELECT id FROM waybill.event
 // They also share two advisory locks, for filters without events: that of the receiver, and that of
 // the empty name. The table's OID separates these from other namespaces and from the application's locks.
 const (
-	replayLockSQL = `'waybill.history'::regclass::oid::integer`
+	replayLockSQL = `/*name*/'waybill.history'::regclass::oid::integer`
 
 	announceSQL = `
        pg_advisory_xact_lock_shared(` + replayLockSQL + `, hashtext('')) AS all_receivers,

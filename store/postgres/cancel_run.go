@@ -6,7 +6,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -21,7 +20,7 @@ import (
 // uninterruptedSQL returns the condition of these statements. Old tables lack its column.
 func (o *operations) uninterruptedSQL(ctx context.Context) string {
 	if o.format.Load() == 0 { // this is the first call of a store from New
-		_, _ = o.HasFormat(ctx, schema.PostgresColumns) // after an error, the statement reports it again
+		_, _ = o.Has(ctx, "delivery.cancelled_at") // after an error, the statement reports it again
 	}
 	if o.CanInterrupt() || o.format.Load() == 0 {
 		return `cancelled_at IS NULL`
@@ -40,7 +39,7 @@ UPDATE waybill.delivery SET cancelled_at = COALESCE(cancelled_at, now())
 RETURNING id`
 
 func (o *operations) InterruptRuns(ctx context.Context, filter store.Filter) (int, error) {
-	canInterrupt, err := o.HasFormat(ctx, schema.PostgresColumns)
+	canInterrupt, err := o.Has(ctx, "delivery.cancelled_at")
 	if err != nil {
 		return 0, fmt.Errorf("interrupt running deliveries: %w", err)
 	}

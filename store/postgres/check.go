@@ -164,7 +164,7 @@ func (o *operations) checkTables(ctx context.Context) (format int, err error) {
 		return found, err
 	})
 	switch {
-	case sqldb.State(err) == sqldb.NoPermission:
+	case sqldb.IsDenied(err):
 		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)
 	case err == nil && state.Format == 0:
 		return 0, fmt.Errorf("schema %q has no tables: "+
@@ -186,7 +186,7 @@ const serializableAdvice = "SERIALIZABLE transactions that fire events conflict 
 
 // checkSchedules refuses tables in which the declared schedules could not fire.
 func (o *operations) checkSchedules(format int) error {
-	if declared := o.registry.Schedules(); len(declared) > 0 && format < schema.PostgresFlow {
+	if declared := o.registry.Schedules(); len(declared) > 0 && format < flowFormat {
 		return fmt.Errorf("schedule %q: %w", declared[0].Name, flow.ErrOldTables)
 	}
 	return nil
@@ -195,13 +195,13 @@ func (o *operations) checkSchedules(format int) error {
 // withFormatAdvice explains an error of Fire that newer tables would avoid.
 func (o *operations) withFormatAdvice(err error) error {
 	// An Outbox declares its flows after the check.
-	if sqldb.State(err) == sqldb.NoTable && !o.hasFlow() && turns.HasFlow(o.registry) {
+	if sqlState(err) == noTable && !o.hasFlow() && turns.HasFlow(o.registry) {
 		return fmt.Errorf("%w: %w", err, flow.ErrOldTables)
 	}
-	if sqldb.State(err) == noColumn && !o.hasColumns() {
+	if sqlState(err) == noColumn && !o.hasColumns() {
 		return fmt.Errorf("%w: DueAt needs newer tables: run `bridge migrate`", err)
 	}
-	if sqldb.State(err) == serializationFailure && o.format.Load() < schema.Serializable {
+	if sqlState(err) == serializationFailure && o.format.Load() < schema.Serializable {
 		return fmt.Errorf("%w (%s)", err, serializableAdvice)
 	}
 	return err
@@ -285,9 +285,7 @@ const (
 
 // hiddenRows returns where row-level security concerns roles.
 func (o *operations) hiddenRows(ctx context.Context, of roles) ([]ready.Hidden, error) {
-	tables := ready.Tables(slices.Concat(grants, flowGrants))
-	tables = append(tables, "process", "tally", "schedule", "version", "incoming", "subscription", "watch", "missed",
-		"pruned_task")
+	tables := slices.Concat(ready.Tables(grants), []string{"process", "tally", "version"}, schema.PostgresAddedTables())
 	updated := ""
 	if of == allDeliveringRoles {
 		updated = "delivery"

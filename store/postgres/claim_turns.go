@@ -122,7 +122,7 @@ type turnTables struct {
 
 // lockTurnSQL has the table's OID, which separates the lock from other namespaces and from the application's locks.
 const lockTurnSQL = `
-SELECT pg_try_advisory_xact_lock('waybill.flow_key'::regclass::oid::integer, hashtext(@receiver::text))`
+SELECT pg_try_advisory_xact_lock(/*name*/'waybill.flow_key'::regclass::oid::integer, hashtext(@receiver::text))`
 
 const checkpointSQL = `SELECT txid_current(), now(), txid_snapshot_xmin(txid_current_snapshot())`
 

@@ -19,7 +19,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/connect/primary"
 	"github.com/waybill-go/waybill/internal/connect/spare"
-	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -156,7 +155,7 @@ func (o *operations) reconnectAfter(err error) {
 
 // reconnectAfterTx is reconnectAfter for a transaction that the application can have made read-only itself.
 func (o *operations) reconnectAfterTx(ctx context.Context, tx session, err error) {
-	if o.pool != nil && (sqldb.State(err) != "25006" || !o.acceptsWrites(ctx, tx)) {
+	if o.pool != nil && (sqlState(err) != "25006" || !o.acceptsWrites(ctx, tx)) {
 		o.reconnectAfter(err)
 	}
 }
@@ -181,7 +180,7 @@ func (o *operations) acceptsWrites(ctx context.Context, tx session) bool {
 func isUnusable(err error) bool {
 	// 25006 is a read-only transaction. The others are a crash, and a start or shutdown.
 	return errors.Is(err, errStandby) || errors.Is(err, errReadOnly) ||
-		slices.Contains([]string{"25006", "57P02", "57P03"}, sqldb.State(err))
+		slices.Contains([]string{"25006", "57P02", "57P03"}, sqlState(err))
 }
 
 // A connection pooler in transaction mode gives each transaction any connection to the

@@ -14,7 +14,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
@@ -95,7 +94,7 @@ func TestReadOnlyTransactionLeavesThePoolOpen(t *testing.T) {
 			})
 			idle := pool.AcquireAllIdle(ctx)
 			kept := slices.ContainsFunc(idle, func(c *pgxpool.Conn) bool { return c.Conn() == conn })
-			if sqldb.State(err) != "25006" || !kept {
+			if sqlState(err) != "25006" || !kept {
 				t.Errorf("%s: %v, and the pool has kept its connection: %t", name, err, kept)
 			}
 			for _, c := range idle {
@@ -136,7 +135,7 @@ func TestEndOfOneSessionLeavesTheOthersOpen(t *testing.T) {
 		neighbour := other.Conn().PgConn().PID()
 		err = b.store.operations.send(ctx, exec(`SELECT pg_terminate_backend(pg_backend_pid())`))
 		other.Release()
-		if sqldb.State(err) != "57P01" {
+		if sqlState(err) != "57P01" {
 			t.Fatalf("the session has ended with %v", err)
 		}
 		open := false

@@ -7,7 +7,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -46,7 +45,7 @@ func (o *operations) FindEvents(ctx context.Context, search store.Search) ([]*wa
 }
 
 func (o *operations) FindByOwnIDs(ctx context.Context, ids port.OwnIDs, since time.Time) (port.Matches, error) {
-	exists, err := o.HasFormat(ctx, schema.PostgresIncoming)
+	exists, err := o.Has(ctx, "incoming")
 	if err != nil {
 		return port.Matches{}, err
 	}

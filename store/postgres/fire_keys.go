@@ -11,7 +11,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -99,7 +98,7 @@ WITH locked AS (` + lockKeysSQL + `
 )
 INSERT INTO waybill.flow_note (receiver, held_at, noted_at, first_id)
 SELECT receiver, held_at, now() + (statement_timestamp() - transaction_timestamp()),
-       (SELECT COALESCE(pg_sequence_last_value('waybill.delivery_id_seq'), 0))
+       (SELECT COALESCE(pg_sequence_last_value(/*name*/'waybill.delivery_id_seq'), 0))
   FROM unnest(@receivers::text[], @keys::timestamptz[]) AS k (receiver, held_at)`
 
 func holdStatement(fired turns.Fired, ordered []string) statement {
@@ -117,7 +116,7 @@ func withKeys(err error, keys []string) error {
 	if len(keys) == 0 {
 		return err
 	}
-	code, which := sqldb.State(err), describeKeys(keys)
+	code, which := sqlState(err), describeKeys(keys)
 	switch {
 	case code == "40P01": // a deadlock
 		return fmt.Errorf("%w: the call locks %s: fire keys sorted as text, or all in one FireAll", err, which)

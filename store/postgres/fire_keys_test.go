@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
@@ -187,7 +186,7 @@ func TestFireWithFewRights(t *testing.T) {
 		if _, err := s.FireNow(t.Context(), orderPlaced{1}); err != nil {
 			t.Errorf("without unique keys: %v", err)
 		}
-		if _, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}}); sqldb.State(err) != "42501" {
+		if _, err := s.FireNow(t.Context(), uniqueJob{{"k", ""}}); sqlState(err) != "42501" {
 			t.Errorf("with a unique key: %v, want a missing right before the first conflict", err)
 		}
 		grant("-- and if their deliveries have unique keys")

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/flowrows"
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
@@ -239,7 +238,7 @@ func (o *operations) requestStatement(into *[]int64, requests []turns.NewRequest
 func (o *operations) changeAndRequestTurns(
 	ctx context.Context, postpone time.Duration, change func(*operations) ([]int64, error),
 ) (ids []int64, err error) {
-	hasKeys, err := o.HasFormat(ctx, schema.PostgresFlow)
+	hasKeys, err := o.Has(ctx, "flow_key")
 	if hasKeys {
 		hasKeys, err = findOne(ctx, o, "look for keys", scan.One[bool], hasKeysSQL)
 	}

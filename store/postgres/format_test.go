@@ -15,14 +15,16 @@ func TestOpenStoreNoticesEachNewFormat(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setupFormat2(t)
 		for _, step := range schema.Postgres("waybill").Steps(2) {
-			format := int64(step.Format)
-			if must(b.store.operations.HasFormat(t.Context(), format))(t) {
-				t.Errorf("the store has format %d before its migration", format)
+			check := func(want int) {
+				for _, name := range append(schema.PostgresAddedTables(), "incoming.due_at") {
+					if has := must(b.store.operations.Has(t.Context(), name))(t); has != (schema.PostgresFormatWith(name) <= want) {
+						t.Errorf("at format %d, Has(%s) is %t", want, name, has)
+					}
+				}
 			}
+			check(step.Format - 1)
 			run(t, b.pool, step.SQL)
-			if format >= schema.PostgresFlow && !must(b.store.operations.HasFormat(t.Context(), format))(t) {
-				t.Errorf("the store has not noticed format %d", format)
-			}
+			check(step.Format)
 		}
 		if len(b.store.operations.noticeMigration()) > 0 {
 			t.Error("the store still looks for a migration")
@@ -36,7 +38,7 @@ func TestOpenTxHasTheNewestFormat(t *testing.T) {
 		tx := setup(t, 2).beginAt(pgx.ReadCommitted)
 		s := must(OpenTx(t.Context(), tx, waybill.NewRegistry(), Options{Namespace: "own"}))(t)
 		for _, step := range schema.Postgres("own").Steps(0) {
-			if !s.operations.KnowsFormat(int64(step.Format)) {
+			if !s.operations.knowsFormat(step.Format) {
 				t.Errorf("the store lacks format %d", step.Format)
 			}
 		}

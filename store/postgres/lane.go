@@ -107,7 +107,7 @@ func (o *operations) lanes(ctx context.Context, names []string, work *port.Work)
 func (o *operations) findWork(work *port.Work) (statements []statement) {
 	statements = append(statements, column(incoming.Poll(o, &work.Incoming, &work.IncomingRetry), bind)...)
 	if o.hasIncoming() {
-		statements = append(statements, missed.Poll(o, &work.NextEvent))
+		statements = append(statements, missed.Poll(o, &work.NextEvent)...)
 	}
 	statements = append(statements, column(subscription.Poll(o, o.registry, &work.Placeholders), bind)...)
 	return statements

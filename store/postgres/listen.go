@@ -271,7 +271,7 @@ func (o *operations) notifyFired(plans []*waybill.Plan, placeholderLanes []strin
 // So after an overlap, a process keeps to the limit for overlapRest.
 const notifyAloneSQL = `
 SELECT count(pg_notify($1::text, payload)) FROM unnest($2::text[]) AS payload
- WHERE pg_try_advisory_xact_lock('waybill.event'::regclass::oid::integer, 0)`
+ WHERE pg_try_advisory_xact_lock(/*name*/'waybill.event'::regclass::oid::integer, 0)`
 
 const overlapRest = time.Second
 

@@ -40,7 +40,7 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 			return err
 		})
 		switch {
-		case sqldb.State(err) == sqldb.NoPermission && before.Err() == nil:
+		case sqldb.IsDenied(err) && before.Err() == nil:
 			options.Logger.WarnContext(ctx, "the tables keep their older format: run `bridge migrate` as their owner",
 				"schema", options.Namespace, "format", before.Format, "error", err)
 			return changed, nil

@@ -72,7 +72,7 @@ func lockBusyTables(namespace schema.Postgres, format int, t tries) string {
 	)
 	var locks string
 	switch {
-	case t.try == 1 || (format != schema.Serializable && format != schema.PostgresColumns):
+	case t.try == 1 || (format != schema.Serializable && format != columnsFormat):
 		return ""
 	case format == schema.Serializable:
 		locks = firing + rest

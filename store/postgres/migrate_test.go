@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
@@ -142,7 +141,7 @@ func TestMigrateWithFewRights(t *testing.T) {
 			config.ConnConfig.RuntimeParams["role"] = role
 			pools = append(pools, newPoolOf(t, config))
 		}
-		if _, err := Migrate(t.Context(), pools[0]); sqldb.State(err) != "42501" {
+		if _, err := Migrate(t.Context(), pools[0]); sqlState(err) != "42501" {
 			t.Errorf("without a schema: %v, want a missing right", err)
 		}
 		run(t, admin, "CREATE SCHEMA waybill AUTHORIZATION "+pgx.Identifier{roles[0]}.Sanitize())

@@ -209,7 +209,7 @@ func OpenTx(ctx context.Context, tx pgx.Tx, reg *waybill.Registry, opts ...Optio
 		return nil, fmt.Errorf("open a store in a transaction of PostgreSQL: %w", err)
 	}
 	o := newOperations(nil, reg, options)
-	o.format.Store(newestFormat) // no check reads it from these new tables
+	o.format.Store(int64(newestFormat)) // no check reads it from these new tables
 	return o.withTx(tx).store(), nil
 }
 

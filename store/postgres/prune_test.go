@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
@@ -45,7 +44,7 @@ func TestOwedEventsCannotBeDeletedByHand(t *testing.T) {
 		b := setup(t, 2)
 		b.fire(1)
 		_, err := b.pool.Exec(t.Context(), "DELETE FROM waybill.event")
-		if sqldb.State(err) != "23503" || b.events() != 1 {
+		if sqlState(err) != "23503" || b.events() != 1 {
 			t.Errorf("got %v, and %d events are left", err, b.events())
 		}
 	})

@@ -259,16 +259,29 @@ func sessionOf(tx waybill.Tx) (session, any, error) {
 	return sqlSession{conn}, conn, nil
 }
 
-// Further codes of the server's errors.
+// Codes of the server's errors.
 const (
 	invalidText          = "22021"
+	noPermission         = "42501"
 	noColumn             = "42703"
+	noTable              = "42P01"
+	lockNotAvailable     = "55P03"
 	cancelled            = "57014" // as by statement_timeout
 	serializationFailure = "40001"
+	deadlock             = "40P01"
 )
+
+// sqlState returns the code of an error from the server, with any driver. It returns "" for other errors.
+func sqlState(err error) string {
+	var answer interface{ SQLState() string }
+	if errors.As(err, &answer) {
+		return answer.SQLState()
+	}
+	return ""
+}
 
 // isConflict reports whether the database ended a transaction because of another one.
 func isConflict(err error) bool {
-	code := sqldb.State(err)
-	return code == sqldb.Deadlock || code == serializationFailure
+	code := sqlState(err)
+	return code == deadlock || code == serializationFailure
 }

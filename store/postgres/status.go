@@ -130,7 +130,7 @@ func (o *operations) Database(ctx context.Context) (store.Database, error) {
 	}
 	const what = "read the state of the database"
 	state, err := findOne(ctx, o, what, read, databaseSQL("pg_prepared_xacts", readOnlySettingSQL))
-	if sqldb.State(err) == sqldb.NoPermission { // some administrators revoke views of the catalog
+	if sqldb.IsDenied(err) { // some administrators revoke views of the catalog
 		state, err = findOne(ctx, o, what, read, databaseSQL(noPreparedSQL, "false"))
 	}
 	if err != nil {
@@ -152,7 +152,7 @@ func (o *operations) Database(ctx context.Context) (store.Database, error) {
 
 const sizeSQL = `
 SELECT sum(pg_total_relation_size(oid))::bigint FROM pg_class
- WHERE relkind = 'r' AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = 'waybill.event'::regclass)`
+ WHERE relkind = 'r' AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = /*name*/'waybill.event'::regclass)`
 
 // databaseSQL finds the oldest snapshot or open change, because the server keeps every row
 // and index entry that was deleted since. It leaves out the first minute, which costs nothing.
@@ -218,7 +218,7 @@ func (o *operations) addReplicas(ctx context.Context, state *store.Database) err
 			state.OldestTransaction, state.Transaction, state.HeldBy = d.OldestTransaction, d.Transaction, d.HeldBy
 		}
 	}
-	if sqldb.State(err) == sqldb.NoPermission { // some administrators revoke the statistics views
+	if sqldb.IsDenied(err) { // some administrators revoke the statistics views
 		return nil
 	}
 	return err

@@ -41,6 +41,8 @@ import (
 //   - An event comes with only one of its deliveries. That saves 8 to 10 % with five deliveries for each event.
 //   - A worker with its own payloads gets none (@with_payloads). That halves a take of ten payloads of 10 kB.
 func takeSQL(uninterrupted string) string {
+	const eventsFit = `
+       COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0) <= @max_bytes::bigint`
 	return `
 WITH paused AS MATERIALIZED (
     SELECT lane, receiver FROM waybill.pause WHERE lane >= '' AND (until IS NULL OR until > now())
@@ -57,9 +59,9 @@ WITH paused AS MATERIALIZED (
      WHERE declared IS NOT NULL AND NOT EXISTS (
            SELECT FROM paused AS p
             WHERE p.receiver = d.receiver
-               OR p.receiver = '' AND p.lane = (@lanes::text[])[LEAST(declared, cardinality(@lanes::text[]))])
+               OR (p.receiver = '' AND p.lane = (@lanes::text[])[LEAST(declared, cardinality(@lanes::text[]))]))
 ), with_event AS MATERIALIZED (
-    SELECT place, declared, suspect OR first_of_event AND e.uid IS NULL AS suspect, e.*
+    SELECT place, declared, suspect OR (first_of_event AND e.uid IS NULL) AS suspect, e.*
       FROM held LEFT JOIN LATERAL (
            SELECT uid, name, version, CASE WHEN @with_payloads::boolean THEN payload END AS payload, headers,
                   recorded_at, occurred_at, COALESCE(correlation_id, id::text) AS correlation_id, causation_id
@@ -73,11 +75,7 @@ UPDATE waybill.delivery AS d
        lease_expires_at = now() + (@leases::interval[])[LEAST(declared, cardinality(@leases::interval[]))]
   FROM with_event
  WHERE d.ctid = place
-   AND (SELECT @events_read::boolean
-            OR NOT bool_or(suspect)
-           AND COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0)
-               <= @max_bytes::bigint
-          FROM with_event)
+   AND (SELECT @events_read::boolean OR (NOT bool_or(suspect) AND ` + eventsFit + `) FROM with_event)
 RETURNING id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at,
        claimed_by, claimed_at, starts - attempts - 1,
        COALESCE(uid::text, ''), COALESCE(name, ''), COALESCE(version, 0), payload, headers, recorded_at,

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -18,7 +19,8 @@ func (o *operations) TaskRows(tx waybill.Tx) (taskrows.Store, error) {
 		o = o.withTx(tx)
 		err = o.tx.err
 	}
-	return taskRows{o, taskrows.NewTable(o, o)}, err
+	table, unsupported := taskrows.NewTable(o, o)
+	return taskRows{o, table}, cmp.Or(err, unsupported)
 }
 
 // taskRows implements taskrows.Store, which describes its methods.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/connect/spare"
-	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -351,7 +350,7 @@ func connState(conn *pgconn.PgConn) error {
 // explainTx adds store.ErrTxUnusable to the error of a call, if the receiver has caused it.
 func (o *operations) explainTx(ctx context.Context, tx openTx, began time.Time, err error) error {
 	var fix string
-	switch code := sqldb.State(err); {
+	switch code := sqlState(err); {
 	case errors.Is(err, pgx.ErrTxClosed), errors.Is(err, sql.ErrTxDone), code == "25P01":
 		fix = "do not commit it or roll it back"
 	case code == "25006" && holds(ctx, tx.session, writableSQL):

@@ -23,7 +23,7 @@ import (
 // The step runs as in the team's own tool, without the limits that Migrate sets.
 func TestFireWhileAStepWaits(t *testing.T) {
 	t.Parallel()
-	for _, format := range []int{schema.Serializable, schema.PostgresColumns} {
+	for _, format := range []int{schema.Serializable, columnsFormat} {
 		t.Run(fmt.Sprint("step ", format), func(t *testing.T) { fireWhileAStepWaits(t, format) })
 	}
 }
@@ -133,7 +133,7 @@ func TestMigrateYieldsToADumpOfAnotherRole(t *testing.T) {
 	owner, ownerURL := services.PostgresRole(t, url)
 	services.PostgresExec(t, url, "CREATE SCHEMA waybill AUTHORIZATION "+owner)
 	b := &testBundle{T: t, pool: newPool(t, ownerURL, 2)}
-	run(t, b.pool, schema.Script(schema.Postgres("waybill").Steps(0)[:schema.PostgresIncoming-1]))
+	run(t, b.pool, schema.Script(schema.Postgres("waybill").Steps(0)[:incomingFormat-1]))
 	dump, err := newPool(t, url, 1).Begin(t.Context())
 	if err != nil {
 		t.Fatal(err)

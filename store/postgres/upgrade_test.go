@@ -12,7 +12,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/schema"
-	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -53,7 +52,7 @@ func TestFireInSerializableTransactions(t *testing.T) {
 		b := setupFormat2(t)
 		s := b.openUnique()
 		plain := func(string) any { return orderPlaced{1} }
-		if err := b.fireAlternately(s, plain); sqldb.State(err) != "40001" || !strings.Contains(err.Error(), "bridge migrate") {
+		if err := b.fireAlternately(s, plain); sqlState(err) != "40001" || !strings.Contains(err.Error(), "bridge migrate") {
 			t.Errorf("with format 2: %v, want a conflict and advice", err)
 		}
 		migrate(t, b.pool)
@@ -92,7 +91,7 @@ func TestOwedEventsCannotBeTruncated(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, 1)
 		b.fire(1)
-		if _, err := b.pool.Exec(t.Context(), "TRUNCATE waybill.event"); sqldb.State(err) != "23503" || b.events() != 1 {
+		if _, err := b.pool.Exec(t.Context(), "TRUNCATE waybill.event"); sqlState(err) != "23503" || b.events() != 1 {
 			t.Errorf("got %v, and %d events are left", err, b.events())
 		}
 		run(t, b.pool, "TRUNCATE waybill.event, waybill.delivery")
@@ -121,7 +120,7 @@ func TestEventsThatAreOwedAgainCannotBeDeleted(t *testing.T) {
 					deleted <- cmp.Or(err, deleting.Commit(t.Context()))
 				}()
 				b.until("the delete waits", func() bool { return count(t, b.pool, waitingSQL) > 0 })
-				if err := cmp.Or(owing.Commit(t.Context()), <-deleted); sqldb.State(err) != want || b.events() != 1 {
+				if err := cmp.Or(owing.Commit(t.Context()), <-deleted); sqlState(err) != want || b.events() != 1 {
 					t.Errorf("%s beside %s: %v, and %d events are left", name, level, err, b.events())
 				}
 			}

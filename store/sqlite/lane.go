@@ -94,7 +94,7 @@ func (d *database) lanes(ctx context.Context, names []string, work *port.Work) (
 // findWork returns the statements that fill in work.
 func (d *database) findWork(work *port.Work) (statements []sqldb.Statement) {
 	statements = append(statements, incoming.Poll(d, &work.Incoming, &work.IncomingRetry)...)
-	statements = append(statements, missed.Poll(d, &work.NextEvent))
+	statements = append(statements, missed.Poll(d, &work.NextEvent)...)
 	statements = append(statements, subscription.Poll(d, d.registry, &work.Placeholders)...)
 	return statements
 }

@@ -2,10 +2,10 @@ package sqlite
 
 import (
 	"context"
-	"strings"
 	"sync"
 
 	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -14,15 +14,18 @@ import (
 
 func (d *database) Tables() sqldb.Tables { return d }
 
-func (d *database) IsSQLite() bool { return true }
+func (d *database) Dialect() *sqldb.Dialect { return sqldb.SQLite }
 
 func (d *database) Name(table string) string { return d.sql("waybill_" + table) }
 
-func (d *database) HasFormat(context.Context, int64) (bool, error) { return true, nil }
+// Has and Knows are always true, because Open migrates the tables.
+func (d *database) Has(context.Context, string) (bool, error) { return true, nil }
 
-func (d *database) KnowsFormat(int64) bool { return true }
+func (d *database) Knows(string) bool { return true }
 
 func (d *database) Searching() sqldb.Tables { return d.searching() }
+
+func (d *database) PlannedForArgs() sqldb.Tables { return d }
 
 func (d *database) Planned() sqldb.Tables { return d }
 
@@ -39,5 +42,5 @@ func (d *database) sql(query string) string {
 	if d.namespace == rows.DefaultNamespace {
 		return query
 	}
-	return strings.ReplaceAll(query, rows.DefaultNamespace+"_", d.namespace+"_")
+	return named.InNamespace(query, rows.DefaultNamespace+"_", d.namespace+"_")
 }

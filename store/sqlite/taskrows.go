@@ -1,7 +1,9 @@
 package sqlite
 
 import (
+	"cmp"
 	"context"
+	"database/sql"
 	"fmt"
 
 	"github.com/waybill-go/waybill"
@@ -13,12 +15,14 @@ import (
 func (s *Store) TaskRows(tx waybill.Tx) (taskrows.Store, error) { return s.db.TaskRows(tx) }
 
 func (d *database) TaskRows(tx waybill.Tx) (taskrows.Store, error) {
-	if tx == nil {
-		return taskRows{d, taskrows.NewTable(d, d)}, nil
+	var err error
+	if tx != nil {
+		var callers *sql.Tx
+		callers, err = callersTx(tx)
+		d = d.withTx(callers)
 	}
-	callers, err := callersTx(tx)
-	in := d.withTx(callers)
-	return taskRows{in, taskrows.NewTable(in, in)}, err
+	table, unsupported := taskrows.NewTable(d, d)
+	return taskRows{d, table}, cmp.Or(err, unsupported)
 }
 
 // taskRows implements taskrows.Store, which describes its methods.

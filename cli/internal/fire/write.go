@@ -9,12 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
@@ -36,7 +35,7 @@ type Written struct {
 // Subscribed returns the names and patterns of the events that subscribers get. A role that only fires finds none.
 func Subscribed(ctx context.Context, st store.Store) (events []string, err error) {
 	all, err := subscription.TableOf(st).Active(ctx)
-	if isDenied(err) {
+	if sqldb.IsDenied(err) {
 		return nil, nil
 	}
 	for _, subscription := range all {
@@ -107,7 +106,7 @@ func (b *eventBatch) write(ctx context.Context, in store.Store) error {
 		return nil
 	}
 	written, err := in.Matching(ctx, store.Filter{Events: ids})
-	if isDenied(err) {
+	if sqldb.IsDenied(err) {
 		b.uncounted = true
 		return nil
 	}
@@ -125,11 +124,6 @@ func (b *eventBatch) withLine(err error) error {
 		}
 	}
 	return err
-}
-
-func isDenied(err error) bool {
-	refusal, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && refusal.Code == "42501"
 }
 
 const ignoredShown = 5

@@ -230,7 +230,7 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 		own[0].Queue.Refused = store.CleanText(refused)
 	}
 	err := w.port.Heartbeats(ctx, own)
-	if sqldb.State(err) != sqldb.NoPermission { // deliveries continue without this grant
+	if !sqldb.IsDenied(err) { // deliveries continue without this grant
 		w.port.Refusals().Note(ready.Heartbeat, err)
 	}
 	if err != nil {

@@ -1,13 +1,15 @@
 package incoming
 
-var (
-	postgres = postgresStatements(isWaiting, `(due_at)`)
-	// postgresWithoutDueAt is for tables before schema.PostgresColumns.
-	postgresWithoutDueAt = postgresStatements(`(retry_at IS NULL)`, `NULL::timestamptz`)
-)
+import "github.com/waybill-go/waybill/internal/sqldb"
+
+func init() {
+	postgres := postgresStatements(isWaiting, `(due_at)`)
+	postgres.withoutDueAt = postgresStatements(`(retry_at IS NULL)`, `NULL::timestamptz`)
+	feature.Add(sqldb.Postgres, postgres)
+}
 
 // postgresStatements takes the condition for waiting rows, and the expression for a row's due time.
-func postgresStatements(isWaiting, dueAt string) statements {
+func postgresStatements(isWaiting, dueAt string) *statements {
 	// This also selects negative ids at the position 0, because a producer can choose its own ids.
 	waiting := isWaiting + ` AND id >= COALESCE(NULLIF(@from_id::bigint, 0), '-9223372036854775808')`
 	failed := `retry_at IS NOT NULL AND NOT ` + isWaiting
@@ -19,19 +21,26 @@ func postgresStatements(isWaiting, dueAt string) statements {
    AND (NOT @failed::boolean OR ` + failed + `)
  ORDER BY id LIMIT @limit::bigint`
 
-	return statements{
-		// This returns the fields of polled, and whether a failed row is due. The age of a transaction id is its distance
-		// to the next one, which a snapshot does not show. Without the grant on the sequence, each read begins at the start.
-		poll: `
+	// This returns the fields of polled, and whether a failed row is due. The age of a transaction id is its distance
+	// to the next one, which a snapshot does not show. Without the grant on the sequence, each read begins at the start.
+	poll := `
 SELECT COALESCE((SELECT LEAST(id, @none::bigint - 1) FROM waybill.incoming WHERE ` + waiting + `
                   ORDER BY id LIMIT 1), @none::bigint),
        COALESCE(due, now()),
-       COALESCE(CASE WHEN has_sequence_privilege('waybill.incoming_id_seq', 'SELECT, USAGE')
-                     THEN pg_sequence_last_value('waybill.incoming_id_seq') END, 0),
+       COALESCE(CASE WHEN has_sequence_privilege(/*name*/'waybill.incoming_id_seq', 'SELECT, USAGE')
+                     THEN pg_sequence_last_value(/*name*/'waybill.incoming_id_seq') END, 0),
        oldest::text::bigint + age(oldest::xid), oldest::text::bigint, due IS NOT NULL
   FROM pg_snapshot_xmin(pg_current_snapshot()) AS oldest
   LEFT JOIN (SELECT retry_at AS due FROM waybill.incoming
-              WHERE retry_at >= @from_time::timestamptz AND retry_at <= now() ORDER BY retry_at LIMIT 1) AS failed ON true`,
+              WHERE retry_at >= @from_time::timestamptz AND retry_at <= now() ORDER BY retry_at LIMIT 1) AS failed ON true`
+
+	return &statements{
+		poll: func(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
+			return pollPostgres(db, poll, waiting, retryDue)
+		},
+		tryLock:     postgresLock,
+		waitingFrom: postgresWaitingFrom,
+		failedFrom:  postgresFailedFrom,
 
 		readWaiting: postgresBatch(waiting, `id`, dueText),
 		readFailed: postgresBatch(
@@ -65,11 +74,10 @@ DELETE FROM waybill.incoming
 }
 
 // postgresMayRead is a statement of its own, because the server checks grants before it evaluates a condition.
-const postgresMayRead = `SELECT has_table_privilege('waybill.incoming', 'SELECT')`
+const postgresMayRead = `SELECT has_table_privilege(/*name*/'waybill.incoming', 'SELECT')`
 
-// postgresLock lets one transaction at a time fire rows, because two could change the order of a key. The lock ends
-// with the transaction, so it works behind a pooler.
-const postgresLock = `SELECT pg_try_advisory_xact_lock('waybill.incoming'::regclass::oid::integer, 0)`
+// postgresLock ends with the transaction, so it works behind a pooler.
+const postgresLock = `SELECT pg_try_advisory_xact_lock(/*name*/'waybill.incoming'::regclass::oid::integer, 0)`
 
 // postgresBatch reads a batch of the rows for which a condition holds. It is SELECT … ORDER BY … LIMIT, except that:
 //

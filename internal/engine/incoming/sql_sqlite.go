@@ -1,14 +1,20 @@
 package incoming
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+)
+
+func init() { feature.Add(sqldb.SQLite, &sqlite) }
 
 // The statements name their index, because with the statistics of a small table SQLite would read the whole table.
 var sqlite = statements{
-	poll: `
-SELECT EXISTS (SELECT * FROM waybill_incoming INDEXED BY waybill_incoming_next
-                WHERE ` + isWaiting + ` AND ` + sqliteFits + `),
-       EXISTS (SELECT * FROM waybill_incoming INDEXED BY waybill_incoming_retry
-                WHERE retry_at <= @now AND ` + sqliteFits + `)`,
+	poll:        pollSQLite,
+	waitingFrom: fromTheStart,
+	failedFrom:  fromTheStart,
 
 	readWaiting: sqliteBatch(`waybill_incoming_next`, isWaiting, `id`),
 	readFailed:  sqliteBatch(`waybill_incoming_retry`, `retry_at <= @now AND NOT `+isWaiting, `retry_at, id`),
@@ -41,7 +47,26 @@ SELECT id, iif(octet_length(name) < 1e6, substr(name, 1, 2001), ''), iif(` + sql
 UPDATE waybill_incoming SET retry_at = @now, error = ` + retriedError(`(due_at)`) + `
  WHERE id IN (` + sqliteSelected + `) AND ` + sqliteFits + ` RETURNING id`,
 	delete: `DELETE FROM waybill_incoming WHERE id IN (` + sqliteSelected + `) RETURNING id`,
+
+	// After a row with the largest id, SQLite would refuse all further rows.
+	restartIDs: `
+UPDATE sqlite_sequence SET seq = (SELECT COALESCE(max(id), 0) FROM waybill_incoming)
+ WHERE name = /*name*/'waybill_incoming' AND seq > 9e18`,
 }
+
+func pollSQLite(_ sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
+	each := func(r scan.Row) error { return r.Scan(waiting, retryDue) }
+	return []sqldb.Statement{{Text: sqlitePoll, Reset: func() {}, Each: each}}
+}
+
+var sqlitePoll = `
+SELECT EXISTS (SELECT * FROM waybill_incoming INDEXED BY waybill_incoming_next
+                WHERE ` + isWaiting + ` AND ` + sqliteFits + `),
+       EXISTS (SELECT * FROM waybill_incoming INDEXED BY waybill_incoming_retry
+                WHERE retry_at <= @now AND ` + sqliteFits + `)`
+
+// fromTheStart needs no position, because the indexes of SQLite have no entries of deleted rows.
+func fromTheStart(sqldb.Tables) named.Args { return nil }
 
 const sqliteSize = `(octet_length(name) + octet_length(payload) + COALESCE(octet_length(headers), 0)
        + COALESCE(octet_length(dedupe_key), 0) + COALESCE(octet_length(correlation_id), 0))`
@@ -78,6 +103,3 @@ SELECT i.id, name, payload, version, headers, dedupe_key, correlation_id,
  WHERE total - size < @bytes
  ORDER BY n`
 }
-
-const sqliteRestartIDs = `UPDATE sqlite_sequence SET seq = (SELECT COALESCE(max(id), 0) FROM waybill_incoming)
- WHERE name = 'waybill_incoming' AND seq > 9e18`

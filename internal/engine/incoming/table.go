@@ -8,7 +8,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -36,7 +35,12 @@ func TableOf(st store.Store) Table {
 
 // statements are the texts for one database.
 type statements struct {
-	poll string // see Poll
+	poll func(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement // see Poll
+
+	// tryLock lets one transaction at a time fire rows, because two could change the order of a key. See sqldb.ReadLocked.
+	tryLock string `sql:"optional"`
+	// These return further parameters for the statements that read waiting or failed rows, such as where to begin.
+	waitingFrom, failedFrom func(sqldb.Tables) named.Args
 
 	// These read a batch, with the parameters @except, @limit, @bytes and @largest, which is MaxSize. Their columns are
 	// the fields of RawRow, and then the size of the batch up to and including the row.
@@ -49,6 +53,9 @@ type statements struct {
 	// These have the parameters of Filter.args.
 	rows          string // returns the fields of Row
 	retry, delete string // return the id of each row that they change
+
+	restartIDs   string      `sql:"optional"` // follows each deletion
+	withoutDueAt *statements `sql:"optional"` // for a store that can use tables without that column
 }
 
 // isWaiting is true for the rows that a relay fires at once, and has an index. A trigger gives a row with a due time a
@@ -59,18 +66,26 @@ const isWaiting = `(retry_at IS NULL OR error IS NULL AND due_at IS NOT NULL)`
 // time, so that row loses its error instead.
 func retriedError(dueAt string) string { return `CASE WHEN ` + dueAt + ` IS NULL THEN error END` }
 
+var feature = sqldb.Feature[statements]{Name: "rows from SQL"}
+
+// sqlOf returns nil if there are no statements for the database.
 func sqlOf(db sqldb.Tables) *statements {
-	if !db.KnowsFormat(schema.PostgresColumns) {
-		return &postgresWithoutDueAt
+	sql := feature.SQL(db)
+	if sql != nil && !db.Knows("incoming.due_at") {
+		return sql.withoutDueAt
 	}
-	return sqldb.Pick(db, &postgres, &sqlite)
+	return sql
 }
 
-func (t Table) exists(ctx context.Context) (bool, error) {
-	if t.db == nil {
-		return false, nil
+func (t Table) exists(ctx context.Context) (bool, error) { return feature.Has(ctx, t.db, "incoming") }
+
+// Poll returns the statements of a relay's poll, for Firer.Notice. They find out whether rows wait, and whether failed
+// rows are due again.
+func Poll(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
+	if !feature.Knows(db, "incoming") {
+		return nil
 	}
-	return t.db.HasFormat(ctx, schema.PostgresIncoming)
+	return sqlOf(db).poll(db, waiting, retryDue)
 }
 
 // lockWait keeps a relay out of deadlocks. A transaction that has waited for deadlock_timeout, by default a
@@ -86,8 +101,9 @@ func (t Table) Lock(ctx context.Context, request Request) (RawBatch, error) {
 	if exists, err := t.exists(ctx); !exists {
 		return none, err
 	}
-	locked, err := t.readLocked(ctx, t.readBatch(&batch, request), subscription.ReadActive(t.db, &batch.Subscriptions))
-	if sqldb.State(err) == sqldb.NoPermission {
+	reads := append([]sqldb.Statement{t.readBatch(&batch, request)}, subscription.ReadActive(t.db, &batch.Subscriptions)...)
+	locked, err := sqldb.ReadLocked(ctx, t.db, sqldb.Exec(sqlOf(t.db).tryLock), reads...)
+	if sqldb.IsDenied(err) {
 		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)
 	}
 	if err != nil {
@@ -97,17 +113,6 @@ func (t Table) Lock(ctx context.Context, request Request) (RawBatch, error) {
 		return none, nil
 	}
 	return batch, t.db.LimitLockWaits(ctx, lockWait)
-}
-
-// readLocked needs no lock of its own in SQLite, because its transaction has the write lock.
-func (t Table) readLocked(ctx context.Context, reads ...sqldb.Statement) (bool, error) {
-	if t.db.IsSQLite() {
-		return true, t.db.Read(ctx, reads...)
-	}
-	var locked []bool
-	lock := sqldb.Query(&locked, scan.One, postgresLock)
-	err := t.db.Planned().WriteAndLock(ctx, append([]sqldb.Statement{lock}, reads...)...)
-	return err == nil && locked[0], err
 }
 
 func (t Table) readBatch(batch *RawBatch, request Request) sqldb.Statement {
@@ -120,10 +125,11 @@ func (t Table) readBatch(batch *RawBatch, request Request) sqldb.Statement {
 		return err
 	}
 	args := named.Args{"except": idList(request.Except), "limit": request.Limit, "bytes": maxBatchSize, "largest": MaxSize}
+	sql := sqlOf(t.db)
 	if request.Retry {
-		return sqldb.Query(&batch.Rows, read, sqlOf(t.db).readFailed, args, failedFrom(t.db))
+		return sqldb.Query(&batch.Rows, read, sql.readFailed, args, sql.failedFrom(t.db))
 	}
-	return sqldb.Query(&batch.Rows, read, sqlOf(t.db).readWaiting, args, waitingFrom(t.db))
+	return sqldb.Query(&batch.Rows, read, sql.readWaiting, args, sql.waitingFrom(t.db))
 }
 
 // settle deletes the rows that are done, and stores the error of each row that has failed.
@@ -143,18 +149,15 @@ func (t Table) settle(ctx context.Context, done []int64, failed map[int64]string
 	return t.restartIDs(ctx)
 }
 
-// restartIDs follows each deletion. After a row with the largest id, SQLite would refuse all further rows.
 func (t Table) restartIDs(ctx context.Context) error {
-	if !t.db.IsSQLite() {
+	text := sqlOf(t.db).restartIDs
+	if text == "" {
 		return nil
 	}
-	return t.db.Write(ctx, sqldb.Exec(sqliteRestartIDs))
+	return t.db.Write(ctx, sqldb.Exec(text))
 }
 
 func (t Table) isLocked(err error) bool { return sqldb.IsLocked(t.db, err) }
-
-// plannedForArgs returns the tables for statements that PostgreSQL must plan for their arguments.
-func (t Table) plannedForArgs() sqldb.Tables { return sqldb.Pick(t.db, t.db.Searching(), t.db) }
 
 // State counts the rows.
 func (t Table) State(ctx context.Context) (State, error) {
@@ -164,8 +167,8 @@ func (t Table) State(ctx context.Context) (State, error) {
 	read := func(r scan.Row, s *State) error {
 		return r.Scan(&s.Waiting, scan.Time(&s.WaitingSince), &s.Failed, scan.Time(&s.FailedSince), rawText{&s.Error})
 	}
-	state, err := sqldb.FindOne(ctx, t.plannedForArgs(), "count the incoming rows", read, sqlOf(t.db).state,
-		named.Args{"limit": maxCount}, waitingFrom(t.db))
+	state, err := sqldb.FindOne(ctx, t.db.PlannedForArgs(), "count the incoming rows", read, sqlOf(t.db).state,
+		named.Args{"limit": maxCount}, sqlOf(t.db).waitingFrom(t.db))
 	if err != nil {
 		return State{}, err
 	}
@@ -177,7 +180,7 @@ func (t Table) State(ctx context.Context) (State, error) {
 // Rows returns rows, oldest first.
 func (t Table) Rows(ctx context.Context, filter Filter) ([]Row, error) {
 	if exists, err := t.exists(ctx); !exists {
-		return nil, err
+		return nil, cmp.Or(err, feature.Require(t.db))
 	}
 	read := func(r scan.Row, row *Row) error {
 		err := r.Scan(&row.ID, rawText{&row.Name}, rawText{&row.Payload}, rawText{&row.Headers}, rawText{&row.DueAt},
@@ -197,7 +200,7 @@ func (t Table) Rows(ctx context.Context, filter Filter) ([]Row, error) {
 // Retry makes relays try failed rows again now, and returns how many.
 func (t Table) Retry(ctx context.Context, filter Filter) (int, error) {
 	if exists, err := t.exists(ctx); !exists {
-		return 0, err
+		return 0, cmp.Or(err, feature.Require(t.db))
 	}
 	filter.Failed = true
 	return t.change(ctx, "retry incoming rows", sqlOf(t.db).retry, filter)
@@ -206,7 +209,7 @@ func (t Table) Retry(ctx context.Context, filter Filter) (int, error) {
 // Delete deletes rows that no relay is firing, and returns how many.
 func (t Table) Delete(ctx context.Context, filter Filter) (int, error) {
 	if exists, err := t.exists(ctx); !exists {
-		return 0, err
+		return 0, cmp.Or(err, feature.Require(t.db))
 	}
 	n, err := t.change(ctx, "delete incoming rows", sqlOf(t.db).delete, filter)
 	return n, cmp.Or(err, t.restartIDs(ctx))
@@ -215,7 +218,7 @@ func (t Table) Delete(ctx context.Context, filter Filter) (int, error) {
 // change counts the rows that a statement changes. what describes the call in errors.
 func (t Table) change(ctx context.Context, what, text string, filter Filter) (int, error) {
 	var changed []int64
-	if err := t.plannedForArgs().Write(ctx, sqldb.Query(&changed, scan.One, text, filter.args())); err != nil {
+	if err := t.db.PlannedForArgs().Write(ctx, sqldb.Query(&changed, scan.One, text, filter.args())); err != nil {
 		return 0, fmt.Errorf("%s: %w", what, err)
 	}
 	return len(changed), nil

@@ -57,8 +57,8 @@ type countedTables struct {
 
 func (t countedTables) Searching() sqldb.Tables { return t }
 
-// HasFormat is the first call of each pass.
-func (t countedTables) HasFormat(context.Context, int64) (bool, error) {
+// Has is the first call of each pass.
+func (t countedTables) Has(context.Context, string) (bool, error) {
 	t.b.passes.Add(1)
 	if t.b.broken.Load() {
 		return false, errors.New("permission denied")

@@ -1,8 +1,12 @@
 package missed
 
+import "github.com/waybill-go/waybill/internal/sqldb"
+
+func init() { feature.Add(sqldb.Postgres, &Postgres) }
+
 const (
 	// The sequence also shows events that are not committed or are deleted. Its value is null before its first use.
-	postgresDrawnEvent = `COALESCE(pg_sequence_last_value('waybill.event_id_seq'), 0)`
+	postgresDrawnEvent = `COALESCE(pg_sequence_last_value(/*name*/'waybill.event_id_seq'), 0)`
 
 	postgresWatches = `SELECT receiver, kind, event, names, checked_id FROM waybill.watch`
 
@@ -58,13 +62,13 @@ UPDATE waybill.watch SET checked_id = @to::bigint
 RETURNING true`,
 	NewestEvent: `SELECT GREATEST(` + postgresDrawnEvent + `, max(id)) FROM waybill.event`,
 	Poll: `SELECT ` + postgresDrawnEvent + `
- WHERE has_sequence_privilege('waybill.event_id_seq', 'USAGE, SELECT')`,
+ WHERE has_sequence_privilege(/*name*/'waybill.event_id_seq', 'USAGE, SELECT')`,
 	// A transaction locks the sequence before it draws an id, and until its end. Transaction ids would not do: one
 	// is assigned only after the draw, and each long transaction of the server would delay the check. PREPARE
 	// TRANSACTION changes how pg_locks names a transaction, so all prepared ones have the same name.
 	OpenFires: `
 SELECT CASE WHEN pid IS NULL THEN '` + Prepared + `' ELSE virtualtransaction END FROM pg_locks
- WHERE relation = 'waybill.event_id_seq'::regclass AND mode = 'RowExclusiveLock'
+ WHERE relation = /*name*/'waybill.event_id_seq'::regclass AND mode = 'RowExclusiveLock'
    AND pid IS DISTINCT FROM pg_backend_pid()
    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`,
 

@@ -1,7 +1,11 @@
 package missed
 
+import "github.com/waybill-go/waybill/internal/sqldb"
+
+func init() { feature.Add(sqldb.SQLite, &SQLite) }
+
 const (
-	sqliteNewestEvent = `SELECT COALESCE((SELECT seq FROM sqlite_sequence WHERE name = 'waybill_event'), 0)`
+	sqliteNewestEvent = `SELECT COALESCE((SELECT seq FROM sqlite_sequence WHERE name = /*name*/'waybill_event'), 0)`
 	sqliteWatches     = `SELECT receiver, kind, event, names, checked_id FROM waybill_watch`
 
 	sqliteGivenWatches = `(receiver, kind, event) IN (

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -24,7 +23,7 @@ type Statements struct {
 	Advance       string // @watches, @from, @to; returns true for each row that it has changed
 	NewestEvent   string
 	Poll          string // returns the last id that was drawn, or no row without the right to read that
-	OpenFires     string // returns a text for each transaction; empty if ids are in the order of the commits
+	OpenFires     string `sql:"optional"` // returns a text for each transaction; empty if ids are in the order of the commits
 
 	StepEnd       string // @after, @until, @events, @rows; returns the last id of a step
 	RoutesOfRange string // @after, @until; see routes
@@ -41,6 +40,8 @@ type Statements struct {
 	Delete    string // @receiver, @kind, @ids
 }
 
+var feature = sqldb.Feature[Statements]{Name: "checks for missed events"}
+
 // Table is the tables watch and missed.
 type Table struct {
 	db  sqldb.Tables
@@ -52,14 +53,14 @@ func TableOf(ctx context.Context, st store.Store) (*Table, error) {
 	return tableIn(ctx, port.Of(st).Tables())
 }
 
+// Require returns an error if the database of a store has no SQL for this package.
+func Require(st store.Store) error { return feature.Require(port.Of(st).Tables()) }
+
 func tableIn(ctx context.Context, db sqldb.Tables) (*Table, error) {
-	if db == nil {
-		return nil, nil
-	}
-	if migrated, err := db.HasFormat(ctx, schema.PostgresIncoming); !migrated {
+	if exists, err := feature.Has(ctx, db, "missed"); !exists {
 		return nil, err
 	}
-	return &Table{db.Searching(), sqldb.Pick(db, &Postgres, &SQLite)}, nil
+	return &Table{db.Searching(), feature.SQL(db)}, nil
 }
 
 func (t *Table) Watches(ctx context.Context) ([]Watch, error) {
@@ -217,15 +218,19 @@ func (t *Table) delete(ctx context.Context, receiver string, kind Kind, events [
 	return nil
 }
 
-// Poll returns the statement of a relay's poll that reads the id of the next event, for Checker.Notice.
-func Poll(db sqldb.Tables, nextEvent *int64) sqldb.Statement {
+// Poll returns the statements of a relay's poll that read the id of the next event, for Checker.Notice.
+func Poll(db sqldb.Tables, nextEvent *int64) []sqldb.Statement {
+	sql := feature.SQL(db)
+	if sql == nil {
+		return nil
+	}
 	each := func(r scan.Row) error {
 		var newest int64
 		err := r.Scan(&newest)
 		*nextEvent = newest + 1
 		return err
 	}
-	return sqldb.Statement{Text: sqldb.Pick(db, Postgres.Poll, SQLite.Poll), Reset: func() {}, Each: each}
+	return []sqldb.Statement{{Text: sql.Poll, Reset: func() {}, Each: each}}
 }
 
 // jsonList puts a list into one parameter that both databases can read.

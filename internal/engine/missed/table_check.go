@@ -50,7 +50,7 @@ func CheckBeforePrune(ctx context.Context, db sqldb.Tables, ids []int64) error {
 	if t != nil && len(ids) > 0 {
 		err = t.checkBeforePrune(ctx, ids)
 	}
-	if sqldb.State(err) == sqldb.NoPermission { // a role may prune without rights for these tables
+	if sqldb.IsDenied(err) { // a role may prune without rights for these tables
 		return nil
 	}
 	return err

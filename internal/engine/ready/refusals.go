@@ -1,10 +1,10 @@
 package ready
 
 import (
-	"errors"
-	"slices"
 	"sync"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
 )
 
 // A full disk refuses only the writes that need a new page, and a grant can be missing for one table. No test write
@@ -48,11 +48,11 @@ func (r *Refusals) Note(kind Write, err error) {
 	series := &r.byKind[kind]
 	if err == nil {
 		*series = refusal{}
-	} else if text := refusalIn(err); text != "" {
+	} else if answer := sqldb.AnswerIn(err); answer.Kind == sqldb.NoWrites || answer.Kind == sqldb.NoPermission {
 		if time.Since(series.last) > refusedFor {
 			series.first = time.Now()
 		}
-		series.last, series.text = time.Now(), text
+		series.last, series.text = time.Now(), answer.Text
 	}
 }
 
@@ -67,30 +67,6 @@ func (r *Refusals) Current() string {
 		if series.last.Sub(series.first) >= refusedAfter && time.Since(series.last) <= refusedFor {
 			return series.text
 		}
-	}
-	return ""
-}
-
-type (
-	postgresError interface {
-		error
-		SQLState() string
-	}
-	sqliteError interface {
-		error
-		Code() int
-	}
-)
-
-func refusalIn(err error) string {
-	states := []string{"25006", "53100", "42501"} // a read-only transaction, a full disk, and a missing grant
-	if e, ok := errors.AsType[postgresError](err); ok && slices.Contains(states, e.SQLState()) {
-		return e.Error()
-	}
-	const readOnly, full, failedWrite = 8, 13, 778 // the last one is the result of a limit on the file's size
-	e, ok := errors.AsType[sqliteError](err)
-	if ok && (e.Code()&0xff == readOnly || e.Code() == full || e.Code() == failedWrite) {
-		return e.Error()
 	}
 	return ""
 }

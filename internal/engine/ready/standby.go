@@ -2,12 +2,13 @@ package ready
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
 )
 
 // PostgreSQL answers a commit only after its synchronous standbys have it. Without them every write
@@ -23,9 +24,8 @@ func MissingStandby(queryRow func(text string, into ...any) error) (string, erro
 		return "", err
 	}
 	var waited bool
-	var refusal interface{ SQLState() string }
 	switch err := queryRow(standbysSQL, &names, &waited); {
-	case errors.As(err, &refusal) && refusal.SQLState() == "42501": // some administrators revoke the statistics views
+	case sqldb.IsDenied(err): // some administrators revoke the statistics views
 		return "", nil
 	case err != nil:
 		return "", err

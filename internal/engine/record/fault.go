@@ -9,12 +9,11 @@ package record
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -55,7 +54,7 @@ func Split[T any](batch []T, works func() bool, send func([]T) error, failed fun
 	case len(batch) > 1:
 		Split(batch[:len(batch)/2], works, send, failed)
 		Split(batch[len(batch)/2:], works, send, failed)
-	case FaultOf(err) == Server:
+	case sqldb.KindOf(err).OfServer():
 		failed(batch, err)
 	default:
 		failed(batch, aloneError{err})
@@ -70,40 +69,4 @@ func (e aloneError) Unwrap() error { return e.error }
 func FailedAlone(err error) bool {
 	_, alone := errors.AsType[aloneError](err)
 	return alone
-}
-
-// Fault is the cause of an error, by the database's code.
-type Fault int
-
-const (
-	Unknown Fault = iota // there is no code, as after a timeout
-	Server               // the same request can work later
-	Request              // a value, a constraint, a trigger or a right
-)
-
-// serverStates begin the SQLSTATEs of connections, standbys, conflicts, resources, locks,
-// shutdowns and disks.
-var serverStates = []string{"08", "25006", "40", "53", "55P03", "57", "58"}
-
-// requestCodes are SQLITE_ERROR, SQLITE_TOOBIG, SQLITE_CONSTRAINT and SQLITE_MISMATCH.
-var requestCodes = []int{1, 18, 19, 20}
-
-// FaultOf reads the code of an error from PostgreSQL or SQLite.
-func FaultOf(err error) Fault {
-	var postgres interface{ SQLState() string }
-	var sqlite interface{ Code() int }
-	switch {
-	case errors.As(err, &postgres):
-		state := postgres.SQLState()
-		if slices.ContainsFunc(serverStates, func(prefix string) bool { return strings.HasPrefix(state, prefix) }) {
-			return Server
-		}
-		return Request
-	case errors.As(err, &sqlite):
-		if slices.Contains(requestCodes, sqlite.Code()&0xff) {
-			return Request
-		}
-		return Server
-	}
-	return Unknown
 }

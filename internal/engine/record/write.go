@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -130,7 +131,7 @@ func fail(writes []*Write, err error) {
 	for _, w := range writes {
 		w.Err = err
 		// A timeout is not a refusal, because a slow disk must not turn a success into a failure.
-		if FailedAlone(err) && FaultOf(err) == Request {
+		if FailedAlone(err) && sqldb.KindOf(err).OfRequest() {
 			w.refused()
 		}
 	}

@@ -1,5 +1,9 @@
 package schedule
 
+import "github.com/waybill-go/waybill/internal/sqldb"
+
+func init() { feature.Add(sqldb.Postgres, &postgres) }
+
 const postgresSelect = `SELECT now(), ` + columns + `
   FROM (SELECT) AS one LEFT JOIN waybill.schedule`
 
@@ -31,7 +35,6 @@ VALUES (@lane::text, @receiver::text, @until::timestamptz, @by::text, @reason::t
 
 	delete:         `DELETE FROM waybill.schedule WHERE name = @name::text`,
 	deleteCommands: `DELETE FROM waybill.pause WHERE lane = ANY(@lanes::text[]) AND receiver = ANY(@receivers::text[])`,
-}
 
-// limitLockWaitSQL waits for a process that fires the same time. A longer wait would delay other schedules.
-const limitLockWaitSQL = `SELECT set_config('lock_timeout', '1s', true)`
+	limitLockWait: `SELECT set_config('lock_timeout', '1s', true)`,
+}

@@ -1,5 +1,9 @@
 package schedule
 
+import "github.com/waybill-go/waybill/internal/sqldb"
+
+func init() { feature.Add(sqldb.SQLite, &sqlite) }
+
 const sqliteSelect = `SELECT @now, ` + columns + `
   FROM (SELECT 1) LEFT JOIN waybill_schedule`
 

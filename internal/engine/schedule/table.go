@@ -75,13 +75,22 @@ type statements struct {
 
 	write, writeCommand    string
 	delete, deleteCommands string
+
+	// limitLockWait precedes write. It lets that wait for a process that fires the same time, but only briefly, because
+	// the wait delays other schedules.
+	limitLockWait string `sql:"optional"`
 }
+
+var feature = sqldb.Feature[statements]{Name: "schedules"}
 
 // columns have the version 0 if there is no schedule.
 const columns = `COALESCE(name, ''), COALESCE(version, 0), fired_for,
        COALESCE(spec, ''), next_at, COALESCE(former_spec, ''), former_next_at`
 
-func (t Table) sql() *statements { return sqldb.Pick(t.db, &postgres, &sqlite) }
+// Require returns an error if the database of a store has no SQL for this package.
+func Require(st store.Store) error { return feature.Require(port.Of(st).Tables()) }
+
+func (t Table) sql() *statements { return feature.SQL(t.db) }
 
 var commandLanes = named.Args{"lanes": []string{string(stored.SchedulePause), string(stored.ScheduleRun)}}
 
@@ -92,13 +101,16 @@ func commandReceivers(schedule string) named.Args {
 }
 
 // Read returns the store's clock and the row of a schedule, or all rows if the name is empty. Its error is
-// flow.ErrOldTables if there is no table yet, and errors.ErrUnsupported for a store that a program has written itself.
+// flow.ErrOldTables if there is no table yet, and errors.ErrUnsupported if the store has no schedules.
 //
 // It reads the commands last. A new command also changes the version, so no write succeeds with a row that lacks one.
 func (t Table) Read(ctx context.Context, name string) (time.Time, []Row, error) {
 	if t.db == nil {
 		const text = "the store %T has no schedules: use one of package postgres or sqlite, or a type that embeds one"
-		return time.Time{}, nil, port.Unsupported(fmt.Sprintf(text, t.store))
+		return time.Time{}, nil, sqldb.Unsupported(fmt.Sprintf(text, t.store))
+	}
+	if err := feature.Require(t.db); err != nil {
+		return time.Time{}, nil, err
 	}
 	sql := t.sql()
 	var (
@@ -117,7 +129,7 @@ func (t Table) Read(ctx context.Context, name string) (time.Time, []Row, error) 
 		readCommands = sqldb.Query(&commands, scan.Pause, sql.commands, commandLanes, commandReceivers(name))
 	}
 	switch err := t.db.Read(ctx, readRows, readCommands); {
-	case sqldb.State(err) == sqldb.NoTable:
+	case sqldb.KindOf(err) == sqldb.NoTable:
 		return time.Time{}, nil, flow.ErrOldTables
 	case err != nil:
 		return time.Time{}, nil, fmt.Errorf("read the schedules: %w", err)
@@ -155,8 +167,8 @@ func withCommands(found []Row, commands []store.Pause) []Row {
 // row locked until its end.
 func (t Table) Write(ctx context.Context, row Row) (written bool, err error) {
 	var statements []sqldb.Statement
-	if !t.db.IsSQLite() {
-		statements = append(statements, sqldb.Exec(limitLockWaitSQL))
+	if text := t.sql().limitLockWait; text != "" {
+		statements = append(statements, sqldb.Exec(text))
 	}
 	var changed []bool
 	statements = append(statements, sqldb.Query(&changed, scan.One, t.sql().write, named.Args{
@@ -169,7 +181,7 @@ func (t Table) Write(ctx context.Context, row Row) (written bool, err error) {
 		"former_next_at": sqldb.OrNull(row.Former.Next),
 	}))
 	switch err := t.db.WriteAndLock(ctx, statements...); {
-	case sqldb.State(err) == sqldb.LockNotAvailable:
+	case sqldb.KindOf(err) == sqldb.LockTimeout:
 		return false, fmt.Errorf("another transaction locks its row in table schedule: %w", err)
 	case err != nil:
 		return false, fmt.Errorf("write the schedule: %w", err)

@@ -144,19 +144,14 @@ func (b *Batch) next(ctx context.Context, tables Reader) ([]owedPlaceholder, map
 	return placeholders, events, err
 }
 
-// readNext reads the subscriptions last. In PostgreSQL, it makes its transaction the only one that plans for the receiver.
+// readNext reads the subscriptions last. It makes its transaction the only one that plans for the receiver.
 func (b *Batch) readNext(ctx context.Context, db sqldb.Tables) (placeholders []owedPlaceholder, rows []Row, err error) {
+	sql := feature.SQL(db)
 	args := named.Args{"receivers": stored.PlaceholderReceivers(b.replay.Keys), "limit": b.limit}
-	all := sqldb.Query(&rows, ScanRow, sqlOf(db).all)
-	if db.IsSQLite() {
-		err = db.Read(ctx, sqldb.Query(&placeholders, scanOwed, sqlite.nextPlaceholders, args), all)
-		return placeholders, rows, err
-	}
-	var locked []bool
-	lock := sqldb.Query(&locked, scan.One, postgresLock, named.Args{"keys": b.replay.Keys})
-	args["from"] = sqldb.Remembered[position](db).current()
-	next := sqldb.Query(&placeholders, scanOwed, postgres.nextPlaceholders, args)
-	if err = db.Planned().WriteAndLock(ctx, lock, next, all); err == nil && !locked[0] {
+	locked, err := sqldb.ReadLocked(ctx, db, sqldb.Exec(sql.tryLock, named.Args{"keys": b.replay.Keys}),
+		sqldb.Query(&placeholders, scanOwed, sql.nextPlaceholders, args, sql.nextFrom(db)),
+		sqldb.Query(&rows, ScanRow, sql.all))
+	if err == nil && !locked {
 		err = ErrBusy
 	}
 	return placeholders, rows, err
@@ -196,8 +191,8 @@ func (b *Batch) plan(
 func (b *Batch) call(ctx context.Context, tables Reader, event *waybill.Event) (_ *waybill.Plan, err error) {
 	defer panics.Catch(&err)
 	deadline := time.Now().Add(b.timeout / 2)
-	// In SQLite, a targets function may continue using its transaction after a rollback.
-	if b.db.IsSQLite() || !b.replay.HasTargets() {
+	// A targets function could continue to use its transaction after such a rollback.
+	if b.db.Dialect().CancelRollsBack || !b.replay.HasTargets() {
 		return tables.Plan(relayed.With(ctx, relayed.Firing{Deadline: deadline}), event)
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)

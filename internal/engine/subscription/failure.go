@@ -82,7 +82,7 @@ func (b *Batch) postpone(ctx context.Context, planned Planned, failed []failedPl
 		if p.inPlace && p.attempts >= triesInPlace {
 			continue // its row has the error, and a higher count would only lengthen its later waits
 		}
-		statements = append(statements, sqldb.Exec(sqlOf(b.db).postponePlaceholder, named.Args{
+		statements = append(statements, sqldb.Exec(feature.SQL(b.db).postponePlaceholder, named.Args{
 			"id":       p.id,
 			"error":    store.CleanText(p.err.Error()),
 			"wait":     p.wait.Microseconds(),

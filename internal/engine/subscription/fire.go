@@ -21,7 +21,7 @@ type Subscribers struct {
 }
 
 // SelectRows returns the statement with which Fire reads the table.
-func SelectRows(db sqldb.Tables) string { return sqlOf(db).all }
+func SelectRows(db sqldb.Tables) string { return feature.SQL(db).all }
 
 // NewSubscribers takes all rows of the table.
 func NewSubscribers(all []Row) *Subscribers {

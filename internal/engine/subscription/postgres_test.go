@@ -57,7 +57,7 @@ func TestAProgramWithFewGrantsFromBeforeTheMigration(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := onPostgres(t)
 		ctx, options := t.Context(), postgres.Options{Namespace: "old", Logger: quiet}
-		steps := schema.Postgres("old").Steps(0)[:schema.PostgresIncoming-1] // the first is step 2
+		steps := schema.Postgres("old").Steps(0)[:schema.PostgresFormatWith("subscription")-1] // the first is step 2
 		role, url := services.PostgresRole(t, b.db.URL())
 		services.PostgresExec(t, b.db.URL(), "CREATE SCHEMA old;"+schema.Script(steps[:len(steps)-1]))
 		services.PostgresExec(t, b.db.URL(), strings.ReplaceAll(`

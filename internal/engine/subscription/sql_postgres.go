@@ -1,8 +1,11 @@
 package subscription
 
 import (
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
 )
+
+func init() { feature.Add(sqldb.Postgres, &postgres) }
 
 var postgres = statements{
 	all: `SELECT ` + columns + ` FROM waybill.subscription ORDER BY receiver COLLATE "C"`,
@@ -44,6 +47,9 @@ UPDATE waybill.delivery SET available_at = ` + stored.PostgresOwnKey + `
           AND attempts > 0
           FOR UPDATE SKIP LOCKED))`,
 
+	poll:     pollPostgres,
+	tryLock:  postgresLock,
+	nextFrom: postgresNextFrom,
 	nextPlaceholders: `
 SELECT placeholder.*, now() FROM unnest(@receivers::text[]) AS r (name)
  CROSS JOIN LATERAL (
@@ -91,12 +97,12 @@ WITH found AS MATERIALIZED (
 )
 SELECT (SELECT COALESCE(json_agg(name), '[]')::text FROM found WHERE COALESCE(first, due) IS NOT NULL),
        (SELECT COALESCE(min(first), @none::bigint) FROM found),
-       COALESCE(CASE WHEN has_sequence_privilege('waybill.delivery_id_seq', 'SELECT, USAGE')
-                     THEN pg_sequence_last_value('waybill.delivery_id_seq') END, 0),
+       COALESCE(CASE WHEN has_sequence_privilege(/*name*/'waybill.delivery_id_seq', 'SELECT, USAGE')
+                     THEN pg_sequence_last_value(/*name*/'waybill.delivery_id_seq') END, 0),
        oldest::text::bigint + age(oldest::xid), oldest::text::bigint
   FROM pg_snapshot_xmin(pg_current_snapshot()) AS oldest`
 
 // postgresLock locks each key of a receiver. The table's OID separates these locks from all others.
 const postgresLock = `
-SELECT bool_and(pg_try_advisory_xact_lock('waybill.subscription'::regclass::oid::integer, hashtext(key)))
+SELECT bool_and(pg_try_advisory_xact_lock(/*name*/'waybill.subscription'::regclass::oid::integer, hashtext(key)))
   FROM unnest(@keys::text[]) AS key`

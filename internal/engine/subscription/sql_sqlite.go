@@ -1,8 +1,14 @@
 package subscription
 
 import (
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 )
+
+func init() { feature.Add(sqldb.SQLite, &sqlite) }
 
 var sqlite = statements{
 	all: `SELECT ` + columns + ` FROM waybill_subscription ORDER BY receiver`,
@@ -35,6 +41,8 @@ UPDATE ` + sqliteDueIndex + ` SET available_at = ` + stored.SQLiteOwnKey + `
  WHERE receiver IN (SELECT value FROM json_each(@receivers)) AND status = 'pending'
    AND attempts > 0 AND available_at < ` + stored.SQLiteOwnKey,
 
+	poll:     pollSQLite,
+	nextFrom: func(sqldb.Tables) named.Args { return nil },
 	// This is one statement for all receivers, because it needs one snapshot.
 	nextPlaceholders: sqliteSelectOwed + `
  WHERE id IN (` + sqlitePending + ` = ` + stored.SQLiteOwnKey + ` ORDER BY id LIMIT @limit)
@@ -68,6 +76,15 @@ const (
 SELECT ` + owedColumns + `, ` + sqliteIsLate + `, @now
   FROM (SELECT value FROM json_each(@receivers)) AS r CROSS JOIN waybill_delivery`
 )
+
+func pollSQLite(_ sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement {
+	read := func(r scan.Row, key *string) error {
+		err := r.Scan(key)
+		*key = plannedFor(reg, *key)
+		return err
+	}
+	return sqldb.Query(found, read, sqlitePoll, named.Args{"receivers": receivers})
+}
 
 // sqlitePoll returns the @receivers that have placeholders to plan.
 const sqlitePoll = `

@@ -1,13 +1,14 @@
 package subscription
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -61,39 +62,67 @@ type statements struct {
 	deletePlaceholders      string // of @placeholder_receiver, without a key; it returns a row for each
 	resetFailedPlaceholders string // gives those of @receivers the available_at of new placeholders
 
+	// poll sets found to the keys of the receivers that have placeholders to plan. receivers are those of placeholders.
+	poll func(db sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement
+	// tryLock makes a transaction the only one that plans for the receiver with the @keys. See sqldb.ReadLocked.
+	tryLock string `sql:"optional"`
 	// nextPlaceholders returns up to @limit new placeholders of each of the @receivers by id, and as many that are
-	// due again. PostgreSQL reads the new ones @from an id: see position.
+	// due again. nextFrom returns further parameters for it, such as where to begin.
 	nextPlaceholders string
+	nextFrom         func(sqldb.Tables) named.Args
 	// postponePlaceholder counts an attempt of the placeholder @id and sets its @error. Unless @wait is 0, it sets the
 	// placeholder aside for that many microseconds. With @unwanted, the placeholder is not due before then.
 	postponePlaceholder string
 }
 
-func sqlOf(db sqldb.Tables) *statements { return sqldb.Pick(db, &postgres, &sqlite) }
+var feature = sqldb.Feature[statements]{Name: "subscriptions"}
+
+// Require returns an error if the database of a store has no SQL for this package.
+func Require(st store.Store) error { return feature.Require(port.Of(st).Tables()) }
 
 func (t Table) exists(ctx context.Context) (bool, error) {
-	if t.db == nil {
-		return false, nil
-	}
-	return t.db.HasFormat(ctx, schema.PostgresIncoming)
+	return feature.Has(ctx, t.db, "subscription")
 }
 
 // isKnownToExist is exists without asking the database.
-func (t Table) isKnownToExist() bool { return t.db != nil && t.db.KnowsFormat(schema.PostgresIncoming) }
+func (t Table) isKnownToExist() bool { return feature.Knows(t.db, "subscription") }
+
+// Poll returns the statements of a relay's poll that find the receivers with placeholders to plan, for Planner.Notice.
+func Poll(db sqldb.Tables, reg *waybill.Registry, found *[]string) []sqldb.Statement {
+	var receivers []string
+	for _, receiver := range reg.Receivers("") {
+		if Plans(receiver) {
+			receivers = append(receivers, stored.PlaceholderReceiver(receiver.Key))
+		}
+	}
+	if len(receivers) == 0 || !feature.Knows(db, "subscription") {
+		return nil
+	}
+	return []sqldb.Statement{feature.SQL(db).poll(db, reg, receivers, found)}
+}
+
+// plannedFor returns the current key of the receiver that plans a placeholder.
+func plannedFor(reg *waybill.Registry, placeholderReceiver string) string {
+	subscriber, _ := stored.Subscriber(placeholderReceiver)
+	return reg.Keys(subscriber)[0]
+}
 
 // Active returns the subscriptions that have not ended, by receiver. It reads no deliveries.
 func (t Table) Active(ctx context.Context) (active []Subscription, err error) {
 	if exists, err := t.exists(ctx); !exists {
 		return nil, err
 	}
-	if err := t.db.Searching().Read(ctx, ReadActive(t.db, &active)); err != nil {
+	if err := t.db.Searching().Read(ctx, ReadActive(t.db, &active)...); err != nil {
 		return nil, fmt.Errorf("read the subscriptions: %w", err)
 	}
 	return active, t.port.Conceal(ctx, active)
 }
 
-// ReadActive returns the statement of Table.Active, for a caller that sends it together with others.
-func ReadActive(db sqldb.Tables, into *[]Subscription) sqldb.Statement {
+// ReadActive returns the statements of Table.Active, for a caller that sends them together with others.
+func ReadActive(db sqldb.Tables, into *[]Subscription) []sqldb.Statement {
+	if feature.SQL(db) == nil {
+		return nil
+	}
 	each := func(r scan.Row) error {
 		var s Row
 		if err := ScanRow(r, &s); err != nil || s.ended {
@@ -104,7 +133,7 @@ func ReadActive(db sqldb.Tables, into *[]Subscription) sqldb.Statement {
 		})
 		return nil
 	}
-	return sqldb.Statement{Text: sqlOf(db).all, Reset: func() { *into = nil }, Each: each}
+	return []sqldb.Statement{{Text: feature.SQL(db).all, Reset: func() { *into = nil }, Each: each}}
 }
 
 // CountPlaceholders sets the Placeholders of subscriptions.
@@ -115,7 +144,7 @@ func (t Table) CountPlaceholders(ctx context.Context, subscriptions []Subscripti
 	counts := make([]sqldb.Statement, len(subscriptions))
 	for i, s := range subscriptions {
 		args := named.Args{"placeholder_receiver": stored.PlaceholderReceiver(s.Receiver)}
-		counts[i] = sqldb.Exec(sqlOf(t.db).countPlaceholders, args)
+		counts[i] = sqldb.Exec(feature.SQL(t.db).countPlaceholders, args)
 		counts[i].Reset = func() {}
 		counts[i].Each = func(r scan.Row) error {
 			n := &subscriptions[i].Placeholders
@@ -133,13 +162,16 @@ func (t Table) CountPlaceholders(ctx context.Context, subscriptions []Subscripti
 func (t Table) Subscribe(ctx context.Context, key string, starting bool) (active bool, err error) {
 	if t.db == nil {
 		const text = "the store %T has no subscriptions: use one of package postgres or sqlite, or a type that embeds one"
-		return false, port.Unsupported(fmt.Sprintf(text, t.store))
+		return false, sqldb.Unsupported(fmt.Sprintf(text, t.store))
+	}
+	if err := feature.Require(t.db); err != nil {
+		return false, err
 	}
 	if starting {
 		defer sqldb.Remembered[position](t.db).forget() // old placeholders can be new again
 	}
 	db := t.db.Searching().(Store)
-	sql, reg := sqlOf(db), db.Info().Registry
+	sql, reg := feature.SQL(db), db.Info().Registry
 	keys := reg.Keys(key)
 	for range maxWrites {
 		now, err := db.Now(ctx)
@@ -192,10 +224,10 @@ const maxWrites = 5
 // planned for it yet. Placeholders with a key become deliveries, and existing deliveries stay.
 func (t Table) End(ctx context.Context, receiver string) (found bool, dropped int64, err error) {
 	if exists, err := t.exists(ctx); !exists {
-		return false, 0, err
+		return false, 0, cmp.Or(err, feature.Require(t.db))
 	}
 	var ended int64
-	end := counting(&ended, sqlOf(t.db).end, named.Args{"receiver": receiver, "revision": newRevision()})
+	end := counting(&ended, feature.SQL(t.db).end, named.Args{"receiver": receiver, "revision": newRevision()})
 	statements := append([]sqldb.Statement{end}, t.endPlaceholders(receiver, &dropped)...)
 	if err := t.db.Searching().Write(ctx, statements...); err != nil {
 		return false, 0, fmt.Errorf("end the subscription of receiver %s: %w", receiver, err)
@@ -209,7 +241,7 @@ func (t Table) DeleteEndedPlaceholders(ctx context.Context) error {
 		return nil
 	}
 	db := t.db.Searching()
-	all, err := sqldb.Find(ctx, db, "read the subscriptions", ScanRow, sqlOf(db).all)
+	all, err := sqldb.Find(ctx, db, "read the subscriptions", ScanRow, feature.SQL(db).all)
 	var statements []sqldb.Statement
 	for _, s := range all {
 		if s.ended {
@@ -229,8 +261,8 @@ func (t Table) DeleteEndedPlaceholders(ctx context.Context) error {
 func (t Table) endPlaceholders(receiver string, dropped *int64) []sqldb.Statement {
 	placeholders := named.Args{"placeholder_receiver": stored.PlaceholderReceiver(receiver)}
 	return []sqldb.Statement{
-		sqldb.Exec(sqlOf(t.db).releasePlaceholders, placeholders, named.Args{"receiver": receiver}),
-		counting(dropped, sqlOf(t.db).deletePlaceholders, placeholders),
+		sqldb.Exec(feature.SQL(t.db).releasePlaceholders, placeholders, named.Args{"receiver": receiver}),
+		counting(dropped, feature.SQL(t.db).deletePlaceholders, placeholders),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/figures"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/store"
@@ -98,7 +99,7 @@ func withStoppedKeys(flows map[string]*flow.State) (receivers []string) {
 
 // unlessDenied turns the refusal to read a table into a warning.
 func (b *Backlog) unlessDenied(err error) error {
-	if !isDenied(err) {
+	if !sqldb.IsDenied(err) { // a role for monitoring can lack the rights on the tables of a later migration
 		return err
 	}
 	if warning := "the status is not complete: " + phrase.Brief(err.Error()); !slices.Contains(b.Warnings, warning) {

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/ops/internal/phrase"
 	"github.com/waybill-go/waybill/store"
@@ -55,7 +56,7 @@ func NamesOf(ctx context.Context, st store.Store) (*Names, error) {
 // Subscriptions returns none if the role may not read them.
 func Subscriptions(ctx context.Context, st store.Store) ([]subscription.Subscription, error) {
 	subscriptions, err := subscription.TableOf(st).Active(ctx)
-	if isDenied(err) {
+	if sqldb.IsDenied(err) { // a role for monitoring can lack the rights on the tables of a later migration
 		return nil, nil
 	}
 	return subscriptions, err

@@ -12,7 +12,6 @@ package read
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -182,14 +181,6 @@ func (o *Overview) Clock(at time.Time) string { return phrase.Clock(at, o.At) }
 
 // UTC is Clock with the zone.
 func (o *Overview) UTC(at time.Time) string { return o.Clock(at) + " UTC" }
-
-// isDenied reports whether PostgreSQL has refused to read a table. A role for monitoring can lack the rights on the
-// tables of a later migration, and still needs the rest of the status.
-func isDenied(err error) bool {
-	const noPermission = "42501"
-	var refusal interface{ SQLState() string }
-	return errors.As(err, &refusal) && refusal.SQLState() == noPermission
-}
 
 // SortedSet sorts names in place, and removes the repeated ones.
 func SortedSet(names []string) []string {

@@ -90,7 +90,6 @@ func TaskTypeText(filter store.Filter) string {
 // AddState adds the condition for store.Filter.State, on rows of table delivery. later is the condition for a
 // pending row that is not due, and queued that for a queued row. It divides the rows as ops.Receiver does.
 func (w *Where) AddState(state, later, queued string) {
-	// The prefix is a parameter, because a store replaces "waybill." in the text by its namespace.
 	placeholder := "substr(receiver, 1, " + strconv.Itoa(len(stored.PlaceholderPrefix)) + ") = %s"
 	switch state {
 	case stored.Retrying:

@@ -18,11 +18,17 @@
 //
 //   - Its connections and transactions: sqldb.Tables, and Transaction and Listen of store.Store.
 //   - Its tables in internal/schema, and the SQL for the functions of this package, for replay.Tables,
-//     subscription.Store and turns.Tables. Each feature with tables needs its statements too: see package sqldb.
+//     subscription.Store and turns.Tables.
 //   - The steps whose SQL decides their shape: fire, claim, take, ack, Retry, Cancel, Move, AddTally, Sample
 //     and the searches of Prune and Deliveries. PostgreSQL changes a batch with one statement, because round
 //     trips are slow. SQLite changes row by row under its write lock, because it plans joins badly.
 //     The rules that the steps of the protocol share are in protocol.go.
+//
+// Outside of its package, it needs:
+//
+//   - A sqldb.Dialect, which names the database and reads the codes of its errors.
+//   - A file sql_DATABASE.go in each feature: see sqldb.Feature. Until then, that feature is refused by name.
+//   - A case for its URLs in internal/connect/wire, and a line in the list of internal/test/stores.
 //
 // The compiler lists missing methods through port.Driver, and package storetest checks those of store.Store.
 package rows

@@ -7,32 +7,12 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
-	"github.com/waybill-go/waybill/internal/stored"
 )
 
-// Poll returns the statements of a relay's poll that find the receivers with placeholders to plan, for Planner.Notice.
-func Poll(db sqldb.Tables, reg *waybill.Registry, found *[]string) []sqldb.Statement {
-	var receivers []string
-	for _, receiver := range reg.Receivers("") {
-		if Plans(receiver) {
-			receivers = append(receivers, stored.PlaceholderReceiver(receiver.Key))
-		}
-	}
-	if len(receivers) == 0 || !db.KnowsFormat(schema.PostgresIncoming) {
-		return nil
-	}
-	if db.IsSQLite() {
-		read := func(r scan.Row, key *string) error {
-			err := r.Scan(key)
-			*key = plannedFor(reg, *key)
-			return err
-		}
-		return []sqldb.Statement{sqldb.Query(found, read, sqlitePoll, named.Args{"receivers": receivers})}
-	}
+func pollPostgres(db sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement {
 	position := sqldb.Remembered[position](db)
 	each := func(r scan.Row) error {
 		var poll polled
@@ -48,13 +28,11 @@ func Poll(db sqldb.Tables, reg *waybill.Registry, found *[]string) []sqldb.State
 		return err
 	}
 	args := named.Args{"receivers": receivers, "from": position.beginPoll(time.Now()), "none": none}
-	return []sqldb.Statement{{Text: postgresPoll, Args: []any{args}, Reset: func() {}, Each: each}}
+	return sqldb.Statement{Text: postgresPoll, Args: []any{args}, Reset: func() {}, Each: each}
 }
 
-// plannedFor returns the current key of the receiver that plans a placeholder.
-func plannedFor(reg *waybill.Registry, placeholderReceiver string) string {
-	subscriber, _ := stored.Subscriber(placeholderReceiver)
-	return reg.Keys(subscriber)[0]
+func postgresNextFrom(db sqldb.Tables) named.Args {
+	return named.Args{"from": sqldb.Remembered[position](db).current()}
 }
 
 // position is the id from which PostgreSQL reads new placeholders. It follows the rule of the position in package

@@ -4,24 +4,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
-
-// Poll returns the statements of a relay's poll, for Firer.Notice. They find out whether rows wait, and whether failed
-// rows are due again.
-func Poll(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
-	switch {
-	case db.IsSQLite():
-		each := func(r scan.Row) error { return r.Scan(waiting, retryDue) }
-		return []sqldb.Statement{{Text: sqlite.poll, Reset: func() {}, Each: each}}
-	case db.KnowsFormat(schema.PostgresIncoming):
-		return pollPostgres(db, waiting, retryDue)
-	}
-	return nil
-}
 
 // grant says whether the role could read the table at the last poll.
 type grant struct {
@@ -29,7 +15,7 @@ type grant struct {
 }
 
 // pollPostgres reports work if it cannot look yet, so that the Firer looks. That also logs a missing grant, once.
-func pollPostgres(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
+func pollPostgres(db sqldb.Tables, text string, waiting, retryDue *bool) []sqldb.Statement {
 	grant, position := sqldb.Remembered[grant](db), sqldb.Remembered[position](db)
 	known := grant.readable.Load()
 	scanGrant := func(r scan.Row) error {
@@ -58,15 +44,14 @@ func pollPostgres(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
 	}
 	from := position.beginPoll(time.Now())
 	args := named.Args{"from_id": from.id, "from_time": from.retryAt, "none": none}
-	return append(statements, sqldb.Statement{Text: sqlOf(db).poll, Args: []any{args}, Reset: func() {}, Each: scanRows})
+	return append(statements, sqldb.Statement{Text: text, Args: []any{args}, Reset: func() {}, Each: scanRows})
 }
 
-// waitingFrom returns the parameter with which PostgreSQL reads waiting rows from the position on.
-func waitingFrom(db sqldb.Tables) named.Args {
-	return sqldb.Pick(db, named.Args{"from_id": sqldb.Remembered[position](db).current().id}, nil)
+// postgresWaitingFrom returns the parameter with which statements read waiting rows from the position on.
+func postgresWaitingFrom(db sqldb.Tables) named.Args {
+	return named.Args{"from_id": sqldb.Remembered[position](db).current().id}
 }
 
-// failedFrom is waitingFrom for failed rows.
-func failedFrom(db sqldb.Tables) named.Args {
-	return sqldb.Pick(db, named.Args{"from": sqldb.Remembered[position](db).current().retryAt}, nil)
+func postgresFailedFrom(db sqldb.Tables) named.Args {
+	return named.Args{"from": sqldb.Remembered[position](db).current().retryAt}
 }

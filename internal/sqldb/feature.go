@@ -1,0 +1,67 @@
+package sqldb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+)
+
+// Feature has the statements of a feature for each database. S is a struct, and each file sql_DATABASE.go of the
+// feature adds one value of it.
+//
+// If a database has no such file, the feature's tables count as empty, so that relays and the status keep working. A
+// declaration or a command that needs the feature calls Require.
+type Feature[S any] struct {
+	Name string // as in "schedules"
+
+	statements map[*Dialect]*S
+}
+
+// Add is for the function init. It panics if a field is empty and lacks the tag `sql:"optional"`, so that a forgotten
+// statement fails each test and not a rare call.
+func (f *Feature[S]) Add(dialect *Dialect, statements *S) {
+	for field, value := range reflect.ValueOf(*statements).Fields() {
+		if value.IsZero() && field.Tag.Get("sql") != "optional" {
+			panic(fmt.Sprintf("the SQL of %s for %s lacks the statement %s", f.Name, dialect.Name, field.Name))
+		}
+	}
+	if f.statements == nil {
+		f.statements = map[*Dialect]*S{}
+	}
+	f.statements[dialect] = statements
+}
+
+// SQL returns the statements for the database of db. It returns nil if there are none, or if db is nil.
+func (f *Feature[S]) SQL(db Tables) *S {
+	if db == nil {
+		return nil
+	}
+	return f.statements[db.Dialect()]
+}
+
+// Has reports whether the feature has statements for db, and db has a table: see Tables.Has. db can be nil.
+func (f *Feature[S]) Has(ctx context.Context, db Tables, table string) (bool, error) {
+	if f.SQL(db) == nil {
+		return false, nil
+	}
+	return db.Has(ctx, table)
+}
+
+// Knows is Has without asking the database.
+func (f *Feature[S]) Knows(db Tables, table string) bool { return f.SQL(db) != nil && db.Knows(table) }
+
+// Require returns an Unsupported error if the feature has no statements for the database of db. It accepts nil,
+// because each feature has its own answer for a store that a program has written itself.
+func (f *Feature[S]) Require(db Tables) error {
+	if db == nil || f.SQL(db) != nil {
+		return nil
+	}
+	return Unsupported(fmt.Sprintf("Waybill has no %s on %s: use another database for them", f.Name, db.Dialect().Name))
+}
+
+// Unsupported is errors.ErrUnsupported with a text that says what to do.
+type Unsupported string
+
+func (u Unsupported) Error() string { return string(u) }
+func (Unsupported) Unwrap() error   { return errors.ErrUnsupported }
