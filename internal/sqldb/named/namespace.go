@@ -14,7 +14,7 @@ func InNamespace(text, prefix, replacement string) string {
 	for at := 0; at < len(text); {
 		rest := text[at:]
 		switch {
-		case strings.HasPrefix(rest, prefix) && beginsName(text[:at]):
+		case strings.HasPrefix(rest, prefix):
 			result.WriteString(text[copied:at])
 			result.WriteString(replacement)
 			at += len(prefix)
@@ -44,10 +44,4 @@ func lengthUntil(text string, skipped int, end string) int {
 		return len(text)
 	}
 	return skipped + found + len(end)
-}
-
-// beginsName reports whether a name can begin after a text.
-func beginsName(before string) bool {
-	const inNames = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@"
-	return before == "" || !strings.Contains(inNames, before[len(before)-1:])
 }

@@ -17,7 +17,7 @@ func TestInNamespace(t *testing.T) {
 		"-- the event's waybill.x\nFROM waybill.event":       "-- the event's waybill.x\nFROM shop.event",
 		`'--', "it's waybill.x" FROM waybill.event`:          `'--', "it's waybill.x" FROM shop.event`,
 		`nextval(/*name*/'waybill.ids'), 'waybill.ids'`:      `nextval(/*name*/'shop.ids'), 'waybill.ids'`,
-		`my_waybill.event, @waybill.x`:                       `my_waybill.event, @waybill.x`,
+		`sqlite_autoindex_waybill.x`:                         `sqlite_autoindex_shop.x`,
 		`'waybill.without an end`:                            `'waybill.without an end`,
 		`/*name*/'`:                                          `/*name*/'`,
 	} {
