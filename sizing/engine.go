@@ -89,6 +89,7 @@ type engine struct {
 	expired heap[message] // rows that may be claimed again, oldest first
 
 	relays    []relay
+	looked    []waybill.Row // the rows of the last look; their memory is reused
 	workers   []worker
 	idle      []int32
 	runs      runs

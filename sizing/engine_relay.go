@@ -106,11 +106,11 @@ func (e *engine) lane() (lane store.Lane) {
 func (e *engine) look(r *relay) {
 	now := moment(e.now)
 	if !now.Before(r.window.LookAt(now)) {
-		var rows []waybill.Row
+		e.looked = e.looked[:0]
 		for _, id := range r.window.Ask() {
-			rows = append(rows, e.lookup(id))
+			e.looked = append(e.looked, e.lookup(id))
 		}
-		r.window.Look(now, rows)
+		r.window.Look(now, e.looked)
 	}
 }
 

@@ -201,9 +201,15 @@ func (w *Window) asked() []int {
 // Ask returned; deleted ones are missing. It returns the claim of the newest message that a worker
 // took, or zero.
 func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
-	current := make(map[int64]waybill.Row, len(rows))
-	for _, row := range rows {
-		current[row.DeliveryID] = row
+	positions := make(map[int64]int, len(rows)) // a map of the rows themselves would allocate each one
+	for i := range rows {
+		positions[rows[i].DeliveryID] = i
+	}
+	current := func(id int64) waybill.Row {
+		if i, found := positions[id]; found {
+			return rows[i]
+		}
+		return waybill.Row{}
 	}
 	asked := w.asked()
 	border := 0 // messages before the border do not wait
@@ -211,7 +217,7 @@ func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
 	released := 0
 	sizeBefore := w.size
 	for _, i := range asked {
-		message, row := w.sent[i], current[w.sent[i].id]
+		message, row := w.sent[i], current(w.sent[i].id)
 		if row.Status == waybill.Queued && row.ClaimedAt.Equal(message.claimedAt) {
 			waiting = append(waiting, message)
 			continue
@@ -237,7 +243,7 @@ func (w *Window) Look(now time.Time, rows []waybill.Row) (taken time.Time) {
 	} else {
 		w.sent = w.sent[border:]
 	}
-	w.checkProbe(current[w.probe.DeliveryID])
+	w.checkProbe(current(w.probe.DeliveryID))
 	w.lookedAt = now
 	return taken
 }
