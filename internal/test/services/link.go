@@ -21,7 +21,8 @@ import (
 // a request takes no simulated time, and the clock moves between requests.
 //
 // Two things arrive because of another connection's request: a notification, and the answer to a statement that
-// has waited for a lock. After each request, the test's other links look for them before the clock can move.
+// has waited for a lock. After each request that can cause them, the test's other links to that server look for them
+// before the clock can move.
 
 // protocol follows the conversation on one connection.
 type protocol interface {
@@ -30,6 +31,8 @@ type protocol interface {
 	// receive gets bytes of the server, and returns those for the client.
 	receive(data []byte) []byte
 	owesAnswer() bool
+	// affectsOthers reports whether the last request can have notified, unblocked or ended another connection.
+	affectsOthers() bool
 	waitsForLock() bool
 	// probe returns a request whose answer follows all pending notifications, or nil if the client is not
 	// subscribed. The client does not get that answer.
@@ -68,6 +71,7 @@ func networkOf(t testing.TB) *network {
 type link struct {
 	network  *network
 	protocol protocol
+	address  string // of the server
 	server   *net.TCPConn
 	pipe     net.Conn
 	buffer   []byte
@@ -90,7 +94,8 @@ func (n *network) dial(ctx context.Context, address string, p protocol) (net.Con
 	}
 	client, pipe := bubble.Pipe(server.RemoteAddr())
 	l := &link{
-		network: n, protocol: p, server: server.(*net.TCPConn), pipe: pipe, buffer: make([]byte, chunkSize),
+		network: n, protocol: p, address: address, server: server.(*net.TCPConn), pipe: pipe,
+		buffer:   make([]byte, chunkSize),
 		requests: make(chan []byte, maxChunks),
 		closed:   make(chan struct{}), activity: clock.NewSignal(),
 	}
@@ -132,7 +137,9 @@ func (l *link) forward() {
 			if l.exchange(request) != nil {
 				return
 			}
-			l.signalOthers()
+			if l.protocol.affectsOthers() {
+				l.signalOthers()
+			}
 		case <-l.activity:
 			if probe := l.protocol.probe(); probe != nil && l.exchange(probe) != nil {
 				return
@@ -180,8 +187,8 @@ func (l *link) read() error {
 
 func (l *link) signalOthers() {
 	for other := range l.network.links.Range {
-		if other != l {
-			other.(*link).activity.Send()
+		if other := other.(*link); other != l && other.address == l.address {
+			other.activity.Send()
 		}
 	}
 }

@@ -176,6 +176,8 @@ func (p *postgresProtocol) owesAnswer() bool {
 	return (p.owed > 0 && !awaitsData) || p.probing
 }
 
+func (p *postgresProtocol) affectsOthers() bool { return true }
+
 func (p *postgresProtocol) waitsForLock() bool { return p.pid != 0 && p.database.isBlocked(p.pid) }
 
 func (p *postgresProtocol) probe() []byte {

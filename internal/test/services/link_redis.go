@@ -11,11 +11,15 @@ type redisProtocol struct {
 	owed           int
 	subscribed     bool
 	probing        bool
+	affects        bool // see affectsOthers
 }
 
 func (p *redisProtocol) send(data []byte) {
+	p.affects = false
 	p.sent = eachValue(append(p.sent, data...), func(command []byte) {
 		lines := bytes.SplitN(command, crlf, 4) // the number of words, the length of the name, and the name
+		p.affects = p.affects || bytes.Contains(bytes.ToLower(command), []byte("publish")) ||
+			bytes.EqualFold(lines[2], []byte("exec")) || bytes.EqualFold(lines[2], []byte("client"))
 		if bytes.HasSuffix(lines[2], []byte("subscribe")) {
 			p.subscribed = true
 			words, _ := strconv.Atoi(string(lines[0][1:]))
@@ -43,6 +47,10 @@ func (p *redisProtocol) receive(data []byte) (answer []byte) {
 }
 
 func (p *redisProtocol) owesAnswer() bool { return p.owed > 0 || p.probing }
+
+// affectsOthers is false for most commands, because a probe after each one doubles the requests. It misses a script
+// that publishes and is called by its hash, which neither Waybill nor Asynq has.
+func (p *redisProtocol) affectsOthers() bool { return p.affects }
 
 func (p *redisProtocol) waitsForLock() bool { return false }
 
