@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/store/storetest"
 )
@@ -23,6 +24,7 @@ func TestStoreOnAFile(t *testing.T) {
 }
 
 func newHarness(t *testing.T, path string, reg *waybill.Registry, namespace string) storetest.Harness {
+	sqlitetest.Migrate(t, path, namespace)
 	st := openFile(t, path, reg, sqlite.Options{
 		Namespace:     namespace,
 		Timeout:       time.Minute, // with -race, 20,000 rows take long

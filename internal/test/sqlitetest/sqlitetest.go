@@ -5,9 +5,13 @@ package sqlitetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -33,6 +37,7 @@ func File(t testing.TB, path string, reg *waybill.Registry, opts ...sqlite.Optio
 	}
 	options.Logger = slog.New(slog.DiscardHandler)
 	options.Timeout = time.Minute // for large batches with the race detector
+	Migrate(t, path, options.Namespace)
 	st, err := sqlite.Open(t.Context(), path, reg, options)
 	if err != nil {
 		t.Fatal(err)
@@ -45,6 +50,47 @@ func File(t testing.TB, path string, reg *waybill.Registry, opts ...sqlite.Optio
 	st.DB().SetMaxOpenConns(1) // the pragma applies to one connection
 	exec(t, st, "PRAGMA synchronous = OFF")
 	return st
+}
+
+// templates has the bytes of a file with empty tables, by namespace.
+var templates sync.Map
+
+// Migrate creates a file with the empty tables of a namespace, unless the path exists or is ":memory:". It copies a
+// template, because the migrations take longer than most tests.
+func Migrate(t testing.TB, path, namespace string) {
+	t.Helper()
+	if _, err := os.Stat(path); err == nil || path == ":memory:" {
+		return
+	}
+	template, found := templates.Load(namespace)
+	if !found {
+		template = newTemplate(t, namespace)
+		templates.Store(namespace, template)
+	}
+	// A link cannot replace a file that another store has opened in the meantime.
+	copied := filepath.Join(t.TempDir(), "copy.db")
+	if err := os.WriteFile(copied, template.([]byte), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(os.Link(copied, path), os.Remove(copied)); err != nil && !errors.Is(err, os.ErrExist) {
+		t.Fatal(err)
+	}
+}
+
+func newTemplate(t testing.TB, namespace string) []byte {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "template.db")
+	options := sqlite.Options{Namespace: namespace, Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}
+	st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry(), options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	closeErr := st.Close() // moves the write-ahead log into the file
+	content, err := os.ReadFile(path)
+	if err := errors.Join(closeErr, err); err != nil {
+		t.Fatal(err)
+	}
+	return content
 }
 
 // Break makes every statement of the store fail, until repair is called.

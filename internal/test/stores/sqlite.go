@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -37,6 +38,7 @@ func (d *sqliteDriver) open(reg *waybill.Registry) Store {
 	options := sqlite.Options{
 		Namespace: db.Namespace, Timeout: db.Timeout, Logger: db.Logger, StandardTimes: db.StandardTimes,
 	}
+	sqlitetest.Migrate(db.t, d.path, db.Namespace)
 	st, err := sqlite.Open(db.t.Context(), d.path, reg, options)
 	db.check(err)
 	db.t.Cleanup(func() { db.check(st.Close()) })
