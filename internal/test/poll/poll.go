@@ -15,15 +15,19 @@ const timeout = 2 * time.Minute
 // the condition.
 func Until(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	if bubble.Inside(t) { // other goroutines finish their current steps, so that the test does not race with them
+	simulated := bubble.Inside(t)
+	if simulated { // other goroutines finish their current steps, so that the test does not race with them
 		bubble.Tick()
 		defer bubble.Tick()
 	}
-	began := time.Now()
-	for wait := time.Millisecond; !condition(); wait = min(2*wait, 20*time.Millisecond) {
+	began, maxWait := time.Now(), 20*time.Millisecond
+	for wait := time.Millisecond; !condition(); wait = min(2*wait, maxWait) {
 		if time.Since(began) > timeout {
 			t.Fatalf("waited %s for: %s", timeout, what)
 		}
 		time.Sleep(wait)
+		if simulated { // a simulated minute then costs 70 checks instead of 3,000
+			maxWait = max(maxWait, time.Since(began)/10)
+		}
 	}
 }

@@ -128,7 +128,7 @@ func (s *shop) open(declared ...declaration) store.Store {
 // start runs a service, and returns when its worker and all its relays have a heartbeat.
 func (s *shop) start(declared ...declaration) (st store.Store, stop func()) {
 	st = s.open(declared...)
-	return st, s.serve(st, bridge.Options{Poll: 20 * time.Millisecond})
+	return st, s.serve(st, bridge.Options{Poll: 200 * time.Millisecond})
 }
 
 // serve is start for an open store.
