@@ -44,6 +44,9 @@ var addColumn = regexp.MustCompile(`(?m)^ALTER TABLE (\w+) ADD COLUMN (\w+) .*;$
 
 // Repeatable returns the SQL of a step without the columns that exist, because SQLite has no ADD COLUMN IF NOT EXISTS.
 func (s SQLite) Repeatable(step Step, query Query) (string, error) {
+	if !strings.Contains(step.SQL, "ADD COLUMN") {
+		return step.SQL, nil
+	}
 	found, err := s.objects(query)
 	return addColumn.ReplaceAllStringFunc(step.SQL, func(statement string) string {
 		if slices.Contains(found, addColumn.ReplaceAllString(statement, "${1}.${2}")) {
