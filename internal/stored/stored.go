@@ -20,7 +20,7 @@
 //	history.answer          DeletedAnswer                          an operator has deleted the task
 //	incoming.retry_at       not before due_at, without an error    only older relays wait for that time
 //	pause.lane              a CommandKind                          a schedule is paused, or is to run now
-//	process.digest          a hash of OptionsText                  the declarations of a process
+//	process.digest          see heartbeat.Digest                   the declarations of a process
 //
 // The package imports no other package of Waybill, because the root package needs it.
 package stored
@@ -118,14 +118,4 @@ func TaskLabels(id string) (first, last string) {
 func labelPrefix(id string) string {
 	sum := sha256.Sum256([]byte(id))
 	return fmt.Sprintf("asynq:%020d", binary.BigEndian.Uint64(sum[:]))
-}
-
-// OptionsText returns a waybill.Options or a flow.Rules as the digest of a process has it. Options must have no Flow.
-//
-// Processes compare their digests to find different declarations. The text is Go's own for the struct, so
-// a new field would change each digest, and status would report a difference during every upgrade.
-// Therefore the fields that came later are removed while they are empty.
-func OptionsText(options any) string {
-	withoutEmpty := strings.NewReplacer(" Flow:<nil>", "", " Subscribe:false", "", " Latest:false", "")
-	return withoutEmpty.Replace(fmt.Sprintf("%+v", options))
 }

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
@@ -16,7 +14,6 @@ import (
 func TestGoldenValues(t *testing.T) {
 	t.Parallel()
 	firstLabel, lastLabel := stored.TaskLabels("task-1")
-	options := waybill.Options{Lane: "mail", Lease: time.Minute, MaxAttempts: 3, Backoff: waybill.Backoff{Base: time.Second}}
 	for _, c := range []struct {
 		got  any
 		want string
@@ -48,13 +45,8 @@ func TestGoldenValues(t *testing.T) {
 		{stored.NewestEventKey("crm", stored.KeyOf("acme")), fmt.Sprint(stored.KeyOf("132256831927066953 crm"))},
 		{stored.TaskOptionsOf([]byte(`{"waybill-asynq":"{\"key\":\"user-7\",\"delayed\":true}"}`)), "{user-7 true}"},
 		{stored.TaskOptionsOf([]byte(`{"waybill-asynq":"{\"id_key\":\"7\"}","key":"7"}`)), "{ false}"},
-		{
-			stored.OptionsText(flow.Rules{Keyed: true, Ordered: true}),
-			"{Keyed:true Ordered:true SkipFailed:false Limit:{Concurrency:0 Rate:0 Burst:0} PerKey:{Concurrency:0 Rate:0 Burst:0}}",
-		},
 		{firstLabel, "asynq:08861574740880364223000000000000000000000000"},
 		{lastLabel, "asynq:08861574740880364223999999999999999999999999"},
-		{stored.OptionsText(options), "{Lane:mail Delay:0s Lease:1m0s Timeout:0s MaxAttempts:3 Backoff:{Base:1s Max:0s} GiveUpAfter:0s}"},
 	} {
 		if got := fmt.Sprint(c.got); got != c.want {
 			t.Errorf("got %s, want %s", got, c.want)

@@ -5,23 +5,17 @@ package heartbeat
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/buildinfo"
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -110,25 +104,6 @@ func (h *heartbeat) process() store.Process {
 	process.Receivers = h.same.Receivers
 	process.Digest = h.same.Digest
 	return process
-}
-
-// Digest identifies the declared receivers with their options, so that operators see which
-// processes have another receivers file.
-func Digest(registry *waybill.Registry) string {
-	receivers := slices.DeleteFunc(registry.Receivers(""), func(r *waybill.Receiver) bool {
-		return stored.OfOutbox(r.Key)
-	})
-	slices.SortFunc(receivers, func(a, b *waybill.Receiver) int { return cmp.Compare(a.Key, b.Key) })
-	sum := sha256.New()
-	for _, receiver := range receivers {
-		options := receiver.Options
-		options.Flow = nil // the next line has it, without its pointers
-		fmt.Fprintf(sum, "%q %q %s\n", receiver.Key, receiver.Event, stored.OptionsText(options))
-		if receiver.Flow != nil || receiver.Events != nil {
-			fmt.Fprintf(sum, "%q %s\n", receiver.Events, stored.OptionsText(flow.Declared(receiver)))
-		}
-	}
-	return hex.EncodeToString(sum.Sum(nil)[:3])
 }
 
 // writer writes the rows of all relays and workers of one store in this process.
