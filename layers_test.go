@@ -26,7 +26,7 @@ const (
 	queueClients = "github.com/hibiken/... github.com/redis/... github.com/riverqueue/... github.com/rabbitmq/..."
 	adapters     = "@/store/postgres/... @/store/sqlite/... @/backend/asynq/... @/backend/river/... @/backend/amqp/..."
 	features     = "@/internal/engine/schedule @/internal/engine/missed @/internal/engine/incoming " +
-		"@/internal/engine/subscription @/internal/taskrows @/internal/flowrows @/internal/figures"
+		"@/internal/engine/subscription @/internal/engine/failure @/internal/taskrows @/internal/flowrows @/internal/figures"
 	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
 )
 

@@ -136,6 +136,17 @@ type Options struct {
 	//   - If an open transaction holds the event's unique key, they wait until the event is 55 minutes old.
 	//   - If an open transaction is cancelling the event or has locked a table, they wait until it ends.
 	Subscribe bool
+	// OnFailure names the failure event, which is fired in the transaction that records a delivery as failed for good.
+	// Its payload is a Failure, and its version is 1. Defaults to none.
+	//
+	// The rarer cases, which docs/receivers.md omits:
+	//
+	//   - A targets function of its receivers gets the failed delivery from DeliveryFrom. It may take 800 ms in
+	//     SQLite. In PostgreSQL it has the store's timeout, and one that hangs holds up the failures with this event.
+	//   - A circle that passes through the subscriber of another program is not refused.
+	//   - Decode does not refuse an original event with a newer version than this program declares. Compare
+	//     Failure.EventVersion if only a newer release can read it.
+	OnFailure string
 }
 
 const (
@@ -226,7 +237,7 @@ func (r *Receiver) check() error {
 	case r.GiveUpAfter < 0:
 		return fmt.Errorf("give-up time %s is negative", r.GiveUpAfter)
 	}
-	return cmp.Or(r.Backoff.check(), r.checkFlow(), r.checkSubscription())
+	return cmp.Or(r.Backoff.check(), r.checkFlow(), r.checkSubscription(), r.checkOnFailure())
 }
 
 func (r *Receiver) checkSubscription() error {

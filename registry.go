@@ -67,6 +67,10 @@ func (r *Registry) add(receiver Receiver) {
 		r.fail(fmt.Errorf("receiver %q: the key is used twice: every receiver needs its own", receiver.Key))
 		return
 	}
+	if err := r.checkCircle(&receiver); err != nil {
+		r.fail(fmt.Errorf("receiver %q: %w", receiver.Key, err))
+		return
+	}
 	receiver.bindKey(r)
 	r.insert(&receiver)
 }

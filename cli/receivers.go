@@ -82,6 +82,7 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 	}
 	table.print(out)
 	printFlows(out, declarations)
+	printFailureEvents(out, declarations)
 	printSubscribers(out, declarations)
 }
 
@@ -101,6 +102,20 @@ func printFlows(out io.Writer, declarations []ops.Declaration) {
 	for _, d := range declarations {
 		if d.Flow != nil {
 			table.add(receiverCell(d.Receiver), d.Flow)
+		}
+	}
+	if len(table.rows) > 1 {
+		fmt.Fprintln(out)
+		table.print(out)
+	}
+}
+
+// printFailureEvents prints the declared failure events, if there are any.
+func printFailureEvents(out io.Writer, declarations []ops.Declaration) {
+	table := newTable(2, "RECEIVER", "ON FAILURE")
+	for _, d := range declarations {
+		if d.OnFailure != "" {
+			table.add(receiverCell(d.Receiver), d.OnFailure)
 		}
 	}
 	if len(table.rows) > 1 {

@@ -20,6 +20,7 @@
 //	    max_attempts: 8
 //	    backoff: {base: 2s, max: 10m}
 //	    give_up_after: 24h
+//	    on_failure: mail.failed       # the event that is fired when a delivery fails for good
 //	    subscribe: true               # also the events of programs that do not declare it
 //	    http:
 //	      url: https://mail.example.com/send

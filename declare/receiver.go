@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/stored"
 )
 
 // receiverOptions has a row for each field of waybill.Options, except Flow. The row is all that a new option
@@ -24,6 +25,7 @@ var receiverOptions = []receiverOption{
 	optionOf("backoff", (*section).backoff, func(o *waybill.Options, v waybill.Backoff) { o.Backoff = v }),
 	optionOf("give_up_after", (*section).duration, func(o *waybill.Options, v time.Duration) { o.GiveUpAfter = v }),
 	optionOf("subscribe", (*section).boolean, func(o *waybill.Options, v bool) { o.Subscribe = v }),
+	optionOf("on_failure", (*section).text, func(o *waybill.Options, v string) { o.OnFailure = v }),
 }
 
 // receiverOption is a field of a receiver in the file. read returns a function that sets its value.
@@ -123,7 +125,7 @@ func (s *section) backoff(name string) waybill.Backoff {
 // check reports the registry's error for a receiver with only this field.
 func (s *section) check(name string, receiver waybill.Receiver) {
 	receiver.Key = cmp.Or(receiver.Key, "probe")
-	receiver.Event = cmp.Or(receiver.Event, "*")
+	receiver.Event = cmp.Or(receiver.Event, stored.OwnPrefix+"*") // "*" would receive its own failure event
 	receiver.Run = func(context.Context, *waybill.Delivery) error { return nil }
 	probe := waybill.NewRegistry()
 	probe.Add(receiver)

@@ -27,7 +27,8 @@ type Declaration struct {
 	// Events has all names if there are several. It is a pointer, so that declarations are comparable.
 	Events    *[]string `json:"events,omitempty"`
 	Flow      *Flow     `json:"flow,omitempty"`
-	Subscribe bool      `json:"subscribe,omitempty"` // it also gets the events of programs that do not declare it
+	Subscribe bool      `json:"subscribe,omitempty"`  // it also gets the events of programs that do not declare it
+	OnFailure string    `json:"on_failure,omitempty"` // the name of its failure event
 }
 
 // Declarations returns the receivers of a program, in the order of their declaration.
@@ -49,7 +50,7 @@ func Declarations(registry *waybill.Registry) []Declaration {
 			Receiver: receiver.Key, Event: receiver.Event, Lane: receiver.Lane, Delay: receiver.Delay.Seconds(),
 			Lease: receiver.Lease.Seconds(), Timeout: receiver.Timeout.Seconds(),
 			MaxAttempts: receiver.MaxAttempts, AttemptsSpan: span, Events: events, Flow: flowOf(flow.Declared(receiver)),
-			Subscribe: receiver.Subscribe,
+			Subscribe: receiver.Subscribe, OnFailure: receiver.OnFailure,
 		})
 	}
 	return declarations

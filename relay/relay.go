@@ -84,7 +84,7 @@ type Hooks struct {
 	Polled    func(lane string, claimed int, took time.Duration, err error)
 	Enqueued  func(lane string, messages int, err error)
 	Released  func(lane string, rows int)
-	Failed    func(lane string, row store.Claimed) // it lost too many runs
+	Failed    func(lane string, row store.Claimed) // it lost too many runs; with a failure event, calls can overlap
 	Windowed  func(lane string, queue store.QueueState)
 	Listening func(lane string, err error) // err is why the relay only polls
 }
@@ -120,6 +120,7 @@ type Relay struct {
 	workers   laneSlots
 	state     queueState
 	tally     heartbeat.Tally
+	events    failureEvents
 	switched  atomic.Bool // the messages in the queue have to be enqueued again
 	notified  clock.Signal
 	listening chan time.Time // since when notifications arrive
@@ -248,6 +249,7 @@ func (r *Relay) Run(ctx context.Context) error {
 
 	r.log.Info("relay started", "queue", r.queue.name)
 	r.pollAndWait(ctx)
+	r.events.running.Wait()
 	return nil
 }
 
@@ -258,6 +260,7 @@ func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
 	r.services.createDue(ctx)
 	before := r.enqueued
 	finished, err := r.pollAll(ctx, limit)
+	r.events.running.Wait()
 	if finished {
 		r.services.cleanUp(ctx)
 	}

@@ -157,7 +157,7 @@ func (c *concealed) replace(text *string, shown string) {
 
 func withoutCopies(text string, event *waybill.Event) string {
 	// Package ops finds problems by these phrases.
-	for _, phrase := range []string{store.NotRun, stored.EndpointError} {
+	for _, phrase := range []string{store.NotRun, stored.EndpointError, stored.Unreceived} {
 		if before, after, found := strings.Cut(text, phrase); found {
 			return withoutCopies(before, event) + phrase + withoutCopies(after, event)
 		}

@@ -2293,6 +2293,9 @@ components:
                   description: Oldest is when the oldest owed delivery was due for the first time, before its attempts.
                   type: string
                   format: date-time
+              on_failure:
+                  description: its failure event, if the dashboard's program declares one
+                  type: string
               pause:
                   anyOf:
                       - $ref: '#/components/schemas/store.Pause'

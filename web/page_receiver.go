@@ -14,11 +14,12 @@ import (
 type receiverPage struct {
 	At time.Time `json:"at"`
 	*ops.ReceiverDetails
-	Problems []ops.Problem `json:"problems"`
-	Chart    *chart        `json:"chart"`
-	Errors   []ops.Cause   `json:"errors"` // the 5 most frequent ones in the range of the chart
-	Totals   totals        `json:"-"`
-	Pauses   []store.Pause `json:"-"` // its own, and that of its lane
+	Problems  []ops.Problem `json:"problems"`
+	Chart     *chart        `json:"chart"`
+	Errors    []ops.Cause   `json:"errors"`               // the 5 most frequent ones in the range of the chart
+	OnFailure string        `json:"on_failure,omitempty"` // its failure event, if the dashboard's program declares one
+	Totals    totals        `json:"-"`
+	Pauses    []store.Pause `json:"-"` // its own, and that of its lane
 
 	failedAttempts int64 // with all errors
 }
@@ -58,6 +59,9 @@ func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverP
 	p := &receiverPage{
 		At: report.At, ReceiverDetails: details, Totals: totalsOf(details.Receiver),
 		Problems: []ops.Problem{}, Errors: []ops.Cause{},
+	}
+	if declared := r.dashboard.Store.Info().Registry.Receiver(p.Key); declared != nil {
+		p.OnFailure = declared.OnFailure
 	}
 	for _, problem := range report.Problems {
 		ofItsLane := problem.Receiver == "" && problem.Lane != "" && problem.Lane == p.Lane

@@ -85,10 +85,13 @@ func (l *lifetime) enter() bool {
 }
 
 // background finishes a delivery after its slot. It waits while too many are not finished.
-func (w *Worker) background(finish func()) {
-	w.unacked <- struct{}{}
+func (w *Worker) background(finish func()) { w.backgroundWithin(w.unacked, finish) }
+
+// backgroundWithin is background with another limit.
+func (w *Worker) backgroundWithin(limit chan struct{}, finish func()) {
+	limit <- struct{}{}
 	w.deliveries.Go(func() {
-		defer func() { <-w.unacked }()
+		defer func() { <-limit }()
 		finish()
 	})
 }

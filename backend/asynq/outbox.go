@@ -70,6 +70,10 @@ type OutboxOptions struct {
 	Lease time.Duration
 	// Flows must be the same in all programs, even those that only enqueue. Defaults to none.
 	Flows *Flows
+	// OnFailure names the event that is fired when a recorded task fails for good, as waybill.Options.OnFailure does.
+	// FailedTask reads its payload. Its receivers are ordinary ones, so Outbox.Run does not run them. An operator's
+	// archive fires nothing. Defaults to none.
+	OnFailure string
 }
 
 // NewOutbox declares a lane for each of the server's queues in the store's registry. Pass it the
@@ -149,6 +153,9 @@ func declareQueues(reg *waybill.Registry, queues []string, options OutboxOptions
 	if err := checkFlows(reg, queues, flows); err != nil {
 		return nil, err
 	}
+	if err := checkOnFailure(reg, queues, options.OnFailure); err != nil {
+		return nil, err
+	}
 	lanes := map[string]string{}
 	for _, queue := range queues {
 		lane := laneOf(queue)
@@ -165,7 +172,7 @@ func declareQueues(reg *waybill.Registry, queues []string, options OutboxOptions
 				Key: name, Event: name, Targets: targetOf, Run: runCall,
 				Options: waybill.Options{
 					Lane: lane, Lease: cmp.Or(lease, defaultLease), Flow: flow,
-					Timeout: stored.Forever, GiveUpAfter: stored.Forever,
+					Timeout: stored.Forever, GiveUpAfter: stored.Forever, OnFailure: options.OnFailure,
 				},
 			})
 		case lease != 0 && lease != declared.Lease:

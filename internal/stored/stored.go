@@ -18,6 +18,7 @@
 //	history.answer          ArchivedAnswer                         an operator has archived the task
 //	history.answer          ReplacedAnswer                         a newer delivery has replaced this one
 //	history.answer          DeletedAnswer                          an operator has deleted the task
+//	history.error           contains Unreceived                    no receiver got the delivery's failure event
 //	incoming.retry_at       not before due_at, without an error    only older relays wait for that time
 //	pause.lane              a CommandKind                          a schedule is paused, or is to run now
 //	process.digest          see heartbeat.Digest                   the declarations of a process
@@ -92,6 +93,10 @@ const (
 	// DeletedAnswer is the answer of a delivery that is cancelled, because an operator has deleted its task.
 	DeletedAnswer = "deleted"
 )
+
+// Unreceived is in the error of a failed delivery, before the reason. It needs no column, so it also works for a role
+// that may write nothing but outcomes.
+const Unreceived = "no receiver got the failure event"
 
 // TaskLabel returns a new dedupe key for the event of an Asynq task, so that the index of those keys finds it.
 // It has a hash of the id, the time and a random number, because an id can be used again. Each part has

@@ -47,6 +47,7 @@ func TestGoldenValues(t *testing.T) {
 		{stored.TaskOptionsOf([]byte(`{"waybill-asynq":"{\"id_key\":\"7\"}","key":"7"}`)), "{ false}"},
 		{firstLabel, "asynq:08861574740880364223000000000000000000000000"},
 		{lastLabel, "asynq:08861574740880364223999999999999999999999999"},
+		{stored.Unreceived, "no receiver got the failure event"},
 	} {
 		if got := fmt.Sprint(c.got); got != c.want {
 			t.Errorf("got %s, want %s", got, c.want)

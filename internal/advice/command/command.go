@@ -105,6 +105,11 @@ func RetryCancelled(id int64) string { return fmt.Sprint("bridge retry --status 
 // RetryFailed sends the failed deliveries of a receiver again.
 func RetryFailed(receiver string) string { return "bridge retry" + receiverFlag(receiver) }
 
+// RetryUnreceived is RetryFailed for the deliveries with a failure event that no receiver got.
+func RetryUnreceived(receiver string) string {
+	return RetryFailed(receiver) + " --error " + escape.Shell(stored.Unreceived)
+}
+
 // RetryNow ends the backoffs of a receiver.
 func RetryNow(receiver string) string { return "bridge retry --now" + receiverFlag(receiver) }
 

@@ -55,6 +55,15 @@ func failedButtons(f Finding) []Button {
 	}
 }
 
+func unreceivedButtons(f Finding) []Button {
+	const search = `status:failed error:"` + stored.Unreceived + `"`
+	return []Button{
+		{"Retry " + words.Grouped(f.Deliveries) + " failed", f.page("retry", search), Operators},
+		{"Show the deliveries", f.page("deliveries", search), Everyone},
+		{"Dismiss", f.page("cancel", search), Operators},
+	}
+}
+
 func lostButtons(f Finding) []Button {
 	form := f.form()
 	form.Set("lost", "true")

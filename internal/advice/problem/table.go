@@ -32,6 +32,7 @@ const (
 	Blocked            Kind = "blocked"
 	Limited            Kind = "limited"
 	Fallback           Kind = "fallback"
+	FailureUnreceived  Kind = "failure_unreceived"
 	Failed             Kind = "failed"
 	IncomingFailed     Kind = "incoming_failed"
 	ScheduleFailing    Kind = "schedule_failing"
@@ -199,6 +200,13 @@ var table = []Row{{
 	Remedy: always("deliveries continue: repair the queue's server, and relays return to it by themselves:",
 		command.WatchStatus),
 	Buttons: noButtons,
+}, {
+	Kind:    FailureUnreceived,
+	Meaning: "Deliveries have failed for good, and their failure event could not be fired or has no receiver.",
+	Effect:  KeepsState,
+	Remedy: forReceiver("remove the cause and run them again; each one that fails again fires its event:",
+		command.RetryUnreceived),
+	Buttons: unreceivedButtons,
 }, {
 	Kind:    Failed,
 	Meaning: "Deliveries have failed for good in the last day.",

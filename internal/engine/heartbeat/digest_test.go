@@ -17,10 +17,13 @@ func TestTextsOfTheDigestStay(t *testing.T) {
 	const old = "{Lane:mail Delay:0s Lease:1m0s Timeout:0s MaxAttempts:3 Backoff:{Base:1s Max:0s} GiveUpAfter:0s"
 	subscriber := options
 	subscriber.Subscribe = true
+	both := subscriber
+	both.OnFailure = "mail.failed"
 	limited := flow.Rules{Limit: limit.Limit{Concurrency: 2, Rate: 1e-7}, PerKey: limit.Limit{Rate: 2.5, Burst: 3}, Latest: true}
 	for _, c := range []struct{ got, want string }{
 		{optionsText(options), old + "}"},
 		{optionsText(subscriber), old + " Subscribe:true}"},
+		{optionsText(both), old + " Subscribe:true OnFailure:mail.failed}"},
 		{
 			rulesText(flow.Rules{Keyed: true, Ordered: true}),
 			"{Keyed:true Ordered:true SkipFailed:false Limit:{Concurrency:0 Rate:0 Burst:0} PerKey:{Concurrency:0 Rate:0 Burst:0}}",

@@ -1,5 +1,6 @@
 // Package record has the rules that workers and the RabbitMQ Outbox share: what a row records after an
-// attempt (outcome.go), and what happens if a take, an outcome or a release fails.
+// attempt (outcome.go), how a failure fires its event (event.go), and what happens if a take, an outcome or a
+// release fails.
 //
 // A request is repeated while the database is down or its row is locked. A batch that fails while
 // the database works is halved. A request that fails alone Tries times is refused, and a simpler

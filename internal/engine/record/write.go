@@ -23,11 +23,14 @@ type Write struct {
 	Taker     string // a release also frees the row if this worker has taken it since
 	Ran       bool   // a release follows a run that was cancelled
 
+	Receiver *waybill.Receiver // for the failure event of an outcome; can be nil
+
 	Done bool  // another Send is useless
 	Lost bool  // another claim holds the row of the outcome
 	Err  error // of the last Send
 
 	refusals int
+	event    eventState
 }
 
 // Release returns the write that frees a row. A reason becomes the row's last error.
@@ -44,7 +47,7 @@ func (w *Write) IsRelease() bool { return w.Status == "" }
 
 // Send tries each write once. The caller repeats those that are not done.
 func Send(ctx context.Context, st store.Store, writes []*Write) {
-	var outcomes []*Write
+	var outcomes, withEvents []*Write
 	type kind struct { // of the releases in one statement
 		delay  time.Duration
 		reason string
@@ -52,10 +55,13 @@ func Send(ctx context.Context, st store.Store, writes []*Write) {
 	}
 	releases := map[kind][]*Write{}
 	for _, w := range writes {
-		if w.IsRelease() {
+		switch {
+		case w.IsRelease():
 			k := kind{delay: w.Wait, reason: w.Error, ran: w.Ran}
 			releases[k] = append(releases[k], w)
-		} else {
+		case w.FiresEvent():
+			withEvents = append(withEvents, w)
+		default:
 			outcomes = append(outcomes, w)
 		}
 	}
@@ -63,6 +69,9 @@ func Send(ctx context.Context, st store.Store, writes []*Write) {
 	Split(outcomes, works, func(part []*Write) error { return ack(ctx, st, part) }, fail)
 	for _, alike := range releases {
 		Split(alike, works, func(part []*Write) error { return release(ctx, st, part) }, fail)
+	}
+	for _, w := range withEvents {
+		Split([]*Write{w}, works, func([]*Write) error { return ackWithEvent(ctx, st, w) }, fail)
 	}
 }
 
@@ -77,13 +86,17 @@ func ack(ctx context.Context, st store.Store, writes []*Write) error {
 		return err
 	}
 	for i, w := range writes {
-		w.answered(results[i] == store.Busy)
-		w.Lost = results[i] == store.Lost
-		if results[i] == store.Cancelled {
-			w.Ack = store.Ack{Message: w.Message, Status: waybill.Cancelled, Error: w.Error}
-		}
+		w.acked(results[i])
 	}
 	return nil
+}
+
+func (w *Write) acked(result store.AckResult) {
+	w.answered(result == store.Busy)
+	w.Lost = result == store.Lost
+	if result == store.Cancelled {
+		w.Ack = store.Ack{Message: w.Message, Status: waybill.Cancelled, Error: w.Error}
+	}
 }
 
 func release(ctx context.Context, st store.Store, writes []*Write) error {
@@ -144,7 +157,7 @@ func (w *Write) refused() {
 	if w.refusals%Tries != 0 { // each form of the write has its own Tries
 		return
 	}
-	reason := store.CleanText("the database refuses the outcome: " + w.Err.Error())
+	reason := withReason(store.CleanText("the database refuses the outcome: "+w.Err.Error()), w.event.abandoned)
 	switch {
 	case w.IsRelease(), w.refusals > Tries && w.Status == waybill.Failed:
 		w.Done = true

@@ -159,6 +159,11 @@ func Run(ctx context.Context, lane string, taken waybill.Taken) (context.Context
 	return ctx, func(err error) { end(span, err) }
 }
 
+// Continue returns a context with the trace and the baggage of an event.
+func Continue(ctx context.Context, event *waybill.Event) context.Context {
+	return trace.ContextWithRemoteSpanContext(withBaggage(ctx, event), traceOf(event))
+}
+
 // traceOf returns the trace in the headers of an event. Before version 1.42, OpenTelemetry discards a
 // traceparent with flags such as 03. So the propagator gets the header without them.
 func traceOf(event *waybill.Event) trace.SpanContext {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -81,6 +82,21 @@ var ofFailures = []Incident{{
 		s.run(failed)
 	},
 	Advice: []Advice{{Command: "retry --", Delivers: 1}, {From: showFirst, Command: "retry --wait", Delivers: 1}},
+}, {
+	Kind: problem.FailureUnreceived, Cause: "a misspelled name",
+	begin: func(s *Shop) {
+		s.ago(2 * day) // the problem failed has ended by now
+		s.fire(2)
+		claims := s.take(s.claim(2))
+		s.end(claims[:1], failed)
+		declared := *s.program.Info().Registry.Receiver(s.Receiver)
+		declared.OnFailure = "order.faild"
+		write := &record.Write{Ack: failed, Receiver: &declared}
+		write.Message = claims[1]
+		record.Send(s.t.Context(), s.program, []*record.Write{write})
+		s.must(write.Err)
+	},
+	Advice: []Advice{{Command: "retry --", Delivers: 1}},
 }, {
 	Kind: problem.Blocked, Cause: "one key", flow: &waybill.Flow{Ordered: true},
 	begin: func(s *Shop) { s.block(s.Key) },

@@ -225,6 +225,22 @@ func failed(s *read.State) (found []problem.Finding) {
 	return found
 }
 
+// unreceived finds failures that no work has followed. Unlike failed, it does not end after a day.
+func unreceived(s *read.State) (found []problem.Finding) {
+	for _, u := range s.Unreceived {
+		key := s.Renames.Current(u.Receiver)
+		_, reason, _ := strings.Cut(u.Error, stored.Unreceived+": ")
+		found = append(found, problem.Finding{
+			Kind: problem.FailureUnreceived, Receivers: []string{key}, Lane: s.LaneOf(key),
+			Since: u.Since, Deliveries: u.Deliveries,
+			What: fmt.Sprintf("no receiver got the failure event of %s to %s, the oldest from %s",
+				words.Count(u.Deliveries, "delivery", "deliveries"), stored.ShownName(key), s.Clock(u.Since)),
+			Details: []string{phrase.Brief(reason)},
+		})
+	}
+	return found
+}
+
 // blocked finds ordered keys that wait for an operator. The other keys of their receiver go on.
 func blocked(s *read.State) (found []problem.Finding) {
 	for _, r := range read.Where(s.Receivers, (*read.Receiver).IsBlocked) {

@@ -34,7 +34,7 @@ var explainers = []func(s *read.State, open []*read.Receiver) []problem.Finding{
 // reporters find the problems that are independent of these causes, and of each other.
 var reporters = []func(s *read.State) []problem.Finding{
 	// Work was dropped, was never created, or waits outside of a receiver's backlog.
-	blocked, failed, missedEvents, firedElsewhere, unmatched, lateIncoming, failedIncoming, unplanned,
+	blocked, failed, unreceived, missedEvents, firedElsewhere, unmatched, lateIncoming, failedIncoming, unplanned,
 	stoppedSchedules, firedAhead,
 	// An operator's pause or a subscription is forgotten.
 	forgottenPauses, keyPauses, abandoned,

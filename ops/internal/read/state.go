@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/failure"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
@@ -33,6 +34,7 @@ type State struct {
 	Queues        map[string]Queue
 	Differences   map[string]string // by process: how its receivers differ from the usual ones
 	Misses        map[string]*Misses
+	Unreceived    []failure.Unreceived
 }
 
 // Queue is the answer of a lane's queue.
@@ -50,7 +52,7 @@ func StateOf(ctx context.Context, st store.Store, queue backend.TaskBackend) (*S
 	s := &State{Backlog: *backlog, Differences: backlog.differences(), ScheduleTable: schedule.TableOf(st).Name()}
 	for _, step := range []func(context.Context, store.Store) error{
 		s.readDatabase, s.readTaskTypes, s.readDetails, s.readFiredAhead, s.readUsualHours, s.readChangedLimits,
-		s.readFreedKeys, s.readMisses, s.readKeyless,
+		s.readFreedKeys, s.readMisses, s.readKeyless, s.readUnreceived,
 	} {
 		if err := step(ctx, st); err != nil {
 			return nil, err
@@ -128,6 +130,13 @@ func (s *State) readKeyless(ctx context.Context, st store.Store) error {
 		}
 	}
 	return nil
+}
+
+func (s *State) readUnreceived(ctx context.Context, st store.Store) (err error) {
+	if slices.ContainsFunc(s.Receivers, func(r *Receiver) bool { return r.Failed > 0 }) {
+		s.Unreceived, err = failure.FindUnreceived(ctx, st)
+	}
+	return err
 }
 
 // usualDeliveries is how many deliveries an hour must usually have, so that an hour without any is a problem.

@@ -1,0 +1,53 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+)
+
+func TestFailureEventsHideThePayload(t *testing.T) {
+	reg := waybill.NewRegistry()
+	fails := func(context.Context, *waybill.Delivery) error { return waybill.Permanent(errors.New("broken")) }
+	reg.Add(waybill.Receiver{Key: "ship", Event: "e", Run: fails, Options: waybill.Options{OnFailure: "ship.failed"}})
+	reg.Add(waybill.Receiver{Key: "book", Event: "e", Run: fails, Options: waybill.Options{OnFailure: "book.failed"}})
+	reg.Add(waybill.Receiver{Key: "refund", Event: "ship.failed", Run: func(_ context.Context, d *waybill.Delivery) error {
+		return waybill.Permanent(fmt.Errorf("refused %s", d.Event.Payload))
+	}})
+	reg.Add(waybill.Receiver{
+		Key: "undo", Event: "book.failed", Run: fails,
+		Targets: func(_ context.Context, e *waybill.Event) ([]waybill.Target, error) {
+			return nil, fmt.Errorf("no target for %s", e.Payload[len(e.Payload)-25:])
+		},
+	})
+	onEachStore(t, reg, func(b *testBundle, st store.Store) {
+		t := b.t
+		if _, err := st.FireAll(t.Context(), waybill.Event{Name: "e", Payload: []byte(`{"card":"SECRETcard"}`)}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		for _, page := range []string{"", "deliveries", "errors", "event/2", "delivery/2", "delivery/3"} {
+			for _, user := range []string{"ada", "oscar"} {
+				if got := b.get(user, page); strings.Contains(got.body, "SECRET") != users[user].Payloads {
+					t.Errorf("%q, for %s: %s", page, user, got.text())
+				}
+			}
+		}
+		for page, want := range map[string]string{
+			"":                   "no receiver got the failure event of 1 delivery to book",
+			"receiver?name=ship": "a failure fires ship.failed",
+		} {
+			for _, user := range []string{"ada", "oscar"} {
+				if got := b.get(user, page).text(); !strings.Contains(got, want) {
+					t.Errorf("%q lacks %q for %s: %s", page, want, user, got)
+				}
+			}
+		}
+	})
+}
