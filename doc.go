@@ -49,6 +49,7 @@
 //
 //   - Order per customer, concurrency and rates: [Flow] and [Limit].
 //   - Later and periodic work: [Options.Delay] and [Every].
+//   - One step after many deliveries: package [batch].
 //   - Events of programs that do not declare the receiver: [Options.Subscribe].
 //   - One delivery for each of several destinations: [OnEach], and package [webhooks] for your customers' URLs.
 //   - Receivers that are URLs or commands, in a YAML file: package [declare].
@@ -66,6 +67,7 @@
 // [amqp.Outbox]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp#Outbox
 // [asynq]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq
 // [asynq.Outbox]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq#Outbox
+// [batch]: https://pkg.go.dev/github.com/waybill-go/waybill/batch
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 // [cli]: https://pkg.go.dev/github.com/waybill-go/waybill/cli
 // [declare]: https://pkg.go.dev/github.com/waybill-go/waybill/declare

@@ -26,7 +26,8 @@ const (
 	queueClients = "github.com/hibiken/... github.com/redis/... github.com/riverqueue/... github.com/rabbitmq/..."
 	adapters     = "@/store/postgres/... @/store/sqlite/... @/backend/asynq/... @/backend/river/... @/backend/amqp/..."
 	features     = "@/internal/engine/schedule @/internal/engine/missed @/internal/engine/incoming " +
-		"@/internal/engine/subscription @/internal/engine/failure @/internal/taskrows @/internal/flowrows @/internal/figures"
+		"@/internal/engine/subscription @/internal/engine/batches @/internal/engine/failure " +
+		"@/internal/taskrows @/internal/flowrows @/internal/figures"
 	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
 )
 
@@ -38,7 +39,7 @@ var layerRules = []layerRule{
 	},
 	{
 		reason: "the engine and the tools work with any store and queue",
-		packages: "@ @/store @/backend @/backend/local @/relay @/worker/... @/bridge " +
+		packages: "@ @/store @/backend @/backend/local @/relay @/worker/... @/bridge @/batch " +
 			"@/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/port/...",
 		forbidden: adapters + " " + storeClients + " " + queueClients,
 	},

@@ -162,6 +162,10 @@ func TestCompatibleJSON(t *testing.T) {
 			check(test.name, test.flags, test.like)
 		}
 
+		b.succeeds("fire", "order.placed", "--payload", "{}", "--then", "report.due")
+		check("batches", "", []ops.Batch{})
+		check("batches cancel", "1", ops.Effect{})
+
 		declared := b.receivers
 		b.receivers = "" // a declared schedule cannot be removed
 		check("schedules remove", "rare --dry-run", ops.Effect{})

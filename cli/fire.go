@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/cli/internal/fire"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -24,6 +25,7 @@ type fireFlags struct {
 	payload, file string
 	maxMiB        int
 	headers       headerFlag
+	batch         fire.Batch
 	event         fire.Event // with --file, the defaults of its lines
 }
 
@@ -39,17 +41,23 @@ version, headers, dedupe_key, occurred_at and correlation_id. The flags set what
 leaves out. --dedupe-key goes to the first event without a key, so the file is written once.
 
 All lines are checked first, and then written in one transaction. The input of a pipe waits
-in a temporary file.`,
+in a temporary file.
+
+With --then, the events are one batch. When none of their deliveries is owed, a relay fires
+that event. Its payload says how many have succeeded, have failed and were cancelled.`,
 		Example: `  bridge fire order.placed --payload '{"id": 1, "total": "9.90"}'
   bridge fire order.placed --payload @order.json
   bridge fire --file events.jsonl
-  zcat events.jsonl.gz | bridge fire --file -`,
+  zcat events.jsonl.gz | bridge fire --file -
+  bridge fire --file photos.jsonl --then album.uploaded`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			f.event.Headers = a.mergeHeaders(f.headers)
 			switch hasPayload := cmd.Flags().Changed("payload"); {
 			case f.maxMiB < 1 || f.maxMiB > maxEventMiB:
 				return usagef("--max-mib %d: use 1 to %d", f.maxMiB, maxEventMiB)
+			case f.batch.Then == "" && f.batch.Options != (batch.Options{}):
+				return usagef("--batch-name and --wait-for-failed are for a batch: add --then EVENT")
 			case len(args) > 1:
 				return usagef("give one NAME, and the payload as a flag: %s %s --payload JSON",
 					cmd.CommandPath(), escape.Shell(printable(args[0])))
@@ -64,7 +72,7 @@ in a temporary file.`,
 			if f.event.Payload, err = f.readPayload(cmd.InOrStdin()); err != nil {
 				return err
 			}
-			return a.fire(cmd, fire.One(f.event))
+			return a.fire(cmd, fire.One(f.event), f.batch)
 		},
 	}
 	flags := cmd.Flags()
@@ -79,6 +87,10 @@ in a temporary file.`,
 	})
 	flags.StringVar(&f.event.CorrelationID, "correlation-id", "", "`id` that related events share")
 	flags.StringVar(&f.file, "file", "", "`file` with one event per line; - is standard input")
+	flags.Func("then", "fire the events as one batch, which the event with this `name` follows", once(&f.batch.Then))
+	flags.StringVar(&f.batch.Name, "batch-name", "", "`name` of the batch, for operators")
+	flags.BoolVar(&f.batch.WaitForFailed, "wait-for-failed", false,
+		"keep the batch open until failed deliveries are retried or dismissed")
 	flags.IntVar(&f.maxMiB, "max-mib", maxLine>>20, "maximum `size` of a line or payload file, in MiB")
 	return cmd
 }
@@ -98,11 +110,11 @@ func (a *app) fireFile(cmd *cobra.Command, f *fireFlags) error {
 		return err
 	}
 	defer events.Close()
-	return a.fire(cmd, events)
+	return a.fire(cmd, events, f.batch)
 }
 
 // fire writes events, and prints how many deliveries they have.
-func (a *app) fire(cmd *cobra.Command, events *fire.Events) error {
+func (a *app) fire(cmd *cobra.Command, events *fire.Events, group fire.Batch) error {
 	if err := a.declare(nil); err != nil {
 		return err
 	}
@@ -121,7 +133,7 @@ func (a *app) fire(cmd *cobra.Command, events *fire.Events) error {
 	if undeclared && len(subscribed) == 0 {
 		return errNoReceivers
 	}
-	written, err := events.Write(cmd.Context(), st, subscribed, progressOutput(cmd))
+	written, err := events.Write(cmd.Context(), st, subscribed, group, progressOutput(cmd))
 	fired := plural(events.Total, "event", "events")
 	if errors.Is(err, waybill.ErrDuplicate) {
 		return fmt.Errorf("nothing was written: %w", err)
@@ -134,6 +146,9 @@ func (a *app) fire(cmd *cobra.Command, events *fire.Events) error {
 	}
 	if !written.Uncounted {
 		fired += ", " + plural(written.Deliveries, "delivery", "deliveries")
+	}
+	if written.Batch != 0 {
+		fired += fmt.Sprintf(", as batch %d", written.Batch)
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), "fired", fired)
 	return nil

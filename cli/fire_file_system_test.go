@@ -24,7 +24,7 @@ func TestFireLateMistakeWritesNothing(t *testing.T) {
 	onEachStore(t, twoReceivers, func(t *testing.T, b *testBundle, _ *stores.Database) {
 		keyed := `{"name":"order.placed","payload":1,"dedupe_key":"k"}` + "\n"
 		for last, want := range map[string]string{keyed: `standard input:3: dedupe key "k"`, "{": "standard input:3: the JSON object"} {
-			got := b.runIn(t.Context(), &output{}, keyed+lineOfSize(max(fire.BatchBytes, fire.SpoolMemory))+last, "fire", "--file", "-")
+			got := b.runIn(t.Context(), &output{}, keyed+lineOfSize(max(fire.ChunkBytes, fire.SpoolMemory))+last, "fire", "--file", "-")
 			if got.status != 1 || !strings.Contains(got.err, want) || len(b.events()) != 0 {
 				t.Errorf("fire = %+v with %d events, want %s", got, len(b.events()), want)
 			}

@@ -98,7 +98,7 @@ func TestFireWaitsForAPipeWithoutALock(t *testing.T) {
 			defer in.Close()
 			status <- a.execute(ctx, []string{"fire", "--file", "-", "--store", b.store, "--receivers", b.receivers})
 		}()
-		io.WriteString(pipe, strings.Repeat(placedLine, 8*fire.BatchEvents))
+		io.WriteString(pipe, strings.Repeat(placedLine, 8*fire.ChunkEvents))
 		b.succeeds("fire", "order.placed", "--payload", "2")
 		interrupt()
 		if <-status != 1 || out.String() != "bridge: interrupted\n" || len(b.events()) != 1 {
@@ -111,7 +111,7 @@ func TestFireFileThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, twoReceivers)
-		first := lineOfSize(fire.BatchBytes)
+		first := lineOfSize(fire.ChunkBytes)
 		path := b.file("events.jsonl", first+strings.Repeat("\n", 1<<17)+placedLine)
 		b.registry = func() *waybill.Registry {
 			reg := waybill.NewRegistry()

@@ -49,7 +49,7 @@ func TestFireFileLocksKeysSortedAsText(t *testing.T) {
 		}
 	}
 	var lines strings.Builder
-	for n := fire.BatchEvents + 100; n >= 0; n-- {
+	for n := fire.ChunkEvents + 100; n >= 0; n-- {
 		fmt.Fprintf(&lines, `{"name":"order.paid","payload":{"customer":"c%04d"}}`+"\n", n)
 	}
 	reg := waybill.NewRegistry()

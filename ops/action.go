@@ -102,9 +102,9 @@ const (
 	maxFaults = 10            // rows at fault after which a change stops
 )
 
-// batches changes rows in small transactions. If one fails, it is split until the row at
+// chunks changes rows in small transactions. If one fails, it is split until the row at
 // fault is alone, so that a locked or refused row does not stop the others.
-type batches struct {
+type chunks struct {
 	store  store.Store
 	row    string  // what the ids are, for errors
 	rate   float64 // rows a second; 0 is no limit
@@ -115,7 +115,7 @@ type batches struct {
 }
 
 // run changes all rows, and returns what went wrong.
-func (b *batches) run(ctx context.Context, ids []int64) error {
+func (b *chunks) run(ctx context.Context, ids []int64) error {
 	size := batchSize
 	if b.rate > 0 {
 		size = int(min(max(b.rate, 1), batchSize))
@@ -133,9 +133,9 @@ func (b *batches) run(ctx context.Context, ids []int64) error {
 	return b.err()
 }
 
-func (b *batches) err() error { return errors.Join(append(b.faults, b.ended)...) }
+func (b *chunks) err() error { return errors.Join(append(b.faults, b.ended)...) }
 
-func (b *batches) try(ctx context.Context, ids []int64) {
+func (b *chunks) try(ctx context.Context, ids []int64) {
 	b.ended = ctx.Err()
 	if b.ended != nil {
 		return
@@ -168,6 +168,6 @@ func (b *batches) try(ctx context.Context, ids []int64) {
 }
 
 // databaseFails reports whether no transaction works.
-func (b *batches) databaseFails(ctx context.Context) bool {
+func (b *chunks) databaseFails(ctx context.Context) bool {
 	return b.store.Transaction(ctx, "", func(context.Context, any, store.Store) error { return nil }) != nil
 }

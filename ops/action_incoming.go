@@ -47,7 +47,7 @@ func (c incomingChange) run(ctx context.Context, st store.Store) (changed int, e
 	if c.DryRun {
 		return len(ids), unknown
 	}
-	rows := batches{store: st, row: "incoming row", change: func(ctx context.Context, ids []int64) error {
+	rows := chunks{store: st, row: "incoming row", change: func(ctx context.Context, ids []int64) error {
 		n, err := c.apply(ctx, st, ids)
 		changed += n
 		return err

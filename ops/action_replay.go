@@ -63,7 +63,7 @@ func ReplayAll(ctx context.Context, st store.Store, request ReplayRequest, actio
 	}
 	r := &replay{
 		ReplayRequest: request, action: action, left: cmp.Or(request.Events.Limit, math.MaxInt),
-		batches: batches{store: st, row: "replay event"},
+		chunks: chunks{store: st, row: "replay event"},
 	}
 	err = r.replay(ctx)
 	action.Set.fill("replay", r.found)
@@ -154,7 +154,7 @@ func checkReplay(ctx context.Context, st store.Store, receiver string) error {
 // replay is a call of ReplayAll.
 type replay struct {
 	ReplayRequest
-	batches
+	chunks
 	action  Action
 	left    int // until the limit is reached
 	did     Replayed

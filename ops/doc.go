@@ -6,6 +6,7 @@
 //   - [List], [Delivery], [Event] and [Errors] show deliveries, which a [store.Filter] selects.
 //   - [Retry], [Cancel] and [ReplayAll] change deliveries. An [Action] says who does that and why, or asks for a dry
 //     run.
+//   - [Batches] shows the progress of batches, and [CancelBatch] cancels one.
 //   - [Pause], [Resume] and [SetLimit] change what may run.
 //
 // To make a change part of your own transaction, pass the result of the store's method WithTx as the store.

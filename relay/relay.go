@@ -227,7 +227,7 @@ func (r *Relay) ID() string { return r.id }
 // Run moves deliveries until ctx ends and then returns nil. It waits out failures of
 // the database and the queue. Rows that are claimed and not yet enqueued when ctx ends
 // are released. In addition, Run fires the schedules and the rows that programs insert into table
-// incoming, and deletes old events.
+// incoming, ends batches, and deletes old events.
 func (r *Relay) Run(ctx context.Context) error {
 	defer r.log.Info("relay stopped")
 	ctx = tracing.Detach(ctx)
@@ -253,8 +253,8 @@ func (r *Relay) Run(ctx context.Context) error {
 	return nil
 }
 
-// Once fires due schedules and incoming rows, moves at most limit due rows (0 is all), and returns how many.
-// Then it deletes old events. It is for cron jobs and tests. It must not be called during Run.
+// Once fires due schedules, incoming rows and the events that follow batches. It then moves at most limit due rows (0 is
+// all), returns how many, and deletes old events. It is for cron jobs and tests. It must not be called during Run.
 func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
 	r.services = newServices(r.config, r.id, r.notified)
 	r.services.createDue(ctx)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/engine/buildinfo"
 	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/engine/flow"
@@ -25,6 +26,7 @@ type services struct {
 	schedules *schedule.Runner
 	incoming  *incoming.Firer
 	planner   *subscription.Planner
+	batches   *batches.Ender
 	sampler   *sample.Sampler
 	pruner    *prune.Pruner
 	checker   *missed.Checker
@@ -39,6 +41,7 @@ func newServices(config Config, relayID string, notified clock.Signal) services 
 		schedules: schedule.NewRunner(config.Store, log),
 		incoming:  incoming.New(config.Store, config.Lane, log),
 		planner:   subscription.New(config.Store, config.Lane, laneLog, notified),
+		batches:   batches.NewEnder(config.Store, log),
 		sampler:   sample.New(config.Store, laneLog),
 		pruner:    prune.New(config.Store, laneLog, pruning),
 		checker:   missed.New(config.Store, log),
@@ -74,7 +77,8 @@ func (c Config) checkFeatures() error {
 // start runs all services until stop is called.
 func (s services) start(ctx context.Context) (stop func()) {
 	s.checker.Begin(ctx) // before the relay reports its start
-	return startAll(ctx, s.schedules.Run, s.incoming.Run, s.planner.Run, s.sampler.Run, s.pruner.Run, s.checker.Run)
+	return startAll(ctx, s.schedules.Run, s.incoming.Run, s.planner.Run, s.batches.Run,
+		s.sampler.Run, s.pruner.Run, s.checker.Run)
 }
 
 // notice passes on what a poll has found. It does not block.
@@ -83,6 +87,7 @@ func (s services) notice(work port.Work) {
 	s.incoming.Notice(work)
 	s.checker.Notice(work.NextEvent)
 	s.planner.Notice(work.Placeholders)
+	s.batches.Notice(work.OpenBatches)
 }
 
 // createDue runs the services once that create deliveries. It is for a relay that ends by itself, because
@@ -90,6 +95,7 @@ func (s services) notice(work port.Work) {
 func (s services) createDue(ctx context.Context) {
 	s.schedules.Once(ctx)
 	s.incoming.Once(ctx)
+	s.batches.Once(ctx)
 	s.planner.Once(ctx)
 }
 

@@ -12,8 +12,8 @@ import (
 //
 // An event goes if its last delivery settled before Keep, or if it never had one. With an own
 // Keep it stays longer, or loses its payload earlier unless one of its deliveries has failed.
-// With a waybill.Deletion it goes whole at that time. Owed events always stay. Locked events are
-// left for the next time.
+// With a waybill.Deletion it goes whole at that time. Owed events always stay, and so do the members
+// of an open batch. Locked events are left for the next time. Batches that ended before Keep go too.
 type PruneRequest struct {
 	Keep  time.Duration
 	After int64 // only events with larger ids

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
@@ -20,7 +21,7 @@ const maxDeliver = time.Minute
 // Delivered counts the outcomes of attempts. Retried counts those that will be repeated.
 type Delivered struct{ Succeeded, Failed, Retried int }
 
-// Deliver runs all due deliveries, including those of events that receivers fire. A retry is
+// Deliver runs all due deliveries, including those of events that receivers fire or that follow a batch. A retry is
 // due after Advance. It runs the tasks of an Asynq Outbox only after asynqtest.Serve.
 //
 // A worker runs one receiver after the other, the oldest delivery first. So receivers can
@@ -63,6 +64,9 @@ type deliverer struct {
 func (d *deliverer) next(ctx context.Context) (*store.Claimed, error) {
 	if row, err := d.claim(ctx); row != nil || err != nil {
 		return row, err
+	}
+	if err := batches.NewEnder(d.store, d.logger).Look(ctx); err != nil {
+		return nil, err
 	}
 	// The test may have set a target's DueAt to time.Now, which the stopped clock has not reached.
 	if err := d.clock.move(ctx, d.store, 0); err != nil {

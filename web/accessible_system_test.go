@@ -172,6 +172,9 @@ func TestPagesAreAccessible(t *testing.T) {
 	if err != nil || len(failed) == 0 {
 		t.Fatalf("%d deliveries have failed, %v", len(failed), err)
 	}
+	batches, order := setup(t).store, waybill.Event{Name: "order.placed", Payload: []byte("{}")}
+	startBatch(t, batches, "", waybill.Event{Name: "import.done"})
+	startBatch(t, batches, "orders of March", waybill.Event{Name: "import.done"}, order, order)
 	script := ""
 	if *axe != "" {
 		text, err := os.ReadFile(*axe)
@@ -210,6 +213,9 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"sizing-lane", busy, "sizing/mail"},
 		{"limits", limited, "limits"},
 		{"schedules", limited, "schedules"},
+		{"batches", batches, "batches"},
+		{"cancel-batch", batches, "cancel_batch?batch=2"},
+		{"empty-batches", empty, "batches"},
 		{"limit", limited, "limit?receiver=crm.notify&rate=20/s"},
 		{"blocked", limited, ""},
 		{"blocked-delivery", limited, "delivery/2"},

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
@@ -26,7 +27,7 @@ import (
 // unwrapped are the methods with texts that concealed leaves to the store.
 var unwrapped = strings.Fields(
 	"Ack Claim Take Lane Poll FindWork " + // only relays and workers call these
-		"Info Tables " + // they read no row
+		"Info Tables TablesIn " + // they read no row
 		"FindByOwnIDs " + // it returns only ids; selection.ByOwnIDs writes the note from those
 		"TaskRows") // package ops reads only ids and names from it
 
@@ -82,6 +83,7 @@ func TestEachMethodOfATableWithTextsCallsConceal(t *testing.T) {
 			t.Fatal(err)
 		}
 		for feature, table := range map[string]any{
+			"batches":      batches.TableOf(st),
 			"figures":      figures.TableOf(st),
 			"flowrows":     flowrows.TableOf(st),
 			"incoming":     incoming.TableOf(st),

@@ -96,6 +96,8 @@ func (b *testBundle) quoteEverywhere() http.Handler {
 	must(b.store.DB().Exec(`INSERT INTO waybill_incoming (name, payload) VALUES ('targets', '{"card":"SECRETincoming"}')`))
 	former := schedule.Row{Name: "former", Current: schedule.Line{Spec: "@daily", Next: time.Now()}}
 	must(schedule.TableOf(b.store).Write(ctx, former))
+	startBatch(b.t, other, "stuck", marked("targets", "following"))
+	startBatch(b.t, b.store, "waiting", waybill.Event{Name: "done"}, marked("retrying", "retrying"))
 	time.Sleep(6 * time.Minute)
 
 	handler, err := admin.Handler(admin.Config{
@@ -110,7 +112,7 @@ func (b *testBundle) quoteEverywhere() http.Handler {
 var walkedForms = strings.Fields(`
 	- payload=true q=status:failed q=error:refused q=acme name=retrying name=unplanned name=blocked name=deferred
 	receiver=blocked receiver=deferred receiver=unplanned receiver=targets receiver=blocked&target=acme
-	receiver=blocked&rate=1/s kind=missed&receiver=missed schedule=report schedule=former id=1`)
+	receiver=blocked&rate=1/s kind=missed&receiver=missed schedule=report schedule=former id=1 batch=1`)
 
 // walk sends each form to each route of the router, and returns the routes that have shown each marker.
 func (b *testBundle) walk(user User) map[string][]string {
@@ -200,7 +202,7 @@ func TestNoRouteShowsAPayload(t *testing.T) {
 					}
 					return
 				}
-				want := strings.Fields(`SECRETanswer SECRETblocked SECRETdeferred SECRETfailed SECRETheader SECRETincoming
+				want := strings.Fields(`SECRETanswer SECRETblocked SECRETdeferred SECRETfailed SECRETfollowing SECRETheader SECRETincoming
 					SECRETmissed SECRETpanic SECRETreplay SECRETretrying SECRETschedule SECRETunplanned`)
 				if diff := cmp.Diff(want, slices.Sorted(maps.Keys(shown))); diff != "" {
 					t.Errorf("the markers that a user with payloads sees (-want +got):\n%s", diff)

@@ -87,6 +87,14 @@ paths:
     get:
       summary: The schedules, with their times, pauses and requested runs
       responses: {"200": {description: The schedules, content: {application/json: {schema: {$ref: "#/components/schemas/web.scheduleList"}}}}}
+  /api/batches:
+    get:
+      summary: The batches with their progress and what they wait for, newest first
+      parameters:
+        - {name: batch, in: query, description: only the one with this id, schema: {type: integer}}
+        - {name: open, in: query, description: "only those that have not ended, oldest first", schema: {type: boolean}}
+        - {name: after, in: query, description: next of the previous page, schema: {type: integer}}
+      responses: {"200": {description: At most 50 batches, content: {application/json: {schema: {$ref: "#/components/schemas/web.batchList"}}}}}
   /api/limits:
     get:
       summary: The limits in force, the declared ones, and those that operators have set
@@ -250,6 +258,18 @@ paths:
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
       summary: Forget a schedule that no running relay declares
+      responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+  /api/cancel_batch:
+    parameters:
+      - {name: batch, in: query, required: true, schema: {type: integer}}
+      - {name: running, in: query, description: also interrupt running deliveries, schema: {type: boolean}}
+      - {$ref: "#/components/parameters/reason"}
+      - {$ref: "#/components/parameters/dry_run"}
+    get:
+      summary: Say what this would change
+      responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
+    post:
+      summary: Cancel a batch and its deliveries, so that its event never follows
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/limit:
     parameters:
@@ -566,6 +586,52 @@ components:
                       - type: integer
                       - type: "null"
                   description: messages that workers hold
+      ops.Batch:
+          type: object
+          required: [cancelled, created_at, failed, id, members, name, owed, state, succeeded, text, then, wait_for_failed]
+          properties:
+              cancelled:
+                  type: integer
+              created_at:
+                  type: string
+                  format: date-time
+              ended_at:
+                  type: string
+                  format: date-time
+              failed:
+                  type: integer
+              fired_id:
+                  description: the following event
+                  type: integer
+              fix:
+                  description: the command that helps
+                  type: string
+              id:
+                  type: integer
+              members:
+                  description: events
+                  type: integer
+              name:
+                  type: string
+              owed:
+                  description: These four count the deliveries of the members. They do not change after the end.
+                  type: integer
+              state:
+                  description: State is open, ended, cancelling or cancelled. A batch is cancelling until its running deliveries have settled.
+                  type: string
+              succeeded:
+                  type: integer
+              text:
+                  description: what it waits for, or how it has ended
+                  type: string
+              then:
+                  description: the name of the following event
+                  type: string
+              wait_for_failed:
+                  type: boolean
+              waits_for:
+                  description: one of the deliveries that keep the batch open
+                  type: integer
       ops.BlockedKey:
           type: object
           required: [behind, delivery_id, since, target]
@@ -2149,6 +2215,23 @@ components:
                   type: number
               workers:
                   type: integer
+      web.batchList:
+          type: object
+          required: [at, batches, open]
+          properties:
+              at:
+                  type: string
+                  format: date-time
+              batches:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Batch'
+              next:
+                  description: after= of the next page
+                  type: integer
+              open:
+                  description: only those that have not ended are listed, oldest first
+                  type: boolean
       web.chart:
           type: object
           required: [history, range]

@@ -21,6 +21,8 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/waybill-go/waybill"
 )
 
 var update = flag.Bool("update", false, "write the schemas of openapi.yaml, and the screenshots in docs")
@@ -116,6 +118,9 @@ func TestOpenAPI(t *testing.T) {
 				form.Set("name", "crm.notify")
 			}
 			form.Set("schedule", "report")
+			if strings.Contains(v.path, "batch") {
+				form.Set("batch", fmt.Sprint(startBatch(b.t, b.store, "march", waybill.Event{Name: "import.done"})))
+			}
 			if v.path == "/remove_schedule" {
 				form.Set("schedule", b.formerSchedule(v.method))
 			}

@@ -77,6 +77,10 @@ var actions = map[string]action{
 	"pause_schedule":  {title: "Pause", role: Operate, do: pauseSchedule, accepts: "schedule for?"},
 	"resume_schedule": {title: "Resume", role: Operate, do: onSchedule(ops.ResumeSchedule), accepts: "schedule"},
 	"remove_schedule": {title: "Remove", role: Operate, do: onSchedule(ops.RemoveSchedule), accepts: "schedule"},
+	"cancel_batch": {
+		title: "Cancel the batch", role: Operate, do: cancelBatch, accepts: "batch running",
+		options: []option{checkbox("running", "Also interrupt its deliveries that are running")},
+	},
 	"retry_incoming": {
 		title: "Retry", role: Operate, do: retryIncoming, accepts: "id+ limit set", options: []option{limitOption},
 	},

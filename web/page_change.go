@@ -90,7 +90,7 @@ func (r *request) change(name string) (any, error) {
 }
 
 // returnPage matches the pages that can follow an action.
-var returnPage = regexp.MustCompile(`^(deliveries|delivery/\d+|errors|limits|incoming|receiver|schedules)$`)
+var returnPage = regexp.MustCompile(`^(batches|deliveries|delivery/\d+|errors|limits|incoming|receiver|schedules)$`)
 
 func (r *request) pageAfter(c Change) redirect {
 	next := url.Values{"done": {c.Text}}

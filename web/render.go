@@ -139,6 +139,7 @@ func (p page) Sections() []section {
 		link("Errors", "errors", "errors"),
 		link("Receivers", "receivers", "receivers", "receiver"),
 		link("Schedules", "schedules", "schedules"),
+		link("Batches", "batches", "batches"),
 		link("Incoming", "incoming", "incoming"),
 		link("Limits", "limits", "limits"),
 		link("Sizing", "sizing", "sizing", "sizing_lane"),

@@ -42,16 +42,19 @@ func badge(tone, word string) template.HTML {
 
 // tones gives each state the same colour on all pages.
 var tones = map[string]string{
-	"succeeded": "good",
-	"running":   "info",
-	"queued":    "queue",
-	"retrying":  "warn",
-	"retry":     "warn",
-	"deferred":  "warn",
-	"paused":    "warn",
-	"failed":    "bad",
-	"active":    "good",
-	"failing":   "bad",
+	"succeeded":  "good",
+	"running":    "info",
+	"queued":     "queue",
+	"retrying":   "warn",
+	"retry":      "warn",
+	"deferred":   "warn",
+	"paused":     "warn",
+	"failed":     "bad",
+	"open":       "info",
+	"ended":      "good",
+	"cancelling": "warn",
+	"active":     "good",
+	"failing":    "bad",
 }
 
 func toneOf(state string) string { return cmp.Or(tones[state], "idle") }

@@ -123,15 +123,15 @@ func addJSON(form url.Values, body []byte) error {
 
 // parameters are the values of a request that are not text. Views read text with FormValue.
 type parameters struct {
-	ids, events            []int64
-	before, after, example int64
-	limit, batchSize       int
-	keep, pauseFor         time.Duration
-	first, last            time.Time
-	set                    *ops.Set
-	values                 ops.LimitValues
+	ids, events                   []int64
+	before, after, example, batch int64
+	limit, batchSize              int
+	keep, pauseFor                time.Duration
+	first, last                   time.Time
+	set                           *ops.Set
+	values                        ops.LimitValues
 
-	dryRun, payload, now, early, lost, running, allReceivers, newTargets, reopen, perKey, reset, failed bool
+	dryRun, payload, now, early, lost, running, allReceivers, newTargets, reopen, perKey, reset, failed, open bool
 }
 
 func (p *parameters) read(name, text string) (err error) {
@@ -144,6 +144,10 @@ func (p *parameters) read(name, text string) (err error) {
 		var id int64
 		id, err = parse.ID(text)
 		p.events = append(p.events, id)
+	case "batch":
+		p.batch, err = parse.ID(text)
+	case "open":
+		p.open, err = parse.Bool(text)
 	case "before":
 		p.before, err = parse.ID(text)
 	case "after":

@@ -145,6 +145,7 @@ func views() []view {
 		readPage("/receivers", "receivers", lastSuccesses, "quiet_for?"),
 		readPage("/receiver", "receiver", receiver, "name range?"),
 		readPage("/schedules", "schedules", sharingPages(schedules), ""),
+		readPage("/batches", "batches", sharingPages(batchPage), "batch? open? after?"),
 		readPage("/limits", "limits", sharingPages(limits), "receiver?"),
 		readPage("/sizing", "sizing", sharing(lanes), ""),
 		readPage("/sizing/{lane}", "sizing_lane", sharing(lane),

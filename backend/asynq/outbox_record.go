@@ -38,14 +38,47 @@ import (
 func (o *Outbox) Enqueue(
 	ctx context.Context, tx waybill.Tx, task *asynq.Task, opts ...asynq.Option,
 ) (*asynq.TaskInfo, error) {
+	info, _, err := o.enqueueIn(ctx, tx, task, opts)
+	return info, err
+}
+
+// Fire is Enqueue for a member of a batch. It returns the id of the task's event, for [batch.Start] and [batch.Add].
+//
+// [batch.Start]: https://pkg.go.dev/github.com/waybill-go/waybill/batch#Start
+// [batch.Add]: https://pkg.go.dev/github.com/waybill-go/waybill/batch#Add
+func (o *Outbox) Fire(ctx context.Context, tx waybill.Tx, task *asynq.Task, opts ...asynq.Option) (int64, error) {
+	_, id, err := o.enqueueIn(ctx, tx, task, opts)
+	return id, err
+}
+
+// Event returns a task as the event that follows a batch, and records nothing. Use the result for only one batch.
+// ProcessIn counts from this call. TaskID and Unique are refused, because a conflict would drop the task unnoticed.
+func (o *Outbox) Event(task *asynq.Task, opts ...asynq.Option) (waybill.Envelope, error) {
+	info, r, err := o.compose(task, opts)
+	if err != nil {
+		return waybill.Envelope{}, err
+	}
+	if r.hasKeys() {
+		return waybill.Envelope{}, fmt.Errorf("asynq: task %s follows a batch: remove its TaskID and Unique", info.Type)
+	}
+	return r.event(info)
+}
+
+func (o *Outbox) enqueueIn(
+	ctx context.Context, tx waybill.Tx, task *asynq.Task, opts []asynq.Option,
+) (info *asynq.TaskInfo, id int64, err error) {
 	if tx == nil {
-		return nil, errors.New("asynq: enqueue without a transaction: " +
+		return nil, 0, errors.New("asynq: enqueue without a transaction: " +
 			"pass one, add it to the context with waybill.WithTx, or call EnqueueNow")
 	}
-	return o.enqueue(ctx, tx, task, opts, func(event any) error {
-		_, err := o.store.Fire(ctx, tx, event)
+	info, err = o.enqueue(ctx, tx, task, opts, func(event any) (err error) {
+		id, err = o.store.Fire(ctx, tx, event)
 		return err
 	})
+	if err != nil {
+		return nil, 0, err
+	}
+	return info, id, nil
 }
 
 // EnqueueContext is Enqueue in the transaction that waybill.WithTx added to the context. It

@@ -187,14 +187,14 @@ func (p *program) started() []run {
 	return slices.Clone(p.runs)
 }
 
-// fire fires n events in batches.
+// fire fires n events, with several in each call.
 func (p *program) fire(ctx context.Context, n int, event func(i int) job) error {
 	if p.outbox != nil {
 		return p.enqueue(ctx, n, event)
 	}
-	const batch = 500
-	for first := 0; first < n; first += batch {
-		events := make([]any, min(batch, n-first))
+	const chunk = 500
+	for first := 0; first < n; first += chunk {
+		events := make([]any, min(chunk, n-first))
 		for i := range events {
 			events[i] = event(first + i)
 		}

@@ -19,7 +19,7 @@ func TestAllCases(t *testing.T) {
 		t.Fatal(err)
 	}
 	var report []result
-	if err := json.Unmarshal(out.Bytes(), &report); err != nil || len(report) != 92 {
+	if err := json.Unmarshal(out.Bytes(), &report); err != nil || len(report) != 96 {
 		t.Fatalf("the report is incomplete: %v: %s", err, &out)
 	}
 	for _, r := range report {

@@ -15,8 +15,11 @@ import (
 
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/store"
 )
 
 const (
@@ -62,6 +65,9 @@ func (s *shop) run(ctx context.Context) error {
 		return err
 	}
 	if _, err := s.store.FireAll(ctx, firstEvents(started)...); err != nil {
+		return err
+	}
+	if err := s.importProducts(ctx, firstImport-int(firstImportAge.Minutes())*sellerRate); err != nil {
 		return err
 	}
 	if s.Opened != nil {
@@ -129,15 +135,28 @@ func (s *shop) trade(ctx context.Context, started time.Time) error {
 			continue
 		}
 		now := time.Now()
-		events := orderEvents(number, now)
 		if now.After(nextImport) {
-			events = append(events, importEvents(importSize)...)
+			if err := s.importProducts(ctx, importSize); err != nil {
+				return err
+			}
 			nextImport = now.Add(importEvery)
 		}
-		if err := s.record(ctx, events, orderTask(number)); err != nil {
+		if err := s.record(ctx, orderEvents(number, now), orderTask(number)); err != nil {
 			return err
 		}
 	}
+}
+
+// importProducts fires the changes of the big seller as a batch, which a report follows.
+func (s *shop) importProducts(ctx context.Context, products int) error {
+	return s.store.Transaction(ctx, "", func(ctx context.Context, tx any, in store.Store) error {
+		ids, err := in.FireAll(ctx, importEvents(products)...)
+		if err != nil {
+			return err
+		}
+		_, err = batch.Start(ctx, in, port.TxOf(tx), reportDue{"import"}, ids, batch.Options{Name: "import of " + bigSeller})
+		return err
+	})
 }
 
 // record writes events and a task in one transaction, as an application does.

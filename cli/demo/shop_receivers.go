@@ -52,7 +52,7 @@ const (
 	mailReceipt    = "mail.receipt"    // often needs a retry
 	mailReview     = "mail.review"     // is delayed
 	partnerWebhook = "partner.webhook" // has a rate per key, and one key has a backlog
-	reportBuild    = "report.build"    // gets the events of schedules
+	reportBuild    = "report.build"    // gets the events of schedules, and those that follow batches
 )
 
 const (

@@ -65,9 +65,10 @@ func importEvents(products int) []any {
 	return events
 }
 
-// firstEvents returns what the shop owes at its start. Only these events have deliveries that fail for good.
+// firstEvents returns what the shop owes at its start, besides an import. Only these events have deliveries that
+// fail for good.
 func firstEvents(now time.Time) []any {
-	events := importEvents(firstImport - int(firstImportAge.Minutes())*sellerRate)
+	var events []any
 	reviews := int(ordersPerMinute(now) * shippedShare * reviewDelay.Minutes())
 	for i := range reviews {
 		due := now.Add(reviewDelay * time.Duration(i) / time.Duration(reviews))

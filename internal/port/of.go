@@ -119,6 +119,10 @@ type foreign struct{ store store.Store }
 
 func (foreign) Tables() sqldb.Tables { return nil }
 
+func (foreign) TablesIn(ctx context.Context, _ waybill.Tx) (context.Context, sqldb.Tables, error) {
+	return ctx, nil, nil
+}
+
 func (foreign) InTransaction() bool { return false }
 
 func (foreign) HasOneWriter() bool { return false }

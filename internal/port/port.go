@@ -7,6 +7,7 @@ package port
 
 import (
 	"context"
+	"database/sql"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -21,6 +22,9 @@ import (
 type Driver interface {
 	// Tables returns nil for a store that a program has written itself.
 	Tables() sqldb.Tables
+	// TablesIn is Tables inside a transaction of the program. It also returns the context in which Fire would call
+	// targets functions.
+	TablesIn(ctx context.Context, tx waybill.Tx) (context.Context, sqldb.Tables, error)
 
 	// InTransaction reports whether the store works inside a transaction.
 	InTransaction() bool
@@ -80,6 +84,14 @@ type Driver interface {
 // TxFunc is what runs in a transaction.
 type TxFunc = func(ctx context.Context, tx any, in store.Store) error
 
+// TxOf returns the transaction of a TxFunc as Fire takes it.
+func TxOf(tx any) waybill.Tx {
+	if handle, ok := tx.(*sql.Tx); ok {
+		return waybill.FromSQL(handle)
+	}
+	return tx.(waybill.Tx)
+}
+
 // Batcher does the work of Lane and Heartbeat for all relays and workers of a process, at the cost of one.
 // The exported Store types implement it, so a wrapper that embeds one of them is a Batcher too.
 type Batcher interface {
@@ -110,6 +122,8 @@ type Work struct {
 	Placeholders []string // the subscribers of this program for which events wait to be planned
 
 	ScheduleRuns []string // the schedules that operators want to run now
+
+	OpenBatches bool
 
 	NextEvent int64 // the id that the next event will get
 }

@@ -177,7 +177,7 @@ func (p Postgres) sequenceRepairs(query Query) (repairs []Repair, err error) {
 
 // postgresAllowedSQL leaves out a table that an older format lacks.
 const postgresAllowedSQL = `
-WITH tables (name) AS (VALUES ('event'), ('delivery'), ('history'), ('incoming'))
+WITH tables (name) AS (VALUES ('event'), ('delivery'), ('history'), ('batch'), ('incoming'))
 SELECT name FROM tables WHERE has_table_privilege(to_regclass('waybill.' || name), 'SELECT')
  UNION ALL
 SELECT name || '_id_seq' FROM tables WHERE has_sequence_privilege(to_regclass('waybill.' || name || '_id_seq'), 'USAGE')`

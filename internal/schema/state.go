@@ -93,6 +93,7 @@ var sequences = []struct {
 	{"event", []column{{"event", "id"}, {"delivery", "event_id"}, {"history", "event_id"}}},
 	{"delivery", []column{{"delivery", "id"}, {"history", "delivery_id"}}},
 	{"history", []column{{"history", "id"}}},
+	{"batch", []column{{"batch", "id"}}},
 	{"incoming", []column{{"incoming", "id"}}},
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
@@ -86,7 +87,7 @@ func TestPollsLeaveOutFeaturesWithoutSQL(t *testing.T) {
 	waybill.Declare[placed](reg, "order.placed")
 	waybill.On(reg, "mail", nothing, waybill.Options{Subscribe: true})
 	db := thirdTables{}
-	if n := len(incoming.Poll(db, nil, nil)) + len(missed.Poll(db, nil)) + len(subscription.Poll(db, reg, nil)); n > 0 {
+	if n := len(incoming.Poll(db, nil, nil)) + len(missed.Poll(db, nil)) + len(subscription.Poll(db, reg, nil)) + len(batches.Poll(db, nil)); n > 0 {
 		t.Errorf("the poll has %d statements", n)
 	}
 }
@@ -132,6 +133,8 @@ func TestCommandsWithoutSQLAreRefused(t *testing.T) {
 		wantRefusal(t, "order and limits", flowrows.TableOf(st).SetLimit(ctx, flow.Setting{Receiver: "mail", Scope: flow.Receiver}))
 		_, err = ops.DismissUnmatched(ctx, st, "order.paid", false, action)
 		wantRefusal(t, "checks for missed events", err)
+		_, err = batches.TableOf(st).List(ctx, batches.Page{})
+		wantRefusal(t, "batches", err)
 		_, err = taskrows.NewTable(st.Tables(), st)
 		wantRefusal(t, "tasks of the Asynq Outbox", err)
 	})

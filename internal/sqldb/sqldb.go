@@ -11,8 +11,10 @@ package sqldb
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"reflect"
+	"strings"
 	"sync"
 
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -42,6 +44,9 @@ type Tables interface {
 	// LimitLockWaits limits each wait for a lock in the rest of a transaction that the store has begun, as in "5ms".
 	// It applies to Fire and to the program's functions, but not to the statements of Read and Write.
 	LimitLockWaits(ctx context.Context, limit string) error
+	// CheckVisible returns an error if row-level security can hide rows of these tables from the store. It guards the
+	// steps that would do harm if they took a hidden row for a missing one.
+	CheckVisible(ctx context.Context, tables ...string) error
 	// Memory has the values of Remembered.
 	Memory() *sync.Map
 }
@@ -127,6 +132,37 @@ func FindOne[T any](
 		return one, err
 	}
 	return found[0], nil
+}
+
+// Probe is a number that a relay reads in each poll.
+type Probe struct {
+	Text string      // a statement without parameters that returns one number, or no row
+	Set  func(int64) // is not called without a row
+}
+
+// ReadProbes returns one statement for all probes, so that a further feature adds none to the poll of an idle relay.
+func ReadProbes(probes ...Probe) []Statement {
+	if len(probes) == 0 {
+		return nil
+	}
+	texts := make([]string, len(probes))
+	answers := make([]sql.NullInt64, len(probes))
+	into := make([]any, len(probes))
+	for i, probe := range probes {
+		texts[i], into[i] = "("+probe.Text+")", &answers[i]
+	}
+	each := func(r scan.Row) error {
+		if err := r.Scan(into...); err != nil {
+			return err
+		}
+		for i, answer := range answers {
+			if answer.Valid {
+				probes[i].Set(answer.Int64)
+			}
+		}
+		return nil
+	}
+	return []Statement{{Text: "SELECT " + strings.Join(texts, ", "), Reset: func() {}, Each: each}}
 }
 
 // ReadLocked runs reads after a statement that tries to take a lock, and reports whether that has returned true. The

@@ -170,7 +170,7 @@ func (o *operations) checkTables(ctx context.Context) (format int, err error) {
 		return 0, fmt.Errorf("schema %q has no tables: "+
 			"run `bridge migrate` or postgres.Migrate to create them, or correct the namespace", o.namespace)
 	case err == nil && state.Err() != nil:
-		err = o.checkVisible(ctx, "version") // hidden rows make the tables seem old
+		err = o.CheckVisible(ctx, "version") // hidden rows make the tables seem old
 		if err == nil {
 			err = state.Err()
 		}
@@ -296,9 +296,7 @@ func (o *operations) hiddenRows(ctx context.Context, of roles) ([]ready.Hidden, 
 	return find(ctx, o, "look for row-level security", read, ready.HiddenSQL, o.namespace, tables, updated)
 }
 
-// checkVisible returns an error if row-level security can hide rows of these tables from the current
-// role. It guards the steps that would do harm if they took a hidden row for a missing one.
-func (o *operations) checkVisible(ctx context.Context, tables ...string) error {
+func (o *operations) CheckVisible(ctx context.Context, tables ...string) error {
 	hidden, err := o.hiddenRows(ctx, currentRole)
 	if err != nil {
 		return err

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -106,9 +108,8 @@ func (o *operations) lanes(ctx context.Context, names []string, work *port.Work)
 // they must also run on old tables and without new grants.
 func (o *operations) findWork(work *port.Work) (statements []statement) {
 	statements = append(statements, column(incoming.Poll(o, &work.Incoming, &work.IncomingRetry), bind)...)
-	if o.hasIncoming() {
-		statements = append(statements, missed.Poll(o, &work.NextEvent)...)
-	}
+	probes := append(missed.Poll(o, &work.NextEvent), batches.Poll(o, &work.OpenBatches)...)
+	statements = append(statements, sqldb.ReadProbes(probes...)...)
 	statements = append(statements, column(subscription.Poll(o, o.registry, &work.Placeholders), bind)...)
 	return statements
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
@@ -52,7 +53,7 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 	}
 	ids, next := request.Choose(old)
 	if len(ids) > 0 { // an event with hidden deliveries would seem to be settled
-		if err := o.checkVisible(ctx, "delivery", "history"); err != nil {
+		if err := o.CheckVisible(ctx, "delivery", "history"); err != nil {
 			return pruned, err
 		}
 	}
@@ -68,7 +69,11 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 	if err := missed.CheckBeforePrune(ctx, o, ids); err != nil {
 		return pruned, err
 	}
-	if err := o.send(ctx, append(o.endAbandoned(), query(&locked, scan.One, lockEventsSQL, ids))...); err != nil {
+	lock := o.endAbandoned()
+	if len(ids) > 0 {
+		lock = append(lock, query(&locked, scan.One, lockEventsSQL, ids))
+	}
+	if err := o.send(ctx, lock...); err != nil {
 		return pruned, fmt.Errorf("lock %d events: %w", len(ids), err)
 	}
 	next = batch.Next
@@ -82,7 +87,7 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 	if err := taskrows.RecordPruned(ctx, o, o, batch.Whole); err != nil {
 		return pruned, err
 	}
-	if err := o.send(ctx, pruneStatements(batch)...); err != nil {
+	if err := o.Write(ctx, append(pruneStatements(batch), batches.Prune(o, request.Keep)...)...); err != nil {
 		return pruned, fmt.Errorf("delete up to %d events: %w", len(locked), err)
 	}
 	return batch.Pruned, nil
@@ -107,6 +112,9 @@ func (o *operations) planPrune(
 		"at":       sqldb.OrNull(request.At),
 		"blocking": blocking,
 	})
+	if err == nil {
+		err = rows.KeepMembers(ctx, o, o, events)
+	}
 	if err != nil {
 		return rows.PruneBatch{}, err
 	}

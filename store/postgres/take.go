@@ -162,7 +162,7 @@ func (o *operations) eventsFirst(
 	}
 	why := found[0]
 	if why.eventless {
-		if err := o.checkVisible(ctx, "event"); err != nil {
+		if err := o.CheckVisible(ctx, "event"); err != nil {
 			return nil, false, err
 		}
 	}

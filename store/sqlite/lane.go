@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
@@ -94,7 +95,8 @@ func (d *database) lanes(ctx context.Context, names []string, work *port.Work) (
 // findWork returns the statements that fill in work.
 func (d *database) findWork(work *port.Work) (statements []sqldb.Statement) {
 	statements = append(statements, incoming.Poll(d, &work.Incoming, &work.IncomingRetry)...)
-	statements = append(statements, missed.Poll(d, &work.NextEvent)...)
+	probes := append(missed.Poll(d, &work.NextEvent), batches.Poll(d, &work.OpenBatches)...)
+	statements = append(statements, sqldb.ReadProbes(probes...)...)
 	statements = append(statements, subscription.Poll(d, d.registry, &work.Placeholders)...)
 	return statements
 }

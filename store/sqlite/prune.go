@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb"
@@ -44,7 +45,7 @@ func (d *database) Prune(ctx context.Context, request store.PruneRequest) (store
 	return write(ctx, d, fmt.Sprintf("prune what settled %s ago", request.Keep), func(s *step) (store.Pruned, error) {
 		batch, err := s.planPrune(request, ids, next)
 		if err == nil && !request.DryRun {
-			err = s.prune(batch)
+			err = s.prune(batch, request.Keep)
 		}
 		return batch.Pruned, err
 	})
@@ -82,6 +83,9 @@ const owedOfEventSQL = `
 // planPrune reads the history of events until a batch is full. It has the write lock, because a
 // retry could otherwise follow.
 func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (rows.PruneBatch, error) {
+	if len(ids) == 0 {
+		return rows.FillPrune(request, nil, next), nil
+	}
 	rules, err := s.allRules()
 	if err != nil {
 		return rows.PruneBatch{}, err
@@ -111,6 +115,9 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (r
 		}
 		events = append(events, event)
 		read += 1 + event.Attempts
+	}
+	if err := rows.KeepMembers(s.ctx, s.db, stepWriter{s}, events); err != nil {
+		return rows.PruneBatch{}, err
 	}
 	return rows.FillPrune(request, events, next), nil
 }
@@ -155,8 +162,8 @@ UPDATE waybill_event SET suppressed = '` + stored.Deleting + `' WHERE id = ?1 AN
 DELETE FROM waybill_tally WHERE minute < ?1 AND (minute, receiver) NOT IN (` + lastSuccessesSQL + `)`
 )
 
-// prune deletes a batch, and old figures.
-func (s *step) prune(batch rows.PruneBatch) error {
+// prune deletes events, old figures, and the batches that ended more than keep ago.
+func (s *step) prune(batch rows.PruneBatch, keep time.Duration) error {
 	if err := taskrows.RecordPruned(s.ctx, s.db, stepWriter{s}, batch.Whole); err != nil {
 		return err
 	}
@@ -177,7 +184,7 @@ func (s *step) prune(batch rows.PruneBatch) error {
 		statements = append(statements, sqldb.Exec(prunePayloadsSQL, id))
 	}
 	statements = append(statements, sqldb.Exec(deleteTalliesSQL, s.now-rows.TalliesKept.Microseconds()))
-	return s.run(statements...)
+	return s.run(append(statements, batches.Prune(s.db, keep)...)...)
 }
 
 const (

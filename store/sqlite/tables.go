@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -13,6 +14,13 @@ import (
 // clock. A write reads it under the write lock.
 
 func (d *database) Tables() sqldb.Tables { return d }
+
+func (d *database) TablesIn(ctx context.Context, tx waybill.Tx) (context.Context, sqldb.Tables, error) {
+	callers, err := callersTx(tx)
+	return waybill.WithTx(ctx, waybill.FromSQL(callers)), d.withTx(callers), err
+}
+
+func (d *database) CheckVisible(context.Context, ...string) error { return nil }
 
 func (d *database) Dialect() *sqldb.Dialect { return sqldb.SQLite }
 

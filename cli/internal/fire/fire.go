@@ -1,7 +1,7 @@
 // Package fire reads the events of the command fire, and writes them in one transaction.
 //
 // A file can be larger than the memory, and a wrong line must write nothing. A transaction that waits for a
-// slow pipe would hold its locks for that time. So the input is read several times, with one batch of events
+// slow pipe would hold its locks for that time. So the input is read several times, with only some events
 // in memory: first to check each line, without a transaction, and then to lock the keys and to write the
 // events. The input of a pipe is kept in a temporary file for that.
 package fire

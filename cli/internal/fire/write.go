@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
@@ -19,10 +20,10 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// A batch is written when it reaches one of these sizes.
+// Several events are written together, when they reach one of these sizes.
 const (
-	BatchEvents = 500
-	BatchBytes  = 1 << 20
+	ChunkEvents = 500
+	ChunkBytes  = 1 << 20
 )
 
 // Written is the result of Write.
@@ -30,6 +31,13 @@ type Written struct {
 	Deliveries int
 	Uncounted  bool   // Deliveries is unknown, because the role may fire but not read deliveries
 	Ignored    string // lists the first names of events without a receiver
+	Batch      int64  // the id, or 0
+}
+
+// Batch makes the events one batch, unless Then is empty.
+type Batch struct {
+	Then string // the name of the following event
+	batch.Options
 }
 
 // Subscribed returns the names and patterns of the events that subscribers get. A role that only fires finds none.
@@ -46,12 +54,21 @@ func Subscribed(ctx context.Context, st store.Store) (events []string, err error
 
 // Write writes the events in one transaction. subscribed comes from Subscribed. terminal shows the progress, and
 // can be nil.
-func (e *Events) Write(ctx context.Context, st store.Store, subscribed []string, terminal io.Writer) (Written, error) {
-	batch := eventBatch{file: e.file}
+func (e *Events) Write(
+	ctx context.Context, st store.Store, subscribed []string, group Batch, terminal io.Writer,
+) (Written, error) {
+	chunk := eventChunk{file: e.file}
 	ignored := ignoredNames{receivers: st.Info().Registry.Receivers(""), subscribed: subscribed}
 	progress := &progress{out: terminal, verb: "written", total: e.Total}
 	defer progress.clear()
-	err := st.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
+	err := st.Transaction(ctx, "", func(ctx context.Context, tx any, in store.Store) error {
+		if group.Then != "" {
+			then := waybill.Event{Name: group.Then}
+			ignored.check(&then)
+			if err := chunk.startBatch(ctx, in, port.TxOf(tx), then, group.Options); err != nil {
+				return err
+			}
+		}
 		err := port.Of(in).LockKeys(ctx, func(each func(any) error) error {
 			return e.each(func(event Event) error { return each(event.Envelope()) })
 		})
@@ -61,35 +78,46 @@ func (e *Events) Write(ctx context.Context, st store.Store, subscribed []string,
 		err = e.each(func(event Event) error {
 			ignored.check(&event.Event)
 			progress.add(event.size)
-			return batch.add(ctx, in, event)
+			return chunk.add(ctx, in, event)
 		})
 		if err != nil {
 			return err
 		}
-		return batch.write(ctx, in)
+		return chunk.write(ctx, in)
 	})
-	return Written{Deliveries: batch.deliveries, Uncounted: batch.uncounted, Ignored: ignored.list()}, err
+	return Written{Deliveries: chunk.deliveries, Uncounted: chunk.uncounted, Ignored: ignored.list(), Batch: chunk.batch}, err
 }
 
-// eventBatch has the events of the next statement.
-type eventBatch struct {
+// eventChunk has the events of the next statement.
+type eventChunk struct {
 	file       string
 	events     []Event
 	size       int
-	deliveries int  // of all batches
+	deliveries int  // of all chunks
 	uncounted  bool // a role that only fires cannot read deliveries
+
+	batch int64      // that gets the events as members, or 0
+	tx    waybill.Tx // of the batch
 }
 
-func (b *eventBatch) add(ctx context.Context, in store.Store, event Event) error {
+func (b *eventChunk) startBatch(
+	ctx context.Context, in store.Store, tx waybill.Tx, then waybill.Event, options batch.Options,
+) (err error) {
+	b.tx = tx
+	b.batch, err = batch.Start(ctx, in, tx, then, nil, options)
+	return err
+}
+
+func (b *eventChunk) add(ctx context.Context, in store.Store, event Event) error {
 	b.events = append(b.events, event)
 	b.size += event.size
-	if len(b.events) < BatchEvents && b.size < BatchBytes {
+	if len(b.events) < ChunkEvents && b.size < ChunkBytes {
 		return nil
 	}
 	return b.write(ctx, in)
 }
 
-func (b *eventBatch) write(ctx context.Context, in store.Store) error {
+func (b *eventChunk) write(ctx context.Context, in store.Store) error {
 	if len(b.events) == 0 {
 		return nil
 	}
@@ -102,6 +130,11 @@ func (b *eventBatch) write(ctx context.Context, in store.Store) error {
 		return b.withLine(err)
 	}
 	b.events, b.size = nil, 0
+	if b.batch != 0 {
+		if err := batch.Add(ctx, in, b.tx, b.batch, ids...); err != nil {
+			return err
+		}
+	}
 	if b.uncounted {
 		return nil
 	}
@@ -115,7 +148,7 @@ func (b *eventBatch) write(ctx context.Context, in store.Store) error {
 }
 
 // withLine adds the line of a duplicate to an error.
-func (b *eventBatch) withLine(err error) error {
+func (b *eventChunk) withLine(err error) error {
 	if duplicate, ok := errors.AsType[*waybill.DuplicateError](err); ok && b.file != "" {
 		for _, event := range slices.Backward(b.events) {
 			if event.DedupeKey == duplicate.Key {
@@ -159,7 +192,7 @@ func (n *ignoredNames) list() string {
 
 const redrawEvery = 200 * time.Millisecond
 
-// progress counts events in one line of a terminal. It shows nothing for a single batch.
+// progress counts events in one line of a terminal. It shows nothing for a few events.
 type progress struct {
 	out               io.Writer // nil unless it is a terminal
 	verb              string
@@ -171,7 +204,7 @@ type progress struct {
 func (p *progress) add(size int) {
 	p.done++
 	p.size += size
-	if p.out == nil || (p.done < BatchEvents && p.size < BatchBytes) || time.Since(p.drawn) < redrawEvery {
+	if p.out == nil || (p.done < ChunkEvents && p.size < ChunkBytes) || time.Since(p.drawn) < redrawEvery {
 		return
 	}
 	text := fmt.Sprintf("events %s: %s", p.verb, advice.Count(p.done))

@@ -23,6 +23,8 @@ const (
 	Running        = "bridge running"
 	Receivers      = "bridge receivers"
 	Schedules      = "bridge schedules"
+	Batches        = "bridge batches"
+	OpenBatches    = "bridge batches --open"
 	Subscriptions  = "bridge subscriptions"
 	Incoming       = "bridge incoming"
 	FailedIncoming = "bridge incoming --failed"

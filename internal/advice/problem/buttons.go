@@ -39,6 +39,10 @@ func showIncoming(Finding) []Button { return []Button{{"Show the rows", "incomin
 
 func showSchedules(Finding) []Button { return []Button{{"Show the schedules", "schedules", Everyone}} }
 
+func showBatches(Finding) []Button {
+	return []Button{{"Show the batches", "batches?open=true", Everyone}}
+}
+
 func failedIncomingButtons(Finding) []Button {
 	return []Button{{"Show the rows", "incoming?failed=true", Everyone}, {"Retry them now", "retry_incoming", Operators}}
 }

@@ -36,6 +36,7 @@ const (
 	Failed             Kind = "failed"
 	IncomingFailed     Kind = "incoming_failed"
 	ScheduleFailing    Kind = "schedule_failing"
+	BatchOverdue       Kind = "batch_overdue"
 	Missed             Kind = "missed"
 	MissedPruned       Kind = "missed_pruned"
 	Unmatched          Kind = "unmatched"
@@ -227,6 +228,12 @@ var table = []Row{{
 	Effect:  KeepsState,
 	Remedy:  always("remove the cause, and the latest time fires within about a minute:", command.Schedules),
 	Buttons: showSchedules,
+}, {
+	Kind:    BatchOverdue,
+	Meaning: "A batch has waited for no delivery for 2 minutes, but no relay has ended it.",
+	Effect:  KeepsState,
+	Remedy:  always("remove the cause, and its event follows within seconds; this lists the open batches:", command.OpenBatches),
+	Buttons: showBatches,
 }, {
 	Kind:    Missed,
 	Meaning: "Events have no delivery for a receiver, because the program that fired them does not declare it.",

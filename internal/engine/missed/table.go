@@ -218,19 +218,12 @@ func (t *Table) delete(ctx context.Context, receiver string, kind Kind, events [
 	return nil
 }
 
-// Poll returns the statements of a relay's poll that read the id of the next event, for Checker.Notice.
-func Poll(db sqldb.Tables, nextEvent *int64) []sqldb.Statement {
-	sql := feature.SQL(db)
-	if sql == nil {
+// Poll returns what a relay's poll reads for Checker.Notice: the id of the next event.
+func Poll(db sqldb.Tables, nextEvent *int64) []sqldb.Probe {
+	if !feature.Knows(db, "missed") {
 		return nil
 	}
-	each := func(r scan.Row) error {
-		var newest int64
-		err := r.Scan(&newest)
-		*nextEvent = newest + 1
-		return err
-	}
-	return []sqldb.Statement{{Text: sql.Poll, Reset: func() {}, Each: each}}
+	return []sqldb.Probe{{Text: feature.SQL(db).Poll, Set: func(newest int64) { *nextEvent = newest + 1 }}}
 }
 
 // jsonList puts a list into one parameter that both databases can read.

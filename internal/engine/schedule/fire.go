@@ -2,7 +2,6 @@ package schedule
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -236,10 +235,7 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 
 func fireIn(ctx context.Context, tx any, in store.Store, event any, at time.Time) error {
 	if firer, ok := event.(Firer); ok {
-		if handle, ok := tx.(*sql.Tx); ok {
-			tx = waybill.FromSQL(handle)
-		}
-		return firer.Fire(ctx, tx.(waybill.Tx))
+		return firer.Fire(ctx, port.TxOf(tx))
 	}
 	_, err := in.FireAll(ctx, occurred(event, at))
 	return err

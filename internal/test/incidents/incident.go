@@ -90,7 +90,8 @@ func (i Incident) Title() string {
 // All returns all incidents. It fails the test if a kind of problem has none.
 func All(t *testing.T) []Incident {
 	t.Helper()
-	all := slices.Concat(ofProcesses, ofQueues, ofFailures, ofWaits, ofPauses, ofEvents, ofSchedules, ofDatabases)
+	all := slices.Concat(ofProcesses, ofQueues, ofFailures, ofWaits, ofPauses, ofEvents, ofSchedules, ofBatches,
+		ofDatabases)
 	for _, kind := range problem.Kinds() {
 		if !slices.ContainsFunc(all, func(i Incident) bool { return i.Kind == kind }) {
 			t.Errorf("no incident produces the problem %s: add one to package incidents", kind)

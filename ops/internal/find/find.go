@@ -35,7 +35,7 @@ var explainers = []func(s *read.State, open []*read.Receiver) []problem.Finding{
 var reporters = []func(s *read.State) []problem.Finding{
 	// Work was dropped, was never created, or waits outside of a receiver's backlog.
 	blocked, failed, unreceived, missedEvents, firedElsewhere, unmatched, lateIncoming, failedIncoming, unplanned,
-	stoppedSchedules, firedAhead,
+	stoppedSchedules, overdueBatches, firedAhead,
 	// An operator's pause or a subscription is forgotten.
 	forgottenPauses, keyPauses, abandoned,
 	// A part is broken, or is set up in a way that harms deliveries.
@@ -75,7 +75,8 @@ func (v Verdict) repeats(found problem.Finding) bool {
 	switch found.Kind {
 	case problem.LostRuns: // a crashing worker would only lose them again
 		return has(problem.Crashing) || has(problem.WritesRefused)
-	case problem.NoRelay, problem.Crashing, problem.IncomingLate, problem.Unplanned, problem.ScheduleFailing:
+	case problem.NoRelay, problem.Crashing, problem.IncomingLate, problem.Unplanned, problem.ScheduleFailing,
+		problem.BatchOverdue:
 		return allRefused // these would blame a process
 	}
 	return found.Kind == problem.Failed && v.Causes[found.Receiver()].Kind == problem.Failing

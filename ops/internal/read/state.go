@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/engine/failure"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
@@ -26,15 +27,16 @@ const QueueTimeout = 2 * time.Second
 // State has everything that the status shows or judges.
 type State struct {
 	Backlog
-	Database      store.Database
-	Refused       string // the database's error while it keeps refusing the writes of this process
-	Incoming      incoming.State
-	Schedules     []Schedule // by name
-	ScheduleTable string     // as an operator writes it in SQL
-	Queues        map[string]Queue
-	Differences   map[string]string // by process: how its receivers differ from the usual ones
-	Misses        map[string]*Misses
-	Unreceived    []failure.Unreceived
+	Database       store.Database
+	Refused        string // the database's error while it keeps refusing the writes of this process
+	Incoming       incoming.State
+	Schedules      []Schedule      // by name
+	ScheduleTable  string          // as an operator writes it in SQL
+	OverdueBatches []batches.Batch // have waited for nothing for BatchOverdueAfter, oldest first
+	Queues         map[string]Queue
+	Differences    map[string]string // by process: how its receivers differ from the usual ones
+	Misses         map[string]*Misses
+	Unreceived     []failure.Unreceived
 }
 
 // Queue is the answer of a lane's queue.
@@ -74,9 +76,16 @@ func (s *State) readDatabase(ctx context.Context, st store.Store) (err error) {
 	if err := subscription.TableOf(st).CountPlaceholders(ctx, s.Subscriptions); err != nil {
 		return err
 	}
+	s.OverdueBatches, err = batches.TableOf(st).Overdue(ctx, s.At.Add(-BatchOverdueAfter))
+	if err := s.unlessDenied(err); err != nil {
+		return err
+	}
 	s.Schedules, err = Schedules(ctx, st, &s.Overview)
 	return err
 }
+
+// BatchOverdueAfter allows for a relay that cron starts each minute.
+const BatchOverdueAfter = 2 * time.Minute
 
 // maxKeyedTasks limits the events that a status reads for the types of one queue with keys.
 const maxKeyedTasks = 100_000

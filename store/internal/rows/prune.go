@@ -2,7 +2,11 @@ package rows
 
 import (
 	"cmp"
+	"context"
+	"slices"
 
+	"github.com/waybill-go/waybill/internal/engine/batches"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 )
@@ -22,6 +26,24 @@ type PruneEvent struct {
 // ScanPruneEvent reads the fields in their order.
 func ScanPruneEvent(r scan.Row, e *PruneEvent) error {
 	return r.Scan(&e.ID, &e.Attempts, &e.Whole, &e.Payload)
+}
+
+// KeepMembers changes the events that an open batch has yet to count, so that they stay.
+func KeepMembers(ctx context.Context, db sqldb.Tables, tx sqldb.Writer, events []PruneEvent) error {
+	var whole []int64
+	for _, event := range events {
+		if event.Whole {
+			whole = append(whole, event.ID)
+		}
+	}
+	members, err := batches.MembersAmong(ctx, db, tx, whole)
+	for i, event := range events {
+		if slices.Contains(members, event.ID) {
+			// The payload stays too, because a prune finds an event with its own Keep only while it has one.
+			events[i].Whole, events[i].Payload = false, false
+		}
+	}
+	return err
 }
 
 // PruneBatch is what one transaction deletes.

@@ -1,0 +1,366 @@
+package batch_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/relay"
+	"github.com/waybill-go/waybill/store"
+)
+
+var plain batch.Options
+
+func TestEventFollowsOnceHoweverMembersEnd(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.gallery())
+		b.run(st)
+		b.run(b.db.Open(b.gallery()))
+		id, ids := b.start(st, album{"a"}, batch.Options{Name: "holiday"}, later("x"), photo{"slow"}, photo{"broken"}, photo{"y"})
+		b.after(20 * time.Second)
+		shown := b.shown(st, id)
+		b.equal("progress", []int64{shown.Members, shown.Owed, shown.Succeeded, shown.Failed}, []int64{4, 1, 2, 1})
+		b.contains(shown.Text, "waits for 1 delivery. Delivery 1: Not delivered to resize yet")
+
+		b.cancel(st, store.Filter{Events: ids[:1]})
+		b.after(2*time.Second, "a 2/1/1")
+		b.repair()
+		must(ops.Retry(b.Context(), st, store.Filter{Status: waybill.Failed}, byAnn))(b)
+		b.after(5*time.Second, "a 2/1/1")
+		shown = b.shown(st, id)
+		b.equal("the end", []any{shown.State, shown.Name, shown.Failed, shown.FiredID > 0}, []any{"ended", "holiday", int64(1), true})
+		b.equal("members and payloads", b.db.Count("batch_member")+b.db.Count("batch WHERE next_event IS NOT NULL"), 0)
+	})
+}
+
+func TestFollowingEventIsAsFireWouldWriteIt(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.gallery())
+		const payload = `{"b": "<\u0000ü>",  "a": 1.50}`
+		then := waybill.Envelope{
+			Event:   waybill.Event{Name: "raw", Version: 3, Payload: []byte(payload)},
+			Headers: map[string]string{"tenant": "acme"}, CorrelationID: "request-1", Delete: waybill.WhenSettled,
+		}
+		first, _ := b.start(st, then, batch.Options{Name: `"ü"`})
+		second, _ := b.start(st, waybill.Event{Name: "result"}, plain, photo{"x"})
+		stop := b.run(st)
+		time.Sleep(3 * time.Second)
+		stop()
+
+		eventOf := func(id int64) *waybill.Event {
+			return must(st.Events(b.Context(), store.EventFilter{IDs: []int64{b.shown(st, id).FiredID}}))(b)[0]
+		}
+		got := eventOf(first)
+		b.equal("event", []any{got.Name, got.Version, string(got.Payload), got.CorrelationID}, []any{"raw", 3, payload, "request-1"})
+		b.equal("headers", got.Headers, map[string]string{
+			"tenant": "acme", "batch-id": "1", "batch-name": `"ü"`, "batch-succeeded": "0", "batch-failed": "0", "batch-cancelled": "0",
+		})
+		var result batch.Result
+		b.equal("error", json.Unmarshal(eventOf(second).Payload, &result), nil)
+		b.equal("an event without a payload", result, batch.Result{ID: second, Succeeded: 1})
+		b.equal("deleted at once", must(ops.Prune(b.Context(), st, time.Hour, 0, byAnn))(b).Events, int64(1))
+	})
+}
+
+func TestBatchNeedsItsCommit(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.gallery())
+		b.run(st)
+		_, tx := b.db.Begin(st)
+		must(batch.Start(b.Context(), st, waybill.FromSQL(tx), album{"rolled back"}, nil))(b)
+		b.equal("rollback", tx.Rollback(), nil)
+
+		_, tx = b.db.Begin(st)
+		id := must(batch.Start(b.Context(), st, waybill.FromSQL(tx), album{"filled"}, nil))(b)
+		ids := must(fire(b.Context(), st, waybill.FromSQL(tx), photo{"slow"}))(b)
+		b.equal("add", batch.Add(b.Context(), st, waybill.FromSQL(tx), id, ids[0], ids[0]), nil)
+		b.equal("add again", batch.Add(b.Context(), st, waybill.FromSQL(tx), id, ids...), nil)
+		must(batch.Start(b.Context(), st, waybill.FromSQL(tx), album{"empty"}, nil))(b)
+		b.equal("commit", tx.Commit(), nil)
+		b.after(2*time.Second, "empty 0/0/0")
+		b.after(10*time.Second, "empty 0/0/0", "filled 1/0/0")
+	})
+}
+
+func TestWrongCallsLeaveTheTransaction(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		ctx, st := b.Context(), b.db.Open(b.gallery())
+		_, handle := b.db.Begin(st)
+		tx := waybill.FromSQL(handle)
+		start := func(then any, member int64, name string) error {
+			_, err := batch.Start(ctx, st, tx, then, []int64{member}, batch.Options{Name: name})
+			return err
+		}
+		_, withoutTx := batch.Start(ctx, st, nil, album{}, nil)
+		for want, err := range map[string]error{
+			"the event is nil":          start(nil, 1, ""),
+			"the type is not declared":  start(struct{}{}, 1, ""),
+			"the limit for a following": start(album{strings.Repeat("x", 1<<20)}, 1, ""),
+			"0 is not the id":           start(album{}, 0, ""),
+			"control characters":        start(album{}, 1, "a\x00"),
+			"transaction":               withoutTx,
+			"does not exist":            batch.Add(ctx, st, tx, 99, 1),
+			"no delivery is running":    batch.AddToCurrent(ctx, st, tx, 1),
+		} {
+			b.contains(fmt.Sprint(err), want)
+		}
+		must(st.Fire(ctx, tx, photo{"x"}))(b)
+		b.equal("commit", handle.Commit(), nil)
+		b.equal("batches and events", []int{b.db.Count("batch"), b.db.Count("event")}, []int{0, 1})
+		if _, found := batch.ResultFrom(ctx); found {
+			b.Error("there is a result outside of a run")
+		}
+	})
+}
+
+func TestFailedDeliveryCanKeepTheBatchOpen(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.gallery())
+		b.run(st)
+		waits := batch.Options{WaitForFailed: true}
+		id, retried := b.start(st, album{"retried"}, waits, photo{"broken1"}, photo{"x"})
+		_, dismissed := b.start(st, album{"dismissed"}, waits, photo{"broken2"})
+		b.after(5 * time.Second)
+		b.db.Advance(40 * 24 * time.Hour)
+		must(ops.Prune(b.Context(), st, store.DefaultKeep, 0, byAnn))(b)
+		b.after(5 * time.Second)
+		shown := b.shown(st, id)
+		b.contains(shown.Text+shown.Fix, "waits until 1 failed delivery is retried or dismissed", "not an image", "bridge retry")
+		b.equal("problem", b.problem(st), "")
+
+		b.cancel(st, store.Filter{Events: dismissed, Status: waybill.Failed})
+		b.repair()
+		must(ops.Retry(b.Context(), st, store.Filter{Events: retried}, byAnn))(b)
+		b.after(3*time.Second, "dismissed 0/0/1", "retried 2/0/0")
+	})
+}
+
+type page struct{ Number int }
+
+func TestRunsFillALargeBatch(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		reg := b.gallery()
+		waybill.Declare[page](reg, "page")
+		var st store.Store
+		waybill.On(reg, "fill", func(ctx context.Context, p page) error {
+			time.Sleep(3 * time.Second) // all other members have settled by then
+			members := []any{photo{"a"}, photo{"b"}}
+			if p.Number < 3 {
+				members = append(members, page{p.Number + 1})
+			}
+			return inTx(ctx, st, func(tx waybill.Tx) error {
+				return batch.AddToCurrent(ctx, st, tx, must(fire(ctx, st, tx, members...))(b)...)
+			})
+		})
+		st = b.db.Open(reg)
+		b.run(st)
+		id, _ := b.start(st, album{"a"}, plain, page{1})
+		b.after(8 * time.Second)
+		b.after(4*time.Second, "a 9/0/0")
+
+		err := inTx(b.Context(), st, func(tx waybill.Tx) error { return batch.Add(b.Context(), st, tx, id, 1) })
+		if !errors.Is(err, batch.ErrEnded) || !waybill.IsPermanent(err) {
+			b.Errorf("adding after the end: %v", err)
+		}
+	})
+}
+
+func TestCancelledBatchHasNoEvent(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		ctx, st := b.Context(), b.db.Open(b.gallery())
+		b.run(st)
+		id, _ := b.start(st, album{"a"}, batch.Options{WaitForFailed: true}, photo{"slow"}, later("x"), photo{"broken"})
+		b.start(st, album{"other"}, plain, photo{"slow"})
+		time.Sleep(2 * time.Second)
+		dry := byAnn
+		dry.DryRun = true
+		b.contains(must(ops.CancelBatch(ctx, st, id, dry))(b).Text, "would be cancelled with its 2 owed deliveries")
+		b.equal("after the dry run", b.shown(st, id).State, "open")
+
+		effect := must(ops.CancelBatch(ctx, st, id, byAnn))(b)
+		b.contains(effect.Text+fmt.Sprint(effect.Warnings), "is cancelled with 1 delivery", "ends after 1 running delivery")
+		b.equal("while a run continues", b.shown(st, id).State, "cancelling")
+		err := inTx(ctx, st, func(tx waybill.Tx) error { return batch.Add(ctx, st, tx, id, 1) })
+		b.equal("refuses members", errors.Is(err, batch.ErrEnded), true)
+
+		b.after(15*time.Second, "other 1/0/0")
+		shown := b.shown(st, id)
+		b.equal("the end", []any{shown.State, shown.Succeeded, shown.Failed, shown.Cancelled}, []any{"cancelled", int64(1), int64(1), int64(1)})
+		b.equal("a second cancel", must(ops.CancelBatch(ctx, st, id, byAnn))(b).Changed, false)
+		if _, err := ops.CancelBatch(ctx, st, 99, byAnn); !errors.As(err, new(*ops.NotFoundError)) {
+			b.Errorf("an unknown batch: %v", err)
+		}
+	})
+}
+
+func TestReplacedMembersCountAsCancelled(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		key := waybill.KeyOf(func(photo) string { return "cover" })
+		st := b.db.Open(b.gallery(waybill.Options{Flow: &waybill.Flow{Key: key, Ordered: true, Latest: true}}))
+		b.start(st, album{"a"}, plain, photo{"1"}, photo{"2"}, photo{"3"})
+		b.run(st)
+		b.after(3*time.Second, "a 1/0/2")
+	})
+}
+
+func TestBatchWaitsForASubscriberThatIsDown(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		indexer := events()
+		waybill.On(indexer, "index", b.resize, waybill.Options{Subscribe: true, Lane: "index"})
+		stop := b.run(b.db.Open(indexer))
+		time.Sleep(time.Second)
+		stop()
+
+		st := b.db.Open(b.gallery())
+		b.run(st)
+		id, _ := b.start(st, album{"a"}, plain, photo{"x"})
+		b.after(10 * time.Second)
+		b.contains(b.shown(st, id).Text, "Not delivered to index yet")
+		b.run(b.db.Open(indexer))
+		b.after(3*time.Second, "a 2/0/0")
+	})
+}
+
+func TestReopenedMemberIsAwaitedAndCountsOnce(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.gallery())
+		b.run(st)
+		_, ids := b.start(st, album{"a"}, plain, photo{"slow"}, later("x"))
+		b.after(15 * time.Second)
+		again := ops.ReplayRequest{Events: store.EventFilter{IDs: ids[:1]}, Reopen: true}
+		b.equal("reopened", must(ops.ReplayAll(b.Context(), st, again, byAnn))(b).Reopened, 1)
+		b.cancel(st, store.Filter{Events: ids[1:]})
+		b.after(8 * time.Second)
+		b.after(4*time.Second, "a 1/0/1")
+	})
+}
+
+func TestPruneWaitsForTheEndOfTheBatch(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		reg := b.gallery()
+		reg.SetRetention("photo", 0, waybill.WhenSettled)
+		st := b.db.Open(reg)
+		b.run(st)
+		prune := func() { must(ops.Prune(b.Context(), st, store.DefaultKeep, 0, byAnn))(b) }
+		_, ids := b.start(st, album{"a"}, plain, photo{"x"}, photo{"broken"}, later("y"))
+		must(st.FireAll(b.Context(), photo{"no member"}))(b)
+		time.Sleep(5 * time.Second)
+		prune()
+		b.equal("photos while it is open", b.db.Count("event WHERE name = 'photo'"), 3)
+
+		b.cancel(st, store.Filter{Events: ids[2:]})
+		b.after(2*time.Second, "a 1/1/1")
+		prune()
+		b.equal("photos and batches after its end", []int{b.db.Count("event WHERE name = 'photo'"), b.db.Count("batch")}, []int{0, 1})
+		b.db.Advance(store.DefaultKeep + time.Minute)
+		prune()
+		b.equal("old batches", b.db.Count("batch"), 0)
+	})
+}
+
+func TestEachReceiverGetsTheEventWhicheverRelayFiresIt(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		renamed := events()
+		waybill.On(renamed, "publish", b.publish)
+		waybill.On(renamed, "notify", b.publish, waybill.Options{Lane: "mail"})
+		renamed.Rename("mail", "notify")
+		b.start(b.db.Open(renamed), album{"a"}, plain)
+
+		// This program lacks publish, has only the former name of notify, and has a receiver that the other one lacks.
+		other := events()
+		waybill.On(other, "mail", b.publish, waybill.Options{Lane: "mail"})
+		waybill.On(other, "audit", b.publish, waybill.Options{Lane: "mail", Subscribe: true})
+		stop := b.run(b.db.Open(other))
+		b.after(3*time.Second, "a 0/0/0", "a 0/0/0")
+		stop()
+		b.run(b.db.Open(renamed))
+		b.after(3*time.Second, "a 0/0/0", "a 0/0/0", "a 0/0/0")
+	})
+}
+
+func TestOneFaultyEventHarmsOnlyItsBatch(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		program := func(fault func(album) error) store.Store {
+			reg := events()
+			waybill.OnEach(reg, "publish",
+				func(_ context.Context, a album) ([]waybill.Target, error) {
+					return []waybill.Target{{Name: "web"}}, fault(a)
+				},
+				func(ctx context.Context, a album, _ string) error { return b.publish(ctx, a) })
+			return b.db.Open(reg)
+		}
+		healthy := program(func(album) error { return nil })
+		for _, name := range []string{"a", "fails", "panics", "b"} {
+			b.start(healthy, album{name}, plain)
+		}
+		stop := b.run(program(func(a album) error {
+			if a.Name == "panics" {
+				panic("no sites")
+			}
+			return map[string]error{"fails": errors.New("no such site")}[a.Name]
+		}))
+		b.after(2*time.Second, "a 0/0/0", "b 0/0/0")
+		b.equal("problem at first", b.problem(healthy), "")
+		time.Sleep(25 * time.Second)
+		b.log.Want(b, 2, "batch not ended")
+		b.db.Advance(2 * time.Minute)
+		b.contains(b.problem(healthy), "batch 2 has been due to end since", "1 more is overdue", "no such site")
+
+		stop()
+		b.run(healthy)
+		b.after(2*time.Second, "a 0/0/0", "b 0/0/0", "fails 0/0/0", "panics 0/0/0")
+		b.equal("problem after the repair", b.problem(healthy), "")
+	})
+}
+
+func TestDedupeKeyOfTheFollowingEventHolds(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.gallery())
+		then := waybill.Envelope{Event: album{"a"}, DedupeKey: "album-a"}
+		first, _ := b.start(st, then, plain)
+		second, _ := b.start(st, then, plain)
+		b.run(st)
+		b.after(2*time.Second, "a 0/0/0")
+		b.equal("the event of the second batch", b.shown(st, second).FiredID, b.shown(st, first).FiredID)
+	})
+}
+
+func TestRelayFromCronEndsBatches(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.gallery())
+		id, _ := b.start(st, album{"a"}, plain)
+		once := must(relay.New(relay.Config{Store: st, Backend: local.New(), Logger: b.logger}))(b)
+		must(once.Once(b.Context(), 0))(b)
+		b.equal("state", b.shown(st, id).State, "ended")
+	})
+}
+
+func TestPagesOfBatches(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.gallery())
+		b.start(st, album{"1"}, plain, later("x"))
+		b.start(st, album{"2"}, plain)
+		b.start(st, album{"3"}, plain, later("x"))
+		b.run(st)
+		b.after(2*time.Second, "2 0/0/0")
+		for open, want := range map[bool][]int64{false: {3, 2, 1}, true: {1, 3}} {
+			var got []int64
+			for filter := (ops.BatchFilter{Open: open, Limit: 1}); ; {
+				page, next, err := ops.Batches(b.Context(), st, filter)
+				got = append(got, must(page, err)(b)[0].ID)
+				if filter.After = next; next == 0 {
+					break
+				}
+			}
+			b.equal(fmt.Sprint("open: ", open), got, want)
+		}
+	})
+}

@@ -1,0 +1,204 @@
+package batch_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+)
+
+func onPostgres(t *testing.T, test func(*testBundle)) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		options := testDatabase
+		options.Conns = 10
+		test(setup(t, stores.Postgres(t, options)))
+	})
+}
+
+func (b *testBundle) begin(level pgx.TxIsoLevel) pgx.Tx {
+	tx := must(b.db.Pool.BeginTx(b.Context(), pgx.TxOptions{IsoLevel: level}))(b)
+	b.Cleanup(func() { _ = tx.Rollback(context.Background()) })
+	return tx
+}
+
+// asRole makes later stores use a new role with these grants.
+func (b *testBundle) asRole(grants string) (role string) {
+	role, url := services.PostgresRole(b, b.db.URL())
+	b.db.Exec(strings.ReplaceAll("GRANT USAGE ON SCHEMA shop TO ROLE;"+grants, "ROLE", role))
+	b.db.Connect(services.PoolConfig(b, url))
+	return role
+}
+
+const allGrants = `
+GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA shop TO ROLE; GRANT USAGE ON ALL SEQUENCES IN SCHEMA shop TO ROLE;`
+
+func TestOpenTransactionsKeepTheBatchOpenAndDoNotConflict(t *testing.T) {
+	onPostgres(t, func(b *testBundle) {
+		ctx, st := b.Context(), b.db.Open(b.gallery())
+		b.run(st)
+		id, _ := b.start(st, album{"a"}, plain, photo{"slow"})
+		all := []pgx.Tx{b.begin(pgx.RepeatableRead), b.begin(pgx.Serializable), b.begin(pgx.Serializable)}
+		for _, tx := range all { // each has its snapshot before relays look at the batch
+			must(tx.Exec(ctx, "SELECT 1"))(b)
+		}
+		time.Sleep(3 * time.Second)
+		for _, tx := range all {
+			b.equal("add", batch.Add(ctx, st, tx, id, must(fire(ctx, st, tx, photo{"slow"}))(b)...), nil)
+		}
+		b.start(st, album{"other"}, plain)
+		b.after(15*time.Second, "other 0/0/0")
+		for _, tx := range all {
+			b.equal("commit", tx.Commit(ctx), nil)
+		}
+		b.after(8*time.Second, "other 0/0/0")
+		b.after(4*time.Second, "a 4/0/0", "other 0/0/0")
+	})
+}
+
+func TestSerializableTransactionsStartBatchesTogether(t *testing.T) {
+	onPostgres(t, func(b *testBundle) {
+		ctx, st := b.Context(), b.db.Open(b.gallery())
+		all := []pgx.Tx{b.begin(pgx.Serializable), b.begin(pgx.Serializable)}
+		for range 2 {
+			for _, tx := range all {
+				must(batch.Start(ctx, st, tx, album{"a"}, must(fire(ctx, st, tx, photo{"x"}))(b)))(b)
+			}
+		}
+		for _, tx := range all {
+			b.equal("commit", tx.Commit(ctx), nil)
+		}
+	})
+}
+
+func TestTargetsFunctionGetsTheTransactionOfStart(t *testing.T) {
+	onPostgres(t, func(b *testBundle) {
+		reg := events()
+		targets := func(ctx context.Context, _ album) ([]waybill.Target, error) {
+			var site string
+			err := postgres.TxFrom(ctx).QueryRow(ctx, "SELECT 'web'").Scan(&site)
+			return []waybill.Target{{Name: site}}, err
+		}
+		waybill.OnEach(reg, "publish", targets, func(ctx context.Context, a album, _ string) error { return b.publish(ctx, a) })
+		st := b.db.Open(reg)
+		_, tx := b.db.Begin(st)
+		must(batch.Start(b.Context(), st, waybill.FromSQL(tx), album{"a"}, nil))(b)
+		b.equal("commit", tx.Commit(), nil)
+		b.run(st)
+		b.after(2*time.Second, "a 0/0/0")
+	})
+}
+
+func TestGrantsOfAProgramThatOnlyFires(t *testing.T) {
+	onPostgres(t, func(b *testBundle) {
+		ctx := b.Context()
+		b.run(b.db.Open(b.gallery()))
+		role := b.asRole(`
+			GRANT SELECT ON shop.event, shop.version, shop.subscription TO ROLE; GRANT INSERT ON shop.event, shop.delivery TO ROLE;
+			GRANT USAGE ON SEQUENCE shop.event_id_seq TO ROLE`)
+		web := b.db.Open(b.gallery())
+		tx := b.begin(pgx.ReadCommitted)
+		_, err := batch.Start(ctx, web, tx, album{"a"}, nil)
+		b.contains(fmt.Sprint(err), "docs/operate/postgres.md")
+
+		b.db.Exec("GRANT SELECT, INSERT, UPDATE ON shop.batch TO " + role + "; GRANT SELECT, INSERT ON shop.batch_member TO " + role)
+		id := must(batch.Start(ctx, web, tx, album{"a"}, nil))(b)
+		b.equal("add", batch.Add(ctx, web, tx, id, must(fire(ctx, web, tx, photo{"x"}))(b)...), nil)
+		b.equal("commit", tx.Commit(ctx), nil)
+		b.after(3*time.Second, "a 1/0/0")
+	})
+}
+
+func TestDeliveriesContinueWithoutTheGrantForBatches(t *testing.T) {
+	onPostgres(t, func(b *testBundle) {
+		owner := b.db.Open(b.gallery())
+		role := b.asRole(allGrants)
+		b.run(b.db.Open(b.gallery()))
+		time.Sleep(3 * time.Second)
+		b.db.Exec("REVOKE ALL ON shop.batch FROM " + role)
+		b.start(owner, album{"a"}, plain, photo{"x"})
+		b.after(10 * time.Second)
+		b.db.Advance(2 * time.Minute)
+		b.contains(b.problem(owner), "may read their tables")
+
+		b.db.Exec("GRANT ALL ON shop.batch TO " + role)
+		b.after(3*time.Second, "a 1/0/0")
+	})
+}
+
+func TestHiddenDeliveriesEndNoBatch(t *testing.T) {
+	onPostgres(t, func(b *testBundle) {
+		owner := b.db.Open(b.gallery())
+		b.asRole(allGrants)
+		b.run(b.db.Open(b.gallery()))
+		time.Sleep(time.Second)
+		b.db.Exec(`ALTER TABLE #delivery ENABLE ROW LEVEL SECURITY; CREATE POLICY albums ON #delivery USING (receiver = 'publish')`)
+		id, _ := b.start(owner, album{"a"}, plain, photo{"x"})
+		b.after(5 * time.Second)
+		b.equal("state", b.shown(owner, id).State, "open")
+	})
+}
+
+// statements counts those that a pool sends.
+type statements struct{ atomic.Int64 }
+
+func (s *statements) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+	s.Add(1)
+	return ctx
+}
+
+func (*statements) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
+	return ctx
+}
+
+func (s *statements) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) { s.Add(1) }
+func (*statements) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData)       {}
+func (*statements) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)       {}
+
+func TestRunningProgramNoticesTheMigrationAndPollsNoMore(t *testing.T) {
+	onPostgres(t, func(b *testBundle) {
+		ctx, options := b.Context(), postgres.Options{Namespace: "old", Logger: b.logger}
+		before := schema.Postgres("old").Steps(0)[:schema.PostgresFormatWith("batch")-schema.Oldest]
+		services.PostgresExec(b, b.db.URL(), "CREATE SCHEMA old;"+schema.Script(before))
+		sent := &statements{}
+		config := services.PoolConfig(b, b.db.URL())
+		config.ConnConfig.Tracer = sent
+		b.db.Connect(config)
+		var st store.Store = must(postgres.Open(ctx, b.db.Pool, b.gallery(), options))(b)
+		poll := func() int64 {
+			must(port.Of(st).FindWork(ctx))(b) // the first one asks for grants
+			sent.Store(0)
+			must(port.Of(st).FindWork(ctx))(b)
+			return sent.Load()
+		}
+		withoutBatches := poll()
+		err := inTx(ctx, st, func(tx waybill.Tx) error {
+			_, err := batch.Start(ctx, st, tx, album{"a"}, nil)
+			return err
+		})
+		b.contains(fmt.Sprint(err), "bridge migrate")
+
+		stop := b.run(st)
+		time.Sleep(time.Second)
+		must(postgres.Migrate(ctx, b.db.Pool, options))(b)
+		b.start(must(postgres.Open(ctx, b.db.Pool, b.gallery(), options))(b), album{"a"}, plain)
+		b.after(4*time.Second, "a 0/0/0")
+		stop()
+		b.equal("statements of a poll", poll(), withoutBatches)
+		b.equal("work after the end", must(port.Of(st).FindWork(ctx))(b).OpenBatches, false)
+	})
+}

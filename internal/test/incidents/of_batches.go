@@ -1,0 +1,42 @@
+package incidents
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/engine/batches"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/store"
+)
+
+// startBatch starts an empty batch ten minutes ago.
+func (s *Shop) startBatch() {
+	s.ago(10 * time.Minute)
+	s.must(s.program.Transaction(s.t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
+		_, err := batch.Start(ctx, in, port.TxOf(tx), eventOf(s.Key), nil, batch.Options{Name: s.Schedule})
+		return err
+	}))
+}
+
+func endBatches(s *Shop) { s.must(batches.NewEnder(s.program, quiet).Look(s.t.Context())) }
+
+var ofBatches = []Incident{{
+	Kind: problem.BatchOverdue, Cause: "old relays", setups: ordinary,
+	begin:  (*Shop).startBatch,
+	repair: endBatches,
+	Advice: []Advice{{Command: "batches --open", Shows: "waits for a relay to end it"}},
+}, {
+	Kind: problem.BatchOverdue, Cause: "an error", setups: ordinary,
+	begin: func(s *Shop) {
+		s.startBatch()
+		s.Exec(`CREATE TRIGGER refuse BEFORE INSERT ON waybill_event BEGIN SELECT RAISE(ABORT, 'no new events'); END`)
+		endBatches(s)
+	},
+	repair: func(s *Shop) {
+		s.Exec(`DROP TRIGGER refuse`)
+		endBatches(s)
+	},
+	Advice: []Advice{{Command: "batches --open", Shows: "no new events"}},
+}}

@@ -1,0 +1,144 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/engine/batches"
+	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/ops/internal/phrase"
+	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/ops/internal/show"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Batch is a group of events, and the event that follows when none of their deliveries is owed.
+type Batch struct {
+	ID   int64  `json:"id"`
+	Name string `json:"name"`
+	// State is open, ended, cancelling or cancelled. A batch is cancelling until its running deliveries have settled.
+	State         string `json:"state"`
+	Then          string `json:"then"` // the name of the following event
+	WaitForFailed bool   `json:"wait_for_failed"`
+
+	Members int64 `json:"members"` // events
+	// These four count the deliveries of the members. They do not change after the end.
+	Owed      int64 `json:"owed"`
+	Succeeded int64 `json:"succeeded"`
+	Failed    int64 `json:"failed"`
+	Cancelled int64 `json:"cancelled"`
+
+	CreatedAt time.Time `json:"created_at"`
+	EndedAt   time.Time `json:"ended_at,omitzero"`
+	FiredID   int64     `json:"fired_id,omitempty"`  // the following event
+	WaitsFor  int64     `json:"waits_for,omitempty"` // one of the deliveries that keep the batch open
+	Text      string    `json:"text"`                // what it waits for, or how it has ended
+	Fix       string    `json:"fix,omitempty"`       // the command that helps
+}
+
+// BatchFilter selects batches.
+type BatchFilter struct {
+	ID    int64 // only this batch; the other fields are ignored then
+	Open  bool  // only those that have not ended, oldest first; otherwise all, newest first
+	After int64 // next of the previous page
+	Limit int   // defaults to 100
+}
+
+// Batches returns a page of batches. next is BatchFilter.After for the next page, or 0 if this is the last one. Its time
+// grows with the members of the open ones.
+func Batches(ctx context.Context, st store.Store, filter BatchFilter) (page []Batch, next int64, err error) {
+	defer setType(&err)
+	rows, next, err := batchRows(ctx, st, filter)
+	if err != nil {
+		return nil, 0, err
+	}
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return nil, 0, err
+	}
+	page = make([]Batch, len(rows))
+	for i, row := range rows {
+		page[i] = Batch{
+			ID: row.ID, Name: row.Name, Then: row.Event, WaitForFailed: row.WaitForFailed, Members: row.Members,
+			Owed: row.Owed, Succeeded: row.Succeeded, Failed: row.Failed, Cancelled: row.Cancelled,
+			CreatedAt: row.CreatedAt, EndedAt: row.EndedAt, FiredID: row.FiredID,
+		}
+		if err := page[i].describe(ctx, st, now, row); err != nil {
+			return nil, 0, err
+		}
+	}
+	return page, next, nil
+}
+
+func batchRows(ctx context.Context, st store.Store, filter BatchFilter) (rows []batches.Batch, next int64, err error) {
+	if filter.ID != 0 {
+		row, err := findBatch(ctx, st, filter.ID)
+		return []batches.Batch{row}, 0, err
+	}
+	if err := read.CheckLimit(filter.Limit); err != nil {
+		return nil, 0, err
+	}
+	limit := cmp.Or(filter.Limit, 100)
+	rows, err = batches.TableOf(st).List(ctx, batches.Page{Open: filter.Open, After: filter.After, Limit: limit + 1})
+	if len(rows) > limit {
+		return rows[:limit], rows[limit-1].ID, err
+	}
+	return rows, 0, err
+}
+
+func findBatch(ctx context.Context, st store.Store, id int64) (batches.Batch, error) {
+	found, err := batches.TableOf(st).List(ctx, batches.Page{ID: id})
+	if len(found) == 0 {
+		missing := input.NotFoundf("there is no batch %d: it may have been pruned; `%s` lists the others", id, command.Batches)
+		return batches.Batch{}, cmp.Or(err, missing)
+	}
+	return found[0], err
+}
+
+// describe sets State, WaitsFor, Text and Fix.
+func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview, row batches.Batch) error {
+	hasEnded, isCancelled := !row.EndedAt.IsZero(), !row.CancelledAt.IsZero()
+	switch {
+	case hasEnded && isCancelled:
+		b.State, b.Text = "cancelled", "no event has followed"
+		return nil
+	case hasEnded:
+		b.State, b.Text = "ended", fmt.Sprintf("event %d has followed", row.FiredID)
+		return nil
+	case isCancelled:
+		b.State = "cancelling"
+	default:
+		b.State = "open"
+	}
+	if row.Blocker() == 0 {
+		b.Text = "waits for a relay to end it"
+		if row.Error != "" {
+			b.Text = "relays cannot end it: " + phrase.Brief(row.Error)
+		}
+		return nil
+	}
+	blocking := store.Filter{Events: []int64{row.Blocker()}, State: stored.Owed, Limit: 1}
+	b.Text = "waits for " + words.Count(row.Owed, "delivery", "deliveries")
+	if row.Owed == 0 {
+		blocking.State, blocking.Status = "", waybill.Failed
+		b.Text = "waits until " + words.Count(row.Failed, "failed delivery is", "failed deliveries are") + " retried or dismissed"
+	}
+	found, err := st.Deliveries(ctx, blocking)
+	if err != nil || len(found) == 0 { // it has just settled
+		return err
+	}
+	explained, err := show.Explain(ctx, st, now, row.CreatedAt, found, store.HistoryFilter{Delivery: found[0].ID})
+	if err != nil {
+		return err
+	}
+	example := explained[0]
+	b.WaitsFor, b.Fix = example.ID, example.Fix
+	b.Text += fmt.Sprintf(". Delivery %d: %s", example.ID, example.Text)
+	return nil
+}
