@@ -12,6 +12,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/internal/engine/batches"
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
@@ -362,5 +364,30 @@ func TestPagesOfBatches(t *testing.T) {
 			}
 			b.equal(fmt.Sprint("open: ", open), got, want)
 		}
+	})
+}
+
+// interrupted calls a function before each transaction.
+type interrupted struct {
+	store.Store
+	before func()
+}
+
+func (s *interrupted) Transaction(ctx context.Context, txType string, f port.TxFunc) error {
+	s.before()
+	return s.Store.Transaction(ctx, txType, f)
+}
+
+func TestMemberThatIsAddedAfterTheLookIsAwaited(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		ctx, st := b.Context(), b.db.Open(b.gallery())
+		id, _ := b.start(st, album{"a"}, plain)
+		add := func() {
+			b.equal("add", inTx(ctx, st, func(tx waybill.Tx) error {
+				return batch.Add(ctx, st, tx, id, must(fire(ctx, st, tx, photo{"x"}))(b)...)
+			}), nil)
+		}
+		b.equal("look", batches.NewEnder(&interrupted{st, add}, b.logger).Look(ctx), nil)
+		b.equal("state", b.shown(st, id).State, "open")
 	})
 }
