@@ -26,7 +26,7 @@ import (
 // TestQuickstarts builds and runs the programs of the pages, and places two orders.
 func TestQuickstarts(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"quickstart.md", "from-river.md"} {
+	for _, page := range []string{"quickstart.md", "backends/river.md"} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			address, err := loopback.Reserve()

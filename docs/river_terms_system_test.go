@@ -43,7 +43,7 @@ func declareReceipts(reg *waybill.Registry, send func(context.Context, OrderPlac
 
 func TestRiversTerms(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "river_terms_system_test.go", "from-river.md", "## River's terms in Waybill")
+	checkExample(t, "river_terms_system_test.go", "backends/river.md", "## River's terms in Waybill")
 	ctx := t.Context()
 	b := &consumerBundle{T: t, pool: services.Pool(t, services.Migrated(t))}
 	b.useRiver()

@@ -24,7 +24,8 @@ type Process struct {
 	Stopped   bool        `json:"-"`
 }
 
-// QueueState is what a relay knows about its queue.
+// QueueState is what a relay or worker reports in its heartbeat: the state of its queue, the features that it
+// supports, and what has gone wrong.
 type QueueState struct {
 	Size    int     `json:"size"`              // how many of its messages may wait
 	Waiting int     `json:"waiting"`           // how many do
