@@ -27,7 +27,8 @@ type Tables interface {
 	// Name returns the name of a table as an operator writes it in SQL.
 	Name(table string) string
 	// Has reports whether a table exists, or a column such as "incoming.due_at", because a store can work with an older
-	// format. It asks the database only if the last answer was no. The name must be one that a migration creates.
+	// format. It asks the database only if the last answer was no. The name must be that of a table, or of a column
+	// that an ALTER TABLE adds.
 	Has(ctx context.Context, name string) (bool, error)
 	// Knows is Has without asking the database.
 	Knows(name string) bool

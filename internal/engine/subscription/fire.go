@@ -20,7 +20,8 @@ type Subscribers struct {
 	active   []Row
 }
 
-// SelectRows returns the statement with which Fire reads the table.
+// SelectRows returns the statement with which Fire reads the table. A store may call it only if this package has a
+// file of SQL for its database.
 func SelectRows(db sqldb.Tables) string { return feature.SQL(db).all }
 
 // NewSubscribers takes all rows of the table.
