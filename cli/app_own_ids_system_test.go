@@ -96,7 +96,7 @@ func TestFindByOwnIDs(t *testing.T) {
 	withProducer(t, func(p *producer) {
 		// Event 1 has neither id, so "1" must not find it.
 		p.order("placed", 0)
-		values := []string{"req-77", "1", "007", "%", "req_77", `it's "a b"`, "Bestellung-ü-注文", "%s $1 @id #event waybill.event"}
+		values := []string{"req-77", "1", "007", "%", "req_77", `it's "a b"`, "Bestellung-ü-注文", "%s $1 @id waybill_event waybill.event"}
 		for i, value := range values {
 			p.order("placed", i, "--dedupe-key", value, "--correlation-id", "c"+value)
 			p.order("paid", i, "--correlation-id", value)
