@@ -179,9 +179,7 @@ func (b *backlog) verdict(threshold int64) (lines []string, estimated bool) {
 		b.must(nil, err)
 	})
 	for _, p := range report.Problems {
-		if p.Kind != "old_transaction" { // in simulated time, each transaction of the server's own work seems old
-			lines = append(lines, fmt.Sprint("problem ", p.Kind, " of ", p.Receiver, " since ", p.Since))
-		}
+		lines = append(lines, fmt.Sprint("problem ", p.Kind, " of ", p.Receiver, " since ", p.Since))
 	}
 	classes := func(of string, waiting, scheduled, running, retrying, failed int64) {
 		lines = append(lines, fmt.Sprintf("%s has waiting %t, scheduled %t, running %t, retrying %t, failed %t",

@@ -52,9 +52,7 @@ func (b *testBundle) status(st store.Store, want ...string) ops.Schedule {
 	b.must(err)
 	var kinds []string
 	for _, problem := range report.Problems {
-		if problem.Kind != "old_transaction" { // of a parallel test, by this test's clock
-			kinds = append(kinds, problem.Kind)
-		}
+		kinds = append(kinds, problem.Kind)
 	}
 	if !slices.Equal(kinds, want) || len(report.Pauses) > 0 {
 		b.Fatalf("the status has the problems %+v and the pauses %v, want %v", report.Problems, report.Pauses, want)

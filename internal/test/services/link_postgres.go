@@ -16,6 +16,7 @@ import (
 // simulateSQL gives a database the clock of a bubble. Its functions precede PostgreSQL's own in the search_path. The
 // time is in a sequence, because every transaction sees a new value there at once. now() keeps the first value that
 // a transaction has read. The server's timeouts count on the wall clock, so set_config turns them off.
+// A transaction's start is a time of that clock too, so pg_stat_activity shows each one as new. It would seem old.
 const simulateSQL = `
 CREATE SCHEMA bubble;
 CREATE SEQUENCE bubble.microseconds;
@@ -35,6 +36,11 @@ END $$;
 CREATE FUNCTION bubble.transaction_timestamp() RETURNS timestamptz STABLE LANGUAGE sql AS 'SELECT bubble.now()';
 CREATE FUNCTION bubble.set_config(text, text, boolean) RETURNS text LANGUAGE sql AS $$
     SELECT pg_catalog.set_config($1, CASE WHEN $1 LIKE '%timeout' THEN '0' ELSE $2 END, $3) $$;
+CREATE VIEW bubble.pg_stat_activity AS
+SELECT datname, pid, usename, application_name, backend_type, backend_xid, backend_xmin, state, state_change, query,
+       wait_event, wait_event_type, CASE WHEN xact_start IS NOT NULL THEN bubble.now() END AS xact_start
+  FROM pg_catalog.pg_stat_activity;
+GRANT SELECT ON bubble.pg_stat_activity TO PUBLIC;
 
 SET search_path = public, bubble, pg_catalog;
 DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path FROM CURRENT', current_database()); END $$;`

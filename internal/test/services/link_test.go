@@ -37,6 +37,7 @@ func TestLimitsOfSimulatedTime(t *testing.T) {
 			"current_setting('lock_timeout') = '5ms'",
 			"set_config('lock_timeout', '5ms', true) = '0'",
 			"set_config('work_mem', '5MB', true) = '5MB'",
+			"(SELECT xact_start = now() FROM pg_stat_activity WHERE pid = pg_backend_pid())",
 			"GREATEST(CURRENT_TIMESTAMP, CURRENT_DATE, LOCALTIMESTAMP, 'now') < now()",
 		} {
 			if !selectValue[bool](t, conn, "SELECT "+fact) {

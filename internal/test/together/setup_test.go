@@ -216,12 +216,10 @@ func (s *shop) status() *ops.Report {
 	return must(ops.Status(s.Context(), s.tool, nil))(s)
 }
 
-// problems has a line for each problem. Each open transaction seems old after advance, so that kind is left out.
+// problems has a line for each problem.
 func (s *shop) problems() (texts string) {
 	for _, p := range s.status().Problems {
-		if p.Kind != "old_transaction" {
-			texts += fmt.Sprintf("%s: %s $ %s\n", p.Kind, strings.ReplaceAll(p.Text, "\n", "; "), p.Fix)
-		}
+		texts += fmt.Sprintf("%s: %s $ %s\n", p.Kind, strings.ReplaceAll(p.Text, "\n", "; "), p.Fix)
 	}
 	return texts
 }
