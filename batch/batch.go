@@ -37,7 +37,8 @@ type Options struct {
 // [Add]. If it is still empty then, it ends at once.
 //
 // then is the event that follows: anything that Fire accepts, with a payload of at most 1 MiB. A [waybill.Event] without
-// a payload gets the [Result] as JSON. If its dedupe key or a unique key is in use at the end, no second event is fired.
+// a payload gets the [Result] as JSON. Start calls the targets and key functions of its receivers, as Fire would. If its
+// dedupe key is in use at the end, no second event is fired. A unique key that is in use drops only that delivery.
 // A type that wraps the store gets the event in FireAll, as a [waybill.Plan].
 func Start(ctx context.Context, st store.Store, tx waybill.Tx, then any, members []int64, opts ...Options) (int64, error) {
 	var options Options

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
@@ -269,57 +270,79 @@ func TestPruneWaitsForTheEndOfTheBatch(t *testing.T) {
 }
 
 func TestEachReceiverGetsTheEventWhicheverRelayFiresIt(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
-		renamed := events()
-		waybill.On(renamed, "publish", b.publish)
-		waybill.On(renamed, "notify", b.publish, waybill.Options{Lane: "mail"})
-		renamed.Rename("mail", "notify")
-		b.start(b.db.Open(renamed), album{"a"}, plain)
+	for _, relayOf := range []string{"publisher", "auditor", "stranger"} {
+		t.Run(relayOf, func(t *testing.T) {
+			onEachStore(t, func(b *testBundle) {
+				site := "at the start"
+				sites := func(context.Context, album) ([]waybill.Target, error) { return []waybill.Target{{Name: site}}, nil }
+				publishAs := func(name string) func(context.Context, album, string) error {
+					return func(ctx context.Context, _ album, site string) error { return b.publish(ctx, album{name + " " + site}) }
+				}
+				programs := map[string]*waybill.Registry{"publisher": events(), "auditor": events(), "stranger": events()}
+				waybill.OnEach(programs["publisher"], "publish", sites, publishAs("plain"), waybill.Options{Lane: "p"})
+				waybill.OnEach(programs["publisher"], "mail", sites, publishAs("subscribed"), waybill.Options{Lane: "p", Subscribe: true})
+				waybill.OnEach(programs["auditor"], "audit", sites, publishAs("foreign"), waybill.Options{Lane: "a", Subscribe: true})
+				waybill.On(programs["stranger"], "resize", b.resize)
+				for _, reg := range programs { // they subscribe
+					stop := b.run(b.db.Open(reg))
+					time.Sleep(2 * time.Second)
+					stop()
+				}
+				publisher := b.db.Open(programs["publisher"])
+				id, _ := b.start(publisher, album{"a"}, plain)
 
-		// This program lacks publish, has only the former name of notify, and has a receiver that the other one lacks.
-		other := events()
-		waybill.On(other, "mail", b.publish, waybill.Options{Lane: "mail"})
-		waybill.On(other, "audit", b.publish, waybill.Options{Lane: "mail", Subscribe: true})
-		stop := b.run(b.db.Open(other))
-		b.after(3*time.Second, "a 0/0/0", "a 0/0/0")
-		stop()
-		b.run(b.db.Open(renamed))
-		b.after(3*time.Second, "a 0/0/0", "a 0/0/0", "a 0/0/0")
+				site = "at the end"
+				stop := b.run(b.db.Open(programs[relayOf]))
+				time.Sleep(2 * time.Second)
+				stop()
+				b.equal("state", b.shown(publisher, id).State, "ended")
+				b.run(publisher)
+				b.run(b.db.Open(programs["auditor"]))
+				b.after(3*time.Second, "foreign at the end 0/0/0", "plain at the start 0/0/0", "subscribed at the end 0/0/0")
+			})
+		})
+	}
+}
+
+func TestKeyCanBeTheNameOfTheBatch(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		reg := waybill.NewRegistry()
+		waybill.Declare[batch.Result](reg, "done")
+		byName := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(r batch.Result) string { return r.Name })}
+		waybill.On(reg, "publish", func(ctx context.Context, _ batch.Result) error {
+			return b.publish(ctx, album{waybill.DeliveryFrom(ctx).Target})
+		}, waybill.Options{Flow: byName})
+		st := b.db.Open(reg)
+		b.start(st, waybill.Event{Name: "done"}, batch.Options{Name: "march"})
+		b.run(st)
+		b.after(2*time.Second, "march 0/0/0")
 	})
 }
 
 func TestOneFaultyEventHarmsOnlyItsBatch(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
-		program := func(fault func(album) error) store.Store {
-			reg := events()
-			waybill.OnEach(reg, "publish",
-				func(_ context.Context, a album) ([]waybill.Target, error) {
-					return []waybill.Target{{Name: "web"}}, fault(a)
-				},
-				func(ctx context.Context, a album, _ string) error { return b.publish(ctx, a) })
-			return b.db.Open(reg)
+		st := b.db.Open(b.gallery())
+		for _, name := range []string{"a", "refused", "refused too", "b"} {
+			b.start(st, waybill.Envelope{Event: album{name}, CorrelationID: name}, plain)
 		}
-		healthy := program(func(album) error { return nil })
-		for _, name := range []string{"a", "fails", "panics", "b"} {
-			b.start(healthy, album{name}, plain)
-		}
-		stop := b.run(program(func(a album) error {
-			if a.Name == "panics" {
-				panic("no sites")
-			}
-			return map[string]error{"fails": errors.New("no such site")}[a.Name]
+		b.db.Exec(stores.Pick(b.db, map[string]string{
+			"postgres": `ALTER TABLE #event ADD CONSTRAINT no_such_album CHECK (correlation_id NOT LIKE 'refused%')`,
+			"sqlite": `CREATE TRIGGER refuse BEFORE INSERT ON #event WHEN NEW.correlation_id LIKE 'refused%'
+				BEGIN SELECT RAISE(ABORT, 'no_such_album'); END`,
 		}))
+		b.run(st)
 		b.after(2*time.Second, "a 0/0/0", "b 0/0/0")
-		b.equal("problem at first", b.problem(healthy), "")
+		b.equal("problem at first", b.problem(st), "")
 		time.Sleep(25 * time.Second)
 		b.log.Want(b, 2, "batch not ended")
 		b.db.Advance(2 * time.Minute)
-		b.contains(b.problem(healthy), "batch 2 has been due to end since", "1 more is overdue", "no such site")
+		b.contains(b.problem(st), "batch 2 has been due to end since", "1 more is overdue", "no_such_album")
 
-		stop()
-		b.run(healthy)
-		b.after(2*time.Second, "a 0/0/0", "b 0/0/0", "fails 0/0/0", "panics 0/0/0")
-		b.equal("problem after the repair", b.problem(healthy), "")
+		b.db.Exec(stores.Pick(b.db, map[string]string{
+			"postgres": `ALTER TABLE #event DROP CONSTRAINT no_such_album`, "sqlite": `DROP TRIGGER refuse`,
+		}))
+		b.after(12*time.Second, "a 0/0/0", "b 0/0/0", "refused 0/0/0", "refused too 0/0/0")
+		b.equal("problem after the repair", b.problem(st), "")
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
@@ -67,6 +68,48 @@ func TestOpenTransactionsKeepTheBatchOpenAndDoNotConflict(t *testing.T) {
 		}
 		b.after(8*time.Second, "other 0/0/0")
 		b.after(4*time.Second, "a 4/0/0", "other 0/0/0")
+	})
+}
+
+func TestCancelDoesNotWaitForTransactionsThatAddMembers(t *testing.T) {
+	onPostgres(t, func(b *testBundle) {
+		ctx, st := b.Context(), b.db.Open(b.gallery())
+		b.run(st)
+		id, _ := b.start(st, album{"a"}, plain, later("x"))
+		tx := b.begin(pgx.ReadCommitted)
+		b.equal("add", batch.Add(ctx, st, tx, id, must(fire(ctx, st, tx, photo{"x"}))(b)...), nil)
+		must(ops.CancelBatch(ctx, st, id, byAnn))(b)
+		b.after(5 * time.Second)
+		b.equal("before the commit", b.shown(st, id).State, "cancelling")
+		b.equal("commit", tx.Commit(ctx), nil)
+		b.after(5 * time.Second)
+		shown := b.shown(st, id)
+		b.equal("the end", []any{shown.State, shown.Members}, []any{"cancelled", int64(2)})
+	})
+}
+
+func TestOldSnapshotCannotAddToAnEndedBatch(t *testing.T) {
+	onPostgres(t, func(b *testBundle) {
+		ctx, st := b.Context(), b.db.Open(b.gallery())
+		ended, _ := b.start(st, album{"ended"}, plain)
+		cancelled, _ := b.start(st, album{"cancelled"}, plain)
+		snapshots := map[int64]pgx.Tx{ended: b.begin(pgx.RepeatableRead), cancelled: b.begin(pgx.RepeatableRead)}
+		for _, tx := range snapshots {
+			must(tx.Exec(ctx, "SELECT 1"))(b)
+		}
+		must(ops.CancelBatch(ctx, st, cancelled, byAnn))(b)
+		b.run(st)
+		b.after(2*time.Second, "ended 0/0/0")
+		b.contains(fmt.Sprint(batch.Add(ctx, st, snapshots[ended], ended, 1)), "could not serialize")
+
+		// This looks like an Add during the cancel. Its member must not stay for ever.
+		b.equal("add to the cancelled batch", batch.Add(ctx, st, snapshots[cancelled], cancelled, 1), nil)
+		b.equal("commit", snapshots[cancelled].Commit(ctx), nil)
+		b.db.Advance(31 * 24 * time.Hour)
+		time.Sleep(2 * time.Minute)
+		var members int
+		b.equal("count", b.db.Pool.QueryRow(ctx, "SELECT count(*) FROM shop.batch_member").Scan(&members), nil)
+		b.equal("members after the prune", members, 0)
 	})
 }
 

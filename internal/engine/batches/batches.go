@@ -13,6 +13,7 @@
 //     was retried counts with its last outcome.
 //  4. Relays do not write the row of an open batch, unless it cannot end. A write would fail the REPEATABLE READ
 //     transactions that add members.
+//  5. A cancel does not wait for the lock of rule 2, because the runs of a large batch can hold it without a gap.
 //
 // The columns counted, succeeded, failed and cancelled of table batch_member are unused.
 //
@@ -67,7 +68,7 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, request Request) 
 	if err != nil {
 		return 0, err
 	}
-	next, err := planFollowing(ctx, st.Info().Registry, request.Then)
+	next, err := planFollowing(ctx, st.Info().Registry, request.Then, name)
 	if err != nil {
 		return 0, err
 	}

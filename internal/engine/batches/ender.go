@@ -13,7 +13,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/engine/panics"
 	"github.com/waybill-go/waybill/internal/engine/perstore"
 	"github.com/waybill-go/waybill/internal/engine/relayed"
 	"github.com/waybill-go/waybill/internal/port"
@@ -50,10 +49,13 @@ const (
 	lookGap = 250 * time.Millisecond
 	// endedAtOnce is how many batches one transaction ends.
 	endedAtOnce = 100
-	// endTimeout limits that transaction, including the targets functions that it calls.
+	// endTimeout limits that transaction.
 	endTimeout = 2 * time.Minute
 	// retryIn is the wait of a batch that could not be ended.
 	retryIn = 10 * time.Second
+	// lockWait limits the wait for an ordered key of the following event. A longer one would delay other batches, and
+	// could deadlock with a producer that needs a batch or a key of this transaction.
+	lockWait = "5ms"
 )
 
 // Ender ends the batches of a store. It remembers a member that keeps each batch open, so a look usually costs one
@@ -146,18 +148,22 @@ func (e *Ender) Look(ctx context.Context) error {
 }
 
 // endEach gives each batch its own transaction, so that a fault harms only its batch. It postpones a batch that fails.
-// It logs a new error, and stores it for the status.
+// It logs a new error, and stores it for the status. A lock is no fault, so the next look tries again.
 func (e *Ender) endEach(ctx context.Context, db sqldb.Tables, due []Batch) {
 	for _, b := range due {
 		err := e.end(ctx, []Batch{b})
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		e.retryAt[b.ID] = time.Now().Add(retryIn)
+		wait, level := retryIn, slog.LevelError
+		if sqldb.KindOf(err) == sqldb.LockTimeout {
+			wait, level = 0, slog.LevelDebug
+		}
+		e.retryAt[b.ID] = time.Now().Add(wait)
 		if text := store.CleanText(err.Error()); text != b.Error {
 			args := named.Args{"id": b.ID, "state": jsonText(state{text})}
 			err = errors.Join(err, db.Write(ctx, sqldb.Exec(feature.SQL(db).setState, args)))
-			e.log.Error("batch not ended, trying again", "batch_id", b.ID, "error", err)
+			e.log.Log(ctx, level, "batch not ended, trying again", "batch_id", b.ID, "error", err)
 		}
 	}
 }
@@ -218,8 +224,7 @@ func lock(ctx context.Context, db sqldb.Tables, due []Batch) (locked []Batch, ev
 }
 
 // fireFollowing fires the events of the batches that are not cancelled, and sets their FiredID.
-func fireFollowing(ctx context.Context, in store.Store, ended []Batch, events map[int64][]byte) (err error) {
-	defer panics.Catch(&err) // of a key or targets function
+func fireFollowing(ctx context.Context, in store.Store, ended []Batch, events map[int64][]byte) error {
 	var plans []any
 	var firing []*Batch
 	for i := range ended {
@@ -231,13 +236,14 @@ func fireFollowing(ctx context.Context, in store.Store, ended []Batch, events ma
 		if err := json.Unmarshal(events[b.ID], &next); err != nil {
 			return fmt.Errorf("read its following event: %w", err)
 		}
-		plans = append(plans, next.plan(in.Info().Registry, Result{b.ID, b.Name, b.Succeeded, b.Failed, b.Cancelled}))
+		plans = append(plans, next.plan(Result{b.ID, b.Name, b.Succeeded, b.Failed, b.Cancelled}))
 		firing = append(firing, b)
 	}
-	if port.Of(in).HasOneWriter() {
-		ctx = relayed.With(ctx, relayed.Firing{Deadline: time.Now().Add(relayed.WriteLockFor)})
+	db := port.Of(in).Tables()
+	if err := db.LimitLockWaits(ctx, lockWait); err != nil {
+		return err
 	}
-	ids, err := in.FireAll(ctx, plans...)
+	ids, err := in.FireAll(relayed.With(ctx, relayed.Firing{Planned: true}), plans...)
 	// The program has asked for only one event with that key, so the earlier one follows the batch.
 	isDuplicate := errors.Is(err, waybill.ErrDuplicate) && len(plans) == 1 && len(ids) == 1
 	if err != nil && !isDuplicate {
@@ -246,7 +252,7 @@ func fireFollowing(ctx context.Context, in store.Store, ended []Batch, events ma
 	for i, b := range firing {
 		b.FiredID = ids[i]
 	}
-	return nil
+	return db.LimitLockWaits(ctx, "0") // a commit that notifies waits for other such commits
 }
 
 // finish stores the totals of batches, and deletes their members and following events.

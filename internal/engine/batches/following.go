@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"slices"
 	"strconv"
 	"time"
 
@@ -13,9 +12,9 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/tracing"
 )
 
-// Any relay can end a batch, even one that does not declare the receivers of the following event. So Start plans that
-// event, and stores it with its deliveries. The relay plans the receivers that it declares again, as Fire would at that
-// moment, and keeps the stored deliveries of all others.
+// Any relay can end a batch, even one that does not declare the receivers of the following event, and the outcome must not
+// depend on which one does. So Start plans that event, and stores it with its deliveries. The relay calls no function of
+// the program. Subscribers get a placeholder instead, so their own relay plans the event.
 
 // following is the column next_event. It is a stored format, so it has its own fields instead of a waybill.Plan.
 type following struct {
@@ -35,7 +34,7 @@ type following struct {
 
 // delivery is a waybill.PlannedDelivery.
 type delivery struct {
-	Receivers   []string      `json:"receivers"` // the current name, and then the former ones
+	Receiver    string        `json:"receiver"`
 	Target      string        `json:"target,omitempty"`
 	MaxAttempts int           `json:"max_attempts"`
 	DueAt       time.Time     `json:"due_at,omitzero"`
@@ -46,13 +45,13 @@ type delivery struct {
 // maxPayload limits the following event, because a relay has those of endedAtOnce batches in memory.
 const maxPayload = 1 << 20
 
-func planFollowing(ctx context.Context, reg *waybill.Registry, then any) (_ following, err error) {
+func planFollowing(ctx context.Context, reg *waybill.Registry, then any, name string) (_ following, err error) {
 	ctx, span := tracing.Fire(ctx, 1)
 	defer func() { span.End(err) }()
 	raw, isRaw := then.(waybill.Event)
 	getsResult := isRaw && len(raw.Payload) == 0
 	if getsResult {
-		raw.Payload = json.RawMessage(jsonText(Result{}))
+		raw.Payload = json.RawMessage(jsonText(Result{Name: name}))
 		then = raw
 	}
 	plan, err := span.Plan(ctx, reg, then)
@@ -73,14 +72,13 @@ func planFollowing(ctx context.Context, reg *waybill.Registry, then any) (_ foll
 		next.Payload = ""
 	}
 	for _, d := range plan.Deliveries {
-		stored := delivery{reg.Keys(d.Receiver), d.Target, d.MaxAttempts, d.DueAt, d.Delay, d.UniqueKeys}
-		next.Deliveries = append(next.Deliveries, stored)
+		next.Deliveries = append(next.Deliveries, delivery{d.Receiver, d.Target, d.MaxAttempts, d.DueAt, d.Delay, d.UniqueKeys})
 	}
 	return next, nil
 }
 
-// plan returns what a relay with that registry fires. The store adds the deliveries of the declared receivers.
-func (f following) plan(reg *waybill.Registry, result Result) waybill.Plan {
+// plan returns what a relay fires.
+func (f following) plan(result Result) waybill.Plan {
 	event := &waybill.Event{
 		Name: f.Name, Version: f.Version, Payload: json.RawMessage(f.Payload), Headers: map[string]string{},
 		OccurredAt: f.OccurredAt, CorrelationID: f.CorrelationID, CausationID: f.CausationID,
@@ -92,17 +90,11 @@ func (f following) plan(reg *waybill.Registry, result Result) waybill.Plan {
 	result.addTo(event.Headers)
 
 	plan := waybill.Plan{Event: event, DedupeKey: f.DedupeKey, Keep: f.Keep, DueAt: f.DueAt, Suppressed: f.Suppressed}
-	isDeclared := func(name string) bool {
-		receiver := reg.Receiver(name)
-		return receiver != nil && receiver.Accepts(&waybill.Event{Name: f.Name}) == nil
-	}
 	for _, d := range f.Deliveries {
-		if !slices.ContainsFunc(d.Receivers, isDeclared) {
-			plan.Deliveries = append(plan.Deliveries, waybill.PlannedDelivery{
-				Receiver: d.Receivers[0], Target: d.Target, MaxAttempts: d.MaxAttempts,
-				DueAt: d.DueAt, Delay: d.Delay, UniqueKeys: d.UniqueKeys,
-			})
-		}
+		plan.Deliveries = append(plan.Deliveries, waybill.PlannedDelivery{
+			Receiver: d.Receiver, Target: d.Target, MaxAttempts: d.MaxAttempts,
+			DueAt: d.DueAt, Delay: d.Delay, UniqueKeys: d.UniqueKeys,
+		})
 	}
 	return plan
 }

@@ -4,17 +4,19 @@ import "github.com/waybill-go/waybill/internal/sqldb"
 
 func init() { feature.Add(sqldb.Postgres, &postgres) }
 
+// FOR KEY SHARE conflicts with the FOR UPDATE of lock, but not with the UPDATE of cancel.
+//
 // Each OFFSET 0, and the empty text after outcome, keeps the planner to the index of one event.
 var postgres = statements{
 	insert: `
 INSERT INTO waybill.batch (name, next_event, options, created_at)
 VALUES (@name::text, @next_event::text::json, @options::text::json, now()) RETURNING id`,
 	share: `
-SELECT id FROM waybill.batch WHERE id = @id::bigint AND ` + postgresIsOpen + ` AND cancelled_at IS NULL FOR SHARE`,
+SELECT id FROM waybill.batch WHERE id = @id::bigint AND ` + postgresIsOpen + ` AND cancelled_at IS NULL FOR KEY SHARE`,
 	shareOfEvent: `
 SELECT id FROM waybill.batch
  WHERE id = ANY(ARRAY(SELECT batch_id FROM waybill.batch_member WHERE event_id = @event::bigint)) AND ` + postgresIsOpen + ` AND cancelled_at IS NULL
- ORDER BY id FOR SHARE`,
+ ORDER BY id FOR KEY SHARE`,
 	addMembers: `
 INSERT INTO waybill.batch_member (batch_id, event_id) SELECT @id::bigint, unnest(@events::bigint[]) ON CONFLICT DO NOTHING`,
 
@@ -75,10 +77,13 @@ UPDATE waybill.batch SET cancelled_at = COALESCE(cancelled_at, now()), next_even
  WHERE id = @id::bigint AND ` + postgresIsOpen + ` RETURNING id`,
 
 	membersAmong: `SELECT event_id FROM waybill.batch_member WHERE event_id = ANY(@events::bigint[])`,
+	// A snapshot from before a cancel can add members even after the end.
 	deleteEnded: `
-DELETE FROM waybill.batch WHERE id = ANY(ARRAY(
-       SELECT id FROM waybill.batch WHERE ended_at < now() - @keep::bigint * interval '1 microsecond'
-        ORDER BY ended_at LIMIT 5000 FOR UPDATE SKIP LOCKED))`,
+WITH deleted AS (
+    DELETE FROM waybill.batch WHERE id = ANY(ARRAY(
+           SELECT id FROM waybill.batch WHERE ended_at < now() - @keep::bigint * interval '1 microsecond'
+            ORDER BY ended_at LIMIT 5000 FOR UPDATE SKIP LOCKED)) RETURNING id)
+DELETE FROM waybill.batch_member WHERE batch_id = ANY(ARRAY(SELECT id FROM deleted))`,
 }
 
 // postgresIsOpen matches no index, so that a batch is found by its id and not among all open ones.

@@ -18,12 +18,14 @@ const WriteLockFor = 800 * time.Millisecond
 type Firing struct {
 	// Subscribed is set for incoming rows. It reports whether a receiver has a subscription to an event.
 	Subscribed func(receiver, event string) bool
+	// Planned is set for the event after a batch, which the program has planned.
+	Planned bool
 	// Deadline ends the wait for key and targets functions, unless it is zero. See Call.
 	Deadline time.Time
 }
 
-// FromSQL reports whether the events are incoming rows.
-func (f Firing) FromSQL() bool { return f.Subscribed != nil }
+// OnBehalf reports whether a relay fires the events for a producer whose transaction has ended.
+func (f Firing) OnBehalf() bool { return f.Subscribed != nil || f.Planned }
 
 type key struct{}
 

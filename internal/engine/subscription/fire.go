@@ -46,7 +46,7 @@ type Placeholder struct {
 // Placeholders returns the placeholders of an event, by rules 1 and 2 of this package. If placeholders replace
 // some of the plan's deliveries, rest is a copy of the plan without those.
 func (s *Subscribers) Placeholders(
-	reg *waybill.Registry, plan *waybill.Plan, fromSQL bool, now time.Time,
+	reg *waybill.Registry, plan *waybill.Plan, onBehalf bool, now time.Time,
 ) (placeholders []Placeholder, rest *waybill.Plan) {
 	if !subscribable(plan) {
 		return nil, plan
@@ -58,10 +58,10 @@ func (s *Subscribers) Placeholders(
 		declared := reg.Receiver(row.receiver)
 		forAll := waybill.PlannedDelivery{MaxAttempts: placeholderAttempts}
 		deliveries := []waybill.PlannedDelivery{forAll}
-		switch {
-		case !receives(declared, plan.Event.Name):
-		case declared.Subscribe && fromSQL:
-			_, plan = takeDeliveries(plan, reg.Keys(declared.Key)[0])
+		switch isDeclared := receives(declared, plan.Event.Name); {
+		case onBehalf && (!isDeclared || declared.Subscribe):
+			_, plan = takeDeliveries(plan, reg.Keys(row.receiver)[0])
+		case !isDeclared:
 		case flow.Declared(declared).Ordered && s.isOldestName(reg, declared.Key):
 			deliveries, plan = takeDeliveries(plan, reg.Keys(declared.Key)[0])
 		default:
