@@ -358,6 +358,21 @@ func TestDedupeKeyOfTheFollowingEventHolds(t *testing.T) {
 	})
 }
 
+func TestUniqueKeyInUseDropsOnlyItsDelivery(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		reg := b.gallery()
+		once := func(context.Context, album) ([]waybill.Target, error) {
+			return []waybill.Target{{Name: "all", UniqueKeys: []string{"index"}, Delay: time.Minute}}, nil
+		}
+		waybill.OnEach(reg, "index", once, func(ctx context.Context, _ album, _ string) error { return b.publish(ctx, album{"index"}) })
+		st := b.db.Open(reg)
+		b.start(st, album{"a"}, plain)
+		b.start(st, album{"b"}, plain)
+		b.run(st)
+		b.after(2*time.Minute, "a 0/0/0", "b 0/0/0", "index 0/0/0")
+	})
+}
+
 func TestRelayFromCronEndsBatches(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		st := b.db.Open(b.gallery())
