@@ -362,7 +362,7 @@ func TestUniqueKeyInUseDropsOnlyItsDelivery(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		reg := b.gallery()
 		once := func(context.Context, album) ([]waybill.Target, error) {
-			return []waybill.Target{{Name: "all", UniqueKeys: []string{"index"}, Delay: time.Minute}}, nil
+			return []waybill.Target{{Name: "all", UniqueKeys: []string{"index"}, DueAt: time.Now().Add(time.Minute)}}, nil
 		}
 		waybill.OnEach(reg, "index", once, func(ctx context.Context, _ album, _ string) error { return b.publish(ctx, album{"index"}) })
 		st := b.db.Open(reg)
