@@ -292,16 +292,48 @@ func TestEachReceiverGetsTheEventWhicheverRelayFiresIt(t *testing.T) {
 				id, _ := b.start(publisher, album{"a"}, plain)
 
 				site = "at the end"
-				stop := b.run(b.db.Open(programs[relayOf]))
+				b.run(b.db.Open(programs[relayOf]))
 				time.Sleep(2 * time.Second)
-				stop()
 				b.equal("state", b.shown(publisher, id).State, "ended")
 				b.run(publisher)
 				b.run(b.db.Open(programs["auditor"]))
-				b.after(3*time.Second, "foreign at the end 0/0/0", "plain at the start 0/0/0", "subscribed at the end 0/0/0")
+				b.after(3*time.Minute, "foreign at the end 0/0/0", "plain at the start 0/0/0", "subscribed at the end 0/0/0")
+				b.equal("problems", len(must(ops.Status(b.Context(), publisher, nil))(b).Problems), 0)
 			})
 		})
 	}
+}
+
+func TestOnlyARelayThatKnowsTheOrderEndsTheBatch(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.orderedAlbums())
+		b.start(st, album{"a"}, plain)
+		cancelled, _ := b.start(st, album{"b"}, plain)
+		must(ops.CancelBatch(b.Context(), st, cancelled, byAnn))(b)
+		stranger := events()
+		waybill.On(stranger, "resize", b.resize, waybill.Options{Lane: "photos"})
+		b.run(b.db.Open(stranger))
+		time.Sleep(3 * time.Minute)
+		b.contains(b.problem(st), "batch 1 has been due", "declares publish")
+		b.equal("the cancelled batch", b.shown(st, cancelled).State, "cancelled")
+		b.run(st)
+		b.after(2*time.Second, "a 0/0/0")
+	})
+}
+
+func TestStartRefusesAnEventThatCouldNeverFire(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		reg := events()
+		twice := func(context.Context, album) ([]waybill.Target, error) {
+			return []waybill.Target{{Name: "a", UniqueKeys: []string{"k"}}, {Name: "b", UniqueKeys: []string{"k"}}}, nil
+		}
+		waybill.OnEach(reg, "index", twice, func(context.Context, album, string) error { return nil })
+		st := b.db.Open(reg)
+		b.contains(fmt.Sprint(inTx(b.Context(), st, func(tx waybill.Tx) error {
+			_, err := batch.Start(b.Context(), st, tx, album{"a"}, nil)
+			return err
+		})), "a key twice")
+	})
 }
 
 func TestKeyCanBeTheNameOfTheBatch(t *testing.T) {

@@ -3,12 +3,11 @@
 package batch_test
 
 import (
-	"context"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -19,10 +18,7 @@ import (
 func TestLockedKeyDelaysOnlyItsBatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t, stores.Postgres(t, testDatabase))
-	reg := events()
-	byName := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(a album) string { return a.Name })}
-	waybill.On(reg, "publish", func(context.Context, album) error { return nil }, waybill.Options{Flow: byName})
-	ctx, st := b.Context(), b.db.Open(reg)
+	ctx, st := b.Context(), b.db.Open(b.orderedAlbums())
 	waiting, _ := b.start(st, album{"z"}, plain)
 	free, _ := b.start(st, album{"a"}, plain)
 	producer := b.begin(pgx.ReadCommitted)
@@ -38,10 +34,26 @@ func TestLockedKeyDelaysOnlyItsBatch(t *testing.T) {
 	endsSoon(free)
 	shown := b.shown(st, waiting)
 	b.equal("state", shown.State, "open")
-	b.contains(shown.Text, `"z"`)
-	b.equal("errors in the log", len(b.log.Lines("level=ERROR")), 0)
+	b.equal("text", shown.Text, "waits for a relay to end it, which must declare publish")
 
 	b.equal("add", batch.Add(ctx, st, producer, waiting, members...), nil)
 	b.equal("rollback", producer.Rollback(ctx), nil)
 	endsSoon(waiting)
+}
+
+func TestBatchGetsItsTurnAtABusyKey(t *testing.T) {
+	t.Parallel()
+	b := setup(t, stores.Postgres(t, testDatabase))
+	ctx, st := b.Context(), b.db.Open(b.orderedAlbums())
+	id, _ := b.start(st, album{"busy"}, plain)
+	producer := b.begin(pgx.ReadCommitted)
+	must(fire(ctx, st, producer, album{"busy"}))(b)
+	ender := batches.NewEnder(st, b.logger)
+	b.equal("first look", ender.Look(ctx), nil)
+
+	// A look that keeps its place in the queue of the lock takes at least that long, on any machine.
+	began := time.Now()
+	b.equal("second look", ender.Look(ctx), nil)
+	b.equal("it has waited", time.Since(began) >= 400*time.Millisecond, true)
+	b.equal("state", b.shown(st, id).State, "open")
 }

@@ -92,6 +92,14 @@ func (b *testBundle) gallery(opts ...waybill.Options) *waybill.Registry {
 	return reg
 }
 
+// orderedAlbums returns a registry in which publish is ordered by the name of the album.
+func (b *testBundle) orderedAlbums() *waybill.Registry {
+	reg := events()
+	byName := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(a album) string { return a.Name })}
+	waybill.On(reg, "publish", b.publish, waybill.Options{Flow: byName})
+	return reg
+}
+
 // resize takes 10 s for a slow photo. It fails for a broken one, until the test has set repaired.
 func (b *testBundle) resize(ctx context.Context, p photo) error {
 	if strings.HasPrefix(p.Name, "slow") {

@@ -118,6 +118,9 @@ func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview
 	}
 	if row.Blocker() == 0 {
 		b.Text = "waits for a relay to end it"
+		if len(row.Ordered) > 0 {
+			b.Text += ", which must declare " + phrase.List(row.Ordered)
+		}
 		if row.Error != "" {
 			b.Text = "relays cannot end it: " + phrase.Brief(row.Error)
 		}

@@ -52,8 +52,9 @@ type Request struct {
 
 // options is the column of that name. It stays after the end.
 type options struct {
-	Then          string `json:"then"` // the name of the following event
-	WaitForFailed bool   `json:"wait_for_failed,omitempty"`
+	Then          string   `json:"then"` // the name of the following event
+	WaitForFailed bool     `json:"wait_for_failed,omitempty"`
+	Ordered       []string `json:"ordered,omitempty"` // see following.ordered
 }
 
 const maxNameLength = 255
@@ -68,14 +69,15 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, request Request) 
 	if err != nil {
 		return 0, err
 	}
-	next, err := planFollowing(ctx, st.Info().Registry, request.Then, name)
+	reg := st.Info().Registry
+	next, err := planFollowing(ctx, reg, request.Then, name)
 	if err != nil {
 		return 0, err
 	}
 	args := named.Args{
 		"name":       name,
 		"next_event": jsonText(next),
-		"options":    jsonText(options{next.Name, request.WaitForFailed}),
+		"options":    jsonText(options{next.Name, request.WaitForFailed, next.ordered(reg)}),
 	}
 	ids, err := addMembers(ctx, db, request.Members, feature.SQL(db).insert, args)
 	if err != nil {

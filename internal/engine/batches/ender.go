@@ -1,12 +1,14 @@
 package batches
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -53,9 +55,12 @@ const (
 	endTimeout = 2 * time.Minute
 	// retryIn is the wait of a batch that could not be ended.
 	retryIn = 10 * time.Second
-	// lockWait limits the wait for an ordered key of the following event. A longer one would delay other batches, and
-	// could deadlock with a producer that needs a batch or a key of this transaction.
-	lockWait = "5ms"
+	// briefWait limits the wait for an ordered key of the following event, so that other batches are not delayed. A busy
+	// key is never free for that long, so each look gives one waiting batch longWait. That is below the usual
+	// deadlock_timeout, because a producer can need a batch or a key of the waiting transaction.
+	briefWait, longWait = "5ms", "400ms"
+	// usualWait is how long a locked key needs no explanation.
+	usualWait = time.Minute
 )
 
 // Ender ends the batches of a store. It remembers a member that keeps each batch open, so a look usually costs one
@@ -65,7 +70,7 @@ type Ender struct {
 	log   *slog.Logger
 
 	watched map[int64]int64     // the member that keeps each batch open
-	retryAt map[int64]time.Time // of batches that could not be ended
+	retryAt map[int64]time.Time // of batches that could not be ended; behind a lock, the time of the first try
 	logged  string              // the error of the last look
 }
 
@@ -128,10 +133,11 @@ func (e *Ender) Look(ctx context.Context) error {
 		_, isOpen := blockers[id]
 		return !isOpen
 	})
+	isUndeclared := func(receiver string) bool { return e.store.Info().Registry.Receiver(receiver) == nil }
 	var together, alone []Batch
 	for _, b := range open {
 		switch retryAt, hasFailed := e.retryAt[b.ID]; {
-		case blockers[b.ID] != 0:
+		case blockers[b.ID] != 0, slices.ContainsFunc(b.Ordered, isUndeclared):
 		case !hasFailed:
 			together = append(together, b)
 		case !time.Now().Before(retryAt):
@@ -139,37 +145,45 @@ func (e *Ender) Look(ctx context.Context) error {
 		}
 	}
 	for group := range slices.Chunk(together, endedAtOnce) {
-		if len(group) == 1 || e.end(ctx, group) != nil {
-			e.endEach(ctx, db, group)
+		if len(group) == 1 || e.end(ctx, group, briefWait) != nil {
+			for _, b := range group {
+				e.endAlone(ctx, db, b, briefWait)
+			}
 		}
 	}
-	e.endEach(ctx, db, alone)
+	rand.Shuffle(len(alone), func(i, j int) { alone[i], alone[j] = alone[j], alone[i] })
+	lockWait := longWait
+	for _, b := range alone {
+		e.endAlone(ctx, db, b, lockWait)
+		lockWait = briefWait
+	}
 	return nil
 }
 
-// endEach gives each batch its own transaction, so that a fault harms only its batch. It postpones a batch that fails.
-// It logs a new error, and stores it for the status. A lock is no fault, so the next look tries again.
-func (e *Ender) endEach(ctx context.Context, db sqldb.Tables, due []Batch) {
-	for _, b := range due {
-		err := e.end(ctx, []Batch{b})
-		if err == nil || ctx.Err() != nil {
-			continue
+// endAlone gives a batch its own transaction, so that a fault harms only that batch. It postpones a batch that fails,
+// except behind a lock. It logs a new error, and stores it for the status.
+func (e *Ender) endAlone(ctx context.Context, db sqldb.Tables, b Batch, lockWait string) {
+	err := e.end(ctx, []Batch{b}, lockWait)
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	if sqldb.KindOf(err) == sqldb.LockTimeout {
+		e.retryAt[b.ID] = cmp.Or(e.retryAt[b.ID], time.Now())
+		if time.Since(e.retryAt[b.ID]) < usualWait {
+			return
 		}
-		wait, level := retryIn, slog.LevelError
-		if sqldb.KindOf(err) == sqldb.LockTimeout {
-			wait, level = 0, slog.LevelDebug
-		}
-		e.retryAt[b.ID] = time.Now().Add(wait)
-		if text := store.CleanText(err.Error()); text != b.Error {
-			args := named.Args{"id": b.ID, "state": jsonText(state{text})}
-			err = errors.Join(err, db.Write(ctx, sqldb.Exec(feature.SQL(db).setState, args)))
-			e.log.Log(ctx, level, "batch not ended, trying again", "batch_id", b.ID, "error", err)
-		}
+	} else {
+		e.retryAt[b.ID] = time.Now().Add(retryIn)
+	}
+	if text := store.CleanText(err.Error()); text != b.Error {
+		args := named.Args{"id": b.ID, "state": jsonText(state{text})}
+		err = errors.Join(err, db.Write(ctx, sqldb.Exec(feature.SQL(db).setState, args)))
+		e.log.Error("batch not ended, trying again", "batch_id", b.ID, "error", err)
 	}
 }
 
 // end ends batches in one transaction. It leaves those that are locked, and those with a member that keeps them open.
-func (e *Ender) end(ctx context.Context, due []Batch) error {
+func (e *Ender) end(ctx context.Context, due []Batch, lockWait string) error {
 	ctx, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
 	var ended []Batch
@@ -188,7 +202,7 @@ func (e *Ender) end(ctx context.Context, due []Batch) error {
 		if err := db.CheckVisible(ctx, "delivery", "history", "batch_member"); err != nil {
 			return err
 		}
-		if err := fireFollowing(ctx, in, ended, events); err != nil {
+		if err := fireFollowing(ctx, in, ended, events, lockWait); err != nil {
 			return err
 		}
 		return finish(ctx, db, ended)
@@ -224,7 +238,7 @@ func lock(ctx context.Context, db sqldb.Tables, due []Batch) (locked []Batch, ev
 }
 
 // fireFollowing fires the events of the batches that are not cancelled, and sets their FiredID.
-func fireFollowing(ctx context.Context, in store.Store, ended []Batch, events map[int64][]byte) error {
+func fireFollowing(ctx context.Context, in store.Store, ended []Batch, events map[int64][]byte, lockWait string) error {
 	var plans []any
 	var firing []*Batch
 	for i := range ended {

@@ -5,16 +5,21 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/tracing"
+	"github.com/waybill-go/waybill/store"
 )
 
 // Any relay can end a batch, even one that does not declare the receivers of the following event, and the outcome must not
 // depend on which one does. So Start plans that event, and stores it with its deliveries. The relay calls no function of
-// the program. Subscribers get a placeholder instead, so their own relay plans the event.
+// the program. Subscribers get a placeholder instead, so their own relay plans the event. Only the order of a receiver
+// needs its declaration, so a relay that lacks it leaves the batch to another one.
 
 // following is the column next_event. It is a stored format, so it has its own fields instead of a waybill.Plan.
 type following struct {
@@ -58,6 +63,10 @@ func planFollowing(ctx context.Context, reg *waybill.Registry, then any, name st
 	if err != nil {
 		return following{}, err
 	}
+	if _, err := (store.Keys{}).Add(plan); err != nil {
+		return following{}, err
+	}
+	heartbeat.Fired(ctx, reg, plan)
 	event := plan.Event
 	if len(event.Payload) > maxPayload {
 		return following{}, fmt.Errorf("the payload of %s has %d bytes: the limit for a following event is %d",
@@ -75,6 +84,16 @@ func planFollowing(ctx context.Context, reg *waybill.Registry, then any, name st
 		next.Deliveries = append(next.Deliveries, delivery{d.Receiver, d.Target, d.MaxAttempts, d.DueAt, d.Delay, d.UniqueKeys})
 	}
 	return next, nil
+}
+
+// ordered returns the receivers that have an order. It omits subscribers, whose planner keeps their order.
+func (f following) ordered(reg *waybill.Registry) (receivers []string) {
+	for _, d := range f.Deliveries {
+		if receiver := reg.Receiver(d.Receiver); flow.Declared(receiver).Ordered && !receiver.Subscribe {
+			receivers = append(receivers, d.Receiver)
+		}
+	}
+	return slices.Compact(receivers)
 }
 
 // plan returns what a relay fires.

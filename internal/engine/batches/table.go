@@ -73,7 +73,8 @@ type Batch struct {
 	Name          string
 	Event         string // the name of the following event
 	WaitForFailed bool
-	Error         string // why a relay could not end it; empty after the end
+	Ordered       []string // receivers of that event; only a relay that declares them can end the batch
+	Error         string   // why a relay could not end it; empty after the end
 
 	CreatedAt   time.Time
 	CancelledAt time.Time // zero unless it is cancelled; no event follows then
@@ -122,6 +123,9 @@ func scanBatchWith(r scan.Row, b *Batch, more ...any) error {
 	_ = json.Unmarshal(optionsJSON, &chosen)
 	_ = json.Unmarshal(stateJSON, &last)
 	b.Event, b.WaitForFailed, b.Error = chosen.Then, chosen.WaitForFailed, last.Error
+	if b.CancelledAt.IsZero() {
+		b.Ordered = chosen.Ordered
+	}
 	return err
 }
 

@@ -2,10 +2,12 @@ package heartbeat
 
 import (
 	"cmp"
+	"context"
 	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/relayed"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -21,9 +23,9 @@ type firedNames struct {
 	recent
 }
 
-// Fired records an event for store.QueueState.Fired.
-func Fired(registry *waybill.Registry, plan *waybill.Plan) {
-	if value, found := fired.Load(registry); found && plan.Suppressed == "" {
+// Fired records an event for store.QueueState.Fired. An event counts for the program that has planned it.
+func Fired(ctx context.Context, registry *waybill.Registry, plan *waybill.Plan) {
+	if value, found := fired.Load(registry); found && plan.Suppressed == "" && !relayed.From(ctx).Planned {
 		names := value.(*firedNames)
 		names.Lock()
 		defer names.Unlock()

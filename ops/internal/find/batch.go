@@ -20,7 +20,11 @@ func overdueBatches(s *read.State) []problem.Finding {
 	if others := len(s.OverdueBatches) - 1; others > 0 {
 		text += "; at least " + words.Count(others, "more is", "more are") + " overdue too"
 	}
-	cause := "no relay runs that knows batches and may read their tables, or a transaction that adds members is still open"
+	relay := "knows batches"
+	if len(first.Ordered) > 0 {
+		relay += ", declares " + phrase.List(first.Ordered) + ","
+	}
+	cause := "no relay runs that " + relay + " and may read their tables, or a transaction that adds members is still open"
 	if first.Error != "" {
 		cause = phrase.Brief(first.Error)
 	}
