@@ -243,7 +243,11 @@ func TestPollSkipsPlannedPlaceholdersBesideAnOldSnapshot(t *testing.T) {
 		if n, _ := look(); n < 500 {
 			t.Fatalf("the first poll has read %d entries, so the test shows nothing", n)
 		}
-		poll.Until(t, "a poll that reads no dead entries", func() bool { n, _ := look(); return n < 10 })
+		poll.Until(t, "a poll that reads no dead entries", func() bool {
+			services.AwaitWriters(t)
+			n, _ := look()
+			return n < 10
+		})
 		b.fire("a")
 		_, work := look()
 		b.equal("subscribers with placeholders", work.Placeholders, []string{"crm"})

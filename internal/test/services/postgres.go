@@ -127,6 +127,23 @@ func PostgresExec(t testing.TB, databaseURL, sql string) {
 	execute(t, conn, sql)
 }
 
+// AwaitWriters waits on the wall clock for the transactions that have written so far, in all databases of the server.
+// Those of other tests would otherwise outlast minutes of simulated time.
+func AwaitWriters(t testing.TB) {
+	server := env(t, "WAYBILL_TEST_POSTGRES")
+	bubble.Outside(t, func() {
+		conn := login(t, server)
+		defer conn.Close(context.Background())
+		last := selectValue[string](t, conn, "SELECT pg_current_xact_id()::text")
+		const haveEnded = "SELECT pg_snapshot_xmin(pg_current_snapshot()) > $1::text::xid8"
+		for began := time.Now(); !selectValue[bool](t, conn, haveEnded, last); time.Sleep(10 * time.Millisecond) {
+			if time.Since(began) > 5*time.Minute {
+				t.Fatal("a transaction on the server has been open for 5 minutes")
+			}
+		}
+	})
+}
+
 func login(t testing.TB, databaseURL string) *pgx.Conn {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
