@@ -76,8 +76,8 @@ func TestBatchesWithKillsAndWorkersOfAnEarlierRelease(t *testing.T) {
 		b.must(os.WriteFile(file, fmt.Appendf(nil, `
 lanes: {default: {queue: batches-%[2]d, queue_lease: 10s}}
 receivers:
-- {key: resize, event: photo, max_attempts: 1, lease: 5s, timeout: 4s, http: '%[1]s'}
-- {key: publish, event: album, lease: 5s, timeout: 4s, http: '%[1]s'}`, destination.URL, time.Now().UnixNano()), 0o600))
+- {key: resize, event: photo, max_attempts: 1, lease: 5s, http: '%[1]s'}
+- {key: publish, event: album, lease: 5s, http: '%[1]s'}`, destination.URL, time.Now().UnixNano()), 0o600))
 		flags := []string{"--store", b.options.URL, "--receivers", file, "--backend", services.Redis(b)}
 		b.migrate()
 
