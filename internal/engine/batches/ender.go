@@ -55,11 +55,12 @@ const (
 	endTimeout = 2 * time.Minute
 	// retryIn is the wait of a batch that could not be ended.
 	retryIn = 10 * time.Second
-	// briefWait limits the wait for an ordered key of the following event, so that other batches are not delayed. A busy
-	// key is never free for that long, so each look gives one waiting batch longWait. That is below the usual
-	// deadlock_timeout, because a producer can need a batch or a key of the waiting transaction.
+	// Firing the following event locks its ordered keys. The relay waits only briefWait for such a lock, so that other
+	// batches are not delayed. That is too short to get a key that producers use all the time, so in each look one
+	// waiting batch may wait for longWait. Both are below the default deadlock_timeout of 1 s, so the relay gives up
+	// before a deadlock ends a producer's transaction.
 	briefWait, longWait = "5ms", "400ms"
-	// usualWait is how long a locked key needs no explanation.
+	// usualWait is how long a batch waits for a locked key before the relay logs and stores the error.
 	usualWait = time.Minute
 )
 

@@ -18,8 +18,8 @@ import (
 
 // Any relay can end a batch, even one that does not declare the receivers of the following event, and the outcome must not
 // depend on which one does. So Start plans that event, and stores it with its deliveries. The relay calls no function of
-// the program. Subscribers get a placeholder instead, so their own relay plans the event. Only the order of a receiver
-// needs its declaration, so a relay that lacks it leaves the batch to another one.
+// the program. Subscribers get a placeholder instead, so their own relay plans the event. To keep a receiver's order,
+// Fire needs the receiver's declaration. So a relay skips a batch with an ordered receiver that it does not declare.
 
 // following is the column next_event. It is a stored format, so it has its own fields instead of a waybill.Plan.
 type following struct {
