@@ -35,7 +35,10 @@ require (
 	pgregory.net/rapid v1.2.0
 )
 
+require github.com/go-sql-driver/mysql v1.9.3
+
 require (
+	filippo.io/edwards25519 v1.1.0 // indirect
 	github.com/alicebob/gopher-json v0.0.0-20200520072559-a9ecdc9d1d3a // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect

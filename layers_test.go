@@ -22,10 +22,12 @@ type layerRule struct {
 }
 
 const (
-	storeClients = "github.com/jackc/... modernc.org/..."
+	storeClients = "github.com/jackc/... modernc.org/... github.com/go-sql-driver/..."
 	queueClients = "github.com/hibiken/... github.com/redis/... github.com/riverqueue/... github.com/rabbitmq/..."
-	adapters     = "@/store/postgres/... @/store/sqlite/... @/backend/asynq/... @/backend/river/... @/backend/amqp/..."
-	features     = "@/internal/engine/schedule @/internal/engine/missed @/internal/engine/incoming " +
+	allClients   = storeClients + " " + queueClients
+	adapters     = "@/store/postgres/... @/store/sqlite/... @/store/mysql/... " +
+		"@/backend/asynq/... @/backend/river/... @/backend/amqp/..."
+	features = "@/internal/engine/schedule @/internal/engine/missed @/internal/engine/incoming " +
 		"@/internal/engine/subscription @/internal/engine/batches @/internal/engine/failure " +
 		"@/internal/taskrows @/internal/flowrows @/internal/figures"
 	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
@@ -65,20 +67,21 @@ var layerRules = []layerRule{
 	{reason: "the parts of ops share only what is read", packages: "@/ops/internal/find", forbidden: "@/ops/internal/show"},
 
 	// A program links only the clients that it uses.
-	{reason: "another client", packages: "@/store/postgres", forbidden: "modernc.org/... " + queueClients},
-	{reason: "another client", packages: "@/store/sqlite", forbidden: "github.com/jackc/... " + queueClients},
-	{reason: "another client", packages: "@/waybilltest", forbidden: queueClients},
+	{reason: "another client", packages: "@/store/postgres", forbidden: allClients, except: "github.com/jackc/..."},
+	{reason: "another client", packages: "@/store/sqlite", forbidden: allClients, except: "modernc.org/..."},
+	{reason: "another client", packages: "@/store/mysql", forbidden: allClients, except: "github.com/go-sql-driver/..."},
+	{reason: "another client", packages: "@/waybilltest", forbidden: "github.com/go-sql-driver/... " + queueClients},
 	{
 		reason: "another client", packages: "@/backend/asynq",
-		forbidden: storeClients + " " + queueClients, except: "github.com/hibiken/... github.com/redis/...",
+		forbidden: allClients, except: "github.com/hibiken/... github.com/redis/...",
 	},
 	{
 		reason: "another client", packages: "@/backend/amqp",
-		forbidden: storeClients + " " + queueClients, except: "github.com/rabbitmq/...",
+		forbidden: allClients, except: "github.com/rabbitmq/...",
 	},
 	{
 		reason: "another client", packages: "@/backend/river",
-		forbidden: "modernc.org/... " + queueClients, except: "github.com/riverqueue/...",
+		forbidden: allClients, except: "github.com/riverqueue/... github.com/jackc/...",
 	},
 	{
 		reason:    "only packages metrics and cli may need Prometheus",
@@ -123,7 +126,7 @@ func TestFeaturesOwnTheirTables(t *testing.T) {
 		"fire_subscribers.go": "subscription", // the guard is a part of Fire's statement
 		"listen.go":           "incoming",     // SQLite has no notifications, so its store watches the table
 	}
-	for _, pattern := range []string{"store/postgres/*.go", "store/sqlite/*.go", "store/internal/*/*.go"} {
+	for _, pattern := range []string{"store/postgres/*.go", "store/sqlite/*.go", "store/mysql/*.go", "store/internal/*/*.go"} {
 		files, _ := filepath.Glob(pattern)
 		if len(files) == 0 {
 			t.Errorf("no file matches %s", pattern)

@@ -113,9 +113,11 @@ func (t Table) Estimate(ctx context.Context, now time.Time, exact []string) (e E
 	return e, err
 }
 
+func (t Table) canEstimate() bool { return t.sql() != nil && t.sql().estimate != estimateStatements{} }
+
 // chooseProbes returns none for a small backlog.
 func (t Table) chooseProbes(ctx context.Context) (p probes, err error) {
-	if t.sql() == nil {
+	if !t.canEstimate() {
 		return p, nil
 	}
 	const what = "look for a large backlog"
@@ -267,7 +269,7 @@ func (t Table) withErrors(ctx context.Context, examples []example) (counts []sto
 // NextRetries returns the ids of a receiver's retrying deliveries with the earliest next attempts. In a large
 // backlog, a search for the newest ones could read all rows.
 func (t Table) NextRetries(ctx context.Context, receiver string, limit int) ([]int64, error) {
-	if t.sql() == nil {
+	if !t.canEstimate() {
 		return nil, nil
 	}
 	args := named.Args{"receiver": receiver, "limit": limit}

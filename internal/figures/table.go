@@ -34,7 +34,7 @@ type statements struct {
 	busyKeys      string // has a part for each status, because each has its own index
 	retryTimes    string
 	payloadStarts string
-	estimate      estimateStatements
+	estimate      estimateStatements `sql:"optional"`
 }
 
 var feature = sqldb.Feature[statements]{Name: "figures"}

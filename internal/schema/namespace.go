@@ -13,7 +13,7 @@ const defaultNamespace = "waybill"
 // These allow names that need no escaping in SQL. In PostgreSQL they also fit into a channel's name.
 var (
 	postgresPattern = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,49}$`)
-	sqlitePattern   = regexp.MustCompile(`^[a-z][a-z0-9_]{0,39}$`)
+	prefixPattern   = regexp.MustCompile(`^[a-z][a-z0-9_]{0,39}$`)
 )
 
 // InPostgres checks a namespace. The empty one is the default.
@@ -30,10 +30,16 @@ func InPostgres(namespace string) (Postgres, error) {
 }
 
 // InSQLite checks a namespace. The empty one is the default.
-func InSQLite(namespace string) (SQLite, error) {
+func InSQLite(namespace string) (SQLite, error) { return asPrefix[SQLite](namespace) }
+
+// InMySQL checks a namespace. The empty one is the default.
+func InMySQL(namespace string) (MySQL, error) { return asPrefix[MySQL](namespace) }
+
+// asPrefix checks a namespace that begins the names of tables.
+func asPrefix[N ~string](namespace string) (N, error) {
 	namespace = cmp.Or(namespace, defaultNamespace)
-	if !sqlitePattern.MatchString(namespace) {
+	if !prefixPattern.MatchString(namespace) {
 		return "", fmt.Errorf("namespace %.50q: use at most 40 lower-case letters, digits and _", namespace)
 	}
-	return SQLite(namespace), nil
+	return N(namespace), nil
 }

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,6 +11,11 @@ import (
 
 // Query returns the rows of a statement that has one column of text.
 type Query func(text string) ([]string, error)
+
+// Inspector is a store that can describe its tables even if it cannot use them.
+type Inspector interface {
+	Inspect(context.Context) (State, error)
+}
 
 // State describes the tables of a namespace.
 type State struct {
@@ -61,6 +67,11 @@ func (s *State) readVersions(query Query, table string, versionOf func(format in
 		insert := fmt.Sprintf("INSERT INTO %s VALUES ('%s');", table, versions[0])
 		s.Repairs = append(s.Repairs, Repair{"table " + table + " is empty", insert, table})
 	}
+	return s.chooseFormat(versions, versionOf)
+}
+
+// chooseFormat sets the newest format that is among the versions.
+func (s *State) chooseFormat(versions []string, versionOf func(format int) string) error {
 	for s.Format = s.Newest; s.Format >= Oldest; s.Format-- {
 		if slices.Contains(versions, versionOf(s.Format)) {
 			return nil

@@ -1,4 +1,4 @@
-// Package schema has the numbered migrations of both stores, and finds out which of them a
+// Package schema has the numbered migrations of each store, and finds out which of them a
 // database needs. It uses no driver.
 //
 // Step N leads to format N. Step 2 creates the tables, and takes over those of format 1. Each later
@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-//go:embed postgres sqlite
+//go:embed mysql postgres sqlite
 var files embed.FS
 
 // Oldest is the oldest format that this release uses without a migration.

@@ -33,7 +33,7 @@ func TestReleasedStepsNeverChange(t *testing.T) {
 }
 
 func TestStepsAreNumberedWithoutGaps(t *testing.T) {
-	for _, folder := range []string{"postgres", "sqlite"} {
+	for _, folder := range []string{"mysql", "postgres", "sqlite"} {
 		for i, name := range stepFiles(folder) {
 			if want := fmt.Sprintf("%03d_", Oldest+i); !strings.HasPrefix(path.Base(name), want) {
 				t.Errorf("%s must begin with %s", name, want)

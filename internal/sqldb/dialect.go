@@ -13,7 +13,7 @@ type Dialect struct {
 }
 
 // dialects are here and not in their stores, because River and the stores that programs write return such errors too.
-var dialects = []*Dialect{Postgres, SQLite}
+var dialects = []*Dialect{Postgres, SQLite, MySQL}
 
 // ErrorKind is the cause of an error, by the database's code.
 type ErrorKind int

@@ -105,6 +105,12 @@ func TaskLabel(id string) string {
 	return fmt.Sprintf("%s%014d%010d", labelPrefix(id), time.Now().UnixMilli(), rand.Int64N(1e10))
 }
 
+// IsTaskLabel reports whether a dedupe key has the form of a TaskLabel.
+func IsTaskLabel(key string) bool {
+	digits, found := strings.CutPrefix(key, "asynq:")
+	return found && len(digits) == 44 && strings.Trim(digits, "0123456789") == ""
+}
+
 // ResumeRequest returns the id in the TaskLabel of an ActionEvent that asks the relays of a lane to end one
 // pause of their queue in Redis.
 func ResumeRequest(lane string, pausedSince time.Time) string {

@@ -17,7 +17,6 @@ var postgres = statements{
 SELECT event_id FROM waybill.delivery WHERE unique_key_1 = @unique_key::text`,
 
 	entries: postgresEntries,
-	limit:   `NULLIF(@limit::bigint, -1)`,
 
 	rewrite: PostgresLockOwed(`ARRAY[@id::bigint]`, Scheduled) + `
 UPDATE waybill.event SET payload = @payload::text::json, headers = @headers::text::json

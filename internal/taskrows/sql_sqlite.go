@@ -18,7 +18,6 @@ SELECT * FROM (
 SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_1 WHERE unique_key_1 = @unique_key`,
 
 	entries: sqliteEntries,
-	limit:   `@limit`,
 
 	rewrite: `
 UPDATE waybill_event SET payload = @payload, headers = @headers
@@ -71,17 +70,13 @@ SELECT queue, event_uid, task_id FROM waybill_pruned_task
 	forgetPruned: `DELETE FROM waybill_pruned_task WHERE queue = @queue AND event_uid = @event AND task_id = @id`,
 }
 
-func sqliteConditions(state State) []Condition {
-	return state.conditions(`@now`, stored.SQLiteOwnKey, stored.SQLiteEndKey)
-}
-
 func sqliteEntries(state State, end string) string {
 	id, table := `id`, `waybill_delivery`
 	if state.Settled() {
 		id, table = `delivery_id`, `waybill_history`
 	}
 	var queries []string
-	for _, c := range sqliteConditions(state) {
+	for _, c := range conditionsInMicroseconds(state) {
 		query := `SELECT ` + id + `, ` + c.At + ` FROM ` + table + ` WHERE receiver = @receiver AND ` + c.SQL + end
 		queries = append(queries, `SELECT * FROM (`+query+`)`)
 	}
@@ -89,7 +84,7 @@ func sqliteEntries(state State, end string) string {
 }
 
 // SQLiteInState is the condition for the rows of a state.
-func SQLiteInState(state State) string { return `(` + anyOf(sqliteConditions(state)) + `)` }
+func SQLiteInState(state State) string { return `(` + anyOf(conditionsInMicroseconds(state)) + `)` }
 
 func sqliteUnlabelled(archived bool, after int64) string {
 	table, condition := `waybill_delivery`, `true`

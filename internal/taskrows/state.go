@@ -50,6 +50,11 @@ func (s State) Conditions(heldFrom, heldUntil string) []Condition {
 	return s.conditions(`now()`, heldFrom, heldUntil)
 }
 
+// conditionsInMicroseconds is Conditions for SQLite and MySQL.
+func conditionsInMicroseconds(state State) []Condition {
+	return state.conditions(`@now`, stored.SQLiteOwnKey, stored.SQLiteEndKey)
+}
+
 func (s State) conditions(now, heldFrom, heldUntil string) []Condition {
 	held := `available_at > ` + heldFrom + ` AND available_at < ` + heldUntil
 	later := `status = 'pending' AND available_at > ` + now + ` AND NOT (` + held + `)`

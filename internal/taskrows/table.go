@@ -3,6 +3,7 @@ package taskrows
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/sqldb"
@@ -28,12 +29,13 @@ type statements struct {
 	find string
 	// entries selects the id and the time of the rows of @receiver in a state. end follows the query of each index.
 	entries func(state State, end string) string
-	limit   string // of entries; a @limit of -1 is no limit
 
-	rewrite   string
-	secondKey string // returns the id and the headers of the event that is owed with @key
-	freeKey   string
-	types     string // ends with countByType
+	rewrite string
+	types   string // ends with countByType
+
+	// secondKey returns the id and the headers of the event that is owed with @key. A store with its own FreeKey needs
+	// neither.
+	secondKey, freeKey string `sql:"optional"`
 
 	unlabelled                func(archived bool, after int64) string
 	lastDelivery, lastHistory string // return the largest id of that table, or 0
@@ -66,10 +68,12 @@ func (t Table) Find(ctx context.Context, search Search) ([]int64, error) {
 }
 
 func (t Table) List(ctx context.Context, s Selection, limit int) ([]Entry, error) {
-	sql := feature.SQL(t.db)
-	text := `SELECT * FROM ` + sql.entries(s.State, ` ORDER BY 2, 1 LIMIT `+sql.limit)
+	if limit < 0 {
+		limit = math.MaxInt
+	}
+	text := `SELECT * FROM ` + feature.SQL(t.db).entries(s.State, ` ORDER BY 2, 1 LIMIT @limit`)
 	read := func(r scan.Row, e *Entry) error { return r.Scan(&e.ID, scan.Time(&e.At)) }
-	args := named.Args{"receiver": s.Receiver, "limit": max(limit, -1)}
+	args := named.Args{"receiver": s.Receiver, "limit": limit}
 	return sqldb.Find(ctx, t.db.Searching(), "list tasks", read, text, args)
 }
 

@@ -32,9 +32,9 @@ func CountTypes(ctx context.Context, db sqldb.Tables, receivers, keyed []string)
 // countByType reads a table tasks with the columns receiver, type, status, has_error and later.
 const countByType = `
 SELECT receiver, type,
-       count(*) FILTER (WHERE status = 'queued' OR (status = 'pending' AND NOT has_error AND NOT later)),
-       count(*) FILTER (WHERE status = 'pending' AND NOT has_error AND later),
-       count(*) FILTER (WHERE status = 'running'),
-       count(*) FILTER (WHERE status = 'pending' AND has_error),
-       count(*) FILTER (WHERE status = 'failed')
+       count(CASE WHEN status = 'queued' OR (status = 'pending' AND NOT has_error AND NOT later) THEN 1 END),
+       count(CASE WHEN status = 'pending' AND NOT has_error AND later THEN 1 END),
+       count(CASE WHEN status = 'running' THEN 1 END),
+       count(CASE WHEN status = 'pending' AND has_error THEN 1 END),
+       count(CASE WHEN status = 'failed' THEN 1 END)
   FROM tasks GROUP BY receiver, type ORDER BY receiver, type`

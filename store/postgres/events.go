@@ -49,7 +49,8 @@ func (o *operations) FindByOwnIDs(ctx context.Context, ids port.OwnIDs, since ti
 	if err != nil {
 		return port.Matches{}, err
 	}
-	return rows.FindByOwnIDs(ctx, o.searching(), "waybill.", exists, ids, eventConditions(store.EventFilter{Since: since}))
+	tables := rows.OwnIDTables{Prefix: "waybill.", HasIncoming: exists}
+	return rows.FindByOwnIDs(ctx, o.searching(), tables, ids, eventConditions(store.EventFilter{Since: since}))
 }
 
 var findEventsSQL = `

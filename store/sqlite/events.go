@@ -53,7 +53,8 @@ func (d *database) FindEvents(ctx context.Context, search store.Search) ([]*wayb
 }
 
 func (d *database) FindByOwnIDs(ctx context.Context, ids port.OwnIDs, since time.Time) (port.Matches, error) {
-	return rows.FindByOwnIDs(ctx, d.searching(), "waybill_", true, ids, eventConditions(store.EventFilter{Since: since}))
+	tables := rows.OwnIDTables{Prefix: "waybill_", HasIncoming: true}
+	return rows.FindByOwnIDs(ctx, d.searching(), tables, ids, eventConditions(store.EventFilter{Since: since}))
 }
 
 // jsonPath quotes the keys, because they may have dots and quotes.

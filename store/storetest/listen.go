@@ -156,12 +156,11 @@ var listenCases = []testCase{
 		l := b.listen("mail")
 		b.retry(store.Filter{Events: []int64{id}, Status: waybill.Cancelled}, 1)
 		b.wantNotified(l, "a retry")
-		reg := waybill.NewRegistry()
-		reg.Add(waybill.Receiver{
+		b.reg.Add(waybill.Receiver{ // a store need only notify for the receivers that its relays can claim
 			Key: "new", Event: "mail", Options: waybill.Options{Lane: "mail"},
 			Run: func(context.Context, *waybill.Delivery) error { return nil },
 		})
-		created, err := b.Second(b.T, reg, "").Store.Replay(b.ctx, "new", store.EventFilter{})
+		created, err := b.second().Store.Replay(b.ctx, "new", store.EventFilter{})
 		equal(b, "created", valueOf(b, created, err), 1)
 		b.wantNotified(l, "a replay")
 	}},

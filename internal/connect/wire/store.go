@@ -39,6 +39,8 @@ func (o *StoreOptions) database() (database, error) {
 	switch scheme {
 	case "postgres", "postgresql":
 		return database{openPostgres, migratePostgres, inspectPostgres, postgresSteps}, nil
+	case "mysql", "mariadb":
+		return database{openMySQL, migrateMySQL, inspectMySQL, mysqlSteps}, nil
 	case "sqlite":
 		return database{openSQLite, migrateSQLite, inspectSQLite, sqliteSteps}, nil
 	}

@@ -18,7 +18,7 @@ import (
 
 // Examples for errors and help texts.
 const (
-	StoreExamples = "postgres://user:password@host:5432/database or sqlite:waybill.db"
+	StoreExamples = "postgres://user:password@host:5432/database, mysql://user:password@host:3306/database or sqlite:waybill.db"
 	QueueExamples = "redis://user:password@host:6379/0, redis-sentinel://host1,host2?master=NAME, " +
 		"redis-cluster://host1,host2, amqp://user:password@host:5672/vhost, " +
 		"river: (River in the store's database), river+postgres://… (River in another one) " +
@@ -30,7 +30,11 @@ func splitScheme(rawURL string) (scheme, normalized string) {
 	if converted, ok := keywordURL(rawURL); ok {
 		return "postgres", converted
 	}
+	if driverDSN.MatchString(rawURL) && !withScheme.MatchString(rawURL) {
+		return "mysql", rawURL
+	}
 	rawURL = withDriver.ReplaceAllString(rawURL, "postgres://")
+	rawURL = withMySQLDriver.ReplaceAllString(rawURL, "mysql://")
 	written, _, hasColon := strings.Cut(rawURL, ":")
 	scheme = strings.ToLower(written)
 	switch {
@@ -42,8 +46,17 @@ func splitScheme(rawURL string) (scheme, normalized string) {
 	return "", rawURL
 }
 
-// withDriver matches the schemes of JDBC and SQLAlchemy.
-var withDriver = regexp.MustCompile(`(?i)^(jdbc:postgresql|postgres(ql)?\+\w+)://`)
+// These match the schemes of JDBC, SQLAlchemy and Rails.
+var (
+	withDriver      = regexp.MustCompile(`(?i)^(jdbc:postgresql|postgres(ql)?\+\w+)://`)
+	withMySQLDriver = regexp.MustCompile(`(?i)^(jdbc:(mysql|mariadb)|(mysql|mariadb)\+\w+|mysql2)://`)
+)
+
+var (
+	// driverDSN matches the form of go-sql-driver/mysql, as in user:password@tcp(host:3306)/database.
+	driverDSN  = regexp.MustCompile(`(^|@)(tcp[46]?|unix)\([^)]*\)/|@/`)
+	withScheme = regexp.MustCompile(`(?i)^([a-z][a-z0-9+.:-]*://|sqlite:)`)
+)
 
 // IsPostgres reports whether a store is in PostgreSQL.
 func IsPostgres(rawURL string) bool {

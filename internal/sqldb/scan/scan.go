@@ -1,4 +1,4 @@
-// Package scan reads rows of the tables. The statements of PostgreSQL and SQLite return their
+// Package scan reads rows of the tables. The statements of all databases return their
 // columns in the same order.
 package scan
 
@@ -29,7 +29,7 @@ func (m Moment) Scan(value any) error {
 	case nil:
 	case time.Time:
 		*m.Into = value.UTC()
-	case int64: // microseconds, in SQLite
+	case int64: // microseconds, in SQLite and MySQL
 		*m.Into = time.UnixMicro(value).UTC()
 	default:
 		if text := fmt.Sprintf("%s", value); !strings.HasSuffix(text, "infinity") {
@@ -92,11 +92,14 @@ func Headers(text []byte) (headers map[string]string) {
 }
 
 // Taken reads a row as it is for the worker that takes it. The event has its id only.
-func Taken(r Row, taken **waybill.Delivery) error {
+func Taken(r Row, taken **waybill.Delivery) error { return TakenWith(r, taken) }
+
+// TakenWith is Taken with further columns.
+func TakenWith(r Row, taken **waybill.Delivery, more ...any) error {
 	d := &waybill.Delivery{Event: &waybill.Event{}}
 	*taken = d
-	return r.Scan(&d.ID, &d.Event.ID, &d.Receiver, &d.Target, &d.Attempt, &d.MaxAttempts, Time(&d.DueAt),
-		Time(&d.EnqueuedAt), Time(&d.DeferredAt), &d.ClaimedBy, Time(&d.ClaimedAt), &d.LostRuns)
+	return r.Scan(append([]any{&d.ID, &d.Event.ID, &d.Receiver, &d.Target, &d.Attempt, &d.MaxAttempts, Time(&d.DueAt),
+		Time(&d.EnqueuedAt), Time(&d.DeferredAt), &d.ClaimedBy, Time(&d.ClaimedAt), &d.LostRuns}, more...)...)
 }
 
 // TakenWithEvent reads the columns of Taken, and then those of Event without the id.

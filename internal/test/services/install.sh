@@ -15,6 +15,11 @@ postgres_bin() {
 # settings.
 rabbitmq_bin=/usr/lib/rabbitmq/bin/rabbitmq-server
 
+# mariadb_bin prints the server program, if any.
+mariadb_bin() { PATH=$PATH:/usr/sbin command -v mariadbd; }
+
+has_mariadb() { { mariadb_bin && command -v mariadb && command -v mariadb-install-db; } >/dev/null; }
+
 has_compiler() { { command -v "${CC:-gcc}" && [ -e /usr/include/stdlib.h ]; } >/dev/null; }
 
 has_chromium() { command -v "${WAYBILL_TEST_CHROMIUM:-chromium-headless-shell}" || command -v chromium || command -v google-chrome; } >/dev/null
@@ -61,6 +66,7 @@ require() {
 install_servers() {
 	local want=()
 	case " $* " in *" postgres "*) [ -n "$(postgres_bin)" ] || want+=(postgresql) ;; esac
+	case " $* " in *" mariadb "*) has_mariadb || want+=(mariadb-server-core mariadb-client-core) ;; esac
 	command -v redis-server >/dev/null || want+=(redis-server)
 	case " $* " in *" rabbitmq "*) [ -x "$rabbitmq_bin" ] || want+=(rabbitmq-server) ;; esac
 	require "${want[@]}"
@@ -72,6 +78,7 @@ install_servers() {
 install_tools() {
 	local want=()
 	[ -n "$(postgres_bin)" ] || want+=(postgresql)
+	has_mariadb || want+=(mariadb-server-core mariadb-client-core)
 	command -v pgbouncer >/dev/null || [ -x /usr/sbin/pgbouncer ] || want+=(pgbouncer)
 	has_compiler || want+=(gcc libc6-dev)
 	command -v spin >/dev/null || want+=(spin)

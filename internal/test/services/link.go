@@ -26,8 +26,8 @@ import (
 
 // protocol follows the conversation on one connection.
 type protocol interface {
-	// send is called before these bytes go to the server.
-	send(data []byte)
+	// send gets bytes of the client, and returns those for the server.
+	send(data []byte) []byte
 	// receive gets bytes of the server, and returns those for the client.
 	receive(data []byte) []byte
 	owesAnswer() bool
@@ -126,6 +126,9 @@ func (l *link) readRequests() {
 
 // forward returns when either side has closed the connection.
 func (l *link) forward() {
+	if l.exchange(nil) != nil { // the server can speak first
+		return
+	}
 	for {
 		select {
 		case request, open := <-l.requests:
@@ -133,8 +136,7 @@ func (l *link) forward() {
 				l.endSession()
 				return
 			}
-			l.protocol.send(request)
-			if l.exchange(request) != nil {
+			if l.exchange(l.protocol.send(request)) != nil {
 				return
 			}
 			if l.protocol.affectsOthers() {

@@ -121,11 +121,11 @@ type postgresProtocol struct {
 	copyAsked, copyEnded bool
 }
 
-func (p *postgresProtocol) send(data []byte) {
+func (p *postgresProtocol) send(data []byte) []byte {
 	p.database.setClock()
 	if !p.started { // the first message has no type
 		p.started, p.owed = true, 1
-		return
+		return data
 	}
 	p.sent = eachMessage(append(p.sent, data...), func(message []byte) {
 		switch message[0] {
@@ -136,6 +136,7 @@ func (p *postgresProtocol) send(data []byte) {
 			p.copyEnded = true
 		}
 	})
+	return data
 }
 
 func (p *postgresProtocol) receive(data []byte) (answer []byte) {

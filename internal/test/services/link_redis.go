@@ -14,7 +14,7 @@ type redisProtocol struct {
 	affects        bool // see affectsOthers
 }
 
-func (p *redisProtocol) send(data []byte) {
+func (p *redisProtocol) send(data []byte) []byte {
 	p.affects = false
 	p.sent = eachValue(append(p.sent, data...), func(command []byte) {
 		lines := bytes.SplitN(command, crlf, 4) // the number of words, the length of the name, and the name
@@ -28,6 +28,7 @@ func (p *redisProtocol) send(data []byte) {
 			p.owed++
 		}
 	})
+	return data
 }
 
 func (p *redisProtocol) receive(data []byte) (answer []byte) {

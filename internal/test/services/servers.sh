@@ -1,4 +1,4 @@
-# Functions for the three servers. Sourced by services.sh. The files of a server are in
+# Functions for the four servers. Sourced by services.sh. The files of a server are in
 # $state/NAME. If this script runs as root, the server runs as the user of its Debian package.
 
 # PostgreSQL -----------------------------------------------------------------
@@ -60,6 +60,66 @@ postgres_cpu() {
 
 # INT is a fast stop. TERM would wait for all clients.
 postgres_stop() { end "$state/postgres/data/postmaster.pid" postgres INT; }
+
+# MariaDB --------------------------------------------------------------------
+
+mariadb_url() { echo "mysql://waybill:$secret@127.0.0.1:$(port_of mariadb)/waybill"; }
+
+mariadb_runs() { alive "$state/mariadb/pid" mariadbd; }
+
+mariadb_answers() { mariadb_sql 'SELECT 1' 2>/dev/null; }
+
+mariadb_sql() {
+	local port
+	port=$(port_of mariadb) || return 1
+	MYSQL_PWD=$secret mariadb --no-defaults --connect-timeout=10 -h 127.0.0.1 -P "$port" -u waybill -e "$1" >/dev/null
+}
+
+# The packages create no user, so under root the server runs as nobody. It begins without data at each start.
+mariadb_start() {
+	local dir=$state/mariadb port user=()
+	mkdir -p "$dir"
+	mariadb_stop
+	rm -rf "$dir/data"
+	port=$(pick mariadb 306) || return 1
+	# Snapshot isolation is the default from 11.6.2 on. The other settings allow many tests at the same time.
+	cat >"$dir/my.cnf" <<-CONF
+		[mariadbd]
+		datadir = $dir/data
+		bind_address = 127.0.0.1
+		port = $port
+		socket = $dir/socket
+		pid_file = $dir/pid
+		log_error = $dir/log
+		skip_name_resolve
+		loose_innodb_snapshot_isolation = ON
+		max_connections = 2000
+		innodb_buffer_pool_size = 256M
+	CONF
+	(umask 077 && cat >"$dir/init.sql") <<-SQL
+		CREATE DATABASE waybill;
+		CREATE USER waybill@'127.0.0.1' IDENTIFIED BY '$secret';
+		GRANT ALL ON *.* TO waybill@'127.0.0.1' WITH GRANT OPTION;
+	SQL
+	if other nobody; then
+		user=(--user=nobody)
+		chown -R nobody "$dir"
+	fi
+	mariadb-install-db --defaults-file="$dir/my.cnf" "${user[@]}" --skip-test-db >>"$dir/log" 2>&1 || return 1
+	setsid nohup "$(mariadb_bin)" --defaults-file="$dir/my.cnf" "${user[@]}" --init-file="$dir/init.sql" \
+		</dev/null >/dev/null 2>&1 9>&- &
+	await 120 mariadb_answers
+}
+
+# mariadb_fsync on|off changes the running server.
+mariadb_fsync() {
+	case $1 in
+	on) mariadb_sql 'SET GLOBAL innodb_flush_log_at_trx_commit = 1, sync_frm = 1, innodb_file_per_table = 1' ;;
+	*) mariadb_sql 'SET GLOBAL innodb_flush_log_at_trx_commit = 0, sync_frm = 0, innodb_file_per_table = 0' ;;
+	esac
+}
+
+mariadb_stop() { end "$state/mariadb/pid" mariadbd TERM; }
 
 # Redis ----------------------------------------------------------------------
 

@@ -1,13 +1,14 @@
 // Package services provides servers to tests.
 //
-// `make services` starts one PostgreSQL, one Redis and one RabbitMQ on loopback. `make
-// test` does this too. Their URLs are in WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and
+// `make services` starts one PostgreSQL, one MariaDB, one Redis and one RabbitMQ on loopback. `make
+// test` does this too. Their URLs are in WAYBILL_TEST_POSTGRES, WAYBILL_TEST_MYSQL, WAYBILL_TEST_REDIS and
 // WAYBILL_TEST_AMQP. If one is missing, the test fails.
 //
-// Tests share these servers, but not their data. [Migrated] and [Postgres] give a test its own database, [RabbitMQ] a
-// virtual host, and [Unique] a name for queues on [Redis].
+// Tests share these servers, but not their data. [Migrated], [Postgres] and [MySQL] give a test its own database,
+// [RabbitMQ] a virtual host, and [Unique] a name for queues on [Redis].
 //
-// A test in simulated time (package bubble) must connect with [Pool], [PoolConfig] or [RedisOptions].
+// A test in simulated time (package bubble) must connect with [Pool], [PoolConfig], [MySQLDialer] or
+// [RedisOptions].
 //
 // A test that stops or kills a server starts its own with [OwnRedis], [OwnPostgres] or
 // [OwnRabbitMQ]. [OwnPgBouncer] starts a connection pooler.

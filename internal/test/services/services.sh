@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
-# PostgreSQL, Redis and RabbitMQ for tests and benchmarks, on loopback.
+# PostgreSQL, MariaDB, Redis and RabbitMQ for tests and benchmarks, on loopback.
 #
 #   services.sh up      install what is missing, start what is not running, and
-#                       print three "export NAME=URL" lines on standard output
+#                       print four "export NAME=URL" lines on standard output
 #   services.sh stop    stop what "up" started
 #   services.sh tools   install what the system tests need besides these servers
 #   services.sh cpu     print the CPU seconds of PostgreSQL's ended sessions, or 0 for your own server
 #   services.sh spin    install Spin, which checks docs/protocol
 #   services.sh drivers install Django, SQLAlchemy, Alembic and Node's pg, and print the folder with pg
 #
-# If WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS or WAYBILL_TEST_AMQP is set, "up" uses that
-# server and starts none. RabbitMQ needs its management plugin, on its port + 10000 or at
+# If WAYBILL_TEST_POSTGRES, WAYBILL_TEST_MYSQL, WAYBILL_TEST_REDIS or WAYBILL_TEST_AMQP is set, "up" uses
+# that server and starts none. The user of MySQL needs all privileges. RabbitMQ needs its management plugin, on its port + 10000 or at
 # WAYBILL_TEST_AMQP_API, because tests create virtual hosts.
 #
-# PostgreSQL runs without fsync, unless the last "up" had WAYBILL_SERVICES_FSYNC=on.
+# PostgreSQL and MariaDB run without fsync, unless the last "up" had WAYBILL_SERVICES_FSYNC=on.
 #
 # The files of the servers are outside the checkout, so that several checkouts can share them.
 # WAYBILL_SERVICES_DIR changes the directory. It holds test data only, and can be deleted
@@ -143,6 +143,7 @@ ensure() {
 up() {
 	local wanted=() pids=() failed=0 pid
 	[ -n "${WAYBILL_TEST_POSTGRES:-}" ] || wanted+=(postgres)
+	[ -n "${WAYBILL_TEST_MYSQL:-}" ] || wanted+=(mariadb)
 	[ -n "${WAYBILL_TEST_REDIS:-}" ] || wanted+=(redis)
 	[ -n "${WAYBILL_TEST_AMQP:-}" ] || wanted+=(rabbitmq)
 	install_servers "${wanted[@]}"
@@ -156,7 +157,9 @@ up() {
 		[ "$failed" -eq 0 ] || exit 1
 	fi
 	[ -n "${WAYBILL_TEST_POSTGRES:-}" ] || postgres_fsync "${WAYBILL_SERVICES_FSYNC:-off}"
+	[ -n "${WAYBILL_TEST_MYSQL:-}" ] || mariadb_fsync "${WAYBILL_SERVICES_FSYNC:-off}"
 	print_export WAYBILL_TEST_POSTGRES "${WAYBILL_TEST_POSTGRES:-$(postgres_url)}"
+	print_export WAYBILL_TEST_MYSQL "${WAYBILL_TEST_MYSQL:-$(mariadb_url)}"
 	print_export WAYBILL_TEST_REDIS "${WAYBILL_TEST_REDIS:-$(redis_url)}"
 	print_export WAYBILL_TEST_AMQP "${WAYBILL_TEST_AMQP:-$(rabbitmq_url)}"
 }
@@ -164,6 +167,7 @@ up() {
 variable() {
 	case $1 in
 	postgres) echo WAYBILL_TEST_POSTGRES ;;
+	mariadb) echo WAYBILL_TEST_MYSQL ;;
 	redis) echo WAYBILL_TEST_REDIS ;;
 	rabbitmq) echo WAYBILL_TEST_AMQP ;;
 	esac
@@ -181,7 +185,7 @@ print_export() {
 stop() {
 	[ -d "$state" ] || return 0
 	prepare
-	for name in postgres redis rabbitmq; do "${name}_stop" >&2; done
+	for name in postgres mariadb redis rabbitmq; do "${name}_stop" >&2; done
 	say "stopped"
 }
 

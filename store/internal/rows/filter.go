@@ -16,8 +16,8 @@ import (
 )
 
 // Where builds the WHERE clause of a filter. It gets a condition only for the fields that are set, because
-// one statement for all combinations could use no index. Its parameters are $1, $2 and so on, which both
-// databases accept. The zero value matches all rows.
+// one statement for all combinations could use no index. Its parameters are $1, $2 and so on, which all
+// stores accept. The zero value matches all rows.
 type Where struct {
 	Args       []any // of the whole statement
 	conditions []string
@@ -90,7 +90,7 @@ func TaskTypeText(filter store.Filter) string {
 // AddState adds the condition for store.Filter.State, on rows of table delivery. later is the condition for a
 // pending row that is not due, and queued that for a queued row. It divides the rows as ops.Receiver does.
 func (w *Where) AddState(state, later, queued string) {
-	placeholder := "substr(receiver, 1, " + strconv.Itoa(len(stored.PlaceholderPrefix)) + ") = %s"
+	placeholder := "(substr(receiver, 1, " + strconv.Itoa(len(stored.PlaceholderPrefix)) + ") = %s)"
 	switch state {
 	case stored.Retrying:
 		w.AddValue("status = 'pending' AND last_error <> '' AND NOT "+placeholder, stored.PlaceholderPrefix)

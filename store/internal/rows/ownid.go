@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -10,29 +11,36 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
 
+// OwnIDTables describes the tables for FindByOwnIDs.
+type OwnIDTables struct {
+	Prefix      string
+	HasIncoming bool
+	IsFailed    string // the condition of the index of failed deliveries, if that is not a partial one
+}
+
 // ownIDQueries has the parts of one statement. That reads all tables, because a relay can fire an incoming row
 // between two statements. Each query returns the kind of a match and its id.
 type ownIDQueries struct {
-	prefix  string // of the tables
+	OwnIDTables
 	matches string // the condition for the ids
 }
 
 func (q ownIDQueries) byDedupeKey(key string) string {
-	return `SELECT 'event', id FROM ` + q.prefix + `event WHERE ` + q.matches + ` AND dedupe_key = ` + key
+	return `SELECT 'event', id FROM ` + q.Prefix + `event WHERE ` + q.matches + ` AND dedupe_key = ` + key
 }
 
 // byCorrelation has no index. The subqueries keep the planner from a join, which would read all events.
 func (q ownIDQueries) byCorrelation(inPeriod string) string {
-	event := q.prefix + `event`
+	event := q.Prefix + `event`
 	older := fmt.Sprintf(`(SELECT id FROM %s ORDER BY id DESC LIMIT 1 OFFSET %d)`, event, port.SearchedEvents)
 	eventMatches := `(SELECT ` + q.matches + ` FROM ` + event + ` WHERE id = event_id)`
 	isOldest := `id = (SELECT min(id) FROM ` + event + `)`
 	return `
 SELECT 'event', id FROM ` + event + ` WHERE id > COALESCE(` + older + `, 0) AND ` + q.matches + `
  UNION SELECT 'event', id FROM ` + event + ` WHERE ` + inPeriod + ` AND ` + q.matches + `
- UNION SELECT 'event', event_id FROM ` + q.prefix + `delivery WHERE ` + eventMatches + `
- UNION SELECT 'event', event_id FROM ` + q.prefix + `history
-        WHERE outcome = 'failed' AND retried_at IS NULL AND ` + eventMatches + `
+ UNION SELECT 'event', event_id FROM ` + q.Prefix + `delivery WHERE ` + eventMatches + `
+ UNION SELECT 'event', event_id FROM ` + q.Prefix + `history
+        WHERE ` + cmp.Or(q.IsFailed, `outcome = 'failed' AND retried_at IS NULL`) + ` AND ` + eventMatches + `
  UNION SELECT 'partial', id FROM ` + event + ` WHERE ` + isOldest + ` AND id <= ` + older + ` AND NOT (` + inPeriod + `)`
 }
 
@@ -42,13 +50,13 @@ func (q ownIDQueries) amongIncoming() string {
 	return `
 SELECT 'incoming', id FROM (
        SELECT id, CAST(dedupe_key AS text) AS dedupe_key, CAST(correlation_id AS text) AS correlation_id
-         FROM ` + q.prefix + `incoming) AS i
- WHERE ` + q.matches + ` AND (SELECT id FROM ` + q.prefix + `event WHERE dedupe_key = i.dedupe_key) IS NULL`
+         FROM ` + q.Prefix + `incoming) AS i
+ WHERE ` + q.matches + ` AND (SELECT id FROM ` + q.Prefix + `event WHERE dedupe_key = i.dedupe_key) IS NULL`
 }
 
 // FindByOwnIDs is port.Driver.FindByOwnIDs. since selects the events of the period, and is empty without one.
 func FindByOwnIDs(
-	ctx context.Context, db sqldb.DB, prefix string, hasIncoming bool, ids port.OwnIDs, since *Where,
+	ctx context.Context, db sqldb.DB, tables OwnIDTables, ids port.OwnIDs, since *Where,
 ) (port.Matches, error) {
 	byCorrelation := ids.DedupeKey == "" || ids.Either
 	var where Where
@@ -59,7 +67,7 @@ func FindByOwnIDs(
 	where.AddIf(!ids.Either && ids.DedupeKey != "", "dedupe_key = %s", ids.DedupeKey)
 	where.AddIf(!ids.Either && ids.CorrelationID != "", "correlation_id = %s", ids.CorrelationID)
 
-	q := ownIDQueries{prefix, where.SQL()}
+	q := ownIDQueries{tables, where.SQL()}
 	var queries []string
 	if byCorrelation {
 		queries = append(queries, q.byCorrelation(fmt.Sprint(since.Args != nil, " AND ", since.SQL())))
@@ -67,7 +75,7 @@ func FindByOwnIDs(
 	if ids.DedupeKey != "" {
 		queries = append(queries, q.byDedupeKey(where.Param(ids.DedupeKey)))
 	}
-	if hasIncoming {
+	if tables.HasIncoming {
 		queries = append(queries, q.amongIncoming())
 	}
 	text := fmt.Sprint(strings.Join(queries, "\n UNION "), "\n ORDER BY 1, 2 DESC LIMIT ", port.SearchedEvents+2)

@@ -1,0 +1,37 @@
+package figures
+
+import (
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
+)
+
+func init() { feature.Add(sqldb.MySQL, &mysql) }
+
+const mysqlSumMinutes = `
+SELECT minute, sum(succeeded), sum(failed), sum(retried), count(bytes) > 0, COALESCE(sum(owed), 0)
+  FROM waybill_tally WHERE minute >= @begin AND minute < @end`
+
+// MySQL has no estimate, so it counts each backlog.
+var mysql = statements{
+	minutesOfAll:  mysqlSumMinutes + ` GROUP BY minute ORDER BY minute`,
+	minutesOfSome: mysqlSumMinutes + ` AND receiver IN (@receivers) GROUP BY minute ORDER BY minute`,
+
+	queuedSince: `
+SELECT receiver, min(enqueued_at) FROM waybill_delivery FORCE INDEX (by_due)
+ WHERE status = 'claimed' AND taken_at IS NULL GROUP BY receiver`,
+
+	busyKeys: `
+SELECT target, count(*), sum(status = 'claimed' AND taken_at IS NOT NULL), min(due_at)
+  FROM waybill_delivery FORCE INDEX (by_due)
+ WHERE status IN ('pending', 'claimed') AND receiver IN (@receivers) AND target <> ''
+ GROUP BY target ORDER BY count(*) DESC, target LIMIT @limit`,
+
+	retryTimes: `
+SELECT retried_at FROM waybill_history FORCE INDEX (by_delivery)
+ WHERE delivery_id = @delivery AND retried_at IS NOT NULL ORDER BY id`,
+
+	// InnoDB reads a whole payload even for its length, so a limit would save nothing. A character has up to 4 bytes.
+	payloadStarts: fmt.Sprintf(`
+SELECT id, LEFT(payload, %d) FROM waybill_event WHERE id IN (@events) AND payload IS NOT NULL`, 4*(startLength+1)),
+}

@@ -1,0 +1,162 @@
+-- The tables, for MySQL and MariaDB. The namespace begins their names.
+--
+-- Text is bytes, because collations find "KEY" equal to "key", and the type JSON rounds numbers.
+-- Times are microseconds since 1970 in UTC, so time zones and the options of drivers do not matter.
+-- An application's transaction writes to no unique index and checks no foreign key, because InnoDB locks gaps for both.
+-- There are no partial indexes, so generated columns select the rows that such an index would have.
+--
+-- Each statement commits alone and is safe to repeat. The last one marks the step as complete.
+
+CREATE TABLE IF NOT EXISTS waybill_event (
+    id             BIGINT         NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    uid            BINARY(36)     NOT NULL, -- a UUID for idempotency keys: unique in all databases
+    name           VARBINARY(255) NOT NULL,
+    version        INT            NOT NULL,
+    payload        LONGBLOB,                -- JSON, or null once the Keep of the event is over
+    headers        LONGBLOB,                -- a JSON object of strings
+    recorded_at    BIGINT         NOT NULL,
+    occurred_at    BIGINT,
+    not_before     BIGINT,                  -- for the deliveries that a subscriber or a replay adds later
+    dedupe_key     VARBINARY(255),          -- unique, by the locks in waybill_key
+    correlation_id VARBINARY(255) NOT NULL,
+    causation_id   BIGINT,
+    suppressed     LONGBLOB,
+    keep_seconds   BIGINT,
+    payload_keep   BIGINT AS (IF(payload IS NULL, NULL, keep_seconds)) STORED,
+    KEY by_dedupe_key (dedupe_key),
+    KEY by_keep (payload_keep),
+    KEY by_cause (causation_id)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+
+-- This table has only what is owed, so its size does not depend on the history.
+-- What take and extend change (claimed_by, claimed_at, taken_at, starts, lease_expires_at) is in no index.
+CREATE TABLE IF NOT EXISTS waybill_delivery (
+    id               BIGINT          NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    event_id         BIGINT          NOT NULL,
+    receiver         VARBINARY(300)  NOT NULL,
+    target           LONGBLOB        NOT NULL,
+    status           VARBINARY(7)    NOT NULL DEFAULT 'pending', -- or claimed
+    attempts         INT             NOT NULL DEFAULT 0,
+    starts           INT             NOT NULL DEFAULT 0, -- starts - attempts: runs that ended without an outcome
+    max_attempts     INT             NOT NULL,
+    available_at     BIGINT          NOT NULL, -- claims take the oldest first
+    due_at           BIGINT          NOT NULL,
+    deferred_at      BIGINT,                   -- the first of the deferrals in a row
+    claimed_by       VARBINARY(2048) NOT NULL DEFAULT X'',
+    claimed_at       BIGINT,                   -- never repeats on a row, and is never set back to null
+    lease_expires_at BIGINT,                   -- null while the row is pending
+    enqueued_at      BIGINT,                   -- when a relay claimed it for the queue, or null after a release
+    taken_at         BIGINT,                   -- null while a claimed row waits in the queue
+    cancelled_at     BIGINT,                   -- when an operator asked to cancel the run
+    last_error       VARBINARY(2048) NOT NULL DEFAULT X'',
+    unique_key_1     VARBINARY(255),           -- unique while owed, by the locks in waybill_key
+    unique_key_2     VARBINARY(255),
+    retrying         BOOL AS (status = _binary'pending' AND LENGTH(last_error) > 0) STORED,
+    KEY by_due (status, receiver, available_at),
+    KEY by_event (event_id),
+    KEY by_retry (retrying, receiver, available_at),
+    KEY by_unique_key_1 (unique_key_1),
+    KEY by_unique_key_2 (unique_key_2)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+
+-- One row for each attempt that has ended. The last of them settles the delivery.
+-- An event and its history are deleted together, so a replay always sees what ran.
+CREATE TABLE IF NOT EXISTS waybill_history (
+    id           BIGINT          NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    delivery_id  BIGINT          NOT NULL,
+    event_id     BIGINT          NOT NULL,
+    receiver     VARBINARY(300)  NOT NULL,
+    target       LONGBLOB        NOT NULL,
+    outcome      VARBINARY(9)    NOT NULL, -- retry, deferred, succeeded, failed or cancelled
+    attempts     INT             NOT NULL,
+    starts       INT             NOT NULL,
+    max_attempts INT             NOT NULL,
+    due_at       BIGINT          NOT NULL,
+    claimed_by   VARBINARY(2048) NOT NULL,
+    claimed_at   BIGINT,
+    enqueued_at  BIGINT,
+    taken_at     BIGINT,
+    ended_at     BIGINT          NOT NULL,
+    answer       VARBINARY(2048) NOT NULL DEFAULT X'', -- what a destination said, as in "200 OK"
+    error        VARBINARY(2048) NOT NULL DEFAULT X'',
+    unique_key_1 VARBINARY(255),           -- a retry takes it again
+    unique_key_2 VARBINARY(255),
+    retried_at   BIGINT,                   -- when an operator retried the delivery, or cancelled a failed one
+    is_failed    BOOL AS (outcome = _binary'failed' AND retried_at IS NULL) STORED,
+    KEY by_delivery (delivery_id),
+    KEY by_event (event_id),
+    KEY by_failure (is_failed, delivery_id, receiver)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+
+-- A transaction locks the row of each dedupe key, unique key and ordered key that it fires.
+-- The rows hold no state. Relays delete old ones, and the next call creates them again.
+CREATE TABLE IF NOT EXISTS waybill_key (
+    id         BIGINT     NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    digest     BINARY(16) NOT NULL,
+    created_at BIGINT     NOT NULL,
+    UNIQUE KEY by_digest (digest)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+
+-- What happened in each minute, so that the status and the dashboard never count the history.
+CREATE TABLE IF NOT EXISTS waybill_tally (
+    minute    BIGINT         NOT NULL,
+    receiver  VARBINARY(300) NOT NULL, -- empty: the whole database, with bytes only
+    succeeded BIGINT         NOT NULL DEFAULT 0,
+    failed    BIGINT         NOT NULL DEFAULT 0,
+    retried   BIGINT         NOT NULL DEFAULT 0,
+    expired   BIGINT         NOT NULL DEFAULT 0, -- messages that came after their lease had expired in the queue
+    owed      BIGINT,                  -- deliveries in this minute, or null if no relay has counted them
+    bytes     BIGINT,                  -- the size of the tables
+    PRIMARY KEY (minute, receiver)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+
+-- The newest row of waybill_tally with a success, for each receiver. A prune keeps that row.
+CREATE TABLE IF NOT EXISTS waybill_last_success (
+    receiver VARBINARY(300) NOT NULL PRIMARY KEY,
+    minute   BIGINT         NOT NULL
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+
+-- One row for each relay and worker, written every 10 s. A row that was not written for a day is deleted.
+CREATE TABLE IF NOT EXISTS waybill_process (
+    id         VARBINARY(2048) NOT NULL PRIMARY KEY, -- as claimed_by shows it
+    kind       VARBINARY(6)    NOT NULL, -- relay or worker
+    version    BLOB            NOT NULL,
+    started_at BIGINT          NOT NULL,
+    seen_at    BIGINT          NOT NULL,
+    lanes      LONGBLOB        NOT NULL, -- a JSON array, as receivers is
+    receivers  LONGBLOB        NOT NULL,
+    slots      BIGINT          NOT NULL DEFAULT 0,
+    running    BIGINT          NOT NULL DEFAULT 0,
+    digest     LONGBLOB        NOT NULL, -- of the declared receivers and their options
+    queue      LONGBLOB                  -- JSON: what the process reports
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+
+-- An empty receiver pauses the whole lane.
+CREATE TABLE IF NOT EXISTS waybill_pause (
+    lane      VARBINARY(300)  NOT NULL,
+    receiver  VARBINARY(300)  NOT NULL,
+    until     BIGINT,
+    paused_by VARBINARY(2048) NOT NULL,
+    reason    VARBINARY(2048) NOT NULL,
+    since     BIGINT          NOT NULL,
+    cause     VARBINARY(255)  NOT NULL, -- why a worker did it, or empty for an operator
+    PRIMARY KEY (lane, receiver)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+
+-- The proof that a prune has deleted the event of an Asynq task. An Outbox deletes the archived copy of the task in
+-- Redis, and then the row.
+CREATE TABLE IF NOT EXISTS waybill_pruned_task (
+    queue     VARBINARY(255) NOT NULL,
+    event_uid BINARY(36)     NOT NULL, -- the copy must have the same, because the id of a task can be used again
+    task_id   LONGBLOB       NOT NULL,
+    pruned_at BIGINT         NOT NULL,
+    PRIMARY KEY (queue, event_uid),
+    KEY by_age (pruned_at)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+
+-- Programs work only with tables that list their version.
+CREATE TABLE IF NOT EXISTS waybill_version (
+    version INT NOT NULL PRIMARY KEY
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+
+INSERT IGNORE INTO waybill_version VALUES (2);

@@ -1,0 +1,82 @@
+package taskrows
+
+import (
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/stored"
+)
+
+func init() { feature.Add(sqldb.MySQL, &mysql) }
+
+// The store has its own FreeKey, because it must lock the row by its id.
+var mysql = statements{
+	find: `
+(SELECT id FROM waybill_event FORCE INDEX (by_dedupe_key)
+  WHERE dedupe_key BETWEEN @first AND @last AND @event IN ('', name) ORDER BY dedupe_key DESC LIMIT @limit)
+ UNION ALL
+SELECT event_id FROM waybill_delivery FORCE INDEX (by_unique_key_1) WHERE unique_key_1 = @unique_key`,
+
+	entries: mysqlEntries,
+
+	// The lock keeps a relay from the row. Both statements find their rows by primary key.
+	rewrite: `
+DO (SELECT max_attempts FROM waybill_delivery WHERE id = @id FOR UPDATE);
+UPDATE waybill_event SET payload = @payload, headers = @headers
+ WHERE id = (SELECT event_id FROM waybill_delivery WHERE id = @id AND ` + MySQLInState(Scheduled) + `);
+SELECT 1 FROM DUAL WHERE ROW_COUNT() > 0`,
+
+	// No receiver has keys, so the target of a task is its type.
+	types: `
+WITH tasks AS (
+    SELECT receiver, target AS type, ` + stored.OwedStatus + ` AS status, last_error <> '' AS has_error,
+           available_at > @now AS later
+      FROM waybill_delivery FORCE INDEX (by_due) WHERE status IN ('pending', 'claimed') AND receiver IN (@receivers)
+     UNION ALL
+    SELECT receiver, target, 'failed', false, false
+      FROM waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1 AND receiver IN (@receivers)
+)` + countByType,
+
+	// Each task in MySQL has a label.
+	unlabelled:   func(bool, int64) string { return `SELECT 0 FROM DUAL WHERE false` },
+	lastDelivery: `SELECT 0`,
+	lastHistory:  `SELECT 0`,
+
+	queued: `
+SELECT d.id, attempts, event_id, uid, payload, headers
+  FROM waybill_delivery AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN waybill_event AS e ON e.id = event_id
+ WHERE d.id IN (@ids) AND status = 'claimed' AND taken_at IS NULL
+   AND (SELECT sum(COALESCE(LENGTH(payload), 0) + COALESCE(LENGTH(headers), 0))
+          FROM waybill_delivery AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN waybill_event AS e ON e.id = event_id
+         WHERE d.id IN (@ids)) <= @max_bytes`,
+
+	prunedEvents: `
+SELECT name, uid, headers FROM waybill_event AS e FORCE INDEX (PRIMARY)
+ WHERE id IN (@events) AND instr(name, @prefix) = 1
+   AND (suppressed IS NOT NULL OR EXISTS (
+       SELECT 1 FROM waybill_history FORCE INDEX (by_event) WHERE event_id = e.id AND ` + mayBeArchived + `))`,
+	recordPruned: `
+INSERT INTO waybill_pruned_task (queue, event_uid, task_id, pruned_at) VALUES (@queue, @event, @id, @now)
+    ON DUPLICATE KEY UPDATE queue = queue`,
+	expirePruned: `DELETE FROM waybill_pruned_task WHERE pruned_at < @now - @kept ORDER BY pruned_at LIMIT 5000`,
+	readPruned:   `SELECT queue, event_uid, task_id FROM waybill_pruned_task WHERE queue IN (@queues) LIMIT @limit`,
+	forgetPruned: `DELETE FROM waybill_pruned_task WHERE queue = @queue AND event_uid = @event AND task_id = @id`,
+}
+
+func mysqlEntries(state State, end string) string {
+	id, from := `id`, `waybill_delivery FORCE INDEX (by_due) WHERE `
+	switch {
+	case state == Archived:
+		id, from = `delivery_id`, `waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1 AND `
+	case state.Settled():
+		id, from = `delivery_id`, `waybill_history WHERE `
+	}
+	var queries []string
+	for _, c := range conditionsInMicroseconds(state) {
+		queries = append(queries, `(SELECT `+id+`, `+c.At+` FROM `+from+`receiver = @receiver AND `+c.SQL+end+`)`)
+	}
+	return `(` + strings.Join(queries, ` UNION ALL `) + `) AS entries` + end
+}
+
+// MySQLInState is the condition for the rows of a state.
+func MySQLInState(state State) string { return `(` + anyOf(conditionsInMicroseconds(state)) + `)` }

@@ -1,0 +1,179 @@
+package services
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+)
+
+// MySQL creates an empty database for this test and returns its mysql:// URL. At the end of the test it ends the
+// database's sessions and drops it.
+func MySQL(t testing.TB) string {
+	t.Helper()
+	server, name := env(t, "WAYBILL_TEST_MYSQL"), fresh()
+	mysqlOnce.Do(func() { dropAbandonedMySQL(t, server) })
+	MySQLExec(t, server, "CREATE DATABASE "+name)
+	t.Cleanup(func() { dropMySQL(t, server, name) })
+	u, _ := url.Parse(server) // MySQLExec has parsed it
+	u.Path = "/" + name
+	return u.String()
+}
+
+// MigratedMySQL is [MySQL] with Waybill's empty tables in a namespace.
+func MigratedMySQL(t testing.TB, namespace string) string {
+	t.Helper()
+	database := MySQL(t)
+	MigrateMySQL(t, database, namespace)
+	return database
+}
+
+// MigrateMySQL creates Waybill's tables unless they exist.
+func MigrateMySQL(t testing.TB, database, namespace string) {
+	t.Helper()
+	MySQLExec(t, database, schema.Script(schema.MySQL(namespace).Steps(0)))
+}
+
+// MySQLConfig returns the driver's settings for a URL, without its options.
+func MySQLConfig(t testing.TB, database string) *mysql.Config {
+	t.Helper()
+	u, err := url.Parse(database)
+	if err != nil || u.Scheme != "mysql" {
+		t.Fatal("WAYBILL_TEST_MYSQL is not a mysql:// URL")
+	}
+	config := mysql.NewConfig()
+	config.Net, config.Addr, config.DBName = "tcp", u.Host, strings.TrimPrefix(u.Path, "/")
+	config.User = u.User.Username()
+	config.Passwd, _ = u.User.Password()
+	config.Logger = &mysql.NopLogger{}
+	return config
+}
+
+// MySQLDSN returns the driver's DSN for a URL, with options such as "parseTime=true".
+func MySQLDSN(t testing.TB, database string, options ...string) string {
+	t.Helper()
+	return MySQLConfig(t, database).FormatDSN() + "?" + strings.Join(options, "&")
+}
+
+// MySQLDialer returns the option Configure of a store. In a bubble, its connections work in simulated time.
+func MySQLDialer(t testing.TB) func(*mysql.Config) error {
+	if !bubble.Inside(t) {
+		return func(*mysql.Config) error { return nil }
+	}
+	network, server := networkOf(t), env(t, "WAYBILL_TEST_MYSQL")
+	isBlocked := func(thread uint32) bool { return waitsForRow(t, server, thread) }
+	return func(config *mysql.Config) error {
+		config.TLS, config.TLSConfig = nil, "" // a link must read the packets
+		config.DialFunc = func(ctx context.Context, _, address string) (net.Conn, error) {
+			return network.dial(ctx, address, newMySQLProtocol(isBlocked))
+		}
+		return nil
+	}
+}
+
+// MySQLPool returns an application's pool, with options such as "parseTime=true". The end of the test closes it.
+func MySQLPool(t testing.TB, database string, options ...string) *sql.DB {
+	t.Helper()
+	config, err := mysql.ParseDSN(MySQLDSN(t, database, options...))
+	if err == nil {
+		config.Logger = &mysql.NopLogger{}
+		err = MySQLDialer(t)(config)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	pool := openMySQL(t, config)
+	t.Cleanup(func() { pool.Close() })
+	return pool
+}
+
+func openMySQL(t testing.TB, config *mysql.Config) *sql.DB {
+	t.Helper()
+	connector, err := mysql.NewConnector(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return sql.OpenDB(connector)
+}
+
+// MySQLExec runs statements on a connection of their own, on the wall clock.
+func MySQLExec(t testing.TB, database, statements string) {
+	t.Helper()
+	withMySQL(t, database, func(ctx context.Context, db *sql.DB) error {
+		_, err := db.ExecContext(ctx, statements)
+		return err
+	})
+}
+
+func withMySQL(t testing.TB, database string, f func(context.Context, *sql.DB) error) {
+	t.Helper()
+	var err error
+	bubble.Outside(t, func() {
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		config := MySQLConfig(t, database)
+		config.MultiStatements = true
+		db := openMySQL(t, config)
+		defer db.Close()
+		err = f(ctx, db)
+	})
+	if err != nil {
+		t.Fatalf("run SQL on MySQL (make services starts one): %v", err)
+	}
+}
+
+// waitsForRow reports whether a session waits for the lock of a row. It does not use information_schema.innodb_trx,
+// because that is not refreshed while other tests keep reading it.
+func waitsForRow(t testing.TB, server string, thread uint32) bool {
+	var status string
+	withMySQL(t, server, func(ctx context.Context, db *sql.DB) error {
+		return db.QueryRowContext(ctx, "SHOW ENGINE INNODB STATUS").Scan(new(string), new(string), &status)
+	})
+	_, status, _ = strings.Cut(status, "LIST OF TRANSACTIONS FOR EACH SESSION")
+	for transaction := range strings.SplitSeq(status, "---TRANSACTION") {
+		if strings.Contains(transaction, fmt.Sprintf(" thread id %d,", thread)) {
+			return strings.Contains(transaction, "\nLOCK WAIT")
+		}
+	}
+	return false
+}
+
+// dropMySQL first ends the sessions, because an open transaction would block it.
+func dropMySQL(t testing.TB, server, name string) {
+	withMySQL(t, server, func(ctx context.Context, db *sql.DB) error {
+		sessions, err := schema.QueryOf(ctx, db)("SELECT id FROM information_schema.processlist WHERE db = '" + name + "'")
+		if err != nil {
+			return err
+		}
+		for _, id := range sessions {
+			_, _ = db.ExecContext(ctx, "KILL "+id) // it may have ended
+		}
+		_, err = db.ExecContext(ctx, "DROP DATABASE IF EXISTS "+name)
+		return err
+	})
+}
+
+var mysqlOnce sync.Once
+
+// dropAbandonedMySQL drops the databases of killed tests.
+func dropAbandonedMySQL(t testing.TB, server string) {
+	var names []string
+	withMySQL(t, server, func(ctx context.Context, db *sql.DB) (err error) {
+		names, err = schema.QueryOf(ctx, db)("SHOW DATABASES")
+		return err
+	})
+	for _, name := range names {
+		if abandoned(name, started) {
+			dropMySQL(t, server, name)
+		}
+	}
+}

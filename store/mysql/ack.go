@@ -1,0 +1,139 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// An ack has two round trips. The first locks the rows. The second writes the history, and deletes the rows or makes
+// them pending.
+
+func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {
+	if len(acks) == 0 {
+		return nil, nil
+	}
+	return inStep(ctx, d, fmt.Sprintf("acknowledge %d deliveries", len(acks)), func(s *step) ([]store.AckResult, error) {
+		how := skipLocked
+		if d.bound != nil {
+			// The answer "busy" would undo the run, and an extension of the lease locks the row for a moment.
+			how = awaitLocked
+			if err := s.proveRun(); err != nil {
+				return nil, err
+			}
+		}
+		held, err := s.lockClaimed(column(acks, func(a store.Ack) waybill.Message { return a.Message }), how)
+		if err != nil {
+			return nil, err
+		}
+		results := s.recordOutcomes(held, acks)
+		return results, s.answerMissed(acks, results)
+	})
+}
+
+// proveRun checks the transaction of a receiver before its ack. An error rolls that transaction back, so the ack needs
+// no savepoint.
+func (s *step) proveRun() error {
+	if !s.db.bound.unproven || s.db.bound.depth > 1 {
+		return nil
+	}
+	s.bounds = bounds{}
+	return s.db.prove(s.ctx)
+}
+
+// recordOutcomes returns an empty result for each ack that has no row in held.
+func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) []store.AckResult {
+	results := make([]store.AckResult, len(acks))
+	var attempts [][]any
+	var settled []int64
+	for i, ack := range acks {
+		r, found := held[ack.DeliveryID]
+		if !found || !r.Equal(ack.Message) {
+			continue
+		}
+		delete(held, ack.DeliveryID)
+		results[i] = store.Recorded
+		if r.interrupted && ack.Status != waybill.Succeeded {
+			results[i], ack = store.Cancelled, store.Ack{Status: waybill.Cancelled, Error: ack.Error}
+		}
+
+		r.lastError = store.CleanText(ack.Error)
+		switch ran := !r.takenAt.IsZero(); {
+		case ran && ack.IsAttempt():
+			r.attempts++
+		case ran: // a run that does not count is neither an attempt nor a start
+			r.starts--
+		}
+		attempts = append(attempts, r.attempt(ack.Outcome(), store.CleanText(ack.Answer), r.now.Add(-ack.Withheld)))
+		if ack.Status == waybill.Pending {
+			s.retryLater(r, ack)
+		} else {
+			settled = append(settled, r.DeliveryID)
+		}
+	}
+	s.insertAll(recordSQL, attempts)
+	s.delete(deliveries, settled...)
+	return results
+}
+
+// retryLater leaves the claim on the row, because the next one has to be later.
+func (s *step) retryLater(r row, ack store.Ack) {
+	const assignments = `status = 'pending', available_at = @now + @wait, lease_expires_at = NULL, last_error = @error,
+       attempts = @attempts, starts = @starts, deferred_at = IF(@deferred, COALESCE(deferred_at, @now), NULL)`
+	s.update(deliveries, assignments, named.Args{
+		"now": r.now, "wait": ack.Wait, "error": r.lastError, "attempts": r.attempts, "starts": r.starts,
+		"deferred": ack.Deferred,
+	}, r.DeliveryID)
+}
+
+// findClaimsSQL returns the claims of rows that are held, and those in the history.
+const findClaimsSQL = `
+SELECT id, claimed_by, claimed_at, false FROM waybill_delivery FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND status = 'claimed'
+ UNION ALL
+SELECT delivery_id, claimed_by, claimed_at, true FROM waybill_history FORCE INDEX (by_delivery)
+ WHERE delivery_id IN (@ids) AND claimed_at IN (@times)`
+
+// answerMissed fills in the results of acks that have changed no row.
+func (s *step) answerMissed(acks []store.Ack, results []store.AckResult) error {
+	var ids []int64
+	var times []time.Time
+	for i, ack := range acks {
+		if results[i] == "" {
+			ids, times = append(ids, ack.DeliveryID), append(times, ack.ClaimedAt)
+		}
+	}
+	type foundClaim struct {
+		waybill.Message
+		inHistory bool
+	}
+	var found []foundClaim
+	if len(ids) > 0 && s.db.bound == nil { // inside a transaction the ack has waited, and an earlier try is no success
+		read := func(r scan.Row, c *foundClaim) error {
+			return r.Scan(&c.DeliveryID, &c.ClaimedBy, scan.Time(&c.ClaimedAt), &c.inHistory)
+		}
+		if err := s.run(sqldb.Query(&found, read, findClaimsSQL, named.Args{"ids": ids, "times": times})); err != nil {
+			return err
+		}
+	}
+	for i, ack := range acks {
+		if results[i] != "" {
+			continue
+		}
+		var missed rows.MissedAck
+		for _, claim := range found {
+			if claim.Equal(ack.Message) {
+				missed.InHistory = missed.InHistory || claim.inHistory
+				missed.Locked = missed.Locked || !claim.inHistory
+			}
+		}
+		results[i] = missed.Result()
+	}
+	return nil
+}

@@ -1,0 +1,215 @@
+package mysql
+
+import (
+	"encoding/hex"
+	"fmt"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+)
+
+// The store writes values into the text of a statement. With arguments, the driver would prepare each statement, which
+// doubles the round trips in the application's transaction. No literal needs escaping: text with any special byte is
+// hexadecimal. So the result is the same under each sql_mode and character set.
+//
+// A text can have these parts:
+//
+//	@name, $1      a value; a slice is a list without brackets, and a [][]any is a list of rows
+//	@now           the store's clock in microseconds, unless the call has such a value
+//	waybill_event  a table of the store
+//	;              the end of a statement; only the last statement of a text can return rows
+
+// nowSQL is the server's clock. It stands still during a statement.
+const nowSQL = `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))`
+
+// maxLiteral is the longest value that becomes a literal. Longer ones are arguments, because hexadecimal would halve
+// the largest payload that the server accepts.
+const maxLiteral = 32 << 10
+
+// request is one statement for the server.
+type request struct {
+	text string
+	args []any
+	each func(scan.Row) error // nil if it returns no rows
+}
+
+func (r request) size() int {
+	size := len(r.text)
+	for _, arg := range r.args {
+		size += len(arg.(string))
+	}
+	return size
+}
+
+// expression is a value that is SQL. Its format has a %s for each of its values.
+type expression struct {
+	format string
+	values []any
+}
+
+// fromNow returns a time by the store's clock.
+func (d *database) fromNow(length time.Duration) expression {
+	return expression{"(" + nowSQL + " + %s)", []any{d.clockOffset.Load() + length.Microseconds()}}
+}
+
+// bind returns the requests of a statement.
+func (d *database) bind(s sqldb.Statement) ([]request, error) {
+	b := binder{db: d, values: s.Args, err: s.Err}
+	for text := s.Text; text != "" && b.err == nil; {
+		text = text[b.writePart(text):]
+	}
+	b.endRequest()
+	b.requests[len(b.requests)-1].each = s.Each
+	return b.requests, b.err
+}
+
+type binder struct {
+	db       *database
+	values   []any
+	text     []byte
+	args     []any
+	requests []request
+	err      error
+}
+
+// writePart writes the first part of a text, and returns its length.
+func (b *binder) writePart(text string) int {
+	const table = "waybill_"
+	switch {
+	case strings.HasPrefix(text, "''"): // MariaDB can read it as NULL
+		b.writeText("")
+		return 2
+	case text[0] == '\'':
+		return b.copy(text[:2+strings.IndexByte(text[1:], '\'')])
+	case strings.HasPrefix(text, "@@"): // a setting
+		return b.copy(text[:2+wordLength(text[2:])])
+	case text[0] == '@', text[0] == '$':
+		name := text[:1+wordLength(text[1:])]
+		b.writeValue(b.valueOf(name))
+		return len(name)
+	case text[0] == ';':
+		b.endRequest()
+		return 1
+	case strings.HasPrefix(text, table):
+		b.copy(b.db.tablePrefix)
+		return len(table)
+	}
+	return b.copy(text[:max(1, wordLength(text))])
+}
+
+func wordLength(text string) (n int) {
+	isInWord := func(c byte) bool {
+		return c == '_' || ('0' <= c && c <= '9') || ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
+	}
+	for n < len(text) && isInWord(text[n]) {
+		n++
+	}
+	return n
+}
+
+func (b *binder) copy(text string) int {
+	b.text = append(b.text, text...)
+	return len(text)
+}
+
+func (b *binder) endRequest() {
+	b.requests = append(b.requests, request{text: string(b.text), args: b.args})
+	b.text, b.args = b.text[:0], nil
+}
+
+func (b *binder) valueOf(parameter string) any {
+	if n, err := strconv.Atoi(parameter[1:]); err == nil && 0 < n && n <= len(b.values) {
+		return b.values[n-1]
+	}
+	for _, arg := range b.values {
+		some, _ := arg.(named.Args)
+		if value, found := some[parameter[1:]]; found {
+			return value
+		}
+	}
+	if parameter != "@now" {
+		b.err = fmt.Errorf("the parameter %s has no value", parameter)
+	}
+	return b.db.fromNow(0)
+}
+
+func (b *binder) writeValue(value any) {
+	switch value := value.(type) {
+	case nil:
+		b.copy("NULL")
+	case time.Time:
+		b.writeValue(value.UnixMicro())
+	case time.Duration:
+		b.writeValue(value.Microseconds())
+	case expression:
+		for i, part := range strings.Split(value.format, "%s") {
+			if i > 0 {
+				b.writeValue(value.values[i-1])
+			}
+			b.copy(part)
+		}
+	case [][]any:
+		for i, row := range value {
+			if i > 0 {
+				b.copy(",")
+			}
+			b.copy("(")
+			b.writeValue(row)
+			b.copy(")")
+		}
+	default:
+		b.writeByKind(reflect.ValueOf(value))
+	}
+}
+
+func (b *binder) writeByKind(value reflect.Value) {
+	switch kind := value.Kind(); {
+	case value.CanInt():
+		b.text = strconv.AppendInt(b.text, value.Int(), 10)
+	case kind == reflect.Bool:
+		b.text = strconv.AppendBool(b.text, value.Bool())
+	case kind == reflect.String:
+		b.writeText(value.String())
+	case kind == reflect.Slice && value.Type().Elem().Kind() == reflect.Uint8:
+		b.writeText(string(value.Bytes()))
+	case kind == reflect.Pointer && value.IsNil(), kind == reflect.Slice && value.Len() == 0:
+		b.copy("NULL") // IN (NULL) matches nothing
+	case kind == reflect.Pointer:
+		b.writeValue(value.Elem().Interface())
+	case kind == reflect.Slice:
+		for i := range value.Len() {
+			if i > 0 {
+				b.copy(",")
+			}
+			b.writeValue(value.Index(i).Interface())
+		}
+	default:
+		b.err = fmt.Errorf("a value has the unsupported type %s", value.Type())
+	}
+}
+
+// writeText keeps plain text readable, for the server's logs.
+func (b *binder) writeText(text string) {
+	// The driver can take a question mark for a parameter.
+	isSpecial := func(c rune) bool { return c < ' ' || c > '~' || c == '\'' || c == '\\' || c == '?' }
+	switch {
+	case len(text) > maxLiteral:
+		b.copy("?")
+		b.args = append(b.args, text)
+	case text == "" || strings.ContainsFunc(text, isSpecial):
+		b.copy("X'")
+		b.text = hex.AppendEncode(b.text, []byte(text))
+		b.copy("'")
+	default:
+		b.copy("_binary'")
+		b.copy(text)
+		b.copy("'")
+	}
+}
+
+func quoteName(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }

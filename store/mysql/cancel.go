@@ -1,0 +1,106 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// Cancel locks no running row, because that would delay its outcome. A take of a queued row comes either before the
+// lock, and then the row stays, or after it, and then the message is stale.
+func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
+	err = d.searching().step(ctx, func(s *step) (err error) {
+		switch filter.Status {
+		case waybill.Failed:
+			cancelled, err = s.cancelFailed(filter)
+			return err
+		case "", waybill.Pending:
+			if cancelled, err = s.cancelOwed(filter); err != nil {
+				return err
+			}
+		}
+		if filter.AlsoQueued && filter.Status == waybill.Pending {
+			filter.Status = ""
+		}
+		var args rows.Where
+		claimed, err := searchIDs(s, `SELECT id FROM `+d.owedRows(filter, &args)+` AND status = 'claimed'`, args.Args...)
+		busy = len(claimed)
+		return err
+	})
+	if err != nil {
+		return 0, 0, fmt.Errorf("cancel deliveries: %w", err)
+	}
+	return cancelled, busy, nil
+}
+
+func (s *step) cancelOwed(filter store.Filter) (int, error) {
+	filter.Status = ""
+	if err := s.awaitReplays(filter, limitSQL(filter.Limit)); err != nil {
+		return 0, err
+	}
+	waits := `status = 'pending'`
+	if filter.AlsoQueued {
+		waits = `(status = 'pending' OR taken_at IS NULL)`
+	}
+	var args rows.Where
+	text := `SELECT id FROM ` + s.db.owedRows(filter, &args) + ` AND ` + waits + ` ORDER BY id DESC` + limitSQL(filter.Limit)
+	ids, err := searchIDs(s, text, args.Args...)
+	if err != nil {
+		return 0, err
+	}
+	slices.Reverse(ids)
+	locked, err := s.lockOwed(cut(ids, filter.Limit), waits, nil)
+	s.recordWithoutRun(locked, string(waybill.Cancelled), "")
+	s.delete(deliveries, column(locked, idOfRow)...)
+	return len(locked), err
+}
+
+// cancelFailed keeps the failed attempt, and adds one that settles the delivery instead.
+func (s *step) cancelFailed(filter store.Filter) (int, error) {
+	locked, err := s.lockSettled(filter, `true`)
+	s.recordWithoutRun(locked, string(waybill.Cancelled), "")
+	s.replace(locked)
+	return len(locked), err
+}
+
+func (d *database) AwaitReplays(ctx context.Context, filter store.Filter) error {
+	filter.Status = ""
+	if err := d.searching().step(ctx, func(s *step) error { return s.awaitReplays(filter, limitSQL(-1)) }); err != nil {
+		return fmt.Errorf("wait for open replays and retries: %w", err)
+	}
+	return nil
+}
+
+// awaitReplays waits for the deliveries that are not committed although their events are. Their replay or retry has
+// locked these events. It does not wait for producers, because their events are not committed either.
+func (s *step) awaitReplays(filter store.Filter, limit string) error {
+	type owed struct{ id, event int64 }
+	read := func(r scan.Row, into *owed) error { return r.Scan(&into.id, &into.event) }
+	var args rows.Where
+	text := `SELECT id, event_id FROM ` + s.db.owedRows(filter, &args) + ` ORDER BY id DESC` + limit
+	var before, after []owed
+	err := s.db.aside(uncommitted).Read(s.ctx, sqldb.Query(&after, read, text, args.Args...),
+		sqldb.Exec(string(committed)), sqldb.Query(&before, read, text, args.Args...))
+	if err != nil {
+		return err
+	}
+	isCommitted := byID(before, func(o owed) int64 { return o.id })
+	after = slices.DeleteFunc(after, func(o owed) bool { return isCommitted[o.id] == o })
+	if len(after) == 0 {
+		return nil
+	}
+	ids := named.Args{"ids": column(after, func(o owed) int64 { return o.event })}
+	replayed, err := sqldb.Find(s.ctx, s.db.aside(committed), "find their events", scan.One[int64],
+		`SELECT id FROM waybill_event WHERE id IN (@ids)`, ids)
+	if err == nil {
+		_, err = s.lockEvents(replayed, `true`)
+	}
+	return err
+}

@@ -1,0 +1,37 @@
+package mysql
+
+import (
+	"context"
+	"slices"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// A cancel only interrupts a running row. The file with this name in package postgres has the reason.
+
+func (d *database) CanInterrupt() bool { return true }
+
+func (d *database) InterruptRuns(ctx context.Context, filter store.Filter) (int, error) {
+	filter.Status = ""
+	return inStep(ctx, d.searching(), "interrupt running deliveries", func(s *step) (int, error) {
+		var args rows.Where
+		ids, err := searchIDs(s, `SELECT id FROM `+d.owedRows(filter, &args), args.Args...)
+		if err != nil {
+			return 0, err
+		}
+		locked, err := s.lockOwed(ids, `true`, nil)
+		runs := column(slices.DeleteFunc(locked, func(r row) bool { return !r.running }), idOfRow)
+		s.update(deliveries, `cancelled_at = COALESCE(cancelled_at, @now)`, nil, runs...)
+		return len(runs), err
+	})
+}
+
+const interruptedSQL = `SELECT id FROM waybill_delivery FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND cancelled_at IS NOT NULL`
+
+func (d *database) Interrupted(ctx context.Context, ids []int64) ([]int64, error) {
+	return sqldb.Find(ctx, d, "look for cancelled runs", scan.One[int64], interruptedSQL, named.Args{"ids": ids})
+}

@@ -1,0 +1,198 @@
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+)
+
+// server has what the store must know about its server before it sends a statement.
+type server struct {
+	isMariaDB            bool
+	hasSnapshotIsolation bool
+}
+
+// currentRows begins each statement inside a transaction. With innodb_snapshot_isolation, MariaDB would end that
+// transaction at the lock of a row that is newer than its snapshot.
+func (s *server) currentRows() string {
+	if s.hasSnapshotIsolation {
+		return `SET STATEMENT innodb_snapshot_isolation = OFF FOR `
+	}
+	return ``
+}
+
+// awaitCheck makes the calls of a store from New run Check, until it has passed once.
+func (d *database) awaitCheck(ctx context.Context) error {
+	if d.server.Load() != nil {
+		return nil
+	}
+	select {
+	case d.checking <- struct{}{}:
+		defer func() { <-d.checking }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if d.server.Load() != nil {
+		return nil
+	}
+	return d.Check(ready.As(ctx, 0))
+}
+
+// Check returns an error if the server or the tables cannot work.
+func (d *database) Check(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	outside := &database{shared: d.shared, timeout: d.timeout}
+	role := ready.RoleOf(ctx)
+	return outside.ownStep(ctx, func(s *step) error {
+		found, err := s.readSettings()
+		if err == nil {
+			err = found.check(d.allowReadOnly && role == 0)
+		}
+		if errors.Is(err, errReadOnly) {
+			s.session.leavePool() // after a failover, only a new connection reaches the new primary
+		}
+		if err != nil {
+			return fmt.Errorf("check the server: %w", err)
+		}
+		if err := s.checkTables(); err != nil {
+			return fmt.Errorf("check namespace %s in database %s: %w", d.namespace, d.pools.config.DBName, err)
+		}
+		d.server.Store(&server{found.isMariaDB(), found["innodb_snapshot_isolation"] != ""})
+		return s.checkGrants(role)
+	})
+}
+
+func (d *database) Refusals() *ready.Refusals { return &d.refusals }
+
+// settings are variables of the server. One that it lacks is empty.
+type settings map[string]string
+
+const settingsSQL = `
+SHOW VARIABLES WHERE Variable_name IN ('version', 'read_only', 'innodb_read_only', 'log_bin', 'binlog_format', 'wsrep_on',
+     'group_replication_group_name', 'group_replication_single_primary_mode', 'max_allowed_packet', 'innodb_snapshot_isolation')`
+
+func (s *step) readSettings() (settings, error) {
+	found := settings{}
+	read := func(r scan.Row, name *string) error {
+		var value sql.NullString
+		err := r.Scan(name, &value)
+		found[*name] = value.String
+		return err
+	}
+	_, err := query(s, read, settingsSQL)
+	return found, err
+}
+
+func (s settings) isMariaDB() bool { return strings.Contains(s["version"], "MariaDB") }
+
+func (s settings) isOn(name string) bool { return s[name] != "" && s[name] != "OFF" }
+
+var errReadOnly = errors.New("it has read_only on, and so accepts no writes: connect to the primary, or promote this server")
+
+// check says why the store cannot work, and what to do.
+func (s settings) check(allowReadOnly bool) error {
+	var version [2]int
+	_, _ = fmt.Sscanf(s["version"], "%d.%d", &version[0], &version[1]) // one that cannot be read is too old
+	oldest := [2]int{8, 0}
+	if s.isMariaDB() {
+		oldest = [2]int{10, 6}
+	}
+	packet, _ := strconv.Atoi(s["max_allowed_packet"])
+	const onOneNode = "its row locks hold on only one node, so deliveries would run twice"
+
+	switch {
+	case strings.Contains(s["version"], "TiDB"):
+		return errors.New("it is TiDB, where SKIP LOCKED takes no lock, so deliveries would run twice: use MySQL or MariaDB")
+	case slices.Compare(version[:], oldest[:]) < 0:
+		return fmt.Errorf("it has the version %s, which lacks SKIP LOCKED: upgrade to MySQL 8.0 or MariaDB 10.6", s["version"])
+	case s.isOn("wsrep_on"):
+		return errors.New("it is a node of Galera (wsrep_on), and " + onOneNode + ": use a primary with replicas")
+	case s["group_replication_group_name"] != "" && !s.isOn("group_replication_single_primary_mode"):
+		return errors.New("it is one of several primaries, and " + onOneNode + ": turn group_replication_single_primary_mode on")
+	case s.isOn("log_bin") && s["binlog_format"] == "STATEMENT":
+		return errors.New("it has binlog_format = STATEMENT, which cannot log writes at READ COMMITTED: use ROW or MIXED")
+	case packet < 2*safeSize:
+		return fmt.Errorf("it has max_allowed_packet = %d: raise that to at least 1M", packet)
+	case !allowReadOnly && (s.isOn("read_only") || s.isOn("innodb_read_only")):
+		return errReadOnly
+	}
+	return nil
+}
+
+// inspect passes the texts on as they are, because package schema has named their tables.
+func (s *step) inspect() (schema.State, error) {
+	return s.db.namespace.Inspect(func(text string) (found []string, err error) {
+		err = s.session.send(s.ctx, []request{{text: text, each: sqldb.Query(&found, scan.One, "").Each}})
+		return found, err
+	})
+}
+
+func (s *step) checkTables() error {
+	state, err := s.inspect()
+	switch {
+	case sqldb.IsDenied(err):
+		return fmt.Errorf("%w: run `bridge migrate` if the tables are missing, and grant the permissions of docs/mysql.md", err)
+	case err != nil:
+		return err
+	case state.Format == 0:
+		return errors.New("there are no tables: run `bridge migrate` or mysql.Migrate to create them, or correct the namespace")
+	}
+	return state.Err()
+}
+
+// grants are those of the claim, the take and the ack. Heartbeats, tallies and prunes log their own errors, and
+// deliveries continue without them.
+var grants = []ready.Grant{
+	{Roles: ready.Relay | ready.Worker, Privilege: "SELECT", Table: "delivery"},
+	{Roles: ready.Relay | ready.Worker, Privilege: "UPDATE", Table: "delivery"},
+	{Roles: ready.Relay | ready.Worker, Privilege: "SELECT", Table: "pause"},
+	{Roles: ready.Worker, Privilege: "DELETE", Table: "delivery"},
+	{Roles: ready.Worker, Privilege: "SELECT", Table: "event"},
+	{Roles: ready.Worker, Privilege: "SELECT", Table: "history"},
+	{Roles: ready.Worker, Privilege: "INSERT", Table: "history"},
+}
+
+// grantProbes need a privilege on a table, and change no row. No view of the server lists the privileges from roles.
+var grantProbes = map[string]string{
+	"SELECT": `SELECT 1 FROM %s WHERE false`,
+	"UPDATE": `UPDATE %s SET attempts = 0 WHERE false`,
+	"DELETE": `DELETE FROM %s WHERE false`,
+	"INSERT": `INSERT INTO %s (attempts) SELECT 0 FROM DUAL WHERE false`,
+}
+
+// checkGrants returns why a relay or a worker cannot deliver.
+func (s *step) checkGrants(role ready.Role) error {
+	var missing ready.Missing
+	for _, grant := range grants {
+		if !role.Has(grant.Roles) {
+			continue
+		}
+		probe := fmt.Sprintf(grantProbes[grant.Privilege], "waybill_"+grant.Table)
+		err := s.run(sqldb.Exec(`EXPLAIN ` + probe))
+		if sqldb.IsDenied(err) {
+			var user []string
+			if user, err = query(s, scan.One[string], `SELECT CURRENT_USER()`); err == nil {
+				at := strings.LastIndex(user[0], "@")
+				missing = append(missing, fmt.Sprintf("GRANT %s ON %s%s TO '%s'@'%s';",
+					grant.Privilege, s.db.tablePrefix, grant.Table, user[0][:at], user[0][at+1:]))
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("check the grants: %w", err)
+		}
+	}
+	if len(missing) > 0 {
+		return missing
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/tracing"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Fire is two INSERTs, and only a key makes it lock a row: see keys.go. It needs no savepoint, which would triple its
+// round trips, because it checks the keys before it writes.
+func (d *database) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {
+	in := d.withTx(tx)
+	if err := cmp.Or(in.bound.err, d.awaitCheck(ctx)); err != nil {
+		return 0, fmt.Errorf("fire %T: %w", event, err)
+	}
+	return store.FirstID(in.fire(ctx, savepointIfLarge, event))
+}
+
+func (d *database) FireAll(ctx context.Context, events ...any) (ids []int64, err error) {
+	if len(events) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	if d.bound != nil {
+		if err := d.awaitCheck(ctx); err != nil {
+			return nil, fmt.Errorf("fire: %w", err)
+		}
+		return d.fire(ctx, savepointAlways, events...)
+	}
+
+	select {
+	case d.pools.firing <- struct{}{}:
+		defer func() { <-d.pools.firing }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("fire: wait for a connection: %w", ctx.Err())
+	}
+	err = d.inNewTx(ctx, true, func(in *database) (err error) {
+		ids, err = in.fire(ctx, savepointNever, events...)
+		return err
+	})
+	if err != nil && !errors.Is(err, waybill.ErrDuplicate) {
+		return nil, err
+	}
+	return ids, err
+}
+
+// savepointUse says how a call of fire writes all or none.
+type savepointUse int
+
+const (
+	savepointNever   savepointUse = iota // the transaction rolls back after an error
+	savepointIfLarge                     // if the deliveries need more than one statement
+	savepointAlways
+)
+
+// fire runs inside a transaction. With waybill.ErrDuplicate it returns the event that has the key.
+func (d *database) fire(ctx context.Context, use savepointUse, events ...any) (ids []int64, err error) {
+	ctx, span := tracing.Fire(ctx, len(events))
+	defer func() { span.End(err) }()
+	plans := make([]*waybill.Plan, len(events))
+	for i, event := range events {
+		if plans[i], err = span.Plan(waybill.WithTx(ctx, waybill.FromSQL(d.bound.tx)), d.registry, event); err != nil {
+			return nil, err
+		}
+		heartbeat.Fired(ctx, d.registry, plans[i])
+	}
+
+	err = d.savepoint(ctx, func(s *step) (err error) {
+		if use == savepointNever || (use == savepointIfLarge && s.fitsOneStatement(plans[0])) {
+			s.bounds = bounds{}
+		}
+		if ids, err = s.takeKeys(plans); err != nil {
+			return err
+		}
+		ids, err = s.insertPlans(plans)
+		return err
+	})
+	switch {
+	case err == nil:
+		return ids, nil
+	case !errors.Is(err, waybill.ErrDuplicate):
+		ids = nil
+	}
+	return ids, fmt.Errorf("fire %s: %w", store.EventNames(plans), err)
+}
+
+func (s *step) fitsOneStatement(plan *waybill.Plan) bool {
+	return len(plan.Deliveries) <= 1 || len(chunksOf(s.deliveryRows(0, plan.Deliveries))) == 1
+}
+
+func (s *step) insertPlans(plans []*waybill.Plan) ([]int64, error) {
+	ids, err := s.insertEvents(plans)
+	if err != nil {
+		return nil, err
+	}
+	var values [][]any
+	for i, plan := range plans {
+		values = append(values, s.deliveryRows(ids[i], plan.Deliveries)...)
+	}
+	s.insertAll(insertDeliveriesSQL, values)
+	s.addsRows = len(values) > 0
+	if err := s.flush(); err != nil {
+		if s.bounds.undo == nil { // the caller could ignore the error, and commit
+			s.delete(events, ids...)
+			_ = s.flush()
+		}
+		return nil, err
+	}
+	return ids, nil
+}
+
+const insertEventsSQL = `
+INSERT INTO waybill_event (uid, name, version, payload, headers, recorded_at, occurred_at, not_before, dedupe_key,
+       correlation_id, causation_id, suppressed, keep_seconds)
+VALUES @rows`
+
+// insertEvents relies on InnoDB, which gives the rows of one INSERT … VALUES ids at equal distances.
+func (s *step) insertEvents(plans []*waybill.Plan) (ids []int64, err error) {
+	s.begin()
+	distance := []int64{1}
+	if len(plans) > 1 {
+		if distance, err = query(s, scan.One[int64], `SELECT @@auto_increment_increment`); err != nil {
+			return nil, err
+		}
+	}
+	for _, some := range chunksOf(column(plans, s.eventRow)) {
+		first, err := s.insert(insertEventsSQL, named.Args{"rows": some})
+		if numberOf(err) == errNullValue {
+			return nil, errTxEnded
+		}
+		if err != nil {
+			return nil, err
+		}
+		for n := range int64(len(some)) {
+			ids = append(ids, first+n*distance[0])
+		}
+	}
+	return ids, nil
+}
+
+func (s *step) eventRow(plan *waybill.Plan) []any {
+	event, uid := plan.Event, uuid.NewString()
+	var headers []byte
+	if len(event.Headers) > 0 {
+		headers, _ = json.Marshal(event.Headers) // cannot fail on text
+	}
+	var guarded any = uid
+	if s.db.server.Load().isMariaDB { // MySQL has no such variable
+		guarded = expression{`IF(@@in_transaction, %s, NULL)`, []any{uid}}
+	}
+	return []any{
+		guarded, event.Name, event.Version, string(event.Payload), sqldb.OrNull(string(headers)), s.db.fromNow(0),
+		sqldb.OrNull(event.OccurredAt), sqldb.OrNull(plan.DueAt), sqldb.OrNull(plan.DedupeKey),
+		cmp.Or(event.CorrelationID, uid), sqldb.OrNull(event.CausationID), sqldb.OrNull(plan.Suppressed),
+		sqldb.OrNull(int64((plan.Keep + time.Second - 1) / time.Second)),
+	}
+}
+
+const insertDeliveriesSQL = `
+INSERT INTO waybill_delivery (event_id, receiver, target, max_attempts, available_at, due_at, unique_key_1, unique_key_2)
+VALUES @rows`
+
+func (s *step) deliveryRows(event int64, planned []waybill.PlannedDelivery) [][]any {
+	return column(planned, func(p waybill.PlannedDelivery) []any {
+		due := s.db.fromNow(p.Delay)
+		if !p.DueAt.IsZero() {
+			due = expression{`GREATEST(%s, %s)`, []any{s.db.fromNow(0), p.DueAt}}
+		}
+		keys := uniqueKeysOf(p)
+		return []any{event, p.Receiver, p.Target, p.MaxAttempts, due, due, sqldb.OrNull(keys[0]), sqldb.OrNull(keys[1])}
+	})
+}
+
+func uniqueKeysOf(planned waybill.PlannedDelivery) (keys [2]string) {
+	copy(keys[:], planned.UniqueKeys)
+	return keys
+}

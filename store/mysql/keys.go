@@ -1,0 +1,283 @@
+package mysql
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/store"
+)
+
+// A unique index cannot keep keys unique here. After a rollback, InnoDB turns the locks of those who have waited for the
+// key into gap locks, and then producers of other keys wait or deadlock. So each key has a row in waybill_key:
+//
+//  1. The side pool commits the row if it is missing, so it is never rolled back.
+//  2. The transaction locks the row by its serial id. New rows come after all others, so they never fall into a gap.
+//  3. The side pool looks for the key among events or deliveries. No other transaction can add it now. The look includes
+//     uncommitted rows, because the transaction itself can have fired the key.
+//
+// An ack, a cancel and a prune never touch these rows, and a duplicate usually locks nothing.
+
+// takeKeys locks the keys of new events. If one is in use, it returns its event and the error of Fire.
+func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
+	var keys []store.Key
+	all := store.Keys{}
+	for _, plan := range plans {
+		added, err := all.Add(plan)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, slices.DeleteFunc(added, isRandom)...)
+	}
+	if len(keys) == 0 {
+		return nil, nil
+	}
+
+	before, after, err := s.findUses(keys)
+	if err != nil {
+		return nil, err
+	}
+	inUse := eventsByKey(slices.DeleteFunc(before, func(u use) bool { return !after[u] }))
+	if len(inUse) == 0 {
+		if inUse, err = s.lockKeys(keys); err != nil {
+			return nil, err
+		}
+	}
+	for _, key := range keys {
+		if event, found := inUse[key]; found {
+			return []int64{event}, key.InUse()
+		}
+	}
+	return nil, nil
+}
+
+// isRandom reports whether a key is the label of a task, which no other event can have.
+func isRandom(key store.Key) bool { return key.Place == 0 && stored.IsTaskLabel(key.Text) }
+
+// use is a row that has a key.
+type use struct {
+	key             store.Key
+	event, delivery int64 // a dedupe key has no delivery
+}
+
+func eventsByKey(uses []use) map[store.Key]int64 {
+	found := map[store.Key]int64{}
+	for _, u := range uses {
+		found[u.key] = u.event
+	}
+	return found
+}
+
+// usesSQL finds the rows with @keys, by store.Key.Place.
+var usesSQL = [...]string{
+	`SELECT dedupe_key, id, 0 FROM waybill_event FORCE INDEX (by_dedupe_key) WHERE dedupe_key IN (@keys)`,
+	`SELECT unique_key_1, event_id, id FROM waybill_delivery FORCE INDEX (by_unique_key_1) WHERE unique_key_1 IN (@keys)`,
+	`SELECT unique_key_2, event_id, id FROM waybill_delivery FORCE INDEX (by_unique_key_2) WHERE unique_key_2 IN (@keys)`,
+}
+
+// findUses returns the committed uses of keys, and those after all uncommitted changes.
+func (s *step) findUses(keys []store.Key) (before []use, after map[use]bool, err error) {
+	var texts [len(usesSQL)][]string
+	for _, key := range keys {
+		texts[key.Place] = append(texts[key.Place], key.Text)
+	}
+	reads := func(found func(use)) (statements []sqldb.Statement) {
+		for place, text := range usesSQL {
+			each := func(r scan.Row) error {
+				u := use{key: store.Key{Place: place}}
+				err := r.Scan(&u.key.Text, &u.event, &u.delivery)
+				found(u)
+				return err
+			}
+			for some := range slices.Chunk(texts[place], maxIDs) {
+				args := []any{named.Args{"keys": some}}
+				statements = append(statements, sqldb.Statement{Text: text, Args: args, Reset: func() {}, Each: each})
+			}
+		}
+		return statements
+	}
+	after = map[use]bool{}
+	err = s.db.aside(committed).Read(s.ctx, slices.Concat(
+		reads(func(u use) { before = append(before, u) }),
+		[]sqldb.Statement{sqldb.Exec(string(uncommitted))},
+		reads(func(u use) { after[u] = true }))...)
+	if err != nil {
+		return nil, nil, fmt.Errorf("look for keys: %w", err)
+	}
+	return before, after, nil
+}
+
+const settledHereSQL = `
+SELECT delivery_id FROM waybill_history FORCE INDEX (by_delivery) WHERE delivery_id IN (@ids) AND ` + isSettled
+
+// lockKeys locks keys until the end of the transaction, and returns the events of those that are in use.
+func (s *step) lockKeys(keys []store.Key) (map[store.Key]int64, error) {
+	if len(keys) == 0 {
+		return map[store.Key]int64{}, nil
+	}
+	if err := s.lockKeyRows(keys); err != nil {
+		return nil, fmt.Errorf("lock %s: %w", describeKeys(keys), err)
+	}
+	before, after, err := s.findUses(keys)
+	if err != nil {
+		return nil, err
+	}
+	// A row that is being deleted frees its key only if this transaction deletes it, because another can roll back.
+	leaving := slices.DeleteFunc(before, func(u use) bool { return after[u] })
+	if len(leaving) > 0 {
+		ids := column(leaving, func(u use) int64 { return u.delivery })
+		freed, err := query(s, scan.One[int64], settledHereSQL, named.Args{"ids": ids})
+		if err != nil {
+			return nil, err
+		}
+		leaving = slices.DeleteFunc(leaving, func(u use) bool { return slices.Contains(freed, u.delivery) })
+	}
+	return eventsByKey(slices.AppendSeq(leaving, maps.Keys(after))), nil
+}
+
+func describeKeys(keys []store.Key) string {
+	if len(keys) == 1 {
+		return fmt.Sprintf("the key %q", keys[0].Text)
+	}
+	return fmt.Sprintf("%d keys, the first %q", len(keys), keys[0].Text)
+}
+
+// keyRow is a row of waybill_key.
+type keyRow struct {
+	id     int64
+	digest string
+}
+
+func scanKeyRow(r scan.Row, into *keyRow) error { return r.Scan(&into.id, &into.digest) }
+
+// keyTries limits the repeats of lockKeyRows. Each has a rare cause: a relay has just deleted a row, or two side
+// connections that insert the same rows have had a deadlock.
+const keyTries = 10
+
+func (s *step) lockKeyRows(keys []store.Key) error {
+	missing := map[string]bool{}
+	for _, key := range keys {
+		digest := sha256.Sum256(fmt.Appendf(nil, "%d %s", key.Place, key.Text))
+		missing[string(digest[:16])] = true
+	}
+	for range keyTries {
+		found, err := s.db.aside(committed).createKeyRows(s.ctx, slices.Sorted(maps.Keys(missing)))
+		if numberOf(err) == errDeadlock {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		ids := column(found, func(k keyRow) int64 { return k.id })
+		locked, err := lock(s, scanKeyRow, selection{keyRows, `id, digest`, `true`, nil, awaitLocked}, ids)
+		if err != nil {
+			return err
+		}
+		for _, k := range locked {
+			delete(missing, k.digest)
+		}
+		if len(missing) == 0 {
+			return nil
+		}
+	}
+	return errors.New("its row in the table of keys keeps vanishing")
+}
+
+const (
+	findKeyRowsSQL   = `SELECT id, digest FROM waybill_key FORCE INDEX (by_digest) WHERE digest IN (@digests)`
+	insertKeyRowsSQL = `INSERT IGNORE INTO waybill_key (digest, created_at) VALUES @rows`
+)
+
+// createKeyRows returns the rows of digests. Each of its statements commits alone.
+func (d *database) createKeyRows(ctx context.Context, digests []string) (all []keyRow, err error) {
+	for some := range slices.Chunk(digests, maxIDs) {
+		var found []keyRow
+		find := sqldb.Query(&found, scanKeyRow, findKeyRowsSQL, named.Args{"digests": some})
+		err := d.step(ctx, func(s *step) error {
+			if err := s.run(find); err != nil || len(found) == len(some) {
+				return err
+			}
+			values := column(some, func(digest string) []any { return []any{digest, d.fromNow(0)} })
+			return s.run(sqldb.Exec(insertKeyRowsSQL, named.Args{"rows": values}), find)
+		})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+// keyRowsKept is how long the row of a key stays. A key that is used again in that time saves a commit.
+const keyRowsKept = 10 * time.Minute
+
+// oldKeyRowsSQL leaves out the newest row, because the lock of a missing id after it would stop all new keys.
+const oldKeyRowsSQL = `
+SELECT id, created_at BETWEEN @now - @kept AND @now FROM waybill_key
+ WHERE id > @after AND id < (SELECT max(id) FROM waybill_key) ORDER BY id LIMIT @limit`
+
+// deleteOldKeyRows ends at the first young row. It leaves locked rows for the next time.
+func (d *database) deleteOldKeyRows(ctx context.Context) error {
+	for after, more := int64(0), true; more; {
+		err := d.step(ctx, func(s *step) error {
+			var old []int64
+			read := func(r scan.Row, _ *struct{}) error {
+				var young bool
+				err := r.Scan(&after, &young)
+				if !young {
+					old = append(old, after)
+				}
+				return err
+			}
+			_, err := query(s, read, oldKeyRowsSQL, named.Args{"kept": keyRowsKept, "after": after, "limit": maxIDs})
+			if err != nil {
+				return err
+			}
+			more = len(old) == maxIDs
+			locked, err := lock(s, scan.One[int64], selection{keyRows, `id`, `true`, nil, skipLocked}, old)
+			s.delete(keyRows, locked...)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("delete the rows of old keys: %w", err)
+		}
+	}
+	return nil
+}
+
+// withFreeKeys returns those of the items that can become owed, because their unique keys are free. It locks the keys.
+// optional, unless it is nil, takes an item of which only the second key is in use, and returns it without that key.
+func withFreeKeys[T any](s *step, items []T, keysOf func(T) [2]string, optional func(T) T) (free []T, err error) {
+	keyAt := func(item T, i int) store.Key { return store.Key{Place: i + 1, Text: keysOf(item)[i]} }
+	var keys []store.Key
+	for _, item := range items {
+		keys = append(keys, keyAt(item, 0), keyAt(item, 1))
+	}
+	inUse, err := s.lockKeys(slices.DeleteFunc(keys, func(key store.Key) bool { return key.Text == "" }))
+	if err != nil {
+		return nil, err
+	}
+	isUsed := func(key store.Key) bool {
+		_, found := inUse[key]
+		return found && key.Text != ""
+	}
+	for _, item := range items {
+		if optional != nil && isUsed(keyAt(item, 1)) {
+			item = optional(item)
+		}
+		if first, second := keyAt(item, 0), keyAt(item, 1); !isUsed(first) && !isUsed(second) {
+			inUse[first], inUse[second] = 0, 0
+			free = append(free, item)
+		}
+	}
+	return free, nil
+}

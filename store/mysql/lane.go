@@ -1,0 +1,74 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/lanes"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// laneSQL describes the claimed rows of each receiver, in all lanes. It leaves out times in the future, which exist after
+// the clock was set back.
+const laneSQL = `
+SELECT receiver,
+       max(IF(taken_at IS NOT NULL AND enqueued_at <= @now, enqueued_at, NULL)), max(IF(taken_at <= @now, taken_at, NULL)),
+       sum(taken_at IS NULL), min(IF(taken_at IS NULL, enqueued_at, NULL)),
+       COALESCE(max(taken_at IS NULL AND lease_expires_at <= @now), 0), COALESCE(max(lease_expires_at <= @now), 0)
+  FROM waybill_delivery FORCE INDEX (by_due) WHERE status = 'claimed' GROUP BY receiver`
+
+// readNextDue finds the first pending row of each receiver. The plain GROUP BY would read the whole backlog.
+func readNextDue(into *[]lanes.Next, receivers []string) sqldb.Statement {
+	var args rows.Where
+	branches := column(receivers, func(receiver string) string {
+		return `(SELECT receiver, available_at, @now FROM waybill_delivery FORCE INDEX (by_due)
+ WHERE status = 'pending' AND receiver = ` + args.Param(receiver) + ` ORDER BY available_at LIMIT 1)`
+	})
+	return sqldb.Query(into, lanes.ScanNext, strings.Join(branches, ` UNION ALL `), args.Args...)
+}
+
+// Lanes is plumbing for relays: Lane for several lanes at once.
+func (s *Store) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
+	return s.db.lanes(ctx, names)
+}
+
+func (d *database) Lane(ctx context.Context, lane string) (store.Lane, error) {
+	found, err := d.lanes(ctx, []string{lane})
+	return found[lane], err
+}
+
+func (d *database) Poll(ctx context.Context, names []string) (map[string]store.Lane, port.Work, error) {
+	found, err := d.lanes(ctx, names)
+	return found, port.Work{}, err
+}
+
+// FindWork finds none, because the features with such work have no SQL for MySQL.
+func (d *database) FindWork(context.Context) (port.Work, error) { return port.Work{}, nil }
+
+func (d *database) lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
+	return rows.Lanes(d.registry, nil, names, func(receivers []string) (found rows.LaneRows, err error) {
+		var statements []sqldb.Statement
+		if len(receivers) > 0 {
+			statements = append(statements, readNextDue(&found.Next, receivers))
+		}
+		statements = append(statements,
+			sqldb.Query(&found.Claimed, lanes.ScanClaimed, laneSQL), sqldb.Query(&found.Pauses, scan.Pause, pausesSQL))
+		if err := d.Read(ctx, statements...); err != nil {
+			return found, fmt.Errorf("read %s: %w", lanes.Describe(names), err)
+		}
+		return found, nil
+	})
+}
+
+// These methods of port.Driver have nothing to do, because relays refuse order and limits on MySQL.
+
+func (d *database) AckStartsOthers(string) bool { return false }
+
+func (d *database) ForgetRules() {}
+
+func (d *database) LockKeys(context.Context, func(func(any) error) error) error { return nil }

@@ -1,0 +1,105 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/lanes"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// MySQL has no notifications, so a watch looks for due rows every NotifyInterval. It is one statement for the whole
+// process. It cannot look only for higher ids, because transactions do not commit in the order of their ids. So it reads
+// the rows that have become due in the last seconds, and notifies a lane if one of them is new. Older rows are left to
+// the relay's poll. Otherwise the backlog of a paused receiver would keep its relay busy.
+
+const (
+	watchEvery  = 50 * time.Millisecond
+	watchedTime = 10 * time.Second
+	watchedRows = 100 // of a lane; with more, each look notifies it
+)
+
+// notifier brings notifications to the listeners of this process.
+type notifier struct {
+	listeners rows.Listeners
+	interval  time.Duration
+	lookNow   clock.Signal
+}
+
+func newNotifier(interval time.Duration) *notifier {
+	return &notifier{interval: max(cmp.Or(interval, watchEvery), time.Millisecond), lookNow: clock.NewSignal()}
+}
+
+// committed follows a commit of the store. It notifies the lanes, because the watch cannot find what has changed there.
+func (n *notifier) committed(lanes []string, addsRows bool) {
+	for _, lane := range lanes {
+		n.listeners.Notify(lane)
+	}
+	if addsRows {
+		n.lookNow.Send()
+	}
+}
+
+func (d *database) Listen(ctx context.Context, lane string, notify func()) error {
+	if d.bound != nil {
+		return store.ErrNoNotifications // no other process sees the transaction
+	}
+	if err := d.notifier.listeners.Listen(ctx, lane, notify, d.watch); err != nil {
+		return fmt.Errorf("look for new deliveries: %w", err)
+	}
+	return nil
+}
+
+func (d *database) watch(ctx context.Context, notify func(lane string)) error {
+	seen, err := d.look(ctx)
+	if err != nil {
+		return err
+	}
+	notify("")
+	for d.notifier.lookNow.Wait(ctx, d.notifier.interval) {
+		found, err := d.look(ctx)
+		if err != nil {
+			return err
+		}
+		for lane, due := range found {
+			isNew := func(row dueRow) bool { return !slices.Contains(seen[lane], row) }
+			if len(due) == watchedRows || slices.ContainsFunc(due, isNew) {
+				notify(lane)
+			}
+		}
+		seen = found
+	}
+	return nil
+}
+
+// dueRow has its time too, because a row can become due again between two looks.
+type dueRow struct{ id, availableAt int64 }
+
+// look returns the rows that have just become due, by lane.
+func (d *database) look(ctx context.Context) (map[string][]dueRow, error) {
+	var args rows.Where
+	var branches []string
+	for lane := range d.registry.Lanes() {
+		branches = append(branches, `(SELECT `+args.Param(lane)+`, id, available_at FROM waybill_delivery FORCE INDEX (by_due)
+ WHERE status = 'pending' AND receiver IN (`+args.Param(lanes.Receivers(d.registry, []string{lane}))+`)
+   AND available_at BETWEEN @now - `+args.Param(watchedTime)+` AND @now`+limitSQL(watchedRows)+`)`)
+	}
+	found := map[string][]dueRow{}
+	each := func(r scan.Row) error {
+		var lane string
+		var row dueRow
+		err := r.Scan(&lane, &row.id, &row.availableAt)
+		found[lane] = append(found[lane], row)
+		return err
+	}
+	text := strings.Join(branches, ` UNION ALL `)
+	return found, d.Read(ctx, sqldb.Statement{Text: text, Args: args.Args, Reset: func() {}, Each: each})
+}

@@ -1,0 +1,138 @@
+package mysql
+
+import (
+	"slices"
+
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+)
+
+// InnoDB locks each row that a statement reads, and not only those that match. So a statement that scans would wait for
+// the uncommitted rows of producers. And at REPEATABLE READ, the lock of a missing row covers a gap, in which producers
+// would wait. Therefore all writes to events, deliveries and the history follow three rules:
+//
+//  1. Find rows without locks. Then lock them by primary key, and repeat the condition.
+//  2. A statement that locks has FORCE INDEX (PRIMARY), a column that is in no index, and fewer than 1,000 ids.
+//     Otherwise the server scans a small table, whatever the index says.
+//  3. In the program's transaction, lock only rows that exist.
+//
+// TestNoStatementWaitsForAProducer checks each statement.
+
+// maxIDs limits the ids of a statement that locks.
+const maxIDs = 500
+
+// table is a table with the primary key id.
+type table struct {
+	name string
+	// unindexed is a condition that is always true, on a column that is in no index.
+	unindexed string
+}
+
+var (
+	events     = table{"waybill_event", "version >= 0"}
+	deliveries = table{"waybill_delivery", "max_attempts >= 0"}
+	history    = table{"waybill_history", "max_attempts >= 0"}
+	keyRows    = table{"waybill_key", "created_at <> 0"}
+)
+
+const (
+	skipLocked  = ` FOR UPDATE SKIP LOCKED`
+	awaitLocked = ` FOR UPDATE`
+)
+
+// selection is the rows that a step locks, among those with some ids.
+type selection struct {
+	table
+	columns   string
+	condition string
+	args      named.Args
+	lock      string // skipLocked or awaitLocked
+}
+
+func (t table) byIDs() string { return ` WHERE id IN (@ids) AND ` + t.unindexed }
+
+// lock returns the rows that it has locked, in the order of their ids.
+func lock[T any](s *step, read func(scan.Row, *T) error, of selection, ids []int64) (locked []T, err error) {
+	text := `SELECT ` + of.columns + ` FROM ` + of.name + ` FORCE INDEX (PRIMARY)` + of.byIDs() + ` AND ` + of.condition + of.lock
+	for some := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), maxIDs) {
+		s.begin()
+		found, err := query(s, read, text, of.args, named.Args{"ids": some})
+		if err != nil {
+			return nil, err
+		}
+		locked = append(locked, found...)
+	}
+	return locked, nil
+}
+
+// lockExisting is lock for the calls that a program can make in its transaction. There it first leaves out the rows that
+// are gone or no longer match, because they would stay locked until the end of the transaction. Before that it starts
+// the snapshot. From then on InnoDB keeps each deleted row, so the lock finds a record and not a gap.
+func lockExisting[T any](s *step, read func(scan.Row, *T) error, of selection, ids []int64) (_ []T, err error) {
+	if s.db.hasSnapshot() && len(ids) > 0 {
+		s.begin()
+		if _, err := query(s, scan.One[int64], `SELECT version FROM waybill_version`); err != nil {
+			return nil, err
+		}
+		ids, err = searchIDs(s, `SELECT id FROM `+of.name+of.byIDs()+` AND `+of.condition, of.args, named.Args{"ids": ids})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return lock(s, read, of, ids)
+}
+
+// update changes locked rows. No assignment may read a column that an earlier one sets, because the result would depend
+// on the sql_mode.
+func (s *step) update(t table, assignments string, args named.Args, ids ...int64) {
+	for some := range slices.Chunk(ids, maxIDs) {
+		s.change(`UPDATE `+t.name+` FORCE INDEX (PRIMARY) SET `+assignments+t.byIDs(), args, named.Args{"ids": some})
+	}
+}
+
+// delete deletes locked rows. Only the form for several tables accepts FORCE INDEX.
+func (s *step) delete(t table, ids ...int64) {
+	for some := range slices.Chunk(ids, maxIDs) {
+		s.change(`DELETE `+t.name+` FROM `+t.name+` FORCE INDEX (PRIMARY)`+t.byIDs(), named.Args{"ids": some})
+	}
+}
+
+// insertAll runs a statement that ends with VALUES @rows. INSERT … SELECT would lock MariaDB's counter of the table.
+func (s *step) insertAll(text string, rows [][]any) {
+	for _, some := range chunksOf(rows) {
+		s.change(text, named.Args{"rows": some})
+	}
+}
+
+// chunksOf divides rows among statements that have less than safeSize, unless a single row has more.
+func chunksOf(rows [][]any) (chunks [][][]any) {
+	first, size := 0, 0
+	for i, row := range rows {
+		rowSize := sizeOf(row)
+		if i > first && size+rowSize > safeSize {
+			chunks, first, size = append(chunks, rows[first:i]), i, 0
+		}
+		size += rowSize
+	}
+	if first < len(rows) {
+		chunks = append(chunks, rows[first:])
+	}
+	return chunks
+}
+
+// sizeOf returns more than the length of a row's literals.
+func sizeOf(row []any) (size int) {
+	const ofExpression = 100
+	for _, value := range row {
+		size += ofExpression
+		switch value := value.(type) {
+		case string:
+			size += 2 * len(value)
+		case *string:
+			if value != nil {
+				size += 2 * len(*value)
+			}
+		}
+	}
+	return size
+}

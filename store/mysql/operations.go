@@ -1,0 +1,120 @@
+package mysql
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/ahead"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// database implements store.Store and port.Driver, which describe its methods. It is a small value that says how a call
+// runs. Methods such as searching and withTx return a changed copy, and all copies point to the same shared state.
+type database struct {
+	*shared
+	timeout time.Duration
+	bound   *boundTx // nil unless the store is inside a transaction
+	view    view     // empty unless calls use the side pool
+}
+
+// shared is what all calls of a store have in common.
+type shared struct {
+	registry      *waybill.Registry
+	namespace     schema.MySQL
+	keep          time.Duration
+	logger        *slog.Logger
+	allowReadOnly bool
+	pools         *pools
+	tablePrefix   string // as in `shop`.waybill_, because the application's connection can have another database
+
+	server      atomic.Pointer[server] // nil until a check has passed
+	checking    chan struct{}          // full during the check of a first call
+	clockOffset atomic.Int64           // in microseconds
+	savepoints  atomic.Int64           // numbers them
+	refusals    ready.Refusals
+	remembered  sync.Map // see sqldb.Remembered
+	lists       ahead.Lists
+	notifier    *notifier
+}
+
+var (
+	_ store.Store  = (*database)(nil)
+	_ port.Driver  = (*database)(nil)
+	_ port.Batcher = (*Store)(nil)
+)
+
+// newDatabase checks the arguments of Open. It does not connect.
+func newDatabase(dsn string, reg *waybill.Registry, opts []Options) (*database, error) {
+	options, err := optionsOf(opts)
+	if err != nil {
+		return nil, err
+	}
+	if err := rows.CheckRegistry(reg); err != nil {
+		return nil, err
+	}
+	config, err := configOf(dsn, options)
+	if err != nil {
+		return nil, err
+	}
+	opened, err := newPools(config, reg, options.Timeout)
+	if err != nil {
+		return nil, err
+	}
+	return &database{
+		timeout: options.Timeout,
+		shared: &shared{
+			registry:      reg,
+			namespace:     schema.MySQL(options.Namespace),
+			keep:          options.Keep,
+			logger:        options.Logger,
+			allowReadOnly: options.AllowReadOnly,
+			pools:         opened,
+			tablePrefix:   quoteName(config.DBName) + "." + options.Namespace + "_",
+			checking:      make(chan struct{}, 1),
+			notifier:      newNotifier(options.NotifyInterval),
+		},
+	}, nil
+}
+
+// optionsOf returns the options with their defaults.
+func optionsOf(given []Options) (Options, error) {
+	options, err := rows.Optional(given)
+	if err != nil {
+		return Options{}, err
+	}
+	common, err := rows.Options{Namespace: options.Namespace, Timeout: options.Timeout, Logger: options.Logger}.WithDefaults()
+	if err != nil {
+		return Options{}, err
+	}
+	options.Namespace, options.Timeout, options.Logger = common.Namespace, common.Timeout, common.Logger
+	_, err = schema.InMySQL(options.Namespace)
+	return options, err
+}
+
+// searching returns the store for statements that can read many rows. They get more time.
+func (d *database) searching() *database {
+	changed := *d
+	changed.timeout = rows.LongTimeout(d.timeout)
+	return &changed
+}
+
+// Info has no MaxConns, because the transactions of receivers have their own pool, which grows with the slots.
+func (d *database) Info() store.Info {
+	return store.Info{
+		Registry: d.registry, Namespace: string(d.namespace), TxTypes: []string{txType}, Keep: d.keep, Origin: d,
+	}
+}
+
+func (d *database) Now(ctx context.Context) (time.Time, error) {
+	return sqldb.FindOne(ctx, d, "read the database's time", scan.OneTime, `SELECT @now`)
+}

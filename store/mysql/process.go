@@ -1,0 +1,72 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// Heartbeats is plumbing for relays and workers: Heartbeat for several of them in one transaction.
+func (s *Store) Heartbeats(ctx context.Context, processes []store.Process) error {
+	return rows.Heartbeats(ctx, s.db, heartbeatStatements, processes)
+}
+
+func (d *database) Heartbeat(ctx context.Context, p store.Process) error {
+	return rows.Heartbeat(ctx, d, heartbeatStatements, p)
+}
+
+// heartbeatStatements deletes old rows first, because that statement passes the rows of all processes. With a lock on
+// its own row, it could deadlock with another heartbeat.
+func heartbeatStatements(processes []store.Process) []sqldb.Statement {
+	statements := []sqldb.Statement{sqldb.Exec(forgetProcessesSQL, named.Args{"kept": rows.ProcessesKept})}
+	byID := func(a, b store.Process) int { return cmp.Compare(a.ID, b.ID) }
+	for _, p := range slices.SortedStableFunc(slices.Values(processes), byID) {
+		if p.Stopped {
+			statements = append(statements, sqldb.Exec(stoppedSQL, p.ID))
+			continue
+		}
+		// These have only numbers and text.
+		queue, _ := json.Marshal(p.Queue)
+		lanes, _ := json.Marshal(append([]string{}, p.Lanes...))
+		receivers, _ := json.Marshal(append([]string{}, p.Receivers...))
+		statements = append(statements, sqldb.Exec(heartbeatSQL, named.Args{
+			"id": p.ID, "kind": p.Kind, "version": p.Version, "lanes": lanes, "receivers": receivers,
+			"slots": p.Slots, "running": p.Running, "digest": p.Digest, "queue": queue,
+		}))
+	}
+	return statements
+}
+
+const heartbeatSQL = `
+INSERT INTO waybill_process (id, kind, version, started_at, seen_at, lanes, receivers, slots, running, digest, queue)
+VALUES (@id, @kind, @version, @now, @now, @lanes, @receivers, @slots, @running, @digest, @queue)
+    ON DUPLICATE KEY UPDATE seen_at = @now, lanes = @lanes, receivers = @receivers, slots = @slots, running = @running,
+       digest = @digest, queue = @queue`
+
+const stoppedSQL = `DELETE FROM waybill_process WHERE id = $1`
+
+const forgetProcessesSQL = `DELETE FROM waybill_process WHERE seen_at <= @now - @kept`
+
+const processesSQL = `
+SELECT id, kind, version, started_at, seen_at, lanes, receivers, slots, running, digest, queue
+  FROM waybill_process WHERE seen_at > @now - @kept ORDER BY id`
+
+func (d *database) Processes(ctx context.Context) ([]store.Process, error) {
+	return sqldb.Find(ctx, d, "read the processes", scan.Process, processesSQL, named.Args{"kept": rows.ProcessesKept})
+}
+
+// Session is 0, because the store holds no such lock.
+func (d *database) Session() int64 { return 0 }
+
+func (d *database) EndedSessions(ctx context.Context, _ []int64) (time.Time, []int64, error) {
+	now, err := d.Now(ctx)
+	return now, nil, err
+}

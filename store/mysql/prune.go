@@ -1,0 +1,225 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// The defaults of a prune: how many events it looks at, and how many rows it deletes.
+const (
+	defaultPruned     = 1000
+	defaultPrunedRows = 5000
+)
+
+// Prune locks the old events, and then looks at their deliveries. A retry or replay locks them as well, so none can make a
+// delivery of an event that is being deleted.
+func (d *database) Prune(ctx context.Context, request store.PruneRequest) (store.Pruned, error) {
+	if err := request.Check(); err != nil {
+		return store.Pruned{}, err
+	}
+	request.Rows = cmp.Or(request.Rows, defaultPrunedRows)
+	request.Limit = min(cmp.Or(request.Limit, defaultPruned), request.Rows)
+	what := fmt.Sprintf("prune what settled %s ago", request.Keep)
+	return inStep(ctx, d.searching(), what, func(s *step) (store.Pruned, error) {
+		if d.hasSnapshot() {
+			return store.Pruned{}, errors.New("an old snapshot could hide owed deliveries: prune outside of your transaction")
+		}
+		old, err := s.oldEvents(request)
+		if err != nil {
+			return store.Pruned{}, err
+		}
+		ids, next := request.Choose(old)
+		batch, err := s.planPrune(request, ids, next)
+		if err == nil && !request.DryRun {
+			err = s.prune(batch)
+		}
+		return batch.Pruned, err
+	})
+}
+
+const (
+	isOwedEvent = `(SELECT 1 FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id = e.id LIMIT 1) IS NOT NULL`
+
+	// A time in the future, from a wrong clock, ends nothing.
+	oldEventsSQL = `
+SELECT @seconds, id, recorded_at < @now - @keep AND NOT (` + isOwedEvent + `), recorded_at BETWEEN @now - @keep AND @now
+  FROM waybill_event AS e`
+	oldestEventsSQL = oldEventsSQL + ` FORCE INDEX (PRIMARY) WHERE id > @after ORDER BY id LIMIT @limit`
+	oldestOfKeepSQL = oldEventsSQL + ` FORCE INDEX (by_keep) WHERE payload_keep = @seconds AND id > @after ORDER BY id LIMIT @limit`
+
+	nextKeepSQL = `SELECT COALESCE(min(payload_keep), 0) FROM waybill_event WHERE payload_keep > @seconds`
+)
+
+// oldEvents reads the oldest events, and the oldest ones for each own Keep. There are few different ones, and each is
+// one step in the index.
+func (s *step) oldEvents(request store.PruneRequest) (all []store.OldEvent, err error) {
+	read := func(r scan.Row, e *store.OldEvent) error { return r.Scan(&e.Keep, &e.ID, &e.Old, &e.Last) }
+	text, args := oldestEventsSQL, named.Args{"seconds": 0, "keep": request.Keep, "after": request.After, "limit": request.Limit}
+	for {
+		var found []store.OldEvent
+		var next []int64
+		if err := s.run(sqldb.Query(&found, read, text, args), sqldb.Query(&next, scan.One, nextKeepSQL, args)); err != nil {
+			return nil, err
+		}
+		if all = append(all, found...); next[0] == 0 {
+			return all, nil
+		}
+		keep := time.Duration(next[0]) * time.Second
+		if keep == stored.KeepAtOnce {
+			keep = -time.Microsecond
+		}
+		text, args["seconds"], args["keep"] = oldestOfKeepSQL, next[0], keep
+	}
+}
+
+// oldEvent is what decides whether an event or its payload is deleted.
+type oldEvent struct {
+	id                 int64
+	keep               time.Duration // its own, or 0
+	deletion           waybill.Deletion
+	hasPayload, isGone bool // isGone: an earlier batch has deleted a part of its history
+	lastChange         time.Time
+	attempts           int64
+	hasFailed          bool
+}
+
+const notOwedSQL = `
+SELECT id, COALESCE(keep_seconds, 0), IF(keep_seconds > 0, headers, NULL), payload IS NOT NULL, suppressed IS NOT NULL,
+       recorded_at
+  FROM waybill_event AS e FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND NOT (` + isOwedEvent + `) ORDER BY id`
+
+func scanOldEvent(r scan.Row, e *oldEvent) error {
+	var seconds int64
+	var text []byte
+	err := r.Scan(&e.id, &seconds, &text, &e.hasPayload, &e.isGone, scan.Time(&e.lastChange))
+	var headers map[string]waybill.Deletion
+	_ = json.Unmarshal(text, &headers) // an event that was changed by hand must stop no prune
+	e.keep, e.deletion = time.Duration(seconds)*time.Second, headers[stored.DeleteHeader]
+	return err
+}
+
+// due applies the rules of store.PruneRequest.
+func (e oldEvent) due(keep time.Duration, at time.Time) rows.PruneEvent {
+	isOver := func(length time.Duration) bool { return e.lastChange.Before(at.Add(-length)) }
+	whole := isOver(max(keep, e.keep))
+	if e.deletion == waybill.WhenSettled || (e.deletion == waybill.WhenSucceeded && !e.hasFailed) {
+		whole = isOver(e.keep) || (e.keep == stored.KeepAtOnce && !e.lastChange.After(at))
+	}
+	payload := e.hasPayload && !e.hasFailed && e.keep > 0 && isOver(e.keep)
+	return rows.PruneEvent{ID: e.id, Attempts: e.attempts, Whole: whole, Payload: payload}
+}
+
+// planPrune reads the history of events until a batch is full.
+func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (_ rows.PruneBatch, err error) {
+	if !request.DryRun {
+		if ids, err = lock(s, scan.One[int64], selection{events, `id`, `true`, nil, skipLocked}, ids); err != nil {
+			return rows.PruneBatch{}, err
+		}
+	}
+	var old []oldEvent
+	var now []time.Time
+	err = s.run(sqldb.Query(&old, scanOldEvent, notOwedSQL, named.Args{"ids": ids}), sqldb.Query(&now, scan.OneTime, `SELECT @now`))
+	if err != nil {
+		return rows.PruneBatch{}, err
+	}
+	at := clock.EarliestSet(now[0], request.At)
+
+	var due []rows.PruneEvent
+	// An event can have a million attempts. So each read has at most as many events as all before it.
+	for read := int64(0); len(old) > 0; {
+		if read >= int64(request.Rows) {
+			next = due[len(due)-1].ID
+			break
+		}
+		some := old[:min(len(old), len(due)+1, 100)]
+		old = old[len(some):]
+		if err := s.addHistory(request, some); err != nil {
+			return rows.PruneBatch{}, err
+		}
+		for _, event := range some {
+			due = append(due, event.due(request.Keep, at))
+			read += 1 + event.attempts
+		}
+	}
+	return rows.FillPrune(request, due, next), nil
+}
+
+const sumAttemptsSQL = `
+SELECT count(*), max(ended_at), COALESCE(max(is_failed), 0)
+  FROM (SELECT ended_at, is_failed FROM waybill_history FORCE INDEX (by_event) WHERE event_id = @id %s) AS attempts`
+
+// addHistory reads only the next batch of an event that is being deleted, so that all batches together read it once.
+func (s *step) addHistory(request store.PruneRequest, old []oldEvent) error {
+	for i := range old {
+		event, limit := &old[i], ``
+		if event.isGone && !request.DryRun {
+			limit = `ORDER BY id` + limitSQL(request.Rows)
+		}
+		each := func(r scan.Row) error {
+			var endedAt time.Time
+			err := r.Scan(&event.attempts, scan.Time(&endedAt), &event.hasFailed)
+			event.lastChange = clock.Latest(event.lastChange, endedAt)
+			return err
+		}
+		args := []any{named.Args{"id": event.id}}
+		s.queue(sqldb.Statement{Text: fmt.Sprintf(sumAttemptsSQL, limit), Args: args, Reset: func() {}, Each: each})
+	}
+	return s.flush()
+}
+
+// prune deletes events, and old figures.
+func (s *step) prune(batch rows.PruneBatch) error {
+	if err := taskrows.RecordPruned(s.ctx, s.db, s, batch.Whole); err != nil {
+		return err
+	}
+	ofAttempts := batch.Whole
+	if batch.Large != 0 {
+		ofAttempts = []int64{batch.Large}
+		s.update(events, `suppressed = COALESCE(suppressed, @reason)`, named.Args{"reason": stored.Deleting}, batch.Large)
+	}
+	if err := s.deleteAttempts(ofAttempts, batch.Attempts); err != nil {
+		return err
+	}
+	s.delete(events, batch.Whole...)
+	s.update(events, `payload = NULL`, nil, batch.Emptied...)
+	s.change(deleteTalliesSQL, named.Args{"kept": rows.TalliesKept})
+	return nil
+}
+
+// prunedAttemptsSQL also returns the minute of a success. The next heartbeat counts those of the last 15 seconds.
+const prunedAttemptsSQL = `
+SELECT id, receiver, IF(outcome = 'succeeded' AND ended_at < @now - 15000000, ended_at DIV 60000000 * 60000000, 0)
+  FROM waybill_history FORCE INDEX (by_event) WHERE event_id IN (@events) ORDER BY event_id, id LIMIT @limit`
+
+func (s *step) deleteAttempts(ofEvents []int64, limit int64) error {
+	successes := map[string]int64{}
+	read := func(r scan.Row, id *int64) error {
+		var receiver string
+		var minute int64
+		err := r.Scan(id, &receiver, &minute)
+		if minute > successes[receiver] {
+			successes[receiver] = minute
+		}
+		return err
+	}
+	ids, err := query(s, read, prunedAttemptsSQL, named.Args{"events": ofEvents, "limit": limit})
+	if err != nil {
+		return err
+	}
+	s.delete(history, ids...)
+	return s.keepSuccesses(successes)
+}

@@ -1,0 +1,123 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) {
+	filter.Status = cmp.Or(filter.Status, waybill.Failed)
+	return inStep(ctx, d.searching(), fmt.Sprintf("retry %s deliveries", filter.Status), func(s *step) (int, error) {
+		s.addsRows = true
+		if filter.Status.Settled() {
+			return s.retrySettled(filter)
+		}
+		return s.retryPending(filter)
+	})
+}
+
+// retryPending ends backoffs. A delivery that was never due keeps its time, unless the filter says otherwise.
+func (s *step) retryPending(filter store.Filter) (int, error) {
+	waits := `status = 'pending' AND available_at > @now`
+	if !filter.Early {
+		waits += ` AND due_at <= @now`
+	}
+	var args rows.Where
+	text := `SELECT id FROM ` + s.db.owedRows(filter, &args) + ` AND ` + waits + ` ORDER BY id` + limitSQL(filter.Limit)
+	ids, err := searchIDs(s, text, args.Args...)
+	if err != nil {
+		return 0, err
+	}
+	locked, err := s.lockOwed(cut(ids, filter.Limit), waits, nil)
+	s.update(deliveries, `available_at = @now, due_at = LEAST(due_at, @now)`, nil, column(locked, idOfRow)...)
+	return len(locked), err
+}
+
+func (s *step) retrySettled(filter store.Filter) (int, error) {
+	locked, err := s.lockSettled(filter, `payload IS NOT NULL`)
+	if err != nil {
+		return 0, err
+	}
+	for i, r := range locked {
+		wasDue := !r.dueAt.After(r.availableAt) // even if the clock was set back
+		locked[i] = r.fresh(r.dueAt)
+		if filter.Early || wasDue {
+			locked[i] = r.fresh(r.now)
+		}
+	}
+	reopened, err := s.oweAgain(locked, nil)
+	return len(reopened), err
+}
+
+// lockSettled locks the settled deliveries of a filter whose events meet a condition, the oldest first. It locks the
+// events first, so that no prune deletes one at the same time.
+func (s *step) lockSettled(filter store.Filter, ofEvent string) ([]row, error) {
+	type attempt struct{ id, delivery, event int64 }
+	read := func(r scan.Row, a *attempt) error { return r.Scan(&a.id, &a.delivery, &a.event) }
+	var args rows.Where
+	text := `SELECT id, delivery_id, event_id FROM ` + s.db.settledRows(filter, &args) + ` AND ` + eventValue(ofEvent) +
+		` ORDER BY delivery_id` + limitSQL(filter.Limit)
+	found, err := search(s, func(a attempt) int64 { return a.delivery }, read, text, args.Args...)
+	if err != nil {
+		return nil, err
+	}
+	found = cut(found, filter.Limit)
+	lockedEvents, err := s.lockEvents(column(found, func(a attempt) int64 { return a.event }), ofEvent)
+	if err != nil {
+		return nil, err
+	}
+	found = slices.DeleteFunc(found, func(a attempt) bool {
+		_, isLocked := slices.BinarySearch(lockedEvents, a.event)
+		return !isLocked
+	})
+	return s.lockAttempts(column(found, func(a attempt) int64 { return a.id }))
+}
+
+// lockEvents returns the ids in order.
+func (s *step) lockEvents(ids []int64, condition string) ([]int64, error) {
+	return lockExisting(s, scan.One[int64], selection{events, `id`, condition, nil, awaitLocked}, ids)
+}
+
+// lockAttempts locks rows of the history that still settle their deliveries, and sorts them by delivery.
+func (s *step) lockAttempts(ids []int64) ([]row, error) {
+	locked, err := lockExisting(s, scanRow, selection{history, settledColumns, isSettled, nil, awaitLocked}, ids)
+	slices.SortFunc(locked, func(a, b row) int { return cmp.Compare(a.DeliveryID, b.DeliveryID) })
+	return locked, err
+}
+
+// fresh returns a settled row as it is after a retry: without attempts, and due at a time or now.
+func (r row) fresh(dueAt time.Time) row {
+	r.attempts, r.starts, r.lastError = 0, 0, ""
+	r.dueAt = clock.Latest(r.now, dueAt)
+	r.availableAt = r.dueAt
+	return r
+}
+
+const oweAgainSQL = `
+INSERT INTO waybill_delivery (id, event_id, receiver, target, attempts, starts, max_attempts, available_at, due_at,
+       claimed_by, claimed_at, last_error, unique_key_1, unique_key_2)
+VALUES @rows`
+
+// oweAgain moves rows back from the history, and returns those whose unique keys are free. A row brings its last claim
+// back, so that no old message matches it. withFreeKeys describes optional.
+func (s *step) oweAgain(settled []row, optional func(row) row) ([]row, error) {
+	free, err := withFreeKeys(s, settled, func(r row) [2]string { return r.keys }, optional)
+	s.insertAll(oweAgainSQL, column(free, func(r row) []any {
+		return []any{
+			r.DeliveryID, r.event, r.receiver, r.target, r.attempts, r.starts, r.maxAttempts, r.availableAt, r.dueAt,
+			r.ClaimedBy, sqldb.OrNull(r.ClaimedAt), r.lastError, sqldb.OrNull(r.keys[0]), sqldb.OrNull(r.keys[1]),
+		}
+	}))
+	s.replace(free)
+	return free, err
+}

@@ -1,0 +1,162 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// countsSQL returns the columns of scan.Count. Each part reads an index of its own. The first two both describe pending
+// rows, and Counts combines them. The ids of failed attempts are in the order of their times.
+const countsSQL = `
+SELECT receiver, 'pending', count(*), sum(available_at > @now), 0,
+       IF(min(available_at) <= @now, min(available_at), NULL), NULL, NULL, '', 0, NULL
+  FROM waybill_delivery FORCE INDEX (by_due) WHERE status = 'pending' GROUP BY receiver
+ UNION ALL
+SELECT receiver, 'pending', 0, 0, count(*), NULL, NULL, IF(min(due_at) <= @now, min(due_at), NULL), '',
+       sum(available_at <= @now), max(available_at)
+  FROM waybill_delivery FORCE INDEX (by_retry) WHERE retrying = 1 GROUP BY receiver
+ UNION ALL
+SELECT receiver, 'queued', count(*), 0, 0, min(available_at), NULL, min(due_at), '', 0, NULL
+  FROM waybill_delivery FORCE INDEX (by_due) WHERE ` + isQueued + ` GROUP BY receiver
+ UNION ALL
+SELECT receiver, 'running', count(*), 0, 0, min(taken_at), NULL, min(due_at), '', 0, NULL
+  FROM waybill_delivery FORCE INDEX (by_due) WHERE status = 'claimed' AND taken_at IS NOT NULL GROUP BY receiver
+ UNION ALL
+SELECT failures.receiver, 'failed', failures.n, 0, 0, oldest.ended_at, newest.ended_at, NULL, newest.error, 0, NULL
+  FROM (SELECT receiver, count(*) AS n, min(id) AS oldest_id, max(id) AS newest_id
+          FROM waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1 GROUP BY receiver) AS failures
+  STRAIGHT_JOIN waybill_history AS oldest ON oldest.id = oldest_id
+  STRAIGHT_JOIN waybill_history AS newest ON newest.id = newest_id`
+
+// pendingDetailsSQL returns Count.OwedSince of a receiver's next rows, and Count.LastError.
+const pendingDetailsSQL = `
+SELECT (SELECT min(due_at) FROM (
+               SELECT due_at FROM waybill_delivery FORCE INDEX (by_due)
+                WHERE status = 'pending' AND receiver = @receiver ORDER BY available_at, id LIMIT 100) AS next_rows
+         WHERE due_at <= @now),
+       COALESCE((SELECT last_error FROM waybill_delivery FORCE INDEX (by_retry)
+                  WHERE retrying = 1 AND receiver = @receiver ORDER BY available_at DESC, id DESC LIMIT 1), '')`
+
+func (d *database) Counts(ctx context.Context) ([]store.Count, error) {
+	return inStep(ctx, d.searching(), "count deliveries", func(s *step) ([]store.Count, error) {
+		parts, err := query(s, scan.Count, countsSQL)
+		if err != nil {
+			return nil, err
+		}
+		counts := combineCounts(parts)
+		for i := range counts {
+			count := &counts[i]
+			each := func(r scan.Row) error {
+				var owedSince time.Time
+				err := r.Scan(scan.Shown(&owedSince), &count.LastError)
+				count.OwedSince = clock.EarliestSet(count.OwedSince, owedSince)
+				return err
+			}
+			if count.Status == waybill.Pending {
+				args := []any{named.Args{"receiver": count.Receiver}}
+				s.queue(sqldb.Statement{Text: pendingDetailsSQL, Args: args, Reset: func() {}, Each: each})
+			}
+		}
+		return counts, s.flush()
+	})
+}
+
+// combineCounts sorts the rows of countsSQL, and adds those of retrying deliveries to those of all pending ones.
+func combineCounts(parts []store.Count) (counts []store.Count) {
+	slices.SortFunc(parts, func(a, b store.Count) int {
+		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Status, b.Status), cmp.Compare(b.Rows, a.Rows))
+	})
+	for _, part := range parts {
+		if part.Rows > 0 {
+			counts = append(counts, part)
+			continue
+		}
+		pending := &counts[len(counts)-1]
+		pending.Retrying, pending.RetryingDue, pending.RetriesUntil = part.Retrying, part.RetryingDue, part.RetriesUntil
+		pending.OwedSince = part.OwedSince
+	}
+	return counts
+}
+
+// errorsSQL reads the newest 100,000 attempts. It returns at most 1,000 errors, because each can differ from all others.
+// It groups by a digest, because the server can compare only the start of a long text.
+const errorsSQL = `
+SELECT newest.receiver, newest.error, alike.n, alike.failures, oldest.ended_at, newest.ended_at, newest.delivery_id
+  FROM (SELECT count(*) AS n, sum(outcome = 'failed') AS failures, min(id) AS oldest_id, max(id) AS newest_id
+          FROM waybill_history FORCE INDEX (PRIMARY)
+         WHERE id > (SELECT max(id) FROM waybill_history) - 100000 AND outcome IN ('retry', 'failed') AND ended_at >= @since
+         GROUP BY receiver, SHA2(error, 256)) AS alike
+  STRAIGHT_JOIN waybill_history AS oldest ON oldest.id = oldest_id
+  STRAIGHT_JOIN waybill_history AS newest ON newest.id = newest_id
+ ORDER BY alike.n DESC, newest.receiver, newest.error LIMIT 1000`
+
+func (d *database) Errors(ctx context.Context, since time.Time) ([]store.ErrorCount, error) {
+	return rows.Errors(ctx, d, errorsSQL, since)
+}
+
+// routesSQL looks at 10 deliveries per event on average, because an event can have thousands of targets.
+const routesSQL = `
+SELECT id, name, recorded_at FROM (
+       SELECT id, name, recorded_at, ` + canRun + ` AS can_run FROM waybill_event
+        WHERE id > COALESCE((SELECT event_id FROM waybill_delivery ORDER BY event_id DESC LIMIT 1 OFFSET @deliveries), 0)
+          AND id > COALESCE((SELECT event_id FROM waybill_history ORDER BY event_id DESC LIMIT 1 OFFSET @deliveries), 0)
+        ORDER BY id DESC LIMIT @limit) AS newest
+ WHERE recorded_at >= @since AND can_run ORDER BY id DESC`
+
+const receiversOfEventsSQL = `
+SELECT event_id, receiver FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id IN (@ids)
+ UNION
+SELECT event_id, receiver FROM waybill_history FORCE INDEX (by_event) WHERE event_id IN (@ids)
+ ORDER BY 2`
+
+func (d *database) Routes(ctx context.Context, since time.Time, limit int) ([]store.Route, error) {
+	return inStep(ctx, d, "read the receivers of events", func(s *step) ([]store.Route, error) {
+		read := func(r scan.Row, into *store.Route) error {
+			return r.Scan(&into.EventID, &into.Event, scan.Time(&into.RecordedAt))
+		}
+		routes, err := query(s, read, routesSQL, named.Args{"since": since, "limit": limit, "deliveries": 10 * limit})
+		if err != nil || len(routes) == 0 {
+			return nil, err
+		}
+		receivers := map[int64][]string{}
+		collect := func(r scan.Row, receiver *string) error {
+			var event int64
+			err := r.Scan(&event, receiver)
+			receivers[event] = append(receivers[event], *receiver)
+			return err
+		}
+		ids := column(routes, func(route store.Route) int64 { return route.EventID })
+		_, err = query(s, collect, receiversOfEventsSQL, named.Args{"ids": ids})
+		for i, route := range routes {
+			routes[i].Receivers = append([]string{}, receivers[route.EventID]...)
+		}
+		return routes, err
+	})
+}
+
+// Database returns the size of the tables, as InnoDB estimates it.
+func (d *database) Database(ctx context.Context) (store.Database, error) {
+	var size []int64
+	if err := d.Read(ctx, d.readSize(&size)); err != nil {
+		return store.Database{}, fmt.Errorf("read the size of the database: %w", err)
+	}
+	return store.Database{Bytes: size[0]}, nil
+}
+
+func (d *database) readSize(into *[]int64) sqldb.Statement {
+	return sqldb.Query(into, scan.One, `
+SELECT COALESCE(sum(data_length + index_length), 0) FROM information_schema.tables
+ WHERE table_schema = DATABASE() AND table_name IN ('`+strings.Join(d.namespace.Tables(), "', '")+`')`)
+}

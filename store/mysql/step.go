@@ -1,0 +1,199 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+)
+
+// step is one call: a transaction on a connection of the store, or a savepoint in the transaction of the store.
+//
+// MySQL has no RETURNING, so a step locks rows, decides in Go, and then writes. A write without a result waits in the
+// step until the next read or the commit. So the usual step has two round trips: "BEGIN; SELECT … FOR UPDATE", and
+// "UPDATE …; COMMIT". A step that only reads has no transaction.
+type step struct {
+	ctx     context.Context
+	db      *database
+	session session
+	bounds  bounds
+
+	begun     bool
+	sentBegin bool
+	unsent    []request
+	err       error    // of a statement that could not be built
+	notified  []string // lanes, for the commit
+	addsRows  bool     // makes the watch look after the commit
+}
+
+// bounds are the statements around the writes of a step.
+type bounds struct{ begin, commit, undo []string }
+
+var ownTransaction = bounds{[]string{"BEGIN"}, []string{"COMMIT"}, []string{"ROLLBACK"}}
+
+// inStep calls f in a step. what describes the call in errors.
+func inStep[T any](ctx context.Context, d *database, what string, f func(*step) (T, error)) (T, error) {
+	var result, none T
+	err := d.step(ctx, func(s *step) (err error) {
+		result, err = f(s)
+		return err
+	})
+	if err != nil {
+		return none, fmt.Errorf("%s: %w", what, err)
+	}
+	return result, nil
+}
+
+func (d *database) step(ctx context.Context, f func(*step) error) error {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	if err := d.awaitCheck(ctx); err != nil {
+		return err
+	}
+	if d.bound != nil {
+		return d.savepoint(ctx, f)
+	}
+	return d.ownStep(ctx, f)
+}
+
+// ownStep is step without the check and the time limit.
+func (d *database) ownStep(ctx context.Context, f func(*step) error) error {
+	pool := d.pools.steps
+	if d.view != "" {
+		pool = d.pools.side
+	}
+	conn, err := pool.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	s := &step{ctx: ctx, db: d, session: session{on: conn, together: true}, bounds: ownTransaction}
+	if d.view != "" {
+		s.queueTexts(string(d.view))
+	}
+	// A connection that may be inside a transaction must not return to the pool.
+	if err := s.call(f, func(error) { s.session.leavePool() }); err != nil {
+		return err
+	}
+	d.notifier.committed(s.notified, s.addsRows)
+	return nil
+}
+
+// call calls f and commits. If f fails or panics, it undoes the step, and calls notUndone if that fails too.
+func (s *step) call(f func(*step) error, notUndone func(error)) (err error) {
+	committed := false
+	defer func() {
+		if committed || !s.sentBegin {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), s.db.timeout)
+		defer cancel()
+		undo := &step{ctx: ctx, session: s.session}
+		undo.queueTexts(s.bounds.undo...)
+		if err := undo.flush(); err != nil {
+			notUndone(err)
+		}
+	}()
+	if err := f(s); err != nil {
+		return err
+	}
+	if s.begun {
+		s.queueTexts(s.bounds.commit...)
+	}
+	err = s.flush()
+	committed = err == nil
+	return err
+}
+
+// begin must precede the first lock or write.
+func (s *step) begin() {
+	if !s.begun {
+		s.begun = true
+		s.queueTexts(s.bounds.begin...)
+	}
+}
+
+func (s *step) queueTexts(texts ...string) {
+	for _, text := range texts {
+		s.unsent = append(s.unsent, request{text: text})
+	}
+}
+
+// queue adds statements to the next round trip.
+func (s *step) queue(statements ...sqldb.Statement) {
+	for _, statement := range statements {
+		requests, err := s.db.bind(statement)
+		s.err = errors.Join(s.err, err)
+		for _, r := range requests {
+			if s.db.bound != nil {
+				r.text = s.db.server.Load().currentRows() + r.text
+			}
+			s.unsent = append(s.unsent, r)
+		}
+		if statement.Each != nil {
+			statement.Reset()
+		}
+	}
+}
+
+// change queues a write. Its error comes from a later call of the step.
+func (s *step) change(text string, args ...any) {
+	s.begin()
+	s.queue(sqldb.Exec(text, args...))
+}
+
+// run sends statements after those that are queued.
+func (s *step) run(statements ...sqldb.Statement) error {
+	s.queue(statements...)
+	return s.flush()
+}
+
+func (s *step) flush() error {
+	if len(s.unsent) == 0 && s.err == nil {
+		return nil
+	}
+	if err := cmp.Or(s.err, s.ctx.Err()); err != nil {
+		return err
+	}
+	requests := s.unsent
+	s.unsent = nil
+	s.sentBegin = s.begun
+	return explainTx(s.session.send(s.ctx, requests))
+}
+
+// insert runs an INSERT at once, and returns the id of its first row.
+func (s *step) insert(text string, args ...any) (int64, error) {
+	s.queue(sqldb.Exec(text, args...))
+	last := s.unsent[len(s.unsent)-1:]
+	s.unsent = s.unsent[:len(s.unsent)-1]
+	if err := s.flush(); err != nil {
+		return 0, err
+	}
+	result, err := s.session.roundTrip(s.ctx, last)
+	if err != nil {
+		return 0, explainTx(err)
+	}
+	return result.LastInsertId()
+}
+
+// query returns the rows of a statement.
+func query[T any](s *step, read func(scan.Row, *T) error, text string, args ...any) (found []T, err error) {
+	if err := s.run(sqldb.Query(&found, read, text, args...)); err != nil {
+		return nil, err
+	}
+	return found, nil
+}
+
+// Write implements sqldb.Writer. It uses the context of the step, which has the timeout.
+func (s *step) Write(_ context.Context, statements ...sqldb.Statement) error {
+	s.begin()
+	return s.run(statements...)
+}
+
+func (s *step) WriteAndNotify(ctx context.Context, lane string, statements ...sqldb.Statement) error {
+	s.notified = append(s.notified, lane)
+	return s.Write(ctx, statements...)
+}

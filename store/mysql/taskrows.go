@@ -1,0 +1,123 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
+)
+
+func (d *database) TaskRows(tx waybill.Tx) (taskrows.Store, error) {
+	if tx != nil {
+		if d = d.withTx(tx); d.bound.err != nil {
+			return nil, d.bound.err
+		}
+	}
+	table, err := taskrows.NewTable(d, d)
+	return taskRows{d, table}, err
+}
+
+// taskRows implements taskrows.Store, which describes its methods.
+type taskRows struct {
+	*database
+	taskrows.Table
+}
+
+func (t taskRows) Find(ctx context.Context, search taskrows.Search) ([]int64, error) {
+	return current(t.database, itself, func(d *database) ([]int64, error) {
+		table, _ := taskrows.NewTable(d, d) // TaskRows has returned the error
+		return table.Find(ctx, search)
+	})
+}
+
+const secondKeySQL = `
+SELECT d.id, headers FROM waybill_delivery AS d FORCE INDEX (by_unique_key_2) STRAIGHT_JOIN waybill_event AS e ON e.id = event_id
+ WHERE unique_key_2 = @key`
+
+// FreeKey works outside of the caller's transaction, because that would lock the row against its ack. The key has
+// expired whether or not the transaction commits.
+func (t taskRows) FreeKey(ctx context.Context, key string, expired func(map[string]string) bool) (bool, error) {
+	outside := &database{shared: t.shared, timeout: t.timeout}
+	return inStep(ctx, outside, "free a unique key", func(s *step) (bool, error) {
+		var headers []byte
+		read := func(r scan.Row, id *int64) error { return r.Scan(id, &headers) }
+		args := named.Args{"key": key}
+		ids, err := query(s, read, secondKeySQL, args)
+		if err != nil || (len(ids) > 0 && !expired(scan.Headers(headers))) {
+			return false, err
+		}
+		locked, err := s.lockOwed(ids, `unique_key_2 = @key`, args)
+		s.update(deliveries, `unique_key_2 = NULL`, nil, column(locked, idOfRow)...)
+		return true, err
+	})
+}
+
+func (t taskRows) Move(ctx context.Context, from taskrows.Selection, ids []int64, to taskrows.State) ([]int64, error) {
+	what := fmt.Sprintf("make %s tasks %s", from.State, to)
+	return inStep(ctx, t.database, what, func(s *step) ([]int64, error) {
+		locked, err := s.lockTasks(from.State, ids)
+		if err != nil || len(locked) == 0 {
+			return nil, err
+		}
+		if to.Settled() {
+			outcome, answer := to.Outcome()
+			s.recordWithoutRun(locked, outcome, answer)
+			if from.State.Settled() {
+				s.replace(locked)
+			} else {
+				s.delete(deliveries, column(locked, idOfRow)...)
+			}
+			return column(locked, idOfRow), nil
+		}
+		locked, err = s.runTasks(locked, from.State)
+		return column(locked, idOfRow), err
+	})
+}
+
+// lockTasks returns the rows in the order of ids. The attempts of a settled one are its retries.
+func (s *step) lockTasks(state taskrows.State, ids []int64) (locked []row, err error) {
+	if state.Settled() {
+		outcome, _ := state.Outcome()
+		locked, err = s.lockSettled(store.Filter{IDs: ids, Status: waybill.Status(outcome), Limit: -1}, `true`)
+		for i, r := range locked {
+			retried := taskrows.Retried(store.Delivery{Status: waybill.Status(outcome), Attempts: r.attempts, TakenAt: r.takenAt})
+			locked[i].attempts, locked[i].starts = retried, retried
+		}
+	} else {
+		locked, err = s.lockOwed(ids, taskrows.MySQLInState(state), nil)
+	}
+	found := byID(locked, idOfRow)
+	locked = nil
+	for _, id := range ids {
+		if r, isLocked := found[id]; isLocked {
+			locked = append(locked, r)
+			delete(found, id)
+		}
+	}
+	return locked, err
+}
+
+// runTasks makes rows due, one microsecond apart and in their order.
+func (s *step) runTasks(locked []row, from taskrows.State) ([]row, error) {
+	s.addsRows = true
+	now := locked[0].now
+	for i := range locked {
+		locked[i].availableAt, locked[i].dueAt = now.Add(time.Duration(i+1-len(locked))*time.Microsecond), now
+	}
+	if from.Settled() {
+		return s.oweAgain(locked, func(r row) row {
+			r.keys[1] = ""
+			return r
+		})
+	}
+	for _, r := range locked {
+		args := named.Args{"at": r.availableAt, "now": now}
+		s.update(deliveries, `available_at = @at, due_at = LEAST(due_at, @now)`, args, r.DeliveryID)
+	}
+	return locked, nil
+}

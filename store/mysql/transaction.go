@@ -1,0 +1,244 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// After a deadlock or a DDL statement, MySQL has ended the transaction, and commits each further statement by itself.
+// database/sql does not notice that. If a program ignores such an error, the store's writes must not commit without the
+// program's. Only a savepoint reveals it: it cannot be released after the end of its transaction, or outside of one.
+
+const txType = "*sql.Tx"
+
+var (
+	errTxEnded = fmt.Errorf("%w: a deadlock or a DDL statement has ended it: return the error of each statement",
+		store.ErrTxUnusable)
+	errRowsOpen = fmt.Errorf("%w: close the rows of each query", store.ErrTxUnusable)
+)
+
+// boundTx is the transaction that all calls of a store belong to.
+type boundTx struct {
+	*txState
+	lock  chan struct{} // has room for one call at a time
+	depth int           // of the savepoints around its calls
+}
+
+// txState is what the stores of all depths share.
+type txState struct {
+	tx  *sql.Tx
+	err error // why the store cannot work in it
+	// programs is set if the program has chosen the isolation level, so that reads can have an old snapshot.
+	programs bool
+
+	// These are only for a transaction that the store has begun.
+	unproven     bool // savepoint begunSavepoint has yet to be released
+	limitedWaits bool // see LimitLockWaits
+	notified     []string
+	addsRows     bool
+}
+
+func (d *database) in(state *txState, depth int) *database {
+	changed := *d
+	changed.bound = &boundTx{txState: state, lock: make(chan struct{}, 1), depth: depth}
+	return &changed
+}
+
+func (d *database) withTx(tx waybill.Tx) *database {
+	callers, err := callersTx(tx)
+	return d.in(&txState{tx: callers, err: err, programs: true}, 0)
+}
+
+// callersTx returns the transaction that waybill.FromSQL was given.
+func callersTx(tx waybill.Tx) (*sql.Tx, error) {
+	return rows.SQLTx(tx, "MySQL", "begin one, or call FireNow")
+}
+
+func (d *database) InTransaction() bool { return d.bound != nil }
+
+func (d *database) HasOneWriter() bool { return false }
+
+func (d *database) PoolFullSince() time.Time { return time.Time{} }
+
+func (d *database) RelayTransaction(ctx context.Context, f port.TxFunc) error {
+	return d.Transaction(ctx, "", f)
+}
+
+const begunSavepoint = "waybill_begun"
+
+// Transaction uses READ COMMITTED, except that a receiver gets the level of the program's DSN.
+func (d *database) Transaction(ctx context.Context, kind string, f port.TxFunc) error {
+	if kind != "" && kind != txType {
+		return fmt.Errorf("begin a transaction: MySQL offers %s, not %s", txType, kind)
+	}
+	if d.bound != nil {
+		return d.nested(ctx, f)
+	}
+	return d.inNewTx(ctx, kind != "", func(in *database) error {
+		if err := in.control(ctx, "SAVEPOINT "+begunSavepoint); err != nil {
+			return fmt.Errorf("begin a transaction: %w", err)
+		}
+		in.bound.unproven = true
+		if err := f(ctx, in.bound.tx, in.store()); err != nil {
+			return err
+		}
+		return in.prove(context.WithoutCancel(ctx))
+	})
+}
+
+// prove returns an error if the transaction that the store has begun has ended.
+func (d *database) prove(ctx context.Context) error {
+	if d.bound.unproven && d.bound.err == nil {
+		d.bound.unproven = false
+		d.bound.err = d.control(ctx, "RELEASE SAVEPOINT "+begunSavepoint)
+	}
+	return d.bound.err
+}
+
+// inNewTx commits if f returns nil, even if ctx has ended since.
+func (d *database) inNewTx(ctx context.Context, programsLevel bool, f func(in *database) error) error {
+	// database/sql rolls a transaction back at the end of its context, so it gets one of its own.
+	life, end := context.WithCancel(context.WithoutCancel(ctx))
+	defer end()
+	tx, err := d.beginTx(ctx, life, end, programsLevel)
+	if err != nil {
+		return fmt.Errorf("begin a transaction: %w", err)
+	}
+	defer tx.Rollback() // does nothing after a commit
+
+	in := d.in(&txState{tx: tx, programs: programsLevel}, 0)
+	defer in.restoreLockWaits(life)
+	if err := f(in); err != nil {
+		return err
+	}
+	in.restoreLockWaits(life)
+	if err := tx.Commit(); err != nil {
+		return fmt.Errorf("commit a transaction: %w", explainTx(err))
+	}
+	d.notifier.committed(in.bound.notified, in.bound.addsRows)
+	return nil
+}
+
+// beginTx calls end if ctx or the timeout ends first.
+func (d *database) beginTx(ctx, life context.Context, end func(), programsLevel bool) (*sql.Tx, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	if err := cmp.Or(ctx.Err(), d.awaitCheck(ctx)); err != nil {
+		return nil, err
+	}
+	options := &sql.TxOptions{Isolation: sql.LevelReadCommitted}
+	if programsLevel {
+		options.Isolation = sql.LevelDefault
+	}
+	stop := context.AfterFunc(ctx, end)
+	tx, err := d.pools.transactions.BeginTx(life, options)
+	if !stop() {
+		return nil, ctx.Err()
+	}
+	return tx, err
+}
+
+// nested is Transaction inside a transaction. Other calls wait until f returns.
+func (d *database) nested(ctx context.Context, f port.TxFunc) error {
+	if err := d.awaitCheck(ctx); err != nil {
+		return err
+	}
+	return d.savepoint(ctx, func(s *step) error {
+		// Only the start and the end have a time limit.
+		if err := s.db.control(ctx, s.bounds.begin...); err != nil {
+			return fmt.Errorf("begin a savepoint: %w", err)
+		}
+		s.sentBegin = true
+		if err := f(ctx, d.bound.tx, s.db.store()); err != nil {
+			return err
+		}
+		return s.db.control(context.WithoutCancel(ctx), s.bounds.commit...)
+	})
+}
+
+// savepoint is step inside a transaction, without the check and the time limit.
+func (d *database) savepoint(ctx context.Context, f func(*step) error) error {
+	select {
+	case d.bound.lock <- struct{}{}:
+		defer func() { <-d.bound.lock }()
+	case <-ctx.Done():
+		return fmt.Errorf("wait for another call in the same transaction: %w", ctx.Err())
+	}
+	if d.bound.err != nil {
+		return d.bound.err
+	}
+	name := fmt.Sprint("SAVEPOINT waybill_", d.savepoints.Add(1))
+	s := &step{
+		ctx: ctx, db: d.in(d.bound.txState, d.bound.depth+1), session: session{on: d.bound.tx},
+		bounds: bounds{
+			begin:  []string{name, "RELEASE " + name, name}, // the release fails outside of a transaction
+			commit: []string{"RELEASE " + name},
+			undo:   []string{"ROLLBACK TO " + name},
+		},
+	}
+	err := s.call(f, func(err error) {
+		if errors.Is(err, errTxEnded) {
+			d.bound.err = errTxEnded
+		}
+	})
+	if err != nil {
+		return err
+	}
+	d.bound.notified = append(d.bound.notified, s.notified...)
+	d.bound.addsRows = d.bound.addsRows || s.addsRows
+	return nil
+}
+
+// control runs statements that set or end savepoints, or change settings.
+func (d *database) control(ctx context.Context, texts ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	s := &step{ctx: ctx, db: d, session: session{on: d.bound.tx}}
+	s.queueTexts(texts...)
+	return s.flush()
+}
+
+// explainTx adds store.ErrTxUnusable to an error that the program has caused.
+func explainTx(err error) error {
+	switch {
+	case numberOf(err) == errNoSavepoint:
+		return errTxEnded
+	case errors.Is(err, mysql.ErrBusyBuffer), errors.Is(err, mysql.ErrPktSync):
+		return errRowsOpen
+	case errors.Is(err, sql.ErrTxDone):
+		return fmt.Errorf("%w: %w", store.ErrTxUnusable, err)
+	}
+	return err
+}
+
+// LimitLockWaits waits for a second at most, because MySQL has no shorter limit. The setting belongs to the connection,
+// so the end of the transaction restores it.
+func (d *database) LimitLockWaits(ctx context.Context, limit string) error {
+	switch {
+	case limit == "0":
+		d.restoreLockWaits(ctx)
+	case !d.bound.limitedWaits:
+		d.bound.limitedWaits = true
+		return d.control(ctx, `SET @waybill_lock_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 1`)
+	}
+	return nil
+}
+
+// restoreLockWaits ignores its error, because then the connection is broken.
+func (d *database) restoreLockWaits(ctx context.Context) {
+	if d.bound.limitedWaits {
+		d.bound.limitedWaits = false
+		_ = d.control(ctx, `SET innodb_lock_wait_timeout = @waybill_lock_wait`)
+	}
+}
