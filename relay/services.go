@@ -64,7 +64,7 @@ func (c Config) checkFeatures() error {
 				"use package postgres or sqlite, and return that store's Info from a type that wraps it",
 				receiver.Key, c.Store)
 		}
-		if err := flowrows.Require(c.Store); hasRules && err != nil {
+		if err := flowrows.Require(c.Store); receiver.Flow != nil && err != nil {
 			return fmt.Errorf("receiver %q: %w", receiver.Key, err)
 		}
 		if err := subscription.Require(c.Store); receiver.Subscribe && err != nil {
