@@ -10,8 +10,8 @@
 // A test in simulated time (package bubble) must connect with [Pool], [PoolConfig], [MySQLDialer] or
 // [RedisOptions].
 //
-// A test that stops or kills a server starts its own with [OwnRedis], [OwnPostgres] or
-// [OwnRabbitMQ]. [OwnPgBouncer] starts a connection pooler.
+// A test that stops or kills a server starts its own with [OwnRedis], [OwnPostgres],
+// [OwnMySQL] or [OwnRabbitMQ]. [OwnPgBouncer] starts a connection pooler.
 package services
 
 import (
