@@ -31,6 +31,9 @@ const nowSQL = `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))`
 // the largest payload that the server accepts.
 const maxLiteral = 32 << 10
 
+// argument stands for a longer value.
+const argument = "(?)"
+
 // request is one statement for the server.
 type request struct {
 	text string
@@ -199,7 +202,7 @@ func (b *binder) writeText(text string) {
 	isSpecial := func(c rune) bool { return c < ' ' || c > '~' || c == '\'' || c == '\\' || c == '?' }
 	switch {
 	case len(text) > maxLiteral:
-		b.copy("?")
+		b.copy(argument)
 		b.args = append(b.args, text)
 	case text == "" || strings.ContainsFunc(text, isSpecial):
 		b.copy("X'")

@@ -167,7 +167,7 @@ var grantProbes = map[string]string{
 	"SELECT": `SELECT 1 FROM %s WHERE false`,
 	"UPDATE": `UPDATE %s SET attempts = 0 WHERE false`,
 	"DELETE": `DELETE FROM %s WHERE false`,
-	"INSERT": `INSERT INTO %s (attempts) SELECT 0 FROM DUAL WHERE false`,
+	"INSERT": `INSERT IGNORE INTO %s (attempts) SELECT 0 FROM DUAL WHERE false`,
 }
 
 // checkGrants returns why a relay or a worker cannot deliver.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -59,8 +60,10 @@ func (s session) roundTrip(ctx context.Context, requests []request) (sql.Result,
 		text: strings.Join(column(requests, func(r request) string { return r.text }), ";\n"),
 		args: requests[0].args,
 	}
-	if err := s.checkSize(ctx, whole.size()); err != nil {
-		return nil, err
+	if len(whole.args) > 0 || whole.size() > safeSize {
+		if err := s.adapt(ctx, &whole); err != nil {
+			return nil, err
+		}
 	}
 	exec := func() (sql.Result, error) { return s.on.ExecContext(ctx, whole.text) }
 	query := func() (*sql.Rows, error) { return s.on.QueryContext(ctx, whole.text) }
@@ -106,17 +109,21 @@ func readResults(results *sql.Rows, queries []request) error {
 	return results.Close()
 }
 
-// checkSize refuses a request that the server would answer by closing the connection. It asks the session, because each
-// keeps the limit that the server had at its start.
-func (s session) checkSize(ctx context.Context, size int) error {
-	if size <= safeSize {
-		return nil
-	}
-	const headers = 1024 // of the protocol
+// adapt is for a large request. It refuses one that the server would answer by closing the connection. It asks the
+// session, because each keeps the limit that the server had at its start.
+func (s session) adapt(ctx context.Context, r *request) error {
 	var limit int
-	if err := s.on.QueryRowContext(ctx, `SELECT @@max_allowed_packet`).Scan(&limit); err != nil {
+	var converts bool
+	const text = `SELECT @@max_allowed_packet, @@character_set_client <> @@character_set_connection`
+	if err := s.on.QueryRowContext(ctx, text).Scan(&limit, &converts); err != nil {
 		return err
 	}
+	if converts { // the driver cannot mark an argument as bytes
+		r.text = strings.ReplaceAll(r.text, argument, "FROM_BASE64"+argument)
+		r.args = column(r.args, func(arg any) any { return base64.StdEncoding.EncodeToString([]byte(arg.(string))) })
+	}
+	const headers = 1024 // of the protocol
+	size := r.size()
 	if size+headers > limit {
 		return fmt.Errorf("the statement has %d bytes, and the server's max_allowed_packet is %d: "+
 			"raise that setting, or keep large data outside of the payload", size+headers, limit)

@@ -1,0 +1,128 @@
+package mysql_test
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store/mysql"
+)
+
+func migrate(t *testing.T, url string) (changed bool, err error) {
+	return mysql.Migrate(t.Context(), url, mysql.Options{Configure: services.MySQLDialer(t), Logger: slog.New(slog.DiscardHandler)})
+}
+
+func tryOpen(t *testing.T, url string) error {
+	st, err := mysql.Open(t.Context(), url, shopReceivers(), mysql.Options{Configure: services.MySQLDialer(t)})
+	if err == nil {
+		st.Close()
+	}
+	return err
+}
+
+func TestMigrateContinuesAfterACrash(t *testing.T) {
+	t.Parallel()
+	statements := schema.MySQL("waybill").Steps(0)[0].Statements()
+	for _, done := range []int{0, 1, len(statements) / 2, len(statements) - 1} {
+		bubble.Run(t, fmt.Sprint("after ", done, " statements"), func(t *testing.T) {
+			url := services.MySQL(t)
+			services.MySQLExec(t, url, strings.Join(append(statements[:done:done], "DO 0"), ";\n"))
+			wantError(t, tryOpen(t, url), "there are no tables", "bridge migrate")
+			lazy, err := mysql.New(url, shopReceivers(), mysql.Options{Configure: services.MySQLDialer(t)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer lazy.Close()
+			_, err = lazy.FireNow(t.Context(), order{})
+			wantError(t, err, "there are no tables")
+
+			for _, want := range []bool{true, false} {
+				if changed, err := migrate(t, url); changed != want || err != nil {
+					t.Fatalf("changed is %t, with the error %v", changed, err)
+				}
+			}
+			if _, err := lazy.FireNow(t.Context(), order{}); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestMigrationsRunAtTheSameTime(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		url := services.MySQL(t)
+		var migrations sync.WaitGroup
+		for range 6 {
+			migrations.Go(func() {
+				_, err := migrate(t, url)
+				if err := errors.Join(err, tryOpen(t, url)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		migrations.Wait()
+	})
+}
+
+// A new delivery with the id of a settled one would have its history.
+func TestMigrateRepairsACounter(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		s.fireNow(3, plain)
+		s.ack(s.take(s.claim(3)), waybill.Succeeded)
+		services.MySQLExec(s.T, s.url, `TRUNCATE waybill_delivery`)
+		wantError(s.T, tryOpen(s.T, s.url), "the sequence of table delivery is behind", "bridge migrate")
+		changed, err := migrate(s.T, s.url)
+		s.must(errors.Join(err, tryOpen(s.T, s.url)))
+		s.fireNow(1, plain)
+		s.equal("changed, and the next id", []any{changed, s.claim(1)[0].DeliveryID}, []any{true, int64(4)})
+	})
+}
+
+func TestOpenRefusesDamagedTables(t *testing.T) {
+	t.Parallel()
+	for damage, want := range map[string][]string{
+		`ALTER TABLE waybill_tally ENGINE = MyISAM`: {"waybill_tally has the engine MyISAM", "ALTER TABLE waybill_tally ENGINE = InnoDB"},
+		`DROP TABLE waybill_history`:                {"they lack waybill_history", "finish the restore"},
+		`UPDATE waybill_version SET version = 99`:   {`unknown version "99"`},
+	} {
+		inShop(t, damage, func(s *shop) {
+			services.MySQLExec(s.T, s.url, damage)
+			wantError(s.T, tryOpen(s.T, s.url), want...)
+			_, err := migrate(s.T, s.url)
+			wantError(s.T, err, want...)
+		})
+	}
+}
+
+func TestTheMissingGrantsAreEnough(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		address, _ := url.Parse(s.url)
+		database := address.Path[1:]
+		user := "'" + database + "'@'%'"
+		services.MySQLExec(s.T, s.url, fmt.Sprintf(`CREATE USER %[1]s IDENTIFIED BY 'secret'; GRANT SELECT ON waybill_version TO %[1]s`, user))
+		defer services.MySQLExec(s.T, s.url, `DROP USER `+user)
+		address.User = url.UserPassword(database, "secret")
+		s.fireNow(1, plain)
+
+		s.store = open(s.T, address.String(), shopReceivers())
+		asBoth := ready.As(s.ctx, ready.Relay|ready.Worker)
+		missing, _ := errors.AsType[ready.Missing](s.store.Check(asBoth))
+		s.equal("missing grants", len(missing), 7)
+		services.MySQLExec(s.T, s.url, strings.Join(missing, " "))
+		s.must(s.store.Check(asBoth))
+		s.ack(s.take(s.claim(1)), waybill.Succeeded)
+		s.equal("owed", s.count(`waybill_delivery`), 0)
+	})
+}
