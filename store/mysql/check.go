@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // server has what the store must know about its server before it sends a statement.
@@ -49,6 +50,9 @@ func (d *database) awaitCheck(ctx context.Context) error {
 
 // Check returns an error if the server or the tables cannot work.
 func (d *database) Check(ctx context.Context) error {
+	if err := rows.CheckFeatures(d); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	outside := &database{shared: d.shared, timeout: d.timeout}

@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // Fire is two INSERTs, and only a key makes it lock a row: see keys.go. It needs no savepoint, which would triple its
@@ -75,6 +76,9 @@ func (d *database) fire(ctx context.Context, use savepointUse, events ...any) (i
 	for i, event := range events {
 		if plans[i], err = span.Plan(waybill.WithTx(ctx, waybill.FromSQL(d.bound.tx)), d.registry, event); err != nil {
 			return nil, err
+		}
+		if err := rows.CheckPlan(d, d.registry, plans[i]); err != nil {
+			return nil, fmt.Errorf("fire %s: %w", plans[i].Event.Name, err)
 		}
 		heartbeat.Fired(ctx, d.registry, plans[i])
 	}
