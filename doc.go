@@ -10,7 +10,7 @@
 //   - An event is a Go value that you fire inside a transaction.
 //   - A receiver is a function, URL or command that handles one kind of event. One event for one receiver is a
 //     delivery.
-//   - The store is your database, through package [postgres] or [sqlite]. It keeps a row for each delivery.
+//   - The store is your database, through package [postgres], [mysql] or [sqlite]. It keeps a row for each delivery.
 //   - The queue carries the ids of these rows to workers, so losing the queue loses no work. It comes from package
 //     [asynq], [river], [amqp] or [local].
 //
@@ -74,6 +74,7 @@
 // [local]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/local
 // [metrics]: https://pkg.go.dev/github.com/waybill-go/waybill/metrics
 // [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops
+// [mysql]: https://pkg.go.dev/github.com/waybill-go/waybill/store/mysql
 // [postgres]: https://pkg.go.dev/github.com/waybill-go/waybill/store/postgres
 // [river]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/river
 // [sqlite]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqlite

@@ -56,6 +56,7 @@ func limitTrials(t *testing.T) map[string]func(n int) error {
 		"lane name":               func(n int) error { return add("a", waybill.Options{Lane: text(n)}) },
 		"namespace in PostgreSQL": func(n int) error { return errorOf(schema.InPostgres(text(n))) },
 		"namespace in SQLite":     func(n int) error { return errorOf(schema.InSQLite(text(n))) },
+		"namespace in MySQL":      func(n int) error { return errorOf(schema.InMySQL(text(n))) },
 		"nesting of a payload":    func(n int) error { return fire(waybill.Event{Name: "a", Payload: []byte(nested(n))}) },
 		"version of an event":     func(n int) error { return fire(waybill.Event{Name: "a", Payload: event.Payload, Version: n}) },
 		"`Keep` of an event":      func(n int) error { return fire(waybill.Envelope{Event: event, Keep: time.Duration(n) * year}) },

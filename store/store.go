@@ -1,12 +1,13 @@
 // Package store is mostly plumbing: it defines what relays, workers and package [ops] need from a database.
-// Applications open their store with package [postgres] or [sqlite].
+// Applications open their store with package [postgres], [mysql] or [sqlite].
 //
-// An application needs only a few names from here. [Store] is the type of a parameter that accepts either store.
+// An application needs only a few names from here. [Store] is the type of a parameter that accepts any store.
 // [Filter], [EventFilter] and [PauseRequest] are arguments of package ops, and [Delivery], [Attempt] and [Pause] are
 // its results. Most other names are exported for the packages of this module, and stay for compatibility.
 //
 // Store gains no methods, because programs implement and wrap it. Package [storetest] tests an implementation.
 //
+// [mysql]: https://pkg.go.dev/github.com/waybill-go/waybill/store/mysql
 // [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops
 // [postgres]: https://pkg.go.dev/github.com/waybill-go/waybill/store/postgres
 // [sqlite]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqlite

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
@@ -120,5 +122,23 @@ func TestAReplayWithAnOldSnapshotCreatesNothingTwice(t *testing.T) {
 		wantError(s.T, err, "prune outside of your transaction")
 		s.must(tx.Commit())
 		s.equal("deliveries", s.count(`waybill_delivery WHERE receiver = 'new'`), 3)
+	})
+}
+
+// The program has found the ids earlier. The lock of a missing one would cover all new ids.
+func TestDeletingTasksLocksOnlyThoseThatWait(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		s.fireNow(1, plain)
+		run := s.take(s.claim(1))
+		tasks, err := port.Of(s.store).TaskRows(waybill.FromSQL(s.begin()))
+		s.must(err)
+		const missing = 1000
+		from := taskrows.Selection{Receiver: "mail", State: taskrows.Pending}
+		moved, err := tasks.Move(s.ctx, from, []int64{run[0].DeliveryID, missing}, taskrows.Deleted)
+		s.must(err)
+		s.equal("deleted", len(moved), 0)
+		s.wantFreeProducers()
+		s.ack(run, waybill.Succeeded)
 	})
 }

@@ -27,30 +27,30 @@ func (d *database) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, e
 	if err := cmp.Or(in.bound.err, d.awaitCheck(ctx)); err != nil {
 		return 0, fmt.Errorf("fire %T: %w", event, err)
 	}
-	return store.FirstID(in.fire(ctx, savepointIfLarge, event))
+	return store.FirstID(in.fire(ctx, callerOfFire, event))
 }
 
 func (d *database) FireAll(ctx context.Context, events ...any) (ids []int64, err error) {
 	if len(events) == 0 {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	wait, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	if d.bound != nil {
-		if err := d.awaitCheck(ctx); err != nil {
+		if err := cmp.Or(d.bound.err, d.awaitCheck(wait)); err != nil {
 			return nil, fmt.Errorf("fire: %w", err)
 		}
-		return d.fire(ctx, savepointAlways, events...)
+		return d.fire(ctx, storeInTx, events...)
 	}
 
 	select {
 	case d.pools.firing <- struct{}{}:
 		defer func() { <-d.pools.firing }()
-	case <-ctx.Done():
-		return nil, fmt.Errorf("fire: wait for a connection: %w", ctx.Err())
+	case <-wait.Done():
+		return nil, fmt.Errorf("fire: wait for a connection: %w", wait.Err())
 	}
 	err = d.inNewTx(ctx, true, func(in *database) (err error) {
-		ids, err = in.fire(ctx, savepointNever, events...)
+		ids, err = in.fire(ctx, ownTx, events...)
 		return err
 	})
 	if err != nil && !errors.Is(err, waybill.ErrDuplicate) {
@@ -59,17 +59,17 @@ func (d *database) FireAll(ctx context.Context, events ...any) (ids []int64, err
 	return ids, err
 }
 
-// savepointUse says how a call of fire writes all or none.
-type savepointUse int
+// firer says how long a call of fire may take, and how it writes all or none. Only ctx limits a targets function.
+type firer int
 
 const (
-	savepointNever   savepointUse = iota // the transaction rolls back after an error
-	savepointIfLarge                     // if the deliveries need more than one statement
-	savepointAlways
+	callerOfFire firer = iota // has no timeout, and a savepoint only if the deliveries need several statements
+	storeInTx                 // has a savepoint
+	ownTx                     // rolls back after an error
 )
 
 // fire runs inside a transaction. With waybill.ErrDuplicate it returns the event that has the key.
-func (d *database) fire(ctx context.Context, use savepointUse, events ...any) (ids []int64, err error) {
+func (d *database) fire(ctx context.Context, by firer, events ...any) (ids []int64, err error) {
 	ctx, span := tracing.Fire(ctx, len(events))
 	defer func() { span.End(err) }()
 	plans := make([]*waybill.Plan, len(events))
@@ -83,8 +83,13 @@ func (d *database) fire(ctx context.Context, use savepointUse, events ...any) (i
 		heartbeat.Fired(ctx, d.registry, plans[i])
 	}
 
+	if by != callerOfFire {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, d.timeout)
+		defer cancel()
+	}
 	err = d.savepoint(ctx, func(s *step) (err error) {
-		if use == savepointNever || (use == savepointIfLarge && s.fitsOneStatement(plans[0])) {
+		if by == ownTx || (by == callerOfFire && s.fitsOneStatement(plans[0])) {
 			s.bounds = bounds{}
 		}
 		if ids, err = s.takeKeys(plans); err != nil {

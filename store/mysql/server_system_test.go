@@ -37,6 +37,7 @@ func TestRefusedSettings(t *testing.T) {
 		services.MySQLExec(t, server.URL, "SET GLOBAL "+c.setting+" = "+c.right)
 	}
 
+	services.MySQLExec(t, server.URL, `CREATE TABLE stock (id INT PRIMARY KEY)`)
 	s := &shop{T: t, ctx: t.Context(), store: open(t, server.URL, shopReceivers()), pool: services.MySQLPool(t, server.URL)}
 	tx := s.begin()
 	s.fire(tx, deduped("a"))
