@@ -139,7 +139,7 @@ CREATE TABLE IF NOT EXISTS waybill_pause (
     paused_by VARBINARY(2048) NOT NULL,
     reason    VARBINARY(2048) NOT NULL,
     since     BIGINT          NOT NULL,
-    cause     VARBINARY(255)  NOT NULL, -- why a worker did it, or empty for an operator
+    cause     LONGBLOB        NOT NULL, -- why a worker did it, or empty for an operator
     PRIMARY KEY (lane, receiver)
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
 
