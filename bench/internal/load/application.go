@@ -114,9 +114,6 @@ func (r *run) placeSteadily(ctx context.Context, app system.Instance, ran <-chan
 }
 
 func (r *run) open(ctx context.Context, s system.System, job func()) (system.Instance, error) {
-	if _, err := r.env.Pool.Exec(ctx, "CREATE TABLE orders (id bigserial PRIMARY KEY, note text)"); err != nil {
-		return system.Instance{}, err
-	}
 	r.env.Job = job
 	return s.Open(ctx, &r.env)
 }
@@ -136,6 +133,9 @@ func (r *run) placeOrders(ctx context.Context, app system.Instance) error {
 }
 
 func (r *run) placeOrder(ctx context.Context, app system.Instance) error {
+	if r.OnMySQL {
+		return r.placeOrderInMySQL(ctx, app)
+	}
 	return pgx.BeginFunc(ctx, r.env.Pool, func(tx pgx.Tx) error {
 		var id int
 		if err := tx.QueryRow(ctx, "INSERT INTO orders (note) VALUES ('x') RETURNING id").Scan(&id); err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/waybill-go/waybill/bench/internal/system"
 )
 
-// Idle counts the requests of a system without jobs. It first waits a little longer than it
-// measures, because PostgreSQL counts the transactions of the start up to 10 s late.
+// Idle counts the requests of a system without jobs. On PostgreSQL it first waits a little longer than it
+// measures, because that server counts the transactions of the start up to 10 s late.
 func (l Load) Idle(ctx context.Context, s system.System) (Sample, error) {
 	return l.measure(ctx, func(ctx context.Context, r *run) (Sample, error) {
 		app, err := r.open(ctx, s, func() {})
@@ -27,7 +27,10 @@ func (l Load) Idle(ctx context.Context, s system.System) (Sample, error) {
 		defer client.Close()
 		var before, after Sample
 		err = during(ctx, app.Serve, func(ctx context.Context) (err error) {
-			sleep(ctx, l.Length*6/5)
+			sleep(ctx, l.Length/5)
+			if !l.OnMySQL {
+				sleep(ctx, l.Length)
+			}
 			if before, err = r.requests(ctx, client); err != nil {
 				return err
 			}
@@ -39,8 +42,12 @@ func (l Load) Idle(ctx context.Context, s system.System) (Sample, error) {
 	})
 }
 
-// requests returns the totals so far. It connects to another database, so that it is not counted.
+// requests returns the totals so far. On PostgreSQL it connects to another database, so that it is not counted.
 func (r *run) requests(ctx context.Context, client *redis.Client) (Sample, error) {
+	if r.OnMySQL {
+		statements, err := r.statusOfMySQL(ctx, "Questions")
+		return Sample{Statements: statements}, err
+	}
 	conn, err := pgx.Connect(ctx, r.Postgres)
 	if err != nil {
 		return nil, err

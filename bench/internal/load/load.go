@@ -1,7 +1,7 @@
 // Package load has the measurements. Each call is one run in a new database.
 //
 // application.go and idle.go measure any system as an application uses it. lane.go, throughput.go
-// and latency.go measure Waybill's relay and worker with each queue.
+// and latency.go measure Waybill's relay and worker with each queue. mysql.go has what differs on MySQL.
 package load
 
 import (
@@ -20,7 +20,8 @@ import (
 
 // Load describes a run.
 type Load struct {
-	Postgres, Redis, AMQP string // URLs
+	Postgres, MySQL, Redis, AMQP string // URLs
+	OnMySQL                      bool   // instead of PostgreSQL
 
 	Jobs     int
 	Slots    int
@@ -56,7 +57,13 @@ func (l Load) measure(ctx context.Context, f func(context.Context, *run) (Sample
 	return f(ctx, r)
 }
 
+// poolSize is the number of the application's connections.
+const poolSize = 16
+
 func (r *run) connect(ctx context.Context) (err error) {
+	if r.OnMySQL {
+		return r.connectMySQL(ctx)
+	}
 	if r.database, err = r.env.Database(ctx, r.Postgres); err != nil {
 		return err
 	}
@@ -72,7 +79,7 @@ func (r *run) connect(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.New("the URL of PostgreSQL is not valid")
 	}
-	config.MaxConns = 16
+	config.MaxConns = poolSize
 	if r.env.Pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
 		return err
 	}
@@ -84,7 +91,8 @@ func (r *run) connect(ctx context.Context) (err error) {
 		}
 		defer conn.Release()
 	}
-	return nil
+	_, err = r.env.Pool.Exec(ctx, "CREATE TABLE orders (id bigserial PRIMARY KEY, note text)")
+	return err
 }
 
 // Describe returns the version and the durability of PostgreSQL.

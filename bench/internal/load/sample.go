@@ -16,7 +16,8 @@ type Sample map[Figure]float64
 // Figure is a measured quantity. Its text is the key in JSON.
 type Figure string
 
-// CPU counts only this process, and MachineCPU all processes. WAL and RedisCommands count the whole server.
+// CPU counts only this process, and MachineCPU all processes. WAL, Statements and RedisCommands count the whole
+// server. The WAL of MySQL is its redo log.
 const (
 	Rate          Figure = "jobs_per_second"
 	CPU           Figure = "cpu_us_per_job"
@@ -26,6 +27,7 @@ const (
 	P50           Figure = "p50_ms"
 	P99           Figure = "p99_ms"
 	Transactions  Figure = "transactions_per_second"
+	Statements    Figure = "statements_per_second"
 	RedisCommands Figure = "redis_commands_per_second"
 )
 
@@ -63,7 +65,12 @@ func (r *run) costs(ctx context.Context) (Sample, error) {
 		return nil, err
 	}
 	var wal float64
-	err := r.env.Pool.QueryRow(ctx, "SELECT (pg_current_wal_insert_lsn() - '0/0')::float8").Scan(&wal)
+	var err error
+	if r.OnMySQL {
+		wal, err = r.statusOfMySQL(ctx, "Innodb_os_log_written")
+	} else {
+		err = r.env.Pool.QueryRow(ctx, "SELECT (pg_current_wal_insert_lsn() - '0/0')::float8").Scan(&wal)
+	}
 	costs := Sample{WAL: wal, CPU: float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1000}
 	if busy, known := r.machineBusy(); known {
 		costs[MachineCPU] = float64(busy.Microseconds())

@@ -36,6 +36,7 @@ func (c *config) cases(forwarders []system.System) []benchCase {
 		all = append(all, c.ideal(slots))
 	}
 	queues := []load.Queue{load.Asynq, load.River, load.RiverApart, load.RabbitMQ, load.RabbitMQClassic, load.Local, load.SQLite}
+	all = append(all, c.mysqlCases()...)
 	return append(all, c.backends(queues), c.fireToRun("backends-latency", queues...))
 }
 

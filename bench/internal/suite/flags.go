@@ -28,11 +28,12 @@ type config struct {
 	selected              []benchCase
 }
 
-const defaultCases = "steady,fire,outbox-network,outbox-empty,outbox-100,local,latency,idle,rabbitmq,ideal"
+const defaultCases = "steady,fire,outbox-network,outbox-empty,outbox-100,local,latency,idle,rabbitmq,ideal,mysql"
 
 func parse(args []string, stderr io.Writer, forwarders []system.System) (*config, error) {
 	c := &config{slots: []int{laneSlots}, base: load.Load{
-		Postgres: os.Getenv("WAYBILL_TEST_POSTGRES"), Redis: os.Getenv("WAYBILL_TEST_REDIS"), AMQP: os.Getenv("WAYBILL_TEST_AMQP"),
+		Postgres: os.Getenv("WAYBILL_TEST_POSTGRES"), MySQL: os.Getenv("WAYBILL_TEST_MYSQL"),
+		Redis: os.Getenv("WAYBILL_TEST_REDIS"), AMQP: os.Getenv("WAYBILL_TEST_AMQP"),
 	}}
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(stderr)
@@ -56,8 +57,9 @@ func parse(args []string, stderr io.Writer, forwarders []system.System) (*config
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case c.runs < 1 || c.base.Jobs < 0 || min(c.steady, c.latency, c.idle) < 0:
 		return nil, errors.New("-runs must be at least 1, and -n, -steady, -latency and -idle must not be negative")
-	case c.base.Postgres == "" || c.base.Redis == "" || c.base.AMQP == "":
-		return nil, errors.New("WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP must be set: run `make bench`")
+	case c.base.Postgres == "" || c.base.MySQL == "" || c.base.Redis == "" || c.base.AMQP == "":
+		return nil, errors.New("WAYBILL_TEST_POSTGRES, WAYBILL_TEST_MYSQL, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP " +
+			"must be set: run `make bench`")
 	}
 	if *backends {
 		*cases = "backends"

@@ -20,10 +20,11 @@ var columns = []column{
 	{load.CPU, "Go CPU µs/job", 0}, {load.MachineCPU, "all CPU µs/job", 0},
 	{load.WAL, "WAL B/job", 0}, {load.P50, "p50 ms", 1}, {load.P99, "p99 ms", 1},
 	{load.Transactions, "transactions/s", 1}, {load.RedisCommands, "Redis commands/s", 1},
+	{load.Statements, "statements/s", 1},
 }
 
 func (r report) printHead(out io.Writer) {
-	fmt.Fprintf(out, "%s, %d CPUs, PostgreSQL %s\n", r.Go, r.CPUs, r.Postgres)
+	fmt.Fprintf(out, "%s, %d CPUs, PostgreSQL %s\nMySQL %s\n", r.Go, r.CPUs, r.Postgres, r.MySQL)
 	if r.Payloads > 0 {
 		fmt.Fprintf(out, "%d payloads from a file; the goals are set for small ones\n", r.Payloads)
 	}

@@ -11,6 +11,7 @@ type report struct {
 	Go       string       `json:"go"`
 	CPUs     int          `json:"cpus"`
 	Postgres string       `json:"postgres"`
+	MySQL    string       `json:"mysql"`
 	Payloads int          `json:"payloads"` // from a file
 	Cases    []caseResult `json:"cases"`
 }

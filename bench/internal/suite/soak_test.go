@@ -27,7 +27,8 @@ func TestShortRuns(t *testing.T) {
 		args, cases string
 		comparisons int
 	}{
-		{"-slots 4 -no-window", "steady fire outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4", 22},
+		{"-slots 4 -no-window", "steady fire outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
+			"mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 30},
 		{"-backends", "backends-rate backends-latency", 1},
 		{"-cases local-10,latency -only river,waybill-asynq -payloads " + file(t, "{}\r\n\n[1]"), "local-10 latency", 0},
 	} {
@@ -44,7 +45,7 @@ func TestShortRuns(t *testing.T) {
 			for _, c := range got.Cases {
 				names, comparisons = append(names, c.Name), comparisons+len(c.Comparisons)
 				for _, s := range c.Systems {
-					if s.Median[load.Rate]+s.Median[load.P50]+s.Median[load.RedisCommands] <= 0 {
+					if s.Median[load.Rate]+s.Median[load.P50]+s.Median[load.RedisCommands]+s.Median[load.Statements] <= 0 {
 						t.Errorf("case %s, %s measured %v", c.Name, s.Name, s.Median)
 					}
 				}

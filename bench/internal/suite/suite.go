@@ -52,6 +52,9 @@ func (c *config) run(ctx context.Context, tables, data io.Writer) (err error) {
 	if all.Postgres, err = c.base.Describe(ctx); err != nil {
 		return err
 	}
+	if all.MySQL, err = c.base.DescribeMySQL(ctx); err != nil {
+		return err
+	}
 	all.printHead(tables)
 	for _, selected := range c.selected {
 		result, err := c.measure(ctx, selected)

@@ -2,6 +2,7 @@ package system
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 
 	"github.com/hibiken/asynq"
@@ -45,6 +46,10 @@ var AsynqOutbox = System{Name: "waybill-outbox", Open: func(ctx context.Context,
 	return Instance{
 		Add: func(ctx context.Context, tx pgx.Tx, o Order) error {
 			_, err := outbox.Enqueue(ctx, tx, app.task(o))
+			return err
+		},
+		AddSQL: func(ctx context.Context, tx *sql.Tx, o Order) error {
+			_, err := outbox.Enqueue(ctx, waybill.FromSQL(tx), app.task(o))
 			return err
 		},
 		Serve: Together(outbox.Run, app.server(outbox.Handler(app))),

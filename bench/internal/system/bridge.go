@@ -2,6 +2,7 @@ package system
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -9,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -49,6 +51,10 @@ func openBridge(ctx context.Context, e *Env, queueURL string) (Instance, error) 
 			_, err := st.Fire(ctx, tx, o)
 			return err
 		},
+		AddSQL: func(ctx context.Context, tx *sql.Tx, o Order) error {
+			_, err := st.Fire(ctx, waybill.FromSQL(tx), o)
+			return err
+		},
 		Serve: func(ctx context.Context) error {
 			queue, closeQueue, err := wire.OpenQueue(ctx, wire.QueueOptions{URL: queueURL, Logger: log})
 			if err != nil {
@@ -61,7 +67,10 @@ func openBridge(ctx context.Context, e *Env, queueURL string) (Instance, error) 
 }
 
 // OpenStore creates Waybill's tables.
-func (e *Env) OpenStore(ctx context.Context, reg *waybill.Registry) (*postgres.Store, error) {
+func (e *Env) OpenStore(ctx context.Context, reg *waybill.Registry) (store.Store, error) {
+	if e.DB != nil {
+		return e.openMySQL(ctx, reg)
+	}
 	options := postgres.Options{Namespace: e.Name, Logger: log}
 	if _, err := postgres.Migrate(ctx, e.Pool, options); err != nil {
 		return nil, err

@@ -3,8 +3,10 @@ package system
 
 import (
 	"context"
+	"database/sql"
 	"encoding/json"
 	"log/slog"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -22,19 +24,24 @@ type System struct {
 
 // Instance is a System in one run.
 type Instance struct {
-	Add   func(context.Context, pgx.Tx, Order) error
-	Serve func(context.Context) error // runs jobs until the context ends
+	Add    func(context.Context, pgx.Tx, Order) error
+	AddSQL func(context.Context, *sql.Tx, Order) error // on MySQL
+	Serve  func(context.Context) error                 // runs jobs until the context ends
 }
 
 // Env has the resources of one run.
 type Env struct {
 	scratch.Cleanup
 	Pool        *pgxpool.Pool // of an empty database
+	DB          *sql.DB       // instead of Pool, on MySQL
+	DSN         string        // of DB
 	Redis, AMQP string        // URLs
 	Name        string        // unique, for schemas and queues
 	Slots       int
 	NotifyEach  bool   // the rate is low, so a producer may notify for each job
 	Job         func() // the body of every handler
+
+	notifyInterval time.Duration
 }
 
 // DeleteAtEnd deletes a queue of Redis or RabbitMQ after the run.
