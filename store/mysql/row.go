@@ -41,6 +41,16 @@ func scanRow(r scan.Row, into *row) error {
 		&into.DeliveryID, scan.Time(&into.availableAt), &into.lastError, &into.running, &into.interrupted)
 }
 
+// claimColumns are the columns that a claim and a take need. The other fields of their rows stay empty.
+const claimColumns = `id, receiver, attempts, starts, claimed_by, claimed_at, enqueued_at, cancelled_at IS NOT NULL, @now`
+
+func scanClaim(r scan.Row, into *row) error {
+	err := r.Scan(&into.place, &into.receiver, &into.attempts, &into.starts, &into.ClaimedBy, scan.Time(&into.ClaimedAt),
+		scan.Time(&into.enqueuedAt), &into.interrupted, scan.Time(&into.now))
+	into.DeliveryID = into.place
+	return err
+}
+
 func placeOf(r row) int64 { return r.place }
 
 func idOfRow(r row) int64 { return r.DeliveryID }
@@ -50,13 +60,16 @@ func (s *step) lockOwed(ids []int64, condition string, args named.Args) ([]row, 
 	return lockExisting(s, scanRow, selection{deliveries, owedColumns, condition, args, awaitLocked}, ids)
 }
 
-// lockClaimed returns the rows that the claims hold, by id. The times of the claims are in the statement, so that it keeps
-// no lock on a row with another claim.
+// lockClaimed returns the rows that the claims hold, by id.
 func (s *step) lockClaimed(claims []waybill.Message, how string) (map[int64]row, error) {
-	times := slices.Compact(column(claims, func(m waybill.Message) int64 { return m.ClaimedAt.UnixMicro() }))
-	held := selection{deliveries, owedColumns, `status = 'claimed' AND claimed_at IN (@times)`, named.Args{"times": times}, how}
-	found, err := lock(s, scanRow, held, column(claims, idOfMessage))
+	found, err := lock(s, scanRow, heldBy(claims, owedColumns, how), column(claims, idOfMessage))
 	return byID(found, idOfRow), err
+}
+
+// heldBy has the times of the claims in its condition, so that it keeps no lock on a row with another claim.
+func heldBy(claims []waybill.Message, columns, how string) selection {
+	times := slices.Compact(column(claims, func(m waybill.Message) int64 { return m.ClaimedAt.UnixMicro() }))
+	return selection{deliveries, columns, `status = 'claimed' AND claimed_at IN (@times)`, named.Args{"times": times}, how}
 }
 
 func idOfMessage(m waybill.Message) int64 { return m.DeliveryID }
