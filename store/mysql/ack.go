@@ -29,6 +29,9 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 				return nil, err
 			}
 		}
+		if acks[0].DeliveryID == 0 {
+			s.probeWrites()
+		}
 		held, err := s.lockClaimed(column(acks, func(a store.Ack) waybill.Message { return a.Message }), how)
 		if err != nil {
 			return nil, err
@@ -36,6 +39,13 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 		results := s.recordOutcomes(held, acks)
 		return results, s.answerMissed(acks, results)
 	})
+}
+
+// probeWrites sends the statements of an ack without rows. A worker acknowledges delivery 0 to find out whether the
+// database accepts outcomes, so that ack must fail if a grant or a column is missing.
+func (s *step) probeWrites() {
+	s.change(intoHistory+` SELECT @row FROM DUAL WHERE false`, named.Args{"row": row{}.attempt("", "", time.Time{})})
+	s.change(`UPDATE waybill_delivery SET attempts = 0 WHERE false; DELETE FROM waybill_delivery WHERE false`)
 }
 
 // proveRun checks the transaction of a receiver before its ack. An error rolls that transaction back, so the ack needs

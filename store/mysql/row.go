@@ -81,10 +81,12 @@ const nextClaimSQL = `claimed_at = GREATEST(@now, COALESCE(claimed_at + 1, @now)
 // matches again.
 func nextClaim(now, last time.Time) time.Time { return clock.Latest(now, last.Add(time.Microsecond)) }
 
-const recordSQL = `
+const (
+	recordSQL   = intoHistory + ` VALUES @rows`
+	intoHistory = `
 INSERT INTO waybill_history (delivery_id, event_id, receiver, target, outcome, attempts, starts, max_attempts, due_at,
-       claimed_by, claimed_at, enqueued_at, taken_at, ended_at, answer, error, unique_key_1, unique_key_2)
-VALUES @rows`
+       claimed_by, claimed_at, enqueued_at, taken_at, ended_at, answer, error, unique_key_1, unique_key_2)`
+)
 
 // attempt returns the values of recordSQL.
 func (r row) attempt(outcome, answer string, endedAt time.Time) []any {
