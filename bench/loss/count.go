@@ -7,11 +7,6 @@ import (
 	"github.com/hibiken/asynq"
 )
 
-// schema has a row for each order, and a row for each run of a task that did its work.
-const schema = `
-CREATE TABLE orders (id text PRIMARY KEY DEFAULT gen_random_uuid());
-CREATE TABLE runs (id text NOT NULL)`
-
 type counts struct {
 	committed  int // orders
 	lost       int // committed orders without a run
@@ -32,20 +27,47 @@ func (t *trial) drained(ctx context.Context) bool {
 }
 
 func (t *trial) count(ctx context.Context) error {
-	var confirmed []string
+	confirmed := map[string]bool{}
 	for _, shop := range t.shops {
 		for line := range strings.Lines(shop.Output()) {
 			if id, ok := strings.CutPrefix(line, confirmedLine); ok {
-				confirmed = append(confirmed, strings.TrimSpace(id))
+				confirmed[strings.TrimSpace(id)] = true
 			} else if line == requestLine {
 				t.failed++
 			}
 		}
 	}
 	t.failed -= len(confirmed)
-	return t.db.QueryRow(ctx, `
-		SELECT count(orders.id), count(*) FILTER (WHERE n IS NULL), count(*) FILTER (WHERE n IS NULL AND id = ANY($1)),
-			count(*) FILTER (WHERE orders.id IS NULL), count(*) FILTER (WHERE n > 1)
-		FROM orders FULL JOIN (SELECT id, count(*) AS n FROM runs GROUP BY id) AS ran USING (id)`,
-		confirmed).Scan(&t.committed, &t.lost, &t.silent, &t.rolledBack, &t.twice)
+	rows, err := t.db.QueryContext(ctx, `
+		SELECT id, sum(orders), sum(runs)
+		  FROM (SELECT id, 1 AS orders, 0 AS runs FROM orders UNION ALL SELECT id, 0, 1 FROM runs) AS seen GROUP BY id`)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var id string
+		var orders, runs int
+		if err := rows.Scan(&id, &orders, &runs); err != nil {
+			return err
+		}
+		t.add(orders > 0, confirmed[id], runs)
+	}
+	return rows.Err()
+}
+
+func (c *counts) add(committed, confirmed bool, runs int) {
+	if committed {
+		c.committed++
+	} else {
+		c.rolledBack++
+	}
+	switch {
+	case runs > 1:
+		c.twice++
+	case runs == 0 && confirmed:
+		c.lost, c.silent = c.lost+1, c.silent+1
+	case runs == 0:
+		c.lost++
+	}
 }

@@ -1,9 +1,9 @@
 // Command loss counts orders that are committed and whose task never runs. It compares plain Asynq on a Redis with
 // "appendonly yes" to the Asynq Outbox, under several faults. bench/README.md describes the method.
 //
-// The command starts its own Redis servers on loopback, and needs redis-server 7 or later. It uses the PostgreSQL
-// server in WAYBILL_TEST_POSTGRES, and removes everything that it created there. It fails if the Outbox loses a task
-// or runs the task of an order that rolled back.
+// The command starts its own Redis servers on loopback, and needs redis-server 7 or later. It uses the server in
+// WAYBILL_TEST_POSTGRES or, with -mysql, in WAYBILL_TEST_MYSQL, and removes everything that it created there. It fails
+// if the Outbox loses a task or runs the task of an order that rolled back.
 package main
 
 import (
@@ -25,6 +25,7 @@ import (
 // options are the same for all trials of a run.
 type options struct {
 	Rate, Kills int
+	MySQL       bool
 	Calm        time.Duration
 }
 
@@ -35,6 +36,7 @@ func main() {
 	flag.IntVar(&o.Rate, "rate", 100, "requests per second, for each system")
 	flag.IntVar(&o.Kills, "kills", 20, "how often the program is killed")
 	flag.DurationVar(&o.Calm, "calm", 5*time.Second, "how long the load runs before and after a fault")
+	flag.BoolVar(&o.MySQL, "mysql", false, "keep the orders and the Outbox in MySQL")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -54,7 +56,7 @@ func run(ctx context.Context, o options, chosen []string, out io.Writer) (trials
 	for _, fault := range chosen {
 		fmt.Fprintln(out, "fault:", fault)
 		for _, system := range systems {
-			t := &trial{options: o, fault: fault, shop: shop{System: system, Rate: o.Rate}}
+			t := &trial{options: o, fault: fault, shop: shop{System: system, Rate: o.Rate, MySQL: o.MySQL}}
 			trials = append(trials, t)
 			loaded.Add(1)
 			ended.Go(func() { t.run(ctx, loaded.Done) })

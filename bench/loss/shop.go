@@ -12,14 +12,13 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/hibiken/asynq"
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
-	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/bench/scratch"
 )
 
 const afterCommit, beforeCommit, withOutbox = "Asynq after commit", "Asynq before commit", "Outbox"
@@ -35,6 +34,7 @@ const shopVariable = "WAYBILL_LOSS_SHOP"
 // shop is the program under test. One process has the customers, the request handler and the Asynq server.
 type shop struct {
 	System, Database, Redis, Password string
+	MySQL                             bool
 	Rate                              int
 	Delay                             time.Duration // until a task is due
 }
@@ -59,7 +59,7 @@ func runAsShop() {
 func (s shop) run(ctx context.Context) error {
 	open, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
 	defer stop()
-	db, err := pgxpool.New(ctx, s.Database)
+	db, err := s.connect(ctx, new(scratch.Cleanup)) // the process is killed in the end
 	if err != nil {
 		return err
 	}
@@ -67,13 +67,13 @@ func (s shop) run(ctx context.Context) error {
 	config := asynq.Config{Concurrency: 10, LogLevel: asynq.FatalLevel}
 	var handler asynq.Handler = asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
 		time.Sleep(10 * time.Millisecond) // the work
-		_, err := db.Exec(ctx, "INSERT INTO runs VALUES ($1)", string(task.Payload()))
+		_, err := db.ExecContext(ctx, db.insertSQL("runs"), string(task.Payload()))
 		return err
 	})
 	var outbox *waybillasynq.Outbox
 	ended := make(chan error)
 	if s.System == withOutbox {
-		st, err := postgres.Open(ctx, db, waybill.NewRegistry())
+		st, err := db.openStore(ctx)
 		if err != nil {
 			return err
 		}
@@ -106,17 +106,13 @@ func (s shop) run(ctx context.Context) error {
 
 // order handles one request, which has a timeout like that of an HTTP server.
 func (s shop) order(
-	ctx context.Context, db *pgxpool.Pool, client *asynq.Client, outbox *waybillasynq.Outbox,
+	ctx context.Context, db *database, client *asynq.Client, outbox *waybillasynq.Outbox,
 ) (id string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	var task *asynq.Task
-	err = pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
-		err := tx.QueryRow(ctx, "INSERT INTO orders DEFAULT VALUES RETURNING id").Scan(&id)
-		if err != nil {
-			return err
-		}
-		task = asynq.NewTask("receipt", []byte(id), asynq.ProcessIn(s.Delay))
+	id = uuid.NewString()
+	task := asynq.NewTask("receipt", []byte(id), asynq.ProcessIn(s.Delay))
+	err = db.withOrder(ctx, id, func(tx waybill.Tx) (err error) {
 		switch s.System {
 		case beforeCommit:
 			err = enqueue(ctx, client, task)

@@ -13,14 +13,11 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bench/scratch"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 )
 
 const (
@@ -44,7 +41,7 @@ type trial struct {
 	err   error
 
 	cleanup scratch.Cleanup
-	db      *pgxpool.Pool
+	db      *database
 	store   store.Store
 	dir     string
 	primary *process.Process
@@ -66,20 +63,21 @@ func (t *trial) prepare(ctx context.Context) (err error) {
 	if t.fault == failoverDelayed {
 		t.shop.Delay = taskDelay
 	}
-	if t.shop.Database, err = t.cleanup.Database(ctx, os.Getenv("WAYBILL_TEST_POSTGRES")); err != nil {
+	if t.MySQL {
+		t.shop.Database, err = t.cleanup.MySQL(ctx, os.Getenv("WAYBILL_TEST_MYSQL"))
+	} else {
+		t.shop.Database, err = t.cleanup.Database(ctx, os.Getenv("WAYBILL_TEST_POSTGRES"))
+	}
+	if err != nil {
 		return err
 	}
-	if t.db, err = pgxpool.New(ctx, t.shop.Database); err != nil {
+	if t.db, err = t.shop.connect(ctx, &t.cleanup); err != nil {
 		return err
 	}
-	t.cleanup.OnEnd(func(context.Context) error { t.db.Close(); return nil })
-	if _, err := t.db.Exec(ctx, schema); err != nil {
+	if err := t.db.createTables(ctx); err != nil {
 		return err
 	}
-	if _, err := postgres.Migrate(ctx, t.db); err != nil {
-		return err
-	}
-	if t.store, err = postgres.Open(ctx, t.db, waybill.NewRegistry()); err != nil {
+	if t.store, err = t.db.openStore(ctx); err != nil {
 		return err
 	}
 	if t.dir, err = os.MkdirTemp("", "waybill-loss"); err != nil {
