@@ -29,7 +29,7 @@ type Report struct {
 	Pauses     []store.Pause `json:"pauses"` // of lanes and receivers
 	Incoming   Incoming      `json:"incoming"`
 	Schedules  []Schedule    `json:"schedules,omitempty"` // by name
-	// Warnings name what the status leaves out, because the role may not read it.
+	// Warnings name what the status leaves out, because the role may not read it or the database lacks it.
 	Warnings []string `json:"warnings,omitempty"`
 
 	state read.State // for the methods
