@@ -60,7 +60,7 @@ func OnEach[T any](
 
 // OnTx registers a receiver that runs in the transaction that records its success.
 // What it writes with tx happens exactly once. Tx is pgx.Tx or *sql.Tx with package
-// postgres, and *sql.Tx with package sqlite.
+// postgres, and *sql.Tx with packages mysql and sqlite.
 //
 // Never commit or roll back tx. A pgx.Tx refuses Commit. With a *sql.Tx, the writes would stay, the attempt would
 // fail, and each retry would write again.

@@ -132,10 +132,10 @@ $ bridge prune --older-than 1us --dry-run
 would be pruned: 6
 $ bridge prune --older-than 1us --limit 2
 pruned: 2
-files do not shrink, because the space is used again; VACUUM FULL (SQLite: VACUUM) shrinks them and locks tables
+files do not shrink, because the space is used again; VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them and locks tables
 $ bridge prune --older-than 1us
 pruned: 5
-files do not shrink, because the space is used again; VACUUM FULL (SQLite: VACUUM) shrinks them and locks tables
+files do not shrink, because the space is used again; VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them and locks tables
 `)
 	})
 }

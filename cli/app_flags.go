@@ -38,16 +38,17 @@ type globalFlags struct {
 
 func (g *globalFlags) addGlobalFlags(cmd *cobra.Command) {
 	flags := cmd.PersistentFlags()
-	flags.StringVar(&g.store, "store", "", "database `URL`: postgres://… or sqlite:PATH")
+	flags.StringVar(&g.store, "store", "", "database `URL`: postgres://…, mysql://… or sqlite:PATH")
 	flags.StringVar(&g.backend, "backend", "", "queue `URL`: redis://…, amqp://…, river:, river+postgres://… or local:")
 	flags.StringVar(&g.fallback, "fallback-backend", "",
 		"queue `URL` to use while --backend is down or slow, on another server")
 	flags.StringSliceVar(&g.receivers, "receivers", nil, "YAML `file` with receivers; can be repeated")
 	flags.Lookup("receivers").Value = newPathList(flags.Lookup("receivers").Value)
-	flags.StringVar(&g.namespace, "namespace", "waybill", "schema name, and prefix of the queue names")
+	flags.StringVar(&g.namespace, "namespace", "waybill", "schema name or prefix of the tables, and prefix of the queue names")
 	flags.BoolVar(&g.pollOnly, "poll-only", false, "send no notifications, so relays find new events by polling")
 	const notifyUsage = "shortest `time` between a lane's notifications; " +
-		"0 sends all (default 10 at once, then 5 to 50ms)"
+		"0 sends all (default 10 at once, then 5 to 50ms); in MySQL and SQLite, the time between looks for new " +
+		"deliveries (default 50ms)"
 	flags.Func("notify-interval", notifyUsage, g.setNotifyInterval)
 	flags.StringVar(&g.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&g.logFormat, "log-format", "auto", "text, json or auto, which is text on a terminal")

@@ -44,7 +44,7 @@ func withProducer(t *testing.T, test func(p *producer)) {
 		t.Cleanup(to.Close)
 		p.receivers = p.file("receivers.yaml", fmt.Sprintf(`receivers:
 - {key: a, event: 'order.*', http: '%[1]s/a', max_attempts: 1}
-- {key: b, event: order.placed, http: '%[1]s/b', subscribe: true}`, to.URL))
+- {key: b, event: order.placed, http: '%[1]s/b', subscribe: %[2]t}`, to.URL, db.Name != "mysql")) // see stores.NotOnMySQL
 		p.backend = "local:"
 		test(p)
 	})
@@ -141,6 +141,7 @@ func TestFindByOwnIDs(t *testing.T) {
 }
 
 func TestCancelAndRetryByOwnIDs(t *testing.T) {
+	stores.NotOnMySQL(t, "subscriptions")
 	withProducer(t, func(p *producer) {
 		p.arrives("") // b subscribes
 		p.order("placed", 1, "--dedupe-key", "k1", "--correlation-id", "kept")
@@ -176,6 +177,7 @@ func TestCancelAndRetryByOwnIDs(t *testing.T) {
 }
 
 func TestOwnIDsOfIncomingRows(t *testing.T) {
+	stores.NotOnMySQL(t, "rows from SQL")
 	withProducer(t, func(p *producer) {
 		p.order("paid", 1, "--correlation-id", "req", "--dedupe-key", "used")
 		p.db.Exec(`INSERT INTO #incoming (name, payload, dedupe_key, correlation_id, due_at) VALUES
@@ -204,6 +206,7 @@ func TestOwnIDsOfIncomingRows(t *testing.T) {
 }
 
 func TestOwnIDsOfOldEvents(t *testing.T) {
+	stores.NotOnMySQL(t, "rows from SQL")
 	withProducer(t, func(p *producer) {
 		p.order("paid", 1, "--correlation-id", "req", "--dedupe-key", "old")
 		p.order("paid", 400, "--correlation-id", "req")
@@ -211,7 +214,9 @@ func TestOwnIDsOfOldEvents(t *testing.T) {
 		p.db.Exec(`INSERT INTO #incoming (name, payload, correlation_id, due_at)
 			VALUES ('order.paid', '4', 'req', '2090-01-06T09:00:00Z'), ('order.paid', '5', 'other', '2090-01-06T09:00:00Z')`)
 		p.arrives("a1 a3 a400")
-		month := stores.Pick(p.db, map[string]string{"postgres": "interval '30 days'", "sqlite": "30 * 86400000000"})
+		month := stores.Pick(p.db, map[string]string{
+			"postgres": "interval '30 days'", "mysql": "30 * 86400000000", "sqlite": "30 * 86400000000",
+		})
 		p.db.Exec(`UPDATE #event SET recorded_at = recorded_at - ` + month)
 		p.db.Exec(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
 			INSERT INTO #event (name, version, uid, recorded_at)

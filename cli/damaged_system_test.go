@@ -17,6 +17,7 @@ func TestDamagedRows(t *testing.T) {
 	onEachStore(t, receivers, func(t *testing.T, b *testBundle, db *stores.Database) {
 		dialect := stores.Pick(db, map[string]*strings.Replacer{
 			"postgres": strings.NewReplacer("FAR", "'30000-01-01'", "LIST", "'{{a},{b}}'", "PAYLOAD", `'"\u0000"'`),
+			"mysql":    strings.NewReplacer("FAR", "900000000000000000", "LIST", "'['", "PAYLOAD", "'{'"),
 			"sqlite":   strings.NewReplacer("FAR", "900000000000000000", "LIST", "'['", "PAYLOAD", "'{'"),
 		})
 		b.backend = "local:"
@@ -27,7 +28,7 @@ func TestDamagedRows(t *testing.T) {
 			b.succeeds("fire", "e", "--payload", `{"id":7}`)
 		}
 		// SQLite would otherwise refuse to delete the event.
-		db.Exec(stores.Pick(db, map[string]string{"postgres": "", "sqlite": "PRAGMA foreign_keys = off;"}) + dialect.Replace(`
+		db.Exec(stores.Pick(db, map[string]string{"postgres": "", "mysql": "", "sqlite": "PRAGMA foreign_keys = off;"}) + dialect.Replace(`
 			DELETE FROM #event WHERE id = 1;
 			UPDATE #event SET payload = PAYLOAD, headers = '[1]', causation_id = 1 WHERE id = 2;
 			UPDATE #event SET occurred_at = FAR WHERE id = 3;

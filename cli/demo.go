@@ -47,7 +47,7 @@ messages in it, and comes back empty. The summary at the end shows what happened
 status is 0 only if every delivery has the expected outcome.
 
 With --store and --backend the demo uses your servers, and kills nothing. It creates its own
-schema and queue there, and removes them at the end.
+tables and queue there, and removes them at the end.
 
 With --dashboard the demo is a small shop that runs until Ctrl-C. It has some problems, and
 the buttons of the dashboard solve them. It always uses a temporary file.`,
@@ -81,7 +81,7 @@ the buttons of the dashboard solve them. It always uses a temporary file.`,
 		},
 	})
 	// These flags hide the global ones, so that the demo ignores WAYBILL_STORE and WAYBILL_BACKEND.
-	cmd.Flags().StringVar(&config.Store, "store", "", "postgres:// `URL`, instead of an SQLite file")
+	cmd.Flags().StringVar(&config.Store, "store", "", "postgres:// or mysql:// `URL`, instead of an SQLite file")
 	cmd.Flags().StringVar(&config.Backend, "backend", demo.Asynq, "asynq, local or a queue `URL`")
 	cmd.Flags().StringVar(&file, "file", "", "`file` with one event per line; - is standard input")
 	cmd.Flags().BoolVar(&dashboard, "dashboard", false, "run a small shop with the dashboard, until Ctrl-C")
@@ -91,8 +91,8 @@ the buttons of the dashboard solve them. It always uses a temporary file.`,
 
 func checkDemo(config demo.Config) error {
 	switch {
-	case config.Store != "" && !wire.IsPostgres(config.Store):
-		return usagef("--store must be a postgres:// URL: omit it to use an SQLite file")
+	case config.Store != "" && !wire.IsPostgres(config.Store) && !wire.IsMySQL(config.Store):
+		return usagef("--store must be a postgres:// or mysql:// URL: omit it to use an SQLite file")
 	case config.Backend != demo.Asynq && config.Backend != demo.Local && !strings.Contains(config.Backend, ":"):
 		return usagef("--backend %s: use asynq, local or a URL", config.Backend)
 	}

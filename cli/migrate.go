@@ -23,11 +23,14 @@ fallback. After a copy of the database, it also repairs the store's sequences.
 Several processes can run it at the same time, and it can be repeated after any failure.
 Programs can keep running, unless the tables have format 1.
 
---print writes the SQL for your own migration tool. Step N leads to format N.`,
+--print writes the SQL for your own migration tool. Step N leads to format N. The SQL is for
+the kind of database in --store, and for PostgreSQL without it.`,
 		Example: `  bridge migrate --store postgres://app:secret@localhost:5432/app
   bridge migrate --store postgres://app:secret@localhost:5432/app --backend river:
+  bridge migrate --store mysql://app:secret@localhost:3306/app
   bridge migrate --status
   bridge migrate --print >waybill.sql
+  bridge migrate --print --store mysql: >waybill.sql
   bridge migrate --print --from 2 >upgrade.sql`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -169,6 +172,9 @@ func (a *app) queueSQL(flags stepFlags) (string, error) {
 		if !wire.InStore(url) {
 			a.log.Warn("River has its own database: print its SQL with --step river")
 			continue
+		}
+		if a.store != "" && !wire.IsPostgres(a.store) {
+			return "", wire.ErrRiverNeedsPostgres
 		}
 		text, err := wire.RiverSQL(url)
 		if err != nil {

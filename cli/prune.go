@@ -17,7 +17,7 @@ import (
 )
 
 const filesStay = "files do not shrink, because the space is used again; " +
-	"VACUUM FULL (SQLite: VACUUM) shrinks them and locks tables"
+	"VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them and locks tables"
 
 func (a *app) pruneCommand() *cobra.Command {
 	var p action
@@ -103,7 +103,7 @@ func (p *pruneFlags) add(flags *pflag.FlagSet) {
 }
 
 func addPruneBatchFlag(flags *pflag.FlagSet, name string, rows *int) {
-	const usage = "delete at most `N` events and attempts per transaction (default 5000, or 1000 in SQLite)"
+	const usage = "delete at most `N` events and attempts per transaction (default 5000, or 1000 in MySQL and SQLite)"
 	flags.Func(name, usage, func(text string) (err error) {
 		*rows, err = parse.Int(text)
 		if err == nil && (*rows < 1 || *rows > math.MaxInt32) {

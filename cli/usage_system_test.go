@@ -32,7 +32,7 @@ func TestFailures(t *testing.T) {
 		args []string
 		want []string
 	}{
-		{"unknown store", []string{"status", "--store", "mysql://ann:secret@db/app"}, []string{"--store: unknown scheme mysql: use postgres://"}},
+		{"unknown store", []string{"status", "--store", "oracle://ann:secret@db/app"}, []string{"--store: unknown scheme oracle: use postgres://"}},
 		{"unencoded password", []string{"status", "--store", "postgres://ann:se/cret@db/app"}, []string{"--store: the URL cannot be parsed", "percent-encode"}},
 		{"PostgreSQL is down", []string{"relay", "--store", "postgres://ann:secret@" + closedAt + "/app"}, []string{"connect to PostgreSQL at " + closedAt + ": connection refused: start PostgreSQL"}},
 		{"wrong password", []string{"status", "--store", wrongPassword}, []string{"password authentication failed", "correct the user and password"}},

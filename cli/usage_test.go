@@ -58,7 +58,7 @@ func TestWrongUsage(t *testing.T) {
 			{b, "fire a --payload 1 --occurred-at noon", `"noon" for "--occurred-at" flag: write the time like`},
 			{b, "pause --reason x", "name a lane, or a receiver with --receiver"},
 			{b, "pause mail --reason x --for 0s", "--for 0s: use a time above 0"},
-			{b, "demo --store sqlite:x", "--store must be a postgres:// URL"},
+			{b, "demo --store sqlite:x", "--store must be a postgres:// or mysql:// URL"},
 		} {
 			test.bundle.fails(2, []string{test.want, "--help'"}, strings.Fields(test.args)...)
 		}
@@ -90,8 +90,8 @@ func TestFlagsWinOverEnvironment(t *testing.T) {
 		if got := b.succeeds("lanes").out; !strings.Contains(got, "mail") {
 			t.Errorf("lanes with DATABASE_URL and WAYBILL_RECEIVERS = %s", got)
 		}
-		t.Setenv("WAYBILL_STORE", "mysql://ann:secret@db/app")
-		b.fails(1, []string{"WAYBILL_STORE: unknown scheme mysql"}, "status")
+		t.Setenv("WAYBILL_STORE", "oracle://ann:secret@db/app")
+		b.fails(1, []string{"WAYBILL_STORE: unknown scheme oracle"}, "status")
 		b.succeeds("status", "--store", store)
 		os.Unsetenv("WAYBILL_STORE")
 		t.Setenv("WAYBILL_BATCH_SIZE", "sevensecret")

@@ -12,6 +12,8 @@
 // [postgres]: https://pkg.go.dev/github.com/waybill-go/waybill/store/postgres
 // [sqlite]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqlite
 // [storetest]: https://pkg.go.dev/github.com/waybill-go/waybill/store/storetest
+//
+// [mysql]: https://pkg.go.dev/github.com/waybill-go/waybill/store/mysql
 package store
 
 import (
@@ -23,7 +25,7 @@ import (
 
 // Store keeps events and deliveries. It is safe for use by many goroutines.
 //
-// To change or observe its calls, wrap a store of package postgres or sqlite: embed it in your type, or return its Info.
+// To change or observe its calls, wrap one of Waybill's stores: embed it in your type, or return its Info.
 // Waybill then finds that store's tables, which most features need. A store of your own lacks them. Relays refuse order
 // and limits with it, and it has no schedules, subscriptions, rows from SQL, cancel of a run or Asynq Inspector.
 //

@@ -2190,7 +2190,7 @@ components:
               totals:
                   $ref: '#/components/schemas/web.totals'
               warnings:
-                  description: Warnings name what the status leaves out, because the role may not read it.
+                  description: Warnings name what the status leaves out, because the role may not read it or the database lacks it.
                   type: array
                   items:
                       type: string

@@ -85,7 +85,7 @@ func TestOwnIDsInAStoreThatCannotFindThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.handler = http.StripPrefix("/waybill", dashboard)
-		b.shows(b.post("ada", "api/cancel", "reason=r&q=status:pending+dedupe_key:k"), 400, "use PostgreSQL or SQLite")
+		b.shows(b.post("ada", "api/cancel", "reason=r&q=status:pending+dedupe_key:k"), 400, "use PostgreSQL, MySQL or SQLite")
 		b.shows(b.get("ada", "api/deliveries?q=crm"), 200, "crm.notify")
 		if owed := b.deliveries(store.Filter{Status: waybill.Pending}); len(owed) != 2 {
 			t.Errorf("%d deliveries are pending, want 2", len(owed))

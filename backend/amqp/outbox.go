@@ -167,7 +167,7 @@ func (o *Outbox) record(
 // Run also logs the error that it returns, because programs often start it with go.
 //
 // If the publishing process is killed, another one takes over after 5 seconds. That takes 30 seconds behind PgBouncer
-// or RDS Proxy, and with SQLite outside Linux, because no lock shows there that the process has ended.
+// or RDS Proxy, with MySQL, and with SQLite outside Linux, because no lock shows there that the process has ended.
 func (o *Outbox) Run(ctx context.Context) error {
 	err := o.run(ctx)
 	if err != nil {

@@ -45,7 +45,7 @@ const (
 
 // Config configures the demo. The zero value needs no server.
 type Config struct {
-	Store   string // postgres:// URL; defaults to an SQLite file in a temporary folder
+	Store   string // postgres:// or mysql:// URL; defaults to an SQLite file in a temporary folder
 	Backend string // Asynq, Local or the URL of a queue; defaults to Asynq
 	Events  []any  // as for store.FireAll
 	// Progress is called a few times per second. happened is empty most of the time.

@@ -20,6 +20,8 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
 	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -40,9 +42,8 @@ func (d *demo) removeAll(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// openStore creates a schema in the given database, or a file in a temporary folder.
+// openStore creates tables in the given database, or in a file in a temporary folder.
 func (d *demo) openStore(ctx context.Context, reg *waybill.Registry, keep time.Duration) error {
-	d.table = d.namespace + ".reservation"
 	options := wire.StoreOptions{
 		URL: d.Store, Registry: reg, Namespace: d.namespace, Name: "waybill demo",
 		Conns: processes*slots + 10, Keep: keep, Logger: d.Logger,
@@ -54,7 +55,7 @@ func (d *demo) openStore(ctx context.Context, reg *waybill.Registry, keep time.D
 			return fmt.Errorf("create a temporary folder: %w: set TMPDIR to a writable folder", err)
 		}
 		d.onExit(func(context.Context) error { return os.RemoveAll(folder) })
-		d.table, d.Store = "reservation", "sqlite:"+filepath.Join(folder, "demo.db")
+		d.Store = "sqlite:" + filepath.Join(folder, "demo.db")
 		options.URL = d.Store
 	}
 	if _, err := wire.Migrate(ctx, options); err != nil {
@@ -69,10 +70,13 @@ func (d *demo) openStore(ctx context.Context, reg *waybill.Registry, keep time.D
 	}
 	d.store = st
 	d.onExit(func(context.Context) error { closeStore(); return nil })
-	return d.inTx(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		_, err := tx.ExecContext(ctx, "CREATE TABLE "+d.table+" (delivery_id bigint)")
-		return err
-	})
+	// This cannot use inTx, because MySQL commits the transaction at CREATE TABLE.
+	tables, table := port.Of(st).Tables(), "waybill_reservation"
+	if wire.IsPostgres(d.Store) {
+		table = "waybill.reservation"
+	}
+	d.table = tables.Name("reservation")
+	return tables.Write(ctx, sqldb.Exec("CREATE TABLE "+table+" (delivery_id bigint)"))
 }
 
 func (d *demo) inTx(ctx context.Context, f func(ctx context.Context, tx *sql.Tx) error) error {

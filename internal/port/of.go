@@ -113,7 +113,7 @@ func (p Port) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Q
 	return taskrows.ReadQueued(ctx, p.Tables(), ids)
 }
 
-// foreign is the Driver of a store that is neither of package postgres nor of package sqlite. It finds
+// foreign is the Driver of a store that a program has written itself. It finds
 // nothing. Where that would be a wrong answer, its error matches errors.ErrUnsupported.
 type foreign struct{ store store.Store }
 
@@ -154,7 +154,7 @@ func (foreign) AckStartsOthers(string) bool { return true }
 func (foreign) CanInterrupt() bool { return false }
 
 func (foreign) InterruptRuns(context.Context, store.Filter) (int, error) {
-	return 0, sqldb.Unsupported("this store cannot cancel a running delivery: use PostgreSQL or SQLite")
+	return 0, sqldb.Unsupported("this store cannot cancel a running delivery: use PostgreSQL, MySQL or SQLite")
 }
 
 func (foreign) Interrupted(context.Context, []int64) ([]int64, error) { return nil, nil }
@@ -166,6 +166,6 @@ func (foreign) LockKeys(context.Context, func(func(any) error) error) error { re
 func (foreign) AwaitReplays(context.Context, store.Filter) error { return nil }
 
 func (f foreign) TaskRows(waybill.Tx) (taskrows.Store, error) {
-	const text = "the store %T cannot look up tasks: pass a store of package postgres or sqlite, or a type that embeds one"
+	const text = "the store %T cannot look up tasks: pass a store of package postgres, mysql or sqlite, or a type that embeds one"
 	return nil, sqldb.Unsupported(fmt.Sprintf(text, f.store))
 }

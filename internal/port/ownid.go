@@ -38,5 +38,6 @@ type Matches struct {
 }
 
 func (foreign) FindByOwnIDs(context.Context, OwnIDs, time.Time) (Matches, error) {
-	return Matches{}, input.Errorf("%w", sqldb.Unsupported("this store cannot find events by such ids: use PostgreSQL or SQLite"))
+	const text = "this store cannot find events by such ids: use PostgreSQL, MySQL or SQLite"
+	return Matches{}, input.Errorf("%w", sqldb.Unsupported(text))
 }

@@ -1,7 +1,7 @@
 // Package port has everything that Waybill needs from a store beyond store.Store.
 //
 // Programs implement and wrap store.Store, so that interface cannot get another method. A new step of the
-// protocol goes into Driver instead. Packages postgres and sqlite implement Driver, and callers get it from Of.
+// protocol goes into Driver instead. Waybill's own stores implement Driver, and callers get it from Of.
 // A feature adds no method, but runs its own statements on Driver.Tables.
 package port
 

@@ -94,6 +94,10 @@ func HasTables(rawURL string) bool {
 	return scheme == "river" || strings.HasPrefix(scheme, "river+postgres")
 }
 
+// ErrRiverNeedsPostgres refuses River's tables in another kind of database.
+var ErrRiverNeedsPostgres = errors.New("river: needs a store in PostgreSQL: " +
+	"set --store to postgres://…, or use river+postgres://…")
+
 // river opens a separate pool for the queue, so that a busy queue cannot use up the store's
 // connections. The URL can set the schema of River's tables: river:?schema=queue.
 func (o QueueOptions) river(ctx context.Context) (*pgxpool.Pool, river.Options, error) {
@@ -107,8 +111,7 @@ func (o QueueOptions) river(ctx context.Context) (*pgxpool.Pool, river.Options, 
 				"use river+postgres://… for another database")
 		}
 		if !IsPostgres(o.StoreURL) {
-			return nil, options, errors.New("river: needs a store in PostgreSQL: " +
-				"set --store to postgres://…, or use river+postgres://…")
+			return nil, options, ErrRiverNeedsPostgres
 		}
 		_, database = splitScheme(o.StoreURL)
 	}

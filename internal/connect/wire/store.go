@@ -70,6 +70,15 @@ func Migrate(ctx context.Context, o StoreOptions) (changed bool, err error) {
 	return db.migrate(ctx, o)
 }
 
+// Drop deletes everything in the namespace of a store on a server. In MySQL, that includes each namespace that begins
+// with this one and an underscore. So it is only for namespaces with a random name.
+func Drop(ctx context.Context, o StoreOptions) error {
+	if _, o.URL = splitScheme(o.URL); IsMySQL(o.URL) {
+		return dropMySQL(ctx, o)
+	}
+	return dropPostgres(ctx, o)
+}
+
 const inspectTimeout = 30 * time.Second
 
 // Inspect returns the state of a store's tables, and changes nothing.

@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-
-	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/schema"
-	"github.com/waybill-go/waybill/store"
+	"strings"
 
 	mysqldriver "github.com/go-sql-driver/mysql"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
 )
 
@@ -53,4 +57,22 @@ func mysqlSteps(o StoreOptions, from int) ([]schema.Step, error) {
 		return nil, fmt.Errorf("MySQL has no format %d: its first one is %d", from, schema.Oldest)
 	}
 	return namespace.Steps(from), err
+}
+
+const mysqlTablesSQL = `
+SELECT SUBSTRING(table_name, LENGTH(@prefix) + 1) FROM information_schema.tables
+ WHERE table_schema = DATABASE() AND LEFT(table_name, LENGTH(@prefix)) = @prefix`
+
+func dropMySQL(ctx context.Context, o StoreOptions) error {
+	st, err := mysql.New(o.URL, waybill.NewRegistry(), o.mysql())
+	if err != nil {
+		return err
+	}
+	defer st.Close()
+	tables := port.Of(st).Tables()
+	names, err := sqldb.Find(ctx, tables, "list the tables", scan.One[string], mysqlTablesSQL, named.Args{"prefix": tables.Name("")})
+	if err != nil {
+		return err
+	}
+	return tables.Write(ctx, sqldb.Exec("DROP TABLE waybill_"+strings.Join(names, ", waybill_")))
 }

@@ -65,8 +65,7 @@ func postgresSteps(o StoreOptions, from int) ([]schema.Step, error) {
 	return namespace.StepsWithSchema(from), err
 }
 
-// Drop deletes the schema of a PostgreSQL store with everything in it.
-func Drop(ctx context.Context, o StoreOptions) error {
+func dropPostgres(ctx context.Context, o StoreOptions) error {
 	pool, err := o.pool(ctx)
 	if err != nil {
 		return err

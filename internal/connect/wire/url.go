@@ -64,6 +64,12 @@ func IsPostgres(rawURL string) bool {
 	return scheme == "postgres" || scheme == "postgresql"
 }
 
+// IsMySQL reports whether a store is in MySQL or MariaDB.
+func IsMySQL(rawURL string) bool {
+	scheme, _ := splitScheme(rawURL)
+	return scheme == "mysql" || scheme == "mariadb"
+}
+
 // CutOption removes a parameter from a URL and returns its first value. It keeps all other bytes,
 // because pgx does not read + as a space.
 func CutOption(rawURL, name string) (rest, value string) {
@@ -175,6 +181,8 @@ func Ignored(rawURL string) map[string]string {
 			ignored["?"+name] = "the connection has no TLS: use amqps://"
 		case options.Get("sslmode") == "disable" && slices.Contains(postgresTLSOptions, name):
 			ignored["?"+name] = "the connection has no TLS: remove sslmode=disable"
+		case strings.EqualFold(options.Get("ssl-mode"), "DISABLED") && (name == "ssl-cert" || name == "ssl-key"):
+			ignored["?"+name] = "the connection has no TLS: remove ssl-mode=DISABLED"
 		case len(slices.Compact(values)) > 1 && name != "addr" && name != "auth_mechanism":
 			ignored["?"+name] = "the option has several values, and only one is used"
 		}

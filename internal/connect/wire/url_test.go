@@ -33,23 +33,31 @@ func TestWrongStoreURLs(t *testing.T) {
 	t.Parallel()
 	const encode = "percent-encode special characters"
 	for url, want := range map[string]string{
-		"mysql://ann:secret@db/app":                "unknown scheme mysql: use postgres://user:password@host:5432/database or sqlite:waybill.db",
-		"psql 'postgres://ann:secret@db/app'":      "give only the URL",
-		"postgres://ann:[YOUR-PASSWORD]@db/app":    "has a placeholder",
-		"$DATABASE_URL":                            "has a placeholder",
-		"postgres://ann:secret@d\nb/app":           "has a line break",
-		"host=db;password=secret":                  "this is not a URL",
-		"\xff:":                                    "this is not a URL",
-		"postgres://db?pool_health_check_period=0": "option pool_health_check_period: write a time above 0",
-		"waybill.db":                               "this is not a URL",
-		"secret:5432":                              "this is not a URL",
-		"postgres://ann:secret/p@db/app":           encode,
-		"postgres://ann:p@secret@db/app":           encode,
-		"postgres://ann:1234/secret@db/app":        encode,
-		"postgres://ann:1234?secret@db/app":        encode,
-		"postgres://ann:secret#x@db/app":           encode,
-		"postgres://ann:secret%zz@db/app":          encode,
-		"postgres://ann:secret@db/app?sslmode=no":  "the URL cannot be used: ",
+		"oracle://ann:secret@db/app":                "unknown scheme oracle: use postgres://user:password@host:5432/database, mysql://",
+		"mysql://ann:1234/secret@127.0.0.1:1/app":   "percent-encoded",
+		"mysql://ann:1234?secret@127.0.0.1:1/app":   "percent-encoded",
+		"mysql://ann:secret#x@127.0.0.1:1/app":      "percent-encoded",
+		"mysql:secret@127.0.0.1:1/app":              "cannot be parsed",
+		"mysql://ann:secret@127.0.0.1:1":            "names no database",
+		"ann:secret@tcp(127.0.0.1:1)":               "this is not a URL",
+		"ann:secret@127.0.0.1:1/app":                "this is not a URL",
+		"ann:secret@tcp(127.0.0.1:1)/app?timeout=x": "an option of the address",
+		"psql 'postgres://ann:secret@db/app'":       "give only the URL",
+		"postgres://ann:[YOUR-PASSWORD]@db/app":     "has a placeholder",
+		"$DATABASE_URL":                             "has a placeholder",
+		"postgres://ann:secret@d\nb/app":            "has a line break",
+		"host=db;password=secret":                   "this is not a URL",
+		"\xff:":                                     "this is not a URL",
+		"postgres://db?pool_health_check_period=0":  "option pool_health_check_period: write a time above 0",
+		"waybill.db":                                "this is not a URL",
+		"secret:5432":                               "this is not a URL",
+		"postgres://ann:secret/p@db/app":            encode,
+		"postgres://ann:p@secret@db/app":            encode,
+		"postgres://ann:1234/secret@db/app":         encode,
+		"postgres://ann:1234?secret@db/app":         encode,
+		"postgres://ann:secret#x@db/app":            encode,
+		"postgres://ann:secret%zz@db/app":           encode,
+		"postgres://ann:secret@db/app?sslmode=no":   "the URL cannot be used: ",
 		"sqlite:":                                   "the URL names no file",
 		"sqlite::memory:":                           "the URL names no file",
 		"sqlite:waybill.db?mode=ro":                 "has no options",
@@ -176,12 +184,29 @@ func TestURLsOfOtherClients(t *testing.T) {
 	}
 }
 
+func TestAddressesOfMySQL(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]bool{
+		"mysql://ann:pw@db/app": true, "MariaDB://db/app": true, "mysql2://db/app": true, "mysql+pymysql://db/app": true,
+		"jdbc:mysql://db/app": true, "ann:pw@tcp(db:3306)/app": true, "postgres:pw@unix(/run/my.sock)/app": true,
+		"ann:pw@/app": true, "mysql://ann:pw@tcp(db:3306)/app": true,
+		"postgres://ann:pw@/app?host=/run": false, "sqlite:a@/b.db": false, "host=db password=a@/b": false,
+	} {
+		if IsMySQL(text) != want {
+			t.Errorf("IsMySQL(%q) = %t", text, !want)
+		}
+	}
+}
+
 func TestIgnored(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string]string{
 		"amqp://mq?cacertfile=ca.pem":                 "use amqps://",
 		"postgres://db?sslmode=disable&sslrootcert=a": "has no TLS",
 		"postgres://db?sslmode=require&sslmode=allow": "several values",
+		"mysql://db/app?ssl-mode=disabled&ssl-cert=a": "remove ssl-mode=DISABLED",
+		"ann:secret@tcp(db)/app?tls=true&tls=false":   "several values",
+		"ann:a?secret=1&secret=2@tcp(db)/app":         "",
 		"redis://mq?db=1;pool_size=2":                 "not percent-encoded",
 		"redis://mq/1?db=2":                           "?db selects",
 		"redis://secret@mq":                           "needs a password",
