@@ -31,7 +31,10 @@ SELECT target, count(*), sum(status = 'claimed' AND taken_at IS NOT NULL), min(d
 SELECT retried_at FROM waybill_history FORCE INDEX (by_delivery)
  WHERE delivery_id = @delivery AND retried_at IS NOT NULL ORDER BY id`,
 
-	// InnoDB reads a whole payload even for its length, so a limit would save nothing. A character has up to 4 bytes.
+	// InnoDB reads a whole payload even for its length. So the limit of payloadStartsSQL only keeps a wrapped store from
+	// loading the large events. A character has up to 4 bytes.
 	payloadStarts: fmt.Sprintf(`
-SELECT id, LEFT(payload, %d) FROM waybill_event WHERE id IN (@events) AND payload IS NOT NULL`, 4*(startLength+1)),
+SELECT id, CASE WHEN size <= 16000 OR sum(size) OVER (ORDER BY size, id) - size < 1000000 THEN beginning END
+  FROM (SELECT id, LENGTH(payload) AS size, LEFT(payload, %d) AS beginning
+          FROM waybill_event WHERE id IN (@events) AND payload IS NOT NULL) AS sized`, 4*(startLength+1)),
 }
