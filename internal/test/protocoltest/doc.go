@@ -3,7 +3,10 @@
 //
 // Queues lose, repeat, delay and forge messages. Relays and workers are killed, or stop for
 // longer than their lease and continue. Answers of the database are lost, and its clock
-// jumps. After each step the test compares every delivery with a model, and checks that:
+// jumps. On MySQL, up to 8 producers keep their transactions open during these steps, at
+// REPEATABLE READ.
+//
+// After each step the test compares every delivery with a model, and checks that:
 //
 //   - two workers never run a delivery at the same time under valid leases
 //   - an outcome counts once, and only under the claim that holds the row

@@ -27,10 +27,11 @@ type machine struct {
 	deliveries map[int64]*delivery
 	fired      []int64 // events
 
-	relays  []*relay
-	workers []*worker
-	queue   []waybill.Message // may arrive in any order, or never
-	sent    []waybill.Message // all messages so far
+	producers []*producer // with open transactions
+	relays    []*relay
+	workers   []*worker
+	queue     []waybill.Message // may arrive in any order, or never
+	sent      []waybill.Message // all messages so far
 
 	inTx    bool // a transactional receiver is running
 	healthy bool // there are no more faults
@@ -70,6 +71,9 @@ func scenario(t *rapid.T, ctx context.Context, db *database) *machine {
 	_, at := m.look()
 	m.now = at.to
 	t.Repeat(m.randomStep())
+	for len(m.producers) > 0 {
+		m.producerEnds()
+	}
 	m.settle()
 	if len(m.withStatus(waybill.Status.Settled)) > 0 && rapid.Bool().Draw(t, "retried in the end") {
 		m.operatorRetries()
@@ -100,6 +104,8 @@ func (m *machine) steps() map[string]step {
 	acking := func() bool { return slices.ContainsFunc(m.workers, (*worker).acking) }
 	return map[string]step{
 		"event is fired":    {2, room, m.fire},
+		"producers fire":    {3, func() bool { return m.db.produce != nil && len(m.producers) < maxProducers }, m.producersFire},
+		"producer ends":     {3, func() bool { return len(m.producers) > 0 }, m.producerEnds},
 		"time passes":       {2, always, m.timePasses},
 		"clock is set back": {1, always, m.clockIsSetBack},
 		"relay claims":      {6, anyOwed, func() { m.relayClaims(false) }},

@@ -2,6 +2,7 @@ package protocoltest
 
 import (
 	"context"
+	"database/sql"
 	"flag"
 	"fmt"
 	"os"
@@ -58,6 +59,8 @@ type database struct {
 	quiet   func() error
 	// atOnce makes two calls of a method at the same time.
 	atOnce func(method string, first, second func())
+	// produce fires an event in a transaction of the application, and leaves that open. It can be nil.
+	produce func(ctx context.Context, event any) (*sql.Tx, int64, error)
 }
 
 // check runs a property on random scenarios, up to the first failure.
@@ -90,7 +93,7 @@ func TestProtocolOnPostgres(t *testing.T) {
 		url := services.Migrated(t)
 		pool, hurriedPool := openPool(t, url, "waybill", 5), openPool(t, url, "hurried", 1)
 		n := 0
-		check(t, checksOnPostgres, func(rt *rapid.T, ctx context.Context) {
+		check(t, checksOnServers, func(rt *rapid.T, ctx context.Context) {
 			n++
 			options := postgres.Options{Namespace: fmt.Sprintf("waybill_%d", n)}
 			_, err := postgres.Migrate(t.Context(), pool, options)

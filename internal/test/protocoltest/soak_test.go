@@ -5,9 +5,9 @@ package protocoltest
 import "github.com/waybill-go/waybill/internal/test/soak"
 
 var (
-	checksOnSQLite   = soak.Longer(60)
-	checksOnPostgres = soak.Longer(30)
-	checksInMemory   = soak.Longer(400)
+	checksOnSQLite  = soak.Longer(60)
+	checksOnServers = soak.Longer(30)
+	checksInMemory  = soak.Longer(400)
 )
 
 const (

@@ -2,10 +2,13 @@ package services
 
 import (
 	"context"
+	"crypto/rand"
 	"database/sql"
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -41,6 +44,17 @@ func MigratedMySQL(t testing.TB, namespace string) string {
 func MigrateMySQL(t testing.TB, database, namespace string) {
 	t.Helper()
 	MySQLExec(t, database, schema.Script(schema.MySQL(namespace).Steps(0)))
+}
+
+// MySQLUser creates a user with all privileges in a database of [MySQL], and returns its name and its URL.
+func MySQLUser(t testing.TB, database string) (name, address string) {
+	t.Helper()
+	name, password := fresh(), rand.Text()
+	MySQLExec(t, database, fmt.Sprintf("CREATE USER %s IDENTIFIED BY '%s'; GRANT ALL ON * TO %[1]s", name, password))
+	t.Cleanup(func() { MySQLExec(t, database, "DROP USER "+name) })
+	u, _ := url.Parse(database) // MySQLExec has parsed it
+	u.User = url.UserPassword(name, password)
+	return name, u.String()
 }
 
 // MySQLConfig returns the driver's settings for a URL, without its options.
@@ -145,6 +159,20 @@ func waitsForRow(t testing.TB, server string, thread uint32) bool {
 		}
 	}
 	return false
+}
+
+// MySQLWaits reports whether a session of a database waits for the lock of a row.
+func MySQLWaits(t testing.TB, database string) bool {
+	var threads []uint32
+	withMySQL(t, database, func(ctx context.Context, db *sql.DB) error {
+		ids, err := schema.QueryOf(ctx, db)("SELECT id FROM information_schema.processlist WHERE db = DATABASE() AND info IS NOT NULL")
+		for _, id := range ids {
+			thread, _ := strconv.ParseUint(id, 10, 32)
+			threads = append(threads, uint32(thread))
+		}
+		return err
+	})
+	return slices.ContainsFunc(threads, func(thread uint32) bool { return waitsForRow(t, database, thread) })
 }
 
 // dropMySQL first ends the sessions, because an open transaction would block it.
