@@ -33,7 +33,7 @@ PAYLOADS ?= $(BIN)/github-webhooks.jsonl
 # The archives of `make dist`
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
-# This starts the servers and sets WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP.
+# This starts the servers and sets WAYBILL_TEST_POSTGRES, WAYBILL_TEST_MYSQL, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP.
 WITH_SERVICES = env="$$($(SERVICES) up)" || exit 1; eval "$$env"
 
 WITH_TOOLS = $(SERVICES) tools || exit 1; $(WITH_SERVICES)
@@ -67,6 +67,10 @@ SYSTEM_FILES    = $(shell $(FIND_TESTS) '^//go:build .*system' .)
 SYSTEM_NAMES    = $(shell sed -n 's/^func \(Test[[:alnum:]_]*\).*/\1/p' $(SYSTEM_FILES) | sort -u | tr '\n' '|')Example.*
 SYSTEM_PACKAGES = $(if $(ALL),$(sort $(dir $(SYSTEM_FILES) $(shell $(FIND_TESTS) '^func Example' .))),$(PKG))
 
+# `make test` leaves MySQL out of these packages, so `make test-mysql` runs their subtests for it, and no others.
+MYSQL_FILES    = $(filter-out $(SYSTEM_FILES),$(shell $(FIND_TESTS) 'stores\.(Each|Kinds)\b' .))
+MYSQL_PACKAGES = $(if $(ALL),$(sort $(dir $(MYSQL_FILES))),$(PKG))
+
 # `make race` looks where goroutines meet: at all tests of CONCURRENT and of RabbitMQ, and at
 # the tests that match SOME_TESTS in SOME_PACKAGES. `make race-all` looks everywhere.
 CONCURRENT     = ./backend/... ./relay ./worker/... . ./batch ./internal/engine/... ./internal/port/... ./store/internal/...
@@ -81,10 +85,10 @@ SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(SOAK_FILES))),$(PKG))
 SOAK = WAYBILL_TEST_LONGER=$(LONGER) $(TEST) -tags soak -count 1 -p 1 -timeout $(LONGER)h $(ARGS)
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test test-system race race-all asynq-newest sqlmodule lint compat old-program newest test-newest model bench bench-backends bench-payloads bench-scale bench-flow bench-loss incident soak matrix services services-stop
+.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule lint compat old-program newest test-newest model bench bench-backends bench-payloads bench-scale bench-flow bench-loss incident soak matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker, the linters and the tests faster.
-build test test-system sqlmodule race race-all lint compat old-program asynq-newest: export GOGC ?= 400
+build test test-system test-mysql sqlmodule race race-all lint compat old-program asynq-newest: export GOGC ?= 400
 
 race race-all: export GORACE = atexit_sleep_ms=0
 
@@ -109,7 +113,10 @@ test: ## run the quick tests; unchanged packages come from Go's test cache (ARGS
 test-system: RUN = ^($(SYSTEM_NAMES))$$
 test-system: ## run the tests with processes, RabbitMQ, a browser, other tools or the servers' own timers
 	@$(WITH_TOOLS); $(COMPILE) -tags system $(SYSTEM_PACKAGES); $(TOTALS) $(SYSTEM) $(ARGS) $(SYSTEM_PACKAGES)
-	@$(if $(ALL),$(MAKE) --no-print-directory sqlmodule)
+	@$(if $(ALL),$(MAKE) --no-print-directory test-mysql sqlmodule)
+
+test-mysql: ## run the quick tests for each database on MySQL (a part of test-system)
+	@$(WITH_SERVICES); WAYBILL_TEST_ONLY=mysql $(TOTALS) $(TEST) -p $(JOBS) -count 1 -skip '^Example' $(ARGS) $(MYSQL_PACKAGES)
 
 race: ## run the tests of concurrent code with the race detector (or all quick tests of PKG)
 	@$(WITH_TOOLS); $(TOTALS) $(TEST) $(RACE) -p $(JOBS) -skip '^Example' $(if $(ALL),$(CONCURRENT),$(PKG))
@@ -183,7 +190,7 @@ soak: $(if $(ALL),race-all) ## run all tests with the race detector, and then th
 matrix: ## test other server versions and failovers; needs micromamba (RUN=Suites, RUN=Failover/sentinel)
 	@cd internal/test/matrix && $(TEST) -tags matrix -count 1 -timeout 1h $(ARGS)
 
-services: ## start PostgreSQL, Redis and RabbitMQ, and print their URLs
+services: ## start PostgreSQL, MariaDB, Redis and RabbitMQ, and print their URLs
 	@$(SERVICES) up
 
 services-stop: ## stop these servers

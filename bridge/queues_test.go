@@ -2,15 +2,16 @@ package bridge_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
@@ -21,6 +22,9 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -28,31 +32,64 @@ import (
 func TestMainJob(t *testing.T) {
 	t.Parallel()
 	quiet := slog.New(slog.DiscardHandler)
-	bubble.Run(t, "Asynq", func(t *testing.T) {
-		deliverOrders(t, func(*pgxpool.Pool) (backend.TaskBackend, error) {
-			return asynq.New(services.NewRedisClient(t, services.Redis(t)), asynq.Options{Logger: quiet})
+	for suffix, newDatabase := range map[string]func(testing.TB, ...stores.Options) *stores.Database{
+		"": stores.Postgres, " on MySQL": stores.MySQL,
+	} {
+		bubble.Run(t, "Asynq"+suffix, func(t *testing.T) {
+			deliverOrders(t, newDatabase(t, patient), func() (backend.TaskBackend, error) {
+				return asynq.New(services.NewRedisClient(t, services.Redis(t)), asynq.Options{Logger: quiet})
+			})
 		})
-	})
-	bubble.Run(t, "River", func(t *testing.T) {
-		deliverOrders(t, func(pool *pgxpool.Pool) (backend.TaskBackend, error) {
-			if _, err := river.Migrate(t.Context(), pool); err != nil {
-				return nil, err
-			}
-			return river.Open(t.Context(), pool, river.Options{Logger: quiet})
+		bubble.Run(t, "River"+suffix, func(t *testing.T) {
+			db := newDatabase(t, patient)
+			deliverOrders(t, db, func() (backend.TaskBackend, error) {
+				pool := db.Pool
+				if pool == nil {
+					pool = services.Pool(t, services.Postgres(t))
+				}
+				if _, err := river.Migrate(t.Context(), pool); err != nil {
+					return nil, err
+				}
+				return river.Open(t.Context(), pool, river.Options{Logger: quiet})
+			})
 		})
-	})
-	t.Run("RabbitMQ", func(t *testing.T) {
-		t.Parallel()
-		bubble.WallClock(t) // its client always reads its socket
-		deliverOrders(t, func(*pgxpool.Pool) (backend.TaskBackend, error) {
-			return amqp.Open(services.RabbitMQ(t), amqp.Options{Logger: quiet})
+		t.Run("RabbitMQ"+suffix, func(t *testing.T) {
+			t.Parallel()
+			bubble.WallClock(t) // its client always reads its socket
+			deliverOrders(t, newDatabase(t, patient), func() (backend.TaskBackend, error) {
+				return amqp.Open(services.RabbitMQ(t), amqp.Options{Logger: quiet})
+			})
 		})
-	})
+	}
+}
+
+var patient = stores.Options{Timeout: time.Hour}
+
+// fireAndEnd fires an event in a transaction of the application, which is of pgx on PostgreSQL.
+func fireAndEnd(ctx context.Context, db *stores.Database, st store.Store, event any, commit bool) error {
+	if st, ok := st.(*postgres.Store); ok {
+		tx, err := db.Pool.Begin(ctx)
+		if err != nil {
+			return err
+		}
+		if _, err = st.Fire(ctx, tx, event); err != nil || !commit {
+			return errors.Join(err, tx.Rollback(ctx))
+		}
+		return tx.Commit(ctx)
+	}
+	tx, err := db.SQL().BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if _, err = st.(*mysql.Store).Fire(ctx, waybill.FromSQL(tx), event); err != nil || !commit {
+		return errors.Join(err, tx.Rollback())
+	}
+	return tx.Commit()
 }
 
 // deliverOrders checks what holds after any delay, because the leases of runs last longer than a test may. Each
 // committed order succeeds once, in the order of its customer, and no two runs of a customer overlap.
-func deliverOrders(t *testing.T, open func(*pgxpool.Pool) (backend.TaskBackend, error)) {
+func deliverOrders(t *testing.T, db *stores.Database, open func() (backend.TaskBackend, error)) {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -69,8 +106,11 @@ func deliverOrders(t *testing.T, open func(*pgxpool.Pool) (backend.TaskBackend, 
 	reg := waybill.NewRegistry()
 	waybill.Declare[order](reg, "order.placed")
 	byCustomer := &waybill.Flow{Key: waybill.KeyOf(func(o order) string { return o.Customer }), Ordered: true}
+	if db.Name == "mysql" { // remove this together with stores.NotOnMySQL
+		byCustomer = nil
+	}
 	waybill.On(reg, "ledger", func(ctx context.Context, o order) error {
-		if _, overlaps := running.Swap(o.Customer, true); overlaps {
+		if _, overlaps := running.Swap(o.Customer, true); overlaps && byCustomer != nil {
 			t.Errorf("%+v runs alongside another order of its customer", o)
 		}
 		defer running.Delete(o.Customer)
@@ -84,10 +124,8 @@ func deliverOrders(t *testing.T, open func(*pgxpool.Pool) (backend.TaskBackend, 
 		return nil
 	}, waybill.Options{Flow: byCustomer, Lease: time.Hour})
 
-	pool := services.Pool(t, services.Migrated(t))
-	st, err := postgres.Open(t.Context(), pool, reg, postgres.Options{Timeout: time.Hour})
-	check(err)
-	queue, err := open(pool)
+	st := db.Open(reg)
+	queue, err := open()
 	check(err)
 	defer queue.(io.Closer).Close()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -105,23 +143,19 @@ func deliverOrders(t *testing.T, open func(*pgxpool.Pool) (backend.TaskBackend, 
 
 	for n := range 40 {
 		o := order{Customer: fmt.Sprint("customer", n%4), N: n}
-		tx, err := pool.Begin(ctx)
-		check(err)
-		_, err = st.Fire(ctx, tx, o)
-		check(err)
-		if n%5 == 4 {
-			check(tx.Rollback(ctx))
-			continue
+		commit := n%5 != 4
+		check(fireAndEnd(ctx, db, st, o, commit))
+		if commit {
+			want[o.Customer] = append(want[o.Customer], n)
 		}
-		check(tx.Commit(ctx))
-		want[o.Customer] = append(want[o.Customer], n)
 	}
-	poll.Until(t, "nothing is owed", func() bool {
-		var owed int
-		check(pool.QueryRow(ctx, "SELECT count(*) FROM waybill.delivery").Scan(&owed))
-		return owed == 0
-	})
+	poll.Until(t, "nothing is owed", func() bool { return db.Count("delivery") == 0 })
 	stop()
+	if byCustomer == nil {
+		for _, orders := range got {
+			slices.Sort(orders)
+		}
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the receiver saw other orders (-want +got):\n%s", diff)
 	}

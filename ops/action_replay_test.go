@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -190,6 +191,7 @@ func TestCancelWaitsForOpenTransaction(t *testing.T) {
 				return db.Pool.QueryRow(t.Context(), query).Scan(&waits) == nil && waits
 			},
 			"sqlite": func() bool { return db.SQL().Stats().InUse == 2 }, // readers do not wait
+			"mysql":  func() bool { return services.MySQLWaits(t, db.URL()) },
 		}))
 	}, stores.Options{Shared: true, Conns: 4})
 }

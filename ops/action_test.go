@@ -244,7 +244,10 @@ func actInTransactions(t *testing.T, db *stores.Database, begin func(store.Store
 		_, err = ops.Pause(t.Context(), in, store.PauseRequest{Lane: "crm-lane", Reason: "r"})
 		equal(t, "error of the pause", err, nil)
 		pruned, err := ops.Prune(t.Context(), in, time.Hour, 0, byAnn)
-		equal(t, "pruned", []any{pruned, err}, []any{store.Pruned{}, nil})
+		isRefused := err != nil && strings.Contains(err.Error(), "prune outside of your transaction")
+		if pruned != (store.Pruned{}) || isRefused != (db.Name == "mysql") || (err != nil && !isRefused) {
+			t.Errorf("the prune returns %+v and %v", pruned, err)
+		}
 	}
 	state := func() (state [3]int) {
 		t.Helper()

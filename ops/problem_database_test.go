@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -83,6 +84,7 @@ func TestFiguresOfAWrongClockHideNothing(t *testing.T) {
 }
 
 func TestStatusNamesAScheduleThatAWrongClockHasStopped(t *testing.T) {
+	stores.NotOnMySQL(t, "schedules")
 	onEachStore(t, func(b *storeBundle) {
 		b.every("ann's", "@every 1m")
 		b.every("yearly", "@yearly")
@@ -100,6 +102,7 @@ func TestStatusNamesAScheduleThatAWrongClockHasStopped(t *testing.T) {
 }
 
 func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
+	stores.NotOnMySQL(t, "schedules")
 	onEachStore(t, func(b *storeBundle) {
 		relay := func(id string, schedules map[string]string) {
 			b.must(b.Heartbeat(b.Context(), store.Process{ID: id, Kind: "relay", Queue: &store.QueueState{Schedules: schedules}}))
@@ -127,6 +130,7 @@ func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
 }
 
 func TestStatusAndLimitsNameAFlowThatNoRelayApplies(t *testing.T) {
+	stores.NotOnMySQL(t, "order and limits")
 	key := waybill.KeyOf(func(key string) string { return key })
 	onEachStore(t, func(b *storeBundle) {
 		for name, flow := range map[string]waybill.Flow{"ledger": {Key: key, Ordered: true}, "mail": {Limit: waybill.Limit{Rate: 1}}} {

@@ -9,7 +9,9 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -48,7 +50,11 @@ func (b *storeBundle) receiverInStatus(key string) *ops.Receiver {
 	b.Helper()
 	report, err := ops.Status(b.Context(), b, nil)
 	b.must(err)
-	equal(b, "warnings", report.Warnings, []string(nil))
+	var warnings []string
+	if bubble.IsSubtest(b, "mysql") { // see stores.NotOnMySQL
+		warnings = []string{"missed events are not checked on MySQL: declare all receivers in each program that fires"}
+	}
+	equal(b, "warnings", report.Warnings, warnings)
 	for _, receiver := range report.Receivers {
 		if receiver.Key == key {
 			return receiver
@@ -83,6 +89,7 @@ func TestFiguresAreExactWithDueRetries(t *testing.T) {
 }
 
 func TestTasksWithKeysShowTheirTypes(t *testing.T) {
+	stores.NotOnMySQL(t, "order and limits")
 	onEachStore(t, func(b *storeBundle) {
 		key := b.declareQueue("bulk", &waybill.Flow{Ordered: true})
 		b.enqueue(2, key, `say "hi"`, "acme", false)

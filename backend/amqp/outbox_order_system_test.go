@@ -13,11 +13,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/amqp"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
@@ -216,33 +217,48 @@ func TestOutboxWithDatabaseErrors(t *testing.T) {
 
 func text(body string) amqp091.Publishing { return amqp091.Publishing{Body: []byte(body)} }
 
-// SQLite is left out of the next two tests, because it has one writing transaction at a time.
-func TestOutboxIgnoresWhenTransactionsBegan(t *testing.T) {
+// withOverlaps leaves out a database that has one writing transaction at a time.
+func withOverlaps(t *testing.T, test func(s *shop)) {
 	t.Parallel()
-	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
-	wantNoError(t, s.transact(func(ctx context.Context, tx waybill.Tx) error {
-		s.place("a", "first")
-		return s.Publish(ctx, tx, exchange, "a", true, false, text("second"))
-	}))
-	s.run(s.Outbox)
-	s.want("first", "second")
+	onEachStore(t, func(s *shop) {
+		if port.Of(s.store).HasOneWriter() {
+			s.Skip("transactions cannot overlap")
+		}
+		test(s)
+	})
+}
+
+func TestOutboxIgnoresWhenTransactionsBegan(t *testing.T) {
+	withOverlaps(t, func(s *shop) {
+		wantNoError(s, s.transact(func(ctx context.Context, tx waybill.Tx) error {
+			s.place("a", "first")
+			return s.Publish(ctx, tx, exchange, "a", true, false, text("second"))
+		}))
+		s.run(s.Outbox)
+		s.want("first", "second")
+	})
 }
 
 func TestOutboxKeepsThePlaceOfLongTransactions(t *testing.T) {
-	t.Parallel()
-	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
-	wantNoError(t, s.transact(func(ctx context.Context, tx waybill.Tx) error {
-		wantNoError(t, s.Publish(ctx, tx, exchange, "a", true, false, text("long")))
-		_, err := tx.(pgx.Tx).Exec(ctx, `UPDATE waybill.delivery SET available_at = available_at - interval '1 minute'`) // it was open so long
-		s.run(s.Outbox)
-		for range 3 {
-			s.place("a", "other")
-			s.want("other")
-		}
-		return err
-	}))
-	s.place("a", "later")
-	s.want("long", "later")
+	withOverlaps(t, func(s *shop) {
+		wantNoError(s, s.transact(func(ctx context.Context, tx waybill.Tx) error {
+			wantNoError(s, s.Publish(ctx, tx, exchange, "a", true, false, text("long")))
+			_, tables, err := port.Of(s.store).TablesIn(ctx, tx)
+			wantNoError(s, err)
+			err = tables.Write(ctx, sqldb.Exec(stores.Pick(s.db, map[string]string{ // it has been open for a minute
+				"postgres": `UPDATE waybill.delivery SET available_at = available_at - interval '1 minute'`,
+				"mysql":    `UPDATE waybill_delivery SET available_at = available_at - 60000000`,
+			})))
+			s.run(s.Outbox)
+			for range 3 {
+				s.place("a", "other")
+				s.want("other")
+			}
+			return err
+		}))
+		s.place("a", "later")
+		s.want("long", "later")
+	})
 }
 
 // Processes commit alternately while the one that publishes stops.

@@ -47,6 +47,7 @@ func TestArchivedCopyStaysAfterARestore(t *testing.T) {
 		b.db.Exec(stores.Pick(b.db, map[string]string{
 			"postgres": "ALTER TABLE #event ALTER id RESTART; ALTER TABLE #delivery ALTER id RESTART",
 			"sqlite":   "DELETE FROM sqlite_sequence",
+			"mysql":    "ALTER TABLE #event AUTO_INCREMENT = 1; ALTER TABLE #delivery AUTO_INCREMENT = 1",
 		}))
 		b.record("skip", "with the ids of a")
 		b.work()

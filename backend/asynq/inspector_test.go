@@ -208,6 +208,9 @@ func TestInspectorPagesThroughBacklog(t *testing.T) {
 func TestInspectorFindsTasksOfEarlierReleases(t *testing.T) {
 	t.Parallel()
 	inspectStores(t, func(b *inspectBundle) {
+		if b.db.Name == "mysql" {
+			b.Skip("no release without ids in dedupe_key has run on MySQL")
+		}
 		for round := range 2 { // an earlier release can still run
 			later := hibiken.NewTask("ok", nil, hibiken.ProcessIn(time.Hour))
 			states := map[string]string{}

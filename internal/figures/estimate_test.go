@@ -213,9 +213,11 @@ func inTurn(t *testing.T, name string, test func(t *testing.T)) {
 
 func TestAnEstimateNeverChangesAVerdict(t *testing.T) {
 	for _, kind := range stores.Kinds() {
-		seeds, estimates := soak.Size(30, 400), 0
+		seeds, opened, estimates := soak.Size(30, 400), 0, 0
 		for seed := range seeds {
 			inTurn(t, fmt.Sprint(kind.Name, "/", seed), func(t *testing.T) {
+				stores.NotOnMySQL(t, "estimates")
+				opened++
 				b := openBacklog(t, kind.New(t), seed)
 				b.fill()
 				if _, estimated := b.compare(); estimated {
@@ -223,8 +225,8 @@ func TestAnEstimateNeverChangesAVerdict(t *testing.T) {
 				}
 			})
 		}
-		if estimates < seeds/4 {
-			t.Errorf("%s: only %d of %d stores were estimated", kind.Name, estimates, seeds)
+		if estimates < opened/4 {
+			t.Errorf("%s: only %d of %d stores were estimated", kind.Name, estimates, opened)
 		}
 	}
 }
@@ -244,7 +246,7 @@ func TestAnEstimateDoesNotDecideWhetherABacklogIsLate(t *testing.T) {
 			late[strings.Contains(verdict, "problem late")] = true
 		})
 	}
-	if len(late) != 2 {
+	if len(late) == 1 { // it is empty if the subtests were skipped
 		t.Errorf("the backlogs are all on one side of the limit: %v", late)
 	}
 }

@@ -55,6 +55,7 @@ func TestEachWayToFailedFiresOneEvent(t *testing.T) {
 		b.start()
 		b.db.Exec(stores.Pick(b.db, map[string]string{
 			"postgres": `ALTER TABLE #history ADD CHECK (target <> 'refused' OR outcome = 'failed')`,
+			"mysql":    `ALTER TABLE #history ADD CHECK (target <> 'refused' OR outcome = 'failed')`,
 			"sqlite": `CREATE TRIGGER refuse BEFORE INSERT ON #history WHEN new.target = 'refused' AND new.outcome <> 'failed'
 				BEGIN SELECT RAISE(ABORT, 'no'); END`,
 		}))
@@ -127,7 +128,7 @@ func TestMissingEventFiresWithoutAPayload(t *testing.T) {
 		b.declareRefund(nil)
 		b.open()
 		b.fire(Parcel{"good"})
-		b.db.Exec(stores.Pick(b.db, map[string]string{"postgres": "", "sqlite": "PRAGMA foreign_keys = off; "}) +
+		b.db.Exec(stores.Pick(b.db, map[string]string{"postgres": "", "mysql": "", "sqlite": "PRAGMA foreign_keys = off; "}) +
 			`UPDATE #delivery SET event_id = 99`)
 		b.serve(b.store)
 		time.Sleep(time.Second)

@@ -103,6 +103,7 @@ func TestEventWithoutAReceiverIsAProblem(t *testing.T) {
 			t.Errorf("%d failure events, want 1", n)
 		}
 
+		stores.NotOnMySQL(t, "subscriptions")
 		other := setup(t, db)
 		other.declareRefund(nil, waybill.Options{Lane: "money", Subscribe: true})
 		other.start()
@@ -124,12 +125,14 @@ func TestSuccessesDoNotWaitForSlowEvents(t *testing.T) {
 		b.fire(Parcel{"good"}) // the relay claims it together with the lost one
 		b.serve(b.store)
 		// In SQLite, each step can wait for one hold of the write lock.
-		wait := stores.Pick(b.db, map[string]time.Duration{"postgres": 2 * time.Second, "sqlite": 20 * time.Second})
+		wait := stores.Pick(b.db, map[string]time.Duration{
+			"postgres": 2 * time.Second, "mysql": 2 * time.Second, "sqlite": 20 * time.Second,
+		})
 		time.Sleep(wait)
 		b.wantShipments(waybill.Succeeded, 1)
 
 		// 200 outcomes can wait in a worker.
-		failures := stores.Pick(b.db, map[string]int{"postgres": 200, "sqlite": 20})
+		failures := stores.Pick(b.db, map[string]int{"postgres": 200, "mysql": 200, "sqlite": 20})
 		b.fire(slices.Repeat([]any{Parcel{"7"}}, failures)...)
 		time.Sleep(2 * time.Second)
 		b.fire(Parcel{"good"})

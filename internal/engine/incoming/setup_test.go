@@ -52,6 +52,7 @@ var shop = stores.Options{Namespace: "shop", Shared: true, Conns: 8, Timeout: ti
 // onEachStore runs a test on each store. declare can add receivers.
 func onEachStore(t *testing.T, test func(*testBundle), declare ...func(*testBundle)) {
 	t.Parallel()
+	stores.NotOnMySQL(t, "rows from SQL")
 	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setup(t, db, declare...)) }, shop)
 }
 

@@ -54,11 +54,13 @@ func TestRefusedWritesAffectOnlyThemselves(t *testing.T) {
 			}
 		}
 
-		db.Exec(`ALTER TABLE #history RENAME answer TO gone`) // every outcome fails, so none is at fault
+		db.Exec(`ALTER TABLE #history RENAME COLUMN answer TO gone`) // every outcome fails, so none is at fault
 		send(3 * record.Tries)
-		db.Exec(`ALTER TABLE #history RENAME gone TO answer`)
+		db.Exec(`ALTER TABLE #history RENAME COLUMN gone TO answer`)
+		check := `ALTER TABLE #history ADD CHECK (NOT (` + strings.ReplaceAll(refused, "new.", "") + `))`
 		db.Exec(stores.Pick(db, map[string]string{
-			"postgres": `ALTER TABLE #history ADD CHECK (NOT (` + strings.ReplaceAll(refused, "new.", "") + `))`,
+			"postgres": check,
+			"mysql":    check,
 			"sqlite":   `CREATE TRIGGER refuse BEFORE INSERT ON #history WHEN ` + refused + ` BEGIN SELECT RAISE(ABORT, 'no'); END`,
 		}))
 		if send(1); !writes[3].Done {

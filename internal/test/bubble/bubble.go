@@ -30,6 +30,7 @@ var exits sync.Map
 // Test runs a test in simulated time. The test must call neither t.Run nor t.Parallel.
 func Test(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
+	skipUnlessSelected(t)
 	exit := make(chan func())
 	defer close(exit)
 	go func() {
@@ -94,6 +95,7 @@ var suites sync.Map
 // Suite selects simulated time for the cases of storetest or backendtest that t runs. These public suites
 // otherwise use the wall clock, because the clients of other servers may not work in a bubble.
 func Suite(t *testing.T) {
+	skipUnlessSelected(t)
 	suites.Store(t.Name(), true)
 	t.Cleanup(func() { suites.Delete(t.Name()) })
 }

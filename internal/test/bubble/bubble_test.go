@@ -39,7 +39,7 @@ func TestRequireRefusesTheWallClockInQuickTests(t *testing.T) {
 			t.Errorf("refused: %t, want %t", r.failed, refused)
 		}
 	}
-	want(t, !systemTests)
+	want(t, !SystemTests)
 	Run(t, "simulated", func(t *testing.T) { want(t, false) })
 	t.Run("exempt", func(t *testing.T) {
 		WallClock(t)

@@ -2,4 +2,5 @@
 
 package bubble
 
-const systemTests = true
+// SystemTests reports whether a build tag has added the tests that use the wall clock.
+const SystemTests = true

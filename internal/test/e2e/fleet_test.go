@@ -6,6 +6,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -92,8 +93,7 @@ func (b *testBundle) load() (stop func() (orders int)) {
 		tick := time.NewTicker(loadGap)
 		defer tick.Stop()
 		for ctx.Err() == nil {
-			var owed int
-			err := b.db.QueryRow(context.Background(), `SELECT count(*) FROM waybill.delivery`).Scan(&owed)
+			owed, err := b.tryCount(context.Background(), `SELECT count(*) FROM waybill.delivery`)
 			if err == nil && owed < 200 {
 				err = b.tryFire(context.Background(), 10)
 				orders += 10
@@ -117,11 +117,15 @@ func (b *testBundle) load() (stop func() (orders int)) {
 	return stop
 }
 
-// onEachQueue runs a test with each queue of fleetQueues.
+// onEachQueue runs a test with each queue of fleetQueues on PostgreSQL, and with Asynq on MySQL.
 func onEachQueue(t *testing.T, lease time.Duration, test func(b *testBundle)) {
-	for _, name := range fleetQueues {
+	for _, name := range append(slices.Clone(fleetQueues), "mysql") {
 		t.Run(name, func(t *testing.T) {
-			b := setup(t, lease, lease)
+			newDatabase := services.Postgres
+			if name == "mysql" {
+				newDatabase = services.MySQL
+			}
+			b := setupOn(t, newDatabase(t), lease, lease)
 			// Some receivers are always running when a process ends.
 			b.to.respond = func(http.ResponseWriter, *http.Request) { time.Sleep(loadGap) }
 			switch name {

@@ -149,8 +149,9 @@ func TestServicesWithSubscriptions(t *testing.T) {
 	t.Parallel()
 	for _, kind := range stores.Kinds() {
 		for seed := range uint64(serviceSeeds) {
-			t.Run(fmt.Sprint(kind.Name, " with seed ", seed), func(t *testing.T) {
+			t.Run(fmt.Sprint(kind.Name, "/seed ", seed), func(t *testing.T) {
 				t.Parallel()
+				stores.NotOnMySQL(t, "subscriptions")
 				d := &deployment{
 					postingsBundle: setupPostings(t, kind.Name, "mail", "stock", "sql"),
 					releases:       map[string]release{},
@@ -272,6 +273,7 @@ func TestServicesWithoutSubscriptions(t *testing.T) {
 	for _, kind := range stores.Kinds() {
 		t.Run(kind.Name, func(t *testing.T) {
 			t.Parallel()
+			stores.NotOnMySQL(t, "checks for missed events")
 			b := setupPostings(t, kind.Name, "stock")
 			mail := release{Service: "mail", Receivers: 1}
 			b.stop(b.startService(mail))

@@ -6,6 +6,7 @@ package e2e
 
 import (
 	"context"
+	"database/sql"
 	"flag"
 	"fmt"
 	"net/url"
@@ -25,10 +26,13 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli"
 	"github.com/waybill-go/waybill/declare"
+	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/test/fault"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -37,7 +41,7 @@ import (
 var programs = map[string]func() int{
 	"bridge": func() int { return cli.Main(waybill.NewRegistry()) },
 	"worker": func() int { return cli.Worker(waybill.NewRegistry()) },
-	"shop":   func() int { return cli.Main(shop()) },
+	"shop":   func() int { return cli.Main(shop(os.Getenv("WAYBILL_STORE"))) },
 	"bank":   func() int { return cli.Main(bank(os.Getenv(bankRecord))) },
 
 	"journal": func() int { return cli.Main(journal(os.Getenv(postingsRecord))) },
@@ -59,9 +63,10 @@ func TestMain(m *testing.M) {
 // sends requests to a destination.
 type testBundle struct {
 	*testing.T
-	url   string // of the database
-	db    *pgxpool.Pool
-	store *postgres.Store // to fire events
+	url   string        // of the database
+	db    *pgxpool.Pool // nil in MySQL
+	mysql *sql.DB
+	store store.Store // to fire events
 	redis *services.Server
 	queue string // URL
 	to    *destination
@@ -95,7 +100,11 @@ lanes: {default: {queue_lease: %s}}
 		shopLease + "=" + runLease.String(),
 	}
 	b.run("shop", "migrate")
-	b.open(shop(), receivers)
+	if wire.IsMySQL(b.url) {
+		b.openMySQL(receivers)
+		return b
+	}
+	b.open(shop(b.url), receivers)
 	_, err := b.db.Exec(t.Context(), reservationTable)
 	b.must(err)
 	return b
@@ -112,6 +121,20 @@ func (b *testBundle) open(registry *waybill.Registry, receivers string) {
 	b.store, err = postgres.Open(b.Context(), b.db, registry)
 	b.must(err)
 }
+
+func (b *testBundle) openMySQL(receivers string) {
+	b.Helper()
+	registry := shop(b.url)
+	b.must(declare.Load(registry, receivers))
+	st, err := mysql.Open(b.Context(), b.url, registry, mysql.Options{Timeout: time.Minute})
+	b.must(err)
+	b.Cleanup(func() { st.Close() })
+	b.store, b.mysql = st, services.MySQLPool(b.T, b.url)
+	services.MySQLExec(b.T, b.url, inMySQL.Replace(reservationTable))
+}
+
+// inMySQL translates the names of PostgreSQL's tables.
+var inMySQL = strings.NewReplacer("waybill.", "waybill_", "public.", "")
 
 func (b *testBundle) must(err error) {
 	b.Helper()
@@ -239,8 +262,18 @@ func (b *testBundle) tryFire(ctx context.Context, n int) error {
 // count returns the number that a query selects.
 func (b *testBundle) count(query string, args ...any) (n int) {
 	b.Helper()
-	b.must(b.db.QueryRow(b.Context(), query, args...).Scan(&n))
+	n, err := b.tryCount(b.Context(), query, args...)
+	b.must(err)
 	return n
+}
+
+func (b *testBundle) tryCount(ctx context.Context, query string, args ...any) (n int, err error) {
+	if b.mysql != nil {
+		err = b.mysql.QueryRowContext(ctx, inMySQL.Replace(query), args...).Scan(&n)
+	} else {
+		err = b.db.QueryRow(ctx, query, args...).Scan(&n)
+	}
+	return n, err
 }
 
 // await waits until a query selects a row.
@@ -265,9 +298,10 @@ func (b *testBundle) settles(orders int) (lost, repeated int) {
 	}
 	b.Logf("all settled after %s", time.Since(began).Round(time.Millisecond))
 	for what, wrong := range map[string]string{
-		"deliveries did not succeed once": `SELECT FROM waybill.history
-			GROUP BY delivery_id HAVING count(*) FILTER (WHERE outcome = 'succeeded') <> 1 OR bool_or(outcome = 'failed')`,
-		"orders were reserved more than once": `SELECT FROM public.reservation GROUP BY event_id HAVING count(*) > 1`,
+		"deliveries did not succeed once": `SELECT 1 FROM waybill.history
+			GROUP BY delivery_id HAVING count(CASE outcome WHEN 'succeeded' THEN 1 END) <> 1
+			    OR count(CASE outcome WHEN 'failed' THEN 1 END) > 0`,
+		"orders were reserved more than once": `SELECT 1 FROM public.reservation GROUP BY event_id HAVING count(*) > 1`,
 	} {
 		if n := b.count(`SELECT count(*) FROM (` + wrong + `) AS wrong`); n > 0 {
 			b.Errorf("%d %s", n, what)

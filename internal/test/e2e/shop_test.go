@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"database/sql"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/connect/wire"
 )
 
 type orderPlaced struct{}
@@ -23,11 +25,15 @@ type orderPlaced struct{}
 const shopLease = "SHOP_LEASE"
 
 // shop returns the receiver in Go. The other receiver is in a YAML file.
-func shop() *waybill.Registry {
+func shop(storeURL string) *waybill.Registry {
 	lease, _ := time.ParseDuration(os.Getenv(shopLease))
 	registry := waybill.NewRegistry()
 	waybill.Declare[orderPlaced](registry, "order.placed")
-	waybill.OnTx(registry, "reserve", reserve, waybill.Options{Lease: lease})
+	if wire.IsMySQL(storeURL) {
+		waybill.OnTx(registry, "reserve", reserveInMySQL, waybill.Options{Lease: lease})
+	} else {
+		waybill.OnTx(registry, "reserve", reserve, waybill.Options{Lease: lease})
+	}
 	return registry
 }
 
@@ -35,6 +41,11 @@ const reservationTable = `CREATE TABLE public.reservation (event_id bigint NOT N
 
 func reserve(ctx context.Context, tx pgx.Tx, _ orderPlaced) error {
 	_, err := tx.Exec(ctx, `INSERT INTO public.reservation VALUES ($1)`, waybill.DeliveryFrom(ctx).Event.ID)
+	return err
+}
+
+func reserveInMySQL(ctx context.Context, tx *sql.Tx, _ orderPlaced) error {
+	_, err := tx.ExecContext(ctx, `INSERT INTO reservation VALUES (?)`, waybill.DeliveryFrom(ctx).Event.ID)
 	return err
 }
 

@@ -2,11 +2,14 @@ package stores
 
 import (
 	"database/sql"
+	"path"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
@@ -15,11 +18,28 @@ import (
 // MySQL returns a database of [services.MigratedMySQL].
 func MySQL(t testing.TB, opts ...Options) *Database {
 	t.Helper()
+	for name := t.Name(); name != "."; name = path.Dir(name) {
+		if feature, found := missingFeatures.Load(name); found {
+			NotOnMySQL(t, feature.(string))
+		}
+	}
 	db := newDatabase(t, "mysql", opts)
 	d := &mysqlDriver{db: db, address: services.MigratedMySQL(t, db.Namespace)}
-	d.app = services.MySQLPool(t, d.address)
+	d.app = services.MySQLPool(t, d.address, "multiStatements=true") // for Exec
 	db.driver, db.Prefix = d, db.Namespace+"_"
 	return db
+}
+
+var missingFeatures sync.Map // by the name of the test
+
+// NotOnMySQL leaves MySQL out of a test that needs a feature which Waybill refuses there. Call it before [Each], or in
+// the subtest of a kind.
+func NotOnMySQL(t testing.TB, feature string) {
+	t.Helper()
+	if bubble.IsSubtest(t, "mysql") {
+		t.Skip("MySQL has no " + feature)
+	}
+	missingFeatures.Store(t.Name(), feature)
 }
 
 type mysqlDriver struct {
@@ -33,6 +53,9 @@ func (d *mysqlDriver) open(reg *waybill.Registry) Store {
 	db.t.Helper()
 	options := mysql.Options{
 		Namespace: db.Namespace, Timeout: db.Timeout, Logger: db.Logger, Configure: services.MySQLDialer(db.t),
+	}
+	if bubble.Inside(db.t) { // by default, each simulated hour would cost 72,000 statements
+		options.NotifyInterval = time.Second
 	}
 	st, err := mysql.Open(db.t.Context(), d.address, reg, options)
 	db.check(err)

@@ -25,12 +25,17 @@ type Kind struct {
 	New  func(testing.TB, ...Options) *Database
 }
 
-// Kinds returns the databases that tests run on.
+// Kinds returns the databases that tests run on. `make test` leaves MySQL out to stay quick, and `make test-mysql`
+// makes up for that: see [bubble.Only].
 func Kinds() []Kind {
-	return []Kind{
+	kinds := []Kind{
 		{Name: "postgres", New: Postgres},
 		{Name: "sqlite", New: SQLite},
 	}
+	if bubble.SystemTests || bubble.Only == "mysql" {
+		kinds = append(kinds, Kind{Name: "mysql", New: MySQL})
+	}
+	return kinds
 }
 
 // Each runs a parallel subtest in simulated time on an empty database of each kind.

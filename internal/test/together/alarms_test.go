@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -71,6 +72,7 @@ func TestRunOfAWorkerThatIsGoneIsOneProblem(t *testing.T) {
 }
 
 func TestWithdrawnCanaryLeavesNoWatch(t *testing.T) {
+	stores.NotOnMySQL(t, "checks for missed events")
 	onEachStore(t, func(s *shop) {
 		old := s.open(s.receiver("crm", "placed paid"))
 		s.serve(old, bridge.Options{})

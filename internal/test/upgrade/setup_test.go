@@ -49,6 +49,7 @@ type testBundle struct {
 }
 
 func setup(t *testing.T, kind string) *testBundle {
+	stores.NotOnMySQL(t, "recorded store of an earlier release")
 	b := &testBundle{T: t, kind: kind}
 	b.options = wire.StoreOptions{Registry: b.registry(), Keep: -1, Logger: quiet}
 	var err error
