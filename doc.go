@@ -81,6 +81,4 @@
 // [waybilltest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest
 // [web]: https://pkg.go.dev/github.com/waybill-go/waybill/web
 // [webhooks]: https://pkg.go.dev/github.com/waybill-go/waybill/worker/webhooks
-//
-// [mysql]: https://pkg.go.dev/github.com/waybill-go/waybill/store/mysql
 package waybill

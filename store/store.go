@@ -12,8 +12,6 @@
 // [postgres]: https://pkg.go.dev/github.com/waybill-go/waybill/store/postgres
 // [sqlite]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqlite
 // [storetest]: https://pkg.go.dev/github.com/waybill-go/waybill/store/storetest
-//
-// [mysql]: https://pkg.go.dev/github.com/waybill-go/waybill/store/mysql
 package store
 
 import (
