@@ -21,6 +21,8 @@ import (
 const (
 	oldestPostgres = "postgresql=13"
 	newestPostgres = "postgresql"
+	oldestMySQL    = "mysql-server=8.0"
+	newestMySQL    = "mysql-server"
 	oldestRedis    = "redis-server=6.2"
 	newestRedis    = "redis-server"
 	valkey         = "valkey-server"

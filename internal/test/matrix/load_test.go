@@ -74,20 +74,13 @@ func (l *ledger) since(moment time.Time, committed []int) figures {
 func (p *program) load(stop context.Context) {
 	for tick := time.Tick(fireInterval); stop.Err() == nil; <-tick {
 		ctx, cancel := context.WithTimeout(p.t.Context(), limit)
-		number := p.next()
-		_ = pgx.BeginFunc(ctx, p.pool, func(tx pgx.Tx) error {
-			if err := p.fire(ctx, tx, number); err != nil {
-				return err
-			}
-			_, err := tx.Exec(ctx, "INSERT INTO "+p.namespace+".orders VALUES ($1)", number)
-			return err
-		})
+		_ = p.place(ctx, p.next())
 		cancel()
 	}
 }
 
 // failOver calls fail while the programs deliver. fail returns when the servers work again.
-// survivor is the URL of the PostgreSQL that is the primary then.
+// survivor is the URL of the database that is the primary then.
 func failOver(t *testing.T, survivor string, programs []*program, fail func()) {
 	var loads sync.WaitGroup
 	defer loads.Wait()
@@ -120,13 +113,13 @@ func failOver(t *testing.T, survivor string, programs []*program, fail func()) {
 	stop()
 	loads.Wait()
 	for _, p := range programs {
-		deadline = time.Now().Add(runLease + limit)
-		committed := numbers(t, survivor, "SELECT number FROM "+p.namespace+".orders")
+		deadline = time.Now().Add(max(runLease, p.mayWait) + limit)
+		committed := numbers(t, survivor, "SELECT number FROM "+p.prefix+"orders")
 		settled := await(func() bool {
-			return p.since(well, committed).lost == 0 && len(numbers(t, survivor, "SELECT id FROM "+p.namespace+".delivery")) == 0
+			return p.since(well, committed).lost == 0 && len(numbers(t, survivor, "SELECT id FROM "+p.prefix+"delivery")) == 0
 		})
 		ready, f := await(p.ready), p.since(well, committed)
-		ok := settled && ready && f.fresh >= enough && max(f.gap, f.caughtUp) <= limit
+		ok := settled && ready && f.fresh >= enough && max(f.gap, f.caughtUp-p.mayWait) <= limit
 		if !ok {
 			t.Fail()
 		}
@@ -144,6 +137,9 @@ func numbers(t *testing.T, database, query string) []int {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+	if isMySQL(database) {
+		return numbersInMySQL(ctx, t, database, query)
+	}
 	conn, err := pgx.Connect(ctx, database)
 	must(t, err)
 	defer conn.Close(ctx)

@@ -33,6 +33,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
+	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -46,12 +47,15 @@ type program struct {
 	ledger
 	t               *testing.T
 	name, namespace string
-	pool            *pgxpool.Pool
-	store           *postgres.Store
+	pool            *pgxpool.Pool                               // nil on MySQL
+	prefix          string                                      // of tables
+	place           func(ctx context.Context, number int) error // commits an order and its event
+	store           store.Store
 	registry        *waybill.Registry
-	fire            func(ctx context.Context, tx pgx.Tx, number int) error
+	fire            func(ctx context.Context, tx waybill.Tx, number int) error
 	log             *slog.Logger
 	logPath         string
+	mayWait time.Duration // how long a single event may take beyond the limit
 	processes       map[string]*process.Process // by the address of /readyz
 }
 
@@ -66,6 +70,21 @@ func newProgram(t *testing.T, name, database string) *program {
 	must(t, err)
 	t.Cleanup(func() { file.Close() })
 	p.log = slog.New(slog.NewTextHandler(file, nil))
+	waybill.Declare[order](p.registry, "order.placed")
+	if isMySQL(database) {
+		p.openMySQL(database)
+	} else {
+		p.openPostgres(database)
+	}
+	p.fire = func(ctx context.Context, tx waybill.Tx, number int) error {
+		_, err := p.store.Fire(ctx, tx, order{number})
+		return err
+	}
+	return p
+}
+
+func (p *program) openPostgres(database string) {
+	t := p.t
 	config, err := pgxpool.ParseConfig(database + "&pool_max_conns=8")
 	must(t, err)
 	postgres.FollowPrimary(config)
@@ -75,16 +94,20 @@ func newProgram(t *testing.T, name, database string) *program {
 	options := postgres.Options{Namespace: p.namespace, Logger: p.log}
 	_, err = postgres.Migrate(t.Context(), p.pool, options)
 	must(t, err)
-	_, err = p.pool.Exec(t.Context(), "CREATE TABLE "+p.namespace+".orders (number int)")
+	p.prefix = p.namespace + "."
+	_, err = p.pool.Exec(t.Context(), "CREATE TABLE "+p.prefix+"orders (number int)")
 	must(t, err)
-	waybill.Declare[order](p.registry, "order.placed")
 	p.store, err = postgres.Open(t.Context(), p.pool, p.registry, options)
 	must(t, err)
-	p.fire = func(ctx context.Context, tx pgx.Tx, number int) error {
-		_, err := p.store.Fire(ctx, tx, order{number})
-		return err
+	p.place = func(ctx context.Context, number int) error {
+		return pgx.BeginFunc(ctx, p.pool, func(tx pgx.Tx) error {
+			if err := p.fire(ctx, tx, number); err != nil {
+				return err
+			}
+			_, err := tx.Exec(ctx, "INSERT INTO "+p.prefix+"orders VALUES ($1)", number)
+			return err
+		})
 	}
-	return p
 }
 
 func (p *program) queue() string { return p.namespace + "-default" }
@@ -191,7 +214,7 @@ func asynqOutbox(t *testing.T, database string, connection hibiken.RedisConnOpt)
 	config := hibiken.Config{Concurrency: 10, Queues: map[string]int{p.queue(): 1}, LogLevel: hibiken.FatalLevel}
 	outbox, err := asynq.NewOutbox(p.store, connection, config, asynq.OutboxOptions{Logger: p.log, Lease: runLease})
 	must(t, err)
-	p.fire = func(ctx context.Context, tx pgx.Tx, number int) error {
+	p.fire = func(ctx context.Context, tx waybill.Tx, number int) error {
 		_, err := outbox.Enqueue(ctx, tx, hibiken.NewTask("ship", fmt.Append(nil, number)), hibiken.Queue(p.queue()))
 		return err
 	}
@@ -221,7 +244,7 @@ func rabbitOutbox(t *testing.T, database, all, leader, survivor string) *program
 	}()
 	outbox, err := amqp.NewOutbox(p.store, all, amqp.OutboxOptions{Logger: p.log})
 	must(t, err)
-	p.fire = func(ctx context.Context, tx pgx.Tx, number int) error {
+	p.fire = func(ctx context.Context, tx waybill.Tx, number int) error {
 		return outbox.Publish(ctx, tx, "", p.queue(), true, false, amqp091.Publishing{Body: fmt.Append(nil, number)})
 	}
 	p.run(outbox.Run)

@@ -43,6 +43,8 @@ func TestSuites(t *testing.T) {
 			}
 		})
 	}
+	t.Run("mysql-8.0", func(t *testing.T) { mysqlSuites(t, oldestMySQL) })
+	t.Run("mysql-newest", func(t *testing.T) { mysqlSuites(t, newestMySQL) })
 }
 
 // startPostgres starts a server for many clients.
