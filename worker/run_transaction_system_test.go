@@ -25,7 +25,7 @@ func (a anyTx) rollback() error {
 }
 
 func (a anyTx) leaveRowsOpen() (err error) {
-	const many = "SELECT generate_series(1, 1000)"
+	const many = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000) SELECT i FROM n"
 	if tx, ok := a.tx.(pgx.Tx); ok {
 		_, err = tx.Query(a.Context(), many)
 	} else {
@@ -37,6 +37,9 @@ func (a anyTx) leaveRowsOpen() (err error) {
 func (a anyTx) timeOut() error {
 	ctx, cancel := context.WithTimeout(a.Context(), 300*time.Millisecond)
 	defer cancel()
+	if a.pool == nil {
+		return a.exec(ctx, "SELECT SLEEP(30)")
+	}
 	return a.exec(ctx, "SELECT pg_sleep(30)")
 }
 
@@ -61,32 +64,39 @@ func ignoring(run func(anyTx) error) func(anyTx) error {
 	return func(a anyTx) error { _ = run(a); return nil }
 }
 
+const everywhere = "postgres mysql sqlite"
+
 var transactionFaults = []struct {
 	name     string
-	sqlite   bool
+	on       string // the kinds of databases
 	run      func(anyTx) error
 	attempts int
 	says     string
 }{
-	{"Commit", true, anyTx.commit, 1, "commit"},
-	{"Rollback", true, anyTx.rollback, 1, "commit"},
-	{"raw COMMIT", true, statement("COMMIT"), 1, "commit"},
-	{"raw ROLLBACK", true, statement("ROLLBACK"), 1, "commit"},
-	{"deferred constraint", true, statement(`CREATE TABLE part (id int PRIMARY KEY, parent int REFERENCES part DEFERRABLE INITIALLY DEFERRED);
+	{"Commit", everywhere, anyTx.commit, 1, "commit"},
+	{"Rollback", everywhere, anyTx.rollback, 1, "commit"},
+	{"raw COMMIT", "postgres sqlite", statement("COMMIT"), 1, "commit"},
+	{"raw ROLLBACK", "postgres sqlite", statement("ROLLBACK"), 1, "commit"},
+	{"deferred constraint", "postgres sqlite", statement(`CREATE TABLE part (id int PRIMARY KEY, parent int REFERENCES part DEFERRABLE INITIALLY DEFERRED);
 		INSERT INTO part VALUES (1, 2)`), 1, "constraint"},
-	{"error of another connection", true, func(anyTx) error { return io.ErrUnexpectedEOF }, 1, "EOF"},
-	{"Rollback and such an error", true, then(anyTx.rollback, func(anyTx) error { return io.ErrUnexpectedEOF }), 1, "EOF"},
-	{"ignored error", false, ignoring(statement("SELECT 1/0")), 1, "aborted"},
-	{"own timeout", false, anyTx.timeOut, 1, ""},
-	{"ignored timeout", false, ignoring(anyTx.timeOut), 1, "return its error"},
-	{"statement_timeout", false, then(statement("SET LOCAL statement_timeout = 500"), statement("SELECT pg_sleep(30)")), 1, "timeout"},
-	{"open rows", false, anyTx.leaveRowsOpen, 1, "close the rows"},
-	{"read-only", false, statement("SET TRANSACTION READ ONLY"), 1, "read-only"},
-	{"role without rights", false, statement("SET LOCAL ROLE pg_monitor"), 1, "permission denied"},
-	{"idle", false, anyTx.idle, 1, "idle"},
-	{"idle before a statement", false, then(anyTx.idle, statement("SELECT 1")), 1, "idle"},
-	{"terminated", false, anyTx.terminated, 0, ""},
-	{"terminated before a statement", false, then(anyTx.terminated, statement("SELECT 1")), 0, ""},
+	{"error of another connection", everywhere, func(anyTx) error { return io.ErrUnexpectedEOF }, 1, "EOF"},
+	{"Rollback and such an error", everywhere, then(anyTx.rollback, func(anyTx) error { return io.ErrUnexpectedEOF }), 1, "EOF"},
+	{"ignored error", "postgres", ignoring(statement("SELECT 1/0")), 1, "aborted"},
+	{"own timeout", "postgres mysql", anyTx.timeOut, 1, ""},
+	{"ignored timeout", "postgres", ignoring(anyTx.timeOut), 1, "return its error"},
+	{"statement_timeout", "postgres", then(statement("SET LOCAL statement_timeout = 500"), statement("SELECT pg_sleep(30)")), 1, "timeout"},
+	{"open rows", "postgres", anyTx.leaveRowsOpen, 1, "close the rows"},
+	{"read-only", "postgres", statement("SET TRANSACTION READ ONLY"), 1, "read-only"},
+	{"role without rights", "postgres", statement("SET LOCAL ROLE pg_monitor"), 1, "permission denied"},
+	{"idle", "postgres", anyTx.idle, 1, "idle"},
+	{"idle before a statement", "postgres", then(anyTx.idle, statement("SELECT 1")), 1, "idle"},
+	{"terminated", "postgres", anyTx.terminated, 0, ""},
+	{"terminated before a statement", "postgres", then(anyTx.terminated, statement("SELECT 1")), 0, ""},
+	{"COMMIT in MySQL", "mysql", statement("COMMIT"), 1, "has ended it"},
+	{"ROLLBACK in MySQL", "mysql", statement("ROLLBACK"), 1, "has ended it"},
+	{"DDL", "mysql", statement("CREATE TABLE part (id int PRIMARY KEY)"), 1, "DDL"},
+	{"killed", "mysql", ignoring(statement("KILL CONNECTION_ID()")), 0, ""},
+	{"killed before a statement", "mysql", then(ignoring(statement("KILL CONNECTION_ID()")), statement("SELECT 1")), 0, ""},
 }
 
 // A run counts as an attempt if its receiver made the transaction fail, and only then.
@@ -109,7 +119,7 @@ func testFaults(t *testing.T, db *stores.Database, txType string) {
 	}
 	st := db.Open(reg)
 	for _, c := range transactionFaults {
-		if db.Pool == nil && !c.sqlite {
+		if !strings.Contains(c.on, db.Name) {
 			continue
 		}
 		d := deliverOne(t, st, c.name)

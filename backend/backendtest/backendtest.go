@@ -76,9 +76,14 @@ type Setup struct {
 // are set. open removes what it creates with t.Cleanup.
 func Run(t *testing.T, open func(t *testing.T, setup Setup) Harness) {
 	var has Harness
+	skipped := false
 	t.Run("open", func(t *testing.T) {
+		defer func() { skipped = t.Skipped() }()
 		bubble.Case(t, func(t *testing.T) { has = open(t, Setup{Log: slog.New(slog.DiscardHandler), Restarts: true}) })
 	})
+	if skipped {
+		t.Skip("open has skipped the test")
+	}
 	if has.Backend == nil {
 		t.Fatal("open returned no Backend")
 	}

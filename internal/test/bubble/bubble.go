@@ -41,12 +41,17 @@ func Test(t *testing.T, test func(t *testing.T)) {
 	exits.Store(t.Name(), exit)
 	defer exits.Delete(t.Name())
 
+	skipped := false
 	synctest.Test(t, func(t *testing.T) {
+		defer func() { skipped = t.Skipped() }()
 		time.Sleep(time.Until(Start))
 		// The clock stops with the test, but a closed pool of pgx can still have a sleeping goroutine.
 		t.Cleanup(func() { time.Sleep(time.Minute) })
 		test(t)
 	})
+	if skipped { // Go would report that the test has passed
+		t.SkipNow()
+	}
 }
 
 // Run runs a parallel subtest in simulated time.
@@ -95,7 +100,6 @@ var suites sync.Map
 // Suite selects simulated time for the cases of storetest or backendtest that t runs. These public suites
 // otherwise use the wall clock, because the clients of other servers may not work in a bubble.
 func Suite(t *testing.T) {
-	skipUnlessSelected(t)
 	suites.Store(t.Name(), true)
 	t.Cleanup(func() { suites.Delete(t.Name()) })
 }
