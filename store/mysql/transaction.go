@@ -25,7 +25,8 @@ const txType = "*sql.Tx"
 var (
 	errTxEnded = fmt.Errorf("%w: a deadlock or a DDL statement has ended it: return the error of each statement",
 		store.ErrTxUnusable)
-	errRowsOpen = fmt.Errorf("%w: close the rows of each query", store.ErrTxUnusable)
+	errConnInUse = fmt.Errorf("%w: close the rows of each query, and if a statement fails, return its error",
+		store.ErrTxUnusable)
 )
 
 // boundTx is the transaction that all calls of a store belong to.
@@ -43,6 +44,7 @@ type txState struct {
 	programs bool
 
 	// These are only for a transaction that the store has begun.
+	conn         *sql.Conn
 	unproven     bool // savepoint begunSavepoint has yet to be released
 	limitedWaits bool // see LimitLockWaits
 	notified     []string
@@ -101,9 +103,22 @@ func (d *database) Transaction(ctx context.Context, kind string, f port.TxFunc) 
 func (d *database) prove(ctx context.Context) error {
 	if d.bound.unproven && d.bound.err == nil {
 		d.bound.unproven = false
+		if !canSend(d.bound.conn) { // the error of the driver would look like an outage
+			d.bound.err = errConnInUse
+			return d.bound.err
+		}
 		d.bound.err = d.control(ctx, "RELEASE SAVEPOINT "+begunSavepoint)
 	}
 	return d.bound.err
+}
+
+// canSend is false if rows are open, or if an earlier statement has closed the connection.
+func canSend(on *sql.Conn) (can bool) {
+	_ = on.Raw(func(raw any) error { // it fails for a closed one
+		can = raw.(*conn).driverConn.IsValid()
+		return nil
+	})
+	return can
 }
 
 // inNewTx commits if f returns nil, even if ctx has ended since.
@@ -111,13 +126,14 @@ func (d *database) inNewTx(ctx context.Context, programsLevel bool, f func(in *d
 	// database/sql rolls a transaction back at the end of its context, so it gets one of its own.
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	tx, err := d.beginTx(ctx, life, end, programsLevel)
+	conn, tx, err := d.beginTx(ctx, life, end, programsLevel)
 	if err != nil {
 		return fmt.Errorf("begin a transaction: %w", err)
 	}
+	defer conn.Close()
 	defer tx.Rollback() // does nothing after a commit
 
-	in := d.in(&txState{tx: tx, programs: programsLevel}, 0)
+	in := d.in(&txState{tx: tx, conn: conn, programs: programsLevel}, 0)
 	defer in.restoreLockWaits(life)
 	if err := f(in); err != nil {
 		return err
@@ -131,22 +147,30 @@ func (d *database) inNewTx(ctx context.Context, programsLevel bool, f func(in *d
 }
 
 // beginTx calls end if ctx or the timeout ends first.
-func (d *database) beginTx(ctx, life context.Context, end func(), programsLevel bool) (*sql.Tx, error) {
+func (d *database) beginTx(ctx, life context.Context, end func(), programsLevel bool) (*sql.Conn, *sql.Tx, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	if err := cmp.Or(ctx.Err(), d.awaitCheck(ctx)); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	options := &sql.TxOptions{Isolation: sql.LevelReadCommitted}
 	if programsLevel {
 		options.Isolation = sql.LevelDefault
 	}
-	stop := context.AfterFunc(ctx, end)
-	tx, err := d.pools.transactions.BeginTx(life, options)
-	if !stop() {
-		return nil, ctx.Err()
+	conn, err := d.pools.transactions.Conn(ctx)
+	if err != nil {
+		return nil, nil, err
 	}
-	return tx, err
+	stop := context.AfterFunc(ctx, end)
+	tx, err := conn.BeginTx(life, options)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		conn.Close()
+		return nil, nil, err
+	}
+	return conn, tx, nil
 }
 
 // nested is Transaction inside a transaction. Other calls wait until f returns.
@@ -215,7 +239,7 @@ func explainTx(err error) error {
 	case numberOf(err) == errNoSavepoint:
 		return errTxEnded
 	case errors.Is(err, mysql.ErrBusyBuffer), errors.Is(err, mysql.ErrPktSync):
-		return errRowsOpen
+		return errConnInUse
 	case errors.Is(err, sql.ErrTxDone):
 		return fmt.Errorf("%w: %w", store.ErrTxUnusable, err)
 	}
