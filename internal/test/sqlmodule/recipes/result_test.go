@@ -56,6 +56,7 @@ func progress(ctx context.Context, db *sql.DB, event int64, status waybill.Statu
 
 func TestResultAndProgressShowEachState(t *testing.T) {
 	t.Parallel()
+	stores.NotOnMySQL(t, "ON CONFLICT, which this recipe uses")
 	type requested struct{ Answer string }
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		reg := waybill.NewRegistry()

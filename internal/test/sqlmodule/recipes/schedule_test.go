@@ -58,6 +58,7 @@ func declareSchedules(reg *waybill.Registry) {
 
 func TestScheduleFiresEachTimeOnce(t *testing.T) {
 	t.Parallel()
+	stores.NotOnMySQL(t, "ON CONFLICT, which this recipe uses")
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		var reports seen
 		start := time.Now()
