@@ -89,7 +89,7 @@ func remedyFor(err error) string {
 	case 1064, 1193, 1231, 1232:
 		return "the driver sends each option that it does not know to the server, so remove or correct that option"
 	case 3159:
-		return "add ?ssl-mode=VERIFY_IDENTITY to the URL, or ?tls=true to the DSN"
+		return "turn TLS on: add ?ssl-mode=VERIFY_IDENTITY to the URL, or ?tls=true to the DSN"
 	default:
 		return "see the server's log"
 	}

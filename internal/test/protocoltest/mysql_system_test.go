@@ -42,7 +42,7 @@ func TestProtocolOnMySQL(t *testing.T) {
 			// The server still runs the last statement of a connection that the client has closed.
 			db.quiet = func() error {
 				err := hurried.Close()
-				const query = `SELECT count(*) FROM information_schema.processlist WHERE user = ?`
+				const query = `SELECT count(*) FROM ` + services.MySQLSessions + ` WHERE user = ?`
 				for sessions := 1; sessions > 0 && err == nil; {
 					err = app.QueryRowContext(ctx, query, hurriedUser).Scan(&sessions)
 				}

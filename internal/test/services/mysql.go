@@ -165,7 +165,7 @@ func waitsForRow(t testing.TB, server string, thread uint32) bool {
 func MySQLWaits(t testing.TB, database string) bool {
 	var threads []uint32
 	withMySQL(t, database, func(ctx context.Context, db *sql.DB) error {
-		ids, err := schema.QueryOf(ctx, db)("SELECT id FROM information_schema.processlist WHERE db = DATABASE() AND info IS NOT NULL")
+		ids, err := schema.QueryOf(ctx, db)("SELECT id FROM " + MySQLSessions + " WHERE db = DATABASE() AND info IS NOT NULL")
 		for _, id := range ids {
 			thread, _ := strconv.ParseUint(id, 10, 32)
 			threads = append(threads, uint32(thread))
@@ -175,10 +175,13 @@ func MySQLWaits(t testing.TB, database string) bool {
 	return slices.ContainsFunc(threads, func(thread uint32) bool { return waitsForRow(t, database, thread) })
 }
 
+// MySQLSessions is the table of sessions. In MySQL, that of information_schema fails while any statement has an emoji.
+const MySQLSessions = "/*!80022 performance_schema.processlist */ /*M! information_schema.processlist */"
+
 // dropMySQL first ends the sessions, because an open transaction would block it.
 func dropMySQL(t testing.TB, server, name string) {
 	withMySQL(t, server, func(ctx context.Context, db *sql.DB) error {
-		sessions, err := schema.QueryOf(ctx, db)("SELECT id FROM information_schema.processlist WHERE db = '" + name + "'")
+		sessions, err := schema.QueryOf(ctx, db)("SELECT id FROM " + MySQLSessions + " WHERE db = '" + name + "'")
 		if err != nil {
 			return err
 		}
