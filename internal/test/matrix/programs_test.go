@@ -55,7 +55,7 @@ type program struct {
 	fire            func(ctx context.Context, tx waybill.Tx, number int) error
 	log             *slog.Logger
 	logPath         string
-	mayWait time.Duration // how long a single event may take beyond the limit
+	mayWait         time.Duration               // how long a single event may take beyond the limit
 	processes       map[string]*process.Process // by the address of /readyz
 }
 
