@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -39,24 +40,38 @@ func (m MySQL) Inspect(query Query) (State, error) {
 	state := State{Newest: newest("mysql")}
 	versions, err := query(m.named(`SELECT version FROM waybill_version`))
 	if sqldb.KindOf(err) == sqldb.NoTable || (err == nil && len(versions) == 0) {
-		return state, nil // a step writes its version last, so a crash can have left other tables
+		return state, m.checkNames(query) // a step writes its version last, so a crash can have left other tables
 	}
 	if err == nil {
 		err = state.chooseFormat(versions, strconv.Itoa)
 	}
-	if err == nil {
-		err = m.checkTables(query)
+	if err != nil {
+		return state, cmp.Or(m.checkNames(query), err)
 	}
-	if err == nil {
-		state.Repairs, err = m.sequenceRepairs(query)
+	if err := m.checkTables(query); err != nil {
+		return state, err
 	}
+	state.Repairs, err = m.sequenceRepairs(query)
 	return state, err
+}
+
+// checkNames refuses a namespace in which a table of the application has the name of one of Waybill's.
+func (m MySQL) checkNames(query Query) error {
+	others, err := query(`SELECT table_name FROM information_schema.tables WHERE ` + m.ofTables() + ` AND table_comment <> 'Waybill'`)
+	if len(others) > 0 {
+		return fmt.Errorf("table %s exists and is not Waybill's: choose another namespace", others[0])
+	}
+	return err
+}
+
+func (m MySQL) ofTables() string {
+	return `table_schema = DATABASE() AND table_name IN ('` + strings.Join(m.Tables(), "', '") + `')`
 }
 
 // checkTables refuses missing tables, and engines that keep rows after a rollback.
 func (m MySQL) checkTables(query Query) error {
 	engines, err := query(`SELECT CONCAT(table_name, ' ', COALESCE(engine, 'view')) FROM information_schema.tables
-		WHERE table_schema = DATABASE() AND table_name IN ('` + strings.Join(m.Tables(), "', '") + `')`)
+		WHERE ` + m.ofTables())
 	if err != nil {
 		return err
 	}

@@ -68,6 +68,11 @@ func parseDSN(dsn string) (config *mysql.Config, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("an option of the address cannot be used: %w", secrets.New(bare.Passwd).HideError(err))
 	}
+	for name := range config.Params { // the driver would send SET password = … to the server
+		if strings.EqualFold(name, "password") {
+			return nil, errors.New("a DSN has no option password: write user:password@ before the host")
+		}
+	}
 	return config, nil
 }
 

@@ -48,6 +48,7 @@ func TestAWrongAddressHasARemedyAndNoPassword(t *testing.T) {
 		"mysql://ann:secret%zz@db/shop":     "cannot be parsed",
 
 		"ann:secret@tcp(db)/shop?parseTime=maybe":                      "invalid bool value: maybe",
+		"tcp(db)/shop?user=ann&password=secret":                        "a DSN has no option password",
 		"ann:secret@tcp(db)/shop?strict=true":                          "strict mode has been removed",
 		"mysql://ann:secret@db/shop?ssl-mode=on":                       "use DISABLED, PREFERRED",
 		"mysql://ann:secret@db/shop?ssl-ca=/missing":                   "read ssl-ca",

@@ -21,6 +21,7 @@ import (
 //
 //	@name, $1      a value; a slice is a list without brackets, and a [][]any is a list of rows
 //	@now           the store's clock in microseconds, unless the call has such a value
+//	@visible       a condition on events, deliveries or the history: see view.go
 //	waybill_event  a table of the store
 //	;              the end of a statement; only the last statement of a text can return rows
 
@@ -135,10 +136,15 @@ func (b *binder) valueOf(parameter string) any {
 			return value
 		}
 	}
-	if parameter != "@now" {
+	switch {
+	case parameter == "@now":
+		return b.db.fromNow(0)
+	case parameter != "@visible":
 		b.err = fmt.Errorf("the parameter %s has no value", parameter)
+	case b.db.onlySession != 0:
+		return expression{format: fmt.Sprint("session_id = ", b.db.onlySession)}
 	}
-	return b.db.fromNow(0)
+	return true
 }
 
 func (b *binder) writeValue(value any) {

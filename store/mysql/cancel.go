@@ -29,8 +29,8 @@ func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, 
 		if filter.AlsoQueued && filter.Status == waybill.Pending {
 			filter.Status = ""
 		}
-		var args rows.Where
-		claimed, err := searchIDs(s, `SELECT id FROM `+d.owedRows(filter, &args)+` AND status = 'claimed'`, args.Args...)
+		filter.Limit = -1
+		claimed, err := s.searchOwed(filter, `status = 'claimed'`)
 		busy = len(claimed)
 		return err
 	})
@@ -49,14 +49,11 @@ func (s *step) cancelOwed(filter store.Filter) (int, error) {
 	if filter.AlsoQueued {
 		waits = `(status = 'pending' OR taken_at IS NULL)`
 	}
-	var args rows.Where
-	text := `SELECT id FROM ` + s.db.owedRows(filter, &args) + ` AND ` + waits + ` ORDER BY id DESC` + limitSQL(filter.Limit)
-	ids, err := searchIDs(s, text, args.Args...)
+	ids, err := s.searchOwed(filter, waits)
 	if err != nil {
 		return 0, err
 	}
-	slices.Reverse(ids)
-	locked, err := s.lockOwed(cut(ids, filter.Limit), waits, nil)
+	locked, err := s.lockToSettle(ids, waits)
 	s.recordWithoutRun(locked, string(waybill.Cancelled), "")
 	s.delete(deliveries, column(locked, idOfRow)...)
 	return len(locked), err

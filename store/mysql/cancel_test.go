@@ -2,8 +2,8 @@ package mysql_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
-	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,20 +70,153 @@ func TestCancelTakesItsOwnRowsAndNotThoseOfOpenProducers(t *testing.T) {
 	})
 }
 
-func TestOnlyItsOwnCancelFreesAKeyBeforeTheCommit(t *testing.T) {
+func (s *shop) cancel(tx *sql.Tx, filter store.Filter) (int, error) {
+	cancelled, _, err := ops.Cancel(s.ctx, s.store.WithTx(waybill.FromSQL(tx)), filter, ops.Action{By: "shop"})
+	return cancelled, err
+}
+
+// startWaiting starts f, and returns when it waits for a lock.
+func (s *shop) startWaiting(f func() error) (await func() error) {
+	s.Helper()
+	ended := make(chan error, 1)
+	go func() { ended <- f() }()
+	synctest.Wait()
+	if len(ended) > 0 {
+		s.Fatalf("the call has not waited, and its error is %v", <-ended)
+	}
+	return func() error { return <-ended }
+}
+
+// The transaction has a snapshot in which the delivery had failed, so that cannot show whose cancel is open.
+func TestAKeyIsFreeOnlyAfterTheCommitOfAnotherCancel(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*sql.Tx) error{"commit": (*sql.Tx).Commit, "rollback": (*sql.Tx).Rollback} {
+		inShop(t, name, func(s *shop) {
+			reminder := order{Unique: "reminder"}
+			first := s.fireNow(1, func(int) any { return reminder })
+			s.ack(s.take(s.claim(1)), waybill.Failed)
+			tx, other := s.begin(), s.begin()
+			_, err := s.store.Retry(s.ctx, store.Filter{})
+			s.must(err)
+			_, err = s.cancel(other, store.Filter{Events: first})
+			s.must(err)
+
+			fired := s.startWaiting(func() error { _, err := s.tryFire(tx, reminder); return err })
+			s.must(end(other))
+			s.equal("a duplicate", errors.Is(fired(), waybill.ErrDuplicate), name == "rollback")
+			s.must(tx.Commit())
+			s.equal("owed", s.count(`waybill_delivery`), 1)
+		})
+	}
+}
+
+func TestAnOpenAckFreesNoKey(t *testing.T) {
 	t.Parallel()
 	inShop(t, "mysql", func(s *shop) {
-		tx, other, reminder := s.begin(), s.begin(), order{Unique: "reminder"}
-		first := s.fireNow(1, func(int) any { return reminder })
-		_, _, err := s.store.WithTx(waybill.FromSQL(tx)).Cancel(s.ctx, store.Filter{Events: first})
+		reminder := order{Unique: "reminder"}
+		s.fireNow(1, func(int) any { return reminder })
+		ack := store.Ack{Message: s.take(s.claim(1))[0], Status: waybill.Succeeded}
+		_, err := s.store.WithTx(waybill.FromSQL(s.begin())).Ack(s.ctx, []store.Ack{ack})
 		s.must(err)
-		_, err = s.tryFire(other, reminder)
-		s.equal("a duplicate in another transaction", errors.Is(err, waybill.ErrDuplicate), true)
-		s.must(other.Commit())
+		_, err = s.tryFire(s.begin(), reminder)
+		s.equal("a duplicate", errors.Is(err, waybill.ErrDuplicate), true)
+	})
+}
 
+// The second transaction holds the lock of the key after its duplicate, while the first one cancels.
+func TestTwoTransactionsReplaceOneDelivery(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		creator, first, second, reminder := s.begin(), s.begin(), s.begin(), order{Unique: "reminder"}
+		replace := func(tx *sql.Tx) error {
+			cancelled, err := s.cancel(tx, store.Filter{Receiver: "mail"})
+			if err == nil && cancelled == 1 {
+				_, err = s.tryFire(tx, reminder)
+			}
+			return errors.Join(err, tx.Commit())
+		}
+		s.fire(creator, reminder)
+		duplicate := s.startWaiting(func() error { _, err := s.tryFire(second, reminder); return err })
+		s.must(creator.Commit())
+		s.equal("a duplicate", errors.Is(duplicate(), waybill.ErrDuplicate), true)
+
+		replaced := s.startWaiting(func() error { return replace(first) })
+		s.must(errors.Join(replace(second), replaced()))
+		s.equal("owed", s.count(`waybill_delivery`), 1)
+	})
+}
+
+func TestCancelWaitsForAnotherCancelOfANewerRow(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		tx, other := s.begin(), s.begin()
+		filter := store.Filter{Events: s.fireNow(1, plain)}
+		_, err := s.cancel(other, filter)
+		s.must(err)
+		cancelled := s.startWaiting(func() error { _, err := s.cancel(tx, filter); return err })
+		s.must(errors.Join(other.Rollback(), cancelled(), tx.Commit()))
+		s.equal("owed", s.count(`waybill_delivery`), 0)
+	})
+}
+
+// Uncommitted changes must not shorten a page, neither those of others nor the transaction's own.
+func TestListsInATransactionAreComplete(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		tx, other := s.begin(), s.begin()
+		events := s.fireNow(6, plain)
+		own := s.fire(tx, order{})
+		for range 5 {
+			s.fire(other, order{})
+		}
+		_, err := s.cancel(tx, store.Filter{Events: events[3:]})
+		s.must(err)
+		found, err := s.store.WithTx(waybill.FromSQL(tx)).Deliveries(s.ctx, store.Filter{Status: waybill.Pending, Limit: 3})
+		s.must(err)
+		var got []int64
+		for _, d := range found {
+			got = append(got, d.EventID)
+		}
+		s.equal("events", got, []int64{own, events[2], events[1]})
+	})
+}
+
+func TestASerializableCancelBlocksNoProducer(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		reminder := order{Unique: "reminder"}
+		events := s.fireNow(1, func(int) any { return reminder })
+		tx, err := s.pool.BeginTx(s.ctx, &sql.TxOptions{Isolation: sql.LevelSerializable})
+		s.must(err)
+		defer tx.Rollback()
+		cancelled, err := s.cancel(tx, store.Filter{Events: events})
+		s.must(err)
+		s.equal("cancelled", cancelled, 1)
 		s.fire(tx, reminder)
-		s.must(tx.Rollback())
-		s.equal("the first one is owed", s.count(fmt.Sprint(`waybill_delivery WHERE event_id = `, first[0])), 1)
+		s.wantFreeProducers()
+	})
+}
+
+func TestAnExpiredKeyIsFreedInTheTransactionThatLocksItsRow(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		task := order{Second: "unique"}
+		events, tx := s.fireNow(1, func(int) any { return task }), s.begin()
+		_, err := tx.Exec(`SAVEPOINT undone`)
+		s.must(err)
+		_, err = s.cancel(tx, store.Filter{Events: events})
+		s.must(err)
+		_, err = tx.Exec(`ROLLBACK TO undone`)
+		s.must(err)
+
+		tasks, err := port.Of(s.store).TaskRows(waybill.FromSQL(tx))
+		s.must(err)
+		free, err := tasks.FreeKey(s.ctx, "unique", func(map[string]string) bool { return true })
+		s.must(err)
+		s.equal("free", free, true)
+		s.fire(tx, task)
+		s.must(tx.Commit())
+		s.equal("owed", s.count(`waybill_delivery`), 2)
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
-// server has what the store must know about its server before it sends a statement.
+// server has the properties of the server on which statements depend.
 type server struct {
 	isMariaDB            bool
 	hasSnapshotIsolation bool

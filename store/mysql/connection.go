@@ -66,7 +66,7 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 		return nil, err
 	}
 	open := func(from driver.Connector, size int, setup string) *sql.DB {
-		pool := sql.OpenDB(connector{Connector: from, config: config, setup: setup, timeout: timeout})
+		pool := sql.OpenDB(connector{Connector: from, config: config, registry: reg, setup: setup, timeout: timeout})
 		pool.SetMaxOpenConns(size)
 		pool.SetMaxIdleConns(math.MaxInt)
 		pool.SetConnMaxIdleTime(idleTime)
@@ -79,7 +79,7 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 		config:       config,
 		steps:        open(ownConns, stepConns, fmt.Sprintf(ownSettingsSQL, seconds(timeout), abandoned, seconds(long))),
 		side:         open(ownConns, sideConns, fmt.Sprintf(ownSettingsSQL, seconds(sideLockWait), abandoned, seconds(long))),
-		transactions: open(programsConns, 0, fmt.Sprintf(`SET wait_timeout = %d`, seconds(longestIdleTx(reg)))),
+		transactions: open(programsConns, 0, ""),
 		firing:       make(chan struct{}, firingConns),
 	}, nil
 }
@@ -111,9 +111,10 @@ func (p *pools) close() {
 // connector runs a statement on each new connection, and explains why none can be made.
 type connector struct {
 	driver.Connector
-	config  *mysql.Config
-	setup   string
-	timeout time.Duration
+	config   *mysql.Config
+	registry *waybill.Registry
+	setup    string
+	timeout  time.Duration
 }
 
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
@@ -124,11 +125,13 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 		return nil, connectError(c.config, err)
 	}
 	inner := opened.(driverConn)
-	if _, err := inner.ExecContext(ctx, c.setup, nil); err != nil {
-		inner.Close()
-		return nil, connectError(c.config, err)
+	if c.setup != "" {
+		if _, err := inner.ExecContext(ctx, c.setup, nil); err != nil {
+			inner.Close()
+			return nil, connectError(c.config, err)
+		}
 	}
-	return &conn{driverConn: inner, timeout: c.timeout}, nil
+	return &conn{driverConn: inner, registry: c.registry, timeout: c.timeout}, nil
 }
 
 // driverConn is what every connection of the driver implements.
@@ -144,12 +147,13 @@ type driverConn interface {
 	driver.Validator
 }
 
-// conn adds two things to a connection of the driver. Its commits and rollbacks have a time limit. And it leaves its
-// pool after a server has refused a write, because after a failover only a new connection reaches the new primary.
+// conn gives the transactions of a connection their time limits. It also leaves its pool after a server has refused a write, because after a failover only a new connection reaches the new primary.
 type conn struct {
 	driverConn
-	timeout time.Duration
-	refused bool
+	timeout  time.Duration
+	registry *waybill.Registry
+	refused  bool
+	idleTx   time.Duration // its wait_timeout, once it has had a transaction of database/sql
 }
 
 func (c *conn) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
@@ -167,6 +171,12 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 func (c *conn) IsValid() bool { return !c.refused && c.driverConn.IsValid() }
 
 func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
+	if wanted := longestIdleTx(c.registry); wanted != c.idleTx { // a program can declare receivers at any time
+		if _, err := c.ExecContext(ctx, fmt.Sprint(`SET wait_timeout = `, seconds(wanted)), nil); err != nil {
+			return nil, err
+		}
+		c.idleTx = wanted
+	}
 	if _, err := c.driverConn.BeginTx(ctx, options); err != nil {
 		return nil, err
 	}

@@ -37,19 +37,20 @@ const searched = 1_000_000
 
 // Deliveries reads both tables with one statement, because a row can move between two.
 func (d *database) Deliveries(ctx context.Context, filter store.Filter) ([]store.Delivery, error) {
-	var args rows.Where
-	var branches []string
-	if rows.MatchesOwed(filter) {
-		branches = append(branches, `(`+listedOwedSQL+d.owedRows(filter, &args)+` ORDER BY id DESC`+limitSQL(filter.Limit)+`)`)
-	}
-	if rows.MatchesSettled(filter) {
-		settled := d.settledRows(filter, &args) + amongNewest(filter, &args)
-		branches = append(branches, `(`+listedSettledSQL+settled+` ORDER BY delivery_id DESC`+limitSQL(filter.Limit)+`)`)
+	read := func(in *database, limit int) ([]store.Delivery, error) {
+		var args rows.Where
+		var branches []string
+		if rows.MatchesOwed(filter) {
+			branches = append(branches, `(`+listedOwedSQL+d.owedRows(filter, &args)+` ORDER BY id DESC`+limitSQL(limit)+`)`)
+		}
+		if rows.MatchesSettled(filter) {
+			settled := d.settledRows(filter, &args) + amongNewest(filter, &args)
+			branches = append(branches, `(`+listedSettledSQL+settled+` ORDER BY delivery_id DESC`+limitSQL(limit)+`)`)
+		}
+		return rows.Deliveries(ctx, in, strings.Join(branches, ` UNION ALL `), &args)
 	}
 	idOf := func(found store.Delivery) int64 { return found.ID }
-	found, err := current(d.searching(), idOf, func(d *database) ([]store.Delivery, error) {
-		return rows.Deliveries(ctx, d, strings.Join(branches, ` UNION ALL `), &args)
-	})
+	found, err := currentDeliveries(ctx, d.searching(), idOf, filter.Limit, read)
 	slices.SortFunc(found, func(a, b store.Delivery) int { return cmp.Compare(b.ID, a.ID) })
 	return cut(found, filter.Limit), err
 }
@@ -111,16 +112,16 @@ func (d *database) History(ctx context.Context, filter store.HistoryFilter) ([]s
 const lookupSQL = `
 SELECT id, claimed_by, claimed_at, receiver, ` + stored.OwedStatus + `, enqueued_at, taken_at,
        IF(taken_at IS NULL, starts - attempts, 0)
-  FROM waybill_delivery FORCE INDEX (PRIMARY) WHERE id IN (@ids)
+  FROM waybill_delivery FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND @visible
  UNION ALL
 SELECT delivery_id, claimed_by, claimed_at, receiver, outcome, enqueued_at, taken_at, 0
-  FROM waybill_history FORCE INDEX (by_delivery) WHERE delivery_id IN (@ids) AND ` + isSettled
+  FROM waybill_history FORCE INDEX (by_delivery) WHERE delivery_id IN (@ids) AND @visible AND ` + isSettled
 
 func (d *database) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	return current(d, func(r waybill.Row) int64 { return r.DeliveryID }, func(d *database) ([]waybill.Row, error) {
+	return current(ctx, d, func(r waybill.Row) int64 { return r.DeliveryID }, func(d *database) ([]waybill.Row, error) {
 		what := fmt.Sprintf("look up %d deliveries", len(ids))
 		return sqldb.Find(ctx, d, what, scan.State, lookupSQL, named.Args{"ids": ids})
 	})

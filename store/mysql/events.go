@@ -35,7 +35,7 @@ func idOfEvent(event *waybill.Event) int64 { return event.ID }
 func (d *database) Events(ctx context.Context, filter store.EventFilter) ([]*waybill.Event, error) {
 	where := eventConditions(filter)
 	text := selectEventsSQL(!filter.NoPayload) + ` WHERE ` + where.SQL() + ` ORDER BY id` + limitSQL(filter.Limit)
-	found, err := current(d.searching(), idOfEvent, func(d *database) ([]*waybill.Event, error) {
+	found, err := current(ctx, d.searching(), idOfEvent, func(d *database) ([]*waybill.Event, error) {
 		return rows.Events(ctx, d, text, where)
 	})
 	return cut(found, filter.Limit), err

@@ -84,6 +84,7 @@ func (d *database) settledRows(filter store.Filter, args *rows.Where) string {
 // commonConditions takes the names of the columns that differ between the two tables.
 func (d *database) commonConditions(filter store.Filter, args *rows.Where, id, lastError string) *rows.Where {
 	where := &rows.Where{Args: args.Args}
+	where.Add(`@visible`)
 	where.AddIf(filter.IDs != nil, id+` IN (%s)`, filter.IDs)
 	where.AddIf(filter.Events != nil, `event_id IN (%s)`, filter.Events)
 	where.AddIf(filter.Event != "", eventValue(`name`)+` = %s`, filter.Event)
@@ -110,6 +111,7 @@ func inHeaders(text string) string {
 
 func eventConditions(filter store.EventFilter) *rows.Where {
 	where := &rows.Where{}
+	where.Add(`@visible`)
 	where.AddIf(filter.IDs != nil, `id IN (%s)`, filter.IDs)
 	where.AddIf(filter.Name != "", `name = %s`, filter.Name)
 	where.AddIf(filter.CausationID != 0, `causation_id = %s`, filter.CausationID)

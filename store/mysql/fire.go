@@ -59,13 +59,16 @@ func (d *database) FireAll(ctx context.Context, events ...any) (ids []int64, err
 	return ids, err
 }
 
-// firer says how long a call of fire may take, and how it writes all or none. Only ctx limits a targets function.
+// firer is the way in which a call has reached fire.
 type firer int
 
 const (
-	callerOfFire firer = iota // has no timeout, and a savepoint only if the deliveries need several statements
-	storeInTx                 // has a savepoint
-	ownTx                     // rolls back after an error
+	// callerOfFire has only the time limit of its context. It gets a savepoint if the deliveries need several statements.
+	callerOfFire firer = iota
+	// storeInTx has the store's timeout, and always gets a savepoint.
+	storeInTx
+	// ownTx has the store's timeout. It needs no savepoint, because an error rolls its transaction back.
+	ownTx
 )
 
 // fire runs inside a transaction. With waybill.ErrDuplicate it returns the event that has the key.
@@ -124,17 +127,26 @@ func (s *step) insertPlans(plans []*waybill.Plan) ([]int64, error) {
 	s.addsRows = len(values) > 0
 	if err := s.flush(); err != nil {
 		if s.bounds.undo == nil { // the caller could ignore the error, and commit
-			s.delete(events, ids...)
-			_ = s.flush()
+			s.deleteFired(ids)
 		}
 		return nil, err
 	}
 	return ids, nil
 }
 
+// deleteFired removes events that have not got their deliveries, even if the context has ended. If that fails too, the
+// connection or the transaction has ended.
+func (s *step) deleteFired(ids []int64) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), s.db.timeout)
+	defer cancel()
+	cleanUp := &step{ctx: ctx, db: s.db, session: s.session}
+	cleanUp.delete(events, ids...)
+	_ = cleanUp.flush()
+}
+
 const insertEventsSQL = `
 INSERT INTO waybill_event (uid, name, version, payload, headers, recorded_at, occurred_at, not_before, dedupe_key,
-       correlation_id, causation_id, suppressed, keep_seconds)
+       correlation_id, causation_id, suppressed, keep_seconds, session_id)
 VALUES @rows`
 
 // insertEvents relies on InnoDB, which gives the rows of one INSERT … VALUES ids at equal distances.
@@ -175,12 +187,13 @@ func (s *step) eventRow(plan *waybill.Plan) []any {
 		guarded, event.Name, event.Version, string(event.Payload), sqldb.OrNull(string(headers)), s.db.fromNow(0),
 		sqldb.OrNull(event.OccurredAt), sqldb.OrNull(plan.DueAt), sqldb.OrNull(plan.DedupeKey),
 		cmp.Or(event.CorrelationID, uid), sqldb.OrNull(event.CausationID), sqldb.OrNull(plan.Suppressed),
-		sqldb.OrNull(int64((plan.Keep + time.Second - 1) / time.Second)),
+		sqldb.OrNull(int64((plan.Keep + time.Second - 1) / time.Second)), thisSession,
 	}
 }
 
 const insertDeliveriesSQL = `
-INSERT INTO waybill_delivery (event_id, receiver, target, max_attempts, available_at, due_at, unique_key_1, unique_key_2)
+INSERT INTO waybill_delivery (event_id, receiver, target, max_attempts, available_at, due_at, unique_key_1, unique_key_2,
+       session_id)
 VALUES @rows`
 
 func (s *step) deliveryRows(event int64, planned []waybill.PlannedDelivery) [][]any {
@@ -190,7 +203,7 @@ func (s *step) deliveryRows(event int64, planned []waybill.PlannedDelivery) [][]
 			due = expression{`GREATEST(%s, %s)`, []any{s.db.fromNow(0), p.DueAt}}
 		}
 		keys := uniqueKeysOf(p)
-		return []any{event, p.Receiver, p.Target, p.MaxAttempts, due, due, sqldb.OrNull(keys[0]), sqldb.OrNull(keys[1])}
+		return []any{event, p.Receiver, p.Target, p.MaxAttempts, due, due, sqldb.OrNull(keys[0]), sqldb.OrNull(keys[1]), thisSession}
 	})
 }
 

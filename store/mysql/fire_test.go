@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -42,7 +43,7 @@ func TestTextArrivesByteForByte(t *testing.T) {
 		{"charset=latin1", "interpolateParams=true"},
 		{"charset=utf8", "character_set_results=latin1"},
 		{"character_set_connection=latin1"},
-		{"autocommit=0", "sql_safe_updates=1"},
+		{"autocommit=0", "sql_safe_updates=1", "sql_select_limit=1"},
 		{mode("")},
 		{mode("ANSI,NO_BACKSLASH_ESCAPES,HIGH_NOT_PRECEDENCE,NO_AUTO_VALUE_ON_ZERO,TRADITIONAL")},
 		{onMariaDB("EMPTY_STRING_IS_NULL,SIMULTANEOUS_ASSIGNMENT")},
@@ -142,6 +143,58 @@ func TestAFailedFireLeavesNothingInTheTransaction(t *testing.T) {
 		s.fire(tx, order{})
 		s.must(tx.Commit())
 		s.equal("events and deliveries", []int{s.count(`waybill_event`), s.count(`waybill_delivery`)}, []int{1, 1})
+	})
+}
+
+// endsAfter is a context that has ended from its nth check on. The driver does not notice it.
+type endsAfter struct {
+	context.Context
+	checks *int
+}
+
+func (c endsAfter) Err() error {
+	if *c.checks--; *c.checks < 0 {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+func TestAFireThatRunsOutOfTimeLeavesNoEvent(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		tx := s.begin()
+		for checks := 0; ; checks++ {
+			if _, err := s.store.Fire(endsAfter{context.Background(), new(checks)}, waybill.FromSQL(tx), order{}); err == nil {
+				s.equal("it has failed at first", checks > 0, true)
+				break
+			}
+		}
+		s.must(tx.Commit())
+		s.equal("events", s.count(`waybill_event`), 1)
+	})
+}
+
+func TestAProgramsKeyThatLooksLikeALabelIsAKey(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		event := deduped(stored.TaskLabel("a"))
+		s.fireNow(1, func(int) any { return event })
+		_, err := s.store.FireNow(s.ctx, event)
+		s.equal("a duplicate", errors.Is(err, waybill.ErrDuplicate), true)
+	})
+}
+
+func TestALateReceiverGetsTimeForItsRun(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		s.fireNow(1, plain)
+		run := func(context.Context, *sql.Tx, order) error { return nil }
+		waybill.OnTx(s.store.Info().Registry, "slow", run, waybill.Options{Timeout: time.Hour})
+		var idle int
+		s.must(s.store.Transaction(s.ctx, "*sql.Tx", func(_ context.Context, tx any, _ store.Store) error {
+			return tx.(*sql.Tx).QueryRow(`SELECT @@wait_timeout`).Scan(&idle)
+		}))
+		s.equal("wait_timeout", idle, 3900)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -25,7 +26,8 @@ import (
 //  3. The side pool looks for the key among events or deliveries. No other transaction can add it now. The look includes
 //     uncommitted rows, because the transaction itself can have fired the key.
 //
-// An ack, a cancel and a prune never touch these rows, and a duplicate usually locks nothing.
+// A cancel locks the keys that it frees. An ack and a prune never touch these rows,
+// and a duplicate usually locks nothing.
 
 // takeKeys locks the keys of new events. If one is in use, it returns its event and the error of Fire.
 func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
@@ -36,7 +38,11 @@ func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
 		if err != nil {
 			return nil, err
 		}
-		keys = append(keys, slices.DeleteFunc(added, isRandom)...)
+		// The label of a task is random, so no other event can have it.
+		isLabel := func(key store.Key) bool {
+			return key.Place == 0 && stored.IsTaskLabel(key.Text) && strings.HasPrefix(plan.Event.Name, stored.OwnPrefix)
+		}
+		keys = append(keys, slices.DeleteFunc(added, isLabel)...)
 	}
 	if len(keys) == 0 {
 		return nil, nil
@@ -60,8 +66,15 @@ func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
 	return nil, nil
 }
 
-// isRandom reports whether a key is the label of a task, which no other event can have.
-func isRandom(key store.Key) bool { return key.Place == 0 && stored.IsTaskLabel(key.Text) }
+// uniqueKeys returns the keys among the two texts of a delivery.
+func uniqueKeys(texts [2]string) (keys []store.Key) {
+	for i, text := range texts {
+		if text != "" {
+			keys = append(keys, store.Key{Place: i + 1, Text: text})
+		}
+	}
+	return keys
+}
 
 // use is a row that has a key.
 type use struct {
@@ -116,8 +129,10 @@ func (s *step) findUses(keys []store.Key) (before []use, after map[use]bool, err
 	return before, after, nil
 }
 
-const settledHereSQL = `
-SELECT delivery_id FROM waybill_history FORCE INDEX (by_delivery) WHERE delivery_id IN (@ids) AND ` + isSettled
+// freedSQL returns the deliveries that a session has settled, or that have lost their second key: see FreeKey.
+const freedSQL = settledSQL + `
+ UNION ALL
+SELECT id FROM waybill_delivery FORCE INDEX (PRIMARY) WHERE id IN (@second) AND @visible AND unique_key_2 IS NULL`
 
 // lockKeys locks keys until the end of the transaction, and returns the events of those that are in use.
 func (s *step) lockKeys(keys []store.Key) (map[store.Key]int64, error) {
@@ -131,17 +146,30 @@ func (s *step) lockKeys(keys []store.Key) (map[store.Key]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A row that is being deleted frees its key only if this transaction deletes it, because another can roll back.
+	// An ack or a prune that is deleting a row can still roll back. So that row keeps its key.
 	leaving := slices.DeleteFunc(before, func(u use) bool { return after[u] })
 	if len(leaving) > 0 {
-		ids := column(leaving, func(u use) int64 { return u.delivery })
-		freed, err := query(s, scan.One[int64], settledHereSQL, named.Args{"ids": ids})
-		if err != nil {
+		if leaving, err = s.withoutFreed(leaving); err != nil {
 			return nil, err
 		}
-		leaving = slices.DeleteFunc(leaving, func(u use) bool { return slices.Contains(freed, u.delivery) })
 	}
 	return eventsByKey(slices.AppendSeq(leaving, maps.Keys(after))), nil
+}
+
+// withoutFreed drops the uses that the transaction of the step has ended.
+func (s *step) withoutFreed(uses []use) ([]use, error) {
+	own, err := s.db.ownChanges(s.ctx, s.session)
+	if err != nil {
+		return nil, err
+	}
+	var ids, second []int64
+	for _, u := range uses {
+		if ids = append(ids, u.delivery); u.key.Place == 2 {
+			second = append(second, u.delivery)
+		}
+	}
+	freed, err := sqldb.Find(s.ctx, own, "look for freed keys", scan.One[int64], freedSQL, named.Args{"ids": ids, "second": second})
+	return slices.DeleteFunc(uses, func(u use) bool { return slices.Contains(freed, u.delivery) }), err
 }
 
 func describeKeys(keys []store.Key) string {
@@ -260,9 +288,9 @@ func withFreeKeys[T any](s *step, items []T, keysOf func(T) [2]string, optional 
 	keyAt := func(item T, i int) store.Key { return store.Key{Place: i + 1, Text: keysOf(item)[i]} }
 	var keys []store.Key
 	for _, item := range items {
-		keys = append(keys, keyAt(item, 0), keyAt(item, 1))
+		keys = append(keys, uniqueKeys(keysOf(item))...)
 	}
-	inUse, err := s.lockKeys(slices.DeleteFunc(keys, func(key store.Key) bool { return key.Text == "" }))
+	inUse, err := s.lockKeys(keys)
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,8 @@ func (t table) byIDs() string { return ` WHERE id IN (@ids) AND ` + t.unindexed 
 
 // lock returns the rows that it has locked, in the order of their ids.
 func lock[T any](s *step, read func(scan.Row, *T) error, of selection, ids []int64) (locked []T, err error) {
-	text := `SELECT ` + of.columns + ` FROM ` + of.name + ` FORCE INDEX (PRIMARY)` + of.byIDs() + ` AND ` + of.condition + of.lock
+	text := `SELECT ` + of.columns + ` FROM ` + of.name + ` FORCE INDEX (PRIMARY)` + of.byIDs() + ` AND ` + of.condition +
+		limitSQL(maxIDs) + of.lock // the program can have set sql_select_limit
 	for some := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), maxIDs) {
 		s.begin()
 		found, err := query(s, read, text, of.args, named.Args{"ids": some})
@@ -74,7 +75,7 @@ func lockExisting[T any](s *step, read func(scan.Row, *T) error, of selection, i
 		if _, err := query(s, scan.One[int64], `SELECT version FROM waybill_version`); err != nil {
 			return nil, err
 		}
-		ids, err = searchIDs(s, `SELECT id FROM `+of.name+of.byIDs()+` AND `+of.condition, of.args, named.Args{"ids": ids})
+		ids, err = searchIDs(s, `SELECT id FROM `+of.name+of.byIDs()+` AND @visible AND `+of.condition, of.args, named.Args{"ids": ids})
 		if err != nil {
 			return nil, err
 		}
@@ -85,6 +86,9 @@ func lockExisting[T any](s *step, read func(scan.Row, *T) error, of selection, i
 // update changes locked rows. No assignment may read a column that an earlier one sets, because the result would depend
 // on the sql_mode.
 func (s *step) update(t table, assignments string, args named.Args, ids ...int64) {
+	if s.db.hasSnapshot() {
+		assignments += `, session_id = ` + thisSession.format
+	}
 	for some := range slices.Chunk(ids, maxIDs) {
 		s.change(`UPDATE `+t.name+` FORCE INDEX (PRIMARY) SET `+assignments+t.byIDs(), args, named.Args{"ids": some})
 	}

@@ -105,6 +105,21 @@ func TestOpenRefusesDamagedTables(t *testing.T) {
 	}
 }
 
+func TestMigrateLeavesTheTablesOfTheApplication(t *testing.T) {
+	t.Parallel()
+	for _, table := range []string{"waybill_event (id INT PRIMARY KEY)", "waybill_version (version INT PRIMARY KEY)", "waybill_version (id INT PRIMARY KEY)"} {
+		bubble.Run(t, table, func(t *testing.T) {
+			url := services.MySQL(t)
+			services.MySQLExec(t, url, `CREATE TABLE `+table)
+			changed, err := migrate(t, url)
+			wantError(t, err, "is not Waybill's: choose another namespace")
+			if changed {
+				t.Error("it has changed the database")
+			}
+		})
+	}
+}
+
 func TestTheMissingGrantsAreEnough(t *testing.T) {
 	t.Parallel()
 	inShop(t, "mysql", func(s *shop) {

@@ -24,7 +24,9 @@ type database struct {
 	*shared
 	timeout time.Duration
 	bound   *boundTx // nil unless the store is inside a transaction
-	view    view     // empty unless calls use the side pool
+
+	view        view   // empty unless calls use the side pool
+	onlySession uint64 // see ownChanges
 }
 
 // shared is what all calls of a store have in common.

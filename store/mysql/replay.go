@@ -82,14 +82,14 @@ func (t replayTables) Plan(ctx context.Context, event *waybill.Event) (*waybill.
 
 const existingSQL = `
 SELECT event_id, target, id, NULL, receiver FROM waybill_delivery FORCE INDEX (by_event)
- WHERE event_id IN (@events) AND receiver IN (@receivers)
+ WHERE event_id IN (@events) AND receiver IN (@receivers) AND @visible
  UNION ALL
 SELECT event_id, target, delivery_id, ended_at, receiver FROM waybill_history FORCE INDEX (by_event)
- WHERE event_id IN (@events) AND receiver IN (@receivers) AND ` + isSettled
+ WHERE event_id IN (@events) AND receiver IN (@receivers) AND @visible AND ` + isSettled
 
 func (t replayTables) Existing(ctx context.Context, ids []int64) ([]replay.ExistingDelivery, error) {
 	idOf := func(e replay.ExistingDelivery) int64 { return e.ID }
-	return current(t.database, idOf, func(d *database) ([]replay.ExistingDelivery, error) {
+	return current(ctx, t.database, idOf, func(d *database) ([]replay.ExistingDelivery, error) {
 		args := named.Args{"events": ids, "receivers": t.replay.AllReceivers()}
 		return sqldb.Find(ctx, d, "read the deliveries of the events", replay.ScanExisting, existingSQL, args)
 	})

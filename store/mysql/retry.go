@@ -105,17 +105,18 @@ func (r row) fresh(dueAt time.Time) row {
 
 const oweAgainSQL = `
 INSERT INTO waybill_delivery (id, event_id, receiver, target, attempts, starts, max_attempts, available_at, due_at,
-       claimed_by, claimed_at, last_error, unique_key_1, unique_key_2)
+       claimed_by, claimed_at, last_error, unique_key_1, unique_key_2, session_id)
 VALUES @rows`
 
 // oweAgain moves rows back from the history, and returns those whose unique keys are free. A row brings its last claim
-// back, so that no old message matches it. withFreeKeys describes optional.
+// back, so that no old message matches it. For the argument optional, see withFreeKeys.
 func (s *step) oweAgain(settled []row, optional func(row) row) ([]row, error) {
 	free, err := withFreeKeys(s, settled, func(r row) [2]string { return r.keys }, optional)
 	s.insertAll(oweAgainSQL, column(free, func(r row) []any {
 		return []any{
 			r.DeliveryID, r.event, r.receiver, r.target, r.attempts, r.starts, r.maxAttempts, r.availableAt, r.dueAt,
 			r.ClaimedBy, sqldb.OrNull(r.ClaimedAt), r.lastError, sqldb.OrNull(r.keys[0]), sqldb.OrNull(r.keys[1]),
+			thisSession,
 		}
 	}))
 	s.replace(free)

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
 )
 
 // row is a locked delivery. It is owed, or it is the attempt in the history that has settled it.
@@ -18,7 +19,7 @@ type row struct {
 	event                         int64
 	receiver, target              string
 	attempts, starts, maxAttempts int
-	availableAt, dueAt            time.Time // the first is the end of a settled one
+	availableAt, dueAt            time.Time // in a settled row, availableAt is the time at which it ended
 	enqueuedAt, takenAt           time.Time
 	lastError                     string
 	keys                          [2]string
@@ -60,6 +61,29 @@ func (s *step) lockOwed(ids []int64, condition string, args named.Args) ([]row, 
 	return lockExisting(s, scanRow, selection{deliveries, owedColumns, condition, args, awaitLocked}, ids)
 }
 
+// lockToSettle is lockOwed for deliveries that an operator settles. It locks their unique keys first, as Fire does.
+// Otherwise two transactions that replace the same task could each hold one of the two locks.
+func (s *step) lockToSettle(ids []int64, condition string) ([]row, error) {
+	var keys []store.Key
+	read := func(r scan.Row, id *int64) error {
+		var texts [2]string
+		err := r.Scan(id, &texts[0], &texts[1])
+		keys = append(keys, uniqueKeys(texts)...)
+		return err
+	}
+	text := `
+SELECT id, COALESCE(unique_key_1, ''), COALESCE(unique_key_2, '') FROM waybill_delivery FORCE INDEX (PRIMARY)
+ WHERE id IN (@ids) AND @visible AND ` + condition
+	ids, err := search(s, itself, read, text, named.Args{"ids": ids})
+	if err == nil && len(keys) > 0 {
+		err = s.lockKeyRows(keys)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.lockOwed(ids, condition, nil)
+}
+
 // lockClaimed returns the rows that the claims hold, by id.
 func (s *step) lockClaimed(claims []waybill.Message, how string) (map[int64]row, error) {
 	found, err := lock(s, scanRow, heldBy(claims, owedColumns, how), column(claims, idOfMessage))
@@ -85,7 +109,7 @@ const (
 	recordSQL   = intoHistory + ` VALUES @rows`
 	intoHistory = `
 INSERT INTO waybill_history (delivery_id, event_id, receiver, target, outcome, attempts, starts, max_attempts, due_at,
-       claimed_by, claimed_at, enqueued_at, taken_at, ended_at, answer, error, unique_key_1, unique_key_2)`
+       claimed_by, claimed_at, enqueued_at, taken_at, ended_at, answer, error, unique_key_1, unique_key_2, session_id)`
 )
 
 // attempt returns the values of recordSQL.
@@ -93,7 +117,7 @@ func (r row) attempt(outcome, answer string, endedAt time.Time) []any {
 	return []any{
 		r.DeliveryID, r.event, r.receiver, r.target, outcome, r.attempts, r.starts, r.maxAttempts, r.dueAt,
 		r.ClaimedBy, sqldb.OrNull(r.ClaimedAt), sqldb.OrNull(r.enqueuedAt), sqldb.OrNull(r.takenAt), endedAt,
-		answer, r.lastError, sqldb.OrNull(r.keys[0]), sqldb.OrNull(r.keys[1]),
+		answer, r.lastError, sqldb.OrNull(r.keys[0]), sqldb.OrNull(r.keys[1]), thisSession,
 	}
 }
 

@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -28,30 +29,39 @@ type taskRows struct {
 	taskrows.Table
 }
 
+// Find can return the uncommitted event of another transaction. The caller then finds no delivery of it.
 func (t taskRows) Find(ctx context.Context, search taskrows.Search) ([]int64, error) {
-	return current(t.database, itself, func(d *database) ([]int64, error) {
+	return current(ctx, t.database, itself, func(d *database) ([]int64, error) {
 		table, _ := taskrows.NewTable(d, d) // TaskRows has returned the error
 		return table.Find(ctx, search)
 	})
 }
 
 const secondKeySQL = `
-SELECT d.id, headers FROM waybill_delivery AS d FORCE INDEX (by_unique_key_2) STRAIGHT_JOIN waybill_event AS e ON e.id = event_id
- WHERE unique_key_2 = @key`
+SELECT id, (SELECT headers FROM waybill_event AS e WHERE e.id = event_id)
+  FROM waybill_delivery FORCE INDEX (by_unique_key_2) WHERE unique_key_2 = @key AND @visible`
 
-// FreeKey works outside of the caller's transaction, because that would lock the row against its ack. The key has
-// expired whether or not the transaction commits.
+// FreeKey locks nothing unless the key has expired.
 func (t taskRows) FreeKey(ctx context.Context, key string, expired func(map[string]string) bool) (bool, error) {
-	outside := &database{shared: t.shared, timeout: t.timeout}
-	return inStep(ctx, outside, "free a unique key", func(s *step) (bool, error) {
-		var headers []byte
-		read := func(r scan.Row, id *int64) error { return r.Scan(id, &headers) }
-		args := named.Args{"key": key}
-		ids, err := query(s, read, secondKeySQL, args)
-		if err != nil || (len(ids) > 0 && !expired(scan.Headers(headers))) {
+	type holder struct {
+		id      int64
+		headers []byte
+	}
+	read := func(r scan.Row, h *holder) error { return r.Scan(&h.id, &h.headers) }
+	idOf := func(h holder) int64 { return h.id }
+	args := named.Args{"key": key}
+	return inStep(ctx, t.database, "free a unique key", func(s *step) (bool, error) {
+		holders, err := currentDeliveries(s.ctx, s.db, idOf, -1, func(in *database, _ int) ([]holder, error) {
+			return queryIn(s, in, read, secondKeySQL, args)
+		})
+		isKept := func(h holder) bool { return !expired(scan.Headers(h.headers)) }
+		if err != nil || len(holders) == 0 || slices.ContainsFunc(holders, isKept) {
+			return len(holders) == 0, err
+		}
+		if err := s.lockKeyRows([]store.Key{{Place: 2, Text: key}}); err != nil {
 			return false, err
 		}
-		locked, err := s.lockOwed(ids, `unique_key_2 = @key`, args)
+		locked, err := s.lockOwed(column(holders, idOf), `unique_key_2 = @key`, args)
 		s.update(deliveries, `unique_key_2 = NULL`, nil, column(locked, idOfRow)...)
 		return true, err
 	})
@@ -89,7 +99,7 @@ func (s *step) lockTasks(state taskrows.State, ids []int64) (locked []row, err e
 			locked[i].attempts, locked[i].starts = retried, retried
 		}
 	} else {
-		locked, err = s.lockOwed(ids, taskrows.MySQLInState(state), nil)
+		locked, err = s.lockToSettle(ids, taskrows.MySQLInState(state))
 	}
 	found := byID(locked, idOfRow)
 	locked = nil

@@ -29,7 +29,7 @@ var (
 		store.ErrTxUnusable)
 )
 
-// boundTx is the transaction that all calls of a store belong to.
+// boundTx is the transaction in which all calls of a store run.
 type boundTx struct {
 	*txState
 	lock  chan struct{} // has room for one call at a time
@@ -59,7 +59,8 @@ func (d *database) in(state *txState, depth int) *database {
 
 func (d *database) withTx(tx waybill.Tx) *database {
 	callers, err := callersTx(tx)
-	return d.in(&txState{tx: callers, err: err, programs: true}, 0)
+	// A timeout closes the connection. So a wait for a lock should first reach the server's limit, which leaves it open.
+	return d.searching().in(&txState{tx: callers, err: err, programs: true}, 0)
 }
 
 // callersTx returns the transaction that waybill.FromSQL was given.

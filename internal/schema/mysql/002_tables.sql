@@ -3,6 +3,7 @@
 -- Text is bytes, because collations find "KEY" equal to "key", and the type JSON rounds numbers.
 -- Times are microseconds since 1970 in UTC, so time zones and the options of drivers do not matter.
 -- An application's transaction writes to no unique index and checks no foreign key, because InnoDB locks gaps for both.
+-- Column session_id is the CONNECTION_ID() of the writer. It shows a transaction which uncommitted rows are its own.
 -- There are no partial indexes, so generated columns select the rows that such an index would have.
 --
 -- Each statement commits alone and is safe to repeat. The last one marks the step as complete.
@@ -22,11 +23,12 @@ CREATE TABLE IF NOT EXISTS waybill_event (
     causation_id   BIGINT,
     suppressed     LONGBLOB,
     keep_seconds   BIGINT,
+    session_id     BIGINT UNSIGNED,
     payload_keep   BIGINT AS (IF(payload IS NULL, NULL, keep_seconds)) STORED,
     KEY by_dedupe_key (dedupe_key),
     KEY by_keep (payload_keep),
     KEY by_cause (causation_id)
-) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
 -- This table has only what is owed, so its size does not depend on the history.
 -- What take and extend change (claimed_by, claimed_at, taken_at, starts, lease_expires_at) is in no index.
@@ -51,13 +53,14 @@ CREATE TABLE IF NOT EXISTS waybill_delivery (
     last_error       VARBINARY(2048) NOT NULL DEFAULT X'',
     unique_key_1     VARBINARY(255),           -- unique while owed, by the locks in waybill_key
     unique_key_2     VARBINARY(255),
+    session_id       BIGINT UNSIGNED,
     retrying         BOOL AS (status = _binary'pending' AND LENGTH(last_error) > 0) STORED,
     KEY by_due (status, receiver, available_at),
     KEY by_event (event_id),
     KEY by_retry (retrying, receiver, available_at),
     KEY by_unique_key_1 (unique_key_1),
     KEY by_unique_key_2 (unique_key_2)
-) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
 -- One row for each attempt that has ended. The last of them settles the delivery.
 -- An event and its history are deleted together, so a replay always sees what ran.
@@ -82,11 +85,12 @@ CREATE TABLE IF NOT EXISTS waybill_history (
     unique_key_1 VARBINARY(255),           -- a retry takes it again
     unique_key_2 VARBINARY(255),
     retried_at   BIGINT,                   -- when an operator retried the delivery, or cancelled a failed one
+    session_id   BIGINT UNSIGNED,
     is_failed    BOOL AS (outcome = _binary'failed' AND retried_at IS NULL) STORED,
     KEY by_delivery (delivery_id),
     KEY by_event (event_id),
     KEY by_failure (is_failed, delivery_id, receiver)
-) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
 -- A transaction locks the row of each dedupe key, unique key and ordered key that it fires.
 -- The rows hold no state. Relays delete old ones, and the next call creates them again.
@@ -95,7 +99,7 @@ CREATE TABLE IF NOT EXISTS waybill_key (
     digest     BINARY(16) NOT NULL,
     created_at BIGINT     NOT NULL,
     UNIQUE KEY by_digest (digest)
-) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
 -- What happened in each minute, so that the status and the dashboard never count the history.
 CREATE TABLE IF NOT EXISTS waybill_tally (
@@ -108,13 +112,13 @@ CREATE TABLE IF NOT EXISTS waybill_tally (
     owed      BIGINT,                  -- deliveries in this minute, or null if no relay has counted them
     bytes     BIGINT,                  -- the size of the tables
     PRIMARY KEY (minute, receiver)
-) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
 -- The newest row of waybill_tally with a success, for each receiver. A prune keeps that row.
 CREATE TABLE IF NOT EXISTS waybill_last_success (
     receiver VARBINARY(300) NOT NULL PRIMARY KEY,
     minute   BIGINT         NOT NULL
-) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
 -- One row for each relay and worker, written every 10 s. A row that was not written for a day is deleted.
 CREATE TABLE IF NOT EXISTS waybill_process (
@@ -129,7 +133,7 @@ CREATE TABLE IF NOT EXISTS waybill_process (
     running    BIGINT          NOT NULL DEFAULT 0,
     digest     LONGBLOB        NOT NULL, -- of the declared receivers and their options
     queue      LONGBLOB                  -- JSON: what the process reports
-) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
 -- An empty receiver pauses the whole lane.
 CREATE TABLE IF NOT EXISTS waybill_pause (
@@ -141,7 +145,7 @@ CREATE TABLE IF NOT EXISTS waybill_pause (
     since     BIGINT          NOT NULL,
     cause     LONGBLOB        NOT NULL, -- why a worker did it, or empty for an operator
     PRIMARY KEY (lane, receiver)
-) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
 -- The proof that a prune has deleted the event of an Asynq task. An Outbox deletes the archived copy of the task in
 -- Redis, and then the row.
@@ -152,11 +156,11 @@ CREATE TABLE IF NOT EXISTS waybill_pruned_task (
     pruned_at BIGINT         NOT NULL,
     PRIMARY KEY (queue, event_uid),
     KEY by_age (pruned_at)
-) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
 -- Programs work only with tables that list their version.
 CREATE TABLE IF NOT EXISTS waybill_version (
     version INT NOT NULL PRIMARY KEY
-) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
 INSERT IGNORE INTO waybill_version VALUES (2);
