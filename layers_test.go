@@ -123,6 +123,7 @@ func TestFeaturesOwnTheirTables(t *testing.T) {
 	t.Parallel()
 	table := regexp.MustCompile(`waybill[._](schedule|watch|missed|incoming|subscription|pruned_task)\b`)
 	allowed := map[string]string{
+		"tally.go":            "incoming",     // MySQL reports the rows that it cannot fire
 		"fire_subscribers.go": "subscription", // the guard is a part of Fire's statement
 		"listen.go":           "incoming",     // SQLite has no notifications, so its store watches the table
 	}

@@ -105,11 +105,11 @@ var errReadOnly = errors.New("it has read_only on, and so accepts no writes: con
 
 // check says why the store cannot work, and what to do.
 func (s settings) check(allowReadOnly bool) error {
-	var version [2]int
-	_, _ = fmt.Sscanf(s["version"], "%d.%d", &version[0], &version[1]) // one that cannot be read is too old
-	oldest := [2]int{8, 0}
+	var version [3]int
+	_, _ = fmt.Sscanf(s["version"], "%d.%d.%d", &version[0], &version[1], &version[2]) // one that cannot be read is too old
+	oldest := [3]int{8, 0, 13}                                                         // for an expression as the default of a column
 	if s.isMariaDB() {
-		oldest = [2]int{10, 6}
+		oldest = [3]int{10, 6, 0}
 	}
 	packet, _ := strconv.Atoi(s["max_allowed_packet"])
 	const onOneNode = "its row locks hold on only one node, so deliveries would run twice"
@@ -118,7 +118,7 @@ func (s settings) check(allowReadOnly bool) error {
 	case strings.Contains(s["version"], "TiDB"):
 		return errors.New("it is TiDB, where SKIP LOCKED takes no lock, so deliveries would run twice: use MySQL or MariaDB")
 	case slices.Compare(version[:], oldest[:]) < 0:
-		return fmt.Errorf("it has the version %s, which lacks SKIP LOCKED: upgrade to MySQL 8.0 or MariaDB 10.6", s["version"])
+		return fmt.Errorf("it has the version %s, which is too old: upgrade to MySQL 8.0.13 or MariaDB 10.6", s["version"])
 	case s.isOn("wsrep_on"):
 		return errors.New("it is a node of Galera (wsrep_on), and " + onOneNode + ": use a primary with replicas")
 	case s["group_replication_group_name"] != "" && !s.isOn("group_replication_single_primary_mode"):

@@ -13,12 +13,13 @@ func TestServersThatAreRefused(t *testing.T) {
 		settings settings
 		want     string
 	}{
-		{settings{"version": "8.0.11"}, ""},
+		{settings{"version": "8.0.13"}, ""},
+		{settings{"version": "8.0.12"}, "upgrade to MySQL 8.0.13"},
 		{settings{"version": "10.6.4-MariaDB-log", "wsrep_on": "OFF"}, ""},
 		{settings{"version": "12.0.2-MariaDB", "log_bin": "OFF", "binlog_format": "STATEMENT"}, ""},
 		{settings{"version": "9.6.0", "group_replication_group_name": "a", "group_replication_single_primary_mode": "ON"}, ""},
 		{settings{"version": "5.7.44-log"}, "upgrade to MySQL 8.0"},
-		{settings{"version": "10.5.27-MariaDB"}, "upgrade to MySQL 8.0 or MariaDB 10.6"},
+		{settings{"version": "10.5.27-MariaDB"}, "upgrade to MySQL 8.0.13 or MariaDB 10.6"},
 		{settings{"version": "8.0.11-TiDB-v8.5.0"}, "TiDB"},
 		{settings{"version": "10.11.9-MariaDB", "wsrep_on": "ON"}, "Galera"},
 		{settings{"version": "8.4.2", "group_replication_group_name": "a", "group_replication_single_primary_mode": "OFF"}, "several primaries"},

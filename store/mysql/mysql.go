@@ -1,5 +1,6 @@
 // Package mysql keeps events and deliveries in MySQL or MariaDB, alongside the application's tables. Use it if your data
-// is there, because an event must commit in the same transaction as that data. It needs MySQL 8.0 or MariaDB 10.6.
+// is there, because an event must commit in the same transaction as that data. It needs MySQL 8.0.13
+// or MariaDB 10.6.
 //
 // [Migrate] creates the tables, as the command "bridge migrate" does. Then open the store with the DSN of your
 // program, and pass it to [bridge.Run]:

@@ -158,6 +158,136 @@ CREATE TABLE IF NOT EXISTS waybill_pruned_task (
     KEY by_age (pruned_at)
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
 
+-- The next ten tables are reserved for features that MySQL lacks in the release that added this step.
+
+-- The declared rules of order and limits, and the limits that operators have set.
+-- A delivery that waits for the turn of its key is held. Its available_at is a time after the year 5000 that stands for
+-- the key, so index by_due has the rows of each key in their order. Column held_at is that time.
+CREATE TABLE IF NOT EXISTS waybill_flow (
+    receiver   VARBINARY(300) NOT NULL,
+    held_at    BIGINT         NOT NULL, -- of the key, or else the first instant of the year 5000
+    scope      VARBINARY(16)  NOT NULL, -- declared, receiver, each_key or key
+    rules      LONGBLOB       NOT NULL, -- JSON
+    changed_at BIGINT         NOT NULL,
+    seen_at    BIGINT         NOT NULL, -- when a relay last declared the same
+    PRIMARY KEY (receiver, held_at, scope)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
+
+-- One row for each key with deliveries. Only a claim writes it.
+CREATE TABLE IF NOT EXISTS waybill_flow_key (
+    receiver   VARBINARY(300) NOT NULL,
+    held_at    BIGINT         NOT NULL, -- the first instant of the year 5000: the row of the whole receiver
+    written_at BIGINT         NOT NULL,
+    turn_at    BIGINT         NOT NULL,
+    waits      VARBINARY(32)  NOT NULL,
+    state      LONGBLOB       NOT NULL, -- JSON
+    PRIMARY KEY (receiver, held_at),
+    KEY by_turn (receiver, turn_at)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
+
+-- A turn request makes the next claim look at a key. All programs insert these rows, and only a claim deletes them.
+CREATE TABLE IF NOT EXISTS waybill_flow_note (
+    id       BIGINT         NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    receiver VARBINARY(300) NOT NULL,
+    held_at  BIGINT         NOT NULL,
+    noted_at BIGINT         NOT NULL,
+    first_id BIGINT, -- new held rows have at least this id
+    until    BIGINT, -- a run has deferred the key
+    KEY by_time (receiver, noted_at)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
+
+-- One row for each schedule. The transaction that fires a time also advances fired_for.
+CREATE TABLE IF NOT EXISTS waybill_schedule (
+    name           VARBINARY(255) NOT NULL PRIMARY KEY,
+    version        BIGINT         NOT NULL, -- counts the writes, and a write must match it
+    fired_for      BIGINT,
+    spec           BLOB           NOT NULL, -- of the process that started last
+    next_at        BIGINT         NOT NULL, -- its first time that has not fired
+    former_spec    BLOB           NOT NULL, -- two releases can alternate
+    former_next_at BIGINT
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
+
+-- Any program fires an event by inserting a row. A relay fires the row and deletes it, in one transaction.
+-- These columns are text, so that the server converts them from the character set of the producer.
+CREATE TABLE IF NOT EXISTS waybill_incoming (
+    id             BIGINT   NOT NULL AUTO_INCREMENT PRIMARY KEY, -- rows are fired in this order
+    name           LONGTEXT NOT NULL,
+    payload        LONGTEXT NOT NULL, -- JSON
+    version        BIGINT,
+    headers        LONGTEXT,          -- a JSON object of strings
+    dedupe_key     LONGTEXT,
+    correlation_id LONGTEXT,
+    occurred_at    TEXT,              -- ISO 8601 (UTC unless it has an offset), or seconds since 1970
+    due_at         TEXT,              -- a time like occurred_at
+    -- Producers do not set the columns below.
+    inserted_at    BIGINT DEFAULT (TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))),
+    error          BLOB,              -- why the row could not be fired
+    retry_at       BIGINT,            -- null unless the row has failed
+    KEY by_retry (retry_at)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC CHARACTER SET utf8mb4 COLLATE utf8mb4_bin COMMENT = 'Waybill';
+
+-- One row for each receiver that subscribes. Fire keeps the rows in memory, and compares only the sum of the revisions.
+CREATE TABLE IF NOT EXISTS waybill_subscription (
+    receiver  VARBINARY(300) NOT NULL PRIMARY KEY,
+    revision  BIGINT         NOT NULL, -- a new random number after each change
+    lane      VARBINARY(300) NOT NULL,
+    events    LONGBLOB       NOT NULL, -- JSON: names and patterns, each with the time since which a release lacks it
+    since     BIGINT         NOT NULL,
+    served_at BIGINT         NOT NULL,
+    ended     BOOL           NOT NULL
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
+
+-- How far relays have checked the events for a receiver. It has a row for each name or pattern that it declares.
+CREATE TABLE IF NOT EXISTS waybill_watch (
+    receiver   VARBINARY(300) NOT NULL,
+    kind       VARBINARY(16)  NOT NULL, -- what the check looks for: missed or unordered
+    event      VARBINARY(255) NOT NULL,
+    names      LONGBLOB       NOT NULL, -- a JSON array: the current and former names of the receiver
+    checked_id BIGINT         NOT NULL, -- the events up to this id are checked
+    PRIMARY KEY (receiver, kind, event)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
+
+-- One row for each event that gave a receiver no delivery, or one without its key. It outlasts the event.
+CREATE TABLE IF NOT EXISTS waybill_missed (
+    receiver    VARBINARY(300) NOT NULL,
+    kind        VARBINARY(16)  NOT NULL,
+    event_id    BIGINT         NOT NULL,
+    event       VARBINARY(255) NOT NULL,
+    recorded_at BIGINT         NOT NULL,
+    confirmed   BOOL           NOT NULL, -- false: a prune has found it, and the receiver can have been removed
+    PRIMARY KEY (receiver, kind, event_id),
+    KEY by_confirmation (confirmed, receiver)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
+
+-- A group of events, and the event that follows when none of their deliveries is owed.
+CREATE TABLE IF NOT EXISTS waybill_batch (
+    id           BIGINT   NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    name         BLOB     NOT NULL,
+    next_event   LONGBLOB, -- JSON: the event that follows, with its planned deliveries, or null once the batch has ended
+    options      LONGBLOB, -- JSON: what the program has chosen
+    state        LONGBLOB, -- JSON: what relays keep between two looks, such as an error
+    members      BIGINT   NOT NULL DEFAULT 0, -- this and the next three are set at the end
+    succeeded    BIGINT   NOT NULL DEFAULT 0,
+    failed       BIGINT   NOT NULL DEFAULT 0,
+    cancelled    BIGINT   NOT NULL DEFAULT 0,
+    created_at   BIGINT   NOT NULL,
+    cancelled_at BIGINT,
+    ended_at     BIGINT,   -- null while the batch is open
+    fired_id     BIGINT,   -- the event that has followed
+    session_id   BIGINT UNSIGNED,
+    KEY by_end (ended_at)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
+
+-- One row for each event of an open batch. An event that is added twice can have two, because an application writes here.
+CREATE TABLE IF NOT EXISTS waybill_batch_member (
+    id         BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    batch_id   BIGINT NOT NULL,
+    event_id   BIGINT NOT NULL,
+    session_id BIGINT UNSIGNED,
+    KEY by_batch (batch_id, event_id),
+    KEY by_event (event_id)
+) ENGINE = InnoDB ROW_FORMAT = DYNAMIC COMMENT = 'Waybill';
+
 -- Programs work only with tables that list their version.
 CREATE TABLE IF NOT EXISTS waybill_version (
     version INT NOT NULL PRIMARY KEY
