@@ -34,6 +34,10 @@ func (a anyTx) leaveRowsOpen() (err error) {
 	return err
 }
 
+func (a anyTx) queryWithArgument() error {
+	return a.tx.(*sql.Tx).QueryRowContext(a.Context(), "SELECT ?", 1).Scan(new(int))
+}
+
 func (a anyTx) timeOut() error {
 	ctx, cancel := context.WithTimeout(a.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -86,6 +90,8 @@ var transactionFaults = []struct {
 	{"ignored timeout", "postgres mysql", ignoring(anyTx.timeOut), 1, "return its error"},
 	{"statement_timeout", "postgres", then(statement("SET LOCAL statement_timeout = 500"), statement("SELECT pg_sleep(30)")), 1, "timeout"},
 	{"open rows", "postgres mysql", anyTx.leaveRowsOpen, 1, "close the rows"},
+	{"statement beside open rows", "mysql", then(anyTx.leaveRowsOpen, statement("SELECT 1")), 1, "close the rows"},
+	{"query beside open rows", "mysql", then(anyTx.leaveRowsOpen, anyTx.queryWithArgument), 1, "close the rows"},
 	{"read-only", "postgres", statement("SET TRANSACTION READ ONLY"), 1, "read-only"},
 	{"role without rights", "postgres", statement("SET LOCAL ROLE pg_monitor"), 1, "permission denied"},
 	{"idle", "postgres", anyTx.idle, 1, "idle"},

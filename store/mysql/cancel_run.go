@@ -23,7 +23,7 @@ func (d *database) InterruptRuns(ctx context.Context, filter store.Filter) (int,
 		if err != nil {
 			return 0, err
 		}
-		locked, err := s.lockOwed(ids, `true`, nil)
+		locked, err := s.lockToSettle(ids, `true`)
 		runs := column(slices.DeleteFunc(locked, func(r row) bool { return !r.running }), idOfRow)
 		s.update(deliveries, `cancelled_at = COALESCE(cancelled_at, @now)`, nil, runs...)
 		return len(runs), err

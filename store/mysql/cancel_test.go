@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -143,6 +145,85 @@ func TestTwoTransactionsReplaceOneDelivery(t *testing.T) {
 		replaced := s.startWaiting(func() error { return replace(first) })
 		s.must(errors.Join(replace(second), replaced()))
 		s.equal("owed", s.count(`waybill_delivery`), 1)
+	})
+}
+
+// The transaction holds the lock of a key. An operator who waits for it must hold nothing that a cancel needs.
+func TestOperatorsLockKeysFirst(t *testing.T) {
+	t.Parallel()
+	inShop(t, "interrupt", func(s *shop) {
+		creator, tx, reminder := s.begin(), s.begin(), order{Unique: "reminder"}
+		filter := store.Filter{Events: []int64{s.fire(creator, reminder)}}
+		duplicate := s.startWaiting(func() error { _, err := s.tryFire(tx, reminder); return err })
+		s.must(creator.Commit())
+		s.equal("a duplicate", errors.Is(duplicate(), waybill.ErrDuplicate), true)
+		operator := s.startWaiting(func() error {
+			_, _, err := ops.Cancel(s.ctx, s.store, filter, ops.Action{By: "ann", Running: true})
+			return err
+		})
+		_, err := s.cancel(tx, filter)
+		s.must(errors.Join(err, tx.Commit(), operator()))
+	})
+	inShop(t, "retry", func(s *shop) {
+		reminder := order{Unique: "reminder"}
+		failed := store.Filter{Events: s.fireNow(1, func(int) any { return reminder }), Status: waybill.Failed}
+		s.ack(s.take(s.claim(1)), waybill.Failed)
+		tx := s.begin()
+		s.fire(tx, reminder)
+		operator := s.startWaiting(func() error { _, err := s.store.Retry(s.ctx, failed); return err })
+		_, err := s.cancel(tx, failed)
+		s.must(errors.Join(err, tx.Commit(), operator()))
+	})
+	inShop(t, "expired second key", func(s *shop) {
+		for _, second := range strings.Fields("a b c d e f g h") { // the digests decide which row has the lower id
+			task := order{Unique: "id of " + second, Second: second}
+			filter := store.Filter{Events: s.fireNow(1, func(int) any { return task })}
+			tx, other := s.begin(), s.begin()
+			tasks, err := port.Of(s.store).TaskRows(waybill.FromSQL(tx))
+			s.must(err)
+			_, err = tasks.FreeKey(s.ctx, second, func(map[string]string) bool { return true })
+			s.must(err)
+			operator := s.startWaiting(func() error { _, err := s.cancel(other, filter); return err })
+			_, err = s.cancel(tx, filter)
+			s.must(errors.Join(err, tx.Commit(), operator(), other.Commit()))
+		}
+	})
+}
+
+func TestRetrySeesTheChangesOfItsTransaction(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		s.fireNow(2, func(i int) any { return order{Unique: fmt.Sprint(i)} })
+		s.ack(s.take(s.claim(2)), waybill.Failed)
+		holder, tx := s.fireNow(1, func(int) any { return order{Unique: "0"} }), s.begin()
+		in := s.store.WithTx(waybill.FromSQL(tx))
+		_, err := s.cancel(tx, store.Filter{Events: holder})
+		s.must(err)
+		for _, left := range []int{1, 0} {
+			retried, err := ops.Retry(s.ctx, in, store.Filter{Receiver: "mail", Limit: 1}, ops.Action{By: "shop"})
+			s.must(err)
+			failed, err := in.Deliveries(s.ctx, store.Filter{Status: waybill.Failed})
+			s.must(err)
+			s.equal("retried and still failed", []int{retried, len(failed)}, []int{1, left})
+		}
+	})
+}
+
+func TestAConnectionDoesNotSeeTheOpenUpdateOfARowThatItHasFired(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		tx := s.begin()
+		s.fire(tx, order{Later: time.Hour})
+		s.must(tx.Commit())
+		again := s.store.WithTx(waybill.FromSQL(s.begin())) // the pool has only this connection
+		s.must(s.store.Transaction(s.ctx, "", func(ctx context.Context, _ any, operator store.Store) error {
+			retried, err := operator.Retry(ctx, store.Filter{Status: waybill.Pending, Early: true})
+			s.must(err)
+			s.equal("retried", retried, 1)
+			due, err := again.Deliveries(ctx, store.Filter{DueBefore: time.Now().Add(time.Minute)})
+			s.equal("due", len(due), 0)
+			return err
+		}))
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -145,9 +146,11 @@ type driverConn interface {
 	driver.Pinger
 	driver.SessionResetter
 	driver.Validator
+	Exec(text string, args []driver.Value) (driver.Result, error)
 }
 
-// conn gives the transactions of a connection their time limits. It also leaves its pool after a server has refused a write, because after a failover only a new connection reaches the new primary.
+// conn gives the transactions of a connection their time limits. It also leaves its pool after a server has refused a
+// write, because after a failover only a new connection reaches the new primary.
 type conn struct {
 	driverConn
 	timeout  time.Duration
@@ -156,13 +159,36 @@ type conn struct {
 	idleTx   time.Duration // its wait_timeout, once it has had a transaction of database/sql
 }
 
+// hasOpenRows must come before each statement. Otherwise the driver closes the connection, and a receiver's mistake
+// would look like an outage. Only Exec tells open rows from a closed connection, and it sends nothing in both cases.
+func (c *conn) hasOpenRows() bool {
+	if c.driverConn.IsValid() {
+		return false
+	}
+	_, err := c.driverConn.Exec(`DO 0`, nil)
+	return errors.Is(err, mysql.ErrBusyBuffer)
+}
+
+func (c *conn) PrepareContext(ctx context.Context, text string) (driver.Stmt, error) {
+	if c.hasOpenRows() {
+		return nil, errConnInUse
+	}
+	return c.driverConn.PrepareContext(ctx, text)
+}
+
 func (c *conn) ExecContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
+	if c.hasOpenRows() {
+		return nil, errConnInUse
+	}
 	result, err := c.driverConn.ExecContext(ctx, text, args)
 	c.refused = c.refused || sqldb.KindOf(err) == sqldb.NoWrites
 	return result, err
 }
 
 func (c *conn) QueryContext(ctx context.Context, text string, args []driver.NamedValue) (driver.Rows, error) {
+	if c.hasOpenRows() {
+		return nil, errConnInUse
+	}
 	result, err := c.driverConn.QueryContext(ctx, text, args)
 	c.refused = c.refused || sqldb.KindOf(err) == sqldb.NoWrites
 	return result, err

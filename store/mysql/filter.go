@@ -66,7 +66,10 @@ func (d *database) settledRows(filter store.Filter, args *rows.Where) string {
 		where.Add(`false`)
 	}
 	if filter.Retriable {
-		where.Add(hasPayload + ` AND ` + hasFreeKeys)
+		where.Add(hasPayload)
+	}
+	if filter.Retriable && !d.hasSnapshot() { // the committed view lacks the keys that the transaction has freed
+		where.Add(hasFreeKeys)
 	}
 	index := `by_delivery`
 	switch {

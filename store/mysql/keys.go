@@ -187,11 +187,27 @@ type keyRow struct {
 
 func scanKeyRow(r scan.Row, into *keyRow) error { return r.Scan(&into.id, &into.digest) }
 
-// keyTries limits the repeats of lockKeyRows. Each has a rare cause: a relay has just deleted a row, or two side
+// lockKeyRows locks second unique keys before all others, because FreeKey locks such a key alone.
+func (s *step) lockKeyRows(keys []store.Key) error {
+	var second, others []store.Key
+	for _, key := range keys {
+		if key.Place == 2 {
+			second = append(second, key)
+		} else {
+			others = append(others, key)
+		}
+	}
+	if err := s.lockKeyRowsByID(second); err != nil {
+		return err
+	}
+	return s.lockKeyRowsByID(others)
+}
+
+// keyTries limits the repeats of lockKeyRowsByID. Each has a rare cause: a relay has just deleted a row, or two side
 // connections that insert the same rows have had a deadlock.
 const keyTries = 10
 
-func (s *step) lockKeyRows(keys []store.Key) error {
+func (s *step) lockKeyRowsByID(keys []store.Key) error {
 	missing := map[string]bool{}
 	for _, key := range keys {
 		digest := sha256.Sum256(fmt.Appendf(nil, "%d %s", key.Place, key.Text))

@@ -86,9 +86,7 @@ func lockExisting[T any](s *step, read func(scan.Row, *T) error, of selection, i
 // update changes locked rows. No assignment may read a column that an earlier one sets, because the result would depend
 // on the sql_mode.
 func (s *step) update(t table, assignments string, args named.Args, ids ...int64) {
-	if s.db.hasSnapshot() {
-		assignments += `, session_id = ` + thisSession.format
-	}
+	assignments += `, session_id = ` + thisSession.format
 	for some := range slices.Chunk(ids, maxIDs) {
 		s.change(`UPDATE `+t.name+` FORCE INDEX (PRIMARY) SET `+assignments+t.byIDs(), args, named.Args{"ids": some})
 	}

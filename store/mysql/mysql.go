@@ -45,7 +45,8 @@ type Options struct {
 	// their own. Defaults to "waybill".
 	Namespace string
 
-	// Timeout limits each call, including the wait for a connection. Defaults to 10s.
+	// Timeout limits each call, including the wait for a connection. Calls that search, and those in the program's
+	// transaction, get six times as much. Defaults to 10s.
 	Timeout time.Duration
 
 	// NotifyInterval is how often a process with relays looks for new deliveries, with one statement. After the store's

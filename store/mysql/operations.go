@@ -34,6 +34,7 @@ type shared struct {
 	registry      *waybill.Registry
 	namespace     schema.MySQL
 	keep          time.Duration
+	longTimeout   time.Duration
 	logger        *slog.Logger
 	allowReadOnly bool
 	pools         *pools
@@ -78,6 +79,7 @@ func newDatabase(dsn string, reg *waybill.Registry, opts []Options) (*database, 
 			registry:      reg,
 			namespace:     schema.MySQL(options.Namespace),
 			keep:          options.Keep,
+			longTimeout:   rows.LongTimeout(options.Timeout),
 			logger:        options.Logger,
 			allowReadOnly: options.AllowReadOnly,
 			pools:         opened,
@@ -106,7 +108,7 @@ func optionsOf(given []Options) (Options, error) {
 // searching returns the store for statements that can read many rows. They get more time.
 func (d *database) searching() *database {
 	changed := *d
-	changed.timeout = rows.LongTimeout(d.timeout)
+	changed.timeout = d.longTimeout
 	return &changed
 }
 

@@ -59,19 +59,31 @@ func (s *step) retrySettled(filter store.Filter) (int, error) {
 	return len(reopened), err
 }
 
-// lockSettled locks the settled deliveries of a filter whose events meet a condition, the oldest first. It locks the
-// events first, so that no prune deletes one at the same time.
+// lockSettled locks the settled deliveries of a filter whose events meet a condition, the oldest first. It locks their
+// unique keys first, as lockToSettle does. Then it locks the events, so that no prune deletes one at the same time.
 func (s *step) lockSettled(filter store.Filter, ofEvent string) ([]row, error) {
-	type attempt struct{ id, delivery, event int64 }
-	read := func(r scan.Row, a *attempt) error { return r.Scan(&a.id, &a.delivery, &a.event) }
+	type attempt struct {
+		id, delivery, event int64
+		keys                [2]string
+	}
+	read := func(r scan.Row, a *attempt) error {
+		return r.Scan(&a.id, &a.delivery, &a.event, &a.keys[0], &a.keys[1])
+	}
 	var args rows.Where
-	text := `SELECT id, delivery_id, event_id FROM ` + s.db.settledRows(filter, &args) + ` AND ` + eventValue(ofEvent) +
-		` ORDER BY delivery_id` + limitSQL(filter.Limit)
+	text := `SELECT id, delivery_id, event_id, COALESCE(unique_key_1, ''), COALESCE(unique_key_2, '') FROM ` +
+		s.db.settledRows(filter, &args) + ` AND ` + eventValue(ofEvent) + ` ORDER BY delivery_id` + limitSQL(filter.Limit)
 	found, err := search(s, func(a attempt) int64 { return a.delivery }, read, text, args.Args...)
 	if err != nil {
 		return nil, err
 	}
 	found = cut(found, filter.Limit)
+	var keys []store.Key
+	for _, a := range found {
+		keys = append(keys, uniqueKeys(a.keys)...)
+	}
+	if err := s.lockKeyRows(keys); err != nil {
+		return nil, err
+	}
 	lockedEvents, err := s.lockEvents(column(found, func(a attempt) int64 { return a.event }), ofEvent)
 	if err != nil {
 		return nil, err

@@ -61,7 +61,7 @@ func (s *step) lockOwed(ids []int64, condition string, args named.Args) ([]row, 
 	return lockExisting(s, scanRow, selection{deliveries, owedColumns, condition, args, awaitLocked}, ids)
 }
 
-// lockToSettle is lockOwed for deliveries that an operator settles. It locks their unique keys first, as Fire does.
+// lockToSettle is lockOwed for deliveries that an operator ends. It locks their unique keys first, as Fire does.
 // Otherwise two transactions that replace the same task could each hold one of the two locks.
 func (s *step) lockToSettle(ids []int64, condition string) ([]row, error) {
 	var keys []store.Key
@@ -75,7 +75,7 @@ func (s *step) lockToSettle(ids []int64, condition string) ([]row, error) {
 SELECT id, COALESCE(unique_key_1, ''), COALESCE(unique_key_2, '') FROM waybill_delivery FORCE INDEX (PRIMARY)
  WHERE id IN (@ids) AND @visible AND ` + condition
 	ids, err := search(s, itself, read, text, named.Args{"ids": ids})
-	if err == nil && len(keys) > 0 {
+	if err == nil {
 		err = s.lockKeyRows(keys)
 	}
 	if err != nil {

@@ -69,8 +69,8 @@ func (d *database) ownChangesOfTx(ctx context.Context) (*database, error) {
 	return d.ownChanges(ctx, session{on: d.bound.tx})
 }
 
-// currentDeliveries is current without the deliveries that the transaction has settled. It raises the limit of read if
-// it drops some, because a short result would mean that there are no more.
+// currentDeliveries is current without the committed rows of deliveries that the transaction has settled or reopened. It
+// raises the limit of read if it drops some, because a short result would mean that there are no more.
 func currentDeliveries[T any](
 	ctx context.Context, d *database, idOf func(T) int64, limit int, read func(in *database, limit int) ([]T, error),
 ) ([]T, error) {
@@ -85,9 +85,9 @@ func currentDeliveries[T any](
 			if err != nil {
 				return nil, err
 			}
-			settled, err := own.findSettled(ctx, column(found, idOf))
+			moved, err := own.findMoved(ctx, column(found, idOf))
 			isAll := limit < 0 || len(found) < raised
-			found = slices.DeleteFunc(found, func(one T) bool { return settled[idOf(one)] })
+			found = slices.DeleteFunc(found, func(one T) bool { return moved[idOf(one)] })
 			if err != nil || isAll || len(found) >= limit {
 				return found, err
 			}
@@ -99,13 +99,20 @@ func currentDeliveries[T any](
 const settledSQL = `
 SELECT delivery_id FROM waybill_history FORCE INDEX (by_delivery) WHERE delivery_id IN (@ids) AND @visible AND ` + isSettled
 
-func (d *database) findSettled(ctx context.Context, ids []int64) (map[int64]bool, error) {
-	found, err := sqldb.Find(ctx, d, "look for the changes of the transaction", scan.One[int64], settledSQL, named.Args{"ids": ids})
-	settled := map[int64]bool{}
+const movedSQL = settledSQL + `
+ UNION ALL
+SELECT id FROM waybill_delivery AS d FORCE INDEX (PRIMARY)
+ WHERE id IN (@ids) AND @visible
+   AND (SELECT 1 FROM waybill_history FORCE INDEX (by_delivery)
+         WHERE delivery_id = d.id AND @visible AND retried_at IS NOT NULL LIMIT 1) IS NOT NULL`
+
+func (d *database) findMoved(ctx context.Context, ids []int64) (map[int64]bool, error) {
+	found, err := sqldb.Find(ctx, d, "look for the changes of the transaction", scan.One[int64], movedSQL, named.Args{"ids": ids})
+	moved := map[int64]bool{}
 	for _, id := range found {
-		settled[id] = true
+		moved[id] = true
 	}
-	return settled, err
+	return moved, err
 }
 
 // byID keeps the last of several values with the same id.
