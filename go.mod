@@ -5,6 +5,7 @@ go 1.26.0
 // These are minimums, and old on purpose: see docs/operate/upgrade.md.
 require (
 	github.com/alicebob/miniredis/v2 v2.33.0
+	github.com/go-sql-driver/mysql v1.9.3
 	github.com/google/go-cmp v0.7.0
 	github.com/google/uuid v1.6.0
 	github.com/hibiken/asynq v0.26.0 // the first with task headers
@@ -34,8 +35,6 @@ require (
 	modernc.org/sqlite v1.51.0 // older ones lose a database in memory when a query is cancelled
 	pgregory.net/rapid v1.2.0
 )
-
-require github.com/go-sql-driver/mysql v1.9.3
 
 require (
 	filippo.io/edwards25519 v1.1.0 // indirect
