@@ -58,6 +58,7 @@ PEERS     = bench/peers
 BENCH = $(WITH_DURABLE_SERVICES); $(GO) build -C $(PEERS) -o '$(abspath $(BIN))/bench' . && $(BIN)/bench
 
 ALL = $(filter ./...,$(PKG))
+HAS_RUN = $(filter command,$(origin RUN))
 # Go starts packages in this order. The longest come first, so that others run while they wait.
 PACKAGES = $(if $(ALL),./store/... ./ops ./bridge ./backend/... ./web ./worker/... ./cli) $(PKG)
 
@@ -113,7 +114,7 @@ test: ## run the quick tests; unchanged packages come from Go's test cache (ARGS
 test-system: RUN = ^($(SYSTEM_NAMES))$$
 test-system: ## run the tests with processes, RabbitMQ, a browser, other tools or the servers' own timers
 	@$(WITH_TOOLS); $(COMPILE) -tags system $(SYSTEM_PACKAGES); $(TOTALS) $(SYSTEM) $(ARGS) $(SYSTEM_PACKAGES)
-	@$(if $(ALL),$(MAKE) --no-print-directory test-mysql sqlmodule)
+	@$(if $(ALL),$(MAKE) --no-print-directory $(if $(HAS_RUN),,test-mysql) sqlmodule)
 
 test-mysql: ## run the quick tests for each database on MySQL (a part of test-system)
 	@$(WITH_SERVICES); WAYBILL_TEST_ONLY=mysql $(TOTALS) $(TEST) -p $(JOBS) -count 1 -skip '^Example' $(ARGS) $(MYSQL_PACKAGES)
