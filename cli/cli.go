@@ -251,7 +251,7 @@ func (a *app) execute(ctx context.Context, args []string) int {
 	case errors.As(err, &verdict):
 		return int(verdict)
 	case !a.started || errors.As(err, &usage):
-		text, similar, _ := strings.Cut(err.Error(), "\n\nDid you mean this?\n")
+		text, similar, _ := strings.Cut(hideAddresses(err.Error(), args), "\n\nDid you mean this?\n")
 		if names := strings.Fields(similar); len(names) > 0 {
 			text += " (did you mean " + strings.Join(names, " or ") + "?)"
 		}
