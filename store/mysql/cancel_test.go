@@ -227,6 +227,19 @@ func TestAConnectionDoesNotSeeTheOpenUpdateOfARowThatItHasFired(t *testing.T) {
 	})
 }
 
+func TestACallInATransactionEndsAfterSixTimeouts(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		filter := store.Filter{Events: s.fireNow(1, plain)}
+		_, err := s.cancel(s.begin(), filter)
+		s.must(err)
+		st, began := open(s.T, s.url, shopReceivers(), mysql.Options{Timeout: time.Second}), time.Now()
+		_, _, err = ops.Cancel(s.ctx, st.WithTx(waybill.FromSQL(s.begin())), filter, ops.Action{By: "shop"})
+		s.equal("failed", err != nil, true)
+		s.equal("the wait", time.Since(began).Round(time.Second), 6*time.Second)
+	})
+}
+
 func TestCancelWaitsForAnotherCancelOfANewerRow(t *testing.T) {
 	t.Parallel()
 	inShop(t, "mysql", func(s *shop) {
