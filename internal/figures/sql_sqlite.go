@@ -49,6 +49,6 @@ SELECT id, octet_length(payload) AS size FROM waybill_event WHERE id IN (SELECT 
 		retrying: `waybill_delivery INDEXED BY waybill_delivery_retrying`,
 		claimed:  `waybill_delivery INDEXED BY waybill_delivery_claimed`,
 		failed:   `waybill_history INDEXED BY waybill_history_failed`,
-		now:      `@now`, nextAttempt: stored.SQLiteNextAttempt, inIDs: ` IN (SELECT value FROM json_each(@ids))`,
+		now:      `@now`, nextAttempt: stored.MicrosNextAttempt, inIDs: ` IN (SELECT value FROM json_each(@ids))`,
 	}),
 }

@@ -13,11 +13,11 @@ var sqlite = statements{
 
 	ownStates: `
 SELECT receiver, waits, state FROM waybill_flow_key
- WHERE ` + notNewestEventSQL + ` AND held_at = ` + stored.SQLiteOwnKey,
+ WHERE ` + notNewestEventSQL + ` AND held_at = ` + stored.MicrosOwnKey,
 
 	waitCounts: `
 SELECT receiver, waits, count(*), sum(CASE waits WHEN 'failed' THEN ` + sqliteCountHeld + ` ELSE 0 END)
-  FROM waybill_flow_key AS k WHERE ` + notNewestEventSQL + ` AND held_at > ` + stored.SQLiteOwnKey + `
+  FROM waybill_flow_key AS k WHERE ` + notNewestEventSQL + ` AND held_at > ` + stored.MicrosOwnKey + `
  GROUP BY 1, 2`,
 
 	blockedKeys: `
@@ -29,10 +29,10 @@ SELECT k.receiver, target, head, ` + sqliteCountHeld + `, ended_at
     ON delivery_id = head AND outcome = 'failed' AND retried_at IS NULL
  WHERE n <= @limit`,
 
-	rules: sqliteSelectRules + ` WHERE receiver = @receiver AND held_at IN (@key, ` + stored.SQLiteOwnKey + `)`,
+	rules: sqliteSelectRules + ` WHERE receiver = @receiver AND held_at IN (@key, ` + stored.MicrosOwnKey + `)`,
 	states: `
 SELECT held_at, written_at, turn_at, waits, state FROM waybill_flow_key
- WHERE receiver = @receiver AND held_at IN (@key, ` + stored.SQLiteOwnKey + `)`,
+ WHERE receiver = @receiver AND held_at IN (@key, ` + stored.MicrosOwnKey + `)`,
 	countHeld: `SELECT ` + sqliteCountHeld + ` FROM (SELECT @receiver AS receiver, @key AS held_at) AS k`,
 
 	deferrals: `
@@ -58,7 +58,7 @@ SELECT receiver, @key, @now, id FROM waybill_delivery WHERE id = @id`,
 	endDeferral: `
 INSERT INTO waybill_flow_note (receiver, held_at, noted_at, until) VALUES (@receiver, @key, @now, @now - 1)`,
 
-	touchRules: sqliteInsertRules + `(@receiver, 'receiver', ` + stored.SQLiteOwnKey + `, '{}', @now, @now)
+	touchRules: sqliteInsertRules + `(@receiver, 'receiver', ` + stored.MicrosOwnKey + `, '{}', @now, @now)
     ON CONFLICT DO UPDATE SET changed_at = max(@now, changed_at + 1)`,
 
 	setRules: sqliteInsertRules + `(@receiver, @scope, @key, @rules, @now, @now)

@@ -50,16 +50,16 @@ const (
 	PostgresIsHeld = `(available_at > ` + PostgresOwnKey + ` AND available_at < ` + PostgresEndKey +
 		` AND available_at <> due_at)`
 
-	SQLiteOwnKey = `95617584000000000`
-	SQLiteEndKey = `167675178037927937`
-	SQLiteIsHeld = `(available_at > ` + SQLiteOwnKey + ` AND available_at < ` + SQLiteEndKey + ` AND available_at <> due_at)`
+	MicrosOwnKey = `95617584000000000`
+	MicrosEndKey = `167675178037927937`
+	MicrosIsHeld = `(available_at > ` + MicrosOwnKey + ` AND available_at < ` + MicrosEndKey + ` AND available_at <> due_at)`
 )
 
 // These expressions are for a row of table delivery.
 const (
 	// The next attempt is when a pending row is due, even if it is held.
 	PostgresNextAttempt = `CASE WHEN ` + PostgresIsHeld + ` THEN due_at ELSE available_at END`
-	SQLiteNextAttempt   = `CASE WHEN ` + SQLiteIsHeld + ` THEN due_at ELSE available_at END`
+	MicrosNextAttempt   = `CASE WHEN ` + MicrosIsHeld + ` THEN due_at ELSE available_at END`
 
 	// OwedStatus is its waybill.Status. A claimed row is queued until a worker has taken its message.
 	OwedStatus = `CASE WHEN status = 'pending' THEN 'pending' WHEN taken_at IS NULL THEN 'queued' ELSE 'running' END`

@@ -26,15 +26,16 @@ UPDATE waybill_event SET payload = @payload, headers = @headers
  WHERE id = (SELECT event_id FROM waybill_delivery WHERE id = @id AND ` + MySQLInState(Scheduled) + `);
 SELECT 1 FROM DUAL WHERE ROW_COUNT() > 0`,
 
-	// No receiver has keys, so the target of a task is its type.
 	types: `
 WITH tasks AS (
-    SELECT receiver, target AS type, ` + stored.OwedStatus + ` AS status, last_error <> '' AS has_error,
-           available_at > @now AS later
-      FROM waybill_delivery FORCE INDEX (by_due) WHERE status IN ('pending', 'claimed') AND receiver IN (@receivers)
-     UNION ALL
-    SELECT receiver, target, 'failed', false, false
-      FROM waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1 AND receiver IN (@receivers)
+    SELECT receiver, status, has_error, later,
+           COALESCE(IF(receiver IN (@keyed), (SELECT ` + mysqlType + ` FROM waybill_event WHERE id = event_id), NULL), target) AS type
+      FROM (SELECT receiver, target, event_id, ` + stored.OwedStatus + ` AS status, last_error <> '' AS has_error,
+                   ` + stored.MicrosNextAttempt + ` > @now AS later
+              FROM waybill_delivery FORCE INDEX (by_due) WHERE status IN ('pending', 'claimed') AND receiver IN (@receivers)
+             UNION ALL
+            SELECT receiver, target, event_id, 'failed', false, false
+              FROM waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1 AND receiver IN (@receivers)) AS counted
 )` + countByType,
 
 	// Each task in MySQL has a label.
@@ -62,6 +63,10 @@ INSERT INTO waybill_pruned_task (queue, event_uid, task_id, pruned_at) VALUES (@
 	readPruned:   `SELECT queue, event_uid, task_id FROM waybill_pruned_task WHERE queue IN (@queues) LIMIT @limit`,
 	forgetPruned: `DELETE FROM waybill_pruned_task WHERE queue = @queue AND event_uid = @event AND task_id = @id`,
 }
+
+// mysqlType reads the type of a task from the headers of its event.
+const mysqlType = `CAST(JSON_UNQUOTE(JSON_EXTRACT(
+       JSON_UNQUOTE(JSON_EXTRACT(CONVERT(headers USING utf8mb4), '$."` + stored.AsynqHeader + `"')), '$.type')) AS BINARY)`
 
 func mysqlEntries(state State, end string) string {
 	id, from := `id`, `waybill_delivery FORCE INDEX (by_due) WHERE `

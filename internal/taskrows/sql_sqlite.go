@@ -36,7 +36,7 @@ WITH tasks AS (
                SELECT (headers->>'$."` + stored.AsynqHeader + `"')->>'type' FROM waybill_event WHERE id = event_id)
            END, target) AS type
       FROM (SELECT receiver, target, event_id, ` + stored.OwedStatus + ` AS status, last_error <> '' AS has_error,
-                   ` + stored.SQLiteNextAttempt + ` > @now AS later
+                   ` + stored.MicrosNextAttempt + ` > @now AS later
               FROM (SELECT * FROM waybill_delivery INDEXED BY waybill_delivery_due
                      WHERE status = 'pending' AND receiver IN (SELECT value FROM json_each(@receivers))
                      UNION ALL

@@ -52,7 +52,7 @@ func (s State) Conditions(heldFrom, heldUntil string) []Condition {
 
 // conditionsInMicroseconds is Conditions for SQLite and MySQL.
 func conditionsInMicroseconds(state State) []Condition {
-	return state.conditions(`@now`, stored.SQLiteOwnKey, stored.SQLiteEndKey)
+	return state.conditions(`@now`, stored.MicrosOwnKey, stored.MicrosEndKey)
 }
 
 func (s State) conditions(now, heldFrom, heldUntil string) []Condition {

@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 // An ack has two round trips. The first locks the rows. The second writes the history, and deletes the rows or makes
@@ -36,7 +37,10 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 		if err != nil {
 			return nil, err
 		}
-		results := s.recordOutcomes(held, acks)
+		results, err := s.recordOutcomes(held, acks)
+		if err != nil {
+			return nil, err
+		}
 		return results, s.answerMissed(acks, results)
 	})
 }
@@ -59,10 +63,11 @@ func (s *step) proveRun() error {
 }
 
 // recordOutcomes returns an empty result for each ack that has no row in held.
-func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) []store.AckResult {
+func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) ([]store.AckResult, error) {
 	results := make([]store.AckResult, len(acks))
 	var attempts [][]any
 	var settled []int64
+	var ended []turns.Ended
 	for i, ack := range acks {
 		r, found := held[ack.DeliveryID]
 		if !found || !r.Equal(ack.Message) {
@@ -74,6 +79,7 @@ func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) []store.AckR
 			results[i], ack = store.Cancelled, store.Ack{Status: waybill.Cancelled, Error: ack.Error}
 		}
 
+		ended = append(ended, r.ended(ack.Postpone))
 		r.lastError = store.CleanText(ack.Error)
 		switch ran := !r.takenAt.IsZero(); {
 		case ran && ack.IsAttempt():
@@ -90,7 +96,7 @@ func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) []store.AckR
 	}
 	s.insertAll(recordSQL, attempts)
 	s.delete(deliveries, settled...)
-	return results
+	return results, s.requestTurns(ended)
 }
 
 // retryLater leaves the claim on the row, because the next one has to be later.

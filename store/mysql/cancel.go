@@ -54,17 +54,23 @@ func (s *step) cancelOwed(filter store.Filter) (int, error) {
 		return 0, err
 	}
 	locked, err := s.lockToSettle(ids, waits)
+	if err != nil {
+		return 0, err
+	}
 	s.recordWithoutRun(locked, string(waybill.Cancelled), "")
 	s.delete(deliveries, column(locked, idOfRow)...)
-	return len(locked), err
+	return len(locked), s.requestTurnsOfChanged(locked, 0)
 }
 
 // cancelFailed keeps the failed attempt, and adds one that settles the delivery instead.
 func (s *step) cancelFailed(filter store.Filter) (int, error) {
 	locked, err := s.lockSettled(filter, `true`)
+	if err != nil {
+		return 0, err
+	}
 	s.recordWithoutRun(locked, string(waybill.Cancelled), "")
 	s.replace(locked)
-	return len(locked), err
+	return len(locked), s.requestTurnsOfChanged(locked, 0)
 }
 
 func (d *database) AwaitReplays(ctx context.Context, filter store.Filter) error {

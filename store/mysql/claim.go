@@ -11,21 +11,19 @@ import (
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 // The plain claim is SELECT … ORDER BY available_at LIMIT @limit FOR UPDATE SKIP LOCKED, and an update. That would read
 // and lock all due rows to sort them. So a search without locks finds candidates, and the claim locks them by id.
 
 func (d *database) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
-	return rows.Claims{InTx: d.bound != nil, Log: d.logger}.Claim(claimer{database: d, ctx: ctx}, request)
+	return rows.Claims{Turns: d.turns, InTx: d.bound != nil, Log: d.logger}.Claim(claimer{d, ctx}, request)
 }
 
 // claimer implements rows.Claimer for one call.
 type claimer struct {
 	*database
-	turns.Store // nil, because no claim takes turns
-	ctx         context.Context
+	ctx context.Context
 }
 
 // claimKind is what a claim looks for.
@@ -103,7 +101,8 @@ func (c claimer) claim(
 // claim replaces the last claims of locked rows by the relay's.
 func (s *step) claim(locked []row, request store.ClaimRequest) []store.Claimed {
 	const assignments = `status = 'claimed', claimed_by = @relay, ` + nextClaimSQL + `,
-       enqueued_at = @now, taken_at = NULL, lease_expires_at = @now + @lease`
+       enqueued_at = @now, taken_at = NULL, lease_expires_at = @now + @lease,
+       available_at = IF(available_at > ` + ownKeySQL + `, @now, available_at)` // a held row gets an ordinary time again
 	now := locked[len(locked)-1].now
 	args := named.Args{"relay": request.Relay, "now": now, "lease": request.Lease}
 	s.update(deliveries, assignments, args, column(locked, idOfRow)...)

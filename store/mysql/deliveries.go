@@ -23,7 +23,7 @@ var (
 	listedOwedSQL = `
 SELECT id, event_id, COALESCE(` + eventValue(`name`) + `, ''), receiver, target, ` + stored.OwedStatus + `,
        attempts, max_attempts, starts - attempts - (status = 'claimed' AND taken_at IS NOT NULL), due_at,
-       IF(status = 'pending', available_at, NULL), claimed_by, lease_expires_at, IF(status = 'claimed', taken_at, NULL),
+       IF(status = 'pending', ` + nextAttemptSQL + `, NULL), claimed_by, lease_expires_at, IF(status = 'claimed', taken_at, NULL),
        NULL, '', last_error
   FROM `
 	listedSettledSQL = `

@@ -37,7 +37,7 @@ func (d *database) owedRows(filter store.Filter, args *rows.Where) string {
 		where.Add(cmp.Or(owedStatuses[filter.Status], `false`))
 	}
 	if filter.State != "" {
-		where.AddState(filter.State, `available_at > @now`, isQueued)
+		where.AddState(filter.State, nextAttemptSQL+` > @now`, isQueued)
 	}
 	index := ``
 	switch {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -18,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 // Fire is two INSERTs, and only a key makes it lock a row: see keys.go. It needs no savepoint, which would triple its
@@ -95,6 +97,9 @@ func (d *database) fire(ctx context.Context, by firer, events ...any) (ids []int
 		if by == ownTx || (by == callerOfFire && s.fitsOneStatement(plans[0])) {
 			s.bounds = bounds{}
 		}
+		if err := s.lockOrderedKeys(slices.Concat(column(plans, d.orderedKeysOf)...)); err != nil {
+			return err
+		}
 		if ids, err = s.takeKeys(plans); err != nil {
 			return err
 		}
@@ -111,7 +116,7 @@ func (d *database) fire(ctx context.Context, by firer, events ...any) (ids []int
 }
 
 func (s *step) fitsOneStatement(plan *waybill.Plan) bool {
-	return len(plan.Deliveries) <= 1 || len(chunksOf(s.deliveryRows(0, plan.Deliveries))) == 1
+	return len(plan.Deliveries) <= 1 || len(chunksOf(s.deliveryRows(0, plan.Deliveries, new(turns.Fired)))) == 1
 }
 
 func (s *step) insertPlans(plans []*waybill.Plan) ([]int64, error) {
@@ -120,9 +125,11 @@ func (s *step) insertPlans(plans []*waybill.Plan) ([]int64, error) {
 		return nil, err
 	}
 	var values [][]any
+	var held turns.Fired
 	for i, plan := range plans {
-		values = append(values, s.deliveryRows(ids[i], plan.Deliveries)...)
+		values = append(values, s.deliveryRows(ids[i], plan.Deliveries, &held)...)
 	}
+	s.requestTurnsOfFired(held)
 	s.insertAll(insertDeliveriesSQL, values)
 	s.addsRows = len(values) > 0
 	if err := s.flush(); err != nil {
@@ -196,15 +203,33 @@ INSERT INTO waybill_delivery (event_id, receiver, target, max_attempts, availabl
        session_id)
 VALUES @rows`
 
-func (s *step) deliveryRows(event int64, planned []waybill.PlannedDelivery) [][]any {
+// deliveryRows adds the keys of the rows that it holds to held. If that is nil, all are ordinary rows.
+func (s *step) deliveryRows(event int64, planned []waybill.PlannedDelivery, held *turns.Fired) [][]any {
 	return column(planned, func(p waybill.PlannedDelivery) []any {
 		due := s.db.fromNow(p.Delay)
 		if !p.DueAt.IsZero() {
 			due = expression{`GREATEST(%s, %s)`, []any{s.db.fromNow(0), p.DueAt}}
 		}
+		var availableAt any = due
+		if held != nil {
+			if key := held.Hold(s.db.registry, p); key != 0 {
+				availableAt = key
+			}
+		}
 		keys := uniqueKeysOf(p)
-		return []any{event, p.Receiver, p.Target, p.MaxAttempts, due, due, sqldb.OrNull(keys[0]), sqldb.OrNull(keys[1]), thisSession}
+		return []any{
+			event, p.Receiver, p.Target, p.MaxAttempts, availableAt, due, sqldb.OrNull(keys[0]), sqldb.OrNull(keys[1]),
+			thisSession,
+		}
 	})
+}
+
+// requestTurnsOfFired makes a claim look at the keys of new held rows. It precedes them, because a held row without its
+// request would never run. So it does not know their first id.
+func (s *step) requestTurnsOfFired(held turns.Fired) {
+	s.insertAll(insertRequestsSQL, column(held.Sorted(), func(key turns.ReceiverKey) []any {
+		return []any{key.Receiver, key.Key, s.db.fromNow(0), 0, nil}
+	}))
 }
 
 func uniqueKeysOf(planned waybill.PlannedDelivery) (keys [2]string) {

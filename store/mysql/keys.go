@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -74,6 +76,53 @@ func uniqueKeys(texts [2]string) (keys []store.Key) {
 		}
 	}
 	return keys
+}
+
+// orderedKeysOf returns the ordered keys of an event. A transaction locks them before its deliveries get their ids, so the
+// ids of a key are in the order of the commits.
+func (d *database) orderedKeysOf(plan *waybill.Plan) (keys []store.Key) {
+	for _, planned := range plan.Deliveries {
+		if planned.Target != "" && flow.Declared(d.registry.Receiver(planned.Receiver)).Ordered {
+			keys = append(keys, store.Key{Place: orderedKey, Text: planned.Target})
+		}
+	}
+	return keys
+}
+
+func (s *step) lockOrderedKeys(keys []store.Key) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	switch err := s.lockKeyRows(keys); {
+	case err == nil:
+		return nil
+	case numberOf(err) == errDeadlock:
+		return fmt.Errorf("lock %s: %w: fire ordered keys sorted as text, or all in one FireAll", describeKeys(keys), err)
+	default:
+		return fmt.Errorf("lock %s, which an open transaction may have fired: %w", describeKeys(keys), err)
+	}
+}
+
+func (d *database) LockKeys(ctx context.Context, events func(each func(event any) error) error) error {
+	isOrdered := func(r *waybill.Receiver) bool { return flow.Declared(r).Ordered }
+	if d.bound == nil || !slices.ContainsFunc(d.registry.Receivers(""), isOrdered) {
+		return nil
+	}
+	keys := map[store.Key]bool{}
+	err := events(func(event any) error {
+		plan, err := d.registry.Plan(waybill.WithTx(ctx, waybill.FromSQL(d.bound.tx)), event)
+		if err != nil {
+			return err
+		}
+		for _, key := range d.orderedKeysOf(plan) {
+			keys[key] = true
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return d.searching().step(ctx, func(s *step) error { return s.lockOrderedKeys(slices.Collect(maps.Keys(keys))) })
 }
 
 // use is a row that has a key.
@@ -179,61 +228,60 @@ func describeKeys(keys []store.Key) string {
 	return fmt.Sprintf("%d keys, the first %q", len(keys), keys[0].Text)
 }
 
-// keyRow is a row of waybill_key.
-type keyRow struct {
-	id     int64
-	digest string
+// These are the store.Key.Place of locks that no row of another table stands for.
+const (
+	turnsOfReceiver = -2
+	orderedKey      = -1
+)
+
+func digestOf(key store.Key) string {
+	digest := sha256.Sum256(fmt.Appendf(nil, "%d %s", key.Place, key.Text))
+	return string(digest[:16])
 }
 
-func scanKeyRow(r scan.Row, into *keyRow) error { return r.Scan(&into.id, &into.digest) }
+// lockOrder has the places of keys. A second unique key precedes the first, because FreeKey locks such a key alone.
+var lockOrder = []int{orderedKey, 2, 0, 1}
 
-// lockKeyRows locks second unique keys before all others, because FreeKey locks such a key alone.
-func (s *step) lockKeyRows(keys []store.Key) error {
-	var second, others []store.Key
-	for _, key := range keys {
-		if key.Place == 2 {
-			second = append(second, key)
-		} else {
-			others = append(others, key)
-		}
-	}
-	if err := s.lockKeyRowsByID(second); err != nil {
-		return err
-	}
-	return s.lockKeyRowsByID(others)
-}
-
-// keyTries limits the repeats of lockKeyRowsByID. Each has a rare cause: a relay has just deleted a row, or two side
+// keyTries limits the repeats of lockKeyRows. Each has a rare cause: a relay has just deleted a row, or two side
 // connections that insert the same rows have had a deadlock.
 const keyTries = 10
 
-func (s *step) lockKeyRowsByID(keys []store.Key) error {
-	missing := map[string]bool{}
-	for _, key := range keys {
-		digest := sha256.Sum256(fmt.Appendf(nil, "%d %s", key.Place, key.Text))
-		missing[string(digest[:16])] = true
+// lockKeyRows locks keys sorted as text, because a program can sort its calls in the same way.
+func (s *step) lockKeyRows(keys []store.Key) error {
+	byText := func(a, b store.Key) int {
+		return cmp.Or(cmp.Compare(slices.Index(lockOrder, a.Place), slices.Index(lockOrder, b.Place)), cmp.Compare(a.Text, b.Text))
 	}
+	missing := column(slices.Compact(slices.SortedFunc(slices.Values(keys), byText)), digestOf)
 	for range keyTries {
-		found, err := s.db.aside(committed).createKeyRows(s.ctx, slices.Sorted(maps.Keys(missing)))
-		if numberOf(err) == errDeadlock {
+		ids, err := s.db.aside(committed).createKeyRows(s.ctx, missing)
+		if err == nil {
+			missing, err = s.lockInOrder(missing, ids)
+		} else if numberOf(err) == errDeadlock {
 			continue
 		}
-		if err != nil {
+		if err != nil || len(missing) == 0 {
 			return err
-		}
-		ids := column(found, func(k keyRow) int64 { return k.id })
-		locked, err := lock(s, scanKeyRow, selection{keyRows, `id, digest`, `true`, nil, awaitLocked}, ids)
-		if err != nil {
-			return err
-		}
-		for _, k := range locked {
-			delete(missing, k.digest)
-		}
-		if len(missing) == 0 {
-			return nil
 		}
 	}
 	return errors.New("its row in the table of keys keeps vanishing")
+}
+
+// lockInOrder stops at a row that is gone, and returns the digests that it has not locked. A statement locks in the order
+// of the ids, so each takes only as many digests as have ascending ids. New rows have those.
+func (s *step) lockInOrder(digests []string, ids map[string]int64) (missing []string, err error) {
+	for len(digests) > 0 {
+		n := 1
+		for n < len(digests) && ids[digests[n]] > ids[digests[n-1]] {
+			n++
+		}
+		ascending := column(digests[:n], func(digest string) int64 { return ids[digest] })
+		locked, err := lock(s, scan.One[int64], selection{keyRows, `id`, `true`, nil, awaitLocked}, ascending)
+		if err != nil || len(locked) < n {
+			return digests, err
+		}
+		digests = digests[n:]
+	}
+	return nil, nil
 }
 
 const (
@@ -241,24 +289,32 @@ const (
 	insertKeyRowsSQL = `INSERT IGNORE INTO waybill_key (digest, created_at) VALUES @rows`
 )
 
-// createKeyRows returns the rows of digests. Each of its statements commits alone.
-func (d *database) createKeyRows(ctx context.Context, digests []string) (all []keyRow, err error) {
+// createKeyRows returns the ids of the rows of digests. Each of its statements commits alone.
+func (d *database) createKeyRows(ctx context.Context, digests []string) (map[string]int64, error) {
+	ids := map[string]int64{}
+	each := func(r scan.Row) error {
+		var id int64
+		var digest string
+		err := r.Scan(&id, &digest)
+		ids[digest] = id
+		return err
+	}
 	for some := range slices.Chunk(digests, maxIDs) {
-		var found []keyRow
-		find := sqldb.Query(&found, scanKeyRow, findKeyRowsSQL, named.Args{"digests": some})
+		find := sqldb.Statement{Text: findKeyRowsSQL, Args: []any{named.Args{"digests": some}}, Reset: func() {}, Each: each}
 		err := d.step(ctx, func(s *step) error {
-			if err := s.run(find); err != nil || len(found) == len(some) {
+			err := s.run(find)
+			missing := slices.DeleteFunc(slices.Clone(some), func(digest string) bool { return ids[digest] != 0 })
+			if err != nil || len(missing) == 0 {
 				return err
 			}
-			values := column(some, func(digest string) []any { return []any{digest, d.fromNow(0)} })
+			values := column(missing, func(digest string) []any { return []any{digest, d.fromNow(0)} })
 			return s.run(sqldb.Exec(insertKeyRowsSQL, named.Args{"rows": values}), find)
 		})
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, found...)
 	}
-	return all, nil
+	return ids, nil
 }
 
 // keyRowsKept is how long the row of a key stays. A key that is used again in that time saves a commit.

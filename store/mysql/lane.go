@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
 	"github.com/waybill-go/waybill/store/internal/rows"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 // laneSQL describes the claimed rows of each receiver, in all lanes. It leaves out times in the future, which exist after
@@ -51,8 +52,9 @@ func (d *database) Poll(ctx context.Context, names []string) (map[string]store.L
 func (d *database) FindWork(context.Context) (port.Work, error) { return port.Work{}, nil }
 
 func (d *database) lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
-	return rows.Lanes(d.registry, nil, names, func(receivers []string) (found rows.LaneRows, err error) {
-		var statements []sqldb.Statement
+	return rows.Lanes(d.registry, d.turns, names, func(receivers []string) (found rows.LaneRows, err error) {
+		found.Peek = &turns.Peek{}
+		statements := peekStatements(found.Peek, receivers)
 		if len(receivers) > 0 {
 			statements = append(statements, readNextDue(&found.Next, receivers))
 		}
@@ -64,11 +66,3 @@ func (d *database) lanes(ctx context.Context, names []string) (map[string]store.
 		return found, nil
 	})
 }
-
-// These methods of port.Driver have nothing to do, because relays refuse order and limits on MySQL.
-
-func (d *database) AckStartsOthers(string) bool { return false }
-
-func (d *database) ForgetRules() {}
-
-func (d *database) LockKeys(context.Context, func(func(any) error) error) error { return nil }

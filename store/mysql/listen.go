@@ -71,7 +71,7 @@ func (d *database) watch(ctx context.Context, notify func(lane string)) error {
 		}
 		for lane, due := range found {
 			isNew := func(row dueRow) bool { return !slices.Contains(seen[lane], row) }
-			if len(due) == watchedRows || slices.ContainsFunc(due, isNew) {
+			if len(due) >= watchedRows || slices.ContainsFunc(due, isNew) {
 				notify(lane)
 			}
 		}
@@ -80,7 +80,8 @@ func (d *database) watch(ctx context.Context, notify func(lane string)) error {
 	return nil
 }
 
-// dueRow has its time too, because a row can become due again between two looks.
+// dueRow is a delivery, or a turn request with its id negated. It has its time too,
+// because a row can become due again between two looks.
 type dueRow struct{ id, availableAt int64 }
 
 // look returns the rows that have just become due, by lane.
@@ -88,9 +89,13 @@ func (d *database) look(ctx context.Context) (map[string][]dueRow, error) {
 	var args rows.Where
 	var branches []string
 	for lane := range d.registry.Lanes() {
-		branches = append(branches, `(SELECT `+args.Param(lane)+`, id, available_at FROM waybill_delivery FORCE INDEX (by_due)
- WHERE status = 'pending' AND receiver IN (`+args.Param(lanes.Receivers(d.registry, []string{lane}))+`)
-   AND available_at BETWEEN @now - `+args.Param(watchedTime)+` AND @now`+limitSQL(watchedRows)+`)`)
+		name, receivers := args.Param(lane), args.Param(lanes.Receivers(d.registry, []string{lane}))
+		recently := ` BETWEEN @now - ` + args.Param(watchedTime) + ` AND @now` + limitSQL(watchedRows)
+		branches = append(branches,
+			`(SELECT `+name+`, id, available_at FROM waybill_delivery FORCE INDEX (by_due)
+ WHERE status = 'pending' AND receiver IN (`+receivers+`) AND available_at`+recently+`)`,
+			`(SELECT `+name+`, -id, noted_at FROM waybill_flow_note FORCE INDEX (by_time)
+ WHERE receiver IN (`+receivers+`) AND noted_at`+recently+`)`)
 	}
 	found := map[string][]dueRow{}
 	each := func(r scan.Row) error {

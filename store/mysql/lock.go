@@ -29,10 +29,11 @@ type table struct {
 }
 
 var (
-	events     = table{"waybill_event", "version >= 0"}
-	deliveries = table{"waybill_delivery", "max_attempts >= 0"}
-	history    = table{"waybill_history", "max_attempts >= 0"}
-	keyRows    = table{"waybill_key", "created_at <> 0"}
+	events       = table{"waybill_event", "version >= 0"}
+	deliveries   = table{"waybill_delivery", "max_attempts >= 0"}
+	history      = table{"waybill_history", "max_attempts >= 0"}
+	turnRequests = table{"waybill_flow_note", "held_at <> 0"}
+	keyRows      = table{"waybill_key", "created_at <> 0"}
 )
 
 const (

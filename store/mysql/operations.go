@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/rows"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 // database implements store.Store and port.Driver, which describe its methods. It is a small value that says how a call
@@ -48,6 +49,9 @@ type shared struct {
 	remembered  sync.Map // see sqldb.Remembered
 	lists       ahead.Lists
 	notifier    *notifier
+	turns       *turns.Receivers
+	requester   turns.Requester
+	turnLocks   sync.Map // the id of a row in waybill_key, by receiver
 }
 
 var (
@@ -85,6 +89,7 @@ func newDatabase(dsn string, reg *waybill.Registry, opts []Options) (*database, 
 			pools:         opened,
 			tablePrefix:   quoteName(config.DBName) + "." + options.Namespace + "_",
 			checking:      make(chan struct{}, 1),
+			turns:         &turns.Receivers{Registry: reg, Log: options.Logger},
 			notifier:      newNotifier(options.NotifyInterval),
 		},
 	}, nil

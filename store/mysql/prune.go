@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -97,10 +98,14 @@ type oldEvent struct {
 	hasFailed          bool
 }
 
+// notOwedSQL also leaves out the failed deliveries of the receivers @blocking, because they block their keys.
 const notOwedSQL = `
 SELECT id, COALESCE(keep_seconds, 0), IF(keep_seconds > 0, headers, NULL), payload IS NOT NULL, suppressed IS NOT NULL,
        recorded_at
-  FROM waybill_event AS e FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND NOT (` + isOwedEvent + `) ORDER BY id`
+  FROM waybill_event AS e FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND NOT (` + isOwedEvent + `)
+   AND (SELECT 1 FROM waybill_history FORCE INDEX (by_event)
+         WHERE event_id = e.id AND is_failed = 1 AND receiver IN (@blocking) LIMIT 1) IS NULL
+ ORDER BY id`
 
 func scanOldEvent(r scan.Row, e *oldEvent) error {
 	var seconds int64
@@ -130,9 +135,14 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (_
 			return rows.PruneBatch{}, err
 		}
 	}
+	rules, err := s.allRules()
+	if err != nil {
+		return rows.PruneBatch{}, err
+	}
 	var old []oldEvent
 	var now []time.Time
-	err = s.run(sqldb.Query(&old, scanOldEvent, notOwedSQL, named.Args{"ids": ids}), sqldb.Query(&now, scan.OneTime, `SELECT @now`))
+	args := named.Args{"ids": ids, "blocking": flowrows.Blocking(rules)}
+	err = s.run(sqldb.Query(&old, scanOldEvent, notOwedSQL, args), sqldb.Query(&now, scan.OneTime, `SELECT @now`))
 	if err != nil {
 		return rows.PruneBatch{}, err
 	}

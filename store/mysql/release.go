@@ -45,7 +45,7 @@ func (d *database) Release(ctx context.Context, claims []waybill.Message, delay 
 		}
 		args := named.Args{"delay": delay, "reason": store.Reason(ctx), "after_run": hint.From(ctx).AfterRun}
 		s.update(deliveries, releaseSQL, args, released...)
-		s.recordOutcomes(interrupted, cancels)
-		return len(released) + len(cancels), nil
+		_, err = s.recordOutcomes(interrupted, cancels)
+		return len(released) + len(cancels), err
 	})
 }

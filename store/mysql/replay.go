@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/replay"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/store"
@@ -122,11 +123,14 @@ func (t replayTables) Write(ctx context.Context, batch []replay.Row) ([]replay.D
 		fresh, err = withFreeKeys(s, fresh, func(r replay.Row) [2]string { return uniqueKeysOf(r.PlannedDelivery) }, nil)
 		var values [][]any
 		for _, r := range fresh {
-			values = append(values, s.deliveryRows(r.Event, []waybill.PlannedDelivery{r.PlannedDelivery})...)
+			values = append(values, s.deliveryRows(r.Event, []waybill.PlannedDelivery{r.PlannedDelivery}, nil)...)
 			written = append(written, replay.DeliveryKey{Event: r.Event, Target: r.Target})
 		}
+		if err != nil {
+			return nil, err
+		}
 		s.insertAll(insertDeliveriesSQL, values)
-		return written, err
+		return written, flowrows.HoldDelayed(ctx, s.db, s, s.db.registry, replay.EventsOf(written))
 	})
 }
 

@@ -9,10 +9,13 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
+	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) {
@@ -28,7 +31,7 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 
 // retryPending ends backoffs. A delivery that was never due keeps its time, unless the filter says otherwise.
 func (s *step) retryPending(filter store.Filter) (int, error) {
-	waits := `status = 'pending' AND available_at > @now`
+	waits := `status = 'pending' AND ` + nextAttemptSQL + ` > @now`
 	if !filter.Early {
 		waits += ` AND due_at <= @now`
 	}
@@ -39,8 +42,17 @@ func (s *step) retryPending(filter store.Filter) (int, error) {
 		return 0, err
 	}
 	locked, err := s.lockOwed(cut(ids, filter.Limit), waits, nil)
-	s.update(deliveries, `available_at = @now, due_at = LEAST(due_at, @now)`, nil, column(locked, idOfRow)...)
-	return len(locked), err
+	if err != nil {
+		return 0, err
+	}
+	s.makeDue(s.db.fromNow(0), column(locked, idOfRow)...)
+	return len(locked), s.requestTurnsOfChanged(locked, turns.Resume)
+}
+
+// makeDue gives pending rows a time that has come. A held row keeps its place among those of its key.
+func (s *step) makeDue(at any, ids ...int64) {
+	const assignments = `available_at = IF(` + isHeldSQL + `, available_at, @at), due_at = LEAST(due_at, @now)`
+	s.update(deliveries, assignments, named.Args{"at": at}, ids...)
 }
 
 func (s *step) retrySettled(filter store.Filter) (int, error) {
@@ -56,7 +68,10 @@ func (s *step) retrySettled(filter store.Filter) (int, error) {
 		}
 	}
 	reopened, err := s.oweAgain(locked, nil)
-	return len(reopened), err
+	if err != nil {
+		return 0, err
+	}
+	return len(reopened), flowrows.HoldDelayed(s.ctx, s.db, s, s.db.registry, column(reopened, func(r row) int64 { return r.event }))
 }
 
 // lockSettled locks the settled deliveries of a filter whose events meet a condition, the oldest first. It locks their

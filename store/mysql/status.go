@@ -17,15 +17,21 @@ import (
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
-// countsSQL returns the columns of scan.Count. Each part reads an index of its own. The first two both describe pending
-// rows, and Counts combines them. The ids of failed attempts are in the order of their times.
+const firstDueSQL = `IF(min(due_at) <= @now, min(due_at), NULL)`
+
+// countsSQL returns the columns of scan.Count. Each part reads an index of its own. The first three describe the ordinary,
+// the held and the retrying pending rows, and Counts combines them.
+// The ids of failed attempts are in the order of their times.
 const countsSQL = `
 SELECT receiver, 'pending', count(*), sum(available_at > @now), 0,
        IF(min(available_at) <= @now, min(available_at), NULL), NULL, NULL, '', 0, NULL
-  FROM waybill_delivery FORCE INDEX (by_due) WHERE status = 'pending' GROUP BY receiver
+  FROM waybill_delivery FORCE INDEX (by_due) WHERE status = 'pending' AND available_at <= ` + ownKeySQL + ` GROUP BY receiver
  UNION ALL
-SELECT receiver, 'pending', 0, 0, count(*), NULL, NULL, IF(min(due_at) <= @now, min(due_at), NULL), '',
-       sum(available_at <= @now), max(available_at)
+SELECT receiver, 'pending', count(*), sum(due_at > @now), 0, ` + firstDueSQL + `, NULL, ` + firstDueSQL + `, '', 0, NULL
+  FROM waybill_delivery FORCE INDEX (by_due) WHERE status = 'pending' AND available_at > ` + ownKeySQL + ` GROUP BY receiver
+ UNION ALL
+SELECT receiver, 'pending', 0, 0, count(*), NULL, NULL, ` + firstDueSQL + `, '',
+       sum(` + nextAttemptSQL + ` <= @now), max(` + nextAttemptSQL + `)
   FROM waybill_delivery FORCE INDEX (by_retry) WHERE retrying = 1 GROUP BY receiver
  UNION ALL
 SELECT receiver, 'queued', count(*), 0, 0, min(available_at), NULL, min(due_at), '', 0, NULL
@@ -73,19 +79,25 @@ func (d *database) Counts(ctx context.Context) ([]store.Count, error) {
 	})
 }
 
-// combineCounts sorts the rows of countsSQL, and adds those of retrying deliveries to those of all pending ones.
+// combineCounts sorts the rows of countsSQL, and adds up those of a receiver's pending deliveries.
 func combineCounts(parts []store.Count) (counts []store.Count) {
-	slices.SortFunc(parts, func(a, b store.Count) int {
-		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Status, b.Status), cmp.Compare(b.Rows, a.Rows))
-	})
+	compare := func(a, b store.Count) int {
+		return cmp.Or(cmp.Compare(a.Receiver, b.Receiver), cmp.Compare(a.Status, b.Status))
+	}
+	slices.SortFunc(parts, compare)
 	for _, part := range parts {
-		if part.Rows > 0 {
+		if len(counts) == 0 || compare(part, counts[len(counts)-1]) != 0 {
 			counts = append(counts, part)
 			continue
 		}
-		pending := &counts[len(counts)-1]
-		pending.Retrying, pending.RetryingDue, pending.RetriesUntil = part.Retrying, part.RetryingDue, part.RetriesUntil
-		pending.OwedSince = part.OwedSince
+		sum := &counts[len(counts)-1]
+		sum.Rows += part.Rows
+		sum.Later += part.Later
+		sum.Retrying += part.Retrying
+		sum.RetryingDue += part.RetryingDue
+		sum.Oldest = clock.EarliestSet(sum.Oldest, part.Oldest)
+		sum.OwedSince = clock.EarliestSet(sum.OwedSince, part.OwedSince)
+		sum.RetriesUntil = clock.Latest(sum.RetriesUntil, part.RetriesUntil)
 	}
 	return counts
 }

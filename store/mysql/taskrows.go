@@ -82,10 +82,10 @@ func (t taskRows) Move(ctx context.Context, from taskrows.Selection, ids []int64
 			} else {
 				s.delete(deliveries, column(locked, idOfRow)...)
 			}
-			return column(locked, idOfRow), nil
+		} else if locked, err = s.runTasks(locked, from.State); err != nil {
+			return nil, err
 		}
-		locked, err = s.runTasks(locked, from.State)
-		return column(locked, idOfRow), err
+		return column(locked, idOfRow), s.requestTurnsOfChanged(locked, 0)
 	})
 }
 
@@ -126,8 +126,7 @@ func (s *step) runTasks(locked []row, from taskrows.State) ([]row, error) {
 		})
 	}
 	for _, r := range locked {
-		args := named.Args{"at": r.availableAt, "now": now}
-		s.update(deliveries, `available_at = @at, due_at = LEAST(due_at, @now)`, args, r.DeliveryID)
+		s.makeDue(r.availableAt, r.DeliveryID)
 	}
 	return locked, nil
 }

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	nextAttemptSQL = stored.SQLiteNextAttempt
+	nextAttemptSQL = stored.MicrosNextAttempt
 	owedStatus     = stored.OwedStatus
 )
 

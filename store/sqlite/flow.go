@@ -16,9 +16,9 @@ import (
 // requests that make a claim look at a key. Package turns explains them.
 
 const (
-	ownKeySQL = stored.SQLiteOwnKey
-	endKeySQL = stored.SQLiteEndKey
-	isHeldSQL = stored.SQLiteIsHeld
+	ownKeySQL = stored.MicrosOwnKey
+	endKeySQL = stored.MicrosEndKey
+	isHeldSQL = stored.MicrosIsHeld
 )
 
 // ownRulesSQL reads the rules of receivers. One more row shows whether a key has a setting, without reading the

@@ -103,7 +103,7 @@ func TestDueAtWithOrderAndLatest(t *testing.T) {
 		b.insertDue("c1", "2020-01-01")
 		b.once()
 		// An older release does this at its start, and then plans those placeholders without their due time.
-		newPlaceholder := stores.Pick(b.db, map[string]string{"postgres": stored.PostgresOwnKey, "sqlite": stored.SQLiteOwnKey})
+		newPlaceholder := stores.Pick(b.db, map[string]string{"postgres": stored.PostgresOwnKey, "sqlite": stored.MicrosOwnKey})
 		b.db.Exec(`UPDATE #delivery SET available_at = ` + newPlaceholder + ` WHERE receiver LIKE 'waybill.plan.%'`)
 		if waiting := b.db.Count("delivery WHERE available_at = due_at"); waiting != 4 {
 			b.Errorf("%d placeholders wait for their due time, want those of a1 and b2 for both subscribers", waiting)

@@ -37,15 +37,15 @@ UPDATE OR IGNORE ` + sqliteDueIndex + ` SET receiver = @receiver, available_at =
 	deletePlaceholders: `
 DELETE FROM ` + sqliteDueIndex + ` WHERE receiver = @placeholder_receiver AND status = 'pending' AND target = '' RETURNING true`,
 	resetFailedPlaceholders: `
-UPDATE ` + sqliteDueIndex + ` SET available_at = ` + stored.SQLiteOwnKey + `
+UPDATE ` + sqliteDueIndex + ` SET available_at = ` + stored.MicrosOwnKey + `
  WHERE receiver IN (SELECT value FROM json_each(@receivers)) AND status = 'pending'
-   AND attempts > 0 AND available_at < ` + stored.SQLiteOwnKey,
+   AND attempts > 0 AND available_at < ` + stored.MicrosOwnKey,
 
 	poll:     pollSQLite,
 	nextFrom: func(sqldb.Tables) named.Args { return nil },
 	// This is one statement for all receivers, because it needs one snapshot.
 	nextPlaceholders: sqliteSelectOwed + `
- WHERE id IN (` + sqlitePending + ` = ` + stored.SQLiteOwnKey + ` ORDER BY id LIMIT @limit)
+ WHERE id IN (` + sqlitePending + ` = ` + stored.MicrosOwnKey + ` ORDER BY id LIMIT @limit)
  UNION ALL` + sqliteSelectOwed + `
  WHERE id IN (` + sqlitePending + sqliteTimed + ` AND NOT ` + sqliteIsLate + ` ORDER BY id LIMIT @limit)
  UNION ALL` + sqliteSelectOwed + `
@@ -53,17 +53,17 @@ UPDATE ` + sqliteDueIndex + ` SET available_at = ` + stored.SQLiteOwnKey + `
 	postponePlaceholder: `
 UPDATE waybill_delivery
    SET attempts = attempts + 1, starts = starts + 1, last_error = @error,
-       available_at = iif(@wait <> 0, @now + @wait, ` + stored.SQLiteOwnKey + `),
+       available_at = iif(@wait <> 0, @now + @wait, ` + stored.MicrosOwnKey + `),
        due_at = CASE WHEN @unwanted THEN @now + @wait WHEN target = '' THEN min(due_at, @now) ELSE due_at END
  WHERE id = @id`,
 }
 
-const sqliteBlocks = `(last_error <> '' AND available_at = ` + stored.SQLiteOwnKey + `)`
+const sqliteBlocks = `(last_error <> '' AND available_at = ` + stored.MicrosOwnKey + `)`
 
 const sqliteDueIndex = `waybill_delivery INDEXED BY waybill_delivery_due`
 
 // sqliteTimed follows available_at, and selects the placeholders that have the due time of their event.
-const sqliteTimed = ` < ` + stored.SQLiteOwnKey + ` AND attempts = 0`
+const sqliteTimed = ` < ` + stored.MicrosOwnKey + ` AND attempts = 0`
 
 // sqliteIsLate is postgresIsLate.
 const sqliteIsLate = `(available_at <= @now
@@ -90,7 +90,7 @@ func pollSQLite(_ sqldb.Tables, reg *waybill.Registry, receivers []string, found
 const sqlitePoll = `
 SELECT value FROM json_each(@receivers)
  WHERE EXISTS (SELECT 1 FROM ` + sqliteDueIndex + `
-                WHERE receiver = value AND status = 'pending' AND available_at = ` + stored.SQLiteOwnKey + `)
+                WHERE receiver = value AND status = 'pending' AND available_at = ` + stored.MicrosOwnKey + `)
     OR EXISTS (SELECT 1 FROM ` + sqliteDueIndex + ` WHERE receiver = value AND status = 'pending' AND available_at <= @now)
     OR EXISTS (SELECT 1 FROM ` + sqliteDueIndex + `
                 WHERE receiver = value AND status = 'pending' AND available_at` + sqliteTimed + `)`
