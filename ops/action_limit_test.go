@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -41,7 +40,6 @@ func limitsText(t *testing.T, st store.Store, receiver string) (lines []string) 
 }
 
 func TestSetLimit(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	onEachStore(t, func(b *storeBundle) {
 		set := func(values ops.LimitValues, action ops.Action) string {
 			return setLimit(b.Context(), b, ops.LimitRequest{LimitValues: values}, action)

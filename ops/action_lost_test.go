@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -71,7 +70,6 @@ func TestARelayClaimsFreedRunsAtOnce(t *testing.T) {
 }
 
 func TestARelayClaimsAKeyAfterItsDeferralHasBeenEnded(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	onEachStore(t, func(b *storeBundle) {
 		receiver := *b.reg.Receiver("crm")
 		receiver.Key, receiver.Flow = "api", &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(any) string { return "acme" })}

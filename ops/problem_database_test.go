@@ -130,7 +130,6 @@ func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
 }
 
 func TestStatusAndLimitsNameAFlowThatNoRelayApplies(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	key := waybill.KeyOf(func(key string) string { return key })
 	onEachStore(t, func(b *storeBundle) {
 		for name, flow := range map[string]waybill.Flow{"ledger": {Key: key, Ordered: true}, "mail": {Limit: waybill.Limit{Rate: 1}}} {

@@ -4,13 +4,11 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 func TestFindNamesOfTasks(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	onEachStore(t, func(b *storeBundle) {
 		plain, keyed := b.declareQueue("bulk", nil), b.declareQueue("ledger", &waybill.Flow{Ordered: true})
 		b.enqueue(2, plain, "email:send", "email:send", false)

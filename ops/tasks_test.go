@@ -11,7 +11,6 @@ import (
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -89,7 +88,6 @@ func TestFiguresAreExactWithDueRetries(t *testing.T) {
 }
 
 func TestTasksWithKeysShowTheirTypes(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	onEachStore(t, func(b *storeBundle) {
 		key := b.declareQueue("bulk", &waybill.Flow{Ordered: true})
 		b.enqueue(2, key, `say "hi"`, "acme", false)

@@ -20,7 +20,6 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
@@ -196,7 +195,6 @@ func (b *inspectBundle) wantLists(want string) {
 }
 
 func TestInspectorShowsHeldTasks(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	orderedStores(t, func(b *inspectBundle) {
 		b.enqueueKeyed("a1 b1 c1 a2")
 		b.enqueueKeyed("d1", hibiken.ProcessIn(2*time.Hour))
@@ -225,7 +223,6 @@ func TestInspectorShowsHeldTasks(t *testing.T) {
 }
 
 func TestOrderHoldsThroughTheInspector(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	orderedStores(t, func(b *inspectBundle) {
 		b.enqueueKeyed("a1:fail a2 a3 a4:fail a5:skip a6")
 		b.enqueueKeyed("a7", hibiken.ProcessIn(time.Hour))

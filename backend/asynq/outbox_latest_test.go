@@ -9,7 +9,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -26,7 +25,6 @@ func (b *inspectBundle) awaitReplaced(id string) {
 }
 
 func TestOnlyTasksWithAKeyAreReplaced(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	latestStores(t, func(b *inspectBundle) {
 		for _, id := range []string{"1", "2", "3", "4", "5", "6", "7"} {
 			b.enqueue(hibiken.NewTask("skip", nil), hibiken.TaskID(id))
@@ -39,7 +37,6 @@ func TestOnlyTasksWithAKeyAreReplaced(t *testing.T) {
 }
 
 func TestNewestTaskRunsAtTheEarliestTime(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	latestStores(t, func(b *inspectBundle) {
 		b.enqueueKeyed("a1 a2", hibiken.ProcessIn(time.Hour), hibiken.Retention(time.Hour))
 		b.enqueueKeyed("a3", hibiken.ProcessIn(5*time.Hour))
@@ -57,7 +54,6 @@ func TestNewestTaskRunsAtTheEarliestTime(t *testing.T) {
 }
 
 func TestNewestTaskKeepsItsProcessAt(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	latestStores(t, func(b *inspectBundle) {
 		tomorrow := time.Now().Add(24 * time.Hour).Truncate(time.Second)
 		b.enqueueKeyed("a1", hibiken.ProcessIn(time.Hour))
@@ -72,7 +68,6 @@ func TestNewestTaskKeepsItsProcessAt(t *testing.T) {
 }
 
 func TestNewerTaskPassesRetriedAndArchivedOnes(t *testing.T) {
-	stores.NotOnMySQL(t, "order and limits")
 	latestStores(t, func(b *inspectBundle) {
 		b.start()
 		b.enqueueKeyed("a1:fail")

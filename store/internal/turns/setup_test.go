@@ -63,7 +63,6 @@ var shop = stores.Options{Namespace: "shop", Shared: true, Conns: 10}
 
 func onEachStore(t *testing.T, reg *waybill.Registry, test func(*testBundle)) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "order and limits")
 	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setup(t, db, reg)) }, shop)
 }
 
