@@ -3,8 +3,13 @@ package mysql
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/waybill-go/waybill/internal/engine/batches"
+	"github.com/waybill-go/waybill/internal/engine/incoming"
+	"github.com/waybill-go/waybill/internal/engine/missed"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
@@ -35,23 +40,39 @@ func readNextDue(into *[]lanes.Next, receivers []string) sqldb.Statement {
 
 // Lanes is plumbing for relays: Lane for several lanes at once.
 func (s *Store) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
-	return s.db.lanes(ctx, names)
+	return s.db.lanes(ctx, names, nil)
 }
 
 func (d *database) Lane(ctx context.Context, lane string) (store.Lane, error) {
-	found, err := d.lanes(ctx, []string{lane})
+	found, err := d.lanes(ctx, []string{lane}, nil)
 	return found[lane], err
 }
 
-func (d *database) Poll(ctx context.Context, names []string) (map[string]store.Lane, port.Work, error) {
-	found, err := d.lanes(ctx, names)
-	return found, port.Work{}, err
+func (d *database) Poll(ctx context.Context, names []string) (found map[string]store.Lane, work port.Work, err error) {
+	found, err = d.lanes(ctx, names, &work)
+	return found, work, err
 }
 
-// FindWork finds none, because the features with such work have no SQL for MySQL.
-func (d *database) FindWork(context.Context) (port.Work, error) { return port.Work{}, nil }
+func (d *database) FindWork(ctx context.Context) (work port.Work, err error) {
+	var pauses []store.Pause
+	if err := d.Read(ctx, append(d.findWork(&work), sqldb.Query(&pauses, scan.Pause, pausesSQL))...); err != nil {
+		return work, fmt.Errorf("look for the work of services: %w", err)
+	}
+	work.ScheduleRuns = lanes.ScheduleRuns(pauses)
+	return work, nil
+}
 
-func (d *database) lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
+// findWork returns the statements that fill in work.
+func (d *database) findWork(work *port.Work) []sqldb.Statement {
+	probes := append(missed.Poll(d, &work.NextEvent), batches.Poll(d, &work.OpenBatches)...)
+	return slices.Concat(
+		incoming.Poll(d, &work.Incoming, &work.IncomingRetry),
+		sqldb.ReadProbes(probes...),
+		subscription.Poll(d, d.registry, &work.Placeholders))
+}
+
+// lanes also fills in work, unless that is nil.
+func (d *database) lanes(ctx context.Context, names []string, work *port.Work) (map[string]store.Lane, error) {
 	return rows.Lanes(d.registry, d.turns, names, func(receivers []string) (found rows.LaneRows, err error) {
 		found.Peek = &turns.Peek{}
 		statements := peekStatements(found.Peek, receivers)
@@ -60,8 +81,14 @@ func (d *database) lanes(ctx context.Context, names []string) (map[string]store.
 		}
 		statements = append(statements,
 			sqldb.Query(&found.Claimed, lanes.ScanClaimed, laneSQL), sqldb.Query(&found.Pauses, scan.Pause, pausesSQL))
+		if work != nil {
+			statements = append(statements, d.findWork(work)...)
+		}
 		if err := d.Read(ctx, statements...); err != nil {
 			return found, fmt.Errorf("read %s: %w", lanes.Describe(names), err)
+		}
+		if work != nil {
+			work.ScheduleRuns = lanes.ScheduleRuns(found.Pauses)
 		}
 		return found, nil
 	})

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/flowrows"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
@@ -44,9 +46,14 @@ func (d *database) Prune(ctx context.Context, request store.PruneRequest) (store
 			return store.Pruned{}, err
 		}
 		ids, next := request.Choose(old)
+		if !request.DryRun {
+			if err := missed.CheckBeforePrune(s.ctx, s.db, ids); err != nil {
+				return store.Pruned{}, err
+			}
+		}
 		batch, err := s.planPrune(request, ids, next)
 		if err == nil && !request.DryRun {
-			err = s.prune(batch)
+			err = s.prune(batch, request.Keep)
 		}
 		return batch.Pruned, err
 	})
@@ -165,7 +172,8 @@ func (s *step) planPrune(request store.PruneRequest, ids []int64, next int64) (_
 			read += 1 + event.attempts
 		}
 	}
-	return rows.FillPrune(request, due, next), nil
+	err = rows.KeepMembers(s.ctx, s.db, s, due)
+	return rows.FillPrune(request, due, next), err
 }
 
 const sumAttemptsSQL = `
@@ -191,8 +199,8 @@ func (s *step) addHistory(request store.PruneRequest, old []oldEvent) error {
 	return s.flush()
 }
 
-// prune deletes events, and old figures.
-func (s *step) prune(batch rows.PruneBatch) error {
+// prune deletes events, old figures, and the batches that ended more than keep ago.
+func (s *step) prune(batch rows.PruneBatch, keep time.Duration) error {
 	if err := taskrows.RecordPruned(s.ctx, s.db, s, batch.Whole); err != nil {
 		return err
 	}
@@ -207,7 +215,7 @@ func (s *step) prune(batch rows.PruneBatch) error {
 	s.delete(events, batch.Whole...)
 	s.update(events, `payload = NULL`, nil, batch.Emptied...)
 	s.change(deleteTalliesSQL, named.Args{"kept": rows.TalliesKept})
-	return nil
+	return s.Write(s.ctx, batches.Prune(s.db, keep)...)
 }
 
 // prunedAttemptsSQL also returns the minute of a success. The next heartbeat counts those of the last 15 seconds.
