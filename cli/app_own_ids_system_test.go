@@ -44,7 +44,7 @@ func withProducer(t *testing.T, test func(p *producer)) {
 		t.Cleanup(to.Close)
 		p.receivers = p.file("receivers.yaml", fmt.Sprintf(`receivers:
 - {key: a, event: 'order.*', http: '%[1]s/a', max_attempts: 1}
-- {key: b, event: order.placed, http: '%[1]s/b', subscribe: %[2]t}`, to.URL, db.Name != "mysql")) // see stores.NotOnMySQL
+- {key: b, event: order.placed, http: '%[1]s/b', subscribe: true}`, to.URL))
 		p.backend = "local:"
 		test(p)
 	})
@@ -141,7 +141,6 @@ func TestFindByOwnIDs(t *testing.T) {
 }
 
 func TestCancelAndRetryByOwnIDs(t *testing.T) {
-	stores.NotOnMySQL(t, "subscriptions")
 	withProducer(t, func(p *producer) {
 		p.arrives("") // b subscribes
 		p.order("placed", 1, "--dedupe-key", "k1", "--correlation-id", "kept")
@@ -177,7 +176,6 @@ func TestCancelAndRetryByOwnIDs(t *testing.T) {
 }
 
 func TestOwnIDsOfIncomingRows(t *testing.T) {
-	stores.NotOnMySQL(t, "rows from SQL")
 	withProducer(t, func(p *producer) {
 		p.order("paid", 1, "--correlation-id", "req", "--dedupe-key", "used")
 		p.db.Exec(`INSERT INTO #incoming (name, payload, dedupe_key, correlation_id, due_at) VALUES
@@ -206,7 +204,6 @@ func TestOwnIDsOfIncomingRows(t *testing.T) {
 }
 
 func TestOwnIDsOfOldEvents(t *testing.T) {
-	stores.NotOnMySQL(t, "rows from SQL")
 	withProducer(t, func(p *producer) {
 		p.order("paid", 1, "--correlation-id", "req", "--dedupe-key", "old")
 		p.order("paid", 400, "--correlation-id", "req")

@@ -54,8 +54,7 @@ func TestCommandsOnMySQL(t *testing.T) {
 			log, stop := b.start("run", "--admin", admin, "--log-level", "debug")
 			uiLog, _ := b.start("ui", "--listen", dashboard, "--log-level", "debug")
 			poll.Until(t, "the failure", func() bool { return strings.Contains(b.run("status").out, "bridge retry") })
-			b.mentions("missed events are not checked on MySQL", "status")
-			shown := awaitPage(t, admin+"/metrics", `receiver="bad"`) + awaitPage(t, dashboard, "not checked on MySQL")
+			shown := awaitPage(t, admin+"/metrics", `receiver="bad"`) + awaitPage(t, dashboard, "bad")
 			for _, page := range []string{
 				"/api/", "/receivers", "/receiver?name=bad", "/deliveries", "/event/1", "/errors", "/sizing",
 			} {
@@ -129,12 +128,8 @@ func TestMySQLRefusesFeaturesByName(t *testing.T) {
 		"limit good --rate 5":                  "order and limits",
 		"pause keyed --target a --reason test": "order and limits",
 		"limit":                                "order and limits",
-		"subscriptions":                        "subscriptions",
 		"schedules":                            "schedules",
 		"batches":                              "batches",
-		"unsubscribe good":                     "subscriptions",
-		"incoming":                             "rows from SQL",
-		"dismiss missed":                       "checks for missed events",
 	} {
 		b.fails(1, []string{"no " + feature + " on MySQL"}, strings.Fields(command)...)
 	}
@@ -145,7 +140,6 @@ func TestMySQLRefusesFeaturesByName(t *testing.T) {
 		"flow: {by: id, ordered: true}":               "order and limits",
 		"flow: {by: id, ordered: true, latest: true}": "order and limits",
 		"flow: {limit: {rate: 5}}":                    "order and limits",
-		"subscribe: true":                             "subscriptions",
 	} {
 		b.receivers = b.file("feature.yaml", "receivers: [{key: a, event: e, exec: ['true'], "+option+"}]")
 		for _, command := range []string{"fire e --payload 1", "run", "relay", "worker"} {

@@ -17,7 +17,6 @@ type producer struct{ *storeBundle }
 
 func withProducers(t *testing.T, test func(p *producer)) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "rows from SQL")
 	stores.Each(t, func(t *testing.T, db *stores.Database) { test(&producer{setupStore(t, db)}) })
 }
 

@@ -32,7 +32,6 @@ func setupMissed(t *testing.T, db *stores.Database) *missedBundle {
 
 func missedOnEachStore(t *testing.T, test func(b *missedBundle)) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "checks for missed events")
 	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setupMissed(t, db)) }, shared)
 }
 

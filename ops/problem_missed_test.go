@@ -289,18 +289,18 @@ func TestMissedEventOfALongTransaction(t *testing.T) {
 
 func TestMissedAfterTheIDsAreSetBack(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setupMissed(t, stores.Postgres(t, shared))
+	stores.EachServer(t, func(t *testing.T, db *stores.Database) {
+		b := setupMissed(t, db)
 		worker := b.started(crmOfOrders)
 		pass := b.relay(worker)
 		b.fire(b.tool, "page.viewed", 10)
 		pass()
-		b.db.Exec(`TRUNCATE waybill.event RESTART IDENTITY`)
+		db.Exec(`TRUNCATE #event` + stores.Pick(db, map[string]string{"postgres": ` RESTART IDENTITY`, "mysql": ``}))
 		pass()
 		b.fire(b.tool, "order.placed", 2)
 		pass()
 		b.want("missed crm 2")
-	})
+	}, shared)
 }
 
 func TestMissedLargeBacklogIsReadInPart(t *testing.T) {

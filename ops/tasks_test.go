@@ -9,7 +9,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/stored"
-	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -49,11 +48,7 @@ func (b *storeBundle) receiverInStatus(key string) *ops.Receiver {
 	b.Helper()
 	report, err := ops.Status(b.Context(), b, nil)
 	b.must(err)
-	var warnings []string
-	if bubble.IsSubtest(b, "mysql") { // see stores.NotOnMySQL
-		warnings = []string{"missed events are not checked on MySQL: declare all receivers in each program that fires"}
-	}
-	equal(b, "warnings", report.Warnings, warnings)
+	equal(b, "warnings", report.Warnings, []string(nil))
 	for _, receiver := range report.Receivers {
 		if receiver.Key == key {
 			return receiver

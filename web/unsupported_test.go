@@ -18,7 +18,7 @@ func TestPagesOfFeaturesWorkOrAreRefusedByName(t *testing.T) {
 			"limits": "order and limits", "schedules": "schedules", "batches": "batches", "incoming": "rows from SQL",
 		} {
 			for _, path := range []string{page, "api/" + page} {
-				if bubble.IsSubtest(b.t, "mysql") {
+				if bubble.IsSubtest(b.t, "mysql") && page != "incoming" {
 					b.shows(b.get("ada", path), 400, "no "+feature+" on MySQL")
 				} else {
 					b.shows(b.get("ada", path), 200)

@@ -32,13 +32,17 @@ func TestManual(t *testing.T) {
 	}
 	const python, node = "python3 destination.py", "node destination.js"
 	test := func(name, destination string, f func(*testBundle)) {
-		t.Run(name, func(t *testing.T) { f(setup(t, bridge, strings.TrimSpace(string(modules)), destination)) })
+		t.Run(name, func(t *testing.T) {
+			f(setup(t, bridge, strings.TrimSpace(string(modules)), destination, strings.HasSuffix(name, "MySQL")))
+		})
 	}
 	test("quickstart with Python", python, quickstart)
 	test("quickstart with Node", node, quickstart)
 	test("Django", python, producer("/usr/bin/python3", "with_django.py", "models.Model"))
 	test("SQLAlchemy", python, producer("/usr/bin/python3", "with_sqlalchemy.py", "sa.table"))
 	test("pg", node, producer("node", "with_pg.js", "client.query"))
+	test("Django on MySQL", python, producer("/usr/bin/python3", "with_django.py", "models.Model"))
+	test("mysql2 on MySQL", node, producer("node", "with_mysql2.js", "connection.execute"))
 	test("models of the whole table", python, wholeModels)
 }
 
@@ -71,7 +75,11 @@ func quickstart(b *testBundle) {
 // 1, 3 and 4, and rolls back order 2. Order 3 is due at the time in its argument, and order 4 in the year 2090.
 func producer(program, script, inBlock string) func(*testBundle) {
 	return func(b *testBundle) {
-		b.write(script, strings.Replace(read(b.T, "testdata/"+script), "\nBLOCK\n", "\n"+block(b.T, inBlock), 1))
+		code := block(b.T, inBlock)
+		if b.mysql != "" {
+			code = strings.Replace(code, `'"waybill"."incoming"'`, `"waybill_incoming"`, 1)
+		}
+		b.write(script, strings.Replace(read(b.T, "testdata/"+script), "\nBLOCK\n", "\n"+code, 1))
 		due := time.Now().Add(8 * time.Second).Truncate(time.Second)
 		b.shell(fmt.Sprint("TZ=Asia/Tokyo ", program, " ", script, " ", due.Unix()))
 		b.start("./bridge run")
@@ -82,11 +90,21 @@ func producer(program, script, inBlock string) func(*testBundle) {
 		}
 		poll.Until(b, "order 1", func() bool { return len(b.received()) > 1 })
 		b.expect(first, third)
-		const owed = `psql "$WAYBILL_STORE" -XAtc "SELECT due_at AT TIME ZONE 'UTC' FROM waybill.delivery WHERE due_at > now()"`
-		if got := b.shell(owed); got != "2090-01-06 09:00:00\n" {
+		if got := b.laterDueTimes(); got != "2090-01-06 09:00:00\n" {
 			b.Errorf("later deliveries are due at %q", got)
 		}
 	}
+}
+
+func (b *testBundle) laterDueTimes() string {
+	if b.mysql == "" {
+		const owed = `psql "$WAYBILL_STORE" -XAtc "SELECT due_at AT TIME ZONE 'UTC' FROM waybill.delivery WHERE due_at > now()"`
+		return b.shell(owed)
+	}
+	var micros int64
+	const owed = `SELECT sum(due_at) FROM waybill_delivery WHERE due_at > UNIX_TIMESTAMP(NOW(6)) * 1000000`
+	b.check(services.MySQLPool(b.T, b.mysql).QueryRow(owed).Scan(&micros))
+	return time.UnixMicro(micros).UTC().Format("2006-01-02 15:04:05.999999\n")
 }
 
 // A generated model has all columns, and writes its own defaults into them.
@@ -110,10 +128,11 @@ type testBundle struct {
 	dir, address string
 	env          []string // PRODUCER is the URL of a role with the grants of the page
 	destination  *process.Process
+	mysql        string // the URL of the store, unless that is in PostgreSQL
 	log          string // of the last relay --once
 }
 
-func setup(t *testing.T, bridge, nodeModules, destination string) *testBundle {
+func setup(t *testing.T, bridge, nodeModules, destination string, onMySQL bool) *testBundle {
 	t.Parallel()
 	b := &testBundle{T: t, dir: t.TempDir(), env: append(os.Environ(), "NODE_PATH="+nodeModules)}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -127,15 +146,13 @@ func setup(t *testing.T, bridge, nodeModules, destination string) *testBundle {
 	}
 	b.check(os.Symlink(bridge, filepath.Join(b.dir, "bridge")))
 
-	database := services.Postgres(t)
-	steps := strings.NewReplacer("createdb shop", "", "postgres://localhost/shop", "'"+database+"'")
-	b.env = strings.Split(b.shell("{\n"+steps.Replace(block(t, "createdb"))+"} >&2; env -0"), "\x00")
-	role, roleURL := services.PostgresRole(t, database)
-	psql(t, database, "-c", grantsFor(t, role))
-	producer, err := url.Parse(roleURL)
-	b.check(err)
-	producer.Scheme = "postgresql" // SQLAlchemy accepts no other name
-	b.env = append(b.env, "PRODUCER="+producer.String())
+	if onMySQL {
+		b.mysql = services.MySQL(t)
+		b.migrate(b.mysql)
+		b.env = append(b.env, "PRODUCER="+mysqlProducer(t, b.mysql, ""))
+	} else {
+		b.usePostgres()
+	}
 
 	block(t, destination+" &")
 	listener.Close()
@@ -148,6 +165,22 @@ func setup(t *testing.T, bridge, nodeModules, destination string) *testBundle {
 		return err == nil && conn.Close() == nil
 	})
 	return b
+}
+
+func (b *testBundle) migrate(database string) {
+	steps := strings.NewReplacer("createdb shop", "", "postgres://localhost/shop", "'"+database+"'")
+	b.env = strings.Split(b.shell("{\n"+steps.Replace(block(b.T, "createdb"))+"} >&2; env -0"), "\x00")
+}
+
+func (b *testBundle) usePostgres() {
+	database := services.Postgres(b.T)
+	b.migrate(database)
+	role, roleURL := services.PostgresRole(b.T, database)
+	psql(b.T, database, "-c", grantsFor(b.T, role))
+	producer, err := url.Parse(roleURL)
+	b.check(err)
+	producer.Scheme = "postgresql" // SQLAlchemy accepts no other name
+	b.env = append(b.env, "PRODUCER="+producer.String())
 }
 
 func (b *testBundle) check(err error) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,6 +34,31 @@ func TestPsql(t *testing.T) {
 	t.Parallel()
 	url := services.Postgres(t)
 	expectOrder(t, url, order{1, email}, func() { psql(t, url, "-v", "email="+email, "-f", "order.sql") })
+}
+
+// The user has only the grant of the page, and those for its own table.
+func TestMySQLClient(t *testing.T) {
+	t.Parallel()
+	database := services.MySQL(t)
+	expectOrder(t, database, order{1, email}, func() {
+		config := services.MySQLConfig(t, mysqlProducer(t, database, "GRANT CREATE, INSERT ON orders TO shop_python"))
+		host, port, _ := net.SplitHostPort(config.Addr)
+		client := exec.CommandContext(t.Context(), "mariadb", "--no-defaults", "--default-character-set=utf8mb4",
+			"--init-command=SET @email = '"+strings.ReplaceAll(email, "'", "''")+"'",
+			"-h", host, "-P", port, "-u", config.User, config.DBName)
+		client.Env, client.Stdin = append(os.Environ(), "MYSQL_PWD="+config.Passwd), strings.NewReader(read(t, "order_mysql.sql"))
+		if out, err := client.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	})
+}
+
+// mysqlProducer returns the URL of a user with the grant of the page, and with further ones.
+func mysqlProducer(t *testing.T, database, grants string) string {
+	user, url := services.MySQLUser(t, database)
+	grants = "REVOKE ALL ON * FROM shop_python; " + block(t, "ON waybill_incoming TO") + grants
+	services.MySQLExec(t, database, strings.ReplaceAll(strings.TrimSpace(grants), "shop_python", user))
+	return url
 }
 
 func TestTrigger(t *testing.T) {

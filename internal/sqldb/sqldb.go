@@ -92,6 +92,29 @@ type Statement struct {
 	Long bool
 	// Err is why the statement could not be built. The call returns it, and changes nothing.
 	Err error
+
+	// The other fields are for MySQL.
+	Rows *Selection
+	// Locks replaces the text of a statement. It locks these names until the end of the transaction, or fails at once.
+	Locks []string
+	// Uncommitted makes a Read see the changes of open transactions too.
+	Uncommitted bool
+}
+
+// Selection is for MySQL, where a statement that searches and locks would wait for each open transaction that it meets.
+// The store finds the rows without locks, and then locks those that no other transaction has locked. Statement.Each gets
+// these rows by id. Then Statement.Text, unless it is empty, runs with some of their ids at a time as @locked.
+type Selection struct {
+	Table     string
+	Find      string // returns the ids
+	Condition string // must still hold when a row is locked
+	Columns   string // for Statement.Each; the default is the id
+}
+
+// Of returns the statement with a Selection, which can be nil.
+func (s Statement) Of(rows *Selection) Statement {
+	s.Rows = rows
+	return s
 }
 
 // Exec returns a statement without rows.
@@ -167,8 +190,15 @@ func ReadProbes(probes ...Probe) []Statement {
 }
 
 // ReadLocked runs reads after a statement that tries to take a lock, and reports whether that has returned true. The
-// text of that statement is empty for a database in which the transaction of db already excludes all other writers.
+// statement is empty for a database in which the transaction of db already excludes all other writers.
 func ReadLocked(ctx context.Context, db Tables, tryLock Statement, reads ...Statement) (locked bool, err error) {
+	if len(tryLock.Locks) > 0 {
+		if err := db.WriteAndLock(ctx, Statement{Locks: tryLock.Locks}); IsLocked(db, err) {
+			return false, nil
+		} else if err != nil {
+			return false, err
+		}
+	}
 	if tryLock.Text == "" {
 		return true, db.Read(ctx, reads...)
 	}

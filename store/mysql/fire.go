@@ -13,17 +13,20 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/engine/relayed"
 	"github.com/waybill-go/waybill/internal/engine/tracing"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
-// Fire is two INSERTs, and only a key makes it lock a row: see keys.go. It needs no savepoint, which would triple its
-// round trips, because it checks the keys before it writes.
+// Fire is two INSERTs in the transaction and one read on the side pool: see fire_subscribers.go. Only a key makes it
+// lock a row: see keys.go. It needs no savepoint, which would triple its round trips, because it checks the keys before
+// it writes.
 func (d *database) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {
 	in := d.withTx(tx)
 	if err := cmp.Or(in.bound.err, d.awaitCheck(ctx)); err != nil {
@@ -94,16 +97,24 @@ func (d *database) fire(ctx context.Context, by firer, events ...any) (ids []int
 		defer cancel()
 	}
 	err = d.savepoint(ctx, func(s *step) (err error) {
-		if by == ownTx || (by == callerOfFire && s.fitsOneStatement(plans[0])) {
+		withSavepoint := s.bounds
+		if by != storeInTx {
 			s.bounds = bounds{}
 		}
 		if err := s.lockOrderedKeys(slices.Concat(column(plans, d.orderedKeysOf)...)); err != nil {
 			return err
 		}
-		if ids, err = s.takeKeys(plans); err != nil {
+		planned, err := s.deliveriesOf(plans)
+		if err != nil {
 			return err
 		}
-		ids, err = s.insertPlans(plans)
+		if planned, ids, err = s.takeKeysOf(plans, planned); err != nil {
+			return err
+		}
+		if by == callerOfFire && !s.fitOneStatement(planned) {
+			s.bounds, s.begun, s.sentBegin = withSavepoint, false, false // it has only taken locks so far
+		}
+		ids, err = s.insertPlans(plans, planned)
 		return err
 	})
 	switch {
@@ -115,23 +126,37 @@ func (d *database) fire(ctx context.Context, by firer, events ...any) (ids []int
 	return ids, fmt.Errorf("fire %s: %w", store.EventNames(plans), err)
 }
 
-func (s *step) fitsOneStatement(plan *waybill.Plan) bool {
-	return len(plan.Deliveries) <= 1 || len(chunksOf(s.deliveryRows(0, plan.Deliveries, new(turns.Fired)))) == 1
+// takeKeysOf is takeKeys that also returns the deliveries to write. If a relay fires for a producer that has left, a
+// unique key in use only drops its delivery.
+func (s *step) takeKeysOf(plans []*waybill.Plan, planned []newDelivery) (_ []newDelivery, holder []int64, err error) {
+	if !relayed.From(s.ctx).OnBehalf() {
+		holder, err = s.takeKeys(plans)
+		return planned, holder, err
+	}
+	onlyDedupeKey := func(plan *waybill.Plan) *waybill.Plan {
+		return &waybill.Plan{Event: plan.Event, DedupeKey: plan.DedupeKey}
+	}
+	if holder, err = s.takeKeys(column(plans, onlyDedupeKey)); err != nil {
+		return nil, holder, err
+	}
+	planned, err = withFreeKeys(s, planned, func(p newDelivery) [2]string { return uniqueKeysOf(p.PlannedDelivery) }, nil)
+	return planned, nil, err
 }
 
-func (s *step) insertPlans(plans []*waybill.Plan) ([]int64, error) {
+func (s *step) fitOneStatement(planned []newDelivery) bool {
+	return len(planned) <= 1 || len(chunksOf(column(planned, s.deliveryRow))) == 1
+}
+
+// insertPlans takes the result of deliveriesOf.
+func (s *step) insertPlans(plans []*waybill.Plan, planned []newDelivery) ([]int64, error) {
 	ids, err := s.insertEvents(plans)
 	if err != nil {
 		return nil, err
 	}
-	var values [][]any
-	var held turns.Fired
-	for i, plan := range plans {
-		values = append(values, s.deliveryRows(ids[i], plan.Deliveries, &held)...)
+	for i, p := range planned {
+		planned[i].event = ids[p.event]
 	}
-	s.requestTurnsOfFired(held)
-	s.insertAll(insertDeliveriesSQL, values)
-	s.addsRows = len(values) > 0
+	s.insertDeliveries(planned)
 	if err := s.flush(); err != nil {
 		if s.bounds.undo == nil { // the caller could ignore the error, and commit
 			s.deleteFired(ids)
@@ -203,25 +228,42 @@ INSERT INTO waybill_delivery (event_id, receiver, target, max_attempts, availabl
        session_id)
 VALUES @rows`
 
-// deliveryRows adds the keys of the rows that it holds to held. If that is nil, all are ordinary rows.
-func (s *step) deliveryRows(event int64, planned []waybill.PlannedDelivery, held *turns.Fired) [][]any {
-	return column(planned, func(p waybill.PlannedDelivery) []any {
-		due := s.db.fromNow(p.Delay)
-		if !p.DueAt.IsZero() {
-			due = expression{`GREATEST(%s, %s)`, []any{s.db.fromNow(0), p.DueAt}}
+// newDelivery is a row of insertDeliveriesSQL.
+type newDelivery struct {
+	waybill.PlannedDelivery
+	event    int64
+	key      stored.Key // its available_at, if it is held or a new placeholder
+	ordinary bool       // keeps it from being held
+}
+
+// insertDeliveries holds the rows that must wait for the turn of their key.
+func (s *step) insertDeliveries(planned []newDelivery) {
+	var held turns.Fired
+	values := column(planned, func(p newDelivery) []any {
+		if p.key == 0 && !p.ordinary {
+			p.key = held.Hold(s.db.registry, p.PlannedDelivery)
 		}
-		var availableAt any = due
-		if held != nil {
-			if key := held.Hold(s.db.registry, p); key != 0 {
-				availableAt = key
-			}
-		}
-		keys := uniqueKeysOf(p)
-		return []any{
-			event, p.Receiver, p.Target, p.MaxAttempts, availableAt, due, sqldb.OrNull(keys[0]), sqldb.OrNull(keys[1]),
-			thisSession,
-		}
+		return s.deliveryRow(p)
 	})
+	s.requestTurnsOfFired(held)
+	s.insertAll(insertDeliveriesSQL, values)
+	s.addsRows = len(values) > 0
+}
+
+func (s *step) deliveryRow(p newDelivery) []any {
+	due := s.db.fromNow(p.Delay)
+	if !p.DueAt.IsZero() {
+		due = expression{`GREATEST(%s, %s)`, []any{s.db.fromNow(0), p.DueAt}}
+	}
+	var availableAt any = due
+	if p.key != 0 {
+		availableAt = p.key
+	}
+	keys := uniqueKeysOf(p.PlannedDelivery)
+	return []any{
+		p.event, p.Receiver, p.Target, p.MaxAttempts, availableAt, due, sqldb.OrNull(keys[0]), sqldb.OrNull(keys[1]),
+		thisSession,
+	}
 }
 
 // requestTurnsOfFired makes a claim look at the keys of new held rows. It precedes them, because a held row without its

@@ -275,7 +275,7 @@ func (s *step) lockInOrder(digests []string, ids map[string]int64) (missing []st
 			n++
 		}
 		ascending := column(digests[:n], func(digest string) int64 { return ids[digest] })
-		locked, err := lock(s, scan.One[int64], selection{keyRows, `id`, `true`, nil, awaitLocked}, ascending)
+		locked, err := lock(s, scan.One[int64], selection{keyRows, `id`, `true`, nil, s.keyLock()}, ascending)
 		if err != nil || len(locked) < n {
 			return digests, err
 		}

@@ -64,11 +64,9 @@ func (d *database) FindWork(ctx context.Context) (work port.Work, err error) {
 
 // findWork returns the statements that fill in work.
 func (d *database) findWork(work *port.Work) []sqldb.Statement {
-	probes := append(missed.Poll(d, &work.NextEvent), batches.Poll(d, &work.OpenBatches)...)
-	return slices.Concat(
-		incoming.Poll(d, &work.Incoming, &work.IncomingRetry),
-		sqldb.ReadProbes(probes...),
-		subscription.Poll(d, d.registry, &work.Placeholders))
+	probes := slices.Concat(
+		incoming.Probes(d, &work.Incoming, &work.IncomingRetry), missed.Poll(d, &work.NextEvent), batches.Poll(d, &work.OpenBatches))
+	return append(sqldb.ReadProbes(probes...), subscription.Poll(d, d.registry, &work.Placeholders)...)
 }
 
 // lanes also fills in work, unless that is nil.

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -19,10 +21,11 @@ import (
 // MySQL has no notifications, so a watch looks for due rows every NotifyInterval. It is one statement for the whole
 // process. It cannot look only for higher ids, because transactions do not commit in the order of their ids. So it reads
 // the rows that have become due in the last seconds, and notifies a lane if one of them is new. Older rows are left to
-// the relay's poll. Otherwise the backlog of a paused receiver would keep its relay busy.
+// the relay's poll. Otherwise the backlog of a paused receiver would keep its relay busy. The same statement looks for
+// new placeholders and incoming rows.
 
 const (
-	watchEvery  = 50 * time.Millisecond
+	watchEvery  = 60 * time.Millisecond // with the polls, an idle process stays below 25 statements a second
 	watchedTime = 10 * time.Second
 	watchedRows = 100 // of a lane; with more, each look notifies it
 )
@@ -84,6 +87,13 @@ func (d *database) watch(ctx context.Context, notify func(lane string)) error {
 // because a row can become due again between two looks.
 type dueRow struct{ id, availableAt int64 }
 
+// newestRowsSQL is a branch of a look for rows without a due time. One dueRow stands for the first rows of a selection,
+// and changes with them. So a backlog that waits notifies no lane.
+func newestRowsSQL(lane, selection string) string {
+	return `(SELECT ` + lane + `, max(id), CAST(bit_xor(crc32(id)) AS SIGNED)
+  FROM (SELECT id FROM ` + selection + limitSQL(watchedRows) + `) AS newest HAVING count(*) > 0)`
+}
+
 // look returns the rows that have just become due, by lane.
 func (d *database) look(ctx context.Context) (map[string][]dueRow, error) {
 	var args rows.Where
@@ -97,6 +107,15 @@ func (d *database) look(ctx context.Context) (map[string][]dueRow, error) {
 			`(SELECT `+name+`, -id, noted_at FROM waybill_flow_note FORCE INDEX (by_time)
  WHERE receiver IN (`+receivers+`) AND noted_at`+recently+`)`)
 	}
+	for _, receiver := range d.registry.Receivers("") {
+		if subscription.Plans(receiver) {
+			branches = append(branches, newestRowsSQL(args.Param(receiver.Lane), `waybill_delivery FORCE INDEX (by_due)
+ WHERE status = 'pending' AND receiver = `+args.Param(stored.PlaceholderReceiver(receiver.Key))+`
+ ORDER BY available_at DESC, id DESC`))
+		}
+	}
+	branches = append(branches, newestRowsSQL(`''`, `waybill_incoming FORCE INDEX (by_retry)
+ WHERE retry_at IS NULL ORDER BY id DESC`)) // for all lanes
 	found := map[string][]dueRow{}
 	each := func(r scan.Row) error {
 		var lane string

@@ -38,7 +38,7 @@ func TestTheWatchFindsACommitAfterHigherIDs(t *testing.T) {
 		s.equal("notifications at the store's own commit", notifications(), int64(1))
 
 		s.must(slow.Commit())
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(60 * time.Millisecond)
 		s.equal("notifications after the slow commit", notifications(), int64(1))
 	})
 }

@@ -123,7 +123,7 @@ func (t replayTables) Write(ctx context.Context, batch []replay.Row) ([]replay.D
 		fresh, err = withFreeKeys(s, fresh, func(r replay.Row) [2]string { return uniqueKeysOf(r.PlannedDelivery) }, nil)
 		var values [][]any
 		for _, r := range fresh {
-			values = append(values, s.deliveryRows(r.Event, []waybill.PlannedDelivery{r.PlannedDelivery}, nil)...)
+			values = append(values, s.deliveryRow(newDelivery{PlannedDelivery: r.PlannedDelivery, event: r.Event}))
 			written = append(written, replay.DeliveryKey{Event: r.Event, Target: r.Target})
 		}
 		if err != nil {

@@ -31,7 +31,7 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 
 // retryPending ends backoffs. A delivery that was never due keeps its time, unless the filter says otherwise.
 func (s *step) retryPending(filter store.Filter) (int, error) {
-	waits := `status = 'pending' AND ` + nextAttemptSQL + ` > @now`
+	waits := `status = 'pending' AND ` + nextAttemptSQL + ` > @now AND ` + notNewPlaceholderSQL
 	if !filter.Early {
 		waits += ` AND due_at <= @now`
 	}
@@ -48,6 +48,9 @@ func (s *step) retryPending(filter store.Filter) (int, error) {
 	s.makeDue(s.db.fromNow(0), column(locked, idOfRow)...)
 	return len(locked), s.requestTurnsOfChanged(locked, turns.Resume)
 }
+
+// notNewPlaceholderSQL keeps a retry from new placeholders that are due, because they would lose their order.
+const notNewPlaceholderSQL = `(available_at <> ` + ownKeySQL + ` OR available_at = due_at OR target <> '')`
 
 // makeDue gives pending rows a time that has come. A held row keeps its place among those of its key.
 func (s *step) makeDue(at any, ids ...int64) {

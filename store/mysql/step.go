@@ -27,6 +27,7 @@ type step struct {
 	err       error    // of a statement that could not be built
 	notified  []string // lanes, for the commit
 	addsRows  bool     // makes the watch look after the commit
+	noWait    bool     // for the locks of keys
 }
 
 // bounds are the statements around the writes of a step.
@@ -190,7 +191,7 @@ func query[T any](s *step, read func(scan.Row, *T) error, text string, args ...a
 // Write implements sqldb.Writer. It uses the context of the step, which has the timeout.
 func (s *step) Write(_ context.Context, statements ...sqldb.Statement) error {
 	s.begin()
-	return s.run(statements...)
+	return s.runAll(statements)
 }
 
 func (s *step) WriteAndNotify(ctx context.Context, lane string, statements ...sqldb.Statement) error {

@@ -22,7 +22,10 @@ func (d *database) Read(ctx context.Context, statements ...sqldb.Statement) erro
 	if slices.ContainsFunc(statements, func(s sqldb.Statement) bool { return s.Long }) {
 		d = d.searching()
 	}
-	return d.step(ctx, func(s *step) error { return s.run(statements...) })
+	if slices.ContainsFunc(statements, func(s sqldb.Statement) bool { return s.Uncommitted }) {
+		d = d.aside(uncommitted)
+	}
+	return d.step(ctx, func(s *step) error { return s.runAll(statements) })
 }
 
 func (d *database) Write(ctx context.Context, statements ...sqldb.Statement) error {

@@ -9,7 +9,7 @@ from django.db import models, transaction
 
 if __name__ == "__main__":  # a model needs an installed app, so this file is imported again as one
     url = urlsplit(os.environ["PRODUCER"])
-    database = dict(ENGINE="django.db.backends.postgresql", NAME=url.path[1:], HOST=url.hostname, PORT=url.port,
+    database = dict(ENGINE="django.db.backends." + url.scheme, NAME=url.path[1:], HOST=url.hostname, PORT=url.port,
                     USER=url.username, PASSWORD=url.password)
     settings.configure(DATABASES={"default": database}, USE_TZ=True, DEFAULT_AUTO_FIELD="django.db.models.BigAutoField",
                        INSTALLED_APPS=["shop"])

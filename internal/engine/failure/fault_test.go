@@ -103,7 +103,6 @@ func TestEventWithoutAReceiverIsAProblem(t *testing.T) {
 			t.Errorf("%d failure events, want 1", n)
 		}
 
-		stores.NotOnMySQL(t, "subscriptions")
 		other := setup(t, db)
 		other.declareRefund(nil, waybill.Options{Lane: "money", Subscribe: true})
 		other.start()

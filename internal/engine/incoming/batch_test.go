@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/documented"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -30,6 +31,8 @@ func withFaultyTargets(b *testBundle) {
 			err = errors.New("no such customer")
 		case j.Name == "query" && b.db.Pool != nil:
 			_, err = postgres.TxFrom(ctx).Exec(ctx, `SELECT * FROM no_such_table`)
+		case j.Name == "query" && b.db.Name == "mysql":
+			_, err = mysql.TxFrom(ctx).ExecContext(ctx, `SELECT * FROM no_such_table`)
 		case j.Name == "query":
 			_, err = sqlite.TxFrom(ctx).ExecContext(ctx, `SELECT * FROM no_such_table`)
 		case j.Name == "disconnect":
@@ -51,6 +54,7 @@ func TestRowsThatCannotBeFiredStayAndDelayNoOther(t *testing.T) {
 		}
 		b.db.Exec(stores.Pick(b.db, map[string]string{
 			"postgres": `ALTER TABLE #event ADD CONSTRAINT no_secrets CHECK (name <> 'secret')`,
+			"mysql":    `ALTER TABLE #event ADD CONSTRAINT no_secrets CHECK (name <> 'secret')`,
 			"sqlite": `CREATE TRIGGER t BEFORE INSERT ON #event WHEN new.name = 'secret'
 				BEGIN SELECT RAISE(ABORT, 'no_secrets'); END`,
 		}))
@@ -78,6 +82,9 @@ func TestRowsThatCannotBeFiredStayAndDelayNoOther(t *testing.T) {
 				badRow{"", `'other', '{'`, "not JSON"},
 				badRow{"", `x'ff00', '{}'`, "event name"},
 				badRow{", version, inserted_at", `'other', '{}', 'two', 'now'`, "version"})
+		}
+		if b.db.Name == "mysql" {
+			bad = append(bad, badRow{"", `'other', '{'`, "not JSON"})
 		}
 		good := numbered("a", len(bad))
 		for i, row := range bad {
@@ -224,7 +231,9 @@ func TestRowThatIsTooLargeFailsWithItsSize(t *testing.T) {
 	documented.CompareLimits(t, "incoming", map[string]int64{"incoming row": incoming.MaxSize})
 	onEachStore(t, func(b *testBundle) {
 		const size = incoming.MaxSize
-		text := fmt.Sprintf(stores.Pick(b.db, map[string]string{"postgres": `repeat('x', %d)`, "sqlite": `printf('%%.%dc', 'x')`}), size)
+		text := fmt.Sprintf(stores.Pick(b.db, map[string]string{
+			"postgres": `repeat('x', %d)`, "mysql": `repeat('x', %d)`, "sqlite": `printf('%%.%dc', 'x')`,
+		}), size)
 		b.db.Exec(`INSERT INTO #incoming (name, payload, correlation_id) VALUES ('job', '{}', ` + text + `)`)
 		b.insert("a1")
 		b.once()

@@ -12,7 +12,6 @@ import (
 // A model that was generated from the table has all columns, and writes those without a value too.
 func TestColumnsWithoutAValue(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "rows from SQL")
 	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
 		b := setup(t, db)
 		b.db.Exec(`INSERT INTO #incoming (name, payload, version, headers, dedupe_key, correlation_id, occurred_at,

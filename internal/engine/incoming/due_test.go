@@ -103,8 +103,10 @@ func TestDueAtWithOrderAndLatest(t *testing.T) {
 		b.insertDue("c1", "2020-01-01")
 		b.once()
 		// An older release does this at its start, and then plans those placeholders without their due time.
-		newPlaceholder := stores.Pick(b.db, map[string]string{"postgres": stored.PostgresOwnKey, "sqlite": stored.MicrosOwnKey})
-		b.db.Exec(`UPDATE #delivery SET available_at = ` + newPlaceholder + ` WHERE receiver LIKE 'waybill.plan.%'`)
+		if b.hasOlderRelays() {
+			newPlaceholder := stores.Pick(b.db, map[string]string{"postgres": stored.PostgresOwnKey, "sqlite": stored.MicrosOwnKey})
+			b.db.Exec(`UPDATE #delivery SET available_at = ` + newPlaceholder + ` WHERE receiver LIKE 'waybill.plan.%'`)
+		}
 		if waiting := b.db.Count("delivery WHERE available_at = due_at"); waiting != 4 {
 			b.Errorf("%d placeholders wait for their due time, want those of a1 and b2 for both subscribers", waiting)
 		}
@@ -156,10 +158,13 @@ func (b *testBundle) jobsByReceiver() map[string]string {
 	return jobs
 }
 
+// hasOlderRelays reports whether triggers keep due times from releases without due_at. No such release runs on MySQL.
+func (b *testBundle) hasOlderRelays() bool { return b.db.Name != "mysql" }
+
 // wantHidden checks that an older relay finds no row before a time. It reads those without a later retry_at.
 func (b *testBundle) wantHidden(until time.Time) {
 	b.Helper()
-	if n := b.db.Count("incoming WHERE retry_at IS NULL OR retry_at < " + b.db.Time(until)); n > 0 {
+	if n := b.db.Count("incoming WHERE retry_at IS NULL OR retry_at < " + b.db.Time(until)); n > 0 && b.hasOlderRelays() {
 		b.Errorf("an older relay would fire %d rows before %s", n, until)
 	}
 }
@@ -195,12 +200,15 @@ func TestWrongDueAtCanBeCorrected(t *testing.T) {
 		listed, _, err := ops.ListIncoming(b.Context(), b.store, ops.IncomingFilter{Failed: true}, false)
 		b.check(err)
 		for _, row := range listed {
-			if !strings.HasPrefix(row.Error, "due_at") || row.RetryAt.Year() != 9999 {
+			if !strings.HasPrefix(row.Error, "due_at") || (row.RetryAt.Year() == 9999) != b.hasOlderRelays() {
 				b.Errorf("listed %+v", row)
 			}
 		}
 		b.db.Exec(`UPDATE #incoming SET due_at = '2090-01-06T09:00:00.123456Z' WHERE id < 3`)
 		b.db.Exec(`UPDATE #incoming SET due_at = NULL WHERE id = 3`)
+		if !b.hasOlderRelays() { // no trigger ends the wait for the next try
+			b.db.Advance(time.Minute)
+		}
 		b.once()
 		b.wantLeft(0, 0)
 		b.wantPending(friday, "crm", "crm")

@@ -50,8 +50,8 @@ func (b *testBundle) stopInKey() (stopped *atomic.Bool, resume func()) {
 
 func TestSecondRelayDoesNotPassTheFirst(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setup(t, stores.Postgres(t, shop))
+	stores.EachServer(t, func(t *testing.T, db *stores.Database) {
+		b := setup(t, db)
 		jobs := numbered("a", 20) // more than the first batch
 		b.insert(jobs...)
 		stopped, resume := b.stopInKey()
@@ -65,7 +65,7 @@ func TestSecondRelayDoesNotPassTheFirst(t *testing.T) {
 		resume()
 		first.Wait()
 		b.wantDelivered(jobs...)
-	})
+	}, shop)
 }
 
 func TestRowThatCommitsLateKeepsItsPlace(t *testing.T) {

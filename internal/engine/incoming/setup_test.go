@@ -52,7 +52,6 @@ var shop = stores.Options{Namespace: "shop", Shared: true, Conns: 8, Timeout: ti
 // onEachStore runs a test on each store. declare can add receivers.
 func onEachStore(t *testing.T, test func(*testBundle), declare ...func(*testBundle)) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "rows from SQL")
 	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setup(t, db, declare...)) }, shop)
 }
 
@@ -237,8 +236,10 @@ func (w watchedTables) WriteAndLock(ctx context.Context, statements ...sqldb.Sta
 
 func (w watchedTables) watch(statements []sqldb.Statement) {
 	for _, statement := range statements {
-		if strings.Contains(statement.Text, "@except") {
-			w.onRead(statement.Args[0].(named.Args)["except"].([]int64))
+		for _, arg := range statement.Args {
+			if except, found := arg.(named.Args)["except"]; found {
+				w.onRead(except.([]int64))
+			}
 		}
 	}
 }

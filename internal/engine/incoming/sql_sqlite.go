@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/sqldb/named"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 )
 
@@ -65,9 +64,6 @@ SELECT EXISTS (SELECT * FROM waybill_incoming INDEXED BY waybill_incoming_next
        EXISTS (SELECT * FROM waybill_incoming INDEXED BY waybill_incoming_retry
                 WHERE retry_at <= @now AND ` + sqliteFits + `)`
 
-// fromTheStart needs no position, because the indexes of SQLite have no entries of deleted rows.
-func fromTheStart(sqldb.Tables) named.Args { return nil }
-
 const sqliteSize = `(octet_length(name) + octet_length(payload) + COALESCE(octet_length(headers), 0)
        + COALESCE(octet_length(dedupe_key), 0) + COALESCE(octet_length(correlation_id), 0))`
 
@@ -97,8 +93,7 @@ WITH candidates AS (
     SELECT *, sum(size) OVER w AS total, row_number() OVER w AS n FROM candidates WINDOW w AS (ORDER BY ` + order + `))
 SELECT i.id, name, payload, version, headers, dedupe_key, correlation_id,
        COALESCE(NULLIF(occurred_at, ''), iif(inserted_at BETWEEN 1e15 AND 1e16, inserted_at / 1e6, NULL)), due_at,
-       EXISTS (SELECT * FROM waybill_event INDEXED BY waybill_event_dedupe_key WHERE dedupe_key = i.dedupe_key),
-       size, total
+       EXISTS (SELECT * FROM waybill_event INDEXED BY waybill_event_dedupe_key WHERE dedupe_key = i.dedupe_key), size
   FROM sized CROSS JOIN waybill_incoming AS i ON i.id = sized.id
  WHERE total - size < @bytes
  ORDER BY n`

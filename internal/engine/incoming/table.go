@@ -35,28 +35,37 @@ func TableOf(st store.Store) Table {
 
 // statements are the texts for one database.
 type statements struct {
-	poll func(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement // see Poll
+	poll func(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement `sql:"optional"` // see Poll
+	// These replace poll. They return a row if there is work: see Probes.
+	probeWaiting, probeFailed string `sql:"optional"`
 
 	// tryLock lets one transaction at a time fire rows, because two could change the order of a key. See sqldb.ReadLocked.
-	tryLock string `sql:"optional"`
+	// In a database without such a statement, the lock has a name.
+	tryLock, lockName string `sql:"optional"`
 	// These return further parameters for the statements that read waiting or failed rows, such as where to begin.
 	waitingFrom, failedFrom func(sqldb.Tables) named.Args
 
 	// These read a batch, with the parameters @except, @limit, @bytes and @largest, which is MaxSize. Their columns are
-	// the fields of RawRow, and then the size of the batch up to and including the row.
-	readWaiting, readFailed string
-	deleteDone              string // the rows with the @ids
-	fail                    string // sets the @error of the row with the @id, and its next try in @wait microseconds
+	// the fields of RawRow. A database has either the texts or the selections.
+	readWaiting, readFailed string           `sql:"optional"`
+	waitingRows, failedRows *sqldb.Selection `sql:"optional"`
+
+	deleteDone string // the rows with the @ids
+	fail       string // sets the @error of the row with the @id, and its next try in @wait microseconds
 
 	state string // returns the fields of State; each count stops at @limit
 
 	// These have the parameters of Filter.args.
-	rows          string // returns the fields of Row
-	retry, delete string // return the id of each row that they change
+	rows          string           // returns the fields of Row
+	retry, delete string           // return the id of each row that they change
+	filtered      *sqldb.Selection `sql:"optional"` // the rows of those two
 
 	restartIDs   string      `sql:"optional"` // follows each deletion
 	withoutDueAt *statements `sql:"optional"` // for a store that can use tables without that column
 }
+
+// fromTheStart is for a database in which the entries of deleted rows do not slow the reads down.
+func fromTheStart(sqldb.Tables) named.Args { return nil }
 
 // isWaiting is true for the rows that a relay fires at once, and has an index. A trigger gives a row with a due time a
 // retry_at, so that older relays wait for that time. Such a row has failed only if it has an error too.
@@ -82,10 +91,18 @@ func (t Table) exists(ctx context.Context) (bool, error) { return feature.Has(ct
 // Poll returns the statements of a relay's poll, for Firer.Notice. They find out whether rows wait, and whether failed
 // rows are due again.
 func Poll(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
-	if !feature.Knows(db, "incoming") {
+	if !feature.Knows(db, "incoming") || sqlOf(db).poll == nil {
 		return nil
 	}
 	return sqlOf(db).poll(db, waiting, retryDue)
+}
+
+// Probes replaces Poll for MySQL, where the watch already sends most of the statements of an idle process.
+func Probes(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Probe {
+	return []sqldb.Probe{
+		{Text: sqlOf(db).probeWaiting, Set: func(int64) { *waiting = true }},
+		{Text: sqlOf(db).probeFailed, Set: func(int64) { *retryDue = true }},
+	}
 }
 
 // lockWait keeps a relay out of deadlocks. A transaction that has waited for deadlock_timeout, by default a
@@ -102,9 +119,13 @@ func (t Table) Lock(ctx context.Context, request Request) (RawBatch, error) {
 		return none, err
 	}
 	reads := append([]sqldb.Statement{t.readBatch(&batch, request)}, subscription.ReadActive(t.db, &batch.Subscriptions)...)
-	locked, err := sqldb.ReadLocked(ctx, t.db, sqldb.Exec(sqlOf(t.db).tryLock), reads...)
+	lock := sqldb.Exec(sqlOf(t.db).tryLock)
+	if name := sqlOf(t.db).lockName; name != "" {
+		lock.Locks = []string{name}
+	}
+	locked, err := sqldb.ReadLocked(ctx, t.db, lock, reads...)
 	if sqldb.IsDenied(err) {
-		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)
+		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md or docs/mysql.md", err)
 	}
 	if err != nil {
 		return none, fmt.Errorf("read the incoming rows: %w", err)
@@ -112,24 +133,26 @@ func (t Table) Lock(ctx context.Context, request Request) (RawBatch, error) {
 	if !locked || len(batch.Rows) == 0 {
 		return none, nil
 	}
+	var size int64
+	for _, row := range batch.Rows {
+		size += row.Size
+	}
+	batch.Full = size >= maxBatchSize || len(batch.Rows) == request.Limit
 	return batch, t.db.LimitLockWaits(ctx, lockWait)
 }
 
 func (t Table) readBatch(batch *RawBatch, request Request) sqldb.Statement {
 	read := func(r scan.Row, e *RawRow) error {
-		var size int64
-		err := r.Scan(&e.ID, rawText{&e.Name}, &e.Payload, rawText{&e.Version}, rawText{&e.Headers},
+		return r.Scan(&e.ID, rawText{&e.Name}, &e.Payload, rawText{&e.Version}, rawText{&e.Headers},
 			rawText{&e.DedupeKey}, rawText{&e.CorrelationID}, rawText{&e.OccurredAt}, rawText{&e.DueAt},
-			&e.Duplicate, &e.Size, &size)
-		batch.Full = size >= maxBatchSize || len(batch.Rows)+1 == request.Limit
-		return err
+			&e.Duplicate, &e.Size)
 	}
 	args := named.Args{"except": idList(request.Except), "limit": request.Limit, "bytes": maxBatchSize, "largest": MaxSize}
 	sql := sqlOf(t.db)
 	if request.Retry {
-		return sqldb.Query(&batch.Rows, read, sql.readFailed, args, sql.failedFrom(t.db))
+		return sqldb.Query(&batch.Rows, read, sql.readFailed, args, sql.failedFrom(t.db)).Of(sql.failedRows)
 	}
-	return sqldb.Query(&batch.Rows, read, sql.readWaiting, args, sql.waitingFrom(t.db))
+	return sqldb.Query(&batch.Rows, read, sql.readWaiting, args, sql.waitingFrom(t.db)).Of(sql.waitingRows)
 }
 
 // settle deletes the rows that are done, and stores the error of each row that has failed.
@@ -218,7 +241,8 @@ func (t Table) Delete(ctx context.Context, filter Filter) (int, error) {
 // change counts the rows that a statement changes. what describes the call in errors.
 func (t Table) change(ctx context.Context, what, text string, filter Filter) (int, error) {
 	var changed []int64
-	if err := t.db.PlannedForArgs().Write(ctx, sqldb.Query(&changed, scan.One, text, filter.args())); err != nil {
+	statement := sqldb.Query(&changed, scan.One, text, filter.args()).Of(sqlOf(t.db).filtered)
+	if err := t.db.PlannedForArgs().Write(ctx, statement); err != nil {
 		return 0, fmt.Errorf("%s: %w", what, err)
 	}
 	return len(changed), nil

@@ -84,8 +84,15 @@ func TestPayloadThatIsEncodedTwiceCausesAWarning(t *testing.T) {
 // insertWithID does what COPY can do with the grants of a producer.
 func (b *testBundle) insertWithID(id int64, payload string) {
 	b.Helper()
-	overriding := stores.Pick(b.db, map[string]string{"postgres": "OVERRIDING SYSTEM VALUE", "sqlite": ""})
+	overriding := stores.Pick(b.db, map[string]string{"postgres": "OVERRIDING SYSTEM VALUE", "mysql": "", "sqlite": ""})
 	b.db.Exec(fmt.Sprintf(`INSERT INTO #incoming (id, name, payload) %s VALUES (%d, 'job', '%s')`, overriding, id, payload))
+}
+
+// restartIDs follows docs/other-languages.md. Only a DDL statement sets MySQL's counter back, and relays run none.
+func (b *testBundle) restartIDs() {
+	if b.db.Name == "mysql" {
+		b.db.Exec(`ALTER TABLE #incoming AUTO_INCREMENT = 1`)
+	}
 }
 
 func TestRowsWithTheirOwnIDsAreFiredAndBlockNoOthers(t *testing.T) {
@@ -95,6 +102,7 @@ func TestRowsWithTheirOwnIDsAreFiredAndBlockNoOthers(t *testing.T) {
 			b.insertWithID(id, fmt.Sprintf(`{"Name": "a%d"}`, i+1))
 			b.awaitIdle()
 		}
+		b.restartIDs()
 		b.insert("a6")
 		b.awaitIdle()
 		stop()
@@ -105,6 +113,7 @@ func TestRowsWithTheirOwnIDsAreFiredAndBlockNoOthers(t *testing.T) {
 		if n, err := incoming.TableOf(b.store).Delete(b.Context(), incoming.Filter{Failed: true}); n != 1 {
 			b.Fatalf("deleted %d rows: %v", n, err)
 		}
+		b.restartIDs()
 		b.insert("a7")
 		b.wantDelivered(numbered("a", 7)...)
 	})

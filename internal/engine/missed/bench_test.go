@@ -18,7 +18,6 @@ import (
 //
 //	go test -run - -bench . -benchtime 5x ./internal/engine/missed
 func BenchmarkCheck(b *testing.B) {
-	stores.NotOnMySQL(b, "checks for missed events")
 	for _, kind := range stores.Kinds() {
 		for _, size := range []struct{ receivers, perEvent int }{{1, 1}, {200, 1}, {200, 200}} {
 			b.Run(fmt.Sprintf("%s/receivers=%d/per-event=%d", kind.Name, size.receivers, size.perEvent), func(b *testing.B) {

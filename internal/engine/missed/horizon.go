@@ -21,23 +21,28 @@ type horizon struct {
 	newest     int64
 	stuck      bool // a transaction has been open since the move before
 	checkpoint Firing
+	firstOpen  int64 // see lookAtEvents
 }
 
-func (h *horizon) move(ctx context.Context, tables *Table) error {
-	if err := h.look(ctx, tables); err != nil || h.stuck || h.complete >= h.newest {
+// move can take the events up to checked for complete, because all watches have passed them.
+func (h *horizon) move(ctx context.Context, tables *Table, checked int64) error {
+	if err := h.look(ctx, tables, checked); err != nil || h.stuck || h.complete >= h.newest {
 		return err
 	}
 	// Under load some transaction is always open. A relay that runs once has no later move.
 	clock.Sleep(ctx, commitWait)
-	err := h.look(ctx, tables)
+	err := h.look(ctx, tables, checked)
 	h.stuck = false
 	return err
 }
 
-func (h *horizon) look(ctx context.Context, tables *Table) error {
+func (h *horizon) look(ctx context.Context, tables *Table, checked int64) error {
 	now, err := tables.Firing(ctx)
 	if err != nil {
 		return err
+	}
+	if tables.seesUncommitted() {
+		return h.lookAtEvents(ctx, tables, checked, now.Newest)
 	}
 	h.newest = now.Newest
 	h.stuck = slices.ContainsFunc(now.Open, func(open string) bool {
@@ -51,5 +56,23 @@ func (h *horizon) look(ctx context.Context, tables *Table) error {
 	if len(now.Open) == 0 {
 		h.complete = now.Newest
 	}
+	return nil
+}
+
+// lookAtEvents is for MySQL, which shows open transactions only to privileged users, but their rows to all. The ids are
+// complete up to the first event that is not committed. An INSERT draws its id a moment before it writes the row, so
+// the horizon never passes the newest event of the look before.
+func (h *horizon) lookAtEvents(ctx context.Context, tables *Table, checked, newest int64) error {
+	complete := min(max(h.complete, checked), newest) // a restore or a prune can set the ids back
+	first, err := tables.firstUncommitted(ctx, complete, newest)
+	if err != nil {
+		return err
+	}
+	reached := min(h.newest, newest)
+	if first != 0 {
+		reached = min(reached, first-1)
+	}
+	h.stuck = first != 0 && first == h.firstOpen
+	h.complete, h.newest, h.firstOpen = max(complete, reached), newest, first
 	return nil
 }

@@ -121,7 +121,7 @@ func (c *Checker) pass(ctx context.Context) (done bool, err error) {
 	if err != nil || len(watches) == 0 {
 		return true, err
 	}
-	if err := c.horizon.move(ctx, tables); err != nil {
+	if err := c.horizon.move(ctx, tables, leastChecked(watches)); err != nil {
 		return false, err
 	}
 	done = true
@@ -143,6 +143,10 @@ func (c *Checker) pass(ctx context.Context) (done bool, err error) {
 		}
 	}
 	return done && c.horizon.complete >= c.horizon.newest, c.tendMisses(ctx, tables)
+}
+
+func leastChecked(watches []Watch) int64 {
+	return slices.MinFunc(watches, func(a, b Watch) int { return cmp.Compare(a.Checked, b.Checked) }).Checked
 }
 
 // byPosition groups watches, so that one read serves all that have come equally far.
@@ -183,8 +187,7 @@ func (c *Checker) advance(ctx context.Context, tables *Table, group []Watch) (re
 // checkAhead checks the events beyond the horizon, because one forgotten transaction must not hide the misses of
 // all others. They are checked again after its end.
 func (c *Checker) checkAhead(ctx context.Context, tables *Table, watches []Watch) error {
-	last := slices.MinFunc(watches, func(a, b Watch) int { return cmp.Compare(a.Checked, b.Checked) })
-	after := max(last.Checked, c.horizon.complete, c.ahead)
+	after := max(leastChecked(watches), c.horizon.complete, c.ahead)
 	if err := checkAll(ctx, tables, Check{Watches: watches, After: after, Until: c.horizon.newest}); err != nil {
 		return err
 	}

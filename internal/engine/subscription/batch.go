@@ -32,7 +32,7 @@ type owedPlaceholder struct {
 const owedColumns = `id, event_id, attempts, target, max_attempts, due_at,
        COALESCE(unique_key_1, ''), COALESCE(unique_key_2, '')`
 
-// scanOwed reads a row of statements.nextPlaceholders.
+// scanOwed reads a row of statements.next.
 func scanOwed(r scan.Row, n *owedPlaceholder) error {
 	var keys [2]string
 	err := r.Scan(&n.id, &n.event, &n.attempts, &n.delivery.Target, &n.delivery.MaxAttempts,
@@ -147,9 +147,10 @@ func (b *Batch) next(ctx context.Context, tables Reader) ([]owedPlaceholder, map
 // readNext reads the subscriptions last. It makes its transaction the only one that plans for the receiver.
 func (b *Batch) readNext(ctx context.Context, db sqldb.Tables) (placeholders []owedPlaceholder, rows []Row, err error) {
 	sql := feature.SQL(db)
-	args := named.Args{"receivers": stored.PlaceholderReceivers(b.replay.Keys), "limit": b.limit}
-	locked, err := sqldb.ReadLocked(ctx, db, sqldb.Exec(sql.tryLock, named.Args{"keys": b.replay.Keys}),
-		sqldb.Query(&placeholders, scanOwed, sql.nextPlaceholders, args, sql.nextFrom(db)),
+	receivers := stored.PlaceholderReceivers(b.replay.Keys)
+	next, args := sql.next(db, receivers)
+	locked, err := sqldb.ReadLocked(ctx, db, sql.lock(b.replay.Keys),
+		sqldb.Query(&placeholders, scanOwed, next, args, named.Args{"receivers": receivers, "limit": b.limit}),
 		sqldb.Query(&rows, ScanRow, sql.all))
 	if err == nil && !locked {
 		err = ErrBusy

@@ -29,7 +29,7 @@ const (
 // ErrBusy means that another transaction has locked or changed what the planning needs.
 var ErrBusy = errors.New("another transaction has locked the placeholders or their events")
 
-// Store is what the sqldb.Tables of both stores offer besides statements. Planning is a step of their protocol, because
+// Store is what the sqldb.Tables of all stores offer besides statements. Planning is a step of their protocol, because
 // it gives a transaction to the program's functions, and inserts deliveries as Fire does.
 type Store interface {
 	sqldb.Tables
@@ -71,6 +71,9 @@ type Delivery struct {
 
 	placeholder owedPlaceholder
 }
+
+// OwnsKeys reports whether the placeholder has had the unique keys of the row, so that no other row can have them.
+func (d Delivery) OwnsKeys() bool { return d.placeholder.hasKey() }
 
 // Plans reports whether the relay of a receiver plans its placeholders. It does so for an ordered receiver even without
 // Subscribe, because another release can have that option.

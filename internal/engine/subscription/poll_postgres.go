@@ -31,8 +31,8 @@ func pollPostgres(db sqldb.Tables, reg *waybill.Registry, receivers []string, fo
 	return sqldb.Statement{Text: postgresPoll, Args: []any{args}, Reset: func() {}, Each: each}
 }
 
-func postgresNextFrom(db sqldb.Tables) named.Args {
-	return named.Args{"from": sqldb.Remembered[position](db).current()}
+func nextPostgres(db sqldb.Tables, _ []string) (string, named.Args) {
+	return postgresNext, named.Args{"from": sqldb.Remembered[position](db).current()}
 }
 
 // position is the id from which PostgreSQL reads new placeholders. It follows the rule of the position in package

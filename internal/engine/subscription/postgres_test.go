@@ -13,7 +13,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -120,22 +119,6 @@ func TestSerializableTransactionsDoNotConflict(t *testing.T) {
 	})
 }
 
-func TestPlanningDoesNotWaitForOrderedKeys(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t)
-		crm := b.start(b.crm(ordered))
-		b.fire("a1", "b1")
-		tx := b.begin(pgx.ReadCommitted)
-		b.fireIn(crm, tx, "b2")
-		b.equal("failed placeholders", len(b.plan(crm)), 0)
-		b.equal("runs beside the transaction", sorted(b.deliver(crm)), []string{"a1", "b1"})
-		b.fireIn(crm, tx, "a2")
-		must(0, tx.Commit(t.Context()))(t)
-		b.equal("runs", sorted(b.deliver(crm)), []string{"a1", "a2", "b1", "b2"})
-	})
-}
-
 func TestTargetsThatBreakTheTransactionDelayNoOther(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -149,28 +132,6 @@ func TestTargetsThatBreakTheTransactionDelayNoOther(t *testing.T) {
 		b.plan(crm)
 		b.equal("deliveries and placeholders", []int{len(b.pending("crm")), len(b.placeholders())}, []int{3, 2})
 	})
-}
-
-func TestAnOpenCancelKeepsLaterEventsWaitingOnlyWithOrder(t *testing.T) {
-	t.Parallel()
-	for name, want := range map[string]int{"ordered": 0, "unordered": 1} {
-		bubble.Run(t, name, func(t *testing.T) {
-			b := onPostgres(t)
-			crm := b.start(b.crm(func(r *waybill.Receiver) {
-				if name == "ordered" {
-					ordered(r)
-				}
-			}))
-			b.fire("a1", "a2")
-			tx := b.begin(pgx.ReadCommitted)
-			_, _, err := b.api.(*postgres.Store).WithTx(tx).Cancel(t.Context(), store.Filter{IDs: []int64{b.placeholders()[0].ID}})
-			must(0, err)(t)
-			b.equal("failed placeholders", len(b.plan(crm)), 0)
-			b.equal("deliveries beside the cancel", len(b.pending("crm")), want)
-			must(0, tx.Rollback(t.Context()))(t)
-			b.equal("runs", sorted(b.deliver(crm)), []string{"a1", "a2"})
-		})
-	}
 }
 
 func TestALockedTableChangesNoOrder(t *testing.T) {
@@ -251,42 +212,5 @@ func TestPollSkipsPlannedPlaceholdersBesideAnOldSnapshot(t *testing.T) {
 		b.fire("a")
 		_, work := look()
 		b.equal("subscribers with placeholders", work.Placeholders, []string{"crm"})
-	})
-}
-
-func TestOnlyOnePlannerWorksForAReceiver(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t)
-		second := b.start(b.crm())
-		first := b.db.Open(b.crm(targets(func(context.Context, job) ([]waybill.Target, error) {
-			b.fire("2")
-			b.plan(second)
-			b.equal("deliveries of the second planner", len(b.pending("crm")), 0)
-			return nil, nil
-		})))
-		b.fire("1")
-		must(subscription.TableOf(first).Plan(t.Context(), "crm"))(t)
-		b.equal("placeholders", len(b.placeholders()), 1)
-	})
-}
-
-func TestPlaceholdersOfOpenTransactionsEndWithTheSubscription(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t)
-		ctx, operator := t.Context(), subscription.TableOf(b.api)
-		b.start(b.crm())
-		b.start(b.crm(func(r *waybill.Receiver) { r.Key = "control" }))
-		tx := b.begin(pgx.ReadCommitted)
-		b.fireIn(b.api, tx, "1")
-		_, _, err := operator.End(ctx, "crm")
-		must(0, err)(t)
-		b.fireIn(b.api, tx, "2")
-		must(0, tx.Commit(ctx))(t)
-		b.equal("placeholders after the commit", len(b.placeholders()), 1)
-		must(0, operator.DeleteEndedPlaceholders(ctx))(t)
-		b.equal("placeholders", len(b.placeholders()), 0)
-		b.equal("placeholders of the other subscriber", b.subscriptions()[0].Unplanned, int64(2))
 	})
 }

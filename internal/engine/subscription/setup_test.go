@@ -45,7 +45,6 @@ var testDatabase = stores.Options{Namespace: "shop", Shared: true, Conns: 10, Ti
 
 func onEachStore(t *testing.T, test func(*testBundle)) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "subscriptions")
 	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setup(t, db)) }, testDatabase)
 }
 

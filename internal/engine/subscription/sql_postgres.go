@@ -47,20 +47,9 @@ UPDATE waybill.delivery SET available_at = ` + stored.PostgresOwnKey + `
           AND attempts > 0
           FOR UPDATE SKIP LOCKED))`,
 
-	poll:     pollPostgres,
-	tryLock:  postgresLock,
-	nextFrom: postgresNextFrom,
-	nextPlaceholders: `
-SELECT placeholder.*, now() FROM unnest(@receivers::text[]) AS r (name)
- CROSS JOIN LATERAL (
-       (SELECT ` + owedColumns + `, false AS late ` + postgresNew + ` LIMIT @limit::integer)
-        UNION ALL
-       (SELECT ` + owedColumns + `, false
-          FROM (SELECT * FROM (SELECT * ` + postgresTimed + ` OFFSET 0) AS timed ORDER BY id OFFSET 0) AS p
-         WHERE NOT ` + postgresIsLate + ` ORDER BY id LIMIT @limit::integer)
-        UNION ALL
-       (SELECT ` + owedColumns + `, true
-          FROM (SELECT * ` + postgresDue + ` LIMIT @limit::integer) AS p WHERE ` + postgresIsLate + `)) AS placeholder`,
+	poll:    pollPostgres,
+	tryLock: postgresLock,
+	next:    nextPostgres,
 	postponePlaceholder: `
 UPDATE waybill.delivery
    SET attempts = attempts + 1, starts = starts + 1, last_error = @error::text,
@@ -84,6 +73,18 @@ const (
 // not make it late, because the order must not depend on when the subscriber's relay runs.
 const postgresIsLate = `(available_at <= now()
            AND (attempts > 0 OR EXISTS (SELECT FROM waybill.history WHERE delivery_id = p.id OFFSET 0)))`
+
+const postgresNext = `
+SELECT placeholder.*, now() FROM unnest(@receivers::text[]) AS r (name)
+ CROSS JOIN LATERAL (
+       (SELECT ` + owedColumns + `, false AS late ` + postgresNew + ` LIMIT @limit::integer)
+        UNION ALL
+       (SELECT ` + owedColumns + `, false
+          FROM (SELECT * FROM (SELECT * ` + postgresTimed + ` OFFSET 0) AS timed ORDER BY id OFFSET 0) AS p
+         WHERE NOT ` + postgresIsLate + ` ORDER BY id LIMIT @limit::integer)
+        UNION ALL
+       (SELECT ` + owedColumns + `, true
+          FROM (SELECT * ` + postgresDue + ` LIMIT @limit::integer) AS p WHERE ` + postgresIsLate + `)) AS placeholder`
 
 // postgresPoll returns the receivers that have placeholders to plan, and the fields of polled. It has no
 // EXISTS, because that would ignore the order and could choose another index. A timed placeholder moves the position to

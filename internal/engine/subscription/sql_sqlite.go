@@ -4,7 +4,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 )
 
@@ -41,15 +40,8 @@ UPDATE ` + sqliteDueIndex + ` SET available_at = ` + stored.MicrosOwnKey + `
  WHERE receiver IN (SELECT value FROM json_each(@receivers)) AND status = 'pending'
    AND attempts > 0 AND available_at < ` + stored.MicrosOwnKey,
 
-	poll:     pollSQLite,
-	nextFrom: func(sqldb.Tables) named.Args { return nil },
-	// This is one statement for all receivers, because it needs one snapshot.
-	nextPlaceholders: sqliteSelectOwed + `
- WHERE id IN (` + sqlitePending + ` = ` + stored.MicrosOwnKey + ` ORDER BY id LIMIT @limit)
- UNION ALL` + sqliteSelectOwed + `
- WHERE id IN (` + sqlitePending + sqliteTimed + ` AND NOT ` + sqliteIsLate + ` ORDER BY id LIMIT @limit)
- UNION ALL` + sqliteSelectOwed + `
- WHERE id IN (` + sqlitePending + ` <= @now ORDER BY available_at, id LIMIT @limit) AND ` + sqliteIsLate,
+	poll: pollSQLite,
+	next: func(sqldb.Tables, []string) (string, named.Args) { return sqliteNext, nil },
 	postponePlaceholder: `
 UPDATE waybill_delivery
    SET attempts = attempts + 1, starts = starts + 1, last_error = @error,
@@ -77,13 +69,16 @@ SELECT ` + owedColumns + `, ` + sqliteIsLate + `, @now
   FROM (SELECT value FROM json_each(@receivers)) AS r CROSS JOIN waybill_delivery`
 )
 
+// sqliteNext is one statement for all receivers, because it needs one snapshot.
+const sqliteNext = sqliteSelectOwed + `
+ WHERE id IN (` + sqlitePending + ` = ` + stored.MicrosOwnKey + ` ORDER BY id LIMIT @limit)
+ UNION ALL` + sqliteSelectOwed + `
+ WHERE id IN (` + sqlitePending + sqliteTimed + ` AND NOT ` + sqliteIsLate + ` ORDER BY id LIMIT @limit)
+ UNION ALL` + sqliteSelectOwed + `
+ WHERE id IN (` + sqlitePending + ` <= @now ORDER BY available_at, id LIMIT @limit) AND ` + sqliteIsLate
+
 func pollSQLite(_ sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement {
-	read := func(r scan.Row, key *string) error {
-		err := r.Scan(key)
-		*key = plannedFor(reg, *key)
-		return err
-	}
-	return sqldb.Query(found, read, sqlitePoll, named.Args{"receivers": receivers})
+	return sqldb.Query(found, scanPlannedFor(reg), sqlitePoll, named.Args{"receivers": receivers})
 }
 
 // sqlitePoll returns the @receivers that have placeholders to plan.

@@ -61,18 +61,30 @@ type statements struct {
 	releasePlaceholders     string // makes those of @placeholder_receiver that have a key deliveries of @receiver
 	deletePlaceholders      string // of @placeholder_receiver, without a key; it returns a row for each
 	resetFailedPlaceholders string // gives those of @receivers the available_at of new placeholders
+	// These select the rows of the last three.
+	released, deleted, reset *sqldb.Selection `sql:"optional"`
 
 	// poll sets found to the keys of the receivers that have placeholders to plan. receivers are those of placeholders.
 	poll func(db sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement
 	// tryLock makes a transaction the only one that plans for the receiver with the @keys. See sqldb.ReadLocked.
-	tryLock string `sql:"optional"`
-	// nextPlaceholders returns up to @limit new placeholders of each of the @receivers by id, and as many that are
-	// due again. nextFrom returns further parameters for it, such as where to begin.
-	nextPlaceholders string
-	nextFrom         func(sqldb.Tables) named.Args
+	// In a database without such a statement, the locks have names: lockPrefix and a key.
+	tryLock, lockPrefix string `sql:"optional"`
+	// next returns a statement and further parameters for it, such as where to begin. It returns up to @limit new
+	// placeholders of each of the @receivers by id, and as many that are due again.
+	next func(db sqldb.Tables, receivers []string) (string, named.Args)
 	// postponePlaceholder counts an attempt of the placeholder @id and sets its @error. Unless @wait is 0, it sets the
 	// placeholder aside for that many microseconds. With @unwanted, the placeholder is not due before then.
 	postponePlaceholder string
+}
+
+func (s *statements) lock(keys []string) sqldb.Statement {
+	lock := sqldb.Exec(s.tryLock, named.Args{"keys": keys})
+	if s.lockPrefix != "" {
+		for _, key := range keys {
+			lock.Locks = append(lock.Locks, s.lockPrefix+key)
+		}
+	}
+	return lock
 }
 
 var feature = sqldb.Feature[statements]{Name: "subscriptions"}
@@ -105,6 +117,15 @@ func Poll(db sqldb.Tables, reg *waybill.Registry, found *[]string) []sqldb.State
 func plannedFor(reg *waybill.Registry, placeholderReceiver string) string {
 	subscriber, _ := stored.Subscriber(placeholderReceiver)
 	return reg.Keys(subscriber)[0]
+}
+
+// scanPlannedFor reads the receiver of a placeholder as its plannedFor.
+func scanPlannedFor(reg *waybill.Registry) func(scan.Row, *string) error {
+	return func(r scan.Row, key *string) error {
+		err := r.Scan(key)
+		*key = plannedFor(reg, *key)
+		return err
+	}
 }
 
 // Active returns the subscriptions that have not ended, by receiver. It reads no deliveries.
@@ -161,7 +182,7 @@ func (t Table) CountPlaceholders(ctx context.Context, subscriptions []Subscripti
 // has ended. Such a call also gives the placeholders that have failed their places again.
 func (t Table) Subscribe(ctx context.Context, key string, starting bool) (active bool, err error) {
 	if t.db == nil {
-		const text = "the store %T has no subscriptions: use one of package postgres or sqlite, or a type that embeds one"
+		const text = "the store %T has no subscriptions: use one of package postgres, mysql or sqlite, or a type that embeds one"
 		return false, sqldb.Unsupported(fmt.Sprintf(text, t.store))
 	}
 	if err := feature.Require(t.db); err != nil {
@@ -205,7 +226,7 @@ func (t Table) Subscribe(ctx context.Context, key string, starting bool) (active
 		}
 		if retry {
 			reset := sqldb.Exec(sql.resetFailedPlaceholders, named.Args{"receivers": stored.PlaceholderReceivers(keys)})
-			statements = append(statements, reset)
+			statements = append(statements, reset.Of(sql.reset))
 		}
 		if err := db.Write(ctx, statements...); err != nil {
 			return false, fmt.Errorf("write the subscription of receiver %s: %w", key, err)
@@ -260,9 +281,10 @@ func (t Table) DeleteEndedPlaceholders(ctx context.Context) error {
 // endPlaceholders keeps those with a key, because their program declares the receiver and needs no subscription.
 func (t Table) endPlaceholders(receiver string, dropped *int64) []sqldb.Statement {
 	placeholders := named.Args{"placeholder_receiver": stored.PlaceholderReceiver(receiver)}
+	sql := feature.SQL(t.db)
 	return []sqldb.Statement{
-		sqldb.Exec(feature.SQL(t.db).releasePlaceholders, placeholders, named.Args{"receiver": receiver}),
-		counting(dropped, feature.SQL(t.db).deletePlaceholders, placeholders),
+		sqldb.Exec(sql.releasePlaceholders, placeholders, named.Args{"receiver": receiver}).Of(sql.released),
+		counting(dropped, sql.deletePlaceholders, placeholders).Of(sql.deleted),
 	}
 }
 

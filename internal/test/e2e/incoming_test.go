@@ -48,7 +48,6 @@ func TestFireFromSQL(t *testing.T) {
 	for _, kind := range append(stores.Kinds(), stores.Kind{Name: "pgbouncer"}) {
 		t.Run(kind.Name, func(t *testing.T) {
 			t.Parallel()
-			stores.NotOnMySQL(t, "rows from SQL")
 			b := setupPostings(t, kind.Name, "sql", "serializable")
 			b.env = append(b.env, "WAYBILL_BACKEND="+services.OwnRedis(t).URL)
 			worker := b.start("journal", "worker")

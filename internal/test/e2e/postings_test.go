@@ -29,6 +29,8 @@ import (
 
 const (
 	postingsRecord = "POSTINGS_RECORD" // the environment variable with the path of the record
+	postingsDriver = "POSTINGS_DRIVER" // with postingsSource, the arguments of sql.Open in a service, unless it uses pgx
+	postingsSource = "POSTINGS_SOURCE"
 	postingName    = "account.posted"
 	accountsOfKind = 16
 )
@@ -57,8 +59,11 @@ func (by poster) post(ctx context.Context, db *sql.DB, fire func(*sql.Tx, postin
 	p := posting{Account: fmt.Sprint(by.kind, "-", by.random.IntN(accountsOfKind)), RolledBack: by.random.IntN(5) == 0}
 	count := 1 + by.random.IntN(by.most)
 	for range count {
-		const next = `UPDATE account SET n = n + 1 WHERE name = $1 RETURNING n` // it locks the account
-		if err := tx.QueryRowContext(ctx, next, p.Account).Scan(&p.N); err != nil {
+		own := ` WHERE name = '` + p.Account + `'`
+		if _, err := tx.ExecContext(ctx, `UPDATE account SET n = n + 1`+own); err != nil { // it locks the account
+			return 0, err
+		}
+		if err := tx.QueryRowContext(ctx, `SELECT n FROM account`+own).Scan(&p.N); err != nil {
 			return 0, err
 		}
 		if err := fire(tx, p); err != nil {
@@ -97,7 +102,7 @@ type postingsBundle struct {
 	producer *sql.DB // with only the two grants, and the rights for its own table
 }
 
-// setupPostings returns a bundle on postgres, pgbouncer or sqlite.
+// setupPostings returns a bundle on postgres, pgbouncer, mysql or sqlite.
 func setupPostings(t *testing.T, database string, kinds ...string) *postingsBundle {
 	t.Helper()
 	dir := t.TempDir()
@@ -106,6 +111,8 @@ func setupPostings(t *testing.T, database string, kinds ...string) *postingsBund
 	switch database {
 	case "postgres", "pgbouncer":
 		b.usePostgres(database == "pgbouncer")
+	case "mysql":
+		b.useMySQL()
 	case "sqlite":
 		b.useSQLite(filepath.Join(dir, "postings.db"))
 	default:
@@ -116,11 +123,11 @@ func setupPostings(t *testing.T, database string, kinds ...string) *postingsBund
 			b.exec(fmt.Sprintf(`INSERT INTO account VALUES ('%s-%d', 0)`, kind, i))
 		}
 	}
-	b.env = []string{"WAYBILL_STORE=" + b.url, "WAYBILL_POLL=100ms", postingsRecord + "=" + b.path}
+	b.env = append(b.env, "WAYBILL_STORE="+b.url, "WAYBILL_POLL=100ms", postingsRecord+"="+b.path)
 	return b
 }
 
-const accountColumns = `(name text PRIMARY KEY, n integer NOT NULL)`
+const accountColumns = `(name varchar(50) PRIMARY KEY, n integer NOT NULL)`
 
 func (b *postingsBundle) useSQLite(path string) {
 	b.url, b.incoming = "sqlite:"+path, "waybill_incoming"
@@ -129,6 +136,18 @@ func (b *postingsBundle) useSQLite(path string) {
 	b.owner.SetMaxOpenConns(1)
 	b.producer = b.owner
 	b.exec(`CREATE TABLE account ` + accountColumns)
+}
+
+func (b *postingsBundle) useMySQL() {
+	b.url, b.incoming = services.MySQL(b.T), "waybill_incoming"
+	b.run("bridge", "migrate", "--store", b.url)
+	b.owner = services.MySQLPool(b.T, b.url, "multiStatements=true")
+	b.exec(`CREATE TABLE account ` + accountColumns)
+	user, userURL := services.MySQLUser(b.T, b.url)
+	b.exec(fmt.Sprintf(`REVOKE ALL ON * FROM %[1]s;
+		GRANT SELECT, UPDATE ON account TO %[1]s; GRANT INSERT ON waybill_incoming TO %[1]s`, user))
+	b.producer = services.MySQLPool(b.T, userURL)
+	b.env = []string{postingsDriver + "=mysql", postingsSource + "=" + services.MySQLDSN(b.T, b.url)}
 }
 
 func (b *postingsBundle) usePostgres(pooled bool) {
@@ -168,10 +187,10 @@ func (b *postingsBundle) exec(statement string) {
 // postFromSQL is post with the INSERT of a program in any language.
 func (b *postingsBundle) postFromSQL(by poster) (int, error) {
 	ctx := b.Context()
-	insert := `INSERT INTO ` + b.incoming + ` (name, payload) VALUES ($1, $2)`
+	const insert = `INSERT INTO %s (name, payload) VALUES ('%s', '%s')`
 	return by.post(ctx, b.producer, func(tx *sql.Tx, p posting) error {
 		payload, _ := json.Marshal(p) // cannot fail
-		_, err := tx.ExecContext(ctx, insert, postingName, string(payload))
+		_, err := tx.ExecContext(ctx, fmt.Sprintf(insert, b.incoming, postingName, payload))
 		return err
 	})
 }

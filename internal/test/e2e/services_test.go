@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -90,7 +91,7 @@ func postFromGo(reg *waybill.Registry, service string) error {
 	if err != nil {
 		return err
 	}
-	db, err := sql.Open("pgx", options.URL)
+	db, err := sql.Open(cmp.Or(os.Getenv(postingsDriver), "pgx"), cmp.Or(os.Getenv(postingsSource), options.URL))
 	if own, ok := st.(interface{ DB() *sql.DB }); ok {
 		db = own.DB()
 	}
@@ -151,7 +152,6 @@ func TestServicesWithSubscriptions(t *testing.T) {
 		for seed := range uint64(serviceSeeds) {
 			t.Run(fmt.Sprint(kind.Name, "/seed ", seed), func(t *testing.T) {
 				t.Parallel()
-				stores.NotOnMySQL(t, "subscriptions")
 				d := &deployment{
 					postingsBundle: setupPostings(t, kind.Name, "mail", "stock", "sql"),
 					releases:       map[string]release{},
@@ -273,7 +273,6 @@ func TestServicesWithoutSubscriptions(t *testing.T) {
 	for _, kind := range stores.Kinds() {
 		t.Run(kind.Name, func(t *testing.T) {
 			t.Parallel()
-			stores.NotOnMySQL(t, "checks for missed events")
 			b := setupPostings(t, kind.Name, "stock")
 			mail := release{Service: "mail", Receivers: 1}
 			b.stop(b.startService(mail))

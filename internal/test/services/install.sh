@@ -36,10 +36,11 @@ install_spin() {
 # of installing them, because they conflict with a Node that is not Debian's.
 install_drivers() {
 	local want=() module dir=$state/node
-	for module in django sqlalchemy alembic psycopg2; do
-		/usr/bin/python3 -c "import $module" 2>/dev/null || want+=("python3-$module")
+	for module in django sqlalchemy alembic psycopg2 MySQLdb; do
+		/usr/bin/python3 -c "import $module" 2>/dev/null || want+=("python3-${module,,}")
 	done
 	command -v node >/dev/null || want+=(nodejs)
+	command -v npm >/dev/null || want+=(npm)
 	command -v openssl >/dev/null || want+=(openssl)
 	require "${want[@]}"
 	if [ ! -d "$dir" ]; then
@@ -50,7 +51,10 @@ install_drivers() {
 		for module in "$dir.new"/*.deb; do dpkg -x "$module" "$dir.new"; done
 		mv "$dir.new" "$dir"
 	fi
-	echo "$dir/usr/share/nodejs"
+	if [ ! -d "$dir/node_modules/mysql2" ]; then # Debian has no package of it
+		npm install --silent --ignore-scripts --prefix "$dir" mysql2@3 >&2 || die "cannot install mysql2 with npm"
+	fi
+	echo "$dir/usr/share/nodejs:$dir/node_modules"
 }
 
 # require PACKAGE... installs the packages, or ends the script with the command for that.

@@ -3,7 +3,9 @@ package stores
 import (
 	"database/sql"
 	"path"
+	"regexp"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -40,6 +42,13 @@ func NotOnMySQL(t testing.TB, feature string) {
 		t.Skip("MySQL has no " + feature)
 	}
 	missingFeatures.Store(t.Name(), feature)
+}
+
+var numberedParameter = regexp.MustCompile(`\$\d+`)
+
+// asMySQL adapts the parameters and the backslashes of standard SQL.
+func asMySQL(text string) string {
+	return numberedParameter.ReplaceAllString(strings.ReplaceAll(text, `\`, `\\`), "?")
 }
 
 type mysqlDriver struct {

@@ -46,6 +46,16 @@ func Each(t *testing.T, test func(*testing.T, *Database), opts ...Options) {
 	}
 }
 
+// EachServer is [Each] without SQLite, for tests in which several transactions write at a time.
+func EachServer(t *testing.T, test func(*testing.T, *Database), opts ...Options) {
+	t.Helper()
+	for _, kind := range Kinds() {
+		if kind.Name != "sqlite" {
+			bubble.Run(t, kind.Name, func(t *testing.T) { test(t, kind.New(t, opts...)) })
+		}
+	}
+}
+
 // EachOnWallClock is [Each] for system tests.
 func EachOnWallClock(t *testing.T, test func(*testing.T, *Database), opts ...Options) {
 	t.Helper()
@@ -176,9 +186,12 @@ func (db *Database) Begin(st store.Store) (store.Store, *sql.Tx) {
 	return db.driver.withTx(st, tx), tx
 }
 
-// Exec runs a statement in which # is the prefix of the tables.
+// Exec runs a statement in which # is the prefix of the tables. Its parameters $1, $2 and so on must be in order.
 func (db *Database) Exec(text string, args ...any) {
 	db.t.Helper()
+	if db.Name == "mysql" {
+		text = asMySQL(text)
+	}
 	_, err := db.SQL().ExecContext(db.t.Context(), strings.ReplaceAll(text, "#", db.Prefix), args...)
 	db.check(err)
 }

@@ -16,6 +16,7 @@ type OwnIDTables struct {
 	Prefix      string
 	HasIncoming bool
 	IsFailed    string // the condition of the index of failed deliveries, if that is not a partial one
+	TextType    string // for a CAST, if it is not text
 }
 
 // ownIDQueries has the parts of one statement. That reads all tables, because a relay can fire an incoming row
@@ -47,9 +48,10 @@ SELECT 'event', id FROM ` + event + ` WHERE id > COALESCE(` + older + `, 0) AND 
 // amongIncoming leaves out a row with a dedupe key that is in use, because it gives no event. In SQLite, a producer can
 // write bytes into these columns.
 func (q ownIDQueries) amongIncoming() string {
+	text := cmp.Or(q.TextType, `text`)
 	return `
 SELECT 'incoming', id FROM (
-       SELECT id, CAST(dedupe_key AS text) AS dedupe_key, CAST(correlation_id AS text) AS correlation_id
+       SELECT id, CAST(dedupe_key AS ` + text + `) AS dedupe_key, CAST(correlation_id AS ` + text + `) AS correlation_id
          FROM ` + q.Prefix + `incoming) AS i
  WHERE ` + q.matches + ` AND (SELECT id FROM ` + q.Prefix + `event WHERE dedupe_key = i.dedupe_key) IS NULL`
 }

@@ -1,0 +1,96 @@
+package mysql
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+)
+
+// This file lets the features with tables follow the rules of lock.go.
+
+// selectable has the tables that a sqldb.Selection can name.
+var selectable = map[string]table{
+	deliveries.name:    deliveries,
+	"waybill_incoming": {"waybill_incoming", "length(name) >= 0"},
+}
+
+// runAll is run for the statements of features.
+func (s *step) runAll(statements []sqldb.Statement) (err error) {
+	for _, statement := range statements {
+		switch {
+		case statement.Locks != nil:
+			err = s.lockNames(statement.Locks)
+		case statement.Rows != nil:
+			err = s.queueForRows(statement)
+		default:
+			s.queue(statement)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.flush()
+}
+
+// queueForRows finds and locks the rows of a statement with a sqldb.Selection.
+func (s *step) queueForRows(statement sqldb.Statement) error {
+	of := selection{selectable[statement.Rows.Table], `id`, statement.Rows.Condition, named.Args{}, skipLocked}
+	for _, args := range statement.Args {
+		maps.Copy(of.args, args.(named.Args))
+	}
+	ids, err := searchIDs(s, statement.Rows.Find, of.args)
+	if err != nil {
+		return err
+	}
+	delete(of.args, "ids") // the lock has its own
+	locked, err := lockExisting(s, scan.One[int64], of, ids)
+	if err != nil {
+		return err
+	}
+	if statement.Each != nil {
+		statement.Reset()
+	}
+	for some := range slices.Chunk(locked, maxIDs) {
+		args := []any{of.args, named.Args{"locked": some}}
+		if statement.Each != nil {
+			text := `SELECT ` + cmp.Or(statement.Rows.Columns, `id`) + ` FROM ` + of.name + ` FORCE INDEX (PRIMARY)
+ WHERE id IN (@locked) AND ` + of.unindexed + ` ORDER BY id` + s.currentRead()
+			s.queue(sqldb.Statement{Text: text, Args: args, Reset: func() {}, Each: statement.Each})
+		}
+		if statement.Text != "" {
+			s.change(statement.Text, args...)
+		}
+	}
+	return nil
+}
+
+// currentRead ends a read of locked rows, which can be newer than a snapshot.
+func (s *step) currentRead() string {
+	if s.db.hasSnapshot() {
+		return skipLocked
+	}
+	return ``
+}
+
+// namedLock is the store.Key.Place of sqldb.Statement.Locks.
+const namedLock = -3
+
+func (s *step) lockNames(names []string) error {
+	s.noWait = true
+	defer func() { s.noWait = false }()
+	return s.lockKeyRows(column(names, func(name string) store.Key { return store.Key{Place: namedLock, Text: name} }))
+}
+
+// keyLock returns how a step locks the rows of keys. A relay does not wait for them, because InnoDB could resolve a
+// deadlock by ending the program's transaction.
+func (s *step) keyLock() string {
+	if s.noWait || (s.db.bound != nil && s.db.bound.limitedWaits) {
+		return awaitLocked + ` NOWAIT`
+	}
+	return awaitLocked
+}
