@@ -215,9 +215,10 @@ func TestOwnIDsOfOldEvents(t *testing.T) {
 			"postgres": "interval '30 days'", "mysql": "30 * 86400000000", "sqlite": "30 * 86400000000",
 		})
 		p.db.Exec(`UPDATE #event SET recorded_at = recorded_at - ` + month)
-		p.db.Exec(`WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
-			INSERT INTO #event (name, version, uid, recorded_at)
-			SELECT 'filler', 1, uid, recorded_at + ` + month + ` FROM n, #event WHERE id = 1`)
+		p.db.Exec(`INSERT INTO #event (name, version, uid, correlation_id, recorded_at)
+			WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 10)
+			SELECT 'filler', 1, uid, 'filler', recorded_at + ` + month + `
+			  FROM n AS a, n AS b, n AS c, n AS d, n AS e, #event WHERE id = 1`)
 
 		p.finds([]int64{1}, "--dedupe-key", "old")
 		if stderr := p.finds([]int64{4, 2}, "--correlation-id", "req"); !strings.Contains(stderr, "newest 100,000 events") {
