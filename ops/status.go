@@ -29,7 +29,8 @@ type Report struct {
 	Pauses     []store.Pause `json:"pauses"` // of lanes and receivers
 	Incoming   Incoming      `json:"incoming"`
 	Schedules  []Schedule    `json:"schedules,omitempty"` // by name
-	// Warnings name what the status leaves out, because the role may not read it or the database lacks it.
+	// Warnings name what the status leaves out, because the role may not read it or the database lacks it. They
+	// also name a replica of MySQL that accepts writes.
 	Warnings []string `json:"warnings,omitempty"`
 
 	state read.State // for the methods
@@ -90,7 +91,7 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	verdict := find.Problems(state)
 	r := &Report{
 		OK: len(verdict.Findings) == 0, At: state.At, Estimated: len(state.Estimated) > 0,
-		Database: Database{Database: state.Database, Growth: state.Growth()},
+		Database: Database{Database: state.Database.Database, Growth: state.Growth()},
 		Incoming: Incoming(state.Incoming), Schedules: schedulesOf(state.Schedules, state.At), Warnings: state.Warnings,
 		// These are not null in JSON.
 		Problems: []Problem{}, Receivers: []*Receiver{}, Processes: []Process{}, Lost: []Process{},

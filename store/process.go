@@ -73,8 +73,13 @@ type QueueState struct {
 	// Refused is the database's error while it keeps refusing claims, takes or acks. A process with several
 	// heartbeats sets it in only one.
 	Refused string `json:"refused,omitempty"`
+	// MissingGrants has the statements that end Refused, if the process's user in MySQL lacks grants.
+	MissingGrants []string `json:"missing_grants,omitempty"`
+	// ConnectionLimit is the error and its remedy while MySQL keeps refusing new connections of the process. A process
+	// with several heartbeats sets it in only one.
+	ConnectionLimit string `json:"connection_limit,omitempty"`
 
-	// Workers set only Down, Fallback, Fired, FullPool, Refused and the following fields.
+	// Workers set only Down, Fallback, Fired, FullPool, Refused, MissingGrants, ConnectionLimit and the following fields.
 
 	// Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
 	Cancels bool `json:"cancels,omitempty"`

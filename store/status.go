@@ -34,10 +34,12 @@ type Database struct {
 	OldestTransaction time.Time `json:"oldest_transaction,omitzero"`
 	Transaction       string    `json:"transaction,omitempty"`
 	// HeldBy is empty for a session. Otherwise it is "prepared" for a prepared transaction, "replica" for the
-	// feedback of a replica, or "slot" for an unused replication slot. Transaction is then its name.
+	// feedback of a replica, or "slot" for an unused replication slot. Transaction is then its name. In MySQL, it is
+	// "xa" for a prepared transaction without a connection.
 	HeldBy string `json:"held_by,omitempty"`
 	// Standby reports that the server is a standby. ReadOnly reports that default_transaction_read_only is on for the
-	// server or the database, and not only for a role or a session.
+	// server or the database, and not only for a role or a session. In MySQL, Standby is a replica with read_only, and
+	// ReadOnly is any other server with that setting.
 	Standby  bool `json:"standby,omitempty"`
 	ReadOnly bool `json:"read_only,omitempty"`
 	// MissingStandby is PostgreSQL's setting synchronous_standby_names, if commits wait for a

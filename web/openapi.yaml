@@ -698,7 +698,7 @@ components:
                   description: as in the last hour
                   type: integer
               held_by:
-                  description: HeldBy is empty for a session. Otherwise it is "prepared" for a prepared transaction, "replica" for the feedback of a replica, or "slot" for an unused replication slot. Transaction is then its name.
+                  description: HeldBy is empty for a session. Otherwise it is "prepared" for a prepared transaction, "replica" for the feedback of a replica, or "slot" for an unused replication slot. Transaction is then its name. In MySQL, it is "xa" for a prepared transaction without a connection.
                   type: string
               missing_standby:
                   description: MissingStandby is PostgreSQL's setting synchronous_standby_names, if commits wait for a standby that does not answer.
@@ -713,7 +713,7 @@ components:
                   description: RowSecurity names the tables and roles for which row-level security can hide rows.
                   type: string
               standby:
-                  description: Standby reports that the server is a standby. ReadOnly reports that default_transaction_read_only is on for the server or the database, and not only for a role or a session.
+                  description: Standby reports that the server is a standby. ReadOnly reports that default_transaction_read_only is on for the server or the database, and not only for a role or a session. In MySQL, Standby is a replica with read_only, and ReadOnly is any other server with that setting.
                   type: boolean
               transaction:
                   type: string
@@ -1737,6 +1737,9 @@ components:
               cancels:
                   description: Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
                   type: boolean
+              connection_limit:
+                  description: ConnectionLimit is the error and its remedy while MySQL keeps refusing new connections of the process. A process with several heartbeats sets it in only one.
+                  type: string
               deduplicated:
                   description: Deduplicated are those of Schedules that fire nothing, because all their events have the same dedupe key.
                   type: array
@@ -1793,6 +1796,11 @@ components:
               lease:
                   description: of its messages, in seconds
                   type: number
+              missing_grants:
+                  description: MissingGrants has the statements that end Refused, if the process's user in MySQL lacks grants.
+                  type: array
+                  items:
+                      type: string
               no_window:
                   description: NoWindow reports that the relay enqueues all due rows at once. Earlier releases do not report it.
                   type: boolean
@@ -2190,7 +2198,7 @@ components:
               totals:
                   $ref: '#/components/schemas/web.totals'
               warnings:
-                  description: Warnings name what the status leaves out, because the role may not read it or the database lacks it.
+                  description: Warnings name what the status leaves out, because the role may not read it or the database lacks it. They also name a replica of MySQL that accepts writes.
                   type: array
                   items:
                       type: string

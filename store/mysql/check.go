@@ -72,36 +72,60 @@ func (d *database) Check(ctx context.Context) error {
 			return fmt.Errorf("check namespace %s in database %s: %w", d.namespace, d.pools.config.DBName, err)
 		}
 		d.server.Store(&server{found.isMariaDB(), found["innodb_snapshot_isolation"] != ""})
+		if role != 0 {
+			s.warnOfReplica(found)
+		}
 		return s.checkGrants(role)
 	})
 }
 
-func (d *database) Refusals() *ready.Refusals { return &d.refusals }
+func (d *database) Refusals() *ready.Refusals { return d.pools.refusals }
 
 // settings are variables of the server. One that it lacks is empty.
 type settings map[string]string
 
 const settingsSQL = `
-SHOW VARIABLES WHERE Variable_name IN ('version', 'read_only', 'innodb_read_only', 'log_bin', 'binlog_format', 'wsrep_on',
-     'group_replication_group_name', 'group_replication_single_primary_mode', 'max_allowed_packet', 'innodb_snapshot_isolation')`
+SHOW VARIABLES WHERE Variable_name IN ('version', 'read_only', 'super_read_only', 'innodb_read_only', 'log_bin', 'binlog_format',
+     'wsrep_on', 'group_replication_group_name', 'group_replication_single_primary_mode', 'max_allowed_packet',
+     'innodb_snapshot_isolation', 'max_connections')`
 
 func (s *step) readSettings() (settings, error) {
 	found := settings{}
-	read := func(r scan.Row, name *string) error {
+	return found, s.run(found.read(settingsSQL))
+}
+
+// read adds the names and values of a SHOW statement.
+func (s settings) read(text string) sqldb.Statement {
+	each := func(r scan.Row) error {
+		var name string
 		var value sql.NullString
-		err := r.Scan(name, &value)
-		found[*name] = value.String
+		err := r.Scan(&name, &value)
+		s[name] = value.String
 		return err
 	}
-	_, err := query(s, read, settingsSQL)
-	return found, err
+	return sqldb.Statement{Text: text, Reset: func() {}, Each: each}
+}
+
+func (s settings) number(name string) int {
+	n, _ := strconv.Atoi(s[name]) // 0 if the server lacks it
+	return n
+}
+
+// readOnlySetting returns the strongest setting that refuses writes, or "".
+func (s settings) readOnlySetting() string {
+	for _, name := range []string{"innodb_read_only", "super_read_only", "read_only"} {
+		if s.isOn(name) {
+			return name
+		}
+	}
+	return ""
 }
 
 func (s settings) isMariaDB() bool { return strings.Contains(s["version"], "MariaDB") }
 
 func (s settings) isOn(name string) bool { return s[name] != "" && s[name] != "OFF" }
 
-var errReadOnly = errors.New("it has read_only on, and so accepts no writes: connect to the primary, or promote this server")
+var errReadOnly = errors.New("accepts no writes: connect to the primary, or promote this server")
 
 // check says why the store cannot work, and what to do.
 func (s settings) check(allowReadOnly bool) error {
@@ -111,7 +135,7 @@ func (s settings) check(allowReadOnly bool) error {
 	if s.isMariaDB() {
 		oldest = [3]int{10, 6, 0}
 	}
-	packet, _ := strconv.Atoi(s["max_allowed_packet"])
+	packet := s.number("max_allowed_packet")
 	const onOneNode = "its row locks hold on only one node, so deliveries would run twice"
 
 	switch {
@@ -127,8 +151,8 @@ func (s settings) check(allowReadOnly bool) error {
 		return errors.New("it has binlog_format = STATEMENT, which cannot log writes at READ COMMITTED: use ROW or MIXED")
 	case packet < 2*safeSize:
 		return fmt.Errorf("it has max_allowed_packet = %d: raise that to at least 1M", packet)
-	case !allowReadOnly && (s.isOn("read_only") || s.isOn("innodb_read_only")):
-		return errReadOnly
+	case !allowReadOnly && s.readOnlySetting() != "":
+		return fmt.Errorf("it has %s on, and so %w", s.readOnlySetting(), errReadOnly)
 	}
 	return nil
 }
@@ -152,51 +176,4 @@ func (s *step) checkTables() error {
 		return errors.New("there are no tables: run `bridge migrate` or mysql.Migrate to create them, or correct the namespace")
 	}
 	return state.Err()
-}
-
-// grants are those of the claim, the take and the ack. Heartbeats, tallies and prunes log their own errors, and
-// deliveries continue without them.
-var grants = []ready.Grant{
-	{Roles: ready.Relay | ready.Worker, Privilege: "SELECT", Table: "delivery"},
-	{Roles: ready.Relay | ready.Worker, Privilege: "UPDATE", Table: "delivery"},
-	{Roles: ready.Relay | ready.Worker, Privilege: "SELECT", Table: "pause"},
-	{Roles: ready.Worker, Privilege: "DELETE", Table: "delivery"},
-	{Roles: ready.Worker, Privilege: "SELECT", Table: "event"},
-	{Roles: ready.Worker, Privilege: "SELECT", Table: "history"},
-	{Roles: ready.Worker, Privilege: "INSERT", Table: "history"},
-}
-
-// grantProbes need a privilege on a table, and change no row. No view of the server lists the privileges from roles.
-var grantProbes = map[string]string{
-	"SELECT": `SELECT 1 FROM %s WHERE false`,
-	"UPDATE": `UPDATE %s SET attempts = 0 WHERE false`,
-	"DELETE": `DELETE FROM %s WHERE false`,
-	"INSERT": `INSERT IGNORE INTO %s (attempts) SELECT 0 FROM DUAL WHERE false`,
-}
-
-// checkGrants returns why a relay or a worker cannot deliver.
-func (s *step) checkGrants(role ready.Role) error {
-	var missing ready.Missing
-	for _, grant := range grants {
-		if !role.Has(grant.Roles) {
-			continue
-		}
-		probe := fmt.Sprintf(grantProbes[grant.Privilege], "waybill_"+grant.Table)
-		err := s.run(sqldb.Exec(`EXPLAIN ` + probe))
-		if sqldb.IsDenied(err) {
-			var user []string
-			if user, err = query(s, scan.One[string], `SELECT CURRENT_USER()`); err == nil {
-				at := strings.LastIndex(user[0], "@")
-				missing = append(missing, fmt.Sprintf("GRANT %s ON %s%s TO '%s'@'%s';",
-					grant.Privilege, s.db.tablePrefix, grant.Table, user[0][:at], user[0][at+1:]))
-			}
-		}
-		if err != nil {
-			return fmt.Errorf("check the grants: %w", err)
-		}
-	}
-	if len(missing) > 0 {
-		return missing
-	}
-	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -30,6 +30,8 @@ type pools struct {
 	transactions *sql.DB
 	// firing limits the connections that FireNow takes from transactions.
 	firing chan struct{}
+
+	refusals *ready.Refusals
 }
 
 const (
@@ -66,8 +68,9 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 	if err != nil {
 		return nil, err
 	}
+	refusals := &ready.Refusals{}
 	open := func(from driver.Connector, size int, setup string) *sql.DB {
-		pool := sql.OpenDB(connector{Connector: from, config: config, registry: reg, setup: setup, timeout: timeout})
+		pool := sql.OpenDB(connector{Connector: from, config: config, registry: reg, setup: setup, timeout: timeout, refusals: refusals})
 		pool.SetMaxOpenConns(size)
 		pool.SetMaxIdleConns(math.MaxInt)
 		pool.SetConnMaxIdleTime(idleTime)
@@ -82,6 +85,7 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 		side:         open(ownConns, sideConns, fmt.Sprintf(ownSettingsSQL, seconds(sideLockWait), abandoned, seconds(long))),
 		transactions: open(programsConns, 0, ""),
 		firing:       make(chan struct{}, firingConns),
+		refusals:     refusals,
 	}, nil
 }
 
@@ -116,12 +120,16 @@ type connector struct {
 	registry *waybill.Registry
 	setup    string
 	timeout  time.Duration
+	refusals *ready.Refusals
 }
 
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout) // the pool also connects without a caller
 	defer cancel()
 	opened, err := c.Connector.Connect(ctx)
+	if remedy, isLimit := limitRemedies[numberOf(err)]; isLimit {
+		c.refusals.NoteConnectionLimit(err.Error() + ": " + remedy)
+	}
 	if err != nil {
 		return nil, connectError(c.config, err)
 	}
@@ -149,8 +157,8 @@ type driverConn interface {
 	Exec(text string, args []driver.Value) (driver.Result, error)
 }
 
-// conn gives the transactions of a connection their time limits. It also leaves its pool after a server has refused a
-// write, because after a failover only a new connection reaches the new primary.
+// conn gives the transactions of a connection their time limits. It also leaves its pool after some errors: see
+// needsNewConnection.
 type conn struct {
 	driverConn
 	timeout  time.Duration
@@ -181,7 +189,7 @@ func (c *conn) ExecContext(ctx context.Context, text string, args []driver.Named
 		return nil, errConnInUse
 	}
 	result, err := c.driverConn.ExecContext(ctx, text, args)
-	c.refused = c.refused || sqldb.KindOf(err) == sqldb.NoWrites
+	c.refused = c.refused || needsNewConnection(err)
 	return result, err
 }
 
@@ -190,7 +198,7 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 		return nil, errConnInUse
 	}
 	result, err := c.driverConn.QueryContext(ctx, text, args)
-	c.refused = c.refused || sqldb.KindOf(err) == sqldb.NoWrites
+	c.refused = c.refused || needsNewConnection(err)
 	return result, err
 }
 

@@ -2,25 +2,152 @@ package mysql
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 
+	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 )
 
-// Database returns the size of the tables, as InnoDB estimates it.
+var _ port.Diagnoser = (*database)(nil)
+
 func (d *database) Database(ctx context.Context) (store.Database, error) {
-	var size []int64
-	if err := d.Read(ctx, d.readSize(&size)); err != nil {
-		return store.Database{}, fmt.Errorf("read the size of the database: %w", err)
-	}
-	return store.Database{Bytes: size[0]}, nil
+	found, err := d.Diagnose(ctx)
+	return found.Database, err
 }
 
+const countersSQL = `SHOW GLOBAL STATUS WHERE Variable_name IN ('Threads_connected', 'Innodb_history_list_length')`
+
+// Diagnose needs no global privilege. It leaves out what the user may not see.
+func (d *database) Diagnose(ctx context.Context) (port.Diagnosis, error) {
+	return inStep(ctx, d, "read the state of the database", func(s *step) (found port.Diagnosis, err error) {
+		var size []int64
+		variables := settings{}
+		if err := s.run(d.readSize(&size), variables.read(settingsSQL), variables.read(countersSQL)); err != nil {
+			return found, err
+		}
+		found.Bytes = size[0]
+		if limit := variables.number("max_connections"); variables.number("Threads_connected") >= limit {
+			found.FullAt = limit
+		}
+		isReplica, err := s.isReplica(variables)
+		if err != nil {
+			return found, err
+		}
+		switch setting := variables.readOnlySetting(); {
+		case isReplica && setting != "":
+			found.Standby = true
+		case isReplica:
+			found.Warnings = append(found.Warnings, writableReplica)
+		case setting != "":
+			found.ReadOnly, found.ReadOnlySetting = true, setting
+		}
+		err = s.findOldTransaction(&found, variables)
+		return found, err
+	})
+}
+
+// readSize returns the size of the tables, as InnoDB estimates it.
 func (d *database) readSize(into *[]int64) sqldb.Statement {
 	return sqldb.Query(into, scan.One, `
 SELECT COALESCE(sum(data_length + index_length), 0) FROM information_schema.tables
  WHERE table_schema = DATABASE() AND table_name IN ('`+strings.Join(d.namespace.Tables(), "', '")+`')`)
+}
+
+// writableReplica is no error, because a primary can replicate other tables, or be one of a pair with a passive partner.
+const writableReplica = "the server is a replica and accepts writes: if it replicates Waybill's tables from the server " +
+	"in use, connect to that one and turn read_only on here, because deliveries would run twice"
+
+// isReplica reports whether the server applies the changes of another one. MariaDB shows that to every user. In MySQL, it
+// is false without the privilege REPLICATION CLIENT, and before 8.0.22.
+func (s *step) isReplica(of settings) (bool, error) {
+	if of.isMariaDB() {
+		counters := settings{}
+		err := s.run(counters.read(`SHOW GLOBAL STATUS LIKE 'Slaves_running'`))
+		return counters.number("Slaves_running") > 0, err
+	}
+	isRunning := func(r scan.Row, running *bool) error { // each version has other columns
+		names, err := r.(*sql.Rows).Columns()
+		if err != nil {
+			return err
+		}
+		values := column(names, func(string) any { return new(sql.NullString) })
+		err = r.Scan(values...)
+		i := slices.Index(names, "Replica_SQL_Running")
+		*running = i >= 0 && values[i].(*sql.NullString).String == "Yes"
+		return err
+	}
+	channels, err := query(s, isRunning, `SHOW REPLICA STATUS`)
+	if sqldb.KindOf(err).OfRequest() {
+		return false, nil
+	}
+	return slices.Contains(channels, true), err
+}
+
+// warnOfReplica logs at the first check of a relay or worker.
+func (s *step) warnOfReplica(of settings) {
+	type firstCheck struct{ sync.Once }
+	sqldb.Remembered[firstCheck](s.db).Do(func() {
+		if isReplica, _ := s.isReplica(of); isReplica { // the next statement reports a broken connection
+			s.db.logger.WarnContext(s.ctx, writableReplica)
+		}
+	})
+}
+
+// oldTransactionSQL finds the oldest transaction that holds back InnoDB's purge of deleted rows, which claims then have to
+// read. The purge is that of the whole server, so every database counts. The first minute costs nothing.
+//
+// A transaction counts from its start if it has written, or if it can have a snapshot, which needs REPEATABLE READ. At
+// the other levels only a running statement has one. The server does not say whether a snapshot exists. A transaction
+// that is rolling back needs no action. The statement returns no SQL text, because that can have secrets.
+const oldTransactionSQL = `
+SELECT @now - age * 1000000, thread, COALESCE(who, 'unknown') FROM (
+       SELECT IF(is_held, open_for, LEAST(open_for, IF(p.command = 'Sleep', 0, p.time))) AS age, thread,
+              CONCAT(p.user, ' at ', p.host) AS who
+         FROM (SELECT trx_mysql_thread_id AS thread,
+                      trx_rows_modified > 0 OR (trx_isolation_level = 'REPEATABLE READ' AND trx_mysql_thread_id > 0) AS is_held,
+                      TIMESTAMPDIFF(SECOND, CONVERT_TZ(trx_started, 'SYSTEM', '+00:00'), UTC_TIMESTAMP()) AS open_for
+                 FROM information_schema.innodb_trx WHERE trx_state <> 'ROLLING BACK') AS t
+         LEFT JOIN information_schema.processlist AS p ON p.id = thread) AS open_transactions
+ WHERE age >= 60 AND thread <> CONNECTION_ID() ORDER BY age DESC LIMIT 1`
+
+// longHistory is a number of transactions that wait for the purge. A purge that keeps up usually stays below it.
+const longHistory = 10_000
+
+// findOldTransaction adds the transaction to a diagnosis, or else a warning that it cannot look for one.
+func (s *step) findOldTransaction(into *port.Diagnosis, of settings) error {
+	read := func(r scan.Row, _ *struct{}) error {
+		var thread uint64
+		var who string
+		err := r.Scan(scan.Time(&into.OldestTransaction), &thread, &who)
+		into.Transaction = fmt.Sprint(who, ", connection ", thread)
+		if thread == 0 {
+			into.Transaction, into.HeldBy = "it has no connection", "xa"
+		}
+		return err
+	}
+	_, err := query(s, read, oldTransactionSQL)
+	if !sqldb.KindOf(err).OfRequest() {
+		return err
+	}
+	warning := "the status cannot look for long transactions: "
+	if !sqldb.IsDenied(err) { // MySQL 9 fails while any statement has an emoji, and its error quotes that statement
+		into.Warnings = append(into.Warnings, fmt.Sprint(warning, "information_schema answers with error ", numberOf(err)))
+		return nil
+	}
+	if of.isMariaDB() { // it shows every user whether there is a reason to look
+		waiting := of.number("Innodb_history_list_length")
+		if waiting < longHistory {
+			return nil
+		}
+		warning = fmt.Sprintf("InnoDB's purge is %d transactions behind, and %s", waiting, warning)
+	}
+	account, err := s.readAccount()
+	into.Warnings = append(into.Warnings, warning+"GRANT PROCESS ON *.* TO "+account+";")
+	return err
 }

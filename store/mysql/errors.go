@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -69,6 +70,21 @@ func numberOf(err error) uint16 {
 	return 0
 }
 
+// needsNewConnection reports whether a connection would keep getting an error after its cause is gone. After a failover,
+// only a new connection reaches the new primary. And a session keeps the privileges on its database that it had at its
+// start, so it does not see a GRANT … ON shop.*.
+func needsNewConnection(err error) bool {
+	const errTableDenied, errColumnDenied = 1142, 1143
+	return sqldb.KindOf(err) == sqldb.NoWrites || numberOf(err) == errTableDenied || numberOf(err) == errColumnDenied
+}
+
+// limitRemedies has the errors of a server that refuses a connection because of a limit.
+var limitRemedies = map[uint16]string{
+	1040: "raise max_connections, or run fewer processes",
+	1203: "raise max_user_connections, or run fewer processes",
+	1226: "raise that limit with ALTER USER, or run fewer processes",
+}
+
 // connectError adds the server's address and a remedy.
 func connectError(config *mysql.Config, err error) error {
 	if errors.Is(err, context.Canceled) {
@@ -84,14 +100,12 @@ func remedyFor(err error) string {
 		return "correct the user and password, or use TLS if the user requires it"
 	case 1044, 1049:
 		return "create the database and grant the user its permissions (docs/mysql.md), or correct its name"
-	case 1040, 1203, 1226:
-		return "raise max_connections or the user's limit, or run fewer processes"
 	case 1064, 1193, 1231, 1232:
 		return "the driver sends each option that it does not know to the server, so remove or correct that option"
 	case 3159:
 		return "turn TLS on: add ?ssl-mode=VERIFY_IDENTITY to the URL, or ?tls=true to the DSN"
 	default:
-		return "see the server's log"
+		return cmp.Or(limitRemedies[numberOf(err)], "see the server's log")
 	}
 	switch {
 	case errors.As(err, new(*net.DNSError)):

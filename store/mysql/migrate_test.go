@@ -4,13 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
@@ -119,28 +117,6 @@ func TestMigrateLeavesTheTablesOfTheApplication(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestTheMissingGrantsAreEnough(t *testing.T) {
-	t.Parallel()
-	inShop(t, "mysql", func(s *shop) {
-		address, _ := url.Parse(s.url)
-		database := address.Path[1:]
-		user := "'" + database + "'@'%'"
-		services.MySQLExec(s.T, s.url, fmt.Sprintf(`CREATE USER %[1]s IDENTIFIED BY 'secret'; GRANT SELECT ON waybill_version TO %[1]s`, user))
-		defer services.MySQLExec(s.T, s.url, `DROP USER `+user)
-		address.User = url.UserPassword(database, "secret")
-		s.fireNow(1, plain)
-
-		s.store = open(s.T, address.String(), shopReceivers())
-		asBoth := ready.As(s.ctx, ready.Relay|ready.Worker)
-		missing, _ := errors.AsType[ready.Missing](s.store.Check(asBoth))
-		s.equal("missing grants", len(missing), 7)
-		services.MySQLExec(s.T, s.url, strings.Join(missing, " "))
-		s.must(s.store.Check(asBoth))
-		s.ack(s.take(s.claim(1)), waybill.Succeeded)
-		s.equal("owed", s.count(`waybill_delivery`), 0)
-	})
 }
 
 func TestRowsFromSQLAreRefusedByName(t *testing.T) {

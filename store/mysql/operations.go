@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
@@ -45,8 +44,7 @@ type shared struct {
 	checking    chan struct{}          // full during the check of a first call
 	clockOffset atomic.Int64           // in microseconds
 	savepoints  atomic.Int64           // numbers them
-	refusals    ready.Refusals
-	remembered  sync.Map // see sqldb.Remembered
+	remembered  sync.Map               // see sqldb.Remembered
 	lists       ahead.Lists
 	notifier    *notifier
 	turns       *turns.Receivers

@@ -77,6 +77,9 @@ func (d *database) ownStep(ctx context.Context, f func(*step) error) error {
 	}
 	// A connection that may be inside a transaction must not return to the pool.
 	if err := s.call(f, func(error) { s.session.leavePool() }); err != nil {
+		if needsNewConnection(err) { // conn does not see the error of a later result
+			s.session.leavePool()
+		}
 		return err
 	}
 	d.notifier.committed(s.notified, s.addsRows)

@@ -35,6 +35,7 @@ const (
 	ShowPayload    = "bridge show event ID --show-payload"
 	ListStandbys   = psql + "'SELECT application_name, state, sync_state FROM pg_stat_replication'"
 	ListSnapshots  = psql + "'SELECT pid, xact_start, query FROM pg_stat_activity WHERE backend_xmin IS NOT NULL'"
+	ListXA         = "XA RECOVER;"
 )
 
 // programName matches the program at the start of a text, of a quoted command or of a second command.
@@ -234,6 +235,9 @@ func PSQL(statement string) string { return psql + escape.Shell(statement) }
 
 // EndConnection ends the server process of PostgreSQL with a pid.
 func EndConnection(pid string) string { return PSQL("SELECT pg_terminate_backend(" + pid + ")") }
+
+// Kill is the SQL that ends a connection of MySQL. Its client accepts no URL, so this cannot be a command for a shell.
+func Kill(connection string) string { return "KILL " + connection + ";" }
 
 // RollbackPrepared ends a prepared transaction of PostgreSQL.
 func RollbackPrepared(id string) string { return PSQL("ROLLBACK PREPARED " + literal(id)) }

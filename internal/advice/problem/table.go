@@ -74,9 +74,10 @@ var table = []Row{{
 	Remedy:  dependsOnCause,
 	Buttons: noButtons,
 }, {
-	Kind:    PoolFull,
-	Meaning: "For 30 seconds, each call of a process has had to wait for its pool of PostgreSQL connections.",
-	Effect:  KeepsState,
+	Kind: PoolFull,
+	Meaning: "For 30 seconds, each call of a process has had to wait for its pool of PostgreSQL connections. Or MySQL " +
+		"has refused new connections of a process for 15 seconds, or has reached `max_connections`.",
+	Effect: KeepsState,
 	Remedy: always("nothing is lost: raise its pool_max_conns, or find what holds the connections; then check:",
 		command.WatchStatus),
 	Buttons: noButtons,

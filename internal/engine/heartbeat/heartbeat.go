@@ -185,6 +185,13 @@ func (w *writer) beat(ctx context.Context, compare bool) {
 	w.failing = err != nil
 }
 
+func rolesOf(processes []store.Process) (roles ready.Role) {
+	for _, process := range processes {
+		roles |= map[string]ready.Role{"relay": ready.Relay, "worker": ready.Worker}[process.Kind]
+	}
+	return roles
+}
+
 // write writes the rows and then the counts. With compare it also reads the rows of the other
 // processes.
 func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare bool) error {
@@ -203,6 +210,11 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 	if refused := w.port.Refusals().Current(); refused != "" {
 		own[0].Queue = cmp.Or(own[0].Queue, &store.QueueState{})
 		own[0].Queue.Refused = store.CleanText(refused)
+		own[0].Queue.MissingGrants = w.port.MissingGrants(ctx, rolesOf(own))
+	}
+	if limit := w.port.Refusals().ConnectionLimit(); limit != "" {
+		own[0].Queue = cmp.Or(own[0].Queue, &store.QueueState{})
+		own[0].Queue.ConnectionLimit = store.CleanText(limit)
 	}
 	err := w.port.Heartbeats(ctx, own)
 	if !sqldb.IsDenied(err) { // deliveries continue without this grant

@@ -35,7 +35,7 @@ SELECT format('GRANT USAGE ON SEQUENCE %s TO %I;', ids, current_user)
  WHERE privilege = 'INSERT' AND NOT has_sequence_privilege(ids, 'USAGE, UPDATE')`
 }
 
-// Missing is the error for the rows of MissingSQL.
+// Missing is the error for missing grants. It has the statements that add them, such as the rows of MissingSQL.
 type Missing []string
 
 func (m Missing) Error() string {

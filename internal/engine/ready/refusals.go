@@ -30,12 +30,25 @@ const (
 type Refusals struct {
 	mu     sync.Mutex
 	byKind [writes]refusal
+
+	connections refusal
 }
 
 // refusal is a series of errors without a success between them.
 type refusal struct {
 	first, last time.Time
 	text        string
+}
+
+func (r *refusal) add(text string) {
+	if time.Since(r.last) > refusedFor {
+		r.first = time.Now()
+	}
+	r.last, r.text = time.Now(), text
+}
+
+func (r *refusal) continues() bool {
+	return r.last.Sub(r.first) >= refusedAfter && time.Since(r.last) <= refusedFor
 }
 
 // Note records the result of a write. A claim without rows is no success, because it writes nothing.
@@ -49,10 +62,7 @@ func (r *Refusals) Note(kind Write, err error) {
 	if err == nil {
 		*series = refusal{}
 	} else if answer := sqldb.AnswerIn(err); answer.Kind == sqldb.NoWrites || answer.Kind == sqldb.NoPermission {
-		if time.Since(series.last) > refusedFor {
-			series.first = time.Now()
-		}
-		series.last, series.text = time.Now(), answer.Text
+		series.add(answer.Text)
 	}
 }
 
@@ -64,9 +74,30 @@ func (r *Refusals) Current() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, series := range r.byKind {
-		if series.last.Sub(series.first) >= refusedAfter && time.Since(series.last) <= refusedFor {
+		if series.continues() {
 			return series.text
 		}
+	}
+	return ""
+}
+
+// NoteConnectionLimit records that the server has refused a connection because of a limit. A success does not end the
+// series, because a server at its limit accepts a connection whenever another one closes.
+func (r *Refusals) NoteConnectionLimit(text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.connections.add(text)
+}
+
+// ConnectionLimit returns the error and its remedy while the server keeps refusing connections, or "".
+func (r *Refusals) ConnectionLimit() string {
+	if r == nil {
+		return ""
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.connections.continues() {
+		return r.connections.text
 	}
 	return ""
 }

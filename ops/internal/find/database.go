@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice/command"
@@ -34,25 +35,33 @@ func writesRefused(s *read.State, open []*read.Receiver) []problem.Finding {
 	const silentAfter = 20 * time.Second // before the processes count as lost
 	var refused []string
 	var isWriting bool // then the processes override the read-only setting
-	reason := s.Refused
+	reason, grants := s.Own.Refused, slices.Clone(s.Own.MissingGrants)
 	for _, p := range s.Processes {
 		isWriting = isWriting || s.Age(p.SeenAt) < silentAfter
 		if text := s.Reports[p.ID].Refused; text != "" {
 			refused, reason = append(refused, phrase.ProcessName(p.ID)), text
+			grants = append(grants, s.Reports[p.ID].MissingGrants...)
 		}
 	}
 	found := problem.Finding{Kind: problem.WritesRefused, Down: true}
 	switch {
-	case s.Database.Standby && s.Refused != "":
+	case s.Database.Standby && s.Own.Refused != "":
 		found.What = "the server is a standby, and accepts no writes"
 		found.Details = []string{"connect to the primary; if that is lost, promote this server"}
-	case s.Database.ReadOnly && (s.Refused != "" || !isWriting):
-		found.What = "the database accepts no writes, because default_transaction_read_only is on"
-		found.Details = []string{"check the free space before you turn it off: providers set it for a full disk"}
+	case s.Database.ReadOnly && (s.Own.Refused != "" || !isWriting):
+		setting, advice := "default_transaction_read_only", "check the free space before you turn it off: providers set it for a full disk"
+		if s.Database.ReadOnlySetting != "" { // MySQL's replicas have it too, and not every user can recognize them
+			setting, advice = s.Database.ReadOnlySetting, "if the server is a replica, connect to the primary; otherwise "+advice
+		}
+		found.What, found.Details = "the database accepts no writes, because "+setting+" is on", []string{advice}
 	case reason != "":
 		found.What = "the database refuses the writes of " + cmp.Or(phrase.List(read.SortedSet(refused)), "this process")
 		found.Details = []string{phrase.Brief(reason)}
-		found.Down = s.Refused != ""
+		found.Down = s.Own.Refused != ""
+		found.Remedy = problem.Remedy{ // the usual one applies if there are no statements
+			Advice:  "nothing is lost, and processes continue by themselves after an administrator runs this SQL:",
+			Command: strings.Join(read.SortedSet(grants), " "),
+		}
 	default:
 		return nil
 	}
@@ -101,8 +110,35 @@ func fullPools(s *read.State) []problem.Finding {
 	}}
 }
 
-// serverProcess matches only the end, because the name of an application can be any text.
-var serverProcess = regexp.MustCompile(`, pid (\d+)$`)
+// fullServer finds the limits of MySQL's connections. A process that gets no connection has no heartbeat, so a server
+// that is full now counts too.
+func fullServer(s *read.State) []problem.Finding {
+	var refused []string
+	reason := s.Own.ConnectionLimit
+	for _, p := range s.Processes {
+		if text := s.Reports[p.ID].ConnectionLimit; text != "" {
+			refused, reason = append(refused, phrase.ProcessName(p.ID)), text
+		}
+	}
+	found := problem.Finding{Kind: problem.PoolFull, Remedy: problem.Remedy{
+		Advice: "processes connect by themselves when there is room; then check:", Command: command.WatchStatus,
+	}}
+	switch {
+	case reason != "":
+		found.What = "the database refuses new connections of " + cmp.Or(phrase.List(read.SortedSet(refused)), "this process")
+		found.Details = []string{phrase.Brief(reason)}
+	case s.Database.FullAt > 0:
+		found.What = fmt.Sprintf("all %d connections of the database are in use", s.Database.FullAt)
+		found.Details = []string{"raise max_connections, or run fewer processes"}
+	default:
+		return nil
+	}
+	return []problem.Finding{found}
+}
+
+// serverProcess matches PostgreSQL's pid or MySQL's connection. It matches only the end, because the name of an
+// application can be any text.
+var serverProcess = regexp.MustCompile(`, (pid|connection) (\d+)$`)
 
 // oldTransaction finds a transaction that makes claims slow, because the database has to
 // keep every row that was deleted since it began.
@@ -133,8 +169,16 @@ func oldTransaction(s *read.State) []problem.Finding {
 	case s.Database.HeldBy == "slot":
 		found.What = "an unused replication slot has kept PostgreSQL from removing dead rows" + slows
 		found.Remedy = problem.Remedy{Advice: "start its replica; if that is gone:", Command: command.DropSlot(name)}
+	case s.Database.HeldBy == "xa":
+		found.What = "a prepared transaction has been open" + slows
+		found.Remedy = problem.Remedy{
+			Advice:  "let its transaction manager end it; if its changes are not needed, use XA ROLLBACK; this SQL lists its id:",
+			Command: command.ListXA,
+		}
+	case pid != nil && pid[1] == "connection":
+		found.Remedy = problem.Remedy{Advice: "if it is not needed, end it with this SQL:", Command: command.Kill(pid[2])}
 	case pid != nil:
-		found.Remedy = problem.Remedy{Advice: "if it is not needed, end it:", Command: command.EndConnection(pid[1])}
+		found.Remedy = problem.Remedy{Advice: "if it is not needed, end it:", Command: command.EndConnection(pid[2])}
 	}
 	return []problem.Finding{found}
 }

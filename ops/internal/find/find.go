@@ -39,7 +39,7 @@ var reporters = []func(s *read.State) []problem.Finding{
 	// An operator's pause or a subscription is forgotten.
 	forgottenPauses, keyPauses, abandoned,
 	// A part is broken, or is set up in a way that harms deliveries.
-	rowSecurity, fullPools, ignoredFlows, keyless, fallback, shortLeases, foreignMessages, foreignRelays, polling,
+	rowSecurity, fullPools, fullServer, ignoredFlows, keyless, fallback, shortLeases, foreignMessages, foreignRelays, polling,
 	oldTransaction,
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/failure"
 	"github.com/waybill-go/waybill/internal/engine/heartbeat"
 	"github.com/waybill-go/waybill/internal/engine/incoming"
+	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
 	"github.com/waybill-go/waybill/internal/engine/subscription"
 	"github.com/waybill-go/waybill/internal/port"
@@ -27,8 +28,8 @@ const QueueTimeout = 2 * time.Second
 // State has everything that the status shows or judges.
 type State struct {
 	Backlog
-	Database       store.Database
-	Refused        string // the database's error while it keeps refusing the writes of this process
+	Database       port.Diagnosis
+	Own            store.QueueState // what the database keeps refusing to this process, which may have no heartbeat
 	Incoming       incoming.State
 	Schedules      []Schedule      // by name
 	ScheduleTable  string          // as an operator writes it in SQL
@@ -65,10 +66,9 @@ func StateOf(ctx context.Context, st store.Store, queue backend.TaskBackend) (*S
 }
 
 func (s *State) readDatabase(ctx context.Context, st store.Store) (err error) {
-	if s.Database, err = st.Database(ctx); err != nil {
+	if err := s.readServer(ctx, st); err != nil {
 		return err
 	}
-	s.Refused = port.Of(st).Refusals().Current()
 	s.Incoming, err = incoming.TableOf(st).State(ctx)
 	if err := s.unlessDenied(err); err != nil {
 		return err
@@ -81,6 +81,23 @@ func (s *State) readDatabase(ctx context.Context, st store.Store) (err error) {
 		return err
 	}
 	s.Schedules, err = Schedules(ctx, st, &s.Overview)
+	return err
+}
+
+func (s *State) readServer(ctx context.Context, st store.Store) (err error) {
+	p := port.Of(st)
+	s.Own.Refused, s.Own.ConnectionLimit = p.Refusals().Current(), p.Refusals().ConnectionLimit()
+	if s.Own.Refused != "" {
+		s.Own.MissingGrants = p.MissingGrants(ctx, ready.Relay|ready.Worker)
+	}
+	if diagnoser, ok := p.Driver.(port.Diagnoser); ok {
+		s.Database, err = diagnoser.Diagnose(ctx)
+		s.Warnings = append(s.Warnings, s.Database.Warnings...)
+		if err != nil || !p.IsWrapped() {
+			return err
+		}
+	}
+	s.Database.Database, err = st.Database(ctx)
 	return err
 }
 
