@@ -14,7 +14,6 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
-	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -181,11 +180,11 @@ func olderRelay(b *testBundle) {
 	}
 }
 
-// PostgreSQL's poll finds the request. TestRequestThatFailsCostsNoTime has that of SQLite.
+// The poll of a server's store finds the request. TestRequestThatFailsCostsNoTime has that of SQLite.
 func TestRunningRelayFindsARequest(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setup(t, stores.Postgres(t, shared))
+	stores.EachServer(t, func(t *testing.T, db *stores.Database) {
+		b := setup(t, db)
 		b.at("01-01T00:30")
 		var runs atomic.Int64
 		reg := ticking("@daily")
@@ -205,7 +204,7 @@ func TestRunningRelayFindsARequest(t *testing.T) {
 			})
 			poll.Until(t, "the receiver has run", func() bool { return runs.Load() == want })
 		}
-	})
+	}, shared)
 }
 
 func TestRequestThatFailsCostsNoTime(t *testing.T) {

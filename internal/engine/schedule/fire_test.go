@@ -108,7 +108,6 @@ func TestOnEachStore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			stores.NotOnMySQL(t, "schedules")
 			stores.Each(t, func(t *testing.T, db *stores.Database) { test(setup(t, db)) }, shared)
 		})
 	}

@@ -77,7 +77,7 @@ type statements struct {
 	delete, deleteCommands string
 
 	// limitLockWait precedes write. It lets that wait for a process that fires the same time, but only briefly, because
-	// the wait delays other schedules.
+	// the wait delays other schedules. Without it, Tables.LimitLockWaits does that.
 	limitLockWait string `sql:"optional"`
 }
 
@@ -106,7 +106,7 @@ func commandReceivers(schedule string) named.Args {
 // It reads the commands last. A new command also changes the version, so no write succeeds with a row that lacks one.
 func (t Table) Read(ctx context.Context, name string) (time.Time, []Row, error) {
 	if t.db == nil {
-		const text = "the store %T has no schedules: use one of package postgres or sqlite, or a type that embeds one"
+		const text = "the store %T has no schedules: use one of package postgres, mysql or sqlite, or a type that embeds one"
 		return time.Time{}, nil, sqldb.Unsupported(fmt.Sprintf(text, t.store))
 	}
 	if err := feature.Require(t.db); err != nil {
@@ -169,6 +169,8 @@ func (t Table) Write(ctx context.Context, row Row) (written bool, err error) {
 	var statements []sqldb.Statement
 	if text := t.sql().limitLockWait; text != "" {
 		statements = append(statements, sqldb.Exec(text))
+	} else if err := t.db.LimitLockWaits(ctx, "1s"); err != nil {
+		return false, fmt.Errorf("write the schedule: %w", err)
 	}
 	var changed []bool
 	statements = append(statements, sqldb.Query(&changed, scan.One, t.sql().write, named.Args{
