@@ -65,7 +65,7 @@ const (
 	spans
 )
 
-// Both databases can store these times.
+// Each database can store these times.
 var beginOfTime, endOfTime = time.Time{}.AddDate(-4000, 0, 0), time.Time{}.AddDate(200_000, 0, 0)
 
 // sum describes the rows of a part.
@@ -113,11 +113,9 @@ func (t Table) Estimate(ctx context.Context, now time.Time, exact []string) (e E
 	return e, err
 }
 
-func (t Table) canEstimate() bool { return t.sql() != nil && t.sql().estimate != estimateStatements{} }
-
 // chooseProbes returns none for a small backlog.
 func (t Table) chooseProbes(ctx context.Context) (p probes, err error) {
-	if !t.canEstimate() {
+	if t.sql() == nil {
 		return p, nil
 	}
 	const what = "look for a large backlog"
@@ -269,7 +267,7 @@ func (t Table) withErrors(ctx context.Context, examples []example) (counts []sto
 // NextRetries returns the ids of a receiver's retrying deliveries with the earliest next attempts. In a large
 // backlog, a search for the newest ones could read all rows.
 func (t Table) NextRetries(ctx context.Context, receiver string, limit int) ([]int64, error) {
-	if !t.canEstimate() {
+	if t.sql() == nil {
 		return nil, nil
 	}
 	args := named.Args{"receiver": receiver, "limit": limit}

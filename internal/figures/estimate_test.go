@@ -77,16 +77,19 @@ func (b *backlog) add(c class) {
 	case c.held:
 		available = b.db.Time(time.UnixMicro(int64(stored.KeyOf(c.target))))
 	}
-	ids := fmt.Sprintf(`WITH RECURSIVE s (i) AS (SELECT %d UNION ALL SELECT i + 1 FROM s WHERE i < %d)`, b.lastID+1, b.lastID+c.rows)
+	// MySQL limits the depth of a recursion to 1,000.
+	ids := fmt.Sprintf(`(WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 39)
+SELECT %d + 40 * a.i + b.i AS i FROM n AS a, n AS b WHERE 40 * a.i + b.i < %d) AS s`, b.lastID+1, c.rows)
 	b.lastID += c.rows
-	uid := stores.Pick(b.db, map[string]string{"postgres": `gen_random_uuid()`, "sqlite": `'u' || i`})
-	digest := stores.Pick(b.db, map[string]string{"postgres": `''`, "sqlite": `x''`})
+	uid := stores.Pick(b.db, map[string]string{"postgres": `gen_random_uuid()`, "mysql": `UUID()`, "sqlite": `'u' || i`})
+	digest := stores.Pick(b.db, map[string][2]string{
+		"postgres": {`target_digest`, `''`}, "mysql": {`attempts`, `0`}, "sqlite": {`target_digest`, `x''`}, // MySQL has none
+	})
 	b.db.Exec(fmt.Sprintf(`
-%[1]s INSERT INTO %[2]sevent (id, uid, name, version, payload, recorded_at) SELECT i, %[3]s, 'a', 1, '{}', %[4]s FROM s;
-%[1]s INSERT INTO %[2]sdelivery (id, event_id, receiver, target, target_digest, max_attempts, last_error, status,
-                                 available_at, due_at, taken_at)
-SELECT i, i, '%[5]s', '%[6]s', %[7]s, 20, '%[8]s', '%[9]s', %[10]s, %[11]s, %[12]s FROM s`,
-		ids, b.db.Prefix, uid, after(-2*time.Hour), c.receiver, c.target, digest, c.lastError, status, available, after(c.due), taken))
+INSERT INTO #event (id, uid, name, version, payload, recorded_at, correlation_id) SELECT i, %[2]s, 'a', 1, '{}', %[3]s, '' FROM %[1]s;
+INSERT INTO #delivery (id, event_id, receiver, target, %[4]s, max_attempts, last_error, status, available_at, due_at, taken_at)
+SELECT i, i, '%[5]s', '%[6]s', %[7]s, 20, '%[8]s', '%[9]s', %[10]s, %[11]s, %[12]s FROM %[1]s`,
+		ids, uid, after(-2*time.Hour), digest[0], c.receiver, c.target, digest[1], c.lastError, status, available, after(c.due), taken))
 }
 
 func (b *backlog) randomClass(receiver string, rows int) class {
@@ -216,7 +219,6 @@ func TestAnEstimateNeverChangesAVerdict(t *testing.T) {
 		seeds, opened, estimates := soak.Size(30, 400), 0, 0
 		for seed := range seeds {
 			inTurn(t, fmt.Sprint(kind.Name, "/", seed), func(t *testing.T) {
-				stores.NotOnMySQL(t, "estimates")
 				opened++
 				b := openBacklog(t, kind.New(t), seed)
 				b.fill()

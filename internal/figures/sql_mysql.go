@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/stored"
 )
 
 func init() { feature.Add(sqldb.MySQL, &mysql) }
@@ -12,7 +13,6 @@ const mysqlSumMinutes = `
 SELECT minute, sum(succeeded), sum(failed), sum(retried), count(bytes) > 0, COALESCE(sum(owed), 0)
   FROM waybill_tally WHERE minute >= @begin AND minute < @end`
 
-// MySQL has no estimate, so it counts each backlog.
 var mysql = statements{
 	minutesOfAll:  mysqlSumMinutes + ` GROUP BY minute ORDER BY minute`,
 	minutesOfSome: mysqlSumMinutes + ` AND receiver IN (@receivers) GROUP BY minute ORDER BY minute`,
@@ -37,4 +37,13 @@ SELECT retried_at FROM waybill_history FORCE INDEX (by_delivery)
 SELECT id, CASE WHEN size <= 16000 OR sum(size) OVER (ORDER BY size, id) - size < 1000000 THEN beginning END
   FROM (SELECT id, LENGTH(payload) AS size, LEFT(payload, %d) AS beginning
           FROM waybill_event WHERE id IN (@events) AND payload IS NOT NULL) AS sized`, 4*(startLength+1)),
+
+	estimate: estimateSQL(dialect{
+		delivery: `waybill_delivery FORCE INDEX (PRIMARY)`, history: `waybill_history`,
+		due:      `waybill_delivery FORCE INDEX (by_due)`,
+		retrying: `waybill_delivery FORCE INDEX (by_retry) WHERE retrying = 1`,
+		claimed:  `waybill_delivery FORCE INDEX (by_due)`,
+		failed:   `waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1`,
+		now:      `@now`, nextAttempt: stored.MicrosNextAttempt, inIDs: ` IN (@ids)`, integer: `SIGNED`,
+	}),
 }

@@ -42,8 +42,8 @@ SELECT retried_at FROM waybill.history WHERE delivery_id = @delivery::bigint AND
 		`SELECT id, pg_column_size(payload) AS size FROM waybill.event WHERE id = ANY(@events::bigint[])`),
 
 	estimate: estimateSQL(dialect{
-		delivery: `waybill.delivery`, due: `waybill.delivery`, retrying: `waybill.delivery`, claimed: `waybill.delivery`,
-		history: `waybill.history`, failed: `waybill.history`,
-		now: `now()`, nextAttempt: stored.PostgresNextAttempt, inIDs: ` = ANY(@ids::bigint[])`,
+		delivery: `waybill.delivery`, due: `waybill.delivery`, claimed: `waybill.delivery`, history: `waybill.history`,
+		retrying: `waybill.delivery` + whereRetrying, failed: `waybill.history` + whereFailed,
+		now: `now()`, nextAttempt: stored.PostgresNextAttempt, inIDs: ` = ANY(@ids::bigint[])`, integer: `bigint`,
 	}),
 }

@@ -46,9 +46,10 @@ SELECT id, octet_length(payload) AS size FROM waybill_event WHERE id IN (SELECT 
 	estimate: estimateSQL(dialect{
 		delivery: `waybill_delivery`, history: `waybill_history`,
 		due:      `waybill_delivery INDEXED BY waybill_delivery_due`,
-		retrying: `waybill_delivery INDEXED BY waybill_delivery_retrying`,
+		retrying: `waybill_delivery INDEXED BY waybill_delivery_retrying` + whereRetrying,
 		claimed:  `waybill_delivery INDEXED BY waybill_delivery_claimed`,
-		failed:   `waybill_history INDEXED BY waybill_history_failed`,
+		failed:   `waybill_history INDEXED BY waybill_history_failed` + whereFailed,
 		now:      `@now`, nextAttempt: stored.MicrosNextAttempt, inIDs: ` IN (SELECT value FROM json_each(@ids))`,
+		integer: `bigint`,
 	}),
 }

@@ -34,7 +34,7 @@ type statements struct {
 	busyKeys      string // has a part for each status, because each has its own index
 	retryTimes    string
 	payloadStarts string
-	estimate      estimateStatements `sql:"optional"`
+	estimate      estimateStatements
 }
 
 var feature = sqldb.Feature[statements]{Name: "figures"}
