@@ -359,6 +359,7 @@ func TestOneFaultyEventHarmsOnlyItsBatch(t *testing.T) {
 		}
 		b.db.Exec(stores.Pick(b.db, map[string]string{
 			"postgres": `ALTER TABLE #event ADD CONSTRAINT no_such_album CHECK (correlation_id NOT LIKE 'refused%')`,
+			"mysql":    `ALTER TABLE #event ADD CONSTRAINT no_such_album CHECK (correlation_id NOT LIKE 'refused%')`,
 			"sqlite": `CREATE TRIGGER refuse BEFORE INSERT ON #event WHEN NEW.correlation_id LIKE 'refused%'
 				BEGIN SELECT RAISE(ABORT, 'no_such_album'); END`,
 		}))
@@ -372,6 +373,7 @@ func TestOneFaultyEventHarmsOnlyItsBatch(t *testing.T) {
 
 		b.db.Exec(stores.Pick(b.db, map[string]string{
 			"postgres": `ALTER TABLE #event DROP CONSTRAINT no_such_album`, "sqlite": `DROP TRIGGER refuse`,
+			"mysql": `ALTER TABLE #event DROP CONSTRAINT no_such_album`,
 		}))
 		b.after(12*time.Second, "a 0/0/0", "b 0/0/0", "refused 0/0/0", "refused too 0/0/0")
 		b.equal("problem after the repair", b.problem(st), "")

@@ -127,7 +127,6 @@ func (s losesAnswers) Transaction(ctx context.Context, txType string, f port.TxF
 
 func TestEachBatchEndsOnceAndNeverEarly(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "batches")
 	for seed := range soak.Longer(soak.Size(1, 25)) {
 		for _, kind := range stores.Kinds() {
 			bubble.Run(t, fmt.Sprint(kind.Name, "/", seed), func(t *testing.T) {

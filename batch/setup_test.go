@@ -50,7 +50,6 @@ var (
 
 func onEachStore(t *testing.T, test func(*testBundle)) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "batches")
 	stores.Each(t, func(t *testing.T, db *stores.Database) { test(setup(t, db)) }, testDatabase)
 }
 

@@ -1,12 +1,12 @@
 // Package sqldb is what a store offers to the features that own tables: statements, and transactions of several.
 //
 // A statement is only text, so a feature needs no driver. It has the text for each database side by side, in
-// sql_postgres.go and sql_sqlite.go, and the Go around them once, in table.go: see Feature. Package schedule is an
-// example.
+// sql_postgres.go, sql_mysql.go and sql_sqlite.go, and the Go around them once, in table.go: see Feature. Package schedule
+// is an example.
 //
-// A text names tables as the default namespace has them: waybill.event in PostgreSQL, and waybill_event in SQLite. A
-// literal with such a name needs a mark: see named.InNamespace. Parameters have names too. In SQLite, @now is the
-// store's clock.
+// A text names tables as the default namespace has them: waybill.event in PostgreSQL, and waybill_event in the others. A
+// literal with such a name needs a mark: see named.InNamespace. Parameters have names too. In MySQL and SQLite, @now is
+// the store's clock.
 package sqldb
 
 import (
@@ -43,7 +43,7 @@ type Tables interface {
 	// that transaction if the client is lost.
 	WriteAndLock(ctx context.Context, statements ...Statement) error
 	// LimitLockWaits limits each wait for a lock in the rest of a transaction that the store has begun, as in "5ms".
-	// It applies to Fire and to the program's functions, but not to the statements of Read and Write.
+	// It applies to Fire and to the program's functions. Only in MySQL does it apply to Read and Write too.
 	LimitLockWaits(ctx context.Context, limit string) error
 	// CheckVisible returns an error if row-level security can hide rows of these tables from the store. It guards the
 	// steps that would do harm if they took a hidden row for a missing one.
@@ -102,14 +102,25 @@ type Statement struct {
 }
 
 // Selection is for MySQL, where a statement that searches and locks would wait for each open transaction that it meets.
-// The store finds the rows without locks, and then locks those that no other transaction has locked. Statement.Each gets
-// these rows by id. Then Statement.Text, unless it is empty, runs with some of their ids at a time as @locked.
+// The store finds the rows without locks, and then locks them. Statement.Each gets these rows by id. Then Statement.Text,
+// unless it is empty, runs with some of their ids at a time as @locked.
 type Selection struct {
 	Table     string
-	Find      string // returns the ids
+	Find      string // returns the ids; in a program's transaction it needs the condition @visible
 	Condition string // must still hold when a row is locked
 	Columns   string // for Statement.Each; the default is the id
+	Lock      RowLock
 }
+
+// RowLock is how a Selection locks its rows.
+type RowLock int
+
+// The ways to lock rows.
+const (
+	SkipLocked RowLock = iota // leaves out the rows that other transactions have locked
+	AwaitLocked
+	ShareLock // waits too, but not for other locks of this kind
+)
 
 // Of returns the statement with a Selection, which can be nil.
 func (s Statement) Of(rows *Selection) Statement {

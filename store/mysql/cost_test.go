@@ -3,11 +3,13 @@ package mysql
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -134,4 +136,22 @@ func (m meter) deliver() map[string]int {
 	count("an ack", ack)
 	count("a repeated ack", ack)
 	return read
+}
+
+func TestALookAtABatchReadsOneMember(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		m := newMeter(t)
+		m.fill(40)
+		m.exec(`INSERT INTO waybill_batch (name, created_at) VALUES ('a', 1), ('b', 1);
+			INSERT INTO waybill_batch_member (batch_id, event_id) SELECT 1 + id % 2, id FROM waybill_event`)
+		ender := batches.NewEnder(m.db.store(), slog.New(slog.DiscardHandler))
+		for _, look := range []string{"first", "second"} {
+			start, before := m.rowsRead(), m.rowsRead()
+			m.must(ender.Look(t.Context()))
+			if read := m.rowsRead() - before - (before - start); read > 50 || read == 0 {
+				t.Errorf("the %s look at 1,600 members read %d rows", look, read)
+			}
+		}
+	})
 }

@@ -240,7 +240,7 @@ func digestOf(key store.Key) string {
 }
 
 // lockOrder has the places of keys. A second unique key precedes the first, because FreeKey locks such a key alone.
-var lockOrder = []int{orderedKey, 2, 0, 1}
+var lockOrder = []int{namedLock, orderedKey, 2, 0, 1}
 
 // keyTries limits the repeats of lockKeyRows. Each has a rare cause: a relay has just deleted a row, or two side
 // connections that insert the same rows have had a deadlock.

@@ -16,6 +16,7 @@ import (
 // selectable has the tables that a sqldb.Selection can name.
 var selectable = map[string]table{
 	deliveries.name:    deliveries,
+	"waybill_batch":    {"waybill_batch", "created_at <> 0"},
 	"waybill_incoming": {"waybill_incoming", "length(name) >= 0"},
 }
 
@@ -39,7 +40,7 @@ func (s *step) runAll(statements []sqldb.Statement) (err error) {
 
 // queueForRows finds and locks the rows of a statement with a sqldb.Selection.
 func (s *step) queueForRows(statement sqldb.Statement) error {
-	of := selection{selectable[statement.Rows.Table], `id`, statement.Rows.Condition, named.Args{}, skipLocked}
+	of := selection{selectable[statement.Rows.Table], `id`, statement.Rows.Condition, named.Args{}, s.db.lockSQL(statement.Rows.Lock)}
 	for _, args := range statement.Args {
 		maps.Copy(of.args, args.(named.Args))
 	}
@@ -59,7 +60,7 @@ func (s *step) queueForRows(statement sqldb.Statement) error {
 		args := []any{of.args, named.Args{"locked": some}}
 		if statement.Each != nil {
 			text := `SELECT ` + cmp.Or(statement.Rows.Columns, `id`) + ` FROM ` + of.name + ` FORCE INDEX (PRIMARY)
- WHERE id IN (@locked) AND ` + of.unindexed + ` ORDER BY id` + s.currentRead()
+ WHERE id IN (@locked) AND ` + of.unindexed + ` ORDER BY id` + limitSQL(maxIDs) + s.currentRead(of)
 			s.queue(sqldb.Statement{Text: text, Args: args, Reset: func() {}, Each: statement.Each})
 		}
 		if statement.Text != "" {
@@ -69,10 +70,22 @@ func (s *step) queueForRows(statement sqldb.Statement) error {
 	return nil
 }
 
-// currentRead ends a read of locked rows, which can be newer than a snapshot.
-func (s *step) currentRead() string {
-	if s.db.hasSnapshot() {
+func (d *database) lockSQL(lock sqldb.RowLock) string {
+	switch {
+	case lock == sqldb.SkipLocked:
 		return skipLocked
+	case lock == sqldb.AwaitLocked:
+		return awaitLocked
+	case d.server.Load().isMariaDB:
+		return ` LOCK IN SHARE MODE`
+	}
+	return ` FOR SHARE`
+}
+
+// currentRead ends a read of locked rows, which can be newer than a snapshot.
+func (s *step) currentRead(of selection) string {
+	if s.db.hasSnapshot() {
+		return of.lock
 	}
 	return ``
 }
@@ -86,10 +99,10 @@ func (s *step) lockNames(names []string) error {
 	return s.lockKeyRows(column(names, func(name string) store.Key { return store.Key{Place: namedLock, Text: name} }))
 }
 
-// keyLock returns how a step locks the rows of keys. A relay does not wait for them, because InnoDB could resolve a
-// deadlock by ending the program's transaction.
+// keyLock returns how a step locks the rows of keys. A relay that takes many does not wait for them, because InnoDB could
+// resolve a deadlock by ending the program's transaction.
 func (s *step) keyLock() string {
-	if s.noWait || (s.db.bound != nil && s.db.bound.limitedWaits) {
+	if s.noWait || (s.db.bound != nil && s.db.bound.noKeyWaits) {
 		return awaitLocked + ` NOWAIT`
 	}
 	return awaitLocked

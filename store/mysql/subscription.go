@@ -24,7 +24,7 @@ func (d *database) PlanBatch(ctx context.Context, r *replay.Replay, batch *subsc
 		if write, err := batch.Read(ctx, tables, d.timeout); err != nil || !write {
 			return err
 		}
-		if err := in.LimitLockWaits(ctx, "1s"); err != nil {
+		if err := in.LimitLockWaits(ctx, "5ms"); err != nil {
 			return err
 		}
 		return batch.Write(ctx, tables)
@@ -61,10 +61,7 @@ func (t plannerTables) ReadEvents(ctx context.Context, ids []int64) ([]*waybill.
 func (t plannerTables) Remove(ctx context.Context, ids []int64) ([]int64, error) {
 	type placeholder struct{ id, event int64 }
 	read := func(r scan.Row, p *placeholder) error { return r.Scan(&p.id, &p.event) }
-	shared := ` FOR SHARE NOWAIT`
-	if t.server.Load().isMariaDB {
-		shared = ` LOCK IN SHARE MODE NOWAIT`
-	}
+	shared := t.lockSQL(sqldb.ShareLock) + ` NOWAIT`
 	return inStep(ctx, t.database, "remove the placeholders", func(s *step) ([]int64, error) {
 		locked, err := lock(s, read, selection{deliveries, `id, event_id`, `true`, nil, skipLocked}, ids)
 		if err != nil {

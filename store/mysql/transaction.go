@@ -47,6 +47,7 @@ type txState struct {
 	conn         *sql.Conn
 	unproven     bool // savepoint begunSavepoint has yet to be released
 	limitedWaits bool // see LimitLockWaits
+	noKeyWaits   bool
 	notified     []string
 	addsRows     bool
 }
@@ -247,11 +248,17 @@ func explainTx(err error) error {
 	return err
 }
 
-// LimitLockWaits waits for a second at most, because MySQL has no shorter limit. The setting belongs to the connection,
-// so the end of the transaction restores it.
+// LimitLockWaits has only two limits, because MySQL counts whole seconds. Below 100 ms, Fire does not wait for a key at
+// all. Each other wait takes a second at most. The setting belongs to the connection, so the end of the transaction
+// restores it.
 func (d *database) LimitLockWaits(ctx context.Context, limit string) error {
+	length, err := time.ParseDuration(limit)
+	if err != nil || d.bound == nil || d.bound.conn == nil {
+		return err
+	}
+	d.bound.noKeyWaits = 0 < length && length < 100*time.Millisecond
 	switch {
-	case limit == "0":
+	case length == 0:
 		d.restoreLockWaits(ctx)
 	case !d.bound.limitedWaits:
 		d.bound.limitedWaits = true

@@ -14,8 +14,9 @@
 //  4. Relays do not write the row of an open batch, unless it cannot end. A write would fail the REPEATABLE READ
 //     transactions that add members.
 //  5. A cancel does not wait for the lock of rule 2, because the runs of a large batch can hold it without a gap.
+//     In MySQL it does wait, but later transactions wait behind it.
 //
-// The columns counted, succeeded, failed and cancelled of table batch_member are unused.
+// The columns counted, succeeded, failed and cancelled of table batch_member are unused, and MySQL lacks them.
 //
 // This file has the calls of programs, following.go the stored event, and ender.go the service of the relays. table.go
 // has what operators, the poll and the prune read and change.
@@ -79,7 +80,7 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, request Request) 
 		"next_event": jsonText(next),
 		"options":    jsonText(options{next.Name, request.WaitForFailed, next.ordered(reg)}),
 	}
-	ids, err := addMembers(ctx, db, request.Members, feature.SQL(db).insert, args)
+	ids, err := addMembers(ctx, db, request.Members, sqldb.Exec(feature.SQL(db).insert, args))
 	if err != nil {
 		return 0, err
 	}
@@ -90,7 +91,8 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, request Request) 
 func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members []int64) error {
 	ctx, db, err := tablesIn(ctx, st, tx)
 	if err == nil {
-		_, err = addMembers(ctx, db, members, feature.SQL(db).share, named.Args{"id": id})
+		sql := feature.SQL(db)
+		_, err = addMembers(ctx, db, members, sqldb.Exec(sql.share, named.Args{"id": id}).Of(sql.shared))
 	}
 	return err
 }
@@ -99,7 +101,8 @@ func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members [
 func AddBeside(ctx context.Context, st store.Store, tx waybill.Tx, event int64, members []int64) error {
 	ctx, db, err := tablesIn(ctx, st, tx)
 	if err == nil {
-		_, err = addMembers(ctx, db, members, feature.SQL(db).shareOfEvent, named.Args{"event": event})
+		sql := feature.SQL(db)
+		_, err = addMembers(ctx, db, members, sqldb.Exec(sql.shareOfEvent, named.Args{"event": event}).Of(sql.sharedOfEvent))
 	}
 	return err
 }
@@ -119,13 +122,13 @@ const membersAtOnce = 10_000
 // addMembers runs a statement that returns the ids of batches, and adds the members to them, all or none.
 //
 // It does not check that the events exist, because reading them would make SERIALIZABLE transactions conflict.
-func addMembers(ctx context.Context, db sqldb.Tables, members []int64, text string, args named.Args) (ids []int64, err error) {
+func addMembers(ctx context.Context, db sqldb.Tables, members []int64, batches sqldb.Statement) (ids []int64, err error) {
 	if i := slices.IndexFunc(members, func(id int64) bool { return id <= 0 }); i >= 0 {
 		return nil, fmt.Errorf("%d is not the id of an event: pass the ids that Fire has returned", members[i])
 	}
 	members = slices.Compact(slices.Sorted(slices.Values(members))) // two calls with the same members must not deadlock
 	err = db.WriteInSteps(ctx, func(ctx context.Context, tx sqldb.Writer) error {
-		if err := tx.Write(ctx, sqldb.Query(&ids, scan.One, text, args)); err != nil {
+		if err := tx.Write(ctx, sqldb.Query(&ids, scan.One, batches.Text, batches.Args...).Of(batches.Rows)); err != nil {
 			return err
 		}
 		if len(ids) == 0 {
@@ -133,8 +136,7 @@ func addMembers(ctx context.Context, db sqldb.Tables, members []int64, text stri
 		}
 		for _, id := range ids {
 			for some := range slices.Chunk(members, membersAtOnce) {
-				add := sqldb.Exec(feature.SQL(db).addMembers, named.Args{"id": id, "events": some})
-				if err := tx.Write(ctx, add); err != nil {
+				if err := tx.Write(ctx, feature.SQL(db).addMembers(id, some)); err != nil {
 					return err
 				}
 			}
@@ -142,7 +144,7 @@ func addMembers(ctx context.Context, db sqldb.Tables, members []int64, text stri
 		return nil
 	})
 	if sqldb.IsDenied(err) {
-		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md", err)
+		err = fmt.Errorf("%w: grant the role the permissions of docs/operate/postgres.md or docs/mysql.md", err)
 	}
 	return ids, err
 }

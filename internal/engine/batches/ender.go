@@ -178,7 +178,8 @@ func (e *Ender) endAlone(ctx context.Context, db sqldb.Tables, b Batch, lockWait
 	}
 	if text := store.CleanText(err.Error()); text != b.Error {
 		args := named.Args{"id": b.ID, "state": jsonText(state{text})}
-		err = errors.Join(err, db.Write(ctx, sqldb.Exec(feature.SQL(db).setState, args)))
+		sql := feature.SQL(db)
+		err = errors.Join(err, db.Write(ctx, sqldb.Exec(sql.setState, args).Of(sql.withNewState)))
 		e.log.Error("batch not ended, trying again", "batch_id", b.ID, "error", err)
 	}
 }

@@ -17,8 +17,8 @@ SELECT id FROM waybill.batch WHERE id = @id::bigint AND ` + postgresIsOpen + ` A
 SELECT id FROM waybill.batch
  WHERE id = ANY(ARRAY(SELECT batch_id FROM waybill.batch_member WHERE event_id = @event::bigint)) AND ` + postgresIsOpen + ` AND cancelled_at IS NULL
  ORDER BY id FOR KEY SHARE`,
-	addMembers: `
-INSERT INTO waybill.batch_member (batch_id, event_id) SELECT @id::bigint, unnest(@events::bigint[]) ON CONFLICT DO NOTHING`,
+	addMembers: withMembers(`
+INSERT INTO waybill.batch_member (batch_id, event_id) SELECT @id::bigint, unnest(@events::bigint[]) ON CONFLICT DO NOTHING`),
 
 	anyOpen: `SELECT count(*) FROM (SELECT FROM waybill.batch WHERE ended_at IS NULL ORDER BY ended_at, id LIMIT 1) AS first`,
 	mayRead: `SELECT has_table_privilege(/*name*/'waybill.batch', 'SELECT')::integer`,
@@ -37,12 +37,12 @@ SELECT ` + columns + `, next_event
  ORDER BY id FOR UPDATE SKIP LOCKED`,
 
 	// The comparison of rows leaves only the primary key. The index of events also has the members of other batches.
-	blockers: `
+	blockers: withWatches(`
 SELECT w.batch, COALESCE(CASE WHEN ` + postgresBlocks(`w.event`) + ` THEN w.event END, (
        SELECT event_id FROM waybill.batch_member AS m
         WHERE batch_id >= w.batch AND (batch_id, event_id) < (w.batch + 1, 0) AND ` + postgresBlocks(`m.event_id`) + `
         ORDER BY batch_id DESC, event_id DESC LIMIT 1), 0)
-  FROM json_to_recordset(@watches::text::json) AS w (batch bigint, event bigint, failed boolean)`,
+  FROM json_to_recordset(@watches::text::json) AS w (batch bigint, event bigint, failed boolean)`),
 	progress: `
 SELECT ` + columns + `, owed.*, settled.*
   FROM waybill.batch,

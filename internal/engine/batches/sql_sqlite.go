@@ -13,7 +13,7 @@ INSERT INTO waybill_batch (name, next_event, options, created_at) VALUES (@name,
 	shareOfEvent: `
 SELECT id FROM waybill_batch_member INDEXED BY waybill_batch_member_event CROSS JOIN waybill_batch ON id = batch_id
  WHERE event_id = @event AND +ended_at IS NULL AND cancelled_at IS NULL`,
-	addMembers: `INSERT OR IGNORE INTO waybill_batch_member (batch_id, event_id) SELECT @id, value FROM json_each(@events)`,
+	addMembers: withMembers(`INSERT OR IGNORE INTO waybill_batch_member (batch_id, event_id) SELECT @id, value FROM json_each(@events)`),
 
 	anyOpen: `SELECT EXISTS (SELECT * FROM waybill_batch INDEXED BY waybill_batch_ended WHERE ended_at IS NULL)`,
 
@@ -28,12 +28,12 @@ SELECT ` + columns + `
 SELECT ` + columns + `, next_event
   FROM waybill_batch NOT INDEXED WHERE id IN (SELECT value FROM json_each(@ids)) AND ended_at IS NULL ORDER BY id`,
 
-	blockers: `
+	blockers: withWatches(`
 SELECT w.batch, COALESCE(CASE WHEN ` + sqliteBlocks(`w.event`) + ` THEN w.event END, (
        SELECT event_id FROM ` + sqliteMembers + ` WHERE batch_id = w.batch AND ` + sqliteBlocks(`m.event_id`) + `
         ORDER BY event_id DESC LIMIT 1), 0)
   FROM (SELECT value ->> 'batch' AS batch, value ->> 'event' AS event, value ->> 'failed' AS failed
-          FROM json_each(@watches)) AS w`,
+          FROM json_each(@watches)) AS w`),
 	progress: `
 SELECT ` + columns + `, (SELECT count(*) FROM ` + sqliteMembers + ` WHERE batch_id = @id), owed.*, settled.*
   FROM waybill_batch,

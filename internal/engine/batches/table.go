@@ -21,9 +21,9 @@ import (
 type statements struct {
 	// These return the ids of batches that accept members, and keep those from ending until the commit.
 	insert       string // @name, @next_event, @options
-	share        string // @id
-	shareOfEvent string // the batches of @event
-	addMembers   string // @id, @events
+	share        string `sql:"optional"` // @id
+	shareOfEvent string `sql:"optional"` // the batches of @event
+	addMembers   func(id int64, events []int64) sqldb.Statement
 
 	// anyOpen returns 1 if a batch is open, and otherwise 0. mayRead returns that for the role's right to run it.
 	anyOpen string
@@ -35,9 +35,9 @@ type statements struct {
 	older string // the newest @limit, @before an id
 	lock  string // those of @ids that are open and that no other transaction locks; next_event follows
 
-	// blockers takes a JSON array of watch as @watches. For each, it returns the batch and a member that keeps
-	// it open: the watch's event, or else the newest such member, or else 0.
-	blockers string
+	// blockers returns for each watch the batch and a member that keeps it open: the watch's event, or else the newest
+	// such member, or else 0.
+	blockers func([]watch) sqldb.Statement
 	progress string // returns the columns of @id, and then its Progress
 	members  string // the first @limit of @id, @after an event
 
@@ -48,6 +48,9 @@ type statements struct {
 
 	membersAmong string // those of @events that are members
 	deleteEnded  string // a limited number of the batches that ended more than @keep microseconds ago
+
+	// In MySQL, these select the rows of share, shareOfEvent, setState, cancel and deleteEnded.
+	shared, sharedOfEvent, withNewState, cancelled, pruned *sqldb.Selection `sql:"optional"`
 }
 
 // columns are those of scanBatch.
@@ -59,7 +62,7 @@ var feature = sqldb.Feature[statements]{Name: "batches"}
 // require returns an error unless the tables can have batches.
 func require(ctx context.Context, db sqldb.Tables) error {
 	if db == nil {
-		return sqldb.Unsupported("this store has no batches: use one of package postgres or sqlite, or a type that embeds one")
+		return sqldb.Unsupported("this store has no batches: use one of package postgres, mysql or sqlite, or a type that embeds one")
 	}
 	if exists, err := feature.Has(ctx, db, "batch"); !exists {
 		return cmp.Or(err, feature.Require(db), errors.New("the tables are too old for batches: run `bridge migrate`"))
@@ -166,6 +169,20 @@ type watch struct {
 	Failed bool  `json:"failed"` // a failed delivery counts too
 }
 
+// withWatches returns statements.blockers for a text that takes a JSON array as @watches.
+func withWatches(text string) func([]watch) sqldb.Statement {
+	return func(watches []watch) sqldb.Statement {
+		return sqldb.Exec(text, named.Args{"watches": jsonText(watches)})
+	}
+}
+
+// withMembers returns statements.addMembers for a text that takes @id and @events.
+func withMembers(text string) func(int64, []int64) sqldb.Statement {
+	return func(id int64, events []int64) sqldb.Statement {
+		return sqldb.Exec(text, named.Args{"id": id, "events": events})
+	}
+}
+
 // pageSize is how many open batches one statement looks at.
 const pageSize = 1000
 
@@ -192,8 +209,9 @@ func findBlockers(
 		for i, b := range page {
 			watches[i] = watch{b.ID, last[b.ID], b.waitsForFailed()}
 		}
-		args := []any{named.Args{"watches": jsonText(watches)}}
-		if err := db.Read(ctx, sqldb.Statement{Text: sql.blockers, Args: args, Reset: func() {}, Each: each}); err != nil {
+		find := sql.blockers(watches)
+		find.Reset, find.Each = func() {}, each
+		if err := db.Read(ctx, find); err != nil {
 			return nil, nil, fmt.Errorf("look for the owed members of batches: %w", err)
 		}
 		open = append(open, page...)
@@ -283,7 +301,8 @@ func (t Table) Cancel(ctx context.Context, id int64) (open bool, err error) {
 		return false, err
 	}
 	var changed []int64
-	if err := t.db.Write(ctx, sqldb.Query(&changed, scan.One, feature.SQL(t.db).cancel, named.Args{"id": id})); err != nil {
+	sql := feature.SQL(t.db)
+	if err := t.db.Write(ctx, sqldb.Query(&changed, scan.One, sql.cancel, named.Args{"id": id}).Of(sql.cancelled)); err != nil {
 		return false, fmt.Errorf("cancel batch %d: %w", id, err)
 	}
 	return len(changed) > 0, nil
@@ -312,5 +331,6 @@ func Prune(db sqldb.Tables, keep time.Duration) []sqldb.Statement {
 	if !feature.Knows(db, "batch") {
 		return nil
 	}
-	return []sqldb.Statement{sqldb.Exec(feature.SQL(db).deleteEnded, named.Args{"keep": keep.Microseconds()})}
+	sql := feature.SQL(db)
+	return []sqldb.Statement{sqldb.Exec(sql.deleteEnded, named.Args{"keep": keep.Microseconds()}).Of(sql.pruned)}
 }
