@@ -48,7 +48,7 @@ func (g *globalFlags) addGlobalFlags(cmd *cobra.Command) {
 	flags.BoolVar(&g.pollOnly, "poll-only", false, "send no notifications, so relays find new events by polling")
 	const notifyUsage = "shortest `time` between a lane's notifications; " +
 		"0 sends all (default 10 at once, then 5 to 50ms); in MySQL and SQLite, the time between looks for new " +
-		"deliveries (default 60ms and 50ms)"
+		"deliveries (default 70ms and 50ms)"
 	flags.Func("notify-interval", notifyUsage, g.setNotifyInterval)
 	flags.StringVar(&g.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&g.logFormat, "log-format", "auto", "text, json or auto, which is text on a terminal")

@@ -103,7 +103,7 @@ func TestOutboxOfKilledProgram(t *testing.T) {
 func TestSessionEndsWithItsListener(t *testing.T) {
 	t.Parallel()
 	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
-		testSession(t, db, stores.Pick(db, map[string]bool{"postgres": true, "mysql": false, "sqlite": runtime.GOOS == "linux"}))
+		testSession(t, db, stores.Pick(db, map[string]bool{"postgres": true, "mysql": true, "sqlite": runtime.GOOS == "linux"}))
 	}, shared)
 	t.Run("pooler", func(t *testing.T) {
 		db := stores.Postgres(t, shared)

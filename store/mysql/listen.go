@@ -25,7 +25,7 @@ import (
 // new placeholders and incoming rows.
 
 const (
-	watchEvery  = 60 * time.Millisecond // with the polls, an idle process stays below 25 statements a second
+	watchEvery  = 70 * time.Millisecond // with the polls, an idle process stays below 25 statements a second
 	watchedTime = 10 * time.Second
 	watchedRows = 100 // of a lane; with more, each look notifies it
 )
@@ -55,7 +55,10 @@ func (d *database) Listen(ctx context.Context, lane string, notify func()) error
 	if d.bound != nil {
 		return store.ErrNoNotifications // no other process sees the transaction
 	}
-	if err := d.notifier.listeners.Listen(ctx, lane, notify, d.watch); err != nil {
+	source := func(ctx context.Context, notify func(lane string)) error {
+		return d.withSession(ctx, func(ctx context.Context) error { return d.watch(ctx, notify) })
+	}
+	if err := d.notifier.listeners.Listen(ctx, lane, notify, source); err != nil {
 		return fmt.Errorf("look for new deliveries: %w", err)
 	}
 	return nil

@@ -50,7 +50,7 @@ type Options struct {
 	Timeout time.Duration
 
 	// NotifyInterval is how often a process with relays looks for new deliveries, with one statement. After the store's
-	// own commits, as in FireNow, it looks at once. Defaults to 60ms, and is at least 1ms.
+	// own commits, as in FireNow, it looks at once. Defaults to 70ms, and is at least 1ms.
 	NotifyInterval time.Duration
 
 	// Keep is how long relays keep events and their history after the last delivery has settled.

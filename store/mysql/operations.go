@@ -45,6 +45,7 @@ type shared struct {
 	checking    chan struct{}          // full during the check of a first call
 	clockOffset atomic.Int64           // in microseconds
 	savepoints  atomic.Int64           // numbers them
+	alive       atomic.Int64           // see Session
 	refusals    ready.Refusals
 	remembered  sync.Map // see sqldb.Remembered
 	lists       ahead.Lists

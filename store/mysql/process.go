@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"time"
 
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
@@ -61,12 +60,4 @@ SELECT id, kind, version, started_at, seen_at, lanes, receivers, slots, running,
 
 func (d *database) Processes(ctx context.Context) ([]store.Process, error) {
 	return sqldb.Find(ctx, d, "read the processes", scan.Process, processesSQL, named.Args{"kept": rows.ProcessesKept})
-}
-
-// Session is 0, because the store holds no such lock.
-func (d *database) Session() int64 { return 0 }
-
-func (d *database) EndedSessions(ctx context.Context, _ []int64) (time.Time, []int64, error) {
-	now, err := d.Now(ctx)
-	return now, nil, err
 }
