@@ -39,6 +39,9 @@ func Unsubscribe(ctx context.Context, st store.Store, receiver string, action Ac
 		}
 		return &recorded{Action: "unsubscribe", Filter: store.Filter{Receiver: receiver}, Events: dropped}, nil
 	})
+	if err == nil {
+		err = subscription.TableOf(st).AfterEnd(ctx)
+	}
 	if err != nil {
 		return 0, fmt.Errorf("unsubscribe: %w", err)
 	}

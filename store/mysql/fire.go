@@ -20,13 +20,11 @@ import (
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
-// Fire is two INSERTs in the transaction and one read on the side pool: see fire_subscribers.go. Only a key makes it
-// lock a row: see keys.go. It needs no savepoint, which would triple its round trips, because it checks the keys before
-// it writes.
+// Fire is two INSERTs. Only a key makes it lock a row: see keys.go. It needs no savepoint, which would triple its round
+// trips, because it checks the keys before it writes.
 func (d *database) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {
 	in := d.withTx(tx)
 	if err := cmp.Or(in.bound.err, d.awaitCheck(ctx)); err != nil {
@@ -85,9 +83,6 @@ func (d *database) fire(ctx context.Context, by firer, events ...any) (ids []int
 		if plans[i], err = span.Plan(waybill.WithTx(ctx, waybill.FromSQL(d.bound.tx)), d.registry, event); err != nil {
 			return nil, err
 		}
-		if err := rows.CheckPlan(d, d.registry, plans[i]); err != nil {
-			return nil, fmt.Errorf("fire %s: %w", plans[i].Event.Name, err)
-		}
 		heartbeat.Fired(ctx, d.registry, plans[i])
 	}
 
@@ -101,10 +96,11 @@ func (d *database) fire(ctx context.Context, by firer, events ...any) (ids []int
 		if by != storeInTx {
 			s.bounds = bounds{}
 		}
-		if err := s.lockOrderedKeys(slices.Concat(column(plans, d.orderedKeysOf)...)); err != nil {
+		orderedKeys := slices.Concat(column(plans, d.orderedKeysOf)...)
+		if err := s.lockOrderedKeys(orderedKeys); err != nil {
 			return err
 		}
-		planned, err := s.deliveriesOf(plans)
+		planned, err := s.deliveriesOf(plans, len(orderedKeys) > 0)
 		if err != nil {
 			return err
 		}

@@ -148,10 +148,24 @@ func TestFireSeesASubscriptionAfterItsSnapshotAndDoesNotLockIt(t *testing.T) {
 		wanted := s.fire(producer, order{})
 		_, _, err := subscription.TableOf(crm).End(s.ctx, "crm")
 		s.must(err)
+		time.Sleep(subscription.KnownInMySQLFor)
 		s.fire(producer, order{})
 		s.must(producer.Commit())
 		s.equal("placeholders, and those of the second event",
 			[]int{s.count(placeholders), s.count(fmt.Sprint(placeholders, ` AND event_id = `, wanted))}, []int{1, 1})
+	})
+}
+
+func TestABusyProgramDoesNotReadTheSubscriptionsForEachEvent(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		producer := s.begin()
+		s.fire(producer, order{})
+		services.MySQLExec(s.T, s.url, `RENAME TABLE waybill_subscription TO hidden`)
+		s.fire(producer, order{})
+		time.Sleep(subscription.KnownInMySQLFor)
+		_, err := s.tryFire(producer, order{})
+		wantError(s.T, err, "read the subscriptions")
 	})
 }
 

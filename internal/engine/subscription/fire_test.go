@@ -163,6 +163,7 @@ func TestOnlyAnOperatorEndsASubscription(t *testing.T) {
 
 		found, dropped, err := subscription.TableOf(b.api).End(ctx, "crm")
 		b.equal("end", []any{found, dropped, err}, []any{true, int64(2), nil})
+		must(0, subscription.TableOf(b.api).AfterEnd(ctx))(b.T)
 		b.equal("active for the running relay", must(subscription.TableOf(crm).Subscribe(ctx, "crm", false))(b.T), false)
 		b.fire("between")
 		b.equal("subscriptions", len(b.subscriptions()), 0)

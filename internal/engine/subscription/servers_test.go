@@ -2,6 +2,7 @@ package subscription_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"github.com/waybill-go/waybill"
@@ -53,7 +54,7 @@ func TestPlaceholdersOfOpenTransactionsEndWithTheSubscription(t *testing.T) {
 		in, tx := b.db.Begin(b.api)
 		must(in.FireAll(t.Context(), raw("job", "1")))(t)
 		_, _, err := operator.End(ctx, "crm")
-		must(0, err)(t)
+		must(0, errors.Join(err, operator.AfterEnd(ctx)))(t)
 		must(in.FireAll(t.Context(), raw("job", "2")))(t)
 		must(0, tx.Commit())(t)
 		b.equal("placeholders after the commit", len(b.placeholders()), 1)

@@ -3,6 +3,7 @@ package subscription
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/sqldb"
@@ -12,7 +13,12 @@ import (
 
 func init() { feature.Add(sqldb.MySQL, &mysql) }
 
+// KnownInMySQLFor is how long Fire uses the subscriptions that it has read: see store/mysql/fire_subscribers.go.
+const KnownInMySQLFor = 100 * time.Millisecond
+
 var mysql = statements{
+	knownFor: KnownInMySQLFor,
+
 	all: `SELECT ` + columns + ` FROM waybill_subscription ORDER BY receiver`,
 	// The INSERT locks an existing row for writing. INSERT IGNORE would share it, and two relays would deadlock.
 	write: `

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/clock"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/named"
@@ -75,6 +76,9 @@ type statements struct {
 	// postponePlaceholder counts an attempt of the placeholder @id and sets its @error. Unless @wait is 0, it sets the
 	// placeholder aside for that many microseconds. With @unwanted, the placeholder is not due before then.
 	postponePlaceholder string
+
+	// knownFor is how long Fire can miss a change of the table. Subscribe and AfterEnd wait that out.
+	knownFor time.Duration `sql:"optional"`
 }
 
 func (s *statements) lock(keys []string) sqldb.Statement {
@@ -210,11 +214,15 @@ func (t Table) Subscribe(ctx context.Context, key string, starting bool) (active
 		written := make([]int64, len(own))
 		var statements []sqldb.Statement
 		retry := starting // this release may have the correction
+		var wait time.Duration
 		for i, read := range own {
 			served := read.servedBy(reg.Receiver(key), now)
 			if !starting && served.revision == read.revision && now.Sub(read.servedAt).Abs() < servedEvery {
 				written[i] = 1
 				continue
+			}
+			if served.revision != read.revision {
+				wait = sql.knownFor
 			}
 			retry = retry || read.lacksEventOf(reg.Receiver(key))
 			args := served.args()
@@ -230,6 +238,9 @@ func (t Table) Subscribe(ctx context.Context, key string, starting bool) (active
 		}
 		if err := db.Write(ctx, statements...); err != nil {
 			return false, fmt.Errorf("write the subscription of receiver %s: %w", key, err)
+		}
+		if wait > 0 {
+			clock.Sleep(ctx, wait)
 		}
 		if !slices.Contains(written, 0) {
 			return true, nil
@@ -254,6 +265,16 @@ func (t Table) End(ctx context.Context, receiver string) (found bool, dropped in
 		return false, 0, fmt.Errorf("end the subscription of receiver %s: %w", receiver, err)
 	}
 	return ended > 0, dropped, nil
+}
+
+// AfterEnd follows the commit of End. It waits until Fire has seen that change, and ends the placeholders of that time.
+func (t Table) AfterEnd(ctx context.Context) error {
+	wait := feature.SQL(t.db).knownFor
+	if wait == 0 || t.port.InTransaction() {
+		return nil
+	}
+	clock.Sleep(ctx, wait)
+	return t.DeleteEndedPlaceholders(ctx)
 }
 
 // DeleteEndedPlaceholders does what End does, for transactions that were open when their subscription ended.
