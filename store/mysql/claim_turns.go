@@ -143,8 +143,8 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 		keys := column(q.Held, func(from turns.From) stored.Key { return from.Key })
 		read(t, &found.Settings, flowrows.ScanRuleRow, rulesOfKeysSQL, named.Args{"keys": keys})
 	}
-	if q.Oldest > 0 {
-		read(t, &found.Pending, turns.ScanRow, oldestUnheldSQL, now, named.Args{"limit": q.Oldest})
+	if q.Oldest > 0 { // a locked row must not use up the receiver's limit
+		read(t, &found.Pending, turns.ScanRow, oldestUnheldSQL+skipLocked, now, named.Args{"limit": q.Oldest})
 	}
 	if q.Newest > 0 {
 		read(t, &found.Pending, turns.ScanRow, newestUnheldSQL, now, named.Args{"limit": q.Newest})

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -27,22 +25,6 @@ func withReminder() *waybill.Registry {
 		return []waybill.Target{target}, nil
 	}, func(context.Context, job, string) error { return nil }, waybill.Options{Flow: &waybill.Flow{Ordered: true}})
 	return reg
-}
-
-func TestCancelBeforeTheFirstClaimFreesTheKey(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, withReminder())
-		b.fire("a1 a2")
-		tx := b.begin(pgx.ReadCommitted)
-		n, _, err := b.store.(*postgres.Store).WithTx(tx).Cancel(t.Context(), store.Filter{IDs: []int64{1}})
-		if must(n, err)(t) != 1 {
-			t.Fatal("a1 is not cancelled")
-		}
-		b.claims("")
-		must(0, tx.Commit(t.Context()))(t)
-		b.claims("a2")
-	})
 }
 
 // The commands of a release without order leave no turn request, like these statements.

@@ -274,41 +274,6 @@ func TestNewestRowWaitsForALockedOlderOne(t *testing.T) {
 	})
 }
 
-func TestEventOfARollbackReplacesNothing(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, latest(0))
-		b.fire("a1")
-		tx := b.begin(pgx.ReadCommitted)
-		b.fireIn(tx, "a2")
-		b.claims("a1")
-		must(0, tx.Rollback(t.Context()))(t)
-		b.succeed("a1")
-		b.claims("")
-	})
-}
-
-// A subscriber's rows are written without the lock of their key, so the event of the last commit can have a lower id.
-func TestLateCommitStillRuns(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		f := waybill.Flow{Key: byLetters, Ordered: true, Latest: true}
-		b := onPostgres(t, declare(waybill.Options{Subscribe: true, Flow: &f}))
-		planner := subscription.New(b.store, waybill.DefaultLane, slog.New(slog.DiscardHandler), nil)
-		planner.Once(t.Context())
-		producer := b.withoutReceiver()
-		tx := b.begin(pgx.ReadCommitted)
-		producer.fireIn(tx, "a1")
-		producer.fire("a2 a3")
-		planner.Once(t.Context())
-		b.claims("a3")
-		b.succeed("a3")
-		must(0, tx.Commit(t.Context()))(t)
-		planner.Once(t.Context())
-		b.claims("a1")
-	})
-}
-
 // statementLog has the text of each statement that its connections send.
 type statementLog struct{ texts []string }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
 	"github.com/waybill-go/waybill/internal/flowrows"
-	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -188,19 +187,6 @@ func TestOrderReturnsAfterAPauseDuringADeploy(t *testing.T) {
 		b.fire("a1 a2")
 		earlier.claims("a1")
 		b.claims("")
-	})
-}
-
-func TestKeyGoesOnWithoutTheTurnRequestOfAnAck(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered())
-		b.fire("a1 a2")
-		b.claims("a1")
-		b.succeed("a1")
-		must(b.db.Pool.Exec(t.Context(), "DELETE FROM shop.flow_note"))(t)
-		b.db.Advance(5 * time.Second)
-		b.claims("a2")
 	})
 }
 

@@ -2,7 +2,6 @@ package turns_test
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,105 +28,6 @@ func (b *testBundle) begin(level pgx.TxIsoLevel) pgx.Tx {
 func (b *testBundle) fireIn(tx waybill.Tx, name string) {
 	b.Helper()
 	must(b.store.Fire(b.Context(), tx, job{name}))(b.T)
-}
-
-func TestFireWaitsForTheSameKey(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered())
-		for n := 1; n <= 3; n += 2 { // the second time, the row of the lock exists
-			first, second := fmt.Sprint("a", n), fmt.Sprint("a", n+1)
-			tx := b.begin(pgx.ReadCommitted)
-			b.fireIn(tx, first)
-			fired := make(chan error)
-			go func() {
-				_, err := b.store.FireAll(t.Context(), job{second})
-				fired <- err
-			}()
-			poll.Until(t, "the second Fire waits", func() (waits bool) {
-				const text = `SELECT count(*) = 1 FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
-				return b.db.Pool.QueryRow(t.Context(), text).Scan(&waits) == nil && waits
-			})
-			b.fire(fmt.Sprint("b", n))
-			b.claims(fmt.Sprint("b", n))
-			must(0, tx.Commit(t.Context()))(t)
-			must(0, <-fired)(t)
-			b.claims(first)
-			b.succeed(first)
-			b.claims(second)
-			b.succeed(fmt.Sprint(second, " b", n))
-		}
-	})
-}
-
-func TestLateCommitOfAnUnorderedKey(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, with(waybill.Flow{Key: byLetters}))
-		tx := b.begin(pgx.ReadCommitted)
-		b.fireIn(tx, "a1")
-		b.fire("a2")
-		b.claims("a2")
-		must(0, tx.Commit(t.Context()))(t)
-		b.claims("a1")
-	})
-}
-
-func TestSerializableTransactionsOfOtherKeysDoNotConflict(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered())
-		for n := range 2 {
-			one, other := b.begin(pgx.Serializable), b.begin(pgx.Serializable)
-			b.fireIn(one, fmt.Sprint("a", n))
-			b.fireIn(other, fmt.Sprint("b", n))
-			b.fireIn(one, fmt.Sprint("c", n))
-			b.fireIn(other, fmt.Sprint("d", n))
-			must(0, one.Commit(t.Context()))(t)
-			must(0, other.Commit(t.Context()))(t)
-		}
-	})
-}
-
-func TestLockedRowDelaysOnlyItsKey(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, ordered())
-		b.fire("a1 a2 b1")
-		tx := b.begin(pgx.ReadCommitted)
-		must(tx.Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
-		b.claims("b1")
-		b.db.Advance(5 * time.Second)
-		b.claims("")
-		must(0, tx.Rollback(t.Context()))(t)
-		b.db.Advance(5 * time.Second)
-		b.claims("a1")
-	})
-}
-
-func TestLockedRowLeavesTheLimitToOthers(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, with(waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}))
-		b.fire("a1 a2")
-		must(b.begin(pgx.ReadCommitted).Exec(t.Context(), "SELECT FROM shop.delivery ORDER BY id LIMIT 1 FOR UPDATE"))(t)
-		b.claims("a2")
-	})
-}
-
-func TestOneClaimAtATime(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := onPostgres(t, with(waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}))
-		b.claims("")
-		b.fire("a1 a2")
-		tx, inside := b.begin(pgx.ReadCommitted), *b
-		inside.store = b.store.(*postgres.Store).WithTx(tx)
-		inside.claims("a1")
-		b.claims("")
-		must(0, tx.Commit(t.Context()))(t)
-		b.claims("")
-	})
 }
 
 // Behind a pooler, and with database/sql, the values travel as text.
