@@ -1,6 +1,6 @@
 // Package truth tests that the status says OK if and only if all is well.
 //
-// Each seed gives one scenario: a few services on one SQLite file, with real relays and workers in simulated time.
+// Each seed gives one scenario: a few services on one database, with real relays and workers in simulated time.
 // Harmless changes and faults happen while events are fired. The test keeps its own ledger of the work that it has
 // asked for and of what the receivers saw, and never reads Waybill's tables. An oracle derives from this ledger
 // whether the status must be OK, must not be OK, or may be either. In the end an operator runs the advised commands
@@ -15,10 +15,12 @@
 //	oracle_test.go     what the status must say
 //	processes_test.go  relays, workers and their queue
 //	operator_test.go   the commands
+//	database_test.go   SQLite and MySQL
 //
 // A failure prints the story of its scenario, and -v prints all stories. The seed fixes the setup and the steps, but
 // not the order of goroutines or the random part of a backoff. So repeat a seed several times:
 //
 //	go test ./internal/test/truth -seeds 417 -count 5
 //	go test ./internal/test/truth -seeds 0-999    # as with the tag soak
+//	WAYBILL_TEST_ONLY=mysql go test ./internal/test/truth -seeds 417
 package truth

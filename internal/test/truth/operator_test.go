@@ -88,20 +88,20 @@ var (
 
 // execute runs a command line. It uses the program of the receiver that the line names, because a replay needs that.
 func (s *scenario) execute(line string) (output string, failed bool) {
-	reg, args := waybill.NewRegistry(), []string{"bridge", "--store", "sqlite:" + s.path}
+	reg, args := waybill.NewRegistry(), []string(nil)
 	for _, word := range shellWord.FindAllString(line, -1)[1:] {
 		args = append(args, strings.Trim(word, "'"))
-		if r := s.receiver(word); r != nil && args[3] == "replay" {
+		if r := s.receiver(word); r != nil && args[0] == "replay" {
 			reg = s.declare(r.service)
 		}
 	}
-	out, err := os.Create(filepath.Join(filepath.Dir(s.path), "output"))
+	out, err := os.Create(filepath.Join(s.t.TempDir(), "output"))
 	s.must(err)
 	defer out.Close()
 
 	commandLine.Lock()
 	ownArgs, stdout, stderr := os.Args, os.Stdout, os.Stderr
-	os.Args, os.Stdout, os.Stderr = args, out, out
+	os.Args, os.Stdout, os.Stderr = append([]string{"bridge", "--store", s.url()}, args...), out, out
 	status := cli.Main(reg)
 	os.Args, os.Stdout, os.Stderr = ownArgs, stdout, stderr
 	commandLine.Unlock()

@@ -4,12 +4,9 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"testing/synctest"
 	"time"
 
@@ -17,10 +14,8 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/worker"
 )
 
@@ -34,7 +29,7 @@ var quiet = slog.New(slog.DiscardHandler)
 // process is a relay, a worker or both, with its own connection to the database.
 type process struct {
 	relays, works bool
-	store         *sqlite.Store
+	store         connection
 	cancel        func()
 	cutRuns       func()
 }
@@ -136,21 +131,6 @@ func (service *service) roles() (relays, works bool) {
 func (service *service) isWhole() bool {
 	relays, works := service.roles()
 	return relays && works
-}
-
-func (s *scenario) open(reg *waybill.Registry) *sqlite.Store {
-	return sqlitetest.File(s.t, s.path, reg, sqlite.Options{NotifyInterval: tick})
-}
-
-// emptyFile returns a migrated database, because a copy costs far less than the migrations.
-func emptyFile(t *testing.T) []byte {
-	path := filepath.Join(t.TempDir(), "empty.db")
-	synctest.Test(t, func(t *testing.T) { sqlitetest.File(t, path, waybill.NewRegistry()) })
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return content
 }
 
 // frugal makes simulated time cheap. It slows down the calls that a relay repeats quickly.

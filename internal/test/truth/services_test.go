@@ -5,14 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/worker/webhooks"
 )
 
@@ -29,9 +26,9 @@ var keys = []string{"acme", "bolt", "core"}
 // service is a program with its own declarations.
 type service struct {
 	name, lane string
-	receivers  []*receiver   // of the newest release
-	schedule   string        // the name of its schedule and of that schedule's event; can be empty
-	store      *sqlite.Store // of the part that fires, which is never down
+	receivers  []*receiver // of the newest release
+	schedule   string      // the name of its schedule and of that schedule's event; can be empty
+	store      connection  // of the part that fires, which is never down
 	running    []*process
 	split      bool // relay and worker are separate processes
 	deploying  bool
@@ -68,10 +65,8 @@ type receiver struct {
 	destination
 }
 
-// setUp creates the database, and starts one to three services with their traffic.
+// setUp starts one to three services with their traffic.
 func (s *scenario) setUp() {
-	s.path = filepath.Join(s.t.TempDir(), "shop.db")
-	s.must(os.WriteFile(s.path, s.emptyFile, 0o600))
 	s.stock = s.open(waybill.NewRegistry())
 	s.fromSQL = s.oneIn(3)
 	if !s.oneIn(3) {
@@ -228,7 +223,7 @@ func (s *scenario) fireFor(r *receiver) *work {
 }
 
 // fire enters the work of an event in the ledger, and fires the event.
-func (s *scenario) fire(event string, st *sqlite.Store) map[*receiver]*work {
+func (s *scenario) fire(event string, st connection) map[*receiver]*work {
 	p := payload{N: s.nextNumber(), Key: pick(s, keys)}
 	entered := s.expect(event, p)
 	if event == placed && s.fromSQL {
@@ -245,7 +240,7 @@ func (s *scenario) fire(event string, st *sqlite.Store) map[*receiver]*work {
 
 func (s *scenario) insert(event waybill.Event) {
 	const insert = `INSERT INTO waybill_incoming (name, payload, inserted_at) VALUES (?, ?, ?)` // its default is real time
-	_, err := s.stock.DB().ExecContext(s.t.Context(), insert, event.Name, string(event.Payload), time.Now().UnixMicro())
+	_, err := s.pool.ExecContext(s.t.Context(), insert, event.Name, string(event.Payload), time.Now().UnixMicro())
 	s.must(err)
 }
 

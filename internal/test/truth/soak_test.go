@@ -4,4 +4,4 @@ package truth
 
 import "github.com/waybill-go/waybill/internal/test/soak"
 
-func init() { scenarios = soak.Longer(1000) }
+func init() { scenarios, scenariosOnMySQL = soak.Longer(1000), soak.Longer(100) }

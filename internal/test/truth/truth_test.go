@@ -14,13 +14,15 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 var (
-	scenarios = 4
-	seeds     = flag.String("seeds", "", "the scenarios to run, as in 417 or 0-999")
+	scenarios, scenariosOnMySQL = 4, 2
+
+	seeds = flag.String("seeds", "", "the scenarios to run, as in 417 or 0-999")
 )
 
 const (
@@ -34,21 +36,31 @@ func TestStatusTellsTheTruth(t *testing.T) {
 	if n, _ := fmt.Sscanf(*seeds, "%d-%d", &first, &last); n == 1 {
 		last = first
 	}
-	shared := &fixture{endpoints: startEndpoints(t), emptyFile: emptyFile(t), totals: map[string]int{}}
+	shared := &fixture{endpoints: startEndpoints(t), totals: map[string]int{}}
+	if bubble.Only == "" {
+		shared.emptyFile = emptyFile(t)
+	}
 	prepareCommands()
 	t.Cleanup(func() {
 		for _, name := range slices.Sorted(maps.Keys(shared.totals)) {
 			t.Logf("%6d %s", shared.totals[name], name)
 		}
 	})
+	play := func(t *testing.T, seed int, db database) {
+		s := &scenario{fixture: shared, database: db, t: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), began: time.Now()}
+		s.play()
+	}
 	for seed := first; seed <= last; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				s := &scenario{fixture: shared, t: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), began: time.Now()}
-				s.play()
-			})
-		})
+		bubble.Run(t, fmt.Sprint(seed), func(t *testing.T) { play(t, seed, shared.newSQLite(t)) })
+	}
+	if !slices.ContainsFunc(stores.Kinds(), func(kind stores.Kind) bool { return kind.Name == "mysql" }) {
+		return
+	}
+	if *seeds == "" {
+		last = scenariosOnMySQL - 1
+	}
+	for seed := first; seed <= last; seed++ {
+		bubble.Run(t, fmt.Sprint("mysql/", seed), func(t *testing.T) { play(t, seed, newMySQL(t)) })
 	}
 }
 
@@ -75,8 +87,8 @@ type scenario struct {
 	random *rand.Rand
 	began  time.Time
 
-	path      string
-	stock     *sqlite.Store       // of a program that declares nothing
+	database
+	stock     connection          // of a program that declares nothing
 	queue     backend.TaskBackend // nil if each process has its own
 	fromSQL   bool                // orders are inserted with SQL
 	services  []*service
@@ -139,7 +151,7 @@ func (s *scenario) pass(length time.Duration) {
 func (s *scenario) statuses() map[string]*ops.Report {
 	reports := map[string]*ops.Report{}
 	service := pick(s, s.services)
-	for name, st := range map[string]*sqlite.Store{"bridge": s.stock, service.name: service.store} {
+	for name, st := range map[string]connection{"bridge": s.stock, service.name: service.store} {
 		report, err := ops.Status(s.t.Context(), st, s.queue)
 		s.must(err)
 		reports[name] = report
