@@ -69,7 +69,7 @@ SYSTEM_NAMES    = $(shell sed -n 's/^func \(Test[[:alnum:]_]*\).*/\1/p' $(SYSTEM
 SYSTEM_PACKAGES = $(if $(ALL),$(sort $(dir $(SYSTEM_FILES) $(shell $(FIND_TESTS) '^func Example' .))),$(PKG))
 
 # `make test` leaves MySQL out of these packages, so `make test-mysql` runs their subtests for it, and no others.
-MYSQL_FILES    = $(filter-out $(SYSTEM_FILES),$(shell $(FIND_TESTS) 'stores\.(Each|Kinds)\b' .))
+MYSQL_FILES    = $(filter-out $(SYSTEM_FILES),$(shell $(FIND_TESTS) 'stores\.(Each|EachServer|Kinds)\b' .))
 MYSQL_PACKAGES = $(if $(ALL),$(sort $(dir $(MYSQL_FILES))),$(PKG))
 
 # `make race` looks where goroutines meet: at all tests of CONCURRENT and of RabbitMQ, and at

@@ -123,9 +123,8 @@ func TestFeaturesOwnTheirTables(t *testing.T) {
 	t.Parallel()
 	table := regexp.MustCompile(`waybill[._](schedule|watch|missed|incoming|subscription|pruned_task)\b`)
 	allowed := map[string]string{
-		"tally.go":            "incoming",     // MySQL reports the rows that it cannot fire
 		"fire_subscribers.go": "subscription", // the guard is a part of Fire's statement
-		"listen.go":           "incoming",     // SQLite has no notifications, so its store watches the table
+		"listen.go":           "incoming",     // SQLite and MySQL have no notifications, so their stores watch the table
 	}
 	for _, pattern := range []string{"store/postgres/*.go", "store/sqlite/*.go", "store/mysql/*.go", "store/internal/*/*.go"} {
 		files, _ := filepath.Glob(pattern)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -106,11 +105,8 @@ func deliverOrders(t *testing.T, db *stores.Database, open func() (backend.TaskB
 	reg := waybill.NewRegistry()
 	waybill.Declare[order](reg, "order.placed")
 	byCustomer := &waybill.Flow{Key: waybill.KeyOf(func(o order) string { return o.Customer }), Ordered: true}
-	if db.Name == "mysql" { // remove this together with stores.NotOnMySQL
-		byCustomer = nil
-	}
 	waybill.On(reg, "ledger", func(ctx context.Context, o order) error {
-		if _, overlaps := running.Swap(o.Customer, true); overlaps && byCustomer != nil {
+		if _, overlaps := running.Swap(o.Customer, true); overlaps {
 			t.Errorf("%+v runs alongside another order of its customer", o)
 		}
 		defer running.Delete(o.Customer)
@@ -151,11 +147,6 @@ func deliverOrders(t *testing.T, db *stores.Database, open func() (backend.TaskB
 	}
 	poll.Until(t, "nothing is owed", func() bool { return db.Count("delivery") == 0 })
 	stop()
-	if byCustomer == nil {
-		for _, orders := range got {
-			slices.Sort(orders)
-		}
-	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the receiver saw other orders (-want +got):\n%s", diff)
 	}

@@ -3,14 +3,12 @@
 package cli
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"net/url"
 	"strings"
 	"testing"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
@@ -107,48 +105,6 @@ func TestMistakesWithMySQL(t *testing.T) {
 	b.fails(1, []string{"river: needs a store in PostgreSQL"}, "migrate", "--print", "--backend", "river:")
 	b.mentions("use --notify-interval", "status", "--poll-only")
 	b.mentions("ENGINE", "migrate", "--print", "--store", "mysql:")
-}
-
-// Remove this test together with stores.NotOnMySQL.
-func TestMySQLRefusesFeaturesByName(t *testing.T) {
-	t.Parallel()
-	b := setupMySQL(t)
-	b.registry = func() *waybill.Registry {
-		reg := waybill.NewRegistry()
-		reg.Add(waybill.Receiver{
-			Key: "keyed", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil },
-			Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
-				return []waybill.Target{{Name: "a"}}, nil
-			},
-		})
-		return reg
-	}
-	b.succeeds("fire", "e", "--payload", "1")
-	for command, feature := range map[string]string{
-		"limit good --rate 5":                  "order and limits",
-		"pause keyed --target a --reason test": "order and limits",
-		"limit":                                "order and limits",
-		"schedules":                            "schedules",
-		"batches":                              "batches",
-	} {
-		b.fails(1, []string{"no " + feature + " on MySQL"}, strings.Fields(command)...)
-	}
-
-	b.backend = "redis://" + closedPort(t)
-	for option, feature := range map[string]string{
-		"flow: {by: id}":                              "order and limits",
-		"flow: {by: id, ordered: true}":               "order and limits",
-		"flow: {by: id, ordered: true, latest: true}": "order and limits",
-		"flow: {limit: {rate: 5}}":                    "order and limits",
-	} {
-		b.receivers = b.file("feature.yaml", "receivers: [{key: a, event: e, exec: ['true'], "+option+"}]")
-		for _, command := range []string{"fire e --payload 1", "run", "relay", "worker"} {
-			b.fails(1, []string{`receiver "a"`, "no " + feature + " on MySQL"}, strings.Fields(command)...)
-		}
-	}
-	b.backend = "local:"
-	b.receivers = b.file("schedule.yaml", goodAndBad+"schedules: [{name: tick, cron: '* * * * *', event: e}]")
-	b.mentions("no schedules on MySQL", "run")
 }
 
 func TestDemoLeavesNothingInMySQL(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -57,11 +56,6 @@ func isInputError(err error) bool {
 	return wrong
 }
 
-// isRefusedByName is stores.NotOnMySQL for one of many calls in a test.
-func isRefusedByName(t *testing.T, err error) bool {
-	return bubble.IsSubtest(t, "mysql") && errors.Is(err, errors.ErrUnsupported)
-}
-
 func TestLimitsAreRefusedOnlyIfNegative(t *testing.T) {
 	withKeys(t, func(t *testing.T, st store.Store) {
 		for _, limit := range []int{math.MinInt, -1, 0, math.MaxInt32, math.MaxInt - 1, math.MaxInt} {
@@ -81,9 +75,6 @@ func TestLimitsAreRefusedOnlyIfNegative(t *testing.T) {
 			} {
 				err := errorOf(t, st, call[0], call[1:]...)
 				if name == "FindEvents" && err == nil { // a negative limit has always returned all
-					continue
-				}
-				if limit >= 0 && isRefusedByName(t, err) {
 					continue
 				}
 				if (limit < 0 && !isInputError(err)) || (limit >= 0 && err != nil) {
@@ -116,7 +107,7 @@ func TestWrongInputHasItsType(t *testing.T) {
 			"negative quiet time":   {ops.LastSuccesses, time.Duration(-1)},
 			"unknown receiver":      {ops.Limits, "cmr"},
 		} {
-			if err := errorOf(t, st, call[0], call[1:]...); !isInputError(err) && !isRefusedByName(t, err) {
+			if err := errorOf(t, st, call[0], call[1:]...); !isInputError(err) {
 				t.Errorf("%s: %T %v", name, err, err)
 			}
 		}
@@ -162,7 +153,7 @@ func TestOddTextIsNoFailureOfTheStore(t *testing.T) {
 			}
 			for _, call := range calls {
 				err := errorOf(t, st, call[0], call[1:]...)
-				if _, unknown := errors.AsType[*ops.NotFoundError](err); err != nil && !unknown && !isInputError(err) && !isRefusedByName(t, err) {
+				if _, unknown := errors.AsType[*ops.NotFoundError](err); err != nil && !unknown && !isInputError(err) {
 					t.Errorf("%T with %.5q: %.200v", call[0], text, err)
 				}
 			}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/schedule"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -84,7 +83,6 @@ func TestFiguresOfAWrongClockHideNothing(t *testing.T) {
 }
 
 func TestStatusNamesAScheduleThatAWrongClockHasStopped(t *testing.T) {
-	stores.NotOnMySQL(t, "schedules")
 	onEachStore(t, func(b *storeBundle) {
 		b.every("ann's", "@every 1m")
 		b.every("yearly", "@yearly")
@@ -102,7 +100,6 @@ func TestStatusNamesAScheduleThatAWrongClockHasStopped(t *testing.T) {
 }
 
 func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
-	stores.NotOnMySQL(t, "schedules")
 	onEachStore(t, func(b *storeBundle) {
 		relay := func(id string, schedules map[string]string) {
 			b.must(b.Heartbeat(b.Context(), store.Process{ID: id, Kind: "relay", Queue: &store.QueueState{Schedules: schedules}}))

@@ -6,13 +6,11 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/engine/schedule"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 func TestSchedulesShowTheSpecsOfRunningRelays(t *testing.T) {
-	stores.NotOnMySQL(t, "schedules")
 	onEachStore(t, func(b *storeBundle) {
 		_, err := schedule.TableOf(b.Store).Write(b.Context(), schedule.Row{
 			Name:    "report",

@@ -61,7 +61,7 @@ func (c Config) checkFeatures() error {
 		hasRules := rules.Ordered || !rules.Limit.None() || !rules.PerKey.None()
 		if hasRules && port.Of(c.Store).Tables() == nil {
 			return fmt.Errorf("receiver %q has order or a limit, which the store %T cannot apply: "+
-				"use package postgres or sqlite, and return that store's Info from a type that wraps it",
+				"use package postgres, mysql or sqlite, and return that store's Info from a type that wraps it",
 				receiver.Key, c.Store)
 		}
 		if err := flowrows.Require(c.Store); receiver.Flow != nil && err != nil {

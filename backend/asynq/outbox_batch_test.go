@@ -12,13 +12,11 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
 func TestTasksAreMembersOfABatchAndFollowIt(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "batches")
 	inspectStores(t, func(b *inspectBundle) {
 		inQueue := hibiken.Queue(b.queue)
 		inTx := func(ctx context.Context, f func(waybill.Tx) error) error {

@@ -182,7 +182,7 @@ func (t Table) EndDeferrals(ctx context.Context, keys []Deferral) error {
 // other relays within 2 s. It refuses an impossible limit.
 func (t Table) SetLimit(ctx context.Context, setting flow.Setting) error {
 	if t.db == nil {
-		return sqldb.Unsupported("this store has no limits: use PostgreSQL or SQLite")
+		return sqldb.Unsupported("this store has no limits: use PostgreSQL, MySQL or SQLite")
 	}
 	if err := t.writeSetting(ctx, setting); err != nil {
 		return fmt.Errorf("limit receiver %s: %w", setting.Receiver, err)

@@ -25,7 +25,6 @@ func (w *countsLanes) Lane(ctx context.Context, lane string) (store.Lane, error)
 
 func TestPollFindsWorkWithoutBypassingAWrapper(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "schedules")
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		st := db.Open(waybill.NewRegistry())
 		now, err := st.Now(t.Context())

@@ -13,7 +13,6 @@ import (
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/sqldb/scan"
-	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // server has the properties of the server on which statements depend.
@@ -50,9 +49,6 @@ func (d *database) awaitCheck(ctx context.Context) error {
 
 // Check returns an error if the server or the tables cannot work.
 func (d *database) Check(ctx context.Context) error {
-	if err := rows.CheckFeatures(d); err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	outside := &database{shared: d.shared, timeout: d.timeout}

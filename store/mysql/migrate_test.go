@@ -13,7 +13,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/ready"
 	"github.com/waybill-go/waybill/internal/schema"
 	"github.com/waybill-go/waybill/internal/test/bubble"
-	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store/mysql"
 )
@@ -140,18 +139,5 @@ func TestTheMissingGrantsAreEnough(t *testing.T) {
 		s.must(s.store.Check(asBoth))
 		s.ack(s.take(s.claim(1)), waybill.Succeeded)
 		s.equal("owed", s.count(`waybill_delivery`), 0)
-	})
-}
-
-func TestRowsFromSQLAreRefusedByName(t *testing.T) {
-	t.Parallel()
-	inShop(t, "mysql", func(s *shop) {
-		services.MySQLExec(s.T, s.url, `INSERT INTO waybill_incoming (name, payload) VALUES ('order', '{}')`)
-		logger, log := logtest.New()
-		st, err := mysql.Open(s.ctx, s.url, shopReceivers(), mysql.Options{Configure: services.MySQLDialer(s.T), Logger: logger})
-		s.must(err)
-		defer st.Close()
-		s.must(st.Sample(s.ctx))
-		log.Want(s.T, 1, "ERROR", "no rows from SQL on MySQL", "waybill_incoming")
 	})
 }

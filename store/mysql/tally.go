@@ -3,7 +3,6 @@ package mysql
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -113,17 +112,7 @@ func (d *database) Sample(ctx context.Context) error {
 	if !isFirst {
 		return err
 	}
-	return errors.Join(d.deleteOldKeyRows(ctx), d.reportIncoming(ctx))
-}
-
-// reportIncoming logs an error, because a table cannot refuse the INSERT of a producer.
-func (d *database) reportIncoming(ctx context.Context) error {
-	found, err := sqldb.Find(ctx, d, "look for rows from SQL", scan.One[int], `SELECT 1 FROM waybill_incoming LIMIT 1`)
-	if len(found) > 0 {
-		d.logger.Error("Waybill has no rows from SQL on MySQL, so these rows are not fired: use `bridge fire` or the library",
-			"table", d.Name("incoming"))
-	}
-	return err
+	return d.deleteOldKeyRows(ctx)
 }
 
 func (s *step) sample(minute int64) (isFirst bool, err error) {

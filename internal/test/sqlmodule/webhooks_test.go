@@ -149,9 +149,7 @@ func (c *customer) hasAll() bool {
 func TestStandardLibraryVerifiesEachRequestDuringARotation(t *testing.T) {
 	all := []string{"postgres river", "postgres rabbitmq"}
 	for _, kind := range stores.Kinds() {
-		if kind.Name != "mysql" { // see stores.NotOnMySQL
-			all = append(all, kind.Name+" local", kind.Name+" asynq")
-		}
+		all = append(all, kind.Name+" local", kind.Name+" asynq")
 	}
 	for _, names := range all {
 		t.Run(names, func(t *testing.T) {

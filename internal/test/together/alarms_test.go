@@ -10,7 +10,6 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -72,7 +71,6 @@ func TestRunOfAWorkerThatIsGoneIsOneProblem(t *testing.T) {
 }
 
 func TestWithdrawnCanaryLeavesNoWatch(t *testing.T) {
-	stores.NotOnMySQL(t, "checks for missed events")
 	onEachStore(t, func(s *shop) {
 		old := s.open(s.receiver("crm", "placed paid"))
 		s.serve(old, bridge.Options{})

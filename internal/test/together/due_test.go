@@ -16,7 +16,6 @@ import (
 	"github.com/waybill-go/waybill/internal/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
@@ -114,7 +113,6 @@ func TestCancelOfScheduledWorkLeavesASubscribersDueWork(t *testing.T) {
 
 // docs/other-languages.md advises this.
 func TestReminderMovesWithANewDedupeKey(t *testing.T) {
-	stores.NotOnMySQL(t, "rows from SQL")
 	onEachStore(t, func(s *shop) {
 		s.start(s.receiver("mail", "reminder"))
 		s.insert("reminder", "first", time.Now().Add(time.Hour), "reminder-7-v1")

@@ -8,7 +8,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/missed"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -31,7 +30,6 @@ func TestEventIsRemovedFromASubscriber(t *testing.T) {
 
 // The second release ends before it has checked the events of the first.
 func TestFormerNameIsRemovedSoonAfterARename(t *testing.T) {
-	stores.NotOnMySQL(t, "checks for missed events")
 	onEachStore(t, func(s *shop) {
 		begin := func(declared ...declaration) (store.Store, *missed.Checker) {
 			st := s.open(declared...)

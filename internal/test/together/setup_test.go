@@ -120,10 +120,6 @@ func (s *shop) open(declared ...declaration) store.Store {
 	for _, declare := range declared {
 		declare(reg)
 	}
-	isSpecial := func(r *waybill.Receiver) bool { return r.Flow != nil || r.Subscribe }
-	if slices.ContainsFunc(reg.Receivers(""), isSpecial) || len(reg.Schedules()) > 0 {
-		stores.NotOnMySQL(s.T, "order, limits, subscriptions or schedules")
-	}
 	st := s.db.Open(reg)
 	s.stores = append(s.stores, st)
 	return st

@@ -42,7 +42,6 @@ func (c lostAck) Ack(uint64, bool) error { return c.Close() }
 
 func TestInboxWritesOnceAfterRedelivery(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "order and limits")
 	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
 		reg := waybill.NewRegistry()
 		waybill.Declare[OrderPlaced](reg, "order.placed")

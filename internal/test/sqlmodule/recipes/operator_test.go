@@ -115,7 +115,6 @@ func (c *countingBroker) Publish(_ context.Context, _ string, data []byte, _ ...
 
 func TestPublisherAfterFailureCancelAndReplay(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "order and limits")
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		var broker countingBroker
 		reg := waybill.NewRegistry()
@@ -166,7 +165,6 @@ func TestInboxAfterFailureCancelAndReplay(t *testing.T) {
 
 func TestDebounceAfterFailureCancelAndReplay(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "order and limits")
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		var runs seen
 		reg := waybill.NewRegistry()
@@ -196,7 +194,6 @@ func TestDebounceAfterFailureCancelAndReplay(t *testing.T) {
 
 func TestPriorityAfterFailureCancelAndReplay(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "order and limits")
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		var runs seen
 		reg := waybill.NewRegistry()

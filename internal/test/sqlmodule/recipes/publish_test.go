@@ -117,7 +117,6 @@ func publishInvoices(t *testing.T, db *stores.Database, withoutIDs bool) map[str
 
 func TestStreamHasEachEventOnceAndInOrder(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "order and limits")
 	want := map[string][]string{}
 	for invoice := range 5 {
 		want[fmt.Sprint("invoice-", invoice)] = []string{"1", "2", "3", "4", "5", "6"}

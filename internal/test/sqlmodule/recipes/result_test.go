@@ -56,9 +56,9 @@ func progress(ctx context.Context, db *sql.DB, event int64, status waybill.Statu
 
 func TestResultAndProgressShowEachState(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "ON CONFLICT, which this recipe uses")
 	type requested struct{ Answer string }
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		needsOtherSQLOnMySQL(t, db)
 		reg := waybill.NewRegistry()
 		waybill.Declare[requested](reg, "export.requested")
 		waybill.On(reg, "export.run", func(ctx context.Context, e requested) error {
@@ -98,4 +98,10 @@ func TestResultAndProgressShowEachState(t *testing.T) {
 			t.Error("no error for an event that does not exist")
 		}
 	}, shared)
+}
+
+func needsOtherSQLOnMySQL(t *testing.T, db *stores.Database) {
+	if db.Name == "mysql" {
+		t.Skip("the statements on the program's own table are those of PostgreSQL and SQLite")
+	}
 }

@@ -58,8 +58,8 @@ func declareSchedules(reg *waybill.Registry) {
 
 func TestScheduleFiresEachTimeOnce(t *testing.T) {
 	t.Parallel()
-	stores.NotOnMySQL(t, "ON CONFLICT, which this recipe uses")
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		needsOtherSQLOnMySQL(t, db)
 		var reports seen
 		start := time.Now()
 		reg := waybill.NewRegistry()
