@@ -3,13 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/store"
 )
 
 const followsWithin = 2 * time.Second
@@ -82,11 +82,16 @@ func (p *program) startBatch(ctx context.Context, key string, size int, due time
 	for i := range events {
 		events[i] = waybill.Envelope{Event: job{[]string{key}}, DueAt: due}
 	}
-	return pgx.BeginFunc(ctx, p.pool, func(tx pgx.Tx) error {
-		members, err := p.store.WithTx(tx).FireAll(ctx, events...)
-		if err == nil {
-			_, err = batch.Start(ctx, p.store, tx, ping{"after " + key}, members)
+	return p.inTx(ctx, func(in store.Store, tx waybill.Tx) error {
+		var members []int64
+		for some := range slices.Chunk(events, 10_000) { // each call has the store's timeout
+			ids, err := in.FireAll(ctx, some...)
+			if err != nil {
+				return err
+			}
+			members = append(members, ids...)
 		}
+		_, err := batch.Start(ctx, p.store, tx, ping{"after " + key}, members)
 		return err
 	})
 }

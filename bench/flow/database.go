@@ -7,11 +7,56 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
-// createTables turns autovacuum off, because its work would count for whichever trial is measured.
-func (p *program) createTables(ctx context.Context) error {
+func (p *program) createInMySQL(ctx context.Context, cleanup *scratch.Cleanup, server string) error {
+	dsn, err := cleanup.MySQL(ctx, server)
+	if err != nil {
+		return err
+	}
+	if p.mysqlPool, err = cleanup.MySQLPool(dsn, 1); err != nil {
+		return err
+	}
+	options := mysql.Options{Namespace: p.options.Namespace, Keep: p.options.Keep, Logger: log}
+	p.openStore = func(ctx context.Context, reg *waybill.Registry) (store.Store, error) {
+		st, err := mysql.Open(ctx, dsn, reg, options)
+		if err == nil {
+			cleanup.OnEnd(func(context.Context) error { return st.Close() })
+		}
+		return st, err
+	}
+	_, err = mysql.Migrate(ctx, dsn, options)
+	return err
+}
+
+// createInPostgres turns autovacuum off, because its work would count for whichever trial is measured.
+func (p *program) createInPostgres(ctx context.Context, cleanup *scratch.Cleanup, server string) (err error) {
+	if p.queueOptions.StoreURL, err = cleanup.Database(ctx, server); err != nil {
+		return err
+	}
+	config, err := pgxpool.ParseConfig(p.queueOptions.StoreURL)
+	if err != nil {
+		return errors.New("the URL of PostgreSQL is not valid")
+	}
+	config.MaxConns = 12
+	config.ConnConfig.RuntimeParams["search_path"] = p.options.Namespace
+	if p.pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
+		return err
+	}
+	cleanup.OnEnd(func(context.Context) error {
+		p.pool.Close()
+		return nil
+	})
+	p.openStore = func(ctx context.Context, reg *waybill.Registry) (store.Store, error) {
+		return postgres.Open(ctx, p.pool, reg, p.options)
+	}
 	if _, err := postgres.Migrate(ctx, p.pool, p.options); err != nil {
 		return err
 	}
@@ -24,8 +69,14 @@ SELECT string_agg(format('ALTER TABLE %I SET (autovacuum_enabled = false)', tabl
 	return p.exec(ctx, alter)
 }
 
-func (p *program) exec(ctx context.Context, text string, args ...any) error {
-	if _, err := p.pool.Exec(ctx, text, args...); err != nil {
+// exec takes a statement for MySQL with # before the names of tables.
+func (p *program) exec(ctx context.Context, text string, args ...any) (err error) {
+	if p.pool != nil {
+		_, err = p.pool.Exec(ctx, text, args...)
+	} else {
+		_, err = p.mysqlPool.ExecContext(ctx, strings.ReplaceAll(text, "#", p.options.Namespace+"_"), args...)
+	}
+	if err != nil {
 		return fmt.Errorf("%.40q: %w", strings.TrimSpace(text), err)
 	}
 	return nil
@@ -39,15 +90,23 @@ WITH copies AS (
 INSERT INTO delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at)
 SELECT copies.id, receiver, target, target_digest, max_attempts, available_at, due_at FROM copies, delivery`
 
-// fillKey gives an empty store n deliveries of one key. It is faster than Fire, and writes the same rows.
+// fillKey gives an empty store n deliveries of one key. In PostgreSQL it copies rows, which is faster than Fire.
 func (p *program) fillKey(ctx context.Context, n int) error {
-	if _, err := p.store.FireNow(ctx, jobOf(0)); err != nil {
+	if p.pool == nil {
+		return errors.Join(p.fire(ctx, n, func(int) job { return jobOf(0) }), p.analyze(ctx))
+	}
+	if _, err := p.store.FireAll(ctx, jobOf(0)); err != nil {
 		return err
 	}
 	return errors.Join(p.exec(ctx, copySQL, n-1), p.analyze(ctx))
 }
 
-func (p *program) analyze(ctx context.Context) error { return p.exec(ctx, `ANALYZE event, delivery`) }
+func (p *program) analyze(ctx context.Context) error {
+	if p.pool == nil {
+		return p.exec(ctx, `ANALYZE TABLE #event, #delivery`)
+	}
+	return p.exec(ctx, `ANALYZE event, delivery`)
+}
 
 // buffersDuring returns how many pages all sessions of the database read while f runs.
 func (p *program) buffersDuring(ctx context.Context, f func() error) (float64, error) {

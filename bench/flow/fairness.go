@@ -18,6 +18,7 @@ type measurement func(context.Context, *program) ([]result, error)
 
 // onQueues measures a program with 10 slots on each queue. They run side by side, because they mostly sleep.
 func (b bench) onQueues(ctx context.Context, names []string, s setup, measure measurement) ([]result, error) {
+	names = slices.DeleteFunc(slices.Clone(names), func(queue string) bool { return b.onMySQL && queue == riverQueue })
 	return sideBySide(ctx, names, func(ctx context.Context, queue string) (results []result, err error) {
 		s := s
 		s.queue, s.slots = queue, 10
@@ -128,7 +129,7 @@ func (b bench) besideHangingKey(ctx context.Context, p *program, number, quick i
 // firePings gives a neighbour an event each second, until ctx ends.
 func (p *program) firePings(ctx context.Context) error {
 	for p.neighbour && ctx.Err() == nil {
-		if _, err := p.store.FireNow(ctx, ping{}); err != nil && ctx.Err() == nil {
+		if _, err := p.store.FireAll(ctx, ping{}); err != nil && ctx.Err() == nil {
 			return err
 		}
 		_ = sleep(ctx, time.Second)
@@ -205,7 +206,7 @@ func (b bench) waitOfNeighbour(ctx context.Context, p *program) ([]result, error
 			}
 			key := fmt.Sprint("ping-", i)
 			fired[key] = time.Now()
-			if _, err := p.store.FireNow(ctx, ping{key}); err != nil {
+			if _, err := p.store.FireAll(ctx, ping{key}); err != nil {
 				return err
 			}
 		}

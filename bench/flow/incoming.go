@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -21,9 +22,15 @@ func (b bench) incoming(ctx context.Context) (results []result, err error) {
 		return time.Since(began), err
 	}
 	fromSQL := func(p *program) (time.Duration, error) {
-		err := p.exec(ctx, `
-INSERT INTO incoming (name, payload)
-SELECT 'job', json_build_object('Keys', ARRAY[(i % $2::integer)::text]) FROM generate_series(1, $1::integer) AS i`, n, keys)
+		insert := `INSERT INTO incoming (name, payload) VALUES `
+		if b.onMySQL {
+			insert = `INSERT INTO #incoming (name, payload) VALUES `
+		}
+		rows := make([]string, n)
+		for i := range rows {
+			rows[i] = fmt.Sprintf(`('job', '{"Keys": ["%d"]}')`, i%keys)
+		}
+		err := p.exec(ctx, insert+strings.Join(rows, ","))
 		began := time.Now()
 		incoming.New(p.store, waybill.DefaultLane, log).Once(ctx)
 		took := time.Since(began)

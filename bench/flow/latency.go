@@ -48,7 +48,7 @@ func (p *program) probe(ctx context.Context, n int, gap time.Duration) (waits []
 			return nil, err
 		}
 		fired := map[string]time.Time{strconv.Itoa(key): time.Now()}
-		if _, err := p.store.FireNow(ctx, jobOf(key)); err != nil {
+		if _, err := p.store.FireAll(ctx, jobOf(key)); err != nil {
 			return nil, err
 		}
 		waits = append(waits, p.waitsOf(ctx, fired, givenUp)...)
@@ -109,7 +109,7 @@ func (b bench) latency(ctx context.Context, s setup, n int) (float64, error) {
 		return p.serve(ctx, func(ctx context.Context) error {
 			for i := range n {
 				fired := time.Now()
-				if _, err := p.store.FireNow(ctx, jobOf(i)); err != nil {
+				if _, err := p.store.FireAll(ctx, jobOf(i)); err != nil {
 					return err
 				}
 				if err := p.awaitAcks(ctx, i+1); err != nil {

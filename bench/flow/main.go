@@ -1,7 +1,8 @@
 // Command flow measures order, limits and fairness, and prints each figure with its goal.
 //
 // It uses the servers in WAYBILL_TEST_POSTGRES, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP, and removes everything
-// that it created there. It needs PostgreSQL 15 or later. bench/README.md describes the cases.
+// that it created there. It needs PostgreSQL 15 or later. With -mysql, the store is in WAYBILL_TEST_MYSQL.
+// bench/README.md describes the cases.
 package main
 
 import (
@@ -21,12 +22,13 @@ import (
 
 // bench has the servers and the flags.
 type bench struct {
-	postgres, redis, amqp string
+	postgres, mysql, redis, amqp string
 
-	cases []string
-	scale float64
-	runs  int
-	json  bool
+	onMySQL bool
+	cases   []string
+	scale   float64
+	runs    int
+	json    bool
 }
 
 func (b bench) scaled(size int) int { return max(2, int(float64(size)*b.scale)) }
@@ -44,6 +46,9 @@ var cases = []struct {
 	{"one-key", bench.oneKey}, {"blocked", bench.blocked}, {"snapshot", bench.snapshot},
 	{"incoming", bench.incoming}, {"batches", bench.batches},
 }
+
+// onlyPostgres has the cases that count PostgreSQL's buffers.
+var onlyPostgres = []string{"blocked", "snapshot"}
 
 func main() {
 	b, err := parse(os.Args[1:])
@@ -65,6 +70,7 @@ func main() {
 func parse(args []string) (bench, error) {
 	b := bench{
 		postgres: os.Getenv("WAYBILL_TEST_POSTGRES"),
+		mysql:    os.Getenv("WAYBILL_TEST_MYSQL"),
 		redis:    os.Getenv("WAYBILL_TEST_REDIS"),
 		amqp:     os.Getenv("WAYBILL_TEST_AMQP"),
 	}
@@ -77,6 +83,7 @@ func parse(args []string) (bench, error) {
 	flags.Float64Var(&b.scale, "scale", 1, "factor for the numbers of rows and for the measured times")
 	flags.IntVar(&b.runs, "runs", 3, "trials of each measurement; the report has their medians")
 	flags.BoolVar(&b.json, "json", false, "print the report as JSON")
+	flags.BoolVar(&b.onMySQL, "mysql", false, "keep the store in MySQL, and leave out River and the cases "+strings.Join(onlyPostgres, ", "))
 	if err := flags.Parse(args); err != nil {
 		return b, err
 	}
@@ -85,6 +92,9 @@ func parse(args []string) (bench, error) {
 		if !slices.Contains(names, name) {
 			return b, fmt.Errorf("unknown case %q: use some of %s", name, strings.Join(names, ","))
 		}
+	}
+	if b.onMySQL {
+		b.cases = slices.DeleteFunc(b.cases, func(name string) bool { return slices.Contains(onlyPostgres, name) })
 	}
 	switch {
 	case flags.NArg() > 0:

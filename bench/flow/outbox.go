@@ -5,11 +5,10 @@ import (
 	"errors"
 
 	"github.com/hibiken/asynq"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
-	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/store"
 )
 
 // outbox is the Asynq Outbox with the settings of its server. The payload of a task is its key.
@@ -27,7 +26,7 @@ func (p *program) openOutbox(ctx context.Context) (err error) {
 	if o.redis, err = asynq.ParseRedisURI(p.queueOptions.URL); err != nil {
 		return errors.New("the URL of Redis is not valid")
 	}
-	if p.store, err = postgres.Open(ctx, p.pool, waybill.NewRegistry(), p.options); err != nil {
+	if p.store, err = p.openStore(ctx, waybill.NewRegistry()); err != nil {
 		return err
 	}
 	flows := &waybillasynq.Flows{p.queueName(): {Limit: p.flow.Limit}}
@@ -37,7 +36,7 @@ func (p *program) openOutbox(ctx context.Context) (err error) {
 }
 
 func (p *program) enqueue(ctx context.Context, n int, event func(i int) job) error {
-	return pgx.BeginFunc(ctx, p.pool, func(tx pgx.Tx) error {
+	return p.inTx(ctx, func(_ store.Store, tx waybill.Tx) error {
 		for i := range n {
 			key := event(i).Keys[0]
 			task := asynq.NewTask("job", []byte(key), asynq.Queue(p.queueName()), waybillasynq.Key(key))

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,6 +18,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bench/scratch"
 	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -66,9 +69,11 @@ const hangs = time.Hour
 type program struct {
 	setup
 	queueOptions wire.QueueOptions
-	pool         *pgxpool.Pool
+	pool         *pgxpool.Pool // nil on MySQL
+	mysqlPool    *sql.DB
+	openStore    func(context.Context, *waybill.Registry) (store.Store, error)
 	options      postgres.Options
-	store        *postgres.Store
+	store        store.Store
 	outbox       *outbox // only with the queue asynqOutbox
 	acked, sent  atomic.Int64
 	measured     chan struct{} // ends all runs
@@ -87,33 +92,22 @@ type run struct {
 func (b bench) with(ctx context.Context, s setup, f func(*program) error) (err error) {
 	var cleanup scratch.Cleanup
 	defer func() { err = errors.Join(err, cleanup.End()) }()
-	url, err := cleanup.Database(ctx, b.postgres)
-	if err != nil {
-		return err
-	}
-	config, err := pgxpool.ParseConfig(url)
-	if err != nil {
-		return errors.New("the URL of PostgreSQL is not valid")
-	}
 	s.queue, s.slots = cmp.Or(s.queue, asynqQueue), cmp.Or(s.slots, 64)
 	p := &program{
 		setup:        s,
-		queueOptions: wire.QueueOptions{URL: b.urlOf(s.queue), StoreURL: url, Logger: log},
+		queueOptions: wire.QueueOptions{URL: b.urlOf(s.queue), Logger: log},
 		options:      postgres.Options{Namespace: "flow_" + scratch.Random(), Keep: -1, Logger: log},
 		perKey:       map[string]int{},
 	}
-	config.MaxConns = 12
-	config.ConnConfig.RuntimeParams["search_path"] = p.options.Namespace
-	if p.pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
+	if b.onMySQL {
+		err = p.createInMySQL(ctx, &cleanup, b.mysql)
+	} else {
+		err = p.createInPostgres(ctx, &cleanup, b.postgres)
+	}
+	if err != nil {
 		return err
 	}
-	cleanup.OnEnd(func(ctx context.Context) error {
-		p.pool.Close()
-		return scratch.DeleteQueue(ctx, p.queueOptions.URL, p.queueName())
-	})
-	if err := p.createTables(ctx); err != nil {
-		return err
-	}
+	cleanup.OnEnd(func(ctx context.Context) error { return scratch.DeleteQueue(ctx, p.queueOptions.URL, p.queueName()) })
 	if s.queue == asynqOutbox {
 		err = p.openOutbox(ctx)
 	} else {
@@ -128,7 +122,7 @@ func (b bench) with(ctx context.Context, s setup, f func(*program) error) (err e
 func (p *program) queueName() string { return p.options.Namespace + "-default" }
 
 // open returns a store whose receivers call receive.
-func (p *program) open(ctx context.Context, receive func(key string) error) (*postgres.Store, error) {
+func (p *program) open(ctx context.Context, receive func(key string) error) (store.Store, error) {
 	reg := waybill.NewRegistry()
 	waybill.Declare[job](reg, "job")
 	options := waybill.Options{Flow: p.flow}
@@ -142,7 +136,7 @@ func (p *program) open(ctx context.Context, receive func(key string) error) (*po
 		waybill.Declare[ping](reg, "ping")
 		waybill.On(reg, "neighbour", func(_ context.Context, n ping) error { p.begin(n.Key); return nil })
 	}
-	return postgres.Open(ctx, p.pool, reg, p.options)
+	return p.openStore(ctx, reg)
 }
 
 func targetsOf(_ context.Context, j job) (targets []waybill.Target, _ error) {
@@ -203,6 +197,10 @@ func (p *program) fire(ctx context.Context, n int, event func(i int) job) error 
 		}
 	}
 	return nil
+}
+
+func (p *program) inTx(ctx context.Context, f func(in store.Store, tx waybill.Tx) error) error {
+	return p.store.Transaction(ctx, "", func(_ context.Context, tx any, in store.Store) error { return f(in, port.TxOf(tx)) })
 }
 
 // awaitAcks waits until n outcomes are recorded.

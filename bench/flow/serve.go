@@ -12,7 +12,6 @@ import (
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/worker"
 )
 
@@ -55,7 +54,7 @@ func (p *program) serve(ctx context.Context, f func(context.Context) error) erro
 }
 
 // process runs a worker and the relays on a connection to the queue, while f runs.
-func (p *program) process(ctx context.Context, st *postgres.Store, f func(context.Context) error) error {
+func (p *program) process(ctx context.Context, st store.Store, f func(context.Context) error) error {
 	queue, closeQueue, err := wire.OpenQueue(ctx, p.queueOptions)
 	if err != nil {
 		return err

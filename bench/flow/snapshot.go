@@ -97,7 +97,7 @@ func (p *program) trickle(ctx context.Context, load steady, until <-chan struct{
 			return nil
 		case <-tick.C:
 		}
-		if _, err := p.store.FireNow(ctx, jobOf(rand.IntN(load.keys))); err != nil {
+		if _, err := p.store.FireAll(ctx, jobOf(rand.IntN(load.keys))); err != nil {
 			return err
 		}
 	}

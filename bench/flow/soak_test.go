@@ -10,7 +10,12 @@ import (
 )
 
 func TestAllCases(t *testing.T) {
-	b, err := parse(strings.Fields("--json --scale 0.005 --runs 1"))
+	t.Run("postgres", func(t *testing.T) { testAllCases(t, "", 96) })
+	t.Run("mysql", func(t *testing.T) { testAllCases(t, "--mysql", 70) })
+}
+
+func testAllCases(t *testing.T, flags string, figures int) {
+	b, err := parse(strings.Fields("--json --scale 0.005 --runs 1 " + flags))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,8 +24,8 @@ func TestAllCases(t *testing.T) {
 		t.Fatal(err)
 	}
 	var report []result
-	if err := json.Unmarshal(out.Bytes(), &report); err != nil || len(report) != 96 {
-		t.Fatalf("the report is incomplete: %v: %s", err, &out)
+	if err := json.Unmarshal(out.Bytes(), &report); err != nil || len(report) != figures {
+		t.Fatalf("the report has %d figures: %v: %s", len(report), err, &out)
 	}
 	for _, r := range report {
 		if r.Value <= 0 || r.Base <= 0 {

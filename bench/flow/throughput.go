@@ -12,9 +12,13 @@ func (b bench) orderedKeys(ctx context.Context) ([]result, error) {
 	keys := b.scaled(10_000)
 	event := func(i int) job { return jobOf(i % keys) }
 	rates, err := b.alternate(b.drain(ctx, setup{flow: ordered()}, 3*keys, event), b.drain(ctx, setup{}, 3*keys, event))
+	goal := 0.5
+	if b.onMySQL {
+		goal = 0.6
+	}
 	return []result{{
 		What: strconv.Itoa(keys) + " ordered keys, deliveries a second", Value: rates[0],
-		Against: "without Flow", Base: rates[1], AtLeast: 0.5,
+		Against: "without Flow", Base: rates[1], AtLeast: goal,
 	}}, err
 }
 
