@@ -51,6 +51,7 @@ const (
 // mysqlBatch selects a batch of the rows for which a condition holds. One SELECT … SKIP LOCKED would change the order,
 // because it has no snapshot: it could skip a row of an open transaction, and then read the next one after the commit.
 // Texts travel as bytes, so that the character set of the relay's connection does not matter.
+// A row without a dedupe key must not search the events, because MariaDB would read all that have none.
 func mysqlBatch(condition, order string) *sqldb.Selection {
 	bytes := func(column string) string {
 		return `IF(` + mysqlSize + ` <= @largest, CAST(` + column + ` AS BINARY), NULL), `
@@ -68,7 +69,8 @@ SELECT id FROM (
 			bytes(`correlation_id`) + `
        IF(length(occurred_at) > 0, CAST(occurred_at AS BINARY), CAST(inserted_at * 0.000001 AS BINARY)),
        CAST(due_at AS BINARY),
-       (SELECT 1 FROM waybill_event AS e FORCE INDEX (by_dedupe_key)
-         WHERE e.dedupe_key = CAST(waybill_incoming.dedupe_key AS BINARY) LIMIT 1) IS NOT NULL, ` + mysqlSize,
+       CASE WHEN length(dedupe_key) BETWEEN 1 AND 255 THEN (
+       SELECT 1 FROM waybill_event AS e FORCE INDEX (by_dedupe_key)
+        WHERE e.dedupe_key = CAST(waybill_incoming.dedupe_key AS BINARY) LIMIT 1) END IS NOT NULL, ` + mysqlSize,
 	}
 }
