@@ -57,7 +57,7 @@ func clockOf(t testing.TB, st store.Store) *clock {
 	t.Helper()
 	c, ok := clocks.Load(st)
 	if !ok {
-		t.Fatalf("the %T is not from waybilltest.SQLite or waybilltest.Postgres", st)
+		t.Fatalf("the %T is not from waybilltest.SQLite or waybilltest.Postgres, nor prepared with Use or UseMySQL", st)
 	}
 	return c.(*clock)
 }

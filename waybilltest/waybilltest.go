@@ -101,6 +101,22 @@ func Postgres(t testing.TB, pool *pgxpool.Pool, reg *waybill.Registry) (*postgre
 // Its clock keeps running, so a retry also becomes due when its wait has passed on the machine.
 func Use(t testing.TB, st *postgres.Store) {
 	t.Helper()
+	use(t, st)
+}
+
+// UseMySQL is [Use] for a *mysql.Store. It takes an interface, so that other tests do not need MySQL's driver.
+func UseMySQL(t testing.TB, st storeWithClock) {
+	t.Helper()
+	use(t, st)
+}
+
+type storeWithClock = interface {
+	store.Store
+	SetClockOffset(time.Duration)
+}
+
+func use(t testing.TB, st storeWithClock) {
+	t.Helper()
 	now, err := st.Now(t.Context())
 	if err != nil {
 		t.Fatal(err)

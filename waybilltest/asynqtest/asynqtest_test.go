@@ -18,6 +18,7 @@ import (
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/waybilltest"
 	"github.com/waybill-go/waybill/waybilltest/asynqtest"
@@ -70,6 +71,16 @@ func onAllStores(t *testing.T, test func(*testBundle)) {
 			t.Fatal(err)
 		}
 		waybilltest.Use(t, st)
+		test(setup(t, st))
+	})
+	t.Run("UseMySQL", func(t *testing.T) {
+		t.Parallel()
+		st, err := mysql.Open(t.Context(), services.MigratedMySQL(t, "waybill"), waybill.NewRegistry())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer st.Close()
+		waybilltest.UseMySQL(t, st)
 		test(setup(t, st))
 	})
 	t.Run("PostgreSQL", func(t *testing.T) {
