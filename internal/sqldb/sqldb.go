@@ -106,6 +106,7 @@ type Statement struct {
 // unless it is empty, runs with some of their ids at a time as @locked.
 type Selection struct {
 	Table     string
+	Unindexed string // a condition that is always true, on a column in no index: see store/mysql/lock.go
 	Find      string // returns the ids; in a program's transaction it needs the condition @visible
 	Condition string // must still hold when a row is locked
 	Columns   string // for Statement.Each; the default is the id

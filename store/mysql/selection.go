@@ -13,13 +13,6 @@ import (
 
 // This file lets the features with tables follow the rules of lock.go.
 
-// selectable has the tables that a sqldb.Selection can name.
-var selectable = map[string]table{
-	deliveries.name:    deliveries,
-	"waybill_batch":    {"waybill_batch", "created_at <> 0"},
-	"waybill_incoming": {"waybill_incoming", "length(name) >= 0"},
-}
-
 // runAll is run for the statements of features.
 func (s *step) runAll(statements []sqldb.Statement) (err error) {
 	for _, statement := range statements {
@@ -40,7 +33,7 @@ func (s *step) runAll(statements []sqldb.Statement) (err error) {
 
 // queueForRows finds and locks the rows of a statement with a sqldb.Selection.
 func (s *step) queueForRows(statement sqldb.Statement) error {
-	of := selection{selectable[statement.Rows.Table], `id`, statement.Rows.Condition, named.Args{}, s.db.lockSQL(statement.Rows.Lock)}
+	of := selection{table{statement.Rows.Table, statement.Rows.Unindexed}, `id`, statement.Rows.Condition, named.Args{}, s.db.lockSQL(statement.Rows.Lock)}
 	for _, args := range statement.Args {
 		maps.Copy(of.args, args.(named.Args))
 	}

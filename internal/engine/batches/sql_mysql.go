@@ -75,8 +75,9 @@ const (
 	mysqlByID           = `SELECT id FROM waybill_batch WHERE id = @id AND @visible`
 	mysqlAcceptsMembers = `ended_at IS NULL AND cancelled_at IS NULL`
 
-	mysqlUpdate = `UPDATE waybill_batch FORCE INDEX (PRIMARY) SET `
-	mysqlLocked = ` WHERE id IN (@locked) AND created_at <> 0`
+	mysqlUpdate    = `UPDATE waybill_batch FORCE INDEX (PRIMARY) SET `
+	mysqlLocked    = ` WHERE id IN (@locked) AND ` + mysqlUnindexed
+	mysqlUnindexed = `created_at <> 0`
 
 	mysqlByEnd           = `waybill_batch FORCE INDEX (by_end)`
 	mysqlMembers         = `waybill_batch_member AS m FORCE INDEX (by_batch)`
@@ -86,7 +87,7 @@ const (
 )
 
 func mysqlSelection(find, condition string, lock sqldb.RowLock) *sqldb.Selection {
-	return &sqldb.Selection{Table: "waybill_batch", Find: find, Condition: condition, Lock: lock}
+	return &sqldb.Selection{Table: "waybill_batch", Unindexed: mysqlUnindexed, Find: find, Condition: condition, Lock: lock}
 }
 
 func addMembersMySQL(id int64, events []int64) sqldb.Statement {

@@ -30,15 +30,17 @@ SELECT w.n, w.since, f.n, f.since, (SELECT error FROM waybill_incoming WHERE id 
 	rows: `
 SELECT id, CAST(LEFT(name, 2001) AS BINARY), CAST(LEFT(payload, 2001) AS BINARY), CAST(LEFT(headers, 2001) AS BINARY),
        CAST(LEFT(due_at, 2001) AS BINARY), inserted_at, error, retry_at` + mysqlSelected,
-	retry:    `UPDATE waybill_incoming FORCE INDEX (PRIMARY) SET retry_at = @now WHERE id IN (@locked) AND ` + mysqlUnindexed,
-	delete:   mysqlDelete + ` WHERE id IN (@locked) AND ` + mysqlUnindexed,
-	filtered: &sqldb.Selection{Table: "waybill_incoming", Find: `SELECT id` + mysqlSelected, Condition: mysqlIsSelected},
+	retry:  `UPDATE waybill_incoming FORCE INDEX (PRIMARY) SET retry_at = @now WHERE id IN (@locked) AND ` + mysqlUnindexed,
+	delete: mysqlDelete + ` WHERE id IN (@locked) AND ` + mysqlUnindexed,
+	filtered: &sqldb.Selection{
+		Table: "waybill_incoming", Unindexed: mysqlUnindexed, Find: `SELECT id` + mysqlSelected, Condition: mysqlIsSelected,
+	},
 }
 
 const (
 	mysqlByRetry   = ` FROM waybill_incoming FORCE INDEX (by_retry) WHERE `
 	mysqlDelete    = `DELETE waybill_incoming FROM waybill_incoming FORCE INDEX (PRIMARY)`
-	mysqlUnindexed = `length(name) >= 0` // see store/mysql/lock.go
+	mysqlUnindexed = `length(name) >= 0`
 
 	mysqlIsSelected = `(@failed = false OR retry_at IS NOT NULL)`
 	mysqlSelected   = `
@@ -57,7 +59,7 @@ func mysqlBatch(condition, order string) *sqldb.Selection {
 		return `IF(` + mysqlSize + ` <= @largest, CAST(` + column + ` AS BINARY), NULL), `
 	}
 	return &sqldb.Selection{
-		Table: "waybill_incoming",
+		Table: "waybill_incoming", Unindexed: mysqlUnindexed,
 		Find: `
 SELECT id FROM (
        SELECT id, size, sum(size) OVER (ORDER BY ` + order + `) AS total FROM (

@@ -62,15 +62,17 @@ const (
 	mysqlDueIndex = `waybill_delivery AS p FORCE INDEX (by_due)`
 	mysqlBlocks   = `(last_error <> '' AND available_at = ` + stored.MicrosOwnKey + `)`
 
-	mysqlUpdate = `UPDATE waybill_delivery FORCE INDEX (PRIMARY) SET `
-	mysqlLocked = ` WHERE id IN (@locked) AND max_attempts >= 0` // see store/mysql/lock.go
+	mysqlUpdate    = `UPDATE waybill_delivery FORCE INDEX (PRIMARY) SET `
+	mysqlLocked    = ` WHERE id IN (@locked) AND ` + mysqlUnindexed
+	mysqlUnindexed = `max_attempts >= 0`
 )
 
 // mysqlSelection selects placeholders. ofOthers is a further condition, which reads other rows.
 func mysqlSelection(condition, ofOthers string) *sqldb.Selection {
 	condition = `status = 'pending' AND ` + condition
 	return &sqldb.Selection{
-		Table: "waybill_delivery", Find: `SELECT id FROM ` + mysqlDueIndex + ` WHERE ` + condition + ofOthers, Condition: condition,
+		Table: "waybill_delivery", Unindexed: mysqlUnindexed,
+		Find: `SELECT id FROM ` + mysqlDueIndex + ` WHERE ` + condition + ofOthers, Condition: condition,
 	}
 }
 
