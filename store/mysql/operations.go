@@ -44,6 +44,7 @@ type shared struct {
 	checking    chan struct{}          // full during the check of a first call
 	clockOffset atomic.Int64           // in microseconds
 	savepoints  atomic.Int64           // numbers them
+	alive       atomic.Int64           // see Session
 	remembered  sync.Map               // see sqldb.Remembered
 	lists       ahead.Lists
 	notifier    *notifier

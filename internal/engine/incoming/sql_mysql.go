@@ -30,15 +30,17 @@ SELECT w.n, w.since, f.n, f.since, (SELECT error FROM waybill_incoming WHERE id 
 	rows: `
 SELECT id, CAST(LEFT(name, 2001) AS BINARY), CAST(LEFT(payload, 2001) AS BINARY), CAST(LEFT(headers, 2001) AS BINARY),
        CAST(LEFT(due_at, 2001) AS BINARY), inserted_at, error, retry_at` + mysqlSelected,
-	retry:    `UPDATE waybill_incoming FORCE INDEX (PRIMARY) SET retry_at = @now WHERE id IN (@locked) AND ` + mysqlUnindexed,
-	delete:   mysqlDelete + ` WHERE id IN (@locked) AND ` + mysqlUnindexed,
-	filtered: &sqldb.Selection{Table: "waybill_incoming", Find: `SELECT id` + mysqlSelected, Condition: mysqlIsSelected},
+	retry:  `UPDATE waybill_incoming FORCE INDEX (PRIMARY) SET retry_at = @now WHERE id IN (@locked) AND ` + mysqlUnindexed,
+	delete: mysqlDelete + ` WHERE id IN (@locked) AND ` + mysqlUnindexed,
+	filtered: &sqldb.Selection{
+		Table: "waybill_incoming", Unindexed: mysqlUnindexed, Find: `SELECT id` + mysqlSelected, Condition: mysqlIsSelected,
+	},
 }
 
 const (
 	mysqlByRetry   = ` FROM waybill_incoming FORCE INDEX (by_retry) WHERE `
 	mysqlDelete    = `DELETE waybill_incoming FROM waybill_incoming FORCE INDEX (PRIMARY)`
-	mysqlUnindexed = `length(name) >= 0` // see store/mysql/lock.go
+	mysqlUnindexed = `length(name) >= 0`
 
 	mysqlIsSelected = `(@failed = false OR retry_at IS NOT NULL)`
 	mysqlSelected   = `
@@ -51,12 +53,13 @@ const (
 // mysqlBatch selects a batch of the rows for which a condition holds. One SELECT … SKIP LOCKED would change the order,
 // because it has no snapshot: it could skip a row of an open transaction, and then read the next one after the commit.
 // Texts travel as bytes, so that the character set of the relay's connection does not matter.
+// A row without a dedupe key must not search the events, because MariaDB would read all that have none.
 func mysqlBatch(condition, order string) *sqldb.Selection {
 	bytes := func(column string) string {
 		return `IF(` + mysqlSize + ` <= @largest, CAST(` + column + ` AS BINARY), NULL), `
 	}
 	return &sqldb.Selection{
-		Table: "waybill_incoming",
+		Table: "waybill_incoming", Unindexed: mysqlUnindexed,
 		Find: `
 SELECT id FROM (
        SELECT id, size, sum(size) OVER (ORDER BY ` + order + `) AS total FROM (
@@ -68,7 +71,8 @@ SELECT id FROM (
 			bytes(`correlation_id`) + `
        IF(length(occurred_at) > 0, CAST(occurred_at AS BINARY), CAST(inserted_at * 0.000001 AS BINARY)),
        CAST(due_at AS BINARY),
-       (SELECT 1 FROM waybill_event AS e FORCE INDEX (by_dedupe_key)
-         WHERE e.dedupe_key = CAST(waybill_incoming.dedupe_key AS BINARY) LIMIT 1) IS NOT NULL, ` + mysqlSize,
+       CASE WHEN length(dedupe_key) BETWEEN 1 AND 255 THEN (
+       SELECT 1 FROM waybill_event AS e FORCE INDEX (by_dedupe_key)
+        WHERE e.dedupe_key = CAST(waybill_incoming.dedupe_key AS BINARY) LIMIT 1) END IS NOT NULL, ` + mysqlSize,
 	}
 }

@@ -3,6 +3,7 @@ package subscription
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/sqldb"
@@ -12,7 +13,12 @@ import (
 
 func init() { feature.Add(sqldb.MySQL, &mysql) }
 
+// KnownInMySQLFor is how long Fire uses the subscriptions that it has read: see store/mysql/fire_subscribers.go.
+const KnownInMySQLFor = 100 * time.Millisecond
+
 var mysql = statements{
+	knownFor: KnownInMySQLFor,
+
 	all: `SELECT ` + columns + ` FROM waybill_subscription ORDER BY receiver`,
 	// The INSERT locks an existing row for writing. INSERT IGNORE would share it, and two relays would deadlock.
 	write: `
@@ -56,15 +62,17 @@ const (
 	mysqlDueIndex = `waybill_delivery AS p FORCE INDEX (by_due)`
 	mysqlBlocks   = `(last_error <> '' AND available_at = ` + stored.MicrosOwnKey + `)`
 
-	mysqlUpdate = `UPDATE waybill_delivery FORCE INDEX (PRIMARY) SET `
-	mysqlLocked = ` WHERE id IN (@locked) AND max_attempts >= 0` // see store/mysql/lock.go
+	mysqlUpdate    = `UPDATE waybill_delivery FORCE INDEX (PRIMARY) SET `
+	mysqlLocked    = ` WHERE id IN (@locked) AND ` + mysqlUnindexed
+	mysqlUnindexed = `max_attempts >= 0`
 )
 
 // mysqlSelection selects placeholders. ofOthers is a further condition, which reads other rows.
 func mysqlSelection(condition, ofOthers string) *sqldb.Selection {
 	condition = `status = 'pending' AND ` + condition
 	return &sqldb.Selection{
-		Table: "waybill_delivery", Find: `SELECT id FROM ` + mysqlDueIndex + ` WHERE ` + condition + ofOthers, Condition: condition,
+		Table: "waybill_delivery", Unindexed: mysqlUnindexed,
+		Find: `SELECT id FROM ` + mysqlDueIndex + ` WHERE ` + condition + ofOthers, Condition: condition,
 	}
 }
 
