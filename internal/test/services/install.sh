@@ -77,12 +77,13 @@ install_servers() {
 }
 
 # install_tools installs what only the system tests and the race detector need: the servers that single tests start,
-# the C compiler, Spin, promtool, which tests the alerts, the part of Chromium that needs no screen, and psql, Python
-# and NATS for the examples.
+# the C compiler, Spin, promtool, which tests the alerts, the part of Chromium that needs no screen, mariadb-dump for
+# the restores, and psql, Python and NATS for the examples.
 install_tools() {
 	local want=()
 	[ -n "$(postgres_bin)" ] || want+=(postgresql)
 	has_mariadb || want+=(mariadb-server-core mariadb-client-core)
+	command -v mariadb-dump >/dev/null || want+=(mariadb-client)
 	command -v pgbouncer >/dev/null || [ -x /usr/sbin/pgbouncer ] || want+=(pgbouncer)
 	has_compiler || want+=(gcc libc6-dev)
 	command -v spin >/dev/null || want+=(spin)

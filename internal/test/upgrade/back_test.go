@@ -19,7 +19,7 @@ func TestGoingBackFreesHeldRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	statements := regexp.MustCompile("(?s)In PostgreSQL:\n\n```sql\n(.*?)```\n\nIn SQLite:\n\n```sql\n(.*?)```").FindStringSubmatch(string(page))
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		nextWeek := time.Now().Add(7 * 24 * time.Hour)
 		b.options.Registry.Add(waybill.Receiver{
 			Key: "ledger", Event: "post", Run: b.options.Registry.Receiver("new").Run,

@@ -68,7 +68,7 @@ func TestBatchesWithKillsAndWorkersOfAnEarlierRelease(t *testing.T) {
 	builder.command(nil, "go", "-C", tree, "build", "-o", released, "./cmd/bridge")
 	builder.command(nil, "go", "build", "-o", current, "../../../cmd/bridge")
 
-	onTheWallClock(t, func(b *testBundle) {
+	onOlderStoresOnTheWallClock(t, func(b *testBundle) {
 		g := &gallery{photos: map[string]map[int]bool{}, results: map[string]map[string]batch.Result{}}
 		destination := httptest.NewServer(g)
 		b.Cleanup(destination.Close)

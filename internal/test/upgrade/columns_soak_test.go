@@ -32,7 +32,7 @@ func TestDueTimesBesideAnEarlierRelease(t *testing.T) {
 	released := filepath.Join(tree, "released")
 	builder.command(nil, "go", "-C", tree, "build", "-o", released, "./cmd/bridge")
 
-	onTheWallClock(t, func(b *testBundle) {
+	onOlderStoresOnTheWallClock(t, func(b *testBundle) {
 		var mu sync.Mutex
 		arrived := map[string][]time.Time{} // by the path and the key
 		destination := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -22,7 +22,7 @@ func insertDueSQL(key string, due time.Time) string {
 
 // SQLite creates the table of incoming rows again.
 func TestFormat5KeepsRowsAndSequence(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load(5).exec(insertEntrySQL("new.incoming", "deleted", 1))
 		last := b.rows("SELECT max(id) + 1 FROM new.incoming")
 		b.exec("DELETE FROM new.incoming WHERE id = (SELECT max(id) FROM new.incoming)")
@@ -47,7 +47,7 @@ func TestApplicationsTriggerOutlastsTheMigration(t *testing.T) {
 }
 
 func TestLastStepKeepsItsColumnsWhenRepeated(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load(5).migrate()
 		b.exec(insertDueSQL("due", recordedAt.AddDate(50, 0, 0)) + "; UPDATE new.delivery SET cancelled_at = due_at")
 		all := func() [][]string {
@@ -65,7 +65,7 @@ func TestFormat6(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{"6", "6-a690c3e7"} {
 		t.Run(format, func(t *testing.T) {
-			onEachStore(t, func(b *testBundle) {
+			onOlderStores(t, func(b *testBundle) {
 				b.load(format).migrate()
 				b.expectNewDefinitions()
 				p := b.subscriberProgram()
@@ -83,7 +83,7 @@ func TestFormat6(t *testing.T) {
 }
 
 func TestInterruptedRunOfCommitA690c3e7(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load("6-a690c3e7").migrate()
 		var ran []string
 		b.options.Registry = waybill.NewRegistry()

@@ -141,7 +141,10 @@ func TestTruncatedFile(t *testing.T) {
 func TestLostSequencesAreNotReady(t *testing.T) {
 	onTheWallClock(t, func(b *testBundle) {
 		st := b.load(2).open()
-		b.exec(map[string]string{"postgres": "ALTER TABLE new.history ALTER id RESTART", "sqlite": "DELETE FROM sqlite_sequence"}[b.kind])
+		b.exec(map[string]string{
+			"postgres": "ALTER TABLE new.history ALTER id RESTART", "sqlite": "DELETE FROM sqlite_sequence",
+			"mysql": "TRUNCATE new.delivery",
+		}[b.kind])
 		b.says(st.Check(b.Context()), "sequence", "bridge migrate")
 		b.equal("changes of two migrations", []bool{b.migrate(), b.migrate()}, []bool{true, false})
 		b.must(st.Check(b.Context()))
@@ -153,8 +156,15 @@ func TestCopyWithoutRows(t *testing.T) {
 	onTheWallClock(t, func(b *testBundle) {
 		b.migrate()
 		st := b.open()
-		b.exec(map[string]string{"postgres": "TRUNCATE new.version, new.event, new.delivery", "sqlite": "DELETE FROM new.schema"}[b.kind])
-		b.says(st.Check(b.Context()), "is empty", "bridge migrate")
+		b.exec(map[string]string{
+			"postgres": "TRUNCATE new.version, new.event, new.delivery", "sqlite": "DELETE FROM new.schema",
+			"mysql": "TRUNCATE new.version",
+		}[b.kind])
+		problem := "is empty"
+		if b.kind == "mysql" { // an interrupted migration looks the same
+			problem = "no tables"
+		}
+		b.says(st.Check(b.Context()), problem, "bridge migrate")
 		b.equal("changes of two migrations", []bool{b.migrate(), b.migrate()}, []bool{true, false})
 		b.must(st.Check(b.Context()))
 	})

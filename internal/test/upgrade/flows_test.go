@@ -113,7 +113,7 @@ func (p *flowProgram) expect(want arrivals) {
 }
 
 func TestFlowsOfFormat4(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load(4).migrate()
 		p := b.flowProgram()
 

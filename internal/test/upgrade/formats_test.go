@@ -34,7 +34,7 @@ var fromFormat1 = [][2]string{
 }
 
 func TestFormat1(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load(1)
 		b.says(b.openError(), "format 1", "bridge migrate")
 		var want [][]string
@@ -57,7 +57,7 @@ func TestFormat1(t *testing.T) {
 }
 
 func TestFormat2(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		want := b.load(2).allRows()
 		version := map[string]string{"postgres": "SELECT version FROM new.version", "sqlite": "SELECT version FROM new.schema"}[b.kind]
 		released := b.rows(version)
@@ -76,7 +76,7 @@ func TestFormats3And4(t *testing.T) {
 	t.Parallel()
 	for _, format := range []int{3, 4} {
 		t.Run(fmt.Sprint("format ", format), func(t *testing.T) {
-			onEachStore(t, func(b *testBundle) {
+			onOlderStores(t, func(b *testBundle) {
 				want := b.load(format).allRows()
 				b.migrate()
 				b.equal("rows", b.allRows(), want)
@@ -85,7 +85,7 @@ func TestFormats3And4(t *testing.T) {
 			})
 		})
 		t.Run(fmt.Sprint("format ", format, " without migration"), func(t *testing.T) {
-			onEachStore(t, func(b *testBundle) { b.load(format).works() })
+			onOlderStores(t, func(b *testBundle) { b.load(format).works() })
 		})
 	}
 }
@@ -122,6 +122,15 @@ func (b *testBundle) definitions() []string {
 	if b.kind == "sqlite" {
 		return b.rows(`SELECT name, replace(replace(sql, ' ', ''), char(10), '') FROM sqlite_schema WHERE name <> 'schema_version'`)
 	}
+	if b.kind == "mysql" {
+		return b.rows(`
+SELECT concat_ws(' ', table_name, ordinal_position, column_name, column_type, is_nullable, column_default, extra,
+       generation_expression, collation_name) FROM information_schema.columns WHERE table_schema = DATABASE()
+ UNION ALL SELECT concat_ws(' ', table_name, index_name, non_unique, seq_in_index, column_name)
+  FROM information_schema.statistics WHERE table_schema = DATABASE()
+ UNION ALL SELECT concat_ws(' ', table_name, engine, row_format, table_comment)
+  FROM information_schema.tables WHERE table_schema = DATABASE()`)
+	}
 	return b.rows(`
 SELECT concat_ws(' ', table_name, ordinal_position, column_name, data_type, is_nullable, column_default, identity_generation)
   FROM information_schema.columns WHERE table_schema = 'waybill'
@@ -131,7 +140,7 @@ SELECT concat_ws(' ', table_name, ordinal_position, column_name, data_type, is_n
 }
 
 func TestPrintedStepsFromFormat1(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		steps, err := wire.Steps(b.load(1).options, 1)
 		b.must(err)
 		_, err = b.db.Exec("BEGIN;\n" + schema.Script(steps) + "COMMIT")
@@ -143,7 +152,7 @@ func TestPrintedStepsFromFormat1(t *testing.T) {
 
 // Ids of deleted rows were idempotency keys, and other systems can still have them.
 func TestFormat1KeepsItsSequences(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load(1).exec("DELETE FROM old.delivery; DELETE FROM old.event")
 		b.migrate()
 		_, err := b.open().FireAll(b.Context(), newEvent)
@@ -153,7 +162,7 @@ func TestFormat1KeepsItsSequences(t *testing.T) {
 }
 
 func TestFormat1KeepsTheApplicationsRows(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load(1).exec("CREATE TABLE orders (event bigint REFERENCES old.event ON DELETE CASCADE); INSERT INTO orders VALUES (1)")
 		want := b.definitions()
 		b.says(b.migrateError(), "remove that", "key")

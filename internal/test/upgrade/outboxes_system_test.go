@@ -26,7 +26,7 @@ func TestRecordedOutboxes(t *testing.T) {
 	t.Parallel()
 	for format, ordered := range map[int][]string{3: nil, 4: {"user:create", "user:update", "user:delete"}} {
 		t.Run(fmt.Sprint("format ", format), func(t *testing.T) {
-			onTheWallClock(t, func(b *testBundle) {
+			onOlderStoresOnTheWallClock(t, func(b *testBundle) {
 				b.load(format).migrate()
 				b.options.Registry = waybill.NewRegistry()
 				st := b.open()

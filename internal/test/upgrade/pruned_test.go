@@ -10,7 +10,7 @@ import (
 )
 
 func TestFormat7(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load(7).migrate()
 		b.expectNewDefinitions()
 		tasks, err := taskrows.ReadPruned(b.Context(), port.Of(b.works()).Tables(), []string{"default"}, 10)
@@ -21,7 +21,7 @@ func TestFormat7(t *testing.T) {
 }
 
 func TestCopyWithoutATableOfFormat7(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load(7)
 		for _, table := range []string{"pruned_task", "batch", "batch_member"} {
 			b.exec("DROP TABLE new." + table)

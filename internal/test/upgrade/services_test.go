@@ -38,7 +38,7 @@ func (b *testBundle) serviceProgram() *flowProgram {
 }
 
 func TestServicesOfCommit2994695(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		ctx, ann := b.Context(), ops.Action{By: "ann", Reason: "upgraded"}
 		b.load("5-2994695").migrate()
 		b.expectNewDefinitions()

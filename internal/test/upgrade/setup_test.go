@@ -49,7 +49,6 @@ type testBundle struct {
 }
 
 func setup(t *testing.T, kind string) *testBundle {
-	stores.NotOnMySQL(t, "recorded store of an earlier release")
 	b := &testBundle{T: t, kind: kind}
 	b.options = wire.StoreOptions{Registry: b.registry(), Keep: -1, Logger: quiet}
 	var err error
@@ -62,6 +61,10 @@ func setup(t *testing.T, kind string) *testBundle {
 		b.source = filepath.Join(t.TempDir(), "my shop.db")
 		b.options.URL = "sqlite:" + b.source
 		b.db, err = sql.Open("sqlite", b.source+"?_pragma=busy_timeout(30000)")
+	case "mysql":
+		b.source = services.MySQL(t)
+		b.options.URL = b.source
+		b.db = services.MySQLPool(t, b.source, "multiStatements=true")
 	default:
 		t.Fatalf("there are no recordings of %s: add them with testdata/record.sh", kind)
 	}
@@ -70,12 +73,19 @@ func setup(t *testing.T, kind string) *testBundle {
 	return b
 }
 
+// olderStores have existed since the first release. MySQL came after 0.7.0, and has only format 2.
+var olderStores = []string{"postgres", "sqlite"}
+
+// onEachStore runs MySQL on the wall clock, because the connections of package wire cannot follow the simulated clock.
 func onEachStore(t *testing.T, test func(b *testBundle)) {
+	onOlderStores(t, test)
+	runOn(t, "mysql", test)
+}
+
+func onOlderStores(t *testing.T, test func(b *testBundle)) {
 	t.Parallel()
-	for _, kind := range stores.Kinds() {
-		bubble.Run(t, kind.Name, func(t *testing.T) {
-			test(setup(t, kind.Name))
-		})
+	for _, kind := range olderStores {
+		bubble.Run(t, kind, func(t *testing.T) { test(setup(t, kind)) })
 	}
 }
 
@@ -188,7 +198,11 @@ var oldColumns = map[string]string{
 
 func (b *testBundle) allRows() (all [][]string) {
 	for _, table := range tables {
-		all = append(all, b.rows("SELECT "+stdcmp.Or(oldColumns[table], "*")+" FROM new."+table))
+		columns := stdcmp.Or(oldColumns[table], "*")
+		if b.kind == "mysql" {
+			columns = "*"
+		}
+		all = append(all, b.rows("SELECT "+columns+" FROM new."+table))
 	}
 	return all
 }
@@ -285,9 +299,20 @@ func (b *testBundle) works() store.Store {
 func onTheWallClock(t *testing.T, test func(b *testBundle)) {
 	t.Parallel()
 	for _, kind := range stores.Kinds() {
-		t.Run(kind.Name, func(t *testing.T) {
-			t.Parallel()
-			test(setup(t, kind.Name))
-		})
+		runOn(t, kind.Name, test)
 	}
+}
+
+func onOlderStoresOnTheWallClock(t *testing.T, test func(b *testBundle)) {
+	t.Parallel()
+	for _, kind := range olderStores {
+		runOn(t, kind, test)
+	}
+}
+
+func runOn(t *testing.T, kind string, test func(b *testBundle)) {
+	t.Run(kind, func(t *testing.T) {
+		t.Parallel()
+		test(setup(t, kind))
+	})
 }

@@ -29,7 +29,7 @@ func TestSubscriptionsBesideAnEarlierRelease(t *testing.T) {
 	released := filepath.Join(tree, "released")
 	builder.command(nil, "go", "-C", tree, "build", "-o", released, "./cmd/bridge")
 
-	onTheWallClock(t, func(b *testBundle) {
+	onOlderStoresOnTheWallClock(t, func(b *testBundle) {
 		var requests atomic.Int64
 		destination := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))
 		b.Cleanup(destination.Close)

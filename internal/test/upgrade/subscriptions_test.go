@@ -48,7 +48,7 @@ func insertEntrySQL(table, key string, n int) string {
 }
 
 func TestFormat5(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load(5).migrate()
 		b.expectNewDefinitions()
 		b.equal("missed", b.rows("SELECT receiver, kind, event FROM new.missed"), []string{"bystander|missed|entry.made"})
@@ -62,7 +62,7 @@ func TestFormat5(t *testing.T) {
 
 // A copy that lacks one of the tables must not count as the newest format.
 func TestCopyWithoutATableOfFormat5(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
+	onOlderStores(t, func(b *testBundle) {
 		b.load(5)
 		for _, table := range []string{"watch", "missed", "subscription", "incoming"} {
 			b.exec("DROP TABLE new." + table)

@@ -11,16 +11,31 @@
 #   ./record.sh format6 b28ece3 format2/main.go format6/due.go
 #   ./record.sh format6-a690c3e7 a690c3e7 format2/main.go format6/due.go format6-a690c3e7/marked.go
 #   ./record.sh format7 ef0b0bdf format2/main.go format7/pruned.go
+#
+# With format2/mysql.go, it records only MySQL, and needs the client mariadb.
+#
+#   ./record.sh format2 25791ac9 format2/main.go format2/mysql.go format3/outboxes.go format7/pruned.go
 set -euo pipefail
 folder=$(cd "$(dirname "${BASH_SOURCE[0]}")/$1" && pwd)
 tree=$(mktemp -d)
 name=waybill_record_$$
-url=$(sed -E "s#/[^/?]*(\?|$)#/$name\1#" <<<"$WAYBILL_TEST_POSTGRES")
-trap 'rm -rf "$tree"; psql -q "$WAYBILL_TEST_POSTGRES" -c "DROP DATABASE IF EXISTS $name"' EXIT
+trap 'rm -rf "$tree"' EXIT
 
 git -C "$(git -C "$folder" rev-parse --show-toplevel)" archive "$2" | tar -x -C "$tree"
 mkdir "$tree/fill"
 cp "${@:3}" "$tree/fill"
+
+if [ -e "$tree/fill/mysql.go" ]; then
+	IFS=:@/ read -r user password host port _ <<<"${WAYBILL_TEST_MYSQL#mysql://}"
+	mysql_sql() { MYSQL_PWD=$password mariadb --no-defaults -h "$host" -P "$port" -u "$user" -e "$1"; }
+	trap 'rm -rf "$tree"; mysql_sql "DROP DATABASE IF EXISTS $name"' EXIT
+	mysql_sql "CREATE DATABASE $name"
+	go -C "$tree" run ./fill "$user:$password@tcp($host:$port)/$name" >"$folder/mysql.sql"
+	exit
+fi
+
+url=$(sed -E "s#/[^/?]*(\?|$)#/$name\1#" <<<"$WAYBILL_TEST_POSTGRES")
+trap 'rm -rf "$tree"; psql -q "$WAYBILL_TEST_POSTGRES" -c "DROP DATABASE IF EXISTS $name"' EXIT
 psql -q "$WAYBILL_TEST_POSTGRES" -c "CREATE DATABASE $name"
 go -C "$tree" run ./fill "$url" "$tree/waybill.db"
 pg_dump --inserts --no-owner "$url" | grep -vE '^(--|$|\\|SET |SELECT pg_catalog.set_config)' >"$folder/postgres.sql"

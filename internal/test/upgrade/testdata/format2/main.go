@@ -31,17 +31,20 @@ type opener func(*waybill.Registry) store.Store
 // additions fill in what later formats have. Their files add them.
 var additions []func(opener)
 
-func main() {
+// record is replaced by mysql.go.
+var record = func() {
 	pool := must(pgxpool.New(ctx, os.Args[1]))
 	must(postgres.Migrate(ctx, pool))
-	for _, open := range []opener{
-		func(reg *waybill.Registry) store.Store { return must(postgres.Open(ctx, pool, reg)) },
-		func(reg *waybill.Registry) store.Store { return must(sqlite.Open(ctx, os.Args[2], reg)) },
-	} {
-		fill(open(registry()))
-		for _, add := range additions {
-			add(open)
-		}
+	fillAll(func(reg *waybill.Registry) store.Store { return must(postgres.Open(ctx, pool, reg)) })
+	fillAll(func(reg *waybill.Registry) store.Store { return must(sqlite.Open(ctx, os.Args[2], reg)) })
+}
+
+func main() { record() }
+
+func fillAll(open opener) {
+	fill(open(registry()))
+	for _, add := range additions {
+		add(open)
 	}
 }
 
