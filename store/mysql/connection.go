@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
@@ -66,8 +67,9 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 	if err != nil {
 		return nil, err
 	}
+	resets := new(atomic.Int64)
 	open := func(from driver.Connector, size int, setup string) *sql.DB {
-		pool := sql.OpenDB(connector{Connector: from, config: config, registry: reg, setup: setup, timeout: timeout})
+		pool := sql.OpenDB(connector{Connector: from, config: config, registry: reg, setup: setup, timeout: timeout, resets: resets})
 		pool.SetMaxOpenConns(size)
 		pool.SetMaxIdleConns(math.MaxInt)
 		pool.SetConnMaxIdleTime(idleTime)
@@ -116,11 +118,13 @@ type connector struct {
 	registry *waybill.Registry
 	setup    string
 	timeout  time.Duration
+	resets   *atomic.Int64 // of all pools of the store: see conn
 }
 
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout) // the pool also connects without a caller
 	defer cancel()
+	resetsBefore := c.resets.Load()
 	opened, err := c.Connector.Connect(ctx)
 	if err != nil {
 		return nil, connectError(c.config, err)
@@ -132,7 +136,7 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 			return nil, connectError(c.config, err)
 		}
 	}
-	return &conn{driverConn: inner, registry: c.registry, timeout: c.timeout}, nil
+	return &conn{driverConn: inner, registry: c.registry, timeout: c.timeout, resets: c.resets, resetsBefore: resetsBefore}, nil
 }
 
 // driverConn is what every connection of the driver implements.
@@ -149,14 +153,19 @@ type driverConn interface {
 	Exec(text string, args []driver.Value) (driver.Result, error)
 }
 
-// conn gives the transactions of a connection their time limits. It also leaves its pool after a server has refused a
-// write, because after a failover only a new connection reaches the new primary.
+// conn gives the transactions of a connection their time limits.
+//
+// After a failover, only a new connection reaches the new primary. So a refused write or a timeout resets all pools:
+// each older connection is closed instead of being used again. Otherwise each would cost its own timeout, and those
+// that only read would stay with the old primary. A reset interrupts no statement and no transaction.
 type conn struct {
 	driverConn
 	timeout  time.Duration
 	registry *waybill.Registry
-	refused  bool
 	idleTx   time.Duration // its wait_timeout, once it has had a transaction of database/sql
+
+	resets       *atomic.Int64
+	resetsBefore int64 // when it was opened
 }
 
 // hasOpenRows must come before each statement. Otherwise the driver closes the connection, and a receiver's mistake
@@ -181,7 +190,7 @@ func (c *conn) ExecContext(ctx context.Context, text string, args []driver.Named
 		return nil, errConnInUse
 	}
 	result, err := c.driverConn.ExecContext(ctx, text, args)
-	c.refused = c.refused || sqldb.KindOf(err) == sqldb.NoWrites
+	c.resetAfter(err)
 	return result, err
 }
 
@@ -190,11 +199,26 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 		return nil, errConnInUse
 	}
 	result, err := c.driverConn.QueryContext(ctx, text, args)
-	c.refused = c.refused || sqldb.KindOf(err) == sqldb.NoWrites
+	c.resetAfter(err)
 	return result, err
 }
 
-func (c *conn) IsValid() bool { return !c.refused && c.driverConn.IsValid() }
+// resetAfter ignores the errors of a connection that is already out of date, because newer ones are not affected.
+func (c *conn) resetAfter(err error) {
+	if sqldb.KindOf(err) == sqldb.NoWrites || errors.Is(err, context.DeadlineExceeded) {
+		c.resets.CompareAndSwap(c.resetsBefore, c.resetsBefore+1)
+	}
+}
+
+func (c *conn) IsValid() bool { return c.resets.Load() == c.resetsBefore && c.driverConn.IsValid() }
+
+// ResetSession is called before an idle connection is used.
+func (c *conn) ResetSession(ctx context.Context) error {
+	if !c.IsValid() {
+		return driver.ErrBadConn
+	}
+	return c.driverConn.ResetSession(ctx)
+}
 
 func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
 	if wanted := longestIdleTx(c.registry); wanted != c.idleTx { // a program can declare receivers at any time
