@@ -101,7 +101,8 @@ func (m MySQL) checkTables(query Query) error {
 func (m MySQL) sequenceRepairs(query Query) (repairs []Repair, err error) {
 	for _, sequence := range sequences {
 		table := m.named("waybill_" + sequence.table)
-		if !slices.Contains(m.Tables(), table) {
+		// InnoDB keeps the counter of incoming rows above their ids, and a producer can have chosen the highest possible one.
+		if !slices.Contains(m.Tables(), table) || sequence.table == "incoming" {
 			continue
 		}
 		highestOf := []string{"0"}
