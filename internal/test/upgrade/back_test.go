@@ -18,8 +18,8 @@ func TestGoingBackFreesHeldRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	statements := regexp.MustCompile("(?s)In PostgreSQL:\n\n```sql\n(.*?)```\n\nIn SQLite:\n\n```sql\n(.*?)```").FindStringSubmatch(string(page))
-	onOlderStores(t, func(b *testBundle) {
+	statements := regexp.MustCompile("(?s)In PostgreSQL:\n\n```sql\n(.*?)```\n\nIn SQLite and MySQL:\n\n```sql\n(.*?)```").FindStringSubmatch(string(page))
+	onEachStore(t, func(b *testBundle) {
 		nextWeek := time.Now().Add(7 * 24 * time.Hour)
 		b.options.Registry.Add(waybill.Receiver{
 			Key: "ledger", Event: "post", Run: b.options.Registry.Receiver("new").Run,
@@ -35,7 +35,7 @@ func TestGoingBackFreesHeldRows(t *testing.T) {
 		const rows = "SELECT target, CASE WHEN available_at > due_at THEN 'held' WHEN available_at = due_at THEN 'free' END FROM new.delivery"
 		b.equal("before", b.rows(rows), []string{"Later|held", "Now|held"})
 
-		_, err = b.db.Exec(map[string]string{"postgres": statements[1], "sqlite": statements[2]}[b.kind])
+		_, err = b.db.Exec(map[string]string{"postgres": statements[1], "sqlite": statements[2], "mysql": statements[2]}[b.kind])
 		b.must(err)
 		b.equal("after", b.rows(rows), []string{"Later|free", "Now|free"})
 		b.deliver(st, "ledgerNow 1") // after another upgrade

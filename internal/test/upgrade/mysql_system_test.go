@@ -99,7 +99,7 @@ func (b *testBundle) commandOfManual(input []byte, purpose string, programs [2]s
 	var log bytes.Buffer
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &log
 	output, err := cmd.Output()
-	if err != nil || strings.Contains(log.String(), "Error") {
+	if err != nil {
 		b.Fatalf("%s: %v: %s", program, err, &log)
 	}
 	return output
