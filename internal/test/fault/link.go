@@ -17,7 +17,7 @@ func (p *Proxy) forward(ctx context.Context, abort func(), client net.Conn, dial
 		reset(client)
 		return
 	}
-	server, err := dial(ctx, p.target)
+	server, err := dial(ctx, *p.target.Load())
 	if err != nil {
 		reset(client)
 		return

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ import (
 // one. The methods are safe for use by many goroutines. The address never changes.
 type Proxy struct {
 	t      testing.TB
-	target string
+	target atomic.Pointer[string]
 	addr   string
 
 	toServer, toClient gate
@@ -39,7 +40,8 @@ func NewProxy(t testing.TB, target string) *Proxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &Proxy{t: t, target: target, addr: addr, links: map[net.Conn]context.CancelFunc{}}
+	p := &Proxy{t: t, addr: addr, links: map[net.Conn]context.CancelFunc{}}
+	p.Redirect(target)
 	if bubble.Inside(t) {
 		inBubbles.Store(addr, p)
 	}
@@ -76,6 +78,10 @@ func (p *Proxy) Connect(dial Dial) (net.Conn, error) {
 
 // Addr returns the host:port for the client.
 func (p *Proxy) Addr() string { return p.addr }
+
+// Redirect sends new connections to another server, like a changed DNS name. It leaves open connections and the effects
+// of other methods alone.
+func (p *Proxy) Redirect(target string) { p.target.Store(&target) }
 
 // Cut resets all connections and refuses new ones. Bytes in transit are lost.
 func (p *Proxy) Cut() {

@@ -21,7 +21,7 @@ import (
 
 func TestFailover(t *testing.T) {
 	t.Run("postgres", postgresFailovers)
-	t.Run("mysql", mysqlCrashes)
+	t.Run("mysql", mysqlFailovers)
 	t.Run("sentinel", sentinelFailovers)
 	t.Run("cluster", clusterFailovers)
 	t.Run("rabbitmq", rabbitFailovers)

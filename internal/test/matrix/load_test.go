@@ -17,7 +17,7 @@ import (
 const (
 	limit        = 15 * time.Second // for every event, after the servers work again
 	fireInterval = 20 * time.Millisecond
-	enough       = 100 // events of each program before and after a failover
+	enough       = 100 // the default of program.enough
 )
 
 // ledger has the times of a program's orders, by their numbers.
@@ -26,6 +26,8 @@ type ledger struct {
 	fired    []time.Time
 	received map[int]time.Time // first
 	repeats  int
+	// confirmed has the orders whose commit has succeeded. Only the load writes it.
+	confirmed []int
 }
 
 func (l *ledger) next() (number int) {
@@ -74,7 +76,9 @@ func (l *ledger) since(moment time.Time, committed []int) figures {
 func (p *program) load(stop context.Context) {
 	for tick := time.Tick(fireInterval); stop.Err() == nil; <-tick {
 		ctx, cancel := context.WithTimeout(p.t.Context(), limit)
-		_ = p.place(ctx, p.next())
+		if number := p.next(); p.place(ctx, number) == nil {
+			p.confirmed = append(p.confirmed, number)
+		}
 		cancel()
 	}
 }
@@ -91,7 +95,7 @@ func failOver(t *testing.T, survivor string, programs []*program, fail func()) {
 		loads.Go(func() { p.load(ctx) })
 	}
 	for _, p := range programs {
-		poll.Until(t, "deliveries of "+p.name, func() bool { return p.since(began, nil).fresh >= enough })
+		poll.Until(t, "deliveries of "+p.name, func() bool { return p.since(began, nil).fresh >= p.enough })
 	}
 	failed := time.Now()
 	fail()
@@ -108,7 +112,7 @@ func failOver(t *testing.T, survivor string, programs []*program, fail func()) {
 		return true
 	}
 	for _, p := range programs {
-		await(func() bool { return p.since(well, nil).fresh >= enough })
+		await(func() bool { return p.since(well, nil).fresh >= p.enough })
 	}
 	stop()
 	loads.Wait()
@@ -119,7 +123,7 @@ func failOver(t *testing.T, survivor string, programs []*program, fail func()) {
 			return p.since(well, committed).lost == 0 && len(numbers(t, survivor, "SELECT id FROM "+p.prefix+"delivery")) == 0
 		})
 		ready, f := await(p.ready), p.since(well, committed)
-		ok := settled && ready && f.fresh >= enough && max(f.gap, f.caughtUp-p.mayWait) <= limit
+		ok := settled && ready && f.fresh >= p.enough && max(f.gap-p.mayStall, f.caughtUp-p.mayWait) <= limit
 		if !ok {
 			t.Fail()
 		}

@@ -6,12 +6,9 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	hibiken "github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -21,7 +18,7 @@ import (
 // mysqlSuites runs the store's tests, and the other tests that have MySQL in their name or a subtest for it.
 // Only MySQL is from conda-forge. The other servers are those of `make services`.
 func mysqlSuites(t *testing.T, spec string) {
-	version := use(t, spec)[0]
+	version := use(t, spec, strings.Replace(spec, "server", "client", 1))[0] // the client has mysqldump
 	t.Setenv("WAYBILL_TEST_MYSQL", services.OwnMySQL(t, withoutFsync...).URL)
 	for _, suite := range []struct{ name, command string }{
 		{"store", "make test-system PKG=./store/mysql RUN=."},
@@ -46,48 +43,10 @@ var withoutFsync = []string{
 	"--innodb-flush-log-at-trx-commit=0", "--sync-binlog=0", "--innodb-file-per-table=0", "--innodb-doublewrite=OFF",
 }
 
-// mysqlCrashes kills the server and starts it again. conda-forge has no MariaDB server, so that case uses Debian's.
-func mysqlCrashes(t *testing.T) {
-	for name, packages := range map[string][]string{"8.0": {oldestMySQL}, "newest": {newestMySQL}, "mariadb": nil} {
-		t.Run(name, func(t *testing.T) {
-			use(t, append(packages, newestRedis)...)
-			server, cache := services.OwnMySQL(t), services.OwnRedis(t).URL
-			connection, err := hibiken.ParseRedisURI(cache)
-			must(t, err)
-			// The crash can come between the commit of a claim and its answer. A relay does not look for lost messages of
-			// the queue in memory, so those rows wait for their queue lease.
-			local := commands(t, "local", server.URL, "local:")
-			local.mayWait = 30 * time.Second
-			programs := []*program{
-				commands(t, "Asynq", server.URL, cache), local,
-				goAsynq(t, server.URL, connection), asynqOutbox(t, server.URL, connection),
-			}
-			failOver(t, server.URL, programs, func() {
-				server.Kill()
-				server.Start()
-			})
-			for _, p := range programs {
-				p.wantOnly(numbers(t, server.URL, "SELECT number FROM "+p.prefix+"orders"))
-			}
-		})
-	}
-}
-
-// wantOnly fails the test if a receiver saw an order that the crash has rolled back.
-func (p *program) wantOnly(committed []int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for number := range p.received {
-		if !slices.Contains(committed, number) {
-			p.t.Errorf("%s received order %d, which is not committed", p.name, number)
-		}
-	}
-}
-
 func isMySQL(database string) bool { return strings.HasPrefix(database, "mysql://") }
 
 func (p *program) openMySQL(database string) {
-	t, db := p.t, services.MySQLPool(p.t, database)
+	t, db := p.t, services.MySQLPool(p.t, database, "readTimeout=5s", "rejectReadOnly=true") // as clusters.md advises
 	options := mysql.Options{Namespace: p.namespace, Logger: p.log}
 	_, err := mysql.Migrate(t.Context(), database, options)
 	must(t, err)

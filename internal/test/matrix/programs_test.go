@@ -56,6 +56,8 @@ type program struct {
 	log             *slog.Logger
 	logPath         string
 	mayWait         time.Duration               // how long a single event may take beyond the limit
+	enough          int                         // events before and after a failover
+	mayStall        time.Duration               // how long the load may wait for its own connections
 	processes       map[string]*process.Process // by the address of /readyz
 }
 
@@ -63,7 +65,7 @@ var namespaces atomic.Int64
 
 func newProgram(t *testing.T, name, database string) *program {
 	p := &program{
-		t: t, name: name, namespace: fmt.Sprint("shop", namespaces.Add(1)), registry: waybill.NewRegistry(),
+		t: t, name: name, namespace: fmt.Sprint("shop", namespaces.Add(1)), registry: waybill.NewRegistry(), enough: enough,
 		ledger: ledger{received: map[int]time.Time{}}, logPath: filepath.Join(t.TempDir(), "log"), processes: map[string]*process.Process{},
 	}
 	file, err := os.Create(p.logPath)
