@@ -67,9 +67,12 @@ func mysqlPromotions(t *testing.T) {
 			servers := services.OwnReplicas(t)
 			address := fault.NewProxy(t, servers.Primary.Addr)
 			programs := mysqlPrograms(t, strings.Replace(servers.URL, servers.Primary.Addr, address.Addr(), 1))
-			if name == "frozen" {
-				for _, p := range programs {
+			for _, p := range programs {
+				switch {
+				case name == "frozen":
 					p.mayStall = limit
+				case name == "lagging" && p.name == withFeatures: // an ordered key waits for a run whose outcome was lost
+					p.mayWait = runLease
 				}
 			}
 			failOver(t, servers.Replica.URL, programs, func() {
@@ -133,9 +136,11 @@ func mysqlPrograms(t *testing.T, database string) []*program {
 	}
 }
 
+const withFeatures = "Go, features"
+
 // goFeatures writes the tables of keys, order, subscriptions and incoming rows too.
 func goFeatures(t *testing.T, database, cache string) *program {
-	p := newProgram(t, "Go, features", database)
+	p := newProgram(t, withFeatures, database)
 	p.enough = enough / 3 // each transaction has three times as many round trips
 	addFeatures(p.registry, p.receive)
 	p.fire = func(ctx context.Context, tx waybill.Tx, number int) error {
