@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -68,9 +70,11 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 	if err != nil {
 		return nil, err
 	}
-	refusals := &ready.Refusals{}
+	refusals, resets := &ready.Refusals{}, new(atomic.Int64)
 	open := func(from driver.Connector, size int, setup string) *sql.DB {
-		pool := sql.OpenDB(connector{Connector: from, config: config, registry: reg, setup: setup, timeout: timeout, refusals: refusals})
+		pool := sql.OpenDB(connector{
+			Connector: from, config: config, registry: reg, setup: setup, timeout: timeout, refusals: refusals, resets: resets,
+		})
 		pool.SetMaxOpenConns(size)
 		pool.SetMaxIdleConns(math.MaxInt)
 		pool.SetConnMaxIdleTime(idleTime)
@@ -121,11 +125,13 @@ type connector struct {
 	setup    string
 	timeout  time.Duration
 	refusals *ready.Refusals
+	resets   *atomic.Int64 // of all pools of the store: see conn
 }
 
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout) // the pool also connects without a caller
 	defer cancel()
+	resetsBefore := c.resets.Load()
 	opened, err := c.Connector.Connect(ctx)
 	if remedy, isLimit := limitRemedies[numberOf(err)]; isLimit {
 		c.refusals.NoteConnectionLimit(err.Error() + ": " + remedy)
@@ -140,7 +146,7 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 			return nil, connectError(c.config, err)
 		}
 	}
-	return &conn{driverConn: inner, registry: c.registry, timeout: c.timeout}, nil
+	return &conn{driverConn: inner, registry: c.registry, timeout: c.timeout, resets: c.resets, resetsBefore: resetsBefore}, nil
 }
 
 // driverConn is what every connection of the driver implements.
@@ -157,14 +163,20 @@ type driverConn interface {
 	Exec(text string, args []driver.Value) (driver.Result, error)
 }
 
-// conn gives the transactions of a connection their time limits. It also leaves its pool after some errors: see
-// needsNewConnection.
+// conn gives the transactions of a connection their time limits.
+//
+// After a failover, only a new connection reaches the new primary. So a refused write or a timeout resets all pools:
+// each older connection is closed instead of being used again. Otherwise each would cost its own timeout, and those
+// that only read would stay with the old primary. A reset interrupts no statement and no transaction.
 type conn struct {
 	driverConn
 	timeout  time.Duration
 	registry *waybill.Registry
-	refused  bool
 	idleTx   time.Duration // its wait_timeout, once it has had a transaction of database/sql
+
+	resets       *atomic.Int64
+	resetsBefore int64 // when it was opened
+	denied       bool  // a session does not see a later GRANT … ON shop.*, so it must not be used again
 }
 
 // hasOpenRows must come before each statement. Otherwise the driver closes the connection, and a receiver's mistake
@@ -189,7 +201,7 @@ func (c *conn) ExecContext(ctx context.Context, text string, args []driver.Named
 		return nil, errConnInUse
 	}
 	result, err := c.driverConn.ExecContext(ctx, text, args)
-	c.refused = c.refused || needsNewConnection(err)
+	c.resetAfter(err)
 	return result, err
 }
 
@@ -198,11 +210,30 @@ func (c *conn) QueryContext(ctx context.Context, text string, args []driver.Name
 		return nil, errConnInUse
 	}
 	result, err := c.driverConn.QueryContext(ctx, text, args)
-	c.refused = c.refused || needsNewConnection(err)
+	c.resetAfter(err)
 	return result, err
 }
 
-func (c *conn) IsValid() bool { return !c.refused && c.driverConn.IsValid() }
+// resetAfter ignores the errors of a connection that is already out of date, because newer ones are not affected.
+func (c *conn) resetAfter(err error) {
+	if sqldb.KindOf(err) == sqldb.NoWrites || errors.Is(err, context.DeadlineExceeded) {
+		c.resets.CompareAndSwap(c.resetsBefore, c.resetsBefore+1)
+	}
+	const errTableDenied, errColumnDenied = 1142, 1143
+	c.denied = c.denied || numberOf(err) == errTableDenied || numberOf(err) == errColumnDenied
+}
+
+func (c *conn) IsValid() bool {
+	return !c.denied && c.resets.Load() == c.resetsBefore && c.driverConn.IsValid()
+}
+
+// ResetSession is called before an idle connection is used.
+func (c *conn) ResetSession(ctx context.Context) error {
+	if !c.IsValid() {
+		return driver.ErrBadConn
+	}
+	return c.driverConn.ResetSession(ctx)
+}
 
 func (c *conn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
 	if wanted := longestIdleTx(c.registry); wanted != c.idleTx { // a program can declare receivers at any time

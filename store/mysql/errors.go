@@ -70,14 +70,6 @@ func numberOf(err error) uint16 {
 	return 0
 }
 
-// needsNewConnection reports whether a connection would keep getting an error after its cause is gone. After a failover,
-// only a new connection reaches the new primary. And a session keeps the privileges on its database that it had at its
-// start, so it does not see a GRANT … ON shop.*.
-func needsNewConnection(err error) bool {
-	const errTableDenied, errColumnDenied = 1142, 1143
-	return sqldb.KindOf(err) == sqldb.NoWrites || numberOf(err) == errTableDenied || numberOf(err) == errColumnDenied
-}
-
 // limitRemedies has the errors of a server that refuses a connection because of a limit.
 var limitRemedies = map[uint16]string{
 	1040: "raise max_connections, or run fewer processes",

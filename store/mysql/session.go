@@ -27,6 +27,16 @@ func (s session) leavePool() {
 	_ = s.on.(*sql.Conn).Raw(func(any) error { return driver.ErrBadConn }) // it returns that error
 }
 
+// noteError passes an error of the server to a connection of the store, which sees only that of the first result.
+func (s session) noteError(err error) {
+	if numberOf(err) != 0 {
+		_ = s.on.(*sql.Conn).Raw(func(raw any) error { // it fails for a closed one
+			raw.(*conn).resetAfter(err)
+			return nil
+		})
+	}
+}
+
 // safeSize is the size of a request that each server accepts. Check refuses one with less than twice as much.
 const safeSize = 512 << 10
 

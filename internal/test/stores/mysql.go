@@ -2,11 +2,9 @@ package stores
 
 import (
 	"database/sql"
-	"path"
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -20,28 +18,11 @@ import (
 // MySQL returns a database of [services.MigratedMySQL].
 func MySQL(t testing.TB, opts ...Options) *Database {
 	t.Helper()
-	for name := t.Name(); name != "."; name = path.Dir(name) {
-		if feature, found := missingFeatures.Load(name); found {
-			NotOnMySQL(t, feature.(string))
-		}
-	}
 	db := newDatabase(t, "mysql", opts)
 	d := &mysqlDriver{db: db, address: services.MigratedMySQL(t, db.Namespace)}
 	d.app = services.MySQLPool(t, d.address, "multiStatements=true") // for Exec
 	db.driver, db.Prefix = d, db.Namespace+"_"
 	return db
-}
-
-var missingFeatures sync.Map // by the name of the test
-
-// NotOnMySQL leaves MySQL out of a test that needs a feature which Waybill refuses there. Call it before [Each], or in
-// the subtest of a kind.
-func NotOnMySQL(t testing.TB, feature string) {
-	t.Helper()
-	if bubble.IsSubtest(t, "mysql") {
-		t.Skip("MySQL has no " + feature)
-	}
-	missingFeatures.Store(t.Name(), feature)
 }
 
 var numberedParameter = regexp.MustCompile(`\$\d+`)
