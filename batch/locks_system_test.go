@@ -6,22 +6,29 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/internal/engine/batches"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
-// Simulated time turns lock_timeout off, so this needs the wall clock.
-func TestLockedKeyDelaysOnlyItsBatch(t *testing.T) {
+// onServers uses the wall clock, because simulated time turns lock_timeout off.
+func onServers(t *testing.T, test func(*testing.T, *testBundle)) {
 	t.Parallel()
-	b := setup(t, stores.Postgres(t, testDatabase))
+	t.Run("postgres", func(t *testing.T) { test(t, setup(t, stores.Postgres(t, testDatabase))) })
+	t.Run("mysql", func(t *testing.T) { test(t, setup(t, stores.MySQL(t, testDatabase))) })
+}
+
+func TestLockedKeyDelaysOnlyItsBatch(t *testing.T) { onServers(t, testLockedKey) }
+
+func testLockedKey(t *testing.T, b *testBundle) {
 	ctx, st := b.Context(), b.db.Open(b.orderedAlbums())
 	waiting, _ := b.start(st, album{"z"}, plain)
 	free, _ := b.start(st, album{"a"}, plain)
-	producer := b.begin(pgx.ReadCommitted)
+	_, tx := b.db.Begin(st)
+	defer tx.Rollback()
+	producer := waybill.FromSQL(tx)
 	members := must(fire(ctx, st, producer, album{"z"}))(b)
 
 	ender := batches.NewEnder(st, b.logger)
@@ -37,16 +44,18 @@ func TestLockedKeyDelaysOnlyItsBatch(t *testing.T) {
 	b.equal("text", shown.Text, "waits for a relay to end it, which must declare publish")
 
 	b.equal("add", batch.Add(ctx, st, producer, waiting, members...), nil)
-	b.equal("rollback", producer.Rollback(ctx), nil)
+	b.equal("rollback", tx.Rollback(), nil)
 	endsSoon(waiting)
 }
 
-func TestBatchGetsItsTurnAtABusyKey(t *testing.T) {
-	t.Parallel()
-	b := setup(t, stores.Postgres(t, testDatabase))
+func TestBatchGetsItsTurnAtABusyKey(t *testing.T) { onServers(t, testBusyKey) }
+
+func testBusyKey(t *testing.T, b *testBundle) {
 	ctx, st := b.Context(), b.db.Open(b.orderedAlbums())
 	id, _ := b.start(st, album{"busy"}, plain)
-	producer := b.begin(pgx.ReadCommitted)
+	_, tx := b.db.Begin(st)
+	defer tx.Rollback()
+	producer := waybill.FromSQL(tx)
 	must(fire(ctx, st, producer, album{"busy"}))(b)
 	ender := batches.NewEnder(st, b.logger)
 	b.equal("first look", ender.Look(ctx), nil)
