@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill/internal/engine/batches"
+	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/sqldb"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
@@ -26,12 +28,19 @@ func CancelBatch(ctx context.Context, st store.Store, id int64, action Action) (
 		return Effect{}, err
 	}
 	var open bool
-	err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+	mark := func(ctx context.Context, in store.Store) (_ *recorded, err error) {
 		if open, err = batches.TableOf(in).Cancel(ctx, id); !open {
 			return nil, err
 		}
 		return &recorded{Action: "cancel_batch", Filter: map[string]int64{"batch": id}}, nil
-	})
+	}
+	// In MySQL, the cancel waits among the transactions that add members, and so can complete a deadlock.
+	for range maxDeadlocks {
+		err = action.batch(ctx, st, mark)
+		if sqldb.KindOf(err) != sqldb.Deadlock || port.Of(st).InTransaction() {
+			break
+		}
+	}
 	switch {
 	case err != nil:
 		return Effect{}, err
@@ -52,6 +61,8 @@ func CancelBatch(ctx context.Context, st store.Store, id int64, action Action) (
 	}
 	return effect, nil
 }
+
+const maxDeadlocks = 5
 
 func cancelMembers(ctx context.Context, st store.Store, id int64, action Action) (cancelled, running int, err error) {
 	action = Action{By: action.By, Reason: action.Reason, Running: action.Running}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -136,4 +137,23 @@ func TestTheEndOfABatchWaitsForNoProducer(t *testing.T) {
 			s.must(producer.Commit())
 		})
 	}
+}
+
+func TestACancelOfABatchSurvivesADeadlock(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		id, first, second := s.startBatch(nil), s.begin(), s.begin()
+		s.must(s.add(first, id, s.fire(first, deduped("a"))))
+		member := s.fire(second, deduped("b"))
+		cancelled, added := make(chan error), make(chan error)
+		go func() {
+			_, err := ops.CancelBatch(s.ctx, s.store, id, ops.Action{By: "ann"})
+			cancelled <- err
+		}()
+		synctest.Wait()
+		go func() { added <- errors.Join(s.add(second, id, member), second.Rollback()) }()
+		synctest.Wait()
+		s.fire(first, deduped("b")) // it waits for the second, which waits for the cancel, which waits for the first
+		s.must(errors.Join(first.Commit(), <-added, <-cancelled))
+	})
 }

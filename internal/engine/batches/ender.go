@@ -57,8 +57,8 @@ const (
 	retryIn = 10 * time.Second
 	// Firing the following event locks its ordered keys. The relay waits only briefWait for such a lock, so that other
 	// batches are not delayed. That is too short to get a key that producers use all the time, so in each look one
-	// waiting batch may wait for longWait. Both are below the default deadlock_timeout of 1 s, so the relay gives up
-	// before a deadlock ends a producer's transaction.
+	// waiting batch may wait for longWait. Both are below PostgreSQL's default deadlock_timeout of 1 s, so the relay
+	// gives up before a deadlock ends a producer's transaction.
 	briefWait, longWait = "5ms", "400ms"
 	// usualWait is how long a batch waits for a locked key before the relay logs and stores the error.
 	usualWait = time.Minute

@@ -303,7 +303,7 @@ func (t Table) Cancel(ctx context.Context, id int64) (open bool, err error) {
 	var changed []int64
 	sql := feature.SQL(t.db)
 	if err := t.db.Write(ctx, sqldb.Query(&changed, scan.One, sql.cancel, named.Args{"id": id}).Of(sql.cancelled)); err != nil {
-		return false, fmt.Errorf("cancel batch %d: %w", id, err)
+		return false, fmt.Errorf("mark it as cancelled: %w", err)
 	}
 	return len(changed) > 0, nil
 }
