@@ -21,11 +21,15 @@ type server struct {
 	hasSnapshotIsolation bool
 }
 
-// currentRows begins each statement inside a transaction. With innodb_snapshot_isolation, MariaDB would end that
-// transaction at the lock of a row that is newer than its snapshot.
-func (s *server) currentRows() string {
-	if s.hasSnapshotIsolation {
-		return `SET STATEMENT innodb_snapshot_isolation = OFF FOR `
+// ownSettings begins each statement inside a transaction. With innodb_snapshot_isolation, MariaDB would end that
+// transaction at the lock of a row that is newer than its snapshot. With sql_safe_updates, it would refuse to delete rows
+// by a list of ids.
+func (s *server) ownSettings() string {
+	switch {
+	case s.hasSnapshotIsolation:
+		return `SET STATEMENT sql_safe_updates = 0, innodb_snapshot_isolation = OFF FOR `
+	case s.isMariaDB:
+		return `SET STATEMENT sql_safe_updates = 0 FOR `
 	}
 	return ``
 }

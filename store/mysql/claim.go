@@ -52,7 +52,7 @@ func searchDue(s *step, request store.ClaimRequest, n int) ([]int64, error) {
 	limit := ` ORDER BY available_at, id LIMIT ` + where.Param(n)
 	branches := column(request.Receivers, func(receiver string) string {
 		return `(SELECT id, available_at FROM waybill_delivery FORCE INDEX (by_due)
- WHERE ` + isDue + ` AND receiver = ` + where.Param(receiver) + limit + `)`
+ WHERE ` + isDue + ` AND receiver = ` + where.Param(receiver) + stopsAtItsEnd + limit + `)`
 	})
 	text := branches[0]
 	if len(branches) > 1 {

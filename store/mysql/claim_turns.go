@@ -102,10 +102,7 @@ func (t *turnTables) Begin(pending, requests, due int) (*turns.Inbox, error) {
 
 // lockReceiver reports whether no other claim has the lock. It remembers the id of the row until that is deleted.
 func (t *turnTables) lockReceiver() (bool, error) {
-	tryLock := func(id int64) (bool, error) {
-		locked, err := lock(t.step, scan.One[int64], selection{keyRows, `id`, `true`, nil, skipLocked}, []int64{id})
-		return len(locked) > 0, err
-	}
+	tryLock := func(id int64) (bool, error) { return t.lockAll([]int64{id}, skipLocked) }
 	known, isKnown := t.db.turnLocks.Load(t.receiver)
 	if isKnown {
 		if locked, err := tryLock(known.(int64)); locked || err != nil {
@@ -113,12 +110,12 @@ func (t *turnTables) lockReceiver() (bool, error) {
 		}
 	}
 	digest := digestOf(store.Key{Place: turnsOfReceiver, Text: t.receiver})
-	ids, err := t.db.aside(committed).createKeyRows(t.ctx, []string{digest})
-	if err != nil || known == ids[digest] {
+	found, err := t.db.aside(committed).createKeyRows(t.ctx, []string{digest})
+	if err != nil || known == found[digest].id {
 		return false, err
 	}
-	t.db.turnLocks.Store(t.receiver, ids[digest])
-	return tryLock(ids[digest])
+	t.db.turnLocks.Store(t.receiver, found[digest].id)
+	return tryLock(found[digest].id)
 }
 
 func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
@@ -175,7 +172,7 @@ func (t *turnTables) readHeld(into *[]turns.Row, held []turns.From, perKey int) 
 const fewKeys = 10
 
 // readFirstHeld is readHeld for one row of each key. The server plans only one subquery, so for 100 keys MySQL 8.4 needs
-// 3 ms of CPU instead of 13.
+// 3 ms of CPU instead of 13. With only ORDER BY id, that server would sort all rows of each key.
 func (t *turnTables) readFirstHeld(into *[]turns.Row, held []turns.From) {
 	keys := column(held, func(from turns.From) string {
 		return fmt.Sprintf(`SELECT %d AS held_at, %d AS from_id`, from.Key, from.ID)
@@ -183,7 +180,8 @@ func (t *turnTables) readFirstHeld(into *[]turns.Row, held []turns.From) {
 	read(t, into, turns.ScanRow, `SELECT `+turnRowColumns+` FROM (`+strings.Join(keys, ` UNION ALL `)+`) AS k
   STRAIGHT_JOIN waybill_delivery FORCE INDEX (PRIMARY) ON id = (
        SELECT id FROM waybill_delivery FORCE INDEX (by_due)
-        WHERE status = 'pending' AND receiver = @receiver AND available_at = held_at AND id >= from_id ORDER BY id LIMIT 1)`)
+        WHERE status = 'pending' AND receiver = @receiver AND available_at = held_at AND id >= from_id
+        ORDER BY available_at, id LIMIT 1)`)
 }
 
 // lockFree locks those of the deliveries that meet a condition, and that no other session locks.

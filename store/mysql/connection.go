@@ -27,6 +27,8 @@ type pools struct {
 	// side serves calls inside a transaction, which must not wait for a connection behind calls that wait for that
 	// transaction. So its statements never wait for one.
 	side *sql.DB
+	// subscriptions is for the read of each Fire, which must not wait behind searches or for a new connection.
+	subscriptions *sql.DB
 	// transactions has the settings of the program's DSN, because receivers and targets functions run their queries there.
 	// It has no limit, because workers have their slots.
 	transactions *sql.DB
@@ -83,13 +85,16 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 	}
 	long := rows.LongTimeout(timeout)
 	abandoned := seconds(max(long, 2*idleTime))
+	subscriptions := open(ownConns, 1, fmt.Sprintf(ownSettingsSQL, seconds(timeout), seconds(2*lifetime), seconds(long)))
+	subscriptions.SetConnMaxIdleTime(0)
 	return &pools{
-		config:       config,
-		steps:        open(ownConns, stepConns, fmt.Sprintf(ownSettingsSQL, seconds(timeout), abandoned, seconds(long))),
-		side:         open(ownConns, sideConns, fmt.Sprintf(ownSettingsSQL, seconds(sideLockWait), abandoned, seconds(long))),
-		transactions: open(programsConns, 0, ""),
-		firing:       make(chan struct{}, firingConns),
-		refusals:     refusals,
+		subscriptions: subscriptions,
+		config:        config,
+		steps:         open(ownConns, stepConns, fmt.Sprintf(ownSettingsSQL, seconds(timeout), abandoned, seconds(long))),
+		side:          open(ownConns, sideConns, fmt.Sprintf(ownSettingsSQL, seconds(sideLockWait), abandoned, seconds(long))),
+		transactions:  open(programsConns, 0, ""),
+		firing:        make(chan struct{}, firingConns),
+		refusals:      refusals,
 	}, nil
 }
 
@@ -112,7 +117,7 @@ const maxSetting = 20 * 24 * time.Hour
 func seconds(length time.Duration) int64 { return int64(math.Ceil(min(length, maxSetting).Seconds())) }
 
 func (p *pools) close() {
-	for _, pool := range []*sql.DB{p.steps, p.side, p.transactions} {
+	for _, pool := range []*sql.DB{p.steps, p.side, p.subscriptions, p.transactions} {
 		_ = pool.Close() // a broken connection is closed too
 	}
 }

@@ -155,3 +155,32 @@ func TestALookAtABatchReadsOneMember(t *testing.T) {
 		}
 	})
 }
+
+func TestAClaimReadsOnlyTheFirstRowsOfOrderedKeys(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		m := newMeter(t)
+		const keys, perKey = 20, 100
+		ordered := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(key int) string { return fmt.Sprint(key) })}
+		waybill.Declare[int](m.db.registry, "posting")
+		waybill.On(m.db.registry, "ledger", func(context.Context, int) error { return nil }, waybill.Options{Flow: ordered})
+		request := store.ClaimRequest{Relay: "relay", Receivers: []string{"ledger"}, Limit: 100, Lease: time.Hour}
+		for range 2 { // these declare the order
+			_, err := m.db.Claim(t.Context(), request)
+			m.must(err)
+		}
+		var postings []any
+		for i := range keys * perKey {
+			postings = append(postings, i%keys)
+		}
+		_, err := m.db.FireAll(t.Context(), postings...)
+		m.must(err)
+		time.Sleep(time.Second)
+		start, before := m.rowsRead(), m.rowsRead()
+		claimed, err := m.db.Claim(t.Context(), request)
+		m.must(err)
+		if read := m.rowsRead() - before - (before - start); len(claimed) != keys || read >= keys*perKey {
+			t.Errorf("a claim of %d rows has read %d", len(claimed), read)
+		}
+	})
+}

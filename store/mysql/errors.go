@@ -20,15 +20,20 @@ func init() { sqldb.RecognizeMySQL(answerIn) }
 // The numbers of errors that this package asks for.
 const (
 	errNullValue   = 1048
+	errLockTimeout = 1205
 	errDeadlock    = 1213
 	errNoSavepoint = 1305
+
+	// A statement has reached its time limit.
+	errTimeInMariaDB = 1969
+	errTimeInMySQL   = 3024
 )
 
 // kinds has the errors that are not a sqldb.BadRequest.
 var kinds = map[sqldb.ErrorKind][]uint16{
 	sqldb.NoPermission: {1044, 1142, 1143, 1227},
 	sqldb.NoTable:      {1146},
-	sqldb.LockTimeout:  {1205, 3572},
+	sqldb.LockTimeout:  {errLockTimeout, 3572},
 	sqldb.Deadlock:     {errDeadlock},
 	sqldb.NoWrites: {
 		1021, 1114, // a full disk, a full table
@@ -42,7 +47,7 @@ var kinds = map[sqldb.ErrorKind][]uint16{
 		1047, 1053, 1927, 4031, // a shutdown, or a connection that the server has ended
 		1158, 1159, 1160, 1161, // the network
 		1180, 1206, 1637, 3101, // a commit, and the room for locks and transactions
-		1317, 1969, 3024, // an interrupted statement
+		1317, errTimeInMariaDB, errTimeInMySQL, // an interrupted statement
 	},
 }
 

@@ -23,8 +23,8 @@ import (
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
-// Fire is two INSERTs. Only a key makes it lock a row: see keys.go. It needs no savepoint, which would triple its round
-// trips, because it checks the keys before it writes.
+// Without keys, Fire is two INSERTs in the transaction: see also keys.go and fire_subscribers.go. It needs no savepoint,
+// which would triple its round trips, because it checks the keys before it writes.
 func (d *database) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, error) {
 	in := d.withTx(tx)
 	if err := cmp.Or(in.bound.err, d.awaitCheck(ctx)); err != nil {

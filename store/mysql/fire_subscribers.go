@@ -2,7 +2,9 @@ package mysql
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -14,9 +16,9 @@ import (
 )
 
 // The other stores compare the revision of the subscriptions inside Fire's INSERT. At REPEATABLE READ, such a subquery
-// would lock the table until the program commits. A plain read would start the snapshot, or use an old one. So the side
-// pool reads the revision. Later calls use that answer for subscription.KnownInMySQLFor, so a busy program has no further
-// round trip. A new subscriber waits that long before its relay starts.
+// would lock the table until the program commits. A plain read would start the snapshot, or use an old one. So a
+// connection of the store reads the revision. Later calls use that answer for subscription.KnownInMySQLFor, so a busy
+// program has no further round trip. A new subscriber waits that long before its relay starts.
 
 const revisionSQL = `SELECT COALESCE(sum(revision), 0) FROM waybill_subscription`
 
@@ -26,39 +28,53 @@ type knownSubscribers struct {
 	at time.Time
 }
 
-// subscribers returns subscriptions that are younger than maxAge.
-func (s *step) subscribers(maxAge time.Duration) (*subscription.Subscribers, error) {
-	remembered := sqldb.Remembered[atomic.Pointer[knownSubscribers]](s.db)
-	known := *cmp.Or(remembered.Load(), &knownSubscribers{Subscribers: &subscription.Subscribers{}})
-	if time.Since(known.at) < maxAge {
+// subscribers returns the subscriptions that were committed before a time. Calls that wait together share one read.
+func (d *database) subscribers(ctx context.Context, since time.Time) (*subscription.Subscribers, error) {
+	remembered := sqldb.Remembered[atomic.Pointer[knownSubscribers]](d)
+	load := func() knownSubscribers {
+		return *cmp.Or(remembered.Load(), &knownSubscribers{Subscribers: &subscription.Subscribers{}})
+	}
+	if known := load(); known.at.After(since) {
 		return known.Subscribers, nil
 	}
-	known.at = time.Now()
-	var revision []int64
-	if err := s.readCommitted(sqldb.Query(&revision, scan.One, revisionSQL)); err != nil {
-		return nil, err
-	}
-	if known.Revision != revision[0] {
-		var all []subscription.Row
-		if err := s.readCommitted(sqldb.Query(&all, subscription.ScanRow, subscription.SelectRows(s.db))); err != nil {
-			return nil, err
+	own := &database{shared: d.shared, timeout: d.timeout, pool: d.pools.subscriptions}
+	return inStep(ctx, own, "use the store's connection", func(s *step) (_ *subscription.Subscribers, err error) {
+		known := load()
+		if known.at.After(since) {
+			return known.Subscribers, nil
 		}
-		known.Subscribers = subscription.NewSubscribers(all)
+		known.at = time.Now()
+		if known.Subscribers, err = s.readSubscribers(known.Subscribers); err == nil {
+			remembered.Store(&known)
+		}
+		return known.Subscribers, err
+	})
+}
+
+// readSubscribers reads the rows only if they have changed.
+func (s *step) readSubscribers(known *subscription.Subscribers) (*subscription.Subscribers, error) {
+	revision, err := query(s, scan.One[int64], revisionSQL)
+	if err != nil || revision[0] == known.Revision {
+		return known, err
 	}
-	remembered.Store(&known)
-	return known.Subscribers, nil
+	all, err := query(s, subscription.ScanRow, subscription.SelectRows(s.db)+limitSQL(math.MaxInt32)) // overrides sql_select_limit
+	return subscription.NewSubscribers(all), err
 }
 
 // deliveriesOf returns the deliveries and placeholders of plans, with the index of its plan as the event of each. With
 // ordered keys it reads the subscriptions again, after their locks. Otherwise a delivery could pass the placeholder of the
 // key's previous holder.
 func (s *step) deliveriesOf(plans []*waybill.Plan, hasOrderedKeys bool) (all []newDelivery, err error) {
-	known, maxAge := &subscription.Subscribers{}, subscription.KnownInMySQLFor
-	if hasOrderedKeys {
-		maxAge = 0
+	known, since := &subscription.Subscribers{}, time.Now()
+	if !hasOrderedKeys {
+		since = since.Add(-subscription.KnownInMySQLFor)
 	}
 	if subscription.CanHavePlaceholders(plans) {
-		if known, err = s.subscribers(maxAge); err != nil {
+		known, err = s.db.subscribers(s.ctx, since)
+		if err != nil { // the snapshot is better than a failed transaction, as when the program has used up the connections
+			known, err = s.readSubscribers(&subscription.Subscribers{})
+		}
+		if err != nil {
 			return nil, fmt.Errorf("read the subscriptions: %w", err)
 		}
 	}

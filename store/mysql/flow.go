@@ -33,9 +33,11 @@ SELECT DISTINCT receiver, 'key', NULL, '{}', NULL, NULL FROM waybill_flow WHERE 
 // peekSQL finds the first pending row, the first turn request and the first turn of a receiver.
 const peekSQL = `
 SELECT %[1]s, @now,
-       (SELECT min(available_at) FROM waybill_delivery
-         WHERE status = 'pending' AND receiver = %[1]s AND available_at < ` + ownKeySQL + `),
-       (SELECT min(noted_at) FROM waybill_flow_note WHERE receiver = %[1]s),
+       (SELECT available_at FROM waybill_delivery FORCE INDEX (by_due)
+         WHERE status = 'pending' AND receiver = %[1]s AND available_at < ` + ownKeySQL + stopsAtItsEnd + `
+         ORDER BY available_at LIMIT 1),
+       (SELECT noted_at FROM waybill_flow_note FORCE INDEX (by_time)
+         WHERE receiver = %[1]s` + requestsStopAtTheEnd + ` ORDER BY noted_at LIMIT 1),
        (SELECT turn_at FROM waybill_flow_key FORCE INDEX (by_turn)
          WHERE receiver = %[1]s AND held_at <> ` + ownKeySQL + ` ORDER BY turn_at LIMIT 1),
        written_at, state

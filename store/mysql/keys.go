@@ -1,15 +1,11 @@
 package mysql
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/flow"
@@ -226,132 +222,6 @@ func describeKeys(keys []store.Key) string {
 		return fmt.Sprintf("the key %q", keys[0].Text)
 	}
 	return fmt.Sprintf("%d keys, the first %q", len(keys), keys[0].Text)
-}
-
-// These are the store.Key.Place of locks that no row of another table stands for.
-const (
-	turnsOfReceiver = -2
-	orderedKey      = -1
-)
-
-func digestOf(key store.Key) string {
-	digest := sha256.Sum256(fmt.Appendf(nil, "%d %s", key.Place, key.Text))
-	return string(digest[:16])
-}
-
-// lockOrder has the places of keys. A second unique key precedes the first, because FreeKey locks such a key alone.
-var lockOrder = []int{namedLock, orderedKey, 2, 0, 1}
-
-// keyTries limits the repeats of lockKeyRows. Each has a rare cause: a relay has just deleted a row, or two side
-// connections that insert the same rows have had a deadlock.
-const keyTries = 10
-
-// lockKeyRows locks keys sorted as text, because a program can sort its calls in the same way.
-func (s *step) lockKeyRows(keys []store.Key) error {
-	byText := func(a, b store.Key) int {
-		return cmp.Or(cmp.Compare(slices.Index(lockOrder, a.Place), slices.Index(lockOrder, b.Place)), cmp.Compare(a.Text, b.Text))
-	}
-	missing := column(slices.Compact(slices.SortedFunc(slices.Values(keys), byText)), digestOf)
-	for range keyTries {
-		ids, err := s.db.aside(committed).createKeyRows(s.ctx, missing)
-		if err == nil {
-			missing, err = s.lockInOrder(missing, ids)
-		} else if numberOf(err) == errDeadlock {
-			continue
-		}
-		if err != nil || len(missing) == 0 {
-			return err
-		}
-	}
-	return errors.New("its row in the table of keys keeps vanishing")
-}
-
-// lockInOrder stops at a row that is gone, and returns the digests that it has not locked. A statement locks in the order
-// of the ids, so each takes only as many digests as have ascending ids. New rows have those.
-func (s *step) lockInOrder(digests []string, ids map[string]int64) (missing []string, err error) {
-	for len(digests) > 0 {
-		n := 1
-		for n < len(digests) && ids[digests[n]] > ids[digests[n-1]] {
-			n++
-		}
-		ascending := column(digests[:n], func(digest string) int64 { return ids[digest] })
-		locked, err := lock(s, scan.One[int64], selection{keyRows, `id`, `true`, nil, s.keyLock()}, ascending)
-		if err != nil || len(locked) < n {
-			return digests, err
-		}
-		digests = digests[n:]
-	}
-	return nil, nil
-}
-
-const (
-	findKeyRowsSQL   = `SELECT id, digest FROM waybill_key FORCE INDEX (by_digest) WHERE digest IN (@digests)`
-	insertKeyRowsSQL = `INSERT IGNORE INTO waybill_key (digest, created_at) VALUES @rows`
-)
-
-// createKeyRows returns the ids of the rows of digests. Each of its statements commits alone.
-func (d *database) createKeyRows(ctx context.Context, digests []string) (map[string]int64, error) {
-	ids := map[string]int64{}
-	each := func(r scan.Row) error {
-		var id int64
-		var digest string
-		err := r.Scan(&id, &digest)
-		ids[digest] = id
-		return err
-	}
-	for some := range slices.Chunk(digests, maxIDs) {
-		find := sqldb.Statement{Text: findKeyRowsSQL, Args: []any{named.Args{"digests": some}}, Reset: func() {}, Each: each}
-		err := d.step(ctx, func(s *step) error {
-			err := s.run(find)
-			missing := slices.DeleteFunc(slices.Clone(some), func(digest string) bool { return ids[digest] != 0 })
-			if err != nil || len(missing) == 0 {
-				return err
-			}
-			values := column(missing, func(digest string) []any { return []any{digest, d.fromNow(0)} })
-			return s.run(sqldb.Exec(insertKeyRowsSQL, named.Args{"rows": values}), find)
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return ids, nil
-}
-
-// keyRowsKept is how long the row of a key stays. A key that is used again in that time saves a commit.
-const keyRowsKept = 10 * time.Minute
-
-// oldKeyRowsSQL leaves out the newest row, because the lock of a missing id after it would stop all new keys.
-const oldKeyRowsSQL = `
-SELECT id, created_at BETWEEN @now - @kept AND @now FROM waybill_key
- WHERE id > @after AND id < (SELECT max(id) FROM waybill_key) ORDER BY id LIMIT @limit`
-
-// deleteOldKeyRows ends at the first young row. It leaves locked rows for the next time.
-func (d *database) deleteOldKeyRows(ctx context.Context) error {
-	for after, more := int64(0), true; more; {
-		err := d.step(ctx, func(s *step) error {
-			var old []int64
-			read := func(r scan.Row, _ *struct{}) error {
-				var young bool
-				err := r.Scan(&after, &young)
-				if !young {
-					old = append(old, after)
-				}
-				return err
-			}
-			_, err := query(s, read, oldKeyRowsSQL, named.Args{"kept": keyRowsKept, "after": after, "limit": maxIDs})
-			if err != nil {
-				return err
-			}
-			more = len(old) == maxIDs
-			locked, err := lock(s, scan.One[int64], selection{keyRows, `id`, `true`, nil, skipLocked}, old)
-			s.delete(keyRows, locked...)
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("delete the rows of old keys: %w", err)
-		}
-	}
-	return nil
 }
 
 // withFreeKeys returns those of the items that can become owed, because their unique keys are free. It locks the keys.

@@ -90,8 +90,8 @@ func (d *database) watch(ctx context.Context, notify func(lane string)) error {
 // because a row can become due again between two looks.
 type dueRow struct{ id, availableAt int64 }
 
-// newestRowsSQL is a branch of a look for rows without a due time. One dueRow stands for the first rows of a selection,
-// and changes with them. So a backlog that waits notifies no lane.
+// newestRowsSQL is the branch of a look for rows without a due time. It returns one dueRow, with the highest id and a
+// checksum of the newest rows. A backlog that only waits changes neither, so it notifies no lane.
 func newestRowsSQL(lane, selection string) string {
 	return `(SELECT ` + lane + `, max(id), CAST(bit_xor(crc32(id)) AS SIGNED)
   FROM (SELECT id FROM ` + selection + limitSQL(watchedRows) + `) AS newest HAVING count(*) > 0)`
@@ -106,14 +106,14 @@ func (d *database) look(ctx context.Context) (map[string][]dueRow, error) {
 		recently := ` BETWEEN @now - ` + args.Param(watchedTime) + ` AND @now` + limitSQL(watchedRows)
 		branches = append(branches,
 			`(SELECT `+name+`, id, available_at FROM waybill_delivery FORCE INDEX (by_due)
- WHERE status = 'pending' AND receiver IN (`+receivers+`) AND available_at`+recently+`)`,
+ WHERE status = 'pending' AND receiver IN (`+receivers+`)`+stopsAtItsEnd+` AND available_at`+recently+`)`,
 			`(SELECT `+name+`, -id, noted_at FROM waybill_flow_note FORCE INDEX (by_time)
- WHERE receiver IN (`+receivers+`) AND noted_at`+recently+`)`)
+ WHERE receiver IN (`+receivers+`)`+requestsStopAtTheEnd+` AND noted_at`+recently+`)`)
 	}
 	for _, receiver := range d.registry.Receivers("") {
 		if subscription.Plans(receiver) {
 			branches = append(branches, newestRowsSQL(args.Param(receiver.Lane), `waybill_delivery FORCE INDEX (by_due)
- WHERE status = 'pending' AND receiver = `+args.Param(stored.PlaceholderReceiver(receiver.Key))+`
+ WHERE status = 'pending' AND receiver = `+args.Param(stored.PlaceholderReceiver(receiver.Key))+stopsAtItsEnd+`
  ORDER BY available_at DESC, id DESC`))
 		}
 	}

@@ -18,6 +18,14 @@ import (
 //
 // TestNoStatementWaitsForAProducer checks each statement.
 
+// stopsAtItsEnd is a condition for a read of a range in an index of deliveries. If the index has all columns of a statement,
+// InnoDB skips the uncommitted rows after the range before it notices the end. So each idle receiver would read the whole
+// import of another one: 100 ms for 25,000 rows, instead of 0.4. A column outside the index prevents that.
+const (
+	stopsAtItsEnd        = ` AND max_attempts >= 0`
+	requestsStopAtTheEnd = ` AND held_at <> 0` // the same for turn requests
+)
+
 // maxIDs limits the ids of a statement that locks.
 const maxIDs = 500
 

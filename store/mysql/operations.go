@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"database/sql"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -25,8 +26,9 @@ type database struct {
 	timeout time.Duration
 	bound   *boundTx // nil unless the store is inside a transaction
 
-	view        view   // empty unless calls use the side pool
-	onlySession uint64 // see ownChanges
+	pool        *sql.DB // nil unless it replaces the pool of steps
+	view        view    // empty unless calls use the side pool
+	onlySession uint64  // see ownChanges
 }
 
 // shared is what all calls of a store have in common.

@@ -83,20 +83,7 @@ func (s *step) currentRead(of selection) string {
 	return ``
 }
 
-// namedLock is the store.Key.Place of sqldb.Statement.Locks.
-const namedLock = -3
-
 func (s *step) lockNames(names []string) error {
-	s.noWait = true
-	defer func() { s.noWait = false }()
-	return s.lockKeyRows(column(names, func(name string) store.Key { return store.Key{Place: namedLock, Text: name} }))
-}
-
-// keyLock returns how a step locks the rows of keys. A relay that takes many does not wait for them, because InnoDB could
-// resolve a deadlock by ending the program's transaction.
-func (s *step) keyLock() string {
-	if s.noWait || (s.db.bound != nil && s.db.bound.noKeyWaits) {
-		return awaitLocked + ` NOWAIT`
-	}
-	return awaitLocked
+	keys := column(names, func(name string) store.Key { return store.Key{Place: namedLock, Text: name} })
+	return s.lockKeyRowsWith(keys, s.lockAtOnce)
 }

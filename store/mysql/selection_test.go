@@ -106,25 +106,6 @@ func TestNoServiceWaitsForAProducer(t *testing.T) {
 	}
 }
 
-func TestARowWithALockedKeyDelaysNoOther(t *testing.T) {
-	t.Parallel()
-	inShop(t, "mysql", func(s *shop) {
-		producer := s.begin()
-		s.fire(producer, waybill.Envelope{Event: order{Unique: "unique"}, DedupeKey: "dedupe"})
-		s.insertRows(nil, 1, `'order', '{}', 'dedupe'`)
-		s.insertRows(nil, 1, `'order', '{"Unique": "unique"}', NULL`)
-		s.insertRows(nil, 1, goodRow)
-		began := time.Now()
-		s.fireRows()
-		s.equal("rows that wait, and the time", []any{s.count(`waybill_incoming`), time.Since(began)}, []any{2, time.Duration(0)})
-
-		s.must(producer.Commit())
-		s.fireRows()
-		s.equal("rows, events and deliveries", []int{s.count(`waybill_incoming`), s.count(`waybill_event`), s.count(`waybill_delivery`)},
-			[]int{0, 3, 2})
-	})
-}
-
 func TestNoProducerWaitsForABatchOfRows(t *testing.T) {
 	t.Parallel()
 	inShop(t, "mysql", func(s *shop) {
@@ -167,6 +148,27 @@ func TestABusyProgramDoesNotReadTheSubscriptionsForEachEvent(t *testing.T) {
 		_, err := s.tryFire(producer, order{})
 		wantError(s.T, err, "read the subscriptions")
 	})
+}
+
+func TestFireNeedsNoConnectionOfTheStore(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		s.subscribe(s.crm(waybill.Options{Subscribe: true}))
+		s.must(s.store.Close())
+		producer := s.begin()
+		s.fire(producer, order{})
+		s.must(producer.Commit())
+		s.equal("placeholders", s.count(placeholders), 1)
+	})
+}
+
+func TestServicesWorkWithSafeUpdates(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		s.insertRows(nil, 3, goodRow)
+		s.fireRows()
+		s.equal("rows and events", []int{s.count(`waybill_incoming`), s.count(`waybill_event`)}, []int{0, 3})
+	}, "sql_safe_updates=1")
 }
 
 func TestTheWatchFindsPlaceholdersAndRows(t *testing.T) {

@@ -27,7 +27,6 @@ type step struct {
 	err       error    // of a statement that could not be built
 	notified  []string // lanes, for the commit
 	addsRows  bool     // makes the watch look after the commit
-	noWait    bool     // for the locks of keys
 }
 
 // bounds are the statements around the writes of a step.
@@ -62,11 +61,7 @@ func (d *database) step(ctx context.Context, f func(*step) error) error {
 
 // ownStep is step without the check and the time limit.
 func (d *database) ownStep(ctx context.Context, f func(*step) error) error {
-	pool := d.pools.steps
-	if d.view != "" {
-		pool = d.pools.side
-	}
-	conn, err := pool.Conn(ctx)
+	conn, err := cmp.Or(d.pool, d.pools.steps).Conn(ctx)
 	if err != nil {
 		return err
 	}
@@ -131,7 +126,7 @@ func (s *step) queue(statements ...sqldb.Statement) {
 		s.err = errors.Join(s.err, err)
 		for _, r := range requests {
 			if s.db.bound != nil {
-				r.text = s.db.server.Load().currentRows() + r.text
+				r.text = s.db.server.Load().ownSettings() + r.text
 			}
 			s.unsent = append(s.unsent, r)
 		}

@@ -44,12 +44,12 @@ type txState struct {
 	programs bool
 
 	// These are only for a transaction that the store has begun.
-	conn         *sql.Conn
-	unproven     bool // savepoint begunSavepoint has yet to be released
-	limitedWaits bool // see LimitLockWaits
-	noKeyWaits   bool
-	notified     []string
-	addsRows     bool
+	conn      *sql.Conn
+	unproven  bool          // savepoint begunSavepoint has yet to be released
+	lockWait  time.Duration // see LimitLockWaits
+	holdsKeys bool          // see lockBriefly
+	notified  []string
+	addsRows  bool
 }
 
 func (d *database) in(state *txState, depth int) *database {
@@ -248,29 +248,26 @@ func explainTx(err error) error {
 	return err
 }
 
-// LimitLockWaits has only two limits, because MySQL counts whole seconds. Below 100 ms, Fire does not wait for a key at
-// all. Each other wait takes a second at most. The setting belongs to the connection, so the end of the transaction
-// restores it.
+// LimitLockWaits applies the limit to keys: see lockBriefly. Each other wait takes a second at most, because MySQL has no
+// shorter limit. That setting belongs to the connection, so the end of the transaction restores it.
 func (d *database) LimitLockWaits(ctx context.Context, limit string) error {
 	length, err := time.ParseDuration(limit)
-	if err != nil || d.bound == nil || d.bound.conn == nil {
-		return err
-	}
-	d.bound.noKeyWaits = 0 < length && length < 100*time.Millisecond
 	switch {
+	case err != nil || d.bound == nil || d.bound.conn == nil:
+		return err
 	case length == 0:
 		d.restoreLockWaits(ctx)
-	case !d.bound.limitedWaits:
-		d.bound.limitedWaits = true
-		return d.control(ctx, `SET @waybill_lock_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 1`)
+	case d.bound.lockWait == 0:
+		err = d.control(ctx, `SET @waybill_lock_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 1`)
 	}
-	return nil
+	d.bound.lockWait = length
+	return err
 }
 
 // restoreLockWaits ignores its error, because then the connection is broken.
 func (d *database) restoreLockWaits(ctx context.Context) {
-	if d.bound.limitedWaits {
-		d.bound.limitedWaits = false
+	if d.bound.lockWait > 0 {
+		d.bound.lockWait = 0
 		_ = d.control(ctx, `SET innodb_lock_wait_timeout = @waybill_lock_wait`)
 	}
 }

@@ -30,7 +30,7 @@ var thisSession = expression{format: `CONNECTION_ID()`}
 
 // aside returns the store on the side pool.
 func (d *database) aside(v view) *database {
-	return &database{shared: d.shared, timeout: d.timeout, view: v}
+	return &database{shared: d.shared, timeout: d.timeout, pool: d.pools.side, view: v}
 }
 
 // hasSnapshot reports whether the store's reads can be out of date.

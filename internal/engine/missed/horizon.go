@@ -24,7 +24,7 @@ type horizon struct {
 	firstOpen  int64 // see lookAtEvents
 }
 
-// move can take the events up to checked for complete, because all watches have passed them.
+// move assumes that no event up to the id checked is uncommitted, because all watches have passed those.
 func (h *horizon) move(ctx context.Context, tables *Table, checked int64) error {
 	if err := h.look(ctx, tables, checked); err != nil || h.stuck || h.complete >= h.newest {
 		return err

@@ -76,12 +76,14 @@ func mysqlSelection(condition, ofOthers string) *sqldb.Selection {
 	}
 }
 
-// These select the placeholders of the receiver %[1]s, as those for PostgreSQL do.
+// These select the placeholders of the receiver %[1]s, as those for PostgreSQL do. For mysqlUnindexed, see stopsAtItsEnd
+// in package store/mysql.
 const (
-	mysqlPending = ` FROM ` + mysqlDueIndex + ` WHERE status = 'pending' AND receiver = %[1]s AND available_at`
-	mysqlNew     = mysqlPending + ` = ` + stored.MicrosOwnKey
-	mysqlDue     = mysqlPending + ` <= @now`
-	mysqlTimed   = mysqlPending + ` < ` + stored.MicrosOwnKey + ` AND attempts = 0`
+	mysqlPending = ` FROM ` + mysqlDueIndex + ` WHERE ` + mysqlUnindexed + `
+   AND status = 'pending' AND receiver = %[1]s AND available_at`
+	mysqlNew   = mysqlPending + ` = ` + stored.MicrosOwnKey
+	mysqlDue   = mysqlPending + ` <= @now`
+	mysqlTimed = mysqlPending + ` < ` + stored.MicrosOwnKey + ` AND attempts = 0`
 
 	// mysqlIsLate is postgresIsLate.
 	mysqlIsLate = `(available_at <= @now AND (attempts > 0 OR
