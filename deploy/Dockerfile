@@ -3,7 +3,8 @@
 #   docker build -f deploy/Dockerfile -t waybill .
 #   docker run --rm waybill bridge --help
 
-FROM golang:1.26 AS build
+# Go compiles for the other platforms of buildx, which is much faster than an emulator.
+FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 WORKDIR /src
 # go.mod has the oldest versions that work. This list has current ones, with their security fixes.
 ENV GOFLAGS=-modfile=cmd/newest.mod
@@ -13,7 +14,8 @@ RUN go mod download
 COPY . .
 # The final image has no C library.
 ENV CGO_ENABLED=0
-RUN go build -trimpath -ldflags="-s -w" -o /out/ ./cmd/bridge ./cmd/worker
+ARG TARGETARCH
+RUN GOARCH=$TARGETARCH go build -trimpath -ldflags="-s -w" -o /out/ ./cmd/bridge ./cmd/worker
 
 FROM gcr.io/distroless/static-debian13:nonroot
 COPY --from=build /out/bridge /out/worker /usr/local/bin/
