@@ -21,6 +21,7 @@ func TestListsKeepTheArchivedFacts(t *testing.T) {
 	checkArchive(t, "6de434f", "582e1afaa4c0592b4b1b9c5e78b239f6dae8bb2245ea57e022fc9ed85b713e4f")
 	checkArchive(t, "2994695", "dd486c797805b9571fb122c25ed7c423e4232b0aa798d480ee9c046abd552628")
 	checkArchive(t, "a690c3e7", "ee16ac060e1b9b49307e25e9ddd7a358af585da0a088db550607fef4c2435fea")
+	checkArchive(t, "10dd0da8", "b6085e9215bb98cd61674d78f77084f261eb9b319881ddb08d0010e2ca4c509a")
 }
 
 // corrected has the wrong results that CHANGELOG.md names, by their list.
