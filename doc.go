@@ -39,8 +39,9 @@
 //
 // # Guarantees
 //
-// An event exists if and only if its transaction committed. Every receiver runs at least once for it. A receiver
-// declared with [OnTx] writes in the transaction that records its success, so its writes happen once.
+// An event exists if and only if its transaction committed. A receiver gets it only if the firing program declares
+// that receiver, or if it subscribes: see [Options].Subscribe. It then runs at least once. A receiver declared with
+// [OnTx] writes in the transaction that records its success, so its writes happen once.
 //
 // A side effect outside the database can happen twice, because a worker can die before it records the success. Send
 // [Delivery.IdempotencyKey] to destinations that can ignore repeated requests.

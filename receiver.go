@@ -104,7 +104,7 @@ type Options struct {
 	Timeout time.Duration
 	// MaxAttempts is how many runs may fail. Defaults to 20.
 	MaxAttempts int
-	// Backoff is the wait between attempts. Defaults to 2s, doubling up to 6h: two days in all.
+	// Backoff is the wait between attempts. Defaults to 2s, doubling up to 6h: about 43 hours in all.
 	Backoff Backoff
 	// GiveUpAfter is how long runs may Defer in a row before deferrals count as attempts.
 	// Defaults to 24 hours.

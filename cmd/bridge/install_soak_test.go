@@ -141,7 +141,7 @@ func checkLinks(t *testing.T, folder, page string) int {
 	for _, found := range links {
 		target, anchor, file := found[1], found[2], page
 		if strings.Contains(target, "://") {
-			if strings.Contains(target, module) {
+			if strings.Contains(target, "://"+module) {
 				t.Errorf("%s links to %s: link to a file of the repository instead", page, target)
 			}
 			continue

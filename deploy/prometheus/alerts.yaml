@@ -144,7 +144,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Deliveries to {{ $labels.receiver }} fail
-          description: "{{ $value }} deliveries are waiting or have failed. Each is tried for about two days. `bridge errors` shows the answers."
+          description: "{{ $value }} deliveries are waiting or have failed. By default, each is tried for about 43 hours. `bridge errors` shows the answers."
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-destination-is-down
 
       # After its lease, a message is sent again, and workers waste time on the old one. Relays
