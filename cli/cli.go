@@ -173,6 +173,7 @@ func (a *app) finish() {
 	a.root.SilenceErrors, a.root.SilenceUsage = true, true
 	a.root.PersistentPreRunE = a.begin
 	renameExamples(a.root)
+	setUsage(a.root)
 }
 
 func renameExamples(cmd *cobra.Command) {

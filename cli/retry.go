@@ -25,20 +25,23 @@ func (a *app) retryCommand() *cobra.Command {
 		Short: "Send failed deliveries again",
 		Long: `Send failed deliveries again, the oldest first. They get all their attempts again.
 
-Select them by id or with flags. An ID is the number of a delivery, or the id of an Asynq
-task. "event 4711" and "task 4711" say what a number is. With --now, the command also takes
-the pending deliveries that wait for their next attempt. With --status it takes only that
-status. It takes a task that was deleted in Asynq only by its id.
+Usually you give --receiver, after its destination has been repaired. Add --now to include
+the deliveries that still wait for their next attempt.
 
-A delivery that is scheduled for later keeps its time, even if it was cancelled. With
---early or --status scheduled it is due now.
+An ID is the number of a delivery, or the id of an Asynq task. "event 4711" and "task 4711"
+say what a number is. A task that was deleted in Asynq is retried only by its id.
 
-With --lost it frees the runs of killed workers, which otherwise wait for the end of their
-leases. A worker that is only cut off from the database could still be running them.
+--wait sends only the oldest delivery that waits or has failed, and prints the answer. This
+shows whether a destination works again.
 
-With --wait it sends only one delivery, the oldest that waits or has failed, and prints the
-answer. This shows whether a destination works again.`,
-		Example: `  bridge retry --receiver crm.notify --since 06:33 --rate 20/s
+A delivery that is scheduled for later keeps its time, even if it was cancelled. With --early
+or --status scheduled it is due now.
+
+--lost frees the runs of killed workers, which otherwise wait for the end of their leases. A
+worker that is only cut off from the database could still be running them.`,
+		Example: `  bridge retry --receiver crm.notify --now
+  bridge retry 4711
+  bridge retry --receiver crm.notify --since 06:33 --rate 20/s
   bridge retry --wait --receiver crm.notify`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := r.check(args); err != nil {

@@ -47,17 +47,18 @@ func (a *app) sizeCommand() *cobra.Command {
 		Short: "Calculate the slots, the rate and the leases that a load needs",
 		Long: `Calculate the slots that a load needs, when its backlog ends, and how long arrivals wait.
 
+Usually you give --run, with --arrivals for steady traffic, or with --backlog and --within.
+--live measures these on a running lane, and also advises each receiver's Lease and Timeout.
+Flags override the measured values.
+
 By default a relay has a window: the backlog waits in the database, and the default queue
 lease is long enough. With --no-window the backlog waits in the queue. If the lease expires
 first, a row is enqueued again, and a worker spends --stale-cost on the first message.
 
---live measures a running lane, and also advises each receiver's Lease and Timeout. Flags
-override the measured values.
-
 With --check the exit status is 0 if the queue lease is long enough, 4 if less than a fifth
 of it is left, 5 if it is too short or the slots are too few for --within, and 6 if there is
 no result. With --live it judges the relays as they run, and otherwise relays with --no-window.`,
-		Example: `  bridge size --arrivals 50/s --run 1s --receiver-count 3
+		Example: `  bridge size --arrivals 50/s --run 1s
   bridge size --backlog 200000 --arrivals 20/s --p50 1s --p99 20s --within 6h
   bridge size --backlog 100000 --run 300ms --rate-limit 20/s --within 1h
   bridge size --outage 1h --arrivals 20/s --run 500ms --slots 20
