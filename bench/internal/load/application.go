@@ -56,6 +56,32 @@ func (l Load) Drain(ctx context.Context, s system.System) (Sample, error) {
 	})
 }
 
+// Through measures from the first business transaction to the last run, while both work at full speed.
+func (l Load) Through(ctx context.Context, s system.System) (Sample, error) {
+	return l.measure(ctx, func(ctx context.Context, r *run) (sample Sample, err error) {
+		jobs := newCountdown(l.Jobs)
+		app, err := r.open(ctx, s, jobs.count)
+		if err != nil {
+			return nil, err
+		}
+		err = during(ctx, app.Serve, func(ctx context.Context) (err error) {
+			sleep(ctx, 2*time.Second) // the system starts
+			sample, err = r.sample(ctx, func() (time.Duration, error) {
+				began := time.Now()
+				if err := r.placeOrders(ctx, app); err != nil {
+					return 0, err
+				}
+				if err := jobs.wait(ctx); err != nil {
+					return 0, err
+				}
+				return jobs.endedAt.Sub(began), nil
+			})
+			return err
+		})
+		return sample, err
+	})
+}
+
 // steadyRate is the transactions per second of an ordinary application. Steps then have no batches.
 const steadyRate = 100
 

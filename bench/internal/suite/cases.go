@@ -27,7 +27,7 @@ const (
 // cases returns all cases, first those of an ordinary application.
 func (c *config) cases(forwarders []system.System) []benchCase {
 	all := []benchCase{
-		c.steadyRate(), c.fire(), c.outboxNetwork(),
+		c.steadyRate(), c.fire(), c.through(), c.outboxNetwork(),
 		c.outboxEmpty("outbox-empty", appSlots, 0.22), c.outboxEmpty("outbox-100", 100, 0.65),
 		c.local(appSlots, 1.7), c.local(100, 1.35),
 		c.fireToRun("latency", load.Asynq, load.RabbitMQ), c.idleRequests(), c.rabbitMQ(forwarders),
@@ -69,6 +69,14 @@ func (c *config) fire() benchCase {
 			faster(system.Local, system.PlainSQL, 0.95), faster(system.AsynqOutbox, system.Local, 0.9),
 			faster(system.Local, system.River, 1.55), faster(system.AsynqOutbox, system.River, 1.35),
 		},
+	}
+}
+
+func (c *config) through() benchCase {
+	return benchCase{
+		name: "through", title: "from the business transaction to the run, 8 connections, 10 slots, empty runs",
+		rows:  c.systems(load.Load.Through, c.load(appJobs, appSlots), system.Local, system.River, system.AsynqOutbox, system.Asynq),
+		goals: []goal{faster(system.Local, system.River, 0), faster(system.AsynqOutbox, system.Asynq, 0)},
 	}
 }
 
