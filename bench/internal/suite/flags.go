@@ -28,7 +28,7 @@ type config struct {
 	selected              []benchCase
 }
 
-const defaultCases = "steady,fire,outbox-network,outbox-empty,outbox-100,local,latency,idle,rabbitmq,ideal,mysql"
+const defaultCases = "steady,fire,through,outbox-network,outbox-empty,outbox-100,local,latency,idle,rabbitmq,ideal,mysql"
 
 func parse(args []string, stderr io.Writer, forwarders []system.System) (*config, error) {
 	c := &config{slots: []int{laneSlots}, base: load.Load{

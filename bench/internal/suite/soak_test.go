@@ -27,8 +27,8 @@ func TestShortRuns(t *testing.T) {
 		args, cases string
 		comparisons int
 	}{
-		{"-slots 4 -no-window", "steady fire outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
-			"mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 30},
+		{"-slots 4 -no-window", "steady fire through outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
+			"mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 32},
 		{"-backends", "backends-rate backends-latency", 1},
 		{"-cases local-10,latency -only river,waybill-asynq -payloads " + file(t, "{}\r\n\n[1]"), "local-10 latency", 0},
 	} {

@@ -61,12 +61,12 @@ func TestRollingUpgrade(t *testing.T) {
 	b.equal("backlog", b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'backlog'"), []string{"1000000"})
 }
 
-// Programs of release 0.6.0 are replaced one by one, with a rollback in between.
+// Programs of release 0.7.0 are replaced one by one. The tables are migrated under load, and a rollback follows that.
 func TestRollingUpgradeOnEachQueue(t *testing.T) {
-	released, current := setup(t, "postgres").buildBoth("shop", "a690c3e7")
+	released, current := setup(t, "postgres").buildBoth("shop", "10dd0da8")
 	for _, queue := range []string{"asynq", "river", "local", "rabbitmq"} {
 		t.Run(queue, func(t *testing.T) {
-			b := setup(t, "postgres").load("6-a690c3e7")
+			b := setup(t, "postgres").load("6-a690c3e7") // 0.7.0 has the same format
 			backend, awaitMessages := queue, func() {}
 			if queue == "rabbitmq" {
 				backend = services.RabbitMQ(t)
@@ -74,7 +74,10 @@ func TestRollingUpgradeOnEachQueue(t *testing.T) {
 			}
 			start := b.shops(backend)
 			older, newer := start(released), start(released)
-			for _, program := range []string{current, released, current, current} {
+			for i, program := range []string{current, released, current, current} {
+				if i == 1 {
+					b.equal("the migration has changed the tables", b.migrate(), true)
+				}
 				b.stop(older)
 				older, newer = newer, start(program)
 			}
