@@ -27,7 +27,7 @@ type pools struct {
 	// side serves calls inside a transaction, which must not wait for a connection behind calls that wait for that
 	// transaction. So its statements never wait for one.
 	side *sql.DB
-	// subscriptions is for the read of each Fire, which must not wait behind searches or for a new connection.
+	// subscriptions is for the read of each Fire, which must not wait behind the searches of side.
 	subscriptions *sql.DB
 	// transactions has the settings of the program's DSN, because receivers and targets functions run their queries there.
 	// It has no limit, because workers have their slots.
@@ -85,10 +85,8 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 	}
 	long := rows.LongTimeout(timeout)
 	abandoned := seconds(max(long, 2*idleTime))
-	subscriptions := open(ownConns, 1, fmt.Sprintf(ownSettingsSQL, seconds(timeout), seconds(2*lifetime), seconds(long)))
-	subscriptions.SetConnMaxIdleTime(0)
 	return &pools{
-		subscriptions: subscriptions,
+		subscriptions: open(ownConns, 1, fmt.Sprintf(ownSettingsSQL, seconds(timeout), abandoned, seconds(long))),
 		config:        config,
 		steps:         open(ownConns, stepConns, fmt.Sprintf(ownSettingsSQL, seconds(timeout), abandoned, seconds(long))),
 		side:          open(ownConns, sideConns, fmt.Sprintf(ownSettingsSQL, seconds(sideLockWait), abandoned, seconds(long))),

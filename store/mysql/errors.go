@@ -23,10 +23,6 @@ const (
 	errLockTimeout = 1205
 	errDeadlock    = 1213
 	errNoSavepoint = 1305
-
-	// A statement has reached its time limit.
-	errTimeInMariaDB = 1969
-	errTimeInMySQL   = 3024
 )
 
 // kinds has the errors that are not a sqldb.BadRequest.
@@ -47,7 +43,7 @@ var kinds = map[sqldb.ErrorKind][]uint16{
 		1047, 1053, 1927, 4031, // a shutdown, or a connection that the server has ended
 		1158, 1159, 1160, 1161, // the network
 		1180, 1206, 1637, 3101, // a commit, and the room for locks and transactions
-		1317, errTimeInMariaDB, errTimeInMySQL, // an interrupted statement
+		1317, 1969, 3024, // an interrupted statement
 	},
 }
 

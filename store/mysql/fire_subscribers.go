@@ -57,7 +57,14 @@ func (s *step) readSubscribers(known *subscription.Subscribers) (*subscription.S
 	if err != nil || revision[0] == known.Revision {
 		return known, err
 	}
-	all, err := query(s, subscription.ScanRow, subscription.SelectRows(s.db)+limitSQL(math.MaxInt32)) // overrides sql_select_limit
+	all, err := query(s, subscription.ScanRow, subscription.SelectRows(s.db))
+	return subscription.NewSubscribers(all), err
+}
+
+// lockSubscribers reads them in the transaction. Only a read with a lock sees the rows that are newer than its snapshot.
+func (s *step) lockSubscribers() (*subscription.Subscribers, error) {
+	text := subscription.SelectRows(s.db) + limitSQL(math.MaxInt32) // the program can have set sql_select_limit
+	all, err := query(s, subscription.ScanRow, text+s.db.lockSQL(sqldb.ShareLock))
 	return subscription.NewSubscribers(all), err
 }
 
@@ -71,8 +78,8 @@ func (s *step) deliveriesOf(plans []*waybill.Plan, hasOrderedKeys bool) (all []n
 	}
 	if subscription.CanHavePlaceholders(plans) {
 		known, err = s.db.subscribers(s.ctx, since)
-		if err != nil { // the snapshot is better than a failed transaction, as when the program has used up the connections
-			known, err = s.readSubscribers(&subscription.Subscribers{})
+		if err != nil { // as when the program has used up the server's connections
+			known, err = s.lockSubscribers()
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the subscriptions: %w", err)

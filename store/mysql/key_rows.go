@@ -40,8 +40,8 @@ const keyTries = 10
 
 // lockKeyRows locks keys sorted as text, because a program can sort its calls in the same way.
 func (s *step) lockKeyRows(keys []store.Key) error {
-	if s.db.bound != nil && s.db.bound.lockWait > 0 {
-		return s.lockKeyRowsWith(keys, s.lockBriefly)
+	if s.db.bound != nil && s.db.bound.waitsForNoKey() {
+		return s.lockKeyRowsWith(keys, s.lockAtOnce)
 	}
 	return s.lockKeyRowsWith(keys, func(ids []int64) (bool, error) { return s.lockAll(ids, awaitLocked) })
 }
@@ -104,27 +104,6 @@ func (s *step) lockAtOnce(ids []int64) (bool, error) {
 	if !locked && err == nil {
 		err = errKeyInUse
 	}
-	return locked, err
-}
-
-// lockBriefly is for a transaction with LimitLockWaits. It waits only while it holds no key, because InnoDB finds a
-// deadlock at once, and could end the program's transaction. Without any wait it would never get a busy key.
-func (s *step) lockBriefly(ids []int64) (bool, error) {
-	tx := s.db.bound
-	locked, err := s.lockAtOnce(ids)
-	if errors.Is(err, errKeyInUse) && len(ids) == 1 && !tx.holdsKeys {
-		// The limit for locks counts whole seconds, so this limits the statement.
-		limited := fmt.Sprintf(`SELECT /*+ MAX_EXECUTION_TIME(%d) */`, tx.lockWait.Milliseconds())
-		if s.db.server.Load().isMariaDB {
-			limited = fmt.Sprintf(`SET STATEMENT max_statement_time = %g FOR SELECT`, tx.lockWait.Seconds())
-		}
-		var found []int64
-		found, err = query(s, scan.One[int64], limited+` id FROM waybill_key WHERE id = $1`+awaitLocked, ids[0])
-		if locked = len(found) > 0; numberOf(err) == errTimeInMySQL || numberOf(err) == errTimeInMariaDB {
-			err = errKeyInUse
-		}
-	}
-	tx.holdsKeys = tx.holdsKeys || locked || len(ids) > 1
 	return locked, err
 }
 

@@ -153,9 +153,9 @@ func TestABusyProgramDoesNotReadTheSubscriptionsForEachEvent(t *testing.T) {
 func TestFireNeedsNoConnectionOfTheStore(t *testing.T) {
 	t.Parallel()
 	inShop(t, "mysql", func(s *shop) {
+		producer := s.begin() // its snapshot lacks the subscription
 		s.subscribe(s.crm(waybill.Options{Subscribe: true}))
 		s.must(s.store.Close())
-		producer := s.begin()
 		s.fire(producer, order{})
 		s.must(producer.Commit())
 		s.equal("placeholders", s.count(placeholders), 1)

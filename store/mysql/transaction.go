@@ -44,12 +44,11 @@ type txState struct {
 	programs bool
 
 	// These are only for a transaction that the store has begun.
-	conn      *sql.Conn
-	unproven  bool          // savepoint begunSavepoint has yet to be released
-	lockWait  time.Duration // see LimitLockWaits
-	holdsKeys bool          // see lockBriefly
-	notified  []string
-	addsRows  bool
+	conn     *sql.Conn
+	unproven bool          // savepoint begunSavepoint has yet to be released
+	lockWait time.Duration // see LimitLockWaits
+	notified []string
+	addsRows bool
 }
 
 func (d *database) in(state *txState, depth int) *database {
@@ -248,8 +247,12 @@ func explainTx(err error) error {
 	return err
 }
 
-// LimitLockWaits applies the limit to keys: see lockBriefly. Each other wait takes a second at most, because MySQL has no
-// shorter limit. That setting belongs to the connection, so the end of the transaction restores it.
+// waitsForNoKey is for the limits with which a relay keeps out of deadlocks. Even a short wait would not do that, because
+// InnoDB finds a deadlock at once, and can end the program's transaction.
+func (t *txState) waitsForNoKey() bool { return 0 < t.lockWait && t.lockWait < 100*time.Millisecond }
+
+// LimitLockWaits waits for a second at most, because MySQL has no shorter limit: see also waitsForNoKey. The setting
+// belongs to the connection, so the end of the transaction restores it.
 func (d *database) LimitLockWaits(ctx context.Context, limit string) error {
 	length, err := time.ParseDuration(limit)
 	switch {

@@ -43,27 +43,23 @@ func TestARowWithALockedKeyDelaysNoOther(t *testing.T) {
 		[]int{0, 3, 2})
 }
 
-// A relay must join the queue of a lock, or it would never get a key that producers use all the time.
-func TestARelayWaitsOnlyForItsFirstKey(t *testing.T) {
+// A schedule must join the queue of each lock, or it would never get a key that producers use all the time. A planner must
+// not, because it holds rows that a producer may cancel.
+func TestOnlyALongLimitWaitsForKeys(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
 	s.fire(s.begin(), deduped("busy"))
-	fire := func(limit string, keys ...string) (took time.Duration) {
-		err := s.store.Transaction(s.ctx, "", func(ctx context.Context, _ any, in store.Store) (err error) {
-			s.must(port.Of(in).Tables().LimitLockWaits(ctx, limit))
-			for _, key := range keys {
-				began := time.Now()
-				_, err = in.FireAll(ctx, deduped(key))
-				took = time.Since(began)
-			}
-			return err
-		})
-		s.equal(fmt.Sprint("the kind of ", err), sqldb.KindOf(err), sqldb.LockTimeout)
-		wantError(t, err, "another transaction holds") // and not the server's limit of a second
-		return took
+	for limit, want := range map[string]string{"5ms": "another transaction holds", "250ms": "Lock wait timeout"} {
+		for _, events := range [][]any{{deduped("busy")}, {deduped("a"), deduped("busy")}} {
+			err := s.store.Transaction(s.ctx, "", func(ctx context.Context, _ any, in store.Store) error {
+				s.must(port.Of(in).Tables().LimitLockWaits(ctx, limit))
+				_, err := in.FireAll(ctx, events...)
+				return err
+			})
+			s.equal(fmt.Sprint("the kind of ", err), sqldb.KindOf(err), sqldb.LockTimeout)
+			wantError(t, err, want)
+		}
 	}
-	s.equal("it has waited", fire("50ms", "busy") >= 50*time.Millisecond, true)
-	fire("1h", "free", "busy")
 }
 
 // The rows of the import follow those of the idle receivers in the index.
