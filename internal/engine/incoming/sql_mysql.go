@@ -20,11 +20,12 @@ var mysql = statements{
 	deleteDone:  mysqlDelete + ` WHERE id IN (@ids) AND ` + mysqlUnindexed,
 	fail:        `UPDATE waybill_incoming SET error = @error, retry_at = @now + @wait WHERE id = @id`,
 
+	// A producer can have written NULL as inserted_at.
 	state: `
 SELECT w.n, w.since, f.n, f.since, (SELECT error FROM waybill_incoming WHERE id = f.first_id)
-  FROM (SELECT count(*) AS n, min(inserted_at) AS since
+  FROM (SELECT count(*) AS n, min(COALESCE(inserted_at, @now)) AS since
           FROM (SELECT inserted_at` + mysqlByRetry + `retry_at IS NULL ORDER BY id LIMIT @limit) AS waiting) AS w,
-       (SELECT count(*) AS n, min(inserted_at) AS since, min(id) AS first_id
+       (SELECT count(*) AS n, min(COALESCE(inserted_at, @now)) AS since, min(id) AS first_id
           FROM (SELECT id, inserted_at` + mysqlByRetry + `retry_at IS NOT NULL LIMIT @limit) AS failed) AS f`,
 
 	rows: `
