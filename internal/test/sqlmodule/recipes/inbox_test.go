@@ -46,7 +46,7 @@ func TestInboxWritesOnceAfterRedelivery(t *testing.T) {
 		reg := waybill.NewRegistry()
 		waybill.Declare[OrderPlaced](reg, "order.placed")
 		waybill.OnTx(reg, "order.book", func(ctx context.Context, tx *sql.Tx, order OrderPlaced) error {
-			_, err := tx.ExecContext(ctx, "INSERT INTO booking VALUES ($1)", order.ID)
+			_, err := tx.ExecContext(ctx, fmt.Sprintf("INSERT INTO booking VALUES (%d)", order.ID))
 			if err == nil && waybill.DeliveryFrom(ctx).Attempt == 1 {
 				return errors.New("the first attempt fails after its write")
 			}
