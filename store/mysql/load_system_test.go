@@ -41,7 +41,9 @@ func TestProducersUnderLoad(t *testing.T) {
 			}
 			others.Go(func() { s.disturb(ctx) })
 
-			var serial, newest, cancels atomic.Int64
+			var serial, cancels atomic.Int64
+			var newest atomic.Pointer[firedOrder]
+			newest.Store(&firedOrder{event: order{}})
 			for p := range 8 {
 				producers.Go(func() {
 					random := rand.New(rand.NewPCG(1, uint64(p)))
@@ -74,8 +76,14 @@ func TestProducersUnderLoad(t *testing.T) {
 	}
 }
 
-// produce runs one transaction. A fifth of them cancel the newest event first, and a fifth roll back.
-func (s *shop) produce(random *rand.Rand, event waybill.Envelope, newest, cancels *atomic.Int64) error {
+type firedOrder struct {
+	id    int64
+	event any
+}
+
+// produce runs one transaction. A fifth of them replace the newest event, and a fifth roll back. A replacement has the
+// unique key that its cancel has locked, because two transactions that lock two keys in opposite order would deadlock.
+func (s *shop) produce(random *rand.Rand, event waybill.Envelope, newest *atomic.Pointer[firedOrder], cancels *atomic.Int64) error {
 	tx, err := s.pool.Begin()
 	if err != nil {
 		return err
@@ -86,7 +94,9 @@ func (s *shop) produce(random *rand.Rand, event waybill.Envelope, newest, cancel
 	}
 	var cancelled int
 	if random.IntN(5) == 0 {
-		filter := store.Filter{Events: []int64{newest.Load()}}
+		replaced := newest.Load()
+		event.Event = replaced.event
+		filter := store.Filter{Events: []int64{replaced.id}}
 		if cancelled, _, err = ops.Cancel(s.ctx, s.store.WithTx(waybill.FromSQL(tx)), filter, ops.Action{By: "shop"}); err != nil {
 			return err
 		}
@@ -95,7 +105,8 @@ func (s *shop) produce(random *rand.Rand, event waybill.Envelope, newest, cancel
 	if err == nil {
 		_, err = tx.Exec(`INSERT INTO fired VALUES (?, ?)`, id, event.DedupeKey)
 	}
-	if err != nil && !errors.Is(err, waybill.ErrDuplicate) {
+	isDuplicate := errors.Is(err, waybill.ErrDuplicate)
+	if err != nil && !isDuplicate {
 		return err
 	}
 	time.Sleep(time.Duration(random.IntN(5)) * time.Millisecond)
@@ -105,7 +116,9 @@ func (s *shop) produce(random *rand.Rand, event waybill.Envelope, newest, cancel
 	if err := tx.Commit(); err != nil {
 		return err
 	}
-	newest.Store(id)
+	if !isDuplicate {
+		newest.Store(&firedOrder{id, event.Event})
+	}
 	cancels.Add(int64(cancelled))
 	return nil
 }
