@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/port"
 	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
 )
@@ -28,6 +29,10 @@ func newShopOnOwnServer(t *testing.T, reg *waybill.Registry, settings ...string)
 
 func TestARowWithALockedKeyDelaysNoOther(t *testing.T) {
 	t.Parallel()
+	bubble.Test(t, testRowWithALockedKey) // a batch of rows has only 4 s
+}
+
+func testRowWithALockedKey(t *testing.T) {
 	s := newShopOnOwnServer(t, shopReceivers(), "--innodb-rollback-on-timeout=ON")
 	producer := s.begin()
 	s.fire(producer, waybill.Envelope{Event: order{Unique: "unique"}, DedupeKey: "dedupe"})
