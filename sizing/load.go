@@ -10,6 +10,10 @@
 //
 // [Slots] calculates the slots for a deadline, and [Predict] the effects of a lease that is too short. [Simulate]
 // simulates a lane, with or without failures. [Observe] evaluates measurements of a running lane.
+//
+// Answers have no jumps: if a tenth of the capacity is free, 0.1 % more arrivals change no time by more than 5 % of
+// the answer's longest time, apart from rounding to whole rows, slots and leases. If arrivals take the whole capacity,
+// [Size] returns [ErrArrivals].
 package sizing
 
 import (
