@@ -74,10 +74,16 @@ func BrokerOf(t testing.TB, amqpURL string) *Broker {
 	return &Broker{t: t, url: u, api: api, vhost: strings.TrimPrefix(u.Path, "/")}
 }
 
+// listing lets one test at a time list connections. The first request to a new server starts the plugin's cache, and a
+// second request at that moment fails with status 500.
+var listing sync.Mutex
+
 // CloseConnections closes the connections with names that end in suffix, and returns their
 // number. RabbitMQ may not list new connections yet.
 func (b *Broker) CloseConnections(suffix string) int {
 	b.t.Helper()
+	listing.Lock()
+	defer listing.Unlock()
 	var list []struct {
 		Name       string `json:"name"`
 		Properties struct {
