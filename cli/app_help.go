@@ -25,7 +25,7 @@ func globalFlagsOf(cmd *cobra.Command) []string {
 		return slices.Concat(readerFlags, notifyFlags)
 	}
 	switch path := strings.Fields(cmd.CommandPath())[1:]; {
-	case slices.Contains([]string{"version", "health", "help", "completion"}, path[0]):
+	case slices.Contains([]string{"version", "health", "help", "completion", "simulate"}, path[0]):
 		return nil
 	case path[0] == "demo":
 		return logFlags
@@ -41,10 +41,8 @@ func globalFlagsOf(cmd *cobra.Command) []string {
 	return readerFlags
 }
 
-// notifyingCommands can make deliveries due.
-var notifyingCommands = []string{
-	"fire", "retry", "replay", "cancel", "pause", "resume", "limit", "incoming retry", "batches cancel",
-}
+// notifyingCommands can make deliveries due, and then notify the relays.
+var notifyingCommands = []string{"fire", "retry", "replay", "cancel", "pause", "resume", "limit", "batches cancel"}
 
 // flagGroup is a heading in the help of a command, with the names of its flags.
 type flagGroup struct {

@@ -38,6 +38,7 @@ func TestHelpListsEachOwnFlagOnceAndOnlyUsefulGlobalOnes(t *testing.T) {
 		for command, want := range map[string]string{
 			"version": "", "completion bash": "", "migrate": "store backend", "list": "store receivers",
 			"retry": "store receivers poll-only", "status": "store receivers backend", "run": "store receivers backend poll-only",
+			"simulate": "", "incoming retry": "store receivers",
 		} {
 			var got []string
 			for _, flag := range []string{"store", "receivers", "backend", "poll-only"} {
