@@ -10,15 +10,6 @@ mkdir dist
 GOFLAGS="$(go env GOFLAGS) -modfile=cmd/newest.mod"
 export GOFLAGS CGO_ENABLED=0
 
-# Licences of the dependencies require their text alongside a program.
-licences() {
-	list='{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}} {{.Dir}}{{end}}{{end}}'
-	{ echo "Go $(go env GOROOT)"; go list -deps -f "$list" ./cmd/... | sort -u; } | while read -r module folder; do
-		printf '\n%s\n\n' "=== $module"
-		cat "$folder"/LICENSE* "$folder"/COPYING* "$folder"/NOTICE* 2>/dev/null || true
-	done
-}
-
 # The manual links to examples and code, so the archive has all files of the commit. They are in the folder source,
 # because the repository's folders bridge and worker would collide with the two programs. page prints a page for the
 # top of the archive, and changes its relative links (outside blocks of code) so that they lead into that folder.
@@ -42,7 +33,7 @@ for platform in "$@"; do
 	*+dirty) name=waybill-v$release+dirty-$GOOS-$GOARCH ;;
 	*) name=waybill-v$release-$GOOS-$GOARCH ;;
 	esac
-	licences >dist/files/LICENSES
+	cmd/licences.sh >dist/files/LICENSES
 	page README.md >dist/files/README.md
 	page CHANGELOG.md >dist/files/CHANGELOG.md
 	git archive --format=tar.gz -o "dist/$name.tar.gz" --prefix="$name/" \

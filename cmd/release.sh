@@ -45,7 +45,8 @@ build() {
 publish() {
 	[ -f dist/NOTES.md ] || fail "dist/ has no release: run 'cmd/release.sh build $tag' first"
 	docker buildx build -f deploy/Dockerfile --platform linux/amd64,linux/arm64 -t "$1:$release" --push .
-	gh release create "$tag" --verify-tag --title "Waybill $release" --notes-file dist/NOTES.md \
+	{ echo "The image is \`$1:$release\`."; cat dist/NOTES.md; } >dist/PAGE.md
+	gh release create "$tag" --verify-tag --title "Waybill $release" --notes-file dist/PAGE.md \
 		dist/waybill-"$tag"-*.tar.gz dist/SHA256SUMS
 }
 

@@ -1,4 +1,4 @@
-# An image with only both programs. Build it in the root of the repository:
+# An image with only both programs and their licences. Build it in the root of the repository:
 #
 #   docker build -f deploy/Dockerfile -t waybill .
 #   docker run --rm waybill bridge --help
@@ -16,8 +16,10 @@ COPY . .
 ENV CGO_ENABLED=0
 ARG TARGETARCH
 RUN GOARCH=$TARGETARCH go build -trimpath -ldflags="-s -w" -o /out/ ./cmd/bridge ./cmd/worker
+RUN GOARCH=$TARGETARCH cmd/licences.sh >/out/LICENSES
 
 FROM gcr.io/distroless/static-debian13:nonroot
 COPY --from=build /out/bridge /out/worker /usr/local/bin/
+COPY --from=build /src/LICENSE /out/LICENSES /usr/share/doc/waybill/
 USER nonroot:nonroot
 CMD ["bridge", "--help"]

@@ -4,8 +4,8 @@
 #   kubectl create -f deploy/kubernetes-migrate.yaml      # before each release; wait until it is complete
 #   kubectl apply -f deploy/kubernetes.yaml
 #
-# Build the image with deploy/Dockerfile, and replace `waybill` by its name in your
-# registry. Only Kubernetes and Prometheus should reach the admin port.
+# Replace the image `waybill` by that of a tagged release, or by your own build of
+# deploy/Dockerfile. Only Kubernetes and Prometheus should reach the admin port.
 apiVersion: v1
 kind: ConfigMap
 metadata:

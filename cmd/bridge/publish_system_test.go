@@ -74,6 +74,7 @@ func TestReleaseScript(t *testing.T) {
 		"2026-01-31. It brings [batches]("+files+"docs/batches.md#limits), [as promised]("+files+
 			"CHANGELOG.md#what-stays) and [this](https://example.com/a).\n\nEND", true)
 	run("cmd/release.sh publish v1.2.3 example.com/image", "-t example.com/image:1.2.3 --push .\n"+
-		"gh release create v1.2.3 --verify-tag --title Waybill 1.2.3 --notes-file dist/NOTES.md dist/"+name+
+		"gh release create v1.2.3 --verify-tag --title Waybill 1.2.3 --notes-file dist/PAGE.md dist/"+name+
 		".tar.gz dist/SHA256SUMS", true)
+	run("cat dist/PAGE.md", "The image is `example.com/image:1.2.3`.\n\n2026-01-31. It brings", true)
 }
