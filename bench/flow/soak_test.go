@@ -11,7 +11,7 @@ import (
 
 func TestAllCases(t *testing.T) {
 	t.Run("postgres", func(t *testing.T) { testAllCases(t, "", 96) })
-	t.Run("mysql", func(t *testing.T) { testAllCases(t, "--mysql", 70) })
+	t.Run("mysql", func(t *testing.T) { testAllCases(t, "--mysql", 71) })
 }
 
 func testAllCases(t *testing.T, flags string, figures int) {
