@@ -25,7 +25,8 @@ func OwnMySQL(t testing.TB, flags ...string) *Server {
 	s, password := own(t, program, nil), random(12)
 	account, err := user.Current()
 	must(t, err)
-	common := []string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--user=" + account.Username}
+	// A server that starts deletes all temporary tables in its tmpdir, including those of other servers.
+	common := []string{"--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--tmpdir=" + s.dir, "--user=" + account.Username}
 	if filepath.Base(program) == "mariadbd" {
 		must(t, runIn(s.dir, nil, installDBProgram(), append(common, "--skip-test-db")...))
 	} else {

@@ -34,6 +34,7 @@ postgres_start() {
 			-E UTF8 --locale=C.UTF-8 -N >"$dir/log" 2>&1 || return 1
 	fi
 	# These settings allow many tests at the same time.
+	# A server that starts deletes all temporary tables in its tmpdir, so it must not share that folder.
 	cat >"$data/postgresql.conf" <<-CONF
 		listen_addresses = '127.0.0.1'
 		port = $port
@@ -86,6 +87,7 @@ mariadb_start() {
 	cat >"$dir/my.cnf" <<-CONF
 		[mariadbd]
 		datadir = $dir/data
+		tmpdir = $dir
 		bind_address = 127.0.0.1
 		port = $port
 		socket = $dir/socket
