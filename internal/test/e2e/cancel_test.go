@@ -57,11 +57,15 @@ func raceCancels(b *testBundle, orders int) {
 	random := rand.New(rand.NewPCG(1, 2))
 	cancelledAt := map[int64]time.Time{}
 	owed := func() int { return b.count(`SELECT count(*) FROM waybill.delivery`) }
-	for kills, began := 2, time.Now(); owed() > 0; time.Sleep(10 * time.Millisecond) {
-		if time.Since(began) > 5*time.Minute {
-			b.Fatalf("%d deliveries are still owed", owed())
+	kills, fewest, progressAt := 2, owed(), time.Now()
+	for ; fewest > 0; time.Sleep(10 * time.Millisecond) {
+		if n := owed(); n < fewest {
+			fewest, progressAt = n, time.Now()
 		}
-		if kills > 0 && owed() < kills*orders*2/3 {
+		if time.Since(progressAt) > 3*time.Minute {
+			b.Fatalf("%d deliveries are still owed, and none has settled for 3 minutes", fewest)
+		}
+		if kills > 0 && fewest < kills*orders*2/3 {
 			kills--
 			worker.Kill()
 			worker = b.start("shop", "worker", "--slots", "4")
