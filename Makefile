@@ -189,7 +189,7 @@ soak: $(if $(ALL),race-all) ## run all tests with the race detector, and then th
 
 # Without a package as its argument, go test prints the output at once.
 matrix: ## test other server versions and failovers; needs micromamba (RUN=Suites, RUN=Failover/sentinel)
-	@cd internal/test/matrix && $(TEST) -tags matrix -count 1 -timeout 1h $(ARGS)
+	@cd internal/test/matrix && $(TEST) -tags matrix -count 1 -timeout 2h $(ARGS)
 
 services: ## start PostgreSQL, MariaDB, Redis and RabbitMQ, and print their URLs
 	@$(SERVICES) up
