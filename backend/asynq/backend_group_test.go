@@ -91,7 +91,7 @@ func TestIdleLanesShareOnePoll(t *testing.T) {
 func TestIdleProcessSendsFewCommands(t *testing.T) {
 	t.Parallel()
 	count := func(t *testing.T, server *miniredis.Miniredis) {
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute + time.Millisecond) // a round of polls at the exact start or end would count by chance
 		var mu sync.Mutex
 		commands, total := map[string]int{}, 20 // go-redis checks its subscription every 3 s
 		server.Server().SetPreHook(func(_ *miniserver.Peer, command string, _ ...string) bool {
