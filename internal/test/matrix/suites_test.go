@@ -12,14 +12,16 @@ import (
 
 // TestSuites runs the tests of the adapters, with storetest and backendtest, on each version.
 func TestSuites(t *testing.T) {
-	// conda-forge has no PgBouncer, so only `make test-system` runs its tests.
-	onPostgres := []string{"-skip", "Pooler|PgBouncer", "./store/postgres", "./store/internal/turns", "./backend/river"}
+	// conda-forge has no PgBouncer, so only `make test-system` runs its tests. The subtests for MySQL, on the second
+	// or third level, have their own suites.
+	const skipped = "-skip=Pooler|PgBouncer|/^mysql$|//^mysql$"
+	onPostgres := []string{"./store/postgres", "./store/internal/turns", "./backend/river"}
 	onRedis := []string{"./backend/asynq", "./internal/connect/redisconn"}
 	for _, suite := range []struct {
 		name     string
 		packages []string
 		start    func(*testing.T) // the queue's server
-		args     []string
+		tested   []string
 	}{
 		{"postgres-13", []string{oldestPostgres}, nil, onPostgres},
 		{"postgres-newest", []string{newestPostgres}, nil, onPostgres},
@@ -32,12 +34,14 @@ func TestSuites(t *testing.T) {
 			version, began := use(t, suite.packages...)[0], time.Now()
 			defer func() { suites.add(!t.Failed(), "%s\t%s\t%.0f s", suite.name, version, time.Since(began).Seconds()) }()
 			t.Setenv("WAYBILL_TEST_POSTGRES", startPostgres(t).URL)
+			t.Setenv("WAYBILL_TEST_MYSQL", "")
 			t.Setenv("WAYBILL_TEST_REDIS", "")
 			t.Setenv("WAYBILL_TEST_AMQP", "")
 			if suite.start != nil {
 				suite.start(t)
 			}
-			cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-C", "../../..", "-tags=system", "-vet=off", "-count=1", "-timeout=4m"}, suite.args...)...)
+			test := []string{"test", "-C", "../../..", "-tags=system", "-vet=off", "-count=1", "-timeout=4m", skipped}
+			cmd := exec.CommandContext(t.Context(), "go", append(test, suite.tested...)...)
 			if output, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v:\n%s", err, output)
 			}
