@@ -74,7 +74,7 @@ MYSQL_PACKAGES = $(if $(ALL),$(sort $(dir $(MYSQL_FILES))),$(PKG))
 
 # `make race` looks where goroutines meet: at all tests of CONCURRENT and of RabbitMQ, and at
 # the tests that match SOME_TESTS in SOME_PACKAGES. `make race-all` looks everywhere.
-CONCURRENT     = ./backend/... ./relay ./worker/... . ./batch ./internal/engine/... ./internal/port/... ./store/internal/...
+CONCURRENT     = ./backend/... ./relay ./worker/... . ./batch ./internal/engine/... ./internal/feature/... ./internal/storage/port/... ./internal/storage/tracing ./store/internal/...
 SOME_PACKAGES  = ./bridge ./store/mysql ./store/postgres ./store/sqlite ./web ./metrics
 SOME_OF_STORES = TestStore/(Races|Together|Listen|^Transaction)|TestListen|TestWithTx|TestRelaysOfOneLane
 SOME_OF_BRIDGE = TestMainJob|TestRunServes|TestAnotherProcess|TestOneFailure|TestRandomLoads|TestDeferralStops

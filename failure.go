@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/stored"
 )
 
 // Failure is the payload of a failure event: see Options.OnFailure. Embed it in the type of that event:

@@ -27,31 +27,31 @@ const (
 	allClients   = storeClients + " " + queueClients
 	adapters     = "@/store/postgres/... @/store/sqlite/... @/store/mysql/... " +
 		"@/backend/asynq/... @/backend/river/... @/backend/amqp/..."
-	features = "@/internal/engine/schedule @/internal/engine/missed @/internal/engine/incoming " +
-		"@/internal/engine/subscription @/internal/engine/batches @/internal/engine/failure " +
-		"@/internal/taskrows @/internal/flowrows @/internal/figures"
+	features = "@/internal/feature/schedule @/internal/feature/missed @/internal/feature/incoming " +
+		"@/internal/feature/subscription @/internal/feature/batches @/internal/feature/failure " +
+		"@/internal/taskrows @/internal/feature/flowrows @/internal/feature/figures"
 	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
 )
 
 var layerRules = []layerRule{
 	{
 		reason:    "the root package is the lowest layer",
-		packages:  "@ @/internal/stored @/internal/text/...",
-		forbidden: "@/store/... @/backend/... @/internal/port/...",
+		packages:  "@ @/internal/base/stored @/internal/text/...",
+		forbidden: "@/store/... @/backend/... @/internal/storage/port/...",
 	},
 	{
 		reason: "the engine and the tools work with any store and queue",
 		packages: "@ @/store @/backend @/backend/local @/relay @/worker/... @/bridge @/batch " +
-			"@/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/port/...",
+			"@/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/storage/port/...",
 		forbidden: adapters + " " + storeClients + " " + queueClients,
 	},
 	{
-		reason: "a feature runs its own statements through package sqldb", packages: features + " @/internal/sqldb/...",
+		reason: "a feature runs its own statements through package sqldb", packages: features + " @/internal/storage/sqldb/...",
 		forbidden: adapters + " " + storeClients + " @/store/internal/...",
 	},
 	{
 		reason: "the protocol does not need this feature", packages: "@/store/...",
-		forbidden: "@/internal/engine/schedule @/internal/figures",
+		forbidden: "@/internal/feature/schedule @/internal/feature/figures",
 	},
 	{
 		reason:    "stores, relays and workers meet only in the database",

@@ -7,7 +7,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/stored"
 )
 
 // Deletion says when an event is deleted whole, with its headers and its history. The event's Keep

@@ -23,7 +23,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/batches"
+	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -42,7 +42,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli/internal/otlp"
 	"github.com/waybill-go/waybill/internal/advice/command"
-	"github.com/waybill-go/waybill/internal/engine/buildinfo"
+	"github.com/waybill-go/waybill/internal/base/buildinfo"
 	"github.com/waybill-go/waybill/store"
 )
 

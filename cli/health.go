@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/admin"
+	"github.com/waybill-go/waybill/internal/connect/admin"
 )
 
 func healthCommand() *cobra.Command {

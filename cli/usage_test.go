@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/buildinfo"
+	"github.com/waybill-go/waybill/internal/base/buildinfo"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 

@@ -20,7 +20,7 @@ page() {
 		-e 's|(src(set)?=")([^":]*")|\1source/\3|g'
 }
 
-release=$(sed -n 's/^const Release = "\(.*\)"$/\1/p' internal/engine/buildinfo/buildinfo.go)
+release=$(sed -n 's/^const Release = "\(.*\)"$/\1/p' internal/base/buildinfo/buildinfo.go)
 
 for platform in "$@"; do
 	export GOOS="${platform%/*}" GOARCH="${platform#*/}"

@@ -21,7 +21,7 @@ notes() {
 }
 
 check_tag() {
-	stated=$(sed -n 's/^const Release = "\(.*\)"$/\1/p' internal/engine/buildinfo/buildinfo.go)
+	stated=$(sed -n 's/^const Release = "\(.*\)"$/\1/p' internal/base/buildinfo/buildinfo.go)
 	[ "$tag" = "v$stated" ] || fail "the tag is $tag, but buildinfo.Release is $stated: correct one of them"
 	[ "$(git rev-parse -q --verify "refs/tags/$tag^{commit}")" = "$(git rev-parse HEAD)" ] ||
 		fail "the tag $tag is not at this commit: create it, or check it out"

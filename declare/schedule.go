@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/cronspec"
+	"github.com/waybill-go/waybill/internal/base/cronspec"
 )
 
 // schedule fires an event at fixed times. Without a payload, the event gets its name and the time.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/admin"
+	"github.com/waybill-go/waybill/internal/connect/admin"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/metrics"
 	"github.com/waybill-go/waybill/relay"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/engine/subscription"
-	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -22,7 +22,7 @@
 //
 // The files action*.go change something, and record who did it. attempt.go retries one delivery and waits for the
 // result. The other files only read. A query is in the file of its result's type, and most of the plumbing is in
-// page_*.go. Package internal/selection turns an operator's selection into the arguments of these functions.
+// page_*.go. Package internal/advice/selection turns an operator's selection into the arguments of these functions.
 //
 // Longer calculations and shared reads are below ops/internal, where imports point only downwards:
 //

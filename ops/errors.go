@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/base/input"
 )
 
 // InputError is about a request that cannot be carried out as it is, such as one with a negative limit or an unknown

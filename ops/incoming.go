@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/incoming"
+	"github.com/waybill-go/waybill/internal/feature/incoming"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )

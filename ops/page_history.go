@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/figures"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/ops/internal/show"
 )
 

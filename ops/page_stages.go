@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/figures"
+	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/ops/internal/find"
 	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"

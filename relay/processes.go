@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/engine/heartbeat"
-	"github.com/waybill-go/waybill/internal/engine/missed"
-	"github.com/waybill-go/waybill/internal/engine/perstore"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/feature/missed"
+	"github.com/waybill-go/waybill/internal/storage/perstore"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/base/input"
 )
 
 // Pause stops the claims and the takes of a lane, or of one receiver in whichever lane it is.

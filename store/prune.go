@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/input"
+	"github.com/waybill-go/waybill/internal/base/input"
 )
 
 // PruneRequest asks to delete old events together with their history.

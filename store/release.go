@@ -3,7 +3,7 @@ package store
 import (
 	"context"
 
-	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/storage/port/hint"
 )
 
 // NotRun begins the last error of a row that a worker has released because it could not run it.

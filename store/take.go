@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/storage/port/hint"
 )
 
 // ErrTooLarge means that the payloads of a batch are too large for one answer. The same

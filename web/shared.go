@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/ops"
 )
 

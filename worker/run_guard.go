@@ -10,7 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/record"
-	"github.com/waybill-go/waybill/internal/engine/tracing"
+	"github.com/waybill-go/waybill/internal/storage/tracing"
 )
 
 var errGoexit = errors.New("ended its goroutine with runtime.Goexit: return an error instead")

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/share"
+	"github.com/waybill-go/waybill/internal/base/share"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/share"
+	"github.com/waybill-go/waybill/internal/base/share"
 )
 
 // This file has the rule that divides the slots. A run cannot be interrupted, and any run can hang. Equal

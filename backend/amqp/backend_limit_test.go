@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/heartbeat"
+	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 )
 
 // limitConsumers makes the peer close the connection at one consumer too many on a channel, as RabbitMQ 4 does.

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill/internal/connect/launch"
-	"github.com/waybill-go/waybill/internal/engine/tracing"
-	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/storage/port/hint"
+	"github.com/waybill-go/waybill/internal/storage/tracing"
 	"github.com/waybill-go/waybill/relay"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/riverqueue/river"
 
-	"github.com/waybill-go/waybill/internal/connect/spare"
-	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/storage/ready"
+	"github.com/waybill-go/waybill/internal/storage/spare"
 )
 
 // oldestTables is the migration of River that Waybill needs. It does not depend on River's

@@ -12,7 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/connect/spare"
+	"github.com/waybill-go/waybill/internal/storage/spare"
 )
 
 // EnqueueTx inserts the messages as jobs in a pgx.Tx of the pool's database. The commit

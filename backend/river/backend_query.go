@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/waybill-go/waybill/internal/connect/spare"
+	"github.com/waybill-go/waybill/internal/storage/spare"
 )
 
 // settings is a statement that changes settings for one transaction.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/incoming"
+	"github.com/waybill-go/waybill/internal/feature/incoming"
 )
 
 // incoming fires a backlog of rows from SQL, and the same events from Go. No deliveries run alongside them.

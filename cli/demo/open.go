@@ -20,8 +20,8 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
 	"github.com/waybill-go/waybill/internal/connect/wire"
-	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/engine/buildinfo"
+	"github.com/waybill-go/waybill/internal/base/buildinfo"
 )
 
 func version(t *testing.T, program string) buildinfo.Info {

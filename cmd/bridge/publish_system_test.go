@@ -51,7 +51,7 @@ func TestReleaseScript(t *testing.T) {
 	const echo = "#!/bin/sh\necho \"$(basename \"$0\") $*\"\n"
 	write(map[string]string{
 		"cmd/release.sh": string(script), "go.mod": "module example.com/waybill\n", "CHANGELOG.md": "## 1.2.3\n\nSoon.\n",
-		"internal/engine/buildinfo/buildinfo.go": `const Release = "1.2.3"` + "\n",
+		"internal/base/buildinfo/buildinfo.go": `const Release = "1.2.3"` + "\n",
 
 		".gitignore": "/dist/\n/tools/\n", "tools/docker": echo, "tools/gh": echo,
 		"tools/gitconfig":           "[user]\nname = Test\nemail = test@example.com\n",

@@ -7,7 +7,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/share"
+	"github.com/waybill-go/waybill/internal/base/share"
 	"github.com/waybill-go/waybill/sizing"
 )
 

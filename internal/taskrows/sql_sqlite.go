@@ -3,8 +3,8 @@ package taskrows
 import (
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
 func init() { feature.Add(sqldb.SQLite, &sqlite) }

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 

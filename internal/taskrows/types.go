@@ -3,9 +3,9 @@ package taskrows
 import (
 	"context"
 
-	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/sqldb/named"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
 // TypeCount is how many tasks of one type a receiver has in each state, with the meanings of ops.Receiver.

@@ -6,7 +6,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
 
 // The server's side of this is tested by TestTextArrivesByteForByte.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
 
 func (d *database) Extend(ctx context.Context, claim waybill.Message, lease time.Duration) (held bool, err error) {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/relayed"
-	"github.com/waybill-go/waybill/internal/engine/subscription"
-	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/base/relayed"
+	"github.com/waybill-go/waybill/internal/feature/subscription"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
 // In the transaction, a read of the subscriptions would lock them or use an old snapshot. So a connection of the store reads

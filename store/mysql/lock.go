@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/sqldb/named"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
 // InnoDB locks each row that a statement reads, and the gap around a missing one. So a step finds rows without locks, and

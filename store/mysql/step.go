@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
 // step is one call: a transaction on a connection of the store, or a savepoint in the transaction of the store.

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
 // These methods implement sqldb.Tables. bind.go describes the texts of their statements.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/waybill-go/waybill/internal/connect/spare"
+	"github.com/waybill-go/waybill/internal/storage/spare"
 )
 
 // acquire is the way of all calls to the server: the pool, or else its spare connection. It also returns the store for

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/sqldb/named"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/rows"

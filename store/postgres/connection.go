@@ -17,8 +17,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/connect/primary"
-	"github.com/waybill-go/waybill/internal/connect/spare"
+	"github.com/waybill-go/waybill/internal/storage/primary"
+	"github.com/waybill-go/waybill/internal/storage/spare"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )

@@ -3,8 +3,8 @@ package postgres
 import (
 	"context"
 
-	"github.com/waybill-go/waybill/internal/schema"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/storage/schema"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
 // A store also works with tables of an older format. Check reads the format, and noticeMigration follows it afterwards.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/schema"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/storage/schema"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
 // Steps 3 and 6 wait at most 0.2 s for each lock, so they never pass transactions that overlap and take longer. Their

@@ -3,7 +3,7 @@ package postgres
 import (
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/engine/missed"
+	"github.com/waybill-go/waybill/internal/feature/missed"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
 // otherProducts speak PostgreSQL's protocol, but lack what claims need, such as ctid and transaction ids. Fire could

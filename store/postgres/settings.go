@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/connect/spare"
-	"github.com/waybill-go/waybill/internal/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/spare"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/ready"
+	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 )
 

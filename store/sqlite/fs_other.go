@@ -2,7 +2,7 @@
 
 package sqlite
 
-import "github.com/waybill-go/waybill/internal/port"
+import "github.com/waybill-go/waybill/internal/storage/port"
 
 // checkFileSystem does not recognise network file systems on this platform.
 func checkFileSystem(string) error { return nil }

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/sqldb/named"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/storage/schema"
 )
 
 // migrateTimeout is long, because the step from format 1 copies all rows. The wait for the write

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/engine/missed"
+	"github.com/waybill-go/waybill/internal/feature/missed"
 )
 
 func TestMissedReadsNoWholeTable(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/replay"
-	"github.com/waybill-go/waybill/internal/flowrows"
+	"github.com/waybill-go/waybill/internal/feature/flowrows"
+	"github.com/waybill-go/waybill/internal/storage/replay"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )

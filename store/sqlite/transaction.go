@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -2,7 +2,7 @@ package storetest
 
 import (
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/port"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 

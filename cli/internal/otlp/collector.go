@@ -17,7 +17,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli/internal/reload"
-	"github.com/waybill-go/waybill/internal/engine/roundtrip"
+	"github.com/waybill-go/waybill/internal/base/roundtrip"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 )

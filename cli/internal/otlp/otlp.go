@@ -17,7 +17,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
-	"github.com/waybill-go/waybill/internal/engine/buildinfo"
+	"github.com/waybill-go/waybill/internal/base/buildinfo"
 )
 
 const (

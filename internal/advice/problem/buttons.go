@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/text/words"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/waybill-go/waybill/internal/connect/primary"
+	"github.com/waybill-go/waybill/internal/storage/primary"
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
 

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/failure"
-	"github.com/waybill-go/waybill/internal/engine/ready"
-	"github.com/waybill-go/waybill/internal/engine/relayed"
-	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/relayed"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/failure"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/ready"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
 

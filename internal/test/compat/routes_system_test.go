@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/admin"
+	"github.com/waybill-go/waybill/internal/connect/admin"
 	"github.com/waybill-go/waybill/metrics"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/schema"
+	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/internal/test/fault"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"

@@ -20,7 +20,7 @@ import (
 	sqlmigrate "github.com/rubenv/sql-migrate"
 
 	"github.com/waybill-go/waybill/internal/connect/wire"
-	steps "github.com/waybill-go/waybill/internal/schema"
+	steps "github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/base/clock"
 )
 
 // ledger has all that the test has asked for, and all that receivers saw. Its mutex also guards each destination.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice/problem"
-	"github.com/waybill-go/waybill/internal/engine/clock"
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops/internal/read"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/engine/limit"
+	"github.com/waybill-go/waybill/internal/base/limit"
+	"github.com/waybill-go/waybill/internal/storage/flow"
 )
 
 // Limit returns a text such as "rate 20/s, concurrency 4", or "none".

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/flow"
-	"github.com/waybill-go/waybill/internal/engine/limit"
-	"github.com/waybill-go/waybill/internal/flowrows"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/limit"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/flowrows"
+	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/store"
 )
 

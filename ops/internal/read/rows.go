@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/incoming"
-	"github.com/waybill-go/waybill/internal/input"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/incoming"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/figures"
+	"github.com/waybill-go/waybill/internal/feature/figures"
 )
 
 // LongestHistory is the longest time that Minutes keeps.

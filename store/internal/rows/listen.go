@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/waybill-go/waybill/internal/port/hint"
+	"github.com/waybill-go/waybill/internal/storage/port/hint"
 )
 
 // ListenFunc listens until ctx ends or it fails. It calls notify with a lane, or with an empty name

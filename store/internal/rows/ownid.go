@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/port"
-	"github.com/waybill-go/waybill/internal/sqldb"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
 // OwnIDTables describes the tables for FindByOwnIDs.

@@ -17,7 +17,7 @@
 // more like its database, and writes three things:
 //
 //   - Its connections and transactions: sqldb.Tables, and Transaction and Listen of store.Store.
-//   - Its tables in internal/schema, and the SQL for the functions of this package, for replay.Tables,
+//   - Its tables in internal/storage/schema, and the SQL for the functions of this package, for replay.Tables,
 //     subscription.Store and turns.Tables.
 //   - The steps whose SQL decides their shape: fire, claim, take, ack, Retry, Cancel, Move, AddTally, Sample
 //     and the searches of Prune and Deliveries. PostgreSQL changes a batch with one statement, because round

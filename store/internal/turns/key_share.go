@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/share"
+	"github.com/waybill-go/waybill/internal/base/share"
 )
 
 // This file estimates how many rows of a key may be queued or running. Workers decide which key gets a slot,

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/clock"
-	"github.com/waybill-go/waybill/internal/flowrows"
-	"github.com/waybill-go/waybill/internal/sqldb/scan"
-	"github.com/waybill-go/waybill/internal/stored"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/flowrows"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
 // This file has the two rules of waybill.Flow.Latest. Both compare the ids of events, because a replay gives an old

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/engine/roundtrip"
+	"github.com/waybill-go/waybill/internal/base/roundtrip"
 )
 
 // maxAge is how long a connection is used for new requests. Without it, steady traffic would

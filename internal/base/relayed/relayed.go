@@ -1,0 +1,70 @@
+// Package relayed describes how a relay fires or plans an event, as opposed to an application. The description travels
+// in the context, for the reason that package hint gives. It cannot be a hint, because the root package needs it.
+package relayed
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/panics"
+)
+
+// WriteLockFor is how long functions may run while a relay holds SQLite's write lock. The rest of a second is for
+// the rollback.
+const WriteLockFor = 800 * time.Millisecond
+
+// Firing is the description. The zero value is a Fire of the application.
+type Firing struct {
+	// Subscribed is set for incoming rows. It reports whether a receiver has a subscription to an event.
+	Subscribed func(receiver, event string) bool
+	// Planned is set for the event after a batch, which the program has planned.
+	Planned bool
+	// Deadline ends the wait for key and targets functions, unless it is zero. See Call.
+	Deadline time.Time
+}
+
+// OnBehalf reports whether a relay fires the events for a producer whose transaction has ended.
+func (f Firing) OnBehalf() bool { return f.Subscribed != nil || f.Planned }
+
+type key struct{}
+
+// With returns a context that has the description.
+func With(ctx context.Context, firing Firing) context.Context {
+	return context.WithValue(ctx, key{}, firing)
+}
+
+// From returns the description in a context.
+func From(ctx context.Context) Firing {
+	firing, _ := ctx.Value(key{}).(Firing)
+	return firing
+}
+
+// ErrSlow is the error of Call at its deadline. The function may still be running, so its transaction must end.
+var ErrSlow = errors.New("the key or targets function did not return in time")
+
+// Call calls a function of the program, and stops waiting for it at the deadline. A context would not be enough,
+// because a key function has none.
+func Call[T any](ctx context.Context, deadline time.Time, f func(context.Context) (T, error)) (T, error) {
+	limited, cancel := context.WithDeadline(With(ctx, Firing{}), deadline)
+	defer cancel()
+	var value, none T
+	done := make(chan error, 1)
+	go func() {
+		err := errors.New("the function ended its goroutine")
+		defer func() { done <- err }()
+		defer panics.Catch(&err)
+		value, err = f(limited)
+	}()
+	select {
+	case err := <-done:
+		if err == nil || limited.Err() == nil {
+			return value, err
+		}
+	case <-limited.Done():
+	}
+	if err := ctx.Err(); err != nil {
+		return none, err
+	}
+	return none, ErrSlow
+}

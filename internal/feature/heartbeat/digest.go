@@ -1,0 +1,58 @@
+package heartbeat
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/limit"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/storage/flow"
+)
+
+// Digest identifies the declared receivers with their options, so that operators see which
+// processes have another receivers file.
+//
+// Processes of two releases compare their digests during an upgrade. So the texts below never change, and a field that
+// came later appears only while it is set.
+func Digest(registry *waybill.Registry) string {
+	receivers := slices.DeleteFunc(registry.Receivers(""), func(r *waybill.Receiver) bool {
+		return stored.OfOutbox(r.Key)
+	})
+	slices.SortFunc(receivers, func(a, b *waybill.Receiver) int { return cmp.Compare(a.Key, b.Key) })
+	sum := sha256.New()
+	for _, receiver := range receivers {
+		fmt.Fprintf(sum, "%q %q %s\n", receiver.Key, receiver.Event, optionsText(receiver.Options))
+		if receiver.Flow != nil || receiver.Events != nil {
+			fmt.Fprintf(sum, "%q %s\n", receiver.Events, rulesText(flow.Declared(receiver)))
+		}
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:3])
+}
+
+// optionsText leaves the Flow to rulesText.
+func optionsText(o waybill.Options) string {
+	return fmt.Sprintf("{Lane:%s Delay:%s Lease:%s Timeout:%s MaxAttempts:%d Backoff:{Base:%s Max:%s} GiveUpAfter:%s%s}",
+		o.Lane, o.Delay, o.Lease, o.Timeout, o.MaxAttempts, o.Backoff.Base, o.Backoff.Max, o.GiveUpAfter,
+		ifSet("Subscribe", o.Subscribe)+ifSet("OnFailure", o.OnFailure)+ifSet("ExpiresAfter", o.ExpiresAfter))
+}
+
+func rulesText(r flow.Rules) string {
+	return fmt.Sprintf("{Keyed:%t Ordered:%t SkipFailed:%t Limit:%s PerKey:%s%s}",
+		r.Keyed, r.Ordered, r.SkipFailed, limitText(r.Limit), limitText(r.PerKey), ifSet("Latest", r.Latest))
+}
+
+func limitText(l limit.Limit) string {
+	return fmt.Sprintf("{Concurrency:%d Rate:%v Burst:%d}", l.Concurrency, l.Rate, l.Burst)
+}
+
+func ifSet[T comparable](name string, value T) string {
+	var zero T
+	if value == zero {
+		return ""
+	}
+	return fmt.Sprintf(" %s:%v", name, value)
+}

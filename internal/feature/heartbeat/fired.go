@@ -1,0 +1,48 @@
+package heartbeat
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/relayed"
+	"github.com/waybill-go/waybill/store"
+)
+
+// maxFired limits the names in a heartbeat, because a producer can put an id into each name.
+const maxFired = 500
+
+// fired has the names of events for each program that writes heartbeats. The key is its registry, because each
+// transaction has a store of its own.
+var fired sync.Map
+
+type firedNames struct {
+	sync.Mutex
+	recent
+}
+
+// Fired records an event for store.QueueState.Fired. An event counts for the program that has planned it.
+func Fired(ctx context.Context, registry *waybill.Registry, plan *waybill.Plan) {
+	if value, found := fired.Load(registry); found && plan.Suppressed == "" && !relayed.From(ctx).Planned {
+		names := value.(*firedNames)
+		names.Lock()
+		defer names.Unlock()
+		if len(names.recent) < maxFired {
+			names.add(plan.Event.Name, 24*time.Hour)
+		}
+	}
+}
+
+// addFired adds the names to a row. Its first call for a registry begins to collect them.
+func addFired(registry *waybill.Registry, row *store.Process) {
+	value, _ := fired.LoadOrStore(registry, &firedNames{})
+	names := value.(*firedNames)
+	names.Lock()
+	defer names.Unlock()
+	if all := names.names(); len(all) > 0 {
+		row.Queue = cmp.Or(row.Queue, &store.QueueState{})
+		row.Queue.Fired = all
+	}
+}

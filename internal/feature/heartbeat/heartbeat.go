@@ -1,0 +1,265 @@
+// Package heartbeat writes the rows of relays and workers in the process table, and holds the lock that shows that their
+// process is alive. It also warns when two services use one name for their subscribers.
+package heartbeat
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/buildinfo"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/storage/perstore"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/ready"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/store"
+)
+
+const (
+	interval    = 10 * time.Second
+	timeout     = 5 * time.Second // of each call to the database
+	stopTimeout = time.Second     // a stop must not wait long for a broken database
+	compareEach = 6               // heartbeats between two comparisons, which read all rows
+)
+
+// fullPoolAfter is how long all calls must have waited for the pool, so that a peak is not reported.
+const fullPoolAfter = 30 * time.Second
+
+// Alive is how long a process counts as running after a heartbeat.
+const Alive = 3 * interval
+
+// Start writes the row of a process now and every 10 s, until stop is called. It only logs
+// failures. The rows of one store are written together.
+//
+// describe returns ID, Kind and Lanes of the process, and optionally Slots, Running and
+// Queue. It is called from another goroutine. Start adds the version, the start time and
+// the declared receivers. With each heartbeat, the counts of tally go to the store.
+//
+// stop deletes the row within a second. Call it after the last run, because a worker is
+// alive until then.
+func Start(st store.Store, log *slog.Logger, describe func() store.Process, tally *Tally) (stop func()) {
+	h := &heartbeat{
+		store: st, log: cmp.Or(log, slog.Default()), describe: describe, tally: tally,
+		same: store.Process{
+			StartedAt: time.Now().UTC().Truncate(time.Microsecond),
+			Digest:    Digest(st.Info().Registry),
+			Version:   buildinfo.Read().Version,
+		},
+	}
+	for _, receiver := range st.Info().Registry.Receivers("") {
+		h.same.Receivers = append(h.same.Receivers, receiver.Key)
+	}
+	w, leave := writers.Join(st, func() *writer { return startWriter(st) })
+	w.add(h)
+	return sync.OnceFunc(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+		defer cancel()
+		if leave() {
+			w.stop()
+		}
+		w.remove(ctx, h)
+		h.end(ctx)
+	})
+}
+
+// Soon writes the rows of a store before their time, for a change that operators must see at once.
+func Soon(st store.Store) {
+	if w, found := writers.Find(st); found {
+		w.added.Send()
+	}
+}
+
+type heartbeat struct {
+	store    store.Store
+	log      *slog.Logger
+	describe func() store.Process
+	tally    *Tally
+	same     store.Process // what all rows of the process have
+
+	compared     bool      // with the other processes
+	warnedAt     time.Time // of a SharedName
+	hasExplained bool      // that the process doesn't qualify for package killed
+}
+
+// end writes the last counts and deletes the row. A worker that leaves a hanging run behind keeps its row, like a killed
+// one, so that the status names that run and an operator can free it.
+func (h *heartbeat) end(ctx context.Context) {
+	process := h.process()
+	process.Stopped = process.Running == 0
+	if err := h.tally.write(ctx, h.store); err != nil {
+		h.log.Debug("the last counts of the process are lost", "error", err)
+	}
+	if err := h.store.Heartbeat(ctx, process); err != nil {
+		h.log.Debug("the row of the stopped process remains until its heartbeat is a day old", "error", err)
+	}
+}
+
+func (h *heartbeat) process() store.Process {
+	process := h.describe()
+	process.Version = h.same.Version
+	process.StartedAt = h.same.StartedAt
+	process.Receivers = h.same.Receivers
+	process.Digest = h.same.Digest
+	return process
+}
+
+// writer writes the rows of all relays and workers of one store in this process.
+type writer struct {
+	store   store.Store
+	port    port.Port
+	stop    func()
+	added   clock.Signal  // of a heartbeat without a row, or with an urgent change
+	doubted clock.Signal  // after a change of session
+	writing chan struct{} // full while rows are written
+
+	mu         sync.Mutex
+	heartbeats []*heartbeat
+	session    session
+
+	written sync.Map // has the id of each row
+	failing bool
+	named   int64 // the session that the rows may name
+	namedAt time.Time
+}
+
+var writers perstore.Values[*writer]
+
+func startWriter(st store.Store) *writer {
+	w := &writer{
+		store: st, port: port.Of(st), added: clock.NewSignal(), doubted: clock.NewSignal(),
+		writing: make(chan struct{}, 1),
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { w.run(ctx) })
+	running.Go(func() { w.keepSession(ctx) })
+	w.stop = func() {
+		cancel()
+		running.Wait()
+		fired.Delete(st.Info().Registry)
+	}
+	return w
+}
+
+func (w *writer) add(h *heartbeat) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.heartbeats = append(w.heartbeats, h)
+	w.added.Send()
+}
+
+// remove waits for a write that has begun, because it would create the deleted row again.
+func (w *writer) remove(ctx context.Context, h *heartbeat) {
+	w.mu.Lock()
+	w.heartbeats = slices.DeleteFunc(w.heartbeats, func(other *heartbeat) bool { return other == h })
+	w.mu.Unlock()
+	select {
+	case w.writing <- struct{}{}:
+		<-w.writing
+	case <-ctx.Done():
+	}
+}
+
+func (w *writer) run(ctx context.Context) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for n := 0; ; {
+		w.explain()
+		var withdraw <-chan time.Time
+		if w.mustWithdraw() {
+			withdraw = time.After(withdrawAgain)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		case <-w.added:
+		case <-withdraw:
+		case <-w.doubted:
+			continue
+		}
+		w.beat(ctx, n%compareEach == 0)
+		n++
+	}
+}
+
+// beat writes the rows, and logs the first of several failures in a row.
+func (w *writer) beat(ctx context.Context, compare bool) {
+	w.writing <- struct{}{}
+	defer func() { <-w.writing }()
+	w.mu.Lock()
+	heartbeats := slices.Clone(w.heartbeats)
+	w.mu.Unlock()
+	if len(heartbeats) == 0 {
+		return
+	}
+	err := w.write(ctx, heartbeats, compare)
+	if err != nil && !w.failing && ctx.Err() == nil {
+		heartbeats[0].log.Warn("heartbeat failed, the status of this process may be out of date", "error", err)
+	}
+	w.failing = err != nil
+}
+
+func rolesOf(processes []store.Process) (roles ready.Role) {
+	for _, process := range processes {
+		roles |= map[string]ready.Role{"relay": ready.Relay, "worker": ready.Worker}[process.Kind]
+	}
+	return roles
+}
+
+// write writes the rows and then the counts. With compare it also reads the rows of the other
+// processes.
+func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare bool) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	own := make([]store.Process, len(heartbeats))
+	for i, h := range heartbeats {
+		own[i] = h.process()
+		compare = compare || (!h.compared && len(subscribersOf(own[i])) > 0) // the start of a subscriber must warn
+	}
+	session := w.addSession(ctx, own)
+	addFired(w.store.Info().Registry, &own[0])
+	if since := w.port.PoolFullSince(); !since.IsZero() && time.Since(since) >= fullPoolAfter {
+		own[0].Queue = cmp.Or(own[0].Queue, &store.QueueState{})
+		own[0].Queue.FullPool = w.store.Info().MaxConns
+	}
+	if refused := w.port.Refusals().Current(); refused != "" {
+		own[0].Queue = cmp.Or(own[0].Queue, &store.QueueState{})
+		own[0].Queue.Refused = store.CleanText(refused)
+		own[0].Queue.MissingGrants = w.port.MissingGrants(ctx, rolesOf(own))
+	}
+	if limit := w.port.Refusals().ConnectionLimit(); limit != "" {
+		own[0].Queue = cmp.Or(own[0].Queue, &store.QueueState{})
+		own[0].Queue.ConnectionLimit = store.CleanText(limit)
+	}
+	if session != 0 { // even a write that fails can commit
+		w.named, w.namedAt = cmp.Or(w.named, session), time.Now()
+	}
+	err := w.port.Heartbeats(ctx, own)
+	if !sqldb.IsDenied(err) { // deliveries continue without this grant
+		w.port.Refusals().Note(ready.Heartbeat, err)
+	}
+	if err != nil {
+		return err
+	}
+	w.named = session
+	for _, h := range heartbeats {
+		if err := h.tally.write(ctx, w.store); err != nil {
+			return err
+		}
+	}
+	if !compare {
+		return nil
+	}
+	all, err := w.store.Processes(ctx)
+	if err == nil {
+		for i, h := range heartbeats {
+			h.checkNames(own[i].ID, all)
+		}
+	}
+	return err
+}

@@ -1,0 +1,155 @@
+package heartbeat
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/storage/port/hint"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Reports is what only a worker can see: the state of its consumers, and the keys of its deliveries.
+type Reports struct {
+	mu            sync.Mutex
+	foreign       recent // lanes with messages of other programs
+	undeclared    recent // receivers
+	foreignRelays recent // of other stores
+	fallback      string
+	down          map[string]string // reasons by lane
+	hanging       map[string]int    // see store.QueueState
+	keyless       map[string]int    // see store.QueueState
+	keyed         sync.Map          // has the receivers that have had a key
+}
+
+// recent has names, each until a time.
+type recent map[string]time.Time
+
+// add keeps a name for a minute longer than held, and reports whether it is new.
+func (r *recent) add(name string, held time.Duration) bool {
+	if *r == nil {
+		*r = recent{}
+	}
+	_, had := (*r)[name]
+	(*r)[name] = time.Now().Add(held + time.Minute)
+	return !had
+}
+
+func (r recent) names() []string {
+	maps.DeleteFunc(r, func(_ string, until time.Time) bool { return time.Now().After(until) })
+	return slices.Sorted(maps.Keys(r))
+}
+
+// Undeclared records that the worker got a message for a receiver that it lacks. It reports whether that is new.
+func (r *Reports) Undeclared(receiver string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.undeclared.add(receiver, 0)
+}
+
+// ForeignRelay records that the worker got a message from a relay of another store. It reports whether that is new.
+func (r *Reports) ForeignRelay(id string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	const most = 10
+	if _, has := r.foreignRelays[id]; !has && len(r.foreignRelays) >= most {
+		return false
+	}
+	return r.foreignRelays.add(id, 0)
+}
+
+// Hanging records a run that has outlasted its lease, until done is called.
+func (r *Reports) Hanging(receiver string) (done func()) {
+	add := func(n int) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.hanging == nil {
+			r.hanging = map[string]int{}
+		}
+		r.hanging[receiver] += n
+		if r.hanging[receiver] == 0 {
+			delete(r.hanging, receiver)
+		}
+	}
+	add(1)
+	return func() { add(-1) }
+}
+
+// Watch returns the context for the Consume of a lane.
+func (r *Reports) Watch(ctx context.Context, lane string) context.Context {
+	return hint.With(ctx, func(h *hint.Hints) { h.Reporter = laneReporter{r, lane} })
+}
+
+// ReportForeign records that a Consume holds a foreign message for a time. The report lasts a minute longer.
+// It is for queues like RabbitMQ, in which status cannot read a message without a delivery.
+func ReportForeign(ctx context.Context, held time.Duration) {
+	if reporter := hint.From(ctx).Reporter; reporter != nil {
+		reporter.Foreign(held)
+	}
+}
+
+// ReportFallback records why a Consume cannot reach the first of its two queues. Nil ends the report.
+func ReportFallback(ctx context.Context, reason error) {
+	if reporter := hint.From(ctx).Reporter; reporter != nil {
+		reporter.Fallback(reason)
+	}
+}
+
+// ReportDown records why a Consume keeps failing. Nil ends the report.
+func ReportDown(ctx context.Context, reason error) {
+	if reporter := hint.From(ctx).Reporter; reporter != nil {
+		reporter.Down(reason)
+	}
+}
+
+type laneReporter struct {
+	*Reports
+	lane string
+}
+
+func (r laneReporter) Foreign(held time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.foreign.add(r.lane, held)
+}
+
+func (r laneReporter) Fallback(reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.fallback = ""
+	if reason != nil {
+		r.fallback = store.CleanText(reason.Error())
+	}
+}
+
+func (r laneReporter) Down(reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.down == nil {
+		r.down = map[string]string{}
+	}
+	delete(r.down, r.lane)
+	if reason != nil {
+		r.down[r.lane] = store.CleanText(reason.Error())
+	}
+}
+
+// State returns Process.Queue of the worker. It is nil without a current report.
+func (r *Reports) State() *store.QueueState {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	state := store.QueueState{
+		Foreign: r.foreign.names(), Undeclared: r.undeclared.names(), Fallback: r.fallback, Keyless: maps.Clone(r.keyless),
+		Hanging: maps.Clone(r.hanging), ForeignRelays: r.foreignRelays.names(),
+	}
+	for _, reason := range r.down {
+		state.Down = reason
+	}
+	names := len(state.Foreign) + len(state.Undeclared) + len(state.ForeignRelays)
+	if names+len(state.Keyless)+len(state.Hanging) == 0 && state.Fallback == "" && state.Down == "" {
+		return nil
+	}
+	return &state
+}

@@ -1,0 +1,118 @@
+package heartbeat
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/store"
+)
+
+// The rows of a process name a lock that ends with it, and package killed frees its deliveries if they still name that lock
+// a few seconds after its end. So a process that loses the lock for another reason has to withdraw it quickly.
+
+// withdrawAgain is the time until a failed withdrawal is repeated. Whatever has ended the lock has often ended the pool's
+// connections too, so the first tries can fail.
+const withdrawAgain = 250 * time.Millisecond
+
+// LongestSilence is how long after its last heartbeat a process can still count as killed. It is far below the hour for
+// which the server keeps the connection of a process that is cut off.
+const LongestSilence = 2 * time.Minute
+
+// session is a lock that the process holds.
+type session struct {
+	port.Session
+	end context.CancelFunc
+}
+
+// IsOwn reports whether this process writes the row with that id.
+func IsOwn(st store.Store, id string) bool {
+	w, found := writers.Find(st)
+	if found {
+		_, found = w.written.Load(id)
+	}
+	return found
+}
+
+// keepSession takes a new lock whenever the last one ends.
+func (w *writer) keepSession(ctx context.Context) {
+	set := func(s session) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if s.Number != w.session.Number {
+			w.added.Send()
+		}
+		w.session = s
+		w.doubted.Send()
+	}
+	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, interval) {
+		began := time.Now()
+		holding, end := context.WithCancel(ctx)
+		err := w.port.HoldSession(holding, func(s port.Session) {
+			if runtime.GOOS != "linux" {
+				s.Server, s.Doubt = "", "only on Linux do a receiver's commands end with their worker"
+			}
+			pause = time.Second
+			set(session{s, end})
+		})
+		end()
+		if doubt, isFinal := errors.AsType[port.NoSession](err); isFinal {
+			set(session{Session: port.Session{Doubt: string(doubt)}})
+			return
+		}
+		set(session{})
+		clock.Sleep(ctx, pause-time.Since(began))
+	}
+}
+
+func (w *writer) currentSession() session {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.session
+}
+
+// mustWithdraw reports whether the rows can make a live process look killed.
+func (w *writer) mustWithdraw() bool {
+	return w.named != 0 && w.named != w.currentSession().Number && time.Since(w.namedAt) < LongestSilence
+}
+
+// explain logs once for each worker why a kill would go unnoticed.
+func (w *writer) explain() {
+	w.mu.Lock()
+	heartbeats, doubt := slices.Clone(w.heartbeats), w.session.Doubt
+	w.mu.Unlock()
+	for _, h := range heartbeats {
+		if doubt != "" && !h.hasExplained {
+			if h.hasExplained = true; h.describe().Kind == "worker" {
+				h.log.Info("if this worker is killed, its runs wait for their leases", "reason", doubt)
+			}
+		}
+	}
+}
+
+// addSession adds the lock to rows, and returns its number. It first asks for the lock as other processes do, because
+// after a failover the lock's connection can still lead to the former primary.
+func (w *writer) addSession(ctx context.Context, own []store.Process) int64 {
+	for _, p := range own {
+		w.written.Store(p.ID, true)
+	}
+	s := w.currentSession()
+	if s.Number == 0 {
+		return 0
+	}
+	ended, err := w.port.EndedSessions(ctx, []int64{s.Number})
+	if err == nil && (slices.Contains(ended.Sessions, s.Number) || (s.Server != "" && s.Server != ended.Server)) {
+		s.end()
+		return 0
+	}
+	for i := range own {
+		own[i].Queue = cmp.Or(own[i].Queue, &store.QueueState{})
+		own[i].Queue.Session, own[i].Queue.Server = s.Number, s.Server
+	}
+	return s.Number
+}

@@ -1,0 +1,270 @@
+package incoming
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/waybill-go/waybill/internal/feature/subscription"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+)
+
+const (
+	// maxBatchSize limits the values of one batch, in bytes. The row that passes it is the last one.
+	maxBatchSize = 4 << 20
+	// maxCount limits the rows of each kind that State counts, so that it stays quick.
+	maxCount = 100_000
+)
+
+// Table is the table incoming. Old tables have no rows, and neither has a store that a program has written itself.
+type Table struct {
+	port port.Port
+	db   sqldb.Tables // nil for a program's own store
+}
+
+// TableOf returns the Table of a store. Inside a transaction it works in that transaction.
+func TableOf(st store.Store) Table {
+	p := port.Of(st)
+	return Table{p, p.Tables()}
+}
+
+// statements are the texts for one database.
+type statements struct {
+	poll func(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement `sql:"optional"` // see Poll
+	// These replace poll. They return a row if there is work: see Probes.
+	probeWaiting, probeFailed string `sql:"optional"`
+
+	// tryLock lets one transaction at a time fire rows, because two could change the order of a key. See sqldb.ReadLocked.
+	// In a database without such a statement, the lock has a name.
+	tryLock, lockName string `sql:"optional"`
+	// These return further parameters for the statements that read waiting or failed rows, such as where to begin.
+	waitingFrom, failedFrom func(sqldb.Tables) named.Args
+
+	// These read a batch, with the parameters @except, @limit, @bytes and @largest, which is MaxSize. Their columns are
+	// the fields of RawRow. A database has either the texts or the selections.
+	readWaiting, readFailed string           `sql:"optional"`
+	waitingRows, failedRows *sqldb.Selection `sql:"optional"`
+
+	deleteDone string // the rows with the @ids
+	fail       string // sets the @error of the row with the @id, and its next try in @wait microseconds
+
+	state string // returns the fields of State; each count stops at @limit
+
+	// These have the parameters of Filter.args.
+	rows          string           // returns the fields of Row
+	retry, delete string           // return the id of each row that they change
+	filtered      *sqldb.Selection `sql:"optional"` // the rows of those two
+
+	restartIDs   string      `sql:"optional"` // follows each deletion
+	withoutDueAt *statements `sql:"optional"` // for a store that can use tables without that column
+}
+
+// fromTheStart is for a database in which the entries of deleted rows do not slow the reads down.
+func fromTheStart(sqldb.Tables) named.Args { return nil }
+
+// isWaiting is true for the rows that a relay fires at once, and has an index. A trigger gives a row with a due time a
+// retry_at, so that older relays wait for that time. Such a row has failed only if it has an error too.
+const isWaiting = `(retry_at IS NULL OR error IS NULL AND due_at IS NOT NULL)`
+
+// retriedError returns the error of a row after an operator's retry. The trigger keeps the retry_at of a row with a due
+// time, so that row loses its error instead.
+func retriedError(dueAt string) string { return `CASE WHEN ` + dueAt + ` IS NULL THEN error END` }
+
+var feature = sqldb.Feature[statements]{Name: "rows from SQL"}
+
+// sqlOf returns nil if there are no statements for the database.
+func sqlOf(db sqldb.Tables) *statements {
+	sql := feature.SQL(db)
+	if sql != nil && !db.Knows("incoming.due_at") {
+		return sql.withoutDueAt
+	}
+	return sql
+}
+
+func (t Table) exists(ctx context.Context) (bool, error) { return feature.Has(ctx, t.db, "incoming") }
+
+// Poll returns the statements of a relay's poll, for Firer.Notice. They find out whether rows wait, and whether failed
+// rows are due again.
+func Poll(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
+	if !feature.Knows(db, "incoming") || sqlOf(db).poll == nil {
+		return nil
+	}
+	return sqlOf(db).poll(db, waiting, retryDue)
+}
+
+// Probes replaces Poll for MySQL, where the watch already sends most of the statements of an idle process.
+func Probes(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Probe {
+	if feature.SQL(db).probeWaiting == "" {
+		return nil
+	}
+	return []sqldb.Probe{
+		{Text: sqlOf(db).probeWaiting, Set: func(int64) { *waiting = true }},
+		{Text: sqlOf(db).probeFailed, Set: func(int64) { *retryDue = true }},
+	}
+}
+
+// lockWait keeps a relay out of deadlocks. A transaction that has waited for deadlock_timeout, by default a
+// second, is ended if the one that blocks it is waiting for it at that moment. So a relay must not wait while it holds
+// keys, but an insert has no NOWAIT. This time is only for the short locks of the server itself, as when a table grows.
+// A deadlock remains possible only if a batch holds a key for a whole deadlock_timeout, and waits in just that moment.
+const lockWait = "5ms"
+
+// Lock begins the work of a transaction that fires rows. It returns no rows while another transaction does that.
+// Until settle, a statement fails instead of waiting for a lock.
+func (t Table) Lock(ctx context.Context, request Request) (RawBatch, error) {
+	var none, batch RawBatch
+	if exists, err := t.exists(ctx); !exists {
+		return none, err
+	}
+	reads := append([]sqldb.Statement{t.readBatch(&batch, request)}, subscription.ReadActive(t.db, &batch.Subscriptions)...)
+	lock := sqldb.Exec(sqlOf(t.db).tryLock)
+	if name := sqlOf(t.db).lockName; name != "" {
+		lock.Locks = []string{name}
+	}
+	locked, err := sqldb.ReadLocked(ctx, t.db, lock, reads...)
+	if sqldb.IsDenied(err) {
+		err = fmt.Errorf("%w: grant the role the permissions of docs/postgres.md or docs/mysql.md", err)
+	}
+	if err != nil {
+		return none, fmt.Errorf("read the incoming rows: %w", err)
+	}
+	if !locked || len(batch.Rows) == 0 {
+		return none, nil
+	}
+	var size int64
+	for _, row := range batch.Rows {
+		size += row.Size
+	}
+	batch.Full = size >= maxBatchSize || len(batch.Rows) == request.Limit
+	return batch, t.db.LimitLockWaits(ctx, lockWait)
+}
+
+func (t Table) readBatch(batch *RawBatch, request Request) sqldb.Statement {
+	read := func(r scan.Row, e *RawRow) error {
+		return r.Scan(&e.ID, rawText{&e.Name}, &e.Payload, rawText{&e.Version}, rawText{&e.Headers},
+			rawText{&e.DedupeKey}, rawText{&e.CorrelationID}, rawText{&e.OccurredAt}, rawText{&e.DueAt},
+			&e.Duplicate, &e.Size)
+	}
+	args := named.Args{"except": idList(request.Except), "limit": request.Limit, "bytes": maxBatchSize, "largest": MaxSize}
+	sql := sqlOf(t.db)
+	if request.Retry {
+		return sqldb.Query(&batch.Rows, read, sql.readFailed, args, sql.failedFrom(t.db)).Of(sql.failedRows)
+	}
+	return sqldb.Query(&batch.Rows, read, sql.readWaiting, args, sql.waitingFrom(t.db)).Of(sql.waitingRows)
+}
+
+// settle deletes the rows that are done, and stores the error of each row that has failed.
+func (t Table) settle(ctx context.Context, done []int64, failed map[int64]string) error {
+	if err := t.db.LimitLockWaits(ctx, "0"); err != nil { // a commit that notifies waits for other such commits
+		return err
+	}
+	sql := sqlOf(t.db)
+	statements := []sqldb.Statement{sqldb.Exec(sql.deleteDone, named.Args{"ids": idList(done)})}
+	for id, text := range failed {
+		args := named.Args{"id": id, "error": store.CleanText(text), "wait": retryIn.Microseconds()}
+		statements = append(statements, sqldb.Exec(sql.fail, args))
+	}
+	if err := t.db.Write(ctx, statements...); err != nil {
+		return fmt.Errorf("delete the incoming rows that are fired: %w", err)
+	}
+	return t.restartIDs(ctx)
+}
+
+func (t Table) restartIDs(ctx context.Context) error {
+	text := sqlOf(t.db).restartIDs
+	if text == "" {
+		return nil
+	}
+	return t.db.Write(ctx, sqldb.Exec(text))
+}
+
+func (t Table) isLocked(err error) bool { return sqldb.IsLocked(t.db, err) }
+
+// State counts the rows.
+func (t Table) State(ctx context.Context) (State, error) {
+	if exists, err := t.exists(ctx); !exists {
+		return State{}, err
+	}
+	read := func(r scan.Row, s *State) error {
+		return r.Scan(&s.Waiting, scan.Time(&s.WaitingSince), &s.Failed, scan.Time(&s.FailedSince), rawText{&s.Error})
+	}
+	state, err := sqldb.FindOne(ctx, t.db.PlannedForArgs(), "count the incoming rows", read, sqlOf(t.db).state,
+		named.Args{"limit": maxCount}, sqlOf(t.db).waitingFrom(t.db))
+	if err != nil {
+		return State{}, err
+	}
+	state.Error = store.CleanText(state.Error)
+	err = t.port.Conceal(ctx, &state)
+	return state, err
+}
+
+// Rows returns rows, oldest first.
+func (t Table) Rows(ctx context.Context, filter Filter) ([]Row, error) {
+	if exists, err := t.exists(ctx); !exists {
+		return nil, err
+	}
+	read := func(r scan.Row, row *Row) error {
+		err := r.Scan(&row.ID, rawText{&row.Name}, rawText{&row.Payload}, rawText{&row.Headers}, rawText{&row.DueAt},
+			scan.Time(&row.InsertedAt), rawText{&row.Error}, scan.Time(&row.RetryAt))
+		for _, shown := range []*string{&row.Name, &row.Payload, &row.Headers, &row.DueAt, &row.Error} {
+			*shown = store.CleanText(*shown)
+		}
+		return err
+	}
+	rows, err := sqldb.Find(ctx, t.db.Searching(), "read the incoming rows", read, sqlOf(t.db).rows, filter.args())
+	if err != nil {
+		return nil, err
+	}
+	return rows, t.port.Conceal(ctx, rows)
+}
+
+// Retry makes relays try failed rows again now, and returns how many.
+func (t Table) Retry(ctx context.Context, filter Filter) (int, error) {
+	if exists, err := t.exists(ctx); !exists {
+		return 0, err
+	}
+	filter.Failed = true
+	return t.change(ctx, "retry incoming rows", sqlOf(t.db).retry, filter)
+}
+
+// Delete deletes rows that no relay is firing, and returns how many.
+func (t Table) Delete(ctx context.Context, filter Filter) (int, error) {
+	if exists, err := t.exists(ctx); !exists {
+		return 0, err
+	}
+	n, err := t.change(ctx, "delete incoming rows", sqlOf(t.db).delete, filter)
+	return n, cmp.Or(err, t.restartIDs(ctx))
+}
+
+// change counts the rows that a statement changes. what describes the call in errors.
+func (t Table) change(ctx context.Context, what, text string, filter Filter) (int, error) {
+	var changed []int64
+	statement := sqldb.Query(&changed, scan.One, text, filter.args()).Of(sqlOf(t.db).filtered)
+	if err := t.db.PlannedForArgs().Write(ctx, statement); err != nil {
+		return 0, fmt.Errorf("%s: %w", what, err)
+	}
+	return len(changed), nil
+}
+
+// args has the fields of the filter. @all_ids is true if it has no list of ids.
+func (filter Filter) args() named.Args {
+	limit := cmp.Or(filter.Limit, 100)
+	if limit < 0 {
+		limit = math.MaxInt
+	}
+	return named.Args{
+		"all_ids": filter.IDs == nil,
+		"ids":     idList(filter.IDs),
+		"after":   filter.After,
+		"failed":  filter.Failed,
+		"limit":   limit,
+	}
+}
+
+// idList is never nil, because that would be NULL.
+func idList(ids []int64) []int64 { return append([]int64{}, ids...) }

@@ -1,0 +1,299 @@
+package missed
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+)
+
+// missesAtOnce is how many rows of table missed one statement changes.
+const missesAtOnce = 1000
+
+// Statements are the texts for one database. @watches is a JSON array of Watch, and @misses one of missRow.
+type Statements struct {
+	// Lists says that the parameters are lists instead of JSON. Then @watches and @misses have the rows that a statement
+	// inserts, or else their primary keys.
+	Lists bool `sql:"optional"`
+
+	Watches       string // returns the columns of watch
+	AddWatches    string // @watches, @checked
+	RemoveWatches string // @watches
+	Advance       string // @watches, @from, @to; returns true for each row that it has changed
+	NewestEvent   string
+	Poll          string // returns the last id that was drawn, or no row without the right to read that
+	OpenFires     string `sql:"optional"` // returns a text for each transaction; empty if ids are in the order of the commits
+	EventIDs      string `sql:"optional"` // @after, @until, @n; replaces OpenFires if a read can see uncommitted events
+
+	StepEnd       string // @after, @until, @events, @rows; returns the last id of a step
+	RoutesOfRange string // @after, @until; see routes
+	RoutesOfIDs   string // @ids
+	WatchesBehind string // @event, @unconfirmed; is Watches for a prune
+	Record        string // @misses, @confirmed
+	RecordByID    string // @kind, @ids; skips the expected names, and returns the event of each new row
+
+	Receivers string
+	Confirm   string // @receivers
+	Read      string // @receiver, @names, @n; returns kind, event_id, event, recorded_at and whether it is pruned
+	Delivered string // @receiver, @names, @kind, @after, @n; returns event_id and whether it has a delivery
+	Dismissed string // @receiver, @names, @kind, @pruned, @event, @after, @until, @n; returns event_id
+	Delete    string // @receiver, @kind, @ids
+}
+
+var feature = sqldb.Feature[Statements]{Name: "checks for missed events"}
+
+// Table is the tables watch and missed.
+type Table struct {
+	db  sqldb.Tables
+	sql *Statements
+}
+
+// TableOf returns nil if the store has no such tables, because they are too old or the store is a program's own.
+func TableOf(ctx context.Context, st store.Store) (*Table, error) {
+	return tableIn(ctx, port.Of(st).Tables())
+}
+
+func tableIn(ctx context.Context, db sqldb.Tables) (*Table, error) {
+	if exists, err := feature.Has(ctx, db, "missed"); !exists {
+		return nil, err
+	}
+	return &Table{db.Searching(), feature.SQL(db)}, nil
+}
+
+func (t *Table) Watches(ctx context.Context) ([]Watch, error) {
+	return sqldb.Find(ctx, t.db, "read how far events are checked", scanWatch, t.sql.Watches)
+}
+
+func scanWatch(r scan.Row, w *Watch) error {
+	var kind, names string
+	if err := r.Scan(&w.Receiver, &kind, &w.Event, &names, &w.Checked); err != nil {
+		return err
+	}
+	w.Kind = Kind(kind)
+	return json.Unmarshal([]byte(names), &w.Names)
+}
+
+// AddWatches adds watches that have checked the events up to an id. One that exists gets only the Names.
+func (t *Table) AddWatches(ctx context.Context, watches []Watch, checked int64) error {
+	args := named.Args{"watches": jsonList(watches), "checked": checked}
+	if t.sql.Lists {
+		args = named.Args{"watches": rowsOf(watches, func(w Watch) []any { return append(w.key(), jsonList(w.Names), checked) })}
+	}
+	if err := t.db.Write(ctx, sqldb.Exec(t.sql.AddWatches, args)); err != nil {
+		return fmt.Errorf("record which events the receivers declare: %w", err)
+	}
+	return nil
+}
+
+func (t *Table) RemoveWatches(ctx context.Context, watches []Watch) error {
+	if err := t.db.Write(ctx, sqldb.Exec(t.sql.RemoveWatches, t.watchArgs(watches))); err != nil {
+		return fmt.Errorf("record which events the receivers no longer declare: %w", err)
+	}
+	return nil
+}
+
+func (t *Table) watchArgs(watches []Watch) named.Args {
+	if t.sql.Lists {
+		return named.Args{"watches": rowsOf(watches, Watch.key)}
+	}
+	return named.Args{"watches": jsonList(watches)}
+}
+
+func (w Watch) key() []any { return []any{w.Receiver, w.Kind, w.Event} }
+
+// Firing returns the newest event, and the transactions that can still commit an older one.
+func (t *Table) Firing(ctx context.Context) (firing Firing, err error) {
+	var newest []int64
+	statements := []sqldb.Statement{sqldb.Query(&newest, scan.One, t.sql.NewestEvent)}
+	statements[0].Uncommitted = t.seesUncommitted()
+	if t.sql.OpenFires != "" {
+		statements = append(statements, sqldb.Query(&firing.Open, scan.One, t.sql.OpenFires))
+	}
+	if err := t.db.Read(ctx, statements...); err != nil {
+		return Firing{}, fmt.Errorf("find the newest event: %w", err)
+	}
+	firing.Newest = newest[0]
+	return firing, nil
+}
+
+func (t *Table) seesUncommitted() bool { return t.sql.EventIDs != "" }
+
+// firstUncommitted returns the first event in a range of ids that is not committed, or 0. It can also return one that a
+// prune has just deleted.
+func (t *Table) firstUncommitted(ctx context.Context, after, until int64) (int64, error) {
+	for after < until {
+		var all, committed []int64
+		args := named.Args{"after": after, "until": until, "n": checkedEvents}
+		read := sqldb.Query(&all, scan.One, t.sql.EventIDs, args)
+		read.Uncommitted = true
+		err := t.db.Read(ctx, read)
+		if err == nil && len(all) > 0 {
+			after = all[len(all)-1]
+			args["until"], args["n"] = after, math.MaxInt
+			err = t.db.Read(ctx, sqldb.Query(&committed, scan.One, t.sql.EventIDs, args))
+		}
+		if err != nil {
+			return 0, fmt.Errorf("find the events of open transactions: %w", err)
+		}
+		for _, id := range all {
+			if _, found := slices.BinarySearch(committed, id); !found {
+				return id, nil
+			}
+		}
+		if len(all) < checkedEvents {
+			break
+		}
+	}
+	return 0, nil
+}
+
+// Advance sets Checked of watches that all have the same one. It leaves those that another relay has
+// advanced, and reports whether there were none.
+func (t *Table) Advance(ctx context.Context, watches []Watch, checked int64) (bool, error) {
+	var changed []bool
+	args := named.Args{"from": watches[0].Checked, "to": checked}
+	if err := t.db.Write(ctx, sqldb.Query(&changed, scan.One, t.sql.Advance, args, t.watchArgs(watches))); err != nil {
+		return false, fmt.Errorf("record that the events up to %d are checked: %w", checked, err)
+	}
+	return len(changed) == len(watches), nil
+}
+
+// RecordUnmatched records events as Unmatched, unless their names are Expected. It returns the name of each.
+func (t *Table) RecordUnmatched(ctx context.Context, events []int64) ([]string, error) {
+	return t.recordByID(ctx, Unmatched, events)
+}
+
+func (t *Table) recordByID(ctx context.Context, kind Kind, events []int64) (names []string, err error) {
+	args := named.Args{"kind": string(kind), "ids": t.idList(events)}
+	if err := t.db.Write(ctx, sqldb.Query(&names, scan.One, t.sql.RecordByID, args)); err != nil {
+		return nil, fmt.Errorf("record %d events without a receiver: %w", len(events), err)
+	}
+	return names, nil
+}
+
+// Receivers returns the names under which misses are recorded.
+func (t *Table) Receivers(ctx context.Context) ([]string, error) {
+	return sqldb.Find(ctx, t.db, "find receivers with missed events", scan.One[string], t.sql.Receivers)
+}
+
+// Confirm makes Read return the misses that a prune has recorded for these receivers.
+func (t *Table) Confirm(ctx context.Context, receivers []string) error {
+	if err := t.db.Write(ctx, sqldb.Exec(t.sql.Confirm, named.Args{"receivers": receivers})); err != nil {
+		return fmt.Errorf("confirm the missed events that a prune has found: %w", err)
+	}
+	return nil
+}
+
+// Read returns the oldest n and the newest n misses of each kind. It leaves out a missed event that
+// has a delivery under one of the receiver's names by now.
+func (t *Table) Read(ctx context.Context, receiver string, names []string, n int) ([]Miss, error) {
+	read := func(r scan.Row, miss *Miss) error {
+		var kind string
+		err := r.Scan(&kind, &miss.EventID, &miss.Event, scan.Time(&miss.RecordedAt), &miss.Pruned)
+		miss.Receiver, miss.Kind = receiver, Kind(kind)
+		if miss.Pruned && miss.Kind == Missed {
+			miss.Kind = MissedPruned
+		}
+		return err
+	}
+	args := named.Args{"receiver": receiver, "names": names, "n": n}
+	return sqldb.Find(ctx, t.db, "read the missed events of "+receiver, read, t.sql.Read, args)
+}
+
+// Clear looks at up to 1,000 misses after an event, and deletes those that Read leaves out. next is
+// the event after which to continue, or 0 at the end.
+func (t *Table) Clear(ctx context.Context, receiver string, names []string, after int64) (next int64, err error) {
+	type missed struct {
+		event     int64
+		delivered bool
+	}
+	read := func(r scan.Row, m *missed) error { return r.Scan(&m.event, &m.delivered) }
+	kind := Missed
+	if receiver == "" {
+		kind = Unmatched
+	}
+	args := named.Args{"receiver": receiver, "names": names, "kind": string(kind), "after": after, "n": missesAtOnce}
+	found, err := sqldb.Find(ctx, t.db, "find the replayed events of "+receiver, read, t.sql.Delivered, args)
+	if err != nil {
+		return 0, err
+	}
+	var delivered []int64
+	for _, miss := range found {
+		if miss.delivered {
+			delivered = append(delivered, miss.event)
+		}
+	}
+	if len(found) == missesAtOnce {
+		next = found[len(found)-1].event
+	}
+	return next, t.delete(ctx, receiver, kind, delivered)
+}
+
+// Dismiss deletes up to 1,000 of the misses that Read can return. It returns their events in order.
+func (t *Table) Dismiss(ctx context.Context, d Dismissal) ([]int64, error) {
+	kind := d.Kind
+	if kind == MissedPruned {
+		kind = Missed
+	}
+	events, err := sqldb.Find(ctx, t.db, "read the missed events of "+d.Receiver, scan.One[int64], t.sql.Dismissed, named.Args{
+		"receiver": d.Receiver, "names": d.Names, "kind": string(kind), "pruned": d.Kind == MissedPruned,
+		"event": d.Event, "after": d.After, "until": d.Until, "n": missesAtOnce,
+	})
+	if err == nil && d.Always && !d.DryRun && len(events) > 0 {
+		_, err = t.recordByID(ctx, Expected, events[len(events)-1:])
+	}
+	if err != nil || d.DryRun {
+		return events, err
+	}
+	return events, t.delete(ctx, d.Receiver, kind, events)
+}
+
+func (t *Table) delete(ctx context.Context, receiver string, kind Kind, events []int64) error {
+	if len(events) == 0 {
+		return nil
+	}
+	args := named.Args{"receiver": receiver, "kind": string(kind), "ids": t.idList(events)}
+	if err := t.db.Write(ctx, sqldb.Exec(t.sql.Delete, args)); err != nil {
+		return fmt.Errorf("delete %d records of missed events of %s: %w", len(events), receiver, err)
+	}
+	return nil
+}
+
+// Poll returns what a relay's poll reads for Checker.Notice: the id of the next event.
+func Poll(db sqldb.Tables, nextEvent *int64) []sqldb.Probe {
+	if !feature.Knows(db, "missed") {
+		return nil
+	}
+	return []sqldb.Probe{{Text: feature.SQL(db).Poll, Set: func(newest int64) { *nextEvent = newest + 1 }}}
+}
+
+func (t *Table) idList(ids []int64) any {
+	if t.sql.Lists {
+		return ids
+	}
+	return jsonList(ids)
+}
+
+func rowsOf[T any](values []T, row func(T) []any) [][]any {
+	rows := make([][]any, len(values))
+	for i, value := range values {
+		rows[i] = row(value)
+	}
+	return rows
+}
+
+// jsonList puts a list into one parameter.
+func jsonList[T any](values []T) string {
+	if len(values) == 0 {
+		return "[]"
+	}
+	text, _ := json.Marshal(values) // cannot fail on strings and numbers
+	return string(text)
+}

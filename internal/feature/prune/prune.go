@@ -1,0 +1,125 @@
+// Package prune deletes old events, alongside the relays of a store.
+//
+// A pass goes from the oldest event to the newest in small batches, and pauses between them so that
+// claims do not slow down. Events that are still owed stay. If each pass began with the oldest event, a
+// million of them would be read again every minute. So a pass that has met many of them is continued
+// with newer events, and a new one begins only later.
+package prune
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/storage/perstore"
+	"github.com/waybill-go/waybill/store"
+)
+
+const (
+	defaultEvery = time.Minute
+	// firstWait is the longest time before the first prune. An operator can still stop a relay with a wrong Keep.
+	firstWait = time.Minute
+	// pauseFactor makes a prune work for a fifth of the time.
+	pauseFactor = 4
+	// A pass is continued for a minute for each idleBatches that deleted nothing, and for longestPass at most.
+	idleBatches = 10
+	longestPass = time.Hour
+	// reportEvery is the time between two log lines of a long prune.
+	reportEvery = time.Minute
+)
+
+// Settings are PruneEvery and PruneBatchSize of relay.Config.
+type Settings struct {
+	Every     time.Duration
+	BatchSize int
+}
+
+// Pruner deletes the events of a store that are older than its Keep.
+type Pruner struct {
+	store     store.Store
+	log       *slog.Logger
+	keep      time.Duration // negative keeps all
+	every     time.Duration
+	batchSize int
+}
+
+// New does not connect.
+func New(st store.Store, log *slog.Logger, settings Settings) *Pruner {
+	return &Pruner{
+		store:     st,
+		log:       log,
+		keep:      cmp.Or(st.Info().Keep, store.DefaultKeep),
+		every:     cmp.Or(settings.Every, defaultEvery),
+		batchSize: settings.BatchSize,
+	}
+}
+
+var exclusive perstore.Exclusive
+
+// Run prunes until ctx ends. Only one Pruner of a store works at a time in a process.
+func (p *Pruner) Run(ctx context.Context) {
+	exclusive.Run(ctx, p.store, func() {
+		var current pass
+		for wait := min(p.every, firstWait); clock.Sleep(ctx, wait); wait = p.every {
+			if current.isOver() {
+				current = pass{began: time.Now()}
+			}
+			p.prune(ctx, &current)
+		}
+	})
+}
+
+// Once prunes from the oldest event on, until it is done or ctx ends.
+func (p *Pruner) Once(ctx context.Context) { p.prune(ctx, &pass{}) }
+
+// pass is the way from the oldest event to the newest.
+type pass struct {
+	began time.Time
+	after int64 // the last event that it has looked at
+	idle  int   // batches that deleted nothing
+}
+
+func (p pass) isOver() bool {
+	return time.Since(p.began) >= min(time.Duration(p.idle/idleBatches)*time.Minute, longestPass)
+}
+
+// prune continues a pass until the newest event, an error or the end of ctx.
+func (p *Pruner) prune(ctx context.Context, current *pass) {
+	if p.keep < 0 {
+		return
+	}
+	var total store.Pruned
+	reportAt := time.Now().Add(reportEvery)
+	for ctx.Err() == nil {
+		began := time.Now()
+		pruned, err := p.store.Prune(ctx, store.PruneRequest{Keep: p.keep, After: current.after, Rows: p.batchSize})
+		if err != nil && ctx.Err() == nil {
+			p.log.Warn("old events not deleted, trying again later", "error", err)
+		}
+		total.Events += pruned.Events
+		total.Attempts += pruned.Attempts
+		total.Payloads += pruned.Payloads
+		if err != nil || pruned.Next == 0 {
+			break
+		}
+		current.after = pruned.Next
+		if pruned.Events+pruned.Attempts+pruned.Payloads == 0 {
+			current.idle++
+		}
+		clock.Sleep(ctx, pauseFactor*time.Since(began))
+		if !time.Now().Before(reportAt) {
+			p.report(total)
+			total = store.Pruned{}
+			reportAt = time.Now().Add(reportEvery)
+		}
+	}
+	p.report(total)
+}
+
+func (p *Pruner) report(total store.Pruned) {
+	if total != (store.Pruned{}) {
+		p.log.Info("old events deleted", "events", total.Events, "attempts", total.Attempts, "payloads", total.Payloads)
+	}
+}

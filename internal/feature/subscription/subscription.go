@@ -1,0 +1,257 @@
+// Package subscription serves the receivers with waybill.Options.Subscribe, alongside the relay of their lane. It
+// confirms their subscriptions, and plans their events: it replaces placeholders by deliveries.
+// stored.PlaceholderPrefix describes the row of a placeholder.
+//
+// Subscribe must change only who may fire. Six rules ensure that.
+//
+//  1. Fire computes the deliveries of the receivers that its program declares. Other subscribers get a placeholder.
+//     While an ordered receiver has a subscription, Fire stores its deliveries as placeholders too, so that all wait in
+//     one line. See Subscribers.
+//  2. For an incoming row or the event after a batch, every subscriber gets a placeholder, and none of its functions is
+//     called. Only the dedupe key makes the event a duplicate. A unique key that is in use drops one delivery.
+//  3. While an incoming row waits for a lock, later rows for its subscribers wait too, unless those are known to have
+//     no order. See package incoming.
+//  4. The planner of an ordered receiver waits for what it cannot do yet. It sets a placeholder aside only if it keeps
+//     failing, and within an hour. Latest compares such a placeholder with the newest run. See Batch.
+//  5. Slow functions do not stop other work. In SQLite, the planner calls them without the write lock, and other
+//     services of a relay stop waiting for them within a second. See package relayed.
+//  6. Operations treat a placeholder as the receiver's delivery. A cancel follows it by its event, and a replay leaves
+//     the event to it. A renamed receiver serves the placeholders of all its names.
+//
+// This file decides when to plan. table.go and row.go keep the subscriptions, and plan.go begins the planning. The
+// stores call fire.go in Fire, and Poll in a relay's poll.
+package subscription
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/storage/perstore"
+	"github.com/waybill-go/waybill/store"
+)
+
+const (
+	// confirmEvery is a third of the minute after which an event counts as no longer declared by any release.
+	confirmEvery = 20 * time.Second
+	cleanUpEvery = time.Hour
+)
+
+var (
+	retryWait   = waybill.Backoff{Base: time.Second, Max: 30 * time.Second}
+	inPlaceWait = waybill.Backoff{Base: 50 * time.Millisecond, Max: 2 * time.Second}
+)
+
+// Planner serves the subscribers of one lane.
+type Planner struct {
+	store       store.Store
+	table       Table
+	log         *slog.Logger
+	planned     clock.Signal
+	subscribers map[string]*subscriber // by key
+	// Planning leaves most connections to deliveries. With two slots, one slow subscriber delays no other.
+	slots chan struct{}
+}
+
+// subscriber is the state of one receiver.
+type subscriber struct {
+	key        string
+	subscribes bool // otherwise it only plans: see Plans
+	log        *slog.Logger
+	notified   clock.Signal
+	confirmed  time.Time // zero until its subscription is written
+	ended      bool      // by an operator
+	blocked    string    // the last error that was logged for a placeholder that keeps its place
+}
+
+// New does not connect. The Planner sends planned after it has written deliveries.
+func New(st store.Store, lane string, log *slog.Logger, planned clock.Signal) *Planner {
+	p := &Planner{
+		store:       st,
+		table:       TableOf(st),
+		log:         log,
+		planned:     planned,
+		subscribers: map[string]*subscriber{},
+		slots:       make(chan struct{}, 2),
+	}
+	for _, receiver := range st.Info().Registry.Receivers(lane) {
+		if key := receiver.Key; Plans(receiver) && receiver.RenamedTo() == "" {
+			p.subscribers[key] = &subscriber{
+				key: key, subscribes: receiver.Subscribe, log: log.With("receiver", key), notified: clock.NewSignal(),
+			}
+		}
+	}
+	return p
+}
+
+// HasSubscribers reports whether the lane has a receiver with Subscribe.
+func (p *Planner) HasSubscribers() bool {
+	for _, s := range p.subscribers {
+		if s.subscribes {
+			return true
+		}
+	}
+	return false
+}
+
+// Subscribers returns the names and patterns of events for each receiver with Subscribe.
+func (p *Planner) Subscribers() map[string][]string {
+	events := map[string][]string{}
+	for key, s := range p.subscribers {
+		if receiver := p.store.Info().Registry.Receiver(key); s.subscribes {
+			events[key] = append([]string{receiver.Event}, receiver.Events...)
+		}
+	}
+	return events
+}
+
+// Subscribe writes the subscriptions, so that a relay has them before it reports its start. After a failure,
+// Run and Once try again and log the error.
+func (p *Planner) Subscribe(ctx context.Context) {
+	for _, s := range p.subscribers {
+		if p.confirm(ctx, s) != nil {
+			return
+		}
+	}
+}
+
+// Notice takes the subscribers for which a poll has found placeholders. It does not block.
+func (p *Planner) Notice(keys []string) {
+	for _, key := range keys {
+		if s := p.subscribers[key]; s != nil {
+			s.notified.Send()
+		}
+	}
+}
+
+// Run plans after each Notice, until ctx ends.
+func (p *Planner) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for _, s := range p.subscribers {
+		running.Go(func() { p.follow(ctx, s) })
+	}
+	exclusive.Run(ctx, p.store, func() { p.cleanUp(ctx) })
+}
+
+// Once plans the placeholders that are due. It only logs failures, because deliveries must continue.
+func (p *Planner) Once(ctx context.Context) {
+	for _, s := range p.subscribers {
+		p.serve(ctx, s) // it logs a failure
+	}
+}
+
+var exclusive perstore.Exclusive
+
+// cleanUp runs in every program, because that of an ended subscription may be gone.
+func (p *Planner) cleanUp(ctx context.Context) {
+	for clock.Sleep(ctx, cleanUpEvery) {
+		if err := p.table.DeleteEndedPlaceholders(ctx); err != nil && ctx.Err() == nil {
+			p.log.Warn("placeholders of ended subscriptions may keep their events", "error", err)
+		}
+	}
+}
+
+// follow plans after each Notice. While placeholders wait, it tries again by itself.
+func (p *Planner) follow(ctx context.Context, s *subscriber) {
+	if !s.subscribes {
+		p.awaitNotice(ctx, s)
+	}
+	for failures, waits := 0, 0; ctx.Err() == nil; {
+		last, ok := p.serve(ctx, s)
+		if last.Placeholders > 0 {
+			waits = 0
+		}
+		switch {
+		case !ok:
+			failures++
+			clock.Sleep(ctx, retryWait.Wait(failures, rand.Float64()))
+		case last.Waits:
+			waits++
+			clock.Sleep(ctx, inPlaceWait.Wait(waits, rand.Float64()))
+		default:
+			failures, waits = 0, 0
+			p.awaitNotice(ctx, s)
+		}
+	}
+}
+
+// awaitNotice keeps confirming the subscription. It returns early if that fails, so that serve reports the error.
+func (p *Planner) awaitNotice(ctx context.Context, s *subscriber) {
+	for p.confirm(ctx, s) == nil {
+		select {
+		case <-s.notified:
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(confirmEvery):
+		}
+	}
+}
+
+// serve plans until no placeholder is due, or the next one has to wait. It returns the last batch. It logs a failure
+// and returns false.
+func (p *Planner) serve(ctx context.Context, s *subscriber) (last Planned, ok bool) {
+	for {
+		err := p.confirm(ctx, s)
+		if err == nil {
+			last, err = p.plan(ctx, s)
+		}
+		if err != nil && ctx.Err() == nil {
+			s.log.Error("subscription failed", "error", err)
+		}
+		if err != nil || !last.More {
+			return last, err == nil
+		}
+	}
+}
+
+// confirm writes a subscription at the start, and then checks it at each confirmEvery.
+func (p *Planner) confirm(ctx context.Context, s *subscriber) error {
+	starting := s.confirmed.IsZero()
+	if !s.subscribes || (!starting && time.Since(s.confirmed) < confirmEvery) {
+		return nil
+	}
+	active, err := p.table.Subscribe(ctx, s.key, starting)
+	if err != nil {
+		return err
+	}
+	if !active && !s.ended {
+		s.log.Warn("an operator has ended the subscription: remove Subscribe, or restart the relay to subscribe again")
+	}
+	s.confirmed, s.ended = time.Now(), !active
+	return nil
+}
+
+// plan plans one batch. Before another one it leaves the database to others, because SQLite has only one writer.
+func (p *Planner) plan(ctx context.Context, s *subscriber) (Planned, error) {
+	select {
+	case p.slots <- struct{}{}:
+	case <-ctx.Done():
+		return Planned{}, ctx.Err()
+	}
+	began := time.Now()
+	planned, err := p.table.Plan(ctx, s.key)
+	<-p.slots
+	if planned.Placeholders > 0 {
+		p.planned.Send()
+	}
+	if len(planned.Failed) > 0 {
+		s.log.Error("events could not be planned, and will be tried again",
+			"events", len(planned.Failed), "error", planned.Failed[0])
+	}
+	if planned.Blocked != nil && planned.Blocked.Error() != s.blocked {
+		s.blocked = planned.Blocked.Error()
+		s.log.Warn("an event cannot be planned yet, and later events wait for it", "error", planned.Blocked)
+	}
+	if planned.More {
+		clock.Sleep(ctx, min(time.Since(began)/2, maxPause))
+	}
+	return planned, err
+}
+
+const maxPause = 100 * time.Millisecond

@@ -1,0 +1,312 @@
+package subscription
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Subscription is the row of a receiver with waybill.Options.Subscribe.
+type Subscription struct {
+	Receiver string
+	Lane     string
+	Events   []string // names and patterns
+	Since    time.Time
+	ServedAt time.Time // when a relay that declares it with Subscribe last ran, to the hour
+	Placeholders
+}
+
+// Placeholders describes the events for which a subscriber's relay has not created the deliveries yet.
+type Placeholders struct {
+	Unplanned      int64
+	UnplannedSince time.Time // zero if none is due
+	Error          string    // why one of them could not be planned, or empty
+	SetAside       int64     // have failed, and later ones pass them
+	Blocking       int64     // the id of the first one that has failed and keeps its place, or 0
+}
+
+// Table is the table subscription, and the placeholders in table delivery. Old tables have no subscriptions, and
+// neither has a store that a program has written itself.
+type Table struct {
+	store store.Store
+	port  port.Port
+	db    sqldb.Tables // nil for a program's own store
+}
+
+// TableOf returns the Table of a store. Inside a transaction it works in that transaction.
+func TableOf(st store.Store) Table {
+	p := port.Of(st)
+	return Table{st, p, p.Tables()}
+}
+
+// statements are the texts for one database.
+type statements struct {
+	all string // returns the columns of all rows, by receiver
+	// write stores a row, with a parameter for each column, unless its revision differs from @read_revision.
+	// It returns a row if it has.
+	write string
+	end   string // ends that of @receiver and sets its @revision; it returns a row unless it had ended
+
+	countPlaceholders       string // returns the fields of Placeholders for those of @placeholder_receiver
+	releasePlaceholders     string // makes those of @placeholder_receiver that have a key deliveries of @receiver
+	deletePlaceholders      string // of @placeholder_receiver, without a key; it returns a row for each
+	resetFailedPlaceholders string // gives those of @receivers the available_at of new placeholders
+	// These select the rows of the last three.
+	released, deleted, reset *sqldb.Selection `sql:"optional"`
+
+	// poll sets found to the keys of the receivers that have placeholders to plan. receivers are those of placeholders.
+	poll func(db sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement
+	// tryLock makes a transaction the only one that plans for the receiver with the @keys. See sqldb.ReadLocked.
+	// In a database without such a statement, the locks have names: lockPrefix and a key.
+	tryLock, lockPrefix string `sql:"optional"`
+	// next returns a statement and further parameters for it, such as where to begin. It returns up to @limit new
+	// placeholders of each of the @receivers by id, and as many that are due again.
+	next func(db sqldb.Tables, receivers []string) (string, named.Args)
+	// postponePlaceholder counts an attempt of the placeholder @id and sets its @error. Unless @wait is 0, it sets the
+	// placeholder aside for that many microseconds. With @unwanted, the placeholder is not due before then.
+	postponePlaceholder string
+
+	// knownFor is how long Fire can miss a change of the table. Subscribe and AfterEnd wait that out.
+	knownFor time.Duration `sql:"optional"`
+}
+
+func (s *statements) lock(keys []string) sqldb.Statement {
+	lock := sqldb.Exec(s.tryLock, named.Args{"keys": keys})
+	if s.lockPrefix != "" {
+		for _, key := range keys {
+			lock.Locks = append(lock.Locks, s.lockPrefix+key)
+		}
+	}
+	return lock
+}
+
+var feature = sqldb.Feature[statements]{Name: "subscriptions"}
+
+func (t Table) exists(ctx context.Context) (bool, error) {
+	return feature.Has(ctx, t.db, "subscription")
+}
+
+// isKnownToExist is exists without asking the database.
+func (t Table) isKnownToExist() bool { return feature.Knows(t.db, "subscription") }
+
+// Poll returns the statements of a relay's poll that find the receivers with placeholders to plan, for Planner.Notice.
+func Poll(db sqldb.Tables, reg *waybill.Registry, found *[]string) []sqldb.Statement {
+	var receivers []string
+	for _, receiver := range reg.Receivers("") {
+		if Plans(receiver) {
+			receivers = append(receivers, stored.PlaceholderReceiver(receiver.Key))
+		}
+	}
+	if len(receivers) == 0 || !feature.Knows(db, "subscription") {
+		return nil
+	}
+	return []sqldb.Statement{feature.SQL(db).poll(db, reg, receivers, found)}
+}
+
+// plannedFor returns the current key of the receiver that plans a placeholder.
+func plannedFor(reg *waybill.Registry, placeholderReceiver string) string {
+	subscriber, _ := stored.Subscriber(placeholderReceiver)
+	return reg.Keys(subscriber)[0]
+}
+
+// scanPlannedFor reads the receiver of a placeholder as its plannedFor.
+func scanPlannedFor(reg *waybill.Registry) func(scan.Row, *string) error {
+	return func(r scan.Row, key *string) error {
+		err := r.Scan(key)
+		*key = plannedFor(reg, *key)
+		return err
+	}
+}
+
+// Active returns the subscriptions that have not ended, by receiver. It reads no deliveries.
+func (t Table) Active(ctx context.Context) (active []Subscription, err error) {
+	if exists, err := t.exists(ctx); !exists {
+		return nil, err
+	}
+	if err := t.db.Searching().Read(ctx, ReadActive(t.db, &active)...); err != nil {
+		return nil, fmt.Errorf("read the subscriptions: %w", err)
+	}
+	return active, t.port.Conceal(ctx, active)
+}
+
+// ReadActive returns the statements of Table.Active, for a caller that sends them together with others.
+func ReadActive(db sqldb.Tables, into *[]Subscription) []sqldb.Statement {
+	if feature.SQL(db) == nil {
+		return nil
+	}
+	each := func(r scan.Row) error {
+		var s Row
+		if err := ScanRow(r, &s); err != nil || s.ended {
+			return err
+		}
+		*into = append(*into, Subscription{
+			Receiver: s.receiver, Lane: s.lane, Events: s.names, Since: s.since, ServedAt: s.servedAt,
+		})
+		return nil
+	}
+	return []sqldb.Statement{{Text: feature.SQL(db).all, Reset: func() { *into = nil }, Each: each}}
+}
+
+// CountPlaceholders sets the Placeholders of subscriptions.
+func (t Table) CountPlaceholders(ctx context.Context, subscriptions []Subscription) error {
+	if len(subscriptions) == 0 {
+		return nil
+	}
+	counts := make([]sqldb.Statement, len(subscriptions))
+	for i, s := range subscriptions {
+		args := named.Args{"placeholder_receiver": stored.PlaceholderReceiver(s.Receiver)}
+		counts[i] = sqldb.Exec(feature.SQL(t.db).countPlaceholders, args)
+		counts[i].Reset = func() {}
+		counts[i].Each = func(r scan.Row) error {
+			n := &subscriptions[i].Placeholders
+			return r.Scan(&n.Unplanned, scan.Time(&n.UnplannedSince), &n.Error, &n.SetAside, &n.Blocking)
+		}
+	}
+	if err := t.db.Searching().Read(ctx, counts...); err != nil {
+		return fmt.Errorf("count the events that wait for subscribers: %w", err)
+	}
+	return t.port.Conceal(ctx, subscriptions)
+}
+
+// Subscribe confirms the subscription of a declared receiver. Only a relay that is starting renews one that
+// has ended. Such a call also gives the placeholders that have failed their places again.
+func (t Table) Subscribe(ctx context.Context, key string, starting bool) (active bool, err error) {
+	if t.db == nil {
+		const text = "the store %T has no subscriptions: use one of package postgres, mysql or sqlite, or a type that embeds one"
+		return false, sqldb.Unsupported(fmt.Sprintf(text, t.store))
+	}
+	if starting {
+		defer sqldb.Remembered[position](t.db).forget() // old placeholders can be new again
+	}
+	db := t.db.Searching().(Store)
+	sql, reg := feature.SQL(db), db.Info().Registry
+	keys := reg.Keys(key)
+	for range maxWrites {
+		now, err := db.Now(ctx)
+		if err != nil {
+			return false, err
+		}
+		all, err := sqldb.Find(ctx, db, "read the subscriptions", ScanRow, sql.all)
+		if err != nil {
+			return false, err
+		}
+		own := ownRows(all, keys, now, starting)
+		if len(own) == 0 {
+			return false, nil
+		}
+		written := make([]int64, len(own))
+		var statements []sqldb.Statement
+		retry := starting // this release may have the correction
+		var wait time.Duration
+		for i, read := range own {
+			served := read.servedBy(reg.Receiver(key), now)
+			if !starting && served.revision == read.revision && now.Sub(read.servedAt).Abs() < servedEvery {
+				written[i] = 1
+				continue
+			}
+			if served.revision != read.revision {
+				wait = sql.knownFor
+			}
+			retry = retry || read.lacksEventOf(reg.Receiver(key))
+			args := served.args()
+			args["read_revision"] = read.revision
+			statements = append(statements, counting(&written[i], sql.write, args))
+		}
+		if len(statements) == 0 {
+			return true, nil
+		}
+		if retry {
+			reset := sqldb.Exec(sql.resetFailedPlaceholders, named.Args{"receivers": stored.PlaceholderReceivers(keys)})
+			statements = append(statements, reset.Of(sql.reset))
+		}
+		if err := db.Write(ctx, statements...); err != nil {
+			return false, fmt.Errorf("write the subscription of receiver %s: %w", key, err)
+		}
+		if wait > 0 {
+			clock.Sleep(ctx, wait)
+		}
+		if !slices.Contains(written, 0) {
+			return true, nil
+		}
+	}
+	return false, fmt.Errorf("write the subscription of receiver %s: other relays changed it %d times", key, maxWrites)
+}
+
+// maxWrites limits the tries of Subscribe. Only a relay with another declaration makes one fail.
+const maxWrites = 5
+
+// End ends a subscription until the next start of its relay, and deletes the placeholders of events that are not
+// planned for it yet. Placeholders with a key become deliveries, and existing deliveries stay.
+func (t Table) End(ctx context.Context, receiver string) (found bool, dropped int64, err error) {
+	if exists, err := t.exists(ctx); !exists {
+		return false, 0, err
+	}
+	var ended int64
+	end := counting(&ended, feature.SQL(t.db).end, named.Args{"receiver": receiver, "revision": newRevision()})
+	statements := append([]sqldb.Statement{end}, t.endPlaceholders(receiver, &dropped)...)
+	if err := t.db.Searching().Write(ctx, statements...); err != nil {
+		return false, 0, fmt.Errorf("end the subscription of receiver %s: %w", receiver, err)
+	}
+	return ended > 0, dropped, nil
+}
+
+// AfterEnd follows the commit of End. It waits until Fire has seen that change, and ends the placeholders of that time.
+func (t Table) AfterEnd(ctx context.Context) error {
+	wait := feature.SQL(t.db).knownFor
+	if wait == 0 || t.port.InTransaction() {
+		return nil
+	}
+	clock.Sleep(ctx, wait)
+	return t.DeleteEndedPlaceholders(ctx)
+}
+
+// DeleteEndedPlaceholders does what End does, for transactions that were open when their subscription ended.
+func (t Table) DeleteEndedPlaceholders(ctx context.Context) error {
+	if !t.isKnownToExist() {
+		return nil
+	}
+	db := t.db.Searching()
+	all, err := sqldb.Find(ctx, db, "read the subscriptions", ScanRow, feature.SQL(db).all)
+	var statements []sqldb.Statement
+	for _, s := range all {
+		if s.ended {
+			statements = append(statements, t.endPlaceholders(s.receiver, new(int64))...)
+		}
+	}
+	if len(statements) == 0 { // the role may lack the right to delete
+		return err
+	}
+	if err := db.Write(ctx, statements...); err != nil {
+		return fmt.Errorf("delete the placeholders of ended subscriptions: %w", err)
+	}
+	return nil
+}
+
+// endPlaceholders keeps those with a key, because their program declares the receiver and needs no subscription.
+func (t Table) endPlaceholders(receiver string, dropped *int64) []sqldb.Statement {
+	placeholders := named.Args{"placeholder_receiver": stored.PlaceholderReceiver(receiver)}
+	sql := feature.SQL(t.db)
+	return []sqldb.Statement{
+		sqldb.Exec(sql.releasePlaceholders, placeholders, named.Args{"receiver": receiver}).Of(sql.released),
+		counting(dropped, sql.deletePlaceholders, placeholders).Of(sql.deleted),
+	}
+}
+
+// counting returns a statement that counts the rows of its answer.
+func counting(count *int64, text string, args named.Args) sqldb.Statement {
+	each := func(scan.Row) error {
+		*count++
+		return nil
+	}
+	return sqldb.Statement{Text: text, Args: []any{args}, Reset: func() { *count = 0 }, Each: each}
+}

@@ -1,0 +1,175 @@
+package port
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/ready"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Port is the Driver of a store that a program has passed to Waybill.
+//
+// A program can wrap its store, for example to trace calls or to decrypt payloads. Most methods of
+// Driver have no counterpart in store.Store, so they go to the inner store. Lanes, Poll, Heartbeats,
+// RelayTransaction and ReadQueued replace calls of store.Store, and so they never bypass a wrapper.
+type Port struct {
+	Driver // never nil
+
+	given   store.Store
+	batcher Batcher // nil if the given store is none
+	wrapped bool
+}
+
+// Of returns the Port of any store.
+func Of(st store.Store) Port {
+	p := Port{given: st}
+	p.batcher, _ = st.(Batcher)
+	p.Driver = driverOf(st)
+	_, direct := store.Embedded[store.Store](st).(Driver)
+	p.wrapped = !direct || p.batcher == nil
+	return p
+}
+
+// driverOf follows embedded stores first, because a wrapper can build its own Info without an Origin.
+func driverOf(st store.Store) Driver {
+	for inner := any(st); inner != nil; inner = store.Embedded[store.Store](inner) {
+		if driver, ok := inner.(Driver); ok {
+			return driver
+		}
+	}
+	if driver, ok := st.Info().Origin.(Driver); ok {
+		return driver
+	}
+	return foreign{st}
+}
+
+// IsWrapped reports whether the store is inside a type of the program, which can change the results of its calls.
+func (p Port) IsWrapped() bool { return p.wrapped }
+
+// Batches reports whether Lanes and Heartbeats need only one call of the store.
+func (p Port) Batches() bool { return p.batcher != nil }
+
+// Lanes is store.Store.Lane for several lanes.
+func (p Port) Lanes(ctx context.Context, names []string) (map[string]store.Lane, error) {
+	if p.Batches() && len(names) > 1 {
+		return p.batcher.Lanes(ctx, names)
+	}
+	lanes := map[string]store.Lane{}
+	for _, name := range names {
+		lane, err := p.given.Lane(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		lanes[name] = lane
+	}
+	return lanes, nil
+}
+
+// Poll is Driver.Poll. A wrapped store needs two calls, because the wrapper must get the one for the lanes.
+func (p Port) Poll(ctx context.Context, names []string) (map[string]store.Lane, Work, error) {
+	if !p.wrapped {
+		return p.Driver.Poll(ctx, names)
+	}
+	lanes, err := p.Lanes(ctx, names)
+	if err != nil {
+		return nil, Work{}, err
+	}
+	work, err := p.FindWork(ctx)
+	return lanes, work, err
+}
+
+// Heartbeats is store.Store.Heartbeat for several processes. It returns the first error.
+func (p Port) Heartbeats(ctx context.Context, processes []store.Process) (err error) {
+	if p.Batches() && len(processes) > 1 {
+		return p.batcher.Heartbeats(ctx, processes)
+	}
+	for _, process := range processes {
+		err = cmp.Or(err, p.given.Heartbeat(ctx, process))
+	}
+	return err
+}
+
+// RelayTransaction is Driver.RelayTransaction. A wrapped store gets an ordinary transaction, because the wrapper can
+// change the events that are fired in it.
+func (p Port) RelayTransaction(ctx context.Context, f TxFunc) error {
+	if p.wrapped {
+		return p.given.Transaction(ctx, "", f)
+	}
+	return p.Driver.RelayTransaction(ctx, f)
+}
+
+// ReadQueued is taskrows.ReadQueued. It returns no tasks of a wrapped store, because the wrapper can change events.
+// Without tasks, the caller uses Deliveries and Events.
+func (p Port) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Queued, error) {
+	if p.wrapped {
+		return nil, nil
+	}
+	return taskrows.ReadQueued(ctx, p.Tables(), ids)
+}
+
+// foreign is the Driver of a store that a program has written itself. It finds
+// nothing. Where that would be a wrong answer, its error matches errors.ErrUnsupported.
+type foreign struct{ store store.Store }
+
+func (foreign) Tables() sqldb.Tables { return nil }
+
+func (foreign) TablesIn(ctx context.Context, _ waybill.Tx) (context.Context, sqldb.Tables, error) {
+	return ctx, nil, nil
+}
+
+func (foreign) InTransaction() bool { return false }
+
+func (foreign) HasOneWriter() bool { return false }
+
+func (f foreign) RelayTransaction(ctx context.Context, run TxFunc) error {
+	return f.store.Transaction(ctx, "", run)
+}
+
+func (foreign) PoolFullSince() time.Time { return time.Time{} }
+
+func (foreign) RoomForRuns() int { return 0 }
+
+func (foreign) Refusals() *ready.Refusals { return nil }
+
+func (foreign) HoldSession(context.Context, func(Session)) error {
+	return NoSession("its store is not one of Waybill's")
+}
+
+func (f foreign) EndedSessions(ctx context.Context, _ []int64) (Ended, error) {
+	now, err := f.store.Now(ctx)
+	return Ended{Now: now}, err
+}
+
+func (f foreign) Poll(ctx context.Context, names []string) (map[string]store.Lane, Work, error) {
+	lanes, err := Of(f.store).Lanes(ctx, names)
+	return lanes, Work{}, err
+}
+
+func (foreign) FindWork(context.Context) (Work, error) { return Work{}, nil }
+
+func (foreign) AckStartsOthers(string) bool { return true }
+
+func (foreign) CanInterrupt() bool { return false }
+
+func (foreign) InterruptRuns(context.Context, store.Filter) (int, error) {
+	return 0, sqldb.Unsupported("this store cannot cancel a running delivery: use PostgreSQL, MySQL or SQLite")
+}
+
+func (foreign) Interrupted(context.Context, []int64) ([]int64, error) { return nil, nil }
+
+func (foreign) ForgetRules() {}
+
+func (foreign) LockKeys(context.Context, func(func(any) error) error) error { return nil }
+
+func (foreign) AwaitReplays(context.Context, store.Filter) error { return nil }
+
+func (f foreign) TaskRows(waybill.Tx) (taskrows.Store, error) {
+	const text = "the store %T cannot look up tasks: pass a store of package postgres, mysql or sqlite, or a type that embeds one"
+	return nil, sqldb.Unsupported(fmt.Sprintf(text, f.store))
+}

@@ -1,0 +1,157 @@
+// Package port has everything that Waybill needs from a store beyond store.Store.
+//
+// Programs implement and wrap store.Store, so that interface cannot get another method. A new step of the
+// protocol goes into Driver instead. Waybill's own stores implement Driver, and callers get it from Of.
+// A feature adds no method, but runs its own statements on Driver.Tables.
+package port
+
+import (
+	"context"
+	"database/sql"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/ready"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Driver is what a store offers beyond store.Store. The Driver of a store inside a transaction works
+// in that transaction. Type foreign has the answers for a store without a Driver.
+type Driver interface {
+	// Tables returns nil for a store that a program has written itself.
+	Tables() sqldb.Tables
+	// TablesIn is Tables inside a transaction of the program. It also returns the context in which Fire would call
+	// targets functions.
+	TablesIn(ctx context.Context, tx waybill.Tx) (context.Context, sqldb.Tables, error)
+
+	// InTransaction reports whether the store works inside a transaction.
+	InTransaction() bool
+	// HasOneWriter reports whether a transaction of the store blocks all other writers of the database.
+	HasOneWriter() bool
+	// RelayTransaction is store.Store.Transaction for a function of Waybill that only claims or fires. Unlike a
+	// transaction of the program, it can use the spare connection, unless firing can call a targets function.
+	// Callers use Port.RelayTransaction.
+	RelayTransaction(ctx context.Context, f TxFunc) error
+	// PoolFullSince returns since when each call has waited for a full pool, by the clock of this process. It is zero if
+	// the last call did not wait. See package spare.
+	PoolFullSince() time.Time
+	// RoomForRuns returns how many runs of OnTx receivers the store has connections for. It is 0 if a worker need not
+	// limit them.
+	RoomForRuns() int
+	// Refusals has the writes that the database has refused to the relays and workers of this store. It can be nil.
+	Refusals() *ready.Refusals
+
+	// HoldSession takes a lock that ends with the process, and calls held. It returns when the lock or ctx has ended, and
+	// never because the server is slow. Package heartbeat calls it.
+	HoldSession(ctx context.Context, held func(Session)) error
+	// EndedSessions finds those of the sessions whose locks are free.
+	EndedSessions(ctx context.Context, sessions []int64) (Ended, error)
+
+	// Poll is Batcher.Lanes for a relay. It also looks for the work of the relay's services, so that an idle
+	// service needs no round trip of its own. Callers use Port.Poll.
+	Poll(ctx context.Context, lanes []string) (map[string]store.Lane, Work, error)
+	// FindWork is Poll without lanes.
+	FindWork(ctx context.Context) (Work, error)
+
+	// AckStartsOthers reports whether deliveries can wait for an ack of the receiver, because it has keys or a
+	// limit. It uses the rules that the last acks have read, and is true before the first one.
+	AckStartsOthers(receiver string) bool
+	// ForgetRules makes the next claim and the next ack read the rules of order and limits again.
+	ForgetRules()
+	// LockKeys locks the ordered keys of events until the store's transaction ends. It is for events that
+	// need several calls of FireAll, because each of those sorts only its own keys. It calls events only
+	// if a receiver is ordered.
+	LockKeys(ctx context.Context, events func(each func(event any) error) error) error
+
+	// FindByOwnIDs finds a dedupe key in all events. It finds a correlation id in the newest SearchedEvents, in those
+	// since a time unless that is zero, and in all with owed or failed deliveries. See selection.ByOwnIDs.
+	FindByOwnIDs(ctx context.Context, ids OwnIDs, since time.Time) (Matches, error)
+
+	// AwaitReplays waits for open replays and retries that can add deliveries to a filter.
+	AwaitReplays(ctx context.Context, filter store.Filter) error
+	// CanInterrupt reports whether the store has noticed that its tables can interrupt a running delivery.
+	// An interrupted row is never taken again. Its release, and each ack except a success, settle it as cancelled.
+	CanInterrupt() bool
+	// InterruptRuns interrupts the runs of a filter, and returns how many. It ignores the status and the limit.
+	// It also locks the other owed rows, so that a Cancel in the same transaction finds all that are not interrupted.
+	InterruptRuns(ctx context.Context, filter store.Filter) (int, error)
+	// Interrupted returns those of the deliveries that are interrupted.
+	Interrupted(ctx context.Context, ids []int64) ([]int64, error)
+
+	// TaskRows returns the operations on recorded Asynq tasks. They work inside tx unless that is nil.
+	TaskRows(tx waybill.Tx) (taskrows.Store, error)
+}
+
+// Session is a lock that ends with its process.
+type Session struct {
+	Number int64
+	Server string // as in Ended; empty if the lock can also end while the process is alive and connected
+	Doubt  string // why Server is empty, for the log
+}
+
+// NoSession is the error of a store that cannot hold a Session. It gives the reason, as Session.Doubt does.
+type NoSession string
+
+func (reason NoSession) Error() string { return string(reason) }
+
+// Ended is the answer of EndedSessions.
+type Ended struct {
+	Now      time.Time // by the database's clock
+	Server   string    // changes with each restart and failover, because these free all locks
+	Sessions []int64
+}
+
+// TxFunc is what runs in a transaction.
+type TxFunc = func(ctx context.Context, tx any, in store.Store) error
+
+// TxOf returns the transaction of a TxFunc as Fire takes it.
+func TxOf(tx any) waybill.Tx {
+	if handle, ok := tx.(*sql.Tx); ok {
+		return waybill.FromSQL(handle)
+	}
+	return tx.(waybill.Tx)
+}
+
+// Batcher does the work of Lane and Heartbeat for all relays and workers of a process, at the cost of one.
+// The exported Store types implement it, so a wrapper that embeds one of them is a Batcher too.
+type Batcher interface {
+	Lanes(ctx context.Context, names []string) (map[string]store.Lane, error)
+	Heartbeats(ctx context.Context, processes []store.Process) error
+}
+
+// Concealer is a Driver that wraps another, and hides texts from its caller. The tables of features read past the
+// wrappers of a store. So they pass each result that can quote a payload to Port.Conceal.
+type Concealer interface {
+	// Conceal changes a result, which is a pointer or a slice, in place.
+	Conceal(ctx context.Context, result any) error
+}
+
+// Conceal does nothing unless the Driver is a Concealer.
+func (p Port) Conceal(ctx context.Context, result any) error {
+	if concealer, ok := p.Driver.(Concealer); ok {
+		return concealer.Conceal(ctx, result)
+	}
+	return nil
+}
+
+// Work is what a poll has found for the services. A store without such tables leaves it empty.
+type Work struct {
+	Incoming      bool // incoming rows wait
+	IncomingRetry bool // incoming rows that have failed are due again
+
+	Placeholders []string // the subscribers of this program for which events wait to be planned
+
+	ScheduleRuns []string // the schedules that operators want to run now
+
+	OpenBatches bool
+
+	NextEvent int64 // the id that the next event will get
+}
+
+// Disconnecter is a receiver's transaction whose Rollback is not safe for concurrent use.
+type Disconnecter interface {
+	// Disconnect closes the network connection, so that the server rolls back. Any goroutine may call it.
+	Disconnect() error
+}

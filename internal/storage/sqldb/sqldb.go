@@ -1,0 +1,230 @@
+// Package sqldb is what a store offers to the features that own tables: statements, and transactions of several.
+//
+// A statement is only text, so a feature needs no driver. It has the text for each database side by side, in
+// sql_postgres.go, sql_mysql.go and sql_sqlite.go, and the Go around them once, in table.go: see Feature. Package schedule
+// is an example.
+//
+// A text names tables as the default namespace has them: waybill.event in PostgreSQL, and waybill_event in the others. A
+// literal with such a name needs a mark: see named.InNamespace. Parameters have names too. In MySQL and SQLite, @now is
+// the store's clock.
+package sqldb
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"reflect"
+	"strings"
+	"sync"
+
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+)
+
+// Tables is the database of a store. Features get it from port.Driver.
+type Tables interface {
+	DB
+	Dialect() *Dialect
+	// Name returns the name of a table as an operator writes it in SQL.
+	Name(table string) string
+	// Has reports whether a table exists, or a column such as "incoming.due_at", because a store can work with an older
+	// format. It asks the database only if the last answer was no. The name must be that of a table, or of a column
+	// that an ALTER TABLE adds.
+	Has(ctx context.Context, name string) (bool, error)
+	// Knows is Has without asking the database.
+	Knows(name string) bool
+	// Searching returns the tables for statements that can read many rows. They get more time, and are planned for their
+	// arguments.
+	Searching() Tables
+	// PlannedForArgs is Searching for statements that read many rows only with a plan that ignores their arguments.
+	PlannedForArgs() Tables
+	// Planned returns the tables for statements with one good plan, which the database then keeps.
+	Planned() Tables
+	// WriteAndLock is Write for the locks that a transaction of the store holds until its commit. The server ends
+	// that transaction if the client is lost.
+	WriteAndLock(ctx context.Context, statements ...Statement) error
+	// LimitLockWaits limits each wait for a lock in the rest of a transaction that the store has begun, as in "5ms".
+	// It applies to Fire and to the program's functions. Only in MySQL does it apply to Read and Write too.
+	LimitLockWaits(ctx context.Context, limit string) error
+	// CheckVisible returns an error if row-level security can hide rows of these tables from the store. It guards the
+	// steps that would do harm if they took a hidden row for a missing one.
+	CheckVisible(ctx context.Context, tables ...string) error
+	// Memory has the values of Remembered.
+	Memory() *sync.Map
+}
+
+// Remembered returns the store's one value of a type, which begins as the zero value. All calls and transactions of the
+// store share it. A feature keeps the position of its polls there.
+func Remembered[T any](tables Tables) *T {
+	value, _ := tables.Memory().LoadOrStore(reflect.TypeFor[T](), new(T))
+	return value.(*T)
+}
+
+// DB runs the statements of one store, within its timeout. If the store is inside a transaction, they
+// are part of it.
+//
+// Besides the usual types, a value can be a time.Time, a *time.Time that is nil for NULL, a []string or a []int64.
+type DB interface {
+	// Read runs statements that change nothing. They need not see the same snapshot.
+	Read(ctx context.Context, statements ...Statement) error
+	Writer
+	// WriteInSteps calls f in one transaction. It is for a write that depends on the result of an earlier one.
+	WriteInSteps(ctx context.Context, f func(context.Context, Writer) error) error
+}
+
+// Writer changes rows.
+type Writer interface {
+	// Write runs statements in order, all or none.
+	Write(ctx context.Context, statements ...Statement) error
+	// WriteAndNotify is Write for a change that makes deliveries due. The commit notifies the relays of
+	// the lane, or of all lanes if the name is empty.
+	WriteAndNotify(ctx context.Context, lane string, statements ...Statement) error
+}
+
+// Statement is one SQL statement and what becomes of its rows.
+type Statement struct {
+	Text  string
+	Args  []any                // named.Args, or the values of numbered parameters
+	Reset func()               // called before each try, if Each is set
+	Each  func(scan.Row) error // called for each row; nil if there are none
+
+	// Long marks the one statement of a Read that can read many rows. A store that runs statements one
+	// by one gives it a LongTimeout. A store that sends them together does that for the whole call.
+	Long bool
+	// Err is why the statement could not be built. The call returns it, and changes nothing.
+	Err error
+
+	// The other fields are for MySQL.
+	Rows *Selection
+	// Locks replaces the text of a statement. It locks these names until the end of the transaction, or fails at once.
+	Locks []string
+	// Uncommitted makes a Read see the changes of open transactions too.
+	Uncommitted bool
+}
+
+// Selection is for MySQL, where a statement that searches and locks would wait for each open transaction that it meets.
+// The store finds the rows without locks, and then locks them. Statement.Each gets these rows by id. Then Statement.Text,
+// unless it is empty, runs with some of their ids at a time as @locked.
+type Selection struct {
+	Table     string
+	Unindexed string // a condition that is always true, on a column in no index: see store/mysql/lock.go
+	Find      string // returns the ids; in a program's transaction it needs the condition @visible
+	Condition string // must still hold when a row is locked
+	Columns   string // for Statement.Each; the default is the id
+	Lock      RowLock
+}
+
+// RowLock is how a Selection locks its rows.
+type RowLock int
+
+// The ways to lock rows.
+const (
+	SkipLocked RowLock = iota // leaves out the rows that other transactions have locked
+	AwaitLocked
+	ShareLock // waits too, but not for other locks of this kind
+)
+
+// Of returns the statement with a Selection, which can be nil.
+func (s Statement) Of(rows *Selection) Statement {
+	s.Rows = rows
+	return s
+}
+
+// Exec returns a statement without rows.
+func Exec(text string, args ...any) Statement { return Statement{Text: text, Args: args} }
+
+// Query returns a statement that puts its rows into a slice.
+func Query[T any](into *[]T, read func(scan.Row, *T) error, text string, args ...any) Statement {
+	return Statement{
+		Text:  text,
+		Args:  args,
+		Reset: func() { *into = nil },
+		Each: func(r scan.Row) error {
+			var value T
+			if err := read(r, &value); err != nil {
+				return err
+			}
+			*into = append(*into, value)
+			return nil
+		},
+	}
+}
+
+// Find reads the rows of one statement. what describes the call in errors.
+func Find[T any](
+	ctx context.Context, db DB, what string, read func(scan.Row, *T) error, text string, args ...any,
+) (found []T, err error) {
+	if err := db.Read(ctx, Query(&found, read, text, args...)); err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	return found, nil
+}
+
+// FindOne is Find for a statement that always returns one row.
+func FindOne[T any](
+	ctx context.Context, db DB, what string, read func(scan.Row, *T) error, text string, args ...any,
+) (one T, err error) {
+	found, err := Find(ctx, db, what, read, text, args...)
+	if err != nil {
+		return one, err
+	}
+	return found[0], nil
+}
+
+// Probe is a number that a relay reads in each poll.
+type Probe struct {
+	Text string      // a statement without parameters that returns one number, or no row
+	Set  func(int64) // is not called without a row
+}
+
+// ReadProbes returns one statement for all probes, so that a further feature adds none to the poll of an idle relay.
+func ReadProbes(probes ...Probe) []Statement {
+	if len(probes) == 0 {
+		return nil
+	}
+	texts := make([]string, len(probes))
+	answers := make([]sql.NullInt64, len(probes))
+	into := make([]any, len(probes))
+	for i, probe := range probes {
+		texts[i], into[i] = "("+probe.Text+")", &answers[i]
+	}
+	each := func(r scan.Row) error {
+		if err := r.Scan(into...); err != nil {
+			return err
+		}
+		for i, answer := range answers {
+			if answer.Valid {
+				probes[i].Set(answer.Int64)
+			}
+		}
+		return nil
+	}
+	return []Statement{{Text: "SELECT " + strings.Join(texts, ", "), Reset: func() {}, Each: each}}
+}
+
+// ReadLocked runs reads after a statement that tries to take a lock, and reports whether that has returned true. The
+// statement is empty for a database in which the transaction of db already excludes all other writers.
+func ReadLocked(ctx context.Context, db Tables, tryLock Statement, reads ...Statement) (locked bool, err error) {
+	if len(tryLock.Locks) > 0 {
+		if err := db.WriteAndLock(ctx, Statement{Locks: tryLock.Locks}); IsLocked(db, err) {
+			return false, nil
+		} else if err != nil {
+			return false, err
+		}
+	}
+	if tryLock.Text == "" {
+		return true, db.Read(ctx, reads...)
+	}
+	var answers []bool
+	lock := Query(&answers, scan.One, tryLock.Text, tryLock.Args...)
+	err = db.Planned().WriteAndLock(ctx, append([]Statement{lock}, reads...)...)
+	return err == nil && answers[0], err
+}
+
+// OrNull returns nil, which is NULL, for the zero value.
+func OrNull[T comparable](value T) *T {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return new(value) // &value would allocate for the zero value too
+}
