@@ -16,9 +16,9 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Action says who changes something, and why. Each batch of a change is one transaction,
+// Action says who changes something, and why. Each chunk of a change is one transaction,
 // which also fires an event named waybill.action. In the store of a caller's transaction,
-// all batches belong to that transaction.
+// all chunks belong to that transaction.
 type Action struct {
 	By      string // as in "ann@host"
 	Reason  string
@@ -67,9 +67,9 @@ type recorded struct {
 
 var errDryRun = errors.New("dry run")
 
-// batch runs change in a transaction and records what it did. It records nothing if change
+// transact runs change in a transaction and records what it did. It records nothing if change
 // returns nil. After a dry run it rolls back.
-func (a Action) batch(
+func (a Action) transact(
 	ctx context.Context, st store.Store, change func(ctx context.Context, in store.Store) (*recorded, error),
 ) error {
 	err := st.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
@@ -100,7 +100,7 @@ func (a Action) batch(
 }
 
 const (
-	batchSize = read.PageSize // rows that one transaction changes
+	chunkSize = read.PageSize // rows that one transaction changes
 	maxFaults = 10            // rows at fault after which a change stops
 )
 
@@ -111,26 +111,26 @@ type chunks struct {
 	row    string  // what the ids are, for errors
 	rate   float64 // rows a second; 0 is no limit
 	change func(ctx context.Context, ids []int64) error
-	wait   time.Duration // before the next batch
+	wait   time.Duration // before the next chunk
 	faults []error
 	ended  error // why the rest is not tried
 }
 
 // run changes all rows, and returns what went wrong.
 func (b *chunks) run(ctx context.Context, ids []int64) error {
-	size := batchSize
+	size := chunkSize
 	if b.rate > 0 {
-		size = int(min(max(b.rate, 1), batchSize))
+		size = int(min(max(b.rate, 1), chunkSize))
 	}
-	for batch := range slices.Chunk(ids, size) {
+	for chunk := range slices.Chunk(ids, size) {
 		if b.ended != nil {
 			break
 		}
 		if b.rate > 0 {
 			clock.Sleep(ctx, b.wait) // try notices the end of ctx
-			b.wait = time.Duration(float64(len(batch)) / b.rate * float64(time.Second))
+			b.wait = time.Duration(float64(len(chunk)) / b.rate * float64(time.Second))
 		}
-		b.try(ctx, batch)
+		b.try(ctx, chunk)
 	}
 	return b.err()
 }
@@ -142,8 +142,8 @@ func (b *chunks) try(ctx context.Context, ids []int64) {
 	if b.ended != nil {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, read.BatchTimeout)
-	_, err := sqldb.Yield(limited, port.Of(b.store), read.BatchTimeout, func(ctx context.Context) (any, error) {
+	limited, cancel := context.WithTimeout(ctx, read.ChunkTimeout)
+	_, err := sqldb.Yield(limited, port.Of(b.store), read.ChunkTimeout, func(ctx context.Context) (any, error) {
 		return nil, b.change(ctx, ids)
 	})
 	cancel()

@@ -36,7 +36,7 @@ func CancelBatch(ctx context.Context, st store.Store, id int64, action Action) (
 	}
 	// In MySQL, the cancel waits among the transactions that add members, and so can complete a deadlock.
 	for range maxDeadlocks {
-		err = action.batch(ctx, st, mark)
+		err = action.transact(ctx, st, mark)
 		if sqldb.KindOf(err) != sqldb.Deadlock || port.Of(st).InTransaction() {
 			break
 		}
@@ -67,7 +67,7 @@ const maxDeadlocks = 5
 func cancelMembers(ctx context.Context, st store.Store, id int64, action Action) (cancelled, running int, err error) {
 	action = Action{By: action.By, Reason: action.Reason, Running: action.Running}
 	for after := int64(0); ; {
-		events, err := batches.TableOf(st).Members(ctx, id, after, batchSize)
+		events, err := batches.TableOf(st).Members(ctx, id, after, chunkSize)
 		if err != nil || len(events) == 0 {
 			return cancelled, running, err
 		}

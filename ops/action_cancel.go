@@ -112,14 +112,14 @@ func newCancel(filter store.Filter, action Action) change {
 		}
 		return d.Status != waybill.Running || action.Running
 	}
-	c.step = func(ctx context.Context, in store.Store, batch store.Filter) (interrupted int, err error) {
-		if action.Running && batch.Status == waybill.Pending {
-			if interrupted, err = port.Of(in).InterruptRuns(ctx, batch); err != nil {
+	c.step = func(ctx context.Context, in store.Store, chunk store.Filter) (interrupted int, err error) {
+		if action.Running && chunk.Status == waybill.Pending {
+			if interrupted, err = port.Of(in).InterruptRuns(ctx, chunk); err != nil {
 				return 0, err
 			}
 		}
-		batch.AlsoQueued = true
-		cancelled, _, err := in.Cancel(ctx, batch)
+		chunk.AlsoQueued = true
+		cancelled, _, err := in.Cancel(ctx, chunk)
 		return cancelled + interrupted, err
 	}
 	return c
@@ -179,7 +179,7 @@ func goingOn(ctx context.Context, st store.Store, cancel change, endedAll bool) 
 		return 0, err
 	}
 	cancel.keep = func(store.Delivery) bool { return true }
-	for ids := range slices.Chunk(idsWith(selected.members, waybill.Pending), batchSize) {
+	for ids := range slices.Chunk(idsWith(selected.members, waybill.Pending), chunkSize) {
 		byID := store.Filter{IDs: ids, Status: waybill.Pending}
 		if err := cancel.each(ctx, st, byID, count); err != nil {
 			return 0, err

@@ -80,12 +80,12 @@ func (c incomingChange) find(ctx context.Context, st store.Store) (ids []int64, 
 }
 
 func (c incomingChange) apply(ctx context.Context, st store.Store, ids []int64) (n int, err error) {
-	batch := IncomingFilter{IDs: ids, Failed: c.filter.Failed, Limit: len(ids)}
-	err = c.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		if n, err = c.step(incoming.TableOf(in), ctx, batch.forStore()); n == 0 {
+	chunk := IncomingFilter{IDs: ids, Failed: c.filter.Failed, Limit: len(ids)}
+	err = c.transact(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+		if n, err = c.step(incoming.TableOf(in), ctx, chunk.forStore()); n == 0 {
 			return nil, err
 		}
-		return &recorded{Action: c.name, Filter: batch, Events: int64(n)}, err
+		return &recorded{Action: c.name, Filter: chunk, Events: int64(n)}, err
 	})
 	if err != nil {
 		return 0, err

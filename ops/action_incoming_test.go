@@ -73,7 +73,7 @@ func TestListAndRetryIncoming(t *testing.T) {
 func TestDeleteIncomingTakesOnlyWhatWasSelected(t *testing.T) {
 	withProducers(t, func(p *producer) {
 		p.insert(2, "")
-		p.insert(1005, "no tenant") // two batches
+		p.insert(1005, "no tenant") // two chunks
 		for _, everything := range []ops.IncomingFilter{{}, {Limit: 5}, {IDs: []int64{}}} {
 			_, err := ops.DeleteIncoming(p.Context(), p, everything, byAnn)
 			wantError(p, err, "no incoming row is selected")

@@ -82,7 +82,7 @@ func writeSetting(
 	ctx context.Context, st store.Store, now *read.Overview, setting flow.Setting, action Action, did *recorded,
 ) error {
 	keys := now.Renames.Keys(setting.Receiver)
-	return action.batch(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
+	return action.transact(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
 		flows := flowrows.TableOf(in)
 		for _, key := range keys {
 			setting.Receiver = key

@@ -183,7 +183,7 @@ func TestActionsYieldToATransactionThatReplacesTasks(t *testing.T) {
 	}
 }
 
-// mustSucceed allows a timeout on the wall clock, because a batch of an action has only 10 seconds.
+// mustSucceed allows a timeout on the wall clock, because a chunk of an action has only 10 seconds.
 func (r *reminders) mustSucceed(err error) {
 	r.Helper()
 	if bubble.Inside(r) || !errors.Is(err, context.DeadlineExceeded) {

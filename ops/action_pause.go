@@ -31,7 +31,7 @@ func Pause(ctx context.Context, st store.Store, request store.PauseRequest) (pau
 	}
 	request.Replace = true
 	action := Action{By: request.By, Reason: request.Reason}
-	err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+	err = action.transact(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
 		for _, key := range known.Renames.Keys(request.Receiver) {
 			each := request
 			each.Receiver = key
@@ -56,7 +56,7 @@ func Resume(ctx context.Context, st store.Store, lane, receiver string, action A
 	if lane, err = known.Resolve(lane, receiver); err != nil {
 		return false, fmt.Errorf("resume: %w", err)
 	}
-	err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+	err = action.transact(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
 		for _, key := range known.Renames.Keys(receiver) {
 			was, err := in.Resume(ctx, lane, key)
 			if err != nil {
@@ -105,7 +105,7 @@ func resumeQueue(ctx context.Context, st store.Store, lane, receiver string, act
 		Action: "resume", Filter: paused{Lane: lane, Receiver: receiver},
 		label: stored.TaskLabel(stored.ResumeRequest(lane, pause.Since)),
 	}
-	err = action.batch(ctx, st, func(context.Context, store.Store) (*recorded, error) { return request, nil })
+	err = action.transact(ctx, st, func(context.Context, store.Store) (*recorded, error) { return request, nil })
 	if err != nil {
 		return false, err
 	}

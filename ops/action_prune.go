@@ -12,7 +12,7 @@ import (
 // Prune deletes events with their history, if their last delivery settled longer ago than
 // keep, or if their own time is over. Owed deliveries and their events always stay. It ends when limit
 // events are deleted, or never if limit is 0. Relays do the same every minute, unless that is turned off.
-// An event that is larger than a batch is deleted in steps, and replays skip it after the first.
+// An event that is larger than a chunk is deleted in steps, and replays skip it after the first.
 //
 // It returns what it deleted even with an error.
 func Prune(
@@ -30,7 +30,7 @@ func PruneInBatches(
 	if err := read.CheckLimit(limit); err != nil {
 		return total, fmt.Errorf("prune: %w", err)
 	}
-	request := store.PruneRequest{Keep: keep, Limit: max(batchSize, rows), Rows: rows, DryRun: action.DryRun}
+	request := store.PruneRequest{Keep: keep, Limit: max(chunkSize, rows), Rows: rows, DryRun: action.DryRun}
 	if request.At, err = action.asOf(ctx, st, "prune"); err != nil {
 		return total, fmt.Errorf("prune: %w", err)
 	}
@@ -42,7 +42,7 @@ func PruneInBatches(
 			request.Limit = min(request.Limit, limit-int(total.Events))
 		}
 		var pruned store.Pruned
-		err := action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+		err := action.transact(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
 			pruned, err = in.Prune(ctx, request)
 			if err != nil || pruned.Events+pruned.Payloads == 0 {
 				return nil, err

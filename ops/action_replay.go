@@ -53,8 +53,8 @@ type Replayed struct {
 // ReplayAll is Replay for several receivers, later targets and settled deliveries. It never changes
 // a delivery that is owed.
 //
-// It commits in batches of up to 1,000, and a batch fails after 10 seconds. All targets of one event and receiver are
-// in the same batch, so it can fail for an event with very many targets. Retry can still run their existing deliveries.
+// It commits in chunks of up to 1,000, and a chunk fails after 10 seconds. All targets of one event and receiver are
+// in the same chunk, so it can fail for an event with very many targets. Retry can still run their existing deliveries.
 func ReplayAll(ctx context.Context, st store.Store, request ReplayRequest, action Action) (_ Replayed, err error) {
 	defer setType(&err)
 	request.Receivers = currentKeys(st.Info().Registry, request.Receivers)
@@ -176,8 +176,8 @@ func (r *replay) replay(ctx context.Context) error {
 	default:
 		return r.all(ctx)
 	}
-	for batch := range slices.Chunk(slices.Compact(ids), batchSize) {
-		r.toReceivers(ctx, batch)
+	for chunk := range slices.Chunk(slices.Compact(ids), chunkSize) {
+		r.toReceivers(ctx, chunk)
 	}
 	return r.err()
 }
@@ -206,7 +206,7 @@ func (r *replay) all(ctx context.Context) error {
 		if len(next) == 0 || next[0].ID > newest {
 			break
 		}
-		ids := make([]int64, min(batchSize, newest-next[0].ID+1))
+		ids := make([]int64, min(chunkSize, newest-next[0].ID+1))
 		for i := range ids {
 			ids[i] = next[0].ID + int64(i)
 		}
@@ -220,14 +220,14 @@ func (r *replay) all(ctx context.Context) error {
 func (r *replay) toReceivers(ctx context.Context, events []int64) {
 	for _, receiver := range r.Receivers {
 		if r.ended == nil {
-			r.change = func(ctx context.Context, ids []int64) error { return r.batch(ctx, receiver, ids) }
+			r.change = func(ctx context.Context, ids []int64) error { return r.chunk(ctx, receiver, ids) }
 			r.try(ctx, events)
 		}
 	}
 }
 
-// batch replays the events with these ids, if they match the filter.
-func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error {
+// chunk replays the events with these ids, if they match the filter.
+func (r *replay) chunk(ctx context.Context, receiver string, ids []int64) error {
 	if r.left <= 0 {
 		return nil
 	}
@@ -236,7 +236,7 @@ func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error 
 	filter.IDs = ids
 	filter.Limit = r.left
 	filter.Replay = r.options(receiver)
-	found := r.found // counts only if the batch succeeds
+	found := r.found // counts only if the chunk succeeds
 	filter.Replay.Changed = func(d store.ReplayedDelivery) {
 		if !d.SettledAt.IsZero() {
 			record.Reopened++
@@ -246,7 +246,7 @@ func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error 
 		}
 	}
 	skipped := &store.SkippedError{}
-	err := r.action.batch(ctx, r.store, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+	err := r.action.transact(ctx, r.store, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
 		record.Deliveries, err = in.Replay(ctx, receiver, filter)
 		if errors.As(err, &skipped) {
 			err = nil
@@ -272,7 +272,7 @@ func (r *replay) batch(ctx context.Context, receiver string, ids []int64) error 
 	return nil
 }
 
-// clearReplayed deletes the records of missed events that a batch has replayed. It ignores errors, such as a missing
+// clearReplayed deletes the records of missed events that a chunk has replayed. It ignores errors, such as a missing
 // grant, because the status skips such records, and relays delete them later.
 func clearReplayed(ctx context.Context, st store.Store, receiver string, after int64) {
 	if tables, _ := missed.TableOf(ctx, st); tables != nil {
@@ -295,7 +295,7 @@ func replayedMember(receiver string, d store.ReplayedDelivery) member {
 	return member{d.Event, tagOf(fmt.Sprintf("%q %q %t", receiver, d.Target, d.SettledAt.IsZero()))}
 }
 
-// recordedFilter describes a batch. It lists the ids only if the operator named them.
+// recordedFilter describes a chunk. It lists the ids only if the operator named them.
 func (r *replay) recordedFilter(receiver string, ids []int64) replayFilter {
 	filter := r.Events
 	if filter.IDs != nil {

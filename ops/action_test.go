@@ -17,7 +17,7 @@ import (
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
-// The row at fault is found by splitting its batch.
+// The row at fault is found by splitting its chunk.
 func TestOneRowAtFaultStopsNoOthers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -275,7 +275,7 @@ func actInTransactions(t *testing.T, db *stores.Database, begin func(store.Store
 	equal(t, "pending deliveries, records and pauses after the commit", state(), [3]int{5, 4, 1})
 }
 
-// One correlation id can select 100,000 events. Each batch would otherwise record them all.
+// One correlation id can select 100,000 events. Each chunk would otherwise record them all.
 func TestRecordsOfAnActionOnManyEventsStaySmall(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

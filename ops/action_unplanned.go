@@ -79,7 +79,7 @@ func (c change) plannedBetweenPages(
 // planningWait is how long an operator's cancel by key waits for a relay to compute the keys.
 const planningWait = 2 * time.Second
 
-// awaitKeys returns the placeholders that a filter would select if they had its target. It reads only the newest batch
+// awaitKeys returns the placeholders that a filter would select if they had its target. It reads only the newest chunk
 // for each subscriber. Outside of a transaction, it first waits for them to be planned.
 func awaitKeys(ctx context.Context, st store.Store, filter store.Filter) (left []store.Delivery, err error) {
 	if filter.Target == "" || stored.OfOutbox(filter.Receiver) {
@@ -97,7 +97,7 @@ func awaitKeys(ctx context.Context, st store.Store, filter store.Filter) (left [
 			names = append(names, s.Receiver)
 		}
 	}
-	filter.Target, filter.Limit = "", batchSize
+	filter.Target, filter.Limit = "", chunkSize
 	for _, name := range names {
 		filter.Receiver = stored.PlaceholderReceiver(name)
 		found, err := st.Deliveries(ctx, filter)
@@ -122,7 +122,7 @@ func awaitKeys(ctx context.Context, st store.Store, filter store.Filter) (left [
 
 func keysUnknown(left []store.Delivery) error {
 	count := words.Count(len(left), "event", "events")
-	if len(left) >= batchSize {
+	if len(left) >= chunkSize {
 		count = "at least " + count
 	}
 	return input.Errorf("cancel: could not check %s of the subscriber %s, because its relay has not computed their keys: "+

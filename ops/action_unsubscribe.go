@@ -29,7 +29,7 @@ func Unsubscribe(ctx context.Context, st store.Store, receiver string, action Ac
 		}
 		known = append(known, s.Receiver)
 	}
-	err = action.batch(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+	err = action.transact(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
 		var found bool
 		if found, dropped, err = subscription.TableOf(in).End(ctx, receiver); err != nil {
 			return nil, err

@@ -84,7 +84,7 @@ func (d *Done) readRecord(
 		return false, err
 	}
 	slices.SortStableFunc(events, func(a, b *waybill.Event) int { return a.RecordedAt.Compare(b.RecordedAt) })
-	from, to := d.At, d.At.Add(read.BatchTimeout)
+	from, to := d.At, d.At.Add(read.ChunkTimeout)
 	if !runBegan.IsZero() {
 		from, to = runBegan, d.At
 		slices.Reverse(events)

@@ -124,7 +124,7 @@ func (b *testBundle) count(filter store.Filter) int {
 	return len(found)
 }
 
-// recorded returns the payloads of the events waybill.action, without those of the batches' ids.
+// recorded returns the payloads of the events waybill.action, without those of the chunks' ids.
 func (b *testBundle) recorded() (actions []map[string]any) {
 	b.Helper()
 	events, err := b.Events(context.WithoutCancel(b.Context()), store.EventFilter{Name: "waybill.action", Limit: -1})

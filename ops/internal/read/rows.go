@@ -182,5 +182,5 @@ func SearchID(ctx context.Context, st store.Store, at time.Time, low, slack int6
 	return low, nil
 }
 
-// BatchTimeout limits one transaction of an action, because a row can be locked for hours.
-const BatchTimeout = 10 * time.Second
+// ChunkTimeout limits one transaction of an action, because a row can be locked for hours.
+const ChunkTimeout = 10 * time.Second
