@@ -64,7 +64,6 @@ var layerRules = []layerRule{
 		reason: "only the tools of operators write command lines", packages: "@/store/... @/relay @/worker/...",
 		forbidden: "@/internal/advice/command",
 	},
-	{reason: "the parts of ops share only what is read", packages: "@/ops/internal/find", forbidden: "@/ops/internal/show"},
 
 	// A program links only the clients that it uses.
 	{reason: "another client", packages: "@/store/postgres", forbidden: allClients, except: "github.com/jackc/..."},

@@ -24,15 +24,12 @@
 // result. The other files only read. A query is in the file of its result's type, and most of the plumbing is in
 // page_*.go. Package internal/advice/selection turns an operator's selection into the arguments of these functions.
 //
-// Longer calculations and shared reads are below ops/internal, where imports point only downwards:
+// Longer calculations and shared reads are in these packages, where imports point only downwards:
 //
-//	show    explains why a delivery waits, and calculates the traffic of each minute
-//	find    judges a state; outcome.go has the rule of OK, and find.go lists the causes
-//	read    reads the store into a value that does not change afterwards
-//	phrase  texts that several of them need
-//
-// A new kind of problem needs a function in package find, a row in the table of internal/advice/problem, and an
-// incident in internal/test/incidents.
+//	ops/internal/show        explains why a delivery waits, and calculates the traffic of each minute
+//	internal/advice/problem  has a file for each kind of problem, and its comment explains how to add one
+//	internal/advice/read     reads the store into a value that does not change afterwards
+//	internal/advice/phrase   texts that several of them need
 //
 // [cli]: https://pkg.go.dev/github.com/waybill-go/waybill/cli
 // [web]: https://pkg.go.dev/github.com/waybill-go/waybill/web

@@ -7,8 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/advice/problem"
-	"github.com/waybill-go/waybill/ops/internal/find"
-	"github.com/waybill-go/waybill/ops/internal/read"
+	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -87,11 +86,11 @@ type Database struct {
 // Status returns the state of an outbox and its problems. The queue may be nil. If the
 // queue of a lane does not answer within 2 seconds, the lane has a QueueError.
 func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Report, error) {
-	state, err := read.StateOf(ctx, st, queue)
+	state, err := read.StateOf(ctx, st, queue, problem.Readings())
 	if err != nil {
 		return nil, err
 	}
-	verdict := find.Problems(state)
+	verdict := problem.Find(state)
 	r := &Report{
 		OK: len(verdict.Findings) == 0, At: state.At, Estimated: len(state.Estimated) > 0,
 		Database: Database{Database: state.Database.Database, Growth: state.Growth()},

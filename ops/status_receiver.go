@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/ops/internal/find"
-	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -85,7 +85,7 @@ type BlockedKey struct {
 	Since    time.Time `json:"since"`
 }
 
-func receiverOf(state *read.State, r *read.Receiver, outlook find.Outlook) *Receiver {
+func receiverOf(state *read.State, r *read.Receiver, outlook problem.Outlook) *Receiver {
 	shown := &Receiver{
 		Key: r.Key, Lane: r.Lane, Name: r.Name, AsynqQueue: stored.AsynqQueue(r.Key), RenamedTo: state.Renames[r.Key],
 		Declared: r.Declared, Subscribed: r.Subscribed, Estimated: r.Estimated,

@@ -1,4 +1,5 @@
-// Package command builds the command lines that problems, deliveries and pages advise.
+// Package command builds the command lines that problems, deliveries and pages advise. A line that only one kind of
+// problem needs is in that problem's file.
 //
 // A line can be pasted into a shell, because each name in it is quoted. It begins with "bridge". An
 // application can give its program another name, so package cli prints each line through Rename.
@@ -17,25 +18,20 @@ import (
 
 // Commands without a value.
 const (
-	Status         = "bridge status"
-	WatchStatus    = "bridge status --watch"
-	Processes      = "bridge processes"
-	Running        = "bridge running"
-	Receivers      = "bridge receivers"
-	Schedules      = "bridge schedules"
-	Batches        = "bridge batches"
-	OpenBatches    = "bridge batches --open"
-	Subscriptions  = "bridge subscriptions"
-	Incoming       = "bridge incoming"
-	FailedIncoming = "bridge incoming --failed"
-	Run            = "bridge run"
-	Worker         = "bridge worker"
-	RelayAll       = "bridge relay --all-lanes"
-	ShowByValue    = "bridge show --payload KEY=VALUE"
-	ShowPayload    = "bridge show event ID --show-payload"
-	ListStandbys   = psql + "'SELECT application_name, state, sync_state FROM pg_stat_replication'"
-	ListSnapshots  = psql + "'SELECT pid, xact_start, query FROM pg_stat_activity WHERE backend_xmin IS NOT NULL'"
-	ListXA         = "XA RECOVER;"
+	Status        = "bridge status"
+	WatchStatus   = "bridge status --watch"
+	Processes     = "bridge processes"
+	Running       = "bridge running"
+	Receivers     = "bridge receivers"
+	Schedules     = "bridge schedules"
+	Batches       = "bridge batches"
+	Subscriptions = "bridge subscriptions"
+	Incoming      = "bridge incoming"
+	Run           = "bridge run"
+	Worker        = "bridge worker"
+	RelayAll      = "bridge relay --all-lanes"
+	ShowByValue   = "bridge show --payload KEY=VALUE"
+	ShowPayload   = "bridge show event ID --show-payload"
 )
 
 // programName matches the program at the start of a text, of a quoted command or of a second command.
@@ -50,7 +46,8 @@ func Rename(text, program string) string {
 // All runs each command if the one before it has succeeded.
 func All(commands ...string) string { return strings.Join(commands, " && ") }
 
-func receiverFlag(key string) string {
+// ReceiverFlag selects a receiver, or the queue of an Asynq Outbox. Like the other parts, it starts with a space.
+func ReceiverFlag(key string) string {
 	if queue := stored.AsynqQueue(key); queue != "" {
 		return " --queue " + escape.Shell(queue)
 	}
@@ -65,7 +62,8 @@ func targetFlag(target string) string {
 	return " --target " + escape.Shell(target)
 }
 
-func sinceFlag(since time.Time) string { return " --since " + since.UTC().Format(time.RFC3339) }
+// SinceFlag selects everything from a time onwards.
+func SinceFlag(since time.Time) string { return " --since " + since.UTC().Format(time.RFC3339) }
 
 // Start starts a process of a kind, which is relay or worker, for some lanes.
 func Start(kind string, lanes ...string) string {
@@ -74,15 +72,15 @@ func Start(kind string, lanes ...string) string {
 
 // List lists the deliveries of a receiver that have a status.
 func List(status waybill.Status, receiver string) string {
-	return "bridge list --status " + string(status) + receiverFlag(receiver)
+	return "bridge list --status " + string(status) + ReceiverFlag(receiver)
 }
 
 // ListNewest lists the last few deliveries of a receiver.
-func ListNewest(receiver string) string { return "bridge list --limit 5" + receiverFlag(receiver) }
+func ListNewest(receiver string) string { return "bridge list --limit 5" + ReceiverFlag(receiver) }
 
 // ListKey lists the deliveries of one key.
 func ListKey(receiver, target string) string {
-	return "bridge list" + receiverFlag(receiver) + targetFlag(target)
+	return "bridge list" + ReceiverFlag(receiver) + targetFlag(target)
 }
 
 // ShowDelivery shows a delivery. The id can be a placeholder.
@@ -106,36 +104,14 @@ func RetrySettled(id int64, status waybill.Status) string {
 func RetryCancelled(id int64) string { return fmt.Sprint("bridge retry --status cancelled ", id) }
 
 // RetryFailed sends the failed deliveries of a receiver again.
-func RetryFailed(receiver string) string { return "bridge retry" + receiverFlag(receiver) }
-
-// RetryUnreceived is RetryFailed for the deliveries with a failure event that no receiver got.
-func RetryUnreceived(receiver string) string {
-	return RetryFailed(receiver) + " --error " + escape.Shell(stored.Unreceived)
-}
+func RetryFailed(receiver string) string { return "bridge retry" + ReceiverFlag(receiver) }
 
 // RetryNow ends the backoffs of a receiver.
-func RetryNow(receiver string) string { return "bridge retry --now" + receiverFlag(receiver) }
+func RetryNow(receiver string) string { return "bridge retry --now" + ReceiverFlag(receiver) }
 
 // RetryKeyNow ends the backoffs of one key.
 func RetryKeyNow(receiver, target string) string {
 	return RetryNow(receiver) + targetFlag(target)
-}
-
-// RetryLost frees the runs of a receiver that killed workers still hold.
-func RetryLost(receiver string) string { return "bridge retry --lost" + receiverFlag(receiver) }
-
-// RetryEarly runs deliveries before they are due.
-func RetryEarly(ids []int64) string {
-	line := "bridge retry --early"
-	for _, id := range ids {
-		line += fmt.Sprint(" ", id)
-	}
-	return line
-}
-
-// RetryEarlySince runs the deliveries of a receiver now that are due at a time or later.
-func RetryEarlySince(receiver string, since time.Time) string {
-	return "bridge retry --early" + receiverFlag(receiver) + sinceFlag(since)
 }
 
 // Cancel cancels one pending delivery.
@@ -146,22 +122,7 @@ func Dismiss(id int64) string { return fmt.Sprint("bridge cancel --status failed
 
 // DismissAll cancels the failed deliveries of a receiver.
 func DismissAll(receiver string) string {
-	return "bridge cancel --status failed" + receiverFlag(receiver)
-}
-
-// Replay creates the deliveries that a receiver has missed since a time.
-func Replay(receiver string, since time.Time) string {
-	return "bridge replay" + receiverFlag(receiver) + sinceFlag(since)
-}
-
-// DismissEvents ends a problem about the events that a receiver has missed.
-func DismissEvents(kind, receiver string) string {
-	return "bridge dismiss " + kind + receiverFlag(receiver)
-}
-
-// ReplayNamed creates the missing deliveries of the events with a name since a time.
-func ReplayNamed(event string, since time.Time) string {
-	return "bridge replay --all-receivers --event-name " + escape.Shell(event) + sinceFlag(since)
+	return "bridge cancel --status failed" + ReceiverFlag(receiver)
 }
 
 // DeleteIncoming deletes incoming rows.
@@ -169,23 +130,18 @@ func DeleteIncoming(ids []int64) string {
 	return Incoming + " delete " + strings.Trim(fmt.Sprint(ids), "[]")
 }
 
-// DismissUnmatched ends the problem about the incoming rows with a name.
-func DismissUnmatched(event string) string {
-	return "bridge dismiss unmatched --event-name " + escape.Shell(event)
-}
-
 // ReplayEvent creates the delivery of an event for a receiver that the user fills in.
 func ReplayEvent(id int64) string { return fmt.Sprint("bridge replay --receiver KEY ", id) }
 
 // PauseWhileDown pauses a receiver whose destination is down.
 func PauseWhileDown(receiver string) string {
-	return "bridge pause --reason 'it is down'" + receiverFlag(receiver)
+	return "bridge pause --reason 'it is down'" + ReceiverFlag(receiver)
 }
 
 // Resume ends the pause of a receiver, or of the lane if receiver is empty.
 func Resume(lane, receiver string) string {
 	if receiver != "" {
-		return "bridge resume" + receiverFlag(receiver)
+		return "bridge resume" + ReceiverFlag(receiver)
 	}
 	return "bridge resume " + escape.Shell(lane)
 }
@@ -196,28 +152,20 @@ func ResumeKey(receiver, target string) string {
 }
 
 // ResumeSchedule ends the pause of a schedule.
-func ResumeSchedule(name string) string { return Schedules + " resume" + lastArgument(name) }
-
-// RemoveSchedule forgets a schedule that no program declares.
-func RemoveSchedule(name string) string { return Schedules + " remove" + lastArgument(name) }
-
-// TryUnsubscribe says how many events the end of a subscription would drop.
-func TryUnsubscribe(receiver string) string {
-	return "bridge unsubscribe --dry-run" + lastArgument(receiver)
-}
+func ResumeSchedule(name string) string { return Schedules + " resume" + LastArgument(name) }
 
 // Limits lists the limits of a receiver.
-func Limits(receiver string) string { return "bridge limit" + lastArgument(receiver) }
+func Limits(receiver string) string { return "bridge limit" + LastArgument(receiver) }
 
 // LimitEachKey sets the concurrency of each key of a receiver.
 func LimitEachKey(receiver string, concurrency int) string {
-	return fmt.Sprint("bridge limit --per-key --concurrency ", concurrency) + lastArgument(receiver)
+	return fmt.Sprint("bridge limit --per-key --concurrency ", concurrency) + LastArgument(receiver)
 }
 
-// lastArgument names a receiver. It also works for a name that looks like a flag.
-func lastArgument(name string) string {
+// LastArgument names a receiver. It also works for a name that looks like a flag.
+func LastArgument(name string) string {
 	if stored.AsynqQueue(name) != "" {
-		return receiverFlag(name)
+		return ReceiverFlag(name)
 	}
 	if strings.HasPrefix(name, "-") {
 		return " -- " + escape.Shell(name)
@@ -225,31 +173,10 @@ func lastArgument(name string) string {
 	return " " + escape.Shell(name)
 }
 
-// SizeLane measures the queue lease that a running lane needs.
-func SizeLane(lane string) string { return "bridge size --live --lane " + escape.Shell(lane) }
-
 const psql = `psql "$WAYBILL_STORE" -c `
 
 // PSQL runs a statement in the store's PostgreSQL.
 func PSQL(statement string) string { return psql + escape.Shell(statement) }
 
-// EndConnection ends the server process of PostgreSQL with a pid.
-func EndConnection(pid string) string { return PSQL("SELECT pg_terminate_backend(" + pid + ")") }
-
-// Kill is the SQL that ends a connection of MySQL. Its client accepts no URL, so this cannot be a command for a shell.
-func Kill(connection string) string { return "KILL " + connection + ";" }
-
-// RollbackPrepared ends a prepared transaction of PostgreSQL.
-func RollbackPrepared(id string) string { return PSQL("ROLLBACK PREPARED " + literal(id)) }
-
-// DropSlot deletes a replication slot of PostgreSQL.
-func DropSlot(name string) string {
-	return PSQL("SELECT pg_drop_replication_slot(" + literal(name) + ")")
-}
-
-func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
-
-// DeleteSchedule is the SQL that deletes the row of a schedule. It works in both stores.
-func DeleteSchedule(table, name string) string {
-	return fmt.Sprintf("DELETE FROM %s WHERE name = %s", table, literal(name))
-}
+// Literal quotes a text for SQL.
+func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

@@ -1,39 +1,53 @@
-// Package problem has the table of the problems that a status can report. Package ops finds them, and the
-// commands and the dashboard show them.
+// Package problem finds the problems that a status reports, and says what to do about them.
 //
-// To add a kind of problem:
+// Each kind of problem has a file, kind_*.go, with what it reads from the store, how it is detected, its text, its remedy
+// and its buttons. Kinds that a single check tells apart share a file. To add a kind:
 //
-//  1. Add its constant and its row to table.go.
-//  2. Write the function that finds it in package ops/internal/find, and add that to a list in find.go.
-//  3. Run go test ./internal/advice/problem -update, which writes docs/operate/problems.md.
+//  1. Write its file. kind_batch_overdue.go is a short example that has every part.
+//  2. Add it to the list in kinds.go, according to its urgency.
+//  3. Add an incident that causes it to package internal/test/incidents, so that tests follow its advice.
+//  4. Run go test ./internal/advice/problem -update, which writes docs/operate/problems.md.
 //
-// The tests of package cli then ask for an incident that causes the problem, in package internal/test/incidents.
+// If you skip a step, this package's tests tell you which one.
+//
+// Most new problems are independent of all others, and name the functions that detect them in their definition. But if a
+// function explains why a receiver's deliveries are waiting, it competes with the other explanations, so it goes into
+// the ordered list [explainers] instead. The last of those uses [isOverdue], which looks only at outcomes, so late work
+// is reported even if nothing knows its cause.
 package problem
 
 import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/advice/read"
 )
 
 // Kind names a problem. Kinds are in JSON and in the labels of metrics, so they never change.
 type Kind string
 
-// Row describes one kind.
-type Row struct {
-	Kind    Kind
-	Meaning string // when a status reports it; for the docs
-	Effect  Effect
-	Remedy  func(Finding) Remedy   // for the commands, unless the finding has its own
-	Buttons func(Finding) []Button // for the dashboard, the most useful first
+// definition describes one kind. Only Kind and Meaning are required.
+type definition struct {
+	Kind      Kind
+	Meaning   string                      // when a status reports it; for the docs
+	Reads     read.Reading                // what it needs from the store in addition to read.State
+	Reporters []reporter                  // detect it, unless only explainers do
+	Unless    func(Verdict, Finding) bool // hides a finding that follows from a cause that an explainer has found
+	Effect    Effect
+	Remedy    func(Finding) Remedy   // for the findings that don't have their own
+	Buttons   func(Finding) []Button // for the dashboard, the most useful first
 }
+
+// reporter detects a problem that is independent of all others. It doesn't use the store or change the state.
+type reporter func(s *read.State) []Finding
 
 // Effect is what a problem means for the state of the receivers that it explains.
 type Effect int
 
 const (
 	// KeepsState leaves the state to the receiver's forecast and pauses.
-	KeepsState Effect = iota + 1
+	KeepsState Effect = iota
 	// NamesState shows the kind as the state, in place of a forecast.
 	NamesState
 	// StopsClaims is NamesState for a problem during which no relay applies limits. The status then omits the
@@ -47,7 +61,16 @@ type Remedy struct {
 	Command string
 }
 
-// Finding is one problem that package ops has found.
+func always(advice, line string) func(Finding) Remedy {
+	return func(Finding) Remedy { return Remedy{advice, line} }
+}
+
+// forReceiver advises a command for the first receiver of a finding.
+func forReceiver(advice string, line func(receiver string) string) func(Finding) Remedy {
+	return func(f Finding) Remedy { return Remedy{advice, line(f.Receivers[0])} }
+}
+
+// Finding is one occurrence of a problem.
 type Finding struct {
 	Kind       Kind
 	Receivers  []string // can be empty
@@ -65,7 +88,7 @@ type Finding struct {
 
 	What    string   // the first line of its text
 	Details []string // further lines; empty ones are left out
-	Remedy  Remedy   // only if the cause needs another remedy than that of the table
+	Remedy  Remedy   // only if the cause needs another remedy than that of its kind
 	// Otherwise is a command for a special case, with its sentence. It comes before the remedy.
 	Otherwise string
 }
@@ -81,8 +104,8 @@ func (f Finding) Receiver() string {
 // Describe returns what is wrong, and the command that helps.
 func (f Finding) Describe() (text, command string) {
 	remedy := f.Remedy
-	if remedy.Command == "" {
-		remedy = f.Kind.row().Remedy(f)
+	if usual := f.Kind.definition().Remedy; remedy.Command == "" && usual != nil {
+		remedy = usual(f)
 	}
 	if f.Otherwise != "" { // only the last line may have commands, because the others quote errors
 		remedy.Advice = f.Otherwise + "; otherwise " + remedy.Advice
@@ -93,20 +116,25 @@ func (f Finding) Describe() (text, command string) {
 }
 
 // Buttons returns the buttons of the dashboard.
-func (f Finding) Buttons() []Button { return f.Kind.row().Buttons(f) }
+func (f Finding) Buttons() []Button {
+	if buttons := f.Kind.definition().Buttons; buttons != nil {
+		return buttons(f)
+	}
+	return nil
+}
 
 // Kinds returns all kinds, the most urgent first.
 func Kinds() []Kind {
-	kinds := make([]Kind, len(table))
-	for i, row := range table {
-		kinds[i] = row.Kind
+	all := make([]Kind, len(kinds))
+	for i, d := range kinds {
+		all[i] = d.Kind
 	}
-	return kinds
+	return all
 }
 
 // Rank is lower for a more urgent kind.
 func (k Kind) Rank() int {
-	return slices.IndexFunc(table, func(row Row) bool { return row.Kind == k })
+	return slices.IndexFunc(kinds, func(d *definition) bool { return d.Kind == k })
 }
 
 // Effect returns KeepsState for the empty kind, which a receiver without a problem has.
@@ -114,7 +142,7 @@ func (k Kind) Effect() Effect {
 	if k == "" {
 		return KeepsState
 	}
-	return k.row().Effect
+	return k.definition().Effect
 }
 
-func (k Kind) row() Row { return table[k.Rank()] }
+func (k Kind) definition() *definition { return kinds[k.Rank()] }

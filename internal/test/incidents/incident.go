@@ -87,17 +87,23 @@ func (i Incident) Title() string {
 	return string(i.Kind) + " " + i.Cause
 }
 
+var all []Incident
+
+// register adds a file's incidents to All. It only has a result so that it can be called outside of a function.
+func register(incidents []Incident) bool {
+	all = append(all, incidents...)
+	return true
+}
+
 // All returns all incidents. It fails the test if a kind of problem has none.
 func All(t *testing.T) []Incident {
 	t.Helper()
-	all := slices.Concat(ofProcesses, ofQueues, ofFailures, ofWaits, ofPauses, ofEvents, ofSchedules, ofBatches,
-		ofDatabases)
 	for _, kind := range problem.Kinds() {
 		if !slices.ContainsFunc(all, func(i Incident) bool { return i.Kind == kind }) {
 			t.Errorf("no incident produces the problem %s: add one to package incidents", kind)
 		}
 	}
-	return all
+	return slices.Clone(all)
 }
 
 // Frequent values of Advice.From.

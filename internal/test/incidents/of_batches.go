@@ -22,7 +22,7 @@ func (s *Shop) startBatch() {
 
 func endBatches(s *Shop) { s.must(batches.NewEnder(s.program, quiet).Look(s.t.Context())) }
 
-var ofBatches = []Incident{{
+var _ = register([]Incident{{
 	Kind: problem.BatchOverdue, Cause: "old relays", setups: ordinary,
 	begin:  (*Shop).startBatch,
 	repair: endBatches,
@@ -39,4 +39,4 @@ var ofBatches = []Incident{{
 		endBatches(s)
 	},
 	Advice: []Advice{{Command: "batches --open", Shows: "no new events"}},
-}}
+}})

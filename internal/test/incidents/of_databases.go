@@ -43,7 +43,7 @@ SELECT datname, pid, usename, application_name, backend_type, backend_xid, backe
   FROM pg_catalog.pg_stat_activity;
 DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = public, pg_catalog', current_database()); END $$`
 
-var ofDatabases = []Incident{{
+var _ = register([]Incident{{
 	Kind: problem.NoStandby, Cause: "it has never started", setups: nameless,
 	begin: func(s *Shop) {
 		s.moveTo(services.OwnPostgres(s.t).URL)
@@ -83,4 +83,4 @@ var ofDatabases = []Incident{{
 	Advice: []Advice{{Command: "psql", Then: func(s *Shop) {
 		poll.Until(s.t, "the end of the connection", func() bool { return len(s.Problems()) == 0 })
 	}}},
-}}
+}})

@@ -29,7 +29,7 @@ func (s *Shop) block(keys ...string) {
 	s.claim(1) // finds the keys blocked
 }
 
-var ofFailures = []Incident{{
+var _ = register([]Incident{{
 	Kind: problem.Failing, Cause: "the destination is down",
 	begin: func(s *Shop) {
 		s.ago(3 * time.Minute)
@@ -153,7 +153,7 @@ var ofFailures = []Incident{{
 	Cause: "a replaced delivery", flow: &waybill.Flow{Ordered: true, Latest: true},
 	begin:  fireAgo(time.Second, (*Shop).Work),
 	Advice: []Advice{{From: showFirst, Command: "show delivery 2", Shows: "Delivered to"}},
-}}
+}})
 
 var byAnn = ops.Action{By: "ann", Reason: "a test"}
 
@@ -183,7 +183,7 @@ func growBacklog(s *Shop) {
 
 func fillSlots(s *Shop) { s.worker.Running = slots }
 
-var ofWaits = []Incident{{
+var _ = register([]Incident{{
 	Kind: problem.SlotsHeld, Cause: "long runs",
 	begin: holdSlots, repair: endHeldRuns,
 	Advice: []Advice{{Command: "running", Shows: "NAME"}},
@@ -270,4 +270,4 @@ var ofWaits = []Incident{{
 		fillSlots(s)
 	}),
 	Advice: []Advice{{From: showFirst, Command: "running", Shows: "slots"}},
-}}
+}})

@@ -36,7 +36,7 @@ func insert(s *Shop) {
 		eventName, s.now().UnixMicro())
 }
 
-var ofEvents = []Incident{{
+var _ = register([]Incident{{
 	Kind: problem.Missed, Cause: "another program", setups: ordinary,
 	begin:  miss,
 	Advice: []Advice{{Command: "replay", Delivers: 2}},
@@ -178,4 +178,4 @@ var ofEvents = []Incident{{
 		s.Exec(`UPDATE waybill_delivery SET due_at = ?1, available_at = ?1 WHERE id = 2`, s.now().Add(day).UnixMicro())
 	}),
 	Advice: []Advice{{Command: "retry --early 1", Delivers: 1}},
-}}
+}})

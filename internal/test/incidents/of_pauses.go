@@ -33,7 +33,7 @@ func resumes(from ...string) (all []Advice) {
 	return all
 }
 
-var ofPauses = []Incident{{
+var _ = register([]Incident{{
 	Kind: problem.Paused, Cause: "a lane",
 	begin:  fireAgo(forgotten, func(s *Shop) { s.pause("", "", 0) }),
 	Advice: resumes(byStatus, showFirst),
@@ -64,4 +64,4 @@ var ofPauses = []Incident{{
 		s.pause(s.Receiver, "", 0)
 	}),
 	Advice: resumes("retry --receiver=RECEIVER"),
-}}
+}})

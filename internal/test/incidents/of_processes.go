@@ -19,7 +19,7 @@ func (s *Shop) startOtherService(reports store.QueueState) {
 	})
 }
 
-var ofProcesses = []Incident{{
+var _ = register([]Incident{{
 	Kind: problem.NoRelay, Cause: "nothing runs", setups: ordinary,
 	begin:  fireAgo(time.Minute, stopAll),
 	Advice: []Advice{{Command: "run", Delivers: 2}, {From: showFirst, Command: "relay --lane", Delivers: 2}},
@@ -126,9 +126,9 @@ var ofProcesses = []Incident{{
 		stopWorker(s)
 	}),
 	Advice: []Advice{{From: showFirst, Command: "status", Shows: "NAME"}},
-}}
+}})
 
-var ofQueues = []Incident{{
+var _ = register([]Incident{{
 	Kind: problem.QueueDown, Cause: "no answer",
 	begin: fireAgo(time.Minute, func(s *Shop) { s.relay.Queue.Down = "connection refused" }), repair: redeploy,
 	Advice: []Advice{{Command: "status --watch", Shows: "connection refused"}},
@@ -178,4 +178,4 @@ var ofQueues = []Incident{{
 	},
 	repair: after(11 * time.Minute),
 	Advice: []Advice{{Command: "size --live", Shows: "lease"}},
-}}
+}})

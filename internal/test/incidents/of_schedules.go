@@ -34,7 +34,7 @@ func pauseSchedule(s *Shop) {
 	s.must(err)
 }
 
-var ofSchedules = []Incident{{
+var _ = register([]Incident{{
 	Kind: problem.ScheduleFailing, Cause: "an error", setups: ordinary,
 	begin: func(s *Shop) {
 		s.startSchedule(-3 * time.Hour)
@@ -105,4 +105,4 @@ var ofSchedules = []Incident{{
 		{From: "schedules", Command: "schedules resume", Delivers: 1, Then: after(time.Hour)},
 		{From: "lanes", Command: "schedules resume", Delivers: 1, Then: after(time.Hour)},
 	},
-}}
+}})

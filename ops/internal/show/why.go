@@ -6,13 +6,12 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice/command"
-	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
+	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/internal/text/words"
-	"github.com/waybill-go/waybill/ops/internal/phrase"
-	"github.com/waybill-go/waybill/ops/internal/read"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -161,16 +160,16 @@ func isLost(now *read.Overview, d *Explained) bool {
 func missing(now *read.Overview, receiver string) (why, fix string) {
 	lane := now.LaneOf(receiver)
 	for _, role := range read.Roles {
-		switch kind := now.Unserved(receiver, role); {
-		case kind == "": // it is served
+		switch lack := now.Unserved(receiver, role); {
+		case lack == "": // it is served
 		case stored.OfOutbox(receiver):
 			return phrase.NoOutbox(receiver), command.Processes
-		case kind == problem.Undeclared:
-			return fmt.Sprintf("no running %s declares %s", role.Name, receiver), command.Processes
+		case lack == read.Undeclared:
+			return fmt.Sprintf("no running %s declares %s", role, receiver), command.Processes
 		case lane == "":
-			return fmt.Sprintf("no %s is running for it", role.Name), command.Processes
+			return fmt.Sprintf("no %s is running for it", role), command.Processes
 		default:
-			return fmt.Sprintf("no %s is running for the lane %s", role.Name, lane), command.Start(role.Name, lane)
+			return fmt.Sprintf("no %s is running for the lane %s", role, lane), command.Start(string(role), lane)
 		}
 	}
 	return "", ""

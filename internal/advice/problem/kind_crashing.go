@@ -1,0 +1,46 @@
+package problem
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
+	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+const Crashing Kind = "crashing"
+
+var crashingKind = definition{
+	Kind:    Crashing,
+	Meaning: "In the last 5 minutes, at least three workers have exited soon after starting.",
+	Unless:  allWritesRefused,
+	Remedy:  always("go back to the previous release, or give them more memory; this lists them:", command.Processes),
+	Buttons: showDeliveries,
+}
+
+// crashing finds workers that end again and again soon after their start. Each of them
+// counts as running for half a minute, so there seem to be enough.
+func crashing(s *read.State, open []*read.Receiver) []Finding {
+	const atLeast = 3
+	ended := read.Where(s.Lost, func(p store.Process) bool {
+		return p.Kind == "worker" && p.SeenAt.Sub(p.StartedAt) < read.LateAfter && s.Age(p.SeenAt) < read.LateAfter
+	})
+	if len(ended) < atLeast {
+		return nil
+	}
+	waiting := read.Where(open, func(r *read.Receiver) bool {
+		servedIt := func(p store.Process) bool { return slices.Contains(p.Lanes, r.Lane) }
+		return slices.ContainsFunc(ended, servedIt) && s.WaitsFor(r, read.GraceTime)
+	})
+	_, deliveries, _ := wait(s, waiting...)
+	slices.SortFunc(ended, func(a, b store.Process) int { return a.SeenAt.Compare(b.SeenAt) })
+	first, last := ended[0], ended[len(ended)-1]
+	return []Finding{{
+		Kind: Crashing, Explains: read.KeysOf(waiting), Since: first.SeenAt, Deliveries: deliveries,
+		What: fmt.Sprintf("workers crash: %d ended soon after their start since %s, the last one (%s) at %s",
+			len(ended), s.Clock(first.SeenAt), phrase.ProcessName(last.ID), s.Clock(last.SeenAt)),
+		Details: []string{"their logs say why; what they ran is sent again when its lease has expired"},
+	}}
+}

@@ -1,0 +1,47 @@
+package problem
+
+import (
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
+	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/internal/storage/flow"
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+const Failed Kind = "failed"
+
+var failedKind = definition{
+	Kind:      Failed,
+	Meaning:   "Deliveries have failed for good in the last day.",
+	Reporters: []reporter{failed},
+	Unless:    func(v Verdict, f Finding) bool { return v.Causes[f.Receiver()].Kind == Failing },
+	Remedy:    forReceiver("when the cause is removed, run them again:", command.RetryFailed),
+	Buttons:   failedButtons,
+}
+
+// failed finds deliveries that an operator has to retry or cancel.
+func failed(s *read.State) (found []Finding) {
+	for _, r := range s.Receivers {
+		onlyBlocks := r.IsBlocked() && r.Failed <= r.Keys(flow.Failed) // then the problem blocked names them all
+		if r.Failed == 0 || s.Age(r.FailedAt) > read.RecentTime || onlyBlocks {
+			continue
+		}
+		found = append(found, about(r, Finding{
+			Kind: Failed, Since: r.FailedAt, Deliveries: r.Failed,
+			What: fmt.Sprintf("%s to %s failed for good, the last one at %s",
+				words.Count(r.Failed, "delivery", "deliveries"), r.Name, s.Clock(r.FailedAt)),
+			Details: []string{phrase.Brief(r.FailedWith)},
+		}))
+	}
+	return found
+}
+
+func failedButtons(f Finding) []Button {
+	return []Button{
+		{"Retry " + words.Grouped(f.Deliveries) + " failed", f.page("retry", ""), Operators},
+		{"Show the errors", f.page("errors", ""), Everyone},
+		{"Dismiss", f.page("cancel", "status:failed"), Operators},
+	}
+}

@@ -1,0 +1,73 @@
+package problem
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
+	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+const LostRuns Kind = "lost_runs"
+
+var lostRunsKind = definition{
+	Kind: LostRuns,
+	Meaning: "A worker has stopped sending heartbeats, and the deliveries that it was running are waiting for their " +
+		"leases to expire.",
+	Unless: func(v Verdict, _ Finding) bool { // a crashing worker would only lose them again
+		return v.has(Crashing) || v.has(WritesRefused)
+	},
+	Remedy: forReceiver("a worker that is only cut off could still be running them; if it is gone, free them now:",
+		retryLost),
+	Buttons: lostButtons,
+}
+
+// lostRuns finds the runs that a killed worker has left. They start again when their leases end. After that they
+// only wait for a relay, like other deliveries. During a pause they would not start anyway.
+//
+// It reports them alongside any other cause. Once they are old, they also explain why their receiver is late.
+func lostRuns(s *read.State, open []*read.Receiver) (found []Finding) {
+	for _, r := range s.Receivers {
+		var ids, workers, explains []string
+		var since, restart time.Time
+		for _, run := range slices.Backward(r.LostRuns) {
+			if run.LeaseEndsAt.After(s.At) && !r.IsPausedByOperator() && !r.IsPausedKey(run.Target) {
+				ids, workers = append(ids, fmt.Sprint(run.ID)), append(workers, phrase.ProcessName(run.ClaimedBy))
+				since, restart = clock.EarliestSet(since, run.TakenAt), clock.Latest(restart, run.LeaseEndsAt)
+				if slices.Contains(open, r) && s.IsOlder(run.DueAt, read.LateAfter) {
+					explains = []string{r.Key}
+				}
+			}
+		}
+		if len(ids) == 0 {
+			continue
+		}
+		which := "delivery " + ids[0] + " runs again at "
+		if len(ids) > 1 {
+			which = "deliveries " + phrase.List(ids) + " run again by "
+		}
+		found = append(found, about(r, Finding{
+			Kind: LostRuns, Explains: explains, Since: since, Deliveries: int64(len(ids)),
+			What: fmt.Sprintf("%s was killed or could no longer write to the database during %s of %s",
+				phrase.List(read.SortedSet(workers)), words.Count(len(ids), "run", "runs"), r.Name),
+			Details: []string{which + s.Clock(restart) + ", when the lease ends"},
+		}))
+	}
+	return found
+}
+
+// retryLost frees the runs of a receiver that killed workers still hold.
+func retryLost(receiver string) string { return "bridge retry --lost" + command.ReceiverFlag(receiver) }
+
+func lostButtons(f Finding) []Button {
+	form := f.form()
+	form.Set("lost", "true")
+	return []Button{
+		{"Free the runs", "retry?" + form.Encode(), Operators},
+		{"Show the runs", f.page("deliveries", "status:running"), Everyone},
+	}
+}

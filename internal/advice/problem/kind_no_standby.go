@@ -1,0 +1,34 @@
+package problem
+
+import (
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
+	"github.com/waybill-go/waybill/internal/advice/read"
+)
+
+const NoStandby Kind = "no_standby"
+
+var noStandbyKind = definition{
+	Kind:    NoStandby,
+	Meaning: "PostgreSQL isn't confirming commits, because a synchronous standby isn't responding.",
+	Effect:  StopsClaims,
+	Remedy: always("nothing is lost: start the standby, or change the setting; this lists the connected ones:",
+		command.PSQL("SELECT application_name, state, sync_state FROM pg_stat_replication")),
+	Buttons: showDeliveries,
+}
+
+// noStandby explains the wait of every receiver, because no take or outcome can commit.
+func noStandby(s *read.State, open []*read.Receiver) []Finding {
+	setting := s.Database.MissingStandby
+	if setting == "" {
+		return nil
+	}
+	since, deliveries, wait := wait(s, open...)
+	return []Finding{{
+		Kind: NoStandby, Explains: read.KeysOf(open), Since: since, Deliveries: deliveries,
+		What:    "commits wait for a synchronous standby that does not answer: " + wait,
+		Details: []string{phrase.Brief(fmt.Sprintf("synchronous_standby_names = '%s'", setting))},
+	}}
+}

@@ -1,0 +1,66 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
+	"github.com/waybill-go/waybill/internal/advice/read"
+)
+
+const PoolFull Kind = "pool_full"
+
+var poolFullKind = definition{
+	Kind: PoolFull,
+	Meaning: "For 30 seconds, every call in a process has had to wait for a connection from its PostgreSQL pool. On " +
+		"MySQL, the server has reached `max_connections`, or has been refusing a process's new connections for 15" +
+		" seconds.",
+	Reporters: []reporter{fullPools, fullServer},
+	Remedy: always("nothing is lost: raise its pool_max_conns, or find what holds the connections; then check:",
+		command.WatchStatus),
+}
+
+// fullPools is reported alongside other causes, because most deliveries continue on the spare connection.
+func fullPools(s *read.State) []Finding {
+	var pools []string
+	for id, report := range s.Reports {
+		if report.FullPool > 0 {
+			pools = append(pools, fmt.Sprintf("%s (pool_max_conns=%d)", phrase.ProcessName(id), report.FullPool))
+		}
+	}
+	if len(pools) == 0 {
+		return nil
+	}
+	return []Finding{{
+		Kind:    PoolFull,
+		What:    "all connections of the pool stay in use in " + phrase.List(read.SortedSet(pools)),
+		Details: []string{"deliveries share one spare connection, and receivers that need the pool wait for it"},
+	}}
+}
+
+// fullServer finds the limits of MySQL's connections. A process that gets no connection has no heartbeat, so a server
+// that is full now counts too.
+func fullServer(s *read.State) []Finding {
+	var refused []string
+	reason := s.Own.ConnectionLimit
+	for _, p := range s.Processes {
+		if text := s.Reports[p.ID].ConnectionLimit; text != "" {
+			refused, reason = append(refused, phrase.ProcessName(p.ID)), text
+		}
+	}
+	found := Finding{Kind: PoolFull, Remedy: Remedy{
+		Advice: "processes connect by themselves when there is room; then check:", Command: command.WatchStatus,
+	}}
+	switch {
+	case reason != "":
+		found.What = "the database refuses new connections of " + cmp.Or(phrase.List(read.SortedSet(refused)), "this process")
+		found.Details = []string{phrase.Brief(reason)}
+	case s.Database.FullAt > 0:
+		found.What = fmt.Sprintf("all %d connections of the database are in use", s.Database.FullAt)
+		found.Details = []string{"raise max_connections, or run fewer processes"}
+	default:
+		return nil
+	}
+	return []Finding{found}
+}

@@ -1,0 +1,31 @@
+package problem
+
+import (
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
+	"github.com/waybill-go/waybill/internal/advice/read"
+)
+
+const RowSecurity Kind = "row_security"
+
+var rowSecurityKind = definition{
+	Kind:      RowSecurity,
+	Meaning:   "Row-level security may be hiding rows from a role that Waybill uses.",
+	Reporters: []reporter{rowSecurity},
+}
+
+// rowSecurity explains no wait, because a policy may pass all rows.
+func rowSecurity(s *read.State) []Finding {
+	if s.Database.RowSecurity == "" {
+		return nil
+	}
+	return []Finding{{
+		Kind:    RowSecurity,
+		What:    phrase.Brief(s.Database.RowSecurity),
+		Details: []string{"hidden deliveries do not run, and can be missing from this status"},
+		Remedy: Remedy{
+			Advice:  "nothing is lost: as the owner of the tables, let these roles see all rows:",
+			Command: command.PSQL(s.Database.RowSecurityFix),
+		},
+	}}
+}

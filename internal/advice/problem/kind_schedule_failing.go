@@ -1,0 +1,85 @@
+package problem
+
+import (
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
+	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+const ScheduleFailing Kind = "schedule_failing"
+
+var scheduleFailingKind = definition{
+	Kind: ScheduleFailing,
+	Meaning: "A schedule isn't working. Relays can't start it, they have been failing to fire it for 30 seconds, or it" +
+		" is 2 minutes overdue and you haven't removed it. This is also reported if its event has no receiver, or" +
+		" always has the same dedupe key.",
+	Reporters: []reporter{stoppedSchedules},
+	Unless:    allWritesRefused,
+	Remedy:    always("remove the cause, and the latest time fires within about a minute:", command.Schedules),
+	Buttons:   showSchedules,
+}
+
+// stoppedSchedules finds the schedules that fire nothing.
+func stoppedSchedules(s *read.State) (found []Finding) {
+	var failing []read.Schedule
+	for _, one := range s.Schedules {
+		switch {
+		case one.Paused && len(one.OldRelays) > 0: // this is reported as OldRelay
+		case one.Failure != "":
+			failing = append(failing, one)
+		case one.NoEffect:
+			found = append(found, scheduleWithoutEffect(one))
+		}
+	}
+	if len(failing) > 0 {
+		found = append(found, failingSchedules(s, failing))
+	}
+	return found
+}
+
+func failingSchedules(s *read.State, failing []read.Schedule) Finding {
+	first := failing[0]
+	text := fmt.Sprintf("the schedule %s cannot start", first.Name)
+	if !first.DueSince.IsZero() {
+		text = fmt.Sprintf("the schedule %s has been due since %s, and does not fire", first.Name, s.Clock(first.DueSince))
+	}
+	if len(failing) > 1 {
+		text += "; " + words.Count(len(failing)-1, "more fails", "more fail")
+	}
+	found := Finding{
+		Kind: ScheduleFailing, Since: first.DueSince, What: text, Details: []string{first.Failure},
+	}
+	if !first.Declared {
+		found.Otherwise = "if it is no longer needed, use `" + removeSchedule(first.Name) + "`"
+		found.Remedy = Remedy{Advice: "start its program; this lists what runs:", Command: command.Processes}
+	}
+	return found
+}
+
+func scheduleWithoutEffect(one read.Schedule) Finding {
+	found := Finding{
+		Kind:    ScheduleFailing,
+		What:    fmt.Sprintf("the schedule %s has no effect", one.Name),
+		Details: []string{phrase.Brief(one.Error)},
+		Remedy: Remedy{
+			Advice:  "correct the event's name, or declare a receiver in the programs with relays; this lists them:",
+			Command: command.Receivers,
+		},
+	}
+	if one.OneKey {
+		found.Remedy = Remedy{
+			Advice: "remove the dedupe key, or add the time to it; this lists the schedules:", Command: command.Schedules,
+		}
+	}
+	return found
+}
+
+// removeSchedule forgets a schedule that no program declares.
+func removeSchedule(name string) string {
+	return command.Schedules + " remove" + command.LastArgument(name)
+}
+
+func showSchedules(Finding) []Button { return []Button{{"Show the schedules", "schedules", Everyone}} }

@@ -1,0 +1,55 @@
+package problem
+
+import "github.com/waybill-go/waybill/internal/advice/read"
+
+// kinds registers every kind of problem, with the most urgent first. A status lists its problems in this order.
+var kinds = []*definition{
+	&noStandbyKind,
+	&writesRefusedKind,
+	&rowSecurityKind,
+	&poolFullKind,
+	&queueDownKind,
+	&noRelayKind,
+	&noWorkerKind,
+	&crashingKind,
+	&lostRunsKind,
+	&undeclaredKind,
+	&incomingLateKind,
+	&sharedNameKind,
+	&unplannedKind,
+	&oldRelayKind,
+	&flowIgnoredKind,
+	&failingKind,
+	&slotsHeldKind,
+	&throttledKind,
+	&lateKind,
+	&clockKind,
+	&blockedKind,
+	&limitedKind,
+	&fallbackKind,
+	&failureUnreceivedKind,
+	&failedKind,
+	&incomingFailedKind,
+	&scheduleFailingKind,
+	&batchOverdueKind,
+	&missedKind,
+	&missedPrunedKind,
+	&unmatchedKind,
+	&unorderedKind,
+	&quietKind,
+	&leaseTooShortKind,
+	&pausedKind,
+	&abandonedKind,
+	&differentReceiversKind,
+	&foreignMessagesKind,
+	&pollingKind,
+	&oldTransactionKind,
+}
+
+// explainers say why the work of receivers waits. Each gets the receivers that no earlier one has explained, because
+// one cause must not look like several. So their order goes from the specific to the general.
+var explainers = []func(s *read.State, open []*read.Receiver) []Finding{
+	noStandby, writesRefused, queueDown, sharedNames, absentSubscribers, unserved, crashing, oldRelays, hanging,
+	slotsHeld, silentEndpoints, failing, throttled, sharedLanes, lostRuns, stuck, lostMessages, late, refusals, limited,
+	quiet, overdue,
+}
